@@ -10,33 +10,15 @@ import (
 // mayImport has the folders of this module that each folder may import, in addition to itself. For a
 // package, the entry with the longest matching path applies.
 var mayImport = map[string][]string{
-	"cluster/catalog": {},                                                                                                             // the replicated state: deterministic, no I/O
-	"cluster":         {"cluster/catalog", "cluster/metric"},                                                                          // carries opaque commands, knows no traffic
-	"routing/event":   {},                                                                                                             // shared by routing and analytics, which don't know each other
-	"routing":         {"cluster/catalog", "cluster/durable", "routing/event", "cluster/metric"},                                      // decides; records through an interface of its own
-	"analytics":       {"cluster/catalog", "cluster/durable", "routing/event", "cluster/metric"},                                      // stores; no raft, no gossip, no rules
-	"ui":              {"cluster", "analytics", "node/access", "node/counters", "node/draft", "node/notify", "ui", "scripts/browser"}, // connects the pages; the tests have a real catalog
-	"ui/figures":      {"cluster/catalog", "analytics/report", "analytics/exports", "node/counters", "ui/manage", "ui/page"},          // statistics, with links to forms
-	"ui/front":        {"cluster/catalog", "ui/page"},                                                                                 // public front pages of owners' hosts
-	"ui/manage": { // forms; shows which route wins
-		"cluster/catalog", "analytics/report", "routing/table", "routing/pixel", "node/access", "node/domains", "node/draft", "node/notify",
-		"ui/page", "ui/badge", "ui/paste",
-	},
-	"ui/operate": {"cluster/catalog", "analytics/sql", "ui/page"}, // pages for operators
-	"ui/page": { // shared by all pages, knows none
-		"cluster/catalog", "analytics/report", "analytics/geo", "node/access", "routing/latest",
-	},
-	"ui/internal":     {"cluster", "analytics", "routing", "node", "ui", "scripts/browser"},               // samples for tests and previews
-	"node/access":     {"cluster/catalog", "cluster/metric", "node/trust"},                                // who may do what; used by pages and API
-	"node/domains":    {"cluster/catalog", "cluster/metric"},                                              // checks DNS records
-	"node/notify":     {"cluster/catalog", "analytics/report", "routing/origin", "ui/page", "node/trust"}, // sends e-mail and webhooks
-	"node/filecheck":  {"cluster/catalog", "analytics/report", "routing"},                                 // requests files from their origins
-	"node/counters":   {"cluster/catalog", "routing"},                                                     // reads public download counts
-	"node/draft":      {"cluster/catalog", "routing"},                                                     // what a change would do
-	"node":            {"cluster", "routing", "analytics", "ui", "node"},                                  // fits the parts together
-	"cluster/metric":  {},                                                                                 // creates and registers metrics
-	"scripts":         {"scripts/browser"},                                                                // drives the built binary from outside
-	"scripts/browser": {},                                                                                 // for tests and pictures of pages
+	"cluster":   {},                                                     // the nodes, their catalog and who may change it
+	"routing":   {"cluster"},                                            // answers requests; records through an interface of its own
+	"analytics": {"cluster", "routing"},                                 // stores and reports events
+	"ui":        {"cluster", "routing", "analytics", "scripts/browser"}, // the pages; their tests use a browser
+	"node":      {"cluster", "routing", "analytics", "ui"},              // puts the parts together; nothing imports it
+	"scripts":   {},                                                     // drives the built binary from outside
+
+	"cluster/catalog": {}, // the replicated state: deterministic, no I/O
+	"ui/internal":     {"cluster", "routing", "analytics", "ui", "node", "scripts/browser"},
 }
 
 func TestImportBoundaries(t *testing.T) {

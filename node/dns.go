@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/cluster/rpc"
-	"github.com/tallygate/tallygate/node/domains"
 	"github.com/tallygate/tallygate/node/nameserver"
 )
 

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/metric"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/credhelper"
 	"github.com/tallygate/tallygate/node/server"

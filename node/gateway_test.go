@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/node/config"
 )
 

@@ -18,10 +18,10 @@ import (
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/trust"
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/probe"
-	"github.com/tallygate/tallygate/node/trust"
 	"github.com/tallygate/tallygate/node/version"
 	"github.com/tallygate/tallygate/ui/page"
 )

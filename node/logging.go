@@ -10,8 +10,8 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/trust"
 	"github.com/tallygate/tallygate/node/config"
-	"github.com/tallygate/tallygate/node/trust"
 )
 
 // NewLogger returns the process's logger.

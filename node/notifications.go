@@ -8,10 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/counters"
-	"github.com/tallygate/tallygate/node/notify"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/ui/figures"
 )

@@ -13,11 +13,10 @@ import (
 
 	"github.com/thejerf/suture/v4"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/datadir"
-	"github.com/tallygate/tallygate/node/draft"
 	"github.com/tallygate/tallygate/node/lifecycle"
 	"github.com/tallygate/tallygate/node/probe"
 	"github.com/tallygate/tallygate/node/publish"
@@ -25,6 +24,7 @@ import (
 	"github.com/tallygate/tallygate/node/traces"
 	"github.com/tallygate/tallygate/node/version"
 	"github.com/tallygate/tallygate/routing/container"
+	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/routing/latest"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/source"

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/access/providertest"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
-	"github.com/tallygate/tallygate/node/access/providertest"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/internal/fake"
 )

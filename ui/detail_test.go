@@ -14,8 +14,8 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/internal/fake"
 )

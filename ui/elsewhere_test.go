@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/counters"
 	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/draft"
+	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/ui/internal/fake"
 	"github.com/tallygate/tallygate/ui/manage"
 )

@@ -21,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/front"
@@ -107,7 +108,7 @@ func navigation(r *http.Request, user *catalog.User) (nav []page.Destination, ke
 		owner = "owner=" + url.QueryEscape(name)
 	}
 	statistics, others := figures.Kept(r.URL)
-	kept, passed := page.EncodeQuery(statistics), page.EncodeQuery(others)
+	kept, passed := display.EncodeQuery(statistics), display.EncodeQuery(others)
 	nav = []page.Destination{
 		{Here: "overview", Label: "Overview", Href: withQuery("/", owner, kept)},
 		{Here: "events", Label: "Events", Href: withQuery("/events", owner, kept)},

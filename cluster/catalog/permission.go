@@ -94,6 +94,12 @@ func (v *View) MayGiveAway(userID string, p *Package) bool {
 	return v.Role(userID, p.Owner).Includes(RoleAdmin) || v.PackageRole(userID, p) == RoleOwner
 }
 
+// MaySee reports whether a user may see a package. Operators see all packages, others those for
+// which they have a role.
+func (v *View) MaySee(user *User, p *Package) bool {
+	return user.Operator || v.PackageRole(user.ID, p) != ""
+}
+
 // PackageRole returns a user's role for a package: that for its owner, or a higher one granted by a
 // permission.
 func (v *View) PackageRole(userID string, p *Package) Role {

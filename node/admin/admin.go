@@ -17,9 +17,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/publish"

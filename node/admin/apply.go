@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/catalog/manifest"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/routing/container"

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 func TestUsers(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 func TestConflictingChangeReturnsTheCurrentPackage(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/domains"
+	"github.com/tallygate/tallygate/cluster/domains"
 )
 
 // Domains checks the DNS records of domains. See [domains.Verifier].

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 // Editor changes the catalog for pages, with the API's rules for permissions, validation and

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 // signIn returns the identity of a user with a new session.

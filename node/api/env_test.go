@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
-	"github.com/tallygate/tallygate/node/counters"
-	"github.com/tallygate/tallygate/node/domains"
-	"github.com/tallygate/tallygate/node/notify"
+	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/routing/table"
 )

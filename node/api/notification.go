@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/notify"
 )
 
 // Notifications has the subscriptions of users. See [notify.Service].

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 // Domain is a domain that serves a package.

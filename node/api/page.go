@@ -10,7 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/tallygate/tallygate/node/access"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/routing/source"
 )
 

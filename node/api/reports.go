@@ -14,11 +14,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
-	"github.com/tallygate/tallygate/node/counters"
 )
 
 // Reports provides statistics. *report.Reader implements it.

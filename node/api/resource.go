@@ -4,8 +4,8 @@ import (
 	"iter"
 	"net/http"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 // resource has the common parts of the operations on objects of one kind. O is their type in the catalog,

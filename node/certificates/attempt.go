@@ -13,7 +13,7 @@ import (
 	"github.com/mholt/acmez/v3"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/trust"
+	"github.com/tallygate/tallygate/cluster/trust"
 )
 
 // get orders a certificate if it is still due when a slot is free.

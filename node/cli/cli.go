@@ -19,9 +19,9 @@ import (
 	"github.com/posener/complete"
 	"golang.org/x/term"
 
+	"github.com/tallygate/tallygate/cluster/trust"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/config"
-	"github.com/tallygate/tallygate/node/trust"
 	"github.com/tallygate/tallygate/node/version"
 )
 

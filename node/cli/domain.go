@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/certificates"
-	"github.com/tallygate/tallygate/node/domains"
 )
 
 type domainAddCommand struct {

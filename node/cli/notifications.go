@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/url"
 
+	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/notify"
 )
 
 // subscriber is the user whose notifications a command manages.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/routing/table"

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/trust"
 	"github.com/tallygate/tallygate/node/server"
-	"github.com/tallygate/tallygate/node/trust"
 )
 
 // GatewayTLS configures the public HTTPS listener.

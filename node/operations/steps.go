@@ -15,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
-	"github.com/tallygate/tallygate/node/trust"
+	"github.com/tallygate/tallygate/cluster/trust"
 	"github.com/tallygate/tallygate/ui/figures"
 )
 

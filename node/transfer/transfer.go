@@ -12,8 +12,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/routing"
 )
 

@@ -23,8 +23,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/event"
 )

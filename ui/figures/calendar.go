@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // calendar shows the last year with one square per day and one column per week.
@@ -71,7 +71,7 @@ func (s *handler) calendar(ctx context.Context, st state) *calendar {
 			c.Rows = append(c.Rows, c.Days[i])
 		}
 	}
-	c.Label = page.Number(total) + " " + strings.ToLower(c.Measure.Label) + " on " + page.Plural(int64(busy), "day", "days") + " since " + start.Format("2 January 2006") + "."
+	c.Label = display.Number(total) + " " + strings.ToLower(c.Measure.Label) + " on " + display.Plural(int64(busy), "day", "days") + " since " + start.Format("2 January 2006") + "."
 	return c
 }
 

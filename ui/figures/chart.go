@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // chart is a time series. The server draws it as SVG, and the browser replaces that by an
@@ -113,7 +113,7 @@ func (c *chart) setLevels(levels []int64, units int64) {
 	c.Data.Top = top * units
 	for _, n := range levels {
 		c.Data.Levels = append(c.Data.Levels, n*units)
-		label := page.Compact(n)
+		label := display.Compact(n)
 		if units > 1 {
 			label += "%"
 		}
@@ -172,9 +172,9 @@ func newChart(st state, now, before []report.Point) chart {
 	case total == 0:
 		c.Label += " None."
 	case st.measure.Key == report.UniqueOrigins:
-		c.Label += fmt.Sprintf(" Most: %s, %s.", page.Number(peak), d.Labels[at])
+		c.Label += fmt.Sprintf(" Most: %s, %s.", display.Number(peak), d.Labels[at])
 	default:
-		c.Label += fmt.Sprintf(" %s in all. Most: %s, %s.", page.Number(total), page.Number(peak), d.Labels[at])
+		c.Label += fmt.Sprintf(" %s in all. Most: %s, %s.", display.Number(total), display.Number(peak), d.Labels[at])
 	}
 
 	whole := d.Now
@@ -387,7 +387,7 @@ func changeOf(now, before int64) change {
 	ratio := math.Abs(float64(now-before)) / float64(before)
 	switch {
 	case ratio >= 10:
-		c.Text = "×" + page.Compact(int64(float64(now)/float64(before)))
+		c.Text = "×" + display.Compact(int64(float64(now)/float64(before)))
 	case ratio >= 0.1:
 		c.Text = strconv.FormatFloat(ratio*100, 'f', 0, 64) + "%"
 	default:

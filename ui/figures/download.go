@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // fileLinks are the URLs of a panel's data as files; empty: none.
@@ -69,10 +69,10 @@ func (t *table) addNames() {
 	for i, c := range t.columns {
 		columns[i] = c.Name
 	}
-	for _, i := range page.CodeColumns(columns) {
+	for _, i := range display.CodeColumns(columns) {
 		t.columns = append(t.columns, column(columns[i]+"_name", "VARCHAR"))
 		for j, row := range t.rows {
-			t.rows[j] = append(row, page.DisplayName(columns[i], row[i]))
+			t.rows[j] = append(row, display.Name(columns[i], row[i]))
 		}
 	}
 }
@@ -107,7 +107,7 @@ func forSheets(w io.Writer, zone *time.Location, write func(io.Writer) error) er
 	if err != nil {
 		return err
 	}
-	codes, row := page.CodeColumns(columns), slices.Clone(columns)
+	codes, row := display.CodeColumns(columns), slices.Clone(columns)
 	for i, name := range columns {
 		if name == "time" {
 			row[i] = withZone(name, zone)
@@ -122,7 +122,7 @@ func forSheets(w io.Writer, zone *time.Location, write func(io.Writer) error) er
 		}
 		if row, err = in.Read(); err == nil {
 			for _, i := range codes {
-				row = append(row, page.DisplayName(columns[i], row[i]))
+				row = append(row, display.Name(columns[i], row[i]))
 			}
 			for i, name := range columns {
 				switch {
@@ -190,7 +190,7 @@ func (st state) fileName(what string) string {
 		parts = append(parts, "to", last)
 	}
 	if st.pkg != nil {
-		parts = append([]string{page.PackageName(st.pkg)}, parts...)
+		parts = append([]string{display.PackageName(st.pkg)}, parts...)
 	} else if st.owner != "" {
 		parts = append([]string{st.owner}, parts...)
 	}
@@ -314,7 +314,7 @@ func (s *handler) picture(st state, heading string) picture {
 	names := s.namer(st)
 	subject := cmp.Or(st.company, st.segment, st.owner, "All organizations")
 	if st.pkg != nil {
-		subject = page.PackageName(st.pkg)
+		subject = display.PackageName(st.pkg)
 	}
 	p := picture{Title: subject + ": " + strings.ToLower(heading[:1]) + heading[1:], File: st.fileName(string(st.measure.Key)) + ".png"}
 	details := []string{st.period.String()}
@@ -334,12 +334,12 @@ func (p *picture) addTotals(st state, now, before report.Totals) {
 	total, earlier := figure(now, st.measure.Key), figure(before, st.measure.Key)
 	p.Now = st.period.String()
 	if total >= 0 {
-		p.Now += ": " + page.Number(total)
+		p.Now += ": " + display.Number(total)
 	}
 	if whole, _, ok := st.period.compared(st.compare); ok {
 		p.Before = whole.String()
 		if earlier >= 0 {
-			p.Before += ": " + page.Number(earlier)
+			p.Before += ": " + display.Number(earlier)
 		}
 		if c := changeOf(total, earlier); total >= 0 && earlier > 0 {
 			p.Now += " (" + c.signed() + ")"

@@ -11,9 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/counters"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -43,7 +44,7 @@ func (r publicRow) Versions() string {
 		return cmp.Or(cmp.Compare(r.Counter.Versions[b], r.Counter.Versions[a]), strings.Compare(a, b))
 	})
 	for i, name := range names {
-		names[i] = name + " " + page.Number(r.Counter.Versions[name])
+		names[i] = name + " " + display.Number(r.Counter.Versions[name])
 	}
 	return strings.Join(names[:min(len(names), most)], ", ")
 }
@@ -54,7 +55,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	}
 	p := &elsewhere{frame: frame{ID: "elsewhere", URL: st.at("/panel/elsewhere"), Refresh: st.period.current(st.now)}}
 	if _, err := s.EditablePackage(st.user, st.pkg.ID); err == nil && !s.opts.CountersOff {
-		p.Edit = page.URL("/public-counts", [][2]string{{"in", st.pkg.ID}, {"next", st.href()}})
+		p.Edit = display.URL("/public-counts", [][2]string{{"in", st.pkg.ID}, {"next", st.href()}})
 	}
 	list := slices.DeleteFunc(s.opts.Counters(st.pkg), func(c counters.Counter) bool { return c.Hidden })
 	if len(list) == 0 {
@@ -130,7 +131,7 @@ func (p *elsewhere) draw(st state) {
 			continue
 		}
 		c.addLine(&r.line)
-		c.Label += " " + r.Label + " " + page.Number(r.Count) + "."
+		c.Label += " " + r.Label + " " + display.Number(r.Count) + "."
 	}
 	p.Chart = &c
 }

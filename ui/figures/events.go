@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -54,7 +55,7 @@ var eventLabels = map[string]string{
 }
 
 func eventLabel(column string) string {
-	return cmp.Or(eventLabels[column], page.Capital(strings.ReplaceAll(column, "_", " ")))
+	return cmp.Or(eventLabels[column], display.Capital(strings.ReplaceAll(column, "_", " ")))
 }
 
 // defaultColumns are shown unless others are chosen.
@@ -137,7 +138,7 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 	if len(list) > eventsPerPage {
 		list = list[:eventsPerPage]
 		last := list[eventsPerPage-1]
-		data.Older = page.URL(st.base(), append(st.pairs(), [2]string{"before", last.Time.Format(time.RFC3339Nano)}, [2]string{"id", last.ID}))
+		data.Older = display.URL(st.base(), append(st.pairs(), [2]string{"before", last.Time.Format(time.RFC3339Nano)}, [2]string{"id", last.ID}))
 	}
 	for _, e := range list {
 		data.Rows = append(data.Rows, newSingleEvent(st, columns, e))
@@ -163,7 +164,7 @@ func newSingleEvent(st state, columns []string, e report.Event) singleEvent {
 		if d, ok := filterColumns[name]; ok && key != "" {
 			c.Href = st.withFilters(with(st.filters, d, key)).href()
 		}
-		c.Text = page.DisplayName(name, c.Text)
+		c.Text = display.Name(name, c.Text)
 		row.Cells = append(row.Cells, c)
 	}
 	return row

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -76,7 +77,7 @@ type OriginProblem struct {
 func (s *handler) banners(st state, failures []report.Failure) (list []page.Problem) {
 	for _, p := range OriginProblems(s.Catalog(), failures, st.now) {
 		if p.Package != nil && s.MayEdit(st.user, p.Package.Owner) {
-			p.Href, p.Link = page.URL("/packages/edit", [][2]string{{"package", p.Package.ID}}), "Edit package"
+			p.Href, p.Link = display.URL("/packages/edit", [][2]string{{"package", p.Package.ID}}), "Edit package"
 		}
 		list = append(list, p.Problem)
 	}
@@ -109,12 +110,12 @@ func OriginProblems(cat packages, failures []report.Failure, now time.Time) (lis
 				since = f.Since
 			}
 		}
-		what := page.Plural(int64(len(ids)), "package", "packages")
+		what := display.Plural(int64(len(ids)), "package", "packages")
 		affected := cat.Package(failures[0].PackageID)
 		if len(ids) > 1 {
 			affected = nil
 		} else if affected != nil { // nil: just deleted
-			what = page.PackageName(affected)
+			what = display.PackageName(affected)
 		}
 		explain := explainFailure
 		switch {
@@ -142,7 +143,7 @@ func explainFailure(failures []report.Failure, requests int64, what, since strin
 		remedy = "To stay independent of it, add a failover origin to the route."
 	}
 	return failures[0].Origin + " " + problem + " since " + since + ".",
-		page.Plural(requests, "request", "requests") + " for " + what + " failed. " + remedy
+		display.Plural(requests, "request", "requests") + " for " + what + " failed. " + remedy
 }
 
 // explainRefusal returns the texts about an origin that doesn't serve files now.
@@ -164,13 +165,13 @@ func explainMissing(failures []report.Failure, requests int64, what, since strin
 		for _, f := range failures[:min(n, most)] {
 			paths = append(paths, f.Path)
 		}
-		subject, have, list = page.Plural(int64(n), "file", "files"), "have", ": "+strings.Join(paths, ", ")
+		subject, have, list = display.Plural(int64(n), "file", "files"), "have", ": "+strings.Join(paths, ", ")
 		if n > most {
-			list += " and " + page.Number(int64(n-most)) + " more"
+			list += " and " + display.Number(int64(n-most)) + " more"
 		}
 		remedy = "Upload the files again, or change the outgoing URLs of their routes."
 	}
-	led := page.Plural(requests, "download", "downloads") + " of " + what + " in the last 24 hours led"
+	led := display.Plural(requests, "download", "downloads") + " of " + what + " in the last 24 hours led"
 	if requests == 0 {
 		led = "Downloads of " + what + " lead"
 	}

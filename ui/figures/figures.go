@@ -12,10 +12,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/counters"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -73,7 +74,7 @@ func parseFilters(v url.Values) []report.Filter {
 		}
 		f := report.Filter{Dimension: d.Key, Exclude: exclude}
 		for _, value := range values {
-			value = page.CodeOf(name, value)
+			value = display.CodeOf(name, value)
 			if page.Readable(value) && len(f.Values) < maxValues && !slices.Contains(f.Values, value) {
 				f.Values = append(f.Values, value)
 			}
@@ -107,7 +108,7 @@ func added(filters []report.Filter, v url.Values) []report.Filter {
 	if !ok || d.Key == report.ByVariable || !page.Readable(value) || len(filters) >= maxFilters {
 		return filters
 	}
-	value = page.CodeOf(string(d.Key), value)
+	value = display.CodeOf(string(d.Key), value)
 	if v.Get("is") == "not" {
 		return excluding(filters, d.Key, value)
 	}

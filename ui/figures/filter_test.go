@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -123,7 +124,7 @@ func FuzzFilters(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		filters := parseFilters(query(t, s))
 		// Encoding and parsing the filters must not change them.
-		again := parseFilters(query(t, page.EncodeQuery(filterPairs(filters))))
+		again := parseFilters(query(t, display.EncodeQuery(filterPairs(filters))))
 		if len(filters)+len(again) > 0 && !reflect.DeepEqual(filters, again) {
 			t.Fatalf("%v became %v", filters, again)
 		}

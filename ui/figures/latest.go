@@ -68,7 +68,7 @@ func (s *handler) latest(ctx context.Context, st state) *latest {
 
 func newEventRow(cat *catalog.View, st state, e report.Latest) eventRow {
 	row := eventRow{Latest: e, Inside: st.pkg != nil, Earlier: e.Time.Before(st.now.UTC().Truncate(24 * time.Hour))}
-	if p := cat.Package(e.PackageID); p != nil && page.MaySee(cat, st.user, p) {
+	if p := cat.Package(e.PackageID); p != nil && cat.MaySee(st.user, p) {
 		row.Href = st.inside(p).href()
 	}
 	return row
@@ -220,7 +220,7 @@ func (s *handler) live(w http.ResponseWriter, r *http.Request, user *catalog.Use
 func (st state) visibleTo(cat *catalog.View, user *catalog.User) bool {
 	if st.pkg != nil {
 		p := cat.Package(st.pkg.ID)
-		return p != nil && p.Owner == st.owner && page.MaySee(cat, user, p)
+		return p != nil && p.Owner == st.owner && cat.MaySee(user, p)
 	}
 	return page.ChosenOwner(cat, user, st.owner) == st.owner
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -75,7 +76,7 @@ func (s *handler) readSplit(ctx context.Context, st *state, v url.Values) {
 	st.split = split{By: by, Shares: v.Get("shares") == "1"}
 	for i := range st.split.Values {
 		if key := lineParameter(i); v.Has(key) && page.Readable(v.Get(key)) {
-			value := page.CodeOf(string(by), v.Get(key))
+			value := display.CodeOf(string(by), v.Get(key))
 			if st.split.place(value) < 0 {
 				st.split.Values[i] = &value
 			}
@@ -322,7 +323,7 @@ func newLines(st state, d dimension, lines []line, all []int64) chart {
 	for j := len(all) - 1; j >= 0; j-- {
 		row := chartRow{Label: c.Data.Labels[j], Href: bucketHref(st, st.period.buckets()[j]), Partial: c.Data.Partial && j == len(all)-1}
 		for _, l := range lines {
-			cell := page.Number(l.Counts[j])
+			cell := display.Number(l.Counts[j])
 			if st.split.Shares {
 				cell = percent(l.Counts[j], all[j])
 			}
@@ -341,11 +342,11 @@ func newLines(st state, d dimension, lines []line, all []int64) chart {
 			}
 		}
 		l.Path = polyline(drawn[i], 0, whole, c.Data.Top)
-		c.Data.Lines = append(c.Data.Lines, lineData{Place: l.Place, Label: l.Label, Counts: l.Counts, Total: page.Number(l.Count) + " (" + l.Share + ")"})
+		c.Data.Lines = append(c.Data.Lines, lineData{Place: l.Place, Label: l.Label, Counts: l.Counts, Total: display.Number(l.Count) + " (" + l.Share + ")"})
 	}
 	c.Data.All, c.Data.Shares = all, st.split.Shares
 	for _, l := range lines {
-		said = append(said, l.Label+" "+page.Number(l.Count)+", "+l.Share)
+		said = append(said, l.Label+" "+display.Number(l.Count)+", "+l.Share)
 	}
 	c.Lines = lines
 	c.Label = st.measure.Label + " per " + stepName(st.period.Step) + " by " + strings.ToLower(d.One) + ", " + st.period.String() + ": " + strings.Join(said, "; ") + "."

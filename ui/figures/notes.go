@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -30,7 +31,7 @@ const maxNotes = 100
 func (s *handler) notes(st state) (notes []note, add string) {
 	cat, starts := s.Catalog(), st.period.buckets()
 	form := func(pairs ...[2]string) string {
-		return page.URL("/notes", append(pairs, [2]string{"next", st.href()}))
+		return display.URL("/notes", append(pairs, [2]string{"next", st.href()}))
 	}
 	collect := func(list []catalog.Note, name string, may bool, of [2]string) {
 		for _, n := range list {
@@ -80,7 +81,7 @@ func (s *handler) notes(st state) (notes []note, add string) {
 			if !slices.ContainsFunc(st.filters, func(f report.Filter) bool {
 				return f.Dimension == report.ByPackage && slices.Contains(f.Values, p.ID) == f.Exclude
 			}) {
-				collect(p.Notes, page.PackageName(p), s.MayEdit(st.user, p.Owner), [2]string{"in", p.ID})
+				collect(p.Notes, display.PackageName(p), s.MayEdit(st.user, p.Owner), [2]string{"in", p.ID})
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/manage"
@@ -133,7 +134,7 @@ func (s *handler) find(user *catalog.User, owner string, typ catalog.PackageType
 		}
 		in := func(word string) bool {
 			return strings.Contains(strings.ToLower(p.Name), word) || strings.Contains(p.Owner, word) ||
-				strings.Contains(word, "/") && strings.Contains(strings.ToLower(page.PackageName(p)), word)
+				strings.Contains(word, "/") && strings.Contains(strings.ToLower(display.PackageName(p)), word)
 		}
 		if slices.ContainsFunc(words, func(word string) bool { return !in(word) }) {
 			continue
@@ -212,13 +213,13 @@ func (p *packagesPage) href(typ catalog.PackageType, number int) string {
 	if number > 1 {
 		pairs = append(pairs, [2]string{"page", strconv.Itoa(number)})
 	}
-	return page.URL(packagesPath, append(pairs, p.Keep...))
+	return display.URL(packagesPath, append(pairs, p.Keep...))
 }
 
 func (p *packagesPage) typeLinks() {
 	p.Types = append(p.Types, page.Link{Label: "All", Name: "All types", Href: p.href("", 1), Current: p.Type == ""})
-	for _, t := range page.PackageTypes {
-		p.Types = append(p.Types, page.Link{Label: page.TypeName(t), Name: page.TypeName(t), Href: p.href(t, 1), Current: p.Type == t})
+	for _, t := range display.PackageTypes {
+		p.Types = append(p.Types, page.Link{Label: display.TypeName(t), Name: display.TypeName(t), Href: p.href(t, 1), Current: p.Type == t})
 	}
 }
 
@@ -256,7 +257,7 @@ type domainRow struct {
 func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	cat := s.Catalog()
 	p := cat.PackageByName(r.PathValue("owner"), catalog.PackageType(r.PathValue("type")), r.PathValue("name"))
-	if p == nil || !page.MaySee(cat, user, p) {
+	if p == nil || !cat.MaySee(user, p) {
 		return page.ErrNotFound
 	}
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
@@ -265,7 +266,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	var public *elsewhere
 	var installed *installations
 	data := &packagePage{
-		Layout: s.Layout(r, user, page.PackageName(p), "packages"),
+		Layout: s.Layout(r, user, display.PackageName(p), "packages"),
 		figures: s.figures(r.Context(), st, func(ctx context.Context) { failures, late = s.failures(ctx, st) }, func(ctx context.Context) { public = s.elsewhere(ctx, st) },
 			func(ctx context.Context) { installed = s.installations(ctx, st) }),
 		Package:  p,
@@ -278,7 +279,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	data.Back, data.OfOwner = list.href(), list.withOwner(p.Owner).href()
 	data.Problems, data.LateProblems = append(data.Problems, s.banners(st, failures)...), late
 	if s.MayEdit(user, p.Owner) {
-		data.Share = page.URL("/segments", [][2]string{{"owner", p.Owner}, {"package", p.ID}})
+		data.Share = display.URL("/segments", [][2]string{{"owner", p.Owner}, {"package", p.ID}})
 	}
 	data.PackageLinks = s.opts.Links(user, p, r.URL.Query().Get("saved"))
 	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {

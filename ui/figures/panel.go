@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -129,7 +130,7 @@ func (s *handler) backlog(ctx context.Context, st state) *backlog {
 	p.Late = err != nil && ctx.Err() != nil // the other panels show errors
 	if b.Days > usualBacklog {
 		const layout = "2 Jan 2006"
-		p.Text = "Totals for " + page.Number(int64(b.Days)) + " days from " + b.First.Format(layout) + " to " + b.Last.Format(layout) +
+		p.Text = "Totals for " + display.Number(int64(b.Days)) + " days from " + b.First.Format(layout) + " to " + b.Last.Format(layout) +
 			" aren’t ready yet. All stored events are counted, but these days load more slowly."
 	}
 	return p

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 var noon = time.Date(2026, 11, 24, 12, 30, 0, 0, time.UTC)
@@ -175,7 +175,7 @@ func FuzzPeriod(f *testing.F) {
 			t.Fatalf("%d buckets", len(starts))
 		}
 		// Encoding and parsing a period must not change it.
-		again, notices := parsePeriod(query(t, page.EncodeQuery(p.values())), noon)
+		again, notices := parsePeriod(query(t, display.EncodeQuery(p.values())), noon)
 		if len(notices) > 0 || !again.From.Equal(p.From) || !again.To.Equal(p.To) || again.Step != p.Step {
 			t.Fatalf("%v became %v: %v", p, again, notices)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -79,12 +80,12 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 		if hasFilters(d.path) {
 			kept = statistics
 		}
-		data.Found = append(data.Found, found{"Page", d.label, page.URL(d.path, kept)})
+		data.Found = append(data.Found, found{"Page", d.label, display.URL(d.path, kept)})
 	}
 	n := 0
 	for _, owner := range owners {
 		for _, p := range s.find(user, owner, "", data.Query, 0, maxFound-n) {
-			data.Found = append(data.Found, found{"Package", page.PackageName(p), st.inside(p).withMeasure(defaultMeasure(p)).href()})
+			data.Found = append(data.Found, found{"Package", display.PackageName(p), st.inside(p).withMeasure(defaultMeasure(p)).href()})
 			n++
 		}
 		if n == maxFound {
@@ -120,7 +121,7 @@ func findDomains(cat *catalog.View, owners []string, text string) (list []found)
 		}
 		for d := range domains {
 			if strings.Contains(d.Name, text) {
-				list = append(list, found{"Domain", d.Name, page.URL("/domains", [][2]string{{"q", d.Name}})})
+				list = append(list, found{"Domain", d.Name, display.URL("/domains", [][2]string{{"q", d.Name}})})
 			}
 			if len(list) == maxFound {
 				return list

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -35,13 +36,13 @@ func (s *handler) segmentMenu(st state) *segmentMenu {
 	cat := s.Catalog()
 	m := &segmentMenu{
 		Owner: st.owner, Next: st.href(), May: s.MayEdit(st.user, st.owner),
-		Query:  page.EncodeQuery(filterPairs(st.filters)),
-		Manage: page.URL("/segments", [][2]string{{"owner", st.owner}}),
+		Query:  display.EncodeQuery(filterPairs(st.filters)),
+		Manage: display.URL("/segments", [][2]string{{"owner", st.owner}}),
 	}
 	for segment := range cat.SegmentsOf(st.owner) {
 		chosen := Filters(segment.Query)
 		m.Links = append(m.Links, page.Link{
-			Label: segment.Name, Href: st.withFilters(chosen).href(), Current: page.EncodeQuery(filterPairs(chosen)) == m.Query,
+			Label: segment.Name, Href: st.withFilters(chosen).href(), Current: display.EncodeQuery(filterPairs(chosen)) == m.Query,
 		})
 	}
 	if len(m.Links) == 0 && !m.May {
@@ -113,7 +114,7 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 	for share := range cat.SharesOf(data.Owner) {
 		row := shareRow{Share: share}
 		if p := cat.Package(share.PackageID); p != nil {
-			row.What, row.Href = page.PackageName(p), page.PackagePath(p)
+			row.What, row.Href = display.PackageName(p), display.PackagePath(p)
 		} else if segment, ok := names[share.SegmentID]; ok {
 			row.What, row.Href = segment.Name, segment.Href
 		}
@@ -137,7 +138,7 @@ func inWords(chips []chip) string {
 		if first.Exclude {
 			part += "not "
 		}
-		parts = append(parts, part+page.Enumerate(values, "or"))
+		parts = append(parts, part+display.Enumerate(values, "or"))
 	}
 	return strings.Join(parts, " · ")
 }
@@ -164,7 +165,7 @@ func (s *handler) deleteSaved(what string) func(http.ResponseWriter, *http.Reque
 			no, err := page.RefusedMessage(err, what, "It")
 			return "", no, err
 		}
-		return page.URL("/segments", [][2]string{{"owner", r.PostFormValue("owner")}}), nil, nil
+		return display.URL("/segments", [][2]string{{"owner", r.PostFormValue("owner")}}), nil, nil
 	}
 }
 
@@ -181,7 +182,7 @@ func (s *handler) makeShare(w http.ResponseWriter, r *http.Request) (string, *pa
 		Title2: "Share this link", Token: link, What: "link",
 		Embed: `<iframe src="` + link + `?embed=1" title="Download statistics" width="100%" height="480" style="border: 0; color-scheme: light dark" loading="lazy"></iframe>`,
 		Lead:  "Anyone with this link can see these statistics without signing in. Copy it now: it won’t be shown again. You can revoke it at any time.",
-		Back:  page.URL("/segments", [][2]string{{"owner", r.PostFormValue("owner")}}),
+		Back:  display.URL("/segments", [][2]string{{"owner", r.PostFormValue("owner")}}),
 	})
 	return "", nil, nil
 }

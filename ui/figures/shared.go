@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -103,7 +104,7 @@ func (s *handler) sharedState(r *http.Request) (state, error) {
 func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error {
 	data := sharedPage{Package: st.pkg, Name: st.segment}
 	if st.pkg != nil {
-		data.Name = page.PackageName(st.pkg)
+		data.Name = display.PackageName(st.pkg)
 	}
 	data.Layout = s.Layout(r, nil, data.Name, "")
 	data.Unlisted = true

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -155,7 +156,7 @@ func (st state) base() string {
 	case st.company != "":
 		return companyPath(st.company)
 	case st.pkg != nil:
-		return page.PackagePath(st.pkg)
+		return display.PackagePath(st.pkg)
 	default:
 		return "/"
 	}
@@ -200,7 +201,7 @@ func packed(filters [][2]string) [][2]string {
 	if len(filters) == 0 {
 		return nil
 	}
-	return [][2]string{{filtersParameter, page.EncodeQuery(filters)}}
+	return [][2]string{{filtersParameter, display.EncodeQuery(filters)}}
 }
 
 // keptParameters are the parameters that stay on all pages, except filters.
@@ -265,20 +266,20 @@ func filterPairs(filters []report.Filter) [][2]string {
 }
 
 // href returns the URL of the page in this state.
-func (st state) href() string { return page.URL(st.base(), st.pairs()) }
+func (st state) href() string { return display.URL(st.base(), st.pairs()) }
 
 // at returns the URL of a panel, file or list for this state. The package or company becomes a
 // parameter.
 func (st state) at(path string, more ...[2]string) string {
 	if st.secret != "" {
-		return page.URL(st.base()+path, append(st.pairs(), more...))
+		return display.URL(st.base()+path, append(st.pairs(), more...))
 	}
 	st.company = "" // there, the company is only a filter
 	pairs := st.pairs()
 	if st.pkg != nil && st.list == "" {
 		pairs = append([][2]string{{"in", st.pkg.ID}}, pairs...)
 	}
-	return page.URL(path, append(pairs, more...))
+	return display.URL(path, append(pairs, more...))
 }
 
 // inside returns the state of a package's page, with the other filters.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // summary says in a sentence how the measure changed, and which values changed most.
@@ -128,13 +128,13 @@ func changeText(measure string, now, before int64, than string) string {
 	previous := "the " + than
 	switch {
 	case before == 0:
-		return page.Number(now) + " " + strings.ToLower(measure) + ", after none in " + previous + "."
+		return display.Number(now) + " " + strings.ToLower(measure) + ", after none in " + previous + "."
 	case now == 0:
-		return "No " + strings.ToLower(measure) + ", after " + page.Number(before) + " in " + previous + "."
+		return "No " + strings.ToLower(measure) + ", after " + display.Number(before) + " in " + previous + "."
 	case isSteady(now, before):
 		return measure + " stayed about the same as in " + previous + "."
 	case now >= 10*before:
-		return measure + " rose to " + page.Compact(now/before) + " times as many as in " + previous + "."
+		return measure + " rose to " + display.Compact(now/before) + " times as many as in " + previous + "."
 	}
 	verb := "rose"
 	if now < before {
@@ -166,7 +166,7 @@ func explain(st state, names namer, by report.Dimension, changes []report.Change
 		if by == report.ByVersion || by == report.ByClient {
 			v.Name = string(by) + " " + v.Name
 		}
-		if v.Change = page.Number(c.Count - c.Before); difference > 0 {
+		if v.Change = display.Number(c.Count - c.Before); difference > 0 {
 			v.Change = "+" + v.Change
 		}
 		if c.Before == 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -26,7 +27,7 @@ func (st state) chips(names namer) []chip {
 	if st.list == "/events" && st.pkg != nil {
 		all := st
 		all.pkg = nil
-		chips = append(chips, chip{Name: "Package", Value: page.PackageName(st.pkg), Remove: all.href()})
+		chips = append(chips, chip{Name: "Package", Value: display.PackageName(st.pkg), Remove: all.href()})
 	}
 	for i, f := range st.filters {
 		d, _ := dimensionOf(string(f.Dimension))
@@ -177,19 +178,19 @@ func (s *handler) namer(st state) namer { return namer{s.Catalog(), st.user, st.
 
 func (n namer) label(d report.Dimension, key string) string {
 	if key == "" {
-		return page.Unknown
+		return display.Unknown
 	}
 	if d == report.ByPackage {
 		if p := n.pkg(key); p != nil {
-			return page.PackageName(p)
+			return display.PackageName(p)
 		}
 	}
-	return page.DisplayName(string(d), key)
+	return display.Name(string(d), key)
 }
 
 // pkg returns the package with an id, or nil if its name must stay hidden.
 func (n namer) pkg(id string) *catalog.Package {
-	if p := n.cat.Package(id); p != nil && (p.Owner == n.owner || page.MaySee(n.cat, n.user, p)) {
+	if p := n.cat.Package(id); p != nil && (p.Owner == n.owner || n.cat.MaySee(n.user, p)) {
 		return p
 	}
 	return nil

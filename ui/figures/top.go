@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -190,11 +191,11 @@ func newBar(st state, names namer, d dimension, row report.Row, longest int64) b
 	}
 	// The row of a package leads to its page, with the other filters. For a deleted package, it
 	// only adds a filter.
-	if p := names.cat.Package(row.Key); p != nil && page.MaySee(names.cat, st.user, p) {
+	if p := names.cat.Package(row.Key); p != nil && names.cat.MaySee(st.user, p) {
 		b.Only, b.Href = b.Href, st.inside(p).href()
-		b.Does = "Open " + page.PackageName(p)
-		b.Label = page.PackageName(p)
-		b.Tag = page.TypeName(p.Type)
+		b.Does = "Open " + display.PackageName(p)
+		b.Label = display.PackageName(p)
+		b.Tag = display.TypeName(p.Type)
 	}
 	return b
 }
@@ -248,7 +249,7 @@ func (s *handler) topPage(w http.ResponseWriter, r *http.Request, user *catalog.
 	here.list = r.URL.Path
 	data.Bar = here.toolbar(s)
 	if st.pkg != nil {
-		data.Back.Label = page.PackageName(st.pkg)
+		data.Back.Label = display.PackageName(st.pkg)
 	}
 	s.loadPanels(r.Context(), func(ctx context.Context) { data.Top = s.top(ctx, st, d, fullList) })
 	data.Top.Alone = true

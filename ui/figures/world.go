@@ -1,9 +1,9 @@
 package figures
 
 import (
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // world is the map of countries. Browsers cache the asset with the shapes.
@@ -35,7 +35,7 @@ func (s *handler) newWorld(st state, rows []report.Change) *world {
 		if catalog.CountryNames()[row.Key] == "" {
 			continue // unknown or without a shape
 		}
-		c := country{Code: row.Key, Label: page.DisplayName("country", row.Key) + ": " + page.Number(row.Count), Level: levelOf(row.Count, top)}
+		c := country{Code: row.Key, Label: display.Name("country", row.Key) + ": " + display.Number(row.Count), Level: levelOf(row.Count, top)}
 		if st.secret == "" {
 			c.Href = st.withFilters(with(st.filters, report.ByCountry, row.Key)).href()
 		}

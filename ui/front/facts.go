@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -77,7 +78,7 @@ func (f *facts) address() answer {
 	}}
 	others := "Most downloads are redirected to the server that hosts the file"
 	if len(f.origins) > 0 {
-		others += ", such as " + page.Enumerate(f.origins, "or")
+		others += ", such as " + display.Enumerate(f.origins, "or")
 	}
 	a.Text = append(a.Text, others+". That server gets your IP address, too.")
 	if f.Proxied {
@@ -107,7 +108,7 @@ func (f *facts) recorded() answer {
 func (f *facts) kept() answer {
 	text := "Without a time limit."
 	if f.Retention > 0 {
-		days := page.Plural(int64(f.Retention/(24*time.Hour)), "day", "days")
+		days := display.Plural(int64(f.Retention/(24*time.Hour)), "day", "days")
 		text = "For " + days + ", and up to 31 days longer in monthly files. Only daily totals are kept without a time limit, for example by version"
 		if f.Located {
 			text += ", country or company"

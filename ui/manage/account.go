@@ -12,8 +12,8 @@ import (
 
 	"rsc.io/qr"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/badge"
@@ -51,12 +52,12 @@ const previewPath = "/badge/preview"
 func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	v := r.URL.Query()
 	p := s.Catalog().Package(v.Get("package"))
-	if p == nil || !page.MaySee(s.Catalog(), user, p) {
+	if p == nil || !s.Catalog().MaySee(user, p) {
 		return page.ErrNotFound
 	}
 	page := badgePage{
-		Layout:  s.Layout(r, user, "Badge for "+page.PackageName(p), "packages"),
-		Package: p, PackageHref: page.PackagePath(p),
+		Layout:  s.Layout(r, user, "Badge for "+display.PackageName(p), "packages"),
+		Package: p, PackageHref: display.PackagePath(p),
 		Kinds: badgeKinds, Kind: badgeKinds[0], Styles: badge.Styles(), Shape: badge.Flat, Colors: badge.ColorNames(),
 		Color: clean(v, "color"), LabelColor: clean(v, "label-color"),
 		Logo: clean(v, "logo"), LogoColor: clean(v, "logo-color"),
@@ -96,7 +97,7 @@ func (p *badgePage) address() string {
 	if p.Logo != "" {
 		add("logo-color", p.LogoColor)
 	}
-	return page.URL("/package/"+p.Kind.Path+"/"+url.PathEscape(p.Package.ID), pairs)
+	return display.URL("/package/"+p.Kind.Path+"/"+url.PathEscape(p.Package.ID), pairs)
 }
 
 func (p *badgePage) checkColors() {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/page"
@@ -78,7 +79,7 @@ func (s *handler) collections(w http.ResponseWriter, r *http.Request, user *cata
 			}
 		}
 		if s.MayEdit(user, c.Owner) {
-			row.Edit = page.URL("/collections/edit", [][2]string{{"collection", c.ID}})
+			row.Edit = display.URL("/collections/edit", [][2]string{{"collection", c.ID}})
 		}
 		data.Rows = append(data.Rows, row)
 	}

@@ -10,8 +10,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/domains"
+	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -137,7 +138,7 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 	}
 	number = min(number, last)
 	at := func(number int) string {
-		return page.URL("/domains", [][2]string{{"owner", data.Owner}, {"q", data.Query}, {"page", strconv.Itoa(number)}})
+		return display.URL("/domains", [][2]string{{"owner", data.Owner}, {"q", data.Query}, {"page", strconv.Itoa(number)}})
 	}
 	if number > 1 {
 		data.Prev = at(number - 1)
@@ -171,7 +172,7 @@ func (s *handler) domainCard(user *catalog.User, d domains.Status, anchor string
 		served := slices.ContainsFunc(p.Domains, func(on catalog.PackageDomain) bool { return on.Name == d.Name })
 		switch {
 		case served && len(card.Packages) < packagesPerCard:
-			card.Packages = append(card.Packages, domainPackage{p.Name, page.PackagePath(p)})
+			card.Packages = append(card.Packages, domainPackage{p.Name, display.PackagePath(p)})
 		case served:
 			card.More++
 		case card.Change && len(card.Free) < page.MaxListed && p.Type != catalog.NPM && p.Type != catalog.Hackage:

@@ -12,11 +12,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
-	"github.com/tallygate/tallygate/node/domains"
-	"github.com/tallygate/tallygate/node/draft"
-	"github.com/tallygate/tallygate/node/notify"
+	"github.com/tallygate/tallygate/cluster/domains"
+	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/badge"
 	"github.com/tallygate/tallygate/ui/page"
@@ -129,13 +130,13 @@ const maxWarnings = 3
 // LinksOf returns the links for a user. saved is the parameter of the URL after saving. routes may be nil.
 func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.Package, saved string) PackageLinks {
 	links := PackageLinks{
-		Notify: page.URL("/notifications", [][2]string{{"package", p.ID}}),
+		Notify: display.URL("/notifications", [][2]string{{"package", p.ID}}),
 		Saved:  savedMessage(p, saved),
 	}
 	if links.Saved != "" && routes != nil {
 		var warnings []string
 		for _, c := range routes.ConflictsWithOthers(p) {
-			if other := s.Catalog().Package(c.Other.PackageID); other != nil && page.MaySee(s.Catalog(), user, other) {
+			if other := s.Catalog().Package(c.Other.PackageID); other != nil && s.Catalog().MaySee(user, other) {
 				warnings = append(warnings, asSentence(c.String()))
 			}
 		}
@@ -146,12 +147,12 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 		}
 	}
 	if p.Type != catalog.Event { // badges don't show events
-		links.Badge = page.URL("/badge", [][2]string{{"package", p.ID}})
+		links.Badge = display.URL("/badge", [][2]string{{"package", p.ID}})
 		plain := badgePage{Package: p, Kind: badgeKinds[0], Shape: badge.Flat}
 		links.BadgeImage = previewPath + plain.address()
 	}
 	if _, err := s.EditablePackage(user, p.ID); err == nil {
-		links.Edit = page.URL("/packages/edit", [][2]string{{"package", p.ID}})
+		links.Edit = display.URL("/packages/edit", [][2]string{{"package", p.ID}})
 		links.Access = accessPath(s.Catalog(), p)
 	}
 	return links

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/page"
@@ -105,7 +106,7 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 			data.take(found, 0)
 		}
 	}
-	if typ := catalog.PackageType(v.Get("type")); data.Form.Type == "" && slices.Contains(page.PackageTypes, typ) {
+	if typ := catalog.PackageType(v.Get("type")); data.Form.Type == "" && slices.Contains(display.PackageTypes, typ) {
 		data.Form.Type = typ
 		switch typ {
 		case catalog.File:
@@ -150,7 +151,7 @@ func (p *packageEditPage) take(found *paste.Found, chosen int) {
 		if p.Asked != "" {
 			q = append(q, [2]string{"owner", p.Asked})
 		}
-		p.Forms = append(p.Forms, page.Link{Label: form.Route.IncomingPath, Name: form.Route.IncomingPath, Href: page.URL("/packages/new", q), Current: i == chosen})
+		p.Forms = append(p.Forms, page.Link{Label: form.Route.IncomingPath, Name: form.Route.IncomingPath, Href: display.URL("/packages/new", q), Current: i == chosen})
 	}
 }
 
@@ -168,14 +169,14 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 	title := "New package"
 	if data.Form.Version != 0 {
 		if p := s.Catalog().Package(data.Form.ID); p != nil {
-			data.Href, data.Before = page.PackagePath(p), p.Name
-			title = "Edit " + page.PackageName(p)
+			data.Href, data.Before = display.PackagePath(p), p.Name
+			title = "Edit " + display.PackageName(p)
 		}
 	} else {
-		for _, t := range page.PackageTypes {
+		for _, t := range display.PackageTypes {
 			data.Types = append(data.Types, page.Link{
-				Label: page.TypeName(t), Name: page.TypeHints[t], Current: t == data.Form.Type,
-				Href: page.URL("/packages/new", [][2]string{{"type", string(t)}, {"owner", data.Form.Owner}}),
+				Label: display.TypeName(t), Name: display.TypeHints[t], Current: t == data.Form.Type,
+				Href: display.URL("/packages/new", [][2]string{{"type", string(t)}, {"owner", data.Form.Owner}}),
 			})
 		}
 	}
@@ -238,12 +239,12 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 		if f.Version == 0 && s.serves(user, f, p) {
 			q = append(q, [2]string{"try", f.Sample})
 		}
-		http.Redirect(w, r, page.URL(page.PackagePath(p), q), http.StatusSeeOther)
+		http.Redirect(w, r, display.URL(display.PackagePath(p), q), http.StatusSeeOther)
 		return nil
 	}
 	if now := s.Catalog().PackageByName(p.Owner, p.Type, p.Name); f.Version == 0 && now != nil && len(differences(packageFacts(now), packageFacts(p))) == 0 {
 		// The same form was sent twice.
-		http.Redirect(w, r, page.PackagePath(now), http.StatusSeeOther)
+		http.Redirect(w, r, display.PackagePath(now), http.StatusSeeOther)
 		return nil
 	}
 	refused := s.readRefusal(err)
@@ -295,7 +296,7 @@ func savedMessage(p *catalog.Package, word string) string {
 // deleted one, which saving reports.
 func (s *handler) baseOf(user *catalog.User, f *packageForm) (*catalog.Package, error) {
 	if f.Version == 0 || s.Catalog().Package(f.ID) == nil {
-		if !slices.Contains(page.PackageTypes, f.Type) {
+		if !slices.Contains(display.PackageTypes, f.Type) {
 			return nil, &page.Error{Status: http.StatusUnprocessableEntity, Title: "Choose a type for the package first"}
 		}
 		if !s.MayEdit(user, f.Owner) && s.newOwner(user, f) == nil {
@@ -336,7 +337,7 @@ func (s *handler) deletePackage(w http.ResponseWriter, r *http.Request, user *ca
 	version, _ := strconv.ParseUint(r.PostFormValue("version"), 10, 64)
 	err = s.change(r, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}, IfVersion: &version})
 	if err == nil {
-		http.Redirect(w, r, "/packages?deleted="+url.QueryEscape(page.PackageName(p)), http.StatusSeeOther)
+		http.Redirect(w, r, "/packages?deleted="+url.QueryEscape(display.PackageName(p)), http.StatusSeeOther)
 		return nil
 	}
 	refused := s.readRefusal(err)

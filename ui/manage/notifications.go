@@ -8,9 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
-	"github.com/tallygate/tallygate/node/notify"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -110,8 +111,8 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 		data.About = "owner:" + owner
 	}
 	sub := s.subscription(user, data.About)
-	if p := cat.Package(sub.PackageID); p != nil && page.MaySee(cat, user, p) {
-		data.Subjects = append(data.Subjects, page.Choice{Value: data.About, Text: page.PackageName(p)})
+	if p := cat.Package(sub.PackageID); p != nil && cat.MaySee(user, p) {
+		data.Subjects = append(data.Subjects, page.Choice{Value: data.About, Text: display.PackageName(p)})
 	}
 	owners := page.OwnersOf(cat, user)
 	if user.Operator {
@@ -209,7 +210,7 @@ func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request) (string, *pa
 	}
 	// The same messages are often sent to a second place.
 	kind, subject, _ := strings.Cut(r.PostFormValue("about"), ":")
-	return page.URL("/notifications", [][2]string{{"done", done}, {kind, subject}}), nil, nil
+	return display.URL("/notifications", [][2]string{{"done", done}, {kind, subject}}), nil, nil
 }
 
 func (s *handler) testNotification(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {

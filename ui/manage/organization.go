@@ -9,8 +9,9 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -353,14 +354,14 @@ func counted[T any](one, many string, all iter.Seq[T]) string {
 	n := int64(0)
 	for range all {
 		if n == maxOwned {
-			return page.Number(n) + " or more " + many
+			return display.Number(n) + " or more " + many
 		}
 		n++
 	}
 	if n == 0 {
 		return ""
 	}
-	return page.Plural(n, one, many)
+	return display.Plural(n, one, many)
 }
 
 // fieldsOf returns the fields of the organization form.

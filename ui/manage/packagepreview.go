@@ -9,8 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/draft"
+	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/page"
 	"github.com/tallygate/tallygate/ui/paste"
@@ -259,8 +260,8 @@ func (s *handler) explanation(user *catalog.User, e table.Explanation) *explanat
 			continue
 		}
 		shown := candidate{Candidate: c}
-		if p := cat.Package(c.PackageID); p != nil && page.MaySee(cat, user, p) {
-			shown.Href = page.PackagePath(p)
+		if p := cat.Package(c.PackageID); p != nil && cat.MaySee(user, p) {
+			shown.Href = display.PackagePath(p)
 		}
 		if c.Wins {
 			out.Winner = &shown

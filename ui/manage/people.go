@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -214,7 +215,7 @@ func accessPath(view *catalog.View, p *catalog.Package) string {
 	if view.Organization(p.Owner) != nil {
 		return organizationPath(p.Owner)
 	}
-	return page.URL("/packages/access", [][2]string{{"package", p.ID}})
+	return display.URL("/packages/access", [][2]string{{"package", p.ID}})
 }
 
 func permissionsPath(p *catalog.Package) string {
@@ -228,7 +229,7 @@ func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *ca
 	}
 	of := p.Owner + " " + page.Quote(p.Name)
 	data := packageAccessPage{
-		Layout: s.Layout(r, user, "Access to "+page.PackageName(p), "packages"), Package: p, Href: page.PackagePath(p), Roles: allRoles, Refused: no,
+		Layout: s.Layout(r, user, "Access to "+display.PackageName(p), "packages"), Package: p, Href: display.PackagePath(p), Roles: allRoles, Refused: no,
 		ByHand: []page.ByHand{
 			{What: "Give a user access", Command: "tallygate create permission " + of + " username=kim permission_level=member", API: "POST " + permissionsPath(p)},
 			{What: "Remove a user", Command: "tallygate delete permission " + of + " kim", API: "DELETE " + permissionsPath(p) + "/kim"},
@@ -264,5 +265,5 @@ func (s *handler) setAccess(r *http.Request, method, path string, in any) (strin
 		no, err := page.RefusedMessage(err, "access", "The user")
 		return "", no, err
 	}
-	return page.URL("/packages/access", [][2]string{{"package", p.ID}}), nil, nil
+	return display.URL("/packages/access", [][2]string{{"package", p.ID}}), nil, nil
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/pixel"
 	"github.com/tallygate/tallygate/ui/page"
@@ -60,7 +61,7 @@ func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catal
 	}
 	all := slices.Collect(found)
 	at := func(data int) string {
-		return page.URL("/pixels", [][2]string{{"owner", owner}, {"page", strconv.Itoa(data)}})
+		return display.URL("/pixels", [][2]string{{"owner", owner}, {"page", strconv.Itoa(data)}})
 	}
 	number, err := strconv.Atoi(r.URL.Query().Get("page"))
 	if err != nil || number < 1 {
@@ -103,8 +104,8 @@ func (s *handler) pixelOf(cat *catalog.View, user *catalog.User, p *catalog.Pixe
 	if row.Title == "" {
 		row.Title = p.ID
 	}
-	if pkg := cat.Package(p.PackageID); pkg != nil && page.MaySee(cat, user, pkg) {
-		row.PkgName, row.PkgHref = pkg.Owner+"/"+pkg.Name, page.PackagePath(pkg)
+	if pkg := cat.Package(p.PackageID); pkg != nil && cat.MaySee(user, pkg) {
+		row.PkgName, row.PkgHref = pkg.Owner+"/"+pkg.Name, display.PackagePath(pkg)
 	}
 	return row
 }

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/draft"
+	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/node/access"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -95,7 +96,7 @@ func (s *handler) audit(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	}
 	data.Tabs = s.opts.AuditTabs(user, organization)
 	for _, k := range auditKinds {
-		data.Kinds = append(data.Kinds, page.Choice{Value: string(k), Text: page.Capital(page.DisplayName("object", string(k)))})
+		data.Kinds = append(data.Kinds, page.Choice{Value: string(k), Text: display.Capital(display.Name("object", string(k)))})
 	}
 	before, _ := strconv.ParseUint(v.Get("before"), 10, 64) // none: from the newest
 	q := catalog.AuditQuery{Owner: data.Owner, By: data.By, Kind: catalog.Kind(data.Kind), Before: before}
@@ -189,7 +190,7 @@ var prepositions = map[catalog.Kind]string{
 var did = map[string]string{"create": "created", "update": "changed", "delete": "deleted"}
 
 func describeChange(view *catalog.View, e *catalog.AuditEntry) auditRow {
-	row := auditRow{AuditEntry: e, Who: e.Actor.Name, Did: did[e.Action()], Thing: page.DisplayName("object", string(e.Kind)) + prepositions[e.Kind]}
+	row := auditRow{AuditEntry: e, Who: e.Actor.Name, Did: did[e.Action()], Thing: display.Name("object", string(e.Kind)) + prepositions[e.Kind]}
 	if e.Label != e.Owner && !strings.HasPrefix(e.Label, e.Owner+"/") {
 		row.Of = e.Owner
 	}
@@ -240,10 +241,10 @@ func (r *auditRow) shorten() (size int, shortened bool) {
 
 // auditLabel returns the label of a field of the catalog.
 func auditLabel(field string) string {
-	return strings.TrimSuffix(page.Capital(strings.ReplaceAll(field, "_", " ")), " id")
+	return strings.TrimSuffix(display.Capital(strings.ReplaceAll(field, "_", " ")), " id")
 }
 
-// auditColumns are the columns of [page.DisplayName] for fields that hold codes.
+// auditColumns are the columns of [display.Name] for fields that hold codes.
 var auditColumns = map[catalog.Kind]map[string]string{
 	catalog.KindPackage: {"type": "package_type"}, catalog.KindDomain: {"state": "domain_state"}, catalog.KindNetwork: {"network_type": "network_type"},
 }
@@ -265,7 +266,7 @@ func auditValues(view *catalog.View, kind catalog.Kind, object string) map[strin
 			} else if u := view.User(text); u != nil && strings.HasSuffix(name, "_by") {
 				text = u.Name
 			} else if p := view.Package(text); p != nil && name == "package_id" {
-				text = page.PackageName(p)
+				text = display.PackageName(p)
 			}
 		case json.Unmarshal(raw, &list) == nil:
 			text = strings.Join(list, ", ")
@@ -276,9 +277,9 @@ func auditValues(view *catalog.View, kind catalog.Kind, object string) map[strin
 			}
 			text = strings.Join(lines, "\n")
 		default:
-			text = cmp.Or(page.YesOrNo[string(raw)], string(raw))
+			text = cmp.Or(display.YesOrNo[string(raw)], string(raw))
 		}
-		out[name] = page.DisplayName(auditColumns[kind][name], text)
+		out[name] = display.Name(auditColumns[kind][name], text)
 	}
 	return out
 }

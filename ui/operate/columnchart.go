@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/sql"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // columnChart is a bar chart of a query result, with one bar per row for the first number.
@@ -69,7 +69,7 @@ func newColumnChart(a *sql.Page) *columnChart {
 		Top:   strconv.FormatFloat(top, 'f', -1, 64), First: text(0), Last: text(len(a.Rows) - 1),
 	}
 	if top < 1<<53 && top == math.Trunc(top) {
-		c.Top = page.Number(int64(top))
+		c.Top = display.Number(int64(top))
 	}
 	step := 1000 / float64(len(values))
 	for i, v := range values {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -141,7 +142,7 @@ func newRegionRow(region ServiceRegion, now time.Time) regionRow {
 	}
 	row.Share = share(up, down)
 	if missing >= 5 { // shorter gaps are restarts
-		row.Gap = page.Duration(time.Duration(missing) * time.Minute)
+		row.Gap = display.Duration(time.Duration(missing) * time.Minute)
 	}
 	return row
 }
@@ -170,10 +171,10 @@ func (d ServiceDay) text(now time.Time) string {
 	}
 	text := share(d.Up, d.Down)
 	if d.Down > 0 {
-		text += ", " + page.Plural(int64(d.Down), "minute", "minutes") + " down"
+		text += ", " + display.Plural(int64(d.Down), "minute", "minutes") + " down"
 	}
 	if m := d.missing(now); m >= 5 {
-		text += ", " + page.Duration(time.Duration(m)*time.Minute) + " without data"
+		text += ", " + display.Duration(time.Duration(m)*time.Minute) + " without data"
 	}
 	return text
 }

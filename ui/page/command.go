@@ -9,6 +9,7 @@ import (
 
 	"github.com/yosida95/uritemplate/v3"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/latest"
 )
@@ -294,7 +295,7 @@ func example(route catalog.Route, given map[string]string) (path, note string) {
 		return route.IncomingPath, ""
 	}
 	if len(names) > 0 {
-		note = "Replace " + Enumerate(names, "and")
+		note = "Replace " + display.Enumerate(names, "and")
 	}
 	return path, note
 }

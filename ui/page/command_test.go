@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -136,7 +137,7 @@ func FuzzQuote(f *testing.F) {
 
 func TestPackagePath(t *testing.T) {
 	for _, name := range []string{"plain", "@acme/sdk", "a b", "50%", "a//b", "../x", "ü", "a?b#c"} {
-		path := PackagePath(&catalog.Package{Owner: "acme", Type: catalog.NPM, Name: name})
+		path := display.PackagePath(&catalog.Package{Owner: "acme", Type: catalog.NPM, Name: name})
 		if !strings.HasPrefix(path, "/packages/acme/npm/") || strings.ContainsAny(path, "?# ") {
 			t.Errorf("path of %q: %s", name, path)
 		}

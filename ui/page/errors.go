@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/node/access"
+	"github.com/tallygate/tallygate/cluster/access"
 )
 
 // Error is an error with a message for the user. err has details for the log.

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/tallygate/tallygate/node/access"
+	"github.com/tallygate/tallygate/cluster/access"
 )
 
 // MaxForm is the size limit of most forms in bytes.

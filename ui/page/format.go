@@ -12,117 +12,46 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
 // funcs are the functions of templates.
 var funcs = template.FuncMap{
-	"num":      Number,
-	"compact":  Compact,
+	"num":      display.Number,
+	"compact":  display.Compact,
 	"clock":    clock,
 	"stamp":    stamp,
 	"iso":      func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-	"span":     Duration,
+	"span":     display.Duration,
 	"date":     func(t time.Time) string { return t.Format("2 Jan 2006") },
 	"when":     func(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04") },
 	"moment":   func(t time.Time) string { return t.Format("2 Jan 15:04:05") },
-	"named":    func(column string, code any) string { return DisplayName(column, fmt.Sprint(code)) },
-	"typeName": TypeName,
-	"pkgPath":  PackagePath,
-	"pkgName":  PackageName,
-	"plural":   Plural,
+	"named":    func(column string, code any) string { return display.Name(column, fmt.Sprint(code)) },
+	"typeName": display.TypeName,
+	"pkgPath":  display.PackagePath,
+	"pkgName":  display.PackageName,
+	"plural":   display.Plural,
 	"lower":    strings.ToLower,
 	"json":     jsonText,
 	"inc":      func(i int) int { return i + 1 },
-	"capital":  Capital,
+	"capital":  display.Capital,
 	"ms":       milliseconds,
 	"offset":   offset,
 	"bytes":    size,
-	"num64":    func(n uint64) string { return Number(int64(min(n, math.MaxInt64))) },
-	"join":     func(s []string) string { return Enumerate(s, "and") },
-}
-
-// Number formats an integer with commas.
-func Number(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	sign := ""
-	if n < 0 {
-		sign, s = "−", s[1:]
-	}
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return sign + s
-}
-
-// Compact formats a number in at most five characters: 9,999, 12.3k, 2.21M. It rounds down, so
-// that a total never appears before it is reached.
-func Compact(n int64) string {
-	if n < 10_000 && n > -10_000 {
-		return Number(n)
-	}
-	v, unit := float64(n), ""
-	for _, u := range []string{"k", "M", "B", "T"} {
-		if v, unit = v/1000, u; math.Abs(v) < 1000 {
-			break
-		}
-	}
-	digits := 2
-	if a := math.Abs(v); a >= 100 {
-		digits = 0
-	} else if a >= 10 {
-		digits = 1
-	}
-	scale := math.Pow(10, float64(digits))
-	s := strconv.FormatFloat(math.Trunc(v*scale)/scale, 'f', digits, 64)
-	if strings.Contains(s, ".") {
-		s = strings.TrimRight(strings.TrimRight(s, "0"), ".")
-	}
-	return s + unit
+	"num64":    func(n uint64) string { return display.Number(int64(min(n, math.MaxInt64))) },
+	"join":     func(s []string) string { return display.Enumerate(s, "and") },
 }
 
 // clock returns the time of day of an event in UTC, stamp the full time.
 func clock(t time.Time) string { return t.UTC().Format("15:04:05") }
 func stamp(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04:05.000 UTC") }
 
-// Duration formats a duration with one unit.
-func Duration(d time.Duration) string {
-	switch {
-	case d < 10*time.Second:
-		return strconv.FormatFloat(d.Seconds(), 'f', 1, 64) + " s"
-	case d < 2*time.Minute:
-		return strconv.Itoa(int(d.Seconds())) + " s"
-	case d < 2*time.Hour:
-		return strconv.Itoa(int(d.Minutes())) + " min"
-	case d < 48*time.Hour:
-		return strconv.Itoa(int(d.Hours())) + " h"
-	default:
-		return strconv.Itoa(int(d.Hours()/24)) + " d"
-	}
-}
-
 // jsonText returns JSON for an attribute. htmx removes script elements from the HTML that it
 // loads, so data can't be in one.
 func jsonText(v any) (string, error) {
 	b, err := json.Marshal(v)
 	return string(b), err
-}
-
-// Enumerate joins words as in a sentence: "a, b or c".
-func Enumerate(words []string, last string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-	end := len(words) - 1
-	return strings.Join(words[:end], ", ") + " " + last + " " + words[end]
-}
-
-// Plural returns a count with its noun: "1 package", "2,000 packages".
-func Plural(n int64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return Number(n) + " " + many
 }
 
 // milliseconds formats a short duration, offset also adds the sign.
@@ -140,7 +69,7 @@ func offset(d time.Duration) string {
 		sign = "−"
 	}
 	if d = d.Abs(); d >= time.Second {
-		return sign + Duration(d)
+		return sign + display.Duration(d)
 	}
 	return sign + milliseconds(d)
 }
@@ -159,14 +88,6 @@ func size(n uint64) string {
 		digits = 1
 	}
 	return strconv.FormatFloat(v, 'f', digits, 64) + " " + unit
-}
-
-// Capital returns the text with a capital first letter, which must be ASCII.
-func Capital(s string) string {
-	if s == "" {
-		return s
-	}
-	return strings.ToUpper(s[:1]) + s[1:]
 }
 
 // SendFile sends a file. If writing fails after the first byte, it aborts the connection, so that a

@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 // Names of cookies.
@@ -246,12 +246,6 @@ func LocalPath(path string) string {
 	return path
 }
 
-// MaySee reports whether a user may see a package. Operators see all packages, others those for
-// which they have a role.
-func MaySee(cat *catalog.View, user *catalog.User, p *catalog.Package) bool {
-	return user.Operator || cat.PackageRole(user.ID, p) != ""
-}
-
 // OwnersOf returns the owners that a user can select: organizations, then the user. The first is
 // the default.
 func OwnersOf(cat *catalog.View, user *catalog.User) []string {
@@ -289,7 +283,7 @@ func Readable(s string) bool { return len(s) <= MaxValue && utf8.ValidString(s) 
 // VisiblePackage returns a package if the user may see it.
 func VisiblePackage(cat *catalog.View, user *catalog.User, id string) (*catalog.Package, error) {
 	p := cat.Package(id)
-	if p == nil || !MaySee(cat, user, p) {
+	if p == nil || !cat.MaySee(user, p) {
 		return nil, ErrNotFound
 	}
 	return p, nil

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 // Options are what all pages use. Public pages need only Logger.

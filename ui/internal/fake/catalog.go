@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 )
 
 // Users of the sample. Organizer is an admin of "orbit", the owner of "comet" and a member of

@@ -16,8 +16,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access"
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/internal/fake"

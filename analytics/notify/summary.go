@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // Summary has the numbers of a week or month.
@@ -133,7 +133,7 @@ func counted(n int64, measure string) string {
 	if n == 0 {
 		return "No " + measure
 	}
-	return page.Plural(n, strings.TrimSuffix(measure, "s"), measure)
+	return display.Plural(n, strings.TrimSuffix(measure, "s"), measure)
 }
 
 // table returns rows as the last paragraph of a text, or "" if there are none.
@@ -143,7 +143,7 @@ func table(heading string, rows []Count) string {
 	}
 	text := "\n\n" + heading + ":"
 	for _, row := range rows {
-		text += "\n" + row.Name + ": " + page.Number(row.Count)
+		text += "\n" + row.Name + ": " + display.Number(row.Count)
 	}
 	return text
 }
@@ -156,15 +156,15 @@ func change(now, before int64, than string) string {
 	case before == 0:
 		return ", after none in " + than
 	case percent == "0%":
-		return ", about as in " + than + " (" + page.Number(before) + ")"
+		return ", about as in " + than + " (" + display.Number(before) + ")"
 	case now > before:
-		return ", " + percent + " more than in " + than + " (" + page.Number(before) + ")"
+		return ", " + percent + " more than in " + than + " (" + display.Number(before) + ")"
 	default:
-		return ", " + percent + " fewer than in " + than + " (" + page.Number(before) + ")"
+		return ", " + percent + " fewer than in " + than + " (" + display.Number(before) + ")"
 	}
 }
 
 // percentage returns the difference of two counts as a percentage of the earlier one.
 func percentage(now, before int64) string {
-	return page.Number(int64(math.Round(100*math.Abs(float64(now-before))/float64(max(before, 1))))) + "%"
+	return display.Number(int64(math.Round(100*math.Abs(float64(now-before))/float64(max(before, 1))))) + "%"
 }

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // Channel is how messages reach their recipient.
@@ -144,10 +144,10 @@ func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
 	}
 	if sub.PackageID != "" {
 		p := view.Package(sub.PackageID)
-		if p == nil || !page.MaySee(view, user, p) {
+		if p == nil || !view.MaySee(user, p) {
 			return subject{}, false
 		}
-		return subject{name: page.PackageName(p), owner: p.Owner, packageID: p.ID, path: page.PackagePath(p), events: p.Type == catalog.Event}, true
+		return subject{name: display.PackageName(p), owner: p.Owner, packageID: p.ID, path: display.PackagePath(p), events: p.Type == catalog.Event}, true
 	}
 	if sub.SegmentID != "" {
 		segment := view.Segment(sub.SegmentID)

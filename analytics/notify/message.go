@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // Kind is a kind of message.
@@ -73,7 +73,7 @@ func (s *Service) failure(kind Kind, about subject, f Failure) Message {
 	m := newMessage(kind, about, s.opts.Now())
 	m.Title, m.Text = about.name+": "+f.Title, f.Detail
 	if kind == DomainFailure {
-		m.Domain, m.Path = f.Origin, page.URL("/domains", [][2]string{{"owner", about.owner}})
+		m.Domain, m.Path = f.Origin, display.URL("/domains", [][2]string{{"owner", about.owner}})
 	} else {
 		m.Origin = f.Origin
 	}

@@ -20,8 +20,8 @@ import (
 	"go.uber.org/goleak"
 	"golang.org/x/oauth2"
 
+	"github.com/tallygate/tallygate/cluster/access/providertest"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/access/providertest"
 )
 
 // identityProvider is a test provider for a [Control].

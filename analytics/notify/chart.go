@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/ui/page"
+	"github.com/tallygate/tallygate/analytics/display"
 )
 
 // summaryMail is a summary as HTML. Mail programs block pictures and ignore most styles, so the
@@ -68,9 +68,9 @@ func summaryHTML(m Message, details, unsubscribe string) (string, error) {
 		}
 		b := bar{Day: at.Format("2"), Height: max(1, int(barHeight*d.Count/highest.Count))}
 		if week {
-			b.Label, b.Day = page.Compact(d.Count), at.Format("Mon 2")
+			b.Label, b.Day = display.Compact(d.Count), at.Format("Mon 2")
 		} else if d == highest {
-			data.Highest = page.Number(d.Count) + " on " + at.Format("2 January")
+			data.Highest = display.Number(d.Count) + " on " + at.Format("2 January")
 		}
 		data.Bars = append(data.Bars, b)
 	}

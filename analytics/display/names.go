@@ -1,4 +1,4 @@
-package page
+package display
 
 import (
 	"cmp"
@@ -10,7 +10,7 @@ import (
 )
 
 // vocabulary has the words that people read for codes, by the column that holds the codes: a
-// dimension of reports, a column of events or a field of the catalog. [DisplayName] also
+// dimension of reports, a column of events or a field of the catalog. [Name] also
 // knows countries.
 var vocabulary = map[string]map[string]string{
 	"type": {
@@ -68,9 +68,9 @@ var vocabulary = map[string]map[string]string{
 // YesOrNo has the words for true and false.
 var YesOrNo = map[string]string{"true": "yes", "false": "no"}
 
-// DisplayName returns what people read for a code of a column. Codes without another name
+// Name returns what people read for a code of a column. Codes without another name
 // are returned unchanged.
-func DisplayName(column, code string) string {
+func Name(column, code string) string {
 	if column == "country" {
 		return cmp.Or(catalog.CountryNames()[code], code)
 	}
@@ -122,7 +122,7 @@ var TypeHints = map[catalog.PackageType]string{
 }
 
 // TypeName returns the name of a package type.
-func TypeName(t catalog.PackageType) string { return DisplayName("package_type", string(t)) }
+func TypeName(t catalog.PackageType) string { return Name("package_type", string(t)) }
 
 // PackageTypes are in the order of menus.
 var PackageTypes = []catalog.PackageType{

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // Unusual has the downloads of a day with many more or fewer than usual.
@@ -113,7 +113,7 @@ func (s *Service) explainDifference(ctx context.Context, about subject, at time.
 			if moved := c.Count - c.Before; c.Key == "" || c.Key == report.Others || movedAtLeast*moved/difference < 1 {
 				continue
 			}
-			name := page.DisplayName(string(by), cmp.Or(c.Label, c.Key))
+			name := display.Name(string(by), cmp.Or(c.Label, c.Key))
 			if by == report.ByVersion || by == report.ByClient {
 				name = string(by) + " " + name
 			}
@@ -137,12 +137,12 @@ func (s *Service) unusual(about subject, at time.Time, u *Unusual) Message {
 	default:
 		m.Title = about.name + ": " + percentage(u.Count, u.Usual) + " fewer " + u.Measure + " than usual"
 	}
-	m.Text = fmt.Sprintf("%s on %s. Usual on a %s: %s.", counted(u.Count, u.Measure), at.Format("Monday, 2 January 2006"), at.Weekday(), page.Number(u.Usual))
+	m.Text = fmt.Sprintf("%s on %s. Usual on a %s: %s.", counted(u.Count, u.Measure), at.Format("Monday, 2 January 2006"), at.Weekday(), display.Number(u.Usual))
 	for i, moved := range u.Moved {
 		if i == 0 {
 			m.Text += "\n\nChanged most since the week before:"
 		}
-		m.Text += "\n" + moved.Name + ": " + page.Number(moved.Count) + " instead of " + page.Number(moved.Previous)
+		m.Text += "\n" + moved.Name + ": " + display.Number(moved.Count) + " instead of " + display.Number(moved.Previous)
 	}
 	return m
 }
@@ -190,17 +190,17 @@ func (s *Service) newCompanies(about subject, list []Count) Message {
 	m.Companies = list
 	m.Title = about.name + ": first downloads by " + list[0].Name
 	if more := len(list) - 1; more > 0 {
-		m.Title += " and " + page.Plural(int64(more), "other company", "other companies")
+		m.Title += " and " + display.Plural(int64(more), "other company", "other companies")
 	}
 	for i, c := range list {
 		if i == companiesShown {
-			m.Text += "\nand " + page.Number(int64(len(list)-i)) + " more"
+			m.Text += "\nand " + display.Number(int64(len(list)-i)) + " more"
 			break
 		}
 		if i > 0 {
 			m.Text += "\n"
 		}
-		m.Text += c.Name + ": " + page.Number(c.Count)
+		m.Text += c.Name + ": " + display.Number(c.Count)
 	}
 	return m
 }

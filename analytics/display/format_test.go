@@ -1,4 +1,4 @@
-package page
+package display
 
 import (
 	"testing"
@@ -42,7 +42,7 @@ func TestDuration(t *testing.T) {
 
 func TestCountryNames(t *testing.T) {
 	for code, want := range map[string]string{"DE": "Germany", "CI": "Côte d’Ivoire", "HK": "Hong Kong", "ZZ": "ZZ", "": ""} {
-		if got := DisplayName("country", code); got != want {
+		if got := Name("country", code); got != want {
 			t.Errorf("%q: %q, want %q", code, got, want)
 		}
 	}

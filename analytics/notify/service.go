@@ -18,7 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/trust"
+	"github.com/tallygate/tallygate/cluster/trust"
 )
 
 // Options are what the service uses.

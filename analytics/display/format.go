@@ -1,0 +1,90 @@
+// Package display words numbers, durations, codes and the addresses of pages for people. Pages and
+// notifications use it, so that both say the same.
+package display
+
+import (
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Number formats an integer with commas.
+func Number(n int64) string {
+	s := strconv.FormatInt(n, 10)
+	sign := ""
+	if n < 0 {
+		sign, s = "−", s[1:]
+	}
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return sign + s
+}
+
+// Compact formats a number in at most five characters: 9,999, 12.3k, 2.21M. It rounds down, so
+// that a total never appears before it is reached.
+func Compact(n int64) string {
+	if n < 10_000 && n > -10_000 {
+		return Number(n)
+	}
+	v, unit := float64(n), ""
+	for _, u := range []string{"k", "M", "B", "T"} {
+		if v, unit = v/1000, u; math.Abs(v) < 1000 {
+			break
+		}
+	}
+	digits := 2
+	if a := math.Abs(v); a >= 100 {
+		digits = 0
+	} else if a >= 10 {
+		digits = 1
+	}
+	scale := math.Pow(10, float64(digits))
+	s := strconv.FormatFloat(math.Trunc(v*scale)/scale, 'f', digits, 64)
+	if strings.Contains(s, ".") {
+		s = strings.TrimRight(strings.TrimRight(s, "0"), ".")
+	}
+	return s + unit
+}
+
+// Duration formats a duration with one unit.
+func Duration(d time.Duration) string {
+	switch {
+	case d < 10*time.Second:
+		return strconv.FormatFloat(d.Seconds(), 'f', 1, 64) + " s"
+	case d < 2*time.Minute:
+		return strconv.Itoa(int(d.Seconds())) + " s"
+	case d < 2*time.Hour:
+		return strconv.Itoa(int(d.Minutes())) + " min"
+	case d < 48*time.Hour:
+		return strconv.Itoa(int(d.Hours())) + " h"
+	default:
+		return strconv.Itoa(int(d.Hours()/24)) + " d"
+	}
+}
+
+// Enumerate joins words as in a sentence: "a, b or c".
+func Enumerate(words []string, last string) string {
+	if len(words) < 2 {
+		return strings.Join(words, "")
+	}
+	end := len(words) - 1
+	return strings.Join(words[:end], ", ") + " " + last + " " + words[end]
+}
+
+// Plural returns a count with its noun: "1 package", "2,000 packages".
+func Plural(n int64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return Number(n) + " " + many
+}
+
+// Capital returns the text with a capital first letter, which must be ASCII.
+func Capital(s string) string {
+	if s == "" {
+		return s
+	}
+	return strings.ToUpper(s[:1]) + s[1:]
+}
