@@ -494,7 +494,7 @@ func BenchmarkStoreToRow(b *testing.B) {
 				PackageType: "file", Domain: "acme.gateway.localhost", Path: fmt.Sprintf("/files/1.%d.%d/linux/rocket-skates.tar.gz", i%50, j%7),
 				Version: fmt.Sprintf("1.%d.%d", i%50, j%7), Platform: "linux", Arch: "amd64", Client: "curl", ClientVersion: "8.5.0",
 				UserAgent: "curl/8.5.0", Variables: []event.Variable{{Name: "platform", Value: "linux"}, {Name: "version", Value: "1.2.3"}},
-				OriginID: [16]byte{1, byte(i), byte(j)}, EndpointID: [16]byte{2, byte(i), byte(j)}, Country: "DE", Countable: true, Status: 302,
+				SourceID: [16]byte{1, byte(i), byte(j)}, EndpointID: [16]byte{2, byte(i), byte(j)}, Country: "DE", Countable: true, Status: 302,
 			}
 		}
 		return list

@@ -323,7 +323,7 @@ func mixed(dice *mathrand.Rand, n int) []*event.Event {
 	for range n {
 		e := &event.Event{
 			ID: event.NewID(now), Time: now.Add(-time.Duration(dice.IntN(120)) * time.Second), Type: event.ManifestFetch,
-			Owner: "acme", PackageID: "p1", Package: "rocket", OriginID: [16]byte{byte(1 + dice.IntN(5))}, Countable: true, Status: 200,
+			Owner: "acme", PackageID: "p1", Package: "rocket", SourceID: [16]byte{byte(1 + dice.IntN(5))}, Countable: true, Status: 200,
 		}
 		if dice.IntN(10) == 0 {
 			e.Time = e.Time.Add(-10 * time.Minute)
@@ -527,29 +527,29 @@ func TestStoresWithMissingFilesAreCopied(t *testing.T) {
 func TestNodesShareTheSalt(t *testing.T) {
 	c := newCluster(t, "a", "b", "x")
 	a, b := c.start("a", false), c.start("b", false)
-	origin := func(n *node) [16]byte {
+	sourceID := func(n *node) [16]byte {
 		e := &event.Event{}
 		n.Enricher().Enrich(e, event.Source{Addr: netip.MustParseAddr("192.0.2.1")})
-		return e.OriginID
+		return e.SourceID
 	}
 	until(t, "two of three voters have agreed on a salt", func() bool {
 		return !a.Status(t.Context()).Salt.Local && !b.Status(t.Context()).Salt.Local
 	})
-	if origin(a) != origin(b) {
+	if sourceID(a) != sourceID(b) {
 		t.Error("two voters use different salts")
 	}
 	c.mu.Lock()
 	c.cut["g"] = true
 	c.mu.Unlock()
 	gateway := c.start("g", false)
-	if !gateway.Status(t.Context()).Salt.Local || origin(gateway) == origin(a) {
+	if !gateway.Status(t.Context()).Salt.Local || sourceID(gateway) == sourceID(a) {
 		t.Error("an unreachable node doesn't use a salt of its own")
 	}
 	c.mu.Lock()
 	c.cut["g"] = false
 	c.mu.Unlock()
 	until(t, "the node uses the cluster's salt", func() bool { return !gateway.Status(t.Context()).Salt.Local })
-	if origin(gateway) != origin(a) {
+	if sourceID(gateway) != sourceID(a) {
 		t.Error("the node uses another salt than the cluster")
 	}
 }

@@ -136,7 +136,7 @@ func runMember(root, id string) {
 				for range 1 + rand.IntN(3) {
 					e := &event.Event{
 						ID: event.NewID(time.Now()), Time: time.Now(), Type: event.ManifestFetch, Countable: true,
-						PackageID: "p", OriginID: [16]byte{byte(1 + rand.IntN(20))},
+						PackageID: "p", SourceID: [16]byte{byte(1 + rand.IntN(20))},
 					}
 					events = append(events, e)
 					ids += event.FormatID(e.ID) + "\n"

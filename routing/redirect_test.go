@@ -222,7 +222,7 @@ type origin struct{}
 
 func (origin) Enrich(e *event.Event, _ routing.Source) {
 	sum := sha256.Sum256([]byte(e.UserAgent))
-	e.EndpointID, e.OriginID = [16]byte{1}, [16]byte(sum[:])
+	e.EndpointID, e.SourceID = [16]byte{1}, [16]byte(sum[:])
 }
 
 func TestOneInstallationIsOneDownload(t *testing.T) {

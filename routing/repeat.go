@@ -70,7 +70,7 @@ func newRepeats() *repeats {
 // update returns the event of the file before, which no longer counts. It must be recorded again, and replaces
 // the first one by its unique ID.
 func (r *repeats) update(e *event.Event, file string) (before *event.Event) {
-	if e.Type != event.BinaryDownload || !e.Countable || e.OriginID == [16]byte{} {
+	if e.Type != event.BinaryDownload || !e.Countable || e.SourceID == [16]byte{} {
 		return nil
 	}
 	part := difference.MatchString(file)
@@ -85,7 +85,7 @@ func (r *repeats) update(e *event.Event, file string) (before *event.Event) {
 	}
 	var h maphash.Hash
 	h.SetSeed(r.seed)
-	h.Write(e.OriginID[:])                                                                  //nolint:errcheck // never fails
+	h.Write(e.SourceID[:])                                                                  //nolint:errcheck // never fails
 	h.WriteString(e.PackageID + "\n" + e.UserAgent + "\n" + strings.TrimRight(name, "-_.")) //nolint:errcheck // never fails
 	key := h.Sum64()
 	last, ok := r.updates.Get(key)
@@ -122,7 +122,7 @@ func (r *repeats) fold(e *event.Event, h http.Header, file, query string) (start
 		}
 		return false
 	}
-	if e.OriginID == [16]byte{} {
+	if e.SourceID == [16]byte{} {
 		return false
 	}
 	ranges := first(h["Range"])
@@ -160,12 +160,12 @@ func (r *repeats) fold(e *event.Event, h http.Header, file, query string) (start
 	return false
 }
 
-// key identifies what the origin of e requested from its package.
+// key identifies what the source of e requested from its package.
 func (r *repeats) key(e *event.Event, what ...string) uint64 {
-	return r.keyAt(e.OriginID, e, what...)
+	return r.keyAt(e.SourceID, e, what...)
 }
 
-// keyAt is like [repeats.key] for any pseudonym. The programs of a machine have different origins, but one endpoint.
+// keyAt is like [repeats.key] for any pseudonym. The programs of a machine have different sources, but one endpoint.
 func (r *repeats) keyAt(who [16]byte, e *event.Event, what ...string) uint64 {
 	var h maphash.Hash
 	h.SetSeed(r.seed)

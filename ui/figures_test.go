@@ -173,7 +173,7 @@ func TestSharedPagesOmitEmptyCards(t *testing.T) {
 	s := open(t, func(o *fake.World) {
 		reports := fake.SampleReports()
 		reports.OnTotals = func(context.Context, report.Query) (report.Totals, error) {
-			return report.Totals{Downloads: 3, UniqueOrigins: 2}, nil
+			return report.Totals{Downloads: 3, UniqueSources: 2}, nil
 		}
 		o.Figures.Reports = reports
 	})
@@ -349,7 +349,7 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 				if q.From.Before(begins) {
 					return report.Totals{}, gone
 				}
-				return report.Totals{Downloads: 12, UniqueOrigins: report.Unknown}, nil
+				return report.Totals{Downloads: 12, UniqueSources: report.Unknown}, nil
 			},
 			OnSeries: func(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
 				if q.From.Before(begins) {

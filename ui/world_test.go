@@ -348,7 +348,7 @@ func bare(o *fake.World) {
 func single(o *fake.World) {
 	o.Figures.Reports = &fake.Reports{
 		OnTotals: func(context.Context, report.Query) (report.Totals, error) {
-			return report.Totals{Downloads: 1, UniqueOrigins: 1}, nil
+			return report.Totals{Downloads: 1, UniqueSources: 1}, nil
 		},
 		OnSeries: func(_ context.Context, q report.Query, _ report.Bucket) ([]report.Point, error) {
 			return []report.Point{{Time: q.From, Count: 1}}, nil

@@ -57,7 +57,7 @@ func New(salts *Salts, networks Networks) *Enricher {
 	return &Enricher{salts: salts, networks: networks}
 }
 
-// Enrich sets OriginID, EndpointID, and the fields derived from location and network. Without a
+// Enrich sets SourceID, EndpointID, and the fields derived from location and network. Without a
 // valid address they stay unknown. It removes variables that contain the address. It uses the current month's salt, even for past events,
 // because older salts no longer exist.
 func (n *Enricher) Enrich(e *event.Event, src event.Source) {
@@ -73,9 +73,9 @@ func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	h := key.hashes.Get().(*hasher)
 	e.EndpointID = h.sum(appendEndpoint(append(h.data[:0], 'e'), addr))
 	if e.Type == event.UpdateCheck {
-		e.OriginID = h.sum(appendInstallation(append(h.data[:0], 'i'), addr, e))
+		e.SourceID = h.sum(appendInstallation(append(h.data[:0], 'i'), addr, e))
 	} else {
-		e.OriginID = h.sum(appendOrigin(append(h.data[:0], 'o'), addr, e, src))
+		e.SourceID = h.sum(appendSource(append(h.data[:0], 'o'), addr, e, src))
 	}
 	key.hashes.Put(h)
 	var found geo.Result
@@ -152,7 +152,7 @@ func appendEndpoint(b []byte, addr netip.Addr) []byte {
 	return append(b, a[:8]...)
 }
 
-func appendOrigin(b []byte, addr netip.Addr, e *event.Event, src event.Source) []byte {
+func appendSource(b []byte, addr netip.Addr, e *event.Event, src event.Source) []byte {
 	a := addr.As16()
 	b = append(b, a[:]...)
 	for i, name := range identifyingHeaders {

@@ -66,16 +66,16 @@ func source(addr string, headers ...string) event.Source {
 // sum hashes a fixed value, so that tests can compare keys.
 func sum(k *key) [16]byte { return k.hashes.New().(*hasher).sum([]byte("x")) }
 
-func TestOriginAndEndpointIDs(t *testing.T) {
+func TestSourceAndEndpointIDs(t *testing.T) {
 	n := enricher(t)
-	ids := func(src event.Source) (origin, endpoint [16]byte) {
+	ids := func(src event.Source) (sourceID, endpoint [16]byte) {
 		e := &event.Event{}
 		n.Enrich(e, src)
-		return e.OriginID, e.EndpointID
+		return e.SourceID, e.EndpointID
 	}
 	tests := map[string]struct {
 		a, b                     event.Source
-		sameOrigin, sameEndpoint bool
+		sameSource, sameEndpoint bool
 	}{
 		"the same request twice":                       {source("192.0.2.1", "User-Agent", "curl/8"), source("192.0.2.1", "User-Agent", "curl/8"), true, true},
 		"another address":                              {source("192.0.2.1"), source("192.0.2.2"), false, false},
@@ -91,23 +91,23 @@ func TestOriginAndEndpointIDs(t *testing.T) {
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			originA, endpointA := ids(test.a)
-			originB, endpointB := ids(test.b)
-			if (originA == originB) != test.sameOrigin || (endpointA == endpointB) != test.sameEndpoint {
-				t.Errorf("origin %x and %x, endpoint %x and %x", originA, originB, endpointA, endpointB)
+			sourceA, endpointA := ids(test.a)
+			sourceB, endpointB := ids(test.b)
+			if (sourceA == sourceB) != test.sameSource || (endpointA == endpointB) != test.sameEndpoint {
+				t.Errorf("source %x and %x, endpoint %x and %x", sourceA, sourceB, endpointA, endpointB)
 			}
-			if originA == endpointA || originA == [16]byte{} {
-				t.Errorf("origin %x, endpoint %x", originA, endpointA)
+			if sourceA == endpointA || sourceA == [16]byte{} {
+				t.Errorf("source %x, endpoint %x", sourceA, endpointA)
 			}
 		})
 	}
-	if origin, endpoint := ids(source("")); origin != [16]byte{} || endpoint != [16]byte{} {
+	if sourceID, endpoint := ids(source("")); sourceID != [16]byte{} || endpoint != [16]byte{} {
 		t.Error("IDs without an address")
 	}
 	imported := &event.Event{UserAgent: "curl/8"}
 	n.Enrich(imported, event.Source{Addr: netip.MustParseAddr("192.0.2.1")})
-	if origin, _ := ids(source("192.0.2.1", "User-Agent", "curl/8")); imported.OriginID != origin {
-		t.Error("an import from the same client has another origin ID")
+	if sourceID, _ := ids(source("192.0.2.1", "User-Agent", "curl/8")); imported.SourceID != sourceID {
+		t.Error("an import from the same client has another source ID")
 	}
 }
 
@@ -116,7 +116,7 @@ func TestInstallationsKeepTheirIDAfterAnUpdate(t *testing.T) {
 	id := func(address, agent string) [16]byte {
 		e := &event.Event{Type: event.UpdateCheck, UserAgent: agent}
 		n.Enrich(e, source(address, "User-Agent", agent))
-		return e.OriginID
+		return e.SourceID
 	}
 	first := id("2001:db8::1", "rocket/1.1 (linux) lib/2")
 	for _, tt := range []struct {

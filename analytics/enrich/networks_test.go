@@ -108,7 +108,7 @@ func TestEnrichWithDatabasesAndOperatorNetworks(t *testing.T) {
 			n.SetNetworks(slices.Values(tt.known))
 			var e event.Event
 			n.Enrich(&e, event.Source{Addr: netip.MustParseAddr("198.51.100.7")})
-			e.OriginID, e.EndpointID = [16]byte{}, [16]byte{}
+			e.SourceID, e.EndpointID = [16]byte{}, [16]byte{}
 			if got, want := lookupFields(&e), lookupFields(&tt.want); got != want {
 				t.Errorf("got  %+v\nwant %+v", got, want)
 			}

@@ -78,7 +78,7 @@ type Aggregate struct {
 	Domain        string `json:"domain,omitempty"`
 	Referer       string `json:"referer,omitempty"`
 
-	// Unique is the number of unique origins. Pseudonyms change each month, so an origin counts
+	// Unique is the number of unique sources. Pseudonyms change each month, so a source counts
 	// once for each month in the period. -1 means unknown, because some events have expired.
 	Unique int64 `json:"total_unique"`
 	Total  int64 `json:"total"`
@@ -222,9 +222,9 @@ func (x *export) aggregate(ctx context.Context, enc *json.Encoder, r Rollup, b B
 }
 
 // For days that are older than the retention, only the daily rollups are left: see package report.
-// They have totals by one dimension, and unique origins only by package.
+// They have totals by one dimension, and unique sources only by package.
 
-// unknown replaces unique origins that are not in the daily totals.
+// unknown replaces unique sources that are not in the daily totals.
 const unknown = report.Unknown
 
 // summarized selects the days of which only rollups are left.
@@ -289,7 +289,7 @@ type bucket struct {
 	packageID string
 }
 
-// uniques counts the unique origins of each package and bucket of a unit that has expired
+// uniques counts the unique sources of each package and bucket of a unit that has expired
 // days.
 func (x *export) uniques(ctx context.Context, unit string) (map[bucket]int64, error) {
 	merged := map[bucket]*report.Uniques{}

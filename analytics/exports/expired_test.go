@@ -26,7 +26,7 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 	var events []*event.Event
 	for i := range 200 {
 		e := download(first.Add(time.Duration(i)*107*time.Minute), "acme", fmt.Sprintf("p%d", i%2))
-		e.Version, e.Country, e.OriginID = fmt.Sprintf("1.%d", i%3), []string{"DE", ""}[i%2], [16]byte{byte(i % 50), 1}
+		e.Version, e.Country, e.SourceID = fmt.Sprintf("1.%d", i%3), []string{"DE", ""}[i%2], [16]byte{byte(i % 50), 1}
 		if i%5 == 0 {
 			e.NetworkType, e.Company, e.CompanyDomain = "business", "Widgets", "widgets.com"
 		}

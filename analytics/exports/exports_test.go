@@ -65,7 +65,7 @@ func write(t *testing.T, e *Exporter, q Query) string {
 func download(at time.Time, owner, pkg string) *event.Event {
 	return &event.Event{
 		ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: owner, PackageID: pkg, Package: "name of " + pkg,
-		PackageType: "file", OriginID: [16]byte{1, byte(at.Second())}, EndpointID: [16]byte{2}, Countable: true, Status: 302,
+		PackageType: "file", SourceID: [16]byte{1, byte(at.Second())}, EndpointID: [16]byte{2}, Countable: true, Status: 302,
 	}
 }
 
@@ -96,7 +96,7 @@ func TestEventColumns(t *testing.T) {
 		strings.Split(EventHeader(), ","),
 		{
 			event.FormatID(e.ID), "binary-download", "p1", "", "1.0", "2026-11-20 01:30:00.123456", "https://acme.com/?a=1,2", "curl \"8\"\nx", "linux",
-			`{"a":"x\"y","b":""}`, event.FormatID(e.OriginID), "48.1", "11.5", "DE", "München", "", "business", "Widgets", "widgets.com",
+			`{"a":"x\"y","b":""}`, event.FormatID(e.SourceID), "48.1", "11.5", "DE", "München", "", "business", "Widgets", "widgets.com",
 			"false", "0.9", event.FormatID(e.EndpointID), "BY", "false",
 		},
 		{event.FormatID(minimal.ID), "pixel-fetch", "", "x1", "", "2026-11-20 02:00:00.000000", "", "", "", "{}", "", "", "", "", "", "", "", "", "", "false", "", "", "", "false"},
@@ -235,7 +235,7 @@ func TestParquet(t *testing.T) {
 func TestAggregatesCountLikeReports(t *testing.T) {
 	at := func(h int) time.Time { return day.Add(time.Duration(h) * time.Hour) }
 	events := []*event.Event{download(at(1), "acme", "p1"), download(at(2), "acme", "p1"), download(at(30), "acme", "p1"), download(at(3), "acme", "p2")}
-	events[2].OriginID = [16]byte{9} // the others have the same origin
+	events[2].SourceID = [16]byte{9} // the others have the same source
 	events[0].Country, events[0].Variables = "DE", []event.Variable{{Name: "os", Value: "x"}}
 	events[1].NetworkType, events[1].Company, events[1].CompanyDomain = "business", "Widgets", "widgets.com"
 	for _, change := range []func(*event.Event){

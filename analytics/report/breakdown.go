@@ -18,7 +18,7 @@ type Part struct {
 	Downloads int64 `json:"downloads"`
 	Views     int64 `json:"views"`
 	Events    int64 `json:"events"`   // collected events
-	Unique    int64 `json:"unique"`   // unique origins; -1: not counted, since the period is too long or has no start
+	Unique    int64 `json:"unique"`   // unique sources; -1: not counted, since the period is too long or has no start
 	Packages  int64 `json:"packages"` // different packages
 
 	// First and Last are the days (UTC) of the first and last counted event.
@@ -27,7 +27,7 @@ type Part struct {
 }
 
 // Breakdown returns at most limit values of a dimension with the highest counts of the query's
-// measure, highest first, each with all counts. It returns ErrQuery for unique origins.
+// measure, highest first, each with all counts. It returns ErrQuery for unique sources.
 func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int) ([]Part, error) {
 	q.names = r.names(ctx)
 	measure, ok := measures[q.Measure]
@@ -98,7 +98,7 @@ type Coverage struct {
 	Unknown int64 `json:"unknown"` // from unknown networks
 }
 
-// Coverage returns the counts with and without a company. It returns ErrQuery for unique origins.
+// Coverage returns the counts with and without a company. It returns ErrQuery for unique sources.
 func (r *Reader) Coverage(ctx context.Context, q Query) (c Coverage, err error) {
 	q.names = r.names(ctx)
 	measure, ok := measures[q.Measure]
@@ -142,7 +142,7 @@ type ValueSeries struct {
 
 // Stack divides a series by a dimension. It returns at most limit values with the highest counts in
 // the whole period, highest first, each with a count for every bucket of [Reader.Series]. It
-// returns ErrQuery for unique origins, and for a period without an end.
+// returns ErrQuery for unique sources, and for a period without an end.
 func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, limit int) ([]ValueSeries, error) {
 	q.names = r.names(ctx)
 	measure, ok := measures[q.Measure]

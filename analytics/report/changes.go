@@ -31,7 +31,7 @@ const maxMoved = 10
 
 // Changes returns for each dimension the same rows as [Reader.Top], compared with the earlier
 // period [from, to). Several dimensions take hardly longer than one. It can't compare unique
-// origins or the names of variables: that is an ErrQuery.
+// sources or the names of variables: that is an ErrQuery.
 func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []Dimension, limit int) (map[Dimension]Changes, error) {
 	q.names = r.names(ctx)
 	if measure, ok := measures[q.Measure]; !ok || measure.rolled == "" || slices.Contains(by, ByVariable) {
@@ -109,8 +109,8 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
 		var d Dimension
 		var c Change
-		var origins int64
-		err := rows.Scan(&d, &c.Key, &c.Label, &c.Count, &c.Before, &origins, &all)
+		var sources int64
+		err := rows.Scan(&d, &c.Key, &c.Label, &c.Count, &c.Before, &sources, &all)
 		c.Row = c.named(d, p.filter.names)
 		c.Unique = Unknown
 		list := out[d]
@@ -119,7 +119,7 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 		} else if c.Count != c.Before {
 			list.Moved = append(list.Moved, c)
 		}
-		c.Unique = origins
+		c.Unique = sources
 		if len(list.Rows) < limit && c.Count > 0 {
 			list.Rows = append(list.Rows, c)
 		}

@@ -67,7 +67,7 @@ func TestChangesMatchTheListsOfBothPeriods(t *testing.T) {
 			}
 		})
 	}
-	if _, err := rolled.Changes(t.Context(), report.Query{Measure: report.UniqueOrigins}, day(1), day(2), []report.Dimension{report.ByVersion}, 2); !errors.Is(err, report.ErrQuery) {
-		t.Errorf("changes of unique origins: %v", err)
+	if _, err := rolled.Changes(t.Context(), report.Query{Measure: report.UniqueSources}, day(1), day(2), []report.Dimension{report.ByVersion}, 2); !errors.Is(err, report.ErrQuery) {
+		t.Errorf("changes of unique sources: %v", err)
 	}
 }

@@ -29,10 +29,10 @@ const (
 	isDownload = `(counted AND pixel_id IS NULL AND type NOT IN ('pixel-fetch', 'event') AND package_type IS DISTINCT FROM 'event')`
 )
 
-// The counts of rows. Pseudonyms of origins change each month, so over several months, an origin
+// The counts of rows. Pseudonyms of sources change each month, so over several months, a source
 // counts once in each.
 const (
-	uniqueOrigins   = `count(DISTINCT origin_id)`
+	uniqueSources   = `count(DISTINCT origin_id)`
 	uniqueEndpoints = `count(DISTINCT endpoint_id)`
 	companies       = `count(DISTINCT company)`
 )
@@ -44,7 +44,7 @@ var measures = map[Measure]struct{ rows, figure, rolled string }{
 	Downloads:     {isDownload, "count(*)", "downloads"},
 	Views:         {isView, "count(*)", "views"},
 	Events:        {isCollected, "count(*)", "events"},
-	UniqueOrigins: {"counted", uniqueOrigins, ""},
+	UniqueSources: {"counted", uniqueSources, ""},
 }
 
 // columns are the columns by which dimensions group and filter.

@@ -24,7 +24,7 @@ func TestStack(t *testing.T) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 	for name, bad := range map[string]report.Query{
-		"unique origins": {From: q.From, To: q.To, Measure: report.UniqueOrigins},
+		"unique sources": {From: q.From, To: q.To, Measure: report.UniqueSources},
 		"no end":         {From: q.From},
 	} {
 		if _, err := r.Stack(t.Context(), bad, report.Day, report.ByVersion, 2); !errors.Is(err, report.ErrQuery) {
@@ -106,7 +106,7 @@ func TestEventsReturnAllColumns(t *testing.T) {
 func TestTopByVariableName(t *testing.T) {
 	with := func(names ...string) *event.Event {
 		return served(event.BinaryDownload, func(e *event.Event) {
-			e.OriginID = [16]byte{1}
+			e.SourceID = [16]byte{1}
 			for _, name := range names {
 				e.Variables = append(e.Variables, event.Variable{Name: name, Value: "x"})
 			}

@@ -12,7 +12,7 @@ import (
 )
 
 // eventColumns are the columns of the view events with which single events are shown and
-// exported. They don't include an origin's pseudonym, which isn't needed to read a row; SQL has
+// exported. They don't include a source's pseudonym, which isn't needed to read a row; SQL has
 // it.
 var eventColumns = []string{
 	"time", "type", "owner", "package", "package_type", "package_id", "pixel", "version", "reference", "digest", "platform", "arch",

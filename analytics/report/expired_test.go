@@ -51,7 +51,7 @@ func compareExpired(t *testing.T, archived bool, steps int) {
 		q := report.Query{
 			Owner: []string{"", "acme", "nobody"}[dice.IntN(3)], PackageID: []string{"", "", "p1"}[dice.IntN(3)],
 			From: time.Date(2026, 11, 7+dice.IntN(5), 0, 0, 0, 0, zone), To: time.Date(2026, 11, 12+dice.IntN(3), 0, 0, 0, 0, zone), Zone: zone,
-			Measure: []report.Measure{report.Downloads, report.Views, report.UniqueOrigins}[dice.IntN(3)],
+			Measure: []report.Measure{report.Downloads, report.Views, report.UniqueSources}[dice.IntN(3)],
 		}
 		if dice.IntN(4) == 0 {
 			q.From = time.Time{}
@@ -69,7 +69,7 @@ func compareExpired(t *testing.T, archived bool, steps int) {
 		add("totals", func() (any, error) { return r.Totals(t.Context(), q) })
 		add("series", func() (any, error) { return r.Series(t.Context(), q, step) })
 		add("top", func() (any, error) { return r.Top(t.Context(), q, by, 100) })
-		if q.Measure == report.UniqueOrigins {
+		if q.Measure == report.UniqueSources {
 			continue
 		}
 		add("breakdown", func() (any, error) { return r.Breakdown(t.Context(), q, by, 100) })
@@ -119,7 +119,7 @@ func withUnknown(before, after any) any {
 	switch b := before.(type) {
 	case report.Totals:
 		a := after.(report.Totals)
-		unknown(&b.UniqueOrigins, a.UniqueOrigins)
+		unknown(&b.UniqueSources, a.UniqueSources)
 		unknown(&b.UniqueEndpoints, a.UniqueEndpoints)
 		unknown(&b.Companies, a.Companies)
 		return b

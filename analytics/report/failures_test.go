@@ -47,7 +47,7 @@ func TestMissingFilesAreListedUntilFoundAgain(t *testing.T) {
 	check := func(path string, status int, since, ago time.Duration) *event.Event {
 		return served(event.FileCheck, func(e *event.Event) {
 			e.Domain, e.Path, e.OriginHost, e.Status, e.Time = "get.acme.org", path, "files.example", status, now.Add(-ago)
-			e.Countable, e.Uncounted, e.OriginID = false, event.Check, [16]byte{}
+			e.Countable, e.Uncounted, e.SourceID = false, event.Check, [16]byte{}
 			e.Variables = []event.Variable{{Name: report.Since, Value: now.Add(-since).Format(time.DateTime)}}
 		})
 	}

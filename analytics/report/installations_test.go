@@ -22,8 +22,8 @@ func TestInstallationsCountOnceADay(t *testing.T) {
 				if n < 30 && day >= 5 {
 					e.Version = "1.2"
 				}
-				e.OriginID = [16]byte{}
-				binary.BigEndian.PutUint64(e.OriginID[:], uint64(n+1000*int(e.Time.Month())))
+				e.SourceID = [16]byte{}
+				binary.BigEndian.PutUint64(e.SourceID[:], uint64(n+1000*int(e.Time.Month())))
 			}))
 		}
 	}
@@ -51,7 +51,7 @@ func TestInstallationsCountOnceADay(t *testing.T) {
 	if left, err := r.Installations(t.Context(), old, report.Day); err != nil || left.Count != 70 || left.Points[0].Count != 100 {
 		t.Errorf("with the old version: %+v, %v", left, err)
 	}
-	if totals, err := r.Totals(t.Context(), q); err != nil || totals.Downloads != 1 || totals.UniqueOrigins != 1 || totals.Companies != 0 {
+	if totals, err := r.Totals(t.Context(), q); err != nil || totals.Downloads != 1 || totals.UniqueSources != 1 || totals.Companies != 0 {
 		t.Errorf("update checks change the totals: %+v, %v", totals, err)
 	}
 }

@@ -146,9 +146,9 @@ const RowSubject = "package_id, pixel_id"
 // Today wraps a table, view or subquery so that it shows the current owners, and the current
 // names of packages and pixels in the given columns. An empty column name means that there is
 // none.
-func (n *Names) Today(source, packageColumn, pixelColumn string) string {
+func (n *Names) Today(table, packageColumn, pixelColumn string) string {
 	if n == nil || len(n.owners)+len(n.given)+len(n.packages)+len(n.pixels) == 0 {
-		return source
+		return table
 	}
 	owner := "r.owner"
 	if len(n.owners) > 0 {
@@ -181,7 +181,7 @@ func (n *Names) Today(source, packageColumn, pixelColumn string) string {
 	if pixelColumn != "" && join("pixels", "r.pixel_id", n.pixels) {
 		replaced += ", coalesce(pixels.today, r." + pixelColumn + ") AS " + pixelColumn
 	}
-	return "(SELECT r.* REPLACE (" + owner + " AS owner" + replaced + ") FROM " + source + " r" + joins + ")"
+	return "(SELECT r.* REPLACE (" + owner + " AS owner" + replaced + ") FROM " + table + " r" + joins + ")"
 }
 
 func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

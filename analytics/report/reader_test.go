@@ -23,11 +23,11 @@ func reader(t testing.TB, events ...*event.Event) *report.Reader {
 
 var noon = time.Date(2026, 11, 10, 12, 0, 0, 0, time.UTC)
 
-// served returns a countable event with a new origin. change may be nil.
+// served returns a countable event with a new source. change may be nil.
 func served(kind string, change func(*event.Event)) *event.Event {
 	e := &event.Event{
 		ID: event.NewID(noon), Time: noon, Type: kind, Owner: "acme", PackageID: "p1", Package: "rocket",
-		Countable: true, Status: 200, OriginID: event.NewID(noon), EndpointID: [16]byte{1},
+		Countable: true, Status: 200, SourceID: event.NewID(noon), EndpointID: [16]byte{1},
 	}
 	if change != nil {
 		change(e)
@@ -41,21 +41,21 @@ func TestTotalsByEventType(t *testing.T) {
 		event *event.Event
 		want  report.Totals
 	}{
-		"a pull":                         {served(event.ManifestFetch, nil), report.Totals{Downloads: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
-		"a file":                         {served(event.BinaryDownload, nil), report.Totals{Downloads: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
-		"an installation":                {served(event.PackageInstall, nil), report.Totals{Downloads: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
-		"an unknown type":                {served("mirror-sync", nil), report.Totals{Downloads: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
-		"a view":                         {served(event.PixelFetch, pixel), report.Totals{Views: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
-		"an unknown type of a pixel":     {served("page-view", pixel), report.Totals{Views: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
-		"a collected event":              {served(event.Custom, nil), report.Totals{Events: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
-		"an event with a type":           {served("signup", func(e *event.Event) { e.PackageType = "event" }), report.Totals{Events: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
+		"a pull":                         {served(event.ManifestFetch, nil), report.Totals{Downloads: 1, UniqueSources: 1, UniqueEndpoints: 1}},
+		"a file":                         {served(event.BinaryDownload, nil), report.Totals{Downloads: 1, UniqueSources: 1, UniqueEndpoints: 1}},
+		"an installation":                {served(event.PackageInstall, nil), report.Totals{Downloads: 1, UniqueSources: 1, UniqueEndpoints: 1}},
+		"an unknown type":                {served("mirror-sync", nil), report.Totals{Downloads: 1, UniqueSources: 1, UniqueEndpoints: 1}},
+		"a view":                         {served(event.PixelFetch, pixel), report.Totals{Views: 1, UniqueSources: 1, UniqueEndpoints: 1}},
+		"an unknown type of a pixel":     {served("page-view", pixel), report.Totals{Views: 1, UniqueSources: 1, UniqueEndpoints: 1}},
+		"a collected event":              {served(event.Custom, nil), report.Totals{Events: 1, UniqueSources: 1, UniqueEndpoints: 1}},
+		"an event with a type":           {served("signup", func(e *event.Event) { e.PackageType = "event" }), report.Totals{Events: 1, UniqueSources: 1, UniqueEndpoints: 1}},
 		"a HEAD request":                 {served(event.BinaryDownload, func(e *event.Event) { e.Countable = false }), report.Totals{}},
-		"an unknown origin":              {served(event.BinaryDownload, func(e *event.Event) { e.OriginID, e.EndpointID = [16]byte{}, [16]byte{} }), report.Totals{Downloads: 1}},
-		"a company":                      {served(event.BinaryDownload, func(e *event.Event) { e.Company = "ACME" }), report.Totals{Downloads: 1, UniqueOrigins: 1, UniqueEndpoints: 1, Companies: 1}},
+		"an unknown source":              {served(event.BinaryDownload, func(e *event.Event) { e.SourceID, e.EndpointID = [16]byte{}, [16]byte{} }), report.Totals{Downloads: 1}},
+		"a company":                      {served(event.BinaryDownload, func(e *event.Event) { e.Company = "ACME" }), report.Totals{Downloads: 1, UniqueSources: 1, UniqueEndpoints: 1, Companies: 1}},
 		"a crawler":                      {served(event.BinaryDownload, func(e *event.Event) { e.Bot = true }), report.Totals{}},
 		"before the period":              {served(event.BinaryDownload, func(e *event.Event) { e.Time = noon.Add(-25 * time.Hour) }), report.Totals{}},
 		"at the end of the period":       {served(event.BinaryDownload, func(e *event.Event) { e.Time = noon.Add(24 * time.Hour) }), report.Totals{}},
-		"at the beginning of the period": {served(event.BinaryDownload, func(e *event.Event) { e.Time = noon.Add(-24 * time.Hour) }), report.Totals{Downloads: 1, UniqueOrigins: 1, UniqueEndpoints: 1}},
+		"at the beginning of the period": {served(event.BinaryDownload, func(e *event.Event) { e.Time = noon.Add(-24 * time.Hour) }), report.Totals{Downloads: 1, UniqueSources: 1, UniqueEndpoints: 1}},
 		"another owner":                  {served(event.BinaryDownload, func(e *event.Event) { e.Owner = "other" }), report.Totals{}},
 	}
 	for name, test := range tests {
@@ -78,7 +78,7 @@ func TestTopRanksAndFilters(t *testing.T) {
 	version := func(v, platform, plan string) func(*event.Event) {
 		return func(e *event.Event) {
 			e.Version, e.Platform = v, platform
-			e.OriginID = [16]byte{1}
+			e.SourceID = [16]byte{1}
 			if plan != "" {
 				e.Variables = []event.Variable{{Name: "plan", Value: plan}}
 			}
@@ -106,7 +106,7 @@ func TestTopRanksAndFilters(t *testing.T) {
 		"by package, latest name": {report.ByPackage, report.Query{}, 10, "[{p1 rocket 4 1} {p2 new name 2 2}]"},
 		"by a variable":           {"variable:plan", report.Query{PackageID: "p1"}, 10, "[{paid paid 2 1} {  1 1} {free free 1 1}]"},
 		"views":                   {report.ByType, report.Query{Measure: report.Views}, 10, "[{pixel-fetch pixel-fetch 1 1}]"},
-		"by unique origins":       {report.ByPackage, report.Query{Measure: report.UniqueOrigins}, 10, "[{p2 new name 2 2} {  1 1} {p1 rocket 1 1}]"},
+		"by unique sources":       {report.ByPackage, report.Query{Measure: report.UniqueSources}, 10, "[{p2 new name 2 2} {  1 1} {p1 rocket 1 1}]"},
 		"one value":               {report.ByPlatform, report.Query{Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.0"}}}}, 10, "[{linux linux 2 1}]"},
 		"several values":          {report.ByPlatform, report.Query{Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.0", "2.0"}}}}, 10, "[{linux linux 2 1} {macos macos 1 1}]"},
 		"unknown":                 {report.ByPlatform, report.Query{Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{""}}}}, 10, "[{windows windows 1 1}]"},
@@ -226,13 +226,13 @@ func TestSeriesWithoutAPeriodBeginWithTheFirstEvent(t *testing.T) {
 	if err != nil || len(got) < 3 || len(got) > 5 || got[0].Count != 1 || got[1].Count != 0 {
 		t.Errorf("got %v, %v", got, err)
 	}
-	got, err = r.Series(t.Context(), report.Query{Measure: report.UniqueOrigins}, report.Month)
+	got, err = r.Series(t.Context(), report.Query{Measure: report.UniqueSources}, report.Month)
 	var sum int64
 	for _, p := range got {
 		sum += p.Count
 	}
 	if err != nil || sum != 2 {
-		t.Errorf("unique origins: %v, %v", got, err)
+		t.Errorf("unique sources: %v, %v", got, err)
 	}
 }
 
@@ -263,7 +263,7 @@ func TestLatestReturnsNewestFirst(t *testing.T) {
 func TestBreakdownAndCoverage(t *testing.T) {
 	of := func(company, domain, kind string, change func(*event.Event)) func(*event.Event) {
 		return func(e *event.Event) {
-			e.Company, e.CompanyDomain, e.NetworkType, e.OriginID = company, domain, kind, [16]byte{7}
+			e.Company, e.CompanyDomain, e.NetworkType, e.SourceID = company, domain, kind, [16]byte{7}
 			if change != nil {
 				change(e)
 			}
@@ -293,8 +293,8 @@ func TestBreakdownAndCoverage(t *testing.T) {
 	if want := (report.Coverage{Company: 3, Hosting: 1, ISP: 1, Unknown: 2}); err != nil || coverage != want {
 		t.Errorf("got %+v, %v, want %+v", coverage, err, want)
 	}
-	q.Measure = report.UniqueOrigins
+	q.Measure = report.UniqueSources
 	if _, err := r.Breakdown(t.Context(), q, report.ByCompany, 2); !errors.Is(err, report.ErrQuery) {
-		t.Errorf("by unique origins: %v", err)
+		t.Errorf("by unique sources: %v", err)
 	}
 }

@@ -77,13 +77,13 @@ type Query struct {
 // Measure is one of the counts in [Totals], for series and lists.
 type Measure string
 
-// The measures. Over all buckets, each adds up to the field in [Totals], except unique origins,
-// because an origin can be in several buckets.
+// The measures. Over all buckets, each adds up to the field in [Totals], except unique sources,
+// because a source can be in several buckets.
 const (
 	Downloads     Measure = "downloads"
 	Views         Measure = "views"
 	Events        Measure = "events"
-	UniqueOrigins Measure = "unique_origins"
+	UniqueSources Measure = "unique_origins"
 )
 
 // Filter includes or excludes rows with one of the values. The value "" means unknown.
@@ -93,11 +93,11 @@ type Filter struct {
 	Exclude   bool
 
 	// Contains includes values that contain this text, ignoring case. It only works in [Reader.Top]
-	// by the same dimension, which then doesn't count unique origins. Values must be empty.
+	// by the same dimension, which then doesn't count unique sources. Values must be empty.
 	Contains string
 }
 
-// Unknown replaces a number of unique origins, endpoints or companies that can't be determined,
+// Unknown replaces a number of unique sources, endpoints or companies that can't be determined,
 // because the events have expired and the daily totals don't contain it.
 const Unknown = -1
 
@@ -106,11 +106,11 @@ type Totals struct {
 	Downloads       int64 `json:"downloads"`
 	Views           int64 `json:"views"`
 	Events          int64 `json:"events"` // collected events
-	UniqueOrigins   int64 `json:"unique_origins" doc:"-1: unknown, because the events have expired and daily totals don't include it"`
+	UniqueSources   int64 `json:"unique_origins" doc:"-1: unknown, because the events have expired and daily totals don't include it"`
 	UniqueEndpoints int64 `json:"unique_endpoints" doc:"-1: unknown, as for unique_origins"`
 	Companies       int64 `json:"companies" doc:"-1: unknown, as for unique_origins"`
 
-	// Approximate is true if unique origins and endpoints are estimates, with a standard error
+	// Approximate is true if unique sources and endpoints are estimates, with a standard error
 	// of 0.41 %. Up to 10,000 they are exact.
 	Approximate bool `json:"approximate,omitempty"`
 }
@@ -129,7 +129,7 @@ type Row struct {
 	Key    string `json:"key"`
 	Label  string `json:"label"`
 	Count  int64  `json:"count"`
-	Unique int64  `json:"unique"` // unique origins; -1: not counted, since the period is too long or events have expired
+	Unique int64  `json:"unique"` // unique sources; -1: not counted, since the period is too long or events have expired
 }
 
 // Latest is one recent event as a page shows it.

@@ -116,7 +116,7 @@ func RollupTables() string {
 		figures = ", downloads BIGINT NOT NULL, views BIGINT NOT NULL, events BIGINT NOT NULL, sender VARCHAR);\n"
 		key     = ", key VARCHAR, label VARCHAR, labelled TIMESTAMP"
 		hour    = " (day DATE NOT NULL, hour TIMESTAMP NOT NULL"
-		// Unique origins and endpoints, their number and themselves (see Uniques): of
+		// Unique sources and endpoints, their number and themselves (see Uniques): of
 		// everything, of an owner, of a package. Bots are left out.
 		uniques = "scope VARCHAR NOT NULL, owner VARCHAR, package_id VARCHAR, " +
 			"origins BIGINT NOT NULL, endpoints BIGINT NOT NULL, origin_ids BLOB NOT NULL, endpoint_ids BLOB NOT NULL);\n"

@@ -86,7 +86,7 @@ func randomEvent(dice *rand.Rand) *event.Event {
 		Type:    pick(event.BinaryDownload, event.ManifestFetch, event.Custom, "mirror-sync"),
 		Version: pick("1.0", "1.1", "2.0", ""), Platform: pick("linux", "darwin", ""), Arch: pick("amd64", "arm64"), Client: pick("curl", "pip", ""),
 		Country: pick("DE", "US", "JP", ""), Company: pick("", "", "ACME", "Initech"), Domain: "get.acme.test", Page: pick("", "/a", "/b"),
-		OriginID: [16]byte{n, n * 7, n * 13, 1}, EndpointID: [16]byte{n / 2, n * 3, 2},
+		SourceID: [16]byte{n, n * 7, n * 13, 1}, EndpointID: [16]byte{n / 2, n * 3, 2},
 		NetworkOwner: pick("", "Example Net", "Initech"), Sender: pick("", event.Person, event.Automation),
 		Bot: dice.IntN(10) == 0, Countable: dice.IntN(8) != 0, Status: 302, Node: "edge", Region: pick("eu", "us"),
 	}
@@ -221,7 +221,7 @@ func TestUniquesOfMergedMonthsAreExact(t *testing.T) {
 				at := start.Add(time.Duration(j) * time.Minute)
 				events = append(events, &event.Event{
 					ID: event.NewID(at), Time: at, Owner: "many", PackageID: "m", Type: event.BinaryDownload, Countable: true,
-					OriginID: [16]byte{byte(j * 7), byte(j >> 8), byte(j), 3, byte(start.Month())}, EndpointID: [16]byte{byte(j / 2), byte(j >> 9), 4},
+					SourceID: [16]byte{byte(j * 7), byte(j >> 8), byte(j), 3, byte(start.Month())}, EndpointID: [16]byte{byte(j / 2), byte(j >> 9), 4},
 				})
 			}
 			sequence++
@@ -243,10 +243,10 @@ func TestUniquesOfMergedMonthsAreExact(t *testing.T) {
 			t.Fatal(err)
 		}
 		want, err := report.New(withoutRollups{s}).Totals(t.Context(), q)
-		if err != nil || got != want || got.UniqueOrigins == 0 {
+		if err != nil || got != want || got.UniqueSources == 0 {
 			t.Errorf("from %d: %+v, want %+v, %v", from, got, want, err)
 		}
-		q.Measure = report.UniqueOrigins
+		q.Measure = report.UniqueSources
 		points, err := report.New(s).Series(t.Context(), q, report.Month)
 		want2, err2 := report.New(withoutRollups{s}).Series(t.Context(), q, report.Month)
 		compareResults(t, fmt.Sprintf("months from %d", from), points, want2, err, err2)
@@ -261,13 +261,13 @@ func TestUniquesIncludeExpiredRows(t *testing.T) {
 	// Together a little more than sketches count exactly, so that the report would read rows.
 	const expired, kept = 6000, 4050
 	dice := rand.New(rand.NewPCG(1, 2))
-	write := func(at time.Time, sequence uint64, origins int) {
+	write := func(at time.Time, sequence uint64, sources int) {
 		t.Helper()
-		events := make([]*event.Event, origins)
+		events := make([]*event.Event, sources)
 		for i := range events {
 			var id [16]byte
 			binary.LittleEndian.PutUint64(id[:], dice.Uint64())
-			events[i] = &event.Event{ID: event.NewID(at), Time: at, Owner: "acme", PackageID: "p", Type: event.BinaryDownload, Version: "1.0", Countable: true, OriginID: id, EndpointID: id}
+			events[i] = &event.Event{ID: event.NewID(at), Time: at, Owner: "acme", PackageID: "p", Type: event.BinaryDownload, Version: "1.0", Countable: true, SourceID: id, EndpointID: id}
 		}
 		writeEvents(t, s, sequence, events)
 	}
@@ -281,8 +281,8 @@ func TestUniquesIncludeExpiredRows(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := totals.UniqueOrigins; n < (expired+kept)*95/100 || n > (expired+kept)*105/100 {
-			t.Errorf("%s: %d unique origins of %d", when, n, expired+kept)
+		if n := totals.UniqueSources; n < (expired+kept)*95/100 || n > (expired+kept)*105/100 {
+			t.Errorf("%s: %d unique sources of %d", when, n, expired+kept)
 		}
 		rows, err := report.New(s).Top(t.Context(), q, report.ByVersion, 5)
 		if err != nil || len(rows) != 1 || rows[0].Count != expired+kept || rows[0].Unique != unique {
@@ -318,7 +318,7 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 			Owner: []string{"", "acme", "apex", "other", "nobody"}[dice.IntN(5)], PackageID: []string{"", "", "p1", "p2"}[dice.IntN(4)],
 			From: rollNow.Add(-time.Duration(dice.Int64N(int64(8 * 24 * time.Hour)))), To: rollNow.Add(-time.Duration(dice.Int64N(int64(48 * time.Hour)))),
 			Zone: []*time.Location{nil, time.UTC, berlin, kolkata}[dice.IntN(4)], Bots: dice.IntN(3) == 0,
-			Measure: []report.Measure{"", report.Downloads, report.Views, report.Events, report.UniqueOrigins}[dice.IntN(5)],
+			Measure: []report.Measure{"", report.Downloads, report.Views, report.Events, report.UniqueSources}[dice.IntN(5)],
 		}
 		switch dice.IntN(8) {
 		case 0:
@@ -348,7 +348,7 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 		if !q.To.IsZero() { // without an end, it would depend on the current time
 			reports = append(reports, func(r *report.Reader) (any, error) { return r.Series(t.Context(), q, step) })
 		}
-		if q.Measure != report.UniqueOrigins {
+		if q.Measure != report.UniqueSources {
 			reports = append(reports,
 				func(r *report.Reader) (any, error) { return r.Breakdown(t.Context(), q, by, 3) },
 				func(r *report.Reader) (any, error) { return r.Coverage(t.Context(), q) })
@@ -375,7 +375,7 @@ func compareResults(t *testing.T, name string, got, want any, errs ...error) {
 	}
 }
 
-// TestManyUniquesAreEstimated uses more origins than are counted exactly.
+// TestManyUniquesAreEstimated uses more sources than are counted exactly.
 func TestManyUniquesAreEstimated(t *testing.T) {
 	s := openStore(t, 0)
 	const perDay, overlap = 30_000, 10_000
@@ -398,8 +398,8 @@ func TestManyUniquesAreEstimated(t *testing.T) {
 				ID: event.NewID(at), Time: at.Add(time.Duration(i) * time.Millisecond), Type: event.BinaryDownload,
 				Owner: "acme", PackageID: "p1", Package: "rocket", Countable: true, Status: 302, EndpointID: [16]byte{1, byte(i % 200)},
 			}
-			if e.OriginID = id(); i < overlap {
-				e.OriginID = shared[i]
+			if e.SourceID = id(); i < overlap {
+				e.SourceID = shared[i]
 			}
 			list = append(list, e)
 		}
@@ -413,25 +413,25 @@ func TestManyUniquesAreEstimated(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = 3*perDay - 2*overlap
-	if got.Downloads != 3*perDay || !got.Approximate || got.UniqueOrigins < want*98/100 || got.UniqueOrigins > want*102/100 {
-		t.Errorf("%+v, want about %d origins", got, want)
+	if got.Downloads != 3*perDay || !got.Approximate || got.UniqueSources < want*98/100 || got.UniqueSources > want*102/100 {
+		t.Errorf("%+v, want about %d sources", got, want)
 	}
 	q.PackageID = "p2"
-	if got, err := report.New(s).Totals(t.Context(), q); err != nil || got.Approximate || got.UniqueOrigins != 0 {
+	if got, err := report.New(s).Totals(t.Context(), q); err != nil || got.Approximate || got.UniqueSources != 0 {
 		t.Errorf("a package without events: %+v, %v", got, err)
 	}
-	days, err := report.New(s).Series(t.Context(), report.Query{Owner: "acme", From: q.From, To: q.To, Measure: report.UniqueOrigins}, report.Day)
+	days, err := report.New(s).Series(t.Context(), report.Query{Owner: "acme", From: q.From, To: q.To, Measure: report.UniqueSources}, report.Day)
 	if err != nil || len(days) != 3 {
 		t.Fatal(days, err)
 	}
 	for _, p := range days {
 		if p.Count != perDay {
-			t.Errorf("%v: %d origins, want %d", p.Time, p.Count, perDay)
+			t.Errorf("%v: %d sources, want %d", p.Time, p.Count, perDay)
 		}
 	}
-	weeks, err := report.New(s).Series(t.Context(), report.Query{Owner: "acme", From: q.From, To: q.To, Measure: report.UniqueOrigins}, report.Week)
-	if err != nil || len(weeks) != 1 || weeks[0].Count != got.UniqueOrigins || !weeks[0].Approximate {
-		t.Errorf("by week: %+v, %v, want %d", weeks, err, got.UniqueOrigins)
+	weeks, err := report.New(s).Series(t.Context(), report.Query{Owner: "acme", From: q.From, To: q.To, Measure: report.UniqueSources}, report.Week)
+	if err != nil || len(weeks) != 1 || weeks[0].Count != got.UniqueSources || !weeks[0].Approximate {
+		t.Errorf("by week: %+v, %v, want %d", weeks, err, got.UniqueSources)
 	}
 }
 
@@ -456,7 +456,7 @@ func TestDaysWithoutEventsAreNotRead(t *testing.T) {
 	day := func(n int) time.Time { return time.Date(2026, 3, 1+n, 12, 0, 0, 0, time.UTC) }
 	var events []*event.Event
 	add := func(n int) *event.Event {
-		e := &event.Event{ID: event.NewID(day(n)), Time: day(n), Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Countable: true, OriginID: [16]byte{byte(n), 1}}
+		e := &event.Event{ID: event.NewID(day(n)), Time: day(n), Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Countable: true, SourceID: [16]byte{byte(n), 1}}
 		events = append(events, e)
 		return e
 	}

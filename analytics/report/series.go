@@ -148,7 +148,7 @@ func (r *Reader) oldest(ctx context.Context, q Query) (oldest time.Time, err err
 	return oldest, err
 }
 
-// uniqueSeries counts unique origins per bucket: by what is rolled up of days of UTC,
+// uniqueSeries counts unique sources per bucket: by what is rolled up of days of UTC,
 // where buckets consist of them, and otherwise by rows.
 func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points []Point, err error) {
 	by := noSummaries
@@ -179,7 +179,7 @@ func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points 
 			}
 		}
 		for _, sp := range p.rest {
-			if err := p.originsByRows(ctx, b, sp, scan); err != nil {
+			if err := p.sourcesByRows(ctx, b, sp, scan); err != nil {
 				return err
 			}
 		}
@@ -189,11 +189,11 @@ func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points 
 	return points, err
 }
 
-func (p *plan) originsByRows(ctx context.Context, b *buckets, sp span, scan func(*sql.Rows) error) error {
+func (p *plan) sourcesByRows(ctx context.Context, b *buckets, sp span, scan func(*sql.Rows) error) error {
 	var s Statement
 	s.Add("SELECT ")
 	b.expression(&s, "time")
-	s.Add(" AS bucket, " + uniqueOrigins)
+	s.Add(" AS bucket, " + uniqueSources)
 	if err := s.from(p, p.spanQuery(sp)); err != nil {
 		return err
 	}
@@ -201,7 +201,7 @@ func (p *plan) originsByRows(ctx context.Context, b *buckets, sp span, scan func
 	return p.each(ctx, &s, scan)
 }
 
-// mergedSeries counts unique origins in buckets of several days. It merges the stored IDs of days
+// mergedSeries counts unique sources in buckets of several days. It merges the stored IDs of days
 // with those of other rows. Small numbers are exact, large ones are estimates.
 func (p *plan) mergedSeries(ctx context.Context, b *buckets) ([]Point, error) {
 	if b.step != Month {
@@ -243,11 +243,11 @@ func (p *plan) mergedSeries(ctx context.Context, b *buckets) ([]Point, error) {
 		s.Add(" AND counted AND origin_id IS NOT NULL")
 		err := p.each(ctx, &s, func(rows *sql.Rows) error {
 			var bucket int64
-			var origin duckdb.UUID
-			if err := rows.Scan(&bucket, &origin); err != nil {
+			var source duckdb.UUID
+			if err := rows.Scan(&bucket, &source); err != nil {
 				return err
 			}
-			in(bucket).Add(origin)
+			in(bucket).Add(source)
 			return nil
 		})
 		if err != nil {
@@ -263,7 +263,7 @@ func (p *plan) mergedSeries(ctx context.Context, b *buckets) ([]Point, error) {
 		count, exact := u.Count()
 		if !exact && !p.expired && count < maxUncertain {
 			sp := b.span(points[i].Time, p.filter)
-			err := p.originsByRows(ctx, b, sp, func(rows *sql.Rows) error {
+			err := p.sourcesByRows(ctx, b, sp, func(rows *sql.Rows) error {
 				var bucket int64
 				return rows.Scan(&bucket, &count)
 			})

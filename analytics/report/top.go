@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Lists count unique origins only within these limits, because that needs single events and can
+// Lists count unique sources only within these limits, because that needs single events and can
 // slow down a page.
 const (
 	maxUniqueRows = 250_000   // counted rows of the query's period
@@ -36,7 +36,7 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 			return p.variables(ctx, limit, &list)
 		}
 		if measure.rolled == "" {
-			return p.topOrigins(ctx, by, limit, &list)
+			return p.topSources(ctx, by, limit, &list)
 		}
 		lists := map[Dimension]Changes{}
 		err := p.changes(ctx, nil, []Dimension{by}, limit, lists)
@@ -49,12 +49,12 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 }
 
 // lists adds a table of the query's measure by several dimensions. Its columns are dimension,
-// key, label, labelled, n and origins, which rollups don't have.
-func (p *plan) lists(s *Statement, by []Dimension, origins bool) error {
+// key, label, labelled, n and sources, which rollups don't have.
+func (p *plan) lists(s *Statement, by []Dimension, sources bool) error {
 	measure := measures[p.filter.Measure]
 	figures := measure.figure + " AS n, NULL::BIGINT AS origins"
-	if origins {
-		figures = measure.figure + " AS n, " + uniqueOrigins + " AS origins"
+	if sources {
+		figures = measure.figure + " AS n, " + uniqueSources + " AS origins"
 	}
 	return p.parts(s,
 		func() error {
@@ -125,11 +125,11 @@ func label(by Dimension) string {
 	return "arg_max(" + column + ", time) AS label, max(time) FILTER (" + column + " IS NOT NULL) AS labelled"
 }
 
-// topOrigins ranks the values of a dimension by their unique origins.
-func (p *plan) topOrigins(ctx context.Context, by Dimension, limit int, list *[]Row) error {
+// topSources ranks the values of a dimension by their unique sources.
+func (p *plan) topSources(ctx context.Context, by Dimension, limit int, list *[]Row) error {
 	var s Statement
 	s.Add("SELECT coalesce(key, '') AS k, label, origins FROM (")
-	if err := p.groupingSets(&s, p.filter, []Dimension{by}, label(by)+", "+uniqueOrigins+" AS origins", "counted"); err != nil {
+	if err := p.groupingSets(&s, p.filter, []Dimension{by}, label(by)+", "+uniqueSources+" AS origins", "counted"); err != nil {
 		return err
 	}
 	s.Add(") ORDER BY origins DESC, k LIMIT ?", limit)
@@ -143,7 +143,7 @@ func (p *plan) topOrigins(ctx context.Context, by Dimension, limit int, list *[]
 	})
 }
 
-// countUniques counts the unique origins of some values of dimensions, if there are few enough
+// countUniques counts the unique sources of some values of dimensions, if there are few enough
 // rows to read them again. all is the number of rows that count.
 func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[string]*int64, all int64, measured string) error {
 	var by []Dimension
@@ -174,7 +174,7 @@ func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[strin
 		}
 	}
 	s = Statement{}
-	if err := p.groupingSets(&s, q, by, uniqueOrigins, measured); err != nil {
+	if err := p.groupingSets(&s, q, by, uniqueSources, measured); err != nil {
 		return err
 	}
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
@@ -197,7 +197,7 @@ const ByVariable Dimension = "variable"
 func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
 	measure := measures[p.filter.Measure]
 	var s Statement
-	s.Add("SELECT key, " + measure.figure + " AS figure, " + uniqueOrigins + " FROM (SELECT unnest(map_keys(variables)) AS key, origin_id")
+	s.Add("SELECT key, " + measure.figure + " AS figure, " + uniqueSources + " FROM (SELECT unnest(map_keys(variables)) AS key, origin_id")
 	if err := s.from(p, p.filter); err != nil {
 		return err
 	}

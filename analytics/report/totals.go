@@ -41,7 +41,7 @@ func (r *Reader) Totals(ctx context.Context, q Query) (Totals, error) {
 			}
 		}
 		if p.expired {
-			t.UniqueOrigins, t.UniqueEndpoints = Unknown, Unknown
+			t.UniqueSources, t.UniqueEndpoints = Unknown, Unknown
 			return nil
 		}
 		return p.exactUniques(ctx, &t)
@@ -53,13 +53,13 @@ func (r *Reader) Totals(ctx context.Context, q Query) (Totals, error) {
 func (p *plan) exactTotals(ctx context.Context, t *Totals) error {
 	var s Statement
 	s.Add("SELECT count(*) FILTER (" + isDownload + "), count(*) FILTER (" + isView + "), count(*) FILTER (" + isCollected + "), " +
-		uniqueOrigins + ", " + uniqueEndpoints + ", " + companies)
+		uniqueSources + ", " + uniqueEndpoints + ", " + companies)
 	if err := s.from(p, p.filter); err != nil {
 		return err
 	}
 	s.Add(" AND counted")
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
-		return rows.Scan(&t.Downloads, &t.Views, &t.Events, &t.UniqueOrigins, &t.UniqueEndpoints, &t.Companies)
+		return rows.Scan(&t.Downloads, &t.Views, &t.Events, &t.UniqueSources, &t.UniqueEndpoints, &t.Companies)
 	})
 }
 
@@ -110,7 +110,7 @@ func (p *plan) companies(ctx context.Context) (n int64, err error) {
 	return n, err
 }
 
-// mergedTotals adds up rollups and rows. Unique origins and endpoints are exact up to
+// mergedTotals adds up rollups and rows. Unique sources and endpoints are exact up to
 // [exactUniques]; above it, they are estimated from the sketches of the days that have them.
 func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 	var s Statement
@@ -136,7 +136,7 @@ func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 		return err
 	}
 
-	origins, endpoints := NewMerged(), NewMerged()
+	sources, endpoints := NewMerged(), NewMerged()
 	s = Statement{}
 	p.stored(&s, func(string) { s.Add("SELECT origin_ids, endpoint_ids") })
 	err = p.each(ctx, &s, func(rows *sql.Rows) error {
@@ -144,7 +144,7 @@ func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 		if err := rows.Scan(&o, &e); err != nil {
 			return err
 		}
-		if err := origins.Merge(o); err != nil {
+		if err := sources.Merge(o); err != nil {
 			return err
 		}
 		return endpoints.Merge(e)
@@ -153,15 +153,15 @@ func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 		return err
 	}
 	for _, sp := range p.rest {
-		if err := p.collect(ctx, sp, origins, endpoints); err != nil {
+		if err := p.collect(ctx, sp, sources, endpoints); err != nil {
 			return err
 		}
 	}
 
 	var sharp, sharpToo bool
-	t.UniqueOrigins, sharp = origins.Count()
+	t.UniqueSources, sharp = sources.Count()
 	t.UniqueEndpoints, sharpToo = endpoints.Count()
-	if !p.expired && (!sharp && t.UniqueOrigins < maxUncertain || !sharpToo && t.UniqueEndpoints < maxUncertain) {
+	if !p.expired && (!sharp && t.UniqueSources < maxUncertain || !sharpToo && t.UniqueEndpoints < maxUncertain) {
 		return p.exactUniques(ctx, t)
 	}
 	t.Approximate = !sharp || !sharpToo
@@ -170,7 +170,7 @@ func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 
 // collect adds the ids of rows. It reads them as text, many at once, which takes half the time of
 // a row for each.
-func (p *plan) collect(ctx context.Context, sp span, origins, endpoints *Uniques) error {
+func (p *plan) collect(ctx context.Context, sp span, sources, endpoints *Uniques) error {
 	const length = 36 // of an id as text
 	var s Statement
 	s.Add("SELECT string_agg(concat(coalesce(o, uuid '" + uuid.Nil.String() + "'), coalesce(e, uuid '" + uuid.Nil.String() + "')), '') FROM (SELECT DISTINCT origin_id AS o, endpoint_id AS e")
@@ -184,7 +184,7 @@ func (p *plan) collect(ctx context.Context, sp span, origins, endpoints *Uniques
 			return err
 		}
 		for ; len(ids) > 0; ids = ids[2*length:] {
-			for i, uniques := range []*Uniques{origins, endpoints} {
+			for i, uniques := range []*Uniques{sources, endpoints} {
 				id, err := uuid.ParseBytes(ids[i*length : (i+1)*length])
 				if err != nil {
 					return err

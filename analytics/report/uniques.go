@@ -13,12 +13,12 @@ import (
 	"github.com/axiomhq/hyperloglog"
 )
 
-// exactUniques is the highest exact number of unique origins. Higher numbers are estimates with a
+// exactUniques is the highest exact number of unique sources. Higher numbers are estimates with a
 // standard error of 0.41 % (HyperLogLog with 2^16 registers, 1.04/√m).
 const exactUniques = 10_000
 
 // listedIDs is the number of IDs of a day and scope up to which they are stored as a list, which is
-// smaller than a sketch. So packages with few origins each day have exact numbers for any period,
+// smaller than a sketch. So packages with few sources each day have exact numbers for any period,
 // without reading rows.
 const listedIDs = 8192
 
@@ -179,12 +179,12 @@ const maxUncertain = exactUniques * 21 / 20
 
 func (p *plan) exactUniques(ctx context.Context, t *Totals) error {
 	var s Statement
-	s.Add("SELECT " + uniqueOrigins + ", " + uniqueEndpoints)
+	s.Add("SELECT " + uniqueSources + ", " + uniqueEndpoints)
 	if err := s.from(p, p.filter); err != nil {
 		return err
 	}
 	s.Add(" AND counted")
-	return p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&t.UniqueOrigins, &t.UniqueEndpoints) })
+	return p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&t.UniqueSources, &t.UniqueEndpoints) })
 }
 
 // storedUniques reports whether stored uniques can answer the query. They are those of an owner or

@@ -20,28 +20,28 @@ type SQLColumn struct{ Name, Type, Doc string }
 // ofRow has the expressions for the counts of one row, 1 or 0.
 const ofRow = isDownload + "::INTEGER AS downloads, " + isView + "::INTEGER AS views, " + isCollected + "::INTEGER AS events"
 
-// source selects the data for the views: the view events, and rows of the rollup tables.
-type source struct {
+// viewInput selects the data for the views: the view events, and rows of the rollup tables.
+type viewInput struct {
 	*Names
 	events string
 	rows   func(table string) string
 }
 
 // unrolled selects the rows of days without rollups.
-func (s source) unrolled() string {
+func (s viewInput) unrolled() string {
 	return " FROM " + s.events + " WHERE counted AND NOT bot AND time::DATE NOT IN (SELECT day FROM rolled_days)"
 }
 
 // perDay selects counts by day, owner, package and pixel, from a rollup table and from rows. The
 // arguments have further columns for each.
-func (s source) perDay(table, ofTable, ofRows string) string {
+func (s viewInput) perDay(table, ofTable, ofRows string) string {
 	return "SELECT day, owner, package_id, pixel_id" + ofTable + ", downloads, views, events FROM " + s.Today(s.rows(table), "", "") + " SEMI JOIN rolled_days USING (day) WHERE NOT bot" +
 		" UNION ALL SELECT time::DATE, owner, package_id, pixel_id" + ofRows + ", " + ofRow + s.unrolled()
 }
 
 // SQLViews returns the views in addition to events, with current names.
 func (n *Names) SQLViews() []SQLView {
-	return source{n, "events", func(table string) string { return table }}.views()
+	return viewInput{n, "events", func(table string) string { return table }}.views()
 }
 
 // barrier ends a view. DuckDB moves no condition below a LIMIT. Otherwise it could evaluate one
@@ -69,7 +69,7 @@ func (n *Names) OwnedViews(owner string, packages []string) []SQLView {
 	only := func(table string) string { return "(SELECT * FROM " + table + where.String() + ")" }
 	views := slices.Concat(
 		[]SQLView{{Name: "events", SQL: "SELECT * FROM " + n.Today(only("events_recorded"), "package", "pixel")}},
-		source{n, "temp.events", only}.views(),
+		viewInput{n, "temp.events", only}.views(),
 	)
 	for i := range views {
 		views[i].SQL = "SELECT * FROM (" + views[i].SQL + ")" + barrier
@@ -77,7 +77,7 @@ func (n *Names) OwnedViews(owner string, packages []string) []SQLView {
 	return views
 }
 
-func (s source) views() []SQLView {
+func (s viewInput) views() []SQLView {
 	const figures = "sum(downloads)::BIGINT AS downloads, sum(views)::BIGINT AS views, sum(events)::BIGINT AS events"
 	day := SQLColumn{"day", "DATE", "day, UTC"}
 	owner := SQLColumn{"owner", "VARCHAR", "organization"}

@@ -223,7 +223,7 @@ func checkArchiving(t *testing.T) func(*rapid.T) {
 					day := midnight.AddDate(0, 0, -rapid.SampledFrom(days).Draw(rt, "day"))
 					// Around midnight, where pulls of one day affect the next.
 					at := day.Add(time.Duration(rapid.IntRange(-90, 90).Draw(rt, "second")) * time.Second)
-					e := pullOf(rapid.SampledFrom([]string{"a", "a", "b", "c", ""}).Draw(rt, "image"), byte(rapid.IntRange(0, 2).Draw(rt, "origin")), at)
+					e := pullOf(rapid.SampledFrom([]string{"a", "a", "b", "c", ""}).Draw(rt, "image"), byte(rapid.IntRange(0, 2).Draw(rt, "source")), at)
 					e.Version = rapid.SampledFrom([]string{"1", "2", ""}).Draw(rt, "version")
 					e.ID = [16]byte{byte(rapid.IntRange(0, 255).Draw(rt, "id"))}
 					e.Owner = rapid.SampledFrom([]string{"", "acme", "acme", "a/b c%='"}).Draw(rt, "owner")

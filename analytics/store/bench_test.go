@@ -35,7 +35,7 @@ func load(messages int) []Message {
 				PackageType: "file", Domain: "acme.gateway.example.com", Path: fmt.Sprintf("/files/1.%d/linux/x.tar.gz", n%60),
 				Version: fmt.Sprintf("1.%d", n%60), Platform: "linux", Arch: "amd64", Client: "curl", ClientVersion: "8.5.0",
 				ClientClass: "client", UserAgent: "curl/8.5.0", Variables: []event.Variable{{Name: "platform", Value: "linux"}, {Name: "version", Value: fmt.Sprintf("1.%d", n%60)}},
-				OriginID: pseudonym(n), EndpointID: pseudonym(-n),
+				SourceID: pseudonym(n), EndpointID: pseudonym(-n),
 				Country: "DE", Countable: true, Status: 302, OriginHost: "downloads.example.com", Node: "edge-1", Region: "eu",
 			}
 			if n%2 == 0 {

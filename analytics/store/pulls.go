@@ -13,13 +13,13 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// A pull is one or more GET requests for manifests of one version of an image by one origin. The
+// A pull is one or more GET requests for manifests of one version of an image by one source. The
 // first row counts. Further rows within pullWindow of it don't; the next one after that counts
 // again, and so on. A row without a version, such as a platform's manifest that is requested by
-// digest, doesn't count within pullWindow after any counted row of the image and origin. The order
+// digest, doesn't count within pullWindow after any counted row of the image and source. The order
 // of arrival has no influence.
 //
-// The recent rows of each image and origin are in memory. For rows that come later than that,
+// The recent rows of each image and source are in memory. For rows that come later than that,
 // the others are read from the database (see countFromDatabase).
 const pullWindow = int64(60 * time.Second / time.Microsecond)
 
@@ -27,13 +27,13 @@ const pullWindow = int64(60 * time.Second / time.Microsecond)
 // covers a shorter time.
 const maxPulls = 500_000
 
-// pullKey is an image and an origin.
+// pullKey is an image and a source.
 type pullKey struct {
 	image  unique.Handle[string]
-	origin [16]byte
+	source [16]byte
 }
 
-func newPullKey(image string, origin [16]byte) pullKey { return pullKey{asStored(image), origin} }
+func newPullKey(image string, source [16]byte) pullKey { return pullKey{asStored(image), source} }
 
 // asStored returns a text as the database stores it. Otherwise, rows of the same image could have
 // different keys.
@@ -309,7 +309,7 @@ func (w *write) load(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span, e
 	}
 	err := appendTo(w.writer, "temp", "wanted_pulls", len(keys), func(i int, buf []driver.Value) []driver.Value {
 		sp := spans[keys[i]]
-		return append(buf, keys[i].image.Value(), duckdb.UUID(keys[i].origin),
+		return append(buf, keys[i].image.Value(), duckdb.UUID(keys[i].source),
 			time.UnixMicro(max(sp.lo-pullWindow, minTime)).UTC(), time.UnixMicro(end(sp)).UTC())
 	})
 	if err != nil {
@@ -332,14 +332,14 @@ func readPulls(ctx context.Context, db database, query string, expired dayRanges
 	chains := map[pullKey]chain{}
 	err := each(ctx, db, query, func(rows *sql.Rows) error {
 		var image, version string
-		var origin, incarnation duckdb.UUID
+		var source, incarnation duckdb.UUID
 		p := pull{stored: true}
-		if err := rows.Scan(&image, &origin, &p.time, &p.node, &incarnation, &p.sequence, &p.position, &p.counted, &version); err != nil {
+		if err := rows.Scan(&image, &source, &p.time, &p.node, &incarnation, &p.sequence, &p.position, &p.counted, &version); err != nil {
 			return err
 		}
 		p.incarnation, p.version = incarnation, unique.Make(version)
 		p.fixed = expired.contains(p.time)
-		key := newPullKey(image, origin)
+		key := newPullKey(image, source)
 		chains[key] = append(chains[key], p)
 		return nil
 	})

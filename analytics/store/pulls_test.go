@@ -14,10 +14,10 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-func pullOf(image string, origin byte, at time.Time) *event.Event {
+func pullOf(image string, source byte, at time.Time) *event.Event {
 	e := &event.Event{ID: event.NewID(at), Time: at, Type: event.ManifestFetch, PackageID: image, Countable: true, Status: 200}
-	if origin != 0 {
-		e.OriginID[15] = origin
+	if source != 0 {
+		e.SourceID[15] = source
 	}
 	return e
 }
@@ -40,9 +40,9 @@ func TestRepeatedPullsWithinAMinuteCountOnce(t *testing.T) {
 	}{
 		"within a minute":                    {[]*event.Event{pullOf("img", 1, at(0)), pullOf("img", 1, at(1)), pullOf("img", 1, at(60))}, "0"},
 		"after a minute":                     {[]*event.Event{pullOf("img", 1, at(0)), pullOf("img", 1, at(59)), pullOf("img", 1, at(61)), pullOf("img", 1, at(121))}, "0 61"},
-		"another origin":                     {[]*event.Event{pullOf("img", 1, at(0)), pullOf("img", 2, at(1))}, "0 1"},
+		"another source":                     {[]*event.Event{pullOf("img", 1, at(0)), pullOf("img", 2, at(1))}, "0 1"},
 		"another image":                      {[]*event.Event{pullOf("img", 1, at(0)), pullOf("other", 1, at(1))}, "0 1"},
-		"unknown origins":                    {[]*event.Event{pullOf("img", 0, at(0)), pullOf("img", 0, at(1))}, "0 1"},
+		"unknown sources":                    {[]*event.Event{pullOf("img", 0, at(0)), pullOf("img", 0, at(1))}, "0 1"},
 		"after an uncountable pull":          {[]*event.Event{uncountable, pullOf("img", 1, at(1))}, "1"},
 		"after a blob":                       {[]*event.Event{blob, pullOf("img", 1, at(1))}, "0 1"},
 		"other versions":                     {[]*event.Event{of("1.0", 0), of("1.1", 1), of("1.0", 2), of("1.1", 3), of("1.2", 4)}, "0 1 4"},
@@ -115,8 +115,8 @@ func compare(t errorReporter, s *Store, messages []Message) {
 	var want []string
 	for _, r := range rows {
 		counted := r.Countable
-		if r.Type == event.ManifestFetch && r.Countable && r.OriginID != [16]byte{} && r.PackageID != "" {
-			image := fmt.Sprint(r.PackageID, r.OriginID)
+		if r.Type == event.ManifestFetch && r.Countable && r.SourceID != [16]byte{} && r.PackageID != "" {
+			image := fmt.Sprint(r.PackageID, r.SourceID)
 			if until, seen := covered[image+r.Version]; seen && !r.Time.After(until) {
 				counted = false
 			} else {
@@ -185,7 +185,7 @@ func checkArrivalOrder(t *testing.T) func(*rapid.T) {
 				for range rapid.IntRange(1, 4).Draw(rt, "events") {
 					age := rapid.SampledFrom([]int{0, 0, 0, 100, 300, 4000, 100_000}).Draw(rt, "age")
 					at := base.Add(-time.Duration(age+rapid.IntRange(0, 200).Draw(rt, "second")) * time.Second)
-					e := pullOf(rapid.SampledFrom([]string{"a", "a", "b", ""}).Draw(rt, "image"), byte(rapid.IntRange(0, 2).Draw(rt, "origin")), at)
+					e := pullOf(rapid.SampledFrom([]string{"a", "a", "b", ""}).Draw(rt, "image"), byte(rapid.IntRange(0, 2).Draw(rt, "source")), at)
 					e.ID = [16]byte{byte(rapid.IntRange(0, 255).Draw(rt, "id"))}
 					e.Version = rapid.SampledFrom([]string{"1", "1", "2", ""}).Draw(rt, "version")
 					e.Countable = rapid.IntRange(0, 9).Draw(rt, "countable") > 0
@@ -291,7 +291,7 @@ func TestRecentPullsInMemoryAreLimited(t *testing.T) {
 	m := newRecentPulls(beginning)
 	for i := range maxPulls + 1000 {
 		r := &Row{Event: pullOf("img", 1, now), order: order{time: now.Add(-time.Duration(i) * time.Millisecond).UnixMicro(), sequence: uint64(i)}}
-		key := pullKey{origin: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}
+		key := pullKey{source: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}
 		m.add(key, []*Row{r})
 	}
 	m.shrink(now, 10*time.Minute)

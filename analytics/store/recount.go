@@ -14,7 +14,7 @@ import (
 const pullsRecounted = 0
 
 // RecountPulls counts stored pulls by the present rule, once for each database, and returns how many
-// it has corrected. The first release counted one pull of an image and origin within a minute, whatever
+// it has corrected. The first release counted one pull of an image and source within a minute, whatever
 // its version. During an upgrade, nodes of both releases store the same events, so their figures would
 // differ otherwise.
 func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
@@ -71,10 +71,10 @@ func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err e
 	spans := map[pullKey]*span{}
 	err = each(ctx, s.writer, query, func(rows *sql.Rows) error {
 		var image string
-		var origin duckdb.UUID
+		var source duckdb.UUID
 		sp := new(span)
-		err := rows.Scan(&image, &origin, &sp.lo, &sp.hi)
-		spans[newPullKey(image, origin)] = sp
+		err := rows.Scan(&image, &source, &sp.lo, &sp.hi)
+		spans[newPullKey(image, source)] = sp
 		return err
 	})
 	if err != nil || len(spans) == 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// The first release ignored versions: of all pulls of an image and origin within a minute, one counted.
+// The first release ignored versions: of all pulls of an image and source within a minute, one counted.
 func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, Options{Dir: dir})
@@ -29,11 +29,11 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 	const rows = `SELECT epoch_us(time), origin_id, version, counted FROM events ORDER BY ALL`
 	want := query(t, s, rows)
 
-	old := map[[16]byte]time.Time{} // the last counted pull by origin
+	old := map[[16]byte]time.Time{} // the last counted pull by source
 	statement := "UPDATE events_raw SET counted = position IN (-1"
 	for i, e := range events {
-		if last, ok := old[e.OriginID]; !ok || e.Time.Sub(last) > time.Minute {
-			old[e.OriginID] = e.Time
+		if last, ok := old[e.SourceID]; !ok || e.Time.Sub(last) > time.Minute {
+			old[e.SourceID] = e.Time
 			statement += fmt.Sprintf(", %d", i)
 		}
 	}

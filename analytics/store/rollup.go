@@ -379,14 +379,14 @@ func (b *batch) compute(ctx context.Context, conn *sql.Conn) error {
 // without a package belong to a package without an ID.
 type scope struct{ name, owner, packageID string }
 
-// rollUniques counts the unique origins and endpoints of each day in [first, end), and creates their
+// rollUniques counts the unique sources and endpoints of each day in [first, end), and creates their
 // sketches.
 func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
 	type dayScope struct {
 		day int64
 		scope
 	}
-	type pair struct{ origins, endpoints report.DayUniques }
+	type pair struct{ sources, endpoints report.DayUniques }
 	scopes := map[dayScope]*pair{}
 	of := func(key dayScope) *pair {
 		p := scopes[key]
@@ -399,14 +399,14 @@ func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
 	stmt := report.UniquesStatement(first, end)
 	var day int64
 	var owner, packageID sql.NullString
-	var origin, endpoint sql.Null[duckdb.UUID]
+	var source, endpoint sql.Null[duckdb.UUID]
 	err := each(ctx, conn, stmt.Text, func(rows *sql.Rows) error {
-		if err := rows.Scan(&day, &owner, &packageID, &origin, &endpoint); err != nil {
+		if err := rows.Scan(&day, &owner, &packageID, &source, &endpoint); err != nil {
 			return err
 		}
 		p := of(dayScope{day, scope{"package", owner.String, packageID.String}})
-		if origin.Valid {
-			p.origins.Add(origin.V)
+		if source.Valid {
+			p.sources.Add(source.V)
 		}
 		if endpoint.Valid {
 			p.endpoints.Add(endpoint.V)
@@ -419,7 +419,7 @@ func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
 	for key, p := range maps.Clone(scopes) {
 		for _, wider := range [...]scope{{"all", "", ""}, {"owner", key.owner, ""}} {
 			sum := of(dayScope{key.day, wider})
-			sum.origins.Include(&p.origins)
+			sum.sources.Include(&p.sources)
 			sum.endpoints.Include(&p.endpoints)
 		}
 	}
@@ -427,7 +427,7 @@ func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
 	// Sorted, so that DuckDB can skip the days that a report doesn't need.
 	for _, key := range slices.SortedFunc(maps.Keys(scopes), func(a, b dayScope) int { return cmp.Compare(a.day, b.day) }) {
 		p := scopes[key]
-		row, err := key.row(key.day*microDay, &p.origins, &p.endpoints)
+		row, err := key.row(key.day*microDay, &p.sources, &p.endpoints)
 		if err != nil {
 			return err
 		}
@@ -445,17 +445,17 @@ type uniques interface {
 
 // row returns a row of the tables with unique counts, for the day or month that starts at a time
 // in microseconds.
-func (s scope) row(start int64, origins, endpoints uniques) ([]driver.Value, error) {
-	originIDs, failed := origins.Encode()
+func (s scope) row(start int64, sources, endpoints uniques) ([]driver.Value, error) {
+	sourceIDs, failed := sources.Encode()
 	endpointIDs, failedToo := endpoints.Encode()
-	nOrigins, _ := origins.Count()
+	nSources, _ := sources.Count()
 	nEndpoints, _ := endpoints.Count()
 	return []driver.Value{
-		time.UnixMicro(start).UTC(), s.name, text(s.owner), text(s.packageID), nOrigins, nEndpoints, originIDs, endpointIDs,
+		time.UnixMicro(start).UTC(), s.name, text(s.owner), text(s.packageID), nSources, nEndpoints, sourceIDs, endpointIDs,
 	}, errors.Join(failed, failedToo)
 }
 
-// The unique counts of a year are spread over its days, which mostly contain the same origins,
+// The unique counts of a year are spread over its days, which mostly contain the same sources,
 // because pseudonyms are valid for a month. So the days of a finished month are merged into
 // one, by the same rules as for days: without blocking the writer, committed only if no write
 // has changed the month since, and invalidated by a later write that does.
@@ -545,12 +545,12 @@ func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 	start, _ := monthBounds(month)
 	var list [][]driver.Value
 	var key scope
-	var origins, endpoints *report.Uniques
+	var sources, endpoints *report.Uniques
 	finish := func() error {
-		if origins == nil {
+		if sources == nil {
 			return nil
 		}
-		row, err := key.row(start, origins, endpoints)
+		row, err := key.row(start, sources, endpoints)
 		list = append(list, row)
 		return err
 	}
@@ -562,13 +562,13 @@ func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 		if err := rows.Scan(&next.name, &next.owner, &next.packageID, &o, &e); err != nil {
 			return err
 		}
-		if origins == nil || next != key {
+		if sources == nil || next != key {
 			if err := finish(); err != nil {
 				return err
 			}
-			key, origins, endpoints = next, report.NewMerged(), report.NewMerged()
+			key, sources, endpoints = next, report.NewMerged(), report.NewMerged()
 		}
-		return errors.Join(origins.Merge(o), endpoints.Merge(e))
+		return errors.Join(sources.Merge(o), endpoints.Merge(e))
 	})
 	if err = errors.Join(err, finish()); err != nil {
 		return err

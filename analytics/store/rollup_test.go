@@ -16,7 +16,7 @@ import (
 func onDay(sequence uint64, day int) Message {
 	at := time.Date(2026, 11, day, 12, 0, 0, 0, time.UTC)
 	return Message{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: []*event.Event{{
-		ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", OriginID: [16]byte{9}, Countable: true,
+		ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", SourceID: [16]byte{9}, Countable: true,
 	}}}
 }
 

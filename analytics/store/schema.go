@@ -222,7 +222,7 @@ func (r *Row) write(to *rowWriter) {
 		e.Domain, e.Path, e.Reference, e.Version, e.Digest,
 		e.Platform, e.Arch, e.Client, e.ClientVersion, e.UserAgent, e.Referer, e.Page)
 	to.variables(e.Variables)
-	put(to, hugeint(e.OriginID), e.OriginID != [16]byte{})
+	put(to, hugeint(e.SourceID), e.SourceID != [16]byte{})
 	put(to, hugeint(e.EndpointID), e.EndpointID != [16]byte{})
 	to.text(e.Country, e.State, e.City)
 	put(to, e.Latitude, located)
@@ -242,11 +242,11 @@ func (r *Row) write(to *rowWriter) {
 	to.text(e.NetworkOwner, e.Sender, e.Uncounted)
 }
 
-// pull returns the image and origin of a pull. ok is false if the row isn't part of a pull.
+// pull returns the image and source of a pull. ok is false if the row isn't part of a pull.
 func (r *Row) pull() (key pullKey, ok bool) {
 	e := r.Event
-	if e.Type != event.ManifestFetch || !e.Countable || e.PackageID == "" || e.OriginID == [16]byte{} {
+	if e.Type != event.ManifestFetch || !e.Countable || e.PackageID == "" || e.SourceID == [16]byte{} {
 		return pullKey{}, false
 	}
-	return newPullKey(e.PackageID, e.OriginID), true
+	return newPullKey(e.PackageID, e.SourceID), true
 }

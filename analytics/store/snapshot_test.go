@@ -25,7 +25,7 @@ func someMessages(dice *rand.Rand, n int) []Message {
 		for j := range 1 + dice.IntN(3) {
 			e := &event.Event{
 				ID: event.NewID(base.Add(time.Duration(i) * time.Second)), Time: base.Add(time.Duration(dice.IntN(1200)) * time.Second),
-				Type: event.ManifestFetch, Owner: "acme", PackageID: "p1", OriginID: [16]byte{byte(1 + dice.IntN(4))}, Countable: true,
+				Type: event.ManifestFetch, Owner: "acme", PackageID: "p1", SourceID: [16]byte{byte(1 + dice.IntN(4))}, Countable: true,
 				Path: fmt.Sprint(i, ".", j), Variables: []event.Variable{{Name: "a", Value: fmt.Sprint(i)}},
 			}
 			if dice.IntN(4) == 0 {

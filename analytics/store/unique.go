@@ -196,11 +196,11 @@ func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*R
 			AND (`+strings.Join(within, " OR ")+`)`+commonCondition(keys), func(rows *sql.Rows) error {
 		var key uniqueKey
 		var id, incarnation duckdb.UUID
-		var origin *duckdb.UUID
+		var source *duckdb.UUID
 		var ofPull bool
 		p := pull{stored: true}
 		if err := rows.Scan(&key.owner, &key.packageID, &key.pixelID, &key.uniqueID, &id,
-			&p.time, &p.node, &incarnation, &p.sequence, &p.position, &origin, &ofPull); err != nil {
+			&p.time, &p.node, &incarnation, &p.sequence, &p.position, &source, &ofPull); err != nil {
 			return err
 		}
 		p.incarnation = incarnation
@@ -213,8 +213,8 @@ func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*R
 			return nil
 		}
 		gone = append(gone, p)
-		if ofPull && origin != nil {
-			pk := newPullKey(key.packageID, *origin)
+		if ofPull && source != nil {
+			pk := newPullKey(key.packageID, *source)
 			if sp := touched[pk]; sp != nil {
 				sp.include(p.time)
 			} else {

@@ -144,7 +144,7 @@ func (w *write) collect(messages []Message) {
 			w.unreadable = append(w.unreadable, m)
 		}
 		for i, e := range m.Events {
-			e.OriginID, e.EndpointID = packed(e.OriginID), packed(e.EndpointID)
+			e.SourceID, e.EndpointID = packed(e.SourceID), packed(e.EndpointID)
 			w.result.Rows = append(w.result.Rows, Row{Event: e, order: order{
 				micros(e.Time), m.Node, m.Incarnation, m.Sequence, int32(i),
 			}})

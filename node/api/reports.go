@@ -173,9 +173,9 @@ func (a *API) reports() {
 	})
 }
 
-// coverage is added to every list of companies. It isn't available for unique origins.
+// coverage is added to every list of companies. It isn't available for unique sources.
 func coverage(ctx context.Context, r Reports, q report.Query, by report.Dimension) (*report.Coverage, error) {
-	if by != report.ByCompany || q.Measure == report.UniqueOrigins {
+	if by != report.ByCompany || q.Measure == report.UniqueSources {
 		return nil, nil
 	}
 	c, err := r.Coverage(ctx, q)

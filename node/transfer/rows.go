@@ -252,7 +252,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 		variables.SetPlatform(e, p)
 	}
 
-	e.OriginID, e.EndpointID = pseudonym(r.get("origin_id")), pseudonym(r.get("endpoint_id"))
+	e.SourceID, e.EndpointID = pseudonym(r.get("origin_id")), pseudonym(r.get("endpoint_id"))
 	if country := r.get("origin_country"); len(country) == 2 {
 		e.Country = strings.ToUpper(country)
 		e.Country = cmp.Or(isoCountry[e.Country], e.Country)

@@ -58,7 +58,7 @@ var (
 const (
 	bitID = iota
 	bitTime
-	bitOrigin
+	bitSource
 	bitEndpoint
 	bitCoordinates
 	bitASN
@@ -163,7 +163,7 @@ func appendEvent(dst []byte, e *Event) []byte {
 	}
 	set(bitID, e.ID != [16]byte{})
 	set(bitTime, !e.Time.IsZero())
-	set(bitOrigin, e.OriginID != [16]byte{})
+	set(bitSource, e.SourceID != [16]byte{})
 	set(bitEndpoint, e.EndpointID != [16]byte{})
 	set(bitCoordinates, e.Latitude != 0 || e.Longitude != 0)
 	set(bitASN, e.ASN != 0)
@@ -181,8 +181,8 @@ func appendEvent(dst []byte, e *Event) []byte {
 	if !e.Time.IsZero() {
 		dst = binary.AppendVarint(dst, e.Time.UnixMicro())
 	}
-	if e.OriginID != [16]byte{} {
-		dst = append(dst, e.OriginID[:]...)
+	if e.SourceID != [16]byte{} {
+		dst = append(dst, e.SourceID[:]...)
 	}
 	if e.EndpointID != [16]byte{} {
 		dst = append(dst, e.EndpointID[:]...)
@@ -348,8 +348,8 @@ func (d *decoder) event(e *Event) bool {
 	if has(bitTime) {
 		e.Time = time.UnixMicro(d.varint()).UTC()
 	}
-	if has(bitOrigin) {
-		e.OriginID = d.id()
+	if has(bitSource) {
+		e.SourceID = d.id()
 	}
 	if has(bitEndpoint) {
 		e.EndpointID = d.id()

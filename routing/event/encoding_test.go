@@ -210,7 +210,7 @@ func typical() *Event {
 		Path: "/files/1.2.3/linux/rocket-skates-linux-1.2.3.tar.gz", Version: "1.2.3", Platform: "linux", Arch: "amd64",
 		Client: "curl", ClientVersion: "8.5.0", ClientClass: "client", UserAgent: "curl/8.5.0",
 		Variables: []Variable{{"platform", "linux"}, {"version", "1.2.3"}},
-		OriginID:  NewID(now), EndpointID: NewID(now), Countable: true, Status: 302,
+		SourceID:  NewID(now), EndpointID: NewID(now), Countable: true, Status: 302,
 		OriginHost: "downloads.example.com", Node: "node-1", Region: "eu",
 	}
 }

@@ -92,7 +92,7 @@ type Event struct {
 
 	Variables []Variable // by name, ascending
 
-	OriginID   [16]byte // keyed hash over address, user agent and identifying headers
+	SourceID   [16]byte // keyed hash over address, user agent and identifying headers
 	EndpointID [16]byte // keyed hash over the address
 
 	Country       string // ISO 3166-1 alpha-2
@@ -167,5 +167,5 @@ var ErrUnavailable = errors.New("cannot store events")
 // Source is where a request came from. Only an enricher sees it.
 type Source struct {
 	Addr   netip.Addr
-	Header http.Header // of the request; identifying headers enter the origin's hash
+	Header http.Header // of the request; identifying headers enter SourceID
 }

@@ -60,8 +60,8 @@ func BenchmarkPackBatch256(b *testing.B) {
 	events := make([]*Event, 256)
 	for i := range events {
 		e := typical()
-		for j := range e.OriginID { // random like hashes
-			e.OriginID[j], e.EndpointID[j] = byte(rand.IntN(256)), byte(rand.IntN(256))
+		for j := range e.SourceID { // random like hashes
+			e.SourceID[j], e.EndpointID[j] = byte(rand.IntN(256)), byte(rand.IntN(256))
 		}
 		events[i] = e
 	}

@@ -100,7 +100,7 @@ func (h *packageHistory) checkCounts(step string, exists bool) {
 	}
 	type totals struct {
 		Downloads     int
-		UniqueOrigins int `json:"unique_origins"`
+		UniqueSources int `json:"unique_origins"`
 		Companies     int
 	}
 	whole := totals{h.downloads, h.downloads, 1}
@@ -126,7 +126,7 @@ func (h *packageHistory) checkCounts(step string, exists bool) {
 	for _, p := range series.Points {
 		sum += p.Count
 	}
-	equal("unique origins by day", sum, h.downloads)
+	equal("unique sources by day", sum, h.downloads)
 
 	period = "start_date=" + day(-60) + "&end_date=" + day(1)
 	exported := func(path string) (n int) {

@@ -42,9 +42,9 @@ packages:
 		}
 		var totals struct {
 			Downloads     int
-			UniqueOrigins int `json:"unique_origins"`
+			UniqueSources int `json:"unique_origins"`
 		}
-		if err := n.Call(http.MethodGet, "/v1/reports/acme/totals?"+days, nil, &totals); err != nil || totals.Downloads != 0 || totals.UniqueOrigins != 0 {
+		if err := n.Call(http.MethodGet, "/v1/reports/acme/totals?"+days, nil, &totals); err != nil || totals.Downloads != 0 || totals.UniqueSources != 0 {
 			t.Errorf("totals: got %+v, %v, want no downloads", totals, err)
 		}
 		return r

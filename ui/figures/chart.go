@@ -171,7 +171,7 @@ func newChart(st state, now, before []report.Point) chart {
 	switch {
 	case total == 0:
 		c.Label += " None."
-	case st.measure.Key == report.UniqueOrigins:
+	case st.measure.Key == report.UniqueSources:
 		c.Label += fmt.Sprintf(" Most: %s, %s.", display.Number(peak), d.Labels[at])
 	default:
 		c.Label += fmt.Sprintf(" %s in all. Most: %s, %s.", display.Number(total), display.Number(peak), d.Labels[at])

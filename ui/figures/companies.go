@@ -177,7 +177,7 @@ func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalo
 
 // rankable returns the state with a measure that can rank companies.
 func (st state) rankable() state {
-	if st.measure.Key == report.UniqueOrigins {
+	if st.measure.Key == report.UniqueSources {
 		st.measure = measures[0]
 	}
 	return st

@@ -240,9 +240,9 @@ func (s *handler) topTable(r *http.Request, st state) (*table, error) {
 	if d.Key == report.ByPackage {
 		t.columns = append([]exports.TableColumn{column("package_id", "VARCHAR")}, t.columns...)
 	}
-	sources := st.measure.Key != report.UniqueOrigins
+	sources := st.measure.Key != report.UniqueSources
 	if sources {
-		t.columns = append(t.columns, column(string(report.UniqueOrigins), "BIGINT"))
+		t.columns = append(t.columns, column(string(report.UniqueSources), "BIGINT"))
 	}
 	for _, row := range rows {
 		line := []string{row.Key, strconv.FormatInt(row.Count, 10)}

@@ -176,7 +176,7 @@ func (st state) toggled(by report.Dimension, value string) string {
 // countable returns the state with a measure that can be divided: a source can have several
 // versions, so unique sources can't.
 func (st state) countable() state {
-	if st.measure.Key == report.UniqueOrigins {
+	if st.measure.Key == report.UniqueSources {
 		st.measure = measures[0]
 	}
 	return st
@@ -220,7 +220,7 @@ type lineData struct {
 // divided loads the lines. One query returns all of them.
 func (s *handler) divided(ctx context.Context, st state, p *series) {
 	d, _ := dimensionOf(string(st.split.By))
-	if st.measure.Key == report.UniqueOrigins {
+	if st.measure.Key == report.UniqueSources {
 		p.Note = "Unique sources can’t be divided, so the chart shows downloads."
 		st = st.countable()
 	}

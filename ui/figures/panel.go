@@ -208,7 +208,7 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 		}
 		if err == nil {
 			card.Count, card.Before = figure(now, m.Key), figure(before, m.Key)
-			card.About = now.Approximate && m.Key == report.UniqueOrigins
+			card.About = now.Approximate && m.Key == report.UniqueSources
 			card.Began, card.Lost = began && card.Before > 0, lost || card.Before < 0
 			if c.Than != "" && !card.Began && !card.Lost && card.Count >= 0 {
 				card.Change = changeOf(card.Count, card.Before)
@@ -260,8 +260,8 @@ func figure(t report.Totals, m report.Measure) int64 {
 		return t.Views
 	case report.Events:
 		return t.Events
-	case report.UniqueOrigins:
-		return t.UniqueOrigins
+	case report.UniqueSources:
+		return t.UniqueSources
 	default:
 		return t.Downloads
 	}

@@ -23,7 +23,7 @@ type measure struct {
 
 var measures = []measure{
 	{report.Downloads, "Downloads", "Pulls, file downloads and installs. A pull counts once, however many requests it takes"},
-	{report.UniqueOrigins, "Unique sources", "Different combinations of IP address and client, counted per calendar month"},
+	{report.UniqueSources, "Unique sources", "Different combinations of IP address and client, counted per calendar month"},
 	{report.Views, "Views", "Views of pages with a tracking pixel"},
 	{report.Events, "Events", "Events sent to event packages"},
 }

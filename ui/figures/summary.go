@@ -82,7 +82,7 @@ func (s *handler) summary(ctx context.Context, st state) *summary {
 			return err
 		},
 	}
-	if st.measure.Key != report.UniqueOrigins {
+	if st.measure.Key != report.UniqueSources {
 		for i, key := range dimensions {
 			d, _ := dimensionOf(string(key))
 			questions = append(questions, func(ctx context.Context) (err error) {

@@ -72,7 +72,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		},
 		Dimension: d,
 		Measure:   st.measure,
-		Sources:   st.measure.Key != report.UniqueOrigins,
+		Sources:   st.measure.Key != report.UniqueSources,
 		Tabs:      st.tabs(g, d.Key),
 		Files:     st.files("/download/top/" + string(d.Key)),
 	}
@@ -134,7 +134,7 @@ func (s *handler) list(ctx context.Context, st state, d dimension, limit int) (r
 	if st.namedOnly(d.Key) {
 		q.Filters = append(cloneFilters(q.Filters), report.Filter{Dimension: d.Key, Values: []string{""}, Exclude: true})
 	}
-	if before, ok := st.queryBefore(); ok && st.measure.Key != report.UniqueOrigins && d.Key != report.ByVariable {
+	if before, ok := st.queryBefore(); ok && st.measure.Key != report.UniqueSources && d.Key != report.ByVariable {
 		began, err := s.beganAfter(ctx, before)
 		if _, err = expired(err); err != nil {
 			return report.Changes{}, err

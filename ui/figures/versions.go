@@ -31,7 +31,7 @@ func (s *handler) releases(ctx context.Context, st state) ([]release, error) {
 		return nil, nil
 	}
 	st.compare = withPrevious
-	if st.measure.Key == report.UniqueOrigins {
+	if st.measure.Key == report.UniqueSources {
 		st.measure = measures[0]
 	}
 	old := map[string]bool{"": true, report.Others: true}

@@ -245,7 +245,7 @@ func share(q report.Query) float64 {
 
 // measureShares scale the measures against downloads.
 var measureShares = map[report.Measure]float64{
-	report.Downloads: 1, report.Views: .043, report.Events: .31, report.UniqueOrigins: .083,
+	report.Downloads: 1, report.Views: .043, report.Events: .31, report.UniqueSources: .083,
 }
 
 // perHour returns the traffic of an hour. It depends on the time of day and the weekday, and grows
@@ -280,8 +280,8 @@ func sampleTotals(_ context.Context, q report.Query) (report.Totals, error) {
 		Downloads:     n(report.Downloads),
 		Views:         n(report.Views),
 		Events:        n(report.Events),
-		UniqueOrigins: n(report.UniqueOrigins),
-		Approximate:   n(report.UniqueOrigins) > 10_000,
+		UniqueSources: n(report.UniqueSources),
+		Approximate:   n(report.UniqueSources) > 10_000,
 	}, nil
 }
 
