@@ -17,7 +17,8 @@ build) package_of=([gcc]=gcc [g++]=g++ [git]=git) ;;
 amd64) package_of=([x86_64-linux-gnu-g++]=g++-x86-64-linux-gnu) ;;
 arm64) package_of=([aarch64-linux-gnu-g++]=g++-aarch64-linux-gnu [mold]=mold) ;;
 ui) package_of=([node]=nodejs [npm]=npm) ;;
-test) package_of=([curl]=curl [skopeo]=skopeo [docker-registry]=docker-registry [chromium-headless-shell]=chromium-headless-shell [wget]=wget [aria2c]=aria2 [python3]=python3 [pip]=python3-pip [podman]=podman [ip]=iproute2 [dig]=bind9-dnsutils [mold]=mold) ;;
+test) package_of=([curl]=curl [skopeo]=skopeo [docker-registry]=docker-registry [chromium-headless-shell]=chromium-headless-shell [wget]=wget [aria2c]=aria2 [python3]=python3 [pip]=python3-pip [podman]=podman [ip]=iproute2 [dig]=bind9-dnsutils [mold]=mold
+	[busybox]=busybox [zsh]=zsh [unzip]=unzip [xz]=xz-utils [bzip2]=bzip2 [zstd]=zstd) ;;
 clients) package_of=([dockerd]=docker.io [containerd]=containerd [ctr]=containerd [runc]=runc [podman]=podman [buildah]=buildah [skopeo]=skopeo
 	[docker-registry]=docker-registry [ip]=iproute2 [iptables]=iptables [sendmail]=postfix) ;;
 bench) package_of=([wrk]=wrk [taskset]=util-linux [etcd]=etcd-server [strace]=strace [dnsperf]=dnsperf [nginx]=nginx) ;;

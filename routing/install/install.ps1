@@ -1,0 +1,106 @@
+# Downloads one program for Windows, checks its SHA-256 and installs it. Changes no other file.
+#
+#   $env:VERSION = '1.2.3'       another version than the latest
+#   $env:BIN_DIR = 'C:\Tools'    another directory than ~\.local\bin
+#   $env:DO_NOT_TRACK = '1'      don't count this download
+#
+# The braces keep PowerShell from running a script that was cut off, and its variables out of your session.
+& {
+$name = '@NAME@'
+$program = '@PROGRAM@'
+$script = '@URL@'
+
+$ErrorActionPreference = 'Stop'
+$ProgressPreference = 'SilentlyContinue' # the progress bar slows downloads
+function Fail($reason) { throw "Cannot install ${name}: $reason" }
+function Quote($text) { "'" + $text.Replace("'", "''") + "'" }
+
+if ($env:OS -ne 'Windows_NT') { Fail 'this script is for Windows. Use the one that ends in .sh.' }
+$dir = $env:BIN_DIR
+if (-not $dir) {
+	if (-not $env:USERPROFILE) { Fail 'there is no home directory. Choose a directory with $env:BIN_DIR.' }
+	$dir = [IO.Path]::Combine($env:USERPROFILE, '.local', 'bin')
+}
+$dir = $ExecutionContext.SessionState.Path.GetUnresolvedProviderPathFromPSPath($dir)
+$target = Join-Path $dir "$program.exe"
+if (Test-Path -LiteralPath $target -PathType Container) { Fail "$target is a directory." }
+
+# An emulated or 32-bit PowerShell has its own processor in its environment.
+$arch = [Environment]::GetEnvironmentVariable('PROCESSOR_ARCHITECTURE', 'Machine')
+if (-not $arch) { $arch = $env:PROCESSOR_ARCHITECTURE }
+$query = "?system=windows/$arch"
+if ($env:VERSION) { $query += '&version=' + [Uri]::EscapeDataString($env:VERSION) }
+$web = @{ UseBasicParsing = $true; Headers = @{} }
+if ($env:DO_NOT_TRACK -and $env:DO_NOT_TRACK -notin '0', 'false') { $web.Headers.DNT = '1' }
+
+try { $response = Invoke-WebRequest @web -Uri ($script + $query) -MaximumRedirection 0 } catch { Fail "no answer from $script. $_" }
+$answer = @{ error = ''; version = ''; file = ''; url = ''; sha256 = '' }
+foreach ($line in [Text.Encoding]::UTF8.GetString($response.RawContentStream.ToArray()).Split("`n")) {
+	if ($line -match '^# (\w+)=(.*)') { $answer[$Matches[1]] = $Matches[2] }
+}
+if ($answer.error) { Fail $answer.error }
+if ($answer.sha256.Length -ne 64) { Fail "the answer from $script has no SHA-256." }
+$file, $url = $answer.file, $answer.url
+if (([Uri]$url).Scheme -notin 'https', ([Uri]$script).Scheme) { Fail "$url is not an HTTPS address." }
+
+$tmp = Join-Path $dir ".install.$([Guid]::NewGuid())"
+$download, $files = (Join-Path $tmp 'download'), (Join-Path $tmp 'files')
+try { $null = [IO.Directory]::CreateDirectory($files) } catch { Fail "cannot write to $dir. Choose another directory with `$env:BIN_DIR." }
+try {
+	Write-Host "Downloading $file"
+	try { $bytes = (Invoke-WebRequest @web -Uri $url).RawContentStream.ToArray() } catch { Fail "the download of $url failed. $_" }
+	$actual = [BitConverter]::ToString([Security.Cryptography.SHA256]::Create().ComputeHash($bytes)).Replace('-', '').ToLower()
+	if ($actual -ne $answer.sha256) { Fail "the SHA-256 of $file is $actual, but should be $($answer.sha256). Nothing was installed." }
+	[IO.File]::WriteAllBytes($download, $bytes)
+
+	if ($file -match '\.zip$') {
+		Add-Type -AssemblyName System.IO.Compression.FileSystem
+		try { [IO.Compression.ZipFile]::ExtractToDirectory($download, $files) } catch { Fail "cannot unpack $file. $_" }
+	} elseif ($file -match '\.(tar(\.\w+)?|tgz|txz|tbz2?)$') {
+		# The tar of Git for Windows, which may come first in PATH, takes C: for a host.
+		$tar = Get-Command "$env:SystemRoot\System32\tar.exe", tar -CommandType Application -ErrorAction Ignore | Select-Object -First 1
+		if (-not $tar) { Fail "unpacking $file needs tar. Install it and try again." }
+		& $tar -xf $download -C $files
+		if ($LASTEXITCODE) { Fail "cannot unpack $file." }
+	} elseif ($file -match '\.gz$') {
+		$plain = [IO.File]::Create((Join-Path $files "$program.exe"))
+		try { [IO.Compression.GZipStream]::new([IO.MemoryStream]::new($bytes), [IO.Compression.CompressionMode]::Decompress).CopyTo($plain) }
+		catch { Fail "cannot unpack $file. $_" } finally { $plain.Dispose() }
+	} elseif ($file -match '\.(xz|bz2|zst)$') {
+		Fail "PowerShell cannot unpack $file. Unpack it yourself: $url"
+	} else {
+		[IO.File]::Move($download, (Join-Path $files "$program.exe"))
+	}
+
+	$all = @(Get-ChildItem -LiteralPath $files -Recurse -File)
+	$programs = @($all | Where-Object Extension -eq '.exe')
+	$found = @($programs | Where-Object BaseName -eq $program)
+	if ($found.Count -ne 1) { $found = $programs }
+	if ($found.Count -ne 1) { $found = @($programs | Where-Object BaseName -like "$program*") }
+	if ($found.Count -ne 1) { Fail "cannot tell which file in $file is $program." }
+	if ($all | Where-Object { $_.FullName.Substring($files.Length) -match '\.dll$|[\\/](lib|libexec|runtime)[\\/]' }) {
+		Fail "$file contains libraries, and this script installs only one file. Unpack it yourself: $url"
+	}
+
+	# Windows can rename a running program, but neither replace nor delete it. A later run deletes what is left.
+	$old = "$target.$([Guid]::NewGuid()).old"
+	if (Test-Path -LiteralPath $target) { [IO.File]::Move($target, $old) }
+	try { [IO.File]::Move($found[0].FullName, $target) } catch {
+		if (Test-Path -LiteralPath $old) { [IO.File]::Move($old, $target) }
+		throw
+	}
+	Get-ChildItem -LiteralPath $dir | Where-Object Name -like "$program.exe.*-*-*-*-*.old" | ForEach-Object { try { $_.Delete() } catch {} }
+} finally {
+	Remove-Item -LiteralPath $tmp -Recurse -Force -ErrorAction Ignore
+}
+
+Write-Host "Installed $name $($answer.version) as $target"
+$others = @($programs | Where-Object FullName -ne $found[0].FullName | ForEach-Object Name)
+if ($others) { Write-Host "Also in $file, but not installed: $others" }
+if ($dir -notin $env:PATH.Split([IO.Path]::PathSeparator)) {
+	Write-Host 'To add it to your PATH, run this and open a new terminal:'
+	Write-Host "  [Environment]::SetEnvironmentVariable('Path', $(Quote "$dir;") + [Environment]::GetEnvironmentVariable('Path', 'User'), 'User')"
+}
+Write-Host 'To upgrade, run the same command again.'
+Write-Host "To remove it: Remove-Item -LiteralPath $(Quote $target)"
+}
