@@ -47,10 +47,10 @@ func BenchmarkParse(b *testing.B) {
 	base := mustURL("https://index.example/simple/rocket-skates/")
 	page := []byte(manyLinks(1000))
 	p, err := parseHTML(page, base, "rocket-skates")
-	if err != nil || len(p.files) != 1000 {
+	if err != nil || len(p.Files) != 1000 {
 		b.Fatal(err)
 	}
-	asJSON := renderJSON(newView(p, skatesProject(), ""))
+	asJSON := renderJSON(&newView(p, skatesProject(), "").page)
 	b.Run("html/1000-files", func(b *testing.B) {
 		for b.Loop() {
 			_, _ = parseHTML(page, base, "rocket-skates")
@@ -63,7 +63,7 @@ func BenchmarkParse(b *testing.B) {
 	})
 	b.Run("render/1000-files", func(b *testing.B) {
 		for b.Loop() {
-			renderJSON(newView(p, skatesProject(), ""))
+			renderJSON(&newView(p, skatesProject(), "").page)
 		}
 	})
 }

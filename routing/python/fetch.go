@@ -36,10 +36,10 @@ type indexes struct {
 // accept prefers JSON, which has more data and is parsed faster.
 const accept = "application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html;q=0.2, text/html;q=0.1"
 
-// fetch requests a page from the index number source. If prev has a response of the same index,
+// fetch requests a page from the index at a position of ix. If prev has a response of the same index,
 // it sends a conditional request.
-func (h *Handler) fetch(ctx context.Context, ix indexes, source int, via string, prev *snapshot) (*snapshot, error) {
-	index, err := url.Parse(ix.urls[source])
+func (h *Handler) fetch(ctx context.Context, ix indexes, position int, via string, prev *snapshot) (*snapshot, error) {
+	index, err := url.Parse(ix.urls[position])
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (h *Handler) fetch(ctx context.Context, ix indexes, source int, via string,
 		return nil, fmt.Errorf("index %s does not use HTTPS", index.Host)
 	}
 	var validators origin.Validators
-	conditional := prev != nil && prev.source == source && !prev.missing
+	conditional := prev != nil && prev.position == position && !prev.missing
 	if conditional {
 		validators = prev.validators
 	}
@@ -59,7 +59,7 @@ func (h *Handler) fetch(ctx context.Context, ix indexes, source int, via string,
 	}
 	defer resp.Body.Close()
 
-	snap := &snapshot{source: source, host: index.Host}
+	snap := &snapshot{position: position, host: index.Host}
 	switch {
 	case resp.StatusCode == http.StatusNotModified && conditional:
 		return prev, nil

@@ -218,13 +218,8 @@ func validFileName(name string) bool {
 	if len(name) > maxFileName || name == "" || !isAlnum(name[0]) && name[0] != '_' {
 		return false
 	}
-	for i := range len(name) {
-		if c := name[i]; !isAlnum(c) && strings.IndexByte("-_.+!~@=", c) < 0 {
-			return false
-		}
-	}
 	_, kind := splitSuffix(name)
-	return kind != "" && !strings.Contains(name, "..")
+	return kind != "" && alnumOr(name, "-_.+!~@=") && !strings.Contains(name, "..")
 }
 
 // maxName is the length of the longest project name, in bytes.
@@ -233,23 +228,20 @@ const maxName = 255
 // normalized returns the normalized name of a project (PEP 503), and whether name is valid:
 // letters, digits, "-", "_" and ".", with a letter or digit at both ends (PEP 508).
 func normalized(name string) (normal string, ok bool) {
-	if name == "" || len(name) > maxName || !isAlnum(name[0]) || !isAlnum(name[len(name)-1]) {
+	if name == "" || len(name) > maxName || !isAlnum(name[0]) || !isAlnum(name[len(name)-1]) || !alnumOr(name, "-_.") {
 		return "", false
 	}
-	normal = name
-	for i := range len(name) {
-		switch c := name[i]; {
-		case c == '-' && name[i-1] != '-' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9':
-		case isAlnum(c) || c == '-' || c == '_' || c == '.':
-			normal = ""
-		default:
-			return "", false
+	return catalog.NormalizePythonProject(name), true
+}
+
+// alnumOr reports whether s only has ASCII letters, digits and the other characters.
+func alnumOr(s, others string) bool {
+	for i := range len(s) {
+		if !isAlnum(s[i]) && strings.IndexByte(others, s[i]) < 0 {
+			return false
 		}
 	}
-	if normal == "" {
-		normal = catalog.NormalizePythonProject(name)
-	}
-	return normal, true
+	return true
 }
 
 func isAlnum(c byte) bool {

@@ -127,11 +127,11 @@ func (h *Handler) Close() error {
 
 // ServeHTTP responds to a request whose path is /simple or starts with /simple/, with the
 // Python projects of host.
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, note table.Note) {
-	h.serve(w, r, host, note)
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.Note) {
+	h.serve(w, r, host, record)
 }
 
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host projects, note table.Note) {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host projects, record table.Note) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
 		text(w, r, http.StatusMethodNotAllowed, "The package index only supports GET and HEAD.")
@@ -162,9 +162,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host projects, n
 	case !below || name == "" && project != normal:
 		h.redirectToCanonical(w, r, projectPath(normal))
 	case name == "":
-		h.project(w, r, host, rule, note)
+		h.project(w, r, host, rule, record)
 	default:
-		h.file(w, r, host, rule, name, note)
+		h.file(w, r, host, rule, name, record)
 	}
 }
 
@@ -199,9 +199,9 @@ func (h *Handler) redirectToCanonical(w http.ResponseWriter, r *http.Request, pa
 // sends the response and returns noFormat.
 func negotiateFormat(w http.ResponseWriter, r *http.Request) format {
 	var f format
-	if asked := r.URL.Query().Get("format"); asked != "" {
+	if named := r.URL.Query().Get("format"); named != "" {
 		// A "+" in a query means a space, and people type these content types as they are.
-		f = formats[strings.ReplaceAll(strings.ToLower(asked), " ", "+")]
+		f = formats[strings.ReplaceAll(strings.ToLower(named), " ", "+")]
 	} else {
 		f = negotiate(r.Header["Accept"])
 	}
@@ -227,18 +227,18 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request, host projects) {
 }
 
 // project serves the page of a project.
-func (h *Handler) project(w http.ResponseWriter, r *http.Request, host projects, rule *table.Rule, note table.Note) {
+func (h *Handler) project(w http.ResponseWriter, r *http.Request, host projects, rule *table.Rule, record table.Note) {
 	f := negotiateFormat(w, r)
 	if f == noFormat {
 		return
 	}
 	found, err := h.lookup(r, rule.Package, 0)
 	if err != nil {
-		h.fail(w, r, err, rule, note)
+		h.fail(w, r, err, rule, record)
 		return
 	}
 	v := found.snap.view(rule.Package, host.Name())
-	if found.snap.missing && len(v.files) == 0 {
+	if found.snap.missing && len(v.page.Files) == 0 {
 		text(w, r, http.StatusNotFound, "The origin has no project with this name.")
 		return
 	}
@@ -249,7 +249,7 @@ func (h *Handler) project(w http.ResponseWriter, r *http.Request, host projects,
 		markStale(w, time.Since(found.checked))
 	}
 	status := b.write(w, r, f)
-	note(rule, func(e *event.Event) {
+	record(rule, func(e *event.Event) {
 		e.Type = event.IndexFetch
 		e.Status = status
 		e.OriginHost = found.snap.host
@@ -258,7 +258,7 @@ func (h *Handler) project(w http.ResponseWriter, r *http.Request, host projects,
 
 // file redirects to a file, its metadata or its signature at the origin. For HEAD it returns the
 // origin's response, because pip's fast-deps doesn't follow redirects of HEAD.
-func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, rule *table.Rule, escaped string, note table.Note) {
+func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, rule *table.Rule, escaped string, record table.Note) {
 	name, err := url.PathUnescape(escaped)
 	if err != nil || name == "" || strings.ContainsAny(name, "/\\") {
 		text(w, r, http.StatusNotFound, "This project has no file with this name.")
@@ -274,7 +274,7 @@ func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, ru
 		}
 		found, err := h.lookup(r, rule.Package, maxAge)
 		if err != nil {
-			h.fail(w, r, err, rule, note)
+			h.fail(w, r, err, rule, record)
 			return
 		}
 		v := found.snap.view(rule.Package, host.Name())
@@ -300,7 +300,7 @@ func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, ru
 		status = h.Part(w, r, target.url)
 	}
 	if status < http.StatusBadRequest {
-		note(rule, func(e *event.Event) {
+		record(rule, func(e *event.Event) {
 			target.describe(e)
 			e.Status = status
 		})
@@ -387,13 +387,13 @@ func redirect(w http.ResponseWriter, r *http.Request, status int, location strin
 // fail responds if a page is unavailable. The status is 503 with a Retry-After header instead
 // of 502, because installers retry it. Each index in a redirect loop reports the loop, because
 // the next index is not down.
-func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error, rule *table.Rule, note table.Note) {
+func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error, rule *table.Rule, record table.Note) {
 	if errors.Is(err, statusError(http.StatusLoopDetected)) {
 		loopDetected(w, r)
 		return
 	}
 	if r.Context().Err() == nil {
-		note(rule, func(e *event.Event) {
+		record(rule, func(e *event.Event) {
 			e.Type, e.Status, e.Uncounted = event.IndexFetch, http.StatusServiceUnavailable, event.Failed
 			if u, err := url.Parse(rule.Package.Index.RepositoryURL); err == nil {
 				e.OriginHost = u.Host

@@ -346,13 +346,13 @@ func TestCatalogFiles(t *testing.T) {
 			newFile("rocket_skates-2.0.tar.gz", "2.0", "https://own.example/2.0", ""),
 		}
 		host := hostWith(p)
-		var page jsonPage
+		var page page
 		if err := json.Unmarshal([]byte(read(t, do(h, host, new(recorder), "GET", "/simple/rocket-skates/", "Accept: "+jsonType))), &page); err != nil {
 			t.Fatal(err)
 		}
 		var names []string
 		for _, f := range page.Files {
-			names = append(names, f.FileName)
+			names = append(names, f.Name)
 		}
 		if want := []string{"rocket_skates-1.0.tar.gz", wheelName, "rocket_skates-2.0.tar.gz"}; !reflect.DeepEqual(names, want) {
 			t.Errorf("got files %q, want %q", names, want)

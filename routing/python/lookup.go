@@ -84,7 +84,7 @@ func (h *Handler) lookup(r *http.Request, pkg *catalog.Package, maxAge time.Dura
 		wait = patience
 	}
 	e, err := h.cache.Refresh(r.Context(), key, known, origin.Gateways(r.Header), wait, func(ctx context.Context) (*snapshot, time.Duration, error) {
-		snap, err := h.ask(ctx, ix, via, known.Value)
+		snap, err := h.fetchAny(ctx, ix, via, known.Value)
 		if err == nil && snap.missing {
 			return snap, min(h.opts.TTL, missingTTL), nil
 		}
@@ -111,7 +111,7 @@ func (h *Handler) fresh(e origin.Entry[*snapshot], ix indexes, maxAge time.Durat
 	}
 	// A project with another index uses that one as soon as the first is down. If the page is from
 	// another one, the first is tried again when the page expires.
-	return len(ix.urls) == 1 || e.Value.source != 0 || h.opts.Origins == nil || h.opts.Origins.Up(originOf(ix.urls[0]))
+	return len(ix.urls) == 1 || e.Value.position != 0 || h.opts.Origins == nil || h.opts.Origins.Up(originOf(ix.urls[0]))
 }
 
 // fromCatalog returns the empty page of a package without an index, whose files are all in the catalog.
@@ -125,10 +125,10 @@ func (h *Handler) fromCatalog(pkg string) lookupResult {
 	return lookupResult{key: key, snap: e.Value}
 }
 
-// ask tries the indexes in their order. It tries those that are down only if there is no cached
+// fetchAny tries the indexes in their order. It tries those that are down only if there is no cached
 // page. Only the first general index can say that a project doesn't exist: while it is down, a 404 of
 // another one would make installers take a project with the same name from a stranger's index.
-func (h *Handler) ask(ctx context.Context, ix indexes, via string, prev *snapshot) (*snapshot, error) {
+func (h *Handler) fetchAny(ctx context.Context, ix indexes, via string, prev *snapshot) (*snapshot, error) {
 	last := errAllDown
 	tried := false
 	for pass := range 2 {
@@ -140,7 +140,7 @@ func (h *Handler) ask(ctx context.Context, ix indexes, via string, prev *snapsho
 				continue
 			}
 			tried = true
-			snap, err := h.askOne(ctx, ix, i, via, prev)
+			snap, err := h.fetchOne(ctx, ix, i, via, prev)
 			switch {
 			case err != nil:
 				last = err
@@ -156,16 +156,16 @@ func (h *Handler) ask(ctx context.Context, ix indexes, via string, prev *snapsho
 	return nil, last
 }
 
-// askOne fetches the page from one index, and updates the metrics.
-func (h *Handler) askOne(ctx context.Context, ix indexes, source int, via string, prev *snapshot) (*snapshot, error) {
+// fetchOne fetches the page from one index, and updates the metrics.
+func (h *Handler) fetchOne(ctx context.Context, ix indexes, position int, via string, prev *snapshot) (*snapshot, error) {
 	start := time.Now()
-	snap, err := h.fetch(ctx, ix, source, via, prev)
+	snap, err := h.fetch(ctx, ix, position, via, prev)
 	h.metrics.elapsed.Observe(time.Since(start).Seconds())
 	outcome := fetchChanged
 	switch {
 	case err != nil:
 		outcome = fetchFailed
-		h.logger.Warn("cannot fetch a project's page", "origin", originOf(ix.urls[source]), "package", ix.project, "err", err)
+		h.logger.Warn("cannot fetch a project's page", "origin", originOf(ix.urls[position]), "package", ix.project, "err", err)
 	case snap.missing:
 		outcome = fetchMissing
 	case snap == prev:

@@ -1,21 +1,32 @@
 package python
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/template"
 )
 
-// page is the list of a project's files at its origin.
+// page is the list of a project's files by PEP 691, with PEP 700, 714, 740 and 792. HTML pages are
+// read into the same form. Fields that the origin doesn't provide are omitted.
 type page struct {
-	files    []file
-	versions []string // PEP 700; nil if the origin doesn't provide them
-	minor    int      // of the API version 1.minor that the origin uses
-	status   status   // PEP 792
+	Meta     meta     `json:"meta"`
+	Name     string   `json:"name"`
+	Status   status   `json:"project-status,omitzero"`
+	Versions []string `json:"versions,omitempty"`
+	Files    []*file  `json:"files"`
+}
+
+type meta struct {
+	APIVersion string `json:"api-version"`
 }
 
 // status is a project's status marker (PEP 792). The zero status is not marked.
@@ -24,31 +35,48 @@ type status struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// file is one file of a project. It is immutable and shared.
+// file is a link on a page, with its attributes. After [file.clean], it is immutable and shared.
 type file struct {
-	name           string
-	url            string // absolute, http or https, without a fragment
-	host           string // of url, with its port if it has one
-	hashes         []hash // by algorithm, ascending
-	requiresPython string
+	Name           string          `json:"filename"`
+	URL            string          `json:"url"` // absolute, http or https, without a fragment
+	Hashes         hashes          `json:"hashes"`
+	RequiresPython string          `json:"requires-python,omitempty"`
+	Metadata       *flagOr[hashes] `json:"core-metadata,omitempty"`      // nil unless URL + ".metadata" exists (PEP 658)
+	OldMetadata    *flagOr[hashes] `json:"dist-info-metadata,omitempty"` // the same, by its name before PEP 714
+	GPGSig         *bool           `json:"gpg-sig,omitempty"`
+	Yanked         flagOr[string]  `json:"yanked,omitzero"` // with the reason (PEP 592)
+	Size           *int64          `json:"size,omitempty"`  // in bytes
+	UploadTime     string          `json:"upload-time,omitempty"`
+	Provenance     string          `json:"provenance,omitempty"` // an absolute URL (PEP 740)
 
-	yanked       bool // PEP 592
-	yankedReason string
-
-	gpgSig *bool // nil if unknown
-
-	metadata       bool   // a core metadata file exists at url + ".metadata" (PEP 658, 714)
-	metadataHashes []hash // by algorithm, ascending; may be empty
-
-	size       int64  // bytes, or negative if unknown (PEP 700)
-	uploadTime string // as provided by the origin, or "" if unknown (PEP 700)
-	provenance string // absolute URL, or "" (PEP 740)
-
+	host string // of URL, with its port if it has one
 	dist distribution
 }
 
-// hash is one digest of a file, in lower-case hex.
-type hash struct{ algorithm, value string }
+// flagOr is a boolean in JSON, or a detail that implies true.
+type flagOr[T string | hashes] struct {
+	set    bool
+	detail T
+}
+
+func (v flagOr[T]) MarshalJSON() ([]byte, error) {
+	if len(v.detail) > 0 {
+		return marshal(v.detail), nil
+	}
+	return strconv.AppendBool(nil, v.set), nil
+}
+
+func (v *flagOr[T]) UnmarshalJSON(data []byte) error {
+	switch string(data) {
+	case "null", "false", `""`: // PEP 691 takes a reason as a truth value
+		return nil
+	case "true":
+		v.set = true
+		return nil
+	}
+	v.set = true
+	return json.Unmarshal(data, &v.detail)
+}
 
 // Limits for an origin's page. The largest projects have some ten thousand files.
 const (
@@ -62,107 +90,95 @@ const (
 // errBadPage is wrapped by errors about the content of an origin's page.
 var errBadPage = errors.New("invalid page from the origin")
 
-// newFile returns the file of a link on a page, or false if it can't be listed. text is the
-// name on the page, if any.
-func newFile(base *url.URL, href, text, project string) (file, bool) {
-	href = strings.TrimSpace(href)
-	if href == "" || len(href) > maxURL || strings.ContainsFunc(href, isControl) {
-		return file{}, false
+// clean removes from an origin's page what must not be served, and resolves its links against base.
+// It returns an error for other major versions of the API than 1 (PEP 629).
+func (p *page) clean(base *url.URL, project string) error {
+	if major, _, _ := strings.Cut(strings.TrimSpace(p.Meta.APIVersion), "."); major != "1" {
+		return fmt.Errorf("%w: unsupported API version %.20q", errBadPage, p.Meta.APIVersion)
 	}
-	ref, err := url.Parse(href)
-	if err != nil {
-		return file{}, false
+	clean := page{Meta: meta{"1." + strconv.Itoa(minorVersion(p.Meta.APIVersion))}}
+	switch p.Status.Status {
+	case "active", "archived", "quarantined", "deprecated":
+		clean.Status = status{p.Status.Status, cleanText(p.Status.Reason)}
 	}
-	u := base.ResolveReference(ref)
-	fragment := u.Fragment
-	u.Fragment, u.RawFragment = "", ""
-	u.RawPath = template.EncodePlus(u.EscapedPath(), u.RawQuery)
-	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.Opaque != "" {
-		return file{}, false
-	}
-	f := file{url: u.String(), host: u.Host, size: -1}
-	if len(f.url) > maxURL {
-		return file{}, false
-	}
-	// Like installers, use the name in the URL. If that isn't a file name ("download?id=7"), use
-	// the one on the page.
-	path := u.EscapedPath() // an escaped slash doesn't separate segments
-	f.name, err = url.PathUnescape(path[strings.LastIndexByte(path, '/')+1:])
-	if err != nil || !validFileName(f.name) {
-		if f.name = strings.TrimSpace(text); !validFileName(f.name) {
-			return file{}, false
+	for _, v := range p.Versions {
+		if v = cleanText(v); v != "" && len(clean.Versions) < maxVersions {
+			clean.Versions = append(clean.Versions, v)
 		}
 	}
-	f.dist = parseFileName(f.name, project)
-	for part := range strings.SplitSeq(fragment, "&") {
-		if algorithm, value, ok := strings.Cut(part, "="); ok {
-			f.hashes = addHash(f.hashes, algorithm, value)
+	seen := map[string]bool{}
+	for _, f := range p.Files {
+		if f != nil && len(seen) < maxFiles && f.clean(base, project) && !seen[f.Name] {
+			seen[f.Name] = true
+			clean.Files = append(clean.Files, f)
 		}
 	}
-	return f, true
+	*p = clean
+	return nil
 }
 
-// addHash adds a digest to a sorted list if it is valid.
-func addHash(list []hash, algorithm, value string) []hash {
-	algorithm, value = strings.ToLower(algorithm), strings.ToLower(value)
-	if !isHash(algorithm, value) || len(list) == maxHashes {
-		return list
-	}
-	i, found := slices.BinarySearchFunc(list, algorithm, func(h hash, a string) int { return strings.Compare(h.algorithm, a) })
-	if found {
-		return list
-	}
-	return slices.Insert(list, i, hash{algorithm, value})
+// maxMinor is the newest supported minor version of the API (PEP 792).
+const maxMinor = 4
+
+// minorVersion returns the N of "1.N", as far as it is supported.
+func minorVersion(version string) int {
+	_, minor, _ := strings.Cut(strings.TrimSpace(version), ".")
+	n, _ := strconv.ParseUint(minor, 10, 16) // 0 if it is no number
+	return min(int(n), maxMinor)
 }
 
-// isHash reports whether algorithm is the name of a hash algorithm (sha256, blake2b_256,
-// sha3-512) and value is hex with at least MD5's length. "egg=..." in a fragment is not a hash.
-func isHash(algorithm, value string) bool {
-	if len(algorithm) < 3 || len(algorithm) > 16 || len(value) < 32 || len(value) > 128 || len(value)%2 != 0 {
+// clean removes invalid attributes, and reports whether the file can be listed.
+func (f *file) clean(base *url.URL, project string) bool {
+	u := resolve(base, f.URL)
+	if u == nil {
 		return false
 	}
-	for i := range len(algorithm) {
-		if c := algorithm[i]; !isAlnum(c) && c != '_' && c != '-' {
-			return false
-		}
+	if !validFileName(f.Name) {
+		f.Name = lastSegment(u)
 	}
-	for i := range len(value) {
-		if c := value[i]; (c < '0' || c > '9') && (c < 'a' || c > 'f') {
-			return false
-		}
+	for part := range strings.SplitSeq(u.Fragment, "&") {
+		f.Hashes = f.Hashes.with(part)
 	}
-	return true
+	u.Fragment, u.RawFragment = "", ""
+	u.RawPath = template.EncodePlus(u.EscapedPath(), u.RawQuery)
+	f.URL, f.host, f.dist = u.String(), u.Host, parseFileName(f.Name, project)
+
+	if f.Metadata = cmp.Or(f.Metadata, f.OldMetadata); f.Metadata != nil && !f.Metadata.set {
+		f.Metadata = nil
+	}
+	f.OldMetadata = f.Metadata
+	f.RequiresPython = cleanText(f.RequiresPython)
+	f.Yanked.detail = cleanText(f.Yanked.detail)
+	f.UploadTime = cleanText(f.UploadTime)
+	if f.Size != nil && *f.Size < 0 {
+		f.Size = nil
+	}
+	provenance := resolve(base, f.Provenance)
+	if f.Provenance = ""; provenance != nil {
+		f.Provenance = provenance.String()
+	}
+	return len(f.URL) <= maxURL && validFileName(f.Name)
 }
 
-// strength lists the algorithms that installers support, best first. According to PEP 503, a
-// link contains one digest, preferably SHA-256.
-var strength = []string{"sha256", "sha512", "sha384", "sha3_256", "sha3_512", "sha3_384", "blake2b", "blake2s", "sha224", "sha3_224", "sha1", "md5"}
-
-// preferredHash returns the preferred digest where only one is possible, or the zero hash.
-func preferredHash(hashes []hash) hash {
-	for _, algorithm := range strength {
-		for _, h := range hashes {
-			if h.algorithm == algorithm {
-				return h
-			}
-		}
+// resolve resolves a link against base. It returns nil unless the result is an http or https URL without
+// credentials.
+func resolve(base *url.URL, href string) *url.URL {
+	href = strings.TrimSpace(href)
+	if href == "" || len(href) > maxURL || strings.ContainsFunc(href, isControl) {
+		return nil
 	}
-	return hash{}
+	u, err := base.Parse(href)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+		return nil
+	}
+	return u
 }
 
-// checkAPIVersion parses "1.N". It returns an error for other major versions (PEP 629).
-func checkAPIVersion(s string) (minor int, err error) {
-	major, rest, _ := strings.Cut(strings.TrimSpace(s), ".")
-	if major != "1" {
-		return 0, fmt.Errorf("%w: unsupported API version %.20q", errBadPage, s)
-	}
-	for i := range len(rest) {
-		if rest[i] < '0' || rest[i] > '9' || minor > 999 {
-			return 0, nil
-		}
-		minor = minor*10 + int(rest[i]-'0')
-	}
-	return minor, nil
+// lastSegment returns the end of a URL's path. An escaped slash doesn't separate segments.
+func lastSegment(u *url.URL) string {
+	path := u.EscapedPath()
+	segment, _ := url.PathUnescape(path[strings.LastIndexByte(path, '/')+1:]) // "" if it is invalid
+	return segment
 }
 
 // cleanText returns s if it is short text without control characters, else "".
@@ -176,60 +192,89 @@ func cleanText(s string) string {
 
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
-// cleanStatus returns a project's status if PEP 792 defines it, or else the zero status.
-func cleanStatus(s, reason string) status {
-	switch s {
-	case "active", "archived", "quarantined", "deprecated":
-		return status{s, cleanText(reason)}
+// hashes are the digests of a file as links have them, "sha256=…", in lower case. In JSON they are a
+// dictionary, which would take several times the memory.
+type hashes []string
+
+// with adds a digest if it is the first of its algorithm and valid: a name such as sha256, blake2b_256
+// or sha3-512, and hex of at least MD5's length. "egg=…" in a fragment is not a digest.
+func (h hashes) with(digest string) hashes {
+	digest = strings.ToLower(digest)
+	algorithm, value, _ := strings.Cut(digest, "=")
+	if len(algorithm) < 3 || len(algorithm) > 16 || !alnumOr(algorithm, "_-") ||
+		len(value) < 32 || len(value) > 128 || len(value)%2 != 0 || strings.Trim(value, "0123456789abcdef") != "" ||
+		len(h) == maxHashes || h.by(algorithm) != "" {
+		return h
 	}
-	return status{}
+	return append(h, digest)
 }
 
-// httpURL resolves s against base. It returns "" unless the result is an http or https URL of
-// limited length.
-func httpURL(base *url.URL, s string) string {
-	if s == "" || len(s) > maxURL {
-		return ""
-	}
-	ref, err := url.Parse(s)
-	if err != nil {
-		return ""
-	}
-	u := base.ResolveReference(ref)
-	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return ""
-	}
-	return u.String()
-}
-
-// uniqueFiles removes files with duplicate names, and those above the limit.
-func uniqueFiles(files []file) []file {
-	seen := make(map[string]bool, len(files))
-	return slices.Clip(slices.DeleteFunc(files, func(f file) bool {
-		if seen[f.name] || len(seen) == maxFiles {
-			return true
+// by returns the digest by the first of the algorithms that has one, or "".
+func (h hashes) by(algorithms ...string) string {
+	for _, algorithm := range algorithms {
+		for _, digest := range h {
+			if name, _, _ := strings.Cut(digest, "="); name == algorithm {
+				return digest
+			}
 		}
-		seen[f.name] = true
-		return false
-	}))
+	}
+	return ""
+}
+
+// preferred returns the best digest that installers support, or "". According to PEP 503, a link
+// contains one, preferably SHA-256.
+func (h hashes) preferred() string {
+	return h.by("sha256", "sha512", "sha384", "sha3_256", "sha3_512", "sha3_384", "blake2b", "blake2s", "sha224", "sha3_224", "sha1", "md5")
+}
+
+func (h hashes) MarshalJSON() ([]byte, error) {
+	dictionary := make(map[string]string, len(h))
+	for _, digest := range h {
+		algorithm, value, _ := strings.Cut(digest, "=")
+		dictionary[algorithm] = value
+	}
+	return json.Marshal(dictionary)
+}
+
+func (h *hashes) UnmarshalJSON(data []byte) error {
+	var dictionary map[string]string
+	err := json.Unmarshal(data, &dictionary)
+	// In a fixed order, so that all nodes keep the same ones if there are too many.
+	for _, algorithm := range slices.Sorted(maps.Keys(dictionary)) {
+		*h = h.with(algorithm + "=" + dictionary[algorithm])
+	}
+	return err
+}
+
+// marshal encodes a value that can always be encoded.
+func marshal(v any) []byte {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false) // ">=3.9" stays readable
+	if err := enc.Encode(v); err != nil {
+		panic("python: " + err.Error())
+	}
+	return bytes.Clone(b.Bytes()) // without the buffer's spare room, because pages are cached
 }
 
 // bytes returns the approximate memory of a page.
 func (p *page) bytes() int64 {
-	const perFile, perHash = 400, 48 // structs, string headers, map entries
-	n := int64(256)
-	for i := range p.files {
-		f := &p.files[i]
-		n += perFile + int64(2*len(f.name)+len(f.url)+len(f.requiresPython)+len(f.yankedReason)+len(f.uploadTime)+len(f.provenance))
-		for _, h := range f.hashes {
-			n += perHash + int64(len(h.value))
-		}
-		for _, h := range f.metadataHashes {
-			n += perHash + int64(len(h.value))
+	const perFile = 400 // the struct, and its entries in slices and maps
+	n := 256 + textBytes(p.Versions)
+	for _, f := range p.Files {
+		n += perFile + 2*len(f.Name) + len(f.URL) + len(f.RequiresPython) + len(f.Yanked.detail) + len(f.UploadTime) + len(f.Provenance)
+		n += textBytes(f.Hashes)
+		if f.Metadata != nil {
+			n += 32 + textBytes(f.Metadata.detail)
 		}
 	}
-	for _, v := range p.versions {
-		n += 16 + int64(len(v))
+	return int64(n)
+}
+
+// textBytes returns the memory of a list of strings.
+func textBytes(list []string) (n int) {
+	for _, s := range list {
+		n += 16 + len(s)
 	}
 	return n
 }

@@ -2,6 +2,7 @@ package python
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,162 +12,18 @@ import (
 	"strings"
 
 	"golang.org/x/net/html"
-	"golang.org/x/net/html/atom"
 )
-
-// jsonPage is a project's page by PEP 691, with PEP 700, 714, 740 and 792. Fields that the origin
-// doesn't provide are omitted.
-type jsonPage struct {
-	Meta          jsonMeta   `json:"meta"`
-	Name          string     `json:"name"`
-	ProjectStatus status     `json:"project-status,omitzero"`
-	Versions      []string   `json:"versions,omitempty"`
-	Files         []jsonFile `json:"files"`
-}
-
-type jsonMeta struct {
-	APIVersion string `json:"api-version"`
-}
-
-type jsonFile struct {
-	FileName         string            `json:"filename"`
-	URL              string            `json:"url"`
-	Hashes           map[string]string `json:"hashes"`
-	RequiresPython   string            `json:"requires-python,omitempty"`
-	CoreMetadata     flagOrHashes      `json:"core-metadata,omitzero"`
-	DistInfoMetadata flagOrHashes      `json:"dist-info-metadata,omitzero"`
-	GPGSig           *bool             `json:"gpg-sig,omitempty"`
-	Yanked           flagOrReason      `json:"yanked,omitzero"`
-	Size             *int64            `json:"size,omitempty"`
-	UploadTime       string            `json:"upload-time,omitempty"`
-	Provenance       string            `json:"provenance,omitempty"`
-}
-
-// flagOrHashes is a boolean or a dictionary of digests, which means true.
-type flagOrHashes struct {
-	present bool
-	set     bool
-	hashes  map[string]string
-}
-
-func (v flagOrHashes) MarshalJSON() ([]byte, error) {
-	if len(v.hashes) > 0 {
-		return marshal(v.hashes), nil
-	}
-	return marshal(v.set), nil
-}
-
-func (v *flagOrHashes) UnmarshalJSON(data []byte) error {
-	switch {
-	case bytes.Equal(data, []byte("null")):
-		return nil
-	case bytes.Equal(data, []byte("true")), bytes.Equal(data, []byte("false")):
-		v.present, v.set = true, data[0] == 't'
-		return nil
-	}
-	v.present, v.set = true, true
-	return json.Unmarshal(data, &v.hashes)
-}
-
-// flagOrReason is a boolean or a reason. PEP 691 takes it as a truth value: an empty string
-// means false. In HTML the attribute counts even if it is empty (PEP 592).
-type flagOrReason struct {
-	set    bool
-	reason string
-}
-
-func (v flagOrReason) MarshalJSON() ([]byte, error) {
-	if v.reason != "" {
-		return marshal(v.reason), nil
-	}
-	return marshal(v.set), nil
-}
-
-func (v *flagOrReason) UnmarshalJSON(data []byte) error {
-	switch {
-	case bytes.Equal(data, []byte("null")), bytes.Equal(data, []byte("false")):
-		return nil
-	case bytes.Equal(data, []byte("true")):
-		v.set = true
-		return nil
-	}
-	err := json.Unmarshal(data, &v.reason)
-	v.set = v.reason != ""
-	return err
-}
 
 // parseJSON parses a project's JSON page. Relative links are resolved against base.
 func parseJSON(data []byte, base *url.URL, project string) (*page, error) {
-	var in jsonPage
-	if err := json.Unmarshal(data, &in); err != nil {
+	p := &page{}
+	if err := json.Unmarshal(data, p); err != nil {
 		return nil, fmt.Errorf("%w: %w", errBadPage, err)
 	}
-	if in.Files == nil {
+	if p.Files == nil {
 		return nil, fmt.Errorf("%w: the JSON has no files", errBadPage)
 	}
-	minor, err := checkAPIVersion(in.Meta.APIVersion)
-	if err != nil {
-		return nil, err
-	}
-	p := &page{minor: minor, status: cleanStatus(in.ProjectStatus.Status, in.ProjectStatus.Reason)}
-	for _, v := range in.Versions {
-		if v = cleanText(v); v != "" && len(p.versions) < maxVersions {
-			p.versions = append(p.versions, v)
-		}
-	}
-	p.files = make([]file, 0, min(len(in.Files), maxFiles))
-	for i := range in.Files {
-		if f, ok := in.Files[i].file(base, project); ok {
-			p.files = append(p.files, f)
-		}
-	}
-	p.files = uniqueFiles(p.files)
-	return p, nil
-}
-
-// file returns the file of an entry, or false if it can't be listed.
-func (j *jsonFile) file(base *url.URL, project string) (file, bool) {
-	f, ok := newFile(base, j.URL, j.FileName, project)
-	if !ok {
-		return file{}, false
-	}
-	// JSON specifies the name separately from the URL, and it takes precedence.
-	if j.FileName != f.name && validFileName(j.FileName) {
-		f.name, f.dist = j.FileName, parseFileName(j.FileName, project)
-	}
-	f.hashes = addHashes(f.hashes, j.Hashes)
-	f.requiresPython = cleanText(j.RequiresPython)
-	f.yanked, f.yankedReason = j.Yanked.set, cleanText(j.Yanked.reason)
-	f.gpgSig = j.GPGSig
-	metadata := j.CoreMetadata
-	if !metadata.present {
-		metadata = j.DistInfoMetadata
-	}
-	f.metadata, f.metadataHashes = metadata.set, addHashes(nil, metadata.hashes)
-	if j.Size != nil && *j.Size >= 0 {
-		f.size = *j.Size
-	}
-	f.uploadTime = cleanText(j.UploadTime)
-	f.provenance = httpURL(base, j.Provenance)
-	return f, true
-}
-
-// addHashes adds digests in a fixed order, so that the same ones are kept if there are too many.
-func addHashes(list []hash, hashes map[string]string) []hash {
-	if len(hashes) == 1 {
-		for algorithm, value := range hashes {
-			return addHash(list, algorithm, value)
-		}
-	}
-	sorted := make([]string, 0, len(hashes))
-	for algorithm := range hashes {
-		sorted = append(sorted, algorithm)
-	}
-	slices.SortFunc(sorted, strings.Compare)
-	for _, algorithm := range sorted {
-		list = addHash(list, algorithm, hashes[algorithm])
-	}
-	return list
+	return p, p.clean(base, project)
 }
 
 // maxToken limits the length of a tag or text in an HTML page, in bytes.
@@ -178,115 +35,78 @@ const maxToken = 1 << 20
 // It reads tokens instead of building a tree: installers use anchors at any position, and deep
 // nesting in a hostile page has no effect.
 func parseHTML(data []byte, base *url.URL, project string) (*page, error) {
-	p := &page{}
+	p := &page{Meta: meta{"1.0"}}
 	z := html.NewTokenizer(bytes.NewReader(data))
 	z.SetMaxBuf(maxToken)
-	var open *anchor // the anchor whose text is being read
-	based := false   // the first <base> counts
-	var state, reason string
-	end := func() {
-		if open == nil {
-			return
-		}
-		if f, ok := open.file(base, project); ok && len(p.files) < 2*maxFiles {
-			p.files = append(p.files, f)
-		}
-		open = nil
-	}
-	for {
-		switch z.Next() {
-		case html.ErrorToken:
-			if err := z.Err(); !errors.Is(err, io.EOF) {
-				return nil, fmt.Errorf("%w: %w", errBadPage, err)
+	var open *file // the link whose text is being read
+	var baseHref string
+	for z.Next() != html.ErrorToken {
+		switch t := z.Token(); {
+		case t.Type == html.TextToken && open != nil && len(open.Name) <= maxFileName:
+			open.Name += t.Data
+		case t.Type == html.EndTagToken && t.Data == "a":
+			open = nil
+		case t.Type != html.StartTagToken && t.Type != html.SelfClosingTagToken:
+		case t.Data == "a":
+			if open = fileOf(t); open.URL != "" && len(p.Files) < 2*maxFiles {
+				p.Files = append(p.Files, open)
 			}
-			end()
-			p.files = uniqueFiles(p.files)
-			p.status = cleanStatus(state, reason)
-			return p, nil
-		case html.TextToken:
-			if open != nil && len(open.text) <= maxFileName {
-				open.text += string(z.Text())
-			}
-		case html.EndTagToken:
-			if name, _ := z.TagName(); atom.Lookup(name) == atom.A {
-				end()
-			}
-		case html.StartTagToken, html.SelfClosingTagToken:
-			name, more := z.TagName()
-			switch atom.Lookup(name) {
-			case atom.A:
-				end()
-				open = &anchor{attrs: attributes(z, more)}
-			case atom.Base:
-				href := attributes(z, more)["href"]
-				if u, err := url.Parse(strings.TrimSpace(href)); err == nil && href != "" && !based {
-					base, based = base.ResolveReference(u), true
-				}
-			case atom.Meta:
-				attrs := attributes(z, more)
-				switch content := attrs["content"]; attrs["name"] {
-				case "pypi:repository-version":
-					minor, err := checkAPIVersion(content)
-					if err != nil {
-						return nil, err
-					}
-					p.minor = minor
-				case "pypi:project-status":
-					state = content
-				case "pypi:project-status-reason":
-					reason = content
-				}
+		case t.Data == "base":
+			href, _ := attribute(t, "href")
+			baseHref = cmp.Or(baseHref, href) // the first counts
+		case t.Data == "meta":
+			content, _ := attribute(t, "content")
+			switch name, _ := attribute(t, "name"); name {
+			case "pypi:repository-version":
+				p.Meta.APIVersion = content
+			case "pypi:project-status":
+				p.Status.Status = content
+			case "pypi:project-status-reason":
+				p.Status.Reason = content
 			}
 		}
 	}
+	if err := z.Err(); !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%w: %w", errBadPage, err)
+	}
+	if u, err := base.Parse(strings.TrimSpace(baseHref)); err == nil {
+		base = u
+	}
+	for _, f := range p.Files {
+		// Like installers, use the name in the URL. If that isn't a file name ("download?id=7"), use
+		// the text of the link.
+		f.Name = strings.TrimSpace(f.Name)
+		if u := resolve(base, f.URL); u != nil && validFileName(lastSegment(u)) {
+			f.Name = lastSegment(u)
+		}
+	}
+	return p, p.clean(base, project)
 }
 
-// attributes returns the attributes of the tokenizer's current tag. If a name is repeated, the
-// first attribute counts, as in browsers.
-func attributes(z *html.Tokenizer, more bool) map[string]string {
-	attrs := map[string]string{}
-	for more {
-		var key, value []byte
-		key, value, more = z.TagAttr()
-		if _, twice := attrs[string(key)]; !twice {
-			attrs[string(key)] = string(value)
-		}
+// attribute returns an attribute of a tag. If its name is repeated, the first counts, as in browsers.
+func attribute(t html.Token, name string) (value string, ok bool) {
+	i := slices.IndexFunc(t.Attr, func(a html.Attribute) bool { return a.Key == name })
+	if i < 0 {
+		return "", false
 	}
-	return attrs
+	return t.Attr[i].Val, true
 }
 
-// anchor is a link on a page.
-type anchor struct {
-	attrs map[string]string
-	text  string
-}
-
-// file returns the file of a link, or false if it can't be listed.
-func (a *anchor) file(base *url.URL, project string) (file, bool) {
-	f, ok := newFile(base, a.attrs["href"], a.text, project)
-	if !ok {
-		return file{}, false
-	}
-	f.requiresPython = cleanText(a.attrs["data-requires-python"])
-	if reason, yanked := a.attrs["data-yanked"]; yanked {
-		f.yanked, f.yankedReason = true, cleanText(reason)
-	}
-	switch a.attrs["data-gpg-sig"] {
-	case "true":
-		f.gpgSig = new(true)
-	case "false":
-		f.gpgSig = new(false)
-	}
-	metadata, present := a.attrs["data-core-metadata"]
-	if !present {
-		metadata, present = a.attrs["data-dist-info-metadata"]
-	}
-	if present && metadata != "false" {
-		f.metadata = true
-		if algorithm, value, ok := strings.Cut(metadata, "="); ok {
-			f.metadataHashes = addHash(nil, algorithm, value)
+// fileOf returns the file of an anchor, without its name.
+func fileOf(a html.Token) *file {
+	metadata := func(name string) *flagOr[hashes] {
+		if value, ok := attribute(a, name); ok {
+			return &flagOr[hashes]{value != "false", hashes{}.with(value)}
 		}
+		return nil
 	}
-	f.provenance = httpURL(base, a.attrs["data-provenance"])
-	return f, true
+	f := &file{Metadata: metadata("data-core-metadata"), OldMetadata: metadata("data-dist-info-metadata")}
+	f.URL, _ = attribute(a, "href")
+	f.RequiresPython, _ = attribute(a, "data-requires-python")
+	f.Provenance, _ = attribute(a, "data-provenance")
+	f.Yanked.detail, f.Yanked.set = attribute(a, "data-yanked") // also if it is empty (PEP 592)
+	if signed, _ := attribute(a, "data-gpg-sig"); signed == "true" || signed == "false" {
+		f.GPGSig = new(signed == "true")
+	}
+	return f
 }

@@ -144,17 +144,18 @@ func TestParseHTML(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []file{
-		{name: "x-1.0.tar.gz", url: "https://index.example/pool/x-1.0.tar.gz", host: "index.example", hashes: []hash{{"sha256", sum}}, requiresPython: ">=3.8", size: -1, dist: distribution{kind: sdist, version: "1.0"}},
-		{name: "x-1.1-py3-none-any.whl", url: "https://files.example/x-1.1-py3-none-any.whl", host: "files.example", yanked: true, gpgSig: new(true), metadata: true, metadataHashes: []hash{{"sha256", sum2}}, size: -1, dist: distribution{kind: wheel, version: "1.1", python: "py3", abi: "none", platform: "any"}},
-		{name: "x-1.2+b.zip", url: "https://index.example/pool/x-1.2%2Bb.zip", host: "index.example", yanked: true, yankedReason: "broken", size: -1, dist: distribution{kind: sdist, version: "1.2+b"}},
-		{name: "x-1.3.tar.gz", url: "https://index.example/download?id=7", host: "index.example", size: -1, dist: distribution{kind: sdist, version: "1.3"}},
+	metadata := &flagOr[hashes]{true, hashes{"sha256=" + sum2}}
+	want := []*file{
+		{Name: "x-1.0.tar.gz", URL: "https://index.example/pool/x-1.0.tar.gz", host: "index.example", Hashes: hashes{"sha256=" + sum}, RequiresPython: ">=3.8", dist: distribution{kind: sdist, version: "1.0"}},
+		{Name: "x-1.1-py3-none-any.whl", URL: "https://files.example/x-1.1-py3-none-any.whl", host: "files.example", Yanked: flagOr[string]{set: true}, GPGSig: new(true), Metadata: metadata, OldMetadata: metadata, dist: distribution{kind: wheel, version: "1.1", python: "py3", abi: "none", platform: "any"}},
+		{Name: "x-1.2+b.zip", URL: "https://index.example/pool/x-1.2%2Bb.zip", host: "index.example", Yanked: flagOr[string]{true, "broken"}, dist: distribution{kind: sdist, version: "1.2+b"}},
+		{Name: "x-1.3.tar.gz", URL: "https://index.example/download?id=7", host: "index.example", dist: distribution{kind: sdist, version: "1.3"}},
 	}
-	if !reflect.DeepEqual(got.files, want) {
-		t.Errorf("got %+v\nwant %+v", got.files, want)
+	if !reflect.DeepEqual(got.Files, want) {
+		t.Errorf("got %+v\nwant %+v", got.Files, want)
 	}
-	if got.minor != 1 || got.status.Status != "deprecated" {
-		t.Errorf("got version 1.%d and status %+v, want 1.1 and deprecated", got.minor, got.status)
+	if got.Meta.APIVersion != "1.1" || got.Status.Status != "deprecated" {
+		t.Errorf("got version %s and status %+v, want 1.1 and deprecated", got.Meta.APIVersion, got.Status)
 	}
 }
 
@@ -186,7 +187,7 @@ var hostile = []struct{ name, href, text string }{
 func TestHostileLinksAreSkipped(t *testing.T) {
 	base := mustURL("https://index.example/simple/x/")
 	for _, tt := range hostile {
-		if f, ok := newFile(base, tt.href, tt.text, "x"); ok {
+		if f := (file{URL: tt.href, Name: tt.text}); f.clean(base, "x") {
 			t.Errorf("%s: got file %+v, want none", tt.name, f)
 		}
 	}
@@ -205,6 +206,7 @@ func TestParseJSON(t *testing.T) {
 		{"empty page", `{"meta":{"api-version":"1.0"},"files":[]}`, 0},
 		{"nulls", `{"meta":{"api-version":"1.0"},"versions":null,"files":[{"filename":"x-1.zip","url":"x-1.zip","hashes":null,"requires-python":null,"yanked":null,"core-metadata":null,"dist-info-metadata":null,"gpg-sig":null,"size":null,"upload-time":null,"provenance":null}]}`, 1},
 		{"file without a URL", `{"meta":{"api-version":"1.0"},"files":[{"filename":"x-1.zip"}]}`, 0},
+		{"file is null", `{"meta":{"api-version":"1.0"},"files":[null]}`, 0},
 		{"wrong type", `{"meta":{"api-version":"1.0"},"files":[{"filename":7}]}`, -1},
 		{"yanked is a list", `{"meta":{"api-version":"1.0"},"files":[{"filename":"x-1.zip","url":"x-1.zip","yanked":[]}]}`, -1},
 	} {
@@ -214,8 +216,8 @@ func TestParseJSON(t *testing.T) {
 			t.Errorf("%s: got no error", tt.name)
 		case tt.files >= 0 && err != nil:
 			t.Errorf("%s: got error %v", tt.name, err)
-		case err == nil && len(p.files) != tt.files:
-			t.Errorf("%s: got %d files, want %d", tt.name, len(p.files), tt.files)
+		case err == nil && len(p.Files) != tt.files:
+			t.Errorf("%s: got %d files, want %d", tt.name, len(p.Files), tt.files)
 		}
 	}
 }
@@ -231,7 +233,7 @@ func TestCoreMetadataTakesPrecedence(t *testing.T) {
 		`"requires-python":">=3","dist-info-metadata":null`: false,
 	} {
 		p, err := parseJSON([]byte(`{"meta":{"api-version":"1.0"},"files":[{"filename":"x-1.zip","url":"x-1.zip",`+in+`}]}`), mustURL("https://i.example/"), "x")
-		if err != nil || len(p.files) != 1 || p.files[0].metadata != want {
+		if err != nil || len(p.Files) != 1 || (p.Files[0].Metadata != nil) != want {
 			t.Errorf("%s: got %+v, %v; want %v", in, p, err, want)
 		}
 	}
@@ -245,12 +247,12 @@ func TestYankedWithEmptyReason(t *testing.T) {
 		`"yanked":"a crash"`: true,
 	} {
 		p, err := parseJSON([]byte(`{"meta":{"api-version":"1.0"},"files":[{"filename":"x-1.zip","url":"x-1.zip",`+in+`}]}`), mustURL("https://i.example/"), "x")
-		if err != nil || len(p.files) != 1 || p.files[0].yanked != want {
+		if err != nil || len(p.Files) != 1 || p.Files[0].Yanked.set != want {
 			t.Errorf("%s: got %+v, %v; want %v", in, p, err, want)
 		}
 	}
 	p, err := parseHTML([]byte(`<a href="x-1.zip" data-yanked="">x-1.zip</a>`), mustURL("https://i.example/"), "x")
-	if err != nil || len(p.files) != 1 || !p.files[0].yanked {
+	if err != nil || len(p.Files) != 1 || !p.Files[0].Yanked.set {
 		t.Errorf("HTML: got %+v, %v; want a yanked file", p, err)
 	}
 }
@@ -332,34 +334,34 @@ func FuzzParseJSON(f *testing.F) {
 // to the same files.
 func checkPage(t *testing.T, p *page) {
 	seen := map[string]bool{}
-	for _, f := range p.files {
-		if !validFileName(f.name) || seen[f.name] {
-			t.Errorf("got invalid or repeated name %q", f.name)
+	for _, f := range p.Files {
+		if !validFileName(f.Name) || seen[f.Name] {
+			t.Errorf("got invalid or repeated name %q", f.Name)
 		}
-		seen[f.name] = true
-		u, err := url.Parse(f.url)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(f.url, " \r\n\x00#") {
-			t.Errorf("got invalid URL %q", f.url)
+		seen[f.Name] = true
+		u, err := url.Parse(f.URL)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(f.URL, " \r\n\x00#") {
+			t.Errorf("got invalid URL %q", f.URL)
 		}
 	}
 	v := newView(p, skatesProject(), "h.example")
 	base := mustURL("https://gateway.example/simple/rocket-skates/")
-	fromHTML, err := parseHTML(renderHTML(v), base, "rocket-skates")
+	fromHTML, err := parseHTML(renderHTML(&v.page), base, "rocket-skates")
 	if err != nil {
 		t.Fatal(err)
 	}
-	fromJSON, err := parseJSON(renderJSON(v), base, "rocket-skates")
+	fromJSON, err := parseJSON(renderJSON(&v.page), base, "rocket-skates")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(fromHTML.files) != len(p.files) || len(fromJSON.files) != len(p.files) {
-		t.Fatalf("page has %d files, but %d as HTML and %d as JSON", len(p.files), len(fromHTML.files), len(fromJSON.files))
+	if len(fromHTML.Files) != len(p.Files) || len(fromJSON.Files) != len(p.Files) {
+		t.Fatalf("page has %d files, but %d as HTML and %d as JSON", len(p.Files), len(fromHTML.Files), len(fromJSON.Files))
 	}
-	for i, want := range p.files {
-		for _, got := range []file{fromHTML.files[i], fromJSON.files[i]} {
-			if got.name != want.name || got.url != "https://gateway.example"+link("rocket-skates", want.name) ||
-				got.requiresPython != want.requiresPython || got.yanked != want.yanked || got.yankedReason != want.yankedReason ||
-				got.metadata != want.metadata || preferredHash(got.hashes) != preferredHash(want.hashes) || !reflect.DeepEqual(got.gpgSig, want.gpgSig) {
+	for i, want := range p.Files {
+		for _, got := range []*file{fromHTML.Files[i], fromJSON.Files[i]} {
+			if got.Name != want.Name || got.URL != "https://gateway.example"+link("rocket-skates", want.Name) ||
+				got.RequiresPython != want.RequiresPython || got.Yanked != want.Yanked ||
+				(got.Metadata == nil) != (want.Metadata == nil) || got.Hashes.preferred() != want.Hashes.preferred() || !reflect.DeepEqual(got.GPGSig, want.GPGSig) {
 				t.Errorf("got  %+v\nwant %+v", got, want)
 			}
 		}

@@ -2,10 +2,10 @@ package python
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"html"
 	"iter"
 	"net/http"
@@ -25,125 +25,56 @@ func link(project, name string) string { return projectPath(project) + url.PathE
 
 // renderHTML renders a project's page according to PEP 503, with the attributes of PEP 592, 658,
 // 714 and 740. Metadata has both of its names, as PEP 714 recommends.
-func renderHTML(v *view) []byte {
+func renderHTML(p *page) []byte {
 	var b strings.Builder
-	b.Grow(512 + 400*len(v.files))
-	b.WriteString("<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n" +
-		"<meta name=\"pypi:repository-version\" content=\"1." + strconv.Itoa(apiMinor(v)) + "\">\n")
+	b.Grow(512 + 400*len(p.Files))
+	b.WriteString("<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n")
 	meta := func(name, content string) {
 		if content != "" {
 			b.WriteString("<meta name=\"" + name + "\" content=\"" + html.EscapeString(content) + "\">\n")
 		}
 	}
-	meta("pypi:project-status", v.status.Status)
-	meta("pypi:project-status-reason", v.status.Reason)
-	title := "Links for " + html.EscapeString(v.project)
+	attribute := func(name, value string) { b.WriteString(" " + name + "=\"" + html.EscapeString(value) + "\"") }
+	meta("pypi:repository-version", p.Meta.APIVersion)
+	meta("pypi:project-status", p.Status.Status)
+	meta("pypi:project-status-reason", p.Status.Reason)
+	title := "Links for " + html.EscapeString(p.Name)
 	b.WriteString("<title>" + title + "</title>\n</head>\n<body>\n<h1>" + title + "</h1>\n")
-	for _, f := range v.files {
-		b.WriteString("<a href=\"" + html.EscapeString(link(v.project, f.name)))
-		if h := preferredHash(f.hashes); h.algorithm != "" {
-			b.WriteString("#" + h.algorithm + "=" + h.value)
+	for _, f := range p.Files {
+		b.WriteString("<a")
+		attribute("href", strings.TrimSuffix(link(p.Name, f.Name)+"#"+f.Hashes.preferred(), "#"))
+		if f.RequiresPython != "" {
+			attribute("data-requires-python", f.RequiresPython)
 		}
-		b.WriteByte('"')
-		attribute := func(name, value string) {
-			b.WriteString(" " + name + "=\"" + html.EscapeString(value) + "\"")
-		}
-		if f.requiresPython != "" {
-			attribute("data-requires-python", f.requiresPython)
-		}
-		if f.metadata {
-			value := "true"
-			if h := preferredHash(f.metadataHashes); h.algorithm != "" {
-				value = h.algorithm + "=" + h.value
-			}
+		if f.Metadata != nil {
+			value := cmp.Or(f.Metadata.detail.preferred(), "true")
 			attribute("data-core-metadata", value)
 			attribute("data-dist-info-metadata", value)
 		}
-		if f.yanked {
-			attribute("data-yanked", f.yankedReason)
+		if f.Yanked.set {
+			attribute("data-yanked", f.Yanked.detail)
 		}
-		if f.gpgSig != nil {
-			attribute("data-gpg-sig", strconv.FormatBool(*f.gpgSig))
+		if f.GPGSig != nil {
+			attribute("data-gpg-sig", strconv.FormatBool(*f.GPGSig))
 		}
-		if f.provenance != "" {
-			attribute("data-provenance", f.provenance)
+		if f.Provenance != "" {
+			attribute("data-provenance", f.Provenance)
 		}
-		b.WriteString(">" + html.EscapeString(f.name) + "</a><br>\n")
+		b.WriteString(">" + html.EscapeString(f.Name) + "</a><br>\n")
 	}
 	b.WriteString("</body>\n</html>\n")
 	return []byte(b.String())
 }
 
 // renderJSON renders a project's page according to PEP 691.
-func renderJSON(v *view) []byte {
-	out := jsonPage{
-		Meta:          jsonMeta{"1." + strconv.Itoa(apiMinor(v))},
-		Name:          v.project,
-		ProjectStatus: v.status,
-		Versions:      v.versions,
-		Files:         make([]jsonFile, len(v.files)),
+func renderJSON(p *page) []byte {
+	served := *p
+	served.Files = make([]*file, len(p.Files))
+	for i, f := range p.Files {
+		served.Files[i] = new(*f)
+		served.Files[i].URL = link(p.Name, f.Name)
 	}
-	for i, f := range v.files {
-		o := &out.Files[i]
-		*o = jsonFile{
-			FileName:       f.name,
-			URL:            link(v.project, f.name),
-			Hashes:         hashMap(f.hashes),
-			RequiresPython: f.requiresPython,
-			GPGSig:         f.gpgSig,
-			Yanked:         flagOrReason{f.yanked, f.yankedReason},
-			UploadTime:     f.uploadTime,
-			Provenance:     f.provenance,
-		}
-		if f.size >= 0 {
-			o.Size = &f.size
-		}
-		if f.metadata {
-			o.CoreMetadata = flagOrHashes{set: true, hashes: hashMap(f.metadataHashes)}
-			o.DistInfoMetadata = o.CoreMetadata
-		}
-	}
-	return marshal(out)
-}
-
-// marshal encodes a value that can always be encoded.
-func marshal(v any) []byte {
-	var b strings.Builder
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false) // ">=3.9" stays readable
-	if err := enc.Encode(v); err != nil {
-		panic("python: " + err.Error()) // all types above can be encoded
-	}
-	return []byte(b.String())
-}
-
-// hashMap returns digests by algorithm. The result is never nil, because PEP 691 requires a
-// dictionary.
-func hashMap(hashes []hash) map[string]string {
-	m := make(map[string]string, len(hashes))
-	for _, h := range hashes {
-		m[h.algorithm] = h.value
-	}
-	return m
-}
-
-// maxMinor is the newest supported minor version of the API (PEP 792).
-const maxMinor = 4
-
-// apiMinor returns the minor version of the API that a view supports. From 1.1 on, the versions
-// and every file's size are required (PEP 700), which old origins, HTML pages and files in the
-// catalog don't provide. Known values are always included, because clients ignore unexpected
-// keys.
-func apiMinor(v *view) int {
-	if v.versions == nil {
-		return 0
-	}
-	for _, f := range v.files {
-		if f.size < 0 {
-			return 0
-		}
-	}
-	return min(v.minor, maxMinor)
+	return marshal(served)
 }
 
 // listHTML renders the list of projects according to PEP 503.
@@ -165,9 +96,9 @@ func listJSON(rules iter.Seq[*table.Rule]) []byte {
 		Name string `json:"name"`
 	}
 	out := struct {
-		Meta     jsonMeta  `json:"meta"`
+		Meta     meta      `json:"meta"`
 		Projects []project `json:"projects"`
-	}{jsonMeta{"1.0"}, []project{}}
+	}{meta{"1.0"}, []project{}}
 	for rule := range rules {
 		out.Projects = append(out.Projects, project{rule.Package.Index.Project})
 	}

@@ -19,7 +19,7 @@ type snapshot struct {
 	size    int64 // of page, in bytes
 	missing bool  // the origin has no such project; page is empty
 
-	source     int    // position of the package index that responded
+	position   int    // of the package index that responded
 	host       string // of that index
 	validators origin.Validators
 
@@ -67,7 +67,7 @@ func (s *snapshot) bytes() int64 {
 	defer s.mu.Unlock()
 	n := s.size
 	for _, v := range s.views {
-		n += 256 + 64*int64(len(v.files)) + v.rendered.Load()
+		n += 256 + 64*int64(len(v.page.Files)) + v.rendered.Load()
 	}
 	return n
 }
@@ -75,12 +75,8 @@ func (s *snapshot) bytes() int64 {
 // view is the page of a package on a host: the files of its origin's page and those in the catalog,
 // which take precedence. It is rendered at the first request. It is safe for concurrent use.
 type view struct {
-	project  string
-	files    []*file
-	byName   map[string]*file
-	versions []string
-	minor    int
-	status   status
+	page   page
+	byName map[string]*file
 
 	json, html lazyBody
 	rendered   atomic.Int64 // bytes of both
@@ -94,51 +90,42 @@ type lazyBody struct {
 
 // newView merges a page with the files in the catalog for a host.
 func newView(p *page, index *catalog.PythonProject, host string) *view {
-	v := &view{
-		project:  index.Project,
-		files:    make([]*file, 0, len(p.files)+len(index.Files)),
-		byName:   make(map[string]*file, len(p.files)+len(index.Files)),
-		versions: p.versions,
-		minor:    p.minor,
-		status:   p.status,
+	v := &view{page: *p, byName: make(map[string]*file, len(p.Files)+len(index.Files))}
+	v.page.Name = index.Project
+	names := make([]string, 0, len(p.Files)+len(index.Files)) // in the order of the page
+	add := func(f *file) {
+		if v.byName[f.Name] == nil {
+			names = append(names, f.Name)
+		}
+		v.byName[f.Name] = f
 	}
-	for i := range p.files {
-		v.files = append(v.files, &p.files[i])
-		v.byName[p.files[i].name] = &p.files[i]
+	for _, f := range p.Files {
+		add(f)
 	}
-	if len(index.Files) == 0 {
-		return v
-	}
-	place := make(map[string]int, cap(v.files)) // index of a name in v.files
-	for i, f := range v.files {
-		place[f.name] = i
-	}
-	known := make(map[string]bool, len(v.versions))
-	for _, version := range v.versions {
-		known[version] = true
-	}
-	ownHost := make(map[string]bool) // files of this host only
+	v.page.Versions = slices.Clip(p.Versions)
+	ownHost := map[string]bool{} // files of this host only
 	for i := range index.Files {
 		named := &index.Files[i]
 		if named.Domain != "" && named.Domain != host || named.Domain == "" && ownHost[named.FileName] {
 			continue
 		}
-		f, ok := namedFile(named, index.Project)
-		if !ok {
-			continue
+		if f, ok := namedFile(named, index.Project); ok {
+			add(f)
+			ownHost[f.Name] = named.Domain != ""
+			if p.Versions != nil && !slices.Contains(v.page.Versions, named.Version) {
+				v.page.Versions = append(v.page.Versions, named.Version)
+			}
 		}
-		ownHost[f.name] = named.Domain != ""
-		if at, there := place[f.name]; there {
-			v.files[at] = f
-		} else {
-			place[f.name] = len(v.files)
-			v.files = append(v.files, f)
-		}
-		v.byName[f.name] = f
-		if version := f.dist.version; v.versions != nil && !known[version] {
-			known[version] = true
-			v.versions = append(slices.Clip(v.versions), version)
-		}
+	}
+	v.page.Files = make([]*file, len(names))
+	for i, name := range names {
+		v.page.Files[i] = v.byName[name]
+	}
+	// From 1.1 on, the versions and every file's size are required (PEP 700), which old origins, HTML
+	// pages and files in the catalog don't provide. Known values are always included, because clients
+	// ignore unexpected keys.
+	if p.Versions == nil || slices.ContainsFunc(v.page.Files, func(f *file) bool { return f.Size == nil }) {
+		v.page.Meta.APIVersion = "1.0"
 	}
 	return v
 }
@@ -150,14 +137,13 @@ func namedFile(named *catalog.PythonFile, project string) (*file, bool) {
 		return nil, false
 	}
 	f := &file{
-		name:           named.FileName,
-		url:            named.URL,
+		Name:           named.FileName,
+		URL:            named.URL,
+		Hashes:         hashes{}.with(named.HashType + "=" + named.Hash),
+		RequiresPython: named.RequiresPython,
+		GPGSig:         named.GPGSig,
+		UploadTime:     named.UploadTime,
 		host:           u.Host,
-		hashes:         addHash(nil, named.HashType, named.Hash),
-		requiresPython: named.RequiresPython,
-		uploadTime:     named.UploadTime,
-		gpgSig:         named.GPGSig,
-		size:           -1,
 		dist:           parseFileName(named.FileName, project),
 	}
 	f.dist.version = named.Version // specified, not derived from the name
@@ -171,7 +157,7 @@ func (v *view) body(f format) *body {
 		lazy, render = &v.json, renderJSON
 	}
 	lazy.once.Do(func() {
-		lazy.body = newBody(render(v))
+		lazy.body = newBody(render(&v.page))
 		v.rendered.Add(lazy.body.bytes())
 	})
 	return lazy.body
@@ -188,16 +174,16 @@ type target struct {
 // or its signature (PEP 503). It returns nil if there is no such file.
 func (v *view) target(name string) *target {
 	if f := v.byName[name]; f != nil {
-		return &target{f.url, f, true}
+		return &target{f.URL, f, true}
 	}
 	if stem, ok := strings.CutSuffix(name, ".metadata"); ok {
-		if f := v.byName[stem]; f != nil && f.metadata {
+		if f := v.byName[stem]; f != nil && f.Metadata != nil {
 			return companion(f, ".metadata")
 		}
 	}
 	if stem, ok := strings.CutSuffix(name, ".asc"); ok {
 		// Indexes may omit whether a signature exists (PEP 503).
-		if f := v.byName[stem]; f != nil && (f.gpgSig == nil || *f.gpgSig) {
+		if f := v.byName[stem]; f != nil && (f.GPGSig == nil || *f.GPGSig) {
 			return companion(f, ".asc")
 		}
 	}
@@ -207,7 +193,7 @@ func (v *view) target(name string) *target {
 // companion returns the target with a suffix appended to a file's URL. The suffix belongs to the
 // path; a query, for example of a signed URL, follows it.
 func companion(f *file, ending string) *target {
-	path, query, found := strings.Cut(f.url, "?")
+	path, query, found := strings.Cut(f.URL, "?")
 	path += ending
 	if found {
 		path += "?" + query
@@ -225,18 +211,16 @@ func (t *target) describe(e *event.Event) {
 	e.Type = event.IndexFetch
 	if t.own {
 		e.Type = event.BinaryDownload
+		e.Digest = strings.Replace(t.file.Hashes.preferred(), "=", ":", 1)
 	}
 	if platform, arch := d.system(); platform != "" {
 		e.Platform, e.Arch = platform, arch
-	}
-	if h := preferredHash(t.file.hashes); t.own && h.algorithm != "" {
-		e.Digest = h.algorithm + ":" + h.value
 	}
 	for _, v := range []event.Variable{ // by name, ascending
 		{Name: "abi_tag", Value: d.abi},
 		{Name: "build_tag", Value: d.build},
 		{Name: "distribution", Value: d.kind},
-		{Name: "filename", Value: t.file.name},
+		{Name: "filename", Value: t.file.Name},
 		{Name: "platform_tag", Value: d.platform},
 		{Name: "python_tag", Value: d.python},
 	} {
