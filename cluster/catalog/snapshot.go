@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"reflect"
 
 	"github.com/fxamacker/cbor/v2"
 )
@@ -268,7 +269,7 @@ func (sr *snapshotReader) take(n int) ([]byte, error) {
 // loader adds the records of a snapshot to an empty database.
 type loader struct {
 	db      *database
-	decoder *decoder
+	strings *stringPacker
 	header  *snapshotHeader
 	counts  [len(kinds)]int
 	last    int            // kind of the previous object; they are in order
@@ -280,7 +281,7 @@ type loader struct {
 }
 
 func newLoader() *loader {
-	return &loader{db: newDatabase(), uses: make(map[string]int), decoder: newDecoder()}
+	return &loader{db: newDatabase(), uses: make(map[string]int), strings: newStringPacker()}
 }
 
 func (l *loader) load(number byte, body []byte) error {
@@ -310,7 +311,7 @@ func (l *loader) load(number byte, body []byte) error {
 		return nil
 	case number == recordAudit:
 		e := new(AuditEntry)
-		if err := l.decoder.decode(body, e); err != nil {
+		if err := decoding.Unmarshal(body, e); err != nil {
 			return err
 		}
 		if e.Number == 0 || len(l.trail) > 0 && e.Number != l.trail[len(l.trail)-1].Number+1 {
@@ -330,9 +331,10 @@ func (l *loader) object(number int, body []byte) error {
 	}
 	l.last = number
 	obj := newObject(kinds[number])
-	if err := l.decoder.decode(body, obj); err != nil {
+	if err := decoding.Unmarshal(body, obj); err != nil {
 		return err
 	}
+	l.strings.pack(obj)
 	if obj.id() == "" {
 		return fmt.Errorf("a %s without an ID", kinds[number])
 	}
@@ -376,4 +378,76 @@ func (l *loader) finish() (*View, error) {
 		v.audit = v.audit.append(l.trail)
 	}
 	return v, nil
+}
+
+// stringPacker reduces the memory of a large catalog. Fields with the tag memory:"shared" have few
+// different values, so all objects with the same value get the same string. The other strings of an
+// object share one allocation.
+type stringPacker struct {
+	shared map[string]string
+	fields map[reflect.Type][]packedField // cached, because reading tags is slow
+
+	// The strings of the current object that are not shared, and their fields.
+	text []byte
+	own  []reflect.Value
+}
+
+// packedField is an exported field of a struct.
+type packedField struct {
+	index  int
+	shared bool
+}
+
+func newStringPacker() *stringPacker {
+	return &stringPacker{shared: make(map[string]string), fields: make(map[reflect.Type][]packedField)}
+}
+
+// pack replaces the strings of an object by equal ones.
+func (p *stringPacker) pack(obj object) {
+	p.text, p.own = p.text[:0], p.own[:0]
+	p.visit(reflect.ValueOf(obj), false)
+	text := string(p.text)
+	for _, field := range p.own {
+		n := field.Len()
+		field.SetString(text[:n])
+		text = text[n:]
+	}
+}
+
+func (p *stringPacker) visit(v reflect.Value, shared bool) {
+	switch v.Kind() {
+	case reflect.String:
+		switch s := v.String(); {
+		case s == "":
+		case !shared:
+			p.text, p.own = append(p.text, s...), append(p.own, v)
+		case p.shared[s] == "":
+			p.shared[s] = s
+		default:
+			v.SetString(p.shared[s])
+		}
+	case reflect.Pointer:
+		p.visit(v.Elem(), shared)
+	case reflect.Slice:
+		for i := range v.Len() {
+			p.visit(v.Index(i), shared)
+		}
+	case reflect.Struct:
+		for _, f := range p.fieldsOf(v.Type()) {
+			p.visit(v.Field(f.index), f.shared)
+		}
+	}
+}
+
+func (p *stringPacker) fieldsOf(t reflect.Type) []packedField {
+	fields, ok := p.fields[t]
+	if !ok {
+		for i := range t.NumField() {
+			if f := t.Field(i); f.IsExported() {
+				fields = append(fields, packedField{i, f.Tag.Get("memory") == "shared"})
+			}
+		}
+		p.fields[t] = fields
+	}
+	return fields
 }

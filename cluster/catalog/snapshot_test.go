@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 	"testing/iotest"
+	"unsafe"
 )
 
 // restored returns a copy of a store, made from a snapshot.
@@ -193,4 +194,12 @@ func TestBranchCannotChangeTheKindOfAnObject(t *testing.T) {
 		}
 	}()
 	s.View().Branch(nil, func(any) any { return node("a", "one") })
+}
+
+func TestRestoredPackagesShareTheNameOfTheirOwner(t *testing.T) {
+	v := restored(t, withPackages(t, 1001)).View()
+	a, b := v.PackageByName("owner-0", File, "rocket-0"), v.PackageByName("owner-0", File, "rocket-1000")
+	if unsafe.StringData(a.Owner) != unsafe.StringData(b.Owner) {
+		t.Error("each package has its own copy of the owner's name")
+	}
 }
