@@ -55,7 +55,7 @@ func (v *View) IDs() *IDs {
 		}
 		switch e.Kind {
 		case KindMembership, KindLogin:
-			people.note(e)
+			people.read(e)
 		case KindOrganization, KindUser:
 			// Empty and shortened values have no name, and neither have changes of other fields.
 			_, _ = json.Unmarshal([]byte(e.After), &is), json.Unmarshal([]byte(e.Before), &was)

@@ -196,13 +196,13 @@ func (c *checker) precondition(before object, ifVersion *uint64) {
 func (tx *transaction) set(after object) {
 	before := tx.find(after.kind(), after.id())
 	tx.db.replace(kindIndex(after.kind()), before, after)
-	tx.note(after.kind(), after.id(), before, after)
+	tx.recordChange(after.kind(), after.id(), before, after)
 }
 
 // remove deletes an object without checks, and records the change.
 func (tx *transaction) remove(before object) {
 	tx.db.replace(kindIndex(before.kind()), before, nil)
-	tx.note(before.kind(), before.id(), before, nil)
+	tx.recordChange(before.kind(), before.id(), before, nil)
 }
 
 // removeAll removes objects without checks.
@@ -212,9 +212,9 @@ func removeAll[T object](tx *transaction, objects iter.Seq[T]) {
 	}
 }
 
-// note records a change, once for each object and command, and updates the uses of domain names.
+// recordChange records a change, once for each object and command, and updates the uses of domain names.
 // before or after may be nil.
-func (tx *transaction) note(kind Kind, id string, before, after object) {
+func (tx *transaction) recordChange(kind Kind, id string, before, after object) {
 	if before != nil {
 		for _, key := range before.attached() {
 			tx.db.use(key, -1)
