@@ -18,12 +18,14 @@ var (
 	// version matches a version with dots, so that 1.32 names no processor.
 	version = regexp.MustCompile(`(^|[_.-])v?\d+(\.\d+)+`)
 	// joined matches a system and a processor in one word, such as win64.
-	joined = regexp.MustCompile(`^(linux|windows|win|macos|mac|osx|darwin|freebsd)(32|64|x64|amd64|arm64|arm)$`)
+	joined = regexp.MustCompile(`^(linux|windows|win|macos|mac|osx|darwin|[a-z]+bsd)(32|64|x64|amd64|arm64|arm)$`)
 	// notProgram matches the words of files that contain something else.
 	notProgram = regexp.MustCompile(`^(src|sources?|vendor|vendored|debug|dbg|dbgsym|debuginfo|dsym|pdb|symbols|setup|installer|sbom|` +
 		`checksums?|sha\d+(sums?)?|docs?|man|manpages?|completions?|licenses?|headers|deb|rpm|msi|dmg|pkg|appimage)$`)
 	// filler matches words that don't make a file a special edition.
-	filler = regexp.MustCompile(`^(unknown|pc|apple|static|bin|binary|portable|release|v?\d+)$`)
+	filler = regexp.MustCompile(`^(unknown|pc|bin|binary|portable|release|v?\d+)$`)
+
+	separators = strings.NewReplacer("-", "", "_", "")
 )
 
 // build is what a file's name says about it. Fields of System that it doesn't name are empty.
@@ -69,9 +71,9 @@ func processors(s System) []string {
 	case s.Arch == "amd64":
 		return []string{"amd64", "universal", ""}
 	case s.Arch == "armv7":
-		return []string{"armv7", "armv6", "armv5"}
+		return []string{"armv7", "armhf", "armv6", "armv5"}
 	case s.Arch == "armv6":
-		return []string{"armv6", "armv5"}
+		return []string{"armv6", "armv5", "armhf"}
 	}
 	return []string{s.Arch}
 }
@@ -81,11 +83,11 @@ func processors(s System) []string {
 func libraries(s System) []string {
 	switch s.Libc {
 	case "musl":
-		return []string{"musl", ""}
+		return []string{"musl", "static", ""}
 	case "gnu":
-		return []string{"gnu", "", "musl"}
+		return []string{"gnu", "", "static", "musl"}
 	}
-	return []string{"", "gnu", "musl"}
+	return []string{"", "static", "gnu", "musl"}
 }
 
 // programs returns the builds of the release's main product. Without this, a system that only the project's server is built for
@@ -97,10 +99,10 @@ func programs(project string, files []string) []build {
 			builds = append(builds, b)
 		}
 	}
-	namesLinux := slices.ContainsFunc(builds, func(b build) bool { return b.OS == "linux" })
+	namesLinux := slices.ContainsFunc(builds, func(b build) bool { return b.OS == "linux" && b.Arch != "" })
 	count := map[string]int{}
 	for i, b := range builds {
-		// An archive that names neither system nor processor is usually the source code.
+		// Some projects take Linux for granted. But an archive that names neither system nor processor is usually the source code.
 		if b.OS == "" && !namesLinux && (b.Arch != "" || b.Libc != "" || formats[b.format] == "" && b.product == project) {
 			builds[i].OS = "linux"
 		}
@@ -163,15 +165,22 @@ func (b *build) learn(w string) bool {
 	if m := joined.FindStringSubmatch(w); m != nil {
 		return b.learn(m[1]) && b.learn(m[2])
 	}
-	short := strings.NewReplacer("-", "", "_", "").Replace(w)
-	os, arch, libc := osWords[w], cmp.Or(archWords[strings.ReplaceAll(w, "-", "_")], archWords[short]), libcWords[w]
-	if w == "universal" || w == "universal2" || w == "all" {
+	os, libc := osWords[w], libcWords[w]
+	arch := cmp.Or(archWords[strings.ReplaceAll(w, "-", "_")], archWords[separators.Replace(w)])
+	switch w {
+	case "universal", "universal2", "all":
 		arch = "universal"
+	case "armhf": // armv7 for Debian, armv6 for Raspberry Pi OS
+		arch = w
+	case "static":
+		libc = cmp.Or(b.Libc, w)
+	case "gnueabi": // today's systems have the loader for gnueabihf
+		b.extras++
 	}
-	if b.OS == "" || os == "android" { // aarch64-linux-android
+	if b.OS == "" || os == "android" || os == "ios" || os == "wasi" { // aarch64-linux-android, aarch64-apple-ios
 		b.OS = os
 	}
-	if arch != "" && (b.Arch == "" || w[0] > '9') { // win32-x64, but not arm64-64bit
+	if arch != "" && (b.Arch == "" || w[0] > '9') { // a number of bits yields to a name: win32-x64, arm64-64bit
 		b.Arch = arch
 	}
 	b.Libc = cmp.Or(libc, b.Libc)

@@ -10,14 +10,13 @@ import (
 
 var (
 	// checksumList matches the names of files that list digests, in lower case.
-	checksumList = regexp.MustCompile(`(^|[._-])(sha256(sums?)?|shasums?(256)?|checksums?)([._-].*)?$`)
+	checksumList = regexp.MustCompile(`(^|[._-])(sha(2-)?256(sums?)?|shasums?(256)?|checksums?)([._-].*)?$`)
 	// notSHA256 matches the names of signatures and of lists with other digests.
 	notSHA256 = regexp.MustCompile(`\.(sig|asc|pem|crt|cert|gpg|minisig|bundle|sigstore|jsonl?)$|sha(1|384|512)|md5|blake`)
 	digest    = regexp.MustCompile(`\b[0-9a-fA-F]{64}\b`)
 )
 
-// Checksum returns the names among files that may hold the SHA-256 of file, best first: its own checksum file, then the lists
-// whose names begin most like its name.
+// Checksum returns the names among files that may hold the SHA-256 of file, best first: its own checksum file, then the lists.
 func Checksum(files []string, file string) []string {
 	var own, lists []string
 	for _, name := range files {
@@ -36,8 +35,6 @@ func Checksum(files []string, file string) []string {
 	}
 	slices.Sort(own)
 	slices.Sort(lists)
-	slices.SortStableFunc(own, func(a, b string) int { return commonPrefix(b, file) - commonPrefix(a, file) })
-	slices.SortStableFunc(lists, func(a, b string) int { return commonPrefix(b, file) - commonPrefix(a, file) })
 	return append(own, lists...)
 }
 
@@ -45,14 +42,6 @@ func Checksum(files []string, file string) []string {
 func describes(subject, file string) bool {
 	ending, ok := strings.CutPrefix(strings.ToLower(file), subject)
 	return ok && slices.Contains(formats, ending)
-}
-
-func commonPrefix(a, b string) int {
-	n := 0
-	for n < len(a) && n < len(b) && a[n] == b[n] {
-		n++
-	}
-	return n
 }
 
 // FindDigest returns the SHA-256 of file in lower case. list is the output of sha256sum, BSD's sha256, openssl, certutil or
@@ -71,14 +60,14 @@ func FindDigest(list []byte, file string) (hex string, ok bool) {
 		entries = []string{text} // name and digest are on different lines
 	}
 	for _, entry := range entries {
-		found := strings.ToLower(digest.FindString(entry))
-		if found == "" || !names.MatchString(entry) {
+		found := digest.FindAllString(strings.ToLower(entry), 2)
+		if found == nil || !names.MatchString(entry) {
 			continue
 		}
-		if hex != "" && hex != found {
+		if len(found) > 1 || hex != "" && hex != found[0] {
 			return "", false
 		}
-		hex = found
+		hex = found[0]
 	}
 	return hex, hex != ""
 }

@@ -48,7 +48,7 @@ $download, $files = (Join-Path $tmp 'download'), (Join-Path $tmp 'files')
 try { $null = [IO.Directory]::CreateDirectory($files) } catch { Fail "cannot write to $dir. Choose another directory with `$env:BIN_DIR." }
 try {
 	Write-Host "Downloading $file"
-	try { $bytes = (Invoke-WebRequest @web -Uri $url).RawContentStream.ToArray() } catch { Fail "the download of $url failed. $_" }
+	try { $bytes = (Invoke-WebRequest @web -Uri $url).RawContentStream.ToArray() } catch { Fail "the download failed: $url $_" }
 	$actual = [BitConverter]::ToString([Security.Cryptography.SHA256]::Create().ComputeHash($bytes)).Replace('-', '').ToLower()
 	if ($actual -ne $answer.sha256) { Fail "the SHA-256 of $file is $actual, but should be $($answer.sha256). Nothing was installed." }
 	[IO.File]::WriteAllBytes($download, $bytes)

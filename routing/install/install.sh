@@ -87,7 +87,7 @@ unpack() {
 search() (
 	cd "$tmp/files"
 	find . -type d \( -name '*complet*' -o -name doc -o -name docs -o -name man \) ! -name "$program*" -prune -o \
-		-type f ! -name '._*' ! -name '*.[1-8]' ! -name '*.md' ! -name '*.txt' ! -name 'LICENSE*' "$@" -print
+		-type f ! -name '._*' ! -name "$program.[1-8]" ! -name '*.md' ! -name '*.txt' ! -name 'LICENSE*' "$@" -print
 )
 
 # only TEST... sets $found, and succeeds if exactly one file passes.
@@ -133,7 +133,7 @@ main() {
 	say "Downloading $file"
 	# A curl from Snap can write to a pipe, but not to hidden directories.
 	{ fetch "$url" 10 || : >"$tmp/failed"; } | cat >"$tmp/download"
-	[ ! -e "$tmp/failed" ] || fail "the download of $url failed."
+	[ ! -e "$tmp/failed" ] || fail "the download failed: $url"
 	actual=$(sha256 <"$tmp/download" | cut -c 1-64)
 	[ "$actual" = "$expected" ] || fail "the SHA-256 of $file is $actual, but should be $expected. Nothing was installed."
 

@@ -33,10 +33,10 @@ var Systems = []System{
 var (
 	osWords = synonyms(
 		"linux ubuntu debian alpine manylinux musllinux linuxstatic lin lnx",
-		"darwin macos macosx osx mac",
+		"darwin macos macosx osx mac apple",
 		"windows win windows_nt msvc mingw",
 		"freebsd", "openbsd", "netbsd", "dragonfly dragonflybsd", "solaris sunos", "illumos", "aix", "plan9",
-		"android androideabi termux", "ios", "wasi wasip1 wasm wasm32 js",
+		"android androideabi termux", "ios", "wasi wasip1 wasm wasm32",
 	)
 	archWords = synonyms(
 		"amd64 x86_64 x64 64bit 64 intel amd64v1",
