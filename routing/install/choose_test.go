@@ -1,0 +1,160 @@
+package install
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// project is an entry of testdata/projects.txt.
+type project struct {
+	name  string
+	wrong bool
+	files []string
+	want  map[System][]string
+}
+
+func readProjects(t *testing.T) []*project {
+	text, err := os.ReadFile("testdata/projects.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var projects []*project
+	for line := range strings.Lines(string(text)) {
+		fields := strings.Fields(line)
+		if len(fields) == 0 || line[0] == '#' {
+			continue
+		}
+		if line[0] != '\t' {
+			projects = append(projects, &project{name: fields[0], wrong: slices.Contains(fields, "wrong:"), want: map[System][]string{}})
+			continue
+		}
+		p := projects[len(projects)-1]
+		for _, field := range fields[1:] {
+			part, systems, _ := strings.Cut(field, "=")
+			file := strings.Replace(fields[0], "*", part, 1)
+			p.files = append(p.files, file)
+			for text := range strings.FieldsFuncSeq(systems, func(r rune) bool { return r == ',' }) {
+				s := mustParse(t, text)
+				p.want[s] = append(p.want[s], file)
+				if s.OS == "linux" && strings.Count(text, "/") == 1 {
+					s.Libc = "musl"
+					p.want[s] = append(p.want[s], file)
+				}
+			}
+		}
+	}
+	return projects
+}
+
+// mistakes checks the systems that the project names, and all of Systems. One that it doesn't name must get a file for a processor
+// that it can run, or none if there is none.
+func (p *project) mistakes() (mistakes []string) {
+	alsoRuns := map[string][]string{
+		"darwin/arm64": {"amd64"}, "windows/arm64": {"amd64", "386"}, "windows/amd64": {"386"}, "linux/armv7/gnu": {"armv6", "armv5"},
+	}
+	for _, s := range slices.AppendSeq(slices.Clone(Systems), maps.Keys(p.want)) {
+		want := p.want[s]
+		for _, arch := range alsoRuns[s.String()] {
+			if want == nil {
+				want = p.want[System{s.OS, arch, s.Libc}]
+			}
+		}
+		if got, ok := Choose(path.Base(p.name), p.files, s); ok != (want != nil) || ok && !slices.Contains(want, got) {
+			mistakes = append(mistakes, fmt.Sprintf("%s: got %q, want %q", s, got, want))
+		}
+	}
+	slices.Sort(mistakes)
+	return slices.Compact(mistakes)
+}
+
+func TestChooseAgreesWith95Of100Projects(t *testing.T) {
+	projects, right := readProjects(t), 0
+	for _, p := range projects {
+		mistakes := p.mistakes()
+		if len(mistakes) == 0 {
+			right++
+		}
+		if p.wrong != (len(mistakes) > 0) {
+			t.Errorf("%s is marked wrong: %t, and has these mistakes:\n%s", p.name, p.wrong, strings.Join(mistakes, "\n"))
+		}
+	}
+	if len(projects) != 100 || right < 95 {
+		t.Errorf("%d of %d projects are entirely right, want at least 95 of 100", right, len(projects))
+	}
+}
+
+func TestChooseIgnoresTheOrderOfFiles(t *testing.T) {
+	for _, p := range readProjects(t) {
+		reversed := slices.Clone(p.files)
+		slices.Reverse(reversed)
+		for _, s := range Systems {
+			a, _ := Choose(path.Base(p.name), p.files, s)
+			if b, _ := Choose(path.Base(p.name), reversed, s); a != b {
+				t.Errorf("%s on %s: %q or %q", p.name, s, a, b)
+			}
+		}
+	}
+}
+
+func TestChoose(t *testing.T) {
+	for _, c := range []struct{ name, project, system, files, want string }{
+		{"the project's name is no system", "win-tool", "windows/amd64", "win-tool-linux-amd64", ""},
+		{"the project's name is no reason to drop a file", "docs", "linux/amd64", "docs-linux-amd64", "docs-linux-amd64"},
+		{"a version is no processor", "r", "linux/amd64", "r-1.32-linux.tgz", "r-1.32-linux.tgz"},
+		{"no other product fills a gap", "r", "linux/arm64", "r-linux-amd64 r-server-linux-amd64 r-server-linux-arm64", ""},
+		{"no source code", "r", "linux/amd64", "r-1.0.tar.gz r-src-linux.tar.gz", ""},
+		{"no installers", "r", "windows/amd64", "r-setup.exe r-x64.msi", ""},
+		{"no packages", "r", "linux/amd64", "r-linux-amd64.deb r-linux-amd64.pkg.tar.zst r-linux-amd64.7z", ""},
+		{"no debug files", "r", "linux/amd64", "r-linux-amd64-debug.tar.gz r-linux-amd64.tar.xz", "r-linux-amd64.tar.xz"},
+		{"the plain edition first", "r", "linux/amd64", "r-linux-amd64-fips.tar.gz r-linux-amd64.zip", "r-linux-amd64.zip"},
+		{"Android is not Linux", "r", "linux/arm64", "r-aarch64-linux-android.tgz", ""},
+		{"iOS is not macOS", "r", "darwin/arm64", "r-aarch64-apple-ios.tgz", ""},
+		{"Apple is not Linux", "r", "linux/arm64", "r-apple-silicon.zip", ""},
+		{"win32 can be a system only", "r", "windows/arm64", "r-win32-x64.zip r-win32-arm64.zip", "r-win32-arm64.zip"},
+		{"musl refuses gnu", "r", "linux/amd64/musl", "r-x86_64-linux-gnu.tgz", ""},
+		{"zip first on Windows", "r", "windows/amd64", "r-windows.tar.gz r-windows.zip", "r-windows.zip"},
+		{"no files", "", "linux/amd64", "", ""},
+	} {
+		if got, ok := Choose(c.project, strings.Fields(c.files), mustParse(t, c.system)); got != c.want || ok != (c.want != "") {
+			t.Errorf("%s: got %q, %t, want %q", c.name, got, ok, c.want)
+		}
+	}
+}
+
+func TestParseSystem(t *testing.T) {
+	for text, want := range map[string]string{
+		"Linux/x86_64/musl": "linux/amd64/musl", "Linux/aarch64": "linux/arm64/gnu", "Linux/armv7l/gnu": "linux/armv7/gnu",
+		"Linux/i686/": "linux/386/gnu", "Darwin/arm64": "darwin/arm64", "windows/AMD64": "windows/amd64", "windows/x86": "windows/386",
+	} {
+		if got := mustParse(t, text).String(); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+	for _, s := range Systems {
+		if got := mustParse(t, s.String()); got != s {
+			t.Errorf("%s: got %s", s, got)
+		}
+	}
+	for text, want := range map[string]string{
+		"": "like linux/amd64/musl", "a/b/c/d": "like linux/amd64/musl", "beos/amd64": "such as linux", "linux/z80": "such as amd64",
+		"linux/amd64/bionic": "gnu or musl", "darwin/arm64/musl": "write darwin/arm64",
+	} {
+		if _, err := ParseSystem(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func mustParse(t *testing.T, text string) System {
+	t.Helper()
+	s, err := ParseSystem(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}

@@ -1,0 +1,514 @@
+package install
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"crypto/sha256"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"unicode"
+)
+
+const (
+	rocket  = "#!/bin/sh\necho lift-off\n"
+	hostile = `it's "$(touch pwned)" ` + "`touch pwned`" + ` '; touch pwned; ' ’; touch pwned; ‘ \n \ %s } '@URL@' ü 🚀`
+)
+
+var shells = []string{"dash", "busybox ash", "bash", "zsh", "pwsh"}
+
+// fixture is a user's machine with one shell, and a gateway with one file.
+type fixture struct {
+	*testing.T
+	shell  []string
+	lang   Shell
+	home   string
+	target string // where the program belongs
+	env    []string
+	server *httptest.Server
+
+	mu       sync.Mutex // guards the rest
+	answer   Answer
+	content  []byte // nil answers 404
+	redirect string // of the download
+	requests []string
+}
+
+func need(t *testing.T, command string) string {
+	t.Helper()
+	file, err := exec.LookPath(command)
+	if err != nil {
+		t.Skipf("%s is not in PATH", command)
+	}
+	return file
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// inShells runs test in each shell, with a plain program on offer.
+func inShells(t *testing.T, shells []string, test func(*fixture)) {
+	t.Parallel()
+	for _, shell := range shells {
+		t.Run(shell, func(t *testing.T) {
+			t.Parallel()
+			f := &fixture{T: t, shell: strings.Fields(shell), home: filepath.Join(t.TempDir(), "Ann O'Neil [1]")}
+			f.shell[0] = need(t, f.shell[0])
+			must(t, os.Mkdir(f.home, 0o755))
+			f.target = filepath.Join(f.home, ".local/bin/rocket")
+			f.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + f.home}
+			if shell == "pwsh" {
+				f.lang, f.target = PowerShell, f.target+".exe"
+				f.env = append(f.env, "HOME="+t.TempDir(), "USERPROFILE="+f.home, "OS=Windows_NT", "PROCESSOR_ARCHITECTURE=AMD64", "LANG=C.UTF-8",
+					"DOTNET_ROOT="+os.Getenv("DOTNET_ROOT"), "POWERSHELL_TELEMETRY_OPTOUT=1", "POWERSHELL_UPDATECHECK=Off")
+			}
+			f.server = httptest.NewServer(f)
+			t.Cleanup(f.server.Close)
+			f.offer("rocket-1.0", []byte(rocket))
+			test(f)
+		})
+	}
+}
+
+func (f *fixture) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.requests = append(f.requests, fmt.Sprintf("%s %s version=%s dnt=%s", r.Method, r.URL.Path, r.FormValue("version"), r.Header.Get("DNT")))
+	switch {
+	case r.URL.Path == "/install":
+		answer := f.answer
+		if s, err := ParseSystem(r.FormValue("system")); err != nil {
+			answer.Error = err.Error()
+		} else {
+			answer.Version += " for " + s.String()
+		}
+		_, _ = w.Write(answer.Text())
+	case r.URL.Path == "/download":
+		http.Redirect(w, r, f.redirect, http.StatusFound)
+	case r.URL.Path == "/host" && f.content != nil:
+		_, _ = w.Write(f.content)
+	default:
+		http.Error(w, "touch pwned", http.StatusNotFound)
+	}
+}
+
+// offer replaces the file and forgets the requests. change may spoil the offer.
+func (f *fixture) offer(file string, content []byte, change ...func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.answer = Answer{Version: "1.0", File: file, URL: f.server.URL + "/download", SHA256: fmt.Sprintf("%X", sha256.Sum256(content))}
+	f.content, f.redirect, f.requests = content, "/host", nil
+	for _, change := range change {
+		change()
+	}
+}
+
+func (f *fixture) isDash() bool { return filepath.Base(f.shell[0]) == "dash" }
+
+func (f *fixture) script() []byte {
+	return Script(f.lang, Params{Name: "Rocket", Program: "rocket", URL: f.server.URL + "/install"})
+}
+
+// run pipes script into the shell. Words are options of the script if they begin with a dash, and variables otherwise.
+func (f *fixture) run(script []byte, words ...string) (output string, status int) {
+	f.Helper()
+	args := []string{"-s", "--"}
+	if f.lang == PowerShell {
+		args = []string{"-NoProfile", "-NonInteractive", "-Command", `try { [Console]::In.ReadToEnd() | iex } catch { Write-Host "$_"; exit 1 }`}
+	}
+	cmd := exec.CommandContext(f.Context(), f.shell[0], slices.Concat(f.shell[1:], args)...)
+	cmd.Dir, cmd.Env, cmd.Stdin = f.home, slices.Clone(f.env), bytes.NewReader(script)
+	for _, word := range words {
+		if word[0] == '-' {
+			cmd.Args = append(cmd.Args, strings.Fields(word)...)
+		} else {
+			cmd.Env = append(cmd.Env, word)
+		}
+	}
+	out, err := cmd.CombinedOutput()
+	if exit := new(exec.ExitError); !errors.As(err, &exit) {
+		must(f.T, err)
+	}
+	if _, err := os.Stat(filepath.Join(f.home, "pwned")); err == nil {
+		f.Fatalf("a text ran as a command:\n%s", out)
+	}
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// installs checks that the script replaces the program, and returns its output.
+func (f *fixture) installs(words ...string) string {
+	f.Helper()
+	_ = os.WriteFile(f.target, []byte("old"), 0o755) // fails before the first installation
+	out, status := f.run(f.script(), words...)
+	if status != 0 {
+		f.Fatalf("status %d:\n%s", status, out)
+	}
+	f.holds(rocket)
+	if info, err := os.Stat(f.target); f.lang == Sh && (err != nil || info.Mode() != 0o755) {
+		f.Errorf("the program is not executable: %v", err)
+	}
+	return out
+}
+
+// fails checks that the script prints message and leaves the installed program alone.
+func (f *fixture) fails(message string, words ...string) {
+	f.Helper()
+	must(f.T, os.MkdirAll(filepath.Dir(f.target), 0o755))
+	must(f.T, os.WriteFile(f.target, []byte("old"), 0o755))
+	if out, status := f.run(f.script(), words...); status != 1 || !strings.Contains(out, message) {
+		f.Errorf("status %d, want 1 and %q:\n%s", status, message, out)
+	}
+	f.holds("old")
+}
+
+// holds checks that the program has this content and is alone in its directory.
+func (f *fixture) holds(want string) {
+	f.Helper()
+	got, err := os.ReadFile(f.target)
+	if entries, _ := os.ReadDir(filepath.Dir(f.target)); string(got) != want || len(entries) != 1 {
+		f.Errorf("the program is %.50q (%v), want %q alone in %v", got, err, want, entries)
+	}
+}
+
+func (f *fixture) wantRequests(want ...string) {
+	f.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !slices.Equal(f.requests, want) {
+		f.Errorf("requests: got %q, want %q", f.requests, want)
+	}
+	f.requests = nil
+}
+
+func (f *fixture) wantOneDownload(version, dnt string) {
+	f.Helper()
+	f.wantRequests("GET /install version="+version+" dnt="+dnt, "GET /download version= dnt="+dnt, "GET /host version= dnt="+dnt)
+}
+
+// pathWith returns a PATH with what every system has and these commands. NAME=CODE is a script.
+func (f *fixture) pathWith(commands ...string) string {
+	dir := f.TempDir()
+	for _, command := range append(commands, strings.Fields("uname sed tr cut cat find mkdir mktemp mv cp rm chmod")...) {
+		name, code, isScript := strings.Cut(command, "=")
+		file := filepath.Join(dir, name)
+		if isScript {
+			must(f.T, os.WriteFile(file, []byte("#!/bin/sh\n"+code), 0o755))
+		} else if _, err := os.Stat(file); err != nil {
+			must(f.T, os.Symlink(need(f.T, name), file))
+		}
+	}
+	return "PATH=" + dir
+}
+
+// pack returns a file in the format that its name says. In archives, the first entry is the program, and * marks executables.
+func (f *fixture) pack(file string, entries ...string) []byte {
+	var tarred, zipped bytes.Buffer
+	tw, zw := tar.NewWriter(&tarred), zip.NewWriter(&zipped)
+	for i, entry := range entries {
+		name, executable := strings.CutSuffix(entry, "*")
+		header, content := &tar.Header{Name: name, Mode: 0o644}, "something else"
+		if i == 0 {
+			content = rocket
+		}
+		if executable {
+			header.Mode = 0o755
+			if f.lang == PowerShell {
+				header.Name += ".exe"
+			}
+		}
+		header.Size = int64(len(content))
+		must(f.T, tw.WriteHeader(header))
+		zipHeader := &zip.FileHeader{Name: header.Name, Method: zip.Deflate}
+		zipHeader.SetMode(os.FileMode(header.Mode))
+		w, err := zw.CreateHeader(zipHeader)
+		must(f.T, err)
+		_, err = io.WriteString(io.MultiWriter(tw, w), content)
+		must(f.T, err)
+	}
+	must(f.T, errors.Join(tw.Close(), zw.Close()))
+	content := []byte(rocket)
+	if strings.HasSuffix(file, ".zip") {
+		return zipped.Bytes()
+	}
+	if strings.Contains(file, ".t") {
+		content = tarred.Bytes()
+	}
+	for ending, tool := range map[string]string{"gz": "gzip", "xz": "xz", "bz2": "bzip2", "tbz": "bzip2", "zst": "zstd"} {
+		if strings.HasSuffix(file, ending) {
+			cmd := exec.CommandContext(f.Context(), need(f.T, tool), "-c")
+			cmd.Stdin = bytes.NewReader(content)
+			compressed, err := cmd.Output()
+			must(f.T, err)
+			return compressed
+		}
+	}
+	return content
+}
+
+func TestScriptsInstallEachFormatWithOneDownload(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		endings := []string{"", ".zip", ".gz", ".tar.gz", ".tgz", ".tar.xz", ".tar.bz2", ".tar.zst"}
+		if f.isDash() {
+			endings = formats
+		} else if f.lang == PowerShell {
+			endings = endings[:4] // it starts slowly, and leaves the others to tar
+		}
+		for _, ending := range endings {
+			f.Log(ending)
+			f.offer("r"+ending, f.pack("r"+ending, "r 1.0/rocket*", "r 1.0/README.md"))
+			f.installs()
+			f.wantOneDownload("", "")
+		}
+	})
+}
+
+func TestScriptsFindTheProgramInAnArchive(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		cases := []struct{ entries, says, fails string }{
+			{entries: "bin/rocket* bin/rocketd* completions/rocket", says: "not installed: rocketd"},
+			{entries: "rkt-1.2.3* LICENSE"},
+			{entries: "rocket_linux_amd64* install-man-page.sh* rocket.1"},
+			{entries: "one* two*", fails: "cannot tell which file in r.zip is rocket"},
+			{entries: "bin/rocket* lib/engine", fails: "contains libraries"},
+		}
+		if f.lang == Sh {
+			cases = append(cases, []struct{ entries, says, fails string }{
+				{entries: "rocket setup.sh* complete/rocket"},
+				{entries: "rocket-linux rocket.1 README.md"},
+				{entries: "rocket* libengine.so.1", fails: "contains libraries"},
+			}...)
+		}
+		for _, c := range cases {
+			f.Log(c.entries)
+			f.offer("r.zip", f.pack("r.zip", strings.Fields(c.entries)...))
+			if c.fails != "" {
+				f.fails(c.fails)
+			} else if out := f.installs(); !strings.Contains(out, c.says) {
+				f.Errorf("want %q in:\n%s", c.says, out)
+			}
+		}
+	})
+}
+
+func TestScriptsChangeNothingAfterAnError(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		for message, spoil := range map[string]func(){
+			"but should be":   func() { f.content = []byte("tampered") },
+			"has no SHA-256":  func() { f.answer.SHA256 = "" },
+			"download failed": func() { f.content = nil },
+			"cannot unpack":   func() { f.answer.File = "r.zip" },
+			"not an HTTPS":    func() { f.answer.URL = "file:///none" },
+			hostile + " # a":  func() { f.answer.Error = hostile + "\n# a" },
+		} {
+			f.offer("rocket", []byte(rocket), spoil)
+			f.fails(message)
+		}
+		f.offer("rocket", []byte(rocket))
+		f.fails("cannot write to", "BIN_DIR="+f.target+"/below-a-file")
+		f.server.Close()
+		f.fails("no answer from")
+	})
+}
+
+func TestScriptsTakeVersionDirectoryAndDoNotTrack(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		f.target = filepath.Join(f.home, "my tools", filepath.Base(f.target))
+		f.installs("VERSION=cli@1.0+2", "DO_NOT_TRACK=1", "BIN_DIR=my tools")
+		f.wantOneDownload("cli@1.0+2", "1")
+		if f.lang == Sh {
+			f.installs("VERSION=1", "--version 2", "DO_NOT_TRACK=0", "BIN_DIR=~/my tools/")
+			f.wantOneDownload("2", "")
+			f.fails("needs a value", "--version")
+			f.fails("unknown option --force", "--force")
+			f.fails("is not a version", "--version=1&system=x")
+			f.wantRequests()
+		}
+	})
+}
+
+func TestScriptsNeedAHomeOrADirectory(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		if f.lang == PowerShell {
+			f.fails("BIN_DIR", "USERPROFILE=")
+			return
+		}
+		// zsh sets HOME when it starts.
+		for _, prefix := range []string{"unset HOME\n", "HOME=\n", "HOME=/\n"} {
+			if out, status := f.run(append([]byte(prefix), f.script()...)); status != 1 || !strings.Contains(out, "BIN_DIR") {
+				f.Errorf("%sstatus %d:\n%s", prefix, status, out)
+			}
+		}
+		f.wantRequests()
+	})
+}
+
+func TestPrintedCommandsWork(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		out := f.installs()
+		if f.lang == Sh {
+			_, export, _ := strings.Cut(out, "profile:\n")
+			export, _, _ = strings.Cut(export, "\n")
+			if got, _ := f.run([]byte(export + "\nrocket")); got != "lift-off\n" {
+				f.Errorf("%s: %s", export, got)
+			}
+			if out := f.installs("PATH=" + filepath.Dir(f.target) + ":" + os.Getenv("PATH")); strings.Contains(out, "PATH") {
+				f.Errorf("needless advice:\n%s", out)
+			}
+		}
+		_, remove, _ := strings.Cut(out, "To remove it: ")
+		f.run([]byte(remove))
+		if _, err := os.Stat(f.target); err == nil {
+			f.Errorf("the program was not removed:\n%s", out)
+		}
+	})
+}
+
+func TestScriptsReplaceARunningProgram(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		must(f.T, os.MkdirAll(filepath.Dir(f.target), 0o755))
+		// A file that this process wrote could still be open in another test's child, and then wouldn't start.
+		must(f.T, exec.CommandContext(f.Context(), "cp", need(f.T, "dash"), f.target).Run())
+		running := exec.CommandContext(f.Context(), f.target)
+		input, err := running.StdinPipe()
+		must(f.T, err)
+		must(f.T, running.Start())
+		f.installs()
+		must(f.T, errors.Join(input.Close(), running.Wait()))
+	})
+}
+
+func TestScriptWorksWithOtherTools(t *testing.T) {
+	inShells(t, []string{"dash", "zsh"}, func(f *fixture) {
+		for _, tools := range [][]string{{"wget", "sha256sum"}, {"wget=exec " + need(f.T, "busybox") + ` wget "$@"`, "sha256sum"}, {"curl", "openssl"}} {
+			f.installs(f.pathWith(tools...), "DO_NOT_TRACK=1")
+			f.wantOneDownload("", "1")
+		}
+		f.fails("needs curl or wget", f.pathWith("sha256sum"))
+		f.fails("needs sha256sum", f.pathWith("curl"))
+		f.wantRequests()
+		for file, tool := range map[string]string{"r.zip": "unzip", "r.tar.xz": "xz", "r.tar": "tar"} {
+			f.offer(file, f.pack(file, "rocket*"))
+			f.fails("needs "+tool+".", f.pathWith("curl", "sha256sum"))
+		}
+	})
+}
+
+func TestScriptDetectsTheSystem(t *testing.T) {
+	inShells(t, []string{"dash", "zsh"}, func(f *fixture) {
+		uname := func(os, arch string) string {
+			return "uname=case $1 in -s) echo " + os + ";; *) echo " + arch + ";; esac"
+		}
+		for want, commands := range map[string][]string{
+			"linux/amd64/musl": {uname("Linux", "x86_64"), "ldd=echo musl libc >&2; exit 1"},
+			"linux/arm64/gnu":  {uname("Linux", "aarch64"), "ldd=echo 'ldd (GNU libc) 2.40'"},
+			"linux/armv7/gnu":  {uname("Linux", "aarch64"), "getconf=case $1 in LONG_BIT) echo 32;; *) echo glibc 2.36;; esac"},
+			"darwin/arm64":     {uname("Darwin", "x86_64"), "sysctl=echo 1"},
+			"darwin/amd64":     {uname("Darwin", "x86_64"), "sysctl=exit 1"},
+			"freebsd/amd64":    {uname("FreeBSD", "amd64")},
+		} {
+			if out := f.installs(f.pathWith(append(commands, "curl", "sha256sum")...)); !strings.Contains(out, " for "+want+" ") {
+				f.Errorf("want %s:\n%s", want, out)
+			}
+		}
+	})
+}
+
+func TestScriptsFromHTTPSRefuseHTTP(t *testing.T) {
+	inShells(t, []string{"dash", "pwsh"}, func(f *fixture) {
+		plain := f.server.URL
+		f.server = httptest.NewTLSServer(f)
+		defer f.server.Close()
+		ca := filepath.Join(f.TempDir(), "ca.pem")
+		must(f.T, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: f.server.Certificate().Raw}), 0o644))
+		f.env = append(f.env, "CURL_CA_BUNDLE="+ca, "SSL_CERT_FILE="+ca)
+
+		f.offer("rocket", []byte(rocket))
+		f.installs()
+		f.offer("rocket", []byte(rocket), func() { f.answer.URL = plain + "/download" })
+		f.fails("not an HTTPS")
+		f.offer("rocket", []byte(rocket), func() { f.redirect = plain + "/host" })
+		f.fails("download failed")
+		f.wantRequests("GET /install version= dnt=", "GET /download version= dnt=")
+	})
+}
+
+// A process for each byte would take too long, so dash evaluates every cut in one process, and all shells get a sample.
+func TestCutScriptsRunNothing(t *testing.T) {
+	const trace = "PS4='ran '; set -x\n"
+	inShells(t, shells, func(f *fixture) {
+		var test bytes.Buffer
+		dir := f.TempDir()
+		for i, script := range [][]byte{f.script(), Failure(f.lang, "it's no"), []byte("echo control;")} {
+			script = bytes.TrimSpace(script)
+			var cuts []string
+			for n := len(script) - 1; n > 0 && (i < 2 || cuts == nil); n-- { // the control shows that a command would be noticed
+				if n%151 == 0 || n > len(script)-15 || i == 1 {
+					cuts = append(cuts, strconv.Itoa(n))
+					must(f.T, os.WriteFile(filepath.Join(dir, fmt.Sprint(i, "-", n)), append([]byte(trace), script[:n]...), 0o644))
+				}
+			}
+			if f.lang == PowerShell {
+				// iex parses all of its text before it runs any.
+				fmt.Fprintf(&test, `$text = '%s'
+					foreach ($n in %s) {
+						$errors = $null
+						$tree = [Management.Automation.Language.Parser]::ParseInput($text.Substring(0, $n), [ref]$null, [ref]$errors)
+						if (-not $errors -and $tree.EndBlock.Statements) { "ran $tree" }
+					};`, bytes.ReplaceAll(script, []byte("'"), []byte("''")), strings.Join(cuts, ","))
+			} else if f.isDash() && i == 0 {
+				fmt.Fprintf(&test, `text='%s'
+					while [ ${#text} -gt %d ]; do text=${text%%?}; command eval "$text"; { set +x; } 2>/dev/null; done 2>&1 | grep '^ran '
+					`, strings.ReplaceAll(trace+string(script), "'", `'\''`), len(trace))
+			}
+		}
+		if f.lang == Sh {
+			fmt.Fprintf(&test, `for cut in %s/*; do %s <"$cut"; done 2>&1 | grep '^ran '`, Sh.quote(dir), strings.Join(f.shell, " "))
+		}
+		if out, _ := f.run(test.Bytes()); out != "ran echo control\n" {
+			f.Errorf("only the control should have run:\n%.1000s", out)
+		}
+		f.wantRequests()
+	})
+}
+
+func TestHostileTextsAreOnlyPrinted(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		for message, want := range map[string]string{hostile: hostile, "-n a\ntouch pwned\x00\x1b[2J\xff'": "-n a touch pwned  [2J\ufffd'"} {
+			if out, status := f.run(Failure(f.lang, message)); status != 1 || out != want+"\n" {
+				f.Errorf("status %d, output %q, want 1 and %q", status, out, want)
+			}
+		}
+		program := `it's $(touch pwned) ’`
+		script := Script(f.lang, Params{Name: hostile, Program: program, URL: f.server.URL + "/install"})
+		if out, status := f.run(script); status != 0 || !strings.Contains(out, "Installed "+hostile) {
+			f.Errorf("status %d:\n%s", status, out)
+		}
+		f.target = strings.Replace(f.target, "bin/rocket", "bin/"+program, 1)
+		f.holds(rocket)
+		if f.lang == PowerShell && bytes.ContainsFunc(script, func(r rune) bool { return r > unicode.MaxASCII }) {
+			f.Error("the script is not ASCII")
+		}
+		if out, status := f.run(Script(f.lang, Params{Name: "../rocket"})); status != 1 || !strings.Contains(out, "not a valid name") {
+			f.Errorf("status %d:\n%s", status, out)
+		}
+		if out, status := f.run(Answer{Error: "a\ntouch pwned"}.Text()); status != 0 || out != "" {
+			f.Errorf("an answer ran with status %d:\n%s", status, out)
+		}
+	})
+}
