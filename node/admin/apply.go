@@ -21,6 +21,7 @@ import (
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/static"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 const (
@@ -90,7 +91,7 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	// The plan reports the errors of reading the file again, in the file's order and together
 	// with those of the catalog.
 	options := document.PlanOptions{
-		Prune: o.Prune, Owner: o.Owner, NewID: catalog.NewID, Now: o.Now.UTC(), Actor: o.Actor, Owns: o.Owns,
+		Prune: o.Prune, Includes: table.PatternTakes, Owner: o.Owner, NewID: catalog.NewID, Now: o.Now.UTC(), Actor: o.Actor, Owns: o.Owns,
 	}
 	if c, ok := o.Catalog.(interface{ CommonFormat() int }); ok {
 		options.Format = c.CommonFormat()
@@ -244,11 +245,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	// Clients can use this to check whether another node already has the change.
 	w.Header().Set("X-Catalog-Version", strconv.FormatUint(applied.Version, 10))
-	var look []document.DiffOption
-	if flags["color"] {
-		look = append(look, document.Color())
-	}
-	if err := applied.Plan.WriteDiff(w, look...); err != nil {
+	if err := applied.Plan.WriteDiff(w, flags["color"]); err != nil {
 		return err
 	}
 	a.warn(w, applied.Plan)

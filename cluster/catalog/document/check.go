@@ -39,7 +39,7 @@ func (p *planner) validate(plan *Plan, steps []*step) {
 		switch {
 		case s == nil:
 			p.r.Add(&Problem{Message: e.Error()})
-		case s.place == nil:
+		case s.pos == nil:
 			p.r.Add(&Problem{Message: "deleting " + string(s.change.Kind) + " " + s.change.Name + ": " + e.Message})
 		case p.incomplete && e.Code == catalog.CodeOwnerNotFound:
 			// The owner may be in the unreadable part of the file.
@@ -47,9 +47,9 @@ func (p *planner) validate(plan *Plan, steps []*step) {
 		case s.field != "" && e.Code == catalog.CodeOwnerNotFound:
 			// The object that is served on the domain has the same owner, and was already reported.
 		case s.field != "":
-			p.problem(s.place, s.field, e.Message, "")
-		case !p.alreadyReported(s.place, e.Field):
-			p.problem(s.place, e.Field, e.Message, "")
+			p.problem(s.pos, s.field, e.Message, "")
+		case !p.alreadyReported(s.pos, e.Field):
+			p.problem(s.pos, e.Field, e.Message, "")
 		}
 	}
 }
@@ -63,12 +63,12 @@ func at(steps []*step, i int) *step {
 
 // alreadyReported reports whether an error in this part of the entry was already found while
 // reading. Errors of the catalog about it would be confusing.
-func (p *planner) alreadyReported(place *Place, field string) bool {
-	if !place.broken {
+func (p *planner) alreadyReported(pos *Position, field string) bool {
+	if !pos.broken {
 		return false
 	}
-	path, _, _ := place.Find(field)
-	return slices.ContainsFunc(p.reading[place.Path], func(other string) bool {
+	path, _, _ := pos.Find(field)
+	return slices.ContainsFunc(p.reading[pos.Path], func(other string) bool {
 		return within(path, other) || within(other, path)
 	})
 }
@@ -101,56 +101,56 @@ func causedByRejectedClaim(s *step, e *catalog.Error, refused map[claim]bool) bo
 // owners' objects.
 func (p *planner) owned() bool {
 	before := p.r.Count()
-	mine := func(owner, field string, place *Place) {
+	mine := func(owner, field string, pos *Position) {
 		if owner == "" {
 			owner = p.opts.Owner
 		}
 		if owner != "" && !p.opts.Owns(owner) {
-			p.problem(place, field, fmt.Sprintf("there is no organization or user %q of which you are an admin", owner),
+			p.problem(pos, field, fmt.Sprintf("there is no organization or user %q of which you are an admin", owner),
 				"leave it out, or ask for the role admin; a new organization is created with `tallygate create organization`")
 		}
 	}
 	// unknown reports an ID of an object with another owner.
-	unknown := func(from, id, field string, place *Place) {
+	unknown := func(from, id, field string, pos *Position) {
 		if !p.opts.Owns(from) {
-			p.problem(place, field, fmt.Sprintf("%q is not the id of anything that is yours", id), "leave it out")
+			p.problem(pos, field, fmt.Sprintf("%q is not the id of anything that is yours", id), "leave it out")
 		}
 	}
 	for i := range p.doc.Organizations {
 		o := &p.doc.Organizations[i]
-		mine(o.Name, "name", &o.Place)
+		mine(o.Name, "name", &o.Position)
 	}
 	for i := range p.doc.Users {
-		p.problem(&p.doc.Users[i].Place, "name", "users are changed by operators", "leave them out")
+		p.problem(&p.doc.Users[i].Position, "name", "users are changed by operators", "leave them out")
 	}
 	for i := range p.doc.Networks {
-		p.problem(&p.doc.Networks[i].Place, "", "networks are changed by operators", "leave them out")
+		p.problem(&p.doc.Networks[i].Position, "", "networks are changed by operators", "leave them out")
 	}
 	for i := range p.doc.Domains {
-		mine(p.doc.Domains[i].Owner, "owner", &p.doc.Domains[i].Place)
+		mine(p.doc.Domains[i].Owner, "owner", &p.doc.Domains[i].Position)
 	}
 	for i := range p.doc.Packages {
 		k := &p.doc.Packages[i]
-		mine(k.Owner, "owner", &k.Place)
-		if have := p.view.Package(k.ID); have != nil {
-			unknown(have.Owner, k.ID, "id", &k.Place)
+		mine(k.Owner, "owner", &k.Position)
+		if current := p.view.Package(k.ID); current != nil {
+			unknown(current.Owner, k.ID, "id", &k.Position)
 		}
 	}
 	for i := range p.doc.Collections {
 		c := &p.doc.Collections[i]
-		mine(c.Owner, "owner", &c.Place)
-		if have := p.view.Collection(c.ID); have != nil {
-			unknown(have.Owner, c.ID, "id", &c.Place)
+		mine(c.Owner, "owner", &c.Position)
+		if current := p.view.Collection(c.ID); current != nil {
+			unknown(current.Owner, c.ID, "id", &c.Position)
 		}
 	}
 	for i := range p.doc.Pixels {
 		x := &p.doc.Pixels[i]
-		mine(x.Owner, "owner", &x.Place)
-		if have := p.view.Pixel(x.ID); have != nil {
-			unknown(have.Owner, x.ID, "id", &x.Place)
+		mine(x.Owner, "owner", &x.Position)
+		if current := p.view.Pixel(x.ID); current != nil {
+			unknown(current.Owner, x.ID, "id", &x.Position)
 		}
-		if have := p.view.Package(x.PackageID); have != nil {
-			unknown(have.Owner, x.PackageID, "package_id", &x.Place)
+		if current := p.view.Package(x.PackageID); current != nil {
+			unknown(current.Owner, x.PackageID, "package_id", &x.Position)
 		}
 	}
 	return p.r.Count() == before

@@ -49,7 +49,7 @@ type Document struct {
 // Organization is a desired organization.
 type Organization struct {
 	catalog.Organization
-	Place
+	Position Position
 
 	// IfMissing creates the organization if no owner has its name, and changes nothing otherwise.
 	IfMissing bool
@@ -58,7 +58,7 @@ type Organization struct {
 // User is a desired user.
 type User struct {
 	catalog.User
-	Place
+	Position Position
 }
 
 // Domain is a desired claim. Its state is [catalog.Asserted], for which any served claim is
@@ -66,13 +66,13 @@ type User struct {
 // the user who applies the document decide.
 type Domain struct {
 	catalog.Domain
-	Place
+	Position Position
 }
 
 // Package is a desired package. Its domains and routes have no IDs.
 type Package struct {
 	catalog.Package
-	Place
+	Position Position
 
 	// SoftID uses ID only for a new package. A package with the same owner, type and name keeps its
 	// ID.
@@ -82,7 +82,7 @@ type Package struct {
 // Collection is a desired collection.
 type Collection struct {
 	catalog.Collection
-	Place
+	Position Position
 
 	// SoftID is the same as for packages, with the owner, domain and pattern.
 	SoftID bool
@@ -91,15 +91,21 @@ type Collection struct {
 // Pixel is a desired pixel.
 type Pixel struct {
 	catalog.Pixel
-	Place
+	Position Position
 
 	// Package is the name of the pixel's package, or "TYPE/NAME" if several types have it. If it is
 	// empty, PackageID is used.
 	Package string
 }
 
-// Place is the position of a desired object and its fields in the file.
-type Place struct {
+// Network is a desired entry about a network. It has no owner.
+type Network struct {
+	catalog.Network
+	Position Position
+}
+
+// Position is the position of a desired object and its fields in the file.
+type Position struct {
 	Path         string // "packages[3]"
 	Line, Column int
 
@@ -118,16 +124,16 @@ type fieldPosition struct {
 // Mark records the position of a field. field is its path in the catalog's object
 // ("image.registry"), and shown its name in the file: relative to the object's path if it
 // starts with a dot, otherwise a full path. If shown is empty, it is the same as field.
-func (p *Place) Mark(field, shown string, line, column int) {
+func (p *Position) Mark(field, shown string, line, column int) {
 	p.marks = append(p.marks, fieldPosition{field, shown, int32(line), int32(column)})
 }
 
 // Break marks the object as having errors, so that no further ones are reported for them.
-func (p *Place) Break() { p.broken = true }
+func (p *Position) Break() { p.broken = true }
 
 // Find returns the position of a field, or else of the nearest enclosing field with a position, or
 // else of the object.
-func (p *Place) Find(field string) (path string, line, column int) {
+func (p *Position) Find(field string) (path string, line, column int) {
 	for field != "" {
 		for _, m := range p.marks {
 			if m.field != field {

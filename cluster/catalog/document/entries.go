@@ -20,16 +20,16 @@ import (
 // mostly have the same names in JSON as the keys in the file.
 type entry struct {
 	*syntax.Mapping
-	place *Place
+	pos   *Position
 	names names
 
 	field string // path of the mapping in the catalog's object: "", "image." or "routes[2]."
 	shown string // its path in the file, below the entry: "." or ".routes[2]."
 }
 
-func (p *parser) begin(m *syntax.Mapping, place *Place) entry {
-	*place = Place{Path: m.Path, Line: m.Node.Line, Column: m.Node.Column}
-	return entry{Mapping: m, place: place, names: p.names, shown: "."}
+func (p *parser) begin(m *syntax.Mapping, pos *Position) entry {
+	*pos = Position{Path: m.Path, Line: m.Node.Line, Column: m.Node.Column}
+	return entry{Mapping: m, pos: pos, names: p.names, shown: "."}
 }
 
 // read sets fields of the struct that into points to. A key whose field has another name is
@@ -62,14 +62,14 @@ func (e entry) read(into any, keys ...string) {
 // mark records the position of a key's value as that of a field, for errors of the catalog.
 func (e entry) mark(key, field string) {
 	if n := e.Get(key); n != nil {
-		e.place.Mark(e.names.join(e.field, field), e.names.join(e.shown, key), n.Line, n.Column)
+		e.pos.Mark(e.names.join(e.field, field), e.names.join(e.shown, key), n.Line, n.Column)
 	}
 }
 
 // texts reads a list of text.
 func (e entry) texts(key, field string) []string {
 	for i, n := range e.List(key) {
-		e.place.Mark(e.names.join(e.field, indexed(field, i)), e.names.join(e.shown, indexed(key, i)), n.Line, n.Column)
+		e.pos.Mark(e.names.join(e.field, indexed(field, i)), e.names.join(e.shown, indexed(key, i)), n.Line, n.Column)
 	}
 	return e.Texts(key)
 }
@@ -79,9 +79,9 @@ func (e entry) texts(key, field string) []string {
 func (e entry) each(key string, read func(entry)) {
 	for i, n := range e.List(key) {
 		field, shown := e.names.join(e.field, indexed(key, i)), e.names.join(e.shown, indexed(key, i))
-		e.place.Mark(field, shown, n.Line, n.Column)
+		e.pos.Mark(field, shown, n.Line, n.Column)
 		inner := e.Element(key, i)
-		read(entry{Mapping: inner, place: e.place, names: e.names, field: e.names.join(field, "."), shown: e.names.join(shown, ".")})
+		read(entry{Mapping: inner, pos: e.pos, names: e.names, field: e.names.join(field, "."), shown: e.names.join(shown, ".")})
 		if inner != nil {
 			inner.Close(keyCorrections)
 			e.Adopt(inner)
@@ -89,11 +89,11 @@ func (e entry) each(key string, read func(entry)) {
 	}
 }
 
-// end reports unknown keys and notes whether the entry has errors.
+// end reports unknown keys and records whether the entry has errors.
 func (e entry) end(instead map[string]string) {
 	e.Close(instead)
 	if e.Broken() {
-		e.place.Break()
+		e.pos.Break()
 	}
 }
 
@@ -129,14 +129,14 @@ func fieldsOf(t reflect.Type) map[string][]int {
 
 func (p *parser) organization(m *syntax.Mapping) {
 	var o Organization
-	e := p.begin(m, &o.Place)
+	e := p.begin(m, &o.Position)
 	e.Required("name", "set it to a short name such as acme, which appears in host names")
 	e.read(&o.Organization, "name", "description", "website", "billing_email", "hide_front_page")
 	e.mark("variable_overrides", "variable_overrides")
-	overrides, places := e.Map("variable_overrides")
+	overrides, positions := e.Map("variable_overrides")
 	o.VariableOverrides = catalog.OverridesOf(overrides)
-	for _, n := range places {
-		o.Mark("variable_overrides."+catalog.VariableName(n.Value), "", n.Line, n.Column)
+	for _, n := range positions {
+		o.Position.Mark("variable_overrides."+catalog.VariableName(n.Value), "", n.Line, n.Column)
 	}
 	o.Notes = e.notes()
 	e.end(keyCorrections)
@@ -145,7 +145,7 @@ func (p *parser) organization(m *syntax.Mapping) {
 
 func (p *parser) user(m *syntax.Mapping) {
 	var u User
-	e := p.begin(m, &u.Place)
+	e := p.begin(m, &u.Position)
 	e.Required("name", "set it to the name for signing in")
 	e.read(&u.User, "name", "operator")
 	e.end(keyCorrections)
@@ -154,7 +154,7 @@ func (p *parser) user(m *syntax.Mapping) {
 
 func (p *parser) domain(m *syntax.Mapping) {
 	var d Domain
-	e := p.begin(m, &d.Place)
+	e := p.begin(m, &d.Position)
 	e.Required("name", "set it to the domain name, such as get.acme.org")
 	e.read(&d.Domain, "owner", "name", "state")
 	d.Name = CanonicalDomain(d.Name)
@@ -178,7 +178,7 @@ func (p *parser) domain(m *syntax.Mapping) {
 
 func (p *parser) pixel(m *syntax.Mapping) {
 	var x Pixel
-	e := p.begin(m, &x.Place)
+	e := p.begin(m, &x.Position)
 	e.Required("name", "set it to a name that is unique within the owner")
 	e.read(&x.Pixel, "owner", "name", "id", "package_id", "domains")
 	for i, name := range x.Domains {
@@ -195,7 +195,7 @@ func (p *parser) pixel(m *syntax.Mapping) {
 
 func (p *parser) collection(m *syntax.Mapping) {
 	var c Collection
-	e := p.begin(m, &c.Place)
+	e := p.begin(m, &c.Position)
 	e.Required("pattern", "set it to the images to include, such as acme/*")
 	e.Required("backend_domain", "set it to the registry that hosts the images, such as ghcr.io")
 	e.read(&c.Collection, "owner", "id", "pattern", "public_domain=domain", "backend_domain=registry",
@@ -213,7 +213,7 @@ func (p *parser) collection(m *syntax.Mapping) {
 
 func (p *parser) network(m *syntax.Mapping) {
 	var n Network
-	e := p.begin(m, &n.Place)
+	e := p.begin(m, &n.Position)
 	e.mark("asn", "asn")
 	if asn := e.Text("asn"); asn != "" {
 		number, err := strconv.ParseUint(strings.TrimPrefix(strings.ToUpper(asn), "AS"), 10, 32)
@@ -234,7 +234,7 @@ func (p *parser) network(m *syntax.Mapping) {
 
 func (p *parser) pkg(m *syntax.Mapping) {
 	var k Package
-	e := p.begin(m, &k.Place)
+	e := p.begin(m, &k.Position)
 	e.Required("name", "set it to the package's name, unique for its owner and type")
 	kind := e.Required("type", "set it to one of docker, file, python, event, npm, hackage")
 	e.mark("type", "type")
@@ -261,7 +261,7 @@ func (p *parser) pkg(m *syntax.Mapping) {
 		if kind != "" {
 			e.Report("type", fmt.Sprintf("%q is not a package type", kind), syntax.DidYouMean(kind, packageTypes))
 		}
-		k.Break() // the type decides which other keys are valid
+		k.Position.Break() // the type decides which other keys are valid
 		p.doc.Packages = append(p.doc.Packages, k)
 		return
 	}
@@ -460,7 +460,7 @@ func (e entry) notes() (notes []catalog.Note) {
 	return notes
 }
 
-// publicCounts reads sources of public download counts. Like notes, they are nil if the key is missing.
+// publicCounts reads the services that have public download counts. Like notes, they are nil if the key is missing.
 func (e entry) publicCounts(key string) []string {
 	if !e.Has(key) {
 		return nil
@@ -470,15 +470,15 @@ func (e entry) publicCounts(key string) []string {
 			*n = syntax.Node{Kind: n.Content[0].Kind, Tag: "!!str", Value: n.Content[0].Value + ": " + n.Content[1].Value, Line: n.Line, Column: n.Column}
 		}
 	}
-	sources := e.texts(key, key)
-	for i, text := range sources {
-		source, err := imageref.Source(text)
+	services := e.texts(key, key)
+	for i, text := range services {
+		service, err := imageref.Source(text)
 		if err != nil && text != "" {
 			e.Report(key, err.Error(), "")
 		}
-		sources[i] = source
+		services[i] = service
 	}
-	return sources
+	return services
 }
 
 // eventAccess reads who may post events: anyone if both keys are missing, no one if the list is
@@ -496,7 +496,7 @@ func (e entry) eventAccess() *catalog.EventAccess {
 				hash = HashToken(hash)
 			}
 			if !slices.Contains(access.TokenHashes, hash) {
-				e.place.Mark(indexed("events.token_hashes", len(access.TokenHashes)), "."+indexed(key, i), nodes[i].Line, nodes[i].Column)
+				e.pos.Mark(indexed("events.token_hashes", len(access.TokenHashes)), "."+indexed(key, i), nodes[i].Line, nodes[i].Column)
 				access.TokenHashes = append(access.TokenHashes, hash)
 			}
 		}

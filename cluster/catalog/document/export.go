@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -21,389 +18,140 @@ import (
 //
 // If owners are given, only their objects are written.
 func Export(view *catalog.View, w io.Writer, owners ...string) error {
-	e := &exporter{view: view, w: bufio.NewWriterSize(w, 64<<10), owners: owners}
+	e := &exporter{w: bufio.NewWriterSize(w, 64<<10)}
 	what := "The catalog"
 	if len(owners) > 0 {
 		what = "The part of the catalog that belongs to " + strings.Join(owners, ", ")
 	}
 	fmt.Fprintf(e.w, "# %s at version %d, for \"tallygate apply -f\".\n", what, view.Version())
-	e.organizations()
 	if len(owners) == 0 {
-		e.users()
+		writeAll(e, "organizations", slices.Collect(view.Organizations()))
+		writeAll(e, "users", slices.Collect(view.Users()))
 	}
-	e.domains()
-	e.packages()
-	e.collections()
-	e.pixels()
+	for _, name := range owners {
+		if o := view.Organization(name); o != nil {
+			e.entry("organizations", keysOf(o))
+		}
+	}
+	packages := owned(owners, view.Packages, view.PackagesOf)
+	collections := owned(owners, view.Collections, view.CollectionsOf)
+	pixels := owned(owners, view.Pixels, view.PixelsOf)
+	implied := make(map[claim]bool)
+	addClaims(implied, packages)
+	addClaims(implied, collections)
+	addClaims(implied, pixels)
+	for _, d := range owned(owners, view.Domains, view.DomainsOf) {
+		// A file only tells pending claims from served ones, and those follow from what they serve.
+		written := catalog.Domain{Owner: d.Owner, Name: d.Name, HSTS: d.HSTS}
+		if !d.State.Serves() {
+			written.State = catalog.Pending
+		} else if implied[claim{d.Owner, d.Name}] && d.HSTS == 0 {
+			continue
+		}
+		e.entry("domains", keysOf(&written))
+	}
+	writeAll(e, "packages", packages)
+	writeAll(e, "collections", collections)
+	for _, x := range pixels {
+		ks := keysOf(x)
+		if k := view.Package(x.PackageID); k != nil && k.Owner == x.Owner { // people prefer its name
+			i := slices.IndexFunc(ks, func(k key) bool { return k.name == "package_id" })
+			ks[i] = key{"package", string(k.Type) + "/" + k.Name}
+		}
+		e.entry("pixels", ks)
+	}
 	if len(owners) == 0 {
-		e.networks()
+		writeAll(e, "networks", slices.Collect(view.Networks()))
 	}
 	return e.w.Flush()
 }
 
-// exporter writes entries. The buffer keeps errors until it is flushed.
-type exporter struct {
-	view   *catalog.View
-	owners []string // owners whose objects are written; all if empty
-	w      *bufio.Writer
-	indent string // of the next key
-	dash   bool   // the next key is the first of an entry
+// owned returns the objects of the owners, or all objects if there are no owners.
+func owned[T any](owners []string, all func() iter.Seq[*T], of func(owner string) iter.Seq[*T]) (objects []*T) {
+	if len(owners) == 0 {
+		return slices.Collect(all())
+	}
+	for _, owner := range owners {
+		objects = slices.AppendSeq(objects, of(owner))
+	}
+	return objects
 }
 
-// owned returns the objects of the exported owners.
-func owned[T any](e *exporter, all func() iter.Seq[*T], of func(owner string) iter.Seq[*T]) iter.Seq[*T] {
-	if len(e.owners) == 0 {
-		return all()
-	}
-	return func(yield func(*T) bool) {
-		for _, owner := range e.owners {
-			for object := range of(owner) {
-				if !yield(object) {
-					return
-				}
-			}
+// addClaims adds the claims on the domains of objects to a set.
+func addClaims[T any](claims map[claim]bool, objects []*T) {
+	for _, object := range objects {
+		owner, domains := catalog.Served(object)
+		for _, name := range domains {
+			claims[claim{owner, name}] = true
 		}
 	}
 }
 
-func (e *exporter) packagesOf() iter.Seq[*catalog.Package] {
-	return owned(e, e.view.Packages, e.view.PackagesOf)
-}
-
-func (e *exporter) pixelsOf() iter.Seq[*catalog.Pixel] {
-	return owned(e, e.view.Pixels, e.view.PixelsOf)
-}
-
-func (e *exporter) collectionsOf() iter.Seq[*catalog.Collection] {
-	return owned(e, e.view.Collections, e.view.CollectionsOf)
-}
-
-func (e *exporter) section(name string, open bool) bool {
-	if !open {
-		fmt.Fprintf(e.w, "\n%s:\n", name)
+func writeAll[T any](e *exporter, section string, objects []*T) {
+	for _, object := range objects {
+		e.entry(section, keysOf(object))
 	}
-	return true
 }
 
-// entry starts a list entry. Its keys follow.
-func (e *exporter) entry(indent string) {
-	e.indent, e.dash = indent+"  ", true
+// exporter writes YAML. The buffer keeps errors until it is flushed.
+type exporter struct {
+	w       *bufio.Writer
+	section string // of the last entry
 }
 
-// key writes a key. The caller writes the value, with a space before it.
-func (e *exporter) key(name string) {
-	if e.dash {
-		e.print(e.indent[2:], "- ", name, ":")
-		e.dash = false
-		return
+// entry writes an entry, and starts its section if it is the first one.
+func (e *exporter) entry(section string, ks keys) {
+	if section != e.section {
+		e.print("\n", section, ":\n")
+		e.section = section
 	}
-	e.print(e.indent, name, ":")
+	e.element("  ", ks)
+}
+
+// element writes a mapping as an element of a list, with its dash after indent.
+func (e *exporter) element(indent string, ks keys) {
+	inner := indent + "  "
+	for i, k := range ks {
+		if i == 0 {
+			e.print(indent, "- ", k.name, ":")
+		} else {
+			e.print(inner, k.name, ":")
+		}
+		e.value(inner, k.value)
+	}
+}
+
+// value writes the value of a key that starts after indent.
+func (e *exporter) value(indent string, value any) {
+	switch v := value.(type) {
+	case string:
+		e.print(" ", scalar(v, indent), "\n")
+	case word:
+		e.print(" ", string(v), "\n")
+	case ranking:
+		e.value(indent, []string(v))
+	case []string:
+		e.print("\n")
+		for _, s := range v {
+			e.print(indent, "  -")
+			e.value(indent+"  ", s)
+		}
+	case keys:
+		e.print("\n")
+		for _, k := range v {
+			e.print(indent, "  ", scalarKey(k.name), ":")
+			e.value(indent+"  ", k.value)
+		}
+	case []keys:
+		e.print("\n")
+		for _, ks := range v {
+			e.element(indent+"  ", ks)
+		}
+	}
 }
 
 func (e *exporter) print(parts ...string) {
 	for _, s := range parts {
 		e.w.WriteString(s) //nolint:errcheck // kept until the flush
 	}
-}
-
-func (e *exporter) text(name, value string) {
-	if value != "" {
-		e.key(name)
-		e.print(" ", scalar(value, e.indent), "\n")
-	}
-}
-
-func (e *exporter) flag(name string, value bool) {
-	if value {
-		e.key(name)
-		e.print(" true\n")
-	}
-}
-
-func (e *exporter) words(name string, values []string) {
-	if len(values) == 0 {
-		return
-	}
-	e.key(name)
-	e.print("\n")
-	for _, v := range values {
-		e.print(e.indent, "  - ", scalar(v, e.indent+"  "), "\n")
-	}
-}
-
-func (e *exporter) organizations() {
-	open := false
-	for o := range owned(e, e.view.Organizations, func(name string) iter.Seq[*catalog.Organization] {
-		return func(yield func(*catalog.Organization) bool) {
-			if o := e.view.Organization(name); o != nil {
-				yield(o)
-			}
-		}
-	}) {
-		open = e.section("organizations", open)
-		e.entry("  ")
-		e.text("name", o.Name)
-		e.text("description", o.Description)
-		e.text("website", o.Website)
-		e.text("billing_email", o.BillingEmail)
-		e.flag("hide_front_page", o.HideFrontPage)
-		if len(o.VariableOverrides) > 0 {
-			e.key("variable_overrides")
-			e.print("\n")
-			for _, name := range slices.Sorted(maps.Keys(o.VariableOverrides)) {
-				e.print(e.indent, "  ", scalarKey(name), ": ", scalar(o.VariableOverrides[name], e.indent+"  "), "\n")
-			}
-		}
-		e.notes(o.Notes)
-	}
-}
-
-func (e *exporter) notes(notes []catalog.Note) {
-	if len(notes) == 0 {
-		return
-	}
-	e.key("notes")
-	e.print("\n")
-	for _, n := range notes {
-		e.entry("      ")
-		e.text("date", n.Date)
-		e.text("text", n.Text)
-		e.flag("shared", n.Shared)
-	}
-	e.indent = "    "
-}
-
-func (e *exporter) users() {
-	open := false
-	for u := range e.view.Users() {
-		open = e.section("users", open)
-		e.entry("  ")
-		e.text("name", u.Name)
-		e.flag("operator", u.Operator)
-	}
-}
-
-// domains writes the claims that don't result from other objects.
-func (e *exporter) domains() {
-	implied := e.attached()
-	open := false
-	for d := range owned(e, e.view.Domains, e.view.DomainsOf) {
-		if d.State.Serves() && implied[claim{d.Owner, d.Name}] && d.HSTS == 0 {
-			continue
-		}
-		open = e.section("domains", open)
-		e.entry("  ")
-		e.text("owner", d.Owner)
-		e.text("name", d.Name)
-		if !d.State.Serves() {
-			e.text("state", string(catalog.Pending))
-		}
-		e.text("hsts", hsts(d))
-	}
-}
-
-// hsts returns the HSTS setting of a domain as in a file, or "" if it has none.
-func hsts(d *catalog.Domain) string {
-	switch {
-	case d.HSTS < 0:
-		return "never"
-	case d.HSTS > 0:
-		return (time.Duration(d.HSTS) * time.Second).String()
-	}
-	return ""
-}
-
-func (e *exporter) attached() map[claim]bool {
-	out := make(map[claim]bool)
-	for k := range e.packagesOf() {
-		for i := range k.Domains {
-			out[claim{k.Owner, k.Domains[i].Name}] = true
-		}
-	}
-	for x := range e.pixelsOf() {
-		for _, name := range x.Domains {
-			out[claim{x.Owner, name}] = true
-		}
-	}
-	for c := range e.collectionsOf() {
-		if c.Domain != "" {
-			out[claim{c.Owner, c.Domain}] = true
-		}
-	}
-	return out
-}
-
-func (e *exporter) collections() {
-	open := false
-	for c := range e.collectionsOf() {
-		open = e.section("collections", open)
-		e.entry("  ")
-		e.text("owner", c.Owner)
-		e.text("pattern", c.Pattern)
-		e.text("id", c.ID)
-		e.text("public_domain", c.Domain)
-		e.text("backend_domain", c.Registry)
-		e.flag("always_proxy", c.AlwaysProxy)
-		e.flag("plain_http", c.PlainHTTP)
-		e.flag("allow_private_pulls", c.AllowPrivatePulls)
-		e.text("token_host", c.TokenHost)
-		e.flag("serve_with_stored_credentials", c.ServeStored)
-	}
-}
-
-func (e *exporter) pixels() {
-	open := false
-	for x := range e.pixelsOf() {
-		open = e.section("pixels", open)
-		e.entry("  ")
-		e.text("owner", x.Owner)
-		e.text("name", x.Name)
-		e.text("id", x.ID)
-		if k := e.view.Package(x.PackageID); k != nil && k.Owner == x.Owner {
-			e.text("package", string(k.Type)+"/"+k.Name)
-		} else {
-			e.text("package_id", x.PackageID)
-		}
-		e.words("domains", x.Domains)
-	}
-}
-
-func (e *exporter) packages() {
-	open := false
-	for k := range e.packagesOf() {
-		open = e.section("packages", open)
-		e.entry("  ")
-		e.text("owner", k.Owner)
-		e.text("name", k.Name)
-		e.text("type", string(k.Type))
-		e.text("id", k.ID)
-		e.text("short_description", k.ShortDescription)
-		e.text("long_description", k.LongDescription)
-		e.text("website", k.Website)
-		names := make([]string, len(k.Domains))
-		for i := range k.Domains {
-			names[i] = k.Domains[i].Name
-		}
-		e.words("domains", names)
-		e.notes(k.Notes)
-		e.words("public_counts", k.PublicCounts)
-		e.words("hidden_public_counts", k.HiddenPublicCounts)
-		if k.Image != nil {
-			e.image(k)
-		}
-		if k.Index != nil {
-			e.index(k)
-		}
-		e.routes(k.Routes, k.Type == catalog.File)
-		if k.Events != nil && k.Events.Restricted {
-			if len(k.Events.TokenHashes) == 0 {
-				e.key("token_hashes")
-				e.print(" []\n")
-			}
-			e.words("token_hashes", k.Events.TokenHashes)
-		}
-	}
-}
-
-func (e *exporter) image(k *catalog.Package) {
-	img := k.Image
-	e.text("backend_registry", img.Registry)
-	e.text("repository_name", img.Repository)
-	if img.Name != img.Repository {
-		e.text("public_name", img.Name)
-	}
-	e.words("failover_registries", img.FailoverRegistries)
-	e.mirrors(img.Mirrors)
-	e.flag("always_proxy", img.AlwaysProxy)
-	e.flag("plain_http", img.PlainHTTP)
-	e.flag("allow_private_pulls", img.AllowPrivatePulls)
-	e.text("token_host", img.TokenHost)
-	e.flag("serve_with_stored_credentials", img.ServeStored)
-}
-
-func (e *exporter) index(k *catalog.Package) {
-	index := k.Index
-	if index.Project != catalog.NormalizePythonProject(k.Name) {
-		e.text("project", index.Project)
-	}
-	e.text("repository_url", index.RepositoryURL)
-	e.words("failover_indexes", index.FailoverIndexes)
-	e.mirrors(index.Mirrors)
-	e.flag("plain_http", index.PlainHTTP)
-	if len(index.Files) == 0 {
-		return
-	}
-	e.key("files")
-	e.print("\n")
-	for i := range index.Files {
-		f := &index.Files[i]
-		e.entry("      ")
-		e.text("file_name", f.FileName)
-		e.text("version", f.Version)
-		e.text("url", f.URL)
-		e.text("hash_type", f.HashType)
-		e.text("hash", f.Hash)
-		if f.GPGSig != nil {
-			e.key("gpg_sig")
-			e.print(" ", strconv.FormatBool(*f.GPGSig), "\n")
-		}
-		e.text("requires_python", f.RequiresPython)
-		e.text("upload_time", f.UploadTime)
-		e.text("domain", f.Domain)
-	}
-	e.indent = "    "
-}
-
-func (e *exporter) mirrors(mirrors []catalog.Mirror) {
-	if len(mirrors) == 0 {
-		return
-	}
-	e.key("mirrors")
-	e.print("\n")
-	indent := e.indent
-	for i := range mirrors {
-		e.entry(indent + "  ")
-		e.words("for", mirrors[i].For)
-		e.text("origin", mirrors[i].Origin)
-	}
-	e.indent = indent
-}
-
-func (e *exporter) routes(routes []catalog.Route, needed bool) {
-	if len(routes) == 0 {
-		if needed {
-			e.key("routes")
-			e.print(" []\n")
-		}
-		return
-	}
-	e.key("routes")
-	e.print("\n")
-	for i := range routes {
-		r := &routes[i]
-		e.entry("      ")
-		e.text("incoming_path", r.IncomingPath)
-		if r.OutgoingURL != nil {
-			e.text("outgoing_url", *r.OutgoingURL)
-		} else if r.Kind != catalog.CheckRoute {
-			e.key("outgoing_url")
-			e.print(" null\n")
-		}
-		if routeKind(r.Kind) != catalog.TemplateRoute {
-			e.text("kind", string(r.Kind))
-		}
-		e.words("failover_origins", r.FailoverOrigins)
-		e.mirrors(r.Mirrors)
-		if r.RedirectStatus != 0 {
-			e.key("redirect_status")
-			e.print(" ", strconv.Itoa(r.RedirectStatus), "\n")
-		}
-		if r.Counts != nil {
-			e.key("counts")
-			e.print(" ", strconv.FormatBool(*r.Counts), "\n")
-		}
-		e.text("latest_version", r.LatestVersion)
-		e.text("domain", r.Domain)
-	}
-	e.indent = "    "
 }

@@ -3,6 +3,7 @@ package document
 import (
 	"bytes"
 	"fmt"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +21,12 @@ func counter(prefix string) func() string {
 	return func() string { n++; return fmt.Sprintf("%s-%d", prefix, n) }
 }
 
+// includes supports the patterns of collections that these tests use for images.
+func includes(pattern, image string) bool {
+	matched, _ := path.Match(pattern, image)
+	return matched || pattern == "**"
+}
+
 type fataler interface {
 	Helper()
 	Fatalf(string, ...any)
@@ -35,7 +42,7 @@ type testCatalog struct {
 
 func newTestCatalog(t fataler) *testCatalog {
 	w := &testCatalog{t: t, store: catalog.NewStore(), newID: counter("id")}
-	w.opts = PlanOptions{NewID: w.newID, Now: now, Actor: operator}
+	w.opts = PlanOptions{NewID: w.newID, Now: now, Actor: operator, Includes: includes}
 	return w
 }
 
@@ -63,7 +70,7 @@ func (w *testCatalog) apply(file string) string {
 		}
 	}
 	var diff bytes.Buffer
-	if err := plan.WriteDiff(&diff); err != nil {
+	if err := plan.WriteDiff(&diff, false); err != nil {
 		w.t.Fatalf("diff: %v", err)
 	}
 	return diff.String()

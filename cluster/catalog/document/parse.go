@@ -43,7 +43,7 @@ func (p *parser) entry(e syntax.Entry) {
 	}
 	key := e.Key.Value
 	if strings.HasPrefix(key, "x-") {
-		return // for anchors and notes
+		return // for anchors and comments
 	}
 	if line, seen := p.lines[key]; !seen {
 		p.lines[key] = e.Key.Line

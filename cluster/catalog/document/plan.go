@@ -13,6 +13,9 @@ type PlanOptions struct {
 	// deleted.
 	Prune bool
 
+	// Includes reports whether a collection's pattern includes an image. Prune requires it.
+	Includes func(pattern, image string) bool
+
 	Owner string        // default for entries; if empty, entries without an owner are errors
 	NewID func() string // returns IDs for new objects
 	Now   time.Time     // of the commands
@@ -104,7 +107,7 @@ func (p *Plan) Commands(maxOps int, newID func() string) []*catalog.Command {
 	for start := 0; start < len(ops); {
 		end, size := start, 0
 		for end < len(ops) {
-			n := opBytes(&ops[end])
+			n := 512 + estimateBytes(keysOf(p.Changes[from[end]].After))
 			if full := end-start >= maxOps || end > start && size+n > roomy; full && (end <= first || end > last) {
 				break
 			}
@@ -137,70 +140,4 @@ func transferred(from []int) (first, last int) {
 		last = at
 	}
 	return max(first, 0), last
-}
-
-// opBytes estimates the encoded size of an operation, and rather returns too much.
-func opBytes(op *catalog.Op) int {
-	n := 512
-	notes := func(list []catalog.Note) {
-		for i := range list {
-			n += len(list[i].Text) + 128
-		}
-	}
-	mirrors := func(list []catalog.Mirror) {
-		for i := range list {
-			n += len(list[i].String()) + 2*len(list[i].For) + 32
-		}
-	}
-	switch {
-	case op.Organization != nil:
-		o := op.Organization
-		notes(o.Notes)
-		n += len(o.Description) + len(o.Website)
-		for name := range o.VariableOverrides {
-			n += len(name) + 16
-		}
-	case op.Package != nil:
-		k := op.Package
-		notes(k.Notes)
-		n += len(k.Name) + len(k.ShortDescription) + len(k.LongDescription) + len(k.Website)
-		n += (len(k.PublicCounts) + len(k.HiddenPublicCounts)) * (catalog.MaxNameBytes + 8)
-		for i := range k.Domains {
-			n += len(k.Domains[i].Name) + 128
-		}
-		for i := range k.Routes {
-			r := &k.Routes[i]
-			n += len(r.IncomingPath) + len(r.Domain) + 256
-			if r.OutgoingURL != nil {
-				n += len(*r.OutgoingURL)
-			}
-			for _, u := range r.FailoverOrigins {
-				n += len(u) + 8
-			}
-			mirrors(r.Mirrors)
-		}
-		if k.Image != nil {
-			mirrors(k.Image.Mirrors)
-			n += len(k.Image.Repository) + len(k.Image.Name) + 256*len(k.Image.FailoverRegistries) + 256
-		}
-		if k.Index != nil {
-			mirrors(k.Index.Mirrors)
-			n += len(k.Index.RepositoryURL) + 256
-			for _, u := range k.Index.FailoverIndexes {
-				n += len(u) + 8
-			}
-			for i := range k.Index.Files {
-				f := &k.Index.Files[i]
-				n += len(f.FileName) + len(f.Version) + len(f.URL) + len(f.Hash) + len(f.RequiresPython) + len(f.Domain) + 128
-			}
-		}
-		if k.Events != nil {
-			n += 80 * len(k.Events.TokenHashes)
-		}
-	case op.Pixel != nil:
-		for _, name := range op.Pixel.Domains {
-			n += len(name) + 8
-		}
-	}
-	return n
 }

@@ -392,7 +392,7 @@ func TestPublicCountsAreKeptIfTheFileHasNone(t *testing.T) {
 	checkLines(t, problems, `catalog.yaml:3:59: packages[0].public_counts: "rocket" names no source of public counts; use github.com/OWNER/REPOSITORY, docker.io/NAME, pypi:NAME, npm:NAME, homebrew:NAME, homebrew-cask:NAME, crates:NAME, or the address of its page there`)
 }
 
-func TestCorrectedRegularExpressionKeepsItsPlace(t *testing.T) {
+func TestCorrectedRegularExpressionKeepsItsRank(t *testing.T) {
 	w := newTestCatalog(t)
 	const file = `
 organizations: [{name: acme}]

@@ -7,25 +7,25 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// wantedClaim is a claim that the document needs.
-type wantedClaim struct {
+// desiredClaim is a claim that the document needs.
+type desiredClaim struct {
 	claim
 	state catalog.DomainState // if empty, the actor's permissions decide
 	hsts  *int64              // nil if unchanged
-	place *Place
+	pos   *Position
 	field string
 }
 
 // addImpliedClaim records that an object is served on a domain, which requires a claim. Invalid
 // names are ignored here; the catalog rejects them.
-func (p *planner) addImpliedClaim(c claim, place *Place, field string) {
+func (p *planner) addImpliedClaim(c claim, pos *Position, field string) {
 	if p.claims[c] != nil || c.name == "" {
 		return
 	}
 	if canonical, err := catalog.CanonicalDomain(c.name); err != nil || canonical != c.name {
 		return
 	}
-	w := &wantedClaim{claim: c, place: place, field: field}
+	w := &desiredClaim{claim: c, pos: pos, field: field}
 	p.claims[c] = w
 	p.claimList = append(p.claimList, w)
 }
@@ -35,33 +35,33 @@ func (p *planner) addImpliedClaim(c claim, place *Place, field string) {
 func (p *planner) domains() {
 	for i := range p.doc.Domains {
 		d := &p.doc.Domains[i]
-		owner := p.ownerOf(d.Owner, &d.Place)
-		if owner == "" || d.Name == "" || !p.checkDuplicate(&d.Place, "name", "domain", owner, d.Name) {
+		owner := p.ownerOf(d.Owner, &d.Position)
+		if owner == "" || d.Name == "" || !p.checkDuplicate(&d.Position, "name", "domain", owner, d.Name) {
 			continue
 		}
 		c := claim{owner, d.Name}
 		w := p.claims[c]
 		if w == nil {
-			w = &wantedClaim{claim: c}
+			w = &desiredClaim{claim: c}
 			p.claims[c] = w
 			p.claimList = append(p.claimList, w)
 		}
-		w.state, w.hsts, w.place, w.field = d.State, &d.HSTS, &d.Place, ""
+		w.state, w.hsts, w.pos, w.field = d.State, &d.HSTS, &d.Position, ""
 	}
 	for _, w := range p.claimList {
 		p.claimed(w)
 	}
 }
 
-func (p *planner) claimed(w *wantedClaim) {
-	have := p.view.Claim(w.owner, w.name)
-	if have != nil {
-		p.named[catalog.Ref{Kind: catalog.KindDomain, ID: have.ID}] = true
+func (p *planner) claimed(w *desiredClaim) {
+	current := p.view.Claim(w.owner, w.name)
+	if current != nil {
+		p.named[catalog.Ref{Kind: catalog.KindDomain, ID: current.ID}] = true
 	}
 	if moved := p.moved[w.claim]; moved != nil {
 		p.named[catalog.Ref{Kind: catalog.KindDomain, ID: moved.ID}] = true
 		if w.hsts != nil && *w.hsts != moved.HSTS {
-			p.problem(w.place, "hsts", "can't change while the domain gets another owner", "leave it as it is, and change it afterwards")
+			p.problem(w.pos, "hsts", "can't change while the domain gets another owner", "leave it as it is, and change it afterwards")
 		}
 		return
 	}
@@ -72,26 +72,22 @@ func (p *planner) claimed(w *wantedClaim) {
 			state = catalog.Asserted
 		}
 	}
-	want := catalog.Domain{Name: w.name, Owner: w.owner, State: state}
-	same := false
-	if have != nil {
-		same = have.State.Serves() || state == catalog.Pending
-		want = *have
-		if !same {
-			want.State = state
+	desired := catalog.Domain{Name: w.name, Owner: w.owner, State: state}
+	if current != nil {
+		desired = *current
+		if !current.State.Serves() && state != catalog.Pending {
+			desired.State = state
 		}
 	} else {
-		want.ID = p.opts.NewID()
+		desired.ID = p.opts.NewID()
 		if state == catalog.Pending {
-			want.Code = p.opts.NewID()
+			desired.Code = p.opts.NewID()
 		}
 	}
 	if w.hsts != nil {
-		same = same && want.HSTS == *w.hsts
-		want.HSTS = *w.hsts
+		desired.HSTS = *w.hsts
 	}
-	p.put(catalog.Op{Domain: &want}, catalog.KindDomain, want.ID, domainName(&want), have, &want, want.Version, same,
-		step{place: w.place, field: w.field, owner: w.owner})
+	p.put(catalog.Op{Domain: &desired}, domainName(&desired), current, &desired, desired.Version, step{pos: w.pos, field: w.field, owner: w.owner})
 }
 
 // prune deletes the objects of the document's owners that are not in the document.
@@ -100,23 +96,23 @@ func (p *planner) prune() {
 		for x := range p.view.PixelsOf(owner) {
 			p.drop(catalog.KindPixel, x.ID, owner+"/"+x.Name, x, x.Version)
 		}
-		var wanted []*catalog.Collection
+		var collections []*catalog.Collection
 		for i := range p.doc.Collections {
 			if c := &p.doc.Collections[i]; c.Owner == owner || c.Owner == "" && p.opts.Owner == owner {
-				wanted = append(wanted, &c.Collection)
+				collections = append(collections, &c.Collection)
 			}
 		}
 		for c := range p.view.CollectionsOf(owner) {
 			p.drop(catalog.KindCollection, c.ID, collectionName(c), c, c.Version)
 		}
 		for k := range p.view.PackagesOf(owner) {
-			if !slices.ContainsFunc(wanted, func(c *catalog.Collection) bool { return mayHaveCreated(c, k) }) {
+			if !slices.ContainsFunc(collections, func(c *catalog.Collection) bool { return p.mayHaveCreated(c, k) }) {
 				p.drop(catalog.KindPackage, k.ID, packageName(k), k, k.Version)
 				continue
 			}
 			for i := range k.Domains { // the package is kept, and so are its claims
-				if have := p.view.Claim(owner, k.Domains[i].Name); have != nil {
-					p.named[catalog.Ref{Kind: catalog.KindDomain, ID: have.ID}] = true
+				if current := p.view.Claim(owner, k.Domains[i].Name); current != nil {
+					p.named[catalog.Ref{Kind: catalog.KindDomain, ID: current.ID}] = true
 				}
 			}
 		}
@@ -126,13 +122,13 @@ func (p *planner) prune() {
 	}
 }
 
-func (p *planner) drop(kind catalog.Kind, id, name string, have any, version uint64) {
+func (p *planner) drop(kind catalog.Kind, id, name string, current any, version uint64) {
 	ref := catalog.Ref{Kind: kind, ID: id}
 	if p.named[ref] {
 		return
 	}
 	p.steps = append(p.steps, &step{
 		op:     catalog.Op{Delete: &ref, IfVersion: &version},
-		change: Change{Action: Delete, Kind: kind, ID: id, Name: name, Before: have},
+		change: Change{Action: Delete, Kind: kind, ID: id, Name: name, Before: current},
 	})
 }

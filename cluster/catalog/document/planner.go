@@ -22,11 +22,11 @@ type planner struct {
 	unchanged  int
 	steps      []*step
 	named      map[catalog.Ref]bool // objects of the view that are in the document
-	claims     map[claim]*wantedClaim
-	claimList  []*wantedClaim            // in the order of the file
+	claims     map[claim]*desiredClaim
+	claimList  []*desiredClaim           // in the order of the file
 	moved      map[claim]*catalog.Domain // current claims that are transferred with the objects that use them
 	owners     map[string]bool
-	places     map[string]*Place    // first entry of each object, to find duplicates
+	positions  map[string]*Position // first entry of each object, to find duplicates
 	entries    map[catalog.Ref]bool // objects whose IDs are in the file
 	keys       map[string]bool      // unique keys of desired objects with a soft ID
 	reading    map[string][]string  // paths of errors found while reading, by entry
@@ -40,8 +40,8 @@ type step struct {
 	op     catalog.Op
 	change Change
 
-	place *Place
-	field string // of place, if the operation is only about a part of that object
+	pos   *Position
+	field string // of pos, if the operation is only about a part of that object
 
 	attach []claim // claims that the object requires
 	owner  string
@@ -62,10 +62,10 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 		r:         syntax.Reader{File: d.Name, Problems: slices.Clone(d.Problems)},
 		trusted:   opts.Actor.Operator || opts.Actor.Kind == "local" || opts.Actor.Kind == "node",
 		named:     make(map[catalog.Ref]bool),
-		claims:    make(map[claim]*wantedClaim),
+		claims:    make(map[claim]*desiredClaim),
 		moved:     make(map[claim]*catalog.Domain),
 		owners:    make(map[string]bool),
-		places:    make(map[string]*Place),
+		positions: make(map[string]*Position),
 		entries:   make(map[catalog.Ref]bool),
 		keys:      make(map[string]bool),
 		packageID: make(map[packageKey]string),
@@ -83,50 +83,51 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 
 func (p *planner) finish() []*Problem { return p.r.Finish() }
 
-// problem reports an error in a field of the object at place.
-func (p *planner) problem(place *Place, field, message, fix string) {
-	path, line, column := place.Find(field)
+// problem reports an error in a field of the object at pos.
+func (p *planner) problem(pos *Position, field, message, fix string) {
+	path, line, column := pos.Find(field)
 	p.r.Add(&Problem{Line: line, Column: column, Path: path, Message: message, Fix: fix})
 }
 
 // checkDuplicate reports a duplicate entry for an object.
-func (p *planner) checkDuplicate(place *Place, field, what string, key ...string) bool {
+func (p *planner) checkDuplicate(pos *Position, field, what string, key ...string) bool {
 	k := what + "\x00" + strings.Join(key, "\x00")
-	first, seen := p.places[k]
+	first, seen := p.positions[k]
 	if !seen {
-		p.places[k] = place
+		p.positions[k] = pos
 		return true
 	}
-	p.problem(place, field, fmt.Sprintf("this %s is already in line %d", what, first.Line), "combine them into one entry")
+	p.problem(pos, field, fmt.Sprintf("this %s is already in line %d", what, first.Line), "combine them into one entry")
 	return false
 }
 
 // ownerOf returns the owner of an entry. If it has none, it reports that and returns "".
-func (p *planner) ownerOf(owner string, place *Place) string {
+func (p *planner) ownerOf(owner string, pos *Position) string {
 	if owner == "" {
 		owner = p.opts.Owner
 	}
 	if owner == "" {
-		p.problem(place, "owner", "owner is missing", "add owner here, or at the top of the file for all entries")
+		p.problem(pos, "owner", "owner is missing", "add owner here, or at the top of the file for all entries")
 		return ""
 	}
 	p.owners[owner] = true
 	return owner
 }
 
-// put adds a step that changes have to want, unless they are equal. have is nil for a new object.
-func (p *planner) put(op catalog.Op, kind catalog.Kind, id, name string, have, want any, version uint64, same bool, s step) {
-	p.named[catalog.Ref{Kind: kind, ID: id}] = true
-	if same {
+// put adds a step that changes current to desired, unless they are equal. version is zero for a new object.
+func (p *planner) put(op catalog.Op, name string, current, desired any, version uint64, s step) {
+	ref, _ := op.Target()
+	p.named[ref] = true
+	if version != 0 && same(current, desired) {
 		p.unchanged++
 		return
 	}
 	s.op = op
 	s.op.IfVersion = &version
-	s.change = Change{Action: Create, Kind: kind, ID: id, Name: name, After: want}
+	s.change = Change{Action: Create, Kind: ref.Kind, ID: ref.ID, Name: name, After: desired}
 	if version != 0 {
-		s.change.Action, s.change.Before = Update, have
-		if from, domains := catalog.Served(have); from != s.owner {
+		s.change.Action, s.change.Before = Update, current
+		if from, domains := catalog.Served(current); from != s.owner {
 			for _, c := range s.attach {
 				if old := p.view.Claim(from, c.name); old != nil && slices.Contains(domains, c.name) {
 					p.moved[c], s.moves = old, true
@@ -142,43 +143,41 @@ func (p *planner) organizations() {
 		o := &p.doc.Organizations[i]
 		p.owners[o.Name] = true
 		if o.IfMissing {
-			if p.view.HasOwner(o.Name) || p.places["organization\x00"+o.Name] != nil {
+			if p.view.HasOwner(o.Name) || p.positions["organization\x00"+o.Name] != nil {
 				continue
 			}
-		} else if o.Name == "" || !p.checkDuplicate(&o.Place, "name", "organization", o.Name) {
+		} else if o.Name == "" || !p.checkDuplicate(&o.Position, "name", "organization", o.Name) {
 			continue
 		}
-		want := o.Organization
-		if len(want.VariableOverrides) == 0 {
-			want.VariableOverrides = nil
+		desired := o.Organization
+		if len(desired.VariableOverrides) == 0 {
+			desired.VariableOverrides = nil
 		}
-		have := p.view.Organization(want.Name)
-		same := false
-		if have != nil {
-			want.ID, want.Meta = have.ID, have.Meta
-			want.Notes = p.notes(want.Notes, have.Notes)
-			same = sameOrganization(have, &want)
+		current := p.view.Organization(desired.Name)
+		if current != nil {
+			desired.ID, desired.Meta = current.ID, current.Meta
+			desired.Notes = p.notes(desired.Notes, current.Notes)
 		} else {
-			want.ID = p.opts.NewID()
-			want.Notes = p.notes(want.Notes, nil)
+			desired.ID = p.opts.NewID()
+			desired.Notes = p.notes(desired.Notes, nil)
 		}
-		p.put(catalog.Op{Organization: &want}, catalog.KindOrganization, want.ID, want.Name, have, &want, want.Version, same, step{place: &o.Place})
+		p.put(catalog.Op{Organization: &desired}, desired.Name, current, &desired, desired.Version, step{pos: &o.Position})
 	}
 }
 
 // notes returns the notes of an object with the IDs of its existing notes, which stay if the file
 // has no list.
-func (p *planner) notes(want, have []catalog.Note) []catalog.Note {
-	if want == nil {
-		return have
+func (p *planner) notes(desired, current []catalog.Note) []catalog.Note {
+	if desired == nil {
+		return current
 	}
-	have = slices.Clone(have)
-	notes := slices.Clone(want)
+	current = slices.Clone(current)
+	notes := slices.Clone(desired)
 	for i := range notes {
 		n := &notes[i]
-		if j := slices.IndexFunc(have, func(o catalog.Note) bool { return o.Date == n.Date && o.Text == n.Text }); j >= 0 {
-			n.ID = have[j].ID
-			have = slices.Delete(have, j, j+1)
+		if j := slices.IndexFunc(current, func(o catalog.Note) bool { return o.Date == n.Date && o.Text == n.Text }); j >= 0 {
+			n.ID = current[j].ID
+			current = slices.Delete(current, j, j+1)
 		} else {
 			n.ID = p.opts.NewID()
 		}
@@ -190,19 +189,17 @@ func (p *planner) users() {
 	for i := range p.doc.Users {
 		u := &p.doc.Users[i]
 		p.owners[u.Name] = true
-		if u.Name == "" || !p.checkDuplicate(&u.Place, "name", "user", u.Name) {
+		if u.Name == "" || !p.checkDuplicate(&u.Position, "name", "user", u.Name) {
 			continue
 		}
-		want := u.User
-		have := p.view.UserByName(want.Name)
-		same := false
-		if have != nil {
-			want.ID, want.Meta = have.ID, have.Meta
-			same = have.Operator == want.Operator
+		desired := u.User
+		current := p.view.UserByName(desired.Name)
+		if current != nil {
+			desired.ID, desired.Meta = current.ID, current.Meta
 		} else {
-			want.ID = p.opts.NewID()
+			desired.ID = p.opts.NewID()
 		}
-		p.put(catalog.Op{User: &want}, catalog.KindUser, want.ID, want.Name, have, &want, want.Version, same, step{place: &u.Place})
+		p.put(catalog.Op{User: &desired}, desired.Name, current, &desired, desired.Version, step{pos: &u.Position})
 	}
 }
 
@@ -218,7 +215,7 @@ type found[T any] struct {
 // identify returns the existing object of an entry, or nil for a new one. If the file contradicts
 // itself or the view, it reports that and ok is false. id is cleared if it belongs to another
 // object and the entry has a soft ID.
-func identify[T any](p *planner, place *Place, id *string, soft bool, f found[T]) (have *T, ok bool) {
+func identify[T any](p *planner, pos *Position, id *string, soft bool, f found[T]) (current *T, ok bool) {
 	if f.byKey != nil && f.id(f.byKey) != *id && p.entries[catalog.Ref{Kind: f.kind, ID: f.id(f.byKey)}] {
 		f.byKey = nil // another entry has its id and renames it
 	}
@@ -229,7 +226,7 @@ func identify[T any](p *planner, place *Place, id *string, soft bool, f found[T]
 		*id = ""
 		return nil, true
 	case f.byKey != nil && f.byID == nil:
-		p.problem(place, "id", fmt.Sprintf("the %s has the ID %q, which can't be changed to %q", f.kind, f.id(f.byKey), *id),
+		p.problem(pos, "id", fmt.Sprintf("the %s has the ID %q, which can't be changed to %q", f.kind, f.id(f.byKey), *id),
 			"remove id, or use the current one")
 		return nil, false
 	}
@@ -277,40 +274,38 @@ func (p *planner) readIDs() {
 func (p *planner) collections() {
 	for i := range p.doc.Collections {
 		c := &p.doc.Collections[i]
-		owner := p.ownerOf(c.Owner, &c.Place)
-		if owner == "" || c.Pattern == "" || !p.checkDuplicate(&c.Place, "pattern", "collection", owner, c.Domain, c.Pattern) {
+		owner := p.ownerOf(c.Owner, &c.Position)
+		if owner == "" || c.Pattern == "" || !p.checkDuplicate(&c.Position, "pattern", "collection", owner, c.Domain, c.Pattern) {
 			continue
 		}
-		if c.ID != "" && !c.SoftID && !p.checkDuplicate(&c.Place, "id", "collection id", c.ID) {
+		if c.ID != "" && !c.SoftID && !p.checkDuplicate(&c.Position, "id", "collection id", c.ID) {
 			continue
 		}
-		want := c.Collection
-		want.Owner = owner
+		desired := c.Collection
+		desired.Owner = owner
 		var byID *catalog.Collection
-		if want.ID != "" {
-			byID = p.view.Collection(want.ID)
+		if desired.ID != "" {
+			byID = p.view.Collection(desired.ID)
 		}
-		have, ok := identify(p, &c.Place, &want.ID, c.SoftID, found[catalog.Collection]{
-			kind: catalog.KindCollection, byID: byID, byKey: p.collection(owner, want.Domain, want.Pattern),
+		current, ok := identify(p, &c.Position, &desired.ID, c.SoftID, found[catalog.Collection]{
+			kind: catalog.KindCollection, byID: byID, byKey: p.collection(owner, desired.Domain, desired.Pattern),
 			id:  func(c *catalog.Collection) string { return c.ID },
 			key: collectionKeyOf,
 		})
 		if !ok {
 			continue
 		}
-		s := step{place: &c.Place, owner: owner}
-		if want.Domain != "" {
-			s.attach = []claim{{owner, want.Domain}}
-			p.addImpliedClaim(claim{owner, want.Domain}, &c.Place, "domain")
+		s := step{pos: &c.Position, owner: owner}
+		if desired.Domain != "" {
+			s.attach = []claim{{owner, desired.Domain}}
+			p.addImpliedClaim(claim{owner, desired.Domain}, &c.Position, "domain")
 		}
-		same := false
-		if have != nil {
-			want.ID, want.Meta = have.ID, have.Meta
-			same = *have == want
-		} else if want.ID == "" {
-			want.ID = p.opts.NewID()
+		if current != nil {
+			desired.ID, desired.Meta = current.ID, current.Meta
+		} else if desired.ID == "" {
+			desired.ID = p.opts.NewID()
 		}
-		p.put(catalog.Op{Collection: &want}, catalog.KindCollection, want.ID, collectionName(&want), have, &want, want.Version, same, s)
+		p.put(catalog.Op{Collection: &desired}, collectionName(&desired), current, &desired, desired.Version, s)
 	}
 }
 
@@ -330,67 +325,65 @@ func (p *planner) collection(owner, domain, pattern string) *catalog.Collection 
 func (p *planner) pixels() {
 	for i := range p.doc.Pixels {
 		x := &p.doc.Pixels[i]
-		owner := p.ownerOf(x.Owner, &x.Place)
-		if owner == "" || x.Name == "" || !p.checkDuplicate(&x.Place, "name", "pixel", owner, x.Name) {
+		owner := p.ownerOf(x.Owner, &x.Position)
+		if owner == "" || x.Name == "" || !p.checkDuplicate(&x.Position, "name", "pixel", owner, x.Name) {
 			continue
 		}
-		if x.ID != "" && !p.checkDuplicate(&x.Place, "id", "pixel id", x.ID) {
+		if x.ID != "" && !p.checkDuplicate(&x.Position, "id", "pixel id", x.ID) {
 			continue
 		}
-		want := x.Pixel
-		want.Owner, want.Domains = owner, slices.Clone(x.Domains)
+		desired := x.Pixel
+		desired.Owner, desired.Domains = owner, slices.Clone(x.Domains)
 		var byID *catalog.Pixel
-		if want.ID != "" {
-			byID = p.view.Pixel(want.ID)
+		if desired.ID != "" {
+			byID = p.view.Pixel(desired.ID)
 		}
-		have, ok := identify(p, &x.Place, &want.ID, false, found[catalog.Pixel]{
-			kind: catalog.KindPixel, byID: byID, byKey: p.view.PixelByName(owner, want.Name),
+		current, ok := identify(p, &x.Position, &desired.ID, false, found[catalog.Pixel]{
+			kind: catalog.KindPixel, byID: byID, byKey: p.view.PixelByName(owner, desired.Name),
 			id: func(x *catalog.Pixel) string { return x.ID },
 		})
 		if !ok {
 			continue
 		}
-		if have != nil {
-			p.named[catalog.Ref{Kind: catalog.KindPixel, ID: have.ID}] = true
+		if current != nil {
+			p.named[catalog.Ref{Kind: catalog.KindPixel, ID: current.ID}] = true
 		}
-		s := step{place: &x.Place, owner: owner}
-		for j, name := range want.Domains {
+		s := step{pos: &x.Position, owner: owner}
+		for j, name := range desired.Domains {
 			s.attach = append(s.attach, claim{owner, name})
-			p.addImpliedClaim(claim{owner, name}, &x.Place, indexed("domains", j))
+			p.addImpliedClaim(claim{owner, name}, &x.Position, indexed("domains", j))
 		}
-		if x.Package != "" && !p.pixelPackage(x, &want) {
+		if x.Package != "" && !p.pixelPackage(x, &desired) {
 			continue
 		}
-		same := false
-		if have != nil {
-			want.ID, want.Meta = have.ID, have.Meta
-			same = samePixel(have, &want)
-		} else if want.ID == "" {
-			if want.ID = p.ids().Pixel(owner, want.Name); want.ID == "" {
-				want.ID = p.opts.NewID()
+		if current != nil {
+			desired.ID, desired.Meta = current.ID, current.Meta
+		} else if desired.ID == "" {
+			if desired.ID = p.ids().Pixel(owner, desired.Name); desired.ID == "" {
+				desired.ID = p.opts.NewID()
 			}
 		}
-		p.put(catalog.Op{Pixel: &want}, catalog.KindPixel, want.ID, owner+"/"+want.Name, have, &want, want.Version, same, s)
+		p.put(catalog.Op{Pixel: &desired}, owner+"/"+desired.Name, current, &desired, desired.Version, s)
 	}
 }
 
 // pixelPackage returns the package of a pixel.
-func (p *planner) pixelPackage(x *Pixel, want *catalog.Pixel) bool {
+func (p *planner) pixelPackage(x *Pixel, desired *catalog.Pixel) bool {
 	find := func(kind catalog.PackageType, name string) bool {
-		key := packageKey{want.Owner, kind, name}
+		key := packageKey{desired.Owner, kind, name}
 		if id, ok := p.packageID[key]; ok {
-			want.PackageID = id
+			desired.PackageID = id
 			return true
 		}
 		if k := p.view.PackageByName(key.owner, key.kind, key.name); k != nil {
-			want.PackageID = k.ID
+			desired.PackageID = k.ID
 			return true
 		}
 		return false
 	}
 	if kind, name, ok := strings.Cut(x.Package, "/"); ok && slices.Contains(packageTypes, kind) {
 		if find(catalog.PackageType(kind), name) {
-			return want.PackageID != "" // "": that package is broken
+			return desired.PackageID != "" // "": that package is broken
 		}
 	}
 	var found []string
@@ -401,13 +394,38 @@ func (p *planner) pixelPackage(x *Pixel, want *catalog.Pixel) bool {
 	}
 	switch {
 	case len(found) == 1:
-		return want.PackageID != ""
+		return desired.PackageID != ""
 	case len(found) > 1:
-		p.problem(&x.Place, "package_id", fmt.Sprintf("%s has several packages named %q", want.Owner, x.Package),
+		p.problem(&x.Position, "package_id", fmt.Sprintf("%s has several packages named %q", desired.Owner, x.Package),
 			"use one of "+strings.Join(found, ", "))
 	case !p.incomplete:
-		p.problem(&x.Place, "package_id", fmt.Sprintf("%s has no package named %q", want.Owner, x.Package),
+		p.problem(&x.Position, "package_id", fmt.Sprintf("%s has no package named %q", desired.Owner, x.Package),
 			"add it to packages, or remove package here")
 	}
 	return false
+}
+
+// networks plans the entries, which are identified by asn or cidr. If the file has networks, others
+// are pruned.
+func (p *planner) networks() {
+	for i := range p.doc.Networks {
+		n := &p.doc.Networks[i]
+		if !p.checkDuplicate(&n.Position, "", "network", n.Name()) {
+			continue
+		}
+		desired := n.Network
+		current := p.view.NetworkByName(desired.Name())
+		if current != nil {
+			desired.ID, desired.Meta = current.ID, current.Meta
+		} else {
+			desired.ID = p.opts.NewID()
+		}
+		p.put(catalog.Op{Network: &desired}, desired.Name(), current, &desired, desired.Version, step{pos: &n.Position})
+	}
+	if !p.opts.Prune || len(p.doc.Networks) == 0 {
+		return
+	}
+	for n := range p.view.Networks() {
+		p.drop(catalog.KindNetwork, n.ID, n.Name(), n, n.Version)
+	}
 }

@@ -191,7 +191,7 @@ func TestAnyCatalogCanBeAppliedToAnother(t *testing.T) {
 		if again, problems := doc.Plan(w.store.View(), w.opts); len(problems) > 0 || !again.Empty() {
 			var diff bytes.Buffer
 			if again != nil {
-				again.WriteDiff(&diff)
+				again.WriteDiff(&diff, false)
 			}
 			t.Fatalf("%v\n%s", problems, diff.String())
 		}

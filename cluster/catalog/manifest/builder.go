@@ -42,31 +42,31 @@ type group struct {
 
 // served is a route or file of a package, with the domains of its rules.
 type served[T any] struct {
-	value   T
-	origins []origin
-	domains []string
+	value     T
+	positions []fieldPosition
+	domains   []string
 }
 
-// origin is the position of a field in the manifest. It is recorded so that the rule itself need
+// fieldPosition is the position of a field in the manifest. It is recorded so that the rule itself need
 // not be kept.
-type origin struct {
+type fieldPosition struct {
 	field        string // relative to the route or file, such as ".url"; empty for all of it
 	path         string
 	line, column int
 }
 
-// origin returns the position of a field's key.
-func (u *rule) origin(field, key string) origin {
+// position returns the position of a field's key.
+func (u *rule) position(field, key string) fieldPosition {
 	n := u.m.Get(key)
 	if n == nil {
 		n = u.m.Node
 	}
-	return origin{field, u.m.Path + "." + key, n.Line, n.Column}
+	return fieldPosition{field, u.m.Path + "." + key, n.Line, n.Column}
 }
 
-func markAll(place *document.Place, part string, origins []origin) {
-	for _, o := range origins {
-		place.Mark(part+o.field, o.path, o.line, o.column)
+func markAll(pos *document.Position, part string, positions []fieldPosition) {
+	for _, o := range positions {
+		pos.Mark(part+o.field, o.path, o.line, o.column)
 	}
 }
 
@@ -86,9 +86,9 @@ func (b *builder) own(u *rule) {
 		return
 	}
 	b.owners[u.owner] = true
-	o := document.Organization{IfMissing: true, Place: document.Place{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
+	o := document.Organization{IfMissing: true, Position: document.Position{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
 	o.Name = u.owner
-	u.mark(&o.Place, "name", "owner")
+	u.mark(&o.Position, "name", "owner")
 	b.doc.Organizations = append(b.doc.Organizations, o)
 }
 
@@ -100,11 +100,11 @@ func (b *builder) group(u *rule, id string, kind catalog.PackageType, split stri
 	}
 	b.own(u)
 	g := &group{key: key, index: make(map[string]int)}
-	g.pkg = document.Package{SoftID: true, Place: document.Place{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
+	g.pkg = document.Package{SoftID: true, Position: document.Position{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
 	g.pkg.Owner, g.pkg.Type = u.owner, kind
-	u.mark(&g.pkg.Place, "owner", "owner")
-	u.mark(&g.pkg.Place, "id", "package-id")
-	u.mark(&g.pkg.Place, "name", "package-name")
+	u.mark(&g.pkg.Position, "owner", "owner")
+	u.mark(&g.pkg.Position, "id", "package-id")
+	u.mark(&g.pkg.Position, "name", "package-name")
 	b.byKey[key] = g
 	b.groups = append(b.groups, g)
 	return g
@@ -126,7 +126,7 @@ func (g *group) on(u *rule, domain string) {
 	if slices.ContainsFunc(g.pkg.Domains, func(d catalog.PackageDomain) bool { return d.Name == domain }) {
 		return
 	}
-	u.mark(&g.pkg.Place, fmt.Sprintf("domains[%d]", len(g.pkg.Domains)), "domain")
+	u.mark(&g.pkg.Position, fmt.Sprintf("domains[%d]", len(g.pkg.Domains)), "domain")
 	g.pkg.Domains = append(g.pkg.Domains, catalog.PackageDomain{Name: domain})
 }
 
@@ -145,8 +145,8 @@ func (g *group) route(u *rule, domain string, r catalog.Route) {
 	if r.Kind == catalog.CatchAllRoute {
 		target = "redirect-target-domain"
 	}
-	g.routes = append(g.routes, served[catalog.Route]{value: r, domains: []string{domain}, origins: []origin{
-		u.origin("", "incoming-path"), u.origin(".incoming_path", "incoming-path"), u.origin(".outgoing_url", target),
+	g.routes = append(g.routes, served[catalog.Route]{value: r, domains: []string{domain}, positions: []fieldPosition{
+		u.position("", "incoming-path"), u.position(".incoming_path", "incoming-path"), u.position(".outgoing_url", target),
 	}})
 }
 
@@ -204,7 +204,7 @@ func (b *builder) finish() {
 func (g *group) finishRoutes() {
 	for _, s := range g.routes {
 		for _, domain := range g.limits(s.domains) {
-			markAll(&g.pkg.Place, fmt.Sprintf("routes[%d]", len(g.pkg.Routes)), s.origins)
+			markAll(&g.pkg.Position, fmt.Sprintf("routes[%d]", len(g.pkg.Routes)), s.positions)
 			r := s.value
 			r.Domain = domain
 			g.pkg.Routes = append(g.pkg.Routes, r)

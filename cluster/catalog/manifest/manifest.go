@@ -71,7 +71,7 @@ func Parse(name string, data []byte, opts Options) (*document.Document, []*docum
 type rule struct {
 	m     *syntax.Mapping
 	owner string
-	asked []string // keys of its type
+	keys  []string // keys of its type
 }
 
 // types contains the functions that read the types of rules.
@@ -97,21 +97,21 @@ func (b *builder) rule(m *syntax.Mapping) {
 		}
 		return
 	}
-	u := &rule{m: m, asked: []string{"type"}}
+	u := &rule{m: m, keys: []string{"type"}}
 	u.owner = u.text("owner")
 	if u.owner == "" {
 		u.owner = b.owner
 	}
 	read(b, u)
 	for _, key := range m.Unread() {
-		if near := syntax.Nearest(key, u.asked); near != "" && !m.Has(near) {
+		if near := syntax.Nearest(key, u.keys); near != "" && !m.Has(near) {
 			m.Unknown(key, near)
 		}
 	}
 }
 
 // known records keys that the rule's type has, to suggest one for a misspelled key.
-func (u *rule) known(keys ...string) { u.asked = append(u.asked, keys...) }
+func (u *rule) known(keys ...string) { u.keys = append(u.keys, keys...) }
 
 func (u *rule) text(key string) string {
 	u.known(key)
@@ -129,12 +129,12 @@ func (u *rule) common() (id, domain, name string) {
 }
 
 // mark records the position of a key as that of an object's field.
-func (u *rule) mark(place *document.Place, field, key string) {
+func (u *rule) mark(pos *document.Position, field, key string) {
 	node := u.m.Node
 	if n := u.m.Get(key); n != nil {
 		node = n
 	}
-	place.Mark(field, u.m.Path+"."+key, node.Line, node.Column)
+	pos.Mark(field, u.m.Path+"."+key, node.Line, node.Column)
 }
 
 // outgoing reads an outgoing URL, which is required but may be null.
@@ -164,10 +164,10 @@ func (b *builder) dockerV1(u *rule) {
 	g := b.group(u, id, catalog.Docker, fmt.Sprint(repository, "\x00", registry, proxy, plainHTTP))
 	if g.pkg.Image == nil {
 		g.pkg.Image = &catalog.Image{Registry: registry, Repository: repository, AlwaysProxy: proxy, PlainHTTP: plainHTTP}
-		u.mark(&g.pkg.Place, "image", "repository-name")
-		u.mark(&g.pkg.Place, "image.repository", "repository-name")
-		u.mark(&g.pkg.Place, "image.registry", "registry")
-		u.mark(&g.pkg.Place, "image.plain_http", "registry")
+		u.mark(&g.pkg.Position, "image", "repository-name")
+		u.mark(&g.pkg.Position, "image.repository", "repository-name")
+		u.mark(&g.pkg.Position, "image.registry", "registry")
+		u.mark(&g.pkg.Position, "image.plain_http", "registry")
 	}
 	g.named(u, name, repository)
 	g.on(u, domain)
@@ -175,7 +175,7 @@ func (b *builder) dockerV1(u *rule) {
 
 func (b *builder) dockerV2(u *rule) {
 	domain := document.CanonicalDomain(u.required("domain"))
-	c := document.Collection{SoftID: true, Place: document.Place{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
+	c := document.Collection{SoftID: true, Position: document.Position{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
 	c.Owner, c.Domain = u.owner, domain
 	c.Pattern, c.ID = u.required("pattern"), u.required("rule-id")
 	c.Registry, c.PlainHTTP = bareRegistry(u.required("registry"))
@@ -187,7 +187,7 @@ func (b *builder) dockerV2(u *rule) {
 	for field, key := range map[string]string{
 		"owner": "owner", "domain": "domain", "pattern": "pattern", "id": "rule-id", "registry": "registry", "plain_http": "registry",
 	} {
-		u.mark(&c.Place, field, key)
+		u.mark(&c.Position, field, key)
 	}
 	b.own(u)
 	b.collections = append(b.collections, c)
@@ -248,7 +248,7 @@ func (b *builder) telemetryV1(u *rule) {
 	}
 	g := b.group(u, id, catalog.Event, split)
 	g.pkg.Events = access
-	u.mark(&g.pkg.Place, "events", "access-tokens")
+	u.mark(&g.pkg.Position, "events", "access-tokens")
 	g.named(u, name, domain+literalPrefix(path))
 	g.on(u, domain)
 	g.route(u, domain, catalog.Route{IncomingPath: path})
@@ -294,8 +294,8 @@ func (b *builder) pythonV1(u *rule) {
 	g := b.group(u, id, catalog.Python, project)
 	if g.pkg.Index == nil {
 		g.pkg.Index = &catalog.PythonProject{Project: project}
-		u.mark(&g.pkg.Place, "index", "package-name")
-		u.mark(&g.pkg.Place, "index.project", "package-name")
+		u.mark(&g.pkg.Position, "index", "package-name")
+		u.mark(&g.pkg.Position, "index.project", "package-name")
 	}
 	switch p := g.pkg.Index; {
 	case index == "" || index == p.RepositoryURL:
@@ -304,7 +304,7 @@ func (b *builder) pythonV1(u *rule) {
 			"use the same index for all files of a project")
 	default:
 		p.RepositoryURL, p.PlainHTTP = index, plainHTTP
-		u.mark(&g.pkg.Place, "index.repository_url", "backend-simple-index-url")
+		u.mark(&g.pkg.Position, "index.repository_url", "backend-simple-index-url")
 	}
 	g.named(u, name, name)
 	g.on(u, domain)
@@ -331,10 +331,10 @@ func (g *group) file(u *rule, domain string, f catalog.PythonFile) {
 		return
 	}
 	g.index[key] = len(g.files)
-	g.files = append(g.files, served[catalog.PythonFile]{value: f, domains: []string{domain}, origins: []origin{
-		u.origin("", "file-name"), u.origin(".file_name", "file-name"), u.origin(".version", "version"),
-		u.origin(".url", "backend-url"), u.origin(".hash", "hash-value"), u.origin(".hash_type", "hash-value"),
-		u.origin(".requires_python", "requires-python"),
+	g.files = append(g.files, served[catalog.PythonFile]{value: f, domains: []string{domain}, positions: []fieldPosition{
+		u.position("", "file-name"), u.position(".file_name", "file-name"), u.position(".version", "version"),
+		u.position(".url", "backend-url"), u.position(".hash", "hash-value"), u.position(".hash_type", "hash-value"),
+		u.position(".requires_python", "requires-python"),
 	}})
 }
 
@@ -342,7 +342,7 @@ func (g *group) file(u *rule, domain string, f catalog.PythonFile) {
 func (g *group) finishFiles() {
 	for _, s := range g.files {
 		for _, domain := range g.limits(s.domains) {
-			markAll(&g.pkg.Place, fmt.Sprintf("index.files[%d]", len(g.pkg.Index.Files)), s.origins)
+			markAll(&g.pkg.Position, fmt.Sprintf("index.files[%d]", len(g.pkg.Index.Files)), s.positions)
 			f := s.value
 			f.Domain = domain
 			g.pkg.Index.Files = append(g.pkg.Index.Files, f)

@@ -34,7 +34,7 @@ func apply(t *testing.T, store *catalog.Store, manifest string, opts Options) (d
 		}
 	}
 	var b bytes.Buffer
-	if err := plan.WriteDiff(&b); err != nil {
+	if err := plan.WriteDiff(&b, false); err != nil {
 		t.Fatal(err)
 	}
 	return b.String(), nil

@@ -318,7 +318,7 @@ func (m *Mapping) Texts(key string) []string {
 
 // Map returns the value of a key as a mapping of text to text, with its keys in the order of the
 // file.
-func (m *Mapping) Map(key string) (values map[string]string, places []*Node) {
+func (m *Mapping) Map(key string) (values map[string]string, keys []*Node) {
 	n := m.Get(key)
 	if n == nil || IsNull(n) {
 		return nil, nil
@@ -331,10 +331,10 @@ func (m *Mapping) Map(key string) (values map[string]string, places []*Node) {
 	values = make(map[string]string, len(inner.pairs))
 	for _, p := range slices.Clone(inner.pairs) {
 		values[p.key.Value] = inner.Text(p.key.Value)
-		places = append(places, p.key)
+		keys = append(keys, p.key)
 	}
 	m.broken = m.broken || inner.broken
-	return values, places
+	return values, keys
 }
 
 // Close reports keys that were not read. instead maps common mistakes to the correct keys.
