@@ -158,13 +158,19 @@ func (v *Verifier) due(started time.Time) (ids []string, next time.Time) {
 			if later := started.Add(firstPause); later.Before(next) {
 				next = later
 			}
-		case seen == nil || !seen.Next.After(now):
+		case isDue(seen, now):
 			ids = append(ids, d.ID)
 		case seen.Next.Before(next):
 			next = seen.Next
 		}
 	}
 	return append(asked, ids...), next
+}
+
+// isDue reports whether it is time for the check after the last one, which may be nil. A check in the future
+// was made by a wrong clock, and so was its schedule.
+func isDue(last *catalog.DomainCheck, now time.Time) bool {
+	return last == nil || !last.Next.After(now) || last.At.After(now)
 }
 
 // CheckBase checks whether hosts under the base domain point to this gateway. If owner isn't empty, it
@@ -187,7 +193,7 @@ func (v *Verifier) CheckBase(ctx context.Context, owner string) catalog.DomainFi
 func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
 	view := v.opts.View()
 	d, before := view.Domain(id), view.DomainCheck(id)
-	if d == nil || before != nil && before.Next.After(v.opts.Now()) {
+	if d == nil || !isDue(before, v.opts.Now()) {
 		return // checked since it was listed
 	}
 	looking, cancel := context.WithTimeout(ctx, lookTime)
@@ -245,9 +251,9 @@ func (v *Verifier) write(view *catalog.View, d *catalog.Domain, before *catalog.
 			seen.Next = seen.At.Add(min(firstPause<<min(seen.Misses, 16), longestPause))
 			seen.Misses++
 			if holder.State == catalog.Verified && last != nil && !last.Next.IsZero() && seen.At.Sub(last.At) > firstPause {
-				ask := *last
-				ask.Next = time.Time{}
-				ops = append(ops, catalog.Op{DomainCheck: &ask, IfVersion: &last.Version})
+				request := *last
+				request.Next = time.Time{}
+				ops = append(ops, catalog.Op{DomainCheck: &request, IfVersion: &last.Version})
 			}
 		}
 	}
@@ -288,14 +294,14 @@ func (v *Verifier) Check(ctx context.Context, id string) error {
 			return ErrUnknown
 		case last != nil && last.Next.IsZero():
 			return v.awaitCheck(ctx, id, last.Version)
-		case last != nil && v.opts.Now().Sub(last.At) < recentTime:
+		case last != nil && v.opts.Now().Sub(last.At).Abs() < recentTime:
 			return nil
 		}
-		ask := catalog.DomainCheck{ID: id}
-		op := catalog.Op{DomainCheck: &ask, IfVersion: new(uint64)}
+		request := catalog.DomainCheck{ID: id}
+		op := catalog.Op{DomainCheck: &request, IfVersion: new(uint64)}
 		if last != nil {
-			ask, op.IfVersion = *last, &last.Version
-			ask.Next = time.Time{}
+			request, op.IfVersion = *last, &last.Version
+			request.Next = time.Time{}
 		}
 		result, err := v.opts.Propose(ctx, catalog.NewCommand(v.opts.Now(), catalog.Actor{Kind: "node", Name: "domains", Operator: true}, op))
 		if err != nil {

@@ -214,3 +214,13 @@ func TestDomainEqualToTheBaseDomainIsNotServed(t *testing.T) {
 		t.Errorf("got %+v, want a domain that isn't served, with the reason", s)
 	}
 }
+
+func TestCheckOfAWrongClockDelaysNothing(t *testing.T) {
+	now := time.Now()
+	for ahead, want := range map[time.Duration]bool{0: false, 365 * 24 * time.Hour: true} {
+		last := &catalog.DomainCheck{At: now.Add(ahead), Next: now.Add(ahead + time.Hour)}
+		if got := isDue(last, now); got != want {
+			t.Errorf("clock %s ahead: the next check is due: %t, want %t", ahead, got, want)
+		}
+	}
+}
