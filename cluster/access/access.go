@@ -146,16 +146,16 @@ const refreshWait = 2 * time.Second
 // lookup finds the object of a secret, and returns it with the catalog that contains it. Behind a load
 // balancer, a secret may arrive a few milliseconds after another node has created it. So before this
 // node refuses one, it gets the latest changes.
-func lookup[T any](c *Control, secret string, find func(view *catalog.View, hash string) *T) (*catalog.View, *T) {
+func lookup[T any](c *Control, secret string, byHash func(view *catalog.View, hash string) *T) (*catalog.View, *T) {
 	hash := Hash(secret)
 	view := c.catalog.View()
-	found := find(view, hash)
+	found := byHash(view, hash)
 	if found != nil || c.refresh == nil || !isSecret(secret) {
 		return view, found
 	}
 	c.getChanges()
 	view = c.catalog.View()
-	return view, find(view, hash)
+	return view, byHash(view, hash)
 }
 
 // Await waits briefly until this node has a version of the catalog that a browser has seen on another one.
@@ -217,10 +217,14 @@ func (c *Control) NewSignInLink(ctx context.Context, actor catalog.Actor, userNa
 	if c.catalog.View().IsDisabled(user.ID) {
 		return "", time.Time{}, fmt.Errorf("%w; first run `tallygate user enable %s`", ErrDisabled, userName)
 	}
+	secret, link := c.newLink(user.ID)
+	ops = append(ops, catalog.Op{SignInLink: link})
+	return secret, link.ExpiresAt, c.propose(ctx, c.Command(actor, ops...))
+}
+
+func (c *Control) newLink(userID string) (secret string, link *catalog.SignInLink) {
 	secret, hash := NewSecret(linkPrefix)
-	expires = c.now().Add(LinkLifetime).UTC()
-	ops = append(ops, catalog.Op{SignInLink: &catalog.SignInLink{ID: catalog.NewID(), UserID: user.ID, Hash: hash, ExpiresAt: expires}})
-	return secret, expires, c.propose(ctx, c.Command(actor, ops...))
+	return secret, &catalog.SignInLink{ID: catalog.NewID(), UserID: userID, Hash: hash, ExpiresAt: c.now().Add(LinkLifetime).UTC()}
 }
 
 // NewToken creates an API token for the named user and returns its secret, of which only the hash
@@ -237,11 +241,18 @@ func (c *Control) AddToken(ctx context.Context, actor catalog.Actor, userName, n
 		return err
 	}
 	token := &catalog.Token{ID: catalog.NewID(), UserID: user.ID, Name: name, Hash: Hash(secret), Scopes: scopes, ExpiresAt: expires}
-	if by := c.catalog.View().Token(actor.ID); actor.Kind == "token" && by != nil && by.UserID == user.ID {
+	if by := c.catalog.View().Token(actor.ID); actor.Kind == "token" && by != nil && EndsWith(token, by, actor.Operator) {
 		token.MadeBy = by.ID
 	}
 	ops = append(ops, catalog.Op{Token: token})
 	return c.propose(ctx, c.Command(actor, ops...))
+}
+
+// EndsWith reports whether a new token is revoked with the one that creates it; see [catalog.Token].MadeBy.
+// An operator's token with the scope cluster can create its own successor. Ending both wouldn't stop a
+// thief, who can create tokens and links for any user.
+func EndsWith(token, creator *catalog.Token, operator bool) bool {
+	return token.UserID == creator.UserID && (!operator || !slices.Contains(creator.Scopes, catalog.ScopeCluster))
 }
 
 // Token returns the identity of a valid API token.

@@ -81,13 +81,13 @@ func (o own) actor() catalog.Actor {
 }
 
 // change returns the operation that stores a changed login, unless it was changed concurrently.
-func (o own) change(change func(*catalog.Login)) catalog.Op {
+func (o own) change(mutation func(*catalog.Login)) catalog.Op {
 	next := *o.login
 	if next.Factor != nil {
 		f := *next.Factor
 		next.Factor = &f
 	}
-	change(&next)
+	mutation(&next)
 	version := o.login.Version
 	return catalog.Op{Login: &next, IfVersion: &version}
 }

@@ -185,7 +185,7 @@ func TestReset(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Reset(t.Context(), nodeActor, "kim"); err != nil {
+	if _, _, err := c.Reset(t.Context(), nodeActor, "kim"); err != nil {
 		t.Fatal(err)
 	}
 	if login := tc.store.View().Login(user.ID); login.Password != "" || login.Factor != nil || login.Email == "" {
@@ -197,7 +197,7 @@ func TestReset(t *testing.T) {
 	if _, ok := c.Token(token); ok {
 		t.Error("the token is still valid")
 	}
-	if err := c.Reset(t.Context(), nodeActor, "nobody"); !errors.Is(err, ErrNoUser) {
+	if _, _, err := c.Reset(t.Context(), nodeActor, "nobody"); !errors.Is(err, ErrNoUser) {
 		t.Errorf("unknown user: got %v, want %v", err, ErrNoUser)
 	}
 	if err := c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Password: new("yet another long one")}); err != nil {
@@ -261,7 +261,7 @@ func TestResetRevokesInvitationsOfTheUser(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	for name, act := range map[string]func(string) error{
-		"reset":   func(user string) error { return c.Reset(t.Context(), nodeActor, user) },
+		"reset":   func(user string) error { _, _, err := c.Reset(t.Context(), nodeActor, user); return err },
 		"disable": func(user string) error { return tc.disable(c, user, true) },
 	} {
 		user := tc.user(c, "kim-"+name)

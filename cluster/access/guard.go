@@ -3,6 +3,7 @@ package access
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,19 +30,17 @@ func (e *WaitError) Error() string {
 // lock it out. Codes of a second factor are too short for that: they are counted by account,
 // but can only be entered after the correct password, and recovery codes are exempt.
 //
-// The counts are kept in this node's memory, as are the addresses, and deleted after an hour.
+// The counts are kept in this node's memory, as are the addresses, and each attempt counts for an hour.
 // With n nodes, an attacker has n times as many attempts.
 type guard struct {
 	now func() time.Time
 
 	mu    sync.Mutex // guards counts
-	count *simplelru.LRU[string, *tally]
+	count *simplelru.LRU[string, tally]
 }
 
-type tally struct {
-	tries int
-	last  time.Time
-}
+// tally has the times of the latest attempts, oldest first.
+type tally []time.Time
 
 // pace is the number of attempts without delay, and the maximum delay. The delay starts at one
 // second and doubles with each attempt.
@@ -62,11 +61,12 @@ var (
 const (
 	pressure   = 50 // attempts for one account per hour, from all sources
 	forgotten  = time.Hour
+	tallyMax   = 64      // attempts in one count; enough for pressure and for the longest delay of each pace
 	guardedMax = 1 << 17 // maximum number of counts; the oldest are deleted first
 )
 
 func newGuard(now func() time.Time) *guard {
-	count, _ := simplelru.NewLRU[string, *tally](guardedMax, nil) // fails on a size of zero only
+	count, _ := simplelru.NewLRU[string, tally](guardedMax, nil) // fails on a size of zero only
 	return &guard{now: now, count: count}
 }
 
@@ -85,28 +85,34 @@ func sourceKey(a netip.Addr) string {
 type try struct {
 	g    *guard
 	keys []string
+	at   time.Time
 }
 
 // of returns the count of a key. A new one isn't stored, because rejected clients could
 // displace all others by inventing keys.
-func (g *guard) of(key string) *tally {
-	t, ok := g.count.Get(key)
-	if !ok || g.now().Sub(t.last) >= forgotten {
-		return &tally{}
+func (g *guard) of(key string) tally {
+	t, _ := g.count.Get(key)
+	for len(t) > 0 && g.now().Sub(t[0]) >= forgotten {
+		t = t[1:]
 	}
 	return t
 }
 
-// uncount removes one attempt from a count.
-func (g *guard) uncount(key string) {
+// uncount removes the attempt of a time from a count.
+func (g *guard) uncount(key string, at time.Time) {
 	t := g.of(key)
-	if t.tries--; t.tries <= 0 {
+	if i := slices.IndexFunc(t, at.Equal); i >= 0 {
+		t = slices.Delete(t, i, i+1)
+	}
+	if len(t) == 0 {
 		g.count.Remove(key)
+	} else {
+		g.count.Add(key, t)
 	}
 }
 
-func (g *guard) wait(t *tally, p pace) time.Duration {
-	over := t.tries - p.free
+func (g *guard) wait(t tally, p pace) time.Duration {
+	over := len(t) - p.free
 	if over < 0 {
 		return 0
 	}
@@ -114,7 +120,7 @@ func (g *guard) wait(t *tally, p pace) time.Duration {
 	if over < 20 {
 		delay = min(time.Second<<over, p.most)
 	}
-	return max(0, t.last.Add(delay).Sub(g.now()))
+	return max(0, t[len(t)-1].Add(delay).Sub(g.now()))
 }
 
 // counted is a count that an attempt increases.
@@ -137,11 +143,10 @@ func (g *guard) admit(counts ...counted) (*try, error) {
 	if wait > 0 {
 		return nil, &WaitError{After: wait}
 	}
-	t := &try{g: g}
+	t := &try{g: g, at: g.now()}
 	for _, c := range counts {
 		one := g.of(c.key)
-		one.tries, one.last = one.tries+1, g.now()
-		g.count.Add(c.key, one)
+		g.count.Add(c.key, append(one[max(len(one)+1-tallyMax, 0):], t.at))
 		t.keys = append(t.keys, c.key)
 	}
 	return t, nil
@@ -156,7 +161,7 @@ func (g *guard) password(account string, source netip.Addr, device string) (*try
 	all := "account/" + account
 	g.mu.Lock()
 	p := pairPace
-	if g.of(all).tries >= pressure {
+	if len(g.of(all)) >= pressure {
 		p = pressedPace
 	}
 	g.mu.Unlock()
@@ -196,7 +201,7 @@ func (t *try) succeeded() {
 		if i == 0 {
 			t.g.count.Remove(key)
 		} else {
-			t.g.uncount(key)
+			t.g.uncount(key, t.at)
 		}
 	}
 }
@@ -206,6 +211,6 @@ func (t *try) cancel() {
 	t.g.mu.Lock()
 	defer t.g.mu.Unlock()
 	for _, key := range t.keys {
-		t.g.uncount(key)
+		t.g.uncount(key, t.at)
 	}
 }

@@ -254,3 +254,17 @@ func TestPasswordChangeForgetsKnownBrowsers(t *testing.T) {
 		t.Error("the browser that changed the password isn't recognized")
 	}
 }
+
+// In an office, somebody mistypes a password every ten minutes, all day.
+func TestBusyAddressLosesItsFailedAttempts(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	for range 2 * sourcePace.free {
+		tc.clock.at = tc.clock.at.Add(10 * time.Minute)
+		if _, err := c.SignIn(t.Context(), home, "kim", "typo"); !errors.Is(err, ErrRefused) {
+			t.Fatalf("got %v, want %v", err, ErrRefused)
+		}
+		tc.signIn(c, "kim")
+	}
+}

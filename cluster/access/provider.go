@@ -367,7 +367,7 @@ func (c *Control) recognise(ctx context.Context, v Visit, who claims) (Opened, e
 		return Opened{}, err
 	}
 	view = c.catalog.View()
-	if login = view.Login(user.ID); login == nil {
+	if login = view.LoginByIdentity(who.Issuer, who.Subject); login == nil || login.ID != user.ID { // reset in the meantime
 		return Opened{}, ErrRefused
 	}
 	return c.createSession(ctx, view, user, login, v, catalog.SignInByProvider)

@@ -36,7 +36,10 @@ func TestPasswordChangeEndsConcurrentSignIns(t *testing.T) {
 		"by an operator": func(c *Control, name, _ string) error {
 			return c.ChangeLogin(t.Context(), nodeActor, name, LoginChange{Password: new(next)})
 		},
-		"by a reset": func(c *Control, name, _ string) error { return c.Reset(t.Context(), nodeActor, name) },
+		"by a reset": func(c *Control, name, _ string) error {
+			_, _, err := c.Reset(t.Context(), nodeActor, name)
+			return err
+		},
 		"by a new second factor": func(c *Control, _, session string) error {
 			if err := c.BeginFactor(t.Context(), home, session, testPassword); err != nil {
 				return err

@@ -206,7 +206,7 @@ func (c *Control) Session(secret string) (Identity, bool) {
 
 // confirmSecret records that a session's new secret is in use, which ends the previous one.
 func (c *Control) confirmSecret(view *catalog.View, s *catalog.Session) {
-	if c.now().Unix() < c.unwritten.Load() {
+	if c.isPostponed() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rotateWait)
@@ -270,7 +270,7 @@ func (c *Control) May(sessionSecret string, scope catalog.Scope) bool {
 // session ends for both.
 func (c *Control) Rotate(ctx context.Context, secret string) (opened Opened, ok bool) {
 	view := c.catalog.View()
-	if !strings.HasPrefix(secret, sessionPrefix) || c.now().Unix() < c.unwritten.Load() {
+	if !strings.HasPrefix(secret, sessionPrefix) || c.isPostponed() {
 		return Opened{}, false
 	}
 	s := view.SessionByHash(Hash(secret))
@@ -358,6 +358,12 @@ func (c *Control) postponed(err error) {
 	if err != nil && !errors.As(err, &refusal) {
 		c.unwritten.Store(c.now().Add(rotatePause).Unix())
 	}
+}
+
+// isPostponed reports whether rotation is paused. A longer pause was set by a clock that was ahead.
+func (c *Control) isPostponed() bool {
+	left := time.Unix(c.unwritten.Load(), 0).Sub(c.now())
+	return left > 0 && left <= rotatePause
 }
 
 func (c *Control) actorOfSession(view *catalog.View, s *catalog.Session) catalog.Actor {

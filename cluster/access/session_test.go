@@ -434,3 +434,16 @@ func TestSecretsOfOtherNodesAreValidAtOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestPauseOfAWrongClockDoesNotStopRotation(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	secret, start := tc.signIn(c, "kim").Secret, tc.clock.at
+	tc.clock.at = start.AddDate(1, 0, 0)
+	c.postponed(errors.New("no leader"))
+	tc.clock.at = start.Add(RotateAfter)
+	if _, ok := c.Rotate(t.Context(), secret); !ok {
+		t.Error("the session wasn't rotated after the clock was corrected")
+	}
+}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
@@ -64,95 +67,153 @@ type LoginChange struct {
 
 // ChangeLogin changes how a user signs in, atomically and on behalf of an operator. Errors:
 // [ErrNoUser], *[FieldError], a [catalog.Refusal].
-func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name string, change LoginChange) error {
-	if change.Email != nil {
-		if err := checkEmail(*change.Email); err != nil {
+func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name string, in LoginChange) error {
+	if in.Email != nil {
+		if err := checkEmail(*in.Email); err != nil {
 			return err
 		}
 	}
 	hash := ""
-	if change.Password != nil {
-		if err := checkPassword(name, *change.Password); err != nil {
+	if in.Password != nil {
+		if err := checkPassword(name, *in.Password); err != nil {
 			return err
 		}
 		var err error
-		if hash, err = c.passwords.hash(ctx, true, *change.Password); err != nil {
+		if hash, err = c.passwords.hash(ctx, true, *in.Password); err != nil {
 			return err
 		}
 	}
-	end := nothing
-	if change.Password != nil {
-		end = sessions
+	view := c.catalog.View()
+	op, err := loginOp(view, name)
+	if err != nil {
+		return err
 	}
-	return c.change(ctx, actor, name, end, func(l *catalog.Login) {
-		if change.Email != nil {
-			l.Email, l.Identity = *change.Email, nil
+	login := op.Login
+	if in.Email != nil {
+		login.Email, login.Identity = *in.Email, nil
+	}
+	if in.Password != nil {
+		login.Password = hash
+	}
+	if in.Disabled != nil {
+		login.Disabled = *in.Disabled
+	}
+	if LocksOut(view, actor, op) {
+		return &FieldError{"disabled", "can't be set for the last operator; first run `tallygate user create NAME --operator`"}
+	}
+	return c.changeAndEnd(ctx, actor, func(view *catalog.View) (ops []catalog.Op) {
+		if in.Password != nil {
+			ops = endSessions(view, login.ID, "")
 		}
-		if change.Password != nil {
-			l.Password = hash
+		if login.Disabled {
+			ops = append(ops, endInvitations(view, login.ID)...)
 		}
-		if change.Disabled != nil {
-			l.Disabled = *change.Disabled
+		return ops
+	}, op)
+}
+
+// LocksOut reports whether a user's operations would leave no operator who can sign in. Clients of the
+// node's socket may do that, because they can also undo it.
+func LocksOut(view *catalog.View, actor catalog.Actor, ops ...catalog.Op) bool {
+	if userOf(view, actor) == "" {
+		return false
+	}
+	operators := make(map[string]bool) // by ID
+	for u := range view.Users() {
+		if u.Operator {
+			operators[u.ID] = !view.IsDisabled(u.ID)
 		}
-	})
+	}
+	for _, op := range ops {
+		switch {
+		case op.User != nil:
+			operators[op.User.ID] = op.User.Operator && !view.IsDisabled(op.User.ID)
+		case op.Login != nil && op.Login.Disabled:
+			delete(operators, op.Login.ID)
+		case op.Delete != nil && op.Delete.Kind == catalog.KindUser:
+			delete(operators, op.Delete.ID)
+		}
+	}
+	return actor.Operator && !slices.Contains(slices.Collect(maps.Values(operators)), true)
+}
+
+// userOf returns the ID of the user who acts. It is empty for nodes and the node's socket.
+func userOf(view *catalog.View, actor catalog.Actor) string {
+	if actor.Kind == "user" {
+		return actor.ID
+	}
+	if t := view.Token(actor.ID); actor.Kind == "token" && t != nil {
+		return t.UserID
+	}
+	return ""
 }
 
 // Reset removes a user's password, second factor and identity, and ends every session, token
-// and invitation, for accounts that were taken over. The user continues with a sign-in link.
-// Error: [ErrNoUser].
-func (c *Control) Reset(ctx context.Context, actor catalog.Actor, name string) error {
-	return c.change(ctx, actor, name, sessionsAndTokens, func(l *catalog.Login) { l.Password, l.Factor, l.Identity = "", nil, nil })
+// and invitation, for accounts that were taken over. If there is an identity provider, it also removes
+// the e-mail address, with which a stolen account there would be linked again.
+//
+// It returns the secret of a sign-in link. The link is part of the same change, because operators who
+// reset themselves can't make another one. Errors: [ErrNoUser]; [ErrDisabled] after a reset without a link.
+func (c *Control) Reset(ctx context.Context, actor catalog.Actor, name string) (secret string, expires time.Time, err error) {
+	op, err := loginOp(c.catalog.View(), name)
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	login := op.Login
+	if c.provider != nil || login.Identity != nil {
+		login.Email = ""
+	}
+	login.Password, login.Factor, login.Identity = "", nil, nil
+	ops := []catalog.Op{op}
+	secret, link := c.newLink(login.ID)
+	if !login.Disabled {
+		ops = append(ops, catalog.Op{SignInLink: link})
+	}
+	err = c.changeAndEnd(ctx, actor, func(view *catalog.View) []catalog.Op {
+		ending := append(endSessions(view, login.ID, link.ID), endInvitations(view, login.ID)...)
+		for t := range view.TokensOf(login.ID) {
+			if t.MadeBy == "" { // others are deleted with the token that created them
+				ending = append(ending, remove(catalog.KindToken, t.ID))
+			}
+		}
+		return ending
+	}, ops...)
+	if err == nil && login.Disabled {
+		err = fmt.Errorf("the account was reset, but %w; run `tallygate user enable %s`, then `tallygate user sign-in-link %[2]s`", ErrDisabled, name)
+	}
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	return secret, link.ExpiresAt, nil
 }
 
-// ending selects what a change of a login revokes.
-type ending int
-
-const (
-	nothing  ending = iota
-	sessions        // and sign-in links
-	sessionsAndTokens
-)
-
-// change changes a user's login on behalf of an operator, and revokes the credentials that end
-// selects.
-func (c *Control) change(ctx context.Context, actor catalog.Actor, name string, end ending, change func(*catalog.Login)) error {
-	view := c.catalog.View()
+// loginOp returns an operation that stores a copy of a user's login, for the caller to change. It fails if
+// the login is changed concurrently.
+func loginOp(view *catalog.View, name string) (catalog.Op, error) {
 	user := view.UserByName(name)
 	if user == nil {
-		return fmt.Errorf("%w: %s", ErrNoUser, name)
+		return catalog.Op{}, fmt.Errorf("%w: %s", ErrNoUser, name)
 	}
-	next, version := &catalog.Login{ID: user.ID}, uint64(0)
-	if login := view.Login(user.ID); login != nil {
-		clone := *login
-		next, version = &clone, login.Version
+	login := catalog.Login{ID: user.ID}
+	if stored := view.Login(user.ID); stored != nil {
+		login = *stored
 	}
-	change(next)
-	left := func(view *catalog.View) (ops []catalog.Op) {
-		if end != nothing {
-			ops = endSessions(view, user.ID, "")
-		}
-		if end == sessionsAndTokens {
-			for t := range view.TokensOf(user.ID) {
-				if t.MadeBy == "" { // others are deleted with the token that created them
-					ops = append(ops, remove(catalog.KindToken, t.ID))
-				}
-			}
-		}
-		if end == sessionsAndTokens || next.Disabled {
-			// Someone who had access to the account could return with an invitation.
-			for i := range view.Invitations() {
-				if i.InvitedBy == user.ID {
-					ops = append(ops, remove(catalog.KindInvitation, i.ID))
-				}
-			}
-		}
-		return ops
-	}
-	return c.changeAndEnd(ctx, actor, left, catalog.Op{Login: next, IfVersion: &version})
+	return catalog.Op{Login: &login, IfVersion: new(login.Version)}, nil
 }
 
-// endSessions returns operations that end a user's sessions, except for the one with the ID but, and
-// delete unused sign-in links.
+// endInvitations returns operations that revoke a user's invitations. Someone who had access to the
+// account could return with one.
+func endInvitations(view *catalog.View, userID string) (ops []catalog.Op) {
+	for i := range view.Invitations() {
+		if i.InvitedBy == userID {
+			ops = append(ops, remove(catalog.KindInvitation, i.ID))
+		}
+	}
+	return ops
+}
+
+// endSessions returns operations that end a user's sessions and delete unused sign-in links, except for
+// the session or link with the ID but.
 func endSessions(view *catalog.View, userID, but string) (ops []catalog.Op) {
 	for s := range view.SessionsOf(userID) {
 		if s.ID != but {
@@ -160,7 +221,9 @@ func endSessions(view *catalog.View, userID, but string) (ops []catalog.Op) {
 		}
 	}
 	for l := range view.SignInLinksOf(userID) {
-		ops = append(ops, remove(catalog.KindSignInLink, l.ID))
+		if l.ID != but {
+			ops = append(ops, remove(catalog.KindSignInLink, l.ID))
+		}
 	}
 	return ops
 }
@@ -171,27 +234,42 @@ func remove(kind catalog.Kind, id string) catalog.Op {
 
 // changeAndEnd changes how a user signs in, and ends everything that was started before,
 // including sessions that are started while the change is in progress, because an attacker may
-// keep trying. [Control.createSession] rejects later ones.
-func (c *Control) changeAndEnd(ctx context.Context, actor catalog.Actor, left func(*catalog.View) []catalog.Op, change ...catalog.Op) error {
+// keep trying. [Control.createSession] rejects later ones. The first operation stores the login.
+func (c *Control) changeAndEnd(ctx context.Context, actor catalog.Actor, left func(*catalog.View) []catalog.Op, ops ...catalog.Op) error {
+	userID := ops[0].Login.ID
+	self := userOf(c.catalog.View(), actor) == userID
 	ending := func() []catalog.Op {
-		ops := left(c.catalog.View())
-		return ops[:min(len(ops), catalog.MaxOps-len(change))]
+		all := left(c.catalog.View())
+		return all[:min(len(all), catalog.MaxOps-len(ops))]
 	}
-	err := c.propose(ctx, c.Command(actor, append(ending(), change...)...))
+	err := c.propose(ctx, c.Command(actor, append(ending(), ops...)...))
 	if gone(err) { // something has expired in the meantime
-		err = c.propose(ctx, c.Command(actor, change...))
+		err = c.propose(ctx, c.Command(actor, ops...))
 	}
-	for err == nil {
-		ops := ending()
-		if len(ops) == 0 {
+	if err != nil {
+		return err
+	}
+
+	// The node ends the rest, since the change may have ended the actor's own session or token.
+	node := catalog.Actor{Kind: "node", Name: actor.Name, Operator: true, RequestID: actor.RequestID}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endWait)
+	defer cancel()
+	for err == nil || gone(err) && ctx.Err() == nil {
+		rest := ending()
+		if len(rest) == 0 {
 			return nil
 		}
-		if err = c.propose(ctx, c.Command(actor, ops...)); gone(err) {
-			err = nil
-		}
+		err = c.propose(ctx, c.Command(node, rest...))
 	}
-	return err
+	if self { // an error would withhold the new cookie, recovery codes or link
+		c.log.Warn("cannot end all sessions and tokens after a change of an account; check them under Your account", "user", userID, "err", err)
+		return nil
+	}
+	return fmt.Errorf("the account was changed, but some of its sessions or tokens are still valid; try again: %w", err)
 }
+
+// endWait is how long a node tries to end the sessions that were started during a change.
+const endWait = 10 * time.Second
 
 // gone reports whether a deletion failed because the object no longer exists.
 func gone(err error) bool {
@@ -211,7 +289,15 @@ func (c *Control) invitation(secret string) (*catalog.View, *catalog.Invitation,
 	if i == nil || c.expired(i.ExpiresAt) {
 		return view, nil, nil
 	}
-	return view, i, view.OrganizationByID(i.OrganizationID)
+	org := view.OrganizationByID(i.OrganizationID)
+	if org != nil && i.InvitedBy != "" {
+		// The catalog revokes invitations when a membership changes, but operators invite without one.
+		inviter := Identity{User: c.enabled(view, i.InvitedBy)}
+		if !catalog.MayAppoint(inviter.Role(view, org.Name), false, "", i.Role) {
+			return view, nil, nil
+		}
+	}
+	return view, i, org
 }
 
 // Invitation returns the invitation with a secret. Error: [ErrUnknownSecret].

@@ -119,6 +119,9 @@ func (o *ApplyOptions) refuse(view *catalog.View, cmd *catalog.Command) []*catal
 			})
 		}
 	}
+	if access.LocksOut(view, cmd.Actor, cmd.Ops...) {
+		errs = append(errs, &catalog.Error{Code: catalog.CodeForbidden, Message: "no operator would be left; make another user an operator first"})
+	}
 	return errs
 }
 

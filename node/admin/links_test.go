@@ -42,7 +42,7 @@ func TestNewTokenHasNoMoreRightsThanItsCreator(t *testing.T) {
 	if w := f.do(f.api.Local(), "DELETE", "/v1/tokens/"+id.Token.ID, ""); w.Code != http.StatusNoContent {
 		t.Fatalf("got status %d: %s", w.Code, w.Body)
 	}
-	if _, ok := f.access.Token(second.Secret); ok {
-		t.Error("a token is valid after the one that created it was deleted")
+	if _, ok := f.access.Token(second.Secret); !ok {
+		t.Error("an operator's token ended with the one that it replaces")
 	}
 }

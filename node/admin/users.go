@@ -71,10 +71,11 @@ func (a *API) mountUsers() {
 	handle(a, "PATCH /v1/users/{name}", catalog.ScopeCluster, a.changeUser)
 	handle(a, "POST /v1/users/{name}/reset", catalog.ScopeCluster, func(c *api.Call, _ *none) (*SignInLink, error) {
 		name := c.PathValue("name")
-		if err := a.opts.Access.Reset(c.Context(), c.Actor(), name); err != nil {
+		secret, expires, err := a.opts.Access.Reset(c.Context(), c.Actor(), name)
+		if err != nil {
 			return nil, userError(err)
 		}
-		return a.signInLink(c, name)
+		return &SignInLink{URL: LinkURL(a.opts.BaseURL(), secret), User: name, ExpiresAt: expires}, nil
 	})
 	handle(a, "POST /v1/sign-in-links", catalog.ScopeCluster, func(c *api.Call, in *struct {
 		User string `json:"user"`

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -143,7 +144,7 @@ func newToken(c *Call, id, hash string, b *struct {
 	if own == nil {
 		return t, nil
 	}
-	if own.UserID == c.user.ID {
+	if access.EndsWith(t, own, c.Caller.Operator()) {
 		t.MadeBy = own.ID
 	}
 	if !own.ExpiresAt.IsZero() && (t.ExpiresAt.IsZero() || t.ExpiresAt.After(own.ExpiresAt)) {

@@ -108,7 +108,7 @@ type userPasswordCommand struct {
 	remote
 	Name          string `arg:"" help:"Name of the user."`
 	PasswordStdin bool   `env:"-" xor:"how" help:"Read the new password from standard input. The second factor doesn't change."`
-	Reset         bool   `env:"-" xor:"how" help:"Remove the password, second factor and linked identity, end all sessions, and print a new sign-in link."`
+	Reset         bool   `env:"-" xor:"how" help:"Remove the password, second factor, and the account and address for the identity provider, end all sessions and tokens, and print a new sign-in link."`
 }
 
 func (c *userPasswordCommand) Run(ctx context.Context, env *environment) error {

@@ -1,0 +1,183 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// operator creates an operator with a password, and returns the identity of a token with the scope cluster.
+func (tc *testCluster) operator(c *Control, name string) Identity {
+	tc.t.Helper()
+	if _, err := c.CreateUser(tc.t.Context(), nodeActor, NewUser{Name: name, Operator: true, Password: testPassword}); err != nil {
+		tc.t.Fatal(err)
+	}
+	secret, err := c.NewToken(tc.t.Context(), nodeActor, name, "laptop", []catalog.Scope{catalog.ScopeCluster}, time.Time{})
+	if err != nil {
+		tc.t.Fatal(err)
+	}
+	id, _ := c.Token(secret)
+	return id
+}
+
+func TestOperatorsWhoResetThemselvesGetALink(t *testing.T) {
+	tc := newTestCluster(t)
+	c, slow := tc.node(), &interleaved{local: tc.store}
+	kim := tc.operator(c, "kim")
+	var thief Opened
+	slow.before = func() { thief = tc.signIn(c, "kim") }
+	link, _, err := tc.node(func(o *Options) { o.Catalog = slow }).Reset(t.Context(), kim.Actor(""), "kim")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := c.TokenByID(kim.Token.ID); ok {
+		t.Error("the token is still valid")
+	}
+	if _, ok := c.Session(thief.Secret); ok {
+		t.Error("a session that was opened during the reset is still valid")
+	}
+	if _, _, err := c.Redeem(t.Context(), link, ""); err != nil {
+		t.Errorf("sign in with the link: %v", err)
+	}
+}
+
+func TestDisabledUserIsResetWithoutALink(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	user := tc.user(c, "kim")
+	if err := tc.disable(c, "kim", true); err != nil {
+		t.Fatal(err)
+	}
+	if link, _, err := c.Reset(t.Context(), nodeActor, "kim"); link != "" || !errors.Is(err, ErrDisabled) {
+		t.Errorf("got %q, %v; want %v", link, err, ErrDisabled)
+	}
+	if tc.store.View().Login(user.ID).Password != "" {
+		t.Error("the password wasn't removed")
+	}
+}
+
+func TestLastOperatorStays(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	kim, lou := tc.operator(c, "kim"), tc.operator(c, "lou")
+	if err := c.ChangeLogin(t.Context(), lou.Actor(""), "lou", LoginChange{Disabled: new(true)}); err != nil {
+		t.Fatalf("one of two operators: %v", err)
+	}
+	var refused *FieldError
+	if err := c.ChangeLogin(t.Context(), kim.Actor(""), "kim", LoginChange{Disabled: new(true)}); !errors.As(err, &refused) {
+		t.Errorf("the last operator: got %v, want a refusal", err)
+	}
+	view, demotion := tc.store.View(), catalog.Op{User: &catalog.User{ID: kim.User.ID, Name: "kim"}}
+	if !LocksOut(view, kim.Actor(""), demotion) || !LocksOut(view, kim.Actor(""), remove(catalog.KindUser, kim.User.ID)) {
+		t.Error("the last operator may give up the role")
+	}
+	if LocksOut(view, kim.Actor(""), demotion, catalog.Op{User: &catalog.User{ID: catalog.NewID(), Name: "max", Operator: true}}) {
+		t.Error("the last operator may not hand over the role")
+	}
+	if LocksOut(view, Local.Actor(""), demotion) {
+		t.Error("the node's socket is refused")
+	}
+}
+
+func TestTokenEndsWithItsCreatorUnlessThatManagesTheCluster(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.operator(c, "kim")
+	for scope, want := range map[catalog.Scope]bool{catalog.ScopeCluster: true, catalog.ScopeWrite: false} {
+		secret, err := c.NewToken(t.Context(), nodeActor, "kim", "old", []catalog.Scope{scope}, time.Time{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		old, _ := c.Token(secret)
+		if secret, err = c.NewToken(t.Context(), old.Actor(""), "kim", "new", old.Token.Scopes, time.Time{}); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.propose(t.Context(), c.Command(nodeActor, remove(catalog.KindToken, old.Token.ID))); err != nil {
+			t.Fatal(err)
+		}
+		if _, valid := c.Token(secret); valid != want {
+			t.Errorf("scope %s: the new token is valid: %t, want %t", scope, valid, want)
+		}
+	}
+}
+
+func TestInvitationsOfAFormerOperatorEnd(t *testing.T) {
+	for _, how := range []string{"demoted", "deleted"} {
+		tc := newTestCluster(t)
+		c := tc.node()
+		kim := tc.operator(c, "kim").User
+		org := &catalog.Organization{ID: catalog.NewID(), Name: "acme"}
+		secret, hash := NewSecret(invitationPrefix)
+		invitation := &catalog.Invitation{ID: catalog.NewID(), OrganizationID: org.ID, Role: catalog.RoleOwner, Hash: hash, ExpiresAt: tc.clock.at.Add(time.Hour)}
+		if err := c.propose(t.Context(), c.Command(actorOf(kim), catalog.Op{Organization: org}, catalog.Op{Invitation: invitation})); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Invitation(secret); err != nil {
+			t.Fatalf("invitation of an operator: %v", err)
+		}
+		op := catalog.Op{User: &catalog.User{ID: kim.ID, Name: "kim"}}
+		if how == "deleted" {
+			op = remove(catalog.KindUser, kim.ID)
+		}
+		if err := c.propose(t.Context(), c.Command(nodeActor, op)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Join(t.Context(), home, secret, "again", testPassword); !errors.Is(err, ErrUnknownSecret) {
+			t.Errorf("%s: got %v, want %v", how, err, ErrUnknownSecret)
+		}
+	}
+}
+
+func TestResetKeepsAStolenProviderAccountOut(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node(func(o *Options) { o.Provider = NewProvider(ProviderOptions{}) })
+	tc.user(c, "kim")
+	who := claims{Issuer: "https://id.test", Subject: "1", Email: "kim@example.org", EmailVerified: true}
+	if _, err := c.recognise(t.Context(), home, who); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := c.Reset(t.Context(), nodeActor, "kim"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.recognise(t.Context(), home, who); err == nil {
+		t.Error("the account at the provider is accepted after the reset")
+	}
+	if err := c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("kim@example.org")}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.recognise(t.Context(), home, who); err != nil {
+		t.Errorf("after the operator has set the address again: %v", err)
+	}
+}
+
+// withoutCleanup is a catalog that loses its leader before a node's own command.
+type withoutCleanup struct{ *interleaved }
+
+func (w withoutCleanup) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
+	if cmd.Actor.Kind == "node" {
+		return catalog.Result{}, errors.New("no leader")
+	}
+	return w.interleaved.Propose(ctx, cmd)
+}
+
+func TestRecoveryCodesAreShownIfTheCleanupFails(t *testing.T) {
+	tc := newTestCluster(t)
+	c, slow := tc.node(), &interleaved{local: tc.store}
+	user := tc.user(c, "kim")
+	session := tc.signIn(c, "kim").Secret
+	if err := c.BeginFactor(t.Context(), home, session, testPassword); err != nil {
+		t.Fatal(err)
+	}
+	secret, err := c.factorSecret(tc.store.View(), tc.store.View().Login(user.ID))
+	if err != nil {
+		t.Fatal(err)
+	}
+	slow.before = func() { tc.signIn(c, "kim") }
+	recovery, err := tc.node(func(o *Options) { o.Catalog = withoutCleanup{slow} }).ConfirmFactor(t.Context(), session, tc.code(secret))
+	if err != nil || len(recovery) == 0 {
+		t.Errorf("got %d recovery codes, %v", len(recovery), err)
+	}
+}
