@@ -2,25 +2,18 @@
 // event. It reads the body as it arrives, uses a fixed amount of memory, and passes batches to
 // a function that stores them.
 //
-// A [Decoder] interprets the lines, and is the last to see what a line says about its source.
+// A [Decoder] interprets the lines, and is the last to see what a line says about its client.
 // The lines themselves are not kept. The state of an import, which outlives the process,
-// consists of its ID, the number of finished and failed lines, and error messages that quote no
-// input.
+// consists of its ID, its spans, and error messages that quote no input.
 //
-// # Why nothing counts twice
+// # The rule
 //
-// An event without its own unique ID gets one from the import's ID and the line number, and the
-// store keeps one event for each unique ID. So a body that is sent again, after the node or the
-// client crashed, replaces the events that were already stored. Any node finds the import again
-// by the client's key or, if that is missing or new because a log has grown, by the first lines, of
-// which each node keeps tags. While a node that may know the import is away, the body is refused.
-//
-// A finished import is read again only if packages were missing and the owner's packages have
-// changed since.
+// A line is skipped, or replaces a stored event, only if the body up to the end of the line's [Span] has
+// that span's mark. Every other line gets a unique ID that no other line has had. If a body turns out to
+// differ after lines were skipped, it is refused. See analytics/DESIGN.md.
 package imports
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -44,12 +37,16 @@ var (
 	ErrTooMany = errors.New("too many active imports")
 	// ErrNotFound: the owner has no such import on this node.
 	ErrNotFound = errors.New("import not found")
-	// ErrRunning: the import that the key names is running (HTTP 409).
+	// ErrRunning: an import with the same key or the same first lines is running (HTTP 409).
 	ErrRunning = errors.New("this import is already running")
 	// ErrOtherBody: the key belongs to an import of another body (HTTP 422).
 	ErrOtherBody = errors.New("this key was already used to import another file")
+	// ErrDiverged: the body begins like that of another import, but differs or ends within the lines of that
+	// import (HTTP 422).
+	ErrDiverged = errors.New("this file begins like that of an earlier import, but then differs or is shorter")
 	// ErrBody: the body broke off or can't be read on; what came before is stored.
-	ErrBody = errors.New("the request body is incomplete or damaged")
+	ErrBody    = errors.New("the request body is incomplete or damaged")
+	errShorter = fmt.Errorf("%w: it is shorter than what was already imported", ErrBody)
 	// ErrAborted: somebody ended the import.
 	ErrAborted = errors.New("the import was aborted")
 	// ErrAway: a node that may know an earlier import of the body doesn't respond, so its events might
@@ -83,18 +80,19 @@ type Import struct {
 	Missing   int64  `json:"missing,omitempty"`
 	Artifacts string `json:"artifacts,omitempty"`
 
-	// Series is the prefix of the events' unique IDs: that of an interrupted import with the same
-	// first lines, or a new one for the lines after an interruption. Default: ID.
+	// Spans are the lines that are or may be stored, in ascending order. Series is that of further lines.
+	// Marked is false if an earlier release wrote the state: see [Match.earlierSpans].
+	Spans  []Span `json:"shared,omitempty"`
 	Series string `json:"series,omitempty"`
-	// Shared are the first lines that an import of another body may have stored. They keep the prefixes
-	// of that import. The entries are in ascending order.
-	Shared []Shared `json:"shared,omitempty"`
+	Marked bool   `json:"marked,omitempty"`
 
 	// Extends is the ID of the finished import with whose body this one begins, and From the number of
 	// these lines. The first Settled ones are never read again, because none of their packages was missing.
 	Extends string `json:"extends,omitempty"`
 	From    int64  `json:"from,omitempty"`
 	Settled int64  `json:"settled,omitempty"`
+	// Follows is the [Import.position] of the interrupted import whose spans this one took over.
+	Follows string `json:"follows,omitempty"`
 
 	Errors   []Log `json:"errors,omitempty"`   // the first ones
 	Warnings []Log `json:"warnings,omitempty"` // the first ones
@@ -103,45 +101,16 @@ type Import struct {
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
 
-	// Resumed is true if the import was interrupted, and continued later.
-	Resumed bool `json:"resumed,omitempty"`
-
-	// Tag is the tag of the body's first record: see [prefix]. Released versions know no others.
+	// Tag is 16 bits of a keyed hash of the body's first record.
 	Tag  uint16 `json:"tag"`
-	tags []byte // those of the first records after From that were read; nil if it is done
+	tags []byte // see [Match.Tags]
 }
 
-// Shared is a prefix for the lines up to Lines that are in no earlier entry.
-type Shared struct {
-	Series string `json:"series"`
-	Lines  int64  `json:"lines"`
+// outdated reports whether the lines are read again because packages or pixels have changed: one that was missing
+// may exist now, and one that an interrupted import used may have been replaced.
+func (i *Import) outdated(q *Request) bool {
+	return i.Artifacts != q.Artifacts && (i.Missing > 0 || i.Status != Done)
 }
-
-// series begins the unique IDs of the import's events, except for those in [Import.Shared].
-func (i *Import) series() string { return cmp.Or(i.Series, i.ID) }
-
-// seriesAt begins the unique ID of a line's event.
-func (i *Import) seriesAt(line int64) string {
-	for _, s := range i.Shared {
-		if line <= s.Lines {
-			return s.Series
-		}
-	}
-	return i.series()
-}
-
-// sharedUpTo returns [Import.Shared] for a body that has the import's lines up to a number.
-func (i *Import) sharedUpTo(lines int64) (list []Shared) {
-	for _, s := range i.Shared {
-		if s.Lines < lines {
-			list = append(list, s)
-		}
-	}
-	return append(list, Shared{i.seriesAt(lines), lines})
-}
-
-// outdated reports whether lines failed for lack of a package or pixel that may exist now.
-func (i *Import) outdated(q *Request) bool { return i.Missing > 0 && i.Artifacts != q.Artifacts }
 
 // A Log is one entry in the log of an import. It contains no text from the body, except for valid
 // artifact IDs.
@@ -190,6 +159,10 @@ type Records interface {
 	// Next returns the next record and its line number, starting with 1. The record is valid until
 	// the next call. After errTooLong, reading continues with the following record.
 	Next() (record []byte, line int64, err error)
+	// Cut reports whether the last record may change if the body grows. If so, all later ones may, too.
+	Cut() bool
+	// Heading returns the text that gives the records their meaning: the header of a table.
+	Heading() string
 }
 
 // Request describes an import.
@@ -203,12 +176,13 @@ type Request struct {
 
 	// Key identifies the body for the client, and may be empty. Requests with the same key,
 	// owner and target are the same import: a finished one isn't repeated, and an aborted one
-	// continues after the lines that are already stored.
+	// continues after the lines that are already stored. A new key begins a new import, unless it
+	// is a [ContentKey].
 	Key string
 
 	// Continues has the keys of earlier bodies with which this one begins, such as a log before it
-	// grew. Lines of the longest one that was imported are skipped. If a key ends with [CutLine],
-	// the last line of that body was incomplete and is read again.
+	// grew. Lines of the longest one that was imported are skipped. A key ends with [CutLine] if the
+	// last line of that body was incomplete, which the states of earlier releases don't say.
 	Continues []string `json:",omitempty"`
 
 	// Artifacts identifies the owner's packages and pixels at this time: it changes when one is
@@ -222,7 +196,7 @@ type Request struct {
 	Interrupt func() `json:"-"`
 }
 
-// ContentKey begins keys that are a hash of the body.
+// ContentKey begins keys that are a hash of the body. Such a key changes when a log grows.
 const ContentKey = "sha256:"
 
 // CutLine ends some keys of [Request.Continues].

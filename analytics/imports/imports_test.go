@@ -507,6 +507,9 @@ func TestRepeatedImportsIncludeLinesOfNewPackages(t *testing.T) {
 				return state
 			}
 			first := "a\nlate x\nbad\nb\nlate y\n"
+			if strings.HasSuffix(tt.continues, CutLine) {
+				first = strings.TrimSuffix(first, "\n")
+			}
 			if state := run(first, "k", "", "a", decoderWithoutLate{}); state.Imported != 2 || state.Failed != 3 {
 				t.Fatalf("%+v", state)
 			}

@@ -3,6 +3,7 @@ package imports
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -46,7 +47,7 @@ type Manager struct {
 	opts    Options
 	log     *slog.Logger
 	metrics *metrics
-	key     []byte // of tags
+	key     []byte // of tags and marks
 
 	mu      sync.Mutex // guards the fields below
 	imports map[string]*Import
@@ -66,7 +67,7 @@ type Others interface {
 	Matching(ctx context.Context, q Request, first []byte) ([]Match, error)
 }
 
-// Join sets the source for imports of other nodes. Call it before the first import.
+// Join makes the imports of other nodes known. Call it before the first import.
 func (m *Manager) Join(o Others) { m.others = o }
 
 // Running returns the number of running imports that started before the given time.
@@ -113,12 +114,13 @@ func Open(o Options) (*Manager, error) {
 }
 
 // Run imports a body. It returns the import's state, together with an error if the import had
-// started: [ErrTooMany], [ErrRunning], [ErrOtherBody], [ErrBody], [ErrAborted], [ErrStopped], ctx's, or
-// [event.ErrUnavailable] if the events can't be stored.
+// started: [ErrTooMany], [ErrRunning], [ErrOtherBody], [ErrDiverged], [ErrBody], [ErrAborted],
+// [ErrStopped], ctx's, or [event.ErrUnavailable] if the events can't be stored.
 func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decoder) (Import, error) {
-	r := &run{m: m, body: body, decode: decode, read: prefix{key: m.key}, ended: make(chan struct{})}
+	r := &run{m: m, q: &q, ended: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
 	defer r.cancel(nil)
+	r.body = &reader{ctx: r.ctx, records: body, decoder: decode, hash: sha256.New()}
 	if err := m.acquireSlot(ctx, r); err != nil {
 		m.metrics.refused.Inc()
 		return Import{}, err
@@ -128,24 +130,20 @@ func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decod
 		stop := context.AfterFunc(r.ctx, q.Interrupt)
 		defer stop()
 	}
-	r.next() // waits for the client: it has no id yet
-	if format := FormatError(""); errors.As(r.err, &format) {
+	_, err := r.body.peek(0) // waits for the client: it has no id yet
+	if format := FormatError(""); errors.As(err, &format) {
 		return Import{}, format
 	}
-	r.tag = tagOf(m.key, r.record)
-	known, err := m.identify(r, &q)
+	repeated, err := r.resume()
 	if err != nil {
-		return Import{ID: r.state.ID}, err
+		return Import{ID: r.conflict}, err
 	}
-	done, err := m.begin(r, &q, known)
-	for errors.Is(err, ErrRunning) && r.awaitInterrupted(r.blocked) {
-		done, err = m.begin(r, &q, known)
-	}
-	if done {
-		err = r.checkSize(&q)
-	}
-	if err != nil || done {
-		return r.state, err
+	if repeated != nil {
+		repeated.Warnings = append(slices.Clone(repeated.Warnings), Log{
+			Type: Progress, Class: Warning,
+			Message: "this file was already imported on " + repeated.UpdatedAt.Format(time.DateOnly) + ", so nothing was added; to import it again, use another key",
+		})
+		return *repeated, nil
 	}
 	m.metrics.running.Inc()
 	defer m.metrics.running.Dec()
@@ -154,20 +152,6 @@ func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decod
 		r.state.Size = q.Size()
 	}
 	return m.end(r, err), err
-}
-
-// awaitInterrupted waits until an import whose client has disconnected has stored what it read. It
-// returns false if the import isn't interrupted.
-func (r *run) awaitInterrupted(other *run) bool {
-	if other == nil || !other.interrupted() {
-		return false
-	}
-	select {
-	case <-other.ended:
-		return true
-	case <-r.ctx.Done():
-		return false
-	}
 }
 
 // Stop ends all imports and rejects new ones. Events that were already read are stored; a

@@ -27,6 +27,21 @@ func broken(text string) Records {
 	return NewLines(io.MultiReader(strings.NewReader(text), errReader{}))
 }
 
+// hashed returns a key of the kind that tallygate import computes, or none for an empty name.
+func hashed(name string) string {
+	if name == "" {
+		return ""
+	}
+	return ContentKey + name
+}
+
+func allHashed(names []string) (keys []string) {
+	for _, name := range names {
+		keys = append(keys, hashed(name))
+	}
+	return keys
+}
+
 // A body without a key is recognized by all of its first lines, and not only by the first one.
 func TestInterruptedImportsAreRecognizedByTheirLines(t *testing.T) {
 	for name, tt := range map[string]struct {
@@ -39,7 +54,7 @@ func TestInterruptedImportsAreRecognizedByTheirLines(t *testing.T) {
 		"the same log after 1,000 lines":      {1200, lines(logOf("amber", 1500)), 1500, 3000},
 		"the same log, interrupted earlier":   {400, broken(logOf("amber", 20)), 400, 1500},
 		"another log":                         {400, lines(logOf("birch", 100)), 500, 1600},
-		"another log, interrupted":            {400, broken(logOf("birch", 100)), 500, 1600},
+		"another log, interrupted":            {400, broken(logOf("birch", 100)), 400, 1500}, // it breaks off before it is told apart
 		"another log, after one line":         {1, lines(logOf("birch", 100)), 100, 1600},
 		"a log that differs in its last line": {400, lines(logOf("amber", 399) + "birch\n"), 800, 1900},
 		"a log that is only the beginning":    {400, lines(logOf("amber", 30)), 430, 1530},
@@ -102,7 +117,7 @@ func TestRepeatedBodiesWaitForTheInterruptedImport(t *testing.T) {
 				m.mu.Lock()
 				defer m.mu.Unlock()
 				for _, r := range m.running {
-					return r.interrupted()
+					return r.body.interrupted()
 				}
 				return false
 			})
@@ -116,10 +131,12 @@ func TestRepeatedBodiesWaitForTheInterruptedImport(t *testing.T) {
 	}
 }
 
-func TestABodyIsContinuedOnlyOnceAtATime(t *testing.T) {
+func TestABodyIsContinuedOnlyOnceAtATime(t *testing.T) { synctest.Test(t, continueTwice) }
+
+func continueTwice(t *testing.T) {
 	s, now := newFakeStore(), time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
 	m := manager(t, t.TempDir(), Options{Store: s.store, Now: func() time.Time { return now }})
-	for name, wait := range map[string]time.Duration{"of an interrupted import": 0, "whose client sends nothing": stalled + time.Second} {
+	for name, wait := range map[string]time.Duration{"of an interrupted import": 0, "whose client sends nothing": time.Minute} {
 		if wait == 0 {
 			if _, err := m.Run(t.Context(), acme, broken(logOf(name, 50)), lineDecoder{}); !errors.Is(err, ErrBody) {
 				t.Fatal(err)
@@ -134,7 +151,7 @@ func TestABodyIsContinuedOnlyOnceAtATime(t *testing.T) {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			for id := range m.running {
-				return len(m.imports[id].tags) == 100*tagSize
+				return m.imports[id].end() >= 50
 			}
 			return false
 		})
@@ -164,7 +181,7 @@ func TestInterruptedLogsThatHaveGrownCountOnce(t *testing.T) {
 	run := func(key string, body Records, events int, continues ...string) {
 		t.Helper()
 		q := acme
-		q.Key, q.Continues = key, continues
+		q.Key, q.Continues = hashed(key), allHashed(continues)
 		state, err := m.Run(t.Context(), q, body, lineDecoder{})
 		if err != nil && !errors.Is(err, ErrBody) || s.count() != events {
 			t.Errorf("%s: %+v, %v; %d events, want %d", key, state, err, s.count(), events)
@@ -183,7 +200,7 @@ func TestInterruptedLogsThatHaveGrownCountOnce(t *testing.T) {
 	ended := make(chan error)
 	go func() {
 		q := acme
-		q.Key = "first hour"
+		q.Key = hashed("first hour")
 		_, err := m.Run(t.Context(), q, NewLines(r), lineDecoder{})
 		ended <- err
 	}()
@@ -192,8 +209,8 @@ func TestInterruptedLogsThatHaveGrownCountOnce(t *testing.T) {
 	}
 	waitFor(t, func() bool { return s.count() == 2801+1024 })
 	q := acme
-	q.Key = "another server"
-	if _, err := m.Run(t.Context(), q, lines(logOf("dogwood", 1000)+"elm\n"), lineDecoder{}); !errors.Is(err, ErrRunning) {
+	q.Key = hashed("another server")
+	if _, err := m.Run(t.Context(), q, lines(logOf("dogwood", 1024)+"elm\n"), lineDecoder{}); !errors.Is(err, ErrRunning) {
 		t.Errorf("got error %v, want ErrRunning", err)
 	}
 	w.Close()
@@ -222,7 +239,7 @@ func TestAnInterruptedImportSharesOnlyTheLinesThatItMayHaveStored(t *testing.T) 
 			run := func(key string, body Records, events int, continues ...string) {
 				t.Helper()
 				q := acme
-				q.Key, q.Continues = key, continues
+				q.Key, q.Continues = hashed(key), allHashed(continues)
 				state, err := m.Run(t.Context(), q, body, lineDecoder{})
 				if err != nil && !errors.Is(err, ErrBody) || events > 0 && s.count() != events {
 					t.Errorf("%s: %+v, %v; %d events, want %d", key, state, err, s.count(), events)
@@ -290,51 +307,6 @@ func TestRepeatedBodiesWaitUntilTheFirstOneStalls(t *testing.T) {
 	}
 }
 
-// Released versions saved only the tag of the first line.
-func TestImportsOfReleasedVersionsAreContinued(t *testing.T) {
-	s, dir := newFakeStore(), t.TempDir()
-	m := manager(t, dir, Options{Store: s.store})
-	first, err := m.Run(t.Context(), acme, broken(logOf("amber", 300)), lineDecoder{})
-	if !errors.Is(err, ErrBody) {
-		t.Fatal(err)
-	}
-	state, err := json.Marshal(first) // without the fields of a saved state
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(m.statePath(first.ID), state, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	second, err := manager(t, dir, Options{Store: s.store}).Run(t.Context(), acme, lines(logOf("amber", 500)), lineDecoder{})
-	if err != nil || second.ID != first.ID || s.count() != 500 {
-		t.Errorf("%+v, %v; %d events", second, err, s.count())
-	}
-}
-
-// Tags are kept only as long as a body may be sent again.
-func TestTagsAreDeleted(t *testing.T) {
-	dir, now := t.TempDir(), time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
-	o := Options{Store: newFakeStore().store, Now: func() time.Time { return now }}
-	tags := func(i Import) int {
-		data, err := os.ReadFile(manager(t, dir, o).statePath(i.ID))
-		var state saved
-		if err = errors.Join(err, json.Unmarshal(data, &state)); err != nil {
-			t.Fatal(err)
-		}
-		return len(state.Tags)
-	}
-	m := manager(t, dir, o)
-	finished, _ := m.Run(t.Context(), acme, lines(logOf("amber", 20)), lineDecoder{})
-	aborted, _ := m.Run(t.Context(), acme, broken(logOf("birch", 2000)), lineDecoder{})
-	if tags(finished) != 0 || tags(aborted) != maxTags*tagSize {
-		t.Errorf("tags of %d and %d bytes", tags(finished), tags(aborted))
-	}
-	now = now.Add(resendWindow)
-	if tags(aborted) != 0 {
-		t.Error("the tags of an old import are kept")
-	}
-}
-
 // The first line of both logs was once imported alone, just after a rotation.
 func TestLogsWithTheSameFirstLineAreTwoLogs(t *testing.T) {
 	for name, first := range map[string]string{"heading": "bad\n", "event": "first\n", "event of a missing package": "missing\n"} {
@@ -353,10 +325,8 @@ func TestLogsWithTheSameFirstLineAreTwoLogs(t *testing.T) {
 				{"web2, as it was on another day", "web2", lines(first + "c\nd\ng\n")},
 			} {
 				q := acme
-				q.Key, q.Artifacts = step.key, step.key // packages have changed each time
-				if step.continues != "" {
-					q.Continues = []string{step.continues}
-				}
+				q.Key, q.Artifacts = hashed(step.key), step.key // packages have changed each time
+				q.Continues = []string{hashed(step.continues)}
 				if _, err := m.Run(t.Context(), q, step.body, lineDecoder{}); err != nil && !errors.Is(err, ErrBody) {
 					t.Fatal(err)
 				}
@@ -395,7 +365,7 @@ func TestLogsThatContinueTheSameImportAreTwoLogs(t *testing.T) {
 				{"birch, grown", "birch", lines(january + logOf("birch", 310)), 2710},
 			} {
 				q := acme
-				q.Key, q.Continues = step.key, strings.Fields(step.continues)
+				q.Key, q.Continues = hashed(step.key), allHashed(strings.Fields(step.continues))
 				if _, err := m.Run(t.Context(), q, step.body, lineDecoder{}); err != nil && !errors.Is(err, ErrBody) || s.count() != imported+step.more {
 					t.Fatalf("%s: %v; %d events, want %d", step.key, err, s.count(), imported+step.more)
 				}
@@ -504,7 +474,7 @@ func TestNoEventIsReplacedByAnotherLine(t *testing.T) {
 	}{
 		"a piece without a key": {[]step{
 			{key: "a", body: broken(logOf("amber", 1200))}, {body: lines(logOf("amber", 1300))}, {key: "a", body: lines(logOf("amber", 1500))},
-		}, 1500},
+		}, 1600}, // nothing continues a finished import without a key
 		"another log without a key": {[]step{
 			{key: "a", body: broken("started\n")}, {body: lines(logOf("birch", 50))}, {key: "a", body: lines(logOf("amber", 100))},
 		}, 149},
@@ -523,8 +493,8 @@ func TestNoEventIsReplacedByAnotherLine(t *testing.T) {
 			m := manager(t, t.TempDir(), Options{Store: s.store})
 			for _, step := range tt.steps {
 				q := acme
-				q.Key, q.Continues = step.key, strings.Fields(step.continues)
-				delete(m.imports, q.idOf(q.Owner, step.forget))
+				q.Key, q.Continues = hashed(step.key), allHashed(strings.Fields(step.continues))
+				delete(m.imports, q.idOf(q.Owner, hashed(step.forget)))
 				if _, err := m.Run(t.Context(), q, step.body, lineDecoder{}); err != nil && !errors.Is(err, ErrBody) {
 					t.Fatal(err)
 				}
@@ -555,13 +525,6 @@ func TestOutdatedStateLetsNoLogReplaceAnother(t *testing.T) {
 	}
 }
 
-func TestLinesThatAreOnlyComparedAreNoProgress(t *testing.T) {
-	r := &run{m: manager(t, t.TempDir(), Options{}), ahead: []pending{{line: 1}}, total: 4095, line: 4096}
-	if r.fail(&Log{Class: Failure}); r.state.Lines != 0 {
-		t.Errorf("%d lines count as stored, want none", r.state.Lines)
-	}
-}
-
 func TestAnInterruptedImportRefusesAnotherBodyWithItsKey(t *testing.T) {
 	s := newFakeStore()
 	m := manager(t, t.TempDir(), Options{Store: s.store})
@@ -585,5 +548,128 @@ func TestAnInterruptedImportRefusesAnotherBodyWithItsKey(t *testing.T) {
 	}
 	if s.count() != 100 {
 		t.Errorf("%d events, want 100", s.count())
+	}
+}
+
+func TestBodiesThatDifferAfterTheHeadAreRefused(t *testing.T) {
+	amber := logOf("amber", 3000)
+	other := strings.Replace(amber, "amber 2000\n", "birch 2000\n", 1)
+	for name, tt := range map[string]struct {
+		first     Records
+		key, then string // of both bodies
+		want      error
+	}{
+		"without a key":                  {broken(amber), "", other, ErrDiverged},
+		"shorter, without a key":         {broken(amber), "", logOf("amber", 2000), ErrDiverged},
+		"with the key of another":        {broken(amber), "nightly", other, ErrOtherBody},
+		"with the key of one that ended": {lines(amber), "nightly", other, ErrOtherBody},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, q := newFakeStore(), acme
+			q.Key = tt.key
+			m := manager(t, t.TempDir(), Options{Store: s.store})
+			first, _ := m.Run(t.Context(), q, tt.first, lineDecoder{})
+			calls := s.calls
+			if _, err := m.Run(t.Context(), q, lines(tt.then), lineDecoder{}); !errors.Is(err, tt.want) || s.calls != calls {
+				t.Errorf("got error %v and %d batches, want %v and none", err, s.calls-calls, tt.want)
+			}
+			if state, err := m.Run(t.Context(), q, lines(amber), lineDecoder{}); err != nil || state.ID != first.ID || s.count() != 3000 {
+				t.Errorf("first body again: %v and %d events, want 3000 of the same import", err, s.count())
+			}
+		})
+	}
+}
+
+// The rows of a table mean something else under another header.
+func TestTablesWithAnotherHeaderAreOtherBodies(t *testing.T) {
+	q := acme
+	q.Key = "nightly"
+	m := manager(t, t.TempDir(), Options{Store: newFakeStore().store})
+	for header, want := range []error{nil, ErrOtherBody} {
+		if _, err := m.Run(t.Context(), q, tableRows(strings.NewReader(fmt.Sprintf("head,%d\na\nb\n", header))), lineDecoder{}); !errors.Is(err, want) {
+			t.Errorf("got error %v, want %v", err, want)
+		}
+	}
+}
+
+// The package of the stored events may have been deleted and created again.
+func TestInterruptedImportsAreReadAgainIfPackagesHaveChanged(t *testing.T) {
+	s, q := newFakeStore(), Request{Owner: "acme", Artifacts: "old"}
+	m := manager(t, t.TempDir(), Options{Store: s.store})
+	if _, err := m.Run(t.Context(), q, broken(logOf("amber", 6000)), lineDecoder{}); !errors.Is(err, ErrBody) {
+		t.Fatal(err)
+	}
+	clear(s.byID)
+	q.Artifacts = "new"
+	state, err := m.Run(t.Context(), q, lines(logOf("amber", 6100)), lineDecoder{})
+	if err != nil || state.Imported != 6100 || s.count() != 6100 {
+		t.Errorf("%+v, %v; %d events, want 6100", state, err, s.count())
+	}
+}
+
+func TestStatesHave16BitsForEachLine(t *testing.T) {
+	for _, n := range []int{1, 2, 5, 9, 2000} {
+		m := manager(t, t.TempDir(), Options{Store: newFakeStore().store, MaxEvents: 3})
+		state, _ := m.Run(t.Context(), acme, broken(logOf("amber", n)), lineDecoder{})
+		size := tagSize
+		for _, s := range state.Spans {
+			size += len(s.Mark)
+		}
+		if size > n*tagSize || len(state.Spans) > 2 {
+			t.Errorf("%d lines: %d keyed bytes in %d spans", n, size, len(state.Spans))
+		}
+	}
+}
+
+// The states in testdata/2710faf9 were written by that release, for the bodies and keys that the cases name. Its
+// events are in events.json. Releases before it wrote the same without tags.
+func TestImportsOfReleasedVersionsAreContinued(t *testing.T) {
+	for name, tt := range map[string]struct {
+		key, continues, body string
+		withoutTags          bool
+		added                int
+		want                 error
+	}{
+		"without a key":                {body: logOf("amber", 500), added: 200},
+		"without a key, or tags":       {body: "first\n" + logOf("gum", 50), withoutTags: true, added: 10},
+		"another log":                  {body: logOf("hazel", 500), added: 500},
+		"interrupted":                  {key: hashed("birch"), body: logOf("birch", 1300), added: 100},
+		"interrupted, without tags":    {key: hashed("birch"), body: logOf("birch", 1300), withoutTags: true, added: 100},
+		"interrupted, and grown":       {key: hashed("new"), body: logOf("birch", 1400), added: 200},
+		"finished":                     {key: hashed("cedar"), body: logOf("cedar", 30)},
+		"interrupted extension":        {key: hashed("cedar, grown"), body: logOf("cedar", 70), added: 10},
+		"interrupted extension, grown": {key: hashed("new"), continues: "cedar", body: logOf("cedar", 80), added: 20},
+		"extension of another log":     {key: hashed("new"), continues: "cedar", body: logOf("cedar", 30) + "x\n", added: 1},
+		"own key":                      {key: "dogwood", body: logOf("dogwood", 50), added: 10},
+		"own key, other body":          {key: "dogwood", body: logOf("hazel", 50), want: ErrOtherBody},
+		"own key, finished":            {key: "elm", body: logOf("elm", 10)},
+		"own key, longer body":         {key: "elm", body: logOf("elm", 11), want: ErrOtherBody},
+		"missing package":              {key: "fir", body: "a\nlate\nb\n", added: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, dir := newFakeStore(), t.TempDir()
+			data, err := os.ReadFile("testdata/2710faf9/events.json")
+			var ranges map[string][2]int // the first and last line of each series
+			if err := errors.Join(err, json.Unmarshal(data, &ranges), os.CopyFS(dir, os.DirFS("testdata/2710faf9"))); err != nil {
+				t.Fatal(err)
+			}
+			for series, span := range ranges {
+				for line := span[0]; line <= span[1]; line++ {
+					s.byID[fmt.Sprint(series, ":", line)] = ""
+				}
+			}
+			delete(s.byID, IDOf(acme.Owner, acme.Target, "fir")+":2") // its package was missing
+			m := manager(t, dir, Options{Store: s.store, Now: func() time.Time { return time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC) }})
+			for _, i := range m.imports {
+				if tt.withoutTags {
+					i.tags = nil
+				}
+			}
+			q, before := acme, s.count()
+			q.Key, q.Continues, q.Artifacts = tt.key, allHashed(strings.Fields(tt.continues)), "new"
+			if _, err := m.Run(t.Context(), q, lines(tt.body), lineDecoder{}); !errors.Is(err, tt.want) || s.count()-before != tt.added {
+				t.Errorf("got error %v and %d more events, want %v and %d", err, s.count()-before, tt.want, tt.added)
+			}
+		})
 	}
 }

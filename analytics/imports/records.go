@@ -38,6 +38,7 @@ type Lines struct {
 	r    *bufio.Reader
 	line int64
 	buf  []byte
+	cut  bool // the last line has no line break
 }
 
 // NewLines returns Lines of r.
@@ -59,6 +60,12 @@ func (l *Lines) Next() ([]byte, int64, error) {
 	}
 }
 
+// Cut implements [Records].
+func (l *Lines) Cut() bool { return l.cut }
+
+// Heading implements [Records].
+func (l *Lines) Heading() string { return "" }
+
 // read returns a line without its line break. It skips lines that are too long.
 func (l *Lines) read() (text []byte, long bool, err error) {
 	l.line++
@@ -78,6 +85,7 @@ func (l *Lines) read() (text []byte, long bool, err error) {
 			continue
 		case err == nil:
 		case errors.Is(err, io.EOF) && n > 0: // a last line without a break
+			l.cut = true
 		default:
 			l.line--
 			return nil, false, err
@@ -107,6 +115,7 @@ type Rows struct {
 	size     int   // size of the current row in bytes, with its line break
 	cut      bool  // the current row has no line break
 	unclosed bool  // the current row has a quote without an end
+	open     bool  // this row or an earlier one was read up to the end of the body
 	split    splitter
 }
 
@@ -159,6 +168,12 @@ func (c *Rows) Next() ([]byte, int64, error) {
 	}
 }
 
+// Cut implements [Records].
+func (c *Rows) Cut() bool { return c.open }
+
+// Heading implements [Records].
+func (c *Rows) Heading() string { return fmt.Sprintf("%c%q", c.split.separator, c.Header) }
+
 // read returns the next row, which stays in the buffer.
 func (c *Rows) read() ([]byte, error) {
 	c.split.reset()
@@ -170,6 +185,7 @@ func (c *Rows) read() ([]byte, error) {
 			c.next += int64(bytes.Count(window[:c.size], []byte{'\n'}))
 			return window[:c.split.at], nil
 		}
+		c.open = c.open || errors.Is(err, io.EOF)
 		switch {
 		case err == nil:
 		case !errors.Is(err, io.EOF) && !errors.Is(err, bufio.ErrBufferFull):
@@ -197,6 +213,7 @@ func (c *Rows) skipLine() error {
 	for n := 0; n <= maxEndless; {
 		part, err := c.r.ReadSlice('\n')
 		if n += len(part); err == nil || errors.Is(err, io.EOF) {
+			c.open = c.open || err != nil
 			return &tooLong{"the row"}
 		} else if !errors.Is(err, bufio.ErrBufferFull) {
 			return err

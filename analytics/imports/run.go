@@ -1,18 +1,16 @@
 package imports
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"slices"
 	"strconv"
-	"strings"
-	"sync/atomic"
 	"time"
-	"unicode/utf8"
 
-	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -22,7 +20,7 @@ const (
 	maxLogged  = 10_000 // entries of the log
 )
 
-// How often the state of a running import is saved, and how often its progress is logged.
+// How often the state of a running import is saved while it finds no events, and how often its progress is logged.
 const (
 	saveEvery   = time.Second
 	reportEvery = 10 * time.Second
@@ -31,197 +29,102 @@ const (
 // run is a running import. Only one goroutine uses it.
 type run struct {
 	m      *Manager
+	q      *Request
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	body   Records
-	decode Decoder
-	skip   int64 // lines that are durable already
+	body   *reader
+	ended  chan struct{} // closed when the state is final
 
-	tag        uint16     // of the first record
-	read       prefix     // tags of the body
-	continued  *candidate // the interrupted import whose lines the body has
-	ahead      []pending  // events that were read before the import was known
-	aheadBytes int        // of their lines
-
-	broken  atomic.Bool   // the body can't be read to its end
-	ended   chan struct{} // closed when the state is final
-	blocked *run          // the one on this node that imports the same body
-
-	state    Import
+	state    Import // without a status until the run is registered
+	conflict string // ID of the import because of which the body is refused
 	unsaved  []Log
 	saved    time.Time
 	reported time.Time
 
-	record []byte // the next one
-	line   int64
-	err    error // instead of it
-	done   int64 // the last line that was decoded
-
-	batch []*event.Event
-	bytes int   // of the batch's lines
-	total int64 // lines since the last batch
-	fails int64
-
-	missing int64 // of fails, those whose package or pixel did not exist
+	batch   []*event.Event
+	pending Span // the lines of the batch, and those between them that have no event
 }
 
-// pending is an event that isn't in a batch yet.
-type pending struct {
-	event *event.Event
-	line  int64
-	size  int // of the line in bytes
-}
-
-// next reads the next record.
-func (r *run) next() {
-	r.record, r.line, r.err = r.body.Next()
-	if r.line > r.state.From && (r.err == nil || errors.As(r.err, new(*tooLong))) {
-		r.read.add(r.record, r.line)
-	}
-	if len(r.read.tags) > len(r.state.tags) && r.state.ID != "" {
-		r.m.mu.Lock()
-		defer r.m.mu.Unlock()
-		if i := r.m.imports[r.state.ID]; i != nil {
-			i.tags = r.read.tags
-		}
-	}
-}
-
-// tags returns the tags to keep. Until a continued import has read as many lines as before, these are the
-// earlier ones.
-func (r *run) tags() []byte {
-	if bytes.HasPrefix(r.state.tags, r.read.tags) {
-		return r.state.tags
-	}
-	return r.read.tags
-}
-
-// interrupted reports whether the client has disconnected. Any goroutine may call it.
-func (r *run) interrupted() bool { return r.broken.Load() || r.ctx.Err() != nil }
-
-// interruption returns why the body can't be read on, or nil.
-func (r *run) interruption() error {
-	err := context.Cause(r.ctx)
-	if err == nil && r.err != nil && !errors.Is(r.err, io.EOF) && !errors.As(r.err, new(*tooLong)) {
-		err = fmt.Errorf("%w: %w", ErrBody, r.err)
-	}
-	if err != nil {
-		r.broken.Store(true)
-	}
-	return err
-}
-
-// serve reads to the end of the body.
+// serve imports the rest of the body.
 func (r *run) serve() error {
-	done := r.done
-	for _, p := range r.ahead {
-		r.done = p.line
-		if err := r.add(p); err != nil {
-			return err
+	if err := r.importLines(r.state.Series, math.MaxInt64); err != nil {
+		return err
+	}
+	if d, ok := r.body.decoder.(Summarizer); ok {
+		for _, l := range d.Summary() {
+			r.note(l)
 		}
 	}
-	r.ahead, r.done = nil, done
-	for ; ; r.next() {
-		if err := r.interruption(); err != nil {
-			return errors.Join(err, r.store()) // keep the events that were already read
+	return nil
+}
+
+// importLines stores the events of the next lines, up to the line last or the end of the body.
+func (r *run) importLines(series string, last int64) error {
+	for r.body.last.line < last {
+		next, err := r.body.peek(0)
+		if err != nil && !errors.Is(err, io.EOF) {
+			// The import keeps the events that it has read, because the client can't know how many there were.
+			return errors.Join(err, r.store())
 		}
-		if errors.Is(r.err, io.EOF) {
-			if r.line < r.skip {
-				return fmt.Errorf("%w: it is shorter than what was already imported", ErrBody)
+		if err != nil || next.line > last {
+			break
+		}
+		if next.cut != r.pending.Cut {
+			if err := r.store(); err != nil {
+				return err
 			}
-			r.done = r.line
-			if d, ok := r.decode.(Summarizer); ok {
-				for _, l := range d.Summary() {
-					r.note(l)
-				}
-			}
-			return r.store()
 		}
-		if r.line <= r.skip {
-			continue
-		}
-		if e := r.event(); e != nil {
-			if err := r.add(pending{e, r.line, len(r.record)}); err != nil {
+		r.body.consume()
+		r.add(series, next)
+		if len(r.batch) >= r.m.opts.MaxEvents || r.pending.Bytes >= r.m.opts.MaxBytes || r.pending.Records >= headRecords {
+			if err := r.store(); err != nil {
 				return err
 			}
 		}
 	}
+	return r.store()
 }
 
-// checkSize reads the rest of a body whose key belongs to a finished import, and returns [ErrOtherBody] if
-// the sizes differ.
-func (r *run) checkSize(q *Request) error {
-	if r.state.Size == 0 || q.Size == nil || strings.HasPrefix(q.Key, ContentKey) {
-		return nil
-	}
-	for r.interruption() == nil && !errors.Is(r.err, io.EOF) {
-		r.record, r.line, r.err = r.body.Next()
-	}
-	if errors.Is(r.err, io.EOF) && q.Size() != r.state.Size {
-		return ErrOtherBody
-	}
-	return nil
-}
-
-// event decodes the current record. It returns nil if there is no event in it.
-func (r *run) event() *event.Event {
-	if r.err != nil {
-		r.fail(&Log{Type: FailedToDecode, Class: Failure, Message: r.err.Error()})
-		return nil
-	}
-	if !utf8.Valid(r.record) {
-		r.fail(&Log{Type: FailedToDecode, Class: Failure, Message: text.Undecodable + "; " + text.SaveAsUTF8})
-		return nil
-	}
-	e, why := r.decode.Decode(r.record)
-	r.done = r.line
+// add puts a record into the batch.
+func (r *run) add(series string, next record) {
+	r.pending.Series, r.pending.Cut = series, next.cut
+	r.pending.join(Span{Lines: next.line, Records: 1, Bytes: len(next.text)})
 	switch {
-	case why == Skip:
-	case e == nil:
-		r.fail(why)
+	case next.problem == Skip:
+	case next.event != nil:
+		if next.event.UniqueID == "" {
+			next.event.UniqueID = series + ":" + strconv.FormatInt(next.line, 10)
+		}
+		r.batch = append(r.batch, next.event)
+		r.pending.Imported++
 	default:
-		r.total++
-		return e
+		r.pending.Failed++
+		if next.problem.Type == ArtifactNotFound {
+			r.pending.Missing++
+		}
+		next.problem.Line = next.line
+		r.note(*next.problem)
 	}
-	return nil
-}
-
-// add puts an event into the batch, which it stores when it is full.
-func (r *run) add(p pending) error {
-	if p.event.UniqueID == "" {
-		p.event.UniqueID = r.state.seriesAt(p.line) + ":" + strconv.FormatInt(p.line, 10)
-	}
-	r.batch = append(r.batch, p.event)
-	if r.bytes += p.size; len(r.batch) >= r.m.opts.MaxEvents || r.bytes >= r.m.opts.MaxBytes {
-		return r.store()
-	}
-	return nil
-}
-
-// fail records a line without an event.
-func (r *run) fail(l *Log) {
-	l.Line, r.done = r.line, r.line
-	r.total++
-	r.fails++
-	if l.Type == ArtifactNotFound {
-		r.missing++
-	}
-	r.note(*l)
-	if r.total%4096 == 0 && len(r.batch) == 0 && r.state.Status == Importing { // before, events may wait in ahead
-		r.settle() // a body with only invalid lines has no batches
+	if r.state.Status == Importing && r.state.end() == r.state.From {
+		r.publish(r.snapshot()) // other bodies are compared with these lines before any is stored
 	}
 }
 
-// note adds an entry to the log, up to the limits. Warnings about the whole body come first.
-func (r *run) note(l Log) {
+// sample adds an entry to the state, up to the limits. Warnings about the whole body come first.
+func (r *run) sample(l Log) {
 	switch {
 	case l.Class == Failure && len(r.state.Errors) < maxSamples:
-		r.state.Errors = append(r.state.Errors[:len(r.state.Errors):len(r.state.Errors)], l)
+		r.state.Errors = append(slices.Clip(r.state.Errors), l)
 	case l.Class == Warning && l.Type == Ignored:
 		r.state.Warnings = append([]Log{l}, r.state.Warnings...)
 	case l.Class == Warning && len(r.state.Warnings) < maxSamples:
-		r.state.Warnings = append(r.state.Warnings[:len(r.state.Warnings):len(r.state.Warnings)], l)
+		r.state.Warnings = append(slices.Clip(r.state.Warnings), l)
 	}
+}
+
+// note adds an entry to the state and the log, up to the limits.
+func (r *run) note(l Log) {
+	r.sample(l)
 	switch {
 	case r.state.Logged < maxLogged || l.Type == Progress && r.state.Logged < 2*maxLogged:
 	case r.state.Logged == maxLogged:
@@ -234,110 +137,135 @@ func (r *run) note(l Log) {
 }
 
 func (r *run) progress() {
-	events, failed := r.state.Imported, r.state.Failed
+	i := r.snapshot()
+	r.reported = i.UpdatedAt
 	r.note(Log{
-		Type: Progress, Class: Info, Line: r.state.Lines, Events: &events, Failed: &failed,
-		Message: fmt.Sprintf("%d events imported, %d failed", events, failed),
+		Type: Progress, Class: Info, Line: i.Lines, Events: &i.Imported, Failed: &i.Failed,
+		Message: fmt.Sprintf("%d events imported, %d failed", i.Imported, i.Failed),
 	})
 }
 
-// store makes the batch durable. It waits if the spool is full.
+// store makes the batch durable. Its span is saved as pending before, so that the state names every line
+// that may be stored. Until the run is registered, the state that it follows does so.
 func (r *run) store() error {
-	if len(r.batch) > 0 {
-		if len(r.state.tags) < len(r.read.tags) {
-			r.publish(false) // a body that is stored can be recognized, even if the node crashes now
-		}
-		// An interrupted import keeps the events that it has read, because the client can't know
-		// how many there were.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), r.m.opts.Patience)
-		defer cancel()
-		wait := 50 * time.Millisecond
-		for {
-			err := r.m.opts.Store(ctx, r.batch)
-			if err == nil {
-				break
-			}
-			r.m.metrics.retries.Inc()
-			select {
-			case <-time.After(wait):
-				wait = min(2*wait, time.Second)
-				continue
-			case <-r.ctx.Done(): // the client has disconnected
-			case <-ctx.Done():
-			}
-			return fmt.Errorf("store a batch of imported events: %w", errors.Join(err, event.ErrUnavailable))
-		}
-		r.m.metrics.events.Add(float64(len(r.batch)))
-		r.state.Imported += int64(len(r.batch))
-		clear(r.batch)
-		r.batch, r.bytes = r.batch[:0], 0
+	if r.pending.Records == 0 {
+		return nil
 	}
-	r.settle()
+	registered := r.state.Status == Importing
+	if registered && (len(r.batch) > 0 || r.m.opts.Now().Sub(r.saved) >= saveEvery) {
+		i := r.snapshot()
+		r.publish(i)
+		// A body with the same hash gets the same series, even if a power failure undoes this.
+		if err := r.save(i, !r.q.hashed()); err != nil {
+			return errors.Join(err, event.ErrUnavailable)
+		}
+	}
+	if len(r.batch) > 0 {
+		if err := r.write(); err != nil {
+			return err
+		}
+	}
+	r.m.metrics.events.Add(float64(r.pending.Imported))
+	r.m.metrics.failed.Add(float64(r.pending.Failed))
+	r.keep(r.pending)
+	clear(r.batch)
+	r.batch, r.pending = r.batch[:0], Span{}
+	if registered {
+		if r.reported = cmp.Or(r.reported, r.state.UpdatedAt); r.state.UpdatedAt.Sub(r.reported) >= reportEvery {
+			r.progress()
+		}
+		r.publish(r.snapshot())
+	}
 	return nil
 }
 
-// settle marks the lines up to the last decoded one as done. The next record may already have been
-// read; after an interruption, the client sends it again.
-func (r *run) settle() {
-	r.state.Total += r.total
-	r.state.Failed += r.fails
-	r.state.Missing += r.missing
-	r.m.metrics.failed.Add(float64(r.fails))
-	r.total, r.fails, r.missing = 0, 0, 0
-	r.state.Lines = max(r.state.Lines, r.done)
-	r.publish(false)
+// write passes the batch to [Options.Store], also after an interruption. It waits if the spool is full.
+func (r *run) write() error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), r.m.opts.Patience)
+	defer cancel()
+	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+		err := r.m.opts.Store(ctx, r.batch)
+		if err == nil {
+			return nil
+		}
+		r.m.metrics.retries.Inc()
+		select {
+		case <-time.After(wait):
+			continue
+		case <-r.ctx.Done(): // the client has disconnected
+		case <-ctx.Done():
+		}
+		return fmt.Errorf("store a batch of imported events: %w", errors.Join(err, event.ErrUnavailable))
+	}
 }
 
-// publish makes the state visible to others, and saves it periodically.
-func (r *run) publish(last bool) {
-	now := r.m.opts.Now().UTC()
-	r.state.UpdatedAt = now
-	if r.reported.IsZero() {
-		r.reported = now
+// snapshot returns a copy of the state with its counts. The copy is newer than all before, even if
+// another node with another clock wrote them.
+func (r *run) snapshot() *Import {
+	if now := r.m.opts.Now().UTC(); now.After(r.state.UpdatedAt) {
+		r.state.UpdatedAt = now
+	} else {
+		r.state.UpdatedAt = r.state.UpdatedAt.Add(time.Microsecond)
 	}
-	if !last && now.Sub(r.reported) >= reportEvery {
-		r.reported = now
-		r.progress()
+	i := r.state
+	var sum Span
+	for _, s := range i.Spans {
+		sum.join(s)
 	}
-	read := r.tags()
-	if last && r.state.Status == Done {
-		read = nil
+	i.Lines, i.Imported, i.Failed, i.Missing, i.Total = sum.Lines, sum.Imported, sum.Failed, sum.Missing, sum.Imported+sum.Failed
+	if i.Status == Done {
+		i.Lines = r.body.line
 	}
-	recognized := len(r.state.tags) == len(read)
-	r.state.tags = read
-	if last || !recognized || now.Sub(r.saved) >= saveEvery || len(r.unsaved) >= 1000 {
-		r.saved = now
-		if err := r.m.save(&r.state, r.unsaved, last); err != nil {
-			// The events are stored. Only the saved progress is outdated after a restart.
-			r.m.log.Error("cannot save the state of an import", "err", err)
-		}
-		r.unsaved = nil
+	i.Spans = slices.Clone(i.Spans)
+	if r.pending.Records > 0 {
+		s := r.marked(r.pending)
+		s.Pending = true
+		i.Spans = append(i.Spans, s)
 	}
-	kept := r.state
+	return &i
+}
+
+// publish makes a snapshot visible to others.
+func (r *run) publish(i *Import) {
 	r.m.mu.Lock()
-	r.m.imports[kept.ID] = &kept
-	r.m.mu.Unlock()
+	defer r.m.mu.Unlock()
+	r.m.imports[i.ID] = i
+}
+
+// save writes a snapshot and the new entries of the log.
+func (r *run) save(i *Import, durable bool) error {
+	log := r.unsaved
+	r.saved, r.unsaved = i.UpdatedAt, nil
+	if err := r.m.save(i, log, durable); err != nil {
+		return fmt.Errorf("save the state of an import: %w", err)
+	}
+	return nil
 }
 
 // end saves the final state of a run.
 func (m *Manager) end(r *run, err error) Import {
-	r.state.Status = Done
-	outcome := "done"
 	if err != nil {
-		r.state.Status, outcome = Aborted, "aborted"
-		r.note(Log{Type: Progress, Class: Failure, Line: r.line, Message: reason(err)})
+		r.state.Status = Aborted
+		r.note(Log{Type: Progress, Class: Failure, Line: r.body.line, Message: reason(err)})
 	} else {
+		r.state.Status = Done
 		r.progress()
 	}
-	m.metrics.imports.WithLabelValues(outcome).Inc()
-	r.publish(true)
+	m.metrics.imports.WithLabelValues(string(r.state.Status)).Inc()
+	i := r.snapshot()
+	if i.Status == Done && r.q.Key == "" { // no body continues it
+		i.Spans = nil
+	}
+	if err := r.save(i, true); err != nil {
+		// The events are stored. After a restart, the import is one that was interrupted in its last batch.
+		m.log.Error("cannot save the state of an import", "err", err)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.running[r.state.ID] == r { // and not one that continues it already
-		delete(m.running, r.state.ID)
-	}
+	m.imports[i.ID] = i
+	delete(m.running, i.ID)
 	close(r.ended)
-	return r.state
+	return *i
 }
 
 // The messages for imports that the client can repeat.

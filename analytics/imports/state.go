@@ -18,7 +18,7 @@ import (
 func (m *Manager) statePath(id string) string { return filepath.Join(m.opts.Dir, id+".json") }
 func (m *Manager) logPath(id string) string   { return filepath.Join(m.opts.Dir, id+".ndjson") }
 
-// readKey reads the key for tags, or creates one.
+// readKey reads the key for tags and marks, or creates one.
 func readKey(path string) ([]byte, error) {
 	key, err := os.ReadFile(path)
 	if err == nil && len(key) == 32 {
@@ -133,7 +133,7 @@ func (m *Manager) load() error {
 	return nil
 }
 
-// forget removes the oldest imports beyond the limit, and tags that are no longer used. The caller
+// forget removes the oldest imports beyond the limit, and expired tags of earlier releases. The caller
 // holds mu, or is the only user.
 func (m *Manager) forget() {
 	for _, i := range m.imports {

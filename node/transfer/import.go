@@ -151,6 +151,9 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, find func(v
 		h.fail(w, &refusal{http.StatusConflict, "already-running", imports.ErrRunning.Error() + ", or one of the same log: " + state.ID + "; try again when it has finished"})
 	case errors.Is(err, imports.ErrOtherBody):
 		h.fail(w, &refusal{http.StatusUnprocessableEntity, "invalid-key", imports.ErrOtherBody.Error() + "; use a new key for each file, or tallygate import without --key"})
+	case errors.Is(err, imports.ErrDiverged):
+		h.fail(w, &refusal{http.StatusUnprocessableEntity, "different-file", imports.ErrDiverged.Error() + ": " + state.ID + "; if that import was interrupted, " +
+			"finish it first; to import all lines of this file, including those in common, send it with a new " + KeyHeader + " or --key"})
 	case errors.Is(err, imports.ErrAway):
 		w.Header().Set("Retry-After", "10")
 		h.fail(w, &refusal{http.StatusServiceUnavailable, "unavailable", "a node that may know an earlier import of this file is not responding, and its events might count twice; " +
@@ -158,13 +161,13 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, find func(v
 	case errors.Is(err, event.ErrUnavailable):
 		w.Header().Set("Retry-After", "10")
 		if state.ID == "" { // it had not started
-			h.fail(w, &refusal{http.StatusServiceUnavailable, "unavailable", "the node is stopping; send the same request again, to any node"})
+			h.fail(w, &refusal{http.StatusServiceUnavailable, "unavailable", "the node is stopping or can't store events; send the same request again, to any node"})
 			return
 		}
 		writeJSON(w, http.StatusServiceUnavailable, importOf(state))
 	case errors.Is(err, imports.ErrBody):
 		if state.ID == "" { // it had not started
-			h.fail(w, &refusal{http.StatusBadRequest, "incomplete-body", imports.ErrBody.Error() + "; send the same request again"})
+			h.fail(w, &refusal{http.StatusBadRequest, "incomplete-body", imports.ErrBody.Error() + ", or shorter than what was already imported with its key; send all of it again"})
 			return
 		}
 		writeJSON(w, http.StatusBadRequest, importOf(state))
@@ -235,9 +238,13 @@ type deadlineReader struct {
 	control *http.ResponseController
 	timeout time.Duration
 	stopped interrupted
+	err     error // is repeated, because a request's body returns io.EOF after it has broken off
 }
 
-func (p *deadlineReader) Read(b []byte) (int, error) {
+func (p *deadlineReader) Read(b []byte) (n int, err error) {
+	if p.err != nil {
+		return 0, p.err
+	}
 	if p.stopped.is() {
 		return 0, context.Canceled
 	}
@@ -246,7 +253,8 @@ func (p *deadlineReader) Read(b []byte) (int, error) {
 	if p.stopped.is() {
 		return 0, context.Canceled // the deadline that was just set would undo the interruption
 	}
-	return p.r.Read(b)
+	n, p.err = p.r.Read(b)
+	return n, p.err
 }
 
 // interrupt ends the current read and all later ones.

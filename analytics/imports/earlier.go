@@ -1,0 +1,106 @@
+package imports
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+)
+
+// The states of earlier releases have no marks. Their spans only name the series of the first lines. Such a state is
+// followed on the evidence that its release asked for, and the run then saves one with marks.
+
+func (i *Import) series() string { return cmp.Or(i.Series, i.ID) }
+
+// linesBefore returns the number of complete lines.
+func (i *Import) linesBefore(cut bool) int64 {
+	if cut {
+		return i.Lines - 1
+	}
+	return i.Lines
+}
+
+// earlierSpans returns spans up to a line. If again is set, those that aren't settled are read again.
+func (i *Match) earlierSpans(lines int64, again bool) []Span {
+	if !again {
+		return []Span{{Lines: lines, Imported: i.Imported, Failed: i.Failed}}
+	}
+	spans := []Span{{Lines: min(i.Settled, lines)}}
+	for _, s := range append(slices.Clone(i.Spans), Span{Series: i.series(), Lines: lines}) {
+		spans = append(spans, Span{Series: s.Series, Lines: min(s.Lines, lines), Pending: true})
+	}
+	return spans
+}
+
+// tookOver reports whether i has finished the lines of an interrupted import.
+func (i *Match) tookOver(other *Match) bool {
+	shares := func(s Span) bool { return s.Series == other.series() && s.Lines > other.From }
+	return i.Status == Done && i.UpdatedAt.After(other.UpdatedAt) && (i.series() == other.series() || slices.ContainsFunc(i.Spans, shares))
+}
+
+// hasTags reports whether the next records have an import's tags. Each is 16 bits of a keyed hash of one of the first
+// records after [Import.From], and of those before it. It consumes no records.
+func (r *run) hasTags(i *Match) (bool, error) {
+	var sum []byte
+	var line int64
+	for at, size := 0, 0; at < len(i.Tags)/tagSize && size <= maxHeld; at++ {
+		next, err := r.body.peek(at)
+		if errors.Is(err, io.EOF) {
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
+		var gap []byte
+		if next.line != line+1 {
+			gap = binary.BigEndian.AppendUint64(nil, uint64(next.line))
+		}
+		sum, line, size = keyedHash(i.Key, sum, next.text, gap), next.line, size+len(next.text)
+		if !bytes.HasPrefix(i.Tags[at*tagSize:], sum[:tagSize]) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// takeOverEarlier returns the spans of an interrupted import that passed [run.hasTags]. No line is skipped.
+func (r *run) takeOverEarlier(i *Match) []Span {
+	lines := i.end()
+	if tags := len(i.Tags) / tagSize; tags > 0 && tags < headRecords && tags <= len(r.body.ahead) {
+		lines = r.body.ahead[tags-1].line // it has read no others
+	} else {
+		r.state.Series = i.series() // it may have stored more than it knows
+	}
+	return after(i.earlierSpans(lines, true), r.state.From)
+}
+
+// repeatEarlier returns the spans of the import that has the request's key.
+func (r *run) repeatEarlier(i *Match, all known) ([]Span, error) {
+	if _, err := r.body.peek(0); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if !r.q.hashed() && len(i.Key) > 0 && (i.Lines > 0 || len(i.Tags) > 0) {
+		same := tagOf(i.Key, r.body.first) == i.Tag
+		if same && i.From == 0 {
+			var err error
+			if same, err = r.hasTags(i); err != nil {
+				return nil, err
+			}
+		}
+		if !same {
+			return nil, ErrOtherBody
+		}
+	}
+	if i.Status == Done {
+		return i.earlierSpans(i.Lines, i.outdated(r.q)), nil
+	}
+	for _, other := range all { // one that took over may have other lines under the same IDs
+		if other.UpdatedAt.After(i.UpdatedAt) && (other.series() == i.series() || other.Follows == i.position()) {
+			r.conflict = other.ID
+			return nil, ErrDiverged
+		}
+	}
+	r.state.Series = i.series()
+	return i.earlierSpans(i.end(), true), nil
+}
