@@ -154,7 +154,7 @@ func (k known) base(q *Request) (longest *Match, cut bool) {
 	for _, key := range q.Continues {
 		key, isCut := strings.CutSuffix(key, CutLine)
 		i := k.withKey(q, key)
-		if i == nil || i.Status != Done || i.Imported == 0 { // logs that only share a heading are different ones
+		if i == nil || i.Status != Done || i.Imported+i.Missing == 0 { // logs that only share a heading are different ones
 			continue
 		}
 		if longest == nil || cmp.Or(cmp.Compare(i.Size, longest.Size), cmp.Compare(i.Lines, longest.Lines)) > 0 {
