@@ -78,7 +78,7 @@ func BenchmarkIngest(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			if err := appendRows(s.writer, w.rows); err != nil {
+			if err := w.appendRows(); err != nil {
 				b.Fatal(err)
 			}
 			if err := tx.Commit(); err != nil {

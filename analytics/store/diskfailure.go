@@ -25,10 +25,7 @@ import (
 var (
 	lost    = make(chan struct{}) // closed when the database is lost
 	lostWhy atomic.Pointer[error]
-	prepare = sync.OnceFunc(func() {
-		C.stay_when_the_disk_fails()
-		replaceExecute()
-	})
+	prepare = sync.OnceFunc(func() { C.stay_when_the_disk_fails() })
 )
 
 // errLost is returned by the store after the database was lost.

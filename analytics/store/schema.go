@@ -11,6 +11,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/duckdb/duckdb-go/v2"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -191,12 +193,7 @@ func clean(s string) string {
 }
 
 // text returns the value of a column for a string: NULL if it is empty.
-func text(s string) driver.Value {
-	if s == "" {
-		return nil
-	}
-	return clean(s)
-}
+func text(s string) driver.Value { return orNull(clean(s)) }
 
 // packed returns a pseudonym as it is stored. To DuckDB, a UUID is a number: if the first half is
 // zero instead of the second, it takes 8 bytes.
@@ -208,38 +205,48 @@ func packed(id [16]byte) [16]byte {
 	return id
 }
 
-// variablesColumn is the position of the column variables in events_raw.
-const variablesColumn = 21
-
-// write writes the columns of events_raw, in their order.
-func (r *Row) write(to *rowWriter) {
+// appendValues appends the columns of events_raw, in their order.
+func (r *Row) appendValues(values []driver.Value) []driver.Value {
 	e := r.Event
-	located := (e.Latitude != 0 || e.Longitude != 0) && math.Abs(e.Latitude) <= 90 && math.Abs(e.Longitude) <= 180
-	to.begin()
-	put(to, hugeint(e.ID), e.ID != [16]byte{})
-	put(to, r.order.time, true)
-	to.text(e.Type, e.Owner, e.PackageID, e.Package, e.PackageType, e.PixelID, e.Pixel,
-		e.Domain, e.Path, e.Reference, e.Version, e.Digest,
-		e.Platform, e.Arch, e.Client, e.ClientVersion, e.UserAgent, e.Referer, e.Page)
-	to.variables(e.Variables)
-	put(to, hugeint(e.SourceID), e.SourceID != [16]byte{})
-	put(to, hugeint(e.EndpointID), e.EndpointID != [16]byte{})
-	to.text(e.Country, e.State, e.City)
-	put(to, e.Latitude, located)
-	put(to, e.Longitude, located)
-	to.text(e.NetworkType)
-	put(to, e.ASN, e.ASN != 0)
-	to.text(e.Company, e.CompanyDomain, e.Confidence)
-	put(to, e.Bot, true)
-	put(to, r.Counted, true)
-	put(to, int32(e.Status), e.Status != 0)
-	to.text(e.Node, e.Region, e.UniqueID, e.OriginHost, e.ClientClass)
-	put(to, e.Countable, true)
-	to.text(r.order.node)
-	put(to, hugeint(r.order.incarnation), true)
-	put(to, r.order.sequence, true)
-	put(to, r.order.position, true)
-	to.text(e.NetworkOwner, e.Sender, e.Uncounted)
+	var latitude, longitude driver.Value
+	if (e.Latitude != 0 || e.Longitude != 0) && math.Abs(e.Latitude) <= 90 && math.Abs(e.Longitude) <= 180 {
+		latitude, longitude = e.Latitude, e.Longitude
+	}
+	return append(values,
+		orNull(duckdb.UUID(e.ID)), time.UnixMicro(r.order.time).UTC(), text(e.Type), text(e.Owner),
+		text(e.PackageID), text(e.Package), text(e.PackageType), text(e.PixelID), text(e.Pixel),
+		text(e.Domain), text(e.Path), text(e.Reference), text(e.Version), text(e.Digest),
+		text(e.Platform), text(e.Arch), text(e.Client), text(e.ClientVersion),
+		text(e.UserAgent), text(e.Referer), text(e.Page), variables(e.Variables),
+		orNull(duckdb.UUID(e.SourceID)), orNull(duckdb.UUID(e.EndpointID)),
+		text(e.Country), text(e.State), text(e.City), latitude, longitude,
+		text(e.NetworkType), orNull(e.ASN), text(e.Company), text(e.CompanyDomain), text(e.Confidence),
+		e.Bot, r.Counted, orNull(int32(e.Status)), text(e.Node), text(e.Region),
+		text(e.UniqueID), text(e.OriginHost), text(e.ClientClass),
+		e.Countable,
+		text(r.order.node), duckdb.UUID(r.order.incarnation), r.order.sequence, r.order.position,
+		text(e.NetworkOwner), text(e.Sender), text(e.Uncounted))
+}
+
+// variables returns the value of the column variables. Of a repeated name, the last value is kept.
+func variables(list []event.Variable) driver.Value {
+	if len(list) == 0 {
+		return nil
+	}
+	var m duckdb.OrderedMap
+	for _, v := range list {
+		m.Set(clean(v.Name), clean(v.Value))
+	}
+	return m
+}
+
+// orNull returns the value of a column: NULL for the zero value.
+func orNull[T comparable](value T) driver.Value {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return value
 }
 
 // pull returns the image and source of a pull. ok is false if the row isn't part of a pull.

@@ -165,7 +165,7 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 	if err := w.countPulls(ctx, tx, touched); err != nil {
 		return fmt.Errorf("count pulls: %w", err)
 	}
-	if err := appendRows(w.writer, w.rows); err != nil {
+	if err := w.appendRows(); err != nil {
 		return err
 	}
 	if err := w.name(); err != nil {
@@ -181,6 +181,10 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 		return fmt.Errorf("store positions: %w", err)
 	}
 	return w.opts.Fault("written")
+}
+
+func (w *write) appendRows() error {
+	return appendTo(w.writer, "", "events_raw", len(w.rows), func(i int, buf []driver.Value) []driver.Value { return w.rows[i].appendValues(buf) })
 }
 
 // mark writes the positions of rows to a table that statements can join with, and returns the range

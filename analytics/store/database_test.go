@@ -9,7 +9,7 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// A statement can fail in one of DuckDB's threads, or in our own while it waits for them.
+// A statement can fail in any of DuckDB's threads.
 func TestFailedStatementsKeepTheirErrors(t *testing.T) {
 	s := open(t, Options{Threads: 4})
 	for range 50 {
