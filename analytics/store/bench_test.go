@@ -69,7 +69,7 @@ func BenchmarkIngest(b *testing.B) {
 		rows += len(messages) * 256
 		start = time.Now()
 		for i := 0; i < len(messages); i += perWrite {
-			w := &write{Store: s, offsets: map[stream]uint64{}}
+			w := &write{store: s, offsets: map[stream]uint64{}}
 			for j := range messages[i : i+perWrite] {
 				messages[i+j].Incarnation[0] = 2
 			}

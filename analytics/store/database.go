@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"net/url"
@@ -22,19 +21,18 @@ func (s *Store) connect(ctx context.Context, path string) (*sql.DB, error) {
 		return nil, err
 	}
 	db := sql.OpenDB(connector)
-	for _, stmt := range []string{
+	err = run(ctx, db,
 		// Without GLOBAL, a setting only applies to one connection of the pool.
 		"SET GLOBAL parquet_metadata_cache = true", // files never change
 		// Otherwise, now() and current_date would use the machine's time zone, but columns with
 		// times are in UTC.
 		"SET GLOBAL TimeZone = 'UTC'",
-		"SET allowed_directories = [" + literal(s.ExportDir()) + ", " + literal(s.ArchiveDir()) + "]",
+		"SET allowed_directories = ["+literal(s.ExportDir())+", "+literal(s.ArchiveDir())+"]",
 		"SET enable_external_access = false",
 		"SET lock_configuration = true",
-	} {
-		if _, err := db.ExecContext(ctx, stmt); err != nil {
-			return nil, errors.Join(fmt.Errorf("configure database: %w", err), runUnlessLost(db.Close))
-		}
+	)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("configure database: %w", err), runUnlessLost(db.Close))
 	}
 	return db, nil
 }
@@ -72,6 +70,16 @@ type database interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
+// run runs statements until one fails.
+func run(ctx context.Context, db database, statements ...string) error {
+	for _, stmt := range statements {
+		if _, err := db.ExecContext(ctx, stmt); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // each runs a query and calls f for each row.
 func each(ctx context.Context, db database, query string, f func(*sql.Rows) error, args ...any) error {
 	rows, err := db.QueryContext(ctx, query, args...)
@@ -98,60 +106,6 @@ func column[T any](ctx context.Context, db database, query string) (list []T, er
 	return list, err
 }
 
-// appendTo adds n rows to a table.
-func appendTo(conn *sql.Conn, catalog, table string, n int, values func(i int, buf []driver.Value) []driver.Value) error {
-	if n == 0 {
-		return nil
-	}
-	return conn.Raw(func(conn any) error {
-		appender, err := duckdb.NewAppender(conn.(driver.Conn), catalog, "", table)
-		if err != nil {
-			return fmt.Errorf("append to %s: %w", table, err)
-		}
-		var buf []driver.Value
-		for i := range n {
-			buf = values(i, buf[:0])
-			if err = appender.AppendRow(buf...); err != nil {
-				break
-			}
-		}
-		if err = errors.Join(err, appender.Close()); err != nil {
-			return fmt.Errorf("append to %s: %w", table, err)
-		}
-		return nil
-	})
-}
-
-// transact runs f in a transaction of the writer. It sets dirty, because memory may differ from
-// the database after an error or a panic. After a success, the caller updates memory and resets
-// dirty. The caller holds mu.
-func (s *Store) transact(ctx context.Context, f func(tx *sql.Tx) error) (err error) {
-	s.dirty = true
-	defer func() {
-		if isFatal(err) {
-			s.closeWriter()
-		}
-	}()
-	tx, err := s.writer.BeginTx(ctx, nil)
-	if err != nil {
-		return fmt.Errorf("begin: %w", err)
-	}
-	done := false
-	defer func() {
-		if !done {
-			_ = tx.Rollback() // the first error is more useful
-		}
-	}()
-	if err := f(tx); err != nil {
-		return err
-	}
-	done = true
-	if err := runUnlessLost(tx.Commit); err != nil {
-		return fmt.Errorf("commit: %w", err)
-	}
-	return nil
-}
-
 // begin begins a transaction on a new connection. It sees the rows of this moment, because the
 // caller holds mu.
 func begin(ctx context.Context, db *sql.DB, statement string) (*sql.Conn, error) {
@@ -159,10 +113,8 @@ func begin(ctx context.Context, db *sql.DB, statement string) (*sql.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	for _, stmt := range []string{statement, "SELECT count(*) FROM archive_files"} { // the first read fixes the moment
-		if err := run(ctx, conn, stmt); err != nil {
-			return nil, errors.Join(err, conn.Close())
-		}
+	if err := run(ctx, conn, statement, "SELECT count(*) FROM archive_files"); err != nil { // the first read fixes the moment
+		return nil, errors.Join(err, conn.Close())
 	}
 	return conn, nil
 }
@@ -200,23 +152,6 @@ func (s *Store) Heavy(ctx context.Context, statement func() error) error {
 	}
 	defer s.heavy.Unlock()
 	return statement()
-}
-
-// semaphore limits how many do something at once. With one place, it is a mutex.
-type semaphore chan struct{}
-
-func (s semaphore) Lock() { s <- struct{}{} }
-
-func (s semaphore) Unlock() { <-s }
-
-// LockContext is Lock until ctx ends.
-func (s semaphore) LockContext(ctx context.Context) error {
-	select {
-	case s <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // isFatal reports whether an error leaves the instance unusable.

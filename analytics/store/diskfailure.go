@@ -4,8 +4,6 @@ package store
 import "C"
 
 import (
-	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"sync"
@@ -38,30 +36,4 @@ func diskRefused(why *C.char) {
 		close(lost)
 	}
 	select {}
-}
-
-// lostErr returns the reason why the database is lost, or nil.
-func lostErr() error {
-	if why := lostWhy.Load(); why != nil {
-		return *why
-	}
-	return nil
-}
-
-func run(ctx context.Context, conn *sql.Conn, statement string) error {
-	_, err := conn.ExecContext(ctx, statement)
-	return err
-}
-
-// runUnlessLost runs a function that writes DuckDB's log or waits for a writer. If the database is
-// lost in the meantime, it returns that error, and f may never return.
-func runUnlessLost(f func() error) error {
-	done := make(chan error, 1)
-	go func() { done <- f() }()
-	select {
-	case err := <-done:
-		return err
-	case <-lost:
-		return lostErr()
-	}
 }

@@ -168,8 +168,7 @@ func (s *Store) maintain(ctx context.Context) {
 // caller holds mu.
 func (s *Store) checkpoint(ctx context.Context) {
 	size := fileSize(s.Path() + ".wal")
-	full := size >= checkpointLimit || s.logged >= checkpointRows
-	if s.closed || s.writer == nil || size < checkpointQuiet || !full && time.Since(s.written) < quietTime {
+	if s.closed || s.writer == nil || size < checkpointQuiet || !s.logIsFull() && time.Since(s.written) < quietTime {
 		return
 	}
 	start := time.Now()

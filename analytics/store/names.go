@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -202,10 +203,7 @@ func (s *Store) rename(ctx context.Context, next subjects, names *report.Names) 
 }
 
 func (s *Store) appendNames(list subjects) error {
-	keys := make([]report.Subject, 0, len(list))
-	for was := range list {
-		keys = append(keys, was)
-	}
+	keys := slices.Collect(maps.Keys(list))
 	return appendTo(s.writer, "", "names", len(keys), func(i int, buf []driver.Value) []driver.Value {
 		was, is := keys[i], list[keys[i]]
 		return append(buf, text(was.Owner), text(was.PackageID), text(was.Package), text(was.PixelID), text(was.Pixel),
@@ -216,14 +214,11 @@ func (s *Store) appendNames(list subjects) error {
 // name stores combinations of owner, package and pixel that are new in the rows of this write.
 func (w *write) name() error {
 	fresh := subjects{}
-	view := w.identities.present()
+	view := w.store.identities.present()
 	deleted := sync.OnceValue(view.IDs)
 	for _, r := range w.rows {
-		was := report.Subject{Owner: r.Owner, PackageID: r.PackageID, Package: r.Package, PixelID: r.PixelID, Pixel: r.Pixel}
-		if _, known := w.subjects[was]; known {
-			continue
-		}
-		if _, known := fresh[was]; known {
+		was := r.subject()
+		if _, listed := fresh[was]; listed || !w.hasNewSubject(r) {
 			continue
 		}
 		for _, t := range []*string{&was.Owner, &was.PackageID, &was.Package, &was.PixelID, &was.Pixel} {
@@ -231,23 +226,17 @@ func (w *write) name() error {
 		}
 		fresh[was] = currentSubject(view, deleted, was, was)
 	}
-	if len(fresh) == 0 {
-		return nil
-	}
-	if err := w.appendNames(fresh); err != nil {
-		return err
-	}
 	w.named = fresh
-	return nil
+	return w.store.appendNames(fresh)
 }
 
 // settleNames adds the new combinations to memory. They may have old names, from a node whose
 // catalog is behind.
 func (w *write) settleNames() {
 	for was, is := range w.named {
-		w.subjects[was] = is
+		w.store.subjects[was] = is
 		if was != is {
-			w.identities.updateAll()
+			w.store.identities.updateAll()
 		}
 	}
 }

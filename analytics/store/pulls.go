@@ -1,16 +1,16 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
-	"database/sql/driver"
-	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 	"unique"
 
-	"github.com/duckdb/duckdb-go/v2"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // A pull is one or more GET requests for manifests of one version of an image by one source. The
@@ -20,12 +20,45 @@ import (
 // of arrival has no influence.
 //
 // The recent rows of each image and source are in memory. For rows that come later than that,
-// the others are read from the database (see countFromDatabase).
+// the others are read from the database (see pulls_late.go).
 const pullWindow = int64(60 * time.Second / time.Microsecond)
 
 // maxPulls limits the number of rows in memory, of about 100 bytes each. If there are more, memory
 // covers a shorter time.
 const maxPulls = 500_000
+
+// order is the position of a row among all: by time, then by its position in the streams. The
+// order is total, because an incarnation belongs to a single stream.
+type order struct {
+	time        int64 // microseconds since 1970
+	node        string
+	incarnation [16]byte
+	sequence    uint64
+	position    int32
+}
+
+func (o order) compare(p order) int {
+	if c := cmp.Compare(o.time, p.time); c != 0 {
+		return c
+	}
+	return o.compareInStreams(p)
+}
+
+// compareInStreams compares the positions without the time.
+func (o order) compareInStreams(p order) int {
+	if c := strings.Compare(o.node, p.node); c != 0 {
+		return c
+	}
+	for i := range o.incarnation {
+		if c := cmp.Compare(o.incarnation[i], p.incarnation[i]); c != 0 {
+			return c
+		}
+	}
+	if c := cmp.Compare(o.sequence, p.sequence); c != 0 {
+		return c
+	}
+	return cmp.Compare(o.position, p.position)
+}
 
 // pullKey is an image and a source.
 type pullKey struct {
@@ -34,6 +67,15 @@ type pullKey struct {
 }
 
 func newPullKey(image string, source [16]byte) pullKey { return pullKey{asStored(image), source} }
+
+// pull returns the image and source of a pull. ok is false if the row isn't part of a pull.
+func (r *Row) pull() (key pullKey, ok bool) {
+	e := r.Event
+	if e.Type != event.ManifestFetch || !e.Countable || e.PackageID == "" || e.SourceID == [16]byte{} {
+		return pullKey{}, false
+	}
+	return newPullKey(e.PackageID, e.SourceID), true
+}
 
 // asStored returns a text as the database stores it. Otherwise, rows of the same image could have
 // different keys.
@@ -74,7 +116,7 @@ func newRecentPulls(floor int64) *recentPulls {
 
 // add adds new rows of one key, in any order, and sets their Counted. It returns the stored rows
 // whose counted has changed.
-func (m *recentPulls) add(key pullKey, rows []*Row) (changed []pull) {
+func (m *recentPulls) add(key pullKey, rows []*Row) (changed []storedRow) {
 	before := m.chains[key]
 	merged, first, last := merge(before, rows)
 	changed, _ = recount(merged, first, merged[last].time)
@@ -120,7 +162,7 @@ func merge(c chain, rows []*Row) (merged chain, first, last int) {
 // row that was added or removed. When nothing has changed for a whole window after that, later
 // decisions are still correct, and recount stops. It returns the stored rows that have changed, and
 // whether it stopped before the end.
-func recount(c chain, first int, until int64) (changed []pull, met bool) {
+func recount(c chain, first int, until int64) (changed []storedRow, met bool) {
 	if first == len(c) {
 		return nil, false
 	}
@@ -152,7 +194,7 @@ func recount(c chain, first int, until int64) (changed []pull, met bool) {
 		if p.counted != counts {
 			p.counted, until = counts, max(until, p.time)
 			if p.stored {
-				changed = append(changed, *p)
+				changed = append(changed, storedRow{p.order, counts})
 			}
 		}
 		if p.row != nil {
@@ -235,8 +277,8 @@ func (w *write) countPulls(ctx context.Context, tx *sql.Tx, touched map[pullKey]
 		first := slices.MinFunc(rows, func(a, b *Row) int { return a.order.compare(b.order) })
 		sp := touched[key]
 		if sp == nil {
-			if first.order.time >= w.pulls.floor {
-				w.changed = append(w.changed, w.pulls.add(key, rows)...)
+			if first.order.time >= w.store.pulls.floor {
+				w.changed = append(w.changed, w.store.pulls.add(key, rows)...)
 				continue
 			}
 			sp = &span{first.order.time, first.order.time, nil}
@@ -250,143 +292,6 @@ func (w *write) countPulls(ctx context.Context, tx *sql.Tx, touched map[pullKey]
 	if len(touched) == 0 {
 		return nil
 	}
-	w.metrics.refolded.Add(float64(len(touched)))
+	w.store.metrics.refolded.Add(float64(len(touched)))
 	return w.countFromDatabase(ctx, tx, touched)
-}
-
-// lookbacks lists how long after a change stored rows are read. If the decisions for a chain still
-// differ from the old ones at the end of one range, the next range is read. The first is enough for
-// most chains, and a program can make thousands of pulls per minute.
-var lookbacks = []time.Duration{2 * time.Minute, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 20_000 * 24 * time.Hour}
-
-// countFromDatabase decides chains with rows from the database.
-func (w *write) countFromDatabase(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span) error {
-	for _, ahead := range lookbacks {
-		end := func(sp *span) int64 { return min(sp.hi+ahead.Microseconds(), maxTime) }
-		chains, err := w.load(ctx, tx, spans, end)
-		if err != nil {
-			return err
-		}
-		further := map[pullKey]*span{}
-		for key, sp := range spans {
-			c := chains[key]
-			if len(sp.rows) > 0 {
-				c, _, _ = merge(c, sp.rows)
-			}
-			first := len(c)
-			if i := slices.IndexFunc(c, func(p pull) bool { return p.time >= sp.lo }); i >= 0 {
-				first = i
-			}
-			changed, met := recount(c, first, sp.hi)
-			// After a gap longer than the window, nothing changes.
-			alone := len(c) == 0 || end(sp)-c[len(c)-1].time > pullWindow || end(sp) == maxTime
-			if !met && !alone {
-				further[key] = sp
-				continue
-			}
-			w.changed = append(w.changed, changed...)
-			w.pulls.splice(key, c, sp.lo-pullWindow, end(sp))
-		}
-		if len(further) == 0 {
-			return nil
-		}
-		spans = further
-	}
-	return fmt.Errorf("%d chains without an end", len(spans)) // times end with maxTime
-}
-
-// load reads the stored rows of chains, beginning one window before the change.
-func (w *write) load(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span, end func(*span) int64) (map[pullKey]chain, error) {
-	const create = `CREATE OR REPLACE TEMP TABLE wanted_pulls (package_id VARCHAR, origin_id UUID, lo TIMESTAMP, hi TIMESTAMP)`
-	if _, err := tx.ExecContext(ctx, create); err != nil {
-		return nil, err
-	}
-	keys := make([]pullKey, 0, len(spans))
-	lo, hi := maxTime, minTime
-	for key, sp := range spans {
-		keys = append(keys, key)
-		lo, hi = min(lo, sp.lo-pullWindow), max(hi, end(sp))
-	}
-	err := appendTo(w.writer, "temp", "wanted_pulls", len(keys), func(i int, buf []driver.Value) []driver.Value {
-		sp := spans[keys[i]]
-		return append(buf, keys[i].image.Value(), duckdb.UUID(keys[i].source),
-			time.UnixMicro(max(sp.lo-pullWindow, minTime)).UTC(), time.UnixMicro(end(sp)).UTC())
-	})
-	if err != nil {
-		return nil, err
-	}
-	return readPulls(ctx, tx, `SELECT `+pullColumns+` FROM events_all e
-		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi
-		WHERE `+isPull+` AND e.time BETWEEN `+timestamp(lo)+` AND `+timestamp(hi)+`
-		UNION ALL SELECT `+pullColumns+` FROM fold_edges e
-		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi`, w.archive.expired)
-}
-
-const (
-	pullColumns = `e.package_id, e.origin_id, epoch_us(e.time), e.stream, e.incarnation, e.sequence, e.position, e.counted, coalesce(e.version, '')`
-	isPull      = `e.type = 'manifest-fetch' AND e.countable AND e.package_id IS NOT NULL AND e.origin_id IS NOT NULL`
-)
-
-// readPulls reads rows into sorted chains.
-func readPulls(ctx context.Context, db database, query string, expired dayRanges) (map[pullKey]chain, error) {
-	chains := map[pullKey]chain{}
-	err := each(ctx, db, query, func(rows *sql.Rows) error {
-		var image, version string
-		var source, incarnation duckdb.UUID
-		p := pull{stored: true}
-		if err := rows.Scan(&image, &source, &p.time, &p.node, &incarnation, &p.sequence, &p.position, &p.counted, &version); err != nil {
-			return err
-		}
-		p.incarnation, p.version = incarnation, unique.Make(version)
-		p.fixed = expired.contains(p.time)
-		key := newPullKey(image, source)
-		chains[key] = append(chains[key], p)
-		return nil
-	})
-	for _, c := range chains {
-		slices.SortFunc(c, func(a, b pull) int { return a.order.compare(b.order) })
-	}
-	return chains, err
-}
-
-// splice replaces the rows of a chain between two times, inclusive, with those from the database.
-func (m *recentPulls) splice(key pullKey, c chain, lo, hi int64) {
-	before := m.chains[key]
-	var joined chain
-	for _, p := range before {
-		if p.time < lo {
-			joined = append(joined, p)
-		}
-	}
-	joined = append(joined, c...)
-	for _, p := range before {
-		if p.time > hi {
-			joined = append(joined, p)
-		}
-	}
-	m.set(key, before, trim(joined, m.floor))
-}
-
-// loadRecentPulls reads recent rows from the database into memory.
-func (s *Store) loadRecentPulls(ctx context.Context) (*recentPulls, error) {
-	var any bool
-	if err := s.writer.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM events_raw) OR EXISTS (SELECT 1 FROM archive_files) OR EXISTS (SELECT 1 FROM fold_edges)`).Scan(&any); err != nil {
-		return nil, fmt.Errorf("read pulls: %w", err)
-	}
-	if !any {
-		return newRecentPulls(beginning), nil
-	}
-	now := time.Now()
-	m := newRecentPulls(now.Add(-s.opts.Horizon).UnixMicro())
-	recent := ` AND e.time >= ` + timestamp(m.floor-pullWindow)
-	chains, err := readPulls(ctx, s.writer, `SELECT `+pullColumns+` FROM events_all e WHERE `+isPull+recent+`
-		UNION ALL SELECT `+pullColumns+` FROM fold_edges e WHERE true`+recent, s.archive.Load().expired)
-	if err != nil {
-		return nil, fmt.Errorf("read pulls: %w", err)
-	}
-	for key, c := range chains {
-		m.set(key, nil, trim(c, m.floor))
-	}
-	m.shrink(now, s.opts.Horizon)
-	return m, nil
 }

@@ -1,20 +1,11 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"fmt"
-	"math"
-	"strings"
-	"time"
-	"unicode/utf8"
-
-	"github.com/duckdb/duckdb-go/v2"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/routing/event"
 )
 
 // schemaVersion is the version of the schema below. To change the schema, increase it and add a
@@ -101,10 +92,7 @@ func migrate(ctx context.Context, db *sql.DB) error {
 	if err != nil {
 		return fmt.Errorf("migrate from %d: %w", version, err)
 	}
-	_, err = tx.ExecContext(ctx, statements)
-	if err == nil {
-		_, err = tx.ExecContext(ctx, `INSERT INTO schema_migrations VALUES (?, now()::TIMESTAMP)`, schemaVersion)
-	}
+	err = run(ctx, tx, statements, fmt.Sprintf(`INSERT INTO schema_migrations VALUES (%d, now()::TIMESTAMP)`, schemaVersion))
 	if err == nil {
 		err = tx.Commit()
 	} else {
@@ -114,146 +102,4 @@ func migrate(ctx context.Context, db *sql.DB) error {
 		return fmt.Errorf("migrate from %d: %w", version, err)
 	}
 	return nil
-}
-
-// Message is one message of a stream.
-type Message struct {
-	Node        string // ID of the node that owns the stream
-	Incarnation [16]byte
-	Sequence    uint64
-	Events      []*event.Event
-
-	// Unreadable is a payload that can't be decoded, which is saved for later, and Reason is the
-	// error.
-	Unreadable []byte
-	Reason     string
-}
-
-// Row is a stored event.
-type Row struct {
-	*event.Event
-	Counted bool // a later row may change it
-
-	order order
-}
-
-// Stream is the node whose stream the row came from.
-func (r *Row) Stream() string { return r.order.node }
-
-// order is the position of a row among all: by time, then by its position in the streams. The
-// order is total, because an incarnation belongs to a single stream.
-type order struct {
-	time        int64 // microseconds since 1970
-	node        string
-	incarnation [16]byte
-	sequence    uint64
-	position    int32
-}
-
-func (o order) compare(p order) int {
-	if c := cmp.Compare(o.time, p.time); c != 0 {
-		return c
-	}
-	return o.place(p)
-}
-
-// place compares the positions without the time.
-func (o order) place(p order) int {
-	if c := strings.Compare(o.node, p.node); c != 0 {
-		return c
-	}
-	for i := range o.incarnation {
-		if c := cmp.Compare(o.incarnation[i], p.incarnation[i]); c != 0 {
-			return c
-		}
-	}
-	if c := cmp.Compare(o.sequence, p.sequence); c != 0 {
-		return c
-	}
-	return cmp.Compare(o.position, p.position)
-}
-
-// The earliest and latest times that can be stored.
-var (
-	minTime = time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
-	maxTime = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC).UnixMicro()
-)
-
-func micros(t time.Time) int64 { return min(max(t.UnixMicro(), minTime), maxTime) }
-
-// clean returns valid UTF-8 without NUL, which some tools can't read.
-func clean(s string) string {
-	if !utf8.ValidString(s) {
-		s = strings.ToValidUTF8(s, "\uFFFD")
-	}
-	if strings.IndexByte(s, 0) >= 0 {
-		s = strings.ReplaceAll(s, "\x00", "\uFFFD")
-	}
-	return s
-}
-
-// text returns the value of a column for a string: NULL if it is empty.
-func text(s string) driver.Value { return orNull(clean(s)) }
-
-// packed returns a pseudonym as it is stored. To DuckDB, a UUID is a number: if the first half is
-// zero instead of the second, it takes 8 bytes.
-func packed(id [16]byte) [16]byte {
-	if [8]byte(id[8:]) == [8]byte{} {
-		copy(id[8:], id[:8])
-		clear(id[:8])
-	}
-	return id
-}
-
-// appendValues appends the columns of events_raw, in their order.
-func (r *Row) appendValues(values []driver.Value) []driver.Value {
-	e := r.Event
-	var latitude, longitude driver.Value
-	if (e.Latitude != 0 || e.Longitude != 0) && math.Abs(e.Latitude) <= 90 && math.Abs(e.Longitude) <= 180 {
-		latitude, longitude = e.Latitude, e.Longitude
-	}
-	return append(values,
-		orNull(duckdb.UUID(e.ID)), time.UnixMicro(r.order.time).UTC(), text(e.Type), text(e.Owner),
-		text(e.PackageID), text(e.Package), text(e.PackageType), text(e.PixelID), text(e.Pixel),
-		text(e.Domain), text(e.Path), text(e.Reference), text(e.Version), text(e.Digest),
-		text(e.Platform), text(e.Arch), text(e.Client), text(e.ClientVersion),
-		text(e.UserAgent), text(e.Referer), text(e.Page), variables(e.Variables),
-		orNull(duckdb.UUID(e.SourceID)), orNull(duckdb.UUID(e.EndpointID)),
-		text(e.Country), text(e.State), text(e.City), latitude, longitude,
-		text(e.NetworkType), orNull(e.ASN), text(e.Company), text(e.CompanyDomain), text(e.Confidence),
-		e.Bot, r.Counted, orNull(int32(e.Status)), text(e.Node), text(e.Region),
-		text(e.UniqueID), text(e.OriginHost), text(e.ClientClass),
-		e.Countable,
-		text(r.order.node), duckdb.UUID(r.order.incarnation), r.order.sequence, r.order.position,
-		text(e.NetworkOwner), text(e.Sender), text(e.Uncounted))
-}
-
-// variables returns the value of the column variables. Of a repeated name, the last value is kept.
-func variables(list []event.Variable) driver.Value {
-	if len(list) == 0 {
-		return nil
-	}
-	var m duckdb.OrderedMap
-	for _, v := range list {
-		m.Set(clean(v.Name), clean(v.Value))
-	}
-	return m
-}
-
-// orNull returns the value of a column: NULL for the zero value.
-func orNull[T comparable](value T) driver.Value {
-	var zero T
-	if value == zero {
-		return nil
-	}
-	return value
-}
-
-// pull returns the image and source of a pull. ok is false if the row isn't part of a pull.
-func (r *Row) pull() (key pullKey, ok bool) {
-	e := r.Event
-	if e.Type != event.ManifestFetch || !e.Countable || e.PackageID == "" || e.SourceID == [16]byte{} {
-		return pullKey{}, false
-	}
-	return newPullKey(e.PackageID, e.SourceID), true
 }

@@ -63,49 +63,41 @@ func (s *Store) Snapshot(ctx context.Context) (path string, c Contents, err erro
 	if _, err := conn.ExecContext(ctx, "ATTACH "+literal(path)+" AS "+name); err != nil {
 		return "", c, err
 	}
-	attached := true
-	detach := func() error {
-		if !attached {
-			return nil
-		}
-		attached = false
-		_, err := conn.ExecContext(context.WithoutCancel(ctx), "DETACH "+name)
-		return err
+	if c, err = s.copyTo(ctx, conn, name); err == nil {
+		err = run(ctx, conn, "CHECKPOINT "+name)
 	}
-	defer func() { err = errors.Join(err, detach()) }()
-	if _, err := conn.ExecContext(ctx, "BEGIN"); err != nil {
-		return "", c, err
-	}
-	err = func() error {
-		// The first statement determines which rows the transaction sees.
-		if _, err := conn.ExecContext(ctx, "SELECT count(*) FROM archive_files"); err != nil {
-			return err
-		}
-		if s.Partial() {
-			return ErrMissing
-		}
-		if c, err = contents(ctx, conn, "events_all"); err != nil {
-			return err
-		}
-		if err := copyTables(ctx, conn, name); err != nil {
-			return err
-		}
-		return unarchive(ctx, conn, name)
-	}()
-	end := "COMMIT"
-	if err != nil {
-		end = "ROLLBACK"
-	}
-	if _, eerr := conn.ExecContext(context.WithoutCancel(ctx), end); eerr != nil {
-		err = errors.Join(err, eerr)
-	}
-	if err == nil {
-		_, err = conn.ExecContext(ctx, "CHECKPOINT "+name)
-	}
-	if err = errors.Join(err, detach()); err != nil {
+	if err = errors.Join(err, run(context.WithoutCancel(ctx), conn, "DETACH "+name)); err != nil {
 		return "", c, err
 	}
 	return path, c, nil
+}
+
+// copyTo fills an attached database in one transaction.
+func (s *Store) copyTo(ctx context.Context, conn *sql.Conn, name string) (c Contents, err error) {
+	if err := run(ctx, conn, "BEGIN"); err != nil {
+		return c, err
+	}
+	defer func() {
+		end := "COMMIT"
+		if err != nil {
+			end = "ROLLBACK"
+		}
+		err = errors.Join(err, run(context.WithoutCancel(ctx), conn, end))
+	}()
+	// The first statement determines which rows the transaction sees.
+	if err := run(ctx, conn, "SELECT count(*) FROM archive_files"); err != nil {
+		return c, err
+	}
+	if s.Partial() {
+		return c, ErrMissing
+	}
+	if c, err = contents(ctx, conn, "events_all"); err != nil {
+		return c, err
+	}
+	if err := copyTables(ctx, conn, name); err != nil {
+		return c, err
+	}
+	return c, unarchive(ctx, conn, name)
 }
 
 // empty creates a database of this version without rows. COPY FROM DATABASE would create the
@@ -122,16 +114,10 @@ func (s *Store) empty(ctx context.Context, path string) (err error) {
 // unarchive adds the rows of files to the table of the copy, which is then complete without files.
 // The other node moves them to its own files.
 func unarchive(ctx context.Context, conn *sql.Conn, to string) error {
-	for _, stmt := range []string{
-		"INSERT INTO " + to + ".events_raw BY NAME SELECT * EXCLUDE (file, row) FROM events_archived",
-		"DELETE FROM " + to + ".archive_files",
-		"DELETE FROM " + to + ".archive_gone",
-	} {
-		if _, err := conn.ExecContext(ctx, stmt); err != nil {
-			return err
-		}
-	}
-	return nil
+	return run(ctx, conn,
+		"INSERT INTO "+to+".events_raw BY NAME SELECT * EXCLUDE (file, row) FROM events_archived",
+		"DELETE FROM "+to+".archive_files",
+		"DELETE FROM "+to+".archive_gone")
 }
 
 // copyTables fills the tables of an attached database of the same version.
@@ -142,10 +128,7 @@ func copyTables(ctx context.Context, conn *sql.Conn, to string) error {
 	}
 	for _, table := range tables {
 		target := to + ".main." + table
-		if _, err := conn.ExecContext(ctx, "DELETE FROM "+target); err != nil {
-			return err
-		}
-		if _, err := conn.ExecContext(ctx, "INSERT INTO "+target+" SELECT * FROM main."+table); err != nil {
+		if err := run(ctx, conn, "DELETE FROM "+target, "INSERT INTO "+target+" SELECT * FROM main."+table); err != nil {
 			return fmt.Errorf("copy table %s: %w", table, err)
 		}
 	}
@@ -178,7 +161,7 @@ func (s *Store) Receive(r io.Reader) (path string, err error) {
 }
 
 // Verify opens a received copy, upgrades it, and compares it with the expected contents.
-func (s *Store) Verify(ctx context.Context, path string, want Contents) (err error) {
+func (s *Store) Verify(ctx context.Context, path string, expected Contents) (err error) {
 	db, err := s.connect(ctx, path)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
@@ -192,8 +175,8 @@ func (s *Store) Verify(ctx context.Context, path string, want Contents) (err err
 	if err = errors.Join(err, conn.Close()); err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
-	if got != want {
-		return fmt.Errorf("%w: %d rows of hash %s, not %d of %s", ErrSnapshot, got.Rows, got.Hash, want.Rows, want.Hash)
+	if got != expected {
+		return fmt.Errorf("%w: %d rows of hash %s, not %d of %s", ErrSnapshot, got.Rows, got.Hash, expected.Rows, expected.Hash)
 	}
 	if err := migrate(ctx, db); err != nil {
 		return err
@@ -282,7 +265,7 @@ func removeAll(path string) error {
 	return errors.Join(os.RemoveAll(path), os.RemoveAll(path+".wal"))
 }
 
-// rowHash is an expression for a hash of all values of a row and its source. DuckDB's hash is the
+// rowHash is an expression for a hash of all values of a row and its position. DuckDB's hash is the
 // same on all machines with the same version. The columns are those of version 7 of the schema, so
 // that copies from nodes of that version can be verified.
 var rowHash = "hash(" + strings.Join(slices.DeleteFunc(slices.Clone(rowColumns), func(c string) bool { return slices.Contains(addedColumns, c) }), ", ") + ")"

@@ -8,6 +8,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -21,6 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/duckdb/duckdb-go/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/clock"
@@ -95,7 +97,7 @@ type Store struct {
 	names      atomic.Pointer[report.Names] // nil before the first opening
 	identities identities
 
-	heavy semaphore // one place for each 100 MB of MemoryLimit; see Heavy. Never taken with mu held
+	heavy semaphore // one slot for each 100 MB of MemoryLimit; see Heavy. Never taken with mu held
 
 	mu            semaphore // one writer; guards the fields below. See background for work that holds a connection and needs it
 	writer        *sql.Conn
@@ -129,30 +131,14 @@ type stream struct {
 // unavailable, and [Store.Serve] and each write try again. If another process uses the directory,
 // or the database has a newer version, Open returns an error.
 func Open(o Options) (*Store, error) {
-	if o.MemoryLimit == 0 {
-		o.MemoryLimit = 1 << 30
-	}
-	if o.Threads == 0 {
-		o.Threads = max(1, min(runtime.GOMAXPROCS(0), int(o.MemoryLimit/100_000_000)))
-	}
-	if o.ArchiveAfter == 0 {
-		o.ArchiveAfter = 2
-	}
-	if o.ArchiveRows == 0 {
-		o.ArchiveRows = min(1_000_000, o.MemoryLimit/2000)
-	}
-	if o.RollRows == 0 {
-		o.RollRows = min(1_000_000, o.MemoryLimit/2000)
-	}
-	if o.MinFree == 0 {
-		o.MinFree = 256 << 20
-	}
-	if o.Horizon == 0 {
-		o.Horizon = 10 * time.Minute
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.MemoryLimit = cmp.Or(o.MemoryLimit, 1<<30)
+	o.Threads = cmp.Or(o.Threads, max(1, min(runtime.GOMAXPROCS(0), int(o.MemoryLimit/100_000_000))))
+	o.ArchiveAfter = cmp.Or(o.ArchiveAfter, 2)
+	o.ArchiveRows = cmp.Or(o.ArchiveRows, min(1_000_000, o.MemoryLimit/2000))
+	o.RollRows = cmp.Or(o.RollRows, min(1_000_000, o.MemoryLimit/2000))
+	o.MinFree = cmp.Or(o.MinFree, 256<<20)
+	o.Horizon = cmp.Or(o.Horizon, 10*time.Minute)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Clock == nil {
 		o.Clock = clock.Open(clock.Options{Logger: o.Logger}).Time
 	}
@@ -187,8 +173,11 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
+// DatabaseFile is the name of the database in [Options.Dir].
+const DatabaseFile = "events.duckdb"
+
 // Path returns the path of the database file.
-func (s *Store) Path() string { return filepath.Join(s.opts.Dir, "events.duckdb") }
+func (s *Store) Path() string { return filepath.Join(s.opts.Dir, DatabaseFile) }
 
 func (s *Store) spillDir() string { return filepath.Join(s.opts.Dir, "spill") }
 
@@ -361,4 +350,70 @@ func emptyDir(dir string) error {
 		}
 	}
 	return nil
+}
+
+// closeWriter drops the writer's connection. The next write reopens the database.
+func (s *Store) closeWriter() {
+	if s.writer != nil {
+		_ = runUnlessLost(s.writer.Close) // the database is unusable anyway
+		s.writer = nil
+	}
+}
+
+// reload refreshes the data in memory from the database.
+func (s *Store) reload(ctx context.Context) error {
+	s.offsets = map[stream]uint64{}
+	err := each(ctx, s.writer, `SELECT node, incarnation, sequence FROM offsets`, func(rows *sql.Rows) error {
+		var node string
+		var incarnation duckdb.UUID
+		var sequence uint64
+		err := rows.Scan(&node, &incarnation, &sequence)
+		s.offsets[stream{node, incarnation}] = sequence
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("read positions: %w", err)
+	}
+	s.epoch++
+	files, err := readArchive(ctx, s.writer)
+	if err != nil {
+		return fmt.Errorf("read archive: %w", err)
+	}
+	s.inspect(files)
+	s.archive.Store(files)
+	if err := s.makeViews(ctx, s.writer, files); err != nil {
+		return err
+	}
+	if err := s.readNames(ctx); err != nil {
+		return err
+	}
+	if n, err := column[int64](ctx, s.writer, `SELECT 1 FROM duckdb_tables() WHERE database_name = current_database() AND table_name = 'unique_ids'`); err != nil {
+		return fmt.Errorf("read tables: %w", err)
+	} else if len(n) == 0 {
+		if _, err := s.writer.ExecContext(ctx, uniqueTable); err != nil {
+			return fmt.Errorf("list unique ids: %w", err)
+		}
+	}
+	if s.days, err = readDays(ctx, s.writer); err != nil {
+		return fmt.Errorf("read rollups: %w", err)
+	}
+	s.pulls, err = s.loadRecentPulls(ctx)
+	return err
+}
+
+// Offsets returns the last stored sequence of each incarnation of a node's
+// stream.
+func (s *Store) Offsets(ctx context.Context, node string) (map[[16]byte]uint64, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.ensureOpen(ctx); err != nil {
+		return nil, err
+	}
+	offsets := map[[16]byte]uint64{}
+	for key, sequence := range s.offsets {
+		if key.node == node {
+			offsets[key.incarnation] = sequence
+		}
+	}
+	return offsets, nil
 }

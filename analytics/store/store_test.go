@@ -496,10 +496,10 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 	}
 	expect := func(id string, days ...int) {
 		t.Helper()
-		w := &write{Store: s, archive: s.archive.Load()}
+		w := &write{store: s, archive: s.archive.Load()}
 		var got dayRanges
 		err := s.transact(t.Context(), func(tx *sql.Tx) (err error) {
-			got, err = w.noteUniques(t.Context(), tx, map[uniqueKey]*Row{{}: {Event: &event.Event{UniqueID: id}, order: order{time: now.UnixMicro()}}})
+			got, err = w.listUniques(t.Context(), tx, map[uniqueKey]*Row{{}: {Event: &event.Event{UniqueID: id}, order: order{time: now.UnixMicro()}}})
 			return err
 		})
 		s.dirty = false

@@ -35,17 +35,16 @@ func (r *Row) unique() uniqueKey {
 }
 
 // isLater reports whether the ID and position of one event are after those of another.
-func isLater(id [16]byte, place order, otherID [16]byte, other order) bool {
+func isLater(id [16]byte, position order, otherID [16]byte, other order) bool {
 	if c := bytes.Compare(id[:], otherID[:]); c != 0 {
 		return c > 0
 	}
-	return place.place(other) > 0
+	return position.compareInStreams(other) > 0
 }
 
-// replace keeps only the last of the new and stored rows with each unique ID. It returns the chains
-// of pulls from which rows were removed.
-func (w *write) replace(ctx context.Context, tx *sql.Tx) (touched map[pullKey]*span, err error) {
-	touched = map[pullKey]*span{}
+// replace keeps only the last of the new and stored rows with each unique ID. It adds the chains of
+// pulls from which rows were removed to touched.
+func (w *write) replace(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
 	winners := map[uniqueKey]*Row{}
 	for _, r := range w.rows {
 		if r.UniqueID == "" {
@@ -56,37 +55,29 @@ func (w *write) replace(ctx context.Context, tx *sql.Tx) (touched map[pullKey]*s
 			winners[key] = r
 		}
 	}
-	if len(winners) == 0 {
-		return touched, nil
-	}
 	gone, err := w.stored(ctx, tx, winners, touched)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	kept := make([]*Row, 0, len(w.rows))
-	for _, r := range w.rows {
-		if r.UniqueID == "" || winners[r.unique()] == r {
-			kept = append(kept, r)
-		}
-	}
-	w.result.Replaced = len(w.rows) - len(kept) + len(gone)
-	w.metrics.replaced.Add(float64(w.result.Replaced))
-	w.rows = kept
+	before := len(w.rows)
+	w.rows = slices.DeleteFunc(w.rows, func(r *Row) bool { return r.UniqueID != "" && winners[r.unique()] != r })
+	w.result.Replaced = before - len(w.rows) + len(gone)
+	w.store.metrics.replaced.Add(float64(w.result.Replaced))
 	if len(gone) == 0 {
-		return touched, nil
+		return nil
 	}
 	lo, hi, err := w.mark(ctx, tx, gone)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := w.archivedMarked(ctx, tx, lo, hi, false); err != nil {
-		return nil, err
+		return err
 	}
 	_, err = tx.ExecContext(ctx, `DELETE FROM events_raw USING marked m
 		WHERE events_raw.time = m.time AND events_raw.incarnation = m.incarnation
 		AND events_raw.sequence = m.sequence AND events_raw.position = m.position
 		AND events_raw.time BETWEEN make_timestamp(?::BIGINT) AND make_timestamp(?::BIGINT)`, lo, hi)
-	return touched, err
+	return err
 }
 
 // Reading the unique IDs of all rows would take longer with each stored event. So the table unique_ids has a short
@@ -108,9 +99,9 @@ func (r *Row) uniqueEntry() uniqueEntry {
 	return uniqueEntry{binary.LittleEndian.Uint32(sum[4:]), dayOf(r.order.time)}
 }
 
-// noteUniques adds the unique IDs of new rows to unique_ids. It returns the days that may have other rows with
+// listUniques adds the unique IDs of new rows to unique_ids. It returns the days that may have other rows with
 // these IDs.
-func (w *write) noteUniques(ctx context.Context, tx *sql.Tx, rows map[uniqueKey]*Row) (days dayRanges, err error) {
+func (w *write) listUniques(ctx context.Context, tx *sql.Tx, rows map[uniqueKey]*Row) (days dayRanges, err error) {
 	fresh := make(map[uniqueEntry]bool, len(rows))
 	hashes := make([]string, 0, len(rows))
 	for _, r := range rows {
@@ -131,7 +122,7 @@ func (w *write) noteUniques(ctx context.Context, tx *sql.Tx, rows map[uniqueKey]
 	}
 	maps.DeleteFunc(fresh, func(_ uniqueEntry, kept bool) bool { return !kept })
 	entries := slices.Collect(maps.Keys(fresh))
-	err = appendTo(w.writer, "", "unique_ids", len(entries), func(i int, buf []driver.Value) []driver.Value {
+	err = appendTo(w.store.writer, "", "unique_ids", len(entries), func(i int, buf []driver.Value) []driver.Value {
 		return append(buf, entries[i].hash, time.UnixMicro(entries[i].day*microDay).UTC())
 	})
 	return newDayRanges(list), err
@@ -162,8 +153,8 @@ func commonCondition(keys []uniqueKey) string {
 
 // stored compares new rows with those in the database. It removes new rows from winners that
 // are replaced by stored ones, and returns stored rows that are replaced by new ones.
-func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*Row, touched map[pullKey]*span) (gone []pull, err error) {
-	days, err := w.noteUniques(ctx, tx, winners)
+func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*Row, touched map[pullKey]*span) (gone []storedRow, err error) {
+	days, err := w.listUniques(ctx, tx, winners)
 	if err != nil || len(days) == 0 {
 		return nil, err
 	}
@@ -175,11 +166,8 @@ func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*R
 	if _, err := tx.ExecContext(ctx, create); err != nil {
 		return nil, err
 	}
-	keys := make([]uniqueKey, 0, len(winners))
-	for key := range winners {
-		keys = append(keys, key)
-	}
-	err = appendTo(w.writer, "temp", "wanted_unique", len(keys), func(i int, buf []driver.Value) []driver.Value {
+	keys := slices.Collect(maps.Keys(winners))
+	err = appendTo(w.store.writer, "temp", "wanted_unique", len(keys), func(i int, buf []driver.Value) []driver.Value {
 		k := keys[i]
 		return append(buf, k.owner, k.packageID, k.pixelID, k.uniqueID)
 	})
@@ -198,27 +186,27 @@ func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*R
 		var id, incarnation duckdb.UUID
 		var source *duckdb.UUID
 		var ofPull bool
-		p := pull{stored: true}
+		var at order
 		if err := rows.Scan(&key.owner, &key.packageID, &key.pixelID, &key.uniqueID, &id,
-			&p.time, &p.node, &incarnation, &p.sequence, &p.position, &source, &ofPull); err != nil {
+			&at.time, &at.node, &incarnation, &at.sequence, &at.position, &source, &ofPull); err != nil {
 			return err
 		}
-		p.incarnation = incarnation
+		at.incarnation = incarnation
 		r := winners[key]
 		if r == nil {
 			return nil
 		}
-		if !isLater(r.ID, r.order, id, p.order) {
+		if !isLater(r.ID, r.order, id, at) {
 			delete(winners, key)
 			return nil
 		}
-		gone = append(gone, p)
+		gone = append(gone, storedRow{order: at})
 		if ofPull && source != nil {
 			pk := newPullKey(key.packageID, *source)
 			if sp := touched[pk]; sp != nil {
-				sp.include(p.time)
+				sp.include(at.time)
 			} else {
-				touched[pk] = &span{p.time, p.time, nil}
+				touched[pk] = &span{at.time, at.time, nil}
 			}
 		}
 		return nil

@@ -83,12 +83,6 @@ func contractColumns() string {
 	return strings.Join(list, ", ")
 }
 
-// monthOf returns the number of months since January of the year 0 for a time in microseconds.
-func monthOf(us int64) int64 {
-	t := time.UnixMicro(us).UTC()
-	return int64(t.Year())*12 + int64(t.Month()) - 1
-}
-
 // monthBounds returns the first microsecond of a month and of the next one.
 func monthBounds(month int64) (lo, hi int64) {
 	start := time.Date(int(month/12), 1+time.Month(month%12), 1, 0, 0, 0, 0, time.UTC)
@@ -171,60 +165,8 @@ func makeReportViews(ctx context.Context, db database, names *report.Names) erro
 
 // makeViews creates the views for the current archive.
 func (s *Store) makeViews(ctx context.Context, db database, a *archive) error {
-	for _, stmt := range a.viewStatements(s.ArchiveDir()) {
-		if _, err := db.ExecContext(ctx, stmt); err != nil {
-			return fmt.Errorf("make views: %w", err)
-		}
+	if err := run(ctx, db, a.viewStatements(s.ArchiveDir())...); err != nil {
+		return fmt.Errorf("make views: %w", err)
 	}
 	return nil
-}
-
-// dayRange is days since 1970, [first, end).
-type dayRange struct{ first, end int64 }
-
-// dayRanges are sorted and don't touch.
-type dayRanges []dayRange
-
-func newDayRanges(days []int64) (list dayRanges) {
-	slices.Sort(days)
-	for _, day := range days {
-		if n := len(list); n > 0 && day <= list[n-1].end {
-			list[n-1].end = max(list[n-1].end, day+1)
-			continue
-		}
-		list = append(list, dayRange{day, day + 1})
-	}
-	return list
-}
-
-// contains reports whether a time is in one of the days.
-func (l dayRanges) contains(us int64) bool {
-	day := dayOf(us)
-	i, _ := slices.BinarySearchFunc(l, day, func(r dayRange, day int64) int {
-		if r.end <= day {
-			return -1
-		}
-		return 1
-	})
-	return i < len(l) && l[i].first <= day
-}
-
-// covers reports whether all of [lo, hi] is in days of the list.
-func (l dayRanges) covers(lo, hi int64) bool {
-	for _, r := range l {
-		if r.first*microDay <= lo && hi < r.end*microDay {
-			return true
-		}
-	}
-	return false
-}
-
-// within returns the ranges that overlap [lo, hi).
-func (l dayRanges) within(lo, hi int64) (list []dayRange) {
-	for _, r := range l {
-		if r.first*microDay < hi && lo < r.end*microDay {
-			list = append(list, r)
-		}
-	}
-	return list
 }

@@ -6,13 +6,45 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/duckdb/duckdb-go/v2"
+	"github.com/google/uuid"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
+
+// Message is one message of a stream.
+type Message struct {
+	Node        string // ID of the node that owns the stream
+	Incarnation [16]byte
+	Sequence    uint64
+	Events      []*event.Event
+
+	// Unreadable is a payload that can't be decoded, which is saved for later, and Reason is the
+	// error.
+	Unreadable []byte
+	Reason     string
+}
+
+// Row is a stored event.
+type Row struct {
+	*event.Event
+	Counted bool // a later row may change it
+
+	order order
+}
+
+// Stream is the node whose stream the row came from.
+func (r *Row) Stream() string { return r.order.node }
 
 // Result describes a finished write.
 type Result struct {
@@ -46,7 +78,7 @@ func (s *Store) write(ctx context.Context, messages []Message, again bool) (Resu
 			return Result{}, err
 		}
 	}
-	w := &write{Store: s, offsets: map[stream]uint64{}, touched: map[int64]bool{}, archive: s.archive.Load()}
+	w := &write{store: s, offsets: map[stream]uint64{}, touched: map[int64]bool{}, archive: s.archive.Load()}
 	if again {
 		w.reread = messages
 	}
@@ -68,8 +100,17 @@ func (s *Store) write(ctx context.Context, messages []Message, again bool) (Resu
 	s.logged += len(w.rows)
 	s.metrics.duration.Observe(time.Since(start).Seconds())
 	s.metrics.rows.Add(float64(len(w.rows)))
-	s.checkpoint(ctx) // an import can write faster than Serve checks
+	if s.logIsFull() { // an import can write faster than Serve checks
+		s.checkpoint(ctx)
+	}
 	return w.result, nil
+}
+
+// logIsFull reports whether DuckDB's log must be merged into the file, even if writes have to wait. The
+// caller holds mu.
+func (s *Store) logIsFull() bool {
+	log, err := os.Stat(filepath.Join(s.opts.Dir, DatabaseFile+".wal"))
+	return s.logged >= checkpointRows || err == nil && log.Size() >= checkpointLimit
 }
 
 // ensureOpen reopens the database or refreshes the data in memory if necessary.
@@ -80,7 +121,7 @@ func (s *Store) ensureOpen(ctx context.Context) error {
 	if err := lostErr(); err != nil {
 		return err
 	}
-	if s.instance() == nil || s.writer == nil {
+	if s.db.Load() == nil || s.writer == nil {
 		return s.reopen(ctx)
 	}
 	if s.dirty {
@@ -95,23 +136,15 @@ func (s *Store) ensureOpen(ctx context.Context) error {
 	return nil
 }
 
-// closeWriter drops the writer's connection. The next write reopens the database.
-func (s *Store) closeWriter() {
-	if s.writer != nil {
-		_ = runUnlessLost(s.writer.Close) // the database is unusable anyway
-		s.writer = nil
-	}
-}
-
 // write is one transaction.
 type write struct {
-	*Store
+	store      *Store
 	offsets    map[stream]uint64 // new positions
 	unreadable []Message
 	reread     []Message // set aside before, and readable now
 	rows       []*Row
 	added      map[pullKey]int // new rows by chain
-	changed    []pull          // stored rows whose counted has changed
+	changed    []storedRow     // stored rows whose counted has changed
 	touched    map[int64]bool  // days (since 1970) whose rows change
 	result     Result
 	named      subjects // new ones
@@ -131,7 +164,7 @@ func (w *write) collect(messages []Message) {
 		key := stream{m.Node, m.Incarnation}
 		last, here := w.offsets[key]
 		if !here {
-			last = w.Store.offsets[key]
+			last = w.store.offsets[key]
 		}
 		if w.reread == nil {
 			if m.Sequence <= last {
@@ -153,115 +186,105 @@ func (w *write) collect(messages []Message) {
 	}
 }
 
+// run does the steps of a write. Those that most writes don't need are in other files.
 func (w *write) run(ctx context.Context, tx *sql.Tx) error {
-	if err := w.opts.Fault("begun"); err != nil {
+	if err := w.store.opts.Fault("begun"); err != nil {
 		return err
 	}
-	touched, err := w.replace(ctx, tx)
-	if err != nil {
-		return fmt.Errorf("replace by unique id: %w", err)
+	touched := map[pullKey]*span{}
+	if slices.ContainsFunc(w.rows, func(r *Row) bool { return r.UniqueID != "" }) {
+		if err := w.replace(ctx, tx, touched); err != nil {
+			return fmt.Errorf("replace by unique id: %w", err)
+		}
 	}
-	w.dropExpired()
+	if w.hasExpiredDays() {
+		w.dropExpired()
+	}
 	if err := w.countPulls(ctx, tx, touched); err != nil {
 		return fmt.Errorf("count pulls: %w", err)
 	}
 	if err := w.appendRows(); err != nil {
 		return err
 	}
-	if err := w.name(); err != nil {
-		return err
+	if slices.ContainsFunc(w.rows, w.hasNewSubject) {
+		if err := w.name(); err != nil {
+			return err
+		}
 	}
-	if err := w.recountStored(ctx, tx); err != nil {
-		return fmt.Errorf("update which stored events count: %w", err)
+	if len(w.changed) > 0 {
+		if err := w.recountStored(ctx, tx); err != nil {
+			return fmt.Errorf("update which stored events count: %w", err)
+		}
 	}
-	if err := w.invalidateRollups(ctx, tx); err != nil {
+	if err := w.markDays(ctx, tx); err != nil {
 		return fmt.Errorf("mark daily totals as outdated: %w", err)
 	}
-	if err := w.position(ctx, tx); err != nil {
+	if len(w.unreadable)+len(w.reread) > 0 {
+		if err := w.setAside(ctx, tx); err != nil {
+			return fmt.Errorf("store unreadable messages: %w", err)
+		}
+	}
+	if err := w.storePositions(ctx, tx); err != nil {
 		return fmt.Errorf("store positions: %w", err)
 	}
-	return w.opts.Fault("written")
+	return w.store.opts.Fault("written")
+}
+
+// hasExpiredDays reports whether a new row isn't later than the last day that --retention has deleted.
+func (w *write) hasExpiredDays() bool {
+	expired := w.archive.expired
+	return len(expired) > 0 && slices.ContainsFunc(w.rows, func(r *Row) bool { return dayOf(r.order.time) < expired[len(expired)-1].end })
+}
+
+// hasNewSubject reports whether no stored row has the same owner, package and pixel.
+func (w *write) hasNewSubject(r *Row) bool {
+	_, known := w.store.subjects[r.subject()]
+	return !known
+}
+
+func (r *Row) subject() report.Subject {
+	return report.Subject{Owner: r.Owner, PackageID: r.PackageID, Package: r.Package, PixelID: r.PixelID, Pixel: r.Pixel}
+}
+
+// markDays tells rollups and moves that are under way which days this write changes. Days that don't
+// wait for their rollups yet are listed in the database.
+func (w *write) markDays(ctx context.Context, tx *sql.Tx) error {
+	s, now := w.store, time.Now()
+	for _, r := range w.rows {
+		day := dayOf(r.order.time)
+		w.touched[day] = true
+		if day < finished(now) {
+			s.pace.late++
+		}
+	}
+	outdated := false
+	for day := range w.touched {
+		month := monthOf(day * microDay)
+		if s.days.rolling.first <= day && day < s.days.rolling.end {
+			s.days.changed[day] = true
+		}
+		s.days.monthChanged = s.days.monthChanged || month == s.days.rollingMonth
+		s.late[month], s.moved = now, s.moved || month == s.moving
+		_, listed := s.days.waiting[day]
+		outdated = outdated || !listed || s.days.rolled[day] || s.days.months[month]
+	}
+	if !outdated {
+		return nil
+	}
+	return w.invalidateRollups(ctx, tx)
 }
 
 func (w *write) appendRows() error {
-	return appendTo(w.writer, "", "events_raw", len(w.rows), func(i int, buf []driver.Value) []driver.Value { return w.rows[i].appendValues(buf) })
+	return appendTo(w.store.writer, "", "events_raw", len(w.rows), func(i int, buf []driver.Value) []driver.Value { return w.rows[i].appendValues(buf) })
 }
 
-// mark writes the positions of rows to a table that statements can join with, and returns the range
-// of their times.
-func (w *write) mark(ctx context.Context, tx *sql.Tx, pulls []pull) (lo, hi int64, err error) {
-	const create = `CREATE OR REPLACE TEMP TABLE marked (time TIMESTAMP, incarnation UUID, sequence UBIGINT, position INTEGER, counted BOOLEAN)`
-	if _, err := tx.ExecContext(ctx, create); err != nil {
-		return 0, 0, err
-	}
-	lo, hi = pulls[0].time, pulls[0].time
-	for _, p := range pulls {
-		lo, hi = min(lo, p.time), max(hi, p.time)
-		w.touched[dayOf(p.time)] = true
-	}
-	err = appendTo(w.writer, "temp", "marked", len(pulls), func(i int, buf []driver.Value) []driver.Value {
-		p := pulls[i]
-		return append(buf, time.UnixMicro(p.time).UTC(), duckdb.UUID(p.incarnation), p.sequence, p.position, p.counted)
-	})
-	return lo, hi, err
-}
-
-// recountStored changes the column counted of stored rows. With the time range, DuckDB can skip
-// most of the table.
-func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
-	if len(w.changed) == 0 {
-		return nil
-	}
-	w.changed = slices.DeleteFunc(w.changed, func(p pull) bool { return w.archive.expired.contains(p.time) })
-	if len(w.changed) == 0 {
-		return nil
-	}
-	lo, hi, err := w.mark(ctx, tx, w.changed)
-	if err != nil {
-		return err
-	}
-	if err := w.archivedMarked(ctx, tx, lo, hi, true); err != nil {
-		return err
-	}
-	w.metrics.recounted.Add(float64(len(w.changed)))
-	_, err = tx.ExecContext(ctx, `UPDATE events_raw SET counted = m.counted FROM marked m
-		WHERE events_raw.time = m.time AND events_raw.incarnation = m.incarnation
-		AND events_raw.sequence = m.sequence AND events_raw.position = m.position
-		AND events_raw.time BETWEEN make_timestamp(?::BIGINT) AND make_timestamp(?::BIGINT)`, lo, hi)
-	return err
-}
-
-func (w *write) position(ctx context.Context, tx *sql.Tx) error {
-	now := time.Now().UnixMicro()
+func (w *write) storePositions(ctx context.Context, tx *sql.Tx) error {
 	for key, sequence := range w.offsets {
-		incarnation := duckdb.UUID(key.incarnation)
-		res, err := tx.ExecContext(ctx, `UPDATE offsets SET sequence = ?, updated = make_timestamp(?::BIGINT) WHERE node = ? AND incarnation = ?::UUID`,
-			sequence, now, key.node, incarnation.String())
-		if err != nil {
-			return err
+		statement := `INSERT INTO offsets VALUES ($1, $2::UUID, $3, $4)`
+		if _, stored := w.store.offsets[key]; stored {
+			statement = `UPDATE offsets SET sequence = $3, updated = $4 WHERE node = $1 AND incarnation = $2::UUID`
 		}
-		if n, err := res.RowsAffected(); err != nil || n > 0 {
-			if err != nil {
-				return err
-			}
-			continue
-		}
-		if _, err := tx.ExecContext(ctx, `INSERT INTO offsets VALUES (?, ?::UUID, ?, make_timestamp(?::BIGINT))`,
-			key.node, incarnation.String(), sequence, now); err != nil {
-			return err
-		}
-	}
-	for _, m := range w.reread {
-		incarnation := duckdb.UUID(m.Incarnation)
-		if _, err := tx.ExecContext(ctx, `DELETE FROM unreadable WHERE node = ? AND incarnation = ?::UUID AND sequence = ?`,
-			m.Node, incarnation.String(), m.Sequence); err != nil {
-			return err
-		}
-	}
-	for _, m := range w.unreadable {
-		incarnation := duckdb.UUID(m.Incarnation)
-		if _, err := tx.ExecContext(ctx, `INSERT INTO unreadable VALUES (?, ?::UUID, ?, make_timestamp(?::BIGINT), ?, ?)`,
-			m.Node, incarnation.String(), m.Sequence, now, text(m.Reason), m.Unreadable); err != nil {
+		if _, err := tx.ExecContext(ctx, statement, key.node, uuid.UUID(key.incarnation).String(), sequence, time.Now().UTC()); err != nil {
 			return err
 		}
 	}
@@ -270,16 +293,23 @@ func (w *write) position(ctx context.Context, tx *sql.Tx) error {
 
 // updateCaches updates the data in memory after the commit.
 func (w *write) updateCaches() {
-	for key, sequence := range w.offsets {
-		w.Store.offsets[key] = sequence
-	}
+	s, now := w.store, time.Now()
+	maps.Copy(s.offsets, w.offsets)
 	for key, n := range w.added {
-		w.pulls.markStored(key, n)
+		s.pulls.markStored(key, n)
 	}
-	w.days.markChanged(w.touched)
-	w.settleNames()
-	w.Store.archive.Store(w.archive)
-	w.noteExpired(w.result.Expired)
+	for day := range w.touched {
+		delete(s.days.rolled, day)
+		delete(s.days.months, monthOf(day*microDay))
+		s.days.waiting[day] = now
+	}
+	if len(w.named) > 0 {
+		w.settleNames()
+	}
+	s.archive.Store(w.archive)
+	if w.result.Expired > 0 {
+		s.countExpired(w.result.Expired)
+	}
 	if len(w.rows) < len(w.result.Rows) {
 		kept := w.result.Rows[:0]
 		for _, r := range w.rows {
@@ -287,109 +317,193 @@ func (w *write) updateCaches() {
 		}
 		w.result.Rows = kept
 	}
-	w.pulls.shrink(time.Now(), w.opts.Horizon)
+	s.pulls.shrink(now, s.opts.Horizon)
 }
 
-// Offsets returns the last stored sequence of each incarnation of a node's
-// stream.
-func (s *Store) Offsets(ctx context.Context, node string) (map[[16]byte]uint64, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.ensureOpen(ctx); err != nil {
-		return nil, err
+// appendValues appends the columns of events_raw, in their order.
+func (r *Row) appendValues(values []driver.Value) []driver.Value {
+	e := r.Event
+	var latitude, longitude driver.Value
+	if (e.Latitude != 0 || e.Longitude != 0) && math.Abs(e.Latitude) <= 90 && math.Abs(e.Longitude) <= 180 {
+		latitude, longitude = e.Latitude, e.Longitude
 	}
-	offsets := map[[16]byte]uint64{}
-	for key, sequence := range s.offsets {
-		if key.node == node {
-			offsets[key.incarnation] = sequence
-		}
-	}
-	return offsets, nil
+	return append(values,
+		orNull(duckdb.UUID(e.ID)), time.UnixMicro(r.order.time).UTC(), text(e.Type), text(e.Owner),
+		text(e.PackageID), text(e.Package), text(e.PackageType), text(e.PixelID), text(e.Pixel),
+		text(e.Domain), text(e.Path), text(e.Reference), text(e.Version), text(e.Digest),
+		text(e.Platform), text(e.Arch), text(e.Client), text(e.ClientVersion),
+		text(e.UserAgent), text(e.Referer), text(e.Page), variables(e.Variables),
+		orNull(duckdb.UUID(e.SourceID)), orNull(duckdb.UUID(e.EndpointID)),
+		text(e.Country), text(e.State), text(e.City), latitude, longitude,
+		text(e.NetworkType), orNull(e.ASN), text(e.Company), text(e.CompanyDomain), text(e.Confidence),
+		e.Bot, r.Counted, orNull(int32(e.Status)), text(e.Node), text(e.Region),
+		text(e.UniqueID), text(e.OriginHost), text(e.ClientClass),
+		e.Countable,
+		text(r.order.node), duckdb.UUID(r.order.incarnation), r.order.sequence, r.order.position,
+		text(e.NetworkOwner), text(e.Sender), text(e.Uncounted))
 }
 
-// reload refreshes the data in memory from the database.
-func (s *Store) reload(ctx context.Context) error {
-	s.offsets = map[stream]uint64{}
-	err := each(ctx, s.writer, `SELECT node, incarnation, sequence FROM offsets`, func(rows *sql.Rows) error {
-		var node string
-		var incarnation duckdb.UUID
-		var sequence uint64
-		err := rows.Scan(&node, &incarnation, &sequence)
-		s.offsets[stream{node, incarnation}] = sequence
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("read positions: %w", err)
+// variables returns the value of the column variables. Of a repeated name, the last value is kept.
+func variables(list []event.Variable) driver.Value {
+	if len(list) == 0 {
+		return nil
 	}
-	s.epoch++
-	files, err := readArchive(ctx, s.writer)
-	if err != nil {
-		return fmt.Errorf("read archive: %w", err)
+	var m duckdb.OrderedMap
+	for _, v := range list {
+		m.Set(clean(v.Name), clean(v.Value))
 	}
-	s.inspect(files)
-	s.archive.Store(files)
-	if err := s.makeViews(ctx, s.writer, files); err != nil {
-		return err
-	}
-	if err := s.readNames(ctx); err != nil {
-		return err
-	}
-	if n, err := column[int64](ctx, s.writer, `SELECT 1 FROM duckdb_tables() WHERE database_name = current_database() AND table_name = 'unique_ids'`); err != nil {
-		return fmt.Errorf("read tables: %w", err)
-	} else if len(n) == 0 {
-		if _, err := s.writer.ExecContext(ctx, uniqueTable); err != nil {
-			return fmt.Errorf("list unique ids: %w", err)
-		}
-	}
-	if s.days, err = readDays(ctx, s.writer); err != nil {
-		return fmt.Errorf("read rollups: %w", err)
-	}
-	s.pulls, err = s.loadRecentPulls(ctx)
-	return err
+	return m
 }
 
-// rereadMessages is the number of messages that are read again in one transaction.
-const rereadMessages = 200
+// orNull returns the value of a column: NULL for the zero value.
+func orNull[T comparable](value T) driver.Value {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return value
+}
 
-// Reread stores the events of messages that were set aside because a newer version had written
-// them, for example during an upgrade, and that this version can read. It returns their number.
-// Messages set aside for other reasons are kept.
-func (s *Store) Reread(ctx context.Context) (events int, err error) {
-	for {
-		messages, err := s.readable(ctx)
-		if err != nil || len(messages) == 0 {
-			return events, err
-		}
-		result, err := s.write(ctx, messages, true)
+// text returns the value of a column for a string: NULL if it is empty.
+func text(s string) driver.Value { return orNull(clean(s)) }
+
+// clean returns valid UTF-8 without NUL, which some tools can't read.
+func clean(s string) string {
+	if !utf8.ValidString(s) {
+		s = strings.ToValidUTF8(s, "\uFFFD")
+	}
+	if strings.IndexByte(s, 0) >= 0 {
+		s = strings.ReplaceAll(s, "\x00", "\uFFFD")
+	}
+	return s
+}
+
+// packed returns a pseudonym as it is stored. To DuckDB, a UUID is a number: if the first half is
+// zero instead of the second, it takes 8 bytes.
+func packed(id [16]byte) [16]byte {
+	if [8]byte(id[8:]) == [8]byte{} {
+		copy(id[8:], id[:8])
+		clear(id[:8])
+	}
+	return id
+}
+
+// The earliest and latest times that can be stored.
+var (
+	minTime = time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
+	maxTime = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC).UnixMicro()
+)
+
+func micros(t time.Time) int64 { return min(max(t.UnixMicro(), minTime), maxTime) }
+
+const microDay = int64(24 * time.Hour / time.Microsecond)
+
+// dayOf returns the number of days since 1970 for a time in microseconds.
+func dayOf(us int64) int64 {
+	day := us / microDay
+	if us%microDay < 0 {
+		day--
+	}
+	return day
+}
+
+// monthOf returns the number of months since January of the year 0 for a time in microseconds.
+func monthOf(us int64) int64 {
+	t := time.UnixMicro(us).UTC()
+	return int64(t.Year())*12 + int64(t.Month()) - 1
+}
+
+// finished returns the first day since 1970 that can't be rolled up at now.
+func finished(now time.Time) int64 { return dayOf(now.Add(-report.RollAfter).UnixMicro()) }
+
+// appendTo adds n rows to a table.
+func appendTo(conn *sql.Conn, catalog, table string, n int, values func(i int, buf []driver.Value) []driver.Value) error {
+	if n == 0 {
+		return nil
+	}
+	return conn.Raw(func(conn any) error {
+		appender, err := duckdb.NewAppender(conn.(driver.Conn), catalog, "", table)
 		if err != nil {
-			return events, err
+			return fmt.Errorf("append to %s: %w", table, err)
 		}
-		events += len(result.Rows)
+		var buf []driver.Value
+		for i := range n {
+			buf = values(i, buf[:0])
+			if err = appender.AppendRow(buf...); err != nil {
+				break
+			}
+		}
+		if err = errors.Join(err, appender.Close()); err != nil {
+			return fmt.Errorf("append to %s: %w", table, err)
+		}
+		return nil
+	})
+}
+
+// transact runs f in a transaction of the writer. It sets dirty, because memory may differ from
+// the database after an error or a panic. After a success, the caller updates memory and resets
+// dirty. The caller holds mu.
+func (s *Store) transact(ctx context.Context, f func(tx *sql.Tx) error) (err error) {
+	s.dirty = true
+	defer func() {
+		if err != nil && isFatal(err) {
+			s.closeWriter()
+		}
+	}()
+	tx, err := s.writer.BeginTx(ctx, nil)
+	if err != nil {
+		return fmt.Errorf("begin: %w", err)
+	}
+	done := false
+	defer func() {
+		if !done {
+			_ = tx.Rollback() // the first error is more useful
+		}
+	}()
+	if err := f(tx); err != nil {
+		return err
+	}
+	done = true
+	if err := runUnlessLost(tx.Commit); err != nil {
+		return fmt.Errorf("commit: %w", err)
+	}
+	return nil
+}
+
+// runUnlessLost runs a function that writes DuckDB's log or waits for a writer. If the database is
+// lost in the meantime (see diskfailure.go), it returns that error, and f may never return.
+func runUnlessLost(f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return err
+	case <-lost:
+		return lostErr()
 	}
 }
 
-// readable returns some of the messages set aside that this version can read.
-func (s *Store) readable(ctx context.Context) (messages []Message, err error) {
-	rows, err := s.QueryContext(ctx, `SELECT node, incarnation, sequence, payload FROM unreadable WHERE starts_with(reason, ?) ORDER BY ALL`, event.ErrVersion.Error())
-	if err != nil {
-		return nil, fmt.Errorf("read the events set aside: %w", err)
+// lostErr returns the reason why the database is lost, or nil.
+func lostErr() error {
+	if why := lostWhy.Load(); why != nil {
+		return *why
 	}
-	defer rows.Close()
-	for rows.Next() && len(messages) < rereadMessages {
-		var m Message
-		var incarnation duckdb.UUID
-		var payload []byte
-		if err := rows.Scan(&m.Node, &incarnation, &m.Sequence, &payload); err != nil {
-			return nil, err
-		}
-		m.Incarnation = incarnation
-		batch, err := event.AppendUnpacked(nil, payload)
-		if err == nil {
-			m.Events, err = event.DecodeBatch(batch)
-		}
-		if err == nil {
-			messages = append(messages, m)
-		}
+	return nil
+}
+
+// semaphore limits how many do something at once. With one slot, it is a mutex.
+type semaphore chan struct{}
+
+func (s semaphore) Lock() { s <- struct{}{} }
+
+func (s semaphore) Unlock() { <-s }
+
+// LockContext is Lock until ctx ends.
+func (s semaphore) LockContext(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	return messages, rows.Err()
 }

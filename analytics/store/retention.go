@@ -4,7 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -138,10 +138,8 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 	}
 	statements = append(statements, next.viewStatements(s.ArchiveDir())...)
 	err := s.transact(ctx, func(tx *sql.Tx) error {
-		for _, stmt := range statements {
-			if _, err := tx.ExecContext(ctx, stmt); err != nil {
-				return err
-			}
+		if err := run(ctx, tx, statements...); err != nil {
+			return err
 		}
 		return s.opts.Fault("expiring")
 	})
@@ -153,76 +151,19 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 	return nil
 }
 
-// archivedMarked deletes marked rows from files. If keep is set, they are stored in the table
-// instead, with their new value of counted. Later statements of the transaction see the change.
-func (w *write) archivedMarked(ctx context.Context, tx *sql.Tx, lo, hi int64, keep bool) error {
-	if !w.archive.has(lo, hi) {
-		return nil
-	}
-	const same = `a.time = m.time AND a.incarnation = m.incarnation AND a.sequence = m.sequence AND a.position = m.position`
-	if _, err := tx.ExecContext(ctx, fmt.Sprintf(`CREATE OR REPLACE TEMP TABLE marked_archived AS SELECT a.* REPLACE (m.counted AS counted)
-		FROM events_archived a JOIN marked m ON %s WHERE a.time BETWEEN %s AND %s`, same, timestamp(lo), timestamp(hi))); err != nil {
-		return err
-	}
-	files, err := column[string](ctx, tx, `SELECT DISTINCT file FROM marked_archived`)
-	if err != nil || len(files) == 0 {
-		return err
-	}
-	gone := maps.Clone(w.archive.gone)
-	for _, name := range files {
-		gone[name] = true
-	}
-	if _, err := tx.ExecContext(ctx, `INSERT INTO archive_gone SELECT file, row FROM marked_archived`); err != nil {
-		return err
-	}
-	if keep {
-		if _, err := tx.ExecContext(ctx, `INSERT INTO events_raw BY NAME SELECT * EXCLUDE (file, row) FROM marked_archived`); err != nil {
-			return err
-		}
-	}
-	if len(gone) == len(w.archive.gone) {
-		return nil
-	}
-	w.archive = &archive{files: w.archive.files, gone: gone, expired: w.archive.expired}
-	return w.makeViews(ctx, tx, w.archive)
-}
-
 // dropExpired drops new rows of expired days, whose totals no longer change. Such rows have already
 // been compared with others that have the same unique ID.
 func (w *write) dropExpired() {
-	if len(w.archive.expired) == 0 {
-		return
-	}
-	kept := make([]*Row, 0, len(w.rows))
-	for _, r := range w.rows {
-		if !w.archive.expired.contains(r.order.time) {
-			kept = append(kept, r)
-		}
-	}
-	w.result.Expired = len(w.rows) - len(kept)
-	w.rows = kept
+	before := len(w.rows)
+	w.rows = slices.DeleteFunc(w.rows, func(r *Row) bool { return w.archive.expired.contains(r.order.time) })
+	w.result.Expired = before - len(w.rows)
 }
 
-// noteExpired counts dropped rows, and logs them once after each start.
-func (s *Store) noteExpired(n int) {
-	if n == 0 {
-		return
-	}
+// countExpired counts dropped rows, and logs them once after each start.
+func (s *Store) countExpired(n int) {
 	s.metrics.expired.Add(float64(n))
 	if !s.loggedExpired {
 		s.loggedExpired = true
 		s.log.Warn("dropped events older than --retention; further ones are only counted in tallygate_store_expired_rows_total", "events", n)
-	}
-}
-
-// noteMonths records when months were written to, and whether a write affects the one that is being
-// moved.
-func (w *write) noteMonths() {
-	for day := range w.touched {
-		month := monthOf(day * microDay)
-		w.late[month] = time.Now()
-		if month == w.moving {
-			w.moved = true
-		}
 	}
 }

@@ -1,0 +1,96 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/duckdb/duckdb-go/v2"
+)
+
+// Stored rows change if a late row of a pull counts instead of them, or if another row has their unique ID.
+
+// storedRow is such a row, with its new value of counted.
+type storedRow struct {
+	order   order
+	counted bool
+}
+
+// mark writes the positions of rows to a table that statements can join with, and returns the range
+// of their times.
+func (w *write) mark(ctx context.Context, tx *sql.Tx, rows []storedRow) (lo, hi int64, err error) {
+	const create = `CREATE OR REPLACE TEMP TABLE marked (time TIMESTAMP, incarnation UUID, sequence UBIGINT, position INTEGER, counted BOOLEAN)`
+	if _, err := tx.ExecContext(ctx, create); err != nil {
+		return 0, 0, err
+	}
+	lo, hi = maxTime, minTime
+	for _, r := range rows {
+		lo, hi = min(lo, r.order.time), max(hi, r.order.time)
+		w.touched[dayOf(r.order.time)] = true
+	}
+	err = appendTo(w.store.writer, "temp", "marked", len(rows), func(i int, buf []driver.Value) []driver.Value {
+		o := rows[i].order
+		return append(buf, time.UnixMicro(o.time).UTC(), duckdb.UUID(o.incarnation), o.sequence, o.position, rows[i].counted)
+	})
+	return lo, hi, err
+}
+
+// recountStored changes the column counted of stored rows. With the time range, DuckDB can skip
+// most of the table.
+func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
+	w.changed = slices.DeleteFunc(w.changed, func(r storedRow) bool { return w.archive.expired.contains(r.order.time) })
+	if len(w.changed) == 0 {
+		return nil
+	}
+	lo, hi, err := w.mark(ctx, tx, w.changed)
+	if err != nil {
+		return err
+	}
+	if err := w.archivedMarked(ctx, tx, lo, hi, true); err != nil {
+		return err
+	}
+	w.store.metrics.recounted.Add(float64(len(w.changed)))
+	_, err = tx.ExecContext(ctx, `UPDATE events_raw SET counted = m.counted FROM marked m
+		WHERE events_raw.time = m.time AND events_raw.incarnation = m.incarnation
+		AND events_raw.sequence = m.sequence AND events_raw.position = m.position
+		AND events_raw.time BETWEEN make_timestamp(?::BIGINT) AND make_timestamp(?::BIGINT)`, lo, hi)
+	return err
+}
+
+// archivedMarked deletes marked rows from files. If keep is set, they are stored in the table
+// instead, with their new value of counted. Later statements of the transaction see the change.
+func (w *write) archivedMarked(ctx context.Context, tx *sql.Tx, lo, hi int64, keep bool) error {
+	if !w.archive.has(lo, hi) {
+		return nil
+	}
+	const same = `a.time = m.time AND a.incarnation = m.incarnation AND a.sequence = m.sequence AND a.position = m.position`
+	if _, err := tx.ExecContext(ctx, fmt.Sprintf(`CREATE OR REPLACE TEMP TABLE marked_archived AS SELECT a.* REPLACE (m.counted AS counted)
+		FROM events_archived a JOIN marked m ON %s WHERE a.time BETWEEN %s AND %s`, same, timestamp(lo), timestamp(hi))); err != nil {
+		return err
+	}
+	files, err := column[string](ctx, tx, `SELECT DISTINCT file FROM marked_archived`)
+	if err != nil || len(files) == 0 {
+		return err
+	}
+	gone := maps.Clone(w.archive.gone)
+	for _, name := range files {
+		gone[name] = true
+	}
+	if _, err := tx.ExecContext(ctx, `INSERT INTO archive_gone SELECT file, row FROM marked_archived`); err != nil {
+		return err
+	}
+	if keep {
+		if _, err := tx.ExecContext(ctx, `INSERT INTO events_raw BY NAME SELECT * EXCLUDE (file, row) FROM marked_archived`); err != nil {
+			return err
+		}
+	}
+	if len(gone) == len(w.archive.gone) {
+		return nil
+	}
+	w.archive = &archive{files: w.archive.files, gone: gone, expired: w.archive.expired}
+	return w.store.makeViews(ctx, tx, w.archive)
+}

@@ -1,0 +1,150 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"slices"
+	"time"
+	"unique"
+
+	"github.com/duckdb/duckdb-go/v2"
+)
+
+// lookbacks lists how long after a change stored rows are read. If the decisions for a chain still
+// differ from the old ones at the end of one range, the next range is read. The first is enough for
+// most chains, and a program can make thousands of pulls per minute.
+var lookbacks = []time.Duration{2 * time.Minute, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 20_000 * 24 * time.Hour}
+
+// countFromDatabase decides chains with rows from the database.
+func (w *write) countFromDatabase(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span) error {
+	for _, ahead := range lookbacks {
+		end := func(sp *span) int64 { return min(sp.hi+ahead.Microseconds(), maxTime) }
+		chains, err := w.load(ctx, tx, spans, end)
+		if err != nil {
+			return err
+		}
+		further := map[pullKey]*span{}
+		for key, sp := range spans {
+			c := chains[key]
+			if len(sp.rows) > 0 {
+				c, _, _ = merge(c, sp.rows)
+			}
+			first := len(c)
+			if i := slices.IndexFunc(c, func(p pull) bool { return p.time >= sp.lo }); i >= 0 {
+				first = i
+			}
+			changed, met := recount(c, first, sp.hi)
+			// After a gap longer than the window, nothing changes.
+			alone := len(c) == 0 || end(sp)-c[len(c)-1].time > pullWindow || end(sp) == maxTime
+			if !met && !alone {
+				further[key] = sp
+				continue
+			}
+			w.changed = append(w.changed, changed...)
+			w.store.pulls.splice(key, c, sp.lo-pullWindow, end(sp))
+		}
+		if len(further) == 0 {
+			return nil
+		}
+		spans = further
+	}
+	return fmt.Errorf("%d chains without an end", len(spans)) // times end with maxTime
+}
+
+// load reads the stored rows of chains, beginning one window before the change.
+func (w *write) load(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span, end func(*span) int64) (map[pullKey]chain, error) {
+	const create = `CREATE OR REPLACE TEMP TABLE wanted_pulls (package_id VARCHAR, origin_id UUID, lo TIMESTAMP, hi TIMESTAMP)`
+	if _, err := tx.ExecContext(ctx, create); err != nil {
+		return nil, err
+	}
+	keys := make([]pullKey, 0, len(spans))
+	lo, hi := maxTime, minTime
+	for key, sp := range spans {
+		keys = append(keys, key)
+		lo, hi = min(lo, sp.lo-pullWindow), max(hi, end(sp))
+	}
+	err := appendTo(w.store.writer, "temp", "wanted_pulls", len(keys), func(i int, buf []driver.Value) []driver.Value {
+		sp := spans[keys[i]]
+		return append(buf, keys[i].image.Value(), duckdb.UUID(keys[i].source),
+			time.UnixMicro(max(sp.lo-pullWindow, minTime)).UTC(), time.UnixMicro(end(sp)).UTC())
+	})
+	if err != nil {
+		return nil, err
+	}
+	return readPulls(ctx, tx, `SELECT `+pullColumns+` FROM events_all e
+		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi
+		WHERE `+isPull+` AND e.time BETWEEN `+timestamp(lo)+` AND `+timestamp(hi)+`
+		UNION ALL SELECT `+pullColumns+` FROM fold_edges e
+		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi`, w.archive.expired)
+}
+
+const (
+	pullColumns = `e.package_id, e.origin_id, epoch_us(e.time), e.stream, e.incarnation, e.sequence, e.position, e.counted, coalesce(e.version, '')`
+	isPull      = `e.type = 'manifest-fetch' AND e.countable AND e.package_id IS NOT NULL AND e.origin_id IS NOT NULL`
+)
+
+// readPulls reads rows into sorted chains.
+func readPulls(ctx context.Context, db database, query string, expired dayRanges) (map[pullKey]chain, error) {
+	chains := map[pullKey]chain{}
+	err := each(ctx, db, query, func(rows *sql.Rows) error {
+		var image, version string
+		var source, incarnation duckdb.UUID
+		p := pull{stored: true}
+		if err := rows.Scan(&image, &source, &p.time, &p.node, &incarnation, &p.sequence, &p.position, &p.counted, &version); err != nil {
+			return err
+		}
+		p.incarnation, p.version = incarnation, unique.Make(version)
+		p.fixed = expired.contains(p.time)
+		key := newPullKey(image, source)
+		chains[key] = append(chains[key], p)
+		return nil
+	})
+	for _, c := range chains {
+		slices.SortFunc(c, func(a, b pull) int { return a.order.compare(b.order) })
+	}
+	return chains, err
+}
+
+// splice replaces the rows of a chain between two times, inclusive, with those from the database.
+func (m *recentPulls) splice(key pullKey, c chain, lo, hi int64) {
+	before := m.chains[key]
+	var joined chain
+	for _, p := range before {
+		if p.time < lo {
+			joined = append(joined, p)
+		}
+	}
+	joined = append(joined, c...)
+	for _, p := range before {
+		if p.time > hi {
+			joined = append(joined, p)
+		}
+	}
+	m.set(key, before, trim(joined, m.floor))
+}
+
+// loadRecentPulls reads recent rows from the database into memory.
+func (s *Store) loadRecentPulls(ctx context.Context) (*recentPulls, error) {
+	var any bool
+	if err := s.writer.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM events_raw) OR EXISTS (SELECT 1 FROM archive_files) OR EXISTS (SELECT 1 FROM fold_edges)`).Scan(&any); err != nil {
+		return nil, fmt.Errorf("read pulls: %w", err)
+	}
+	if !any {
+		return newRecentPulls(beginning), nil
+	}
+	now := time.Now()
+	m := newRecentPulls(now.Add(-s.opts.Horizon).UnixMicro())
+	recent := ` AND e.time >= ` + timestamp(m.floor-pullWindow)
+	chains, err := readPulls(ctx, s.writer, `SELECT `+pullColumns+` FROM events_all e WHERE `+isPull+recent+`
+		UNION ALL SELECT `+pullColumns+` FROM fold_edges e WHERE true`+recent, s.archive.Load().expired)
+	if err != nil {
+		return nil, fmt.Errorf("read pulls: %w", err)
+	}
+	for key, c := range chains {
+		m.set(key, nil, trim(c, m.floor))
+	}
+	m.shrink(now, s.opts.Horizon)
+	return m, nil
+}
