@@ -85,7 +85,7 @@ type Options struct {
 	// Cluster connects to the other nodes. It is nil for a single node.
 	Cluster *Cluster
 
-	// Fault is called at named steps, such as "recorder publish", for tests that make them panic or
+	// Fault is called at named steps, such as "recorder append", for tests that make them panic or
 	// stall. It may be nil.
 	Fault func(step string)
 }

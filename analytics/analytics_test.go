@@ -250,7 +250,7 @@ func TestOpenRejectsInvalidOptions(t *testing.T) {
 // exactly once.
 func TestRecordingSurvivesPanicsAndStalls(t *testing.T) {
 	steps := []string{
-		"spool check", "recorder publish", "recorder published",
+		"spool check", "recorder append", "recorder appended",
 		"ingest session", "ingest write", "ingest wrote",
 		"store begun", "store written", "store committed", "store maintain",
 	}
@@ -412,7 +412,7 @@ func TestPurgedMessageCountsAsLost(t *testing.T) {
 	}
 	var last uint64
 	for _, path := range []string{"/lost", "/kept"} {
-		if last, err = a.spool.Publish(t.Context(), path, event.AppendBatch(nil, []*event.Event{{Path: path}})); err != nil {
+		if last, err = a.spool.Append(t.Context(), path, event.AppendBatch(nil, []*event.Event{{Path: path}})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -439,7 +439,7 @@ func TestReadingContinuesAfterMissingMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range 10 {
-		if _, err := a.spool.Publish(t.Context(), fmt.Sprint(i), event.AppendBatch(nil, []*event.Event{{Path: fmt.Sprintf("/%d", i)}})); err != nil {
+		if _, err := a.spool.Append(t.Context(), fmt.Sprint(i), event.AppendBatch(nil, []*event.Event{{Path: fmt.Sprintf("/%d", i)}})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -467,7 +467,7 @@ func TestReadingContinuesAfterMissingMessages(t *testing.T) {
 func TestUnreadableMessagesAreSetAside(t *testing.T) {
 	n := start(t, Options{})
 	n.mustPut("/before")
-	if _, err := n.spool.Publish(t.Context(), "x", []byte("garbage")); err != nil {
+	if _, err := n.spool.Append(t.Context(), "x", []byte("garbage")); err != nil {
 		t.Fatal(err)
 	}
 	n.mustPut("/after")

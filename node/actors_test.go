@@ -223,8 +223,8 @@ func TestFailingActorsDontInterruptRedirectsOrLoseEvents(t *testing.T) {
 		{"publish built", func() {
 			r.call("POST", "/v1/apply?name=c.yaml", actorsCatalog+fmt.Sprintf("  - {owner: acme, name: p%d, type: npm}\n", time.Now().UnixNano()))
 		}}, //nolint:errcheck // may wait for the stalled part
-		{"recorder publish", func() {}},
-		{"recorder published", func() {}},
+		{"recorder append", func() {}},
+		{"recorder appended", func() {}},
 		{"spool check", func() {}},
 		{"ingest write", func() {}},
 		{"ingest wrote", func() {}},

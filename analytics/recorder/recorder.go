@@ -1,18 +1,20 @@
 // Package recorder accepts events of requests and stores them durably in batches. It doesn't
 // depend on the meaning of events or on their transport.
 //
-// The queue consists of batches instead of events: a caller encodes its event and appends the
-// bytes to the last batch under a short lock. So a waiting event is a few hundred bytes without
-// pointers, the limit is in bytes, and one goroutine, the publisher, wakes up once per batch
-// instead of once per event. Only the publisher removes batches; see publish.go.
+// A recorded event is encoded by its caller and added to one queue under a short lock. So a waiting
+// event is a few hundred bytes without pointers, and the limit is in bytes. Callers of Store keep
+// their events until they are durable. One goroutine makes batches of both.
 package recorder
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,10 +27,10 @@ import (
 
 // Spool stores batches durably.
 type Spool interface {
-	// Publish returns once the payload is durable. After an error it may be stored or not; a
-	// payload that is published again with the same batch ID counts once.
-	Publish(ctx context.Context, batchID string, payload []byte) (sequence uint64, err error)
-	// Writable returns the reason why nothing can be published now, without any I/O.
+	// Append returns once the payload is durable. After an error it may be stored or not; a
+	// payload that is appended again with the same batch ID counts once.
+	Append(ctx context.Context, batchID string, payload []byte) (sequence uint64, err error)
+	// Writable returns the reason why nothing can be appended now, without any I/O.
 	Writable() error
 }
 
@@ -44,77 +46,89 @@ type Options struct {
 	Format func() int
 
 	// MaxDelay is how long a batch waits for more events; default 5 ms. A batch that a caller of
-	// Store waits for is published as soon as the previous one is, or up to a millisecond later if
+	// Store waits for is appended as soon as the previous one is, or up to a millisecond later if
 	// there are several callers.
 	MaxDelay time.Duration
 	// MaxBatch is the number of events in a full batch; default 256.
 	MaxBatch int
-	// MaxBytes limits the size of encoded events in memory; default 8 MiB, about 25,000 events.
-	// When it is reached, Record drops and counts events, and Store waits.
+	// MaxBytes limits the size of the queue; default 8 MiB, about 25,000 events. When it is
+	// reached, Record drops and counts events.
 	MaxBytes int
-	// PublishTimeout limits one attempt; default 3 s.
-	PublishTimeout time.Duration
+	// AppendTimeout limits one attempt; default 3 s.
+	AppendTimeout time.Duration
 	// StoreTimeout limits a call of Store whose context has no deadline; default 10 s.
 	StoreTimeout time.Duration
 
 	Logger     *slog.Logger          // nil: discarded
 	Registerer prometheus.Registerer // nil: no metrics
 
-	// Fault is called at each step of the publisher, for tests that make it panic or stall. It
+	// Fault is called at each step of Serve, for tests that make it panic or stall. It
 	// may be nil.
 	Fault func(step string)
 }
 
-// maxBatchBytes also makes a batch full. With the largest event, it stays below 1 MiB, the default
-// limit of NATS servers.
-const maxBatchBytes = 512 << 10
+const (
+	// maxBatchBytes also makes a batch full. With the largest event, it stays below 1 MiB, the default
+	// limit of NATS servers.
+	maxBatchBytes = 512 << 10
+	// maxTries is how often a batch is tried before callers of Store get an error. Recorded events
+	// are tried until they are stored.
+	maxTries = 3
+	// A batch is dropped after so many panics.
+	maxPanics = 3
+
+	minBackoff = 50 * time.Millisecond
+	maxBackoff = time.Second
+
+	// pace is the minimum time between batches for several callers. A message costs as much as
+	// ten events: if each caller's event were appended immediately, most would be alone.
+	pace = time.Millisecond
+)
 
 // Recorder implements routing.Recorder.
 type Recorder struct {
 	opts    Options
 	log     *slog.Logger
 	metrics *metrics
-	scratch sync.Pool // of *[]byte: events are encoded outside the lock
+	scratch sync.Pool     // of *[]byte: events are encoded outside the lock
+	wake    chan struct{} // capacity 1; a batch may be due earlier
 
-	arrived chan struct{} // capacity 1; the queue is no longer empty
-	urgent  chan struct{} // capacity 1; a batch is full, or a caller waits for it
-	turn    chan struct{} // capacity 1; held while publishing
-	packed  []byte        // data being published; used by the holder of turn
+	turn   chan struct{} // capacity 1; guards the fields below
+	batch  batch
+	packed []byte
+	shared time.Time // when the last batch with several callers was made
 
-	mu     sync.Mutex // guards the fields below; held for a copy of an event at most
-	queue  []*batch   // the publisher may have the first; new events are added to the last
-	free   []*batch   // emptied, for reuse
-	bytes  int        // of all batches in queue
-	room   chan struct{}
-	shared time.Time // when a batch with several callers was last published
+	mu     sync.Mutex   // guards the fields below; held for a copy of a batch at most
+	queue  bytes.Buffer // recorded events
+	queued int          // their number
+	since  time.Time    // when they began to wait for a batch
+	calls  []*call      // that are in no batch yet
 	closed bool
 	stats  Stats
 }
 
 // Stats counts since the start.
 type Stats struct {
-	Recorded int64 // events made durable
-	Dropped  int64 // events given up, those of failed Store calls not included
-	Waiting  int   // events in memory
+	Recorded int64 `json:"recorded"` // events made durable
+	Dropped  int64 `json:"dropped"`  // events given up, those of failed Store calls not included
+	Waiting  int   `json:"waiting"`  // events in memory
 }
 
-// batch is one publish.
+// call is a caller that waits for its events, and for all recorded before.
+type call struct {
+	encoded []byte
+	events  int
+	done    chan error // receives the result; capacity 1
+}
+
+// batch is the message that is being appended to the spool.
 type batch struct {
-	id         string // stays the same over all attempts
-	payload    []byte
-	events     int
-	parts      []part    // waiting callers
-	born       time.Time // arrival of the first event
-	publishing bool      // no more events can be added
-	panics     int       // publishers that died with it
-	tries      int
-}
-
-// part is what one caller of Store added to a batch.
-type part struct {
-	from, to int // in the payload
-	events   int
-	done     chan error // receives the result; capacity 1
+	id       string // stays the same over all attempts; empty: there is no batch
+	recorded []byte // the header, and events of the queue
+	events   int    // in recorded
+	calls    []*call
+	tries    int
+	panics   int // attempts that haven't returned
 }
 
 // New returns a recorder; it publishes while [Recorder.Serve] runs.
@@ -122,19 +136,17 @@ func New(o Options) *Recorder {
 	o.MaxDelay = cmp.Or(o.MaxDelay, 5*time.Millisecond)
 	o.MaxBatch = cmp.Or(o.MaxBatch, 256)
 	o.MaxBytes = cmp.Or(o.MaxBytes, 8<<20)
-	o.PublishTimeout = cmp.Or(o.PublishTimeout, 3*time.Second)
+	o.AppendTimeout = cmp.Or(o.AppendTimeout, 3*time.Second)
 	o.StoreTimeout = cmp.Or(o.StoreTimeout, 10*time.Second)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Fault == nil {
 		o.Fault = func(string) {}
 	}
 	r := &Recorder{
-		opts:    o,
-		log:     o.Logger.With("component", "recorder"),
-		arrived: make(chan struct{}, 1),
-		urgent:  make(chan struct{}, 1),
-		turn:    make(chan struct{}, 1),
-		room:    make(chan struct{}),
+		opts: o,
+		log:  o.Logger.With("component", "recorder"),
+		wake: make(chan struct{}, 1),
+		turn: make(chan struct{}, 1),
 	}
 	r.scratch.New = func() any { b := make([]byte, 0, 1024); return &b }
 	r.metrics = newMetrics(o.Registerer, r)
@@ -146,115 +158,84 @@ func New(o Options) *Recorder {
 func (r *Recorder) Record(e *event.Event) {
 	r.complete(e)
 	buf := r.scratch.Get().(*[]byte)
+	defer r.release(buf)
 	*buf = event.AppendEvent(*buf, e)
 	r.mu.Lock()
-	if r.closed || r.bytes+len(*buf) > r.opts.MaxBytes {
+	defer r.mu.Unlock()
+	if r.closed || r.queue.Len()+len(*buf) > r.opts.MaxBytes {
 		r.stats.Dropped++
-		r.mu.Unlock()
-		r.metrics.dropped.Inc()
-	} else {
-		b, first := r.open()
-		b.payload = append(b.payload, *buf...)
-		b.events++
-		r.bytes += len(*buf)
-		full := r.full(b)
-		r.mu.Unlock()
-		if first {
-			signal(r.arrived)
-		}
-		if full {
-			signal(r.urgent)
-		}
+		return
 	}
-	r.release(buf)
+	r.queue.Write(*buf)
+	r.queued++
+	r.stats.Waiting++
+	if r.queued == 1 {
+		r.since = time.Now()
+	}
+	if r.queued == 1 || r.queued == r.opts.MaxBatch {
+		r.signal()
+	}
 }
 
-// Store returns once every event is durable. It returns [event.ErrUnavailable] if the spool or the
-// queue is full, the spool is broken, or ctx or StoreTimeout ended. After an error, events may have
+// Store returns once every event is durable. It returns [event.ErrUnavailable] if the spool is
+// full or broken, or ctx or StoreTimeout ended. After an error, events may have
 // been stored or not: callers that send them again should give them a unique ID.
 func (r *Recorder) Store(ctx context.Context, events []*event.Event) error {
-	if len(events) == 0 {
-		return nil
-	}
-	if err := r.opts.Spool.Writable(); err != nil {
-		return unavailable(err)
-	}
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.opts.StoreTimeout)
 		defer cancel()
 	}
-	var results []chan error
+	buf := r.scratch.Get().(*[]byte)
 	for len(events) > 0 {
-		n := min(len(events), r.opts.MaxBatch)
-		done, added, err := r.enqueue(ctx, events[:n])
+		n := 0
+		for *buf = (*buf)[:0]; n < len(events) && !r.full(n, len(*buf)); n++ {
+			r.complete(events[n])
+			*buf = event.AppendEvent(*buf, events[n])
+		}
+		err := r.opts.Spool.Writable()
+		if err == nil {
+			err = r.await(ctx, r.submit(*buf, n))
+		}
 		if err != nil {
-			return unavailable(err)
+			return fmt.Errorf("%w: %w", event.ErrUnavailable, err) // without releasing buf, which a batch may still have
 		}
-		results = append(results, done)
-		events = events[added:]
+		events = events[n:]
 	}
-	for _, done := range results {
-		if err := wait(ctx, done); err != nil {
-			return unavailable(err)
-		}
-	}
+	r.release(buf)
 	return nil
 }
 
-func unavailable(err error) error {
-	if errors.Is(err, event.ErrUnavailable) {
-		return err
+// submit adds a call to those that wait for a batch.
+func (r *Recorder) submit(encoded []byte, events int) *call {
+	c := &call{encoded, events, make(chan error, 1)}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stats.Waiting += events
+	if r.closed {
+		c.done <- errors.New("the recorder is closed")
+		return c
 	}
-	return fmt.Errorf("%w: %w", event.ErrUnavailable, err)
+	if r.calls = append(r.calls, c); len(r.calls) == 1 || r.stats.Waiting >= r.opts.MaxBatch {
+		r.signal()
+	}
+	return c
 }
 
-var (
-	errClosed = errors.New("the recorder is closed")
-	errFull   = errors.New("the recorder's queue is full")
-)
-
-// enqueue adds as many of the events as fit into one batch, once the queue has space. done
-// receives the result of the batch.
-func (r *Recorder) enqueue(ctx context.Context, events []*event.Event) (done chan error, added int, err error) {
-	buf := r.scratch.Get().(*[]byte)
-	defer r.release(buf)
-	n := 0
-	for n < len(events) && len(*buf) < maxBatchBytes {
-		r.complete(events[n])
-		*buf = event.AppendEvent(*buf, events[n])
-		n++
+// await returns the result of a call. If ctx ends first, it withdraws the call.
+func (r *Recorder) await(ctx context.Context, c *call) (err error) {
+	select {
+	case err = <-c.done:
+	case <-ctx.Done():
+		err = ctx.Err()
 	}
-	done = make(chan error, 1)
-	for {
-		r.mu.Lock()
-		if r.closed {
-			r.mu.Unlock()
-			return nil, 0, errClosed
-		}
-		// An empty queue takes any size, so that a limit below one batch doesn't reject everything.
-		if r.bytes == 0 || r.bytes+len(*buf) <= r.opts.MaxBytes {
-			b, _ := r.open()
-			from := len(b.payload)
-			b.payload = append(b.payload, *buf...)
-			b.events += n
-			b.parts = append(b.parts, part{from, len(b.payload), n, done})
-			r.bytes += len(*buf)
-			due := len(b.parts) == 1 || r.full(b)
-			r.mu.Unlock()
-			if due {
-				signal(r.urgent)
-			}
-			return done, n, nil
-		}
-		room := r.room
-		r.mu.Unlock()
-		select {
-		case <-room:
-		case <-ctx.Done():
-			return nil, 0, errFull
-		}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stats.Waiting -= c.events
+	if err != nil {
+		r.calls = slices.DeleteFunc(r.calls, func(other *call) bool { return other == c })
 	}
+	return err
 }
 
 func (r *Recorder) release(buf *[]byte) {
@@ -281,68 +262,221 @@ func (r *Recorder) complete(e *event.Event) {
 	}
 }
 
-// open returns the batch for the next event, and whether it is the first event in it. The
-// caller holds mu.
-func (r *Recorder) open() (b *batch, first bool) {
-	if n := len(r.queue); n > 0 {
-		if last := r.queue[n-1]; !last.publishing && !r.full(last) {
-			return last, last.events == 0
-		}
-	}
-	if n := len(r.free); n > 0 {
-		b, r.free = r.free[n-1], r.free[:n-1]
-	} else {
-		b = &batch{payload: make([]byte, 0, 96<<10)} // enough for most batches of 256 events
-	}
-	*b = batch{id: uuid.NewString(), payload: event.BeginBatch(b.payload[:0]), parts: b.parts[:0], born: time.Now()}
-	r.queue = append(r.queue, b)
-	return b, true
+func (r *Recorder) full(events, size int) bool {
+	return events >= r.opts.MaxBatch || size >= maxBatchBytes
 }
 
-func (r *Recorder) full(b *batch) bool {
-	return b.events >= r.opts.MaxBatch || len(b.payload) >= maxBatchBytes
+func (r *Recorder) signal() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Serve appends batches to the spool until ctx ends. It may be started again after it returned or
+// panicked: the current batch keeps its ID, so no event is lost or counted twice.
+func (r *Recorder) Serve(ctx context.Context) error {
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+	}
+	for ctx.Err() == nil {
+		r.step(ctx)
+	}
+	return ctx.Err()
+}
+
+// step tries to append a batch, or waits until one may be due. The caller holds turn.
+func (r *Recorder) step(ctx context.Context) {
+	var due <-chan time.Time
+	if r.batch.id == "" {
+		due = r.nextBatch()
+	}
+	if r.batch.id != "" {
+		r.attempt(ctx)
+		return
+	}
+	select {
+	case <-due:
+	case <-r.wake:
+	case <-ctx.Done():
+	}
+}
+
+// nextBatch makes a batch of the oldest events if one is due. Otherwise, it returns a timer for that,
+// or nil if nothing waits.
+func (r *Recorder) nextBatch() <-chan time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now, due, waiting := time.Now(), r.since.Add(r.opts.MaxDelay), r.queued
+	for _, c := range r.calls {
+		due, waiting = r.shared.Add(pace), waiting+c.events
+	}
+	switch {
+	case r.queued == 0 && len(r.calls) == 0:
+		return nil
+	case now.Before(due) && !r.full(waiting, r.queue.Len()):
+		return time.After(due.Sub(now))
+	}
+	b := &r.batch
+	*b = batch{id: uuid.NewString(), recorded: event.BeginBatch(b.recorded[:0])}
+	for ; r.queued > 0 && !r.full(b.events, len(b.recorded)); r.queued-- {
+		length, prefix := binary.Uvarint(r.queue.Bytes()) // see [event.AppendEvent]
+		b.recorded = append(b.recorded, r.queue.Next(prefix+int(length))...)
+		b.events++
+	}
+	if r.since = now; r.queued == 0 && r.queue.Cap() > 4*maxBatchBytes {
+		r.queue = bytes.Buffer{} // free the memory that an outage took
+	}
+	n := 0
+	for events, size := b.events, len(b.recorded); n < len(r.calls) && !r.full(events, size); n++ {
+		events, size = events+r.calls[n].events, size+len(r.calls[n].encoded)
+	}
+	b.calls = slices.Clone(r.calls[:n])
+	if r.calls = slices.Delete(r.calls, 0, n); n > 1 {
+		r.shared = now
+	}
+	return nil
+}
+
+// attempt tries to append the batch once. After an error, it waits before it returns.
+func (r *Recorder) attempt(ctx context.Context) {
+	b := &r.batch
+	if b.panics >= maxPanics {
+		r.log.Error("dropped a batch of events that caused repeated panics", "events", b.events)
+		r.finish(errors.New("cannot write events to the spool"))
+		return
+	}
+	b.panics++
+	err := r.send(ctx, b)
+	b.panics--
+	if err == nil {
+		r.finish(nil)
+		return
+	}
+	if ctx.Err() != nil {
+		return // stopping; Flush continues with the batch
+	}
+	r.metrics.failures.Inc()
+	if b.tries++; b.tries == 1 {
+		r.log.Warn("cannot write events to the spool; retrying", "err", err)
+	}
+	if r.opts.Spool.Writable() != nil || b.tries >= maxTries {
+		// Callers may send their events again, so these are left out. The batch keeps its ID: if an
+		// attempt has stored it after all, the next one changes nothing.
+		r.mu.Lock()
+		for _, c := range append(b.calls, r.calls...) {
+			c.done <- err
+		}
+		b.calls, r.calls = nil, nil
+		r.mu.Unlock()
+	}
+	select {
+	case <-time.After(min(minBackoff<<min(b.tries-1, 10), maxBackoff)):
+	case <-ctx.Done():
+	}
+}
+
+// send appends a batch to the spool, unless it is empty.
+func (r *Recorder) send(ctx context.Context, b *batch) error {
+	payload, events := b.recorded, b.events
+	for _, c := range b.calls {
+		payload, events = append(payload, c.encoded...), events+c.events
+	}
+	b.recorded = payload[:len(b.recorded)] // to reuse the memory
+	if events == 0 {
+		return nil
+	}
+	event.EndBatch(payload, events)
+	r.opts.Fault("append")
+	ctx, cancel := context.WithTimeout(ctx, r.opts.AppendTimeout)
+	defer cancel()
+	start := time.Now()
+	r.packed = event.AppendPacked(r.packed[:0], payload)
+	_, err := r.opts.Spool.Append(ctx, b.id, r.packed)
+	r.opts.Fault("appended")
+	r.metrics.duration.Observe(time.Since(start).Seconds())
+	return err
+}
+
+// finish ends the batch, which is stored if err is nil, and dropped otherwise.
+func (r *Recorder) finish(err error) {
+	b := &r.batch
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stats.Waiting -= b.events
+	if err != nil {
+		r.stats.Dropped += int64(b.events)
+	} else {
+		r.stats.Recorded += int64(b.events)
+	}
+	for _, c := range b.calls {
+		if c.done <- err; err == nil {
+			r.stats.Recorded += int64(c.events)
+		}
+	}
+	b.id, b.calls = "", nil
+}
+
+// Flush returns once all events recorded so far are durable. It appends them if [Recorder.Serve]
+// isn't running. Call it after the listeners are drained, and before the spool is closed.
+func (r *Recorder) Flush(ctx context.Context) error {
+	if r.Stats().Waiting == 0 {
+		return nil
+	}
+	c := r.submit(nil, 0)
+	select {
+	case err := <-c.done:
+		return err
+	case <-ctx.Done():
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	}
+	for len(c.done) == 0 && ctx.Err() == nil {
+		r.stepRecovered(ctx)
+	}
+	return r.await(ctx, c)
+}
+
+// stepRecovered recovers from panics: without a supervisor, they would end the process before
+// everything else is stored.
+func (r *Recorder) stepRecovered(ctx context.Context) {
+	defer func() {
+		if p := recover(); p != nil {
+			r.log.Error("panic while writing events to the spool", "err", p)
+		}
+	}()
+	r.step(ctx)
+}
+
+// Close rejects all further events. Call Flush first.
+func (r *Recorder) Close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closed = true
 }
 
 // Stats returns the current counts.
 func (r *Recorder) Stats() Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := r.stats
-	for _, b := range r.queue {
-		s.Waiting += b.events
-	}
-	return s
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-func wait(ctx context.Context, done chan error) error {
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return r.stats
 }
 
 type metrics struct {
-	recorded, dropped, failures prometheus.Counter
-	duration                    prometheus.Histogram
+	failures prometheus.Counter
+	duration prometheus.Histogram
 }
 
 func newMetrics(reg prometheus.Registerer, r *Recorder) *metrics {
 	set := metric.NewSet("recorder")
 	m := &metrics{
-		recorded: set.Counter("events_total", "Events written to the spool."),
-		dropped:  set.Counter("dropped_events_total", "Events lost because the spool was full or not working for too long."),
 		failures: set.Counter("publish_failures_total", "Failed attempts to write a batch to the spool."),
 		duration: set.Histogram("publish_duration_seconds", "Time to write a batch to the spool.", 50e-6, 4, 9),
 	}
+	set.CounterFunc("events_total", "Events written to the spool.", func() float64 { return float64(r.Stats().Recorded) })
+	set.CounterFunc("dropped_events_total", "Events lost because the spool was full or not working for too long.", func() float64 { return float64(r.Stats().Dropped) })
 	set.GaugeFunc("waiting_events", "Events in memory that are not in the spool yet.", func() float64 { return float64(r.Stats().Waiting) })
 	set.MustRegister(reg)
 	return m

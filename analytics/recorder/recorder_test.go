@@ -20,7 +20,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fakeSpool stores batches and ignores repeated ids, like a stream with duplicate detection. Tests
-// inject faults with before, which runs at the start of Publish, and after, which runs once the
+// inject faults with before, which runs at the start of Append, and after, which runs once the
 // batch is stored. Both get the number of the attempt.
 type fakeSpool struct {
 	mu         sync.Mutex
@@ -32,7 +32,7 @@ type fakeSpool struct {
 	after      func(attempt int) error
 }
 
-func (s *fakeSpool) Publish(ctx context.Context, id string, payload []byte) (uint64, error) {
+func (s *fakeSpool) Append(ctx context.Context, id string, payload []byte) (uint64, error) {
 	s.mu.Lock()
 	s.attempts++
 	attempt, before, after := s.attempts, s.before, s.after
@@ -120,7 +120,7 @@ func record(r *Recorder, n int) {
 	}
 }
 
-func TestRecordedEventsArePublishedTogetherAfterADelay(t *testing.T) {
+func TestRecordedEventsAreAppendedTogetherAfterADelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
 		r := New(Options{Spool: spool, Node: "n1", Region: "eu"})
@@ -129,7 +129,7 @@ func TestRecordedEventsArePublishedTogetherAfterADelay(t *testing.T) {
 		time.Sleep(4 * time.Millisecond)
 		synctest.Wait()
 		if got := spool.sizes(); len(got) != 0 {
-			t.Fatalf("published before the delay: %v", got)
+			t.Fatalf("appended before the delay: %v", got)
 		}
 		time.Sleep(time.Millisecond)
 		synctest.Wait()
@@ -146,7 +146,7 @@ func TestRecordedEventsArePublishedTogetherAfterADelay(t *testing.T) {
 	})
 }
 
-func TestFullBatchesArePublishedImmediately(t *testing.T) {
+func TestFullBatchesAreAppendedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
 		r := New(Options{Spool: spool})
@@ -236,11 +236,11 @@ func TestStoreSplitsLargeBatches(t *testing.T) {
 	})
 }
 
-func TestFullQueueDropsRecordsAndBlocksStore(t *testing.T) {
+func TestFullQueueDropsRecordsWhileStoreWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		spool := &fakeSpool{before: func(int) error { <-gate; return nil }}
-		r := New(Options{Spool: spool, MaxBytes: 1000, PublishTimeout: time.Hour})
+		r := New(Options{Spool: spool, MaxBytes: 1000, AppendTimeout: time.Hour})
 		start(t, r)
 		record(r, 100)
 		got := r.Stats()
@@ -257,7 +257,22 @@ func TestFullQueueDropsRecordsAndBlocksStore(t *testing.T) {
 		synctest.Wait()
 		close(gate)
 		if err := <-result; err != nil {
-			t.Errorf("caller that waited for space: %v", err)
+			t.Errorf("caller that waited for the spool: %v", err)
+		}
+	})
+}
+
+// Otherwise, callers that give up would fill the memory while the spool stalls.
+func TestEventsOfCallersThatGaveUpAreNotKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		spool := &fakeSpool{}
+		r := New(Options{Spool: spool})
+		if err := r.Store(t.Context(), []*event.Event{eventAt("late")}); !errors.Is(err, event.ErrUnavailable) || r.Stats().Waiting != 0 {
+			t.Errorf("%v, stats %+v", err, r.Stats())
+		}
+		record(r, 1)
+		if err := r.Flush(t.Context()); err != nil || !slices.Equal(spool.sizes(), []int{1}) {
+			t.Errorf("%v, stored %v", err, spool.paths())
 		}
 	})
 }
@@ -315,8 +330,8 @@ func TestUnwritableSpoolFailsStoreAndKeepsRecords(t *testing.T) {
 	})
 }
 
-func TestPanicsInThePublisherLoseNoEvents(t *testing.T) {
-	for _, step := range []string{"publish", "published"} {
+func TestPanicsInServeLoseNoEvents(t *testing.T) {
+	for _, step := range []string{"append", "appended"} {
 		t.Run("at "+step, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				spool := &fakeSpool{}
@@ -364,7 +379,7 @@ func TestBatchIsDroppedAfterRepeatedPanics(t *testing.T) {
 	})
 }
 
-func TestRecordDoesNotWaitForAStalledPublisher(t *testing.T) {
+func TestRecordDoesNotWaitForAStalledServe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		spool := &fakeSpool{}
@@ -388,7 +403,7 @@ func TestRecordDoesNotWaitForAStalledPublisher(t *testing.T) {
 
 func TestFlushStoresAllEvents(t *testing.T) {
 	for _, running := range []bool{true, false} {
-		t.Run(fmt.Sprintf("publisher running: %v", running), func(t *testing.T) {
+		t.Run(fmt.Sprintf("Serve running: %v", running), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				spool := &fakeSpool{}
 				r := New(Options{Spool: spool})
@@ -550,5 +565,5 @@ func BenchmarkRecord(b *testing.B) {
 
 type discard struct{}
 
-func (*discard) Publish(context.Context, string, []byte) (uint64, error) { return 0, nil }
-func (*discard) Writable() error                                         { return nil }
+func (*discard) Append(context.Context, string, []byte) (uint64, error) { return 0, nil }
+func (*discard) Writable() error                                        { return nil }

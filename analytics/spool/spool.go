@@ -98,7 +98,7 @@ const (
 	infoTimeout   = 2 * time.Second
 	dialTimeout   = 5 * time.Second
 	startTimeout  = time.Minute // recovery reads about 2 GB a second
-	// Within this time, a repeated publish is recognized by its ID. After that, Publish checks
+	// Within this time, a repeated publish is recognized by its ID. After that, Append checks
 	// the end of the stream, so the window can be shorter than an outage.
 	duplicateWindow = 2 * time.Minute
 	maxPayload      = 2 << 20
@@ -108,7 +108,7 @@ const (
 )
 
 // Spool is a node's stream. It is safe for concurrent use. However, repeated batches are only
-// recognized if there is one publisher that publishes one batch after the other.
+// recognized if there is one caller that appends one batch after the other.
 type Spool struct {
 	opts    Options
 	log     *slog.Logger
@@ -229,7 +229,7 @@ func validNode(id string) bool {
 	return id != "" && len(id) <= 128
 }
 
-// Writable returns the reason why nothing can be published now, or nil. It doesn't block.
+// Writable returns the reason why nothing can be appended now, or nil. It doesn't block.
 func (s *Spool) Writable() error {
 	if fault := s.fault.Load(); fault != nil {
 		return *fault
@@ -256,10 +256,10 @@ func (s *Spool) block(err error) {
 // ranges.
 const incarnationHeader = "Tallygate-Incarnation"
 
-// Publish appends one batch and returns its sequence once JetStream has written it: to the disk
+// Append adds one batch and returns its sequence once JetStream has written it: to the disk
 // with [Sync.Always], else to the operating system's cache. After an error, the batch may be stored
-// or not. If it is published again with the same ID, it counts once.
-func (s *Spool) Publish(ctx context.Context, batchID string, payload []byte) (uint64, error) {
+// or not. If it is appended again with the same ID, it counts once.
+func (s *Spool) Append(ctx context.Context, batchID string, payload []byte) (uint64, error) {
 	if err := s.Writable(); err != nil {
 		return 0, err
 	}
@@ -306,7 +306,7 @@ func (s *Spool) Publish(ctx context.Context, batchID string, payload []byte) (ui
 	return ack.Sequence, nil
 }
 
-// storedLast reports whether the stream ends with the batch. With one publisher
+// storedLast reports whether the stream ends with the batch. With one caller
 // that repeats a batch until it succeeds, nothing else can follow it.
 func (s *Spool) storedLast(ctx context.Context, run *session, batchID string) (uint64, bool) {
 	stream, err := run.js.Stream(ctx, s.stream)
@@ -342,7 +342,7 @@ func (s *Spool) Addr() string {
 	return run.server.Addr().String()
 }
 
-// Close stops the server. Acknowledged messages are kept. Afterwards, publishers and readers get
+// Close stops the server. Acknowledged messages are kept. Afterwards, Append and readers get
 // errors.
 func (s *Spool) Close(context.Context) error {
 	s.lifecycle.Lock()

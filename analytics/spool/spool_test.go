@@ -60,7 +60,7 @@ func publish(t *testing.T, s *Spool, id string, size int) (uint64, error) {
 func publishWithin(patience time.Duration, s *Spool, id string, size int) (uint64, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	return s.Publish(ctx, id, make([]byte, size))
+	return s.Append(ctx, id, make([]byte, size))
 }
 
 func mustPublish(t *testing.T, s *Spool, id string) uint64 {
@@ -522,7 +522,7 @@ func BenchmarkPublish(b *testing.B) {
 			i := 0
 			for b.Loop() {
 				i++
-				if _, err := s.Publish(context.Background(), fmt.Sprint(i), payload); err != nil {
+				if _, err := s.Append(context.Background(), fmt.Sprint(i), payload); err != nil {
 					b.Fatal(err)
 				}
 			}

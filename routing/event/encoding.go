@@ -125,8 +125,8 @@ func AppendBatch(dst []byte, events []*Event) []byte {
 // and complete the batch with [EndBatch].
 func BeginBatch(dst []byte) []byte { return append(dst, encodingVersion, 0, 0, 0) }
 
-// HeadBytes is the size of the header that [BeginBatch] appends.
-const HeadBytes = 4
+// headBytes is the size of the header that [BeginBatch] appends.
+const headBytes = 4
 
 // EndBatch writes the number of events into the header of a batch. It may be called again after
 // adding more events. It panics if there are more than [MaxBatchEvents].
@@ -134,7 +134,7 @@ func EndBatch(batch []byte, events int) {
 	if events > MaxBatchEvents {
 		panic("event: batch too large")
 	}
-	putLength(batch[1:HeadBytes], events)
+	putLength(batch[1:headBytes], events)
 }
 
 // AppendEvent appends the length of an encoded event, and the event, as in a batch.
