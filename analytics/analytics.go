@@ -3,6 +3,7 @@
 package analytics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,17 +124,14 @@ type Analytics struct {
 // [Analytics.Services] under a supervisor. A full disk or a damaged spool is reported by
 // [Analytics.Ready] instead of here, because downloads continue without analytics.
 func Open(o Options) (_ *Analytics, err error) {
-	if o.NodeName == "" {
-		o.NodeName = o.NodeID
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.NodeName = cmp.Or(o.NodeName, o.NodeID)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	fault := func(part string) func(string) {
-		if o.Fault == nil {
-			return nil
+		return func(step string) {
+			if o.Fault != nil {
+				o.Fault(part + " " + step)
+			}
 		}
-		return func(step string) { o.Fault(part + " " + step) }
 	}
 	sync, err := spool.ParseSync(o.SpoolSync)
 	if err != nil {
@@ -145,11 +143,9 @@ func Open(o Options) (_ *Analytics, err error) {
 			err = errors.Join(err, a.Close(context.Background()))
 		}
 	}()
-	guarded := clock.Options{File: filepath.Join(o.Dir, "clock.json"), Last: lastWrite(filepath.Join(o.Dir, "analytics")), Logger: o.Logger}
-	if o.Cluster != nil {
-		guarded.Ahead = o.Cluster.ClockAhead
-	}
-	a.clock = clock.Open(guarded)
+	c := cmp.Or(o.Cluster, &Cluster{})
+	storeDir := filepath.Join(o.Dir, "analytics")
+	a.clock = clock.Open(clock.Options{File: filepath.Join(o.Dir, "clock.json"), Last: lastWrite(storeDir), Ahead: c.ClockAhead, Logger: o.Logger})
 	a.services = append(a.services, service{"clock", a.clock.Serve})
 	if a.salts, err = enrich.OpenGuardedSalts(filepath.Join(o.Dir, "salts"), o.Logger, a.clock.Time); err != nil {
 		return nil, err
@@ -158,34 +154,24 @@ func Open(o Options) (_ *Analytics, err error) {
 	a.updater = geo.NewUpdater(o.Logger, a.geo, o.Country, o.ASN)
 	a.services = append(a.services, service{"geo", a.geo.Serve}, service{"geo update", a.updater.Serve})
 	a.enricher = enrich.New(a.salts, a.geo)
-	spoolOptions := spool.Options{
+	a.spool, err = spool.Open(spool.Options{
 		Dir: filepath.Join(o.Dir, "spool"), Node: o.NodeID, MaxBytes: o.SpoolBytes, MinFree: o.MinFree, Sync: sync, Clock: a.clock.Time,
 		URL: o.NATSURL, Credentials: o.NATSCredentials, Certificate: o.NATSCertificate, Key: o.NATSKey, Replicas: o.NATSReplicas,
+		Listen: c.NATSListen, TLS: c.ServerTLS, Identify: c.Identify,
 		Logger: o.Logger, Registerer: o.Registerer, Fault: fault("spool"),
-	}
-	if c := o.Cluster; c != nil && c.NATSListen != "" {
-		spoolOptions.Listen, spoolOptions.TLS, spoolOptions.Identify = c.NATSListen, c.ServerTLS, c.Identify
-	}
-	if a.spool, err = spool.Open(spoolOptions); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
-	var format func() int
-	if o.Cluster != nil {
-		format = o.Cluster.Format
-	}
 	a.recorder = recorder.New(recorder.Options{
-		Spool: a.spool, Node: o.NodeName, Region: o.Region, Format: format,
+		Spool: a.spool, Node: o.NodeName, Region: o.Region, Format: c.Format,
 		Logger: o.Logger, Registerer: o.Registerer, Fault: fault("recorder"),
 	})
 	managed := peers.Options{
-		Self: o.NodeID, Owner: a.spool, Shared: o.NATSURL != "",
+		Self: o.NodeID, Peers: c.Peers, Owner: a.spool, Shared: o.NATSURL != "", TLS: c.ClientTLS,
 		Logger: o.Logger, Fault: fault("ingest"),
 	}
-	if c := o.Cluster; c != nil {
-		managed.Peers, managed.TLS = c.Peers, c.ClientTLS
-		a.peers = c.Peers
-	}
-	a.handlers = map[string]http.Handler{}
+	a.peers, a.handlers = c.Peers, map[string]http.Handler{}
 	if o.Cluster != nil {
 		a.shareSalts(&o)
 	}
@@ -198,21 +184,15 @@ func Open(o Options) (_ *Analytics, err error) {
 		}
 		return a, nil
 	}
-	database, err := bucket.DatabaseID(filepath.Join(o.Dir, "analytics"), "events.duckdb")
+	database, err := bucket.DatabaseID(storeDir, store.DatabaseFile)
 	if err != nil {
 		return nil, err
 	}
-	storeFault := fault("store")
 	a.store, err = store.Open(store.Options{
-		Dir: filepath.Join(o.Dir, "analytics"), MemoryLimit: o.StoreMemory,
+		Dir: storeDir, MemoryLimit: o.StoreMemory,
 		Retention: o.Retention, ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
-		Fault: func(step string) error {
-			if storeFault != nil {
-				storeFault(step)
-			}
-			return nil
-		},
+		Fault: func(step string) error { fault("store")(step); return nil },
 	})
 	if err != nil {
 		return nil, err
@@ -220,7 +200,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	writer := ingest.NewWriter(a.store, o.Logger)
 	a.services = append(a.services, service{"store", a.store.Serve}, service{"ingest writer", writer.Serve})
 	managed.Store, managed.Feed, managed.Metrics = writer, &a.feed, ingest.NewMetrics(o.Registerer)
-	if managed.Gaps, err = peers.OpenGaps(filepath.Join(o.Dir, "analytics", "gaps.json")); err != nil {
+	if managed.Gaps, err = peers.OpenGaps(filepath.Join(storeDir, "gaps.json")); err != nil {
 		return nil, err
 	}
 	a.manager = peers.NewManager(managed)
@@ -235,8 +215,8 @@ func Open(o Options) (_ *Analytics, err error) {
 		a.services = append(a.services, service{"ship", a.archive.Serve})
 	}
 	a.reports = report.New(a.store)
-	a.exports = exports.New(exports.Options{Source: a.store, Dir: a.store.ExportDir(), Logger: o.Logger})
-	a.sql = sql.New(sql.Options{Source: a.store, Dir: a.store.ExportDir(), Logger: o.Logger, Registerer: o.Registerer})
+	a.exports = exports.New(exports.Options{Store: a.store, Dir: a.store.ExportDir()})
+	a.sql = sql.New(sql.Options{Store: a.store, Dir: a.store.ExportDir(), Registerer: o.Registerer})
 	if o.Cluster != nil {
 		a.joinStores(&o, managed.Gaps)
 	}
@@ -246,7 +226,7 @@ func Open(o Options) (_ *Analytics, err error) {
 // lastWrite returns when the database in a directory was last written to, or zero. It tells when a
 // node last ran that has no clock.json yet.
 func lastWrite(dir string) (last time.Time) {
-	for _, name := range []string{"events.duckdb", "events.duckdb.wal"} {
+	for _, name := range []string{store.DatabaseFile, store.DatabaseFile + ".wal"} {
 		if st, err := os.Stat(filepath.Join(dir, name)); err == nil && st.ModTime().After(last) {
 			last = st.ModTime()
 		}
@@ -339,7 +319,7 @@ func (a *Analytics) Reported(ctx context.Context, progress func(done, total uint
 func (a *Analytics) reported() (sequence uint64) {
 	status := a.spool.Status()
 	for _, r := range status.Readers {
-		if a.store != nil && spool.StreamName(r.ID) == status.Stream {
+		if a.store != nil && r.Node == a.self {
 			return r.Stored
 		}
 		sequence = max(sequence, r.Stored)
@@ -384,133 +364,6 @@ func (a *Analytics) DayTime(now time.Time) (time.Time, error) { return a.clock.S
 
 // ClockDoubt returns why this machine's clock may be wrong, or nil. In that case, no old data is deleted.
 func (a *Analytics) ClockDoubt() error { return a.clock.Doubt() }
-
-// Status describes recording and storage for operators.
-type Status struct {
-	Recorder RecorderStatus       `json:"recorder"`
-	Spool    SpoolStatus          `json:"spool"`
-	Store    *StoreStatus         `json:"store,omitempty"` // nil: no store on this node
-	Streams  []StreamStatus       `json:"streams,omitempty"`
-	Salt     enrich.SaltStatus    `json:"salt"`
-	Clock    string               `json:"clock,omitempty"`    // why no old data is deleted now
-	CatchUp  *peers.CatchUpStatus `json:"catch_up,omitempty"` // nil: no store, or no other nodes
-
-	Networks []geo.Database `json:"networks,omitempty"` // network databases in use
-}
-
-// RecorderStatus counts since the start of the process.
-type RecorderStatus struct {
-	Recorded int64 `json:"recorded"` // events made durable
-	Dropped  int64 `json:"dropped"`  // events lost because the spool was full or broken
-	Waiting  int   `json:"waiting"`  // events in the mailbox
-}
-
-// SpoolStatus is the state of the node's stream.
-type SpoolStatus struct {
-	Stream      string `json:"stream"`
-	Incarnation string `json:"incarnation"`
-	Error       string `json:"error,omitempty"` // why it can't be written to now
-	Messages    uint64 `json:"messages"`
-	Bytes       uint64 `json:"bytes"`
-	Pending     uint64 `json:"pending"`   // messages that the slowest known reader hasn't stored
-	Unshipped   uint64 `json:"unshipped"` // messages that no analytics node has stored: lost with this disk
-	// Oldest is the time of the oldest unshipped message, or zero.
-	Oldest  time.Time      `json:"oldest_unshipped,omitzero"`
-	Readers []ReaderStatus `json:"readers,omitempty"`
-}
-
-// ReaderStatus is how far an analytics node has read this node's stream.
-type ReaderStatus struct {
-	Node     string    `json:"node"`
-	Stored   uint64    `json:"taken"`           // it has stored everything up to this sequence
-	Behind   uint64    `json:"behind"`          // messages that it lacks
-	Reported time.Time `json:"told,omitzero"`   // when it last reported its position
-	Dropped  uint64    `json:"dropped_untaken"` // messages deleted from the full stream before it stored them
-}
-
-// StoreStatus is the state of the database.
-type StoreStatus struct {
-	Events int64     `json:"events"` // rows
-	Oldest time.Time `json:"oldest,omitzero"`
-	Newest time.Time `json:"newest,omitzero"`
-	Bytes  int64     `json:"bytes"` // on disk, without files of old events
-	Error  string    `json:"error,omitempty"`
-
-	// Files of old events, and their rows. MissingFiles are recorded, but don't exist or are
-	// damaged.
-	Files        int   `json:"files,omitempty"`
-	FileEvents   int64 `json:"file_events,omitempty"`
-	FileBytes    int64 `json:"file_bytes,omitempty"`
-	MissingFiles int   `json:"missing_files,omitempty"`
-
-	Bucket *BucketStatus `json:"bucket,omitempty"` // nil: none
-}
-
-// BucketStatus is the state of the copy in a bucket.
-type BucketStatus struct {
-	Files   int       `json:"files"`   // copied
-	Pending int       `json:"pending"` // not copied yet
-	Updated time.Time `json:"updated,omitzero"`
-	Error   string    `json:"error,omitempty"`
-}
-
-// StreamStatus describes how far one node's stream has been read.
-type StreamStatus struct {
-	Node       string    `json:"node"`
-	Sequence   uint64    `json:"sequence"` // last stored
-	Pending    uint64    `json:"pending"`  // messages behind
-	Events     int64     `json:"events"`   // stored since the start
-	Lost       int64     `json:"lost"`     // messages missing from the stream
-	Unreadable int64     `json:"unreadable"`
-	Updated    time.Time `json:"updated,omitzero"`
-	Error      string    `json:"error,omitempty"`
-}
-
-// Status returns the current state. It reads the store.
-func (a *Analytics) Status(ctx context.Context) Status {
-	rec, sp := a.recorder.Stats(), a.spool.Status()
-	st := Status{
-		Recorder: RecorderStatus{Recorded: rec.Recorded, Dropped: rec.Dropped, Waiting: rec.Waiting},
-		Spool: SpoolStatus{
-			Stream: sp.Stream, Incarnation: sp.Incarnation, Error: text(sp.Err),
-			Messages: sp.Messages, Bytes: sp.Bytes, Pending: sp.Pending, Unshipped: sp.Unshipped, Oldest: sp.Oldest,
-		},
-		Networks: a.geo.Status(),
-	}
-	st.Salt, st.Clock = a.salts.Status(), text(a.clock.Doubt())
-	if a.catchUp != nil {
-		catchUp := a.catchUp.Status()
-		st.CatchUp = &catchUp
-	}
-	for _, r := range sp.Readers {
-		st.Spool.Readers = append(st.Spool.Readers, ReaderStatus{Node: r.ID, Stored: r.Stored, Behind: r.Behind, Reported: r.Reported, Dropped: r.Dropped})
-	}
-	if a.store != nil {
-		s, err := a.store.Status(ctx)
-		st.Store = &StoreStatus{
-			Events: s.Events, Oldest: s.Oldest, Newest: s.Newest, Bytes: s.Bytes, Error: text(err),
-			Files: s.Archived.Files, FileEvents: s.Archived.Rows, FileBytes: s.Archived.Bytes, MissingFiles: s.Archived.Missing,
-		}
-		if a.archive != nil {
-			b := a.archive.Status()
-			st.Store.Bucket = &BucketStatus{Files: b.Files, Pending: b.Pending, Updated: b.Updated, Error: text(b.Err)}
-		}
-	}
-	for _, s := range a.manager.Streams() {
-		st.Streams = append(st.Streams, StreamStatus{
-			Node: s.Node, Sequence: s.Sequence, Pending: s.Pending, Events: s.Events,
-			Lost: s.Lost, Unreadable: s.Unreadable, Updated: s.Updated, Error: text(s.Err),
-		})
-	}
-	return st
-}
-
-func text(err error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
-}
 
 // Close saves all recorded events, then closes the store and the spool. Call it after the listeners
 // are drained. The supervisor of [Analytics.Services] may still be running. Events that the store

@@ -17,8 +17,8 @@ type Cluster struct {
 	Caller peers.Caller
 	// Voters returns the IDs of the nodes that vote now, the leader first if it is known. They
 	// choose the salts, whose hashes are in the catalog.
-	Voters func() []string
-	peers.SaltHashes
+	Voters     func() []string
+	SaltHashes peers.SaltHashes
 	// ClockAhead returns how far this node's clock is ahead of the median of all nodes. known is false
 	// if no other node responds. It may be nil.
 	ClockAhead func(ctx context.Context) (off time.Duration, known bool)
@@ -52,9 +52,9 @@ func (a *Analytics) Handlers() map[string]http.Handler { return maps.Clone(a.han
 func (a *Analytics) shareSalts(o *Options) {
 	salts := &peers.Salts{
 		Self: o.NodeID, Peers: o.Cluster.Peers, Caller: o.Cluster.Caller, Voters: o.Cluster.Voters,
-		Local: a.salts, SaltHashes: o.Cluster.SaltHashes,
+		Local: a.salts, Hashes: o.Cluster.SaltHashes,
 	}
-	a.salts.SetSource(salts.Get)
+	a.salts.UseCluster(salts.Get)
 	maps.Copy(a.handlers, salts.Handlers())
 }
 

@@ -20,8 +20,10 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -109,11 +111,23 @@ func (a *authority) secure(id string, c *Cluster) error {
 	return nil
 }
 
+// nodeList is a list of nodes that changes.
+type nodeList struct{ nodes atomic.Pointer[[]peers.Peer] }
+
+func newList(nodes ...peers.Peer) *nodeList {
+	l := &nodeList{}
+	l.Set(nodes...)
+	return l
+}
+
+func (l *nodeList) Set(nodes ...peers.Peer) { l.nodes.Store(&nodes) }
+func (l *nodeList) Nodes() []peers.Peer     { return slices.Clone(*l.nodes.Load()) }
+
 // cluster runs several nodes in one process, with real connections.
 type cluster struct {
 	t         testing.TB
 	authority *authority
-	list      *peers.List
+	list      *nodeList
 
 	mu      sync.Mutex // guards the fields below
 	peers   map[string]peers.Peer
@@ -130,7 +144,7 @@ func newCluster(t testing.TB, voters ...string) *cluster {
 		t.Fatal(err)
 	}
 	return &cluster{
-		t: t, authority: a, list: peers.NewList(), voters: voters,
+		t: t, authority: a, list: newList(), voters: voters,
 		peers: map[string]peers.Peer{}, servers: map[string]*httptest.Server{}, cut: map[string]bool{}, salts: map[string][]byte{},
 	}
 }

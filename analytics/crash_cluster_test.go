@@ -77,7 +77,7 @@ func announce(root string, p peers.Peer) error {
 }
 
 // watchPeers keeps list up to date with the files of all nodes. It never returns.
-func watchPeers(root string, list *peers.List) {
+func watchPeers(root string, list *nodeList) {
 	before := ""
 	for ; ; time.Sleep(50 * time.Millisecond) {
 		paths, _ := filepath.Glob(filepath.Join(root, "*.peer"))
@@ -104,7 +104,7 @@ func runMember(root, id string) {
 	if err != nil {
 		fail(err)
 	}
-	list := peers.NewList()
+	list := newList()
 	dir := filepath.Join(root, id)
 	o := Options{
 		Dir: dir, NodeID: id, Store: hasStore(id), MinFree: 1, StoreMemory: 256 << 20,

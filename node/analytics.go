@@ -189,16 +189,6 @@ func (a analyticsPeers) Nodes() (list []peers.Peer) {
 	return list
 }
 
-// peersInterval is how often analytics updates the list of nodes.
-const peersInterval = 2 * time.Second
-
-// Changed implements [peers.Peers].
-func (a analyticsPeers) Changed() <-chan struct{} {
-	changed := make(chan struct{})
-	time.AfterFunc(peersInterval, func() { close(changed) })
-	return changed
-}
-
 // Stream implements [peers.Caller].
 func (a analyticsPeers) Stream(ctx context.Context, node, path string, in any) (io.ReadCloser, error) {
 	c := a.n.joined.Load()

@@ -78,10 +78,10 @@ type Archive struct {
 
 // ArchiveStatus is the state of the copy.
 type ArchiveStatus struct {
-	Files   int       // complete files of months in the bucket
-	Pending int       // missing ones
-	Updated time.Time // last time that nothing was missing; zero: not since the start
-	Err     error     // of the last attempt
+	Files   int       `json:"files"`            // complete files of months in the bucket
+	Pending int       `json:"pending"`          // missing ones
+	Updated time.Time `json:"updated,omitzero"` // last time that nothing was missing since the start
+	Error   string    `json:"error,omitempty"`  // of the last attempt
 }
 
 // NewArchive returns an archive. It doesn't connect.
@@ -127,9 +127,10 @@ func (a *Archive) Status() ArchiveStatus {
 func (a *Archive) Sync(ctx context.Context) (err error) {
 	st := ArchiveStatus{Updated: a.Status().Updated}
 	defer func() {
-		if st.Err = err; err == nil {
+		if err == nil {
 			st.Updated = time.Now()
 		} else {
+			st.Error = err.Error()
 			a.metrics.failures.Inc()
 		}
 		a.mu.Lock()

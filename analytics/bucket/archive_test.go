@@ -129,7 +129,7 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	if err := a.Sync(t.Context()); !errors.Is(err, errTest) {
 		t.Errorf("error %v", err)
 	}
-	if st := a.Status(); st.Files != 4 || st.Pending != 1 || st.Err == nil {
+	if st := a.Status(); st.Files != 4 || st.Pending != 1 || st.Error == "" {
 		t.Errorf("%+v", st)
 	}
 	if present, err := to.List(t.Context(), "owner="); err != nil || len(present) != 5 {

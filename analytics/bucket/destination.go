@@ -139,8 +139,8 @@ func (d directory) Replace(ctx context.Context, name string, from io.ReaderAt, s
 	return d.write(ctx, name, from, size, os.Rename)
 }
 
-// write writes a temporary file in the same directory, which publish gives its name.
-func (d directory) write(ctx context.Context, name string, from io.ReaderAt, size int64, publish func(old, name string) error) (err error) {
+// write writes a temporary file in the same directory, and calls move to give it its name.
+func (d directory) write(ctx context.Context, name string, from io.ReaderAt, size int64, move func(old, name string) error) (err error) {
 	to := d.path(name)
 	if err := os.MkdirAll(filepath.Dir(to), 0o750); err != nil {
 		return allow(string(d), err)
@@ -167,7 +167,7 @@ func (d directory) write(ctx context.Context, name string, from io.ReaderAt, siz
 	if err = errors.Join(err, f.Close(), ctx.Err()); err != nil {
 		return err
 	}
-	if err := publish(f.Name(), to); err != nil {
+	if err := move(f.Name(), to); err != nil {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(to))

@@ -260,7 +260,7 @@ func (e *Export) day(ctx context.Context, day time.Time, owned map[string]string
 		return err
 	}
 	for i := range done.Files {
-		if err := e.publish(ctx, day, &done.Files[i]); err != nil {
+		if err := e.copyPlanned(ctx, day, &done.Files[i]); err != nil {
 			return fmt.Errorf("%s: %w", done.Files[i].Name, err)
 		}
 	}
@@ -282,7 +282,7 @@ func addJSON(ctx context.Context, to Destination, name string, v any) error {
 	return to.Add(ctx, name, bytes.NewReader(text), int64(len(text)))
 }
 
-// plan returns the list of a day's files, all of which are complete below _recent or in their place.
+// plan returns the list of a day's files, all of which are complete below _recent or under their final names.
 func (e *Export) plan(ctx context.Context, day time.Time, owned map[string]string, wait bool) (done Done, err error) {
 	to, date := e.opts.Destination, day.Format(time.DateOnly)
 	name := recentDir + date + planSuffix
@@ -339,8 +339,8 @@ func moved(before, now map[string]string) bool {
 	return false
 }
 
-// publish copies a file of a plan from _recent to its place, unless that was done before.
-func (e *Export) publish(ctx context.Context, day time.Time, file *File) error {
+// copyPlanned copies a file of a plan from _recent to its final name, unless that was done before.
+func (e *Export) copyPlanned(ctx context.Context, day time.Time, file *File) error {
 	if file.Rows == 0 {
 		return nil
 	}
@@ -357,7 +357,7 @@ func (e *Export) publish(ctx context.Context, day time.Time, file *File) error {
 		return file.Rows, err
 	})
 	switch {
-	case errors.Is(err, fs.ErrNotExist): // it was copied before; its place may be empty again
+	case errors.Is(err, fs.ErrNotExist): // it was copied before; the copy may have been deleted since
 		return nil
 	case errors.Is(err, ErrExists):
 	case err != nil:

@@ -3,6 +3,7 @@
 package clock
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -73,9 +74,7 @@ type state struct {
 
 // Open reads the state. Without one, the clock is considered right.
 func Open(o Options) *Guard {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	g := &Guard{opts: o, log: o.Logger.With("component", "clock"), start: time.Now()}
 	g.state.Time = o.Last
 	if o.File != "" {

@@ -3,9 +3,6 @@
 // exists for one calendar month (UTC) only. Anyone with the salt could try all addresses, so it
 // is kept in a single file that only the node's user can read, is in no backup, and is
 // destroyed when the month ends. Pseudonyms of different months can't be compared by anyone.
-//
-// Enrichment is a list of small steps, each from (event, source) to fields of the event.
-// Lookups in databases of networks or places are further steps.
 package enrich
 
 import (
@@ -68,7 +65,10 @@ func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	if !src.Addr.IsValid() {
 		return
 	}
-	key := n.salts.current(time.Now())
+	key := n.salts.key.Load()
+	if now := time.Now(); !key.covers(now) {
+		key = n.salts.current(now)
+	}
 	addr := src.Addr.Unmap().WithZone("")
 	h := key.hashes.Get().(*hasher)
 	e.EndpointID = h.sum(appendEndpoint(append(h.data[:0], 'e'), addr))
@@ -81,7 +81,7 @@ func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	var found geo.Result
 	if n.networks != nil {
 		found = n.networks.Lookup(addr)
-		place(e, &found)
+		addLookup(e, &found)
 	}
 	if network := n.rules.Load().find(addr, found.ASN); network != nil {
 		override(e, network, &found)
@@ -123,9 +123,9 @@ func (n *Enricher) Locate(addr netip.Addr) catalog.Place {
 	return place
 }
 
-// place adds the result of a lookup to an event. Values that the databases don't have are kept,
+// addLookup adds the result of a lookup to an event. Values that the databases don't have are kept,
 // such as an import's country.
-func place(e *event.Event, r *geo.Result) {
+func addLookup(e *event.Event, r *geo.Result) {
 	if r.Country != "" {
 		e.Country, e.State, e.City = r.Country, r.State, r.City
 		e.Latitude, e.Longitude = r.Latitude, r.Longitude

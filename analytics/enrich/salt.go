@@ -2,6 +2,7 @@ package enrich
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -45,9 +46,9 @@ var (
 	ErrMonth = errors.New("this month's salt is not available")
 )
 
-// SaltSource returns the salt with which all nodes of the cluster hash in a month such as
+// ClusterSalt returns the salt with which all nodes of the cluster hash in a month such as
 // "2026-11" (UTC). It asks other nodes, and returns an error if too few respond.
-type SaltSource func(ctx context.Context, month string) ([]byte, error)
+type ClusterSalt func(ctx context.Context, month string) ([]byte, error)
 
 // Salts keeps the current month's salt in its own directory, as one file with mode 0600, and
 // destroys those of earlier months.
@@ -60,12 +61,12 @@ type Salts struct {
 	key     atomic.Pointer[key]
 	changed chan struct{} // capacity 1; signals a new month to Serve
 
-	mu      sync.Mutex // guards the fields below and the files
-	source  SaltSource // nil for a single node
-	salt    []byte     // the current one
-	shared  bool       // it is the cluster's
-	since   time.Time  // start of its use
-	unsaved bool       // it could not be saved
+	mu          sync.Mutex  // guards the fields below and the files
+	clusterSalt ClusterSalt // nil for a single node
+	salt        []byte      // the current one
+	shared      bool        // it is the cluster's
+	since       time.Time   // start of its use
+	unsaved     bool        // it could not be saved
 }
 
 // Clock returns the time by which data may be deleted, or an error while the clock may be wrong.
@@ -95,9 +96,7 @@ func openSalts(dir string, log *slog.Logger, now func() time.Time) (*Salts, erro
 }
 
 func openSaltsBy(clock Clock, dir string, log *slog.Logger, now func() time.Time) (*Salts, error) {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	s := &Salts{dir: dir, log: log.With("component", "salts"), now: now, clock: clock, changed: make(chan struct{}, 1)}
 	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
@@ -111,11 +110,11 @@ func openSaltsBy(clock Clock, dir string, log *slog.Logger, now func() time.Time
 	return s, nil
 }
 
-// SetSource makes the node use the cluster's salts. Call it before Serve runs.
-func (s *Salts) SetSource(source SaltSource) {
+// UseCluster makes the node use the cluster's salts. Call it before Serve runs.
+func (s *Salts) UseCluster(clusterSalt ClusterSalt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.source = source
+	s.clusterSalt = clusterSalt
 }
 
 // Status describes the salt that the node uses.
@@ -123,7 +122,7 @@ func (s *Salts) Status() SaltStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name, _ := month(s.key.Load().until.Add(-1))
-	return SaltStatus{Month: name, Since: s.since, Local: s.source != nil && !s.shared}
+	return SaltStatus{Month: name, Since: s.since, Local: s.clusterSalt != nil && !s.shared}
 }
 
 func month(t time.Time) (name string, until time.Time) {
@@ -208,9 +207,6 @@ func HashSalt(salt []byte) []byte {
 // the salt, so that the old one is never used after its month. The same happens when a wrong
 // clock is corrected to another month.
 func (s *Salts) current(t time.Time) *key {
-	if k := s.key.Load(); k.covers(t) {
-		return k
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if k := s.key.Load(); k.covers(t) {
@@ -328,15 +324,15 @@ func (s *Salts) share(ctx context.Context, now time.Time) error {
 	name, until := month(now)
 	after, _ := month(until)
 	s.mu.Lock()
-	source, shared := s.source, s.shared
+	clusterSalt, shared := s.clusterSalt, s.shared
 	s.mu.Unlock()
-	if source == nil {
+	if clusterSalt == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, shareTimeout)
 	defer cancel()
 	if !shared {
-		salt, err := source(ctx, name)
+		salt, err := clusterSalt(ctx, name)
 		if err == nil && len(salt) != saltBytes {
 			err = fmt.Errorf("a salt of %d bytes", len(salt))
 		}
@@ -348,7 +344,7 @@ func (s *Salts) share(ctx context.Context, now time.Time) error {
 	if _, _, err := readSalt(s.path(after)); err == nil || until.Sub(now) >= saltAhead {
 		return nil
 	}
-	salt, err := source(ctx, after)
+	salt, err := clusterSalt(ctx, after)
 	if err == nil && len(salt) == saltBytes {
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -112,8 +112,8 @@ func TestSaltsOfEarlierVersionsAreRead(t *testing.T) {
 	}
 }
 
-// sourceOf returns a [SaltSource] for salts by month.
-func sourceOf(salts map[string][]byte) SaltSource {
+// sourceOf returns a [ClusterSalt] for salts by month.
+func sourceOf(salts map[string][]byte) ClusterSalt {
 	return func(_ context.Context, month string) ([]byte, error) {
 		if salts[month] == nil {
 			return nil, errors.New("no salt")
@@ -131,7 +131,7 @@ func TestNodesAdoptTheSaltOfTheCluster(t *testing.T) {
 	}
 	local := s.Backup()["2026-11"]
 	source := map[string][]byte{}
-	s.SetSource(sourceOf(source))
+	s.UseCluster(sourceOf(source))
 	if err := s.share(t.Context(), now); err == nil || !s.Status().Local {
 		t.Errorf("without a source: %v, %+v", err, s.Status())
 	}
@@ -171,7 +171,7 @@ func TestJoiningNodesGetTheSaltWithoutWarnings(t *testing.T) {
 			t.Fatal(err)
 		}
 		joined := time.Now().Add(time.Hour)
-		s.SetSource(func(context.Context, string) ([]byte, error) {
+		s.UseCluster(func(context.Context, string) ([]byte, error) {
 			if time.Now().Before(joined) {
 				return nil, ErrNotJoined
 			}

@@ -8,13 +8,13 @@
 package exports
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -33,55 +33,31 @@ var (
 	ErrQuery = errors.New("can't export this")
 )
 
-// Source provides connections to the store. *store.Store implements it.
-type Source interface {
-	Conn(ctx context.Context) (*sql.Conn, error)
-	// Names returns the owners and names of rows that have changed since they were recorded.
-	Names(ctx context.Context) *report.Names
-	// Heavy runs a statement that may need much memory, once there is enough.
-	Heavy(ctx context.Context, statement func() error) error
-	// Disposable returns a context that ends, with a cause, when the disk is nearly full. The
-	// caller must call the returned function.
-	Disposable(ctx context.Context) (context.Context, func())
-}
-
 // Options of an [Exporter]. Zero values take the defaults.
 type Options struct {
-	Source Source // if nil, every method returns ErrDisabled
-	Dir    string // the only directory to which the store may write files
+	Store query.Store // if nil, every method returns ErrDisabled
+	Dir   string      // the only directory to which the store may write files
 
 	// Rows is the maximum number of rows in memory; default 20,000, about 20 MB.
 	Rows int64
 	// Running is the maximum number of concurrent exports; default 4. Sending is that of exports whose
 	// readers haven't received everything yet; default 32.
 	Running, Sending int
-
-	Logger *slog.Logger // nil: discarded
 }
 
 // Exporter writes exports. It is safe for concurrent use.
 type Exporter struct {
 	opts    Options
-	log     *slog.Logger
-	places  chan struct{} // of running exports
+	running chan struct{}
 	sending chan struct{}
 }
 
 // New returns an exporter.
 func New(o Options) *Exporter {
-	if o.Rows == 0 {
-		o.Rows = 20_000
-	}
-	if o.Running == 0 {
-		o.Running = 4
-	}
-	if o.Sending == 0 {
-		o.Sending = 32
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	return &Exporter{opts: o, log: o.Logger.With("component", "exports"), places: make(chan struct{}, o.Running), sending: make(chan struct{}, o.Sending)}
+	o.Rows = cmp.Or(o.Rows, 20_000)
+	o.Running = cmp.Or(o.Running, 4)
+	o.Sending = cmp.Or(o.Sending, 32)
+	return &Exporter{opts: o, running: make(chan struct{}, o.Running), sending: make(chan struct{}, o.Sending)}
 }
 
 // Kind is the kind of exported data.
@@ -134,7 +110,7 @@ type Query struct {
 	Breakdowns []Breakdown `json:"breakdowns,omitempty"` // of aggregates
 	Kept       bool        `json:"kept,omitempty"`       // leave out breakdowns that need expired events
 
-	// Scheduled is true for exports of the cluster itself. They wait for a place instead of getting
+	// Scheduled is true for exports of the cluster itself. They wait for their turn instead of getting
 	// [ErrBusy].
 	Scheduled bool `json:"scheduled,omitempty"`
 
@@ -162,7 +138,7 @@ type Result struct {
 // Write writes an export to w. If it fails at the beginning, nothing is written. After a later
 // error, the export is incomplete, and the caller must indicate that.
 func (e *Exporter) Write(ctx context.Context, w io.Writer, q Query) (result Result, err error) {
-	if e.opts.Source == nil {
+	if e.opts.Store == nil {
 		return result, ErrDisabled
 	}
 	if !q.Scheduled {
@@ -180,7 +156,7 @@ func (e *Exporter) Write(ctx context.Context, w io.Writer, q Query) (result Resu
 	defer release()
 	start := time.Now()
 	defer func() { result.Elapsed = time.Since(start) }()
-	ctx, done := e.opts.Source.Disposable(ctx)
+	ctx, done := e.opts.Store.Disposable(ctx)
 	defer done()
 	out, err := newOutbox(e.opts.Dir)
 	if err != nil {
@@ -211,11 +187,11 @@ func (e *Exporter) Write(ctx context.Context, w io.Writer, q Query) (result Resu
 	return result, err
 }
 
-// acquire takes a place. release may be called repeatedly.
+// acquire lets an export run. release may be called repeatedly.
 func (e *Exporter) acquire(ctx context.Context, wait bool) (release func(), err error) {
-	release = sync.OnceFunc(func() { <-e.places })
+	release = sync.OnceFunc(func() { <-e.running })
 	select {
-	case e.places <- struct{}{}:
+	case e.running <- struct{}{}:
 		return release, nil
 	default:
 	}
@@ -223,7 +199,7 @@ func (e *Exporter) acquire(ctx context.Context, wait bool) (release func(), err 
 		return nil, ErrBusy
 	}
 	select {
-	case e.places <- struct{}{}:
+	case e.running <- struct{}{}:
 		return release, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -231,12 +207,12 @@ func (e *Exporter) acquire(ctx context.Context, wait bool) (release func(), err 
 }
 
 func (e *Exporter) write(ctx context.Context, w io.Writer, q Query) (rows int64, err error) {
-	q.names = e.opts.Source.Names(ctx)
+	q.names = e.opts.Store.Names(ctx)
 	if q.filter, q.values, err = report.Where(q.Filters); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrQuery, err)
 	}
-	x := &export{Exporter: e, q: &q, w: w}
-	err = report.ReadOnly(ctx, e.opts.Source, func(conn *sql.Conn) error {
+	x := &export{opts: e.opts, q: &q, w: w}
+	err = report.ReadOnly(ctx, e.opts.Store, func(conn *sql.Conn) error {
 		x.conn = conn
 		return x.write(ctx)
 	})
@@ -248,7 +224,7 @@ func (e *Exporter) write(ctx context.Context, w io.Writer, q Query) (rows int64,
 
 // export is a running export.
 type export struct {
-	*Exporter
+	opts Options
 	conn *sql.Conn
 	q    *Query
 	w    io.Writer
@@ -261,7 +237,7 @@ type export struct {
 // each runs a statement and calls f for each row.
 func (x *export) each(ctx context.Context, s *statement, f func(*sql.Rows) error) error {
 	var rows *sql.Rows
-	err := x.opts.Source.Heavy(ctx, func() (err error) {
+	err := x.opts.Store.Heavy(ctx, func() (err error) {
 		rows, err = x.conn.QueryContext(ctx, s.Text, s.Args...)
 		return err
 	})

@@ -50,7 +50,7 @@ func open(tb testing.TB, events []*event.Event) *store.Store {
 }
 
 func exporter(s *store.Store, rows int64) *Exporter {
-	return New(Options{Source: s, Dir: s.ExportDir(), Rows: rows})
+	return New(Options{Store: s, Dir: s.ExportDir(), Rows: rows})
 }
 
 func write(t *testing.T, e *Exporter, q Query) string {
@@ -191,7 +191,7 @@ func TestLargeExportsHaveFewPasses(t *testing.T) {
 		events = append(events, download(day.AddDate(0, 0, -i%200), "acme", "p"))
 	}
 	s := &countingSource{Store: open(t, events)}
-	result, err := New(Options{Source: s, Dir: s.ExportDir(), Rows: 1}).Write(t.Context(), io.Discard, Query{Kind: Events, Format: CSV})
+	result, err := New(Options{Store: s, Dir: s.ExportDir(), Rows: 1}).Write(t.Context(), io.Discard, Query{Kind: Events, Format: CSV})
 	if err != nil || result.Rows != 4000 || s.statements != 1+passShare {
 		t.Errorf("%d rows by %d statements, %v", result.Rows, s.statements, err)
 	}
@@ -365,7 +365,7 @@ func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
 func TestConcurrentExportsAreLimited(t *testing.T) {
 	s := open(t, []*event.Event{download(day, "acme", "p")})
-	e := New(Options{Source: s, Dir: s.ExportDir(), Running: 1, Sending: 2})
+	e := New(Options{Store: s, Dir: s.ExportDir(), Running: 1, Sending: 2})
 	all := Query{Kind: Events, Format: CSV}
 	reading, ended := make(chan struct{}), make(chan error)
 	go func() {
@@ -379,7 +379,7 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 	<-reading
 
 	// A slow reader holds neither the place of other exports nor a transaction.
-	e.places <- struct{}{}
+	e.running <- struct{}{}
 	if _, err := e.Write(t.Context(), io.Discard, all); !errors.Is(err, ErrBusy) {
 		t.Errorf("while another export reads the database: %v", err)
 	}
@@ -390,7 +390,7 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 		_, err := e.Write(t.Context(), io.Discard, q)
 		scheduled <- err
 	}()
-	<-e.places
+	<-e.running
 	if err := <-scheduled; err != nil {
 		t.Errorf("a scheduled export that waited: %v", err)
 	}

@@ -64,7 +64,7 @@ func (x *export) table(ctx context.Context) error {
 // copyParquet writes the rows of a statement as Parquet.
 func (x *export) copyParquet(ctx context.Context, s *statement) (err error) {
 	x.rows, err = query.CopyParquet(x.w, x.opts.Dir, s.Text, func(text string) (res sql.Result, err error) {
-		err = x.opts.Source.Heavy(ctx, func() (err error) {
+		err = x.opts.Store.Heavy(ctx, func() (err error) {
 			res, err = x.conn.ExecContext(ctx, text, s.Args...)
 			return err
 		})

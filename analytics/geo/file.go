@@ -3,7 +3,6 @@ package geo
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"net/url"
 	"os"
 	"strings"
@@ -71,25 +70,6 @@ func (f *file) load() (changed bool, err error) {
 	return true, now.err
 }
 
-func (f *file) database() *database {
-	if s := f.state.Load(); s != nil {
-		return s.db
-	}
-	return nil
-}
-
-func (f *file) lookup(addr netip.Addr) *Result {
-	db := f.database()
-	if db == nil {
-		return nil
-	}
-	r, err := db.lookup(addr)
-	if err != nil {
-		f.failures.Inc()
-	}
-	return r
-}
-
 func (f *file) status(now time.Time) Database {
 	s := Database{File: f.path}
 	if db := f.database(); db != nil {
@@ -144,30 +124,6 @@ func parse(data []byte) (*database, error) {
 		return nil, fmt.Errorf("is damaged: %w", broken)
 	}
 	return nil, fmt.Errorf("%w (its type is %q)", ErrShape, reader.Metadata.DatabaseType)
-}
-
-// lookup returns nil for an unknown address. The result is shared and must not be changed.
-func (db *database) lookup(addr netip.Addr) (*Result, error) {
-	addr = addr.Unmap()
-	if addr.Is6() && db.reader.Metadata.IPVersion == 4 {
-		return nil, nil
-	}
-	found := db.reader.Lookup(addr)
-	if !found.Found() {
-		return nil, found.Err()
-	}
-	offset := found.Offset()
-	slot := &db.cache[(offset*0x9E3779B1)>>7%uintptr(len(db.cache))]
-	if r := slot.Load(); r != nil && r.offset == offset {
-		return &r.result, nil
-	}
-	result, err := decode(found)
-	if err != nil {
-		return nil, err
-	}
-	r := &record{offset, result}
-	slot.Store(r)
-	return &r.result, nil
 }
 
 // Credit is an attribution of network data, as its license requires it.

@@ -8,6 +8,7 @@
 package geo
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -73,9 +74,7 @@ type Databases struct {
 // Open reads the files. If one can't be read, it logs the error, and [Databases.Status] returns it:
 // downloads don't need these files.
 func Open(o Options) *Databases {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	set := metric.NewSet("geo")
 	failures := set.Counter("lookup_failures_total", "Lookups that failed because the network database is damaged.")
 	set.MustRegister(o.Registerer)
@@ -106,6 +105,72 @@ func (d *Databases) Lookup(addr netip.Addr) (r Result) {
 		r.add(found)
 	}
 	return r
+}
+
+func (f *file) lookup(addr netip.Addr) *Result {
+	db := f.database()
+	if db == nil {
+		return nil
+	}
+	r, err := db.lookup(addr)
+	if err != nil {
+		f.failures.Inc()
+	}
+	return r
+}
+
+func (f *file) database() *database {
+	if s := f.state.Load(); s != nil {
+		return s.db
+	}
+	return nil
+}
+
+// lookup returns nil for an unknown address. The result is shared and must not be changed.
+func (db *database) lookup(addr netip.Addr) (*Result, error) {
+	addr = addr.Unmap()
+	if addr.Is6() && db.reader.Metadata.IPVersion == 4 {
+		return nil, nil
+	}
+	found := db.reader.Lookup(addr)
+	if !found.Found() {
+		return nil, found.Err()
+	}
+	offset := found.Offset()
+	slot := &db.cache[(offset*0x9E3779B1)>>7%uintptr(len(db.cache))]
+	if r := slot.Load(); r != nil && r.offset == offset {
+		return &r.result, nil
+	}
+	result, err := decode(found)
+	if err != nil {
+		return nil, err
+	}
+	r := &record{offset, result}
+	slot.Store(r)
+	return &r.result, nil
+}
+
+// Network returns the type of the network and, for businesses, schools and public authorities,
+// the company. The operator's database takes precedence over the list in networks.tsv.
+// confidence is "high" if the type is from the database and "medium" if it is from the list. It
+// is empty without a company.
+func (r *Result) Network() (kind, company, domain, confidence string) {
+	confidence = "high"
+	company = r.Organization
+	if kind = userTypes[r.UserType]; kind == "" {
+		if r.UserType != "" || r.ASN == 0 {
+			return "", "", "", ""
+		}
+		known := knownNetworks()[r.ASN]
+		kind, company, confidence = known.kind, known.name, "medium"
+	}
+	switch kind {
+	case Business, Education, Government:
+		if company != "" {
+			return kind, company, r.Domain, confidence
+		}
+	}
+	return kind, "", "", ""
 }
 
 // Database is the state of one file.

@@ -63,26 +63,3 @@ var userTypes = map[string]string{
 // NetworkType returns our type for the name in a database or another system, or "" if it is
 // unknown.
 func NetworkType(word string) string { return userTypes[strings.ToLower(strings.TrimSpace(word))] }
-
-// Network returns the type of the network and, for businesses, schools and public authorities,
-// the company. The operator's database takes precedence over the list in networks.tsv.
-// confidence is "high" if the type is from the database and "medium" if it is from the list. It
-// is empty without a company.
-func (r *Result) Network() (kind, company, domain, confidence string) {
-	confidence = "high"
-	company = r.Organization
-	if kind = userTypes[r.UserType]; kind == "" {
-		if r.UserType != "" || r.ASN == 0 {
-			return "", "", "", ""
-		}
-		known := knownNetworks()[r.ASN]
-		kind, company, confidence = known.kind, known.name, "medium"
-	}
-	switch kind {
-	case Business, Education, Government:
-		if company != "" {
-			return kind, company, r.Domain, confidence
-		}
-	}
-	return kind, "", "", ""
-}

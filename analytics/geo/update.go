@@ -23,7 +23,7 @@ import (
 	"github.com/oschwald/maxminddb-golang/v2"
 )
 
-// Origin is the source of a database, and the file where it is stored.
+// Origin is where a database is downloaded from, and the file where it is stored.
 type Origin struct {
 	// URL returns the database uncompressed, compressed with gzip, or in a tar archive. [Month]
 	// in it is replaced by the current month, such as 2026-11, or by the previous one until
@@ -58,10 +58,10 @@ func (o Origin) update(ctx context.Context, now time.Time, progress func(receive
 	month := func(at time.Time) string {
 		return strings.ReplaceAll(o.URL, Month, at.UTC().Format("2006-01"))
 	}
-	resp, err := o.ask(ctx, month(now))
+	resp, err := o.requestNewer(ctx, month(now))
 	if err == nil && resp.StatusCode == http.StatusNotFound && strings.Contains(o.URL, Month) {
-		_ = resp.Body.Close()                                              // of an error page
-		resp, err = o.ask(ctx, month(now.AddDate(0, 0, -now.UTC().Day()))) // the last day of the month before
+		_ = resp.Body.Close()                                                       // of an error page
+		resp, err = o.requestNewer(ctx, month(now.AddDate(0, 0, -now.UTC().Day()))) // the last day of the month before
 	}
 	if err != nil {
 		return d, false, err
@@ -75,7 +75,7 @@ func (o Origin) update(ctx context.Context, now time.Time, progress func(receive
 	default:
 		return d, false, fmt.Errorf("fetch %s from %s: %w: %s", filepath.Base(o.File), resp.Request.URL.Host, ErrStatus, resp.Status)
 	}
-	resp.Body = &counted{ReadCloser: resp.Body, total: resp.ContentLength, progress: progress}
+	resp.Body = &progressReader{ReadCloser: resp.Body, total: resp.ContentLength, progress: progress}
 	if err := o.replace(resp); err != nil {
 		return d, false, fmt.Errorf("fetch %s from %s: %w", filepath.Base(o.File), resp.Request.URL.Host, err)
 	}
@@ -83,22 +83,22 @@ func (o Origin) update(ctx context.Context, now time.Time, progress func(receive
 	return d, true, err
 }
 
-// counted reports how much of a response has been read.
-type counted struct {
+// progressReader reports how much of a response has been read.
+type progressReader struct {
 	io.ReadCloser
 	received, total int64
 	progress        func(received, total int64)
 }
 
-func (c *counted) Read(p []byte) (int, error) {
+func (c *progressReader) Read(p []byte) (int, error) {
 	n, err := c.ReadCloser.Read(p)
 	c.received += int64(n)
 	c.progress(c.received, c.total)
 	return n, err
 }
 
-// ask requests the database if it is newer than the file.
-func (o Origin) ask(ctx context.Context, address string) (*http.Response, error) {
+// requestNewer requests the database if it is newer than the file.
+func (o Origin) requestNewer(ctx context.Context, address string) (*http.Response, error) {
 	// A damaged file may be as new as its origin's, and would stay until there is a newer one.
 	info, err := os.Stat(o.File)
 	if err == nil {
@@ -286,9 +286,7 @@ type Download struct {
 // NewUpdater returns an updater whose downloads are used by databases immediately. The logger
 // may be nil.
 func NewUpdater(log *slog.Logger, databases *Databases, country, asn Origin) *Updater {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &Updater{
 		origins: [2]Origin{country, asn}, databases: databases, log: log.With("component", "geo"), asked: make(chan struct{}, 1),
 	}

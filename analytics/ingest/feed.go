@@ -3,6 +3,7 @@ package ingest
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -12,9 +13,10 @@ import (
 // feedLength is the number of events that wait for a slow subscriber before it misses some.
 const feedLength = 256
 
-// Feed sends stored events to subscribers. The zero value is ready to use. A nil feed has no
-// subscribers.
+// Feed sends stored events to subscribers. The zero value is ready to use.
 type Feed struct {
+	subscribed atomic.Int32 // number of subscribers
+
 	mu          sync.Mutex // guards the fields below
 	subscribers map[chan report.Latest]struct{}
 	closed      bool
@@ -34,11 +36,13 @@ func (f *Feed) Subscribe() (events <-chan report.Latest, cancel func()) {
 		f.subscribers = map[chan report.Latest]struct{}{}
 	}
 	f.subscribers[c] = struct{}{}
+	f.subscribed.Add(1)
 	return c, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if _, there := f.subscribers[c]; there {
 			delete(f.subscribers, c)
+			f.subscribed.Add(-1)
 			close(c)
 		}
 	}
@@ -55,16 +59,10 @@ func (f *Feed) Close() {
 	f.subscribers = nil
 }
 
-// publish never waits for a subscriber.
-func (f *Feed) publish(rows []store.Row) {
-	if f == nil {
-		return
-	}
+// send never waits for a subscriber.
+func (f *Feed) send(rows []store.Row) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.subscribers) == 0 {
-		return
-	}
 	// The channels can't hold more than the last feedLength events.
 	for i := max(0, len(rows)-feedLength); i < len(rows); i++ {
 		latest := toLatest(&rows[i])

@@ -1,139 +1,184 @@
 // Package ingest reads the streams of events into the store, with one reader and goroutine for each
 // stream. The store saves the position together with the rows, so a reader can be stopped or killed
 // at any time.
+//
+// This file has the way of a message to the store. A reader connects and finds its position in
+// session.go, and recovers from failures in reader.go.
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/duckdb/duckdb-go/v2"
-	"github.com/nats-io/nats.go"
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/google/uuid"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Store is what a reader writes to. *store.Store is one.
-type Store interface {
-	Write(ctx context.Context, messages []store.Message) (store.Result, error)
-	Offsets(ctx context.Context, node string) (map[[16]byte]uint64, error)
+// received is a message with data that the store doesn't need.
+type received struct {
+	message store.Message
+	payload []byte // as received
+	size    int    // unpacked, in bytes
+	pending uint64
 }
 
-// Options of a [Reader]. Zero values take the defaults.
-type Options struct {
-	Node    string // owner of the stream
-	Stream  string // name of the stream
-	Connect func() (*nats.Conn, error)
-	// Reader is the ID of the reading node, under which it reports its position to the owner of
-	// the stream. If empty, nothing is reported.
-	Reader string
-	// Gap, if set, is called for messages that the stream no longer has, before they are
-	// skipped. If it fails, reading stops.
-	Gap func(Gap) error
+// A batch is complete at one of these limits. Both bound memory to about twenty times maxBatchBytes,
+// because one batch is collected while another is written.
+const (
+	maxBatchRows  = 10_000
+	maxBatchBytes = 8 << 20 // of encoded events
+)
 
-	Writer *Writer // writes the events
-	Store  Store   // used after a failure there; default: Writer
-	Feed   *Feed   // nil: none
+// read collects a batch and offers it to the writer until it is accepted. While one batch is
+// being written, it collects the next.
+func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, segments []spool.Segment, next uint64) error {
+	// Next blocks, so another goroutine calls it.
+	ctx, stop := context.WithCancel(ctx)
+	arrived := make(chan jetstream.Msg, 16)
+	var failed error // set before arrived is closed
+	go func() {
+		defer close(arrived)
+		for {
+			var msg jetstream.Msg
+			if msg, failed = messages.Next(jetstream.NextContext(ctx)); failed != nil {
+				return
+			}
+			arrived <- msg
+		}
+	}()
+	defer func() {
+		stop()
+		messages.Stop()
+		for range arrived { // ends when the goroutine does
+		}
+	}()
 
-	// Ahead is the number of messages to prefetch during a transaction; default 128, which take
-	// about 11 MB with 256 events each.
-	Ahead int
-
-	Logger  *slog.Logger // nil: discarded
-	Metrics *Metrics     // nil: none
-
-	// Fault is called at named steps, for tests that make them panic or stall. It may be nil.
-	Fault func(step string)
-}
-
-// Reader reads one stream.
-type Reader struct {
-	opts Options
-	log  *slog.Logger
-
-	mu     sync.Mutex // guards status
-	status Status
-
-	stored chan struct{} // capacity 1; the position has changed
-	wake   chan struct{} // capacity 1; skips the wait before the next connection
-
-	// gap is the sequence at which messages were missing. They are considered lost if they are
-	// still missing after a reconnect. Used only by Serve.
-	gap uint64
-
-	batch []byte // the last one, unpacked; used only by Serve
-}
-
-// Gap is a range of a stream that was skipped because its messages no longer exist.
-type Gap struct {
-	Node string `json:"node"`
-	// From is the first sequence and To the one after the last.
-	From uint64 `json:"from"`
-	To   uint64 `json:"to"`
-	// Beginning is true if nothing of the stream had been read before. Only other nodes may have
-	// stored its messages.
-	Beginning bool `json:"beginning,omitempty"`
-}
-
-// Status describes how far a stream has been read. Counts are since the start.
-type Status struct {
-	Node       string
-	Sequence   uint64 // last stored, or the start position
-	Pending    uint64 // unread messages when the last one was read
-	Events     int64  // stored
-	Lost       int64  // messages missing from the stream
-	Unreadable int64  // messages set aside because they can't be decoded
-	Updated    time.Time
-	Err        error // why reading has stopped, or nil
-
-	// First is the oldest message that the stream had when it was opened, and Segments are its
-	// incarnations, or nil if it hasn't been opened yet.
-	First    uint64
-	Segments []spool.Segment
-}
-
-// New returns a reader. It reads while [Reader.Serve] runs.
-func New(o Options) *Reader {
-	if o.Ahead == 0 {
-		o.Ahead = 128
-	}
-	if o.Store == nil && o.Writer != nil {
-		o.Store = o.Writer
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.Metrics == nil {
-		o.Metrics = NewMetrics(nil)
-	}
-	if o.Fault == nil {
-		o.Fault = func(string) {}
-	}
-	return &Reader{
-		opts:   o,
-		log:    o.Logger.With("component", "ingest", "stream", o.Stream),
-		status: Status{Node: o.Node},
-		stored: make(chan struct{}, 1),
-		wake:   make(chan struct{}, 1),
+	var batch, writing []received
+	var answer chan outcome   // for the batch that is being written
+	p := newWriteRequest(ctx) // the content of batch
+	size := 0
+	var end error // why reading ends, after the remaining messages are written
+	for {
+		if end != nil && len(batch) == 0 && answer == nil {
+			return end
+		}
+		full := p.rows >= maxBatchRows || size >= maxBatchBytes
+		var from <-chan jetstream.Msg
+		if end == nil && !full {
+			from = arrived
+		}
+		var offer chan<- *writeRequest
+		if len(batch) > 0 && answer == nil {
+			offer = r.opts.Writer.mailbox
+			if full {
+				signal(r.opts.Writer.urgent)
+			}
+		}
+		select {
+		case msg, open := <-from:
+			if !open {
+				end = failed
+				continue
+			}
+			m, err := r.receive(msg, segments, next)
+			if err != nil {
+				end = err
+			} else if m.message.Sequence >= next {
+				next = m.message.Sequence + 1
+				batch, size = append(batch, m), size+m.size
+				p.add(m.message)
+			}
+		case offer <- p:
+			r.opts.Fault("write")
+			answer, writing = p.answer, batch
+			batch, size, p = nil, 0, newWriteRequest(ctx)
+		case o := <-answer:
+			r.opts.Fault("wrote")
+			if o.err == nil {
+				r.committed(writing, o.rows)
+			} else if err := r.commit(ctx, writing); err != nil {
+				return err
+			}
+			answer, writing = nil, nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 
-// Status returns the current state.
-func (r *Reader) Status() Status {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.status
+// receive reads one message. JetStream doesn't report gaps: it delivers the next message that
+// it has. At the first gap, the session ends and a new one checks again; messages that are
+// still missing then are lost.
+func (r *Reader) receive(msg jetstream.Msg, segments []spool.Segment, next uint64) (received, error) {
+	meta, err := msg.Metadata()
+	if err != nil {
+		return received{}, fmt.Errorf("read message: %w", err)
+	}
+	sequence := meta.Sequence.Stream
+	if sequence > next {
+		if r.gap != sequence {
+			r.gap = sequence
+			return received{}, errGap
+		}
+		if err := r.skipLost(next, sequence); err != nil {
+			return received{}, err
+		}
+	}
+	incarnation, err := uuid.Parse(spool.IncarnationOf(msg.Headers()))
+	if err != nil {
+		incarnation = incarnationAt(segments, sequence)
+	}
+	m := received{
+		message: store.Message{Node: r.opts.Node, Incarnation: incarnation, Sequence: sequence},
+		payload: msg.Data(),
+		pending: meta.NumPending,
+	}
+	if r.batch, err = event.AppendUnpacked(r.batch[:0], msg.Data()); err == nil {
+		m.size = len(r.batch)
+		m.message.Events, err = event.DecodeBatch(r.batch)
+	}
+	if err != nil {
+		m.message.Unreadable, m.message.Reason = msg.Data(), err.Error()
+	}
+	return m, nil
 }
 
-func (r *Reader) String() string { return "ingest " + r.opts.Node }
+// committed notifies everything that depends on stored events.
+func (r *Reader) committed(part []received, rows []store.Row) {
+	last := part[len(part)-1]
+	unreadable := 0
+	for _, m := range part {
+		if m.message.Unreadable != nil {
+			unreadable++
+			r.log.Error("set aside an unreadable batch of events", "sequence", m.message.Sequence, "err", m.message.Reason)
+		}
+	}
+	r.opts.Metrics.events.Add(float64(len(rows)))
+	r.opts.Metrics.unreadable.Add(float64(unreadable))
+	now := time.Now()
+	if n := len(rows); n > 0 {
+		r.opts.Metrics.delay.Observe(now.Sub(rows[n-1].Time).Seconds())
+	}
+	r.update(func(s *Status) {
+		s.Sequence, s.Pending, s.Updated, s.Error = last.message.Sequence, last.pending, now, ""
+		s.Events += int64(len(rows))
+		s.Unreadable += int64(unreadable)
+	})
+	signal(r.stored)
+	if feed := r.opts.Feed; feed != nil && feed.subscribed.Load() > 0 {
+		feed.send(rows)
+	}
+}
 
 func (r *Reader) update(f func(*Status)) {
 	r.mu.Lock()
@@ -141,43 +186,167 @@ func (r *Reader) update(f func(*Status)) {
 	f(&r.status)
 }
 
-const (
-	minBackoff = 20 * time.Millisecond
-	maxBackoff = 2 * time.Second
-	// The maximum pause between attempts to reach a stream. When the node is alive again,
-	// [Reader.Wake] ends the pause.
-	maxConnectBackoff = 15 * time.Second
-	// The number of failures, within about five seconds, that a restart of the node can cause.
-	patientFailures = 8
-)
+// Writer is a [Store] that commits the messages of several readers together. A transaction costs
+// about 3 ms of CPU time, however few rows it has: with one for each of fifty streams, ten times a
+// second, nothing would be left for anything else. Writes wait while [Writer.Serve] doesn't run.
+type Writer struct {
+	store   Store
+	log     *slog.Logger
+	mailbox chan *writeRequest // not buffered: a batch grows until it is taken
+	urgent  chan struct{}      // capacity 1; a reader has enough for a transaction: skip the interval
 
-// Wake tries immediately to reach a stream that couldn't be reached before.
-func (r *Reader) Wake() { signal(r.wake) }
+	writing sync.Mutex // held during a transaction; see Hold
+}
 
-// Serve reads until ctx ends. After an error, it pauses and continues.
-func (r *Reader) Serve(ctx context.Context) error {
-	failures := 0
+// Hold waits for the current transaction, if any, and prevents the next from starting until
+// release is called. Batches of readers that were stopped before are dropped, because the store
+// may have been replaced by then.
+func (w *Writer) Hold() (release func()) {
+	w.writing.Lock()
+	return w.writing.Unlock
+}
+
+// writeRequest is one reader's write.
+type writeRequest struct {
+	ctx      context.Context
+	messages []store.Message
+	rows     int
+	answer   chan outcome // holds one
+}
+
+type outcome struct {
+	rows []store.Row
+	err  error
+}
+
+func newWriteRequest(ctx context.Context) *writeRequest {
+	return &writeRequest{ctx: ctx, answer: make(chan outcome, 1)}
+}
+
+func (r *writeRequest) add(m store.Message) {
+	r.messages = append(r.messages, m)
+	r.rows += len(m.Events)
+}
+
+// maxGroupRows is the number of rows at which a group is complete.
+const maxGroupRows = 20_000
+
+// errInterrupted is returned for writes whose transaction ended with a panic. They are repeated.
+var errInterrupted = errors.New("the write was interrupted")
+
+// writeInterval is the minimum time between the starts of two transactions. After a quiet period,
+// events are written immediately.
+const writeInterval = 100 * time.Millisecond
+
+// NewWriter returns a writer. A nil logger discards.
+func NewWriter(s Store, log *slog.Logger) *Writer {
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
+	return &Writer{store: s, log: log.With("component", "ingest"), mailbox: make(chan *writeRequest), urgent: make(chan struct{}, 1)}
+}
+
+// Offsets asks the store.
+func (w *Writer) Offsets(ctx context.Context, node string) (map[[16]byte]uint64, error) {
+	return w.store.Offsets(ctx, node)
+}
+
+// Write submits messages of one stream and waits for their transaction.
+func (w *Writer) Write(ctx context.Context, messages []store.Message) (store.Result, error) {
+	r := newWriteRequest(ctx)
+	for _, m := range messages {
+		r.add(m)
+	}
+	select {
+	case w.mailbox <- r:
+	case <-ctx.Done():
+		return store.Result{}, ctx.Err()
+	}
+	select {
+	case o := <-r.answer:
+		return store.Result{Rows: o.rows}, o.err
+	case <-ctx.Done():
+		return store.Result{}, ctx.Err()
+	}
+}
+
+// Serve writes until ctx ends.
+func (w *Writer) Serve(ctx context.Context) error {
 	for {
-		before := r.Status().Sequence
-		err := r.session(ctx)
-		if ctx.Err() != nil {
+		// Readers add to their batch until the writer receives it.
+		select {
+		case r := <-w.mailbox:
+			group := w.collect(r)
+			next := time.Now().Add(writeInterval)
+			w.write(ctx, group)
+			pause(ctx, time.Until(next), w.urgent)
+		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if r.Status().Sequence != before {
-			failures = 0
+	}
+}
+
+// groupWait is how long the first reader of a group waits for others that may be decoding.
+const groupWait = time.Millisecond
+
+func (w *Writer) collect(first *writeRequest) []*writeRequest {
+	group, rows := []*writeRequest{first}, first.rows
+	timer := time.NewTimer(groupWait)
+	defer timer.Stop()
+	for rows < maxGroupRows {
+		select {
+		case r := <-w.mailbox:
+			group, rows = append(group, r), rows+r.rows
+			continue
+		case <-timer.C:
 		}
-		switch {
-		case errors.Is(err, errGap):
-		case failures == 0:
-			r.log.Info("cannot read a node's events; reconnecting", "err", err)
-		case failures == patientFailures:
-			r.log.Warn("still cannot read a node's events; they wait on that node", "err", err)
+		break
+	}
+	return group
+}
+
+// write stores a group in one transaction. If that fails, it stores each part separately,
+// because only one stream may be at fault.
+func (w *Writer) write(ctx context.Context, group []*writeRequest) {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	group = slices.DeleteFunc(group, func(r *writeRequest) bool { return r.ctx.Err() != nil }) // drop parts whose reader has stopped
+	answered := 0
+	defer func() { // also after a panic
+		for _, r := range group[answered:] {
+			r.answer <- outcome{err: errInterrupted}
 		}
-		r.update(func(s *Status) { s.Err = err })
-		if !pause(ctx, min(minBackoff<<min(failures, 10), maxConnectBackoff), r.wake) {
-			return ctx.Err()
+	}()
+	if len(group) > 1 {
+		var all []store.Message
+		for _, r := range group {
+			all = append(all, r.messages...)
 		}
-		failures++
+		result, err := w.store.Write(ctx, all)
+		if err == nil {
+			split(group, result.Rows)
+			answered = len(group)
+			return
+		}
+		w.log.Warn("cannot store the events of several nodes at once; retrying each separately", "err", err, "streams", len(group))
+	}
+	for _, r := range group {
+		result, err := w.store.Write(ctx, r.messages)
+		if err != nil && ctx.Err() != nil {
+			err = fmt.Errorf("%w: %w", errInterrupted, err)
+		}
+		r.answer <- outcome{result.Rows, err}
+		answered++
+	}
+}
+
+// split distributes the rows of a transaction to its requests. Both are in the same order.
+func split(group []*writeRequest, rows []store.Row) {
+	for _, r := range group {
+		n := 0
+		for n < len(rows) && rows[n].Stream() == r.messages[0].Node {
+			n++
+		}
+		r.answer <- outcome{rows: rows[:n]}
+		rows = rows[n:]
 	}
 }
 
@@ -199,137 +368,4 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// skipLost counts messages that the stream no longer has. Another node may have them, so the range
-// is reported before it is skipped.
-func (r *Reader) skipLost(from, to uint64) error {
-	if err := r.reportGap(Gap{Node: r.opts.Node, From: from, To: to}); err != nil {
-		return err
-	}
-	n := to - from
-	r.opts.Metrics.lost.Add(float64(n))
-	r.update(func(s *Status) { s.Lost += int64(n) })
-	r.log.Error("events are missing from a node's stream; they are lost unless another analytics node has them", "sequence", from, "messages", n)
-	return nil
-}
-
-func (r *Reader) reportGap(g Gap) error {
-	if r.opts.Gap == nil {
-		return nil
-	}
-	if err := r.opts.Gap(g); err != nil {
-		return fmt.Errorf("note what is missing: %w", err)
-	}
-	return nil
-}
-
-// maxMessageTries is how often a single message is tried before it is set aside, if the store is
-// otherwise working.
-const maxMessageTries = 5
-
-// commit writes messages, and repeats failed writes until ctx ends. After a failure it writes half
-// as many at a time, down to one. If that message causes the error, it is set aside as unreadable.
-// If the store does, commit waits.
-func (r *Reader) commit(ctx context.Context, batch []received) error {
-	failures, size := 0, len(batch)
-	for len(batch) > 0 {
-		part := batch[:min(size, len(batch))]
-		r.opts.Fault("write")
-		messages := make([]store.Message, len(part))
-		for i := range part {
-			messages[i] = part[i].message
-		}
-		result, err := r.opts.Store.Write(ctx, messages)
-		r.opts.Fault("wrote")
-		if err == nil {
-			if failures > 0 {
-				r.log.Info("storing events again")
-			}
-			r.committed(part, result)
-			batch, failures = batch[len(part):], 0
-			continue
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		failures++
-		if failures == 1 {
-			r.log.Error("cannot store events; retrying", "err", err, "messages", len(part))
-		}
-		r.update(func(s *Status) { s.Err = fmt.Errorf("write events: %w", err) })
-		if len(part) == 1 && failures >= maxMessageTries && part[0].message.Unreadable == nil && !isStoreError(err) {
-			aside := part[0].message
-			aside.Events, aside.Unreadable, aside.Reason = nil, part[0].payload, err.Error()
-			if result, err := r.opts.Store.Write(ctx, []store.Message{aside}); err == nil {
-				part[0].message = aside
-				r.committed(part, result)
-				batch, failures = batch[1:], 0
-				continue
-			}
-		}
-		size = max(1, len(part)/2)
-		if !pause(ctx, min(minBackoff<<min(failures, 10), maxBackoff), nil) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// isStoreError reports whether the store, not the message, caused an error. On a disk that is
-// nearly full, a message may not fit, while the smaller write that sets it aside still works.
-func isStoreError(err error) bool {
-	if errors.Is(err, store.ErrUnavailable) || errors.Is(err, errInterrupted) {
-		return true
-	}
-	var de *duckdb.Error
-	if errors.As(err, &de) && (de.Type == duckdb.ErrorTypeIO || de.Type == duckdb.ErrorTypeTransaction) {
-		return true
-	}
-	text := err.Error()
-	return strings.Contains(text, "Failed to commit") || strings.Contains(text, "No space left") || strings.Contains(text, "IO Error")
-}
-
-// committed notifies everything that depends on stored events.
-func (r *Reader) committed(part []received, result store.Result) {
-	last := part[len(part)-1]
-	unreadable := 0
-	for _, m := range part {
-		if m.message.Unreadable != nil {
-			unreadable++
-			r.log.Error("set aside an unreadable batch of events", "sequence", m.message.Sequence, "err", m.message.Reason)
-		}
-	}
-	r.opts.Metrics.events.Add(float64(len(result.Rows)))
-	r.opts.Metrics.unreadable.Add(float64(unreadable))
-	now := time.Now()
-	if n := len(result.Rows); n > 0 {
-		r.opts.Metrics.delay.Observe(now.Sub(result.Rows[n-1].Time).Seconds())
-	}
-	r.update(func(s *Status) {
-		s.Sequence, s.Pending, s.Updated, s.Err = last.message.Sequence, last.pending, now, nil
-		s.Events += int64(len(result.Rows))
-		s.Unreadable += int64(unreadable)
-	})
-	signal(r.stored)
-	r.opts.Feed.publish(result.Rows)
-}
-
-// Metrics are shared by all readers of a node.
-type Metrics struct {
-	events, lost, unreadable prometheus.Counter
-	delay                    prometheus.Histogram
-}
-
-// NewMetrics registers the metrics; nil registers none.
-func NewMetrics(reg prometheus.Registerer) *Metrics {
-	set := metric.NewSet("ingest")
-	m := &Metrics{
-		events:     set.Counter("events_total", "Events stored."),
-		lost:       set.Counter("lost_messages_total", "Messages that were deleted from a stream before they were read."),
-		unreadable: set.Counter("unreadable_messages_total", "Messages set aside because they are not valid batches of events."),
-		delay:      set.Histogram("delay_seconds", "Time from an event until it was stored, for the last event of each transaction.", 0.005, 2, 14),
-	}
-	set.MustRegister(reg)
-	return m
 }

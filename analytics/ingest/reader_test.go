@@ -76,7 +76,7 @@ func TestFailedWritesAreRepeated(t *testing.T) {
 		if !slices.Equal(s.stored, upTo(100)) || len(s.aside) > 0 {
 			t.Errorf("stored %v, set aside %v", s.stored, s.aside)
 		}
-		if st := r.Status(); st.Sequence != 100 || st.Events != 100 || st.Err != nil || len(r.stored) != 1 {
+		if st := r.Status(); st.Sequence != 100 || st.Events != 100 || st.Error != "" || len(r.stored) != 1 {
 			t.Errorf("status %+v, %d signals", st, len(r.stored))
 		}
 	})
@@ -114,7 +114,7 @@ func TestFailingStoreSetsNothingAside(t *testing.T) {
 		if err := r.commit(ctx, batchOf(10)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v", err)
 		}
-		if len(s.stored) > 0 || s.writes < 1000 || r.Status().Err == nil {
+		if len(s.stored) > 0 || s.writes < 1000 || r.Status().Error == "" {
 			t.Errorf("stored %v after %d writes, status %+v", s.stored, s.writes, r.Status())
 		}
 	})
@@ -148,9 +148,9 @@ func TestFeedDropsEventsForSlowSubscribers(t *testing.T) {
 		}
 		return list
 	}
-	f.publish(rows(10 * feedLength))
+	f.send(rows(10 * feedLength))
 	quick, cancelQuick := f.Subscribe()
-	f.publish(rows(1))
+	f.send(rows(1))
 	if got := <-quick; got.Path != "0" || !got.Counted {
 		t.Errorf("got %+v", got)
 	}
@@ -172,5 +172,4 @@ func TestFeedDropsEventsForSlowSubscribers(t *testing.T) {
 	if got, open := <-late; open {
 		t.Errorf("new subscription after Close returned %+v", got)
 	}
-	(*Feed)(nil).publish([]store.Row{{}})
 }

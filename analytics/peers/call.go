@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // Paths of the handlers.
@@ -36,9 +37,9 @@ const (
 	PathCopy      = "/v1/analytics/copy"
 )
 
-// Nodes of neighbouring versions work together, so this format can't change: a response is a
+// A response is data and then a value, which a stream of package rpc can't tell apart. So it is a
 // series of frames, each with one byte for the type, four bytes for the length (big-endian), and
-// the data. A truncated response has no last frame.
+// the data. Nodes of neighbouring versions work together, so this format can't change.
 const (
 	frameBegin = 'b' // empty; the request was accepted, and the response may take a while
 	frameData  = 'd'
@@ -150,21 +151,12 @@ func writeFrame(w io.Writer, kind byte, payload []byte) error {
 // handle returns a handler that calls fn, and sends what fn writes and then the value that it
 // returns.
 func handle[In any](fn func(ctx context.Context, in In, w io.Writer) (any, error)) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var in In
-		var value any
-		w.Header().Set("Content-Type", "application/octet-stream")
+	return rpc.StreamFunc(maxRequest, func(ctx context.Context, in In, w rpc.StreamWriter) error {
+		if err := errors.Join(writeFrame(w, frameBegin, nil), w.Flush()); err != nil {
+			return err
+		}
 		data := bufio.NewWriterSize(dataWriter{w}, 64<<10)
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
-		if err == nil && len(body) > 0 {
-			err = decoding.Unmarshal(body, &in)
-		}
-		if err == nil {
-			err = errors.Join(writeFrame(w, frameBegin, nil), http.NewResponseController(w).Flush())
-		}
-		if err == nil {
-			value, err = fn(r.Context(), in, data)
-		}
+		value, err := fn(ctx, in, data)
 		kind, end := byte(frameEnd), []byte(nil)
 		if err = errors.Join(err, data.Flush()); err == nil {
 			end, err = encoding.Marshal(value)
@@ -173,67 +165,67 @@ func handle[In any](fn func(ctx context.Context, in In, w io.Writer) (any, error
 			kind = frameError
 			end, _ = encoding.Marshal(failureOf(err)) // two strings
 		}
-		_ = writeFrame(w, kind, end) // fails if the caller has disconnected
+		return writeFrame(w, kind, end)
 	})
 }
 
-// fetch calls a handler of another node. It writes the data of the response to w, and decodes
-// the value at its end into out, unless that is nil.
-func fetch(ctx context.Context, caller Caller, node, path string, in any, w io.Writer, out any) error {
+// ask calls a handler of another node. It writes the data of the response to w, and returns the
+// value at its end.
+func ask[Out any](ctx context.Context, caller Caller, node, path string, in any, w io.Writer) (out Out, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the handler, too
 	body, err := caller.Stream(ctx, node, path, in)
 	if err != nil {
-		return fmt.Errorf("request to node %s: %w", node, err)
+		return out, fmt.Errorf("request to node %s: %w", node, err)
 	}
 	defer body.Close()
-	for r := bufio.NewReaderSize(body, 64<<10); ; {
+	kind, end, err := readFrames(bufio.NewReaderSize(body, 64<<10), w)
+	switch {
+	case err != nil:
+		return out, fmt.Errorf("%w: %w", ErrCutShort, err)
+	case kind == frameError:
+		f := &Failure{}
+		if err := decoding.Unmarshal(end, f); err != nil {
+			return out, fmt.Errorf("read an error of node %s: %w", node, err)
+		}
+		return out, f.resolve()
+	case len(end) > 0:
+		err = decoding.Unmarshal(end, &out)
+	}
+	return out, err
+}
+
+// readFrames copies the data of a response to w, and returns the last frame.
+func readFrames(r io.Reader, w io.Writer) (kind byte, end []byte, err error) {
+	for {
 		var head [5]byte
 		if _, err := io.ReadFull(r, head[:]); err != nil {
-			return fmt.Errorf("%w: %w", ErrCutShort, err)
+			return 0, nil, err
 		}
-		kind, size := head[0], binary.BigEndian.Uint32(head[1:])
-		if size > maxFrame || !strings.ContainsRune("bdez", rune(kind)) {
-			return fmt.Errorf("%w: invalid frame", ErrCutShort)
-		}
-		if kind == frameBegin || kind == frameData {
+		switch kind, size := head[0], binary.BigEndian.Uint32(head[1:]); {
+		case size > maxFrame || !strings.ContainsRune("bdez", rune(kind)):
+			return 0, nil, errors.New("invalid frame")
+		case kind == frameError || kind == frameEnd:
+			end = make([]byte, size)
+			_, err = io.ReadFull(r, end)
+			return kind, end, err
+		default:
 			if _, err := io.CopyN(w, r, int64(size)); err != nil {
-				return fmt.Errorf("%w: %w", ErrCutShort, err)
+				return 0, nil, err
 			}
-			continue
 		}
-		end := make([]byte, size)
-		if _, err := io.ReadFull(r, end); err != nil {
-			return fmt.Errorf("%w: %w", ErrCutShort, err)
-		}
-		if kind == frameError {
-			f := &Failure{}
-			if err := decoding.Unmarshal(end, f); err != nil {
-				return fmt.Errorf("read an error of node %s: %w", node, err)
-			}
-			return f.resolve()
-		}
-		if size == 0 || out == nil {
-			return nil
-		}
-		return decoding.Unmarshal(end, out)
 	}
 }
 
-// call calls a handler that returns only a value.
-func call[Out any](ctx context.Context, caller Caller, node, path string, in any) (out Out, err error) {
-	return out, fetch(ctx, caller, node, path, in, io.Discard, &out)
-}
-
-// callAll calls several nodes at once, and returns what has arrived within the timeout.
-func callAll[Out any](ctx context.Context, timeout time.Duration, caller Caller, nodes []string, path string, in any) (results []Out, errs []error) {
+// askAll calls several nodes at once, and returns what has arrived within the timeout.
+func askAll[Out any](ctx context.Context, timeout time.Duration, caller Caller, nodes []string, path string, in any) (results []Out, errs []error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var mu sync.Mutex // guards the results
 	var calls sync.WaitGroup
 	for _, node := range nodes {
 		calls.Go(func() {
-			out, err := call[Out](ctx, caller, node, path, in)
+			out, err := ask[Out](ctx, caller, node, path, in, io.Discard)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

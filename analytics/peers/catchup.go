@@ -110,39 +110,28 @@ func (c *CatchUp) update(f func(*CatchUpStatus)) {
 }
 
 const (
-	catchUpSoon  = 2 * time.Second // after a start, for the streams to be opened
-	catchUpEvery = time.Minute
-	unknownFor   = 30 * time.Second // how long an unknown node counts as new, and not as removed
-	maxCopy      = 6 * time.Hour
+	unknownFor = 30 * time.Second // how long an unknown node counts as new, and not as removed
+	maxCopy    = 6 * time.Hour
 )
 
-// Serve checks periodically and when nodes join, until ctx ends.
+// Serve checks periodically until ctx ends.
 func (c *CatchUp) Serve(ctx context.Context) error {
-	for wait := catchUpSoon; ; {
-		changed := c.opts.Peers.Changed()
+	for {
 		select {
-		case <-time.After(wait):
+		case <-time.After(pollInterval): // also after a start, for the streams to be opened
+			c.copyFromPeer(ctx)
 		case <-ctx.Done():
 			return ctx.Err()
-		}
-		wait = catchUpEvery
-		if c.copyFromPeer(ctx) {
-			wait = catchUpSoon
-		}
-		select {
-		case <-changed:
-			wait = catchUpSoon
-		default:
 		}
 	}
 }
 
 // copyFromPeer asks the other analytics nodes what they have, and copies from the first suitable
-// one. It reports whether to look again soon.
-func (c *CatchUp) copyFromPeer(ctx context.Context) (again bool) {
+// one.
+func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	nodes := c.opts.Peers.Nodes()
 	if !slices.ContainsFunc(nodes, func(p Peer) bool { return p.ID == c.opts.Self }) {
-		return true // this node hasn't joined its cluster yet
+		return // this node hasn't joined its cluster yet
 	}
 	if c.opts.Announce != nil {
 		defer func() { c.opts.Announce(c.Lacks() == "") }()
@@ -154,26 +143,25 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) (again bool) {
 		return p.ID != c.opts.Self && !p.gone() && !p.Alive && (p.Analytics || p.NATSAddress == "")
 	})
 	for _, p := range Nearest(nodes, c.opts.Self) {
-		theirs, err := c.ask(ctx, p.ID)
+		theirs, err := c.coverageOf(ctx, p.ID)
 		if err != nil {
 			unsure = true
 			c.log.Debug("cannot get the read positions of an analytics node", "peer", p.ID, "err", err)
-			again = again || c.Lacks() != ""
 			continue
 		}
 		result, reason, err := c.compareWith(ctx, theirs, c.opts.Manager.Streams())
 		if errors.Is(err, store.ErrUnavailable) {
-			return true // the store reports the error
+			return // the store reports the error
 		}
 		if err != nil {
 			c.log.Warn("cannot read this node's positions", "err", err)
-			return true
+			return
 		}
 		switch result {
 		case nothingLacking:
 			complete = complete || p.Complete
 		case notYetKnown:
-			again, waiting = true, true
+			waiting = true
 		case neitherHasAll:
 			lacks = reason
 			problem = fmt.Sprintf("node %s has the missing events, but doesn't have others: %s", p.ID, reason)
@@ -189,9 +177,8 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) (again bool) {
 			if err == nil {
 				c.queued = false
 				c.update(func(s *CatchUpStatus) { s.Copied, s.Problem = time.Now(), "" })
-				return true
+				return
 			}
-			again = true
 			if f := (*Failure)(nil); errors.As(err, &f) && f.Code == codeCopying {
 				if !c.queued {
 					c.log.Info("another node is already copying that database; waiting", "peer", p.ID)
@@ -213,13 +200,12 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) (again bool) {
 		}
 		s.Problem = problem
 	})
-	return again
 }
 
-func (c *CatchUp) ask(ctx context.Context, node string) (Coverage, error) {
+func (c *CatchUp) coverageOf(ctx context.Context, node string) (Coverage, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	return call[Coverage](ctx, c.opts.Caller, node, PathPositions, nil)
+	return ask[Coverage](ctx, c.opts.Caller, node, PathPositions, nil, io.Discard)
 }
 
 // Coverage returns which events this node's store has.
@@ -273,7 +259,10 @@ func (c *CatchUp) copyFrom(ctx context.Context, node string) error {
 	defer done()
 	copied, w := io.Pipe()
 	defer func() { _ = copied.Close() }()
-	go func() { w.CloseWithError(fetch(receiving, c.opts.Caller, node, PathCopy, nil, w, nil)) }()
+	go func() {
+		_, err := ask[struct{}](receiving, c.opts.Caller, node, PathCopy, nil, w)
+		w.CloseWithError(err)
+	}()
 	var head copyHead
 	if err := readHead(copied, &head); err != nil {
 		return err

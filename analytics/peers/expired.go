@@ -35,26 +35,24 @@ func (e *Expired) Contains(t time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !time.Now().Before(e.next) {
-		wait := expiredRetry
-		if e.ask() {
-			wait = expiredEvery
-		}
+		wait := e.update()
 		e.next = time.Now().Add(wait)
 	}
 	return slices.ContainsFunc(e.periods, func(p store.Period) bool { return !t.Before(p.From) && t.Before(p.To) })
 }
 
-// ask gets the periods from the first node that answers, if any. Released versions can't.
-func (e *Expired) ask() bool {
+// update gets the periods from the first node that answers, if any; early versions can't. It returns
+// when to ask again.
+func (e *Expired) update() time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), maxExpired)
 	defer cancel()
 	for _, p := range Nearest(e.Peers.Nodes(), e.Self) {
-		if periods, err := call[[]store.Period](ctx, e.Caller, p.ID, PathExpired, nil); err == nil {
+		if periods, err := ask[[]store.Period](ctx, e.Caller, p.ID, PathExpired, nil, io.Discard); err == nil {
 			e.periods = periods
-			return true
+			return expiredEvery
 		}
 	}
-	return false
+	return expiredRetry
 }
 
 // ExpiredHandlers returns the handler with which other nodes ask for the days that a store has deleted.

@@ -43,7 +43,7 @@ func TestExportsComeFromTheNearestWorkingNode(t *testing.T) {
 			return exports.Result{Rows: 200_000}, err
 		})}).Handlers()[PathExport],
 	}
-	list := NewList(Peer{ID: "edge", Alive: true}, Peer{ID: "broken", Alive: true, Analytics: true, RTT: 1}, Peer{ID: "working", Alive: true, Analytics: true, RTT: 2})
+	list := newList(Peer{ID: "edge", Alive: true}, Peer{ID: "broken", Alive: true, Analytics: true, RTT: 1}, Peer{ID: "working", Alive: true, Analytics: true, RTT: 2})
 	remote := Remote{Self: "edge", Peers: list, Caller: nodes, Logger: slog.New(slog.DiscardHandler)}
 	broken := remote
 	broken.Own = &Queries{Exports: exportFunc(func(io.Writer, exports.Query) (exports.Result, error) { return exports.Result{}, store.ErrUnavailable })}
@@ -70,7 +70,7 @@ func TestExportsComeFromTheNearestWorkingNode(t *testing.T) {
 }
 
 func TestErrorWithoutAnalyticsNodesIsReadable(t *testing.T) {
-	alone := &Remote{Self: "edge", Peers: NewList(Peer{ID: "edge", Alive: true}), Caller: importNodes{}}
+	alone := &Remote{Self: "edge", Peers: newList(Peer{ID: "edge", Alive: true}), Caller: importNodes{}}
 	if _, err := alone.Latest(t.Context(), report.Query{}, 1); !errors.Is(err, ErrNoAnalytics) || strings.Contains(err.Error(), "%!") {
 		t.Error(err)
 	}

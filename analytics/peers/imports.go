@@ -52,7 +52,7 @@ func (m *Imports) others() (ids []string) {
 }
 
 func askImports[Out any](ctx context.Context, m *Imports, q importRequest) (results []Out, errs []error) {
-	return callAll[Out](ctx, maxImportWait, m.Caller, m.others(), PathImports, q)
+	return askAll[Out](ctx, maxImportWait, m.Caller, m.others(), PathImports, q)
 }
 
 // missing returns the error if no node has the import: not found, or unknown if a node didn't
@@ -146,7 +146,7 @@ func (m *Imports) Log(ctx context.Context, owner, id string, w io.Writer) error 
 	var errs []error
 	out := &countingWriter{w: w}
 	for _, node := range m.others() {
-		err := fetch(ctx, m.Caller, node, PathImports, importRequest{Method: "log", Owner: owner, ID: id}, out, nil)
+		_, err := ask[struct{}](ctx, m.Caller, node, PathImports, importRequest{Method: "log", Owner: owner, ID: id}, out)
 		if err == nil || out.n > 0 {
 			return err
 		}

@@ -42,7 +42,7 @@ func (rejectAllLines) Decode([]byte) (*event.Event, *imports.Log) {
 
 func TestImportsOfAllNodesAreListed(t *testing.T) {
 	nodes := importNodes{}
-	list := NewList(Peer{ID: "a", Alive: true}, Peer{ID: "b", Alive: true}, Peer{ID: "gone", Alive: true, Removed: true}, Peer{ID: "dead"})
+	list := newList(Peer{ID: "a", Alive: true}, Peer{ID: "b", Alive: true}, Peer{ID: "gone", Alive: true, Removed: true}, Peer{ID: "dead"})
 	managers := map[string]*imports.Manager{}
 	ids := map[string]imports.Import{}
 	for _, id := range []string{"a", "b"} {
@@ -119,7 +119,7 @@ func newImportCluster(t *testing.T, running int) (a, b *imports.Manager, stored 
 	var mu sync.Mutex
 	ids := map[string]bool{}
 	nodes := importNodes{}
-	list := NewList(Peer{ID: "a", Alive: true}, Peer{ID: "b", Alive: true})
+	list := newList(Peer{ID: "a", Alive: true}, Peer{ID: "b", Alive: true})
 	open := func(id string) *imports.Manager {
 		m, err := imports.Open(imports.Options{Dir: t.TempDir(), Running: running, Store: func(_ context.Context, events []*event.Event) error {
 			mu.Lock()
@@ -184,7 +184,7 @@ func TestAnotherNodesImportIsRecognizedByAllLines(t *testing.T) {
 }
 
 func TestUnknownImportsWaitForNodesThatMayKnowThem(t *testing.T) {
-	nodes, list := importNodes{}, NewList()
+	nodes, list := importNodes{}, newList()
 	open := func(id string) *imports.Manager {
 		m, err := imports.Open(imports.Options{Dir: t.TempDir(), Store: func(context.Context, []*event.Event) error { return nil }})
 		if err != nil {

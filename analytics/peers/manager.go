@@ -64,8 +64,7 @@ type running struct {
 }
 
 const (
-	reconcileInterval = 30 * time.Second
-	dialTimeout       = 5 * time.Second
+	dialTimeout = 5 * time.Second
 	// aheadBudget is the number of messages to prefetch from all streams, of up to 90 kB each.
 	aheadBudget, minAhead, maxAhead = 512, 8, 128
 )
@@ -73,7 +72,7 @@ const (
 // NewManager returns a manager with a reader for this node's own stream. It adds others when it runs.
 func NewManager(o Options) *Manager {
 	if o.Peers == nil {
-		o.Peers = NewList(Peer{ID: o.Self, Analytics: o.Store != nil, Alive: true})
+		o.Peers = List{{ID: o.Self, Analytics: o.Store != nil, Alive: true}}
 	}
 	m := &Manager{
 		opts:       o,
@@ -99,11 +98,9 @@ func (m *Manager) String() string { return "peers" }
 // Serve adds and removes readers as nodes join and leave, until ctx ends.
 func (m *Manager) Serve(ctx context.Context) error {
 	for {
-		changed := m.opts.Peers.Changed()
 		m.reconcile()
 		select {
-		case <-changed:
-		case <-time.After(reconcileInterval):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -13,7 +13,6 @@ import (
 	"io"
 	"math"
 	"slices"
-	"sync"
 	"time"
 )
 
@@ -48,14 +47,11 @@ func (p Peer) gone() bool { return p.Left || p.Removed }
 // readable reports whether the node's stream is to be read.
 func (p Peer) readable() bool { return !p.Removed && (!p.Left || p.Alive) }
 
-// Peers lists the nodes of the cluster. Its methods are safe for concurrent use.
+// Peers lists the nodes of the cluster. It is safe for concurrent use.
 type Peers interface {
 	// Nodes returns the known nodes, including this one and those that left or were removed. If a
 	// node is missing from the list, its previous state is still valid.
 	Nodes() []Peer
-	// Changed returns a channel that is closed, or receives a value, when the result of Nodes
-	// may have changed. Call it again after each change.
-	Changed() <-chan struct{}
 }
 
 // Caller sends requests to other nodes. It is safe for concurrent use.
@@ -66,47 +62,14 @@ type Caller interface {
 	Stream(ctx context.Context, node, path string, in any) (io.ReadCloser, error)
 }
 
-// List is a fixed list of nodes. The zero value is empty.
-type List struct {
-	mu      sync.Mutex // guards the fields below
-	nodes   []Peer
-	changed chan struct{}
-}
+// pollInterval is how often the list of nodes is read again, and their stores are compared.
+const pollInterval = 2 * time.Second
 
-// NewList returns a list of these nodes.
-func NewList(nodes ...Peer) *List {
-	l := &List{}
-	l.Set(nodes...)
-	return l
-}
-
-// Set replaces the list.
-func (l *List) Set(nodes ...Peer) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.nodes = slices.Clone(nodes)
-	if l.changed != nil {
-		close(l.changed)
-		l.changed = nil
-	}
-}
+// List is a fixed list of nodes.
+type List []Peer
 
 // Nodes returns the list.
-func (l *List) Nodes() []Peer {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Clone(l.nodes)
-}
-
-// Changed returns a channel that the next Set closes.
-func (l *List) Changed() <-chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.changed == nil {
-		l.changed = make(chan struct{})
-	}
-	return l.changed
-}
+func (l List) Nodes() []Peer { return l }
 
 // HasComplete reports whether a live node other than self has a complete copy of the
 // events.

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,8 +20,21 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
 )
+
+// nodeList is a list of nodes that changes.
+type nodeList struct{ nodes atomic.Pointer[[]Peer] }
+
+func newList(nodes ...Peer) *nodeList {
+	l := &nodeList{}
+	l.Set(nodes...)
+	return l
+}
+
+func (l *nodeList) Set(nodes ...Peer) { l.nodes.Store(&nodes) }
+func (l *nodeList) Nodes() []Peer     { return slices.Clone(*l.nodes.Load()) }
 
 func TestNearest(t *testing.T) {
 	nodes := []Peer{
@@ -103,14 +117,12 @@ func TestStoreOfANewNodeIsIncompleteUntilItHasJoined(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes := NewList()
+	nodes := newList()
 	c := NewCatchUp(CatchUpOptions{
 		Self: "b", Peers: nodes, Store: s, Gaps: gaps, Logger: slog.New(slog.DiscardHandler),
 		Announce: func(complete bool) { t.Errorf("the node announced complete=%t before it joined", complete) },
 	})
-	if !c.copyFromPeer(t.Context()) {
-		t.Error("the node doesn't look again soon")
-	}
+	c.copyFromPeer(t.Context())
 	nodes.Set(Peer{ID: "a", Analytics: true, Alive: true}, Peer{ID: "b", Analytics: true, Alive: true})
 	if c.Lacks() == "" {
 		t.Error("the store counts as complete, although it was never compared")
@@ -169,7 +181,7 @@ func TestTruncatedResponsesAreErrors(t *testing.T) {
 	})
 	read := func(cut int) (n int, end string, err error) {
 		var text bytes.Buffer
-		err = fetch(t.Context(), directCaller{h, cut}, "n", "/", "m", &text, &end)
+		end, err = ask[string](t.Context(), directCaller{h, cut}, "n", "/", "m", &text)
 		return text.Len(), end, err
 	}
 	n, end, err := read(0)
@@ -186,7 +198,7 @@ func TestTruncatedResponsesAreErrors(t *testing.T) {
 func TestTimesKeepTheirPrecision(t *testing.T) {
 	sent := time.Date(2026, 12, 1, 10, 0, 0, 123456789, time.UTC)
 	h := handle(func(context.Context, struct{}, io.Writer) (any, error) { return sent, nil })
-	if got, err := call[time.Time](t.Context(), directCaller{h, 0}, "n", "/", nil); err != nil || !got.Equal(sent) {
+	if got, err := ask[time.Time](t.Context(), directCaller{h, 0}, "n", "/", nil, io.Discard); err != nil || !got.Equal(sent) {
 		t.Errorf("%v became %v, %v", sent, got, err)
 	}
 }
@@ -199,10 +211,36 @@ func TestErrorsAfterDataAreReturned(t *testing.T) {
 		return nil, &Failure{Code: "late", Message: "too late"}
 	})
 	var text bytes.Buffer
-	err := fetch(t.Context(), directCaller{h, 0}, "n", "/", nil, &text, nil)
+	_, err := ask[struct{}](t.Context(), directCaller{h, 0}, "n", "/", nil, &text)
 	var f *Failure
 	if text.String() != "some" || !errors.As(err, &f) || f.Code != "late" || f.Message != "too late" {
 		t.Errorf("%q, %v", &text, err)
+	}
+}
+
+// Released versions send and expect exactly these bytes.
+func TestResponsesKeepTheirFormat(t *testing.T) {
+	const begin, data = "b\x00\x00\x00\x00", "d\x00\x00\x00\x04some"
+	for response, failure := range map[string]error{
+		begin + data + "z\x00\x00\x00\x01\x07":                                 nil,
+		begin + data + "e\x00\x00\x00\x15\xa2\x64code\x64busy\x67message\x61m": &Failure{Code: "busy", Message: "m"},
+	} {
+		h := handle(func(_ context.Context, in string, w io.Writer) (any, error) {
+			_, _ = io.WriteString(w, in)
+			return 7, failure
+		})
+		body, err := directCaller{h, 0}.Stream(t.Context(), "n", "/", "some")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if sent, _ := io.ReadAll(body); string(sent) != response {
+			t.Errorf("sent %q, want %q", sent, response)
+		}
+		var text bytes.Buffer
+		value, err := ask[int](t.Context(), fixedResponse(response), "n", "/", nil, &text)
+		if text.String() != "some" || failure == nil && (value != 7 || err != nil) || failure != nil && !errors.Is(err, sql.ErrBusy) {
+			t.Errorf("read %q, %d, %v from %q", &text, value, err, response)
+		}
 	}
 }
 
@@ -212,7 +250,7 @@ func FuzzReply(f *testing.F) {
 	f.Add([]byte("d\xff\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		var text bytes.Buffer
-		_ = fetch(t.Context(), fixedResponse(answer), "n", "/", nil, &text, &copyHead{}) // must not panic
+		_, _ = ask[copyHead](t.Context(), fixedResponse(answer), "n", "/", nil, &text) // must not panic
 		if text.Len() > len(answer) {
 			t.Errorf("%d bytes of %d", text.Len(), len(answer))
 		}

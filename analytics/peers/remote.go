@@ -84,7 +84,7 @@ func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (ou
 	others := func() (out Out, err error) {
 		err = ErrNoAnalytics
 		for _, p := range Nearest(r.Peers.Nodes(), r.Self) {
-			ferr := fetch(ctx, r.Caller, p.ID, q.path(), q, count, &out)
+			out, ferr := ask[Out](ctx, r.Caller, p.ID, q.path(), q, count)
 			if ferr == nil || ctx.Err() != nil || count.n > 0 || !tryNext(ferr) {
 				return out, ferr
 			}
@@ -185,19 +185,19 @@ func unknownMethod(name string) error {
 	return &Failure{Code: "unknown", Message: "this node doesn't support " + name}
 }
 
-func ask[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, error) {
+func askReport[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, error) {
 	q.Zone = q.Query.Zone.String()
 	return answer[Out](ctx, r, io.Discard, q)
 }
 
 // Totals implements [Reports].
 func (r *Remote) Totals(ctx context.Context, q report.Query) (report.Totals, error) {
-	return ask[report.Totals](ctx, r, reportRequest{Method: "totals", Query: q})
+	return askReport[report.Totals](ctx, r, reportRequest{Method: "totals", Query: q})
 }
 
 // Series implements [Reports].
 func (r *Remote) Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
-	points, err := ask[[]report.Point](ctx, r, reportRequest{Method: "series", Query: q, Step: step})
+	points, err := askReport[[]report.Point](ctx, r, reportRequest{Method: "series", Query: q, Step: step})
 	inZone(points, q.Zone)
 	return points, err
 }
@@ -213,59 +213,59 @@ func inZone(points []report.Point, zone *time.Location) {
 
 // Top implements [Reports].
 func (r *Remote) Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
-	return ask[[]report.Row](ctx, r, reportRequest{Method: "top", Query: q, By: by, Limit: limit})
+	return askReport[[]report.Row](ctx, r, reportRequest{Method: "top", Query: q, By: by, Limit: limit})
 }
 
 // Changes implements [Reports].
 func (r *Remote) Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error) {
-	return ask[map[report.Dimension]report.Changes](ctx, r, reportRequest{Method: "changes", Query: q, From: from, To: to, Lists: by, Limit: limit})
+	return askReport[map[report.Dimension]report.Changes](ctx, r, reportRequest{Method: "changes", Query: q, From: from, To: to, Lists: by, Limit: limit})
 }
 
 // Latest implements [Reports].
 func (r *Remote) Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error) {
-	return ask[[]report.Latest](ctx, r, reportRequest{Method: "latest", Query: q, Limit: limit})
+	return askReport[[]report.Latest](ctx, r, reportRequest{Method: "latest", Query: q, Limit: limit})
 }
 
 // Breakdown implements [Reports].
 func (r *Remote) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
-	return ask[[]report.Part](ctx, r, reportRequest{Method: "breakdown", Query: q, By: by, Limit: limit})
+	return askReport[[]report.Part](ctx, r, reportRequest{Method: "breakdown", Query: q, By: by, Limit: limit})
 }
 
 // Coverage implements [Reports].
 func (r *Remote) Coverage(ctx context.Context, q report.Query) (report.Coverage, error) {
-	return ask[report.Coverage](ctx, r, reportRequest{Method: "coverage", Query: q})
+	return askReport[report.Coverage](ctx, r, reportRequest{Method: "coverage", Query: q})
 }
 
 // Stack implements [Reports].
 func (r *Remote) Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {
-	return ask[[]report.ValueSeries](ctx, r, reportRequest{Method: "stack", Query: q, Step: step, By: by, Limit: limit})
+	return askReport[[]report.ValueSeries](ctx, r, reportRequest{Method: "stack", Query: q, Step: step, By: by, Limit: limit})
 }
 
 // Installations implements [Reports].
 func (r *Remote) Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error) {
-	found, err := ask[report.Installations](ctx, r, reportRequest{Method: "installations", Query: q, Step: step})
+	found, err := askReport[report.Installations](ctx, r, reportRequest{Method: "installations", Query: q, Step: step})
 	inZone(found.Points, q.Zone)
 	return found, err
 }
 
 // Failures implements [Reports].
 func (r *Remote) Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error) {
-	return ask[[]report.Failure](ctx, r, reportRequest{Method: "failures", Query: q, Limit: limit})
+	return askReport[[]report.Failure](ctx, r, reportRequest{Method: "failures", Query: q, Limit: limit})
 }
 
 // Redirects implements [Reports].
 func (r *Remote) Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error) {
-	return ask[[]report.Redirect](ctx, r, reportRequest{Method: "redirects", Query: q, Limit: limit})
+	return askReport[[]report.Redirect](ctx, r, reportRequest{Method: "redirects", Query: q, Limit: limit})
 }
 
 // Backlog implements [Reports].
 func (r *Remote) Backlog(ctx context.Context, q report.Query) (report.Backlog, error) {
-	return ask[report.Backlog](ctx, r, reportRequest{Method: "backlog", Query: q})
+	return askReport[report.Backlog](ctx, r, reportRequest{Method: "backlog", Query: q})
 }
 
 // Events implements [Reports].
 func (r *Remote) Events(ctx context.Context, q report.Query, columns []string, before report.Place, limit int) ([]report.Event, error) {
-	return ask[[]report.Event](ctx, r, reportRequest{Method: "events", Query: q, Columns: columns, Before: before, Limit: limit})
+	return askReport[[]report.Event](ctx, r, reportRequest{Method: "events", Query: q, Columns: columns, Before: before, Limit: limit})
 }
 
 // sqlRequest is a call of a method of [Statements].
@@ -345,7 +345,7 @@ func (q exportRequest) run(ctx context.Context, own *Queries, w io.Writer) (any,
 
 // RemoteExports implements [Exports], whose method has the name of another one of [Remote].
 type RemoteExports struct {
-	*Remote
+	Remote *Remote
 	events *Recorded // nil: whatever the store has
 }
 

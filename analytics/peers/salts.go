@@ -25,7 +25,7 @@ type Salts struct {
 	// Voters returns the IDs of the nodes that vote now, the leader first if it is known.
 	Voters func() []string
 	Local  *enrich.Salts
-	SaltHashes
+	Hashes SaltHashes
 
 	mu sync.Mutex // one agreement at a time
 }
@@ -51,7 +51,7 @@ type saltResponse struct {
 	Salt []byte `json:"salt"`
 }
 
-// Get is an [enrich.SaltSource].
+// Get is an [enrich.ClusterSalt].
 func (s *Salts) Get(ctx context.Context, month string) ([]byte, error) {
 	voters := s.Voters()
 	if len(voters) == 0 {
@@ -74,7 +74,7 @@ func (s *Salts) from(ctx context.Context, node, month string) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	r, err := call[saltResponse](ctx, s.Caller, node, PathSalt, saltRequest{Month: month})
+	r, err := ask[saltResponse](ctx, s.Caller, node, PathSalt, saltRequest{Month: month}, io.Discard)
 	return r.Salt, err
 }
 
@@ -94,7 +94,7 @@ func (s *Salts) agree(ctx context.Context, month string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		hash, version := s.Hash(month)
+		hash, version := s.Hashes.Hash(month)
 		salt := s.find(month, hash)
 		if salt == nil {
 			nodes := slices.Clone(others)
@@ -103,7 +103,7 @@ func (s *Salts) agree(ctx context.Context, month string) ([]byte, error) {
 					nodes = append(nodes, p.ID)
 				}
 			}
-			found, errs := callAll[saltResponse](ctx, saltTimeout, s.Caller, nodes, PathSaltHeld, saltRequest{Month: month, Hash: hash})
+			found, errs := askAll[saltResponse](ctx, saltTimeout, s.Caller, nodes, PathSaltHeld, saltRequest{Month: month, Hash: hash})
 			for _, r := range found {
 				if len(r.Salt) > 0 && (version == 0 || bytes.Equal(enrich.HashSalt(r.Salt), hash)) {
 					salt = r.Salt
@@ -124,11 +124,11 @@ func (s *Salts) agree(ctx context.Context, month string) ([]byte, error) {
 		if err := s.Local.Keep(month, salt); err != nil {
 			return nil, err
 		}
-		kept, errs := callAll[struct{}](ctx, saltTimeout, s.Caller, others, PathSaltKeep, saltRequest{Month: month, Salt: salt})
+		kept, errs := askAll[struct{}](ctx, saltTimeout, s.Caller, others, PathSaltKeep, saltRequest{Month: month, Salt: salt})
 		if len(voters)-len(others)+len(kept) <= len(voters)/2 {
 			return nil, fmt.Errorf("%w: %w", errNoVoters, errors.Join(errs...))
 		}
-		if err := s.SetHash(ctx, month, enrich.HashSalt(salt), version); err != nil {
+		if err := s.Hashes.SetHash(ctx, month, enrich.HashSalt(salt), version); err != nil {
 			return nil, err
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // saltCluster is a cluster of nodes with salts. Messages between them can be lost.
 type saltCluster struct {
 	t     *testing.T
-	list  *List
+	list  *nodeList
 	month string
 
 	mu      sync.Mutex // guards the fields below
@@ -31,7 +31,7 @@ type saltCluster struct {
 }
 
 func newSaltCluster(t *testing.T, voters ...string) *saltCluster {
-	c := &saltCluster{t: t, list: NewList(), month: time.Now().UTC().Format("2006-01"), nodes: map[string]*Salts{}, away: map[string]bool{}}
+	c := &saltCluster{t: t, list: newList(), month: time.Now().UTC().Format("2006-01"), nodes: map[string]*Salts{}, away: map[string]bool{}}
 	for _, id := range voters {
 		c.add(id)
 	}
@@ -56,7 +56,7 @@ func (c *saltCluster) add(id string) *enrich.Salts {
 	s := &Salts{
 		Self: id, Peers: c.list, Caller: saltCaller{c, id}, Local: local,
 		Voters: func() []string { c.mu.Lock(); defer c.mu.Unlock(); return c.voters },
-		SaltHashes: SaltHashes{
+		Hashes: SaltHashes{
 			Hash: func(string) ([]byte, uint64) { c.mu.Lock(); defer c.mu.Unlock(); return c.hash, c.version },
 			SetHash: func(_ context.Context, _ string, hash []byte, version uint64) error {
 				c.mu.Lock()
@@ -68,7 +68,7 @@ func (c *saltCluster) add(id string) *enrich.Salts {
 			},
 		},
 	}
-	local.SetSource(s.Get)
+	local.UseCluster(s.Get)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodes[id] = s

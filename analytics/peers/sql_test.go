@@ -24,7 +24,7 @@ func (echoStatements) Write(_ context.Context, w io.Writer, scope sql.Scope, que
 
 func TestStatementsKeepTheirScopeOnOtherNodes(t *testing.T) {
 	own := &Queries{SQL: echoStatements{}}
-	remote := Remote{Self: "edge", Peers: NewList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": own.Handlers()[PathStatement]}, Logger: slog.New(slog.DiscardHandler)}
+	remote := Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": own.Handlers()[PathStatement]}, Logger: slog.New(slog.DiscardHandler)}
 	for _, scope := range []sql.Scope{sql.All, {}, {Owner: "acme"}, {Owner: "acme", Packages: []string{}}, {Owner: "acme", Packages: []string{"p"}}} {
 		var out bytes.Buffer
 		if _, err := remote.Write(t.Context(), &out, scope, "SELECT 1", sql.CSV); err != nil || out.String() != fmt.Sprintf("%+v SELECT 1 csv", scope) {
@@ -51,13 +51,15 @@ func roundTrip(t *testing.T, scope sql.Scope) (got sql.Scope) {
 // Older nodes ignore the scope and would run the statement on all rows. So statements with a scope
 // use methods that those nodes don't know.
 func TestOlderNodesRefuseStatementsWithAScope(t *testing.T) {
-	older := handle(func(_ context.Context, in struct{ Method string }, _ io.Writer) (any, error) {
+	older := handle(func(_ context.Context, in struct {
+		Method string `json:"method"`
+	}, _ io.Writer) (any, error) {
 		if in.Method == "check" || in.Method == "page" || in.Method == "write" {
 			return sql.Result{Rows: 1}, nil
 		}
 		return nil, unknownMethod(in.Method)
 	})
-	remote := Remote{Self: "edge", Peers: NewList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": http.Handler(older)}, Logger: slog.New(slog.DiscardHandler)}
+	remote := Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": http.Handler(older)}, Logger: slog.New(slog.DiscardHandler)}
 	if result, err := remote.Write(t.Context(), io.Discard, sql.All, "SELECT 1", sql.CSV); err != nil || result.Rows != 1 {
 		t.Errorf("statement without a scope: %+v, %v", result, err)
 	}

@@ -43,20 +43,12 @@ func (s *Spool) Serve(ctx context.Context) error {
 				wait = 0
 			}
 		}
-		timer := time.NewTimer(wait)
 		select {
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-s.check:
-			timer.Stop()
-			// Check at most every 50 ms, even if many publishes fail.
-			timer.Reset(50 * time.Millisecond)
-			select {
-			case <-timer.C:
-			case <-ctx.Done():
-			}
+			time.Sleep(50 * time.Millisecond) // between checks, even if many appends fail
 		case <-ctx.Done():
 		}
-		timer.Stop()
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
@@ -30,16 +29,11 @@ const segmentsKey = "tallygate-segments"
 const maxSegments = 2000
 
 func formatSegments(segments []Segment) string {
-	var b strings.Builder
+	entries := make([]string, len(segments))
 	for i, seg := range segments {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.WriteString(seg.Incarnation)
-		b.WriteByte(':')
-		b.WriteString(strconv.FormatUint(seg.First, 10))
+		entries[i] = fmt.Sprintf("%s:%d", seg.Incarnation, seg.First)
 	}
-	return b.String()
+	return strings.Join(entries, ",")
 }
 
 // Segments reads the segments of a stream from its metadata. It returns an error if another program
@@ -73,6 +67,3 @@ func advance(segments []Segment, state jetstream.StreamState, incarnation string
 	}
 	return segments
 }
-
-// IncarnationOf returns the incarnation that a message was published in.
-func IncarnationOf(header nats.Header) string { return header.Get(incarnationHeader) }

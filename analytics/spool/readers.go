@@ -24,13 +24,20 @@ import (
 // for sequences that don't exist yet. And a stream that deletes what all consumers have (interest
 // retention) couldn't give these messages to a restored reader again.
 
-// Reader is the state of a known reader. It is saved in a file.
-type Reader struct {
-	ID       string    `json:"-"`
-	Stored   uint64    `json:"taken"`   // it has stored everything up to this sequence
-	Behind   uint64    `json:"-"`       // messages that it lacks; set by [Spool.Status]
-	Reported time.Time `json:"told"`    // when it last reported its position; zero: never
-	Dropped  uint64    `json:"dropped"` // messages deleted before it stored them; it copies them from another
+// reader is the state of a known reader. It is saved in a file.
+type reader struct {
+	Stored   uint64    `json:"taken"`
+	Reported time.Time `json:"told"`
+	Dropped  uint64    `json:"dropped"`
+}
+
+// ReaderStatus is how far an analytics node has read this node's stream.
+type ReaderStatus struct {
+	Node     string    `json:"node"`
+	Stored   uint64    `json:"taken"`           // it has stored everything up to this sequence
+	Behind   uint64    `json:"behind"`          // messages that it lacks
+	Reported time.Time `json:"told,omitzero"`   // when it last reported its position
+	Dropped  uint64    `json:"dropped_untaken"` // messages deleted from the full stream before it stored them
 }
 
 // Position is what a reader reports: it has stored everything up to a sequence.
@@ -104,7 +111,7 @@ func (s *Spool) AddReader(id string) {
 	defer s.mu.Unlock()
 	delete(s.forgotten, id)
 	if s.readers[id] == nil {
-		s.readers[id] = &Reader{}
+		s.readers[id] = &reader{}
 		s.unsaved = true
 	}
 }
@@ -131,7 +138,7 @@ func (s *Spool) SetPosition(id string, sequence uint64) {
 	}
 	r := s.readers[id]
 	if r == nil {
-		r = &Reader{}
+		r = &reader{}
 		s.readers[id] = r
 	}
 	r.Stored, r.Reported = sequence, time.Now()
@@ -201,21 +208,25 @@ func (s *Spool) Shared() (shared, newest uint64) {
 
 // Status is the state of the spool, at most a second old.
 type Status struct {
-	Stream      string
-	Incarnation string
-	Err         error // why it can't be written to
-	Messages    uint64
-	Bytes       uint64
-	First, Last uint64 // sequences
-	Pending     uint64 // messages that the slowest known reader hasn't stored
-	Unshipped   uint64 // messages that no reader has stored
-	Oldest      time.Time
-	Readers     []Reader // by id
+	Stream      string `json:"stream"`
+	Incarnation string `json:"incarnation"`
+	Error       string `json:"error,omitempty"` // why it can't be written to now
+	Messages    uint64 `json:"messages"`
+	Bytes       uint64 `json:"bytes"`
+	First, Last uint64 `json:"-"`         // sequences
+	Pending     uint64 `json:"pending"`   // messages that the slowest known reader hasn't stored
+	Unshipped   uint64 `json:"unshipped"` // messages that no analytics node has stored: lost with this disk
+	// Oldest is the time of the oldest unshipped message, or zero.
+	Oldest  time.Time      `json:"oldest_unshipped,omitzero"`
+	Readers []ReaderStatus `json:"readers,omitempty"` // by node
 }
 
 // Status returns the current state from memory.
 func (s *Spool) Status() Status {
-	st := Status{Stream: s.stream, Err: s.Writable(), Pending: s.Pending(), Unshipped: s.Unshipped()}
+	st := Status{Stream: s.stream, Pending: s.Pending(), Unshipped: s.Unshipped()}
+	if err := s.Writable(); err != nil {
+		st.Error = err.Error()
+	}
 	if run := s.running.Load(); run != nil {
 		st.Incarnation = run.incarnation
 	}
@@ -228,11 +239,9 @@ func (s *Spool) Status() Status {
 		st.Oldest = s.oldest
 	}
 	for id, r := range s.readers {
-		state := *r
-		state.ID, state.Behind = id, s.pendingAfter(r.Stored)
-		st.Readers = append(st.Readers, state)
+		st.Readers = append(st.Readers, ReaderStatus{id, r.Stored, s.pendingAfter(r.Stored), r.Reported, r.Dropped})
 	}
-	slices.SortFunc(st.Readers, func(a, b Reader) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(st.Readers, func(a, b ReaderStatus) int { return strings.Compare(a.Node, b.Node) })
 	return st
 }
 
@@ -266,7 +275,7 @@ func (s *Spool) loadReaders() {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	readers := map[string]*Reader{}
+	readers := map[string]*reader{}
 	if err == nil {
 		err = json.Unmarshal(text, &readers)
 	}

@@ -30,7 +30,7 @@ func TestReadersAreKeptAfterARestart(t *testing.T) {
 	s.Close(t.Context())
 	s = open(t, Options{Dir: dir})
 	st := s.Status()
-	if len(st.Readers) != 2 || st.Readers[0].ID != "away" || st.Readers[0].Behind != 1 || st.Readers[1].Behind != 3 || !st.Readers[1].Reported.IsZero() {
+	if len(st.Readers) != 2 || st.Readers[0].Node != "away" || st.Readers[0].Behind != 1 || st.Readers[1].Behind != 3 || !st.Readers[1].Reported.IsZero() {
 		t.Errorf("readers %+v", st.Readers)
 	}
 	if st.Pending != 3 || st.Unshipped != 1 {
@@ -80,7 +80,7 @@ func TestFullStreamDropsMessagesThatOneReaderHas(t *testing.T) {
 	// A check that began before the stream was full may also report it as writable.
 	until(t, "writable again, with the oldest messages removed", func() bool { return s.Writable() == nil && s.Status().First > 1 })
 	st := s.Status()
-	if st.Readers[0].ID != "away" || st.Readers[0].Dropped != st.First-1 || st.Readers[1].Dropped != 0 || st.First > n {
+	if st.Readers[0].Node != "away" || st.Readers[0].Dropped != st.First-1 || st.Readers[1].Dropped != 0 || st.First > n {
 		t.Errorf("status %+v", st)
 	}
 	if !st.Oldest.IsZero() {
@@ -180,7 +180,7 @@ func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
 		t.Error("deleted the stream")
 	}
 	tryReplySubjects(t, s, conn)
-	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].ID != "r1" || s.last.Load() != 1 {
+	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Node != "r1" || s.last.Load() != 1 {
 		t.Errorf("status %+v", st)
 	}
 	s.Disconnect("r1")

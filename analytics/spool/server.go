@@ -247,10 +247,7 @@ func (s *Spool) openStream(ctx context.Context, run *session) (state jetstream.S
 	case err != nil:
 		return state, fmt.Errorf("open stream: %w", err)
 	default:
-		info, err := stream.Info(ctx)
-		if err != nil {
-			return state, fmt.Errorf("open stream: %w", err)
-		}
+		info := stream.CachedInfo()
 		state = info.State
 		if segments, err = Segments(info.Config.Metadata); err != nil {
 			s.log.Error("the spool's history was lost; analytics nodes read it from the start", "err", err)
@@ -322,7 +319,7 @@ func (s *Spool) asyncError(conn *nats.Conn, _ *nats.Subscription, err error) {
 func (s *Spool) minStartSpace() int64 { return min(s.opts.MinFree, 8<<20) }
 
 // checkSpace returns an error if the disk has less free space than that, in bytes.
-func (s *Spool) checkSpace(want int64) error {
+func (s *Spool) checkSpace(needed int64) error {
 	if s.opts.URL != "" {
 		return nil // external servers have their own disks
 	}
@@ -330,7 +327,7 @@ func (s *Spool) checkSpace(want int64) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBroken, err)
 	}
-	if free < want {
+	if free < needed {
 		return fmt.Errorf("%w: the disk of %s has %d MiB left, and %d MiB are reserved for the rest of the node; free some space", ErrFull, s.opts.Dir, free>>20, s.opts.MinFree>>20)
 	}
 	return nil

@@ -12,6 +12,7 @@
 package spool
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -131,7 +133,7 @@ type Spool struct {
 	aged time.Time // when messages were last removed by age; used by Serve alone
 
 	mu        sync.Mutex // guards the fields below
-	readers   map[string]*Reader
+	readers   map[string]*reader
 	forgotten map[string]bool // readers whose positions are ignored
 	unsaved   bool            // readers have changed since they were saved
 	saved     time.Time
@@ -148,31 +150,21 @@ func Open(o Options) (*Spool, error) {
 	if o.Dir == "" || !validNode(o.Node) {
 		return nil, fmt.Errorf("open spool: directory %q or node %q not usable", o.Dir, o.Node)
 	}
-	if o.MaxBytes == 0 {
-		o.MaxBytes = 8 << 30
-	}
-	if o.MaxAge == 0 {
-		o.MaxAge = 7 * 24 * time.Hour
-	}
+	o.MaxBytes = cmp.Or(o.MaxBytes, 8<<30)
+	o.MaxAge = cmp.Or(o.MaxAge, 7*24*time.Hour)
 	o.MaxAge = max(o.MaxAge, minAge)
 	if o.Clock == nil {
 		o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
 	}
-	if o.MinFree == 0 {
-		o.MinFree = 256 << 20
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.MinFree = cmp.Or(o.MinFree, 256<<20)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Fault == nil {
 		o.Fault = func(string) {}
 	}
 	if o.URL != "" {
 		o.Listen = ""
 	}
-	if o.Replicas == 0 {
-		o.Replicas = 1
-	}
+	o.Replicas = cmp.Or(o.Replicas, 1)
 	if o.Listen != "" && (!verifies(o.TLS) || o.Identify == nil) {
 		return nil, errors.New("open spool: to listen, TLS with client certificates that name a node is required")
 	}
@@ -190,7 +182,7 @@ func Open(o Options) (*Spool, error) {
 		stream:  StreamName(o.Node),
 		subject: subjectOf(o.Node),
 		check:   make(chan struct{}, 1),
-		readers: map[string]*Reader{}, forgotten: map[string]bool{},
+		readers: map[string]*reader{}, forgotten: map[string]bool{},
 	}
 	if _, err := os.Stat(s.storeDir()); err == nil && o.URL != "" {
 		s.log.Warn("the spool has events from before --nats-url was set, which are ignored; to store them, start without --nats-url until `tallygate status` shows 0 not stored yet, then delete the folder",
@@ -218,16 +210,7 @@ func StreamName(node string) string { return "events-" + node }
 
 func subjectOf(node string) string { return "events." + node }
 
-func validNode(id string) bool {
-	for _, c := range id {
-		switch {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '-', c == '_':
-		default:
-			return false
-		}
-	}
-	return id != "" && len(id) <= 128
-}
+var validNode = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,128}$`).MatchString
 
 // Writable returns the reason why nothing can be appended now, or nil. It doesn't block.
 func (s *Spool) Writable() error {
@@ -255,6 +238,9 @@ func (s *Spool) block(err error) {
 // incarnationHeader contains the incarnation of each message. The stream's metadata has it for
 // ranges.
 const incarnationHeader = "Tallygate-Incarnation"
+
+// IncarnationOf returns the incarnation that a message was appended in.
+func IncarnationOf(header nats.Header) string { return header.Get(incarnationHeader) }
 
 // Append adds one batch and returns its sequence once JetStream has written it: to the disk
 // with [Sync.Always], else to the operating system's cache. After an error, the batch may be stored
@@ -408,7 +394,7 @@ func (b lagCollector) Describe(c chan<- *prometheus.Desc) { c <- lagDesc }
 // Collect implements prometheus.Collector.
 func (b lagCollector) Collect(c chan<- prometheus.Metric) {
 	for _, r := range b.spool.Status().Readers {
-		c <- prometheus.MustNewConstMetric(lagDesc, prometheus.GaugeValue, float64(r.Behind), r.ID)
+		c <- prometheus.MustNewConstMetric(lagDesc, prometheus.GaugeValue, float64(r.Behind), r.Node)
 	}
 }
 

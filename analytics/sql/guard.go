@@ -7,14 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"sort"
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/tallygate/tallygate/analytics/report"
 )
 
 // MaxQuery is the maximum length of a statement in bytes.
@@ -78,23 +75,6 @@ func newGuard(ctx context.Context, conn *sql.Conn, views []View) (*guard, error)
 		return nil, fmt.Errorf("read catalog: %w", err)
 	}
 	return g, nil
-}
-
-// restrict hides the views behind temporary ones with the same names until the transaction ends.
-// DuckDB looks for a name without a schema in the schema temp first, so the guard allows no
-// other. The statement is not changed, because a rewritten one could miss a place.
-func (g *guard) restrict(ctx context.Context, conn *sql.Conn, views []report.SQLView) error {
-	hidden := map[string]bool{}
-	for _, v := range views {
-		if _, err := conn.ExecContext(ctx, "CREATE TEMP VIEW "+v.Name+" AS "+v.SQL); err != nil {
-			return fmt.Errorf("restrict the view %s: %w", v.Name, err)
-		}
-		hidden[v.Name] = true
-	}
-	if !maps.Equal(hidden, g.views) {
-		return errors.New("a view of SQL is not restricted to an owner")
-	}
-	return nil
 }
 
 // check parses the text with DuckDB and checks the syntax tree. The same parser runs the

@@ -3,18 +3,14 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/duckdb/duckdb-go/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -40,18 +36,8 @@ func (f *Failed) Error() string { return f.Err.Error() }
 // Unwrap returns the database's error.
 func (f *Failed) Unwrap() error { return f.Err }
 
-// Scope is which rows a statement can read. The zero value allows none.
-type Scope struct {
-	All      bool     `json:"all"`      // all rows; only for operators
-	Owner    string   `json:"owner"`    // organization or user whose rows these are
-	Packages []string `json:"packages"` // IDs of the owner's packages to which the scope is limited; nil: no limit
-}
-
-// All is the scope of operators.
-var All = Scope{All: true}
-
-// Source provides connections to the store. *store.Store implements it.
-type Source interface {
+// Store provides connections to the database. *store.Store implements it.
+type Store interface {
 	Conn(ctx context.Context) (*sql.Conn, error)
 	// Names returns the names and owners that differ from those in rows.
 	Names(ctx context.Context) *report.Names
@@ -64,8 +50,8 @@ type Source interface {
 
 // Options of a [Runner]. Zero values take the defaults.
 type Options struct {
-	Source Source // if nil, every method returns ErrDisabled
-	Dir    string // the only directory to which the store may write files
+	Store Store  // if nil, every method returns ErrDisabled
+	Dir   string // the only directory to which the store may write files
 
 	// Timeout limits how long a statement may compute, or wait for its client to read the next
 	// rows; default 2 minutes. It doesn't include time in the queue.
@@ -79,7 +65,6 @@ type Options struct {
 	// ones, default 16. Further statements return ErrBusy. All share the store's memory.
 	Running, Waiting int
 
-	Logger     *slog.Logger          // nil: discarded
 	Registerer prometheus.Registerer // nil: no metrics
 }
 
@@ -116,35 +101,21 @@ type View struct {
 // Runner runs statements. It is safe for concurrent use.
 type Runner struct {
 	opts    Options
-	log     *slog.Logger
 	metrics *metrics
 	queue   chan struct{} // one for each statement that runs or waits
-	places  chan struct{} // one for each that is running
+	running chan struct{} // one for each that is running
 }
 
 // New returns a runner.
 func New(o Options) *Runner {
-	if o.Timeout == 0 {
-		o.Timeout = 2 * time.Minute
-	}
-	if o.MaxRows == 0 {
-		o.MaxRows = 100_000_000
-	}
-	if o.Held == 0 {
-		o.Held = 10_000
-	}
-	if o.Running == 0 {
-		o.Running = 2
-	}
-	if o.Waiting == 0 {
-		o.Waiting = 16
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Timeout = cmp.Or(o.Timeout, 2*time.Minute)
+	o.MaxRows = cmp.Or(o.MaxRows, 100_000_000)
+	o.Held = cmp.Or(o.Held, 10_000)
+	o.Running = cmp.Or(o.Running, 2)
+	o.Waiting = cmp.Or(o.Waiting, 16)
 	return &Runner{
-		opts: o, log: o.Logger.With("component", "sql"), metrics: newMetrics(o.Registerer),
-		queue: make(chan struct{}, o.Running+o.Waiting), places: make(chan struct{}, o.Running),
+		opts: o, metrics: newMetrics(o.Registerer),
+		queue: make(chan struct{}, o.Running+o.Waiting), running: make(chan struct{}, o.Running),
 	}
 }
 
@@ -194,7 +165,7 @@ func (r *Runner) Page(ctx context.Context, scope Scope, query string, limit int)
 // run waits in the queue, checks the statement, and calls f with it in a read-only transaction.
 // Each call of progress gives f another Timeout.
 func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx context.Context, conn *sql.Conn, statement string, progress func()) error) (err error) {
-	if r.opts.Source == nil {
+	if r.opts.Store == nil {
 		return ErrDisabled
 	}
 	if len(query) > MaxQuery { // without waiting in the queue
@@ -209,13 +180,13 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 		return ErrBusy
 	}
 	select {
-	case r.places <- struct{}{}:
-		defer func() { <-r.places }()
+	case r.running <- struct{}{}:
+		defer func() { <-r.running }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	start := time.Now()
-	disposable, done := r.opts.Source.Disposable(ctx)
+	disposable, done := r.opts.Store.Disposable(ctx)
 	defer done()
 	limited, stop := context.WithCancelCause(disposable)
 	defer stop(nil)
@@ -231,8 +202,8 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 		err = r.explain(scope, err)
 		r.metrics.observe(err, time.Since(start))
 	}()
-	names := r.opts.Source.Names(limited)
-	return report.ReadOnly(limited, r.opts.Source, func(conn *sql.Conn) error {
+	names := r.opts.Store.Names(limited)
+	return report.ReadOnly(limited, r.opts.Store, func(conn *sql.Conn) error {
 		g, err := newGuard(limited, conn, views())
 		if err != nil {
 			return err
@@ -250,48 +221,6 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 		return f(limited, conn, statement, progress)
 	})
 }
-
-// explain replaces the database's message about missing memory with a remedy, and removes the path
-// of the store's directory. Members see only errors in their statement, because other errors may
-// contain the path of a file, which includes an owner.
-func (r *Runner) explain(scope Scope, err error) error {
-	var failed *Failed
-	if !errors.As(err, &failed) {
-		return err
-	}
-	if exceedsDepth(failed.Error()) {
-		return errTooDeep
-	}
-	if errors.Is(report.MemoryError(failed.Err), report.ErrMemory) {
-		failed.Err = rewordedError{report.ErrMemory.Error(), failed.Err}
-		return err
-	}
-	var cause *duckdb.Error
-	if !scope.All && (!errors.As(failed.Err, &cause) || !slices.Contains(userErrors, cause.Type)) {
-		return fmt.Errorf("run statement: %w", failed.Err)
-	}
-	if dir := filepath.Dir(r.opts.Dir); r.opts.Dir != "" && strings.Contains(failed.Err.Error(), dir) {
-		failed.Err = rewordedError{strings.ReplaceAll(failed.Err.Error(), dir, "…"), failed.Err}
-	}
-	return err
-}
-
-// userErrors are the types of errors that are caused by the statement or its values.
-var userErrors = []duckdb.ErrorType{
-	duckdb.ErrorTypeBinder, duckdb.ErrorTypeCatalog, duckdb.ErrorTypeParser, duckdb.ErrorTypeSyntax, duckdb.ErrorTypeExpression,
-	duckdb.ErrorTypeConversion, duckdb.ErrorTypeOutOfRange, duckdb.ErrorTypeInvalidInput, duckdb.ErrorTypeInvalidType,
-	duckdb.ErrorTypeMismatchType, duckdb.ErrorTypeDivideByZero, duckdb.ErrorTypeDecimal, duckdb.ErrorTypeNotImplemented,
-	duckdb.ErrorTypeParameterNotResolved,
-}
-
-// rewordedError is an error with another text.
-type rewordedError struct {
-	text string
-	error
-}
-
-func (h rewordedError) Error() string { return h.text }
-func (h rewordedError) Unwrap() error { return h.error }
 
 // first returns a statement for the first rows of another one. The limit must be in the
 // statement, because the driver loads a whole result into memory before it returns a row. This
@@ -369,7 +298,7 @@ type part struct {
 
 // exec runs a statement that writes a whole result.
 func (r *Runner) exec(ctx context.Context, conn *sql.Conn, text string) (res sql.Result, err error) {
-	err = r.opts.Source.Heavy(ctx, func() error {
+	err = r.opts.Store.Heavy(ctx, func() error {
 		if res, err = conn.ExecContext(ctx, text); err != nil {
 			return &Failed{err}
 		}
@@ -379,7 +308,7 @@ func (r *Runner) exec(ctx context.Context, conn *sql.Conn, text string) (res sql
 }
 
 func (r *Runner) fetch(ctx context.Context, conn *sql.Conn, text string) (p *part, err error) {
-	err = r.opts.Source.Heavy(ctx, func() error {
+	err = r.opts.Store.Heavy(ctx, func() error {
 		p, err = read(ctx, conn, text)
 		return err
 	})

@@ -36,7 +36,7 @@ func open(t testing.TB, o sql.Options) *fixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { f.store.Close(context.Background()) })
-	o.Source, o.Dir = f.store, f.store.ExportDir()
+	o.Store, o.Dir = f.store, f.store.ExportDir()
 	f.Runner = sql.New(o)
 	return f
 }

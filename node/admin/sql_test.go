@@ -31,7 +31,7 @@ func (brokenStore) Disposable(ctx context.Context) (context.Context, func()) { r
 
 func TestSQLWithADamagedStore(t *testing.T) {
 	f := newFixture(t)
-	f.api.opts.SQL = sql.New(sql.Options{Source: brokenStore{}})
+	f.api.opts.SQL = sql.New(sql.Options{Store: brokenStore{}})
 	answer := f.do(f.api.Local(), "POST", "/v1/sql", `{"query":"from events"}`)
 	if answer.Code != http.StatusServiceUnavailable || !strings.Contains(answer.Body.String(), "damaged") {
 		t.Errorf("status %d: %s", answer.Code, answer.Body)
@@ -103,7 +103,7 @@ func TestTruncatedSQLResultHasATrailer(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { rows.Close(context.Background()) }) //nolint:errcheck // the test is over
-	f.api.opts.SQL = sql.New(sql.Options{Source: rows, Dir: rows.ExportDir(), MaxRows: 3})
+	f.api.opts.SQL = sql.New(sql.Options{Store: rows, Dir: rows.ExportDir(), MaxRows: 3})
 	tests := map[string]struct{ query, want string }{
 		"complete result":  {"from range(3)", ""},
 		"truncated result": {"from range(4)", "3"},

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/recorder"
+	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/domains"
@@ -60,11 +62,11 @@ func (r *recent[T]) get(maxAge time.Duration, compute func() T) T {
 
 // insight has the observations of a node's gateway, for the pages of all nodes.
 type insight struct {
-	Recorder  analytics.RecorderStatus `json:"recorder"`
-	Spool     analytics.SpoolStatus    `json:"spool"`
-	Unmatched []unmatched.Row          `json:"unmatched"`
-	Origins   []origin.Health          `json:"origins"`
-	Networks  networks                 `json:"networks"`
+	Recorder  recorder.Stats  `json:"recorder"`
+	Spool     spool.Status    `json:"spool"`
+	Unmatched []unmatched.Row `json:"unmatched"`
+	Origins   []origin.Health `json:"origins"`
+	Networks  networks        `json:"networks"`
 }
 
 func (o *Operations) insight(ctx context.Context) insight {

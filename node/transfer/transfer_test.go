@@ -64,7 +64,7 @@ func newTestEnv(t *testing.T) *testEnv {
 	}
 	h := New(Options{
 		View: env.catalog.View, Imports: env.imports, Expired: env.store.Expired, Enricher: enrich.New(salts, nil), Clients: client.New(),
-		Exports: exports.New(exports.Options{Source: env.store, Dir: env.store.ExportDir()}), Node: "n1", Region: "test", IdleTimeout: time.Minute,
+		Exports: exports.New(exports.Options{Store: env.store, Dir: env.store.ExportDir()}), Node: "n1", Region: "test", IdleTimeout: time.Minute,
 	})
 	rest := http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusTeapot) })
 	env.server = httptest.NewServer(h.Wrap(rest, func(r *http.Request) access.Identity {

@@ -1,0 +1,278 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/duckdb/duckdb-go/v2"
+	"github.com/nats-io/nats.go"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/metric"
+)
+
+// Store is what a reader writes to. *store.Store is one.
+type Store interface {
+	Write(ctx context.Context, messages []store.Message) (store.Result, error)
+	Offsets(ctx context.Context, node string) (map[[16]byte]uint64, error)
+}
+
+// Options of a [Reader]. Zero values take the defaults.
+type Options struct {
+	Node    string // owner of the stream
+	Stream  string // name of the stream
+	Connect func() (*nats.Conn, error)
+	// Reader is the ID of the reading node, under which it reports its position to the owner of
+	// the stream. If empty, nothing is reported.
+	Reader string
+	// Gap, if set, is called for messages that the stream no longer has, before they are
+	// skipped. If it fails, reading stops.
+	Gap func(Gap) error
+
+	Writer *Writer // writes the events
+	Store  Store   // used after a failure there; default: Writer
+	Feed   *Feed   // nil: none
+
+	// Ahead is the number of messages to prefetch during a transaction; default 128, which take
+	// about 11 MB with 256 events each.
+	Ahead int
+
+	Logger  *slog.Logger // nil: discarded
+	Metrics *Metrics     // nil: none
+
+	// Fault is called at named steps, for tests that make them panic or stall. It may be nil.
+	Fault func(step string)
+}
+
+// Reader reads one stream.
+type Reader struct {
+	opts Options
+	log  *slog.Logger
+
+	mu     sync.Mutex // guards status
+	status Status
+
+	stored chan struct{} // capacity 1; the position has changed
+	wake   chan struct{} // capacity 1; skips the wait before the next connection
+
+	// gap is the sequence at which messages were missing. They are considered lost if they are
+	// still missing after a reconnect. Used only by Serve.
+	gap uint64
+
+	batch []byte // the last one, unpacked; used only by Serve
+}
+
+// Gap is a range of a stream that was skipped because its messages no longer exist.
+type Gap struct {
+	Node string `json:"node"`
+	// From is the first sequence and To the one after the last.
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+	// Beginning is true if nothing of the stream had been read before. Only other nodes may have
+	// stored its messages.
+	Beginning bool `json:"beginning,omitempty"`
+}
+
+// Status describes how far a stream has been read. Counts are since the start.
+type Status struct {
+	Node       string    `json:"node"`
+	Sequence   uint64    `json:"sequence"`   // last stored, or the start position
+	Pending    uint64    `json:"pending"`    // unread messages when the last one was read
+	Events     int64     `json:"events"`     // stored
+	Lost       int64     `json:"lost"`       // messages missing from the stream
+	Unreadable int64     `json:"unreadable"` // messages set aside because they can't be decoded
+	Updated    time.Time `json:"updated,omitzero"`
+	Error      string    `json:"error,omitempty"` // why reading has stopped
+
+	// First is the oldest message that the stream had when it was opened, and Segments are its
+	// incarnations, or nil if it hasn't been opened yet.
+	First    uint64          `json:"-"`
+	Segments []spool.Segment `json:"-"`
+}
+
+// New returns a reader. It reads while [Reader.Serve] runs.
+func New(o Options) *Reader {
+	o.Ahead = cmp.Or(o.Ahead, 128)
+	if o.Store == nil && o.Writer != nil {
+		o.Store = o.Writer
+	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	if o.Metrics == nil {
+		o.Metrics = NewMetrics(nil)
+	}
+	if o.Fault == nil {
+		o.Fault = func(string) {}
+	}
+	return &Reader{
+		opts:   o,
+		log:    o.Logger.With("component", "ingest", "stream", o.Stream),
+		status: Status{Node: o.Node},
+		stored: make(chan struct{}, 1),
+		wake:   make(chan struct{}, 1),
+	}
+}
+
+// Status returns the current state.
+func (r *Reader) Status() Status {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.status
+}
+
+func (r *Reader) String() string { return "ingest " + r.opts.Node }
+
+const (
+	minBackoff = 20 * time.Millisecond
+	maxBackoff = 2 * time.Second
+	// The maximum pause between attempts to reach a stream. When the node is alive again,
+	// [Reader.Wake] ends the pause.
+	maxConnectBackoff = 15 * time.Second
+	// The number of failures, within about five seconds, that a restart of the node can cause.
+	patientFailures = 8
+)
+
+// Wake tries immediately to reach a stream that couldn't be reached before.
+func (r *Reader) Wake() { signal(r.wake) }
+
+// Serve reads until ctx ends. After an error, it pauses and continues.
+func (r *Reader) Serve(ctx context.Context) error {
+	failures := 0
+	for {
+		before := r.Status().Sequence
+		err := r.session(ctx)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if r.Status().Sequence != before {
+			failures = 0
+		}
+		switch {
+		case errors.Is(err, errGap):
+		case failures == 0:
+			r.log.Info("cannot read a node's events; reconnecting", "err", err)
+		case failures == patientFailures:
+			r.log.Warn("still cannot read a node's events; they wait on that node", "err", err)
+		}
+		r.update(func(s *Status) { s.Error = fmt.Sprint(err) })
+		if !pause(ctx, min(minBackoff<<min(failures, 10), maxConnectBackoff), r.wake) {
+			return ctx.Err()
+		}
+		failures++
+	}
+}
+
+// skipLost counts messages that the stream no longer has. Another node may have them, so the range
+// is reported before it is skipped.
+func (r *Reader) skipLost(from, to uint64) error {
+	if err := r.reportGap(Gap{Node: r.opts.Node, From: from, To: to}); err != nil {
+		return err
+	}
+	n := to - from
+	r.opts.Metrics.lost.Add(float64(n))
+	r.update(func(s *Status) { s.Lost += int64(n) })
+	r.log.Error("events are missing from a node's stream; they are lost unless another analytics node has them", "sequence", from, "messages", n)
+	return nil
+}
+
+func (r *Reader) reportGap(g Gap) error {
+	if r.opts.Gap == nil {
+		return nil
+	}
+	if err := r.opts.Gap(g); err != nil {
+		return fmt.Errorf("record what is missing: %w", err)
+	}
+	return nil
+}
+
+// maxMessageTries is how often a single message is tried before it is set aside, if the store is
+// otherwise working.
+const maxMessageTries = 5
+
+// commit writes messages, and repeats failed writes until ctx ends. After a failure it writes half
+// as many at a time, down to one. If that message causes the error, it is set aside as unreadable.
+// If the store does, commit waits.
+func (r *Reader) commit(ctx context.Context, batch []received) error {
+	failures, size := 0, len(batch)
+	for len(batch) > 0 {
+		part := batch[:min(size, len(batch))]
+		r.opts.Fault("write")
+		messages := make([]store.Message, len(part))
+		for i := range part {
+			messages[i] = part[i].message
+		}
+		result, err := r.opts.Store.Write(ctx, messages)
+		r.opts.Fault("wrote")
+		if err == nil {
+			if failures > 0 {
+				r.log.Info("storing events again")
+			}
+			r.committed(part, result.Rows)
+			batch, failures = batch[len(part):], 0
+			continue
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		failures++
+		if failures == 1 {
+			r.log.Error("cannot store events; retrying", "err", err, "messages", len(part))
+		}
+		r.update(func(s *Status) { s.Error = "write events: " + err.Error() })
+		if len(part) == 1 && failures >= maxMessageTries && part[0].message.Unreadable == nil && !isStoreError(err) {
+			aside := part[0].message
+			aside.Events, aside.Unreadable, aside.Reason = nil, part[0].payload, err.Error()
+			if result, err := r.opts.Store.Write(ctx, []store.Message{aside}); err == nil {
+				part[0].message = aside
+				r.committed(part, result.Rows)
+				batch, failures = batch[1:], 0
+				continue
+			}
+		}
+		size = max(1, len(part)/2)
+		if !pause(ctx, min(minBackoff<<min(failures, 10), maxBackoff), nil) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// isStoreError reports whether the store, not the message, caused an error. On a disk that is
+// nearly full, a message may not fit, while the smaller write that sets it aside still works.
+func isStoreError(err error) bool {
+	if errors.Is(err, store.ErrUnavailable) || errors.Is(err, errInterrupted) {
+		return true
+	}
+	var de *duckdb.Error
+	if errors.As(err, &de) && (de.Type == duckdb.ErrorTypeIO || de.Type == duckdb.ErrorTypeTransaction) {
+		return true
+	}
+	text := err.Error()
+	return strings.Contains(text, "Failed to commit") || strings.Contains(text, "No space left") || strings.Contains(text, "IO Error")
+}
+
+// Metrics are shared by all readers of a node.
+type Metrics struct {
+	events, lost, unreadable prometheus.Counter
+	delay                    prometheus.Histogram
+}
+
+// NewMetrics registers the metrics; nil registers none.
+func NewMetrics(reg prometheus.Registerer) *Metrics {
+	set := metric.NewSet("ingest")
+	m := &Metrics{
+		events:     set.Counter("events_total", "Events stored."),
+		lost:       set.Counter("lost_messages_total", "Messages that were deleted from a stream before they were read."),
+		unreadable: set.Counter("unreadable_messages_total", "Messages set aside because they are not valid batches of events."),
+		delay:      set.Histogram("delay_seconds", "Time from an event until it was stored, for the last event of each transaction.", 0.005, 2, 14),
+	}
+	set.MustRegister(reg)
+	return m
+}

@@ -1,0 +1,86 @@
+package sql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/duckdb/duckdb-go/v2"
+
+	"github.com/tallygate/tallygate/analytics/report"
+)
+
+// Scope is which rows a statement can read. The zero value allows none.
+type Scope struct {
+	All      bool     `json:"all"`      // all rows; only for operators
+	Owner    string   `json:"owner"`    // organization or user whose rows these are
+	Packages []string `json:"packages"` // IDs of the owner's packages to which the scope is limited; nil: no limit
+}
+
+// All is the scope of operators.
+var All = Scope{All: true}
+
+// restrict hides the views behind temporary ones with the same names until the transaction ends.
+// DuckDB looks for a name without a schema in the schema temp first, so the guard allows no
+// other. The statement is not changed, because a rewritten one could miss a table.
+func (g *guard) restrict(ctx context.Context, conn *sql.Conn, views []report.SQLView) error {
+	hidden := map[string]bool{}
+	for _, v := range views {
+		if _, err := conn.ExecContext(ctx, "CREATE TEMP VIEW "+v.Name+" AS "+v.SQL); err != nil {
+			return fmt.Errorf("restrict the view %s: %w", v.Name, err)
+		}
+		hidden[v.Name] = true
+	}
+	if !maps.Equal(hidden, g.views) {
+		return errors.New("a view of SQL is not restricted to an owner")
+	}
+	return nil
+}
+
+// explain replaces the database's message about missing memory with a remedy, and removes the path
+// of the store's directory. Members see only errors in their statement, because other errors may
+// contain the path of a file, which includes an owner.
+func (r *Runner) explain(scope Scope, err error) error {
+	var failed *Failed
+	if !errors.As(err, &failed) {
+		return err
+	}
+	if exceedsDepth(failed.Error()) {
+		return errTooDeep
+	}
+	if errors.Is(report.MemoryError(failed.Err), report.ErrMemory) {
+		failed.Err = rewordedError{report.ErrMemory.Error(), failed.Err}
+		return err
+	}
+	var cause *duckdb.Error
+	if !scope.All && (!errors.As(failed.Err, &cause) || !slices.Contains(userErrors, cause.Type)) {
+		return fmt.Errorf("run statement: %w", failed.Err)
+	}
+	if dir := filepath.Dir(r.opts.Dir); r.opts.Dir != "" && strings.Contains(failed.Err.Error(), dir) {
+		failed.Err = rewordedError{strings.ReplaceAll(failed.Err.Error(), dir, "…"), failed.Err}
+	}
+	return err
+}
+
+// userErrors are the types of errors that are caused by the statement or its values.
+var userErrors = []duckdb.ErrorType{
+	duckdb.ErrorTypeBinder, duckdb.ErrorTypeCatalog, duckdb.ErrorTypeParser, duckdb.ErrorTypeSyntax, duckdb.ErrorTypeExpression,
+	duckdb.ErrorTypeConversion, duckdb.ErrorTypeOutOfRange, duckdb.ErrorTypeInvalidInput, duckdb.ErrorTypeInvalidType,
+	duckdb.ErrorTypeMismatchType, duckdb.ErrorTypeDivideByZero, duckdb.ErrorTypeDecimal, duckdb.ErrorTypeNotImplemented,
+	duckdb.ErrorTypeParameterNotResolved,
+}
+
+// rewordedError is an error with another text.
+type rewordedError struct {
+	text string
+	error
+}
+
+func (h rewordedError) Error() string { return h.text }
+
+func (h rewordedError) Unwrap() error { return h.error }
