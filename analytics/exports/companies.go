@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -28,9 +27,6 @@ var emptyColumns = []string{
 	"funnel_stage", "company_linkedin_url", "company_industry", "company_size", "company_country", "company_state", "interest_start_date",
 	"investigation_start_date", "experimentation_start_date", "ongoing_usage_start_date", "inactive_start_date", "scarf_url",
 }
-
-// CompanyHeader is the header of a company roll-up.
-func CompanyHeader() string { return strings.Join(companyColumns, ",") }
 
 // companies writes the companies of counted events, ordered by number of events.
 func (x *export) companies(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package exports
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -159,18 +160,12 @@ func (x *export) parquet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var s statement
-	s.Add("SELECT ")
+	list := make([]string, len(columns))
 	for i, c := range columns {
-		if i > 0 {
-			s.Add(", ")
-		}
-		expression := c.raw
-		if expression == "" {
-			expression = c.expression
-		}
-		s.Add(expression + " AS " + c.name)
+		list[i] = cmp.Or(c.raw, c.expression) + " AS " + c.name
 	}
+	var s statement
+	s.Add("SELECT " + strings.Join(list, ", "))
 	s.from(x.q)
 	return x.copyParquet(ctx, &s)
 }

@@ -256,6 +256,15 @@ func (x *export) each(ctx context.Context, s *statement, f func(*sql.Rows) error
 	return nil
 }
 
+// exec runs a statement that writes a file.
+func (x *export) exec(ctx context.Context, text string, args []any) (res sql.Result, err error) {
+	err = x.opts.Store.Heavy(ctx, func() (err error) {
+		res, err = x.conn.ExecContext(ctx, text, args...)
+		return err
+	})
+	return res, err
+}
+
 // statement collects SQL and its parameters.
 type statement struct{ report.Statement }
 

@@ -75,7 +75,7 @@ func TestHeaders(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	const companies = "company_name,company_domain,funnel_stage,total_events,total_downloads,total_unique_downloads,total_views,total_unique_views,unique_sources,first_seen,last_seen,company_linkedin_url,company_industry,company_size,company_country,company_state,interest_start_date,investigation_start_date,experimentation_start_date,ongoing_usage_start_date,inactive_start_date,scarf_url,package_totals,tracking_pixel_totals"
-	if got := CompanyHeader(); got != companies {
+	if got := strings.Join(companyColumns, ","); got != companies {
 		t.Errorf("got %s", got)
 	}
 }

@@ -31,11 +31,8 @@ func (x *export) eachSorted(ctx context.Context, s *statement, f func([]sql.Null
 		return fmt.Errorf("export: %w", err)
 	}
 	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
-	err = x.opts.Store.Heavy(ctx, func() error {
-		_, err := x.conn.ExecContext(ctx, "COPY ("+s.Text+") TO '"+strings.ReplaceAll(file.Name(), "'", "''")+
-			"' (FORMAT csv, HEADER false, PRESERVE_ORDER false, USE_TMP_FILE false)", s.Args...)
-		return err
-	})
+	_, err = x.exec(ctx, "COPY ("+s.Text+") TO '"+strings.ReplaceAll(file.Name(), "'", "''")+
+		"' (FORMAT csv, HEADER false, PRESERVE_ORDER false, USE_TMP_FILE false)", s.Args)
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}

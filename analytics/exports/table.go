@@ -63,13 +63,7 @@ func (x *export) table(ctx context.Context) error {
 
 // copyParquet writes the rows of a statement as Parquet.
 func (x *export) copyParquet(ctx context.Context, s *statement) (err error) {
-	x.rows, err = query.CopyParquet(x.w, x.opts.Dir, s.Text, func(text string) (res sql.Result, err error) {
-		err = x.opts.Store.Heavy(ctx, func() (err error) {
-			res, err = x.conn.ExecContext(ctx, text, s.Args...)
-			return err
-		})
-		return res, err
-	})
+	x.rows, err = query.CopyParquet(x.w, x.opts.Dir, s.Text, func(text string) (sql.Result, error) { return x.exec(ctx, text, s.Args) })
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}

@@ -273,10 +273,7 @@ func (c *CatchUp) copyFrom(ctx context.Context, node string) error {
 	} else if err != nil {
 		return err
 	}
-	if err := c.opts.Store.Verify(ctx, path, head.Contents); err != nil {
-		return err
-	}
-	positions, err := c.opts.Store.PositionsOf(ctx, path)
+	positions, err := c.opts.Store.Verify(ctx, path, head.Contents)
 	if err != nil {
 		return err
 	}

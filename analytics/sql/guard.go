@@ -7,8 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -158,7 +159,7 @@ func (g *guard) checkTree(text []byte, query string) error {
 // walker collects the names defined by WITH anywhere in the statement. None of them may exist
 // in the catalog. So a reference to one is either to a WITH or fails, and scopes don't matter.
 type walker struct {
-	*guard
+	guard *guard
 	ctes  map[string]bool
 	depth int // of the expression that is being checked
 }
@@ -181,7 +182,7 @@ func (w *walker) collect(node any) error {
 			for _, entry := range list {
 				e, _ := entry.(map[string]any)
 				name := strings.ToLower(str(e["key"]))
-				if w.taken[name] || w.views[name] {
+				if w.guard.taken[name] || w.guard.views[name] {
 					return refuse("WITH %s: a table or view already has this name; choose another one", name)
 				}
 				if !plainName.MatchString(name) {
@@ -230,12 +231,7 @@ func (w *walker) walk(node any) error {
 		if err != nil {
 			return err
 		}
-		keys := make([]string, 0, len(n))
-		for key := range n {
-			keys = append(keys, key)
-		}
-		sort.Strings(keys) // to return the same error for the same statement
-		for _, key := range keys {
+		for _, key := range slices.Sorted(maps.Keys(n)) { // to return the same error for the same statement
 			if key == skip {
 				// A table function: its name was checked as one.
 				f, _ := n[key].(map[string]any)
@@ -324,7 +320,7 @@ func (w *walker) table(n map[string]any) error {
 	if n["at_clause"] != nil {
 		return refuse("AT is not allowed")
 	}
-	if catalog == "" && (schema == "" && (w.views[name] || w.ctes[name]) || schema == "main" && w.views[name] && !w.bare) {
+	if catalog == "" && (schema == "" && (w.guard.views[name] || w.ctes[name]) || schema == "main" && w.guard.views[name] && !w.guard.bare) {
 		return nil
 	}
 	full := name
@@ -333,12 +329,7 @@ func (w *walker) table(n map[string]any) error {
 			full = prefix + "." + full
 		}
 	}
-	names := make([]string, 0, len(w.views))
-	for v := range w.views {
-		names = append(names, v)
-	}
-	sort.Strings(names)
-	return refuse("%q is not available; use one of: %s", full, strings.Join(names, ", "))
+	return refuse("%q is not available; use one of: %s", full, strings.Join(slices.Sorted(maps.Keys(w.guard.views)), ", "))
 }
 
 // Functions that statements may call, by their names in DuckDB's parser. They are the functions

@@ -160,30 +160,29 @@ func (s *Store) Receive(r io.Reader) (path string, err error) {
 	return path, nil
 }
 
-// Verify opens a received copy, upgrades it, and compares it with the expected contents.
-func (s *Store) Verify(ctx context.Context, path string, expected Contents) (err error) {
+// Verify opens a received copy, upgrades it, and compares it with the expected contents. It returns
+// how far the copy has each stream.
+func (s *Store) Verify(ctx context.Context, path string, expected Contents) (_ []Position, err error) {
 	db, err := s.connect(ctx, path)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrSnapshot, err)
+		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	conn, err := db.Conn(ctx)
+	got, err := contents(ctx, db, "events_raw")
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	got, err := contents(ctx, conn, "events_raw")
-	if err = errors.Join(err, conn.Close()); err != nil {
-		return fmt.Errorf("%w: %w", ErrSnapshot, err)
+		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	if got != expected {
-		return fmt.Errorf("%w: %d rows of hash %s, not %d of %s", ErrSnapshot, got.Rows, got.Hash, expected.Rows, expected.Hash)
+		return nil, fmt.Errorf("%w: %d rows of hash %s, not %d of %s", ErrSnapshot, got.Rows, got.Hash, expected.Rows, expected.Hash)
 	}
 	if err := migrate(ctx, db); err != nil {
-		return err
+		return nil, err
 	}
 	// Here, all days change with the copy: see [Day].
-	_, err = db.ExecContext(ctx, `UPDATE rolled_days SET built = $1`, time.Now().UTC())
-	return err
+	if _, err := db.ExecContext(ctx, `UPDATE rolled_days SET built = $1`, time.Now().UTC()); err != nil {
+		return nil, err
+	}
+	return positions(ctx, db)
 }
 
 // Position is the last stored sequence of one incarnation of a node's stream.
@@ -199,16 +198,6 @@ func (s *Store) Positions(ctx context.Context) ([]Position, error) {
 	if db == nil {
 		return nil, ErrUnavailable
 	}
-	return positions(ctx, db)
-}
-
-// PositionsOf returns the positions in a received copy.
-func (s *Store) PositionsOf(ctx context.Context, path string) (list []Position, err error) {
-	db, err := s.connect(ctx, path)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	defer func() { err = errors.Join(err, db.Close()) }()
 	return positions(ctx, db)
 }
 

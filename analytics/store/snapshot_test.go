@@ -76,7 +76,7 @@ func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := to.Verify(t.Context(), received, contents); err != nil {
+	if _, err := to.Verify(t.Context(), received, contents); err != nil {
 		t.Fatal(err)
 	}
 	refused := errors.New("not now")
@@ -116,7 +116,7 @@ func replaceBy(t *testing.T, s, other *Store) {
 	defer file.Close()
 	received, err := s.Receive(file)
 	if err == nil {
-		err = s.Verify(t.Context(), received, contents)
+		_, err = s.Verify(t.Context(), received, contents)
 	}
 	if err == nil {
 		err = s.Restore(t.Context(), received, func() error { return nil })
@@ -251,7 +251,7 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := to.Verify(t.Context(), received, c.want); !errors.Is(err, ErrSnapshot) {
+		if _, err := to.Verify(t.Context(), received, c.want); !errors.Is(err, ErrSnapshot) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

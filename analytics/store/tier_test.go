@@ -264,7 +264,7 @@ func TestSnapshotsIncludeArchivedRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := other.Verify(t.Context(), received, contents); err != nil {
+	if _, err := other.Verify(t.Context(), received, contents); err != nil {
 		t.Fatal(err)
 	}
 	if err := other.Restore(t.Context(), received, func() error { return nil }); err != nil {
