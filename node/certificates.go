@@ -105,7 +105,7 @@ func (n *Node) servedHere(ctx context.Context, in servedRequest) (certificates.S
 		s.Text = "serves no certificate for the domain; `tallygate certificate list` shows why"
 	case s.Current:
 		s.Text = "serves the new certificate"
-	case info.Source == "files":
+	case info.Kind == "files":
 		s.Text = "still serves certificate " + info.Serial + " from its --gateway-tls-cert file; replace that file, or restart the node without --gateway-tls-cert and --gateway-tls-key"
 	default:
 		s.Text = "still serves certificate " + info.Serial + "; `tallygate certificate list` shows why"

@@ -176,11 +176,11 @@ func (n *Node) certificateOf(name string) domains.Certificate {
 	c := domains.Certificate{State: "none"}
 	info, ok := n.certs.Of(name)
 	switch {
-	case ok && info.Source == "expired":
+	case ok && info.Kind == "expired":
 		c.State, c.NotAfter, c.Text = "expired", &info.NotAfter, "Expired."
 	case ok:
 		c.State, c.NotAfter, c.Text = "valid", &info.NotAfter, "Valid, renewed automatically."
-		switch info.Source {
+		switch info.Kind {
 		case "own":
 			c.Text = "Valid. You set this certificate, so replace it before it expires."
 		case "files":

@@ -103,7 +103,7 @@ func (n *Node) failingDomains(owner, packageID string) (list []notify.Failure) {
 			title = "The certificate of " + d.Name + " has expired."
 		}
 		detail := n.certificateOf(d.Name).Text
-		if c.Source == "acme" && c.Problem == "" {
+		if c.Kind == "acme" && c.Problem == "" {
 			detail = "It was not renewed automatically. Ask an operator to check the log of the leader."
 		}
 		list = append(list, notify.Failure{Origin: d.Name, Since: c.WarnAt(), Title: title, Detail: detail})

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/caddyserver/certmagic"
 	"github.com/mholt/acmez/v3/acme"
@@ -75,7 +74,11 @@ func (i *Issuer) account() (*account, error) {
 		}
 	}
 	// While the issuers know different keys, HTTP-01 only works for the first one.
-	if a.thumbprint, err = (&acme.Account{PrivateKey: a.at(i.opts.Directories[0])}).Thumbprint(); err != nil {
+	key := a.key
+	if len(i.opts.Directories) > 0 { // other nodes also ask a leader without issuers
+		key = a.at(i.opts.Directories[0])
+	}
+	if a.thumbprint, err = (&acme.Account{PrivateKey: key}).Thumbprint(); err != nil {
 		return nil, err
 	}
 	i.read.Store(a)
@@ -126,26 +129,6 @@ func (t *term) cluster() (id string, generation int) {
 		return cluster.ClusterID, 0
 	}
 	return cluster.ClusterID, cluster.KeyGeneration
-}
-
-// keepAccount checks regularly whether the account's key is older than the cluster's.
-func (t *term) keepAccount() {
-	pause := t.i.opts.Scan
-	for {
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-t.ctx.Done():
-			timer.Stop()
-			return
-		}
-		if err := t.moveAccount(); err != nil && t.ctx.Err() == nil {
-			pause = min(2*pause, time.Hour)
-			t.i.store.opts.Logger.Warn("cannot change the ACME account key; retrying", "err", err, "pause", pause)
-			continue
-		}
-		pause = t.i.opts.Scan
-	}
 }
 
 // moveAccount gives the account a new key if one is due (RFC 8555, section 7.3.5). Each step is

@@ -226,3 +226,38 @@ func TestIssuerThatIsDownIsAskedOnce(t *testing.T) {
 		t.Errorf("the second issuer issued %d certificates, want 4; the first got %d requests, then %d", len(second.issued), once, asked.Load())
 	}
 }
+
+// A restored copy of the cluster changes the account's key, and the issuer refuses the original's signatures.
+func TestLostAccountIsReplaced(t *testing.T) {
+	tc := newTestCluster(t)
+	issuer := newFakeACME(t, tc)
+	tm := tc.lead(t, issuer)
+	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+	tm.scanAndWait()
+	clear(issuer.accounts)
+	issuer.refuse = func(order) (*acme.Problem, string) {
+		if len(issuer.accounts) > 0 {
+			return nil, ""
+		}
+		return &acme.Problem{Type: acme.ProblemTypeMalformed, Status: http.StatusBadRequest, Detail: "JWS verification error"}, ""
+	}
+	tc.now = tc.now.AddDate(0, 0, 61)
+	for range 2 {
+		tm.scanAndWait()
+		tc.now = tc.now.Add(time.Hour)
+	}
+	if len(issuer.issued) != 2 {
+		t.Error(tm.i.store.failing("get.acme.org"))
+	}
+}
+
+func TestLeaderWithoutIssuersKnowsTheThumbprint(t *testing.T) {
+	tc := newTestCluster(t)
+	want, err := tc.lead(t, newFakeACME(t, tc)).i.thumbprint(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := tc.issuer(&leadership{}, "b").thumbprint(t.Context()); got != want || err != nil {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}

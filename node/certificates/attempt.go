@@ -2,7 +2,7 @@ package certificates
 
 import (
 	"context"
-	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -81,6 +81,7 @@ func (t *term) get(name string) error {
 		before.Validations = started.Validations
 	}
 	s := t.failed(view, name, before, err)
+	s.Orders = o.state.Orders
 	log.Warn("certificate was not issued", "domain", name, "attempts", s.Attempts, "next", s.Next, "err", err)
 	if storing := t.store(t.i.store.opts.View(), name, s); storing != nil {
 		log.Warn("cannot save the failed attempt", "domain", name, "err", storing)
@@ -114,6 +115,8 @@ type attempt struct {
 	name  string
 	types int // maximum number of challenge types to try, as each failed validation counts
 	first int // the type to begin with, in alphabetical order
+
+	state state // as stored while the attempt lasts; Orders is not nil
 
 	requested bool // by an operator
 	answered  bool // an issuer accepted or refused the order, so that validations may have failed
@@ -161,6 +164,9 @@ func (t *term) begin(view *catalog.View, name string, before state) (*attempt, s
 	if before.Attempts > 0 {
 		s.Resume = t.retry(view, name, s, before.Attempts-1)
 	}
+	s.Orders = make(map[string]validatedOrder)
+	maps.Copy(s.Orders, before.Orders)
+	o.state = s
 	return o, s
 }
 
@@ -176,34 +182,15 @@ func (t *term) store(view *catalog.View, name string, s state) error {
 	return errors.Join(err, result.Err())
 }
 
-// unsaved is a certificate that could not be stored.
-type unsaved struct {
-	cert    stored
-	version uint64    // of the certificate's secret before
-	until   time.Time // when another one would be due
-}
-
 // issue gets a certificate with a new key from the first issuer that provides one, and stores
 // it in the catalog. The catalog rejects it if another node has become the leader.
 func (t *term) issue(ctx context.Context, o *attempt) error {
-	store, secret := t.i.store, acmePrefix+o.name
-	version := versionOf(store.opts.View(), secret)
-	t.i.mu.Lock()
-	kept, ok := t.i.unsaved[o.name]
-	t.i.mu.Unlock()
-	if !ok || kept.version != version || !t.i.opts.now().Before(kept.until) {
-		cert, until, err := t.order(ctx, o)
-		if err != nil {
-			return err
-		}
-		// Issuers allow few certificates a week, so it is not ordered again if it can't be stored.
-		kept = unsaved{cert, version, until}
-		t.i.mu.Lock()
-		t.i.unsaved[o.name] = kept
-		t.i.mu.Unlock()
+	cert, err := t.order(ctx, o)
+	if err != nil {
+		return err
 	}
-	view := store.opts.View()
-	put, err := sealOp(view, store.opts.Sealer, secret, kept.cert)
+	view := t.i.store.opts.View()
+	put, err := sealOp(view, t.i.store.opts.Sealer, acmePrefix+o.name, cert)
 	if err != nil {
 		return err
 	}
@@ -215,44 +202,65 @@ func (t *term) issue(ctx context.Context, o *attempt) error {
 	if err = errors.Join(err, result.Err()); err != nil {
 		return fmt.Errorf("the certificate was issued but could not be stored: %w", err)
 	}
-	t.i.mu.Lock()
-	delete(t.i.unsaved, o.name)
-	t.i.mu.Unlock()
 	return nil
 }
 
-// order orders a certificate from the issuers in turn. It also returns when to renew it.
-func (t *term) order(ctx context.Context, o *attempt) (cert stored, renewal time.Time, err error) {
-	key, text, err := newKey()
-	if err != nil {
-		return cert, renewal, err
-	}
-	csr, err := acmez.NewCSR(key, []string{o.name})
-	if err != nil {
-		return cert, renewal, err
-	}
+// order gets a certificate from the issuers in turn.
+func (t *term) order(ctx context.Context, o *attempt) (stored, error) {
 	old, _ := t.i.store.open(t.i.store.opts.View(), acmePrefix+o.name)
 	var failed []error
 	for _, a := range t.authorities {
-		var pair *tls.Certificate
-		chain, err := a.order(ctx, o, csr, old.issuedBy(a))
+		chain, key, err := t.orderFrom(ctx, a, o, old.issuedBy(a))
 		if err == nil {
-			pair, err = parsePair(chain, []byte(text))
+			_, err = parsePair(chain, []byte(key))
 		}
 		if err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", a.host(), err))
 			continue
 		}
-		cert = stored{Issuer: a.key(), Certificate: string(chain), Key: text, Meta: "{}", SetAt: t.i.opts.now().UTC()}
+		cert := stored{Issuer: a.key(), Certificate: string(chain), Key: key, Meta: "{}", SetAt: t.i.opts.now().UTC()}
 		if old.pair != nil && cert.SetAt.Before(old.set.Add(old.life()/2)) {
 			cert.Early = old.early
 			if !o.requested { // only repetitions without a person are a fault
 				cert.Early++
 			}
 		}
-		return cert, facts{from: pair.Leaf.NotBefore, to: pair.Leaf.NotAfter}.renewal(), nil
+		return cert, nil
 	}
-	return cert, renewal, errors.Join(failed...)
+	return stored{}, errors.Join(failed...)
+}
+
+// downloadTime is how long a certificate that can't be downloaded keeps the leader from ordering another. Let's
+// Encrypt issues five a week for a name.
+const downloadTime = 48 * time.Hour
+
+// orderFrom returns a certificate's chain and key in PEM: of an earlier order if the issuer still has it,
+// or else of a new one. old is as in [authority.order].
+func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old *x509.Certificate) (chain []byte, key string, err error) {
+	if earlier, ok := o.state.Orders[a.key()]; ok {
+		chain, err := a.download(ctx, earlier.URL)
+		if err != nil && t.i.opts.now().Sub(earlier.At).Abs() < downloadTime {
+			return nil, "", err
+		}
+		pair, err := parsePair(chain, []byte(earlier.Key))
+		if err == nil && t.i.opts.now().Before(facts{from: pair.Leaf.NotBefore, to: pair.Leaf.NotAfter}.renewal()) {
+			return chain, earlier.Key, nil
+		}
+		delete(o.state.Orders, a.key())
+	}
+	signer, key, err := newKey()
+	if err != nil {
+		return nil, "", err
+	}
+	csr, err := acmez.NewCSR(signer, []string{o.name})
+	if err != nil {
+		return nil, "", err
+	}
+	chain, err = a.order(ctx, o, csr, old, func(url string) error {
+		o.state.Orders[a.key()] = validatedOrder{URL: url, Key: key, At: t.i.opts.now().UTC()}
+		return t.store(t.i.store.opts.View(), o.name, o.state)
+	})
+	return chain, key, err
 }
 
 // failed returns what to store about a failure. Where every issuer limits requests, the next
@@ -308,7 +316,11 @@ func (s state) recent(now time.Time) []time.Time {
 }
 
 // active reports whether the order may still be in progress.
-func (s state) active(now time.Time) bool { return !s.Resume.IsZero() && now.Sub(s.At) < jobTime }
+func (s state) active(now time.Time) bool { return !s.Resume.IsZero() && now.Sub(s.At).Abs() < jobTime }
+
+// pauses reports whether it is too early for the next attempt. If the last one is in the future, a clock
+// was wrong, and the leader decides; see [term.get].
+func (s state) pauses(now time.Time) bool { return !s.At.After(now) && now.Before(s.Next) }
 
 // paused returns the last attempt for a name, and the time before which there must not be another.
 // Limits that affected other names only apply after the name's own first failure, which
@@ -341,7 +353,11 @@ func (t *term) limitedUntil(view *catalog.View, name string) (first time.Time) {
 			first = until
 		}
 	}
-	return first
+	if first.IsZero() {
+		return first
+	}
+	now := t.i.opts.now()
+	return now.Add(first.Sub(now)) // the difference is monotonic, so this is right after the clock was set
 }
 
 // shorten limits the length of an error's text.

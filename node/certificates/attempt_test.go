@@ -81,8 +81,8 @@ func TestCertificateThatCannotBeStoredIsKept(t *testing.T) {
 	for range 12 {
 		scan()
 	}
-	if f := i.store.find("get.acme.org"); f.source != "acme" || len(issuer.issued) != 1 {
-		t.Errorf("got source %s after %d orders, want acme after one", f.source, len(issuer.issued))
+	if f := i.store.find("get.acme.org"); f.kind != "acme" || len(issuer.issued) != 1 {
+		t.Errorf("got kind %s after %d orders, want acme after one", f.kind, len(issuer.issued))
 	}
 }
 
@@ -310,5 +310,74 @@ func TestLostAnswerToAWriteIsNoFailure(t *testing.T) {
 	tm.scanAndWait()
 	if list := tm.i.store.List(); len(list) != 1 || list[0].Problem != "" {
 		t.Errorf("got %+v, want a certificate without a problem", list)
+	}
+}
+
+// The leader doesn't scan these hosts: only handshakes ask for their certificates.
+func TestFailureOfAWrongClockBlocksNoHost(t *testing.T) {
+	for _, host := range []string{"rockets.docker.base.test", "admin.example.org"} {
+		tc := newTestCluster(t)
+		tc.store.opts.Names.Admin = "admin.example.org"
+		tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: "rockets"}})
+		issuer, right := newFakeACME(t, tc), tc.now
+		issuer.refuse = func(order) (*acme.Problem, string) {
+			return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
+		}
+		tm := tc.lead(t, issuer)
+		tc.now = right.AddDate(1, 0, 0)
+		tm.i.store.choose(t.Context(), host)
+		tc.now, issuer.refuse = right, nil
+		tm.i.store.choose(t.Context(), host)
+		tc.now = right.Add(2 * time.Minute)
+		if !tm.i.store.choose(t.Context(), host).valid() {
+			t.Errorf("%s: %s", host, tm.i.store.failing(host))
+		}
+	}
+}
+
+func TestNeedlessRenewalOfAWrongClockIsNotReported(t *testing.T) {
+	tc := newTestCluster(t)
+	issuer, right := newFakeACME(t, tc), tc.now
+	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+	tm := tc.lead(t, issuer)
+	tm.scanAndWait()
+	issuer.refuse = func(order) (*acme.Problem, string) { return rateLimited("no"), "" }
+	tc.now = right.AddDate(1, 0, 0)
+	tm.scanAndWait()
+	tc.now = right
+	tm.scanAndWait()
+	if failing := tm.i.store.Failing(); len(failing) > 0 {
+		t.Errorf("%q is reported after the clock was corrected", failing)
+	}
+}
+
+func TestIssuedCertificateIsDownloadedAgain(t *testing.T) {
+	tc := newTestCluster(t)
+	issuer := newFakeACME(t, tc)
+	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+	for range 2 {
+		tm := tc.lead(t, issuer)
+		tm.outage("/certificate")
+		tm.scanAndWait()
+		tc.now = tc.now.Add(time.Hour)
+	}
+	tm := tc.lead(t, issuer)
+	tm.scanAndWait()
+	if f := tm.i.store.find("get.acme.org"); !f.valid() || len(issuer.issued) != 1 {
+		t.Errorf("got kind %s and %d certificates, want acme and one", f.kind, len(issuer.issued))
+	}
+}
+
+func TestOrderWithoutACertificateIsReplaced(t *testing.T) {
+	tc := newTestCluster(t)
+	issuer := newFakeACME(t, tc)
+	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+	first := tc.lead(t, issuer)
+	first.outage("/finalize")
+	first.scanAndWait()
+	tc.now = tc.now.Add(time.Hour)
+	tc.lead(t, issuer).scanAndWait()
+	if !tc.store.find("get.acme.org").valid() {
+		t.Error(tc.store.failing("get.acme.org"))
 	}
 }

@@ -70,16 +70,17 @@ func (a *authority) host() string {
 
 // order makes an attempt and returns the certificate's chain in PEM. old is the certificate of
 // this issuer that the new one replaces, or nil. Issuers exempt orders that name it from their rate
-// limits (RFC 9773, section 5).
-func (a *authority) order(ctx context.Context, at *attempt, csr *x509.CertificateRequest, old *x509.Certificate) ([]byte, error) {
+// limits (RFC 9773, section 5). validated is called with the order's URL before the certificate is
+// requested; its error ends the attempt.
+func (a *authority) order(ctx context.Context, at *attempt, csr *x509.CertificateRequest, old *x509.Certificate, validated func(url string) error) ([]byte, error) {
 	if l := a.limited(at.name, old != nil); !l.until.IsZero() {
 		return nil, fmt.Errorf("rate limited until %s: %w", l.until.UTC().Format(time.RFC3339), l.err)
 	}
-	ctx, refused := withRefusal(ctx)
 	account, err := a.account(ctx)
 	if err != nil {
-		return nil, a.learn(err, refused, "", true)
+		return nil, err
 	}
+	ctx, seen := withResponses(ctx)
 	if err := a.i.orders.Wait(ctx); err != nil {
 		return nil, err
 	}
@@ -88,20 +89,63 @@ func (a *authority) order(ctx context.Context, at *attempt, csr *x509.Certificat
 		return nil, err
 	}
 	params.Replaces = old
+	params.CSR = csrFunc(func() (*x509.CertificateRequest, error) { return csr, validated(seen.created) })
 	client := acmez.Client{Client: a.client, ChallengeSolvers: at.solvers(a.i.solvers(a.term, csr.DNSNames))}
-	refused.answered = false
 	chains, err := client.ObtainCertificate(ctx, params)
-	at.answered = at.answered || refused.answered
+	at.answered = at.answered || seen.answered
 	if old != nil && refusesReplacement(err) {
-		return a.order(ctx, at, csr, nil)
+		return a.order(ctx, at, csr, nil, validated)
 	}
 	if err != nil {
-		return nil, a.learn(err, refused, at.name, old != nil)
+		a.checkAccount(err)
+		a.learnLimit(err, seen, at.name, old != nil)
+		return nil, err
 	}
 	if len(chains) == 0 {
 		return nil, errors.New("the issuer returned no certificate")
 	}
 	return chains[0].ChainPEM, nil
+}
+
+// csrFunc is an [acmez.CSRSource]. The library calls it between validating and finalizing an order.
+type csrFunc func() (*x509.CertificateRequest, error)
+
+func (f csrFunc) CSR(context.Context, []acme.Identifier) (*x509.CertificateRequest, error) {
+	return f()
+}
+
+// download returns the chain of an earlier order in PEM. It returns nil without an error if the issuer has no
+// certificate for that order, and won't have one.
+func (a *authority) download(ctx context.Context, orderURL string) ([]byte, error) {
+	if orderURL == "" { // the issuer didn't name it
+		return nil, nil
+	}
+	account, err := a.account(ctx)
+	if err != nil {
+		return nil, err
+	}
+	order, err := a.client.GetOrder(ctx, account, acme.Order{Location: orderURL})
+	var chains []acme.Certificate
+	switch {
+	case err != nil:
+	case order.Status == acme.StatusProcessing:
+		err = errors.New("the issuer is still processing the order")
+	case order.Status == acme.StatusValid:
+		chains, err = a.client.GetCertificateChain(ctx, account, order.Certificate)
+	}
+	switch {
+	case err != nil && !isFinal(err):
+		return nil, fmt.Errorf("download the certificate of the last order: %w", err)
+	case len(chains) == 0:
+		return nil, nil
+	}
+	return chains[0].ChainPEM, nil
+}
+
+// isFinal reports whether the issuer has refused a request, and would do so again.
+func isFinal(err error) bool {
+	var problem acme.Problem
+	return errors.As(err, &problem) && !isRateLimit(problem) && problem.Status < http.StatusInternalServerError
 }
 
 // refusesReplacement reports whether an order may have failed because it names the
@@ -115,18 +159,27 @@ func refusesReplacement(err error) bool {
 	return !isRateLimit(problem) && problem.Type != acme.ProblemTypeAccountDoesNotExist
 }
 
-// learn records what a failed request reveals about the account and about rate limits, and returns
-// err. name is the ordered name, or empty if the request was for the account.
-func (a *authority) learn(err error, refused *refusal, name string, replaces bool) error {
+// checkAccount forgets the account if an error may mean that it isn't this cluster's any more: the issuer lost
+// its data, or a restored copy of the cluster has changed the key.
+func (a *authority) checkAccount(err error) {
 	var problem acme.Problem
-	if errors.As(err, &problem) && problem.Type == acme.ProblemTypeAccountDoesNotExist {
-		a.forget() // the issuer lost its data
+	if !errors.As(err, &problem) || problem.Resource != nil { // Resource: a failed validation
+		return
 	}
+	switch problem.Type {
+	case acme.ProblemTypeAccountDoesNotExist, acme.ProblemTypeMalformed, acme.ProblemTypeUnauthorized:
+		a.forget()
+	}
+}
+
+// learnLimit records the rate limit that a failed request reveals, if any. name is the ordered name, or empty
+// if the request was for the account.
+func (a *authority) learnLimit(err error, seen *responses, name string, replaces bool) {
+	problem, _ := errors.AsType[acme.Problem](err)
 	now := a.i.opts.now()
-	if pause := refused.pause(err, now); pause > 0 {
+	if pause := seen.pause(err, now); pause > 0 {
 		a.addLimit(scopeOf(problem.Detail, name), limit{until: now.Add(pause), renewals: replaces, err: err}, now)
 	}
-	return err
 }
 
 // account returns the cluster's account at this issuer, and creates it if none exists.
@@ -149,6 +202,7 @@ func (a *authority) account(ctx context.Context) (acme.Account, error) {
 	if now := a.i.opts.now(); now.Before(a.retry) {
 		return acme.Account{}, a.down
 	}
+	ctx, seen := withResponses(ctx)
 	candidates := []crypto.Signer{keys.at(a.directory)}
 	if keys.next != nil {
 		candidates = append(candidates, keys.next) // an earlier leader may have changed the key but not stored that
@@ -161,9 +215,9 @@ func (a *authority) account(ctx context.Context) (acme.Account, error) {
 		}
 		// Some issuers report an unknown key in their own way. After other errors, don't send the external
 		// account binding: it may be valid only once.
-		var problem acme.Problem
-		if !errors.As(err, &problem) || isRateLimit(problem) || problem.Status >= http.StatusInternalServerError {
+		if !isFinal(err) {
 			a.down, a.retry = fmt.Errorf("ACME account: %w", err), a.i.opts.now().Add(downTime)
+			a.learnLimit(a.down, seen, "", true)
 			return acme.Account{}, a.down
 		}
 	}
@@ -177,7 +231,9 @@ func (a *authority) account(ctx context.Context) (acme.Account, error) {
 		}
 	}
 	if account, err = a.client.NewAccount(ctx, account); err != nil {
-		return acme.Account{}, fmt.Errorf("ACME account: %w", err)
+		err = fmt.Errorf("ACME account: %w", err)
+		a.learnLimit(err, seen, "", true)
+		return acme.Account{}, err
 	}
 	a.known = &account
 	return account, nil
@@ -251,44 +307,47 @@ func isRateLimit(p acme.Problem) bool {
 	return p.Type == acme.ProblemTypeRateLimited || p.Status == http.StatusTooManyRequests
 }
 
-// refusal is the last answer with which an issuer asked for fewer requests. The ACME
-// library doesn't return the Retry-After header of errors.
-type refusal struct {
-	status     int
-	retryAfter string
-	answered   bool // the issuer has accepted or rejected a signed request
+// responses has what the ACME library doesn't return with errors.
+type responses struct {
+	status     int    // of the last response that asked for fewer requests
+	retryAfter string // its Retry-After header
+	created    string // URL of the last order or account that was created
+	answered   bool   // the issuer has accepted or rejected a signed request
 }
 
-type refusalKey struct{}
+type responsesKey struct{}
 
-// withRefusal returns a context whose requests to an issuer fill in the refusal.
-func withRefusal(ctx context.Context) (context.Context, *refusal) {
-	r := new(refusal)
-	return context.WithValue(ctx, refusalKey{}, r), r
+// withResponses returns a context whose requests to an issuer fill in the responses.
+func withResponses(ctx context.Context) (context.Context, *responses) {
+	r := new(responses)
+	return context.WithValue(ctx, responsesKey{}, r), r
 }
 
-// refusals is the transport of requests to issuers.
-type refusals struct{ http.RoundTripper }
+// observer is the transport of requests to issuers.
+type observer struct{ http.RoundTripper }
 
-func (t refusals) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	seen, ok := r.Context().Value(refusalKey{}).(*refusal)
+	seen, ok := r.Context().Value(responsesKey{}).(*responses)
 	switch {
 	case !ok:
 	case resp.StatusCode == http.StatusTooManyRequests, resp.StatusCode == http.StatusServiceUnavailable:
 		seen.status, seen.retryAfter = resp.StatusCode, resp.Header.Get("Retry-After")
 	case r.Method == http.MethodPost && resp.StatusCode < http.StatusInternalServerError:
 		seen.answered = true
+		if resp.StatusCode == http.StatusCreated {
+			seen.created = resp.Header.Get("Location")
+		}
 	}
 	return resp, nil
 }
 
 // pause returns how long the issuer rejects such requests after err, or zero if err is not a rate
 // limit.
-func (r *refusal) pause(err error, now time.Time) time.Duration {
+func (r *responses) pause(err error, now time.Time) time.Duration {
 	var problem acme.Problem
 	if errors.As(err, &problem) && !isRateLimit(problem) || problem.Type == "" && r.status != http.StatusTooManyRequests {
 		return 0

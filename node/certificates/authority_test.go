@@ -121,3 +121,25 @@ func TestRenewalIsExemptFromRateLimits(t *testing.T) {
 		t.Errorf("got orders %v, want %v", got, want)
 	}
 }
+
+func TestShortLimitOfTheAccountStaysShort(t *testing.T) {
+	tc := newTestCluster(t)
+	issuer := newFakeACME(t, tc)
+	tm, busy := tc.lead(t, issuer), true
+	tm.intercept(func(path string) *acme.Problem {
+		if path == "/account" && busy {
+			return rateLimited("Service busy; retry later.")
+		}
+		return nil
+	})
+	tc.domain(t, "acme", "a.acme.org", catalog.Verified)
+	tm.scanAndWait()
+	busy = false
+	tc.now = tc.now.Add(6 * time.Second) // the limit has ended, but the lookup's error is still kept
+	tm.scanAndWait()
+	tc.now = tc.now.Add(2 * time.Minute)
+	tm.scanAndWait()
+	if len(issuer.issued) != 1 {
+		t.Error(tm.i.store.failing("a.acme.org"))
+	}
+}

@@ -60,7 +60,6 @@ const (
 	jobTime      = 5 * time.Minute
 	patience     = 8 * time.Second // of a handshake that waits for the leader
 	obsoleteTime = 7 * 24 * time.Hour
-	handover     = 10 * time.Minute // before an uploaded certificate expires, another one is ordered
 )
 
 // Issuer orders certificates by ACME. As one of its duties, the leader orders them for all
@@ -79,10 +78,9 @@ type Issuer struct {
 	read    atomic.Pointer[account]
 	wake    chan struct{}
 
-	mu      sync.Mutex         // guards what follows
-	term    *term              // while this node leads
-	waiting map[string]*wait   // of handshakes here, by name
-	unsaved map[string]unsaved // by name
+	mu      sync.Mutex       // guards what follows
+	term    *term            // while this node leads
+	waiting map[string]*wait // of handshakes here, by name
 
 	metrics issuerMetrics
 }
@@ -119,11 +117,11 @@ func NewIssuer(store *Store, opts IssuerOptions) *Issuer {
 		opts.Client = &http.Client{Timeout: requestTime}
 	}
 	client := *opts.Client
-	client.Transport = refusals{cmp.Or(client.Transport, http.DefaultTransport)}
+	client.Transport = observer{cmp.Or(client.Transport, http.DefaultTransport)}
 	i := &Issuer{
 		opts: issuerOptions{opts, store.opts.Now}, store: store, client: &client, orders: rate.NewLimiter(opts.Orders, opts.Burst),
 		questions: rate.NewLimiter(20, 20),
-		wake:      make(chan struct{}, 1), waiting: make(map[string]*wait), unsaved: make(map[string]unsaved),
+		wake:      make(chan struct{}, 1), waiting: make(map[string]*wait),
 	}
 	set := metric.NewSet("certificates")
 	i.metrics.issued = set.CounterVec("orders_total", "Certificates ordered by this node as the leader, by result: issued, renewed or failed.", "result")
@@ -152,10 +150,10 @@ func (i *Issuer) propose(ctx context.Context, term uint64, ops ...catalog.Op) (c
 }
 
 // awaitCatalog waits until the condition is true for this node's catalog.
-func (i *Issuer) awaitCatalog(ctx context.Context, there func(*catalog.View) bool) error {
+func (i *Issuer) awaitCatalog(ctx context.Context, condition func(*catalog.View) bool) error {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
-	for !there(i.store.opts.View()) {
+	for !condition(i.store.opts.View()) {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -187,7 +185,7 @@ func (i *Issuer) need(view *catalog.View, name string) (at time.Time, needed boo
 		}
 	}
 	for _, n := range covering(name) {
-		if f, ok := i.store.about(view, ownPrefix+n); ok && now.Before(f.to.Add(-handover)) && i.store.mayServe(view, f, name) {
+		if f, ok := i.store.about(view, ownPrefix+n); ok && now.Before(f.handover()) && i.store.mayServe(view, f, name) {
 			return time.Time{}, false
 		}
 	}
@@ -216,6 +214,12 @@ func (f facts) renewal() time.Time { return f.to.Add(-f.life() / 3) }
 
 // latest returns when a sixth of the certificate's lifetime is left, for attempts that fail.
 func (f facts) latest() time.Time { return f.to.Add(-f.life() / 6) }
+
+// handover returns when to order a successor for an uploaded certificate: a day before one for 90 days
+// expires, which leaves time for attempts that fail.
+func (f facts) handover() time.Time {
+	return f.to.Add(-min(max(f.life()/90, 10*time.Minute), 72*time.Hour))
+}
 
 func (f facts) life() time.Duration { return f.to.Sub(f.from) }
 
@@ -248,7 +252,7 @@ func (i *Issuer) obtain(ctx context.Context, name string) error {
 	if _, needed := i.need(view, name); !needed || len(i.opts.Directories) == 0 {
 		return errNotServed
 	}
-	if s, ok := i.failure(view, name); ok && i.opts.now().Before(s.Next) {
+	if s, ok := i.failure(view, name); ok && s.pauses(i.opts.now()) {
 		return fmt.Errorf("%w: %s", errLater, s.Error)
 	}
 	i.mu.Lock()
@@ -283,6 +287,7 @@ var (
 	errNotServed = errors.New("no domain is served at this name")
 	errLater     = errors.New("the next attempt is scheduled for later")
 	errValid     = errors.New("the certificate is valid by the leader's clock; check the clock of this node")
+	errClock     = errors.New("the newest certificate is not valid by the leader's clock; check that clock")
 	errNotLeader = errors.New("this node is not the leader")
 	errTooOften  = errors.New("too many certificate requests to the leader")
 )

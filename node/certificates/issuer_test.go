@@ -98,6 +98,42 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
+// intercept answers the leader's requests with the problem that f returns for their path, if any, and with
+// "Retry-After: 5".
+func (t *term) intercept(f func(path string) *acme.Problem) {
+	next := t.i.client.Transport.(observer).RoundTripper
+	t.i.client.Transport = observer{roundTripper(func(r *http.Request) (*http.Response, error) {
+		problem := f(r.URL.Path)
+		if problem == nil {
+			return next.RoundTrip(r)
+		}
+		w := httptest.NewRecorder()
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.Header().Set("Retry-After", "5")
+		w.WriteHeader(problem.Status)
+		err := json.NewEncoder(w).Encode(problem)
+		resp := w.Result()
+		resp.Request = r
+		return resp, err
+	})}
+}
+
+// outage makes the leader's requests fail whose path has a prefix.
+func (t *term) outage(prefix string) {
+	t.intercept(func(path string) *acme.Problem {
+		if !strings.HasPrefix(path, prefix) {
+			return nil
+		}
+		return &acme.Problem{Type: acme.ProblemTypeServerInternal, Status: http.StatusInternalServerError}
+	})
+}
+
+// useDNS lets the leader order wildcard certificates.
+func (t *term) useDNS() {
+	t.i.opts.ByDNS = func() bool { return true }
+	t.i.opts.Answered = func(context.Context, string, string) {}
+}
+
 // order is a request for a certificate.
 type order struct {
 	Name     string
@@ -123,6 +159,10 @@ type fakeACME struct {
 	mu     sync.Mutex
 	orders []order
 	issued []*x509.Certificate
+
+	placed  int            // number of accepted orders
+	results map[string]int // index in issued, by the number of a finalized order
+	revoked []string       // serial numbers
 }
 
 // newFakeACME returns an issuer with a random host, because the ACME library caches directories for
@@ -133,7 +173,7 @@ func newFakeACME(t *testing.T, tc *testCluster) *fakeACME {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &fakeACME{accounts: make(map[string]bool), host: strings.ToLower(rand.Text()) + ".example", life: 90 * 24 * time.Hour, now: func() time.Time { return tc.now }, key: key}
+	return &fakeACME{results: make(map[string]int), accounts: make(map[string]bool), host: strings.ToLower(rand.Text()) + ".example", life: 90 * 24 * time.Hour, now: func() time.Time { return tc.now }, key: key}
 }
 
 // newOrders returns the orders since the last call.
@@ -166,7 +206,7 @@ func (f *fakeACME) answer(r *http.Request) (*http.Response, error) {
 	}
 	switch "/" + strings.Split(r.URL.Path, "/")[1] {
 	case "/dir":
-		directory := map[string]string{"newNonce": at("/nonce"), "newAccount": at("/account"), "newOrder": at("/order"), "keyChange": at("/key")}
+		directory := map[string]string{"newNonce": at("/nonce"), "newAccount": at("/account"), "newOrder": at("/order"), "keyChange": at("/key"), "revokeCert": at("/revoke")}
 		if f.window != nil {
 			directory["renewalInfo"] = at("/renewal")
 		}
@@ -223,8 +263,25 @@ func (f *fakeACME) answer(r *http.Request) (*http.Response, error) {
 				break
 			}
 		}
-		answer.Header().Set("Location", at("/order/1"))
-		respond(http.StatusCreated, "application/json", map[string]any{"status": "ready", "identifiers": in.Identifiers, "finalize": at("/finalize")})
+		f.placed++
+		answer.Header().Set("Location", at(fmt.Sprint("/placed/", f.placed)))
+		respond(http.StatusCreated, "application/json", map[string]any{"status": "ready", "identifiers": in.Identifiers, "finalize": at(fmt.Sprint("/finalize/", f.placed))})
+	case "/placed":
+		state := map[string]any{"status": "ready"}
+		if number, ok := f.results[path.Base(r.URL.Path)]; ok {
+			state = map[string]any{"status": "valid", "certificate": at(fmt.Sprint("/certificate/", number))}
+		}
+		respond(http.StatusOK, "application/json", state)
+	case "/revoke":
+		var in struct{ Certificate string }
+		if err := json.Unmarshal(payload, &in); err != nil {
+			return nil, err
+		}
+		for _, cert := range f.issued {
+			if base64.RawURLEncoding.EncodeToString(cert.Raw) == in.Certificate {
+				f.revoked = append(f.revoked, cert.SerialNumber.String())
+			}
+		}
 	case "/finalize":
 		var in struct{ CSR string }
 		if err := json.Unmarshal(payload, &in); err != nil {
@@ -233,6 +290,7 @@ func (f *fakeACME) answer(r *http.Request) (*http.Response, error) {
 		if err := f.issue(in.CSR); err != nil {
 			return nil, err
 		}
+		f.results[path.Base(r.URL.Path)] = len(f.issued) - 1
 		respond(http.StatusOK, "application/json", map[string]any{"status": "valid", "certificate": at(fmt.Sprint("/certificate/", len(f.issued)-1))})
 	case "/certificate":
 		number, err := strconv.Atoi(path.Base(r.URL.Path))

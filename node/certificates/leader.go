@@ -3,7 +3,6 @@ package certificates
 import (
 	"context"
 	"errors"
-	"iter"
 	"net/http"
 	"strings"
 	"sync"
@@ -81,7 +80,8 @@ func (i *Issuer) Run(ctx context.Context, number uint64) error {
 		t.work.Wait()
 	}()
 	t.work.Go(t.askIssuers)
-	t.work.Go(t.keepAccount)
+	t.work.Go(func() { t.repeat("change the ACME account key", t.moveAccount) })
+	t.work.Go(func() { t.repeat("revoke certificates", t.finishRevocations) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -93,6 +93,26 @@ func (i *Issuer) Run(ctx context.Context, number uint64) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+	}
+}
+
+// repeat runs a task regularly until the term ends, and less often while it fails.
+func (t *term) repeat(name string, task func() error) {
+	pause := t.i.opts.Scan
+	for {
+		timer := time.NewTimer(pause)
+		select {
+		case <-timer.C:
+		case <-t.ctx.Done():
+			timer.Stop()
+			return
+		}
+		if err := task(); err != nil && t.ctx.Err() == nil {
+			pause = min(2*pause, time.Hour)
+			t.i.store.opts.Logger.Warn("a task of the leader failed; retrying", "task", name, "err", err, "pause", pause)
+			continue
+		}
+		pause = t.i.opts.Scan
 	}
 }
 
@@ -141,18 +161,14 @@ func (t *term) scan() {
 	obsolete := func(secret *catalog.Secret) { // unless it changes in the meantime
 		changed = append(changed, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}, IfVersion: &secret.Version})
 	}
+	t.scanBelowWildcards(view, now)
+	issued := t.lastIssued(view)
 	for secret := range view.Secrets(acmePrefix) {
 		name := strings.TrimPrefix(secret.Name, acmePrefix)
-		if strings.HasPrefix(name, "*.") && !now.Before(t.i.coveredUntil(view, name)) {
-			for host := range hostsBelow(view, name) {
-				if t.isDue(view, host, now) {
-					t.want(host)
-				}
-			}
-		}
 		switch _, _, serves := t.i.store.opts.Names.Owner(view, name); {
-		case !serves:
-			if f, ok := t.i.store.about(view, secret.Name); ok && now.Sub(f.to) > obsoleteTime {
+		case !serves: // or a wildcard, which hosts may still use
+			// This node's clock may be wrong, so an issuer's must agree that the certificate has expired.
+			if f, ok := t.i.store.about(view, secret.Name); ok && now.Sub(f.to) > obsoleteTime && issued.After(f.to) {
 				obsolete(secret)
 			}
 		case t.isDue(view, name, now):
@@ -175,7 +191,7 @@ func (t *term) scan() {
 				op.IfVersion = &secret.Version
 				changed = append(changed, op)
 			}
-		case !needed || at.After(now) && !now.Before(s.Next) && !s.active(now):
+		case !needed || at.After(now) && !s.pauses(now) && !s.active(now):
 			obsolete(secret)
 		}
 	}
@@ -189,24 +205,76 @@ func (t *term) scan() {
 	}
 }
 
-// hostsBelow returns the hosts that a wildcard covers, of all organizations and of users with packages.
-func hostsBelow(view *catalog.View, w string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		parent := strings.TrimPrefix(w, "*")
-		for o := range view.Organizations() {
-			if !yield(o.Name + parent) {
-				return
-			}
+// lastIssued returns when the newest certificate was issued, by its issuer's clock.
+func (t *term) lastIssued(view *catalog.View) (last time.Time) {
+	for secret := range view.Secrets(acmePrefix) {
+		if f, ok := t.i.store.about(view, secret.Name); ok && f.from.After(last) {
+			last = f.from
 		}
-		for u := range view.Users() {
-			for range view.PackagesOf(u.Name) {
-				if !yield(u.Name + parent) {
-					return
+	}
+	return last
+}
+
+// scanBelowWildcards starts jobs for owners' hosts whose wildcard certificate is about to expire. After that,
+// they get theirs at the first visit. Let's Encrypt issues 50 certificates a week for a domain, so hosts
+// without packages wait for the others, and until a twelfth of the wildcard's lifetime is left.
+func (t *term) scanBelowWildcards(view *catalog.View, now time.Time) {
+	var unused []string
+	waiting := false // a host with packages has no certificate yet
+	for _, prefix := range []string{acmePrefix, ownPrefix} {
+		for secret := range view.Secrets(prefix + "*.") {
+			parent := strings.TrimPrefix(secret.Name, prefix+"*.")
+			f, ok := t.i.store.about(view, secret.Name)
+			if !ok || !t.i.store.opts.Names.Parent(parent) || now.Before(f.renewal()) || !now.Before(f.to) {
+				continue
+			}
+			for host, used := range hostsBelow(view, parent) {
+				if !used {
+					if f.to.Sub(now) <= f.life()/12 {
+						unused = append(unused, host)
+					}
+					continue
 				}
-				break
+				if at, needed := t.i.need(view, host); needed && at.IsZero() {
+					waiting = true
+				}
+				if t.isDue(view, host, now) {
+					t.want(host)
+				}
 			}
 		}
 	}
+	for _, host := range unused {
+		if !waiting && t.isDue(view, host, now) {
+			t.want(host)
+		}
+	}
+}
+
+// hostsBelow returns the hosts below docker.BASE or gateway.BASE, of all organizations and of users with
+// packages, and whether each has packages or collections of its type.
+func hostsBelow(view *catalog.View, parent string) map[string]bool {
+	images := strings.HasPrefix(parent, dockerLabel+".")
+	hosts := make(map[string]bool)
+	add := func(owner string) {
+		host := owner + "." + parent
+		for range view.CollectionsOf(owner) {
+			hosts[host] = images
+		}
+		for p := range view.PackagesOf(owner) {
+			if hosts[host] = hosts[host] || images == (p.Type == catalog.Docker); hosts[host] {
+				return
+			}
+		}
+	}
+	for o := range view.Organizations() {
+		hosts[o.Name+"."+parent] = false
+		add(o.Name)
+	}
+	for u := range view.Users() {
+		add(u.Name)
+	}
+	return hosts
 }
 
 // isDue reports whether to order a certificate for a served name now.
@@ -216,6 +284,9 @@ func (t *term) isDue(view *catalog.View, name string, now time.Time) bool {
 		return false
 	}
 	if !at.After(now) {
+		if t.i.subject(view, name) != name {
+			return false // its wildcard hasn't failed, however old it looks by this node's clock
+		}
 		_, at = t.paused(view, name)
 	}
 	if at.After(now) && at.Before(t.scanAt) {
@@ -313,6 +384,9 @@ func (i *Issuer) take(ctx context.Context, in nameRequest) error {
 		return nil // the node will receive it
 	}
 	if w := i.subject(view, name); w != name && t.want(w).wait(ctx) == nil {
+		if !i.store.find(name).valid() {
+			return errClock
+		}
 		return nil
 	}
 	return t.want(name).wait(ctx)

@@ -138,8 +138,8 @@ func TestCertificatesOfEarlierVersionsAreUsed(t *testing.T) {
 		tc.put(t, op)
 	}
 	tm.scanAndWait()
-	if f := tm.i.store.find("get.acme.org"); f.source != "acme" || len(issuer.issued) > 0 {
-		t.Errorf("got source %s and %d new certificates, want acme and none", f.source, len(issuer.issued))
+	if f := tm.i.store.find("get.acme.org"); f.kind != "acme" || len(issuer.issued) > 0 {
+		t.Errorf("got kind %s and %d new certificates, want acme and none", f.kind, len(issuer.issued))
 	}
 	if tc.catalog.View().SecretByName("certificates/lock/issue_cert_get.acme.org") != nil {
 		t.Error("the lock of the earlier version wasn't deleted")
@@ -159,6 +159,7 @@ func TestCertificateOfALostDomainIsKeptUntilLongAfterItExpires(t *testing.T) {
 	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
 	tm.scanAndWait()
 	tc.domain(t, "acme", "get.acme.org", catalog.Lost)
+	tc.domain(t, "acme", "docs.acme.org", catalog.Verified) // its certificates show the issuer's time
 	expires := issuer.issued[0].NotAfter
 	for _, tt := range []struct {
 		now  time.Time
@@ -189,8 +190,7 @@ func TestHostsGetTheirOwnCertificatesBeforeTheWildcardExpires(t *testing.T) {
 			tc := newTestCluster(t)
 			issuer := newFakeACME(t, tc)
 			tm := tc.lead(t, issuer)
-			tm.i.opts.ByDNS = func() bool { return true }
-			tm.i.opts.Answered = func(context.Context, string, string) {}
+			tm.useDNS()
 			tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: "rockets"}})
 			tm.scanAndWait()
 			issuer.newOrders()
@@ -199,8 +199,8 @@ func TestHostsGetTheirOwnCertificatesBeforeTheWildcardExpires(t *testing.T) {
 				tc.now = tc.now.Add(day)
 				tm.scanAndWait()
 				for _, host := range []string{"rockets.docker.base.test", "rockets.gateway.base.test"} {
-					if f := tm.i.store.find(host); f.source != "acme" {
-						t.Fatalf("%s has no valid certificate on %s (%s)", host, tc.now, f.source)
+					if f := tm.i.store.find(host); f.kind != "acme" {
+						t.Fatalf("%s has no valid certificate on %s (%s)", host, tc.now, f.kind)
 					}
 				}
 			}
@@ -218,8 +218,7 @@ func TestFailedWildcardsAreReported(t *testing.T) {
 		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
 	}
 	tm := tc.lead(t, issuer)
-	tm.i.opts.ByDNS = func() bool { return true }
-	tm.i.opts.Answered = func(context.Context, string, string) {}
+	tm.useDNS()
 	tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: "rockets"}})
 	tm.scanAndWait()
 	failing := tm.i.store.Failing()
@@ -326,5 +325,67 @@ func TestNodeWithAWrongClockServesTheCertificateAtOnce(t *testing.T) {
 				t.Error("no certificate")
 			}
 		})
+	}
+}
+
+func TestLeaderWhoseClockIsAheadKeepsWildcards(t *testing.T) {
+	for _, days := range []int{80, 365} {
+		tc := newTestCluster(t)
+		issuer, right := newFakeACME(t, tc), tc.now
+		issuer.now = func() time.Time { return right }
+		tm := tc.lead(t, issuer)
+		tm.useDNS()
+		tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+		tm.scanAndWait()
+		tc.domain(t, "acme", "get.acme.org", catalog.Lost)
+		tc.filePackage(t, "acme")
+		issuer.newOrders()
+		tc.now = tc.now.AddDate(0, 0, days)
+		for range 18 {
+			tm.scanAndWait()
+			for _, name := range []string{"*.gateway.base.test", "get.acme.org"} {
+				if versionOf(tc.catalog.View(), acmePrefix+name) == 0 {
+					t.Fatalf("%d days ahead: %s was deleted", days, name)
+				}
+			}
+			tc.now = tc.now.Add(10 * time.Second)
+		}
+		if tm.i.store.choose(t.Context(), "acme.gateway.base.test").pair == nil {
+			t.Errorf("%d days ahead: no certificate is served", days)
+		}
+		if got, want := names(issuer.newOrders()), []string{"*.docker.base.test", "*.gateway.base.test", "base.test"}; !slices.Equal(got, want) {
+			t.Errorf("%d days ahead: got orders for %q, want %q", days, got, want)
+		}
+	}
+}
+
+func (tc *testCluster) filePackage(t *testing.T, owner string) {
+	t.Helper()
+	tc.put(t, catalog.Op{Package: &catalog.Package{ID: catalog.NewID(), Owner: owner, Name: "rocket", Type: catalog.File}})
+}
+
+func TestHostsWithPackagesLeaveAnUploadedWildcardFirst(t *testing.T) {
+	tc := newTestCluster(t)
+	issuer := newFakeACME(t, tc)
+	tm := tc.lead(t, issuer)
+	for _, name := range []string{"busy", "idle"} {
+		tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: name}})
+	}
+	tc.filePackage(t, "busy")
+	cert, key := certtest.New(t, tc.now.AddDate(0, 0, 90), "*.gateway.base.test")
+	op, _, err := tc.store.Put("*.gateway.base.test", cert, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tc.put(t, op)
+	for _, step := range []struct {
+		days int
+		want []string
+	}{{88, nil}, {1, []string{"busy.gateway.base.test"}}, {0, []string{"idle.gateway.base.test"}}} {
+		tc.now = tc.now.AddDate(0, 0, step.days)
+		tm.scanAndWait()
+		if got := names(issuer.newOrders()); !slices.Equal(got, step.want) {
+			t.Errorf("%s: got orders for %q, want %q", tc.now, got, step.want)
+		}
 	}
 }

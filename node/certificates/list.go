@@ -22,28 +22,28 @@ func (s *Store) List() (list []Info) {
 	view, now := s.opts.View(), s.opts.Now()
 	listed := make(map[string]bool)
 	expiring, report := s.expiringFile(now)
-	for source, prefix := range map[string]string{"own": ownPrefix, "acme": acmePrefix} {
+	for kind, prefix := range map[string]string{"own": ownPrefix, "acme": acmePrefix} {
 		for secret := range view.Secrets(prefix) {
 			domain := strings.TrimPrefix(secret.Name, prefix)
 			p, ok := s.open(view, secret.Name)
 			if !ok {
-				list = append(list, Info{Domain: domain, Source: source, UpdatedAt: secret.UpdatedAt, Problem: "can't be decrypted on this node; upload it again"})
+				list = append(list, Info{Domain: domain, Kind: kind, UpdatedAt: secret.UpdatedAt, Problem: "can't be decrypted on this node; upload it again"})
 				continue
 			}
-			info := infoOf(domain, p.owner, source, p.pair, secret.UpdatedAt)
+			info := infoOf(domain, p.owner, kind, p.pair, secret.UpdatedAt)
 			owner, _, serves := s.opts.Names.Owner(view, domain)
 			claim := view.Domain(p.claim)
 			if claim != nil {
 				info.Owner = claim.Owner // whose name may have changed
 			}
 			switch {
-			case source == "own" && claim != nil && !serves:
+			case kind == "own" && claim != nil && !serves:
 				info.Problem = "is not served: the domain is " + string(claim.State) + "; run `tallygate domain check`"
-			case source == "own" && !strings.HasPrefix(domain, "*.") && !s.mayServe(view, p.facts, domain):
+			case kind == "own" && !strings.HasPrefix(domain, "*.") && !s.mayServe(view, p.facts, domain):
 				info.Problem = "is not served: the domain is not " + p.owner + "'s any more; delete the certificate, or upload it again for the new owner"
-			case source == "own" && now.After(info.NotAfter):
+			case kind == "own" && now.After(info.NotAfter):
 				info.Problem = "has expired; upload a new one"
-			case source == "acme":
+			case kind == "acme":
 				listed[domain] = true
 				info.Owner = owner
 				if !serves && !strings.HasPrefix(domain, "*.") {
@@ -61,7 +61,7 @@ func (s *Store) List() (list []Info) {
 			}
 			if info.Problem == "" && info.ExpiresSoon(now) {
 				switch {
-				case source == "own":
+				case kind == "own":
 					info.Problem = "expires soon; upload a new one"
 				case !s.renews():
 					info.Problem = "expires soon, and this gateway doesn't request certificates; set --acme-directory, or upload a new one"
@@ -74,14 +74,14 @@ func (s *Store) List() (list []Info) {
 		domain := strings.TrimPrefix(secret.Name, statePrefix)
 		if problem := s.failing(domain); problem != "" && !listed[domain] {
 			owner, _, _ := s.opts.Names.Owner(view, domain)
-			list = append(list, Info{Domain: domain, Owner: owner, Source: "acme", UpdatedAt: secret.UpdatedAt, Problem: problem})
+			list = append(list, Info{Domain: domain, Owner: owner, Kind: "acme", UpdatedAt: secret.UpdatedAt, Problem: problem})
 		}
 	}
 	if report {
 		list = append(list, expiring)
 	}
 	slices.SortStableFunc(list, func(a, b Info) int {
-		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(b.Source, a.Source))
+		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(b.Kind, a.Kind))
 	})
 	return list
 }
@@ -214,7 +214,7 @@ func (s *Store) Of(name string) (Info, bool) {
 	if f.pair == nil {
 		return info, false
 	}
-	served := infoOf(name, "", f.source, f.pair, time.Time{})
+	served := infoOf(name, "", f.kind, f.pair, time.Time{})
 	served.Problem = info.Problem
 	return served, true
 }
@@ -227,7 +227,7 @@ const MaxPEMBytes = 64 << 10
 type Info struct {
 	Domain    string    `json:"domain"`
 	Owner     string    `json:"owner,omitempty"`
-	Source    string    `json:"source"` // "own": uploaded; "acme": issued for the cluster; "files": from --gateway-tls-cert of the node
+	Kind      string    `json:"source"` // "own": uploaded; "acme": issued for the cluster; "files": from --gateway-tls-cert of the node
 	Names     []string  `json:"names,omitempty"`
 	Issuer    string    `json:"issuer,omitempty"`
 	Serial    string    `json:"serial,omitempty"` // hexadecimal
@@ -254,11 +254,11 @@ type Served struct {
 	Text    string `json:"text"`             // description, with the remedy if it serves another one
 }
 
-func infoOf(domain, owner, source string, pair *tls.Certificate, at time.Time) Info {
+func infoOf(domain, owner, kind string, pair *tls.Certificate, at time.Time) Info {
 	leaf := pair.Leaf
 	return Info{
 		Warning: server.MissingIssuer(pair),
-		Domain:  domain, Owner: owner, Source: source, Names: leaf.DNSNames, Issuer: leaf.Issuer.String(),
+		Domain:  domain, Owner: owner, Kind: kind, Names: leaf.DNSNames, Issuer: leaf.Issuer.String(),
 		Serial: leaf.SerialNumber.Text(16), NotBefore: leaf.NotBefore.UTC(), NotAfter: leaf.NotAfter.UTC(), UpdatedAt: at,
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,11 +21,11 @@ import (
 // renewal specifies when to renew a name's current certificate, if not after two thirds of its
 // lifetime.
 type renewal struct {
-	version uint64    // of the certificate's secret; 0: no certificate yet
-	at      time.Time // in the window suggested by the issuer, or zero
-	ask     time.Time // when to ask the issuer again
-	early   bool      // renew now, because an operator requested it
-	urgent  bool      // also during the pause after a failure, because the operator is waiting
+	version   uint64    // of the certificate's secret; 0: no certificate yet
+	at        time.Time // in the window suggested by the issuer, or zero
+	nextCheck time.Time // when to ask the issuer again
+	early     bool      // renew now, because an operator requested it
+	urgent    bool      // also during the pause after a failure, because the operator is waiting
 }
 
 // due returns when to order a certificate for a name. The zero time or one in the past means now.
@@ -75,11 +76,11 @@ type renewRequest struct {
 const renewTime = 2 * time.Minute
 
 // Renew asks the leader to replace the cluster's ACME certificate for a name by one with a new key,
-// and returns once this node has it. If revoke is true, the issuer then revokes the old certificate,
-// for cases in which its key may have leaked.
+// and returns once this node has it. If the old key may have leaked, the issuer then revokes the old
+// certificate. After an error of an issuer, the leader keeps trying both.
 //
 // Errors: [*Mistake], those of the issuers.
-func (s *Store) Renew(ctx context.Context, domain string, revoke bool) (Info, error) {
+func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, error) {
 	name, err := Canonical(domain)
 	if err != nil {
 		return Info{}, &Mistake{Field: "domain", Message: err.Error()}
@@ -92,7 +93,7 @@ func (s *Store) Renew(ctx context.Context, domain string, revoke bool) (Info, er
 		return Info{}, &Mistake{Field: "domain", Message: name + " needs no certificate from an issuer: it is not served, has an uploaded certificate, or is covered by a wildcard; run `tallygate certificate list`"}
 	}
 	in := renewRequest{Name: name, Version: versionOf(view, acmePrefix+name)}
-	if old, ok := s.open(view, acmePrefix+name); ok && revoke {
+	if old, ok := s.open(view, acmePrefix+name); ok && leaked {
 		in.Revoke = old.pair.Leaf.Raw
 	}
 	ctx, cancel := context.WithTimeout(ctx, renewTime)
@@ -118,49 +119,38 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 	if t == nil {
 		return errNotLeader
 	}
+	var leaked *x509.Certificate
+	if len(in.Revoke) > 0 {
+		var err error
+		if leaked, err = t.scheduleRevocation(ctx, in.Revoke); err != nil {
+			return err
+		}
+	}
 	for range 2 { // the current attempt may have started before this request
 		if versionOf(i.store.opts.View(), acmePrefix+in.Name) != in.Version {
 			break
 		}
 		t.renewEarly(in.Name, in.Version, true)
 		if err := t.want(in.Name).wait(ctx); err != nil {
+			if leaked != nil {
+				err = fmt.Errorf("the certificate is not replaced or revoked yet; the leader keeps trying: %w", err)
+			}
 			return err
 		}
 	}
-	if len(in.Revoke) == 0 {
+	if leaked == nil {
 		return nil
 	}
-	if err := t.revoke(ctx, in.Name, in.Revoke); err != nil {
-		return fmt.Errorf("the certificate was replaced, but the old one could not be revoked: %w", err)
+	// Earlier requests for the name may have failed, and success must mean that no leaked key is valid.
+	for _, leaf := range t.revocations() {
+		if !leaf.Equal(leaked) && !slices.Contains(leaf.DNSNames, in.Name) {
+			continue
+		}
+		if err := t.revoke(ctx, leaf); err != nil {
+			return fmt.Errorf("the certificate was replaced, but the old one is not revoked yet; the leader keeps trying: %w", err)
+		}
 	}
 	return nil
-}
-
-// revoke asks the issuers in turn to revoke a certificate, until one does.
-func (t *term) revoke(ctx context.Context, name string, der []byte) error {
-	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		return err
-	}
-	for _, n := range leaf.DNSNames {
-		if now, ok := t.i.store.open(t.i.store.opts.View(), acmePrefix+n); ok && now.pair.Leaf.Equal(leaf) {
-			return fmt.Errorf("it is used by %s", n)
-		}
-	}
-	var failed []error
-	for _, a := range t.authorities {
-		account, err := a.account(ctx)
-		if err == nil {
-			err = a.client.RevokeCertificate(ctx, account, leaf, nil, acme.ReasonKeyCompromise)
-		}
-		var problem acme.Problem
-		if err == nil || errors.As(err, &problem) && problem.Type == acme.ProblemTypeAlreadyRevoked {
-			t.i.store.opts.Logger.Info("certificate revoked", "domain", name, "serial", leaf.SerialNumber.Text(16))
-			return nil
-		}
-		failed = append(failed, fmt.Errorf("%s: %w", a.host(), err))
-	}
-	return errors.Join(failed...)
 }
 
 // issuedBy returns the certificate if the issuer issued it, or nil.
@@ -217,7 +207,7 @@ func (t *term) asksAbout(name string, version uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.renewals[name]
-	return r.version != version || !r.early && t.i.opts.now().After(r.ask)
+	return r.version != version || !r.early && t.i.opts.now().After(r.nextCheck)
 }
 
 // askIssuer asks the issuer when to renew a name's certificate, if such a request is due. It reports
@@ -233,7 +223,7 @@ func (t *term) askIssuer(name string) bool {
 		return false
 	}
 	now := t.i.opts.now()
-	r := renewal{version: cert.version, ask: now.Add(askMost)}
+	r := renewal{version: cert.version, nextCheck: now.Add(askMost)}
 	for _, a := range t.authorities {
 		leaf := cert.issuedBy(a)
 		if leaf == nil {
@@ -244,12 +234,12 @@ func (t *term) askIssuer(name string) bool {
 		cancel()
 		if err != nil {
 			if !errors.Is(err, acme.ErrUnsupported) {
-				r.ask = now.Add(askLeast)
+				r.nextCheck = now.Add(askLeast)
 			}
 			break
 		}
 		if info.RetryAfter != nil {
-			r.ask = now.Add(min(max(time.Until(*info.RetryAfter), askLeast), askMost))
+			r.nextCheck = now.Add(min(max(time.Until(*info.RetryAfter), askLeast), askMost))
 		}
 		r.at = renewalTime(leaf, info.SuggestedWindow.Start, info.SuggestedWindow.End)
 		if !info.SuggestedWindow.End.After(now) {

@@ -100,7 +100,7 @@ func TestNamesOfCertificateFilesUseHTTPS(t *testing.T) {
 	}
 	tc.store.opts.Files = files{pair}
 	tc.upload(t, "get.acme.org", "get.acme.org")
-	if info, ok := tc.store.Of("get.acme.org"); !ok || info.Source != "files" || info.Serial != pair.Leaf.SerialNumber.Text(16) {
+	if info, ok := tc.store.Of("get.acme.org"); !ok || info.Kind != "files" || info.Serial != pair.Leaf.SerialNumber.Text(16) {
 		t.Errorf("got %+v, want the certificate from the file", info)
 	}
 	if list := tc.store.List(); len(list) != 1 || !strings.Contains(list[0].Problem, "--gateway-tls-cert") {

@@ -122,13 +122,13 @@ func NewStore(opts Options) *Store {
 	s.known, _ = lru.New[string, facts](maxKnown)
 	set := metric.NewSet("certificates")
 	s.metrics.handshakes = set.CounterVec("handshakes_total",
-		"TLS handshakes by source of the certificate: own, acme, files, expired, self-signed (the client sent no name), or none (the handshake failed).", "source")
+		"TLS handshakes by kind of certificate (label source): own, acme, files, expired, self-signed (the client sent no name), or none (the handshake failed).", "source")
 	set.GaugeFunc("failing_names", "Served names whose certificate could not be issued or renewed, or must be replaced by an operator soon.",
 		func() float64 { return float64(len(s.Failing())) })
-	for source, first := range map[string]func() time.Time{"own": s.firstUploaded, "files": s.fileExpiry} {
+	for kind, first := range map[string]func() time.Time{"own": s.firstUploaded, "files": s.fileExpiry} {
 		set.Add(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "tallygate_certificates_expiry_timestamp_seconds", ConstLabels: prometheus.Labels{"source": source},
-			Help: "Expiry time of the served certificate that expires first and isn't renewed by this cluster, as a Unix timestamp, by source: own (uploaded) or files; 0 if there is none.",
+			Name: "tallygate_certificates_expiry_timestamp_seconds", ConstLabels: prometheus.Labels{"source": kind},
+			Help: "Expiry time of the served certificate that expires first and isn't renewed by this cluster, as a Unix timestamp, by kind (label source): own (uploaded) or files; 0 if there is none.",
 		}, func() float64 { return float64(max(first().Unix(), 0)) }))
 	}
 	set.MustRegister(opts.Registerer)
@@ -137,11 +137,11 @@ func NewStore(opts Options) *Store {
 
 // found is a certificate for a name.
 type found struct {
-	source string
-	pair   *tls.Certificate
+	kind string
+	pair *tls.Certificate
 }
 
-func (f found) valid() bool { return f.pair != nil && f.source != "expired" }
+func (f found) valid() bool { return f.pair != nil && f.kind != "expired" }
 
 // GetCertificate is a [server.Certificates]. If there is no certificate for the name, it
 // returns neither one nor an error, which ends the handshake with the alert unrecognized_name
@@ -155,12 +155,12 @@ func (s *Store) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, er
 	f := s.choose(hello.Context(), name)
 	if f.pair == nil && name == "" {
 		var err error
-		f.source = "self-signed"
+		f.kind = "self-signed"
 		if f.pair, err = s.unnamed(); err != nil {
 			return nil, err
 		}
 	}
-	s.metrics.handshakes.WithLabelValues(f.source).Inc()
+	s.metrics.handshakes.WithLabelValues(f.kind).Inc()
 	return f.pair, nil
 }
 
@@ -245,7 +245,7 @@ func (s *Store) file(name string) (pair *tls.Certificate, coversName bool) {
 // more helpful for a client than an alert.
 func (s *Store) find(name string) found {
 	if name == "" {
-		return found{source: "none"}
+		return found{kind: "none"}
 	}
 	view, now := s.opts.View(), s.opts.Now()
 	var expired *tls.Certificate
@@ -259,7 +259,7 @@ func (s *Store) find(name string) found {
 	if expired != nil {
 		return found{"expired", expired}
 	}
-	return found{source: "none"}
+	return found{kind: "none"}
 }
 
 // candidates returns the certificates that may be used for a name, the best first.
@@ -371,11 +371,12 @@ func (s *Store) logUnreadable(name string, version uint64, err error) {
 
 // Names of secrets. What follows a slash at the end is a host name or wildcard.
 const (
-	ownPrefix   = "certificates/own/"    // uploaded
-	acmePrefix  = "certificates/acme/"   // issued for the cluster
-	statePrefix = "certificates/state/"  // why there is no certificate, or no newer one
-	lockPrefix  = "certificates/lock/"   // of earlier versions; deleted
-	accountName = "certificates/account" // key of the account at the issuers
+	ownPrefix    = "certificates/own/"    // uploaded
+	acmePrefix   = "certificates/acme/"   // issued for the cluster
+	statePrefix  = "certificates/state/"  // why there is no certificate, or no newer one
+	revokePrefix = "certificates/revoke/" // to be revoked; ends with the certificate's SHA-256 instead
+	lockPrefix   = "certificates/lock/"   // of earlier versions; deleted
+	accountName  = "certificates/account" // key of the account at the issuers
 )
 
 // stored is the content of a secret with ownPrefix or acmePrefix.
@@ -404,6 +405,17 @@ type state struct {
 
 	// Validations has the times of possible failed validations in the last hour.
 	Validations []time.Time `json:"validations,omitempty"`
+
+	// Orders has the orders for which a certificate may have been issued, by [authority.key]. Issuers allow few
+	// certificates a week, so one that couldn't be downloaded or stored is downloaded again.
+	Orders map[string]validatedOrder `json:"orders,omitempty"`
+}
+
+// validatedOrder is an order whose certificate was requested.
+type validatedOrder struct {
+	URL string    `json:"url"`
+	Key string    `json:"key"` // of the certificate, PEM
+	At  time.Time `json:"at"`
 }
 
 // sealOp returns the operation that stores a secret and replaces the one with the same name.

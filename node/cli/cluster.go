@@ -275,6 +275,7 @@ func (c *restoreCommand) Run(env *environment) error {
 	} else if !hasSalt {
 		fmt.Fprintf(env.stderr, "tallygate: the backup has no salt for this month, so this month's visitors will be counted again. To prevent that, copy salts from the old data directory to %s before you start the node\n", c.DataDir)
 	}
+	fmt.Fprintln(env.stderr, "tallygate: if the original cluster still runs, start this one without --acme-directory, or it takes over the account at the certificate issuer")
 	_, err = fmt.Fprintf(env.stdout, "restored the catalog of %s (version %d); start the new cluster with: tallygate run --data-dir %s\n",
 		made.Created.Local().Format(time.DateTime), made.Version, c.DataDir)
 	return err

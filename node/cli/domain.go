@@ -226,7 +226,7 @@ func (c *certificateListCommand) Run(ctx context.Context, env *environment) erro
 				state += "; " + cert.Warning
 			}
 		}
-		return []any{cert.Domain, cmp.Or(cert.Owner, "(operator)"), cert.Source, expires, state}
+		return []any{cert.Domain, cmp.Or(cert.Owner, "(operator)"), cert.Kind, expires, state}
 	})
 }
 

@@ -1,0 +1,134 @@
+package certificates
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// revocation is the content of a secret with revokePrefix: a certificate whose key may have leaked. It is stored
+// before the certificate is replaced, because nothing else would remember it after a failure.
+type revocation struct {
+	Certificate []byte `json:"certificate"` // DER
+}
+
+func revocationName(leaf *x509.Certificate) string {
+	return fmt.Sprintf("%s%x", revokePrefix, sha256.Sum256(leaf.Raw))
+}
+
+// scheduleRevocation stores that a certificate must be revoked, and returns it.
+func (t *term) scheduleRevocation(ctx context.Context, der []byte) (*x509.Certificate, error) {
+	leaf, err := x509.ParseCertificate(der)
+	if err != nil {
+		return nil, err
+	}
+	op, err := sealOp(t.i.store.opts.View(), t.i.store.opts.Sealer, revocationName(leaf), revocation{der})
+	if err != nil {
+		return nil, err
+	}
+	result, err := t.i.propose(ctx, t.number, op)
+	return leaf, errors.Join(err, result.Err())
+}
+
+// revocations returns the certificates that must be revoked.
+func (t *term) revocations() (list []*x509.Certificate) {
+	store, view := t.i.store, t.i.store.opts.View()
+	for secret := range view.Secrets(revokePrefix) {
+		var r revocation
+		var leaf *x509.Certificate
+		_, err := unseal(view, store.opts.Sealer, secret.Name, &r)
+		if err == nil {
+			leaf, err = x509.ParseCertificate(r.Certificate)
+		}
+		if err != nil {
+			store.logUnreadable(secret.Name, secret.Version, err)
+			continue
+		}
+		list = append(list, leaf)
+	}
+	return list
+}
+
+// finishRevocations continues after failures and changes of the leader. It has certificates that are still in
+// use replaced, and revokes the others.
+func (t *term) finishRevocations() (err error) {
+	for _, leaf := range t.revocations() {
+		name, version, used := t.storedAs(t.i.store.opts.View(), leaf)
+		if !used {
+			err = errors.Join(err, t.revoke(t.ctx, leaf))
+		} else if !t.requested(name, version) {
+			t.renewEarly(name, version, false)
+			t.i.Wake()
+		}
+	}
+	return err
+}
+
+// storedAs returns the name and version under which a certificate is stored, or zero values. used is true if
+// clients may get it.
+func (t *term) storedAs(view *catalog.View, leaf *x509.Certificate) (name string, version uint64, used bool) {
+	for _, name := range leaf.DNSNames {
+		if p, ok := t.i.store.open(view, acmePrefix+name); ok && p.pair.Leaf.Equal(leaf) {
+			_, needed := t.i.need(view, name)
+			return name, p.version, needed || strings.HasPrefix(name, "*.")
+		}
+	}
+	return "", 0, false
+}
+
+// revoke has a certificate revoked that isn't in use, and removes it from the catalog.
+func (t *term) revoke(ctx context.Context, leaf *x509.Certificate) error {
+	if name, _, used := t.storedAs(t.i.store.opts.View(), leaf); used {
+		return fmt.Errorf("it is used by %s", name)
+	}
+	if err := t.askToRevoke(ctx, leaf); err != nil {
+		return fmt.Errorf("serial %s of %s: %w", leaf.SerialNumber.Text(16), strings.Join(leaf.DNSNames, ", "), err)
+	}
+	view := t.i.store.opts.View()
+	done, ok := deleteOp(view, revocationName(leaf))
+	if !ok {
+		return nil
+	}
+	ops := []catalog.Op{done}
+	if name, version, _ := t.storedAs(view, leaf); name != "" { // it would be served if its domain returned
+		op, _ := deleteOp(view, acmePrefix+name)
+		op.IfVersion = &version
+		ops = append(ops, op)
+	}
+	if result, err := t.i.propose(ctx, t.number, ops...); err != nil || len(result.Errors) > 0 {
+		t.i.store.opts.Logger.Debug("cannot save a revocation; repeating it later", "err", errors.Join(err, result.Err()))
+	}
+	return nil
+}
+
+// askToRevoke asks the issuers in turn to revoke a certificate, until one does. It is no error if they refuse
+// one that has expired.
+func (t *term) askToRevoke(ctx context.Context, leaf *x509.Certificate) error {
+	var failed []error
+	obsolete := t.i.opts.now().After(leaf.NotAfter)
+	for _, a := range t.authorities {
+		account, err := a.account(ctx)
+		if err == nil {
+			err = a.client.RevokeCertificate(ctx, account, leaf, nil, acme.ReasonKeyCompromise)
+		}
+		var problem acme.Problem
+		if err == nil || errors.As(err, &problem) && problem.Type == acme.ProblemTypeAlreadyRevoked {
+			t.i.store.opts.Logger.Info("certificate revoked", "domain", strings.Join(leaf.DNSNames, ", "), "serial", leaf.SerialNumber.Text(16))
+			return nil
+		}
+		a.checkAccount(err)
+		obsolete = obsolete && isFinal(err)
+		failed = append(failed, fmt.Errorf("%s: %w", a.host(), err))
+	}
+	if obsolete {
+		return nil
+	}
+	return errors.Join(failed...)
+}

@@ -1,0 +1,60 @@
+package certificates
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+func TestRevocationSurvivesFailures(t *testing.T) {
+	const name = "get.acme.org"
+	for what, next := range map[string]func(*testing.T, *testCluster, *term) error{
+		"the operator repeats the command": func(t *testing.T, _ *testCluster, tm *term) error {
+			_, err := tm.i.store.Renew(t.Context(), name, true)
+			return err
+		},
+		"the next leader continues": func(_ *testing.T, _ *testCluster, tm *term) error {
+			if err := tm.finishRevocations(); err != nil {
+				return err
+			}
+			tm.scanAndWait()
+			return tm.finishRevocations()
+		},
+		"the domain is lost": func(t *testing.T, tc *testCluster, tm *term) error {
+			tc.domain(t, "acme", name, catalog.Lost)
+			err := tm.finishRevocations()
+			tc.domain(t, "acme", name, catalog.Verified)
+			tm.scanAndWait()
+			return err
+		},
+	} {
+		for _, failing := range []string{"order", "revoke"} {
+			t.Run(failing+" fails and "+what, func(t *testing.T) {
+				t.Parallel() // the ACME library waits between its own attempts
+				tc := newTestCluster(t)
+				tc.domain(t, "acme", name, catalog.Verified)
+				issuer := newFakeACME(t, tc)
+				first := tc.lead(t, issuer)
+				first.scanAndWait()
+				first.outage("/" + failing)
+				if _, err := first.i.store.Renew(t.Context(), name, true); err == nil {
+					t.Fatal("the issuer's error is missing")
+				}
+				tc.now = tc.now.Add(time.Hour)
+				tm := tc.lead(t, issuer)
+				if err := next(t, tc, tm); err != nil {
+					t.Fatal(err)
+				}
+				served, _ := tc.store.Of(name)
+				if !slices.Contains(issuer.revoked, "1") || served.Kind != "acme" || slices.Contains(issuer.revoked, served.Serial) {
+					t.Errorf("serial 1 has leaked, %q are revoked, and %q is served", issuer.revoked, served.Serial)
+				}
+				if left := tm.revocations(); len(left) > 0 {
+					t.Errorf("%d revocations are left", len(left))
+				}
+			})
+		}
+	}
+}
