@@ -293,7 +293,8 @@ func (m *member) id() string {
 	return strings.TrimSpace(string(id))
 }
 
-// recoverVoters starts m. If all voters but one have lost their disks, it recovers the cluster there first.
+// recoverVoters starts m. If all voters but one have lost their disks, it recovers the cluster there first. If
+// all have, as the only voter of two nodes may, it restores the catalog of another node.
 func (c *chaos) recoverVoters(m *member) error {
 	if !c.leaderless {
 		return c.start(m)
@@ -311,7 +312,12 @@ func (c *chaos) recoverVoters(m *member) error {
 			lost = append(lost, s.Name)
 		}
 	}
-	if len(kept) == 1 && len(lost) > 1 {
+	switch {
+	case len(kept) == 0:
+		c.restore(c.other(m))
+		c.history.forget(c.history.start) // changes that only voters had are gone
+		c.leaderless = false
+	case len(kept) == 1 && len(lost) > 1:
 		kept[0].Stop()
 		kept[0].Run("recover", "--lost", strings.Join(lost, ","))
 		err = c.start(kept[0])
