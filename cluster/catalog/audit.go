@@ -382,13 +382,18 @@ func (v *View) Audit(q AuditQuery) iter.Seq[*AuditEntry] {
 	}
 }
 
-// PublicCounts begins the names of secrets with public download counts. The leader changes them every
-// day, so queries only return these changes if they ask for secrets.
+// PublicCounts begins the names of secrets with public download counts.
 const PublicCounts = "public-counts/"
+
+// isReading reports whether a secret has what the leader read from other services. It changes them every
+// day, so queries only return these changes if they ask for secrets.
+func isReading(name string) bool {
+	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists)
+}
 
 func (q *AuditQuery) chooses(e *AuditEntry) bool {
 	return (q.Kind == "" || e.Kind == q.Kind) &&
-		(q.Kind == KindSecret || e.Kind != KindSecret || !strings.HasPrefix(e.Label, PublicCounts)) &&
+		(q.Kind == KindSecret || e.Kind != KindSecret || !isReading(e.Label)) &&
 		(q.ID == "" || e.ID == q.ID) &&
 		(q.By == "" || e.Actor.Name == q.By) &&
 		(q.From.IsZero() || !e.Time.Before(q.From)) &&

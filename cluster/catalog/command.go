@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -13,7 +12,7 @@ import (
 
 // Format is the newest format of commands that this build can read. [FormatOf] and the members'
 // versions decide which one it writes.
-const Format = 5
+const Format = 6
 
 // Kind is a type of objects in the catalog.
 type Kind string
@@ -109,6 +108,9 @@ type Op struct {
 
 	// Used records that tokens were used.
 	Used *TokenUse `json:"used,omitempty"`
+
+	// Approve undoes a withdrawal or confirms a replaced file.
+	Approve *Approval `json:"approve,omitempty"`
 
 	// IfVersion is the version that the object must have. Zero means that it must not exist; nil
 	// means no condition.
@@ -225,8 +227,13 @@ func FormatOf(ops []Op) int {
 
 // since returns the format that introduced the operation.
 func (op *Op) since() int {
+	if op.Approve != nil {
+		return ReleasesFormat
+	}
 	if p := op.Package; p != nil {
 		switch {
+		case p.Installer != nil || len(p.Advisories)+len(p.Withdrawn)+len(p.Confirmed) > 0:
+			return ReleasesFormat
 		case p.Index != nil && slices.ContainsFunc(p.Index.Files, func(f PythonFile) bool { return f.UploadTime != "" }):
 			return 4
 		case len(p.PublicCounts)+len(p.HiddenPublicCounts) > 0, p.HasMirrors(),
@@ -236,7 +243,7 @@ func (op *Op) since() int {
 			return 2
 		}
 	}
-	if s := op.Secret; s != nil && strings.HasPrefix(s.Name, PublicCounts) {
+	if s := op.Secret; s != nil && isReading(s.Name) {
 		return 3 // the audit log has no entries for updates, which older nodes would add
 	}
 	if org := op.Organization; org != nil && (len(org.Notes) > 0 || org.HideFrontPage) {

@@ -48,6 +48,12 @@ type Package struct {
 	PublicCounts       []string `json:"public_counts,omitempty"`
 	HiddenPublicCounts []string `json:"hidden_public_counts,omitempty"`
 
+	// Since format 6. Storing a package doesn't change Confirmed, and only adds to Withdrawn.
+	Installer  *Installer      `json:"installer,omitempty"` // file packages
+	Advisories []Advisory      `json:"advisories,omitempty"`
+	Withdrawn  []Withdrawal    `json:"withdrawn,omitempty"`
+	Confirmed  []ConfirmedFile `json:"confirmed,omitempty"`
+
 	Meta
 }
 
@@ -85,7 +91,7 @@ func (p *Package) hasDomain(name string) bool {
 	return slices.ContainsFunc(p.Domains, func(d PackageDomain) bool { return d.Name == name })
 }
 
-// servedKeys returns the names under which an image or a Python project is served: on each domain,
+// servedKeys returns the names under which an image, a Python project or an installer is served: on each domain,
 // or on the owner's own host. They are unique. npm packages have none: they are found by name,
 // which several may have if an operator allows it.
 func (p *Package) servedKeys() []string {
@@ -93,6 +99,8 @@ func (p *Package) servedKeys() []string {
 	switch {
 	case p.Type == NPM:
 		return []string{join(string(NPM), p.Name, p.ID)}
+	case p.Type == File && p.Installer != nil:
+		return p.installerKeys()
 	case p.Type == Docker && p.Image != nil:
 		name = p.Image.PublicName()
 	case p.Type == Python && p.Index != nil:
@@ -124,6 +132,7 @@ func (p *Package) check(c *checker, before object) {
 	c.notes(p.Notes)
 	c.publicCounts("public_counts", p.PublicCounts)
 	c.publicCounts("hidden_public_counts", p.HiddenPublicCounts)
+	p.checkReleases(c, b)
 	if p.Image != nil {
 		p.Image = p.Image.checked(c, b)
 	}
@@ -135,7 +144,7 @@ func (p *Package) check(c *checker, before object) {
 	}
 	for _, key := range p.servedKeys() {
 		other := get[Package](c.tx.View, byServed, key)
-		if other == nil || other.ID == p.ID {
+		if other == nil || other.ID == p.ID || p.Type == File { // whose name is unique already
 			continue
 		}
 		field := "image"
@@ -164,6 +173,7 @@ func (p *Package) checkType(c *checker) {
 	only("routes", len(p.Routes) > 0, p.Type == File || p.Type == Event, CodeNotAFilePackage)
 	only("image", p.Image != nil, p.Type == Docker, CodeFieldNotForType)
 	only("index", p.Index != nil, p.Type == Python, CodeFieldNotForType)
+	only("installer", p.Installer != nil, p.Type == File, CodeNotAFilePackage)
 	only("events", p.Events != nil, p.Type == Event, CodeFieldNotForType)
 	if p.Type == Docker && p.Image == nil {
 		c.fail("image", CodeRegistryIsEmpty, "a docker package requires an image: its registry and repository")
@@ -387,12 +397,7 @@ func NormalizePythonProject(name string) string {
 
 // isPythonProject checks a name by PEP 508: ASCII letters and digits, with ".",
 // "_" and "-" inside.
-func isPythonProject(s string) bool {
-	return s != "" && isAlphanumeric(s[0]) && isAlphanumeric(s[len(s)-1]) &&
-		!strings.ContainsFunc(s, func(r rune) bool {
-			return r >= 0x80 || !isAlphanumeric(byte(r)) && !strings.ContainsRune("._-", r)
-		})
-}
+func isPythonProject(s string) bool { return isPlainWord(s, "._-") && isAlphanumeric(s[len(s)-1]) }
 
 // checked checks the project and returns a copy to store.
 func (p *PythonProject) checked(c *checker, pkg, before *Package) *PythonProject {

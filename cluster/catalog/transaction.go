@@ -95,6 +95,8 @@ func (tx *transaction) run(ops []Op) {
 			tx.convert(c, op.Convert, op.IfVersion)
 		case op.Used != nil:
 			tx.used(c, op.Used)
+		case op.Approve != nil:
+			tx.approve(c, op.Approve)
 		default:
 			tx.delete(c, *op.Delete, op.IfVersion)
 		}
@@ -126,6 +128,8 @@ func (op *Op) Target() (ref Ref, owner string) {
 		return *op.Delete, ""
 	case op.Convert != nil:
 		return Ref{Kind: KindUser, ID: op.Convert.UserID}, ""
+	case op.Approve != nil:
+		return Ref{Kind: KindPackage, ID: op.Approve.PackageID}, ""
 	}
 	obj, _ := op.object()
 	if obj == nil {

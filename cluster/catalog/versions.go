@@ -1,0 +1,313 @@
+package catalog
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ReleaseLists begins the names of secrets with the releases of projects, which the leader reads from their
+// hosts. What people decide about releases is part of the package instead.
+const ReleaseLists = "releases/"
+
+// ReleasesFormat is the format that introduced what is in this file.
+const ReleasesFormat = 6
+
+// Limits of a package.
+const (
+	MaxWithdrawals    = 200
+	MaxConfirmedFiles = 500 // the oldest are forgotten
+	MaxAdvisories     = 500
+	MaxInstallerFiles = 50
+	MaxReasonBytes    = 300
+)
+
+// Withdrawal stops the downloads of one version of a package.
+//
+// Storing a package adds its withdrawals to those that it had, so that neither a form nor an older
+// catalog file undoes one. Only an [Approval] does.
+type Withdrawal struct {
+	Version string `json:"version"`
+	Reason  string `json:"reason"`
+
+	// Previous is the version to which "latest" and moving tags go back where no list of releases
+	// says so. It may be empty.
+	Previous string `json:"previous,omitempty"`
+
+	// The others are set when the command is applied.
+	At       time.Time `json:"at,omitzero"`
+	By       string    `json:"by,omitempty"`
+	UndoneAt time.Time `json:"undone_at,omitzero"`
+	UndoneBy string    `json:"undone_by,omitempty"`
+}
+
+// ConfirmedFile is a released file whose new content a person has accepted.
+type ConfirmedFile struct {
+	Version string    `json:"version"`
+	File    string    `json:"file"`
+	SHA256  string    `json:"sha256"`
+	At      time.Time `json:"at"`
+	By      string    `json:"by,omitempty"`
+}
+
+// Approval undoes the withdrawal of a version or, with File, confirms a replaced file. Tokens can't give it,
+// because a stolen one may be why the version was withdrawn.
+type Approval struct {
+	PackageID string `json:"package_id"`
+	Version   string `json:"version"`
+	File      string `json:"file,omitempty"`
+	SHA256    string `json:"sha256,omitempty"`
+}
+
+// Advisory describes a vulnerability. Several may have the same ID, each with other versions.
+type Advisory struct {
+	ID       string `json:"id"`
+	Affected string `json:"affected"`        // versions, such as ">= 1.0, < 1.2", or "none"
+	Fixed    string `json:"fixed,omitempty"` // the first repaired versions, such as "1.2, 2.0.1"
+	Summary  string `json:"summary,omitempty"`
+	Severity string `json:"severity,omitempty"`
+	URL      string `json:"url,omitempty"`
+
+	// Published is when the advisory was first stored, unless it is given.
+	Published time.Time `json:"published,omitzero"`
+}
+
+// Installer switches on the install scripts of a package, at /install/NAME.sh and /install/NAME.ps1.
+type Installer struct {
+	Program string `json:"program,omitempty"` // name of the installed file; default: that of the package
+
+	// Main puts the scripts at /install.sh and /install.ps1, too. If it is nil, it stays as it was; a
+	// new installer gets it unless its domains have another one. It is never nil in a stored package.
+	Main *bool `json:"main,omitempty"`
+
+	// Files overrule the choice of files. Keys are systems such as "linux/amd64/musl", values names such
+	// as "rocket-{version}-static.tgz", or "none".
+	Files map[string]string `json:"files,omitempty"`
+}
+
+// BareVersion returns a version without the "v" of tags.
+func BareVersion(version string) string {
+	if len(version) > 1 && (version[0] == 'v' || version[0] == 'V') && '0' <= version[1] && version[1] <= '9' {
+		return version[1:]
+	}
+	return version
+}
+
+// SameVersion reports whether two texts name one version, such as 1.2-RC1 and v1.2-rc1.
+func SameVersion(a, b string) bool { return strings.EqualFold(BareVersion(a), BareVersion(b)) }
+
+// Withdrawal returns the withdrawal that stops a version, or nil.
+func (p *Package) Withdrawal(version string) *Withdrawal {
+	for i := range p.Withdrawn {
+		if w := &p.Withdrawn[i]; w.UndoneAt.IsZero() && SameVersion(w.Version, version) {
+			return w
+		}
+	}
+	return nil
+}
+
+// Instead returns the version itself if it isn't withdrawn, otherwise the last one before it that isn't, or "".
+// Either both begin with "v" or none.
+func (p *Package) Instead(version string) string {
+	prefix := strings.TrimSuffix(version, BareVersion(version))
+	for range len(p.Withdrawn) + 1 { // people may have entered a circle
+		w := p.Withdrawal(version)
+		if w == nil {
+			return version
+		}
+		if w.Previous == "" {
+			break
+		}
+		version = prefix + BareVersion(w.Previous)
+	}
+	return ""
+}
+
+// Confirms reports whether a person has accepted a content of a released file.
+func (p *Package) Confirms(version, file, sha256 string) bool {
+	return slices.ContainsFunc(p.Confirmed, func(f ConfirmedFile) bool {
+		return SameVersion(f.Version, version) && f.File == file && f.SHA256 == sha256
+	})
+}
+
+// Installer returns the package behind an owner's /install/NAME.sh, or behind /install.sh if name is
+// empty. domain is empty for the owner's own host.
+func (v *View) Installer(owner, domain, name string) *Package {
+	return get[Package](v, byServed, installerKey(owner, domain, name))
+}
+
+func installerKey(owner, domain, name string) string { return join("installer", owner, domain, name) }
+
+// domainNames returns the names of a package's domains, or "" for the owner's own host.
+func (p *Package) domainNames() []string {
+	names := make([]string, max(1, len(p.Domains)))
+	for i := range p.Domains {
+		names[i] = p.Domains[i].Name
+	}
+	return names
+}
+
+// installerKeys returns the keys by which a package's install scripts are found.
+func (p *Package) installerKeys() (keys []string) {
+	for _, domain := range p.domainNames() {
+		keys = append(keys, installerKey(p.Owner, domain, p.Name))
+		if main := p.Installer.Main; main != nil && *main {
+			keys = append(keys, installerKey(p.Owner, domain, ""))
+		}
+	}
+	return keys
+}
+
+// checkReleases checks the fields about releases. before may be nil.
+func (p *Package) checkReleases(c *checker, before *Package) {
+	if before == nil {
+		before = new(Package)
+	}
+	p.Confirmed = before.Confirmed
+	p.Withdrawn = c.withdrawals(p.Withdrawn, before)
+	p.Advisories = c.advisories(p.Advisories, before.Advisories)
+	if p.Installer != nil {
+		p.Installer = p.Installer.checked(c, p, before.Installer)
+	}
+}
+
+// withdrawals checks withdrawals, and returns them with those that the package had.
+func (c *checker) withdrawals(given []Withdrawal, before *Package) []Withdrawal {
+	merged := &Package{Withdrawn: slices.Clone(before.Withdrawn)}
+	for i, w := range given {
+		if !w.UndoneAt.IsZero() || slices.Contains(before.Withdrawn, w) {
+			continue // a copy of what is stored
+		}
+		c.version(at("withdrawn", i, "version"), w.Version)
+		if w.Previous != "" {
+			c.version(at("withdrawn", i, "previous"), w.Previous)
+		}
+		if c.required(at("withdrawn", i, "reason"), strings.TrimSpace(w.Reason), MaxReasonBytes) && strings.ContainsAny(w.Reason, "\n\r\u2028\u2029") {
+			c.fail(at("withdrawn", i, "reason"), CodeTextInvalid, "must be one line")
+		}
+		w.Reason = strings.TrimSpace(w.Reason)
+		if known := merged.Withdrawal(w.Version); known != nil {
+			known.Reason, known.Previous = w.Reason, cmp.Or(w.Previous, known.Previous)
+			continue
+		}
+		if !w.At.IsZero() && slices.ContainsFunc(merged.Withdrawn, func(o Withdrawal) bool { return o.Version == w.Version && o.At.Equal(w.At) }) {
+			continue // a copy from before it was undone
+		}
+		merged.Withdrawn = slices.DeleteFunc(merged.Withdrawn, func(o Withdrawal) bool { return SameVersion(o.Version, w.Version) })
+		merged.Withdrawn = append(merged.Withdrawn, Withdrawal{Version: w.Version, Reason: w.Reason, Previous: w.Previous, At: c.tx.now, By: c.tx.actor.Name})
+	}
+	c.count("withdrawn", len(merged.Withdrawn), MaxWithdrawals, "withdrawn versions", "delete the files at their host instead")
+	return merged.Withdrawn
+}
+
+func (c *checker) version(field, version string) {
+	if c.required(field, version, MaxNameBytes) && (version == "latest" || !isPlainWord(version, ".-_+~!")) {
+		c.fail(field, CodeTextInvalid, "%s is not a version; use one such as 1.4.2", quoted(version))
+	}
+}
+
+// isPlainWord reports whether a text has an ASCII letter or digit, and then only these and some others.
+func isPlainWord(s, others string) bool {
+	return s != "" && isAlphanumeric(s[0]) && !strings.ContainsFunc(s, func(r rune) bool {
+		return r >= 0x80 || !isAlphanumeric(byte(r)) && !strings.ContainsRune(others, r)
+	})
+}
+
+// advisories checks advisories, and returns a copy to store.
+func (c *checker) advisories(given, before []Advisory) []Advisory {
+	if !c.count("advisories", len(given), MaxAdvisories, "advisories", "remove those of versions that nobody uses") {
+		return given
+	}
+	list := slices.Clone(given)
+	for i := range list {
+		a := &list[i]
+		c.id(at("advisories", i, "id"), a.ID)
+		c.required(at("advisories", i, "affected"), a.Affected, MaxDescriptionBytes)
+		c.text(at("advisories", i, "fixed"), a.Fixed, MaxNameBytes)
+		c.text(at("advisories", i, "summary"), a.Summary, MaxDescriptionBytes)
+		c.text(at("advisories", i, "severity"), a.Severity, MaxNameBytes)
+		if a.URL != "" && c.text(at("advisories", i, "url"), a.URL, MaxURLBytes) {
+			if err := checkURL(a.URL, "https", "http"); err != nil {
+				c.fail(at("advisories", i, "url"), CodeFileURLInvalid, "%s", err)
+			}
+		}
+		if j := slices.IndexFunc(before, func(b Advisory) bool { return b.ID == a.ID }); j >= 0 && a.Published.IsZero() {
+			a.Published = before[j].Published
+		}
+		c.time(at("advisories", i, "published"), a.Published)
+		a.Published = c.created(a.Published)
+	}
+	return list
+}
+
+// checked checks an installer, and returns a copy to store. before may be nil.
+func (in *Installer) checked(c *checker, p *Package, before *Installer) *Installer {
+	checked := *in
+	if !isPlainWord(p.Name, ".-_") {
+		c.fail("installer", CodeTextInvalid, "needs a package whose name has only letters, digits, \".\", \"-\" and \"_\"; rename the package")
+	}
+	if in.Program != "" && c.text("installer.program", in.Program, MaxNameBytes) && !isPlainWord(in.Program, ".-_+") {
+		c.fail("installer.program", CodeTextInvalid, "%s is not the name of a program; use letters, digits, \".\", \"-\" and \"_\"", quoted(in.Program))
+	}
+	if c.count("installer.files", len(in.Files), MaxInstallerFiles, "files", "list only those that were chosen wrongly") {
+		for _, system := range slices.Sorted(maps.Keys(in.Files)) {
+			if !isPlainWord(system, "/") || !strings.Contains(system, "/") || len(system) > MaxNameBytes {
+				c.fail("installer.files", CodeTextInvalid, "%s is not a system; use one such as linux/amd64/musl or darwin/arm64", quoted(system))
+			}
+			c.required("installer.files", in.Files[system], MaxNameBytes)
+		}
+	}
+	if in.Main == nil && before != nil {
+		checked.Main = before.Main
+	}
+	if checked.Main == nil {
+		checked.Main = new(!slices.ContainsFunc(p.domainNames(), func(domain string) bool {
+			for range list[Package](c.tx.View, byServed, installerKey(p.Owner, domain, "")) { // also those with a name
+				return true
+			}
+			return false
+		}))
+	}
+	for _, domain := range p.domainNames() {
+		if o := c.tx.Installer(p.Owner, domain, ""); *checked.Main && o != nil && o.ID != p.ID {
+			c.fail("installer.main", CodePackageIsConflicting, "package %s is behind /install.sh on the same host; set main to false there first, or here", quoted(o.label()))
+			checked.Main = new(false)
+		}
+	}
+	return &checked
+}
+
+// approve applies an [Approval].
+func (tx *transaction) approve(c *checker, a *Approval) {
+	c.kind, c.object = KindPackage, a.PackageID
+	before := tx.Package(a.PackageID)
+	if before == nil {
+		c.fail("", CodeNotFound, "does not exist")
+		return
+	}
+	c.object = before.label()
+	c.authorize(before, before)
+	if tx.actor.Kind != "user" && tx.actor.Kind != "local" {
+		c.fail("", CodeForbidden, "a token can't undo a withdrawal or confirm a file; use the package's page, or the command line on a node")
+	}
+	after := *before
+	after.UpdatedAt, after.Version = tx.now, tx.next
+	if a.File == "" {
+		after.Withdrawn = slices.Clone(before.Withdrawn)
+		w := after.Withdrawal(a.Version)
+		if w == nil {
+			c.fail("version", CodeNotFound, "%s is not withdrawn", quoted(a.Version))
+			return
+		}
+		w.UndoneAt, w.UndoneBy = tx.now, tx.actor.Name
+	} else {
+		c.version("version", a.Version)
+		c.text("file", a.File, MaxURLBytes)
+		c.sha256Hex("sha256", a.SHA256)
+		kept := before.Confirmed[max(0, len(before.Confirmed)+1-MaxConfirmedFiles):]
+		after.Confirmed = append(slices.Clone(kept), ConfirmedFile{Version: a.Version, File: a.File, SHA256: a.SHA256, At: tx.now, By: tx.actor.Name})
+	}
+	tx.set(&after)
+}

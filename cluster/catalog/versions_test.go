@@ -1,0 +1,124 @@
+package catalog
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func withdrawing(list ...Withdrawal) Op {
+	return putWith(pkg("acme", "rocket"), func(p *Package) { p.Withdrawn = list })
+}
+
+func TestMistakesAboutReleases(t *testing.T) {
+	with := func(change func(*Package)) Op { return putWith(pkg("acme", "new"), change) }
+	withdrawn := func(w Withdrawal) Op { return with(func(p *Package) { p.Withdrawn = []Withdrawal{w} }) }
+	checkRefusals(t, operator(), []refusalCase{
+		{"no reason", withdrawn(Withdrawal{Version: "1.2", Reason: " "}), CodeFieldIsEmpty, "withdrawn[0].reason"},
+		{"two lines", withdrawn(Withdrawal{Version: "1.2", Reason: "a\nb"}), CodeTextInvalid, "withdrawn[0].reason"},
+		{"a line separator", withdrawn(Withdrawal{Version: "1.2", Reason: "a\u2028b"}), CodeTextInvalid, "withdrawn[0].reason"},
+		{"a terminal's escape", withdrawn(Withdrawal{Version: "1.2", Reason: "\x1b[2J"}), CodeTextInvalid, "withdrawn[0].reason"},
+		{"a long reason", withdrawn(Withdrawal{Version: "1.2", Reason: strings.Repeat("x", MaxReasonBytes+1)}), CodeFieldTooLong, "withdrawn[0].reason"},
+		{"latest", withdrawn(Withdrawal{Version: "latest", Reason: "x"}), CodeTextInvalid, "withdrawn[0].version"},
+		{"a range", withdrawn(Withdrawal{Version: "< 1.2", Reason: "x"}), CodeTextInvalid, "withdrawn[0].version"},
+		{"a path as the previous version", withdrawn(Withdrawal{Version: "1.2", Reason: "x", Previous: "../1"}), CodeTextInvalid, "withdrawn[0].previous"},
+		{"an advisory without versions", with(func(p *Package) { p.Advisories = []Advisory{{ID: "A"}} }), CodeFieldIsEmpty, "advisories[0].affected"},
+		{"a script as a link", with(func(p *Package) { p.Advisories = []Advisory{{ID: "A", Affected: "1", URL: "javascript:x"}} }), CodeFileURLInvalid, "advisories[0].url"},
+		{"a path as a program", with(func(p *Package) { p.Installer = &Installer{Program: "../sh"} }), CodeTextInvalid, "installer.program"},
+		{"a name that no path can have", with(func(p *Package) { p.Name, p.Installer = "a b", new(Installer) }), CodeTextInvalid, "installer"},
+		{"no system", with(func(p *Package) { p.Installer = &Installer{Files: map[string]string{"linux": "x"}} }), CodeTextInvalid, "installer.files"},
+		{"an installer of an image", putWith(image("acme", "new"), func(p *Package) { p.Installer = new(Installer) }), CodeNotAFilePackage, "installer"},
+	})
+}
+
+func TestOnlyAPersonUndoesAWithdrawal(t *testing.T) {
+	s := withMembers(t)
+	rocket := func() *Package { return s.View().Package("package-acme-rocket") }
+	as := func(kind, name string, op Op) string {
+		cmd := command(NewID(), op)
+		cmd.Actor = Actor{Kind: kind, ID: "user-" + name, Name: name, Operator: kind == "node"}
+		r, _ := s.Apply(cmd)
+		return fmt.Sprint(codes(r.Errors))
+	}
+	mustApply(t, s, withdrawing(Withdrawal{Version: "1.4.2", Reason: "Stolen token", By: "someone else"}))
+	copied := *rocket()
+
+	mustApply(t, s, put(pkg("acme", "rocket"))) // as an older catalog file would
+	mustApply(t, s, withdrawing(Withdrawal{Version: "1.4.2", Reason: "x", UndoneAt: testTime}))
+	if w := rocket().Withdrawal("v1.4.2"); w == nil || *w != (Withdrawal{Version: "1.4.2", Reason: "Stolen token", At: testTime}) {
+		t.Fatalf("after storing the package: got %+v", w)
+	}
+
+	undo := Op{Approve: &Approval{PackageID: rocket().ID, Version: "1.4.2"}}
+	forbidden := fmt.Sprint([]Code{CodeForbidden})
+	if member, node := as("user", "member", undo), as("node", "", undo); member != forbidden || node != forbidden {
+		t.Errorf("got %s for a member and %s for a node, want %s", member, node, forbidden)
+	}
+	if got := as("user", "admin", undo); got != "[]" || rocket().Withdrawal("1.4.2") != nil || rocket().Withdrawn[0].UndoneBy != "admin" {
+		t.Fatalf("an admin got %s, and the package has %+v", got, rocket().Withdrawn)
+	}
+	if mustApply(t, s, put(&copied)); rocket().Withdrawal("1.4.2") != nil {
+		t.Error("a copy from before it was undone withdraws the version again")
+	}
+	if mustApply(t, s, withdrawing(Withdrawal{Version: "v1.4.2", Reason: "Again"})); len(rocket().Withdrawn) != 1 || rocket().Withdrawal("1.4.2") == nil {
+		t.Errorf("withdrawn again: got %+v", rocket().Withdrawn)
+	}
+}
+
+func TestOnlyAnApprovalConfirmsAFile(t *testing.T) {
+	s := NewStore()
+	digest := strings.Repeat("a", 64)
+	rocket := func() *Package { return s.View().Package("package-acme-rocket") }
+	mustApply(t, s, org("acme"), putWith(pkg("acme", "rocket"), func(p *Package) { p.Confirmed = []ConfirmedFile{{Version: "1", File: "x", SHA256: digest}} }))
+	if rocket().Confirms("1", "x", digest) {
+		t.Error("storing a package confirms a file")
+	}
+	mustApply(t, s, Op{Approve: &Approval{PackageID: rocket().ID, Version: "1", File: "x", SHA256: digest}}, put(pkg("acme", "rocket")))
+	if !rocket().Confirms("v1", "x", digest) || rocket().Confirms("1", "x", strings.Repeat("b", 64)) {
+		t.Errorf("got %+v", rocket().Confirmed)
+	}
+}
+
+func TestVersionInsteadOfAWithdrawnOne(t *testing.T) {
+	p := &Package{Withdrawn: []Withdrawal{
+		{Version: "1.3", Previous: "1.2"},
+		{Version: "v1.2", Previous: "v1.1"},
+		{Version: "1.1", Previous: "1.0", UndoneAt: testTime},
+		{Version: "2"},
+		{Version: "3", Previous: "4"},
+		{Version: "4", Previous: "3"},
+	}}
+	for version, want := range map[string]string{"1.3": "1.1", "v1.3": "v1.1", "1.4": "1.4", "2": "", "3": ""} {
+		if got := p.Instead(version); got != want {
+			t.Errorf("instead of %s: got %q, want %q", version, got, want)
+		}
+	}
+}
+
+func TestMainInstallerNeverChangesByItself(t *testing.T) {
+	s := NewStore()
+	installer := func(name string, main *bool) Op {
+		return putWith(pkg("acme", name), func(p *Package) { p.Installer = &Installer{Main: main} })
+	}
+	expect := func(when, want string, ops ...Op) {
+		t.Helper()
+		mustApply(t, s, ops...)
+		got := ""
+		if p := s.View().Installer("acme", "", ""); p != nil {
+			got = p.Name
+		}
+		if got != want {
+			t.Errorf("%s: /install.sh installs %q, want %q", when, got, want)
+		}
+	}
+	expect("with one", "rocket", org("acme"), installer("rocket", nil))
+	expect("with a second one", "rocket", installer("anvil", nil), installer("rocket", nil))
+	if r, _ := s.Apply(command("both", installer("anvil", new(true)))); len(r.Errors) != 1 || r.Errors[0].Field != "installer.main" {
+		t.Errorf("two main installers: got %v", r.Errors)
+	}
+	expect("without the first", "", remove(KindPackage, "package-acme-rocket"), installer("anvil", nil))
+	expect("chosen", "anvil", installer("anvil", new(true)))
+	if s.View().Installer("acme", "", "anvil") == nil || s.View().Installer("acme", "get.acme.org", "anvil") != nil {
+		t.Error("an installer must be found by its name, on its own hosts only")
+	}
+}
