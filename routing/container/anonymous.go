@@ -142,7 +142,7 @@ func (a *anonymousAuth) token(ctx context.Context, ep endpoint, d authRequiremen
 
 func (a *anonymousAuth) loadToken(ctx context.Context, key tokenKey) (string, error) {
 	return a.tokens.Load(ctx, key, func(ctx context.Context) (string, time.Duration, error) {
-		asked := time.Now()
+		start := time.Now()
 		answer, err := a.fetchToken(ctx, key)
 		switch {
 		case errors.Is(err, errNotPublic):
@@ -157,7 +157,7 @@ func (a *anonymousAuth) loadToken(ctx context.Context, key tokenKey) (string, er
 		// ignored because its clock may be wrong.
 		lifetime := answer.lifetime()
 		lifetime -= max(lifetime/10, min(lifetime/2, 5*time.Second))
-		return answer.value(), lifetime - time.Since(asked), nil
+		return answer.value(), lifetime - time.Since(start), nil
 	})
 }
 

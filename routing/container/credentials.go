@@ -259,7 +259,7 @@ const (
 // allowed. The stored data can't be converted back to addresses or passwords.
 type logins struct {
 	tried   *lru.Cache[loginKey, attempt]
-	clients *lru.Cache[uint64, chan struct{}] // a place for each login under way or failed lately
+	clients *lru.Cache[uint64, chan struct{}] // a slot for each login under way or failed lately
 	flight  singleflight.Group
 }
 
@@ -339,13 +339,13 @@ func (l *logins) run(key loginKey, last attempt, login func() error) error {
 	return err
 }
 
-// enter takes one of a client's places. After a failed login, it is occupied for a while.
+// enter takes one of a client's slots. After a failed login, it is occupied for a while.
 func (l *logins) enter(ctx context.Context, client uint64) (release func(failed bool), err error) {
-	places := getOrCreate(l.clients, client, func() chan struct{} { return make(chan struct{}, maxFailures) })
+	slots := getOrCreate(l.clients, client, func() chan struct{} { return make(chan struct{}, maxFailures) })
 	timer := time.NewTimer(loginWait)
 	defer timer.Stop()
 	select {
-	case places <- struct{}{}:
+	case slots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	case <-timer.C:
@@ -355,9 +355,9 @@ func (l *logins) enter(ctx context.Context, client uint64) (release func(failed 
 	}
 	return func(failed bool) {
 		if failed {
-			time.AfterFunc(failureWindow, func() { <-places })
+			time.AfterFunc(failureWindow, func() { <-slots })
 		} else {
-			<-places
+			<-slots
 		}
 	}, nil
 }

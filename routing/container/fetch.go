@@ -1,21 +1,17 @@
 package container
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/origin"
-	"github.com/tallygate/tallygate/routing/table"
 )
 
 // registryRequest is a request to registries.
 type registryRequest struct {
-	*Handler
-	target
+	handler *Handler
+	target  target
 
 	method string      // GET or HEAD
 	query  string      // raw, of lists
@@ -31,77 +27,13 @@ type registryRequest struct {
 	credential Credential // for clients with a gateway token
 }
 
-// pull is one request for something in a repository.
-type pull struct {
-	registryRequest
-	upstream
-
-	rule *table.Rule
-	note table.Note
-	w    http.ResponseWriter
-	r    *http.Request
-
-	// unavailable is the error of a registry that is down, and may have what the others lack.
-	unavailable error
-
-	// unreached is the error of the first endpoint if it has already failed for this request.
-	unreached error
-
-	// open is true if the repository is known to require no authentication.
-	open bool
+// authenticated reports whether the request has a client's credentials or token.
+func (a *registryRequest) authenticated() bool {
+	return a.token.kind == tokenBearer || a.token.kind == tokenBasic || a.token.kind == tokenGateway
 }
 
 // maxRedirects is how many redirects within a registry are followed for one request.
 const maxRedirects = 5
-
-// fetch tries the endpoints in order until one responds. It returns the response, which is
-// neither a 401 nor a redirect within the registry, and its endpoint. What a failover lacks may exist
-// at a registry that is unavailable, so that registry's error is returned.
-func (p *pull) fetch(ctx context.Context) (*http.Response, endpoint, error) {
-	unavailable := p.unavailable
-	for i, ep := range p.endpoints {
-		last := i == len(p.endpoints)-1
-		var resp *http.Response
-		err := p.unreached
-		if i > 0 || err == nil {
-			resp, err = p.fetchFrom(ctx, ep)
-		}
-		if err != nil {
-			if cause := context.Cause(ctx); cause != nil {
-				return nil, ep, cause
-			}
-			if last || p.final(ep, err) && unavailable == nil {
-				return nil, ep, cmp.Or(unavailable, err)
-			}
-			if !slices.Contains(p.mirrors, ep) {
-				unavailable = cmp.Or(unavailable, err)
-			}
-			p.logger.Debug("registry failed; trying the next one", "origin", ep.host, "err", err)
-			continue
-		}
-		if !last && (resp.StatusCode >= http.StatusInternalServerError || isLimit(resp.StatusCode) || resp.StatusCode >= http.StatusBadRequest && slices.Contains(p.mirrors, ep)) {
-			if !slices.Contains(p.mirrors, ep) {
-				unavailable = cmp.Or(unavailable, error(refusalOf(resp, p.target, p.at)))
-			}
-			discard(resp)
-			p.logger.Debug("registry failed; trying the next one", "origin", ep.host, "status", resp.StatusCode)
-			continue
-		}
-		if unavailable != nil && resp.StatusCode >= http.StatusBadRequest {
-			discard(resp)
-			return nil, ep, unavailable
-		}
-		return resp, ep, nil
-	}
-	return nil, endpoint{}, errors.New("image without a registry") // upstreamOf returns at least one
-}
-
-// answered reports whether an error is a valid response of a registry, so that no other registry is
-// tried.
-func answered(err error) bool {
-	var e *refusal
-	return errors.Is(err, errNotPublic) || errors.As(err, &e) && e.status < http.StatusInternalServerError
-}
 
 // fetchAt sends the request to one endpoint, with an anonymous token if it requires one. A
 // rejected token is replaced once.
@@ -109,14 +41,14 @@ func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Respo
 	if a.authenticated() {
 		return a.fetchPrivate(ctx, ep)
 	}
-	d, err := a.anonymous.of(ctx, ep)
+	d, err := a.handler.anonymous.of(ctx, ep)
 	if err != nil {
 		return nil, err
 	}
 	for try := 1; ; try++ {
 		token, authorization := "", ""
 		if d.access == accessToken {
-			if token, err = a.anonymous.token(ctx, ep, d); err != nil {
+			if token, err = a.handler.anonymous.token(ctx, ep, d); err != nil {
 				return nil, err
 			}
 			authorization = "Bearer " + token
@@ -129,23 +61,23 @@ func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Respo
 		if try == 2 {
 			return nil, errNotPublic
 		}
-		asked := requirementOf(resp.Header["Www-Authenticate"])
-		if token == "" || asked.access != accessToken {
-			a.anonymous.repositories.Put(ep, asked, requirementTTL)
-		} else if !asked.insufficient {
-			a.anonymous.expire(ep, d, token)
+		required := requirementOf(resp.Header["Www-Authenticate"])
+		if token == "" || required.access != accessToken {
+			a.handler.anonymous.repositories.Put(ep, required, requirementTTL)
+		} else if !required.insufficient {
+			a.handler.anonymous.expire(ep, d, token)
 		}
-		if asked.access != accessToken || token != "" && asked.insufficient {
+		if required.access != accessToken || token != "" && required.insufficient {
 			return nil, errNotPublic
 		}
-		d = asked
+		d = required
 	}
 }
 
 // send makes one request, and follows the registry's redirects within its API.
 // authorization is that of an account, and may be empty; see [pauses].
 func (a *registryRequest) send(ctx context.Context, ep endpoint, account uint64, authorization string) (*http.Response, error) {
-	url := ep.url(a.rest())
+	url := ep.url(a.target.rest())
 	if a.query != "" {
 		url += "?" + a.query
 	}
@@ -159,7 +91,7 @@ func (a *registryRequest) send(ctx context.Context, ep endpoint, account uint64,
 		req.Header = a.out.Clone()
 		req.Header["Authorization"] = []string{authorization}
 	}
-	return follow(a.pauses.as(account), req, maxRedirects, func(resp *http.Response) bool {
+	return follow(a.handler.pauses.as(account), req, maxRedirects, func(resp *http.Response) bool {
 		target, _, err := origin.Location(resp)
 		return err == nil && origin.SameServer(target, req.URL) && strings.HasPrefix(target.Path, "/v2/")
 	})
@@ -206,12 +138,12 @@ func (a *registryRequest) registryRedirect(ctx context.Context, resp *http.Respo
 		return endpoint{}, false
 	}
 	t, err := parsePath(to.EscapedPath())
-	if err != nil || t.kind != a.kind || t.reference != a.reference || to.RawQuery != "" && to.RawQuery != a.query {
+	if err != nil || t.kind != a.target.kind || t.reference != a.target.reference || to.RawQuery != "" && to.RawQuery != a.query {
 		return endpoint{}, false
 	}
 	next := endpoint{scheme: to.Scheme, host: strings.ToLower(to.Host), repository: t.name}
-	if a.kind == blob {
-		if d, err := a.anonymous.of(ctx, next); err != nil || d.access != accessToken {
+	if a.target.kind == blob {
+		if d, err := a.handler.anonymous.of(ctx, next); err != nil || d.access != accessToken {
 			return endpoint{}, false
 		}
 	}

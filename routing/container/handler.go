@@ -27,23 +27,28 @@
 //
 // # Files
 //
-// Each layer uses those above it:
+// A pull of a cached manifest passes these, in this order:
 //
-//   - errors, cache, header, path, response: the formats of the protocol
-//   - transport: requests to registries, with the pauses that they ask for
-//   - manifests, metadata, packages: what is remembered
-//   - anonymous, credentials, stored, tokenserver: authentication
-//   - fetch, shared, proxy, pull: one request, from the registry's response to the client's
-//   - handler
+//   - handler: the endpoints of the API, and errors
+//   - path: the repository and the reference
+//   - pull: redirect, cached manifest or proxy
+//   - failover: the registries of an image, and which one is next
+//   - anonymous: what a registry requires, and its anonymous tokens
+//   - manifests: the cache
+//   - record: the event, with the tag and platform of a digest
+//
+// Requests to registries are in shared (manifests for the cache), proxy (for one client), fetch,
+// transport and response; credentials in tokenserver, credentials, stored and header.
 package container
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
+	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -159,14 +164,14 @@ type images interface {
 }
 
 // ServeHTTP responds to a request for a path under /v2/ of a host that serves images, and for
-// [TokenPath] of a host with images that allow private pulls. note is called at most once,
+// [TokenPath] of a host with images that allow private pulls. record is called at most once,
 // before the response is written. Like [net/http/httputil.ReverseProxy], it panics with
 // [http.ErrAbortHandler] if a response can't be completed after it has started.
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, note table.Note) {
-	h.serve(w, r, host, note)
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.Note) {
+	h.serve(w, r, host, record)
 }
 
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, note table.Note) {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, record table.Note) {
 	header := w.Header()
 	header.Set("Docker-Distribution-Api-Version", "registry/2.0")
 	// Blobs come from registries that owners choose, so browsers must not interpret them.
@@ -194,7 +199,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, not
 	case origin.Gateways(r.Header) == origin.MaxGateways:
 		err = refuse(http.StatusLoopDetected, codeUnavailable, "the registry of this image is this gateway itself")
 	default:
-		err = h.answer(w, r, t, host, note)
+		err = h.answer(w, r, t, host, record)
 	}
 	if err == nil {
 		return
@@ -237,7 +242,7 @@ func refusalFor(err error) *refusal {
 }
 
 // answer serves one endpoint.
-func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host images, note table.Note) error {
+func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host images, record table.Note) error {
 	if t.kind == apiBase {
 		// Clients check here, and some only here, whether they have to log in. On hosts with
 		// private images they do; without credentials, they then get an anonymous token. On
@@ -257,45 +262,7 @@ func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host 
 		}
 		return nil
 	}
-	rule := host.Image(t.name)
-	if rule == nil {
-		return refuse(http.StatusNotFound, codeNameUnknown, "repository name not known to registry")
-	}
-	src, ok := upstreamOf(rule, t.name)
-	if !ok {
-		return refuse(http.StatusNotFound, codeNameUnknown, "repository name not known to registry")
-	}
-	q := &pull{
-		registryRequest: registryRequest{Handler: h, target: t, method: r.Method, owner: ownerOf(rule)},
-		rule:            rule, upstream: src, note: note,
-		w: w, r: r,
-	}
-	if t.kind == tags || t.kind == referrers {
-		q.query = r.URL.RawQuery
-	}
-	if err := q.present(); err != nil {
-		return err
-	}
-	if q.mayNeedCredentials() {
-		header := w.Header()
-		header.Set("Vary", "Authorization")
-		if q.authenticated() {
-			header.Set("Cache-Control", "private, no-store")
-		}
-	}
-	if q.authenticated() {
-		q.endpoints = q.endpoints[:1]
-		return q.serve()
-	}
-	q.addMirrors()
-	q.prefer()
-	err := q.serve()
-	q.recordFailure(err)
-	if err != nil && q.mayNeedCredentials() && !answered(err) && r.Context().Err() == nil {
-		// It is unknown whether the image is public, so don't create a package.
-		return fmt.Errorf("%w: %w", errNotPublic, err)
-	}
-	return err
+	return h.pull(w, r, t, host.Image(t.name), record)
 }
 
 func readOnly(method string) bool { return method == http.MethodGet || method == http.MethodHead }
@@ -325,4 +292,29 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 	set.MustRegister(reg)
 	return m
+}
+
+// newCache returns a cache for a number of values, each of which is fetched within timeout.
+func newCache[K comparable, V any](values int64, timeout time.Duration) *origin.Cache[K, V] {
+	return origin.NewCache(origin.CacheOptions[K, V]{Limit: values, Timeout: timeout})
+}
+
+// must returns v. It is for caches, which fail only if their size isn't positive.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// getOrCreate returns the value of a key, and creates it if it is missing.
+func getOrCreate[K comparable, V any](c *lru.Cache[K, V], key K, create func() V) V {
+	if value, ok := c.Get(key); ok {
+		return value
+	}
+	value := create()
+	if other, there, _ := c.PeekOrAdd(key, value); there {
+		return other
+	}
+	return value
 }

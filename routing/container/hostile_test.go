@@ -390,7 +390,7 @@ func TestHostileClients(t *testing.T) {
 func TestStalledClientIsDisconnected(t *testing.T) {
 	g := newGateway(t, host())
 	w := &stuckWriter{ResponseRecorder: httptest.NewRecorder()}
-	p := &pull{registryRequest: registryRequest{Handler: g.Handler}, w: w}
+	p := &pull{handler: g.Handler, w: w}
 	err := p.stream(&http.Response{Body: io.NopCloser(strings.NewReader("some")), ContentLength: 4})
 	if err == nil {
 		t.Error("got no error for a client that reads nothing")

@@ -31,22 +31,22 @@ func (p *pull) proxy() error {
 	case origin.IsRedirect(resp.StatusCode):
 		return p.forwardRedirect(resp, ep)
 	case resp.StatusCode == http.StatusOK, resp.StatusCode == http.StatusNotModified:
-	case resp.StatusCode == http.StatusPartialContent && p.kind == blob:
-		if p.out["Range"] == nil {
+	case resp.StatusCode == http.StatusPartialContent && p.target.kind == blob:
+		if p.onward.out["Range"] == nil {
 			return badAnswer("it sent a partial blob that was not requested")
 		}
 	default:
-		return refusalOf(resp, p.target, p.at)
+		return refusalOf(resp, p.target, p.onward.at)
 	}
 	empty := p.r.Method == http.MethodHead || resp.StatusCode == http.StatusNotModified
-	if p.kind == blob {
+	if p.target.kind == blob {
 		if !timer.Stop() { // from now on, each read has its own time limit
 			return origin.ErrTimeout
 		}
 		return p.proxyBlob(resp, ep, empty)
 	}
-	if resp.StatusCode == http.StatusOK && p.kind == manifest {
-		if err := p.checked(resp); err != nil {
+	if resp.StatusCode == http.StatusOK && p.target.kind == manifest {
+		if err := p.target.checked(resp); err != nil {
 			return err
 		}
 	}
@@ -54,26 +54,26 @@ func (p *pull) proxy() error {
 	length := resp.ContentLength
 	if !empty {
 		limit := int64(maxList)
-		if p.kind == manifest {
+		if p.target.kind == manifest {
 			limit = maxManifest
 		}
-		buf, release, err := p.buffers.read(ctx, resp.Body, resp.ContentLength, limit)
+		buf, release, err := p.handler.buffers.read(ctx, resp.Body, resp.ContentLength, limit)
 		if err != nil {
 			return unreadable(err)
 		}
 		defer release()
 		body = buf.Bytes()
 	}
-	if p.kind == manifest {
+	if p.target.kind == manifest {
 		err = p.learnFrom(resp, ep, body, empty)
 	} else {
-		if link := rewriteLinks(resp.Header["Link"], resp.Request.URL, p.at.repository, p.name); link != "" {
+		if link := rewriteLinks(resp.Header["Link"], resp.Request.URL, p.onward.at.repository, p.target.name); link != "" {
 			p.w.Header().Set("Link", link)
 		}
-		if p.at.repository != p.name {
+		if p.onward.at.repository != p.target.name {
 			length = -1 // another name, another length
-			if p.kind == tags && !empty {
-				body, err = rename(body, p.name)
+			if p.target.kind == tags && !empty {
+				body, err = rename(body, p.target.name)
 			}
 		}
 	}
@@ -85,17 +85,37 @@ func (p *pull) proxy() error {
 	}
 	p.writeHeader(resp, length)
 	if !empty {
-		p.writeBody(body)
+		_ = p.write(body) // an error affects only this client
 	}
 	return nil
 }
 
-// writeBody writes a body that is in memory. Errors are ignored, because they affect only this
-// client.
-func (p *pull) writeBody(body []byte) {
-	client := newDeadlineWriter(p.w)
-	defer client.end()
-	_, _ = client.Write(body)
+// fetch returns the response of the first endpoint that has no error. It is no redirect within the
+// registry.
+func (p *pull) fetch(ctx context.Context) (resp *http.Response, from endpoint, err error) {
+	_, err = p.tryEach(ctx, func(ep endpoint, unreached error) (err error) {
+		if unreached != nil {
+			return unreached
+		}
+		from = ep
+		if resp, err = p.onward.fetchFrom(ctx, ep); err != nil || resp.StatusCode < http.StatusBadRequest {
+			return err
+		}
+		defer discard(resp)
+		return refusalOf(resp, p.target, p.onward.at)
+	})
+	return resp, from, err
+}
+
+// forwardRedirect gives a registry's own redirect to the client: to its storage, or to
+// another registry.
+func (p *pull) forwardRedirect(resp *http.Response, ep endpoint) error {
+	_, location, err := origin.Location(resp)
+	if err != nil {
+		return badAnswer("%w", err)
+	}
+	p.redirect(resp.StatusCode, location, ep)
+	return nil
 }
 
 // learnFrom checks, remembers and records a manifest.
@@ -103,30 +123,27 @@ func (p *pull) learnFrom(resp *http.Response, ep endpoint, body []byte, empty bo
 	digest := digestOf(resp)
 	if !empty {
 		var err error
-		if digest, err = p.verify(resp, body); err != nil {
+		if digest, err = p.target.verify(resp, body); err != nil {
 			return err
 		}
 	}
-	if p.byDigest() && digestOf(resp) == "" {
-		resp.Header.Set("Docker-Content-Digest", p.reference) // clients continue by digest
+	if p.target.byDigest() && digestOf(resp) == "" {
+		resp.Header.Set("Docker-Content-Digest", p.target.reference) // clients continue by digest
 	}
-	p.learn(ep, &cachedManifest{digest: digest, header: resp.Header, body: body})
-	p.recorded(resp.StatusCode, digest, ep)
+	p.onward.learn(ep, &cachedManifest{digest: digest, header: resp.Header, body: body})
+	p.record(resp.StatusCode, digest, ep)
 	return nil
 }
-
-// onlyClient is for responses that differ by the client's country or network.
-var onlyClient = []string{"private"}
 
 // writeHeader forwards the status and header of a registry's response.
 func (p *pull) writeHeader(resp *http.Response, length int64) {
 	header := p.w.Header()
 	for name, values := range headerOf(resp, "") {
-		if name != "Cache-Control" || !p.authenticated() {
+		if name != "Cache-Control" || !p.private {
 			header[name] = values
 		}
 	}
-	if p.hasMirrors() && !p.authenticated() {
+	if p.hasMirrors() && !p.private {
 		header["Cache-Control"] = onlyClient
 	}
 	if resp.StatusCode == http.StatusNotModified {
@@ -134,16 +151,16 @@ func (p *pull) writeHeader(resp *http.Response, length int64) {
 	} else if length >= 0 {
 		header.Set("Content-Length", strconv.FormatInt(length, 10))
 	}
-	p.metrics.answers.WithLabelValues(p.kind.String(), "proxied").Inc()
+	p.handler.metrics.answers.WithLabelValues(p.target.kind.String(), "proxied").Inc()
 	p.w.WriteHeader(resp.StatusCode)
 }
 
 // proxyBlob streams a blob from a registry that doesn't redirect to its storage.
 func (p *pull) proxyBlob(resp *http.Response, ep endpoint, empty bool) error {
-	if got := digestOf(resp); got != "" && sameAlgorithm(got, p.reference) && got != p.reference {
+	if got := digestOf(resp); got != "" && sameAlgorithm(got, p.target.reference) && got != p.target.reference {
 		return badAnswer("it has %.80q for this digest", got)
 	}
-	p.recorded(resp.StatusCode, "", ep)
+	p.record(resp.StatusCode, "", ep)
 	if encoding := resp.Header["Content-Encoding"]; len(encoding) > 0 && resp.StatusCode != http.StatusNotModified {
 		p.w.Header()["Content-Encoding"] = encoding
 	}
@@ -154,8 +171,8 @@ func (p *pull) proxyBlob(resp *http.Response, ep endpoint, empty bool) error {
 	if err := p.stream(resp); err != nil {
 		// The status is sent. Only a broken connection tells the client that the blob is
 		// incomplete.
-		p.loggerFor(p.r).Debug("blob transfer interrupted", "repository", p.name, "digest", p.reference, "origin", ep.host, "err", err)
-		p.metrics.cut.Inc()
+		p.handler.loggerFor(p.r).Debug("blob transfer interrupted", "repository", p.target.name, "digest", p.target.reference, "origin", ep.host, "err", err)
+		p.handler.metrics.cut.Inc()
 		panic(http.ErrAbortHandler)
 	}
 	return nil
@@ -163,10 +180,8 @@ func (p *pull) proxyBlob(resp *http.Response, ep endpoint, empty bool) error {
 
 // stream copies a body through one small buffer.
 func (p *pull) stream(resp *http.Response) error {
-	chunk, _ := p.buffers.chunks.Get().(*[chunkSize]byte)
-	defer p.buffers.chunks.Put(chunk)
-	client := newDeadlineWriter(p.w)
-	defer client.end()
+	chunk, _ := p.handler.buffers.chunks.Get().(*[chunkSize]byte)
+	defer p.handler.buffers.chunks.Put(chunk)
 
 	var sent int64
 	for {
@@ -175,10 +190,10 @@ func (p *pull) stream(resp *http.Response) error {
 			if sent += int64(n); sent > maxBlob {
 				return fmt.Errorf("%w: over %d bytes", errTooLong, int64(maxBlob))
 			}
-			if _, err := client.Write(chunk[:n]); err != nil {
+			if err := p.write(chunk[:n]); err != nil {
 				return fmt.Errorf("client: %w", err)
 			}
-			p.metrics.streamed.Add(float64(n))
+			p.handler.metrics.streamed.Add(float64(n))
 		}
 		switch {
 		case err == io.EOF && resp.ContentLength >= 0 && sent != resp.ContentLength:
@@ -207,33 +222,4 @@ func rename(body []byte, name string) ([]byte, error) {
 	}
 	list["name"] = quoted
 	return json.Marshal(list)
-}
-
-// writeTimeout limits the time in which a client must accept one write: a chunk of a blob, a
-// manifest or a list.
-const writeTimeout = 60 * time.Second
-
-// deadlineWriter writes to a client with a deadline for each write, so that a client that stops
-// reading doesn't occupy a connection to a registry, or memory.
-type deadlineWriter struct {
-	w          http.ResponseWriter
-	controller *http.ResponseController
-	bounded    bool // until the writer turns out to have no deadlines
-}
-
-func newDeadlineWriter(w http.ResponseWriter) *deadlineWriter {
-	return &deadlineWriter{w, http.NewResponseController(w), true}
-}
-
-// Write writes once.
-func (c *deadlineWriter) Write(b []byte) (int, error) {
-	c.bounded = c.bounded && c.controller.SetWriteDeadline(time.Now().Add(writeTimeout)) == nil
-	return c.w.Write(b)
-}
-
-// end removes the deadline, so that the server's own applies to the next request.
-func (c *deadlineWriter) end() {
-	if c.bounded {
-		_ = c.controller.SetWriteDeadline(time.Time{})
-	}
 }

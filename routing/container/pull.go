@@ -1,19 +1,137 @@
 package container
 
 import (
-	"cmp"
-	"context"
 	"errors"
-	"hash/maphash"
+	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/table"
 )
+
+// pull is one request of a client for something in a repository.
+type pull struct {
+	handler *Handler
+	w       http.ResponseWriter
+	r       *http.Request
+
+	target      target
+	rule        *table.Rule
+	recordEvent table.Note
+	upstream    upstream
+	onward      registryRequest // what is sent there
+
+	// private is true if the client's credentials are used, so that the response is only for it.
+	private bool
+
+	// open is true if the repository is known to require no authentication.
+	open bool
+
+	// unavailable is the error of a registry that is down, and may have what the others lack.
+	unavailable error
+
+	// unreached is the error of the first endpoint if it has already failed for this request.
+	unreached error
+
+	// noDeadlines is true once w has turned out to have none.
+	noDeadlines bool
+}
+
+// pull serves a request for something in a repository.
+func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *table.Rule, record table.Note) error {
+	registries, ok := upstreamOf(rule, t.name)
+	if !ok {
+		return refuse(http.StatusNotFound, codeNameUnknown, "repository name not known to registry")
+	}
+	p := &pull{
+		handler: h, w: w, r: r, target: t, rule: rule, recordEvent: record, upstream: registries,
+		onward: registryRequest{handler: h, target: t, method: r.Method, owner: registries.owner},
+	}
+	if t.kind == tags || t.kind == referrers {
+		p.onward.query = r.URL.RawQuery
+	}
+	if registries.mayNeedCredentials() {
+		if err := p.present(); err != nil {
+			return err
+		}
+		w.Header().Set("Vary", "Authorization")
+		p.private = p.onward.authenticated()
+	}
+	if p.private {
+		w.Header().Set("Cache-Control", "private, no-store")
+		p.upstream.endpoints = registries.endpoints[:1]
+		return p.serve()
+	}
+	p.addMirrors()
+	p.prefer()
+	err := p.serve()
+	p.recordFailure(err)
+	if err != nil && registries.mayNeedCredentials() && !answered(err) && r.Context().Err() == nil {
+		// It is unknown whether the image is public, so don't create a package.
+		return fmt.Errorf("%w: %w", errNotPublic, err)
+	}
+	return err
+}
+
+// serve redirects the client to the registry if that is known to work, or else acts as a proxy.
+func (p *pull) serve() error {
+	first := p.upstream.endpoints[0]
+	redirect, err := p.mayRedirect(first)
+	if redirect && slices.Contains(p.upstream.mirrors, first) && !p.has(first) {
+		p.upstream.endpoints = p.upstream.endpoints[1:]
+		return p.serve()
+	}
+	if redirect && p.unavailable != nil && !p.has(first) {
+		return p.unavailable
+	}
+	if redirect {
+		p.open = true
+		p.redirect(http.StatusFound, first.url(p.target.rest()), first)
+		return nil
+	}
+	p.unreached = err
+	p.onward.out = outgoing(p.r, p.target)
+	if p.target.kind == manifest && !p.private {
+		return p.serveShared()
+	}
+	return p.proxy()
+}
+
+// mayRedirect reports whether the client can be redirected to the registry: it is known to
+// require no authentication, and its responses will contain the repository name that the client
+// uses. Clients that use HTTPS are not redirected to HTTP. It returns an error if the registry
+// can't be reached.
+func (p *pull) mayRedirect(ep endpoint) (bool, error) {
+	switch {
+	case p.upstream.alwaysProxy, p.private, ep.scheme != "https" && p.handler.sources.Resolve(p.r).Secure:
+		return false, nil
+	case (p.target.kind == tags || p.target.kind == referrers) && ep.repository != p.target.name:
+		return false, nil
+	}
+	d, err := p.handler.anonymous.of(p.r.Context(), ep)
+	if err == nil && d.access == accessOpen {
+		d, err = p.handler.anonymous.repository(p.r.Context(), ep, p.target.rest())
+	}
+	return d.access == accessOpen, err
+}
+
+// redirect redirects the client, and records it. The query is kept for lists only; manifests
+// and blobs have none.
+func (p *pull) redirect(status int, location string, ep endpoint) {
+	if (p.target.kind == tags || p.target.kind == referrers) && p.r.URL.RawQuery != "" && !strings.Contains(location, "?") {
+		location += "?" + p.r.URL.RawQuery
+	}
+	p.record(status, "", ep)
+	p.handler.metrics.answers.WithLabelValues(p.target.kind.String(), "redirect").Inc()
+	header := p.w.Header()
+	header.Set("Location", location)
+	header.Set("Content-Length", "0")
+	p.w.WriteHeader(status)
+}
 
 // outgoing returns the header for a request to a registry. It only forwards known fields: no
 // credentials, cookies or addresses of the client.
@@ -49,224 +167,117 @@ func outgoing(r *http.Request, t target) http.Header {
 	return out
 }
 
-func (p *pull) hasMirrors() bool {
-	return p.rule.Package != nil && len(p.rule.Package.Image.Mirrors) > 0
-}
-
-// addMirrors puts the registries that are for the client before the general ones. They never get
-// credentials.
-func (p *pull) addMirrors() {
-	if !p.hasMirrors() || p.locate == nil {
-		return
-	}
-	image := p.rule.Package.Image
-	var mirrors []endpoint
-	for _, i := range catalog.MirrorsFor(nil, image.Mirrors, p.locate(p.r)) {
-		host, repository, _ := strings.Cut(image.Mirrors[i].Origin, "/")
-		copied := resolve(host, cmp.Or(repository, image.Repository), image.PlainHTTP)
-		if official, ok := officialCopy(image, copied); ok && repository == "" {
-			mirrors = append(mirrors, official)
+// serveShared responds with a public manifest: a cached one, or else from the first registry
+// that has it, or else a cached one that is no longer confirmed.
+func (p *pull) serveShared() error {
+	accept, body := p.onward.out.Get("Accept"), p.r.Method == http.MethodGet
+	large := false
+	allFailed, err := p.tryEach(p.r.Context(), func(ep endpoint, unreached error) error {
+		key := keyOfManifest(ep, p.target, accept)
+		if h := p.handler.manifests.get(key, body, false); h != nil {
+			p.writeCached(h, ep, "cached")
+			return nil
 		}
-		mirrors = append(mirrors, copied)
-	}
-	p.mirrors, p.endpoints = slices.Concat(mirrors, p.mirrors), slices.Concat(mirrors, p.endpoints)
-}
-
-// How long it is known whether a mirror has something. Digests stay there longer than tags.
-const (
-	hasDigestTTL = time.Hour
-	hasTagTTL    = time.Minute
-	maxHas       = 20_000 // about 5 MB
-)
-
-// has reports whether an open mirror has the requested manifest or blob. A client that is redirected
-// there couldn't return to the next registry.
-func (p *pull) has(ep endpoint) bool {
-	if p.kind != manifest && p.kind != blob {
-		return true
-	}
-	url := ep.url(p.rest())
-	if found, ok := p.mirrored.Get(url); ok {
-		return found
-	}
-	found, err := p.mirrored.Load(p.r.Context(), url, func(ctx context.Context) (bool, time.Duration, error) {
-		req, err := http.NewRequestWithContext(ctx, http.MethodHead, url, nil)
-		if err != nil {
-			return false, 0, err
+		if _, large = p.handler.manifests.large.Get(key); large {
+			return nil
 		}
-		req.Header = http.Header{"User-Agent": {userAgent}, "Accept": {anyManifest}, "Via": {origin.Via(p.r.Header)}}
-		resp, err := p.pauses.as(0).RoundTrip(req)
-		if err != nil {
-			return false, 0, err
+		if unreached != nil {
+			return unreached
 		}
-		discard(resp)
-		if found := resp.StatusCode < http.StatusBadRequest; !found || !p.byDigest() {
-			return found, hasTagTTL, nil
-		}
-		return true, hasDigestTTL, nil
-	})
-	return err == nil && found
-}
-
-// final reports whether an error is the response to the client. A mirror may lack an image that
-// the next registry has, and the next one may have another rate limit.
-func (p *pull) final(ep endpoint, err error) bool {
-	return answered(err) && !isBusy(err) && !slices.Contains(p.mirrors, ep)
-}
-
-// prefer removes the endpoints that are down, unless all are.
-func (p *pull) prefer() {
-	if len(p.endpoints) == 1 {
-		return
-	}
-	var up []endpoint
-	var down error
-	for _, ep := range p.endpoints {
-		switch {
-		case p.origins.Up(origin.At(ep.scheme, ep.host)):
-			up = append(up, ep)
-		case down == nil && !slices.Contains(p.mirrors, ep):
-			down = refuse(http.StatusBadGateway, codeUnavailable, "the registry "+ep.host+" is down, and the next one doesn't have this")
-		}
-	}
-	if len(up) > 0 {
-		p.endpoints, p.unavailable = up, down
-	}
-}
-
-// serve redirects the client to the registry if that is known to work, or else acts as a proxy.
-func (p *pull) serve() error {
-	first := p.endpoints[0]
-	redirect, err := p.mayRedirect(first)
-	if redirect && slices.Contains(p.mirrors, first) && !p.has(first) {
-		p.endpoints = p.endpoints[1:]
-		return p.serve()
-	}
-	if redirect && p.unavailable != nil && !p.has(first) {
-		return p.unavailable
-	}
-	if redirect {
-		p.open = true
-		p.redirect(http.StatusFound, first.url(p.rest()), first)
-		return nil
-	}
-	p.unreached = err
-	p.out = outgoing(p.r, p.target)
-	if p.kind == manifest && !p.authenticated() {
-		if err := p.serveShared(); !errors.Is(err, errLarge) {
+		h, err := p.onward.share(p.r.Context(), ep, key, accept)
+		switch away, redirects := errors.AsType[*redirectError](err); {
+		case err == nil:
+			p.writeCached(h, ep, "proxied")
+		case redirects:
+			p.redirect(away.status, away.location, ep)
+		case errors.Is(err, errLarge):
+			large = true
+		default:
 			return err
 		}
+		return nil
+	})
+	if large {
+		return p.proxy()
 	}
-	return p.proxy()
+	if !allFailed {
+		return err
+	}
+	for _, ep := range p.upstream.endpoints {
+		if h := p.handler.manifests.get(keyOfManifest(ep, p.target, accept), body, true); h != nil {
+			p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
+			p.w.Header().Set("Warning", staleWarning)
+			p.writeCached(h, ep, "stale")
+			return nil
+		}
+	}
+	return err
 }
 
-// recorded records that a manifest or blob was sent, or a redirect to it. digest is that of the
-// served manifest, if known.
-func (p *pull) recorded(status int, digest string, ep endpoint) {
-	if p.kind != manifest && p.kind != blob {
-		return
+// staleWarning marks a manifest that its registry could not confirm. The OCI distribution
+// specification (section Warnings) allows no other code than 299 and no agent but "-";
+// clients print the text.
+const staleWarning = `299 - "The registry did not confirm this manifest; it may be outdated."`
+
+// writeCached responds with a manifest from the cache, or one that was just fetched.
+func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) {
+	status := http.StatusOK
+	header := p.w.Header()
+	for name, values := range h.header {
+		if name == "Warning" && len(header[name]) > 0 {
+			values = append(values[:len(values):len(values)], header[name]...)
+		}
+		header[name] = values
 	}
-	if p.byDigest() {
-		digest = p.reference
+	if p.hasMirrors() {
+		header["Cache-Control"] = onlyClient
 	}
-	p.note(p.rule, func(e *event.Event) {
-		e.Type = event.BlobFetch
-		e.Reference, e.Digest = p.reference, digest
-		e.Status, e.OriginHost = status, ep.host
-		if p.rule.Package == nil { // a collection's, at its first pull
-			e.Package, e.PackageType = p.name, "docker"
-			if packages := p.firstPulls.packages; packages != nil {
-				e.PackageID = packages.ID(p.rule.Collection, p.name)
+	if unchanged(p.r.Header["If-None-Match"], h) {
+		status = http.StatusNotModified
+		delete(header, "Content-Type")
+	} else if h.length >= 0 {
+		header.Set("Content-Length", strconv.FormatInt(h.length, 10))
+	}
+	p.record(status, h.digest, ep)
+	p.handler.metrics.answers.WithLabelValues(p.target.kind.String(), outcome).Inc()
+	p.w.WriteHeader(status)
+	if status == http.StatusOK && p.r.Method == http.MethodGet {
+		_ = p.write(h.body) // an error affects only this client
+	}
+}
+
+// unchanged reports whether the client already has the manifest (RFC 9110 section 13.1.2).
+func unchanged(conditions []string, h *cachedManifest) bool {
+	etag := strings.TrimPrefix(h.header.Get("Etag"), "W/")
+	for _, line := range conditions {
+		if len(line) > maxForwarded {
+			continue
+		}
+		for tag := range strings.SplitSeq(line, ",") {
+			tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
+			if tag == "*" || tag != "" && tag == etag || h.digest != "" && tag == `"`+h.digest+`"` {
+				return true
 			}
 		}
-		if p.kind == blob {
-			return
-		}
-		e.Type = event.ManifestFetch
-		if p.rule.Package == nil && p.r.Method == http.MethodGet && (status == http.StatusOK || p.open) {
-			// Not before, because note does nothing for clients that ask not to be tracked.
-			p.firstPulls.offer(p.rule.Collection, p.name)
-		}
-		known := p.metadata.get(ep, digest)
-		if known.os != "" {
-			// More reliable than the User-Agent, which describes the client, not the image.
-			e.Platform, e.Arch = known.os, known.arch
-		}
-		if known.companion {
-			e.Uncounted = event.Companion
-		}
-		e.Version = p.versionOf(ep, digest, known)
-		if !p.byDigest() {
-			p.recordTagRequest(ep, digest)
-		}
-	})
+	}
+	return false
 }
 
-// tagRequestKeyOf returns the key of a request's client.
-func (p *pull) tagRequestKeyOf(ep endpoint) tagRequestKey {
-	var h maphash.Hash
-	h.SetSeed(p.tagRequests.seed)
-	address, _ := p.sources.Resolve(p.r).Addr.MarshalBinary()
-	h.Write(address) //nolint:errcheck // never fails
-	h.WriteByte(0)   //nolint:errcheck // never fails
-	h.WriteString(p.r.Header.Get("User-Agent"))
-	return tagRequestKey{h.Sum64(), ep}
-}
+// onlyClient is for responses that differ by the client's country or network.
+var onlyClient = []string{"private"}
 
-// recordTagRequest records the tag that a client requests. If the digest is unknown because the
-// registry itself responds, it is requested from the registry with HEAD, which registries don't
-// count, once in [tagTTL] for all clients. The client doesn't wait for this.
-func (p *pull) recordTagRequest(ep endpoint, digest string) {
-	key := p.tagRequestKeyOf(ep)
-	p.tagRequests.add(key, p.reference, digest)
-	if digest != "" || !p.open || p.r.Method != http.MethodHead {
-		return
-	}
-	a := &registryRequest{Handler: p.Handler, target: p.target, method: http.MethodHead, out: outgoing(p.r, p.target)}
-	accept := a.out.Get("Accept")
-	kept := keyOfManifest(ep, p.target, accept)
-	if h := p.manifests.get(kept, false, false); h != nil {
-		p.tagRequests.setDigest(key, p.reference, h.digest)
-		return
-	}
-	select {
-	case p.tagRequests.slots <- struct{}{}:
-	default:
-		return // people don't pull this many tags at once
-	}
-	// It outlives the request by resolveDeadline at most.
-	ctx := context.WithoutCancel(p.r.Context())
-	go func() {
-		defer func() { <-p.tagRequests.slots }()
-		ctx, cancel := context.WithTimeoutCause(ctx, resolveDeadline, origin.ErrTimeout)
-		defer cancel()
-		if h, err := a.share(ctx, ep, kept, accept); err == nil && h.digest != "" {
-			a.tagRequests.setDigest(key, a.reference, h.digest)
-		}
-	}()
-}
+// writeTimeout limits the time in which a client must accept one write: a chunk of a blob, a
+// manifest or a list.
+const writeTimeout = 60 * time.Second
 
-// versionOf returns the tag of a request for a manifest.
-func (p *pull) versionOf(ep endpoint, digest string, known manifestMetadata) string {
-	if !p.byDigest() {
-		return p.reference
+// write writes to the client with a deadline, so that one that stops reading doesn't occupy a
+// connection to a registry, or memory.
+func (p *pull) write(b []byte) error {
+	if !p.noDeadlines {
+		control := http.NewResponseController(p.w)
+		p.noDeadlines = control.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil
+		defer control.SetWriteDeadline(time.Time{}) //nolint:errcheck // the next write reports a closed connection
 	}
-	return p.tagRequests.tag(p.tagRequestKeyOf(ep), digest, known)
-}
-
-// recordFailure records that an image couldn't be pulled because its registry is down, denies
-// access or has paused the gateway.
-func (p *pull) recordFailure(err error) {
-	if err == nil || p.kind != manifest || p.rule.Package == nil || p.r.Context().Err() != nil {
-		return
-	}
-	status := refusalFor(err).status
-	denied := (status == http.StatusUnauthorized || status == http.StatusForbidden) && !p.credentialPolicy.allowed
-	if status < 500 && !isLimit(status) && !denied || status == http.StatusLoopDetected {
-		return
-	}
-	p.note(p.rule, func(e *event.Event) {
-		e.Type, e.Reference = event.ManifestFetch, p.reference
-		e.Status, e.OriginHost, e.Uncounted = status, p.endpoints[0].host, event.Failed
-	})
+	_, err := p.w.Write(b)
+	return err
 }

@@ -1,13 +1,9 @@
 package container
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/origin"
@@ -25,79 +21,14 @@ type redirectError struct {
 
 func (e *redirectError) Error() string { return "registry redirects the manifest" }
 
-// serveShared responds with a public manifest: a cached one, or else from the first registry
-// that has it, or else a cached one that is no longer confirmed.
-func (p *pull) serveShared() error {
-	accept := p.out.Get("Accept")
-	body := p.r.Method == http.MethodGet
-	var failure error
-	unavailable := p.unavailable
-	for i, ep := range p.endpoints {
-		key := keyOfManifest(ep, p.target, accept)
-		if h := p.manifests.get(key, body, false); h != nil {
-			return p.writeCached(h, ep, "cached")
-		}
-		if _, large := p.manifests.large.Get(key); large {
-			return errLarge
-		}
-		err := p.unreached
-		if i > 0 || err == nil {
-			var h *cachedManifest
-			if h, err = p.share(p.r.Context(), ep, key, accept); err == nil {
-				return p.writeCached(h, ep, "proxied")
-			}
-		}
-		if cause := context.Cause(p.r.Context()); cause != nil {
-			return cause
-		}
-		var away *redirectError
-		if errors.As(err, &away) {
-			p.redirect(away.status, away.location, ep)
-			return nil
-		}
-		if errors.Is(err, errLarge) || p.final(ep, err) && unavailable == nil {
-			return err
-		}
-		if (!answered(err) || isBusy(err)) && !slices.Contains(p.mirrors, ep) {
-			unavailable = cmp.Or(unavailable, err)
-		}
-		if failure == nil || !isBusy(err) {
-			failure = err
-		}
-	}
-	for _, ep := range p.endpoints {
-		if h := p.manifests.get(keyOfManifest(ep, p.target, accept), body, true); h != nil {
-			p.logger.Debug("registry failed; serving the cached manifest", "origin", ep.host, "err", failure)
-			p.w.Header().Set("Warning", staleWarning)
-			return p.writeCached(h, ep, "stale")
-		}
-	}
-	return cmp.Or(unavailable, failure)
-}
-
-// staleWarning marks a manifest that its registry could not confirm. The OCI distribution
-// specification (section Warnings) allows no other code than 299 and no agent but "-";
-// clients print the text.
-const staleWarning = `299 - "The registry did not confirm this manifest; it may be outdated."`
-
-// isBusy reports whether a registry rejected a request because of a rate limit or quota.
-func isBusy(err error) bool {
-	var e *refusal
-	return errors.As(err, &e) && isLimit(e.status)
-}
-
-func isLimit(status int) bool {
-	return status == http.StatusTooManyRequests || status == http.StatusPaymentRequired
-}
-
 // share gets a manifest from a registry, in one request for all clients that currently want it.
 func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKey, accept string) (*cachedManifest, error) {
 	// Forward only the client's headers that affect the response, because it is shared.
-	shared := &registryRequest{Handler: a.Handler, target: a.target, owner: a.owner, out: http.Header{
+	shared := &registryRequest{handler: a.handler, target: a.target, owner: a.owner, out: http.Header{
 		"User-Agent": {userAgent}, "Accept-Encoding": {"identity"}, "Via": a.out["Via"],
 	}}
 	switch {
-	case a.byDigest():
+	case a.target.byDigest():
 		shared.out["Accept"] = []string{anyManifest} // the type can't change the manifest
 	case accept != "":
 		shared.out["Accept"] = []string{accept}
@@ -105,9 +36,9 @@ func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKe
 	// A request that came back through other gateways must not wait for itself, so Via is part
 	// of the key.
 	flight := a.method + " " + key.url(key.reference) + " " + key.accept + " " + a.out.Get("Via")
-	return a.manifests.loads.Do(ctx, flight, wholeTimeout, origin.Forever, func(ctx context.Context) (*cachedManifest, error) {
+	return a.handler.manifests.loads.Do(ctx, flight, wholeTimeout, origin.Forever, func(ctx context.Context) (*cachedManifest, error) {
 		// A request that has just finished may have cached it.
-		if h := a.manifests.get(key, a.method == http.MethodGet, false); h != nil {
+		if h := a.handler.manifests.get(key, a.method == http.MethodGet, false); h != nil {
 			return h, nil
 		}
 		h, err := shared.refresh(ctx, ep, key, a.method)
@@ -116,9 +47,9 @@ func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKe
 		}
 		switch {
 		case errors.Is(err, errNotPublic):
-			a.manifests.closed.Add(ep, time.Now())
+			a.handler.manifests.closed.Add(ep, time.Now())
 		case errors.Is(err, errLarge):
-			a.manifests.large.Put(key, struct{}{}, largeTTL)
+			a.handler.manifests.large.Put(key, struct{}{}, largeTTL)
 		}
 		return h, err
 	})
@@ -127,7 +58,7 @@ func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKe
 // refresh requests a manifest from a registry. It tries HEAD first if that may be enough, because
 // registries don't count these requests.
 func (a *registryRequest) refresh(ctx context.Context, ep endpoint, key manifestKey, method string) (*cachedManifest, error) {
-	if method == http.MethodHead || a.manifests.has(key) {
+	if method == http.MethodHead || a.handler.manifests.has(key) {
 		h, err := a.describe(ctx, ep, key)
 		switch {
 		case err != nil && (method == http.MethodHead || !answered(err) || isBusy(err) || errors.Is(err, errNotPublic)):
@@ -145,8 +76,8 @@ func (a *registryRequest) refresh(ctx context.Context, ep endpoint, key manifest
 	return h, err
 }
 
-// ask requests a manifest anonymously. The response has a manifest, or its header.
-func (a *registryRequest) ask(ctx context.Context, ep endpoint, key manifestKey, method string) (*http.Response, error) {
+// request requests a manifest anonymously. The response has a manifest, or its header.
+func (a *registryRequest) request(ctx context.Context, ep endpoint, key manifestKey, method string) (*http.Response, error) {
 	a.method = method
 	resp, err := a.fetchFrom(ctx, ep)
 	if err != nil {
@@ -161,7 +92,7 @@ func (a *registryRequest) ask(ctx context.Context, ep endpoint, key manifestKey,
 
 // get fetches a manifest.
 func (a *registryRequest) get(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, error) {
-	resp, err := a.ask(ctx, ep, key, http.MethodGet)
+	resp, err := a.request(ctx, ep, key, http.MethodGet)
 	if err != nil {
 		return nil, err
 	}
@@ -170,13 +101,13 @@ func (a *registryRequest) get(ctx context.Context, ep endpoint, key manifestKey)
 	if err != nil {
 		return nil, err
 	}
-	digest, err := a.verify(resp, body)
+	digest, err := a.target.verify(resp, body)
 	if err != nil {
 		return nil, err
 	}
 	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: int64(len(body)), body: body}
 	if computed, known := compute(digest, body); known && computed == digest {
-		a.manifests.keep(key, h)
+		a.handler.manifests.keep(key, h)
 	}
 	a.learn(ep, h)
 	return h, nil
@@ -187,7 +118,7 @@ func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]
 	if resp.ContentLength > maxKept {
 		return nil, errLarge
 	}
-	buf, release, err := a.buffers.read(ctx, resp.Body, resp.ContentLength, maxKept)
+	buf, release, err := a.handler.buffers.read(ctx, resp.Body, resp.ContentLength, maxKept)
 	if errors.Is(err, errTooLong) {
 		return nil, errLarge
 	}
@@ -200,21 +131,21 @@ func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]
 
 // describe sends a HEAD request. It returns the cached manifest if that is unchanged.
 func (a *registryRequest) describe(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, error) {
-	resp, err := a.ask(ctx, ep, key, http.MethodHead)
+	resp, err := a.request(ctx, ep, key, http.MethodHead)
 	if err != nil {
 		return nil, err
 	}
 	defer discard(resp)
 	digest := digestOf(resp)
-	if a.byDigest() {
-		digest = a.reference
+	if a.target.byDigest() {
+		digest = a.target.reference
 	}
 	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: resp.ContentLength}
 	if digest == "" {
 		return h, nil // it can only answer HEAD requests, and is not cached
 	}
-	known := a.manifests.confirm(ep, digest)
-	a.manifests.keep(key, h)
+	known := a.handler.manifests.confirm(ep, digest)
+	a.handler.manifests.keep(key, h)
 	a.learn(ep, h)
 	if known != nil {
 		return known, nil
@@ -233,16 +164,16 @@ func (a *registryRequest) usable(resp *http.Response, ep endpoint, key manifestK
 		}
 		return &redirectError{resp.StatusCode, location}
 	case resp.StatusCode == http.StatusNotFound:
-		a.manifests.kept.Remove(key)
+		a.handler.manifests.kept.Remove(key)
 	}
 	if resp.StatusCode != http.StatusOK {
 		e := refusalOf(resp, a.target, ep)
 		if e.status == http.StatusForbidden {
-			a.manifests.closed.Add(ep, time.Now())
+			a.handler.manifests.closed.Add(ep, time.Now())
 		}
 		return e
 	}
-	return a.checked(resp)
+	return a.target.checked(resp)
 }
 
 // headerOf returns the header of a response for clients.
@@ -261,65 +192,6 @@ func headerOf(resp *http.Response, digest string) http.Header {
 	return header
 }
 
-// learn stores what a manifest reveals about those that clients will request next.
-func (a *registryRequest) learn(ep endpoint, h *cachedManifest) {
-	tag := ""
-	if !a.byDigest() {
-		tag = a.reference
-		if h.digest != "" {
-			a.metadata.setTag(ep, h.digest, tag)
-		}
-	}
-	if h.body != nil {
-		a.metadata.add(ep, h.digest, tag, h.header.Get("Content-Type"), h.body)
-	}
-}
-
-// writeCached responds with a manifest from the cache, or one that was just fetched.
-func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) error {
-	status := http.StatusOK
-	header := p.w.Header()
-	for name, values := range h.header {
-		if name == "Warning" && len(header[name]) > 0 {
-			values = append(values[:len(values):len(values)], header[name]...)
-		}
-		header[name] = values
-	}
-	if p.hasMirrors() {
-		header["Cache-Control"] = onlyClient
-	}
-	if unchanged(p.r.Header["If-None-Match"], h) {
-		status = http.StatusNotModified
-		delete(header, "Content-Type")
-	} else if h.length >= 0 {
-		header.Set("Content-Length", strconv.FormatInt(h.length, 10))
-	}
-	p.recorded(status, h.digest, ep)
-	p.metrics.answers.WithLabelValues(p.kind.String(), outcome).Inc()
-	p.w.WriteHeader(status)
-	if status == http.StatusOK && p.r.Method == http.MethodGet {
-		p.writeBody(h.body)
-	}
-	return nil
-}
-
-// unchanged reports whether the client already has the manifest (RFC 9110 section 13.1.2).
-func unchanged(conditions []string, h *cachedManifest) bool {
-	etag := strings.TrimPrefix(h.header.Get("Etag"), "W/")
-	for _, line := range conditions {
-		if len(line) > maxForwarded {
-			continue
-		}
-		for tag := range strings.SplitSeq(line, ",") {
-			tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
-			if tag == "*" || tag != "" && tag == etag || h.digest != "" && tag == `"`+h.digest+`"` {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // byQuota uses a stored credential to fetch a public manifest if the registry limits requests
 // from one address.
 //
@@ -327,16 +199,16 @@ func unchanged(conditions []string, h *cachedManifest) bool {
 // the registry has just returned its digest to an anonymous request. All other data that
 // clients get is from the anonymous response. If there was none, nothing is fetched.
 func (a *registryRequest) byQuota(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, bool) {
-	if a.vault == nil {
+	if a.handler.vault == nil {
 		return nil, false
 	}
-	cr, ok := a.vault.Credential(a.owner, ep.host)
+	cr, ok := a.handler.vault.Credential(a.owner, ep.host)
 	if !ok {
-		if cr, ok = a.vault.Credential("", ep.host); !ok {
+		if cr, ok = a.handler.vault.Credential("", ep.host); !ok {
 			return nil, false
 		}
 	}
-	if a.pauses.left(pauseKey{cr.account(), ep.root(), http.MethodGet + " " + manifest.String(), ep.repository}) > 0 {
+	if a.handler.pauses.left(pauseKey{cr.account(), ep.root(), http.MethodGet + " " + manifest.String(), ep.repository}) > 0 {
 		return nil, false
 	}
 	public, err := a.describe(ctx, ep, key)
@@ -347,12 +219,12 @@ func (a *registryRequest) byQuota(ctx context.Context, ep endpoint, key manifest
 		return nil, false
 	}
 	by := &registryRequest{
-		Handler: a.Handler, target: target{kind: manifest, name: a.name, reference: public.digest}, method: http.MethodGet,
+		handler: a.handler, target: target{kind: manifest, name: a.target.name, reference: public.digest}, method: http.MethodGet,
 		out: http.Header{"User-Agent": {userAgent}, "Accept-Encoding": {"identity"}, "Via": a.out["Via"], "Accept": {anyManifest}},
 	}
 	resp, err := by.fetchStored(ctx, ep, cr)
 	if err != nil {
-		a.logger.Debug("cannot use the stored credential", "origin", ep.host, "err", err)
+		a.handler.logger.Debug("cannot use the stored credential", "origin", ep.host, "err", err)
 		return nil, false
 	}
 	defer discard(resp)
@@ -367,7 +239,7 @@ func (a *registryRequest) byQuota(ctx context.Context, ep endpoint, key manifest
 		return nil, false
 	}
 	h := &cachedManifest{digest: public.digest, header: public.header, length: int64(len(body)), body: body}
-	a.manifests.keep(key, h)
+	a.handler.manifests.keep(key, h)
 	a.learn(ep, h)
 	return h, true
 }

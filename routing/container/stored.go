@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Credential is a username and password for a registry that the cluster stores.
@@ -150,7 +148,7 @@ func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint
 // fetchStored sends the request with a stored credential. A rejected token is replaced once.
 func (a *registryRequest) fetchStored(ctx context.Context, ep endpoint, cr Credential) (*http.Response, error) {
 	for {
-		authorization, kept, err := a.authorizationOf(ctx, cr, ep)
+		authorization, kept, err := a.handler.authorizationOf(ctx, cr, ep)
 		if err != nil {
 			return nil, err
 		}
@@ -161,7 +159,7 @@ func (a *registryRequest) fetchStored(ctx context.Context, ep endpoint, cr Crede
 			return resp, err
 		}
 		discard(resp)
-		a.vaultTokens.Remove(vaultKey{cr.ID, cr.Version, ep})
+		a.handler.vaultTokens.Remove(vaultKey{cr.ID, cr.Version, ep})
 		if !kept {
 			return nil, fmt.Errorf("%w: token is refused", errStored)
 		}
@@ -189,27 +187,14 @@ type gatewayClaims struct {
 	Expires int64    `json:"e"` // seconds since 1970
 }
 
-// ownerOf returns the owner of a rule's images.
-func ownerOf(rule *table.Rule) string {
-	switch {
-	case rule.Package != nil:
-		return rule.Package.Owner
-	case rule.Collection != nil:
-		return rule.Collection.Owner
-	}
-	return ""
-}
-
 // takesGatewayTokens reports whether one of the named images is served with stored credentials.
 func (h *Handler) takesGatewayTokens(names []string, host images) bool {
 	if h.vault == nil {
 		return false
 	}
 	for _, name := range names {
-		if rule := host.Image(name); rule != nil {
-			if src, ok := upstreamOf(rule, name); ok && src.stored {
-				return true
-			}
+		if up, ok := upstreamOf(host.Image(name), name); ok && up.stored {
+			return true
 		}
 	}
 	return false
@@ -234,14 +219,11 @@ func (h *Handler) gatewayLogin(req tokenRequest, host images) (g grant, ok bool,
 	claims := gatewayClaims{Token: tokenID, Expires: time.Now().Add(gatewayTokenLifetime).Unix()}
 	refused := false
 	for _, name := range req.names {
-		rule := host.Image(name)
-		if rule == nil {
+		up, ok := upstreamOf(host.Image(name), name)
+		if !ok || !up.stored {
 			continue
 		}
-		if src, ok := upstreamOf(rule, name); !ok || !src.stored {
-			continue
-		}
-		owner := ownerOf(rule)
+		owner := up.owner
 		if !h.vault.MayRead(tokenID, owner) {
 			refused = true
 			continue
@@ -301,7 +283,7 @@ func (h *Handler) openClaims(p clientToken) (gatewayClaims, error) {
 // presentGatewayToken checks a gateway token, and finds the stored credential for the pull.
 // ok is false if the request has none.
 func (p *pull) presentGatewayToken() (ok bool, err error) {
-	if !p.stored || p.vault == nil {
+	if !p.upstream.stored || p.handler.vault == nil {
 		return false, nil
 	}
 	var tokenID string
@@ -309,17 +291,17 @@ func (p *pull) presentGatewayToken() (ok bool, err error) {
 	_, password, basic := p.r.BasicAuth()
 	switch {
 	case bearer && presented.kind == tokenGateway:
-		claims, err := p.openClaims(presented)
+		claims, err := p.handler.openClaims(presented)
 		if err != nil {
 			return true, err
 		}
-		if claims.Owner != p.owner || !slices.Contains(claims.Images, p.name) {
+		if claims.Owner != p.upstream.owner || !slices.Contains(claims.Images, p.target.name) {
 			return true, fmt.Errorf("%w: token is for other images", errNotPublic)
 		}
 		tokenID = claims.Token
 	case basic && password != "":
 		known := false
-		if tokenID, known = p.vault.Holder(password); !known {
+		if tokenID, known = p.handler.vault.Holder(password); !known {
 			if strings.HasPrefix(password, gatewayTokenPrefix) {
 				return true, errCredentials
 			}
@@ -328,16 +310,16 @@ func (p *pull) presentGatewayToken() (ok bool, err error) {
 	default:
 		return false, nil
 	}
-	if !p.vault.MayRead(tokenID, p.owner) {
+	if !p.handler.vault.MayRead(tokenID, p.upstream.owner) {
 		return true, fmt.Errorf("%w: the gateway token has no access to this image", errNotPublic)
 	}
-	ep := p.endpoints[0]
-	credential, found := p.vault.Credential(p.owner, ep.host)
+	ep := p.upstream.endpoints[0]
+	credential, found := p.handler.vault.Credential(p.upstream.owner, ep.host)
 	if !found || !credential.ServePrivate {
-		p.report(ep, p.owner, "images of "+p.owner+" require stored credentials, but no stored credential for this registry may serve private images")
+		p.handler.report(ep, p.upstream.owner, "images of "+p.upstream.owner+" require stored credentials, but no stored credential for this registry may serve private images")
 		return true, refuse(http.StatusForbidden, codeDenied, "there is no stored credential for the registry of this image")
 	}
-	p.token, p.credential = clientToken{kind: tokenGateway}, credential
+	p.onward.token, p.onward.credential = clientToken{kind: tokenGateway}, credential
 	return true, nil
 }
 

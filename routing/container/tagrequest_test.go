@@ -79,7 +79,7 @@ func (g *gateway) waitForIntents(t *testing.T) {
 func TestAllRequestsOfAPullShareItsTag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := newTagRequests()
-		key := tagRequestKey{origin: 1}
+		key := tagRequestKey{source: 1}
 		check := func(digest string, known manifestMetadata, want string) {
 			t.Helper()
 			if tag := i.tag(key, digest, known); tag != want {
@@ -103,7 +103,7 @@ func TestAllRequestsOfAPullShareItsTag(t *testing.T) {
 		check("sha256:child", manifestMetadata{tag: "3.0", index: "sha256:c"}, "latest")
 
 		// A client that requests no tag.
-		key.origin = 2
+		key.source = 2
 		check("sha256:b", manifestMetadata{tag: "latest"}, "latest")
 		check("sha256:child", manifestMetadata{tag: "2.0", index: "sha256:b"}, "latest")
 		for _, tag := range []string{"a", "b", "c", "d", "e"} {

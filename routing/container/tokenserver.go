@@ -119,19 +119,15 @@ func outcomeOf(err error) string {
 func (h *Handler) loginRequestOf(req tokenRequest, host images) (q loginRequest, ok bool) {
 	q.credentials, q.offline = req.credentials, req.offline
 	for _, name := range req.names {
-		rule := host.Image(name)
-		if rule == nil {
+		up, known := upstreamOf(host.Image(name), name)
+		if !known || !up.credentialPolicy.allowed {
 			continue
 		}
-		src, known := upstreamOf(rule, name)
-		if !known || !src.credentialPolicy.allowed {
-			continue
-		}
-		ep := src.endpoints[0]
+		ep := up.endpoints[0]
 		if !ok {
-			q.credentialPolicy, q.owner, q.at, ok = src.credentialPolicy, ownerOf(rule), ep, true
+			q.credentialPolicy, q.owner, q.at, ok = up.credentialPolicy, up.owner, ep, true
 		}
-		if ep.registry() == q.at.registry() && src.credentialPolicy == q.credentialPolicy {
+		if ep.registry() == q.at.registry() && up.credentialPolicy == q.credentialPolicy {
 			q.repositories = append(q.repositories, ep.repository)
 		}
 	}
@@ -276,29 +272,16 @@ func bearerOf(r *http.Request) (clientToken, bool) {
 	return parseClientToken(strings.TrimSpace(value))
 }
 
-// authenticated reports whether the client sent credentials or a token.
-func (a *registryRequest) authenticated() bool {
-	switch a.token.kind {
-	case tokenBearer, tokenBasic, tokenGateway:
-		return true
-	}
-	return false
-}
-
-// mayNeedCredentials reports whether pulls may need credentials.
-func (s *upstream) mayNeedCredentials() bool { return s.credentialPolicy.allowed || s.stored }
-
-// present checks the client's credentials if the image allows private pulls or is served with
-// stored credentials. For other images, credentials are ignored. If a client sends a password
+// present checks the client's credentials for an image that may need them. If a client sends a password
 // instead of a token, it is exchanged for one.
 func (p *pull) present() error {
-	if !p.mayNeedCredentials() || p.r.Header.Get("Authorization") == "" {
+	if p.r.Header.Get("Authorization") == "" {
 		return nil
 	}
-	ep := p.endpoints[0]
+	ep := p.upstream.endpoints[0]
 	presented, ok := bearerOf(p.r)
 	user, password, basic := p.r.BasicAuth()
-	client := p.sources.Resolve(p.r)
+	client := p.handler.sources.Resolve(p.r)
 	switch {
 	case ok && presented.kind == tokenAnonymous, basic && user == "" && password == "":
 		return nil
@@ -309,7 +292,7 @@ func (p *pull) present() error {
 		return err
 	}
 	switch {
-	case !p.credentialPolicy.allowed:
+	case !p.upstream.credentialPolicy.allowed:
 		return fmt.Errorf("%w: the credentials were not issued by this gateway", errNotPublic)
 	case basic && strings.HasPrefix(password, gatewayTokenPrefix):
 		return errCredentials // gateway tokens must not be sent to a registry
@@ -317,19 +300,19 @@ func (p *pull) present() error {
 		return fmt.Errorf("%w: the token was not issued by this gateway", errNotPublic)
 	case ok && presented.registry != ep.root():
 		return fmt.Errorf("%w: %w", errNotPublic, errOtherRegistry)
-	case !p.allowsCredentials(ep.scheme):
+	case !p.handler.allowsCredentials(ep.scheme):
 		return refuse(http.StatusForbidden, codeDenied, "the registry of this image doesn't support HTTPS, so no credentials are sent to it")
 	case ok:
-		p.token, p.client = presented, clientOf(client.Addr, "")
+		p.onward.token, p.onward.client = presented, clientOf(client.Addr, "")
 		return nil
 	}
-	g, err := p.login(p.r, loginRequest{
-		credentials: credentials{user: user, password: password}, credentialPolicy: p.credentialPolicy, owner: p.owner, at: ep, repositories: []string{ep.repository},
+	g, err := p.handler.login(p.r, loginRequest{
+		credentials: credentials{user: user, password: password}, credentialPolicy: p.upstream.credentialPolicy, owner: p.upstream.owner, at: ep, repositories: []string{ep.repository},
 	})
 	if err != nil {
 		return err
 	}
-	p.token = g.clientToken
+	p.onward.token = g.clientToken
 	return nil
 }
 
@@ -353,7 +336,7 @@ func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.
 	}
 	// The token contains a username and password, so guesses must be limited.
 	var resp *http.Response
-	err := a.logins.try(ctx, a.client, loginKey{account, ep.root(), ep.repository}, func() (err error) {
+	err := a.handler.logins.try(ctx, a.client, loginKey{account, ep.root(), ep.repository}, func() (err error) {
 		if resp, err = send(); errors.Is(err, errNotPublic) {
 			err = fmt.Errorf("%w: %w", err, errCredentials)
 		}
@@ -372,11 +355,7 @@ func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
 	}
 	scope := ""
 	if t.kind != apiBase {
-		rule := host.Image(t.name)
-		if rule == nil {
-			return basicChallenge(client)
-		}
-		if src, ok := upstreamOf(rule, t.name); !ok || !src.mayNeedCredentials() {
+		if up, ok := upstreamOf(host.Image(t.name), t.name); !ok || !up.mayNeedCredentials() {
 			return basicChallenge(client)
 		}
 		scope = `,scope="repository:` + t.name + `:pull"`

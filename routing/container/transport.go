@@ -229,15 +229,15 @@ func (b *buffers) read(ctx context.Context, body io.Reader, length, limit int64)
 	}
 	n, err := buf.ReadFrom(io.LimitReader(body, min(limit, smallBody)+1))
 	if err == nil && n > smallBody && limit > smallBody {
-		want := limit
+		needed := limit
 		if length > 0 {
-			want = min(length, limit)
+			needed = min(length, limit)
 		}
-		if err = b.big.Acquire(ctx, want); err != nil {
+		if err = b.big.Acquire(ctx, needed); err != nil {
 			release()
 			return nil, nil, context.Cause(ctx)
 		}
-		weight = want
+		weight = needed
 		var more int64
 		more, err = buf.ReadFrom(io.LimitReader(body, limit+1-n))
 		n += more

@@ -1,14 +1,130 @@
 package container
 
 import (
+	"context"
 	"encoding/json"
 	"hash/maphash"
 	"mime"
+	"net/http"
 	"sync"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/origin"
 )
+
+// record records that a manifest or blob was sent, or a redirect to it. digest is that of the
+// served manifest, if known.
+func (p *pull) record(status int, digest string, ep endpoint) {
+	if p.target.kind != manifest && p.target.kind != blob {
+		return
+	}
+	if p.target.byDigest() {
+		digest = p.target.reference
+	}
+	p.recordEvent(p.rule, func(e *event.Event) {
+		e.Type = event.BlobFetch
+		e.Reference, e.Digest = p.target.reference, digest
+		e.Status, e.OriginHost = status, ep.host
+		if p.rule.Package == nil { // a collection's, at its first pull
+			e.Package, e.PackageType = p.target.name, "docker"
+			if packages := p.handler.firstPulls.packages; packages != nil {
+				e.PackageID = packages.ID(p.rule.Collection, p.target.name)
+			}
+		}
+		if p.target.kind == blob {
+			return
+		}
+		e.Type = event.ManifestFetch
+		if p.rule.Package == nil && p.r.Method == http.MethodGet && (status == http.StatusOK || p.open) {
+			// Not before, because recordEvent does nothing for clients that ask not to be tracked.
+			p.handler.firstPulls.offer(p.rule.Collection, p.target.name)
+		}
+		known := p.handler.metadata.get(ep, digest)
+		if known.os != "" {
+			// More reliable than the User-Agent, which describes the client, not the image.
+			e.Platform, e.Arch = known.os, known.arch
+		}
+		if known.companion {
+			e.Uncounted = event.Companion
+		}
+		e.Version = p.versionOf(ep, digest, known)
+		if !p.target.byDigest() {
+			p.recordTagRequest(ep, digest)
+		}
+	})
+}
+
+// tagRequestKeyOf returns the key of a request's client.
+func (p *pull) tagRequestKeyOf(ep endpoint) tagRequestKey {
+	var h maphash.Hash
+	h.SetSeed(p.handler.tagRequests.seed)
+	address, _ := p.handler.sources.Resolve(p.r).Addr.MarshalBinary()
+	h.Write(address) //nolint:errcheck // never fails
+	h.WriteByte(0)   //nolint:errcheck // never fails
+	h.WriteString(p.r.Header.Get("User-Agent"))
+	return tagRequestKey{h.Sum64(), ep}
+}
+
+// recordTagRequest records the tag that a client requests. If the digest is unknown because the
+// registry itself responds, it is requested from the registry with HEAD, which registries don't
+// count, once in [tagTTL] for all clients. The client doesn't wait for this.
+func (p *pull) recordTagRequest(ep endpoint, digest string) {
+	key := p.tagRequestKeyOf(ep)
+	p.handler.tagRequests.add(key, p.target.reference, digest)
+	if digest != "" || !p.open || p.r.Method != http.MethodHead {
+		return
+	}
+	a := &registryRequest{handler: p.handler, target: p.target, method: http.MethodHead, out: outgoing(p.r, p.target)}
+	accept := a.out.Get("Accept")
+	kept := keyOfManifest(ep, p.target, accept)
+	if h := p.handler.manifests.get(kept, false, false); h != nil {
+		p.handler.tagRequests.setDigest(key, p.target.reference, h.digest)
+		return
+	}
+	select {
+	case p.handler.tagRequests.slots <- struct{}{}:
+	default:
+		return // people don't pull this many tags at once
+	}
+	// It outlives the request by resolveDeadline at most.
+	ctx := context.WithoutCancel(p.r.Context())
+	go func() {
+		defer func() { <-p.handler.tagRequests.slots }()
+		ctx, cancel := context.WithTimeoutCause(ctx, resolveDeadline, origin.ErrTimeout)
+		defer cancel()
+		if h, err := a.share(ctx, ep, kept, accept); err == nil && h.digest != "" {
+			a.handler.tagRequests.setDigest(key, a.target.reference, h.digest)
+		}
+	}()
+}
+
+// versionOf returns the tag of a request for a manifest.
+func (p *pull) versionOf(ep endpoint, digest string, known manifestMetadata) string {
+	if !p.target.byDigest() {
+		return p.target.reference
+	}
+	return p.handler.tagRequests.tag(p.tagRequestKeyOf(ep), digest, known)
+}
+
+// recordFailure records that an image couldn't be pulled because its registry is down, denies
+// access or has paused the gateway.
+func (p *pull) recordFailure(err error) {
+	if err == nil || p.target.kind != manifest || p.rule.Package == nil || p.r.Context().Err() != nil {
+		return
+	}
+	status := refusalFor(err).status
+	denied := (status == http.StatusUnauthorized || status == http.StatusForbidden) && !p.upstream.credentialPolicy.allowed
+	if status < 500 && !isLimit(status) && !denied || status == http.StatusLoopDetected {
+		return
+	}
+	p.recordEvent(p.rule, func(e *event.Event) {
+		e.Type, e.Reference = event.ManifestFetch, p.target.reference
+		e.Status, e.OriginHost, e.Uncounted = status, p.upstream.endpoints[0].host, event.Failed
+	})
+}
 
 // Limits of the cached metadata. An entry takes about 300 bytes.
 const (
@@ -158,19 +274,19 @@ func archName(arch string) string {
 // Limits for the remembered tags. A tag takes about 150 bytes.
 const (
 	maxTagRequests   = 16384
-	maxTagsPerOrigin = 8 // of one origin in one repository
+	maxTagsPerSource = 8 // of one source in one repository
 	tagRequestTTL    = time.Minute
 	maxResolutions   = 64 // at once
 	resolveDeadline  = 10 * time.Second
 )
 
-// tagRequests remembers for a minute which tags an origin requested. Clients continue by digest:
+// tagRequests remembers for a minute which tags a source requested. Clients continue by digest:
 // docker and containerd after a HEAD of the tag, others with the manifest of their platform.
 // The tag is the version of all these requests, which the store uses to distinguish pulls. If
-// two tags have the same digest, or the registry itself responds, only the origin's earlier
+// two tags have the same digest, or the registry itself responds, only the source's earlier
 // request shows which tag was meant.
 //
-// An origin is a hash of its address and User-Agent with a key of this process. Clients that
+// A source is a hash of its address and User-Agent with a key of this process. Clients that
 // ask not to be tracked are not remembered.
 type tagRequests struct {
 	seed  maphash.Seed
@@ -181,7 +297,7 @@ type tagRequests struct {
 }
 
 type tagRequestKey struct {
-	origin uint64
+	source uint64
 	endpoint
 }
 
@@ -198,7 +314,7 @@ func newTagRequests() *tagRequests {
 	}
 }
 
-// add records that an origin requested a tag. digest may be empty.
+// add records that a source requested a tag. digest may be empty.
 func (i *tagRequests) add(key tagRequestKey, tag, digest string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -211,7 +327,7 @@ func (i *tagRequests) addLocked(key tagRequestKey, tag, digest string) {
 	list := []tagRequest{{tag, digest, now}}
 	known, _ := i.cache.Get(key)
 	for _, e := range known {
-		if e.tag != tag && now.Sub(e.at) < tagRequestTTL && len(list) < maxTagsPerOrigin {
+		if e.tag != tag && now.Sub(e.at) < tagRequestTTL && len(list) < maxTagsPerSource {
 			list = append(list, e)
 		}
 	}
@@ -230,8 +346,8 @@ func (i *tagRequests) setDigest(key tagRequestKey, tag, digest string) {
 	}
 }
 
-// tag returns the tag by which an origin reached a digest: the latest one with that digest or
-// its image index, or else the only one whose digest is unknown. If the origin requested no
+// tag returns the tag by which a source reached a digest: the latest one with that digest or
+// its image index, or else the only one whose digest is unknown. If the source requested no
 // tag, or the digest is in no image index, it pulls by digest: that counts as a pull of the tag
 // by which others reached it. Otherwise, the digest could belong to several pulls, and the tag
 // is "".
@@ -260,4 +376,18 @@ func (i *tagRequests) tag(key tagRequestKey, digest string, known manifestMetada
 		return known.tag
 	}
 	return ""
+}
+
+// learn stores what a manifest reveals about those that clients will request next.
+func (a *registryRequest) learn(ep endpoint, h *cachedManifest) {
+	tag := ""
+	if !a.target.byDigest() {
+		tag = a.target.reference
+		if h.digest != "" {
+			a.handler.metadata.setTag(ep, h.digest, tag)
+		}
+	}
+	if h.body != nil {
+		a.handler.metadata.add(ep, h.digest, tag, h.header.Get("Content-Type"), h.body)
+	}
 }

@@ -1,0 +1,273 @@
+package container
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// registry contains data about a public registry that its responses don't have.
+type registry struct {
+	host      string // of the registry API
+	namespace string // of repositories with one segment
+}
+
+var dockerHub = registry{host: "registry-1.docker.io", namespace: "library"}
+
+// registries contains the known data of registries by their common names. Names that are not
+// listed are hosts.
+var registries = map[string]registry{
+	"docker.io":               dockerHub,
+	"index.docker.io":         dockerHub,
+	"registry.docker.io":      dockerHub,
+	"registry.hub.docker.com": dockerHub,
+	"registry-1.docker.io":    dockerHub,
+	"mirror.gcr.io":           {host: "mirror.gcr.io", namespace: "library"}, // a cache of Docker Hub
+}
+
+// RegistryHost returns the host of a registry's API by its common name, as [Origins] uses it.
+func RegistryHost(name string) string { return resolve(name, "", false).host }
+
+// tokenHosts are the token servers of public registries that use another host for them. Credentials
+// may be sent there.
+var tokenHosts = map[string]string{
+	dockerHub.host:              "auth.docker.io",
+	"registry.gitlab.com":       "gitlab.com",
+	"registry.digitalocean.com": "api.digitalocean.com",
+}
+
+// endpoint is one repository at one registry.
+type endpoint struct {
+	scheme     string // https, or http where an operator allowed it
+	host       string // host[:port]
+	repository string
+}
+
+// registry returns the endpoint without its repository.
+func (e endpoint) registry() endpoint { return endpoint{scheme: e.scheme, host: e.host} }
+
+// root returns the registry's scheme and host.
+func (e endpoint) root() string { return e.scheme + "://" + e.host }
+
+// url returns the URL of a path in the repository, or in the registry's API if there is no
+// repository. rest is escaped.
+func (e endpoint) url(rest string) string {
+	if e.repository == "" {
+		return e.scheme + "://" + e.host + "/v2/" + rest
+	}
+	return e.scheme + "://" + e.host + "/v2/" + e.repository + "/" + rest
+}
+
+// resolve returns the endpoint of a repository by the names that people use.
+func resolve(host, name string, plainHTTP bool) endpoint {
+	host = strings.ToLower(strings.TrimSuffix(host, "/"))
+	e := endpoint{scheme: "https", host: host, repository: name}
+	if known, ok := registries[host]; ok {
+		e.host = known.host
+		if known.namespace != "" && strings.IndexByte(name, '/') < 0 {
+			e.repository = known.namespace + "/" + name
+		}
+	} else if plainHTTP {
+		e.scheme = "http"
+	}
+	return e
+}
+
+// upstream contains the registries of a rule's images.
+type upstream struct {
+	endpoints        []endpoint // in the order of preference, never empty
+	mirrors          []endpoint // those that may lack images which the next ones have
+	owner            string
+	alwaysProxy      bool
+	credentialPolicy credentialPolicy // of the first endpoint; the others only get anonymous requests
+	stored           bool             // clients with a gateway token pull from the first endpoint with stored credentials
+}
+
+// upstreamOf returns the registries of a rule, which may be nil. In a collection, images have the same
+// name there.
+func upstreamOf(rule *table.Rule, name string) (upstream, bool) {
+	if rule == nil {
+		return upstream{}, false
+	}
+	if c := rule.Collection; c != nil && rule.Package == nil {
+		return upstream{
+			endpoints:        []endpoint{resolve(c.Registry, name, c.PlainHTTP)},
+			owner:            c.Owner,
+			alwaysProxy:      c.AlwaysProxy,
+			credentialPolicy: credentialPolicy{c.AllowPrivatePulls, c.TokenHost},
+			stored:           c.ServeStored,
+		}, true
+	}
+	if rule.Package == nil || rule.Package.Image == nil {
+		return upstream{}, false
+	}
+	image := rule.Package.Image
+	s := upstream{
+		endpoints:        make([]endpoint, 0, 1+len(image.FailoverRegistries)),
+		owner:            rule.Package.Owner,
+		alwaysProxy:      image.AlwaysProxy,
+		credentialPolicy: credentialPolicy{image.AllowPrivatePulls, image.TokenHost},
+		stored:           image.ServeStored,
+	}
+	s.endpoints = append(s.endpoints, resolve(image.Registry, image.Repository, image.PlainHTTP))
+	for _, host := range image.FailoverRegistries {
+		copied := resolve(host, image.Repository, image.PlainHTTP)
+		if official, ok := officialCopy(image, copied); ok {
+			s.endpoints, s.mirrors = append(s.endpoints, official), append(s.mirrors, official)
+		}
+		s.endpoints = append(s.endpoints, copied)
+	}
+	return s, true
+}
+
+// officialCopy returns where a pull-through mirror of Docker Hub has an official image: with its whole name, such as
+// library/alpine. Registries to which somebody copied it may have it as alpine. It returns false for other images.
+func officialCopy(image *catalog.Image, copied endpoint) (endpoint, bool) {
+	first := resolve(image.Registry, image.Repository, false)
+	if first.host != dockerHub.host || image.Repository == first.repository || copied.repository != image.Repository {
+		return endpoint{}, false
+	}
+	copied.repository = first.repository
+	return copied, true
+}
+
+// credentialPolicy specifies whether clients' credentials may be sent to a registry, and to which
+// token server.
+type credentialPolicy struct {
+	allowed   bool
+	tokenHost string // as the owner names it; may be empty
+}
+
+// mayNeedCredentials reports whether pulls may need credentials.
+func (s *upstream) mayNeedCredentials() bool { return s.credentialPolicy.allowed || s.stored }
+
+func (p *pull) hasMirrors() bool {
+	return p.rule.Package != nil && len(p.rule.Package.Image.Mirrors) > 0
+}
+
+// addMirrors puts the registries that are for the client before the general ones. They never get
+// credentials.
+func (p *pull) addMirrors() {
+	if !p.hasMirrors() || p.handler.locate == nil {
+		return
+	}
+	image := p.rule.Package.Image
+	var mirrors []endpoint
+	for _, i := range catalog.MirrorsFor(nil, image.Mirrors, p.handler.locate(p.r)) {
+		host, repository, _ := strings.Cut(image.Mirrors[i].Origin, "/")
+		copied := resolve(host, cmp.Or(repository, image.Repository), image.PlainHTTP)
+		if official, ok := officialCopy(image, copied); ok && repository == "" {
+			mirrors = append(mirrors, official)
+		}
+		mirrors = append(mirrors, copied)
+	}
+	p.upstream.mirrors, p.upstream.endpoints = slices.Concat(mirrors, p.upstream.mirrors), slices.Concat(mirrors, p.upstream.endpoints)
+}
+
+// How long it is known whether a mirror has something. Digests stay there longer than tags.
+const (
+	hasDigestTTL = time.Hour
+	hasTagTTL    = time.Minute
+	maxHas       = 20_000 // about 5 MB
+)
+
+// has reports whether an open mirror has the requested manifest or blob. A client that is redirected
+// there couldn't return to the next registry.
+func (p *pull) has(ep endpoint) bool {
+	if p.target.kind != manifest && p.target.kind != blob {
+		return true
+	}
+	url := ep.url(p.target.rest())
+	if found, ok := p.handler.mirrored.Get(url); ok {
+		return found
+	}
+	found, err := p.handler.mirrored.Load(p.r.Context(), url, func(ctx context.Context) (bool, time.Duration, error) {
+		req, err := http.NewRequestWithContext(ctx, http.MethodHead, url, nil)
+		if err != nil {
+			return false, 0, err
+		}
+		req.Header = http.Header{"User-Agent": {userAgent}, "Accept": {anyManifest}, "Via": {origin.Via(p.r.Header)}}
+		resp, err := p.handler.pauses.as(0).RoundTrip(req)
+		if err != nil {
+			return false, 0, err
+		}
+		discard(resp)
+		if found := resp.StatusCode < http.StatusBadRequest; !found || !p.target.byDigest() {
+			return found, hasTagTTL, nil
+		}
+		return true, hasDigestTTL, nil
+	})
+	return err == nil && found
+}
+
+// prefer removes the endpoints that are down, unless all are.
+func (p *pull) prefer() {
+	if len(p.upstream.endpoints) == 1 {
+		return
+	}
+	var up []endpoint
+	var down error
+	for _, ep := range p.upstream.endpoints {
+		switch {
+		case p.handler.origins.Up(origin.At(ep.scheme, ep.host)):
+			up = append(up, ep)
+		case down == nil && !slices.Contains(p.upstream.mirrors, ep):
+			down = refuse(http.StatusBadGateway, codeUnavailable, "the registry "+ep.host+" is down, and the next one doesn't have this")
+		}
+	}
+	if len(up) > 0 {
+		p.upstream.endpoints, p.unavailable = up, down
+	}
+}
+
+// tryEach calls try for one endpoint after the other, until it succeeds or its error is the response
+// to the client. A mirror may lack an image that the next registry has, and the next one may have
+// another rate limit. What a failover lacks may exist at a registry that is unavailable, so that
+// registry's error is returned. allFailed is true if no endpoint is left.
+//
+// unreached is the error of an endpoint that has already failed for this request, or nil.
+func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached error) error) (allFailed bool, err error) {
+	unavailable, unreached := p.unavailable, p.unreached
+	for _, ep := range p.upstream.endpoints {
+		if err = try(ep, unreached); err == nil {
+			return false, nil
+		}
+		switch {
+		case ctx.Err() != nil:
+			return false, context.Cause(ctx)
+		case slices.Contains(p.upstream.mirrors, ep):
+		case !answered(err) || isBusy(err):
+			unavailable = cmp.Or(unavailable, err)
+		case unavailable == nil:
+			return false, err
+		}
+		p.handler.logger.Debug("registry failed", "origin", ep.host, "err", err)
+		unreached = nil
+	}
+	return true, cmp.Or(unavailable, err)
+}
+
+// answered reports whether an error is a valid response of a registry, so that no other registry is
+// tried.
+func answered(err error) bool {
+	var e *refusal
+	return errors.Is(err, errNotPublic) || errors.As(err, &e) && e.status < http.StatusInternalServerError
+}
+
+// isBusy reports whether a registry rejected a request because of a rate limit or quota.
+func isBusy(err error) bool {
+	var e *refusal
+	return errors.As(err, &e) && isLimit(e.status)
+}
+
+func isLimit(status int) bool {
+	return status == http.StatusTooManyRequests || status == http.StatusPaymentRequired
+}
