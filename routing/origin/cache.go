@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"math"
+	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -101,10 +103,10 @@ func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
 	return value, false
 }
 
-// Put caches a value for ttl.
-func (c *Cache[K, V]) Put(key K, value V, ttl time.Duration) {
+// Put caches a value for ttl, and returns its entry.
+func (c *Cache[K, V]) Put(key K, value V, ttl time.Duration) Entry[V] {
 	now := c.opts.Now()
-	c.Update(key, func(e *Entry[V]) { *e = Entry[V]{Value: value, Checked: now, Until: now.Add(ttl)} })
+	return c.Update(key, func(e *Entry[V]) { *e = Entry[V]{Value: value, Checked: now, Until: now.Add(ttl)} })
 }
 
 // Update changes or creates the entry of a key, measures it and returns it. change must not use the cache.
@@ -174,12 +176,11 @@ func (c *Cache[K, V]) Refresh(ctx context.Context, key K, known Entry[V], gatewa
 			return e, e.Err
 		}
 		value, ttl, err := fetch(ctx)
-		now := c.opts.Now()
 		switch {
 		case err == nil:
-			return c.Update(key, func(e *Entry[V]) { *e = Entry[V]{Value: value, Checked: now, Until: now.Add(ttl)} }), nil
+			return c.Put(key, value, ttl), nil
 		case c.opts.Pause > 0 && gateways == 0: // an origin may refuse only the requests that have come too far
-			c.Update(key, func(e *Entry[V]) { e.Err, e.Retry = err, now.Add(c.opts.Pause) })
+			c.Update(key, func(e *Entry[V]) { e.Err, e.Retry = err, c.opts.Now().Add(c.opts.Pause) })
 		}
 		return known, err
 	})
@@ -264,3 +265,23 @@ func (f *Flights[K, V]) Close() {
 	f.mu.Unlock()
 	f.ended.Wait()
 }
+
+// via is the gateway's entry in Via (RFC 9110 section 7.6.3).
+const via = "1.1 tallygate"
+
+// MaxGateways is how many gateways a request can pass through. The origin of a gateway can be
+// another gateway, or another host of the same one. A longer chain is a loop.
+const MaxGateways = 4
+
+// Gateways returns the number of gateways that a request with this header has passed through.
+func Gateways(h http.Header) int {
+	n := 0
+	for _, line := range h["Via"] {
+		n += strings.Count(line, via)
+	}
+	return min(n, MaxGateways)
+}
+
+// Via returns the Via header of a request to an origin, for a client's request with header h. It
+// leaves out other proxies: a client must not influence a request whose response others share.
+func Via(h http.Header) string { return strings.Repeat(via+", ", Gateways(h)) + via }

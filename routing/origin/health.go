@@ -122,7 +122,7 @@ func (h *health) fail(host string, now time.Time, err error) (window time.Durati
 	s.until = now.Add(s.window)
 	s.retry.Store(s.until.UnixNano())
 	if fell {
-		h.publish(func(down map[string]*state) { down[host] = s })
+		h.changeDown(func(down map[string]*state) { down[host] = s })
 	}
 	return s.window, fell
 }
@@ -149,12 +149,12 @@ func (h *health) forget(host string, s *state) {
 	delete(h.troubled, host)
 	h.troubledCount.Store(int64(len(h.troubled)))
 	if s.down {
-		h.publish(func(down map[string]*state) { delete(down, host) })
+		h.changeDown(func(down map[string]*state) { delete(down, host) })
 	}
 }
 
-// publish replaces the set of hosts that are down with a modified copy. h.mu is held.
-func (h *health) publish(change func(map[string]*state)) {
+// changeDown replaces the set of hosts that are down with a modified copy. h.mu is held.
+func (h *health) changeDown(change func(map[string]*state)) {
 	next := make(map[string]*state)
 	if old := h.down.Load(); old != nil {
 		maps.Copy(next, *old)

@@ -129,23 +129,3 @@ func port(u *url.URL) string {
 	}
 	return "443"
 }
-
-// via is the gateway's entry in Via (RFC 9110 section 7.6.3).
-const via = "1.1 tallygate"
-
-// MaxGateways is how many gateways a request can pass through. The origin of a gateway can be
-// another gateway, or another host of the same one. A longer chain is a loop.
-const MaxGateways = 4
-
-// Gateways returns the number of gateways that a request with this header has passed through.
-func Gateways(h http.Header) int {
-	n := 0
-	for _, line := range h["Via"] {
-		n += strings.Count(line, via)
-	}
-	return min(n, MaxGateways)
-}
-
-// Via returns the Via header of a request to an origin, for a client's request with header h. It
-// leaves out other proxies: a client must not influence a request whose response others share.
-func Via(h http.Header) string { return strings.Repeat(via+", ", Gateways(h)) + via }

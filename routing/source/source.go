@@ -7,18 +7,10 @@
 package source
 
 import (
-	"errors"
-	"fmt"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strings"
-
-	"golang.org/x/net/http/httpguts"
 )
-
-// maxHops limits how many hops of a chain are read.
-const maxHops = 32
 
 // Resolver determines the original client of requests from trusted proxies. It is immutable and
 // safe for concurrent use.
@@ -94,65 +86,20 @@ func (s *Resolver) Resolve(r *http.Request) Client {
 	}
 
 	host := r.Host
-	if values := r.Header["X-Forwarded-For"]; len(values) > 0 {
+	if len(r.Header["X-Forwarded-For"]) == 0 && len(r.Header["Forwarded"]) > 0 {
+		host, client = s.forwarded(r.Header["Forwarded"], host, client)
+	} else {
 		var hops int
-		client.Addr, hops = s.firstUntrusted(client.Addr, forwardedFor(values))
+		client.Addr, hops = s.firstUntrusted(client.Addr, forwardedFor(r.Header["X-Forwarded-For"]))
 		if h := nth(r.Header["X-Forwarded-Host"], hops); h != "" {
 			host = h
 		}
 		if p := nth(r.Header["X-Forwarded-Proto"], hops); p != "" {
 			client.Secure = strings.EqualFold(p, "https")
 		}
-	} else if values := r.Header["Forwarded"]; len(values) > 0 {
-		host, client = s.forwarded(values, host, client)
-	} else {
-		if h := nth(r.Header["X-Forwarded-Host"], 1); h != "" {
-			host = h
-		}
-		if p := nth(r.Header["X-Forwarded-Proto"], 1); p != "" {
-			client.Secure = strings.EqualFold(p, "https")
-		}
 	}
 	client.Host, client.Authority = authority(host)
 	return client
-}
-
-// forwarded reads a chain of RFC 7239 elements.
-func (s *Resolver) forwarded(values []string, host string, client Client) (string, Client) {
-	elements, err := ParseForwarded(values)
-	if err != nil {
-		// The proxy's own element can't be distinguished from a client's, so leave the address
-		// unknown instead of using a wrong one.
-		client.Addr = netip.Addr{}
-		return host, client
-	}
-	addrs := make([]netip.Addr, 0, len(elements))
-	for i := len(elements) - 1; i >= 0 && len(addrs) < maxHops; i-- {
-		addrs = append(addrs, elements[i].For)
-	}
-	var hops int
-	client.Addr, hops = s.firstUntrusted(client.Addr, addrs)
-	e := elements[max(len(elements)-hops, 0)]
-	if e.Host != "" {
-		host = e.Host
-	}
-	if e.Proto != "" {
-		client.Secure = strings.EqualFold(e.Proto, "https")
-	}
-	return host, client
-}
-
-// firstUntrusted returns the first of addrs, which start with the nearest hop, that is not a trusted
-// proxy. hops is the number of trusted proxies between the client and us.
-func (s *Resolver) firstUntrusted(peer netip.Addr, addrs []netip.Addr) (client netip.Addr, hops int) {
-	client, hops = peer, 1
-	for i, a := range addrs {
-		client, hops = a, i+1
-		if !s.Trusted(a) {
-			break
-		}
-	}
-	return client, hops
 }
 
 // Peer parses the address of a connection's other end, as in [http.Request.RemoteAddr]. The result
@@ -167,53 +114,6 @@ func Peer(remote string) netip.Addr {
 	return netip.Addr{}
 }
 
-// forwardedFor parses X-Forwarded-For, nearest hop first. Elements that aren't addresses are
-// invalid Addrs.
-func forwardedFor(values []string) []netip.Addr {
-	var addrs []netip.Addr
-	for i := len(values) - 1; i >= 0; i-- {
-		rest := values[i]
-		for more := true; more && len(addrs) < maxHops; {
-			var element string
-			element, rest, more = lastElement(rest)
-			addrs = append(addrs, hop(element))
-		}
-	}
-	return addrs
-}
-
-// nth returns the n-th element from the right of a comma-separated header, counting from 1, or the
-// first one if there are fewer. Proxies either append to these headers or replace them. So if n is
-// the number of trusted proxies, the outermost one wrote the element.
-func nth(values []string, n int) string {
-	found := ""
-	for i := len(values) - 1; i >= 0; i-- {
-		rest := values[i]
-		for more := true; more; {
-			var element string
-			element, rest, more = lastElement(rest)
-			if element == "" {
-				continue
-			}
-			found = element
-			if n--; n <= 0 {
-				return found
-			}
-		}
-	}
-	return found
-}
-
-// lastElement returns the last element of a comma-separated list, and the rest.
-func lastElement(list string) (element, rest string, more bool) {
-	if i := strings.LastIndexByte(list, ','); i >= 0 {
-		return trim(list[i+1:]), list[:i], true
-	}
-	return trim(list), "", false
-}
-
-func trim(s string) string { return strings.Trim(s, " \t") }
-
 // Network returns the network of a single client: an IPv4 address, or a /64 of IPv6 (RFC 6177).
 func Network(addr netip.Addr) netip.Prefix {
 	addr = addr.Unmap().WithZone("")
@@ -223,23 +123,6 @@ func Network(addr netip.Addr) netip.Prefix {
 	}
 	prefix, _ := addr.Prefix(bits) // fails for lengths that don't fit
 	return prefix
-}
-
-// hop parses one hop's address: an IP address, optionally with a port or brackets. The result is
-// invalid for "unknown" and obfuscated names.
-func hop(s string) netip.Addr {
-	if a, err := netip.ParseAddr(s); err == nil {
-		return a.Unmap().WithZone("")
-	}
-	if ap, err := netip.ParseAddrPort(s); err == nil {
-		return ap.Addr().Unmap().WithZone("")
-	}
-	if len(s) > 2 && s[0] == '[' && s[len(s)-1] == ']' {
-		if a, err := netip.ParseAddr(s[1 : len(s)-1]); err == nil {
-			return a.Unmap().WithZone("")
-		}
-	}
-	return netip.Addr{}
 }
 
 // OptedOut reports whether a client asks not to be tracked: DNT: 1 (the W3C's
@@ -257,105 +140,89 @@ func is1(values []string) bool {
 	return false
 }
 
-// ErrForwarded is wrapped by the errors of [ParseForwarded].
-var ErrForwarded = errors.New("malformed Forwarded header")
+// maxHost is the longest host name in bytes, RFC 1035 section 2.3.4.
+const maxHost = 253
 
-// maxForwarded bounds the elements of one Forwarded header.
-const maxForwarded = 64
-
-// Element is one hop of a Forwarded header, RFC 7239 section 4.
-type Element struct {
-	For   netip.Addr // invalid: "unknown", an obfuscated identifier, or missing
-	Host  string     // as written; not normalized
-	Proto string
-}
-
-// ParseForwarded parses the values of the Forwarded header fields of one
-// request, left-most hop first. The header is a chain of custody, so one
-// malformed element makes the whole chain an error, wrapping [ErrForwarded].
-func ParseForwarded(values []string) ([]Element, error) {
-	var elements []Element
-	for _, s := range values {
-		// RFC 9110 section 5.6.1: empty elements are allowed.
-		for s = strings.TrimLeft(s, " \t,"); s != ""; s = strings.TrimLeft(s, " \t,") {
-			e, rest, err := cutElement(s)
-			if err != nil {
-				return nil, err
+// Host normalizes the host of a request: in lower case, and without port, trailing dot and brackets
+// of an IPv6 literal. It returns "" for invalid names. It doesn't allocate if the name is already
+// normalized.
+func Host(host string) string {
+	switch {
+	case strings.HasPrefix(host, "["):
+		end := strings.IndexByte(host, ']')
+		if end < 0 || !isPort(host[end+1:]) {
+			return ""
+		}
+		host = host[1:end]
+		if !isIPv6(host) {
+			return ""
+		}
+		return strings.ToLower(host)
+	default:
+		if i := strings.IndexByte(host, ':'); i >= 0 {
+			if !isPort(host[i:]) {
+				return ""
 			}
-			if len(elements) == maxForwarded {
-				return nil, fmt.Errorf("%w: more than %d elements", ErrForwarded, maxForwarded)
-			}
-			elements, s = append(elements, e), rest
+			host = host[:i]
 		}
 	}
-	if len(elements) == 0 {
-		return nil, fmt.Errorf("%w: no element", ErrForwarded)
+	host = strings.TrimSuffix(host, ".")
+	if host == "" || len(host) > maxHost || host[len(host)-1] == '.' {
+		return ""
 	}
-	return elements, nil
-}
-
-// cutElement takes an element off the front: parameters that are separated by semicolons, and of
-// which none may occur twice.
-func cutElement(s string) (e Element, rest string, err error) {
-	var seen []string
-	for {
-		if s = strings.TrimLeft(s, " \t;"); s == "" || s[0] == ',' {
-			return e, s, nil
-		}
-		name, after := CutToken(s, "")
-		after, equals := strings.CutPrefix(after, "=")
-		// Several proxies write IPv6 addresses and ports without quotes, against the grammar.
-		value, after, ok := CutValue(after, ":[]")
-		after = strings.TrimLeft(after, " \t")
-		if name == "" || !equals || !ok || after != "" && after[0] != ';' && after[0] != ',' {
-			return e, "", fmt.Errorf("%w: expected name=value, and then a comma or a semicolon", ErrForwarded)
-		}
-		s = after
-		switch name = strings.ToLower(name); name {
-		case "for":
-			e.For = hop(value)
-		case "host":
-			e.Host = value
-		case "proto":
-			e.Proto = value
+	upper := false
+	for i := 0; i < len(host); i++ {
+		switch c := host[i]; {
+		case 'a' <= c && c <= 'z', '0' <= c && c <= '9', c == '-', c == '_':
+		case c == '.':
+			if i == 0 || host[i-1] == '.' {
+				return ""
+			}
+		case 'A' <= c && c <= 'Z':
+			upper = true
 		default:
-			continue
+			return ""
 		}
-		if slices.Contains(seen, name) {
-			return e, "", fmt.Errorf("%w: %s given twice in one element", ErrForwarded, name)
-		}
-		seen = append(seen, name)
 	}
+	if upper {
+		return strings.ToLower(host)
+	}
+	return host
 }
 
-// CutToken takes a token of a header (RFC 9110 section 5.6.2) off the front, in which others are
-// allowed, too.
-func CutToken(s, others string) (token, rest string) {
-	i := 0
-	for i < len(s) && (httpguts.IsTokenRune(rune(s[i])) || strings.IndexByte(others, s[i]) >= 0) {
-		i++
+// authority returns the normalized host of a request, without and with its port.
+func authority(host string) (name, withPort string) {
+	name = Host(host)
+	port := strings.LastIndexByte(host, ':')
+	switch {
+	case name == "":
+		return "", ""
+	case len(host) == len(name):
+		return name, name
+	case host[0] == '[':
+		withPort = "[" + name + "]"
+		if port < strings.IndexByte(host, ']') {
+			return name, withPort
+		}
+	default:
+		withPort = name
 	}
-	return s[:i], s[i:]
+	if port < 0 || port == len(host)-1 {
+		return name, withPort
+	}
+	if port == len(name) {
+		if host[:port] == name {
+			return name, host
+		}
+	}
+	return name, withPort + host[port:]
 }
 
-// CutValue takes a token or a quoted string (RFC 9110 section 5.6.4) off the front. It reports
-// whether there was one.
-func CutValue(s, others string) (value, rest string, ok bool) {
-	if !strings.HasPrefix(s, `"`) {
-		value, rest = CutToken(s, others)
-		return value, rest, value != ""
-	}
-	var b strings.Builder
-	for i := 1; i < len(s); i++ {
-		switch s[i] {
-		case '"':
-			return b.String(), s[i+1:], true
-		case '\\':
-			if i++; i == len(s) {
-				return "", "", false
-			}
-		}
-		b.WriteByte(s[i])
-	}
-	return "", "", false
+// isPort reports whether s is empty or a colon and digits; RFC 3986 allows none.
+func isPort(s string) bool {
+	return s == "" || s[0] == ':' && len(s) <= 6 && strings.Trim(s[1:], "0123456789") == ""
+}
+
+func isIPv6(s string) bool {
+	return s != "" && len(s) <= 45 && strings.Trim(s, "0123456789abcdefABCDEF:.") == ""
 }
