@@ -4,28 +4,13 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // SetDraining makes every response close its connection (RFC 9112, section 9.6; for HTTP/2 a
 // GOAWAY, RFC 9113, section 6.8), or ends that. New connections are still served.
 func (s *Server) SetDraining(on bool) { s.leaving.Store(on) }
-
-// closesConnections reports whether each answer closes its connection.
-func (s *Server) closesConnections() bool { return s.leaving.Load() || s.opts.ConnLimit.nearlyFull() }
-
-// closeWhenDraining wraps a handler to close connections while the server drains.
-func (s *Server) closeWhenDraining(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.closesConnections() {
-			w.Header().Set("Connection", "close")
-		}
-		h.ServeHTTP(w, r)
-	})
-}
 
 // Drain asks clients to disconnect, stops accepting connections and waits for active requests.
 // When the context ends, it closes the remaining connections.
@@ -96,62 +81,6 @@ func (s *Server) awaitPending(ctx context.Context, l net.Listener) {
 		}
 		if quiet++; unaccepted(l) > 0 || s.open.fresh.Load() > 0 {
 			quiet = 0
-		}
-	}
-}
-
-// connections tracks open connections. It notices immediately when a client disconnects, even
-// between requests.
-type connections struct {
-	limit *ConnLimit
-	fresh atomic.Int64 // accepted connections without a request
-
-	mu   sync.Mutex        // guards what follows
-	open map[net.Conn]bool // whether the connection has sent a request
-	none chan struct{}     // closed when there are no connections, if a caller waits for that
-}
-
-// counted counts accepted connections, slightly earlier than net/http reports them.
-type counted struct {
-	net.Listener
-	open *connections
-}
-
-func (l counted) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err == nil {
-		l.open.fresh.Add(1)
-	}
-	return conn, err
-}
-
-func (c *connections) follow(conn net.Conn, state http.ConnState) {
-	if state == http.StateIdle || state == http.StateActive && c.fresh.Load() == 0 {
-		return // avoids the lock, because this runs twice for each request
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch state {
-	case http.StateNew:
-		if c.open == nil {
-			c.open = make(map[net.Conn]bool)
-		}
-		c.open[conn] = false
-		c.limit.add(1)
-	case http.StateActive:
-		if asked, there := c.open[conn]; there && !asked {
-			c.open[conn] = true
-			c.fresh.Add(-1)
-		}
-	case http.StateClosed, http.StateHijacked:
-		if !c.open[conn] {
-			c.fresh.Add(-1)
-		}
-		delete(c.open, conn)
-		c.limit.add(-1)
-		if len(c.open) == 0 && c.none != nil {
-			close(c.none)
-			c.none = nil
 		}
 	}
 }

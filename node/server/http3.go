@@ -82,3 +82,16 @@ func (u *http3Server) close() {
 	_ = u.transport.Close()
 	_ = u.packets.Close()
 }
+
+// namelessPackets is a UDP socket whose errors don't contain client addresses.
+type namelessPackets struct{ *net.UDPConn }
+
+func (c namelessPackets) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err error) {
+	n, oobn, err = c.UDPConn.WriteMsgUDP(b, oob, to)
+	return n, oobn, withoutAddress(err)
+}
+
+func (c namelessPackets) WriteTo(b []byte, to net.Addr) (int, error) {
+	n, err := c.UDPConn.WriteTo(b, to)
+	return n, withoutAddress(err)
+}

@@ -1,86 +1,187 @@
 package server
 
 import (
-	"bytes"
+	"context"
+	"errors"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
-
-	"github.com/pires/go-proxyproto"
+	"sync"
+	"sync/atomic"
+	"time"
 )
 
-// withProxyProtocol gives connections of load balancers the address of their client, which the
-// balancer sends first, in the PROXY protocol (version 1 or 2). As its specification requires
-// (section 2), the header is not detected automatically: connections from these addresses must have
-// it; from others it is an invalid request.
-func withProxyProtocol(balancers []netip.Prefix, l net.Listener) net.Listener {
-	if len(balancers) == 0 {
-		return l
-	}
-	return balanced{l, balancers}
-}
-
-type balanced struct {
+// listener accepts the connections of a server, up to its limit.
+type listener struct {
 	net.Listener
-	balancers []netip.Prefix
+	server *Server
 }
 
-func (l balanced) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	tcp, ok := conn.(anonymousConn)
-	if !ok {
-		return conn, err
+func (l listener) Accept() (net.Conn, error) {
+	opts := &l.server.opts
+	for {
+		opts.Hook("accept")
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if opts.ConnLimit.full() {
+			opts.ConnLimit.refuse(conn, opts.Certificates == nil)
+			continue
+		}
+		l.server.open.fresh.Add(1) // slightly earlier than net/http reports it
+		tcp, ok := conn.(*net.TCPConn)
+		if !ok {
+			return conn, nil // clients of a unix socket have no address
+		}
+		peer := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+		switch {
+		case slices.ContainsFunc(opts.Balancers, func(p netip.Prefix) bool { return p.Contains(peer) }):
+			return withProxyProtocol(anonymousConn{tcp}), nil
+		case opts.Quick != nil:
+			return &quickConn{anonymousConn: anonymousConn{tcp}, server: l.server}, nil
+		}
+		return anonymousConn{tcp}, nil
 	}
-	from := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
-	if !slices.ContainsFunc(l.balancers, func(p netip.Prefix) bool { return p.Contains(from) }) {
-		return conn, nil
-	}
-	return proxyproto.NewConn(&balancerConn{anonymousConn: tcp}, proxyproto.WithPolicy(proxyproto.REQUIRE), proxyproto.SetReadHeaderTimeout(headerTime)), nil
 }
 
-// balancerConn lets version 2 headers of the family UNSPEC pass, which balancers send for
-// clients whose address they can't express. The specification (section 2.2) leaves it to the
-// receiver to accept them and use the connection's own address; proxyproto does so for the
-// command LOCAL only, so PROXY becomes LOCAL.
-type balancerConn struct {
-	anonymousConn
-	begun bool
+// connections tracks open connections. It notices immediately when a client disconnects, even
+// between requests.
+type connections struct {
+	limit *ConnLimit
+	fresh atomic.Int64 // accepted connections without a request
+
+	mu   sync.Mutex        // guards what follows
+	open map[net.Conn]bool // whether the connection has sent a request
+	none chan struct{}     // closed when there are no connections, if a caller waits for that
 }
 
-// The start of a version 2 header: the signature, version 2 with the command, the family.
-var (
-	unspecProxy = append(slices.Clone(proxyproto.SIGV2), byte(proxyproto.PROXY), byte(proxyproto.UNSPEC))
-	unspecLocal = append(slices.Clone(proxyproto.SIGV2), byte(proxyproto.LOCAL), byte(proxyproto.UNSPEC))
-)
+func (c *connections) follow(conn net.Conn, state http.ConnState) {
+	if state == http.StateIdle || state == http.StateActive && c.fresh.Load() == 0 {
+		return // avoids the lock, because this runs twice for each request
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch state {
+	case http.StateNew:
+		if c.open == nil {
+			c.open = make(map[net.Conn]bool)
+		}
+		c.open[conn] = false
+		c.limit.add(1)
+	case http.StateActive:
+		if served, there := c.open[conn]; there && !served {
+			c.open[conn] = true
+			c.fresh.Add(-1)
+		}
+	case http.StateClosed, http.StateHijacked:
+		if !c.open[conn] {
+			c.fresh.Add(-1)
+		}
+		delete(c.open, conn)
+		c.limit.add(-1)
+		if len(c.open) == 0 && c.none != nil {
+			close(c.none)
+			c.none = nil
+		}
+	}
+}
 
-func (c *balancerConn) Read(p []byte) (int, error) {
-	if c.begun || len(p) < len(unspecProxy) {
-		return c.anonymousConn.Read(p)
+// ConnLimit limits the number of connections, over all servers that share it. When the limit is
+// reached, new connections are rejected immediately, so that clients can try another node
+// instead of waiting, and memory and file descriptors are not exhausted. It is safe for
+// concurrent use.
+type ConnLimit struct {
+	limit   int64
+	open    atomic.Int64
+	refused atomic.Int64
+
+	// explaining has an entry for each rejected client that is being sent the reason.
+	explaining chan struct{}
+}
+
+// maxExplaining is the maximum number of rejected clients that are sent the reason at the same time.
+const maxExplaining = 64
+
+// NewConnLimit returns a limit for the number of open connections.
+func NewConnLimit(limit int) *ConnLimit {
+	return &ConnLimit{limit: int64(limit), explaining: make(chan struct{}, maxExplaining)}
+}
+
+// Open returns the number of open connections.
+func (l *ConnLimit) Open() int64 { return l.open.Load() }
+
+// Refused returns the number of rejected connections.
+func (l *ConnLimit) Refused() int64 { return l.refused.Load() }
+
+// full reports whether the limit is reached.
+func (l *ConnLimit) full() bool { return l != nil && l.open.Load() >= l.limit }
+
+// nearlyFull reports whether connections should close after their response instead of waiting for
+// another request: at nine tenths of the limit.
+func (l *ConnLimit) nearlyFull() bool { return l != nil && l.open.Load() >= l.limit-l.limit/10 }
+
+func (l *ConnLimit) add(n int64) {
+	if l != nil {
+		l.open.Add(n)
 	}
-	c.begun = true
-	n, err := io.ReadAtLeast(c.anonymousConn, p, len(unspecProxy)) // every header is longer
-	if bytes.HasPrefix(p[:n], unspecProxy) {
-		copy(p, unspecLocal)
+}
+
+// errFull is never sent: over UDP, new connections are rejected without a message.
+var errFull = errors.New("too many connections")
+
+// enter counts a connection until its context ends, or returns an error if the limit is reached.
+func (l *ConnLimit) enter(ctx context.Context) (context.Context, error) {
+	if l.full() {
+		l.refused.Add(1)
+		return nil, errFull
 	}
-	return n, err
+	l.add(1)
+	context.AfterFunc(ctx, func() { l.add(-1) })
+	return ctx, nil
+}
+
+// fullAnswer is sent without reading the request. Clients repeat it elsewhere or
+// later (RFC 9110, sections 10.2.3 and 15.6.4).
+const fullAnswer = "HTTP/1.1 503 Service Unavailable\r\n" +
+	"Retry-After: 1\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 34\r\n\r\n" +
+	"This node has too many connections"
+
+// refuse closes a connection. Clients that use plain HTTP get the reason first; for others, a
+// handshake would cost too much.
+func (l *ConnLimit) refuse(conn net.Conn, plain bool) {
+	l.refused.Add(1)
+	if !plain {
+		_ = conn.Close()
+		return
+	}
+	select {
+	case l.explaining <- struct{}{}:
+	default:
+		_ = conn.Close()
+		return
+	}
+	go func() {
+		defer func() { <-l.explaining }()
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(time.Second))
+		if _, err := io.WriteString(conn, fullAnswer); err != nil {
+			return
+		}
+		// Closed with a request unread, the connection would be reset, and the
+		// answer lost with it.
+		if half, ok := conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+			_, _ = io.Copy(io.Discard, io.LimitReader(conn, 64<<10))
+		}
+	}()
 }
 
 // anonymousConn is a client's connection whose errors don't contain the client's address. Otherwise,
 // errors of reading a body or writing a response would put it into logs and the state of
 // interrupted imports.
 type anonymousConn struct{ *net.TCPConn }
-
-// anonymousListener returns connections as anonymousConn. Clients of a unix socket have no address.
-type anonymousListener struct{ net.Listener }
-
-func (l anonymousListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		return anonymousConn{tcp}, nil
-	}
-	return conn, err
-}
 
 func (c anonymousConn) Read(p []byte) (int, error) {
 	n, err := c.TCPConn.Read(p)
@@ -99,19 +200,6 @@ func (c anonymousConn) ReadFrom(r io.Reader) (int64, error) {
 }
 
 func (c anonymousConn) Close() error { return withoutAddress(c.TCPConn.Close()) }
-
-// namelessPackets is a UDP socket whose errors don't contain client addresses.
-type namelessPackets struct{ *net.UDPConn }
-
-func (c namelessPackets) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err error) {
-	n, oobn, err = c.UDPConn.WriteMsgUDP(b, oob, to)
-	return n, oobn, withoutAddress(err)
-}
-
-func (c namelessPackets) WriteTo(b []byte, to net.Addr) (int, error) {
-	n, err := c.UDPConn.WriteTo(b, to)
-	return n, withoutAddress(err)
-}
 
 // withoutAddress removes the addresses from an error of package net, which creates a new one
 // each time, sometimes from an earlier one.

@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -20,20 +19,6 @@ import (
 // notices if the client leaves. A body of more than 2 kB needs a Content-Length: without one,
 // net/http would send it in chunks. HEAD gets no body.
 type Quick func(w http.ResponseWriter, r *http.Request) bool
-
-// quickListener is a listener that returns connections with a [Quick].
-type quickListener struct {
-	net.Listener
-	server *Server
-}
-
-func (l quickListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if tcp, ok := conn.(anonymousConn); ok {
-		return &quickConn{anonymousConn: tcp, server: l.server}, nil
-	}
-	return conn, err
-}
 
 // quickConn answers requests while net/http waits for its first one. For each request, net/http
 // starts a goroutine that detects disconnects, sets deadlines, and prepares a response that
