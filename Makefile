@@ -170,7 +170,7 @@ fuzz: setup-build ## Every fuzz target for FUZZTIME each (60s)
 
 .PHONY: bench
 bench: build $(if $(filter growth,$(PART)),,setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter) ## Ratios against a bare handler, nginx, Caddy, a plain proxy and GoatCounter, paired in one run. PART=NAME runs one; PART=size (a million packages) and PART=growth (ten times the work) only so
-	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)"
+	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)"
 
 .PHONY: guard
 guard: $(TOOLS)/benchstat ## What the hot paths allocate and events take on disk, compared with BASE (main); fails where it grew by more than 5%

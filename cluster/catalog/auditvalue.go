@@ -70,7 +70,7 @@ func auditFields(o object) []auditField {
 // does this for every change on every node, and json.Unmarshal into a map would take longer
 // than everything else in it.
 func fieldsOf(b []byte) []auditField {
-	fields := make([]auditField, 0, 24)
+	fields := make([]auditField, 0, 10)
 	for i := 1; i < len(b)-1; i++ { // past { or a comma
 		name := b[i+1 : endOfString(b, i)]
 		from := i + len(name) + 3 // quotes and colon

@@ -55,6 +55,8 @@ func (c *checker) textLike(field, s string, limit int, lines bool) bool {
 	switch {
 	case len(s) > limit:
 		c.fail(field, CodeFieldTooLong, "is %d bytes long, but the limit is %d", len(s), limit)
+	case isPrintableASCII(s):
+		return true
 	case !utf8.ValidString(s), strings.ContainsRune(s, utf8.RuneError): // JSON decoders replace invalid UTF-8 by the latter
 		c.fail(field, CodeTextInvalid, "is not valid UTF-8; send it again as UTF-8")
 	case strings.ContainsFunc(s, func(r rune) bool {
@@ -65,6 +67,15 @@ func (c *checker) textLike(field, s string, limit int, lines bool) bool {
 		return true
 	}
 	return false
+}
+
+func isPrintableASCII(s string) bool {
+	for i := range len(s) {
+		if s[i] < ' ' || s[i] > '~' {
+			return false
+		}
+	}
+	return true
 }
 
 // Cleaned removes the characters from a text that the catalog rejects.
@@ -161,9 +172,9 @@ func quoted(s string) string { return fmt.Sprintf("%q", printable(s)) }
 // at returns the name of a field in a list: at("routes", 2, "id") is "routes[2].id".
 func at(list string, i int, field string) string {
 	if field == "" {
-		return fmt.Sprintf("%s[%d]", list, i)
+		return list + "[" + strconv.Itoa(i) + "]"
 	}
-	return fmt.Sprintf("%s[%d].%s", list, i, field)
+	return list + "[" + strconv.Itoa(i) + "]." + field
 }
 
 // Limits of commands. Apply uses them, so they must be the same in all versions with the same

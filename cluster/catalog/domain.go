@@ -141,6 +141,24 @@ func (d *Domain) cascade(tx *transaction, after object) {
 // CanonicalDomain returns the canonical form of a domain name: lower case, ASCII (IDNA, RFC 5891),
 // no trailing dot, no port. IPv4 addresses are valid names, for use without DNS.
 func CanonicalDomain(name string) (string, error) {
+	if isPlainDomain(name) {
+		return name, nil
+	}
+	return mapDomain(name)
+}
+
+// isPlainDomain reports whether a name is canonical without the rules of IDNA, as nearly all are.
+func isPlainDomain(name string) bool {
+	last := ""
+	for label := range strings.SplitSeq(name, ".") {
+		if last = label; !isLabel(label) {
+			return false
+		}
+	}
+	return len(name) <= 253 && last[0] >= 'a' && !strings.Contains(name, "--")
+}
+
+func mapDomain(name string) (string, error) {
 	trimmed := strings.TrimSuffix(name, ".")
 	if trimmed == "" {
 		return "", fmt.Errorf("must not be empty")

@@ -392,7 +392,7 @@ type templateVariable struct {
 
 // parseTemplate parses a template by the grammar of RFC 6570, section 2.
 func parseTemplate(s string) (template, error) {
-	var t template
+	t := make(template, 0, 2*min(strings.Count(s, "{"), MaxVariables)+1)
 	n := 0
 	for s != "" {
 		open := strings.IndexAny(s, "{}")
@@ -439,13 +439,14 @@ func checkLiteral(s string) error {
 }
 
 func parseExpression(s string) (templatePart, error) {
-	whole := "{" + printable(s) + "}"
+	text := s
+	whole := func() string { return "{" + printable(text) + "}" }
 	var part templatePart
 	if s != "" && strings.IndexByte("+#./;?&", s[0]) >= 0 {
 		part.operator = s[0]
 		s = s[1:]
 	} else if s != "" && strings.IndexByte("=,!@|", s[0]) >= 0 {
-		return part, fmt.Errorf("%s: the operator %q is reserved (RFC 6570, section 2.2)", whole, s[0])
+		return part, fmt.Errorf("%s: the operator %q is reserved (RFC 6570, section 2.2)", whole(), s[0])
 	}
 	for spec := range strings.SplitSeq(s, ",") {
 		v := templateVariable{name: spec}
@@ -453,10 +454,10 @@ func parseExpression(s string) (templatePart, error) {
 			v.name, v.modifier = spec[:i], spec[i:]
 		}
 		if !isVariableName(v.name) {
-			return part, fmt.Errorf("%s: %s is not a variable name; use letters, digits and \"_\"", whole, quoted(v.name))
+			return part, fmt.Errorf("%s: %s is not a variable name; use letters, digits and \"_\"", whole(), quoted(v.name))
 		}
 		if !isModifier(v.modifier) {
-			return part, fmt.Errorf("%s: %s is not a modifier", whole, quoted(v.modifier))
+			return part, fmt.Errorf("%s: %s is not a modifier", whole(), quoted(v.modifier))
 		}
 		part.specs = append(part.specs, v)
 	}

@@ -70,18 +70,18 @@ type transaction struct {
 
 func newTransaction(db *database, cmd *Command, next uint64) *transaction {
 	return &transaction{
-		View:    &View{db: db},
-		actor:   cmd.Actor,
-		now:     cmd.Time.UTC().Round(0), // no monotonic clock
-		next:    next,
-		format:  cmd.Format,
-		changed: make(map[Ref]int),
+		View:   &View{db: db},
+		actor:  cmd.Actor,
+		now:    cmd.Time.UTC().Round(0), // no monotonic clock
+		next:   next,
+		format: cmd.Format,
 	}
 }
 
 // run applies the operations in order. It continues after an error, to report all errors at
 // once. Later operations can refer to an object with an error as if it existed.
 func (tx *transaction) run(ops []Op) {
+	tx.changes, tx.changed = make([]Change, 0, len(ops)), make(map[Ref]int, len(ops))
 	for i := range ops {
 		op := &ops[i]
 		obj, ok := op.object()

@@ -312,14 +312,19 @@ func (a *API) warn(w io.Writer, plan *document.Plan) {
 	}
 }
 
+var withoutVariables = strings.NewReplacer("{", "", "}", "", "%", "")
+
 // onlyPlainHTTP reports whether a route leads to hosts on the internet, none of which has HTTPS.
 func onlyPlainHTTP(r *catalog.Route) bool {
 	if r.OutgoingURL == nil {
 		return false
 	}
 	return !slices.ContainsFunc(append([]string{*r.OutgoingURL}, r.FailoverOrigins...), func(to string) bool {
-		u, err := url.Parse(strings.NewReplacer("{", "", "}", "", "%", "").Replace(to))
-		if err != nil || u.Scheme != "http" {
+		if !strings.HasPrefix(strings.ToLower(to), "http:") {
+			return true
+		}
+		u, err := url.Parse(withoutVariables.Replace(to))
+		if err != nil {
 			return true
 		}
 		name := u.Hostname()

@@ -52,7 +52,7 @@ func (w *writer) image(s *site, r *table.Rule) {
 		}
 		w.realms[img.registry] = known
 	}
-	scope := "^/token[?](?:.*&)?scope=repository(?::|%3[Aa])(" + encodedNames(names) + ")(?::|%3[Aa])"
+	scope := "^/token[?](?:.*&)?scope=repository(?::|%3[Aa])(" + encodedNames.Replace(names) + ")(?::|%3[Aa])"
 	if known.url != "" {
 		img.token = true
 		sep := "?"
@@ -70,9 +70,7 @@ func (w *writer) image(s *site, r *table.Rule) {
 }
 
 // encodedNames changes an expression for names of images to one for their form in a query.
-func encodedNames(expr string) string {
-	return strings.NewReplacer("[^/]+", "[^/%&]+", ".+", "[^&]+", "/", "(?:/|%2[Ff])").Replace(expr)
-}
+var encodedNames = strings.NewReplacer("[^/]+", "[^/%&]+", ".+", "[^&]+", "/", "(?:/|%2[Ff])")
 
 func quote(s string) string { return regexp.QuoteMeta(url.PathEscape(s)) }
 
@@ -99,9 +97,10 @@ func projects(h *table.Host) response {
 	page := "<!DOCTYPE html>"
 	for r := range h.PythonProjects() {
 		page += "<a href='/simple/" + r.Package.Index.Project + "/'>" + r.Package.Index.Project + "</a><br>"
-	}
-	if len(page) > maxNginxText {
-		page = "" // installers don't need it
+		if len(page) > maxNginxText {
+			page = "" // installers don't need it
+			break
+		}
 	}
 	return response{about: "list of Python projects", expr: "^/simple/?(?:[?]|$)", code: "200", text: page}
 }

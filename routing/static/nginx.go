@@ -46,10 +46,10 @@ func (w *writer) nginx(b io.Writer) {
 	}
 }
 
+var nginxEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
 // quoted quotes a text for nginx.
-func quoted(s string) string {
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
-}
+func quoted(s string) string { return `"` + nginxEscapes.Replace(s) + `"` }
 
 func (s *site) nginxImages(b io.Writer) {
 	login := func(scope string) string {

@@ -132,11 +132,11 @@ func (m *match) outgoing(r *table.Rule) (url, fragment string, query bool, err e
 	names := slices.Clone(m.groups)
 	slices.Sort(names)
 	names = slices.Compact(names)
-	source := *r.Route.OutgoingURL
+	outgoing := *r.Route.OutgoingURL
 	if r.Kind == table.CatchAllRule {
 		names = nil
 	}
-	o, err := template.ParseOutgoing(source, names)
+	o, err := template.ParseOutgoing(outgoing, names)
 	if err != nil {
 		return "", "", false, err
 	}

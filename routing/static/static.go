@@ -39,6 +39,7 @@ type Options struct {
 type site struct {
 	name      string
 	responses []response
+	exprs     map[string]bool // of responses
 	images    []image
 	tokens    []response // to requests for tokens, if some images require one
 }
@@ -70,6 +71,7 @@ type writer struct {
 	ctx         context.Context
 	sites       []*site
 	differences []string
+	listed      map[string]bool  // the differences
 	realms      map[string]realm // by registry
 }
 
@@ -78,7 +80,7 @@ func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error 
 	if !slices.Contains(Formats, o.Format) {
 		return fmt.Errorf("%q is not a format; use %s", o.Format, strings.Join(Formats, " or "))
 	}
-	w := &writer{opts: o, ctx: ctx, realms: map[string]realm{}}
+	w := &writer{opts: o, ctx: ctx, listed: map[string]bool{}, realms: map[string]realm{}}
 	for _, h := range t.Hosts() {
 		switch {
 		case h.Kind() == table.StaticHost, h.Kind() == table.BaseHost: // these hosts need a node
@@ -131,7 +133,8 @@ func Differences(config string) (list []string) {
 
 // differ adds a difference between the configuration and the gateway.
 func (w *writer) differ(what, how string) {
-	if d := oneLine(what + ": " + how); !slices.Contains(w.differences, d) {
+	if d := oneLine(what + ": " + how); !w.listed[d] {
+		w.listed[d] = true
 		w.differences = append(w.differences, d)
 	}
 }
@@ -142,7 +145,7 @@ func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 // host adds a host. Its rules come in the order of table.RuleKind; only the package index is
 // tried before the rest of the paths below /simple/.
 func (w *writer) host(h *table.Host) {
-	s := &site{name: h.Name()}
+	s := &site{name: h.Name(), exprs: map[string]bool{}}
 	if h.HasPixels() {
 		s.add(response{about: "tracking pixels", expr: "^/a[.]png[?](?:.*&)?x-pxid=", code: "204"})
 	}
@@ -187,7 +190,8 @@ func (w *writer) host(h *table.Host) {
 // add adds responses, except for those whose expression already has one.
 func (s *site) add(list ...response) {
 	for _, r := range list {
-		if !slices.ContainsFunc(s.responses, func(o response) bool { return o.expr == r.expr }) {
+		if !s.exprs[r.expr] {
+			s.exprs[r.expr] = true
 			s.responses = append(s.responses, r)
 		}
 	}

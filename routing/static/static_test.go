@@ -103,7 +103,7 @@ func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &writer{opts: Options{Format: "caddy", TokenServer: noTokens}, ctx: t.Context(), realms: map[string]realm{}}
+	w := &writer{listed: map[string]bool{}, opts: Options{Format: "caddy", TokenServer: noTokens}, ctx: t.Context(), realms: map[string]realm{}}
 	w.host(rules.Host("get.acme.test"))
 	var exprs []*regexp.Regexp
 	for _, r := range w.sites[0].responses {

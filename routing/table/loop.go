@@ -68,13 +68,8 @@ func (r *Rule) requests(fillers []string) (targets []string) {
 		}
 		return targets
 	}
-	in := r.asTemplate()
-	expand, err := template.Expander(in.String(), in.Names())
-	if err != nil {
-		return nil
-	}
-	for _, f := range fillers {
-		targets = append(targets, expand(func(string) (string, bool) { return f, true }))
+	if in := r.asTemplate(); in != nil {
+		targets = in.Samples(fillers)
 	}
 	return slices.Compact(targets)
 }

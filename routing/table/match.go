@@ -216,7 +216,8 @@ type search struct {
 
 	// each, if not nil, gets all rules that match instead, in no order, until it returns true. Some are
 	// repeated.
-	each func(*patternRule) (enough bool)
+	each   func(*patternRule) (enough bool)
+	except *patternRule // isn't tried
 
 	tried int // number of rules matched with a path, in all searches
 }
@@ -388,7 +389,7 @@ func (q *search) end(t *tuple) (text string, ok bool) {
 
 // try matches a rule if it would be better than the best so far.
 func (q *search) try(r *patternRule) bool {
-	if q.best != nil && r.compare(&q.best.Rule) >= 0 {
+	if r == q.except || q.best != nil && r.compare(&q.best.Rule) >= 0 {
 		return false
 	}
 	q.tried++

@@ -45,7 +45,7 @@ const (
 //
 // It matches a few URLs of each rule with the others, like requests. So it finds routes of the same form,
 // and a fixed path below a variable one, but not every overlap of routes with variables in different
-// places. It is no accident that a catch-all has what other routes leave, so it only conflicts with
+// segments. It is no accident that a catch-all has what other routes leave, so it only conflicts with
 // routes that it takes precedence over, and with the same catch-all.
 func (t *Table) Conflicts(pkgs ...*catalog.Package) (found []Conflict, complete bool) {
 	s := newOverlapSearch(maxConflicts)
@@ -77,7 +77,7 @@ func (t *Table) ExportWarnings(owners []string) []string {
 func (t *Table) MovedRoutes() []string {
 	moved := func(a, b *Rule) bool {
 		winner, loser := inOrder(a, b)
-		return a.Route != nil && b.Route != nil && winner.formerPlace() > loser.formerPlace()
+		return a.Route != nil && b.Route != nil && winner.formerOrder() > loser.formerOrder()
 	}
 	return t.conflictTexts(nil, moved, "")
 }
@@ -153,16 +153,16 @@ func (s *overlapSearch) timeLimit() time.Duration {
 // other.
 func (s *overlapSearch) packages(t *Table, pkgs []*catalog.Package, own bool) {
 	given := make(map[string]bool, len(pkgs))
-	type place struct{ name, owner string }
-	rules := make(map[place][]*Rule)
-	var places []place
+	type claim struct{ name, owner string }
+	rules := make(map[claim][]*Rule)
+	var claims []claim
 	for _, p := range pkgs {
 		given[p.ID] = true
 		compiled := compilePackage(p, nil)
 		newChange(t).hostsOf(p, func(name string) {
-			at := place{name, p.Owner}
+			at := claim{name, p.Owner}
 			if rules[at] == nil {
-				places = append(places, at)
+				claims = append(claims, at)
 			}
 			for _, r := range compiled {
 				if r.at(name) {
@@ -171,7 +171,7 @@ func (s *overlapSearch) packages(t *Table, pkgs []*catalog.Package, own bool) {
 			}
 		})
 	}
-	for _, at := range places {
+	for _, at := range claims {
 		h := &Host{name: at.name}
 		for _, r := range rules[at] {
 			h.put(1, r, true)
@@ -207,6 +207,9 @@ func (s *overlapSearch) within(h *Host, rules []*Rule) {
 
 // between finds the overlaps between rules, which are those of h, and others of a stored host.
 func (s *overlapSearch) between(h *Host, rules []*Rule, stored *Host, others func(*Rule) bool) {
+	if given := func(r *Rule) bool { return !others(r) }; stored.rules(given) && stored.allNamed(ImageRule, given) && stored.allNamed(PythonRule, given) {
+		return // as after a file with all packages of the host
+	}
 	s.partners = make(map[*Rule][]*Rule)
 	for _, r := range rules {
 		if s.stop() {
@@ -260,6 +263,7 @@ func (s *overlapSearch) matching(r *Rule, values []string, h *Host, yield func(o
 	if r.Route == nil {
 		return
 	}
+	s.request.search.except = r.pattern
 	for _, target := range r.requests(values) {
 		s.samples++
 		enough := false

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/routing/template"
 )
 
-// class is the place of a rule's kind among rules with equally long literal beginnings.
+// class is the position of a rule's kind among rules with equally long literal beginnings.
 func (r *Rule) class() RuleKind {
 	if r.Kind == EventRule {
 		return TemplateRule // both have a path with variables
@@ -38,8 +38,8 @@ func (r *Rule) compare(o *Rule) int {
 	)
 }
 
-// formerPlace is the order in which released versions tried the kinds of routes.
-func (r *Rule) formerPlace() int {
+// formerOrder is the order in which released versions tried the kinds of routes.
+func (r *Rule) formerOrder() int {
 	return slices.Index([]RuleKind{TemplateRule, RegexpRule, EventRule, CatchAllRule}, r.Kind)
 }
 

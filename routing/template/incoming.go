@@ -167,30 +167,33 @@ func (t *Incoming) Expand(values map[string]string) (string, error) { return Exp
 
 // Expand expands an incoming or outgoing template with the values of its variables by name.
 func Expand(s string, values map[string]string) (string, error) {
-	expand, err := Expander(s, Variables(s))
+	names := Variables(s)
+	o, err := expander(s, names)
 	if err != nil {
 		return "", err
 	}
-	return expand(func(name string) (string, bool) { text, ok := values[name]; return text, ok }), nil
+	vars := make([]capture, len(names))
+	for i, name := range names {
+		text, set := values[name]
+		vars[i] = capture{text: text, from: fromQuery, set: set}
+	}
+	return string(o.append(nil, o.all(), vars, "")), nil
 }
 
-// Expander compiles a template with the given variables, so that it can be expanded several times. value
-// returns the value of a variable, and whether it has one.
-func Expander(s string, names []string) (func(value func(name string) (string, bool)) string, error) {
-	o, err := expander(s, names)
+// Samples returns a path with its query for each value, in which all variables have that value.
+func (t *Incoming) Samples(values []string) []string {
+	o, err := expander(t.src, t.Names())
 	if err != nil {
-		return nil, err
+		return nil
 	}
-	var c Captures
-	return func(value func(string) (string, bool)) string {
-		c.Reset(len(names))
-		for i, name := range names {
-			if text, ok := value(name); ok {
-				c.vars[i] = capture{text: text, from: fromQuery, set: true}
-			}
+	samples, vars, room := make([]string, len(values)), make([]capture, t.names), make([]byte, 0, 128)
+	for i, text := range values {
+		for j := range vars {
+			vars[j] = capture{text: text, from: fromQuery, set: true}
 		}
-		return string(o.append(nil, o.all(), &c, ""))
-	}, nil
+		samples[i] = string(o.append(room, o.all(), vars, ""))
+	}
+	return samples
 }
 
 // Segment describes the paths that a template matches in one segment.

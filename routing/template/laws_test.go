@@ -228,7 +228,7 @@ func TestOutgoingExpandsLikeURITemplate(t *testing.T) {
 				c.vars[i] = textCapture(v)
 			}
 		}
-		got := string(o.append(nil, o.all(), &c, "sig=")) // which keeps a "+"
+		got := string(o.append(nil, o.all(), c.vars, "sig=")) // which keeps a "+"
 		want, err := uritemplate.MustNew(tmpl).Expand(library)
 		if err != nil {
 			t.Fatal(err)

@@ -95,7 +95,8 @@ func (o *Outgoing) Parse(s string, names []string) error {
 
 // expander compiles a template that doesn't have to be a URL.
 func expander(s string, names []string) (*Outgoing, error) {
-	tokens, err := tokenize(nil, s)
+	var room [10]token // enough for most templates
+	tokens, err := tokenize(room[:0], s)
 	if err != nil {
 		return nil, err
 	}
@@ -276,7 +277,7 @@ func unknownMessage(unknown, names []string) string {
 func (o *Outgoing) Append(dst []byte, s *Subject, c *Captures) ([]byte, error) {
 	start := len(dst)
 	parts := o.all()
-	dst = o.append(dst, parts[:o.fragment], c, s.query)
+	dst = o.append(dst, parts[:o.fragment], c.vars, s.query)
 	path := start + int(o.host.off) + int(o.host.n)
 	if o.varPath && hasDotSegment(dst[path:]) {
 		// apt requests /./Packages, which means the same without the dot.
@@ -287,7 +288,7 @@ func (o *Outgoing) Append(dst []byte, s *Subject, c *Captures) ([]byte, error) {
 	if s.query != "" {
 		dst = s.AppendExtra(dst, path, o.ownQuery, c)
 	}
-	dst = o.append(dst, parts[o.fragment:], c, s.query)
+	dst = o.append(dst, parts[o.fragment:], c.vars, s.query)
 	if len(dst) > path && dst[path] != '/' && dst[path] != '?' && dst[path] != '#' {
 		return dst[:start], ErrAuthority
 	}
@@ -297,7 +298,7 @@ func (o *Outgoing) Append(dst []byte, s *Subject, c *Captures) ([]byte, error) {
 // append expands parts according to RFC 6570 section 3.2.1. A variable without a value (an optional
 // group of a regular expression) is undefined. Unlike there, {+v} encodes a "+", see [EncodePlus]; query is
 // that of the request.
-func (o *Outgoing) append(dst []byte, parts []outPart, c *Captures, query string) []byte {
+func (o *Outgoing) append(dst []byte, parts []outPart, vars []capture, query string) []byte {
 	some := false // whether a variable of the expression has a value
 	for i := range parts {
 		p := &parts[i]
@@ -308,7 +309,7 @@ func (o *Outgoing) append(dst []byte, parts []outPart, c *Captures, query string
 		if p.first {
 			some = false
 		}
-		v := &c.vars[p.v]
+		v := &vars[p.v]
 		if !v.set {
 			continue
 		}

@@ -153,7 +153,7 @@ func expandOutgoing(t *testing.T, tmpl string, names []string, texts map[string]
 			c.vars[i] = textCapture(*v)
 		}
 	}
-	return string(o.append(nil, o.all(), &c, ""))
+	return string(o.append(nil, o.all(), c.vars, ""))
 }
 
 // textCapture returns a capture whose value does not come from a URL.

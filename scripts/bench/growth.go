@@ -37,7 +37,12 @@ var jobs = []struct {
 func (b *bench) growth() error {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	var steep []string
+	measured := false
 	for _, job := range jobs {
+		if !strings.HasPrefix(job.unit, b.job) {
+			continue
+		}
+		measured = true
 		usual, err := measureJob(b.binary, job.usual, job.do)
 		if err != nil {
 			return fmt.Errorf("%d %s: %w", job.usual, job.unit, err)
@@ -59,6 +64,9 @@ func (b *bench) growth() error {
 		if err := table.Flush(); err != nil {
 			return err
 		}
+	}
+	if !measured {
+		return fmt.Errorf("no job starts with %q; use packages, routes, events, watched or images", b.job)
 	}
 	if steep == nil {
 		steep = []string{"nothing"}

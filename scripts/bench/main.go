@@ -21,6 +21,7 @@ func main() {
 	caddy := flag.String("caddy", "", "binary of Caddy to compare with")
 	goatcounter := flag.String("goatcounter", "", "binary of GoatCounter to compare with")
 	only := flag.String("only", "", "run only this part; an unknown name lists all")
+	job := flag.String("job", "", "of the part growth, run only the jobs whose unit starts with this, such as packages or routes")
 	profiles := flag.String("profiles", "", "write profiles and flame graphs to this directory, instead of measuring")
 	bare := flag.String("bare", "", "serve the bare handler on this address (this flag and those below are used by bench itself)")
 	certificates := flag.String("certificates", "", "directory with a certificate and key, to serve HTTPS with -bare")
@@ -42,7 +43,7 @@ func main() {
 	}
 	binary, err := filepath.Abs(*tallygate)
 	fail(err)
-	b := &bench{binary: binary, rounds: *rounds, duration: *duration, caddy: *caddy, goatcounter: *goatcounter}
+	b := &bench{job: *job, binary: binary, rounds: *rounds, duration: *duration, caddy: *caddy, goatcounter: *goatcounter}
 	if *profiles != "" {
 		fail(b.profile(*profiles))
 		return
@@ -60,6 +61,7 @@ func fail(err error) {
 type bench struct {
 	binary             string
 	caddy, goatcounter string
+	job                string // start of the units of the jobs for growth
 	rounds             int
 	duration           time.Duration
 }

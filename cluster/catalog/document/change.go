@@ -208,9 +208,9 @@ func (d *diffWriter) field(sign byte, name, value string) {
 var diffColors = map[byte]string{'+': "\x1b[32m", '-': "\x1b[31m", '~': "\x1b[33m"}
 
 func (d *diffWriter) line(sign byte, text string) {
-	if d.color {
-		fmt.Fprintf(d.w, "%s%c %s\x1b[0m\n", diffColors[sign], sign, text)
-	} else {
-		fmt.Fprintf(d.w, "%c %s\n", sign, text)
+	if text = string(sign) + " " + text; d.color {
+		text = diffColors[sign] + text + "\x1b[0m"
 	}
+	d.w.WriteString(text) //nolint:errcheck // kept until the flush
+	d.w.WriteByte('\n')   //nolint:errcheck // the same
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// validate reports the errors that the catalog would return for a plan, at their positions in the
-// file.
+// validate completes a plan, and reports the errors that the catalog would return for it, at their
+// positions in the file.
 func (p *planner) validate(plan *Plan, steps []*step) {
 	if len(plan.Ops) == 0 {
 		return
 	}
 	ops, from, errs := catalog.Transfers(p.view, plan.Ops)
+	plan.completed, plan.from = ops, from
 	if len(errs) == 0 {
 		errs = catalog.ValidateOps(p.view, p.opts.Actor, p.opts.Now, ops)
 		if p.opts.Check != nil {
@@ -129,8 +130,7 @@ func (p *planner) owned() bool {
 	for i := range p.doc.Domains {
 		mine(p.doc.Domains[i].Owner, "owner", &p.doc.Domains[i].Position)
 	}
-	for i := range p.doc.Packages {
-		k := &p.doc.Packages[i]
+	for _, k := range p.doc.Packages {
 		mine(k.Owner, "owner", &k.Position)
 		if current := p.view.Package(k.ID); current != nil {
 			unknown(current.Owner, k.ID, "id", &k.Position)

@@ -36,7 +36,7 @@ type Document struct {
 	Organizations []Organization
 	Users         []User
 	Domains       []Domain
-	Packages      []Package
+	Packages      []*Package
 	Collections   []Collection
 	Pixels        []Pixel
 	Networks      []Network

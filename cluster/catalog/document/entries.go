@@ -233,7 +233,7 @@ func (p *parser) network(m *syntax.Mapping) {
 }
 
 func (p *parser) pkg(m *syntax.Mapping) {
-	var k Package
+	k := new(Package)
 	e := p.begin(m, &k.Position)
 	e.Required("name", "set it to the package's name, unique for its owner and type")
 	kind := e.Required("type", "set it to one of docker, file, python, event, npm, hackage")

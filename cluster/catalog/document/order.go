@@ -37,7 +37,6 @@ func (p *planner) ordered() []*step {
 		}
 	}
 	moved := make(map[claim]bool)
-	rank := make(map[*step]int, len(p.steps))
 	for _, s := range p.steps {
 		d := s.op.Domain
 		if d == nil || !d.State.Serves() {
@@ -45,33 +44,33 @@ func (p *planner) ordered() []*step {
 		}
 		if other := p.view.ServingDomain(d.Name); other != nil && dropped[catalog.Ref{Kind: catalog.KindDomain, ID: other.ID}] {
 			moved[claim{d.Owner, d.Name}] = true
-			rank[s] = rankReclaim
+			s.rank = rankReclaim
 		}
 	}
 	after := make(map[string]bool) // packages with rankAfter
 	for _, s := range p.steps {
 		late := slices.ContainsFunc(s.attach, func(c claim) bool { return moved[c] }) || s.op.Pixel != nil && after[s.op.Pixel.PackageID]
 		switch op := &s.op; {
-		case rank[s] != 0:
+		case s.rank != 0:
 		case op.Delete != nil && op.Delete.Kind == catalog.KindDomain:
-			rank[s] = rankUnclaim
+			s.rank = rankUnclaim
 		case op.Delete != nil:
-			rank[s] = rankDrop
+			s.rank = rankDrop
 		case op.Organization != nil || op.User != nil:
-			rank[s] = rankOwner
+			s.rank = rankOwner
 		case op.Domain != nil:
-			rank[s] = rankClaim
+			s.rank = rankClaim
 		case s.moves:
-			rank[s] = rankMove
+			s.rank = rankMove
 		case op.Package != nil && late:
-			rank[s] = rankAfter
+			s.rank = rankAfter
 			after[op.Package.ID] = true
 		case op.Package != nil:
-			rank[s] = rankPackage
+			s.rank = rankPackage
 		case late:
-			rank[s] = rankAfterAll
+			s.rank = rankAfterAll
 		default:
-			rank[s] = rankServed
+			s.rank = rankServed
 		}
 		// Deleting or transferring a package detaches its pixels, which changes their versions.
 		if x := s.op.Pixel; x != nil && s.change.Before != nil && left[s.change.Before.(*catalog.Pixel).PackageID] {
@@ -79,7 +78,7 @@ func (p *planner) ordered() []*step {
 		}
 	}
 	out := slices.Clone(p.steps)
-	slices.SortStableFunc(out, func(a, b *step) int { return cmp.Compare(rank[a], rank[b]) })
+	slices.SortStableFunc(out, func(a, b *step) int { return cmp.Compare(a.rank, b.rank) })
 	return releaseFirst(out)
 }
 

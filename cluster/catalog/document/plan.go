@@ -46,7 +46,10 @@ type Plan struct {
 
 	Unchanged int // objects that already have the desired state
 
-	view  *catalog.View // the view to which Ops apply
+	// completed are the Ops with those for transfers, and from[i] is the index in Ops to which completed[i] belongs.
+	completed []catalog.Op
+	from      []int
+
 	now   time.Time
 	actor catalog.Actor
 }
@@ -76,11 +79,10 @@ func (d *Document) Plan(view *catalog.View, opts PlanOptions) (*Plan, []*Problem
 	if opts.Prune {
 		p.prune()
 	}
-	plan := &Plan{Unchanged: p.unchanged, view: view, now: opts.Now, actor: opts.Actor}
 	steps := p.ordered()
-	for _, s := range steps {
-		plan.Ops = append(plan.Ops, s.op)
-		plan.Changes = append(plan.Changes, s.change)
+	plan := &Plan{Ops: make([]catalog.Op, len(steps)), Changes: make([]Change, len(steps)), Unchanged: p.unchanged, now: opts.Now, actor: opts.Actor}
+	for i, s := range steps {
+		plan.Ops[i], plan.Changes[i] = s.op, s.change
 	}
 	p.validate(plan, steps)
 	if problems := p.finish(); len(problems) > 0 {
@@ -101,7 +103,7 @@ func (p *Plan) Commands(maxOps int, newID func() string) []*catalog.Command {
 		maxOps = catalog.MaxOps
 	}
 	const roomy = catalog.MaxCommandBytes / 2 // sizes are estimated
-	ops, from, _ := catalog.Transfers(p.view, p.Ops)
+	ops, from := p.completed, p.from
 	first, last := transferred(from)
 	var out []*catalog.Command
 	for start := 0; start < len(ops); {

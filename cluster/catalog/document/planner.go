@@ -45,6 +45,7 @@ type step struct {
 
 	attach []claim // claims that the object requires
 	owner  string
+	rank   int
 	moves  bool // transfers claims from another owner
 }
 
@@ -61,14 +62,14 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 		doc: d, view: view, opts: opts,
 		r:         syntax.Reader{File: d.Name, Problems: slices.Clone(d.Problems)},
 		trusted:   opts.Actor.Operator || opts.Actor.Kind == "local" || opts.Actor.Kind == "node",
-		named:     make(map[catalog.Ref]bool),
+		named:     make(map[catalog.Ref]bool, len(d.Packages)),
 		claims:    make(map[claim]*desiredClaim),
 		moved:     make(map[claim]*catalog.Domain),
 		owners:    make(map[string]bool),
-		positions: make(map[string]*Position),
+		positions: make(map[string]*Position, len(d.Packages)),
 		entries:   make(map[catalog.Ref]bool),
 		keys:      make(map[string]bool),
-		packageID: make(map[packageKey]string),
+		packageID: make(map[packageKey]string, len(d.Packages)),
 		patterns:  make(map[string]map[[2]string]*catalog.Collection),
 		reading:   make(map[string][]string),
 		ids:       sync.OnceValue(view.IDs),
@@ -250,8 +251,8 @@ func (p *planner) readIDs() {
 		}
 		return owner
 	}
-	for i := range p.doc.Packages {
-		if k := &p.doc.Packages[i]; k.SoftID {
+	for _, k := range p.doc.Packages {
+		if k.SoftID {
 			p.keys[packageKeyOf(&catalog.Package{Owner: owned(k.Owner), Type: k.Type, Name: k.Name})] = true
 		} else if k.ID != "" {
 			p.entries[catalog.Ref{Kind: catalog.KindPackage, ID: k.ID}] = true

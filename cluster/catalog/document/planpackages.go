@@ -10,8 +10,7 @@ import (
 )
 
 func (p *planner) packages() {
-	for i := range p.doc.Packages {
-		k := &p.doc.Packages[i]
+	for _, k := range p.doc.Packages {
 		owner := p.ownerOf(k.Owner, &k.Position)
 		if owner == "" {
 			continue

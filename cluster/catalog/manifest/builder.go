@@ -190,7 +190,7 @@ func (b *builder) finish() {
 			k.Name = firstOf(candidate, k.Name+" ("+g.key.id+")")
 		}
 		given[name{k.Owner, k.Type, k.Name}] = true
-		b.doc.Packages = append(b.doc.Packages, *k)
+		b.doc.Packages = append(b.doc.Packages, k)
 	}
 	rules := make(map[string]bool)
 	for i := range b.collections {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -177,5 +176,5 @@ func jsonMessage(err error) string {
 
 // elementPath returns the path of a list element.
 func elementPath(list string, index int) string {
-	return fmt.Sprintf("%s[%d]", list, index)
+	return list + "[" + strconv.Itoa(index) + "]"
 }

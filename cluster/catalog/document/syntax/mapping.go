@@ -19,13 +19,13 @@ type Mapping struct {
 
 	r      *Reader
 	pairs  []pair
-	asked  []string
+	known  []string // keys that were requested, to suggest one for a typo
 	broken bool
 }
 
 type pair struct {
 	key, value *Node
-	asked      bool
+	read       bool
 }
 
 // Mapping reads a mapping. Anything else is reported, and the result is nil.
@@ -35,7 +35,7 @@ func (r *Reader) Mapping(n *Node, path string) *Mapping {
 		r.At(n, path, "expected keys and values, found "+kindOf(n), "")
 		return nil
 	}
-	m := &Mapping{Node: n, Path: path, r: r, pairs: make([]pair, 0, len(n.Content)/2)}
+	m := &Mapping{Node: n, Path: path, r: r, pairs: make([]pair, 0, len(n.Content)/2), known: make([]string, 0, 16)}
 	var merged []*Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := Follow(n.Content[i]), n.Content[i+1]
@@ -141,14 +141,14 @@ func (m *Mapping) Broken() bool { return m.broken }
 
 // Get returns the value of a key, or nil if it doesn't exist. The key then counts as known.
 func (m *Mapping) Get(key string) *Node {
-	if !slices.Contains(m.asked, key) {
-		m.asked = append(m.asked, key)
+	if !slices.Contains(m.known, key) {
+		m.known = append(m.known, key)
 	}
 	p := m.find(key)
 	if p == nil {
 		return nil
 	}
-	p.asked = true
+	p.read = true
 	return Follow(p.value)
 }
 
@@ -288,7 +288,7 @@ func (m *Mapping) Adopt(inner *Mapping) { m.broken = m.broken || inner.broken }
 // Unread returns the keys that were not read yet.
 func (m *Mapping) Unread() (keys []string) {
 	for _, p := range m.pairs {
-		if !p.asked {
+		if !p.read {
 			keys = append(keys, p.key.Value)
 		}
 	}
@@ -340,14 +340,14 @@ func (m *Mapping) Map(key string) (values map[string]string, keys []*Node) {
 // Close reports keys that were not read. instead maps common mistakes to the correct keys.
 func (m *Mapping) Close(instead map[string]string) {
 	for _, p := range m.pairs {
-		if p.asked {
+		if p.read {
 			continue
 		}
 		fix := ""
-		if known, ok := instead[p.key.Value]; ok && slices.Contains(m.asked, known) {
+		if known, ok := instead[p.key.Value]; ok && slices.Contains(m.known, known) {
 			fix = fmt.Sprintf("did you mean %q?", known)
 		} else {
-			fix = DidYouMean(p.key.Value, m.asked)
+			fix = DidYouMean(p.key.Value, m.known)
 		}
 		m.report(p.key, m.sub(p.key.Value), fmt.Sprintf("unknown key %q", p.key.Value), fix)
 	}

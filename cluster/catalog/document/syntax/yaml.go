@@ -31,11 +31,11 @@ func (r *Reader) readYAML(data []byte, visit func(Entry)) {
 // content.
 func (r *Reader) readDocument(number int, text []byte, line int, visit func(Entry)) bool {
 	all := pieces(text, line)
-	visited := 0
+	visited, inPieces := 0, len(all) > 0 && !hasDirective(text)
 	count := func(e Entry) { visited++; visit(e) }
 	for i, p := range all {
 		err := errNotMapping
-		if !hasDirective(text) {
+		if inPieces {
 			err = p.read(number, count)
 		}
 		if err == nil {
