@@ -19,6 +19,7 @@ require (
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0
 	github.com/jotaen/kong-completion v0.0.4
 	github.com/maxmind/mmdbwriter v1.2.0
+	github.com/mazznoer/csscolorparser v0.1.8
 	github.com/mileusna/useragent v1.3.5
 	github.com/nats-io/nats-server/v2 v2.15.2
 	github.com/nats-io/nats.go v1.55.0

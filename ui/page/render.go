@@ -185,9 +185,9 @@ var builtAssets embed.FS
 
 // asset is a built file. Its address contains a hash of its content.
 type asset struct {
-	url  string
-	body []byte
-	gzip func() []byte
+	url      string
+	body     []byte
+	response func() *Static
 }
 
 // assets are the built files by name, such as "app.css".
@@ -206,9 +206,9 @@ func readAssets(root fs.FS, folder string) assets {
 		}
 		name, ext, sum := path.Base(file), path.Ext(file), sha256.Sum256(body)
 		all[name] = &asset{
-			url:  fmt.Sprintf("/assets/%s-%X%s", strings.TrimSuffix(name, ext), sum[:4], ext),
-			body: body,
-			gzip: sync.OnceValue(func() []byte { return compress(body) }),
+			url:      fmt.Sprintf("/assets/%s-%X%s", strings.TrimSuffix(name, ext), sum[:4], ext),
+			body:     body,
+			response: sync.OnceValue(func() *Static { return NewStatic(body) }),
 		}
 	}
 	return all
@@ -253,15 +253,10 @@ func (s *Site) ServeAsset(w http.ResponseWriter, r *http.Request) {
 		if a.url != r.URL.Path {
 			continue
 		}
-		h, body := w.Header(), a.body
-		h.Add("Vary", "Accept-Encoding")
-		if AcceptsGzip(r) {
-			h.Set("Content-Encoding", "gzip")
-			body = a.gzip()
-		}
+		h := w.Header()
 		h.Set("Content-Type", mime.TypeByExtension(path.Ext(a.url)))
 		h.Set("Cache-Control", "public, max-age=31536000, immutable")
-		_, _ = w.Write(body) // fails only when the browser has gone
+		a.response().Send(w, r)
 		return
 	}
 	s.writeError(w, r, ErrNotFound)
