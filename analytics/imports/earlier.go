@@ -75,6 +75,12 @@ func (r *run) takeOverEarlier(i *Match) []Span {
 	return after(i.earlierSpans(lines, true), r.state.From)
 }
 
+// earlierTable reports whether the body is a table that can't be compared with an import, because the first release
+// took the header for the first record. All rows are imported again: they have their own IDs.
+func (r *run) earlierTable(i *Match) bool {
+	return !i.Marked && i.Size == 0 && len(i.Tags) == 0 && r.body.heading != ""
+}
+
 // repeatEarlier returns the spans of the import that has the request's key.
 func (r *run) repeatEarlier(i *Match, all known) ([]Span, error) {
 	if _, err := r.body.peek(0); err != nil && !errors.Is(err, io.EOF) {

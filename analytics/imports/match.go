@@ -199,7 +199,7 @@ func (r *run) resume() (repeated *Import, err error) {
 		return &same.Import, nil // the key is all the evidence there is
 	case away != nil && (same == nil || same.Status != Done || same.empty()):
 		return nil, away
-	case same != nil && !same.empty():
+	case same != nil && !same.empty() && !r.earlierTable(same):
 		if err := r.repeat(same, all); err != nil {
 			return nil, err
 		}

@@ -673,3 +673,14 @@ func TestImportsOfReleasedVersionsAreContinued(t *testing.T) {
 		})
 	}
 }
+
+func TestTablesOfTheFirstReleaseAreImportedAgain(t *testing.T) {
+	s, q := newFakeStore(), acme
+	q.Key = "export"
+	m := manager(t, t.TempDir(), Options{Store: s.store})
+	id := IDOf(q.Owner, q.Target, q.Key)
+	m.imports[id] = &Import{ID: id, Owner: q.Owner, Target: q.Target, Status: Done, Lines: 2, Tag: tagOf(m.key, []byte("head"))}
+	if state, err := m.Run(t.Context(), q, tableRows(strings.NewReader("head\nunique a\n")), lineDecoder{}); err != nil || state.ID != id || s.count() != 1 {
+		t.Errorf("%+v, %v; %d events, want 1", state, err, s.count())
+	}
+}
