@@ -24,7 +24,7 @@ func (c *Cluster) newGossip() (err error) {
 	key := c.ring.Key()
 	c.gossip, err = membership.New(membership.Options{
 		NodeID: c.opts.NodeID, Name: c.opts.Name,
-		Bind: c.opts.GossipListen, Advertise: c.host.String(),
+		Bind: c.opts.GossipListen, Advertise: c.host,
 		Key: key, ClusterLabel: key.ClusterID, Meta: c.meta(),
 		OnStream: c.mux.ServeConn, OnOtherCluster: c.suspectLostDisk, OnOtherKey: func() { c.otherKey.Store(true) },
 		Events: c.onEvent,

@@ -64,14 +64,7 @@ func (g *encryptedConn) Read(b []byte) (int, error) {
 // the streams that memberlist opened when this node stops.
 type closableTransport struct {
 	memberlist.Transport
-
-	mu      sync.Mutex // guards the fields below
-	closed  bool
-	streams map[*stream]struct{}
-}
-
-func newClosableTransport(t memberlist.Transport) *closableTransport {
-	return &closableTransport{Transport: t, streams: make(map[*stream]struct{})}
+	dialed connSet
 }
 
 // DialTimeout implements [memberlist.Transport].
@@ -82,42 +75,67 @@ func (g *closableTransport) DialTimeout(addr string, timeout time.Duration) (net
 	}
 	// memberlist writes the label before it sets a deadline.
 	conn.SetDeadline(time.Now().Add(timeout)) //nolint:errcheck // memberlist sets its own next
-	c := &stream{&encryptedConn{Conn: conn}, g}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.closed {
-		conn.Close()
+	c := g.dialed.add(conn)
+	if c == nil {
 		return nil, ErrClosed
 	}
-	g.streams[c] = struct{}{}
-	return c, nil
-}
-
-// closeStreams closes all streams and rejects new ones.
-func (g *closableTransport) closeStreams() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.closed = true
-	for c := range g.streams {
-		c.Conn.Close()
-	}
+	return &encryptedConn{Conn: c}, nil
 }
 
 // Shutdown implements [memberlist.Transport].
 func (g *closableTransport) Shutdown() error {
-	g.closeStreams()
+	g.dialed.closeAll()
 	return g.Transport.Shutdown()
 }
 
-// stream is a stream that memberlist opened.
-type stream struct {
-	net.Conn
-	gate *closableTransport
+// connSet is a set of open connections that can be closed together.
+type connSet struct {
+	limit int // 0: none
+
+	mu     sync.Mutex // guards the fields below
+	closed bool
+	open   map[net.Conn]struct{}
 }
 
-func (c *stream) Close() error {
-	c.gate.mu.Lock()
-	delete(c.gate.streams, c)
-	c.gate.mu.Unlock()
+// add adds a connection. If the set is full or closed, it closes the connection and returns nil.
+func (s *connSet) add(conn net.Conn) *trackedConn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || s.limit > 0 && len(s.open) >= s.limit {
+		conn.Close()
+		return nil
+	}
+	if s.open == nil {
+		s.open = make(map[net.Conn]struct{})
+	}
+	s.open[conn] = struct{}{}
+	return &trackedConn{conn, s}
+}
+
+// closeAll closes all connections and rejects new ones.
+func (s *connSet) closeAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	for conn := range s.open {
+		conn.Close()
+	}
+}
+
+// trackedConn is a connection that leaves its set when it is closed.
+type trackedConn struct {
+	net.Conn
+	set *connSet
+}
+
+// release removes the connection from its set without closing it.
+func (c *trackedConn) release() {
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	delete(c.set.open, c.Conn)
+}
+
+func (c *trackedConn) Close() error {
+	c.release()
 	return c.Conn.Close()
 }

@@ -168,7 +168,7 @@ func New(opts Options) (*Membership, error) {
 			return nil, err
 		}
 	}
-	m.gate = newClosableTransport(transport)
+	m.gate = &closableTransport{Transport: transport}
 	ip, port, err := transport.FinalAdvertiseAddr("", 0)
 	if err == nil {
 		addr, _ := netip.AddrFromSlice(ip)
@@ -303,7 +303,7 @@ func (m *Membership) Close() error {
 	m.closed = true
 	m.mu.Unlock()
 	m.cancel()
-	m.gate.closeStreams()
+	m.gate.dialed.closeAll()
 	m.wg.Wait() // a leave may still be in progress, and memberlist panics if it ends later
 	err := m.list.Shutdown()
 	m.metrics.Unregister()
@@ -380,9 +380,9 @@ type Options struct {
 	// Bind is the host:port of the UDP and TCP sockets. The port may be 0, and the host may be
 	// empty for all addresses.
 	Bind string
-	// Advertise is the address where other nodes reach this one, as IP or IP:port. If empty, it is
-	// the bound address, or the first one that isn't a loopback address if all are bound.
-	Advertise string
+	// Advertise is the address where other nodes reach this one. Default: the bound address, which
+	// must then be a specific one.
+	Advertise netip.Addr
 
 	Key GossipKey // required
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -298,7 +299,7 @@ func TestInvalidOptionsAreRefused(t *testing.T) {
 		"short key":                  func(o *membership.Options) { o.Key = key{[]byte("short")} },
 		"no cluster":                 func(o *membership.Options) { o.ClusterLabel = "" },
 		"invalid bind address":       func(o *membership.Options) { o.Bind = "nowhere" },
-		"invalid advertised address": func(o *membership.Options) { o.Advertise = "not an address" },
+		"no address to advertise":    func(o *membership.Options) { o.Bind = ":0" },
 		"metadata of 600 bytes":      func(o *membership.Options) { o.Meta.Region = string(make([]byte, 600)) },
 		"metadata that is not UTF-8": func(o *membership.Options) { o.Name = "\xff" },
 	} {
@@ -314,20 +315,14 @@ func TestInvalidOptionsAreRefused(t *testing.T) {
 }
 
 func TestAdvertisedAddress(t *testing.T) {
-	for _, c := range []struct{ bind, advertise, want string }{
-		{"127.0.0.1:0", "", "127.0.0.1:bound"},
-		{"127.0.0.1:0", "192.0.2.7", "192.0.2.7:bound"},
-		{"127.0.0.1:0", "192.0.2.7:80", "192.0.2.7:80"},
-		{"127.0.0.1:0", "[2001:db8::7]:80", "[2001:db8::7]:80"},
-		{"127.0.0.1:0", "2001:db8::7", "[2001:db8::7]:bound"},
+	for _, c := range []struct{ advertise, want string }{
+		{"", "127.0.0.1"},
+		{"192.0.2.7", "192.0.2.7"},
+		{"2001:db8::7", "2001:db8::7"},
 	} {
-		n := start(t, "a", func(o *membership.Options) { o.Bind, o.Advertise = c.bind, c.advertise })
-		want := c.want
-		if h, p, _ := net.SplitHostPort(c.want); p == "bound" {
-			want = net.JoinHostPort(h, fmt.Sprint(n.Address().Port()))
-		}
-		if got := n.Address().String(); got != want {
-			t.Errorf("bind %q, advertise %q: got %s, want %s", c.bind, c.advertise, got, want)
+		n := start(t, "a", func(o *membership.Options) { o.Advertise, _ = netip.ParseAddr(c.advertise) })
+		if got := n.Address(); got.Addr().String() != c.want || got.Port() == 0 {
+			t.Errorf("advertise %q: got %s, want %s with the bound port", c.advertise, got, c.want)
 		}
 	}
 }

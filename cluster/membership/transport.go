@@ -2,14 +2,13 @@ package membership
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/netip"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -22,7 +21,6 @@ const (
 	firstByteWait = 5 * time.Second // for the first byte of a connection, which shows its protocol
 	maxStreams    = 512             // maximum number of connections that are gossip or not identified yet
 	packetQueue   = 1024            // packets waiting for memberlist
-	receiveBuffer = 2 << 20         // of the UDP socket, if the system allows it
 )
 
 // Reasons to reject a packet or connection.
@@ -36,126 +34,74 @@ const (
 
 var rejectReasons = []string{reasonGarbage, reasonOtherCluster, reasonUndecryptable, reasonOverload, reasonSilent}
 
-// sockets is memberlist's transport over UDP and TCP on one port. memberlist's own doesn't
-// allow sharing the TCP port, and accepts 64 KiB of arbitrary data for each packet.
+// sockets is a filter around memberlist's transport. It drops what can't be gossip of this cluster,
+// and passes TLS connections to onStream.
 type sockets struct {
-	udp       *net.UDPConn
-	tcp       *net.TCPListener
-	advertise netip.AddrPort
+	*memberlist.NetTransport
+	advertise netip.Addr
 
 	prefix   []byte // prefix of each packet of this cluster
 	onStream func(net.Conn)
 	reject   func(reason string) // counts and logs
 
-	packets chan *memberlist.Packet
-	streams chan net.Conn
-	done    chan struct{}
-	closing atomic.Bool
-	wg      sync.WaitGroup
-
-	mu   sync.Mutex
-	open map[net.Conn]struct{} // gossip or not identified yet; at most maxStreams
+	packets  chan *memberlist.Packet
+	streams  chan net.Conn
+	accepted connSet // gossip or not identified yet
+	done     chan struct{}
+	shutdown sync.Once
+	wg       sync.WaitGroup
 }
 
-var _ memberlist.Transport = (*sockets)(nil)
-
-// listen opens both sockets. With port 0, it finds a port that is free for both.
-func listen(bind string) (*net.UDPConn, *net.TCPListener, error) {
+// newSockets opens UDP and TCP on one port. Without an address to advertise, it uses the bound one.
+func newSockets(bind string, advertise netip.Addr, label string, onStream func(net.Conn), reject func(string)) (*sockets, error) {
 	addr, err := net.ResolveTCPAddr("tcp", bind)
 	if err != nil {
-		return nil, nil, fmt.Errorf("gossip address %q: %w", bind, err)
+		return nil, fmt.Errorf("gossip address %q: %w", bind, err)
 	}
-	tries := 1
-	if addr.Port == 0 {
-		tries = 16 // the port that TCP got may be taken for UDP
+	bound := addr.AddrPort().Addr().Unmap()
+	if !advertise.IsValid() {
+		advertise = bound
 	}
-	for {
-		tcp, err := net.ListenTCP("tcp", addr)
-		if err != nil {
-			return nil, nil, fmt.Errorf("listen for gossip: %w", err)
-		}
-		at := tcp.Addr().(*net.TCPAddr)
-		udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: addr.IP, Port: at.Port, Zone: addr.Zone})
-		if err == nil {
-			for size := receiveBuffer; size >= 1<<16 && udp.SetReadBuffer(size) != nil; size /= 2 {
-			}
-			return udp, tcp, nil
-		}
-		tcp.Close() //nolint:errcheck // it was not used
-		if tries--; tries == 0 {
-			return nil, nil, fmt.Errorf("listen for gossip: %w", err)
-		}
-	}
-}
-
-func newSockets(bind, advertise, label string, onStream func(net.Conn), reject func(string)) (*sockets, error) {
-	udp, tcp, err := listen(bind)
-	if err != nil {
-		return nil, err
+	if !advertise.IsValid() || advertise.IsUnspecified() {
+		return nil, fmt.Errorf("gossip address %q: an address to advertise is required", bind)
 	}
 	t := &sockets{
-		udp: udp, tcp: tcp, onStream: onStream, reject: reject,
+		advertise: advertise, onStream: onStream, reject: reject,
 		prefix:  append([]byte{labelHeader, byte(len(label))}, label...),
 		packets: make(chan *memberlist.Packet, packetQueue), streams: make(chan net.Conn),
-		done: make(chan struct{}), open: make(map[net.Conn]struct{}),
+		accepted: connSet{limit: maxStreams}, done: make(chan struct{}),
 	}
-	bound := tcp.Addr().(*net.TCPAddr).AddrPort()
-	if t.advertise, err = advertised(advertise, bound); err != nil {
-		tcp.Close() //nolint:errcheck // the first error is returned
-		udp.Close() //nolint:errcheck // the first error is returned
-		return nil, err
+	config := &memberlist.NetTransportConfig{BindAddrs: []string{""}, BindPort: addr.Port, Logger: log.New(socketLog(reject), "", 0)}
+	if bound.IsValid() {
+		config.BindAddrs[0] = bound.WithZone("").String()
 	}
-	t.wg.Go(t.accept)
-	t.wg.Go(t.receive)
+	t.NetTransport, err = memberlist.NewNetTransport(config)
+	for tries := 16; err != nil && addr.Port == 0 && tries > 0; tries-- { // the port that TCP got may be taken for UDP
+		t.NetTransport, err = memberlist.NewNetTransport(config)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("listen for gossip: %w", err)
+	}
+	t.wg.Go(t.filter)
 	return t, nil
 }
 
-// advertised returns the address where other nodes reach the socket.
-func advertised(wanted string, bound netip.AddrPort) (netip.AddrPort, error) {
-	bound = netip.AddrPortFrom(bound.Addr().Unmap().WithZone(""), bound.Port())
-	if wanted != "" {
-		if ap, err := netip.ParseAddrPort(wanted); err == nil && ap.Port() != 0 {
-			return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()), nil
-		} else if err == nil {
-			return netip.AddrPortFrom(ap.Addr().Unmap(), bound.Port()), nil
-		}
-		ip, err := netip.ParseAddr(wanted)
-		if err != nil {
-			return netip.AddrPort{}, fmt.Errorf("advertised address %q must be IP or IP:PORT", wanted)
-		}
-		return netip.AddrPortFrom(ip.Unmap(), bound.Port()), nil
+// socketLog counts the errors that memberlist's transport logs. It omits their text, which may
+// contain a stranger's address.
+type socketLog func(reason string)
+
+func (reject socketLog) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "packet too short") {
+		reject(reasonGarbage)
+	} else {
+		reject(reasonOverload) // no file descriptors, most likely
 	}
-	if !bound.Addr().IsUnspecified() {
-		return bound, nil
-	}
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("find an address to advertise: %w", err)
-	}
-	for _, a := range addrs {
-		if p, ok := a.(*net.IPNet); ok {
-			ip, _ := netip.AddrFromSlice(p.IP)
-			if ip = ip.Unmap(); ip.IsValid() && !ip.IsLoopback() && !ip.IsLinkLocalUnicast() {
-				return netip.AddrPortFrom(ip, bound.Port()), nil
-			}
-		}
-	}
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), bound.Port()), nil // the machine has no network
+	return len(line), nil
 }
 
 // FinalAdvertiseAddr implements [memberlist.Transport].
 func (t *sockets) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
-}
-
-// WriteTo implements [memberlist.Transport].
-func (t *sockets) WriteTo(b []byte, addr string) (time.Time, error) {
-	to, err := netip.ParseAddrPort(addr)
-	if err != nil {
-		return time.Time{}, err
-	}
-	_, err = t.udp.WriteToUDPAddrPort(b, to)
-	return time.Now(), err
+	return t.advertise.AsSlice(), t.GetAutoBindPort(), nil
 }
 
 // PacketCh implements [memberlist.Transport].
@@ -164,63 +110,40 @@ func (t *sockets) PacketCh() <-chan *memberlist.Packet { return t.packets }
 // StreamCh implements [memberlist.Transport].
 func (t *sockets) StreamCh() <-chan net.Conn { return t.streams }
 
-// DialTimeout implements [memberlist.Transport].
-func (t *sockets) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	go func() { // ends with the dial
-		select {
-		case <-t.done:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
-}
-
 // Shutdown closes the sockets and waits for the goroutines that read them.
-func (t *sockets) Shutdown() error {
-	if t.closing.Swap(true) {
-		return nil
-	}
-	close(t.done)
-	err := errors.Join(t.tcp.Close(), t.udp.Close())
-	t.mu.Lock()
-	for c := range t.open {
-		c.Close()
-	}
-	t.mu.Unlock()
-	t.wg.Wait()
+func (t *sockets) Shutdown() (err error) {
+	t.shutdown.Do(func() {
+		err = t.NetTransport.Shutdown() // first, because it waits until filter has taken everything
+		close(t.done)
+		t.accepted.closeAll()
+		t.wg.Wait()
+	})
 	return err
 }
 
-// receive reads packets from the socket, and drops those that can't be from this cluster.
-func (t *sockets) receive() {
-	buf := make([]byte, 1<<16)
+// filter takes packets and connections from the sockets. It never waits for memberlist.
+func (t *sockets) filter() {
 	for {
-		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
-		now := time.Now()
-		if err != nil {
-			if errors.Is(err, net.ErrClosed) {
-				return
-			}
-			t.reject(reasonOverload)
-			select {
-			case <-time.After(10 * time.Millisecond): // in case the error is permanent
-			case <-t.done:
-			}
-			continue
-		}
-		if reason := t.check(buf[:n]); reason != "" {
-			t.reject(reason)
-			continue
-		}
-		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-		p := &memberlist.Packet{Buf: bytes.Clone(buf[:n]), From: net.UDPAddrFromAddrPort(from), Timestamp: now}
 		select {
-		case t.packets <- p:
-		default:
-			t.reject(reasonOverload) // gossip makes up for lost packets
+		case p := <-t.NetTransport.PacketCh():
+			if reason := t.check(p.Buf); reason != "" {
+				t.reject(reason)
+				continue
+			}
+			p.Buf = bytes.Clone(p.Buf) // the queue must not keep 64 KiB for each packet
+			select {
+			case t.packets <- p:
+			default:
+				t.reject(reasonOverload) // gossip makes up for lost packets
+			}
+		case conn := <-t.NetTransport.StreamCh():
+			if c := t.accepted.add(conn); c != nil {
+				t.wg.Go(func() { t.route(c) })
+			} else {
+				t.reject(reasonOverload)
+			}
+		case <-t.done:
+			return
 		}
 	}
 }
@@ -238,51 +161,8 @@ func (t *sockets) check(b []byte) string {
 	return reasonGarbage
 }
 
-func (t *sockets) accept() {
-	wait := 5 * time.Millisecond
-	for {
-		c, err := t.tcp.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return
-		}
-		if err != nil { // no file descriptors, most likely
-			t.reject(reasonOverload)
-			select {
-			case <-time.After(wait):
-			case <-t.done:
-				return
-			}
-			wait = min(2*wait, time.Second)
-			continue
-		}
-		wait = 5 * time.Millisecond
-		if !t.track(c) {
-			t.reject(reasonOverload)
-			c.Close()
-			continue
-		}
-		t.wg.Go(func() { t.route(c) })
-	}
-}
-
-func (t *sockets) track(c net.Conn) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closing.Load() || len(t.open) >= maxStreams {
-		return false
-	}
-	t.open[c] = struct{}{}
-	return true
-}
-
-func (t *sockets) untrack(c net.Conn) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.open, c)
-}
-
 // route passes a connection to memberlist or OnStream, depending on its first byte.
-func (t *sockets) route(c net.Conn) {
+func (t *sockets) route(c *trackedConn) {
 	start := make([]byte, len(t.prefix))
 	c.SetReadDeadline(time.Now().Add(firstByteWait)) //nolint:errcheck // the read returns the error
 	n, err := io.ReadAtLeast(c, start[:1], 1)
@@ -291,9 +171,9 @@ func (t *sockets) route(c net.Conn) {
 	case err != nil:
 		reason = reasonSilent
 	case start[0] == tlsHandshake && t.onStream != nil:
-		t.untrack(c)
-		c.SetReadDeadline(time.Time{})                          //nolint:errcheck // the next read returns the error
-		go t.onStream(&prefixedConn{Conn: c, first: start[:n]}) // Shutdown must not wait for the receiver
+		c.release()
+		c.SetReadDeadline(time.Time{})                               //nolint:errcheck // the next read returns the error
+		go t.onStream(&prefixedConn{Conn: c.Conn, first: start[:n]}) // Shutdown must not wait for the receiver
 		return
 	case start[0] != labelHeader:
 		reason = reasonGarbage
@@ -306,12 +186,11 @@ func (t *sockets) route(c net.Conn) {
 			break
 		}
 		select {
-		case t.streams <- &prefixedConn{Conn: &encryptedConn{Conn: c}, first: start, closed: func() { t.untrack(c) }}:
+		case t.streams <- &prefixedConn{Conn: &encryptedConn{Conn: c}, first: start}:
 			return
 		case <-t.done:
 		}
 	}
-	t.untrack(c)
 	c.Close()
 	if reason != "" {
 		t.reject(reason)
@@ -321,8 +200,7 @@ func (t *sockets) route(c net.Conn) {
 // prefixedConn is a connection whose first bytes were already read.
 type prefixedConn struct {
 	net.Conn
-	first  []byte
-	closed func() // may be nil
+	first []byte
 }
 
 func (c *prefixedConn) Read(b []byte) (int, error) {
@@ -332,11 +210,4 @@ func (c *prefixedConn) Read(b []byte) (int, error) {
 		return n, nil
 	}
 	return c.Conn.Read(b)
-}
-
-func (c *prefixedConn) Close() error {
-	if c.closed != nil {
-		c.closed()
-	}
-	return c.Conn.Close()
 }
