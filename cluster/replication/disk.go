@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -16,18 +15,18 @@ import (
 )
 
 const (
-	// syncEvery is how often the log is synced to disk. Deltas are not synced separately,
+	// syncAfter is how long after a write the log is synced. Deltas are not synced separately,
 	// because peers still have those that a power failure destroys.
-	syncEvery = time.Second
+	syncAfter = time.Second
 	// compactAt is the minimum size at which the log is replaced by a snapshot. For a large
 	// catalog, the limit is half the size of the snapshot.
 	compactAt = 16 << 20
-	// quietFlushes is the number of flushes without a change after which a log of a sixteenth of
-	// its limit is replaced by a snapshot. A start applies each change of the log again, which
-	// takes several times as long as reading its result from a snapshot.
-	quietFlushes = 10
-	// mendEvery is the minimum time between attempts to write after a failure.
-	mendEvery = 10 * time.Second
+	// quietAfter is the time without a change after which a log of a sixteenth of its limit is
+	// replaced by a snapshot. A start applies each change of the log again, which takes several
+	// times as long as reading its result from a snapshot.
+	quietAfter = 10 * time.Second
+	// retryAfter is the pause after a failure.
+	retryAfter = 10 * time.Second
 )
 
 // disk stores the catalog below Options.Dir:
@@ -36,290 +35,210 @@ const (
 //	replica/log-V             the deltas after version V
 //	replica.damaged-TIME/…    files that could not be read
 //
-// V has 20 digits. The state is the newest snapshot plus the logs that continue from it. A
-// snapshot is written to a new file, synced and renamed before older files are deleted, so that
-// synced data survives a crash at any time. Disk errors are reported and retried; meanwhile the
-// node serves from memory.
+// V has 20 digits. One goroutine writes the files, so the node never waits for them. Disk errors
+// are reported and retried; meanwhile the node serves from memory.
 //
 // A nil disk stores nothing.
 type disk struct {
-	root    string // of the node: Options.Dir
 	dir     string
 	files   fileSystem
 	logger  *slog.Logger
 	metrics *replicaMetrics
 
-	work sync.WaitGroup // the one goroutine that writes snapshots
+	changed chan struct{} // capacity 1
+	closing chan struct{}
+	writer  sync.WaitGroup
+	log     diskFile // only used by the writer; nil after a failure
 
-	mu        sync.Mutex // guards the fields below
-	active    diskFile   // the log being written; nil after a disk failure
-	size      int64      // bytes of records since the latest snapshot
-	limit     int64      // of size
-	dirty     bool       // written to since the last sync
-	quiet     int        // flushes since the last write
-	mendAt    time.Time  // next attempt after a failure, or zero
-	writing   bool       // a snapshot is being written
-	following *snapshotJob
-	closed    bool
+	mu      sync.Mutex    // guards the fields below
+	view    *catalog.View // the newest state
+	pending []*Delta      // lead from the end of the log to view
+	stale   bool          // a snapshot of view must replace the files
+	size    int64         // bytes of deltas since the latest snapshot
+	limit   int64         // of size
 }
 
-// snapshotJob is a snapshot to write, and the log that ended before it.
-type snapshotJob struct {
-	view *catalog.View
-	old  []diskFile
-}
+// unfinishedName is the name of a snapshot while it is written.
+const unfinishedName = "snapshot.tmp"
 
 func snapshotName(version uint64) string { return fmt.Sprintf("snapshot-%020d", version) }
 func logName(version uint64) string      { return fmt.Sprintf("log-%020d", version) }
 
 func (d *disk) path(name string) string { return filepath.Join(d.dir, name) }
 
-// append writes deltas that led to a view.
-func (d *disk) append(deltas []*Delta, view *catalog.View) {
+// store queues a view for writing. deltas lead to it from the previous one, or are nil if they are
+// unknown.
+func (d *disk) store(view *catalog.View, deltas []*Delta) {
 	if d == nil {
 		return
 	}
-	var b []byte
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.view, d.pending = view, append(d.pending, deltas...)
 	for _, delta := range deltas {
-		b = appendRecord(b, delta.Encode())
+		d.size += int64(delta.size())
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.active == nil {
-		return // a later snapshot repairs it
+	if d.stale || deltas == nil || d.size >= d.limit {
+		d.stale, d.pending = true, nil
 	}
-	d.dirty = true
-	if _, err := d.active.Write(b); err != nil {
-		d.fail("append to the replica's log", err)
-		return
-	}
-	d.size += int64(len(b))
-	if d.size >= d.limit && !d.writing {
-		d.rotate(view)
+	select {
+	case d.changed <- struct{}{}:
+	default: // one signal is sufficient for all changes
 	}
 }
 
-// replace writes a state that the log doesn't lead to.
-func (d *disk) replace(view *catalog.View) {
-	if d == nil {
-		return
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.rotate(view)
-}
-
-// rotate starts a log that continues from the view, and schedules a snapshot of the view, after
-// which older files are not needed. mu is held.
-func (d *disk) rotate(view *catalog.View) {
-	if d.closed {
-		return
-	}
-	job := &snapshotJob{view: view}
-	if d.active != nil {
-		job.old = append(job.old, d.active)
-		d.active = nil
-	}
-	if d.following != nil { // it was not started, and the newer view replaces it
-		job.old = append(job.old, d.following.old...)
-	}
-	file, err := d.create(view)
-	if err != nil {
-		d.fail("begin a log of the replica", err)
-		d.closeAll(job.old)
-		d.following = nil
-		return
-	}
-	d.active, d.size, d.dirty = file, 0, true
-	d.following = job
-	if !d.writing {
-		d.writing = true
-		d.work.Go(d.write)
-	}
-}
-
-// create creates the log that continues from a view.
-func (d *disk) create(view *catalog.View) (diskFile, error) {
-	file, err := d.files.Create(d.path(logName(view.Version())))
-	if err != nil {
-		return nil, err
-	}
-	if _, err := file.Write(fileHead(logMagic, view)); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return file, nil
-}
-
-// write writes snapshots until no more are requested.
-func (d *disk) write() {
-	for {
-		d.mu.Lock()
-		job := d.following
-		d.following = nil
-		if job == nil {
-			d.writing = false
+// run is the writer. It has no timer while the files are up to date.
+func (d *disk) run() {
+	var syncDue, quiet <-chan time.Time
+	for err := d.write(); ; {
+		if err != nil {
+			d.fail(err)
+			select {
+			case <-time.After(retryAfter):
+				err = d.write()
+				continue
+			case <-d.closing:
+				return
+			}
+		}
+		select {
+		case <-d.changed:
+			err, quiet = d.write(), time.After(quietAfter)
+			if syncDue == nil {
+				syncDue = time.After(syncAfter)
+			}
+		case <-syncDue:
+			err, syncDue = d.log.Sync(), nil
+		case <-quiet:
+			d.mu.Lock()
+			d.stale = d.stale || d.size >= d.limit/16
 			d.mu.Unlock()
+			err = d.write()
+		case <-d.closing:
 			return
 		}
-		d.mu.Unlock()
-		size, err := d.writeJob(job)
-		d.mu.Lock()
-		if err != nil {
-			d.fail("write the replica's snapshot", err)
-		} else {
-			d.limit = max(compactAt, size/2)
-			if d.active != nil {
-				d.mendAt = time.Time{}
-			}
-		}
-		d.mu.Unlock()
 	}
 }
 
-// writeJob durably writes a snapshot, and then deletes the files that it replaces.
-func (d *disk) writeJob(job *snapshotJob) (size int64, err error) {
-	for _, old := range job.old { // until the snapshot is complete, the state depends on them
-		err = errors.Join(err, old.Sync(), old.Close())
+// write brings the files up to date, without syncing the log.
+func (d *disk) write() error {
+	d.mu.Lock()
+	view, deltas, stale := d.view, d.pending, d.stale
+	d.pending, d.stale = nil, false
+	if stale {
+		d.size = 0
 	}
-	if err != nil {
+	d.mu.Unlock()
+	if stale {
+		return d.replaceFiles(view)
+	}
+	for _, delta := range deltas {
+		if _, err := d.log.Write(appendRecord(nil, delta.Encode())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceFiles writes a snapshot and begins its log. Both are durable before older files are
+// deleted, so that synced data survives a crash at any time.
+func (d *disk) replaceFiles(view *catalog.View) error {
+	if err := d.closeLog(); err != nil {
 		d.logger.Warn("cannot sync the replica's log", "err", err) // the snapshot replaces it
 	}
-	name := snapshotName(job.view.Version())
-	size, err = d.writeSnapshot(d.path(name)+".tmp", job.view)
-	if err != nil {
-		return 0, err
+	snapshot, log := snapshotName(view.Version()), logName(view.Version())
+	if err := d.writeSnapshot(snapshot, view); err != nil {
+		return errors.Join(err, d.files.Remove(d.path(unfinishedName)))
 	}
-	if err := d.files.Rename(d.path(name)+".tmp", d.path(name)); err != nil {
-		return 0, err
+	if err := d.beginLog(view); err != nil {
+		return err
 	}
-	if err := d.files.SyncDir(d.dir); err != nil {
-		return 0, err
-	}
-	names, err := d.files.ReadDir(d.dir)
-	if err != nil {
-		return 0, err
-	}
-	for _, n := range names {
-		if _, version, ok := parseName(n); ok && version < job.view.Version() {
-			if err := d.files.RemoveAll(d.path(n)); err != nil {
-				return 0, err
-			}
+	entries, err := os.ReadDir(d.dir)
+	for _, e := range entries {
+		if e.Name() != snapshot && e.Name() != log {
+			err = errors.Join(err, d.files.Remove(d.path(e.Name())))
 		}
 	}
-	return size, nil
+	return err
 }
 
-func (d *disk) writeSnapshot(path string, view *catalog.View) (int64, error) {
-	file, err := d.files.Create(path)
+func (d *disk) writeSnapshot(name string, view *catalog.View) error {
+	file, err := d.files.Append(d.path(unfinishedName), 0)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	counted := &counter{file: file}
-	if err := WriteSnapshot(counted, view); err != nil {
-		return 0, errors.Join(err, file.Close())
+	if err := errors.Join(WriteSnapshot(file, view), file.Sync(), file.Close()); err != nil {
+		return err
 	}
-	if err := file.Sync(); err != nil {
-		return 0, errors.Join(err, file.Close())
+	if err := d.files.Rename(d.path(unfinishedName), d.path(name)); err != nil {
+		return err
 	}
-	return counted.n, file.Close()
+	d.limitLog(name)
+	return d.files.SyncDir(d.dir)
 }
 
-// counter is a writer that counts bytes.
-type counter struct {
-	file diskFile
-	n    int64
+// limitLog sets the limit of the log that follows a snapshot.
+func (d *disk) limitLog(snapshot string) {
+	if info, err := os.Stat(d.path(snapshot)); err == nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.limit = max(compactAt, info.Size()/2)
+	}
 }
 
-func (c *counter) Write(b []byte) (int, error) {
-	n, err := c.file.Write(b)
-	c.n += int64(n)
-	return n, err
+// beginLog creates the log that continues from a view.
+func (d *disk) beginLog(view *catalog.View) (err error) {
+	if d.log, err = d.files.Append(d.path(logName(view.Version())), 0); err != nil {
+		return err
+	}
+	if _, err := d.log.Write(fileHead(logMagic, view)); err != nil {
+		return err
+	}
+	return errors.Join(d.log.Sync(), d.files.SyncDir(d.dir))
 }
 
-// fail records that the disk no longer has the current state. mu is held.
-func (d *disk) fail(what string, err error) {
+func (d *disk) closeLog() error {
+	if d.log == nil {
+		return nil
+	}
+	err := errors.Join(d.log.Sync(), d.log.Close())
+	d.log = nil
+	return err
+}
+
+// fail reports that the disk doesn't have the current state. The log may end with an incomplete
+// record, so only a snapshot can repair that.
+func (d *disk) fail(err error) {
 	d.metrics.disk.Inc()
-	d.logger.Error("cannot write the catalog to disk; continuing to serve from memory", "attempt", what, "err", err)
-	d.mendAt = time.Now().Add(mendEvery)
-	if d.active != nil {
-		// The last record may be incomplete, so nothing may be appended.
-		_ = d.active.Close()
-		d.active = nil
-	}
-}
-
-func (d *disk) closeAll(files []diskFile) {
-	for _, f := range files {
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
-			d.logger.Warn("cannot sync the replica's log", "err", err)
-		}
-	}
-}
-
-// flush returns the file to sync, or nil if nothing has changed. It starts a new log some time
-// after a failure, and when no more changes arrive.
-func (d *disk) flush(view *catalog.View) diskFile {
-	if d == nil {
-		return nil
-	}
+	d.logger.Error("cannot write the catalog to disk; continuing to serve from memory", "err", err)
+	_ = d.closeLog() // the first error was logged
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.mendAt.IsZero() && !d.writing && time.Now().After(d.mendAt) {
-		d.mendAt = time.Now().Add(mendEvery)
-		d.rotate(view)
-	}
-	if !d.dirty || d.active == nil {
-		if d.quiet++; d.quiet >= quietFlushes && d.size >= d.limit/16 && d.active != nil && !d.writing {
-			d.rotate(view)
-		}
-		return nil
-	}
-	d.dirty, d.quiet = false, 0
-	return d.active
+	d.stale, d.pending = true, nil
 }
 
-// synced handles the result of syncing the file returned by flush.
-func (d *disk) synced(err error) {
-	if d == nil || err == nil || errors.Is(err, os.ErrClosed) { // it was rotated in the meantime, which syncs it
-		return
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.fail("sync the replica's log", err)
-}
-
-// close waits for a snapshot being written and syncs the log.
+// close stops the writer, writes what is left and syncs it.
 func (d *disk) close() error {
 	if d == nil {
 		return nil
 	}
-	d.mu.Lock()
-	d.closed = true
-	d.mu.Unlock()
-	d.work.Wait()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.active == nil {
-		return nil
+	close(d.closing)
+	d.writer.Wait()
+	if err := d.write(); err != nil {
+		d.fail(err)
 	}
-	err := errors.Join(d.active.Sync(), d.active.Close(), d.files.SyncDir(d.dir))
-	d.active = nil
-	if err != nil && !errors.Is(err, fs.ErrClosed) {
+	if err := d.closeLog(); err != nil {
 		return fmt.Errorf("close replica in %s: %w", d.dir, err)
 	}
 	return nil
 }
 
-// fileSystem contains the file operations that disk needs. Tests simulate faults with it.
+// fileSystem contains the operations that change files. Tests simulate faults with it.
 type fileSystem interface {
-	MkdirAll(dir string) error
-	ReadDir(dir string) (names []string, err error)
-	Open(path string) (io.ReadCloser, error)
-	Create(path string) (diskFile, error)     // replaces an existing file
-	OpenAppend(path string) (diskFile, error) // appends to the file
-	Truncate(path string, size int64) error
+	// Append creates a file if necessary, cuts it to size bytes, and opens it for appending.
+	Append(path string, size int64) (diskFile, error)
 	Rename(from, to string) error
-	RemoveAll(path string) error
+	Remove(path string) error // a missing file is no error
 	SyncDir(dir string) error
 }
 
@@ -333,28 +252,17 @@ type diskFile interface {
 // contains hashes of tokens.
 type osFiles struct{}
 
-func (osFiles) MkdirAll(dir string) error { return os.MkdirAll(dir, 0o700) }
-
-func (osFiles) ReadDir(dir string) ([]string, error) {
-	entries, err := os.ReadDir(dir)
-	names := make([]string, len(entries))
-	for i, e := range entries {
-		names[i] = e.Name()
+func (osFiles) Append(path string, size int64) (diskFile, error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, err
 	}
-	return names, err
+	if err := file.Truncate(size); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }
 
-func (osFiles) Open(path string) (io.ReadCloser, error) { return os.Open(path) }
-
-func (osFiles) Create(path string) (diskFile, error) {
-	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-}
-
-func (osFiles) OpenAppend(path string) (diskFile, error) {
-	return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0o600)
-}
-
-func (osFiles) Truncate(path string, size int64) error { return os.Truncate(path, size) }
-func (osFiles) Rename(from, to string) error           { return os.Rename(from, to) }
-func (osFiles) RemoveAll(path string) error            { return os.RemoveAll(path) }
-func (osFiles) SyncDir(dir string) error               { return durable.SyncDir(dir) }
+func (osFiles) Rename(from, to string) error { return os.Rename(from, to) }
+func (osFiles) Remove(path string) error     { return os.RemoveAll(path) }
+func (osFiles) SyncDir(dir string) error     { return durable.SyncDir(dir) }

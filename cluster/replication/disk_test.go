@@ -51,12 +51,12 @@ func (c *crashingFiles) crashedNow() bool {
 // cutPower reduces the files in dir to what was synced.
 func (c *crashingFiles) cutPower(t *testing.T, dir string) {
 	t.Helper()
-	names, err := c.ReadDir(dir)
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range names {
-		if err := os.Remove(filepath.Join(dir, name)); err != nil {
+	for _, e := range entries {
+		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -67,27 +67,15 @@ func (c *crashingFiles) cutPower(t *testing.T, dir string) {
 	}
 }
 
-func (c *crashingFiles) Create(path string) (diskFile, error) {
+func (c *crashingFiles) Append(path string, size int64) (diskFile, error) {
 	if !c.step() {
 		return nil, errCrash
 	}
-	f, err := c.osFiles.Create(path)
-	return &crashingFile{f, c, path}, err
-}
-
-func (c *crashingFiles) OpenAppend(path string) (diskFile, error) {
-	if !c.step() {
-		return nil, errCrash
+	f, err := c.osFiles.Append(path, size)
+	if err != nil {
+		return nil, err
 	}
-	f, err := c.osFiles.OpenAppend(path)
-	return &crashingFile{f, c, path}, err
-}
-
-func (c *crashingFiles) Truncate(path string, size int64) error {
-	if !c.step() {
-		return errCrash
-	}
-	return c.osFiles.Truncate(path, size)
+	return &crashingFile{f, c, path}, nil
 }
 
 func (c *crashingFiles) Rename(from, to string) error {
@@ -100,14 +88,14 @@ func (c *crashingFiles) Rename(from, to string) error {
 	return c.osFiles.Rename(from, to)
 }
 
-func (c *crashingFiles) RemoveAll(path string) error {
+func (c *crashingFiles) Remove(path string) error {
 	if !c.step() {
 		return errCrash
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.synced, path)
-	return c.osFiles.RemoveAll(path)
+	return c.osFiles.Remove(path)
 }
 
 func (c *crashingFiles) SyncDir(dir string) error {
@@ -164,10 +152,22 @@ func (h *history) commitAll(tb testing.TB, r *Replica, upTo uint64) {
 	}
 }
 
-// compact starts a new log and waits for its snapshot.
-func compact(r *Replica) {
-	r.disk.replace(r.View())
-	r.disk.work.Wait()
+// writeAll passes the versions after from to a disk whose writer doesn't run, and writes them.
+func (h *history) writeAll(d *disk, from, upTo uint64) error {
+	d.store(h.views[upTo], h.all[from:upTo])
+	return d.write()
+}
+
+// writeSnapshot replaces the files of such a disk.
+func (h *history) writeSnapshot(d *disk, version uint64) error {
+	d.store(h.views[version], nil)
+	return d.write()
+}
+
+// openStopped opens a disk without starting its writer.
+func openStopped(t *testing.T, dir string, files fileSystem) (*disk, error) {
+	r := mustOpen(t, Options{})
+	return openDisk(dir, files, r.deltas, r.logger, r.metrics)
 }
 
 // After a crash or power failure at any operation, the next start finds a state of the history that
@@ -183,38 +183,35 @@ func crashAtEveryStep(t *testing.T, powerFails bool) {
 	for steps := 0; ; steps++ {
 		dir := t.TempDir()
 		files := &crashingFiles{left: steps, synced: make(map[string][]byte)}
-		synced := uint64(0) // latest version that was flushed successfully
-		r, err := Open(Options{Dir: dir, ClusterID: testCluster, files: files})
-		if err == nil {
-			flush := func() {
-				version := r.View().Version()
-				before := value(r.metrics.disk)
-				r.flush()
-				r.disk.mu.Lock()
-				if r.disk.active != nil && value(r.metrics.disk) == before {
-					synced = version
+		synced := uint64(0) // latest version that was synced successfully
+		if d, err := openStopped(t, dir, files); err == nil {
+			for _, step := range []struct {
+				run     func() error
+				durable uint64 // the version that is safe afterwards
+			}{
+				{d.write, 0},
+				{func() error { return errors.Join(h.writeAll(d, 0, 5), d.log.Sync()) }, 5},
+				{func() error { return h.writeAll(d, 5, 10) }, 5},
+				{func() error { return h.writeSnapshot(d, 10) }, 10},
+				{func() error { return errors.Join(h.writeAll(d, 10, 15), d.log.Sync()) }, 15},
+				{func() error { return h.writeSnapshot(d, 15) }, 15},
+				{func() error { return h.writeAll(d, 15, 17) }, 15},
+				{func() error { return h.writeSnapshot(d, 20) }, 20}, // a gap, as after a snapshot from the leader
+				{func() error { return errors.Join(h.writeAll(d, 20, 25), d.closeLog()) }, 25},
+			} {
+				if step.run() != nil {
+					break
 				}
-				r.disk.mu.Unlock()
+				synced = step.durable
 			}
-			h.commitAll(t, r, 5)
-			flush()
-			h.commitAll(t, r, 10)
-			compact(r)
-			h.commitAll(t, r, 15)
-			flush()
-			compact(r)
-			h.commitAll(t, r, 17)
-			_ = r.Commit(h.views[20], nil, nil) // a gap, as after a snapshot from the leader
-			r.disk.work.Wait()
-			h.commitAll(t, r, 25)
-			_ = r.Close() // fails if the crash has happened
+			_ = d.closeLog() // fails if the crash has happened
 		}
 		done := files.left >= 0
 		if powerFails {
 			files.cutPower(t, filepath.Join(dir, "replica"))
 		}
 
-		r, err = Open(Options{Dir: dir, ClusterID: testCluster})
+		r, err := Open(Options{Dir: dir, ClusterID: testCluster})
 		if err != nil {
 			t.Fatalf("%d steps: %v", steps, err)
 		}
@@ -225,7 +222,7 @@ func crashAtEveryStep(t *testing.T, powerFails bool) {
 		if v.Version() < synced {
 			t.Errorf("%d steps: got version %d, but %d had been synced", steps, v.Version(), synced)
 		}
-		if n := value(r.metrics.damaged); n != 0 && !gapAfterCrash(dir) {
+		if n := value(r.metrics.damaged); n != 0 {
 			t.Errorf("%d steps: %v files reported as damaged", steps, n)
 		}
 		h.commitAll(t, r, 31) // it accepts further versions
@@ -245,13 +242,6 @@ func crashAtEveryStep(t *testing.T, powerFails bool) {
 	}
 }
 
-// gapAfterCrash reports whether only a log was set aside. That is correct if its snapshot was not
-// finished before the crash.
-func gapAfterCrash(dir string) bool {
-	found, _ := filepath.Glob(filepath.Join(dir, damagedPrefix+"*", "*"))
-	return len(found) == 1 && strings.HasPrefix(filepath.Base(found[0]), "log-")
-}
-
 func openDir(t *testing.T, dir string, logs io.Writer) *Replica {
 	t.Helper()
 	opts := Options{Dir: dir}
@@ -265,14 +255,11 @@ func openDir(t *testing.T, dir string, logs io.Writer) *Replica {
 func (h *history) newDataDir(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	r, err := Open(Options{Dir: dir, ClusterID: testCluster})
+	d, err := openStopped(t, dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.commitAll(t, r, 10)
-	compact(r)
-	h.commitAll(t, r, 20)
-	if err := r.Close(); err != nil {
+	if err := errors.Join(h.writeSnapshot(d, 10), h.writeAll(d, 10, 20), d.close()); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -310,7 +297,7 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 			flip(t, filepath.Join(dir, logName(10)), 1000)
 		}, 10, []string{logName(10)}},
 		"unfinished snapshot": {func(t *testing.T, dir string) {
-			grow(t, filepath.Join(dir, snapshotName(20)+".tmp"), []byte("tgrep"))
+			grow(t, filepath.Join(dir, unfinishedName), []byte("tgrep"))
 		}, 20, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -396,43 +383,91 @@ func TestOnlyTheLatestDamagedDirectoriesAreKept(t *testing.T) {
 	}
 }
 
+// Earlier versions began the next log while they wrote its snapshot.
+func TestLogsWithoutTheirSnapshotContinueEachOther(t *testing.T) {
+	h := newHistory(t).add(29, 50)
+	dir := h.newDataDir(t)
+	log := fileHead(logMagic, h.views[20])
+	for _, delta := range h.all[20:25] {
+		log = appendRecord(log, delta.Encode())
+	}
+	grow(t, filepath.Join(dir, "replica", logName(20)), log)
+	grow(t, filepath.Join(dir, "replica", snapshotName(20)+".tmp"), []byte("tgrep"))
+	for _, want := range []uint64{25, 30} {
+		r := openDir(t, dir, nil)
+		if got := r.View().Version(); got != want || value(r.metrics.damaged) != 0 {
+			t.Errorf("got version %d and %v damaged files, want %d and none", got, value(r.metrics.damaged), want)
+		}
+		h.commitAll(t, r, 30)
+		if err := r.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// wantFiles checks that the replica consists of the snapshot of a version and its log.
+func wantFiles(t *testing.T, dir string, version uint64) {
+	t.Helper()
+	got, _ := filepath.Glob(filepath.Join(dir, "replica", "*"))
+	want := []string{filepath.Join(dir, "replica", logName(version)), filepath.Join(dir, "replica", snapshotName(version))}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestLargeLogIsReplacedByASnapshot(t *testing.T) {
-	h := newHistory(t).add(40, 60_000)
+	h := newHistory(t).add(19, 60_000)
 	dir := t.TempDir()
-	r := openDir(t, dir, nil)
-	r.disk.work.Wait() // the first snapshot sets the limit
-	r.disk.mu.Lock()
-	r.disk.limit = 1 << 20
-	r.disk.mu.Unlock()
-	h.commitAll(t, r, 41)
-	r.disk.work.Wait()
-	names, err := osFiles{}.ReadDir(filepath.Join(dir, "replica"))
+	d, err := openStopped(t, dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range names {
-		if _, version, ok := parseName(name); !ok || version < 10 {
-			t.Errorf("%s was not removed", name)
-		}
+	if err := d.write(); err != nil { // the first snapshot sets the limit
+		t.Fatal(err)
 	}
+	d.limit = 1 << 20
+	if err := h.writeAll(d, 0, 10); err != nil {
+		t.Fatal(err)
+	}
+	wantFiles(t, dir, 0)
+	if err := errors.Join(h.writeAll(d, 10, 20), d.close()); err != nil {
+		t.Fatal(err)
+	}
+	wantFiles(t, dir, 20)
 }
 
 func TestIdleLogIsReplacedByASnapshot(t *testing.T) {
 	h := newHistory(t).add(19, 60_000)
 	dir := t.TempDir()
-	r := openDir(t, dir, nil)
-	r.disk.work.Wait()
-	h.commitAll(t, r, 20)
-	snapshot := filepath.Join(dir, "replica", snapshotName(20))
-	for flushes := range quietFlushes + 1 { // the first one syncs the changes
-		if _, err := os.Stat(snapshot); err == nil {
-			t.Fatalf("the snapshot was written after %d flushes, want %d", flushes, quietFlushes+1)
+	synctest.Test(t, func(t *testing.T) {
+		r := openDir(t, dir, nil)
+		synctest.Wait()
+		h.commitAll(t, r, 20)
+		advance(quietAfter - time.Second)
+		wantFiles(t, dir, 0)
+		advance(time.Second)
+		wantFiles(t, dir, 20)
+	})
+}
+
+func TestChangesAreSyncedAndThenNothingIsWritten(t *testing.T) {
+	h := newHistory(t).add(19, 50)
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		files := &crashingFiles{left: 1000, synced: make(map[string][]byte)}
+		r := mustOpen(t, Options{Dir: dir, files: files})
+		synctest.Wait()
+		h.commitAll(t, r, 20)
+		advance(syncAfter)
+		left := files.left
+		advance(time.Hour)
+		if files.left != left {
+			t.Errorf("%d operations while idle", left-files.left)
 		}
-		r.flush()
-		r.disk.work.Wait()
-	}
-	if _, err := os.Stat(snapshot); err != nil {
-		t.Error(err)
+		files.cutPower(t, filepath.Join(dir, "replica"))
+	})
+	if got := openDir(t, dir, nil).View().Version(); got != 20 {
+		t.Errorf("got version %d after a power failure, want 20", got)
 	}
 }
 
@@ -454,12 +489,15 @@ func (f *failingFiles) err() error {
 	return nil
 }
 
-func (f *failingFiles) Create(path string) (diskFile, error) {
+func (f *failingFiles) Append(path string, size int64) (diskFile, error) {
 	if err := f.err(); err != nil {
 		return nil, err
 	}
-	file, err := f.osFiles.Create(path)
-	return &failingFile{file, f}, err
+	file, err := f.osFiles.Append(path, size)
+	if err != nil {
+		return nil, err
+	}
+	return &failingFile{file, f}, nil
 }
 
 type failingFile struct {

@@ -376,7 +376,7 @@ func (r *Replica) install(view *catalog.View, mismatch bool, from string) bool {
 		r.logger.Info("catalog loaded from a voter's snapshot", "peer", from, "version", view.Version(), "was", at.Version())
 	}
 	r.deltas.reset()
-	r.disk.replace(view)
+	r.disk.store(view, nil)
 	r.store = catalog.StoreAt(view)
 	r.publish(view, nil)
 	return true

@@ -1,7 +1,7 @@
 package replication
 
 import (
-	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -102,13 +102,8 @@ const (
 	recordHead = 8
 )
 
-// Errors of reading a log, in addition to its normal end.
-var (
-	// errTorn is returned if the last record is incomplete, for example after a crash.
-	errTorn = errors.New("the last record is incomplete")
-	// errLogDamaged is returned if the data after a record is invalid.
-	errLogDamaged = errors.New("replica log is damaged")
-)
+// errTorn is returned if the last record of a log is incomplete, for example after a crash.
+var errTorn = errors.New("the last record is incomplete")
 
 // appendRecord adds a delta's record.
 func appendRecord(b []byte, encoded []byte) []byte {
@@ -117,97 +112,27 @@ func appendRecord(b []byte, encoded []byte) []byte {
 	return append(b, encoded...)
 }
 
-// readRecords calls each with the deltas after a log's head. good is the size of the file up to the
-// end of the last record that each accepted. The error is nil at the end of the log, or [errTorn],
-// [errLogDamaged], or that of each or the reader.
-func readRecords(r io.Reader, each func(*Delta) error) (good int64, err error) {
-	in := bufio.NewReaderSize(r, 256<<10)
-	good = int64(snapshotHead)
-	for {
-		var head [recordHead]byte
-		switch _, err := io.ReadFull(in, head[:]); {
-		case err == io.EOF: //nolint:errorlint // ReadFull's, never wrapped
-			return good, nil
-		case errors.Is(err, io.ErrUnexpectedEOF):
-			return good, errTorn
-		case err != nil:
-			return good, err
-		}
-		size := binary.BigEndian.Uint32(head[:4])
-		if size == 0 {
-			// After a power failure, a file may end with pages that were never written.
-			return good, restIsZero(in, head[:])
-		}
-		if size > MaxDeltaBytes {
-			return good, fmt.Errorf("%w: a record of %d bytes at offset %d", errLogDamaged, size, good)
-		}
-		body, err := readBytes(in, int(size))
-		switch {
-		case errors.Is(err, io.ErrUnexpectedEOF):
-			return good, errTorn
-		case err != nil:
-			return good, err
-		}
-		if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
-			if _, err := in.Peek(1); err == io.EOF { //nolint:errorlint // as above
-				return good, errTorn
-			}
-			return good, fmt.Errorf("%w: a wrong checksum at offset %d", errLogDamaged, good)
-		}
-		d, err := DecodeDelta(body)
-		if err != nil {
-			return good, fmt.Errorf("%w: at offset %d: %w", errLogDamaged, good, err)
-		}
-		if err := each(d); err != nil {
-			return good, err
-		}
-		good += recordHead + int64(size)
+// readRecord reads the first record of the rest of a log, and returns its size.
+func readRecord(rest []byte) (*Delta, int, error) {
+	// After a power failure, a file may end with pages that were never written.
+	if len(rest) < recordHead || len(bytes.TrimLeft(rest, "\x00")) == 0 {
+		return nil, 0, errTorn
 	}
-}
-
-func zero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
+	length := binary.BigEndian.Uint32(rest)
+	if length == 0 || length > MaxDeltaBytes {
+		return nil, 0, fmt.Errorf("a record of %d bytes", length)
 	}
-	return true
-}
-
-// restIsZero returns errTorn if only zeros follow, and otherwise errLogDamaged.
-func restIsZero(in *bufio.Reader, head []byte) error {
-	rest := zero(head)
-	var b [4096]byte
-	for rest {
-		n, err := in.Read(b[:])
-		rest = zero(b[:n])
-		if err == io.EOF { //nolint:errorlint // bufio's, never wrapped
-			break
-		}
-		if err != nil {
-			return err
-		}
+	size := recordHead + int(length)
+	if size > len(rest) {
+		return nil, 0, errTorn
 	}
-	if !rest {
-		return fmt.Errorf("%w: a record of no length", errLogDamaged)
-	}
-	return errTorn
-}
-
-// readBytes reads n bytes. It allocates memory only as data arrives, because a damaged length
-// may be far too large.
-func readBytes(r io.Reader, n int) ([]byte, error) {
-	const step = 64 << 10
-	var b []byte
-	for len(b) < n {
-		from := len(b)
-		b = append(b, make([]byte, min(step, n-from))...)
-		if _, err := io.ReadFull(r, b[from:]); err != nil {
-			if errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF
-			}
-			return nil, err
+	body := rest[recordHead:size]
+	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(rest[4:]) {
+		if size == len(rest) {
+			return nil, 0, errTorn
 		}
+		return nil, 0, errors.New("a wrong checksum")
 	}
-	return b, nil
+	delta, err := DecodeDelta(bytes.Clone(body)) // it must not keep the whole log in memory
+	return delta, size, err
 }

@@ -20,7 +20,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -112,10 +111,12 @@ func Open(opts Options) (*Replica, error) {
 		return nil, fmt.Errorf("register replica metrics: %w", err)
 	}
 	if opts.Dir != "" {
-		if r.disk, start, err = openDisk(opts.Dir, opts.files, r.deltas, r.logger, r.metrics); err != nil {
+		if r.disk, err = openDisk(opts.Dir, opts.files, r.deltas, r.logger, r.metrics); err != nil {
 			r.metrics.Unregister()
 			return nil, err
 		}
+		start = r.disk.view
+		r.disk.writer.Go(r.disk.run)
 	}
 	r.view.Store(start)
 	r.store = catalog.StoreAt(start)
@@ -211,7 +212,7 @@ func (r *Replica) Commit(view *catalog.View, changes []catalog.Change, deltas []
 			r.logger.Warn("replaced this node's catalog with that of the consensus group", "version", view.Version(), "was", at.Version())
 		}
 		r.deltas.reset() // they belong to another history
-		r.disk.replace(view)
+		r.disk.store(view, nil)
 		changes = nil
 	}
 	r.store = catalog.StoreAt(view)
@@ -222,7 +223,7 @@ func (r *Replica) Commit(view *catalog.View, changes []catalog.Change, deltas []
 
 // keep stores the deltas that led to a view, on disk and for peers. mu is held.
 func (r *Replica) keep(deltas []*Delta, view *catalog.View) {
-	r.disk.append(deltas, view)
+	r.disk.store(view, deltas)
 	for _, d := range deltas {
 		r.deltas.add(d)
 	}
@@ -263,8 +264,7 @@ func (r *Replica) poke() {
 	}
 }
 
-// Serve gossips, applies and fetches changes until ctx ends, and returns its error. It also
-// syncs and repairs the disk.
+// Serve gossips, applies and fetches changes until ctx ends, and returns its error.
 func (r *Replica) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &follower{Replica: r, waiting: make(map[uint64]*Delta), fetched: make(chan fetched, 1)}
@@ -273,8 +273,6 @@ func (r *Replica) Serve(ctx context.Context) error {
 	l := newLeader(r)
 	f.plan()
 	l.gossip()
-	disk := time.NewTicker(syncEvery)
-	defer disk.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -290,19 +288,7 @@ func (r *Replica) Serve(ctx context.Context) error {
 			f.start(ctx)
 		case got := <-f.fetched:
 			f.applyFetched(got)
-		case <-disk.C:
-			r.flush()
 		}
-	}
-}
-
-// flush syncs the log to disk, and repairs the files after a disk failure.
-func (r *Replica) flush() {
-	r.mu.Lock()
-	file := r.disk.flush(r.View())
-	r.mu.Unlock()
-	if file != nil { // not under the lock: it may take a while
-		r.disk.synced(file.Sync())
 	}
 }
 
@@ -311,5 +297,7 @@ func (r *Replica) Close() error {
 	r.metrics.Unregister()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.disk.close()
+	disk := r.disk
+	r.disk = nil
+	return disk.close()
 }
