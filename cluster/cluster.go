@@ -86,6 +86,7 @@ type Cluster struct {
 	failed       chan error    // the reason why this node can't continue; capacity 1
 	replacedBy   chan error    // see Replaced; capacity 1
 	woken        chan struct{} // wakes the watch
+	watched      signal        // after each check of the watch
 	common       atomic.Int32  // see CommonFormat; 0: not known yet
 	joinAgain    chan struct{}
 	renewNow     chan struct{}

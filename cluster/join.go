@@ -179,10 +179,7 @@ func (c *Cluster) recheck() {
 	if c.leaving.Load() {
 		return // it would join again
 	}
-	select {
-	case c.joinAgain <- struct{}{}:
-	default: // already requested
-	}
+	poke(c.joinAgain)
 }
 
 // seeds returns the addresses at which other members may run: those in --join and the last known
@@ -348,15 +345,5 @@ func (c *Cluster) fail(err error) {
 	select {
 	case c.failed <- err:
 	default: // the first reason is enough
-	}
-}
-
-// sleep waits, and returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

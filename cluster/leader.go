@@ -22,7 +22,7 @@ type leader struct {
 	mu      sync.Mutex // guards the fields below
 	id      string
 	term    uint64
-	changed chan struct{} // closed and replaced at every change
+	changed signal
 }
 
 // learn records a leader. One with an older term is ignored. An empty ID means that the term no
@@ -34,10 +34,7 @@ func (l *leader) learn(id string, term uint64) {
 		return
 	}
 	l.id, l.term = id, term
-	if l.changed != nil {
-		close(l.changed)
-		l.changed = nil
-	}
+	l.changed.notify()
 }
 
 // suspect forgets a leader that didn't respond, so that others are asked. It forgets its term
@@ -53,10 +50,7 @@ func (l *leader) suspect(id string) {
 func (l *leader) now() (id string, term uint64, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.changed == nil {
-		l.changed = make(chan struct{})
-	}
-	return l.id, l.term, l.changed
+	return l.id, l.term, l.changed.next()
 }
 
 // Leader returns the ID of the leader known to this node, or "".

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
-	"sync"
+	"sync/atomic"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
@@ -15,43 +15,22 @@ const maxReplayed = replication.DefaultLogCount
 
 // progress lets callers wait for a version of the published view.
 type progress struct {
-	mu       sync.Mutex // guards the fields below
-	version  uint64
-	advanced chan struct{} // closed and replaced when version grows
+	version  atomic.Uint64
+	advanced signal
 }
 
+// advance is called by one goroutine at a time, with versions that never decrease.
 func (p *progress) advance(version uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if version <= p.version {
-		return
-	}
-	p.version = version
-	if p.advanced != nil {
-		close(p.advanced)
-		p.advanced = nil
-	}
+	p.version.Store(version)
+	p.advanced.notify()
 }
 
 // wait returns when the view has reached a version, or ctx's error.
 func (p *progress) wait(ctx context.Context, version uint64) error {
-	for {
-		p.mu.Lock()
-		if p.version >= version {
-			p.mu.Unlock()
-			return nil
-		}
-		if p.advanced == nil {
-			p.advanced = make(chan struct{})
-		}
-		advanced := p.advanced
-		p.mu.Unlock()
-		select {
-		case <-advanced:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+	if !p.advanced.await(ctx, func() bool { return p.version.Load() >= version }) {
+		return context.Cause(ctx)
 	}
+	return nil
 }
 
 // View returns the published catalog. Its version never decreases.

@@ -139,7 +139,7 @@ const searchEvery = 2 * time.Second
 // searchEmpty contacts the addresses of members that are away. An empty node without --join may run
 // there, which has no other way to find the cluster.
 func (c *Cluster) searchEmpty(ctx context.Context) error {
-	for sleep(ctx, searchEvery) {
+	for c.await(ctx, c.missesMembers) && sleep(ctx, searchEvery) {
 		if !c.Known() || c.leaving.Load() {
 			continue
 		}
@@ -152,10 +152,15 @@ func (c *Cluster) searchEmpty(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// missesMembers reports whether any member doesn't respond.
+func (c *Cluster) missesMembers() bool {
+	return len(c.unresponsive(func(*catalog.Node) bool { return true })) > 0
+}
+
 // vacant returns the addresses at which members that are away may run: their last known ones, and those
 // in --join that no running member has.
 func (c *Cluster) vacant(ctx context.Context) []netip.AddrPort {
-	if len(c.unresponsive(func(*catalog.Node) bool { return true })) == 0 {
+	if !c.missesMembers() {
 		return nil
 	}
 	var list []netip.AddrPort

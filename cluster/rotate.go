@@ -172,16 +172,13 @@ func (c *Cluster) handleAuthorities(ctx context.Context, _ struct{}) ([][]byte, 
 // completeAuthorities gets the private keys of authorities that this voter lacks from another one,
 // because it was off during a forced rotation. As the leader, it could issue no certificates without them.
 func (c *Cluster) completeAuthorities(ctx context.Context) error {
-	for {
-		if c.lacksAuthority() {
-			if err := c.fetchAuthorities(ctx); err != nil && ctx.Err() == nil {
-				c.log.Warn("cannot get the key of the certificate authority from another voter; retrying", "err", err)
-			}
+	for c.await(ctx, c.lacksAuthority) {
+		if err := c.fetchAuthorities(ctx); err != nil && ctx.Err() == nil {
+			c.log.Warn("cannot get the key of the certificate authority from another voter; retrying", "err", err)
 		}
-		if !sleep(ctx, watchEvery) {
-			return ctx.Err()
-		}
+		sleep(ctx, watchEvery)
 	}
+	return ctx.Err()
 }
 
 func (c *Cluster) lacksAuthority() bool {
@@ -271,10 +268,7 @@ func (c *Cluster) followRotation(cl *catalog.Cluster) error {
 		if err := c.setKey(using); err != nil {
 			return err
 		}
-		select {
-		case c.renewNow <- struct{}{}: // to get a certificate of the new authority
-		default:
-		}
+		poke(c.renewNow) // to get a certificate of the new authority
 	}
 	c.reportKey()
 	return nil
@@ -311,16 +305,18 @@ func (c *Cluster) reportKey() {
 // driveRotation is a duty of the leader: it starts the next stage when every member has
 // reported the current one.
 func (c *Cluster) driveRotation(ctx context.Context, term uint64) error {
-	for {
-		if cl := c.View().Cluster(); cl != nil && cl.Rotation != nil {
-			if err := c.advanceRotation(ctx, term, cl); err != nil && ctx.Err() == nil {
-				c.log.Warn("cluster key rotation waiting", "stage", string(cl.Rotation.Stage), "err", err)
-			}
-		}
-		if !sleep(ctx, rotateEvery) {
-			return ctx.Err()
-		}
+	var cl *catalog.Cluster
+	rotating := func() bool {
+		cl = c.View().Cluster()
+		return cl != nil && cl.Rotation != nil
 	}
+	for c.await(ctx, rotating) {
+		if err := c.advanceRotation(ctx, term, cl); err != nil && ctx.Err() == nil {
+			c.log.Warn("cluster key rotation waiting", "stage", string(cl.Rotation.Stage), "err", err)
+		}
+		sleep(ctx, rotateEvery)
+	}
+	return ctx.Err()
 }
 
 func (c *Cluster) advanceRotation(ctx context.Context, term uint64, cl *catalog.Cluster) error {

@@ -240,6 +240,11 @@ func (a clusterAdapter) Candidates() []voters.Candidate {
 	return list
 }
 
+// AwaitOthers implements [voters.Cluster].
+func (a clusterAdapter) AwaitOthers(ctx context.Context) {
+	a.c.await(ctx, func() bool { return len(a.Candidates()) > 1 })
+}
+
 // Promote implements [voters.Cluster].
 func (a clusterAdapter) Promote(ctx context.Context, id string) error {
 	if id == a.c.opts.NodeID {

@@ -42,16 +42,18 @@ func (w *watch) serve(ctx context.Context) error {
 			return ctx.Err()
 		}
 		w.check()
+		w.c.watched.notify()
 		timer.Reset(watchEvery)
 	}
 }
 
 // wake triggers a check by the watch.
-func (c *Cluster) wake() {
-	select {
-	case c.woken <- struct{}{}:
-	default: // one signal is sufficient for all changes
-	}
+func (c *Cluster) wake() { poke(c.woken) }
+
+// await waits until a condition about nodes or keys is true, and returns false if ctx ends first.
+// Tasks that are rarely needed use it instead of a timer, so that an idle node sleeps.
+func (c *Cluster) await(ctx context.Context, condition func() bool) bool {
+	return c.watched.await(ctx, condition) && ctx.Err() == nil
 }
 
 func (w *watch) check() {

@@ -119,8 +119,6 @@ func (c *Checker) Run(ctx context.Context, _ uint64) error {
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { origins.run(ctx) })
-	ticker := time.NewTicker(pace)
-	defer ticker.Stop()
 	var update time.Time
 	for {
 		if now := time.Now(); !now.Before(update) {
@@ -139,8 +137,14 @@ func (c *Checker) Run(ctx context.Context, _ uint64) error {
 		if f := c.due(time.Now()); f != nil {
 			c.check(ctx, f, time.Now())
 		}
+		next := update
+		for _, f := range c.files {
+			if f.next.Before(next) {
+				next = f.next
+			}
+		}
 		select {
-		case <-ticker.C:
+		case <-time.After(max(pace, time.Until(next))):
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -111,8 +111,6 @@ func (o *origins) request(ctx context.Context, s *source) func() requested {
 
 // run requests files until ctx ends.
 func (o *origins) run(ctx context.Context) {
-	ticker := time.NewTicker(pace)
-	defer ticker.Stop()
 	done, running := make(chan requested), 0
 	for {
 		for running < originsAtOnce {
@@ -125,13 +123,17 @@ func (o *origins) run(ctx context.Context) {
 			request := o.request(ctx, s)
 			go func() { done <- request() }()
 		}
+		wait := singleInterval
+		for _, s := range o.sources {
+			wait = min(wait, time.Until(s.next))
+		}
 		select {
 		case <-ctx.Done():
 			for ; running > 0; running-- {
 				<-done
 			}
 			return
-		case <-ticker.C:
+		case <-time.After(max(pace, wait)):
 		case list := <-o.updates:
 			o.update(list, time.Now())
 		case at := <-o.pool.Suspects():

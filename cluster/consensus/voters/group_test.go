@@ -239,6 +239,8 @@ func (v *view) Candidates() []Candidate {
 	return list
 }
 
+func (*view) AwaitOthers(context.Context) {}
+
 func (v *view) Promote(_ context.Context, id string) error {
 	v.mu.Lock()
 	err := v.refuses[id]

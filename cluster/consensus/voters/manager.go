@@ -20,6 +20,9 @@ type Cluster interface {
 	// member that gossip hasn't reported yet is not alive since the start of this node.
 	Candidates() []Candidate
 
+	// AwaitOthers returns when there is more than one candidate, or when ctx ends. It may return earlier.
+	AwaitOthers(ctx context.Context)
+
 	// Promote makes a member run raft: it sends what voters need (certificate, the authority's
 	// key), and the member waits to be added. It is idempotent.
 	Promote(ctx context.Context, id string) error
@@ -123,8 +126,11 @@ func (m *Manager) Run(ctx context.Context, term uint64) error {
 		}
 		if m.plan(ctx, term) {
 			timer.Reset(afterStep)
-		} else {
-			timer.Reset(planEvery)
+			continue
+		}
+		timer.Reset(planEvery)
+		if m.reason != "" && len(m.group.Servers()) == 1 {
+			m.opts.Cluster.AwaitOthers(ctx) // for a single node, time alone changes no plan
 		}
 	}
 }

@@ -38,6 +38,8 @@ func (s *fakeCluster) member(id string) *Candidate {
 	return &s.members[slices.IndexFunc(s.members, func(c Candidate) bool { return c.ID == id })]
 }
 
+func (*fakeCluster) AwaitOthers(context.Context) {}
+
 func (s *fakeCluster) Promote(_ context.Context, id string) error {
 	return s.setOpen("promote", id, true)
 }
