@@ -4,7 +4,7 @@
 //
 // A node is either a voter, which runs raft with the catalog as its state machine, or a
 // replica, which gets signed commands by gossip or from a peer. Nodes change between the two
-// while they serve, so all other packages read one published view, [Cluster.View], whose
+// while they serve, so all other packages read one view, [Cluster.View], whose
 // version never decreases.
 //
 // Files, all under Options.Dir:
@@ -62,7 +62,7 @@ type Cluster struct {
 	replica  *replication.Replica
 	progress progress
 
-	contradicts atomic.Bool // the raft state differs from the published view; the next write repairs that
+	contradicts atomic.Bool // the raft state differs from the served view; the next write repairs that
 	diverged    atomic.Bool // whether that has happened since the start
 
 	lostDisk atomic.Bool // see suspectLostDisk
@@ -174,7 +174,7 @@ func (c *Cluster) openCatalog() (err error) {
 	clusterID := c.ring.Key().ClusterID
 	c.peers = openPeers(c.opts.Dir)
 	c.replica, err = replication.Open(replication.Options{
-		Dir: c.opts.Dir, ClusterID: clusterID, Log: c.deltas, OnCommit: c.published,
+		Dir: c.opts.Dir, ClusterID: clusterID, Log: c.deltas, OnCommit: c.viewChanged,
 		NodeID: c.opts.NodeID, Sign: c.ring.Sign, Gossip: broadcasts{c}, Fetch: fetcher{c},
 		Logger: c.opts.Logger, Registerer: c.opts.Registerer,
 	})

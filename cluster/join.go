@@ -70,7 +70,7 @@ func (c *Cluster) keepJoined(ctx context.Context) error {
 
 // requestAdmission requests this node's admission from one seed after the other until one responds.
 func (c *Cluster) requestAdmission(ctx context.Context) error {
-	told := false
+	logged := false
 	for pause := joinFirst; ; pause = min(2*pause, joinMax) {
 		seeds := c.seeds(ctx)
 		if len(seeds) == 0 {
@@ -111,8 +111,8 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 			return nil
 		}
 		c.joined.setFailed(errors.Join(failed...))
-		if !told {
-			told = true
+		if !logged {
+			logged = true
 			c.log.Warn("no member of the cluster has admitted this node yet; retrying", "known", c.Known(), "err", errors.Join(failed...))
 		}
 		if !sleep(ctx, pause) {

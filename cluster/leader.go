@@ -117,16 +117,16 @@ func (c *Cluster) learnLeader(m membership.Member) {
 	}
 }
 
-// askLeader calls here if this node is the leader, and otherwise ask with the leader. During an
+// askLeader calls local if this node is the leader, and otherwise remote with the leader. During an
 // election, it repeats that until ctx ends.
-func (c *Cluster) askLeader(ctx context.Context, here func() error, ask func(context.Context, rpc.Peer) error) error {
+func (c *Cluster) askLeader(ctx context.Context, local func() error, remote func(context.Context, rpc.Peer) error) error {
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
 		_, _, changed := c.leader.now()
 		var err error
 		if c.leads() {
-			err = here()
+			err = local()
 		} else {
-			err = c.askVoters(ctx, changed, ask)
+			err = c.askVoters(ctx, changed, remote)
 		}
 		if err == nil || !retryable(err) {
 			return err
@@ -145,9 +145,9 @@ func (c *Cluster) askLeader(ctx context.Context, here func() error, ask func(con
 	}
 }
 
-// askVoters calls ask with the leader, or with the nearest voters while it is unknown. It stops
+// askVoters calls remote with the leader, or with the nearest voters while it is unknown. It stops
 // when another node becomes the leader, because the old one may never answer.
-func (c *Cluster) askVoters(ctx context.Context, changed <-chan struct{}, ask func(context.Context, rpc.Peer) error) error {
+func (c *Cluster) askVoters(ctx context.Context, changed <-chan struct{}, remote func(context.Context, rpc.Peer) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -160,7 +160,7 @@ func (c *Cluster) askVoters(ctx context.Context, changed <-chan struct{}, ask fu
 	}()
 	err := ErrNoLeader
 	for _, peer := range c.leaderCandidates() {
-		err = ask(ctx, peer)
+		err = remote(ctx, peer)
 		switch {
 		case err == nil || !retryable(err):
 			return err
@@ -188,12 +188,12 @@ func (c *Cluster) leaderCandidates() []rpc.Peer {
 	return voters[:min(len(voters), 3)]
 }
 
-// callLeader sends an operator's request to the leader, or calls here if this node is the leader.
+// callLeader sends an operator's request to the leader, or calls local if this node is the leader.
 // It gives up when there is no leader for a while. Errors: a *[Refusal], [ErrNoLeader], ctx's.
-func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, here func() error) error {
+func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, local func() error) error {
 	ctx, cancel := c.whileElectable(ctx)
 	defer cancel()
-	err := c.askLeader(ctx, here, func(ctx context.Context, peer rpc.Peer) error {
+	err := c.askLeader(ctx, local, func(ctx context.Context, peer rpc.Peer) error {
 		err := c.client.Call(ctx, peer, path, in, out)
 		if c.leaving.Load() && errors.Is(err, rpc.ErrRefused) {
 			return nil // this node has left, and the response was lost with the connection

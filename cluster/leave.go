@@ -143,8 +143,8 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 	if d.State == catalog.NodeRemoved {
 		// A running node learns of its removal when it requests its admission again. It can only be
 		// asked to do that before the removal. Otherwise, it is rejected when it returns.
-		asking, cancel := context.WithTimeout(ctx, reportTimeout)
-		if err := c.client.Call(asking, rpc.Peer{ID: n.ID}, pathRecheck, nil, nil); err != nil {
+		callCtx, cancel := context.WithTimeout(ctx, reportTimeout)
+		if err := c.client.Call(callCtx, rpc.Peer{ID: n.ID}, pathRecheck, nil, nil); err != nil {
 			c.log.Info("cannot notify the removed node", "peer", n.ID, "err", err)
 		}
 		cancel()

@@ -140,7 +140,7 @@ func (c *Cluster) Members(ctx context.Context) []Member {
 		return m.State == StateLeft && (view.NodeByName(m.Name) != nil || strings.HasSuffix(m.Name, replacedSuffix(m.ID)))
 	})
 	slots := make(chan struct{}, reportsAtOnce)
-	var asking sync.WaitGroup
+	var calls sync.WaitGroup
 	for i := range members {
 		m := &members[i]
 		switch {
@@ -153,12 +153,12 @@ func (c *Cluster) Members(ctx context.Context) []Member {
 			continue
 		}
 		slots <- struct{}{}
-		asking.Go(func() {
+		calls.Go(func() {
 			defer func() { <-slots }()
 			c.ask(ctx, m)
 		})
 	}
-	asking.Wait()
+	calls.Wait()
 	newest := c.View().Version()
 	for _, m := range members {
 		newest = max(newest, m.CatalogVersion)

@@ -53,7 +53,7 @@ type Options struct {
 	// Grace is how long a voter may be unreachable before the leader replaces it; default: 10 s.
 	Grace time.Duration
 
-	// OnCommit is called with each published view, in order, one call at a time. If changes is nil,
+	// OnCommit is called with each new view, in order, one call at a time. If changes is nil,
 	// everything may have changed. It must be fast, and must not call Propose or Close. May be nil.
 	OnCommit func(view *catalog.View, changes []catalog.Change)
 

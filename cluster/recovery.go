@@ -265,9 +265,9 @@ func (o RecoverOptions) voting() (names []string) {
 	}
 	var mu sync.Mutex // guards names and asked
 	asked := make(map[rpc.Peer]bool)
-	var asking sync.WaitGroup
-	var ask func(known []peer)
-	ask = func(known []peer) {
+	var calls sync.WaitGroup
+	var visit func(known []peer)
+	visit = func(known []peer) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, p := range known {
@@ -277,7 +277,7 @@ func (o RecoverOptions) voting() (names []string) {
 					continue
 				}
 				asked[to] = true
-				asking.Go(func() {
+				calls.Go(func() {
 					// A client has one connection for each node ID, whatever the address.
 					client := rpc.NewClient(rpc.ClientOptions{Keyring: ring, Logger: o.Logger})
 					defer client.Close() //nolint:errcheck // it has written nothing
@@ -285,7 +285,7 @@ func (o RecoverOptions) voting() (names []string) {
 					if client.Call(ctx, to, pathReport, nil, &r) != nil {
 						return
 					}
-					ask(r.Peers)
+					visit(r.Peers)
 					mu.Lock()
 					defer mu.Unlock()
 					if r.Votes && !slices.Contains(names, p.Name) {
@@ -295,8 +295,8 @@ func (o RecoverOptions) voting() (names []string) {
 			}
 		}
 	}
-	ask(openPeers(o.Dir).all())
-	asking.Wait()
+	visit(openPeers(o.Dir).all())
+	calls.Wait()
 	slices.Sort(names)
 	return names
 }

@@ -191,9 +191,9 @@ func (c *Cluster) fetchAuthorities(ctx context.Context) error {
 		if !c.votes(m.ID) {
 			continue
 		}
-		asking, cancel := context.WithTimeout(ctx, reportTimeout)
+		callCtx, cancel := context.WithTimeout(ctx, reportTimeout)
 		var sealed [][]byte
-		err := c.client.Call(asking, rpc.Peer{ID: m.ID}, pathAuthorities, nil, &sealed)
+		err := c.client.Call(callCtx, rpc.Peer{ID: m.ID}, pathAuthorities, nil, &sealed)
 		cancel()
 		if err == nil {
 			err = c.addAuthorities(sealed)

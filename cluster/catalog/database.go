@@ -9,7 +9,7 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// database contains the objects of one state, in a table for each kind. A published database is
+// database contains the objects of one state, in a table for each kind. A frozen database is
 // never modified: edit returns a copy that shares all unchanged data with it.
 //
 // Compared with go-memdb, these B-trees need a third less memory for a million packages, and a
@@ -42,14 +42,14 @@ func newDatabase() *database {
 	return db
 }
 
-// edit returns a copy that can be modified until publish. It doesn't affect db or its readers.
+// edit returns a copy that can be modified until freeze. It doesn't affect db or its readers.
 func (db *database) edit() *database {
 	next := *db
 	return &next
 }
 
-// publish ends the modifications. From then on, db is read concurrently.
-func (db *database) publish() {
+// freeze ends the modifications. From then on, db is read concurrently.
+func (db *database) freeze() {
 	clear(db.editing[:])
 	db.editingUses = false
 }

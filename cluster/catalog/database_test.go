@@ -51,7 +51,7 @@ func TestDatabasesAreImmutable(t *testing.T) {
 			next.db.replace(number, before, &Organization{ID: id, Name: name})
 			next.names[id] = name
 		}
-		next.db.publish()
+		next.db.freeze()
 		states = append(states, next)
 		reading.Go(func() { check(from) })
 	}

@@ -169,7 +169,7 @@ type snapshotReader struct {
 	buf  []byte // for records larger than the buffer of in
 }
 
-func sourceError(err error) error {
+func readError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: it is truncated", ErrSnapshotDamaged)
 	}
@@ -202,12 +202,12 @@ func (sr *snapshotReader) records(load func(number byte, body []byte) error) err
 			return fmt.Errorf("%w: %w", ErrSnapshotDamaged, err)
 		}
 	}
-	want := sr.hash.Sum(nil)
+	expected := sr.hash.Sum(nil)
 	var got [sha256.Size]byte
 	if _, err := io.ReadFull(sr.in, got[:]); err != nil {
-		return sourceError(err)
+		return readError(err)
 	}
-	if !bytes.Equal(want, got[:]) {
+	if !bytes.Equal(expected, got[:]) {
 		return fmt.Errorf("%w: wrong checksum", ErrSnapshotDamaged)
 	}
 	if newer != nil {
@@ -221,7 +221,7 @@ func (sr *snapshotReader) record() (number byte, body []byte, err error) {
 	head, err := sr.in.Peek(1 + binary.MaxVarintLen64) // the end and the checksum are longer
 	switch {
 	case len(head) == 0:
-		return 0, nil, sourceError(err)
+		return 0, nil, readError(err)
 	case head[0] == recordEnd:
 		_, err := sr.take(1)
 		return recordEnd, nil, err
@@ -229,7 +229,7 @@ func (sr *snapshotReader) record() (number byte, body []byte, err error) {
 	size, n := binary.Uvarint(head[1:])
 	switch {
 	case n == 0 && err != nil:
-		return 0, nil, sourceError(err)
+		return 0, nil, readError(err)
 	case n <= 0:
 		return 0, nil, fmt.Errorf("%w: invalid length", ErrSnapshotDamaged)
 	case size > maxRecordBytes:
@@ -249,7 +249,7 @@ func (sr *snapshotReader) take(n int) ([]byte, error) {
 	if n <= sr.in.Size() {
 		b, err := sr.in.Peek(n)
 		if err != nil {
-			return nil, sourceError(err)
+			return nil, readError(err)
 		}
 		sr.hash.Write(b)
 		_, err = sr.in.Discard(n)
@@ -356,12 +356,12 @@ func (l *loader) finish() (*View, error) {
 		return nil, errors.New("no header")
 	}
 	for i, n := range l.counts {
-		var want uint64
+		var expected uint64
 		if i < len(l.header.Counts) {
-			want = l.header.Counts[i]
+			expected = l.header.Counts[i]
 		}
-		if uint64(n) != want {
-			return nil, fmt.Errorf("%d objects of kind %s, not %d", n, kinds[i], want)
+		if uint64(n) != expected {
+			return nil, fmt.Errorf("%d objects of kind %s, not %d", n, kinds[i], expected)
 		}
 		if l.db.tables[i][0].Len() != n {
 			return nil, fmt.Errorf("two objects of kind %s with the same ID", kinds[i])
@@ -370,7 +370,7 @@ func (l *loader) finish() (*View, error) {
 	for key, n := range l.uses {
 		l.db.use(key, n)
 	}
-	l.db.publish()
+	l.db.freeze()
 	l.db.compact()
 	v := &View{db: l.db, version: l.header.Version, digest: [32]byte(l.header.Digest), counts: l.counts, remembered: l.remembered}
 	if len(l.trail) > 0 {

@@ -45,7 +45,7 @@ func NewStore() *Store {
 }
 
 // StoreAt returns a store that starts from a view, which itself never changes. Replicas use it
-// to try commands before they publish the result.
+// to try commands before they serve the result.
 func StoreAt(v *View) *Store {
 	s := new(Store)
 	s.view.Store(v)
@@ -144,7 +144,7 @@ func (v *View) apply(cmd *Command, encoded []byte, audit bool) (next *View, resu
 		return refused([]*Error{sizeError(len(encoded))})
 	}
 
-	tx.db.publish()
+	tx.db.freeze()
 	changes = remaining(tx.changes)
 	next = &View{db: tx.db}
 	if audit {
@@ -188,7 +188,7 @@ func ValidateOps(v *View, actor Actor, now time.Time, ops []Op) []*Error {
 func (v *View) Preview(actor Actor, now time.Time, ops []Op) (next *View, changes []Change) {
 	tx := newTransaction(v.db.edit(), &Command{Format: Format, Actor: actor, Time: now}, v.version+1)
 	tx.run(ops)
-	tx.db.publish()
+	tx.db.freeze()
 	return &View{db: tx.db, version: tx.next}, remaining(tx.changes)
 }
 
@@ -227,7 +227,7 @@ func (v *View) Branch(seed []byte, edit func(object any) any) *View {
 			next.counts[i]++
 		}
 	}
-	next.db.publish()
+	next.db.freeze()
 	next.digest = branchDigest(v.digest, seed)
 	return next
 }

@@ -342,7 +342,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if err != nil {
 		return nil, err
 	}
-	return countedSink{sink, &s.moved}, nil
+	return meteredSink{sink, &s.moved}, nil
 }
 
 // Open implements [raft.SnapshotStore].
@@ -353,7 +353,7 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		return nil, nil, err
 	}
 	s.opened.Store(meta.Index)
-	return meta, countedReader{r, &s.moved}, nil
+	return meta, meteredReader{r, &s.moved}, nil
 }
 
 // List implements [raft.SnapshotStore].
@@ -399,23 +399,23 @@ func (s *snapshotStore) deleteDamaged(found []*raft.SnapshotMeta, logger *slog.L
 	}
 }
 
-type countedSink struct {
+type meteredSink struct {
 	raft.SnapshotSink
 	moved *atomic.Uint64
 }
 
-func (s countedSink) Write(b []byte) (int, error) {
+func (s meteredSink) Write(b []byte) (int, error) {
 	n, err := s.SnapshotSink.Write(b)
 	s.moved.Add(uint64(n))
 	return n, err
 }
 
-type countedReader struct {
+type meteredReader struct {
 	io.ReadCloser
 	moved *atomic.Uint64
 }
 
-func (r countedReader) Read(b []byte) (int, error) {
+func (r meteredReader) Read(b []byte) (int, error) {
 	n, err := r.ReadCloser.Read(b)
 	r.moved.Add(uint64(n))
 	return n, err

@@ -98,12 +98,12 @@ func (c *Consensus) CheckRemoval(ctx context.Context, id string) error {
 	if !votes {
 		return nil
 	}
-	asking, cancel := context.WithTimeout(ctx, answerTimeout)
+	callCtx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	responses := make(chan string, len(rest))
 	for _, s := range rest {
 		go func() {
-			if s.ID == string(c.id) || c.responds(asking, s) {
+			if s.ID == string(c.id) || c.responds(callCtx, s) {
 				responses <- s.ID
 			}
 		}()
@@ -116,7 +116,7 @@ func (c *Consensus) CheckRemoval(ctx context.Context, id string) error {
 		select {
 		case id := <-responses:
 			e.Silent = slices.DeleteFunc(e.Silent, func(silent string) bool { return silent == id })
-		case <-asking.Done():
+		case <-callCtx.Done():
 			return cmp.Or[error](ctx.Err(), e)
 		case <-c.closing:
 			return ErrClosed

@@ -18,7 +18,7 @@ type Leadership struct {
 	Term   uint64
 }
 
-// leadership publishes changes of the leader.
+// leadership is the last known leader.
 type leadership struct {
 	mu          sync.Mutex // guards the fields below
 	now         Leadership

@@ -56,8 +56,8 @@ func (f *files) copyLog(old string, log *raftwal.WAL) error {
 		if last > 0 {
 			return damagedError(old, "the file bounds is missing or incomplete")
 		}
-	} else if want := binary.BigEndian.Uint64(bounds[8:]); last < want && binary.BigEndian.Uint64(bounds) <= want {
-		return damagedError(old, fmt.Sprintf("it ends at entry %d, but should end at %d", last, want))
+	} else if expected := binary.BigEndian.Uint64(bounds[8:]); last < expected && binary.BigEndian.Uint64(bounds) <= expected {
+		return damagedError(old, fmt.Sprintf("it ends at entry %d, but should end at %d", last, expected))
 	}
 	if done, err := f.store.LastIndex(); err != nil || done > 0 { // of a copy that was interrupted
 		if err = errors.Join(err, f.store.DeleteRange(0, done)); err != nil {
@@ -94,7 +94,7 @@ func removeChecksum(l *raft.Log) bool {
 	}
 	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, l.Index), l.Term)
 	b = append(append(append(b, byte(l.Type)), l.Data...), l.Extensions[:n]...)
-	want := binary.BigEndian.Uint32(l.Extensions[n:])
+	expected := binary.BigEndian.Uint32(l.Extensions[n:])
 	l.Extensions = l.Extensions[:n:n]
-	return want == crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))
+	return expected == crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))
 }

@@ -141,11 +141,11 @@ func (k *Key) generation(number int) *Generation {
 }
 
 func (k *Key) noGeneration(number int) error {
-	have := make([]int, len(k.Generations))
+	numbers := make([]int, len(k.Generations))
 	for i, g := range k.Generations {
-		have[i] = g.Number
+		numbers[i] = g.Number
 	}
-	return fmt.Errorf("%w: generation %d of the cluster key (this node has %v); copy the current key file from another node", ErrNoKey, number, have)
+	return fmt.Errorf("%w: generation %d of the cluster key (this node has %v); copy the current key file from another node", ErrNoKey, number, numbers)
 }
 
 // check returns an error if the key is invalid.

@@ -12,7 +12,7 @@ import (
 
 // delegate implements the interfaces that memberlist calls. Most calls are made under memberlist's
 // lock, so they must not block or call memberlist.
-type delegate struct{ *Membership }
+type delegate struct{ m *Membership }
 
 var (
 	_ memberlist.Delegate         = delegate{}
@@ -31,68 +31,68 @@ var (
 
 // NodeMeta implements [memberlist.Delegate].
 func (d delegate) NodeMeta(int) []byte {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.encoded
+	d.m.mu.Lock()
+	defer d.m.mu.Unlock()
+	return d.m.encoded
 }
 
 // NotifyMsg receives a broadcast.
-func (d delegate) NotifyMsg(b []byte) { d.received(b) }
+func (d delegate) NotifyMsg(b []byte) { d.m.received(b) }
 
 // GetBroadcasts returns the broadcasts for the next packet.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
-	return d.outbox.queue.GetBroadcasts(overhead, limit)
+	return d.m.outbox.queue.GetBroadcasts(overhead, limit)
 }
 
 // LocalState returns the data that is added to state syncs.
-func (d delegate) LocalState(bool) []byte { return encodeSync(d.opts.NodeID, d.opts.Head()) }
+func (d delegate) LocalState(bool) []byte { return encodeSync(d.m.opts.NodeID, d.m.opts.Head()) }
 
 // MergeRemoteState receives the data that a peer added to a state sync.
 func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	id, h, err := decodeSync(b)
 	if err != nil {
-		d.logs.Warn("sync", "cannot read the catalog state announced by a peer; check that it runs a compatible version")
+		d.m.logs.Warn("sync", "cannot read the catalog state announced by a peer; check that it runs a compatible version")
 		return
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if r := d.table[id]; r != nil {
+	d.m.mu.Lock()
+	defer d.m.mu.Unlock()
+	if r := d.m.table[id]; r != nil {
 		r.contact = time.Now()
-		d.setHead(r, h)
+		d.m.setHead(r, h)
 	}
 }
 
 // AckPayload returns the data that is added to probe responses.
-func (d delegate) AckPayload() []byte { return encodeAck(d.opts.Head()) }
+func (d delegate) AckPayload() []byte { return encodeAck(d.m.opts.Head()) }
 
 // NotifyPingComplete receives the round-trip time of a probe.
 func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
 	now := time.Now()
 	h, err := decodeAck(payload)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	r := d.table[n.Name]
+	d.m.mu.Lock()
+	defer d.m.mu.Unlock()
+	r := d.m.table[n.Name]
 	if r == nil {
 		return
 	}
 	r.rtt, r.contact = rtt, now
 	if r.clearSuspicion() && r.present {
-		d.event(EventUpdated, r, now)
+		d.m.event(EventUpdated, r, now)
 	}
 	if err == nil {
-		d.setHead(r, h)
+		d.m.setHead(r, h)
 	}
 }
 
 // NotifyAlive returns an error to reject a node.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
-	if n.Name == d.opts.NodeID {
+	if n.Name == d.m.opts.NodeID {
 		return nil // this node, or a conflict of addresses, which memberlist finds
 	}
 	err := d.admit(n)
 	if err != nil {
-		d.metrics.refused.Inc()
-		d.logs.Warn("refused "+n.Name, "rejected a node", "peer", n.Name, "address", addressOf(n).String(), "err", err)
+		d.m.metrics.refused.Inc()
+		d.m.logs.Warn("refused "+n.Name, "rejected a node", "peer", n.Name, "address", addressOf(n).String(), "err", err)
 	}
 	return err
 }
@@ -108,24 +108,24 @@ func (d delegate) admit(n *memberlist.Node) error {
 	if at := addressOf(n); !at.IsValid() || at.Addr().IsUnspecified() || at.Addr().IsMulticast() {
 		return fmt.Errorf("%w: %x", errAddress, []byte(n.Addr))
 	}
-	if d.opts.Refuse != nil {
-		if err := d.opts.Refuse(meta.clone()); err != nil {
+	if d.m.opts.Refuse != nil {
+		if err := d.m.opts.Refuse(meta.clone()); err != nil {
 			return err
 		}
 	}
 	now := time.Now()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if r := d.table[n.Name]; r != nil {
+	d.m.mu.Lock()
+	defer d.m.mu.Unlock()
+	if r := d.m.table[n.Name]; r != nil {
 		if r.clearSuspicion() && r.present {
-			d.event(EventUpdated, r, now) // probably a response to the suspicion
+			d.m.event(EventUpdated, r, now) // probably a response to the suspicion
 		}
 		if r.present && r.meta.Name == meta.Name {
 			return nil
 		}
 	}
 	// A present member keeps its name. Later, Refuse applies the catalog's decision.
-	if id, taken := d.names[meta.Name]; taken && id != n.Name {
+	if id, taken := d.m.names[meta.Name]; taken && id != n.Name {
 		return fmt.Errorf("%w: %q is the name of node %s; start one of them with another --name", errNameTaken, meta.Name, id)
 	}
 	return nil
@@ -138,36 +138,36 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 		return // NotifyAlive refused it
 	}
 	now := time.Now()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	r := d.table[n.Name]
+	d.m.mu.Lock()
+	defer d.m.mu.Unlock()
+	r := d.m.table[n.Name]
 	if r == nil {
 		r = &record{meta: Meta{ID: n.Name}}
-		d.table[n.Name] = r
+		d.m.table[n.Name] = r
 	}
 	if !r.present {
-		d.present.Add(1)
+		d.m.present.Add(1)
 	}
 	if !r.present && !r.since.IsZero() {
-		d.logs.Log(slog.LevelInfo, "back "+n.Name, "member is back", "peer", n.Name, "away", now.Sub(r.since).Round(time.Second))
+		d.m.logs.Log(slog.LevelInfo, "back "+n.Name, "member is back", "peer", n.Name, "away", now.Sub(r.since).Round(time.Second))
 	}
 	d.setName(r, meta.Name)
 	r.meta, r.addr = meta, addressOf(n)
 	r.present, r.left, r.since = true, false, now
 	r.deathBy, r.deathSeen, r.tries, r.nextTry = "", time.Time{}, 0, time.Time{}
 	r.clearSuspicion()
-	d.event(EventJoined, r, now)
-	d.setHead(r, meta.Head())
+	d.m.event(EventJoined, r, now)
+	d.m.setHead(r, meta.Head())
 }
 
 // setName updates the names of present members, before r changes. name is empty if the member is
 // gone.
 func (d delegate) setName(r *record, name string) {
-	if d.names[r.meta.Name] == r.meta.ID {
-		delete(d.names, r.meta.Name)
+	if d.m.names[r.meta.Name] == r.meta.ID {
+		delete(d.m.names, r.meta.Name)
 	}
 	if name != "" {
-		d.names[name] = r.meta.ID
+		d.m.names[name] = r.meta.ID
 	}
 }
 
@@ -178,9 +178,9 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) {
 		return
 	}
 	now := time.Now()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	r := d.table[n.Name]
+	d.m.mu.Lock()
+	defer d.m.mu.Unlock()
+	r := d.m.table[n.Name]
 	if r == nil {
 		return
 	}
@@ -191,39 +191,39 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) {
 		r.since = now // of another state
 	}
 	if meta.CatalogVersion > r.head.Version {
-		d.setHead(r, meta.Head())
+		d.m.setHead(r, meta.Head())
 	}
 	if !equalExceptHead(was, meta) {
-		d.event(EventUpdated, r, now)
+		d.m.event(EventUpdated, r, now)
 	}
 }
 
 // NotifyLeave is called for a node that died or left; memberlist doesn't distinguish these.
 func (d delegate) NotifyLeave(n *memberlist.Node) {
 	now := time.Now()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	r := d.table[n.Name]
+	d.m.mu.Lock()
+	defer d.m.mu.Unlock()
+	r := d.m.table[n.Name]
 	if r == nil || !r.present {
 		return
 	}
-	d.present.Add(-1)
+	d.m.present.Add(-1)
 	d.setName(r, "")
 	r.present, r.left, r.since = false, r.meta.Flags.Has(FlagLeaving), now
 	if now.Sub(r.deathSeen) > observationFresh {
 		r.deathBy = ""
 	}
 	r.clearSuspicion()
-	d.event(EventGone, r, now)
+	d.m.event(EventGone, r, now)
 }
 
 // NotifyConflict is called if a node ID is announced at two addresses. memberlist keeps the known
 // one until it is dead.
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
-	if existing.Name == d.opts.NodeID {
-		d.moved.Store(true)
+	if existing.Name == d.m.opts.NodeID {
+		d.m.moved.Store(true)
 	}
-	d.logs.Warn("conflict "+existing.Name,
+	d.m.logs.Warn("conflict "+existing.Name,
 		"a node announces two addresses. If it has not just moved, a copy of its data directory is running; stop that one, and start it with an empty --data-dir",
 		"peer", existing.Name, "address", addressOf(existing).String(), "other", addressOf(other).String())
 }
@@ -231,10 +231,10 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 // NotifyMerge is called with the members that a peer knows. If it knows this node at its previous
 // address, it accepts the new one only when the old one is dead. Until then, this node tries again.
 func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
-	own := d.Address()
+	own := d.m.Address()
 	for _, p := range peers {
-		if p.Name == d.opts.NodeID && addressOf(p) != own {
-			d.moved.Store(true)
+		if p.Name == d.m.opts.NodeID && addressOf(p) != own {
+			d.m.moved.Store(true)
 		}
 	}
 	return nil

@@ -27,13 +27,13 @@ const (
 )
 
 // logWriter is the writer that memberlist logs to.
-type logWriter struct{ *Membership }
+type logWriter struct{ m *Membership }
 
 // Write takes one line of memberlist: [LEVEL] memberlist: text.
-func (b logWriter) Write(line []byte) (int, error) {
+func (w logWriter) Write(line []byte) (int, error) {
 	level, text := parseLine(line)
-	if level > slog.LevelDebug || b.opts.Logger.Enabled(context.Background(), level) {
-		b.line(level, text)
+	if level > slog.LevelDebug || w.m.opts.Logger.Enabled(context.Background(), level) {
+		w.m.logLine(level, text)
 	}
 	return len(line), nil
 }
@@ -57,42 +57,42 @@ func parseLine(line []byte) (slog.Level, string) {
 	return level, strings.TrimPrefix(text, linePrefix)
 }
 
-func (b logWriter) line(level slog.Level, text string) {
+func (m *Membership) logLine(level slog.Level, text string) {
 	switch {
 	case strings.HasPrefix(text, lineSuspect):
 		if id, _, ok := strings.Cut(text[len(lineSuspect):], " has failed"); ok {
-			b.observed(StateSuspect, id)
-			b.logs.Log(slog.LevelInfo, lineSuspect+id, "member is not responding", "peer", id)
+			m.observed(StateSuspect, id)
+			m.logs.Log(slog.LevelInfo, lineSuspect+id, "member is not responding", "peer", id)
 		}
 	case strings.HasPrefix(text, lineFailed):
 		if id, _, ok := strings.Cut(text[len(lineFailed):], " as failed"); ok {
-			b.observed(StateDead, id)
-			b.logs.Log(slog.LevelWarn, lineFailed+id, "member marked as dead", "peer", id)
+			m.observed(StateDead, id)
+			m.logs.Log(slog.LevelWarn, lineFailed+id, "member marked as dead", "peer", id)
 		}
 	case strings.HasPrefix(text, lineUndecrypted), strings.Contains(text, textUndecrypted), strings.Contains(text, textPlain):
-		b.metrics.rejected.WithLabelValues("undecryptable").Inc()
-		b.logs.Warn(lineUndecrypted, "cannot decrypt gossip packets; check that all nodes have the same cluster key", "detail", text)
-		if b.opts.OnOtherKey != nil {
-			b.opts.OnOtherKey()
+		m.metrics.rejected.WithLabelValues("undecryptable").Inc()
+		m.logs.Warn(lineUndecrypted, "cannot decrypt gossip packets; check that all nodes have the same cluster key", "detail", text)
+		if m.opts.OnOtherKey != nil {
+			m.opts.OnOtherKey()
 		}
 	case strings.HasPrefix(text, lineOtherLabel):
-		b.metrics.rejected.WithLabelValues("other cluster").Inc()
-		b.logs.Warn(lineOtherLabel, "received gossip of another cluster; check the --join addresses of its nodes", "detail", text)
+		m.metrics.rejected.WithLabelValues("other cluster").Inc()
+		m.logs.Warn(lineOtherLabel, "received gossip of another cluster; check the --join addresses of its nodes", "detail", text)
 	case strings.HasPrefix(text, lineTCPOnly):
-		b.logs.Warn(lineTCPOnly, "a member responds over TCP but not over UDP; allow UDP on the gossip port", "detail", text)
+		m.logs.Warn(lineTCPOnly, "a member responds over TCP but not over UDP; allow UDP on the gossip port", "detail", text)
 	case strings.HasPrefix(text, lineIgnoredAlive), strings.HasPrefix(text, lineConflict):
-		b.logs.Log(slog.LevelDebug, text, "memberlist", "detail", text) // said by NotifyAlive, NotifyConflict
+		m.logs.Log(slog.LevelDebug, text, "memberlist", "detail", text) // said by NotifyAlive, NotifyConflict
 	case strings.HasPrefix(text, lineRefutes):
 		text, _, _ = strings.Cut(text, " meta:") // bytes of no use to a person
-		b.logs.Log(slog.LevelInfo, lineRefutes, "other members considered this node dead or moved; announced that it is alive", "detail", text)
+		m.logs.Log(slog.LevelInfo, lineRefutes, "other members considered this node dead or moved; announced that it is alive", "detail", text)
 	case strings.HasSuffix(text, net.ErrClosed.Error()):
-		b.logs.Log(slog.LevelDebug, kindOf(text), "memberlist", "detail", text) // this node stops
+		m.logs.Log(slog.LevelDebug, kindOf(text), "memberlist", "detail", text) // this node stops
 	case level >= slog.LevelWarn:
 		// Usually an unreachable peer or an unreadable packet. The first words identify the
 		// kind. The effect is visible in the members' states.
-		b.logs.Log(slog.LevelWarn, kindOf(text), "memberlist", "detail", text)
+		m.logs.Log(slog.LevelWarn, kindOf(text), "memberlist", "detail", text)
 	default:
-		b.logs.Log(level, kindOf(text), "memberlist", "detail", text)
+		m.logs.Log(level, kindOf(text), "memberlist", "detail", text)
 	}
 }
 

@@ -82,14 +82,7 @@ func (m Meta) Head() Head { return Head{m.CatalogVersion, m.Digest} }
 
 // clone returns a copy that shares no memory with m.
 func (m Meta) clone() Meta {
-	if m.Extra == nil {
-		return m
-	}
-	extra := make(map[uint16]uint64, len(m.Extra))
-	for k, v := range m.Extra {
-		extra[k] = v
-	}
-	m.Extra = extra
+	m.Extra = maps.Clone(m.Extra)
 	return m
 }
 
@@ -162,7 +155,7 @@ func (m Meta) encode() ([]byte, error) {
 	number(fieldKeyGeneration, uint64(m.KeyGeneration))
 	number(fieldKeyInUse, uint64(m.KeyInUse))
 	number(fieldStarted, uint64(max(m.Started, 0)))
-	for _, fact := range sortedFacts(m.Extra) {
+	for _, fact := range slices.Sorted(maps.Keys(m.Extra)) {
 		number(fieldExtra+uint64(fact), m.Extra[fact])
 	}
 	if len(b) > MaxMetaBytes {
@@ -277,5 +270,3 @@ func (m *Meta) setText(field uint64, b []byte) error {
 
 // smallInt limits v to an int32. Only forged metadata has larger values, which must not overflow.
 func smallInt(v uint64) int { return int(min(v, math.MaxInt32)) }
-
-func sortedFacts(m map[uint16]uint64) []uint16 { return slices.Sorted(maps.Keys(m)) }

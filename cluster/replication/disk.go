@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -58,11 +59,14 @@ type disk struct {
 	limit   int64         // of size
 }
 
-// unfinishedName is the name of a snapshot while it is written.
-const unfinishedName = "snapshot.tmp"
+const (
+	snapshotPrefix = "snapshot-"
+	logPrefix      = "log-"
+	unfinishedName = "snapshot.tmp" // of a snapshot while it is written
+)
 
-func snapshotName(version uint64) string { return fmt.Sprintf("snapshot-%020d", version) }
-func logName(version uint64) string      { return fmt.Sprintf("log-%020d", version) }
+func snapshotName(version uint64) string { return fmt.Sprintf("%s%020d", snapshotPrefix, version) }
+func logName(version uint64) string      { return fmt.Sprintf("%s%020d", logPrefix, version) }
 
 func (d *disk) path(name string) string { return filepath.Join(d.dir, name) }
 
@@ -155,8 +159,9 @@ func (d *disk) replaceFiles(view *catalog.View) error {
 	}
 	entries, err := os.ReadDir(d.dir)
 	for _, e := range entries {
-		if e.Name() != snapshot && e.Name() != log {
-			err = errors.Join(err, d.files.Remove(d.path(e.Name())))
+		name := e.Name()
+		if name != snapshot && name != log && (strings.HasPrefix(name, snapshotPrefix) || strings.HasPrefix(name, logPrefix)) {
+			err = errors.Join(err, d.files.Remove(d.path(name)))
 		}
 	}
 	return err

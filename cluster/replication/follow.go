@@ -15,7 +15,7 @@ const (
 	inboxSize = 1024
 	// maxAhead is how many versions a gossiped delta may be ahead of this node.
 	maxAhead = 1024
-	// applyBatch is the maximum number of deltas that are published together.
+	// applyBatch is the maximum number of deltas that lead to one new view.
 	applyBatch = 256
 	// fetchAfter is how long a node waits for gossip to deliver an announced version, plus or
 	// minus half. Most of it arrives within two rounds of 100 ms.
@@ -41,7 +41,7 @@ var (
 // follower receives and fetches changes while this node doesn't vote. It belongs to one run of
 // Serve.
 type follower struct {
-	*Replica
+	replica *Replica
 	waiting map[uint64]*Delta // gossiped and not verified, because earlier ones are missing
 	head    uint64            // the newest forwarded head
 	delta   uint64            // the newest forwarded delta, on voters
@@ -60,15 +60,15 @@ type follower struct {
 	stalled  bool      // this build can't read the next command
 }
 
-func (f *follower) count(result string) { f.metrics.deltas.WithLabelValues(result).Inc() }
+func (f *follower) count(result string) { f.replica.metrics.deltas.WithLabelValues(result).Inc() }
 
-// handle processes a message and all others that wait, so that their changes are published
-// together.
+// handle processes a message and all others that wait, so that their changes lead to
+// one new view.
 func (f *follower) handle(m message) {
 	for range applyBatch {
 		f.receive(m)
 		select {
-		case m = <-f.inbox:
+		case m = <-f.replica.inbox:
 		default:
 			return
 		}
@@ -84,12 +84,12 @@ func (f *follower) receive(m message) {
 	d, err := DecodeDelta(m.gossip)
 	if err != nil {
 		f.count(resultDamaged)
-		f.logger.Debug("dropped an invalid catalog broadcast", "peer", m.from, "err", err)
+		f.replica.logger.Debug("dropped an invalid catalog broadcast", "peer", m.from, "err", err)
 		return
 	}
-	version := f.View().Version()
+	version := f.replica.View().Version()
 	switch {
-	case f.voting.Load():
+	case f.replica.voting.Load():
 		f.forwardAsVoter(d)
 	case d.Version <= version:
 		f.count(resultDuplicate)
@@ -107,7 +107,9 @@ func (f *follower) receive(m message) {
 }
 
 // recordAnnounced records an announced version, which may be false.
-func (f *follower) recordAnnounced(version uint64) { f.heard.Store(max(version, f.heard.Load())) }
+func (f *follower) recordAnnounced(version uint64) {
+	f.replica.heard.Store(max(version, f.replica.heard.Load()))
+}
 
 // forwardAsVoter forwards a message on a voter, which itself gets changes from raft.
 func (f *follower) forwardAsVoter(d *Delta) {
@@ -115,7 +117,7 @@ func (f *follower) forwardAsVoter(d *Delta) {
 	if d.Command != nil {
 		newest = &f.delta
 	}
-	if f.term.Load() == 0 && d.Version > *newest && d.verify(f.opts.ClusterID, f.View()) == nil {
+	if f.replica.term.Load() == 0 && d.Version > *newest && d.verify(f.replica.opts.ClusterID, f.replica.View()) == nil {
 		*newest = d.Version
 		f.forward(d)
 	}
@@ -127,7 +129,7 @@ func (f *follower) announcedHead(d *Delta) {
 		f.count(resultDuplicate)
 		return
 	}
-	switch err := d.verify(f.opts.ClusterID, f.View()); {
+	switch err := d.verify(f.replica.opts.ClusterID, f.replica.View()); {
 	case err == nil:
 		f.head = d.Version
 		f.recordAnnounced(d.Version)
@@ -142,43 +144,43 @@ func (f *follower) announcedHead(d *Delta) {
 // announced handles the version that a member announced. It isn't signed, so it only causes a
 // fetch.
 func (f *follower) announced(m message) {
-	view := f.View()
+	view := f.replica.View()
 	switch {
-	case f.voting.Load():
+	case f.replica.voting.Load():
 		return
 	case m.version > view.Version():
 		f.recordAnnounced(m.version)
 		return
 	}
-	self, n := view.NodeByID(f.opts.NodeID), view.NodeByID(m.from)
+	self, n := view.NodeByID(f.replica.opts.NodeID), view.NodeByID(m.from)
 	if m.version < view.Version() || prefixOf(view, m.digest) || n == nil || !n.Voter || self != nil && self.Voter {
 		return // a voter's catalog comes from raft
 	}
 	if now := time.Now(); f.checked.IsZero() || now.Sub(f.checked) >= checkEvery {
 		f.checked = now
 		f.mismatch = true
-		f.metrics.conflicts.Inc()
-		f.logger.Error("a voter's catalog differs from the one served by this node", "peer", m.from, "version", m.version)
+		f.replica.metrics.conflicts.Inc()
+		f.replica.logger.Error("a voter's catalog differs from the one served by this node", "peer", m.from, "version", m.version)
 	}
 }
 
 // forward gossips a delta again, because memberlist sends each node's own messages only.
 func (f *follower) forward(d *Delta) {
-	if f.opts.Gossip == nil {
+	if f.replica.opts.Gossip == nil {
 		return
 	}
-	if err := f.opts.Gossip.Broadcast(d.key(), d.Encode()); err != nil {
-		f.logger.Debug("cannot forward a catalog broadcast", "err", err)
+	if err := f.replica.opts.Gossip.Broadcast(d.key(), d.Encode()); err != nil {
+		f.replica.logger.Debug("cannot forward a catalog broadcast", "err", err)
 		return
 	}
-	f.metrics.relayed.Inc()
+	f.replica.metrics.relayed.Inc()
 }
 
 // applyWaiting applies the gossiped deltas whose turn has come, and plans a fetch of missing ones.
 func (f *follower) applyWaiting() {
-	for !f.voting.Load() && !f.stalled {
+	for !f.replica.voting.Load() && !f.stalled {
 		var run []*Delta
-		for v := f.View().Version() + 1; len(run) < applyBatch && f.waiting[v] != nil; v++ {
+		for v := f.replica.View().Version() + 1; len(run) < applyBatch && f.waiting[v] != nil; v++ {
 			run = append(run, f.waiting[v])
 		}
 		if len(run) == 0 {
@@ -192,39 +194,39 @@ func (f *follower) applyWaiting() {
 		}
 	}
 	for v := range f.waiting {
-		if v <= f.View().Version() {
+		if v <= f.replica.View().Version() {
 			delete(f.waiting, v)
 		}
 	}
 	f.plan()
 }
 
-// apply publishes the state after consecutive deltas and returns how many were applied.
+// apply applies consecutive deltas, counts and logs the result, and returns how many were applied.
 func (f *follower) apply(run []*Delta, gossiped bool) int {
-	n, err := f.advance(run, gossiped)
+	n, err := f.replica.advance(run, gossiped)
 	if n > 0 {
 		f.backoff, f.failures = 0, 0
-		f.metrics.deltas.WithLabelValues(resultApplied).Add(float64(n))
+		f.replica.metrics.deltas.WithLabelValues(resultApplied).Add(float64(n))
 	}
 	switch {
 	case err == nil:
 	case errors.Is(err, errForged):
 		f.count(resultForged)
-		f.logger.Warn("rejected an invalid catalog delta", "version", run[n].Version, "signer", run[n].Leader, "err", err)
+		f.replica.logger.Warn("rejected an invalid catalog delta", "version", run[n].Version, "signer", run[n].Leader, "err", err)
 	case errors.Is(err, catalog.ErrCommandFormat):
 		f.stalled = true
-		f.logger.Error("cannot apply catalog changes of a newer version; upgrade this node", "version", run[n].Version)
+		f.replica.logger.Error("cannot apply catalog changes of a newer version; upgrade this node", "version", run[n].Version)
 	default:
 		f.count(resultMismatch)
 		f.mismatch = true
-		f.logger.Error("a voter's change doesn't fit the catalog served by this node; fetching a voter's snapshot",
+		f.replica.logger.Error("a voter's change doesn't fit the catalog served by this node; fetching a voter's snapshot",
 			"version", run[n].Version, "signer", run[n].Leader, "err", err)
 	}
 	return n
 }
 
-// advance applies consecutive deltas to the view and publishes the result. It stops at the first
-// invalid one, and never publishes an invalid state.
+// advance applies consecutive deltas to the view. It stops at the first
+// invalid one, and never serves an invalid state.
 func (r *Replica) advance(run []*Delta, gossiped bool) (applied int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -260,7 +262,7 @@ func (r *Replica) advance(run []*Delta, gossiped bool) (applied int, err error) 
 		changes = []catalog.Change{} // nil would mean everything
 	}
 	r.keep(run[:applied], view)
-	r.publish(view, changes)
+	r.setView(view, changes)
 	return applied, err
 }
 
@@ -284,9 +286,9 @@ func apply(store *catalog.Store, view *catalog.View, d *Delta) (*catalog.View, [
 
 // plan schedules the next fetch, if something is missing.
 func (f *follower) plan() {
-	version, heard := f.View().Version(), f.heard.Load()
+	version, heard := f.replica.View().Version(), f.replica.heard.Load()
 	urgent := version == 0 || f.mismatch // only a snapshot helps
-	if f.opts.Fetch == nil || f.voting.Load() || f.stalled || heard <= version && !urgent {
+	if f.replica.opts.Fetch == nil || f.replica.voting.Load() || f.stalled || heard <= version && !urgent {
 		f.next.stop()
 		return
 	}
@@ -315,49 +317,49 @@ func jitter(d time.Duration) time.Duration {
 // start starts the planned fetch, unless gossip was faster.
 func (f *follower) start(ctx context.Context) {
 	f.next.fired()
-	version := f.View().Version()
+	version := f.replica.View().Version()
 	snapshot := f.mismatch || version == 0
-	if f.fetching || f.voting.Load() || !snapshot && version >= f.goal {
+	if f.fetching || f.replica.voting.Load() || !snapshot && version >= f.goal {
 		f.plan() // a newer version may have been announced
 		return
 	}
 	f.fetching = true
-	f.calls.Go(func() { f.fetched <- f.fetch(ctx, version, snapshot) }) // has room for the result, because only one fetch runs at a time
+	f.calls.Go(func() { f.fetched <- f.replica.fetch(ctx, version, snapshot) }) // has room for the result, because only one fetch runs at a time
 }
 
 // applyFetched applies the result of a fetch.
 func (f *follower) applyFetched(got fetched) {
 	f.fetching = false
-	version := f.View().Version()
+	version := f.replica.View().Version()
 	progress := false
 	if got.view != nil {
-		progress = f.install(got.view, f.mismatch, got.peer)
+		progress = f.replica.install(got.view, f.mismatch, got.peer)
 		f.mismatch = f.mismatch && !progress
 	}
 	for len(got.deltas) > 0 && got.deltas[0].Version <= version { // gossip was faster
 		got.deltas = got.deltas[1:]
 	}
-	if len(got.deltas) > 0 && !f.voting.Load() && !f.stalled {
+	if len(got.deltas) > 0 && !f.replica.voting.Load() && !f.stalled {
 		progress = f.apply(got.deltas, false) == len(got.deltas)
 		f.more = progress && got.more
 	}
-	if progress || f.View().Version() > version {
+	if progress || f.replica.View().Version() > version {
 		f.backoff, f.failures = 0, 0
 	} else {
 		f.backoff = min(max(2*f.backoff, fetchMin), fetchMax)
 		f.failures++
 		if got.latest && f.failures >= fruitless {
 			f.head = version
-			f.heard.Store(version) // if it was true, it will be announced again
+			f.replica.heard.Store(version) // if it was true, it will be announced again
 		}
 	}
 	if got.err != nil {
-		f.logger.Debug("cannot fetch catalog changes", "peer", got.peer, "err", got.err)
+		f.replica.logger.Debug("cannot fetch catalog changes", "peer", got.peer, "err", got.err)
 	}
 	f.applyWaiting()
 }
 
-// install publishes a voter's snapshot. If mismatch is true, the state here may be wrong, and a
+// install sets the view to a voter's snapshot. If mismatch is true, the state here may be wrong, and a
 // snapshot of the same version replaces it too. It returns false if the snapshot is too old.
 func (r *Replica) install(view *catalog.View, mismatch bool, from string) bool {
 	r.mu.Lock()
@@ -378,6 +380,6 @@ func (r *Replica) install(view *catalog.View, mismatch bool, from string) bool {
 	r.deltas.reset()
 	r.disk.store(view, nil)
 	r.store = catalog.StoreAt(view)
-	r.publish(view, nil)
+	r.setView(view, nil)
 	return true
 }

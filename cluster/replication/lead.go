@@ -32,17 +32,17 @@ type Gossip interface {
 
 // leader gossips changes while this node is the leader. It belongs to one run of Serve.
 type leader struct {
-	*Replica
-	budget   *rate.Limiter // in bytes
-	told     uint64        // the newest version that was gossiped, or zero if this node isn't the leader
-	head     *Delta
-	headTold time.Time
-	late     bool // nodes haven't heard of the head
-	announce alarm
+	replica   *Replica
+	budget    *rate.Limiter // in bytes
+	gossiped  uint64        // the newest version that was gossiped, or zero if this node isn't the leader
+	head      *Delta
+	announced time.Time
+	late      bool // nodes haven't heard of the head
+	announce  alarm
 }
 
 func newLeader(r *Replica) *leader {
-	l := &leader{Replica: r}
+	l := &leader{replica: r}
 	if r.opts.Gossip != nil {
 		packet := r.opts.Gossip.MaxBroadcast()
 		l.budget = rate.NewLimiter(rate.Limit(float64(packet)/gossipEvery.Seconds()), gossipBurst*packet)
@@ -53,28 +53,28 @@ func newLeader(r *Replica) *leader {
 // gossip sends what was committed since the last call. A new leader announces the newest version,
 // because its predecessor may have stopped before it did.
 func (l *leader) gossip() {
-	term := l.term.Load()
-	first, last := l.deltas.Range()
+	term := l.replica.term.Load()
+	first, last := l.replica.deltas.Range()
 	switch {
 	case l.budget == nil || last == 0:
 		return
 	case term == 0:
-		l.told = 0
+		l.gossiped = 0
 		return
-	case l.told == 0:
-		l.told, l.late = last-1, true
+	case l.gossiped == 0:
+		l.gossiped, l.late = last-1, true
 	}
-	for _, d := range l.deltas.from(max(first, l.told+1)) {
-		signed := d.signed(l.opts.ClusterID, l.opts.NodeID, term, l.opts.Sign)
-		l.deltas.sign(signed)
-		l.metrics.signed.Inc()
-		l.told, l.head = d.Version, signed.head()
+	for _, d := range l.replica.deltas.from(max(first, l.gossiped+1)) {
+		signed := d.signed(l.replica.opts.ClusterID, l.replica.opts.NodeID, term, l.replica.opts.Sign)
+		l.replica.deltas.sign(signed)
+		l.replica.metrics.signed.Inc()
+		l.gossiped, l.head = d.Version, signed.head()
 		if !l.gossipDelta(signed) {
 			l.late = true
 		}
 	}
 	if l.late {
-		l.announce.at(l.headTold.Add(headEvery))
+		l.announce.at(l.announced.Add(headEvery))
 	} else {
 		l.announce.at(time.Now().Add(repeatAfter))
 	}
@@ -82,33 +82,33 @@ func (l *leader) gossip() {
 
 // gossipDelta gossips a complete delta, if it is small enough and not too many were sent.
 func (l *leader) gossipDelta(d *Delta) bool {
-	if len(d.Command) > l.opts.Gossip.MaxBroadcast() {
+	if len(d.Command) > l.replica.opts.Gossip.MaxBroadcast() {
 		return false
 	}
 	key, b := d.key(), d.Encode()
 	size := len(key) + len(b)
-	if size > l.opts.Gossip.MaxBroadcast() || !l.budget.AllowN(time.Now(), size) || l.opts.Gossip.Broadcast(key, b) != nil {
+	if size > l.replica.opts.Gossip.MaxBroadcast() || !l.budget.AllowN(time.Now(), size) || l.replica.opts.Gossip.Broadcast(key, b) != nil {
 		return false
 	}
-	l.metrics.published.WithLabelValues("delta").Inc()
+	l.replica.metrics.gossiped.WithLabelValues("delta").Inc()
 	return true
 }
 
 // announceHead announces the newest version, and repeats that once.
 func (l *leader) announceHead() {
 	l.announce.fired()
-	if l.told == 0 || l.head == nil { // the log can be reset before the first head was signed
+	if l.gossiped == 0 || l.head == nil { // the log can be reset before the first head was signed
 		return
 	}
-	l.headTold = time.Now()
-	if err := l.opts.Gossip.Broadcast(l.head.key(), l.head.Encode()); err != nil {
-		l.logger.Warn("cannot announce the catalog version", "err", err)
+	l.announced = time.Now()
+	if err := l.replica.opts.Gossip.Broadcast(l.head.key(), l.head.Encode()); err != nil {
+		l.replica.logger.Warn("cannot announce the catalog version", "err", err)
 	} else {
-		l.metrics.published.WithLabelValues("head").Inc()
+		l.replica.metrics.gossiped.WithLabelValues("head").Inc()
 	}
 	if l.late {
 		l.late = false
-		l.announce.at(l.headTold.Add(repeatAfter))
+		l.announce.at(l.announced.Add(repeatAfter))
 	}
 }
 

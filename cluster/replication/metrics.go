@@ -24,7 +24,7 @@ type replicaMetrics struct {
 	replaced  prometheus.Counter
 	conflicts prometheus.Counter
 	signed    prometheus.Counter
-	published *prometheus.CounterVec
+	gossiped  *prometheus.CounterVec
 	disk      prometheus.Counter
 	damaged   prometheus.Counter
 }
@@ -40,7 +40,7 @@ func newReplicaMetrics(reg prometheus.Registerer, r *Replica) (*replicaMetrics, 
 	m.replaced = m.Counter("replaced_total", "Catalogs replaced by a voter's snapshot because their digest was wrong.")
 	m.conflicts = m.Counter("conflicts_total", "Signed deltas and announcements of voters that conflict with the catalog version applied here.")
 	m.signed = m.Counter("signed_total", "Deltas signed by this node as the leader.")
-	m.published = m.Counters("published_total", "Messages gossiped by this node as the leader, by kind: delta (a complete delta) or head (only its version).", "kind", "delta", "head")
+	m.gossiped = m.Counters("published_total", "Messages gossiped by this node as the leader, by kind: delta (a complete delta) or head (only its version).", "kind", "delta", "head")
 	// Voters no longer collect signatures. The names remain for existing dashboards.
 	m.Counters("sealed_total", "Always 0.", "way", "gossip", "fetch")
 	m.Counter("publisher_conflicts_total", "Always 0.")

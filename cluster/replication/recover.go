@@ -22,8 +22,8 @@ const keptDamaged = 3
 const damagedPrefix = "replica.damaged-"
 
 // openDisk reads the state stored below root and opens its log; the caller starts the writer. It adds
-// the deltas to recent, for peers. Damaged files are set aside. Errors: those of directories and
-// files that can't be created.
+// the deltas to recent, for peers. Damaged files are set aside. Errors: those of a directory or
+// a log that can't be opened.
 func openDisk(root string, files fileSystem, recent *Log, logger *slog.Logger, m *replicaMetrics) (*disk, error) {
 	if files == nil {
 		files = osFiles{}
@@ -34,7 +34,7 @@ func openDisk(root string, files fileSystem, recent *Log, logger *slog.Logger, m
 		view: catalog.NewStore().View(), limit: compactAt,
 	}
 	if err := d.recover(recent); err != nil {
-		return nil, fmt.Errorf("open replica in %s: %w", d.dir, errors.Join(err, d.closeLog()))
+		return nil, fmt.Errorf("open replica in %s: %w", d.dir, err)
 	}
 	d.logger.Info("catalog loaded from disk", "version", d.view.Version())
 	return d, nil
@@ -51,7 +51,7 @@ func (d *disk) recover(recent *Log) error {
 	}
 	aside := filepath.Join(filepath.Dir(d.dir), damagedPrefix+time.Now().UTC().Format("20060102T150405.000000000Z"))
 	for _, e := range slices.Backward(entries) {
-		if !strings.HasPrefix(e.Name(), "snapshot-") || strings.HasSuffix(e.Name(), ".tmp") {
+		if !strings.HasPrefix(e.Name(), snapshotPrefix) || strings.HasSuffix(e.Name(), ".tmp") {
 			continue
 		}
 		if err = d.readSnapshot(e.Name()); err == nil {
@@ -63,7 +63,7 @@ func (d *disk) recover(recent *Log) error {
 	var size int64  // of its complete records
 	for _, e := range entries {
 		name := e.Name()
-		if !strings.HasPrefix(name, "log-") || name < logName(d.view.Version()) {
+		if !strings.HasPrefix(name, logPrefix) || name < logName(d.view.Version()) {
 			continue
 		}
 		last = ""
@@ -81,8 +81,8 @@ func (d *disk) recover(recent *Log) error {
 		}
 	}
 	if last == "" {
-		d.stale = true
-		return d.beginLog(d.view)
+		d.stale = true // the writer begins with a snapshot
+		return nil
 	}
 	d.size = size
 	d.log, err = d.files.Append(d.path(last), size)

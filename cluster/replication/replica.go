@@ -27,14 +27,14 @@ import (
 )
 
 // ErrDiverged is returned by [Replica.Commit] if the consensus group's catalog has another digest
-// than the published one of the same version.
+// than the served one of the same version.
 var ErrDiverged = errors.New("catalogs of the same version differ")
 
 // Options configure a [Replica].
 type Options struct {
 	Dir       string // contains replica/, which is created if missing; if empty, nothing is stored
 	ClusterID string
-	Log       *Log // shared with the node's Server and Publisher; default: a new one
+	Log       *Log // shared with the node's Server; default: a new one
 
 	// OnCommit is called after the view has changed, in order, one call at a time. Changes contain
 	// each object once; nil means that everything may have changed (start, snapshot). It must be
@@ -53,7 +53,7 @@ type Options struct {
 	files fileSystem // for tests that simulate faults; default: the real one
 }
 
-// Replica is the node's published catalog. It is safe for concurrent use.
+// Replica is the catalog that the node serves. It is safe for concurrent use.
 type Replica struct {
 	opts    Options
 	logger  *slog.Logger
@@ -62,12 +62,12 @@ type Replica struct {
 	inbox   chan message
 
 	view   atomic.Pointer[catalog.View] // stored while mu is held
-	heard  atomic.Uint64                // the newest version announced to this node, or published
+	heard  atomic.Uint64                // the newest version announced to this node, or served
 	voting atomic.Bool                  // whether Commit took effect after the last Resume
 	term   atomic.Uint64                // in which this node is the leader, or zero
 	wake   chan struct{}                // the leader has something to gossip
 
-	mu    sync.Mutex     // one publication at a time; guards store and disk
+	mu    sync.Mutex     // one change of the view at a time; guards store and disk
 	store *catalog.Store // at the view, or ahead of it while deltas are checked
 	disk  *disk          // nil if nothing is stored
 }
@@ -80,7 +80,7 @@ type message struct {
 	from    string
 }
 
-// Open reads the catalog from disk and publishes it. OnCommit was called once by then, with nil
+// Open reads the catalog from disk and makes it the view. OnCommit was called once by then, with nil
 // changes. Damaged files are set aside and logged. The catalog may then be an older one, or empty,
 // until Serve gets the missing changes from peers. Errors: those of a disk that can't be read or
 // written at all.
@@ -125,7 +125,7 @@ func Open(opts Options) (*Replica, error) {
 	return r, nil
 }
 
-// View returns the published catalog. Its version never decreases.
+// View returns the served catalog. Its version never decreases.
 func (r *Replica) View() *catalog.View { return r.view.Load() }
 
 // Log returns the log of recent deltas.
@@ -169,8 +169,8 @@ func prefixOf(view *catalog.View, digest []byte) bool {
 	return len(digest) <= len(d) && string(d[:len(digest)]) == string(digest)
 }
 
-// Commit publishes a voter's state after it has applied commands from raft, in order. States
-// older than the published view are ignored, so that the view never goes back while a voter
+// Commit sets the view to a voter's state after it has applied commands from raft, in order. States
+// older than the current view are ignored, so that the view never goes back while a voter
 // replays its log. deltas are those that led to view, as far as they are known; changes are as in
 // OnCommit. From the first call that is not ignored until [Replica.Resume], nothing is fetched or
 // accepted from gossip. Errors: [ErrDiverged], after which nothing was changed.
@@ -195,11 +195,11 @@ func (r *Replica) Commit(view *catalog.View, changes []catalog.Change, deltas []
 			// The states are equal but in separate memory. Use the new one; otherwise a
 			// starting voter would permanently keep two copies.
 			r.store = catalog.StoreAt(view)
-			r.publish(view, []catalog.Change{})
+			r.setView(view, []catalog.Change{})
 		}
 		return nil
 	}
-	// The deltas and changes can only be used if they lead from the published state to the new one.
+	// The deltas and changes can only be used if they lead from the current view to the new one.
 	i := slices.IndexFunc(deltas, func(d *Delta) bool { return d.Version == at.Version()+1 })
 	complete := i >= 0 && uint64(len(deltas)-i) == view.Version()-at.Version()
 	if i != 0 || !complete {
@@ -216,7 +216,7 @@ func (r *Replica) Commit(view *catalog.View, changes []catalog.Change, deltas []
 		changes = nil
 	}
 	r.store = catalog.StoreAt(view)
-	r.publish(view, changes)
+	r.setView(view, changes)
 	r.poke()
 	return nil
 }
@@ -239,8 +239,8 @@ func (r *Replica) diverged(at *catalog.View) error {
 	return fmt.Errorf("%w: version %d", ErrDiverged, at.Version())
 }
 
-// publish publishes a view. mu is held.
-func (r *Replica) publish(view *catalog.View, changes []catalog.Change) {
+// setView makes the node serve a view. mu is held.
+func (r *Replica) setView(view *catalog.View, changes []catalog.Change) {
 	r.view.Store(view)
 	if v := view.Version(); v > r.heard.Load() {
 		r.heard.Store(v)
@@ -267,7 +267,7 @@ func (r *Replica) poke() {
 // Serve gossips, applies and fetches changes until ctx ends, and returns its error.
 func (r *Replica) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	f := &follower{Replica: r, waiting: make(map[uint64]*Delta), fetched: make(chan fetched, 1)}
+	f := &follower{replica: r, waiting: make(map[uint64]*Delta), fetched: make(chan fetched, 1)}
 	defer f.calls.Wait()
 	defer cancel()
 	l := newLeader(r)

@@ -274,8 +274,8 @@ func (m *Manager) awaitCaughtUp(ctx context.Context, id string) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		asking, cancel := context.WithTimeout(ctx, stepTimeout)
-		index, bytes, err := m.opts.Cluster.Progress(asking, id)
+		callCtx, cancel := context.WithTimeout(ctx, stepTimeout)
+		index, bytes, err := m.opts.Cluster.Progress(callCtx, id)
 		cancel()
 		switch {
 		case err != nil:

@@ -192,7 +192,7 @@ func (s *survey) shrink() (Step, bool) {
 func (s *survey) takeOut(v *node, rest []*node) (Step, bool) {
 	why := s.explainRemoval(v)
 	switch {
-	case v.id == s.Self:
+	case v.id == s.planner.Self:
 		to := s.successor(rest)
 		if to == nil {
 			return Step{}, false
@@ -264,7 +264,7 @@ func (s *survey) spread() (Step, bool) {
 		return Step{}, false
 	}
 	c := s.best()
-	if c == nil || s.now.Sub(c.member.Since) < s.Stable {
+	if c == nil || s.now.Sub(c.member.Since) < s.planner.Stable {
 		return Step{}, false
 	}
 	if !s.cost(with(s.voters, c), len(s.voters)).better(s.cost(s.voters, 0)) {
@@ -275,7 +275,7 @@ func (s *survey) spread() (Step, bool) {
 
 // lead transfers the leadership of a draining leader.
 func (s *survey) lead() (Step, bool) {
-	self := s.nodes[s.Self]
+	self := s.nodes[s.planner.Self]
 	if self == nil || self.member == nil || !self.member.Draining {
 		return Step{}, false
 	}

@@ -33,7 +33,7 @@ func (n *node) alive() bool { return n.member != nil && n.member.Alive && !n.los
 
 // survey is the prepared input of a plan.
 type survey struct {
-	Planner
+	planner      Planner
 	changed, now time.Time
 
 	nodes     map[string]*node
@@ -50,7 +50,7 @@ func (p Planner) survey(members []Candidate, servers []consensus.Server, changed
 	p.Grace = cmp.Or(p.Grace, DefaultGrace)
 	p.Stable = cmp.Or(p.Stable, DefaultStable)
 	p.Settle = cmp.Or(p.Settle, DefaultSettle)
-	s := &survey{Planner: p, changed: changed, now: now, nodes: make(map[string]*node)}
+	s := &survey{planner: p, changed: changed, now: now, nodes: make(map[string]*node)}
 	for _, m := range members {
 		s.nodes[m.ID] = &node{id: m.ID, member: &m}
 	}
@@ -84,7 +84,7 @@ func (p Planner) survey(members []Candidate, servers []consensus.Server, changed
 // hasNoLog reports whether a voter runs without raft because its log was damaged. A new voter, or
 // one that is starting, may not have announced raft yet.
 func (s *survey) hasNoLog(n *node) bool {
-	return n.alive() && !n.member.Open && n.id != s.Self && s.now.Sub(n.member.Since) >= s.Grace && s.now.Sub(s.changed) >= s.Grace
+	return n.alive() && !n.member.Open && n.id != s.planner.Self && s.now.Sub(n.member.Since) >= s.planner.Grace && s.now.Sub(s.changed) >= s.planner.Grace
 }
 
 // setTarget sets the number of voters. It grows with the members that are ready, and doesn't shrink
@@ -105,7 +105,7 @@ func (s *survey) setTarget() {
 		if !votes[id] && !s.ready(n) {
 			continue
 		}
-		if m.Alive || s.now.Sub(m.Since) < s.Grace {
+		if m.Alive || s.now.Sub(m.Since) < s.planner.Grace {
 			regions[m.Region] = true
 		}
 		all++
@@ -150,7 +150,7 @@ func (s *survey) removalReason(n *node) removalReason {
 		return unwanted
 	case n.lost:
 		return lost
-	case !m.Alive && s.now.Sub(m.Since) >= s.Grace:
+	case !m.Alive && s.now.Sub(m.Since) >= s.planner.Grace:
 		return dead
 	default:
 		return none
@@ -175,16 +175,16 @@ func (s *survey) explainRemoval(n *node) string {
 // ready reports whether a member may become a voter now.
 func (s *survey) ready(n *node) bool {
 	m := n.member
-	return m != nil && m.Alive && !m.Never && m.Compatible && !m.Draining && !m.Resting && s.now.Sub(m.Since) >= s.Settle
+	return m != nil && m.Alive && !m.Never && m.Compatible && !m.Draining && !m.Resting && s.now.Sub(m.Since) >= s.planner.Settle
 }
 
 // stable reports whether neither the group nor its voters have changed for a while.
 func (s *survey) stable() bool {
-	if s.now.Sub(s.changed) < s.Stable {
+	if s.now.Sub(s.changed) < s.planner.Stable {
 		return false
 	}
 	for _, v := range s.voters {
-		if !v.alive() || s.now.Sub(v.member.Since) < s.Stable {
+		if !v.alive() || s.now.Sub(v.member.Since) < s.planner.Stable {
 			return false
 		}
 	}
@@ -240,7 +240,7 @@ func (s *survey) worst(set []*node) *node {
 		switch {
 		case !n.alive():
 			return 0
-		case n.id == s.Self:
+		case n.id == s.planner.Self:
 			return 3
 		case n.member.Draining:
 			return 1

@@ -135,7 +135,7 @@ type Transport struct {
 	streams chan net.Conn
 	done    chan struct{}
 	once    sync.Once
-	counted counters
+	traffic counters
 }
 
 var _ memberlist.NodeAwareTransport = (*Transport)(nil)
@@ -145,7 +145,7 @@ func (t *Transport) Addr() netip.AddrPort { return t.addr }
 
 // Stats returns the current counts.
 func (t *Transport) Stats() Stats {
-	c := &t.counted
+	c := &t.traffic
 	return Stats{
 		c.packetsOut.Load(), c.bytesOut.Load(), c.packetsIn.Load(), c.bytesIn.Load(),
 		c.overrun.Load(), c.streams.Load(), c.streamBytes.Load(),
@@ -164,8 +164,8 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return now, err
 	}
-	t.counted.packetsOut.Add(1)
-	t.counted.bytesOut.Add(uint64(len(b)))
+	t.traffic.packetsOut.Add(1)
+	t.traffic.bytesOut.Add(uint64(len(b)))
 	if to == nil || lost {
 		return now, nil
 	}
@@ -189,10 +189,10 @@ func (t *Transport) deliver(p *memberlist.Packet) {
 	select {
 	case <-t.done:
 	case t.packets <- p:
-		t.counted.packetsIn.Add(1)
-		t.counted.bytesIn.Add(size)
+		t.traffic.packetsIn.Add(1)
+		t.traffic.bytesIn.Add(size)
 	default:
-		t.counted.overrun.Add(1)
+		t.traffic.overrun.Add(1)
 	}
 }
 
@@ -224,7 +224,7 @@ func (t *Transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	time.Sleep(2 * delay) // the handshake
 	here, there := net.Pipe()
 	here.SetDeadline(time.Now().Add(timeout)) //nolint:errcheck // a pipe accepts any deadline
-	t.counted.streams.Add(1)
+	t.traffic.streams.Add(1)
 	select {
 	case to.streams <- &conn{there, to, t}:
 		return &conn{here, t, to}, nil
@@ -267,7 +267,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 	time.Sleep(delay)
 	n, err := c.Conn.Write(b)
-	c.from.counted.streamBytes.Add(uint64(n))
+	c.from.traffic.streamBytes.Add(uint64(n))
 	return n, err
 }
 

@@ -13,7 +13,7 @@ import (
 // maxReplayed limits the commands that are kept while a voter replays its log.
 const maxReplayed = replication.DefaultLogCount
 
-// progress lets callers wait for a version of the published view.
+// progress lets callers wait for a version of the served view.
 type progress struct {
 	version  atomic.Uint64
 	advanced signal
@@ -33,11 +33,11 @@ func (p *progress) wait(ctx context.Context, version uint64) error {
 	return nil
 }
 
-// View returns the published catalog. Its version never decreases.
+// View returns the catalog that the node serves. Its version never decreases.
 func (c *Cluster) View() *catalog.View { return c.replica.View() }
 
-// published is called by the replica for each new view, one call at a time.
-func (c *Cluster) published(view *catalog.View, changes []catalog.Change) {
+// viewChanged is called by the replica for each new view, one call at a time.
+func (c *Cluster) viewChanged(view *catalog.View, changes []catalog.Change) {
 	if view.Version() == 0 {
 		return // the node has not joined yet
 	}
@@ -57,12 +57,12 @@ func affectsMembers(changes []catalog.Change) bool {
 	})
 }
 
-// voterState is a voter's own catalog before it is published. Its state machine starts with the
+// voterState is a voter's own catalog before the node serves it. Its state machine starts with the
 // content of its log, which may be older than the catalog that the node serves. Only the state
 // machine calls it, sequentially.
 type voterState struct {
 	c      *Cluster
-	deltas []*replication.Delta // applied but not published
+	deltas []*replication.Delta // applied but not served yet
 }
 
 // applied collects the commands of a batch. committed is called next, except while the log is
@@ -82,7 +82,7 @@ func (s *voterState) applied(batch []consensus.Applied) {
 	}
 }
 
-// committed publishes the voter's state once it is at least as new as the one that the node
+// committed makes the node serve the voter's state once it is at least as new as the one that the node
 // serves. Until then, the node remains a replica.
 func (s *voterState) committed(view *catalog.View, changes []catalog.Change) {
 	if view.Version() < s.c.replica.View().Version() {
