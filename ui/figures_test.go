@@ -7,15 +7,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"golang.org/x/net/html"
@@ -365,40 +362,6 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 	}
 	if got := d.within("#series").text(".legend"); !strings.Contains(got, "Previous 28 days (expired)") {
 		t.Errorf("legend %q", got)
-	}
-}
-
-func TestDevReadsTemplatesFromDisk(t *testing.T) {
-	title := "{{template \"_head.gohtml\" .}}<h1>Changed</h1>{{template \"_foot.gohtml\" .}}"
-	checkout := fstest.MapFS{"page/assets/dist/app.css": {Data: []byte("b{}")}}
-	folder := os.DirFS(".")
-	names, err := fs.Glob(folder, "*/templates/*.gohtml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range names {
-		text, err := fs.ReadFile(folder, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		checkout[name] = &fstest.MapFile{Data: text}
-	}
-	s := open(t, func(o *fake.World) { o.Dev = checkout })
-	if got := s.page("/sign-in", http.StatusOK).text("h1"); got != "Sign in to Tallygate" {
-		t.Errorf("heading %q, want \"Sign in to Tallygate\"", got)
-	}
-	checkout["manage/templates/sign-in.gohtml"] = &fstest.MapFile{Data: []byte(title)}
-	d := s.page("/sign-in", http.StatusOK)
-	if got := d.text("h1"); got != "Changed" {
-		t.Errorf("heading %q after a change, want \"Changed\"", got)
-	}
-	answer := s.get(attr(d.within("head").all("link")[0], "href"))
-	if styles, err := io.ReadAll(answer.Body); err != nil || string(styles) != "b{}" {
-		t.Errorf("styles from disk: %s, %q, %v", answer.Status, styles, err)
-	}
-	checkout["manage/templates/sign-in.gohtml"] = &fstest.MapFile{Data: []byte("{{nonsense}}")}
-	if answer := s.get("/sign-in"); answer.StatusCode != http.StatusInternalServerError {
-		t.Errorf("a broken template: %s", answer.Status)
 	}
 }
 

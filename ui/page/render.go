@@ -41,15 +41,8 @@ var paths = regexp.MustCompile(`\s(?:href|src|action|formaction|hx-get|hx-post|d
 
 // Execute renders a template into memory, so that an error doesn't leave half a page.
 func (s *Site) Execute(name string, data any) (*bytes.Buffer, error) {
-	set := s.templates
-	if s.Dev != nil {
-		var err error
-		if set, err = template.New("").Option("missingkey=error").Funcs(funcs).ParseFS(s.Dev, "*/templates/*.gohtml"); err != nil {
-			return nil, fmt.Errorf("parse templates: %w", err)
-		}
-	}
 	var b bytes.Buffer
-	if err := set.ExecuteTemplate(&b, name, data); err != nil {
+	if err := s.templates.ExecuteTemplate(&b, name, data); err != nil {
 		return nil, fmt.Errorf("execute template %q: %w", name, err)
 	}
 	if s.Prefix != "" {
@@ -190,20 +183,12 @@ type asset struct {
 	response func() *Static
 }
 
-// assets are the built files by name, such as "app.css".
-type assets map[string]*asset
-
-var embeddedAssets = sync.OnceValue(func() assets { return readAssets(builtAssets, "") })
-
-// readAssets reads the files in assets/dist below a folder.
-func readAssets(root fs.FS, folder string) assets {
-	all := assets{}
-	names, _ := fs.Glob(root, folder+"assets/dist/*") // fails only for a malformed pattern
+// assets returns the built files by name, such as "app.css".
+var assets = sync.OnceValue(func() map[string]*asset {
+	all := map[string]*asset{}
+	names, _ := fs.Glob(builtAssets, "assets/dist/*") // fails only for a malformed pattern
 	for _, file := range names {
-		body, err := fs.ReadFile(root, file)
-		if err != nil {
-			continue // only a checkout's file, while it is being rebuilt
-		}
+		body, _ := builtAssets.ReadFile(file) // it is embedded
 		name, ext, sum := path.Base(file), path.Ext(file), sha256.Sum256(body)
 		all[name] = &asset{
 			url:      fmt.Sprintf("/assets/%s-%X%s", strings.TrimSuffix(name, ext), sum[:4], ext),
@@ -212,7 +197,7 @@ func readAssets(root fs.FS, folder string) assets {
 		}
 	}
 	return all
-}
+})
 
 func compress(body []byte) []byte {
 	var b bytes.Buffer
@@ -222,17 +207,9 @@ func compress(body []byte) []byte {
 	return b.Bytes()
 }
 
-// assets returns the built files, read again from a checkout at each call.
-func (s *Site) assets() assets {
-	if s.Dev != nil {
-		return readAssets(s.Dev, "page/")
-	}
-	return embeddedAssets()
-}
-
 // AssetURL returns the address of a built file.
 func (s *Site) AssetURL(name string) string {
-	if a := s.assets()[name]; a != nil {
+	if a := assets()[name]; a != nil {
 		return a.url
 	}
 	return ""
@@ -240,7 +217,7 @@ func (s *Site) AssetURL(name string) string {
 
 // Styles returns the styles of all pages.
 func (s *Site) Styles() template.CSS {
-	if a := s.assets()["app.css"]; a != nil {
+	if a := assets()["app.css"]; a != nil {
 		return template.CSS(a.body)
 	}
 	return ""
@@ -249,7 +226,7 @@ func (s *Site) Styles() template.CSS {
 // ServeAsset serves a built file. Its address changes with its content, so browsers may keep
 // it forever.
 func (s *Site) ServeAsset(w http.ResponseWriter, r *http.Request) {
-	for _, a := range s.assets() {
+	for _, a := range assets() {
 		if a.url != r.URL.Path {
 			continue
 		}

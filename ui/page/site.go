@@ -5,7 +5,6 @@ package page
 import (
 	"compress/gzip"
 	"html/template"
-	"io/fs"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -52,10 +51,6 @@ type Options struct {
 
 	Logger *slog.Logger     // nil: slog.Default
 	Now    func() time.Time // nil: time.Now
-
-	// Dev is the ui folder of a checkout. If set, templates and assets are read from it for every
-	// request instead of using the built-in ones.
-	Dev fs.FS
 }
 
 // Status has the problems that every page shows.

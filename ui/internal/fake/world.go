@@ -1,4 +1,4 @@
-// Package fake has the options of the pages for tests and previews: a real catalog in memory with
+// Package fake has the options of the pages for tests: a real catalog in memory with
 // access control and API, and samples of what needs other nodes and the analytics store.
 package fake
 
@@ -37,8 +37,7 @@ import (
 var Now = time.Date(2026, 11, 24, 15, 4, 5, 0, time.UTC)
 
 // Clock is the time of sessions, links and changes. It begins at Now, so that tests don't depend on the date.
-// Previews stop it.
-var Clock = func() time.Time { return Now.Add(time.Since(started)) }
+func Clock() time.Time { return Now.Add(time.Since(started)) }
 
 var started = time.Now()
 
