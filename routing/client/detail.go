@@ -86,7 +86,7 @@ type distribution struct {
 // pip reads "pip/V {json}". It ignores invalid JSON.
 func pip(a *agent, c *Client) {
 	if a.json == "" {
-		pythonProducts(a, c)
+		python(a, c)
 		return
 	}
 	var d pipData
@@ -106,13 +106,9 @@ func pip(a *agent, c *Client) {
 	extra(c, "python_version", d.Python)
 }
 
-// python reads "poetry/V CPython/V Linux/V" and similar strings.
-func python(a *agent, c *Client) {
-	pythonProducts(a, c)
-}
 
-// pythonProducts reads the interpreter and the system from products.
-func pythonProducts(a *agent, c *Client) {
+// python reads the interpreter and the system from "poetry/V CPython/V Linux/V" and similar strings.
+func python(a *agent, c *Client) {
 	for _, p := range a.products {
 		switch strings.ToLower(p.name) {
 		case "cpython", "pypy", "python", "python-urllib":
