@@ -432,7 +432,7 @@ func gather(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 // abortingHandler aborts its response, as httputil.ReverseProxy does if the backend fails.
 type abortingHandler struct{}
 
-func (abortingHandler) ServeHTTP(w http.ResponseWriter, _ *http.Request, _ *table.Host, _ table.Note) {
+func (abortingHandler) ServeHTTP(w http.ResponseWriter, _ *http.Request, _ *table.Host, _ table.RecordFunc) {
 	w.WriteHeader(http.StatusOK)
 	if f, ok := w.(http.Flusher); ok {
 		f.Flush()
@@ -583,20 +583,20 @@ func TestConcurrentRequestsDoNotMix(t *testing.T) {
 	}
 }
 
-// noteKeeper stores the Note of its request.
-type noteKeeper struct{ note *table.Note }
+// recordKeeper stores the RecordFunc of its request.
+type recordKeeper struct{ record *table.RecordFunc }
 
-func (p noteKeeper) ServeHTTP(_ http.ResponseWriter, _ *http.Request, _ *table.Host, note table.Note) {
-	*p.note = note
+func (p recordKeeper) ServeHTTP(_ http.ResponseWriter, _ *http.Request, _ *table.Host, record table.RecordFunc) {
+	*p.record = record
 }
 
 func TestNoteKeepsItsRequest(t *testing.T) {
-	var note table.Note
-	g := newTestGateway(t, func(o *routing.Options) { o.Containers = noteKeeper{&note} })
+	var record table.RecordFunc
+	g := newTestGateway(t, func(o *routing.Options) { o.Containers = recordKeeper{&record} })
 	send(t, g, "GET", "/v2/first", "", "Host: acme.docker."+base)
 	send(t, g, "GET", "/plain", "", ownHost)
 	g.recorder.take()
-	note(&table.Rule{Package: &catalog.Package{Name: "p"}}, func(*event.Event) {})
+	record(&table.Rule{Package: &catalog.Package{Name: "p"}}, func(*event.Event) {})
 	if events := g.recorder.take(); len(events) != 1 || events[0].Path != "/v2/first" {
 		t.Errorf("got events %s, want one with path /v2/first", describeAll(events))
 	}

@@ -31,7 +31,7 @@ import (
 
 // Part serves one kind of package on a host, such as images or a package index.
 type Part interface {
-	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, note table.Note)
+	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
 }
 
 // Clients recognizes clients by their User-Agent, like [client.Recognizer].

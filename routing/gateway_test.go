@@ -189,13 +189,13 @@ func (o origins) Serves(packageID, host string) bool { return !o[packageID+" "+h
 // fakeHandler replaces the handlers of images and Python packages.
 type fakeHandler string
 
-func (p fakeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, note table.Note) {
+func (p fakeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc) {
 	rule := &table.Rule{Package: &catalog.Package{ID: "p", Owner: "acme", Name: string(p), Type: catalog.Docker}, Overrides: map[string]string{"os": "platform"}}
-	note(rule, func(e *event.Event) {
+	record(rule, func(e *event.Event) {
 		e.Type, e.Reference, e.Status = event.ManifestFetch, "latest", http.StatusTeapot
 		e.Variables = []event.Variable{{Name: "os", Value: "darwin"}}
 	})
-	note(nil, func(*event.Event) { panic("a note without a rule must not be filled") })
+	record(nil, func(*event.Event) { panic("an event without a rule must not be filled") })
 	w.Header().Set("X-Part", string(p))
 	w.WriteHeader(http.StatusTeapot)
 	_, _ = w.Write([]byte(host.Name()))

@@ -24,7 +24,7 @@ func (g *Gateway) images(rq *request) {
 		return
 	}
 	g.part(rq, func(v *clientRequest, w http.ResponseWriter) {
-		g.opts.Containers.ServeHTTP(w, v.r, rq.host, v.note)
+		g.opts.Containers.ServeHTTP(w, v.r, rq.host, v.record)
 	})
 }
 
@@ -35,7 +35,7 @@ func (g *Gateway) index(rq *request) {
 		return
 	}
 	g.part(rq, func(v *clientRequest, w http.ResponseWriter) {
-		g.opts.Python.ServeHTTP(w, v.r, rq.host, v.note)
+		g.opts.Python.ServeHTTP(w, v.r, rq.host, v.record)
 	})
 }
 
@@ -67,7 +67,7 @@ func (g *Gateway) servesFront(rq *request) bool {
 }
 
 // part calls serve and stores the status. serve gets a copy of the visit, because the request is
-// reused and a part may still call its note function.
+// reused and a part may still call its record function.
 func (g *Gateway) part(rq *request, serve func(v *clientRequest, w http.ResponseWriter)) {
 	w := &statusWriter{ResponseWriter: rq.w}
 	defer func() {

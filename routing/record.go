@@ -154,8 +154,8 @@ func (rq *clientRequest) recoverPanic() {
 	rq.gateway.logger.Error("event not recorded because of an internal error", "kind", rq.kind.String(), "err", fault, "stack", stacktrace.Stack())
 }
 
-// note is the [table.Note] of a request.
-func (rq *clientRequest) note(rule *table.Rule, fill func(e *event.Event)) {
+// record is the [table.RecordFunc] of a request.
+func (rq *clientRequest) record(rule *table.Rule, fill func(e *event.Event)) {
 	if !rq.tracked || rule == nil {
 		return
 	}

@@ -79,7 +79,7 @@ func (h *Handler) exchange(ctx context.Context, q loginRequest) (g grant, err er
 	if err != nil {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
 	}
-	login := h.askTokenServer
+	login := h.requestToken
 	switch {
 	case d.access == accessToken:
 	case d.access == accessLogin && d.basic && q.credentials.refresh == "":
@@ -116,9 +116,9 @@ func (h *Handler) mayReceive(realm *url.URL, q loginRequest) bool {
 	return host == strings.TrimSuffix(q.at.host, ":443") || host == tokenHosts[q.at.host]
 }
 
-// askTokenServer exchanges credentials for a token according to the token specification of the
+// requestToken exchanges credentials for a token according to the token specification of the
 // registry project: by GET with Basic credentials, or by POST with a refresh token.
-func (h *Handler) askTokenServer(ctx context.Context, q loginRequest, d authRequirement) (grant, error) {
+func (h *Handler) requestToken(ctx context.Context, q loginRequest, d authRequirement) (grant, error) {
 	realm, err := url.Parse(d.realm)
 	if err != nil || realm.Host == "" {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, badAnswer("its token server has an invalid URL"))

@@ -59,12 +59,12 @@ const (
 // firstPulls creates packages for images that were pulled for the first time, one after the other.
 // Organizations take turns. No pull waits for it.
 type firstPulls struct {
-	packages Packages
-	logger   *slog.Logger
-	metrics  *metrics
-	asked    *origin.Cache[FirstPull, struct{}]
-	limits   *lru.Cache[string, *rate.Limiter] // by organization
-	wake     chan struct{}                     // capacity 1: one signal is sufficient for all additions
+	packages  Packages
+	logger    *slog.Logger
+	metrics   *metrics
+	requested *origin.Cache[FirstPull, struct{}]
+	limits    *lru.Cache[string, *rate.Limiter] // by organization
+	wake      chan struct{}                     // capacity 1: one signal is sufficient for all additions
 
 	mu      sync.Mutex             // guards the following
 	queues  map[string][]FirstPull // by organization, oldest first; none is empty
@@ -76,11 +76,11 @@ type firstPulls struct {
 func newFirstPulls(packages Packages, logger *slog.Logger, m *metrics) *firstPulls {
 	return &firstPulls{
 		packages: packages, logger: logger, metrics: m,
-		asked:   newCache[FirstPull, struct{}](maxRepositories, 0),
-		limits:  must(lru.New[string, *rate.Limiter](4096)),
-		wake:    make(chan struct{}, 1),
-		queues:  map[string][]FirstPull{},
-		waiting: map[FirstPull]bool{},
+		requested: newCache[FirstPull, struct{}](maxRepositories, 0),
+		limits:    must(lru.New[string, *rate.Limiter](4096)),
+		wake:      make(chan struct{}, 1),
+		queues:    map[string][]FirstPull{},
+		waiting:   map[FirstPull]bool{},
 	}
 }
 
@@ -91,8 +91,8 @@ func (f *firstPulls) offer(collection *catalog.Collection, repository string) {
 	}
 	// Without a copy, the name would keep the whole request line in memory.
 	pulled := FirstPull{collection.Owner, collection.ID, collection.Pattern, strings.Clone(repository)}
-	if _, asked := f.asked.Get(pulled); !asked {
-		f.asked.Put(pulled, struct{}{}, createdFor)
+	if _, requested := f.requested.Get(pulled); !requested {
+		f.requested.Put(pulled, struct{}{}, createdFor)
 		f.add(pulled)
 	}
 }
@@ -106,7 +106,7 @@ func (f *firstPulls) add(pulled FirstPull) {
 	case f.waiting[pulled]:
 		return
 	case len(f.waiting) >= maxFirstPulls || len(queue) >= maxOwnersFirstPulls:
-		f.asked.Remove(pulled) // a later pull asks again
+		f.requested.Remove(pulled) // a later pull asks again
 		f.metrics.firstPulls.WithLabelValues("dropped").Inc()
 		return
 	case f.limit(pulled.Owner).Tokens() < float64(len(queue)+1):

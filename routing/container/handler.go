@@ -167,11 +167,11 @@ type images interface {
 // [TokenPath] of a host with images that allow private pulls. record is called at most once,
 // before the response is written. Like [net/http/httputil.ReverseProxy], it panics with
 // [http.ErrAbortHandler] if a response can't be completed after it has started.
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.Note) {
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc) {
 	h.serve(w, r, host, record)
 }
 
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, record table.Note) {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, record table.RecordFunc) {
 	header := w.Header()
 	header.Set("Docker-Distribution-Api-Version", "registry/2.0")
 	// Blobs come from registries that owners choose, so browsers must not interpret them.
@@ -242,7 +242,7 @@ func refusalFor(err error) *refusal {
 }
 
 // answer serves one endpoint.
-func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host images, record table.Note) error {
+func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host images, record table.RecordFunc) error {
 	if t.kind == apiBase {
 		// Clients check here, and some only here, whether they have to log in. On hosts with
 		// private images they do; without credentials, they then get an anonymous token. On

@@ -111,7 +111,7 @@ func newGateway(t testing.TB, h images, opts ...func(*origin.Options)) *gateway 
 	pool := origin.New(options)
 	g := &gateway{Handler: New(Options{Origins: pool})}
 	g.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		g.serve(w, r, h, g.noteOf(r))
+		g.serve(w, r, h, g.recordOf(r))
 	}))
 	g.Config.ErrorLog = log.New(io.Discard, "", 0)
 	t.Cleanup(func() {
@@ -155,8 +155,8 @@ func connections(t testing.TB, metrics prometheus.Gatherer) float64 {
 	return 0
 }
 
-// noteOf returns a Note that records the event of r, and whether it counts.
-func (g *gateway) noteOf(r *http.Request) table.Note {
+// recordOf returns a RecordFunc that records the event of r, and whether it counts.
+func (g *gateway) recordOf(r *http.Request) table.RecordFunc {
 	return func(rule *table.Rule, fill func(e *event.Event)) {
 		if g.dnt.Load() {
 			return
@@ -173,7 +173,7 @@ func (g *gateway) noteOf(r *http.Request) table.Note {
 	}
 }
 
-// untracked is the Note of a client that asks not to be tracked.
+// untracked is the RecordFunc of a client that asks not to be tracked.
 func untracked(*table.Rule, func(*event.Event)) {}
 
 // takeEvents returns the events since the last call.

@@ -135,7 +135,7 @@ func newSecureGateway(t testing.TB, h images) *gateway {
 	pool := origin.New(origin.Options{AllowPrivate: true})
 	g := &gateway{Handler: New(Options{Origins: pool, PlainCredentials: true})}
 	g.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		g.serve(w, r, h, g.noteOf(r))
+		g.serve(w, r, h, g.recordOf(r))
 	}))
 	g.Config.ErrorLog = log.New(io.Discard, "", 0)
 	g.StartTLS()

@@ -21,7 +21,7 @@ type pull struct {
 
 	target      target
 	rule        *table.Rule
-	recordEvent table.Note
+	recordEvent table.RecordFunc
 	upstream    upstream
 	onward      registryRequest // what is sent there
 
@@ -42,7 +42,7 @@ type pull struct {
 }
 
 // pull serves a request for something in a repository.
-func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *table.Rule, record table.Note) error {
+func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *table.Rule, record table.RecordFunc) error {
 	registries, ok := upstreamOf(rule, t.name)
 	if !ok {
 		return refuse(http.StatusNotFound, codeNameUnknown, "repository name not known to registry")

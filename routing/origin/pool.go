@@ -140,7 +140,7 @@ func (p *Pool) dial(dialer *net.Dialer) func(ctx context.Context, network, addre
 			return nil, err
 		}
 		p.metrics.connections.Inc()
-		return &countedConn{Conn: conn, gauge: p.metrics.connections}, nil
+		return &gaugedConn{Conn: conn, gauge: p.metrics.connections}, nil
 	}
 }
 

@@ -147,14 +147,14 @@ func (b *body) Close() error {
 	return err
 }
 
-// countedConn is a connection that a gauge counts until it is closed.
-type countedConn struct {
+// gaugedConn is a connection that a gauge counts until it is closed.
+type gaugedConn struct {
 	net.Conn
 	gauge  prometheus.Gauge
 	closed atomic.Bool
 }
 
-func (c *countedConn) Close() error {
+func (c *gaugedConn) Close() error {
 	if c.closed.CompareAndSwap(false, true) {
 		c.gauge.Dec()
 	}

@@ -20,7 +20,7 @@ func BenchmarkServe(b *testing.B) {
 	h := newHandler(b, Options{Transport: origins{"index.example": serveText("text/html", manyLinks(1000))}})
 	host := hostWith(skatesProject())
 	var e event.Event
-	note := func(_ *table.Rule, fill func(*event.Event)) {
+	record := func(_ *table.Rule, fill func(*event.Event)) {
 		e = event.Event{}
 		fill(&e)
 	}
@@ -37,7 +37,7 @@ func BenchmarkServe(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				clear(w.header)
-				h.serve(w, r, host, note)
+				h.serve(w, r, host, record)
 			}
 		})
 	}

@@ -81,7 +81,7 @@ func gateway(t *testing.T, indexURL string, n *recorder) *httptest.Server {
 	t.Cleanup(transport.CloseIdleConnections)
 	h := newHandler(t, Options{Transport: transport})
 	host := hostWith(&catalog.PythonProject{Project: "rocket-skates", RepositoryURL: indexURL, PlainHTTP: true})
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, host, n.noteOf(r)) }))
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, host, n.recordOf(r)) }))
 	t.Cleanup(srv.Close)
 	return srv
 }

@@ -127,11 +127,11 @@ func (h *Handler) Close() error {
 
 // ServeHTTP responds to a request whose path is /simple or starts with /simple/, with the
 // Python projects of host.
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.Note) {
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc) {
 	h.serve(w, r, host, record)
 }
 
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host projects, record table.Note) {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host projects, record table.RecordFunc) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
 		text(w, r, http.StatusMethodNotAllowed, "The package index only supports GET and HEAD.")
@@ -227,7 +227,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request, host projects) {
 }
 
 // project serves the page of a project.
-func (h *Handler) project(w http.ResponseWriter, r *http.Request, host projects, rule *table.Rule, record table.Note) {
+func (h *Handler) project(w http.ResponseWriter, r *http.Request, host projects, rule *table.Rule, record table.RecordFunc) {
 	f := negotiateFormat(w, r)
 	if f == noFormat {
 		return
@@ -258,7 +258,7 @@ func (h *Handler) project(w http.ResponseWriter, r *http.Request, host projects,
 
 // file redirects to a file, its metadata or its signature at the origin. For HEAD it returns the
 // origin's response, because pip's fast-deps doesn't follow redirects of HEAD.
-func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, rule *table.Rule, escaped string, record table.Note) {
+func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, rule *table.Rule, escaped string, record table.RecordFunc) {
 	name, err := url.PathUnescape(escaped)
 	if err != nil || name == "" || strings.ContainsAny(name, "/\\") {
 		text(w, r, http.StatusNotFound, "This project has no file with this name.")
@@ -387,7 +387,7 @@ func redirect(w http.ResponseWriter, r *http.Request, status int, location strin
 // fail responds if a page is unavailable. The status is 503 with a Retry-After header instead
 // of 502, because installers retry it. Each index in a redirect loop reports the loop, because
 // the next index is not down.
-func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error, rule *table.Rule, record table.Note) {
+func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error, rule *table.Rule, record table.RecordFunc) {
 	if errors.Is(err, statusError(http.StatusLoopDetected)) {
 		loopDetected(w, r)
 		return

@@ -394,7 +394,7 @@ func TestLoopsAreDetected(t *testing.T) {
 	var h *Handler
 	host := hostWith(skatesProject())
 	h = newHandler(t, Options{Transport: origins{"index.example": func(w http.ResponseWriter, r *http.Request) {
-		h.serve(w, r, host, new(recorder).noteOf(nil))
+		h.serve(w, r, host, new(recorder).recordOf(nil))
 	}}})
 	if resp := do(h, host, new(recorder), "GET", "/simple/rocket-skates/"); resp.StatusCode != 508 {
 		t.Errorf("index that is the gateway itself: got status %d, want 508", resp.StatusCode)
@@ -408,7 +408,7 @@ func TestViaOfOneClientDoesNotAffectOthers(t *testing.T) {
 	project := hostWith(skatesProject())
 	upstream := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
 	h := newHandler(t, Options{Transport: origins{"index.example": func(w http.ResponseWriter, r *http.Request) {
-		upstream.serve(w, r, project, new(recorder).noteOf(nil))
+		upstream.serve(w, r, project, new(recorder).recordOf(nil))
 	}}})
 	forged := "Via: " + strings.Repeat("1.1 tallygate-x, ", origin.MaxGateways-1) + "1.1 other"
 	if resp := do(h, project, new(recorder), "GET", "/simple/rocket-skates/", forged); resp.StatusCode != 508 {

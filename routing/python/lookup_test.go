@@ -234,7 +234,7 @@ func TestWaitingClientsShareOneFetch(t *testing.T) {
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			w := httptest.NewRecorder()
-			h.serve(w, httptest.NewRequest("GET", "/simple/x/", nil).WithContext(ctx), host, new(recorder).noteOf(nil))
+			h.serve(w, httptest.NewRequest("GET", "/simple/x/", nil).WithContext(ctx), host, new(recorder).recordOf(nil))
 		})
 		synctest.Wait()
 		disconnect()

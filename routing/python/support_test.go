@@ -83,8 +83,8 @@ type recorder struct {
 	events []*event.Event
 }
 
-// noteOf returns a Note that records the event of r, and whether it counts.
-func (n *recorder) noteOf(r *http.Request) table.Note {
+// recordOf returns a RecordFunc that records the event of r, and whether it counts.
+func (n *recorder) recordOf(r *http.Request) table.RecordFunc {
 	return func(rule *table.Rule, fill func(e *event.Event)) {
 		e := &event.Event{Package: rule.Package.Name}
 		fill(e)
@@ -109,7 +109,7 @@ func do(h *Handler, host projects, n *recorder, method, target string, headers .
 		r.Header.Add(name, value)
 	}
 	w := httptest.NewRecorder()
-	h.serve(w, r, host, n.noteOf(r))
+	h.serve(w, r, host, n.recordOf(r))
 	return w.Result()
 }
 

@@ -40,7 +40,7 @@ func TestServeHTTPWithCompiledTable(t *testing.T) {
 		"/simple/other/":                     http.StatusNotFound,
 	} {
 		w := httptest.NewRecorder()
-		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil), host, new(recorder).noteOf(nil))
+		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil), host, new(recorder).recordOf(nil))
 		if w.Code != want {
 			t.Errorf("%s: got status %d, want %d", path, w.Code, want)
 		}

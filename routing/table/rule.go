@@ -207,7 +207,7 @@ func (r *Rule) ref() RuleRef {
 	return ref
 }
 
-// Note records that a rule served a request. The gateway makes an event with what it knows of the
+// RecordFunc records that a rule served a request. The gateway makes an event with what it knows of the
 // request, calls fill for the rest, and records it. For clients that ask not to be tracked, and for
 // a nil rule, it does nothing. It may be called several times until the handler returns.
-type Note = func(rule *Rule, fill func(e *event.Event))
+type RecordFunc = func(rule *Rule, fill func(e *event.Event))
