@@ -106,7 +106,6 @@ func pip(a *agent, c *Client) {
 	extra(c, "python_version", d.Python)
 }
 
-
 // python reads the interpreter and the system from "poetry/V CPython/V Linux/V" and similar strings.
 func python(a *agent, c *Client) {
 	for _, p := range a.products {
