@@ -684,3 +684,51 @@ func TestTablesOfTheFirstReleaseAreImportedAgain(t *testing.T) {
 		t.Errorf("%+v, %v; %d events, want 1", state, err, s.count())
 	}
 }
+
+// onRead calls a function when it is read, and has no bytes.
+type onRead func()
+
+func (f onRead) Read([]byte) (int, error) { f(); return 0, io.EOF }
+
+// While a body is compared with an interrupted import, another one finishes that import.
+func TestOnlyOneOfTwoBodiesContinuesAnImport(t *testing.T) {
+	for name, keys := range map[string][3]string{
+		"without a key": {}, "same key": {"k", "k", "k"}, "grown": {hashed("first"), hashed("slow"), hashed("quick")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, text := newFakeStore(), logOf("amber", 100)
+			m := manager(t, t.TempDir(), Options{Store: s.store})
+			run := func(key string, body Records) error {
+				q := acme
+				q.Key = key
+				_, err := m.Run(t.Context(), q, body, lineDecoder{})
+				return err
+			}
+			first := run(keys[0], broken(logOf("amber", 50)))
+			var quick error
+			meanwhile := onRead(func() { quick = run(keys[2], lines(text)) })
+			slow := run(keys[1], NewLines(io.MultiReader(strings.NewReader(text[:40]), meanwhile, strings.NewReader(text[40:]))))
+			if !errors.Is(first, ErrBody) || quick != nil || !errors.Is(slow, ErrRunning) || s.count() != 100 {
+				t.Errorf("got errors %v, %v and %v, and %d events; want ErrBody, none, ErrRunning and 100", first, quick, slow, s.count())
+			}
+		})
+	}
+}
+
+// Without marks, nothing shows that the body which took over has the same lines after the first 1,000.
+func TestAnEarlierImportThatWasTakenOverReplacesNothing(t *testing.T) {
+	s, dir := newFakeStore(), t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("testdata/2710faf9")); err != nil {
+		t.Fatal(err)
+	}
+	m, q := manager(t, dir, Options{Store: s.store, Now: func() time.Time { return time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC) }}), acme
+	q.Key = hashed("clone")
+	if _, err := m.Run(t.Context(), q, lines(logOf("birch", 1100)+"clone\n"), lineDecoder{}); err != nil {
+		t.Fatal(err)
+	}
+	calls := s.calls
+	q.Key = hashed("birch")
+	if _, err := m.Run(t.Context(), q, lines(logOf("birch", 1300)), lineDecoder{}); !errors.Is(err, ErrDiverged) || s.calls != calls {
+		t.Errorf("got error %v and %d batches, want ErrDiverged and none", err, s.calls-calls)
+	}
+}
