@@ -58,6 +58,20 @@ func TestFailoverToAnotherRegistry(t *testing.T) {
 	}
 }
 
+func TestLayersComeFromTheFailoverThatHasThem(t *testing.T) {
+	unreachable := httptest.NewServer(nil)
+	unreachable.Close()
+	lacking, complete := newBackend(t, withTokens), newBackend(t, withTokens)
+	idx := index(t)
+	complete.pushDirect(t, "acme/app:1", idx)
+	g := newGateway(t, host(catalog.Image{
+		Registry: hostPort(unreachable), FailoverRegistries: []string{lacking.host(), complete.host()}, Repository: "acme/app", PlainHTTP: true,
+	}))
+	if got, want := g.pull(t, "acme/app:1"), childOf(t, idx); got != want {
+		t.Errorf("pulled %s, want %s", got, want)
+	}
+}
+
 func TestNotFoundDoesNotFailOver(t *testing.T) {
 	first, second := newBackend(t, withTokens), newBackend(t, withTokens)
 	first.pushDirect(t, "acme/app:1", image(t))
