@@ -74,6 +74,7 @@ func (n *Node) newGateway(index *python.Handler, base http.Handler, front func(*
 		Part:           index.Part,
 		Helm:           helm.New(n.origins.Transport(), n.component("helm")),
 		Latest:         n.latest,
+		Releases:       n.releases,
 		Base:           base,
 		Front:          front,
 		Unmatched:      unmatched,

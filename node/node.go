@@ -19,6 +19,7 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/cluster"
@@ -35,6 +36,7 @@ import (
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/latest"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/source"
 )
 
@@ -73,6 +75,10 @@ type Node struct {
 	notify     *notify.Service                   // set before the node serves requests
 	issuing    chan struct{}                     // closed once issuer and domains are set
 	names      atomic.Pointer[nameserver.Server] // nil if it hasn't started or is disabled
+
+	releases      *releases.Lists
+	releaseReader *releases.Reader
+	counters      counters.Options
 
 	gateway  *server.Server
 	secure   *server.Server // the gateway over HTTPS, or nil

@@ -8,7 +8,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -45,23 +44,6 @@ func (n *Node) sendNotifications(ctx context.Context, term uint64) error {
 		return err
 	}
 	return n.notify.Run(ctx, term)
-}
-
-// newCounters creates the reader of public download counts.
-func (n *Node) newCounters() *counters.Reader {
-	return counters.New(counters.Options{
-		View: n.cluster.View, ProposeAs: n.cluster.ProposeAs, Sealer: n.cluster.Sealer(),
-		Actor:     catalog.Actor{Kind: "node", ID: n.id, Name: n.settings.Name, Operator: true},
-		Transport: n.origins.Transport(), Off: !n.settings.PublicCounts, GitHubToken: n.settings.GitHubToken, Logger: n.component("public counts"),
-	})
-}
-
-// readCounters is a duty of the leader.
-func (n *Node) readCounters(ctx context.Context, term uint64) error {
-	if err := n.awaitStart(ctx); err != nil {
-		return err
-	}
-	return n.newCounters().Run(ctx, term)
 }
 
 // awaitStart returns once this node has started. It may become the leader earlier.

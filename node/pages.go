@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/admin"
@@ -75,7 +76,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			Exports:  n.analytics.Exports(),
 			Live:     n.analytics,
 			Setup:    n.operations,
-			Counters: n.newCounters().Of, CountersOff: !n.settings.PublicCounts,
+			Counters: counters.New(n.counters).Of, CountersOff: !n.settings.PublicCounts,
 		},
 		Manage: manage.Options{
 			Editor:    api.NewEditor(api.Options{Catalog: n.cluster, Check: n.routes().Check, BaseDomain: n.settings.BaseDomain}),
@@ -196,7 +197,7 @@ func (n *Node) apiOptions() api.Options {
 	return api.Options{
 		Catalog: n.cluster, Check: n.routes().Check,
 		Explain: n.explainOwn, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Reports: n.analytics.Reports(),
-		Domains: n.domains, Notifications: n.notify, Counters: n.newCounters().Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
+		Domains: n.domains, Notifications: n.notify, Counters: counters.New(n.counters).Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
 		Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.adminURL, Version: version.Version, Logger: n.component("api"),
 	}
 }

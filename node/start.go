@@ -86,6 +86,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		return err
 	}
 	n.access = n.newAccess()
+	n.newReleases()
 
 	// The gateway: images, Python packages, the base domain's own pages, and redirects.
 	index := n.newPythonIndex()

@@ -3,9 +3,11 @@ package routing
 import (
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/tallygate/tallygate/routing/collect"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/install"
 )
 
 // reply sends a header without a body.
@@ -14,8 +16,12 @@ func (rq *clientRequest) reply(status int) {
 	rq.w.WriteHeader(status)
 }
 
-// text responds in plain text. message must not contain a client's input.
+// text responds in plain text. An error for a script is one, too, because curl without -f passes it to the shell.
+// message must not contain a client's input.
 func (rq *clientRequest) text(status int, message string) {
+	if sh, script := shellOf(rq.path); script && status >= http.StatusBadRequest {
+		message = strings.TrimSpace(string(install.Failure(sh, message)))
+	}
 	h := rq.w.Header()
 	h["Content-Type"] = plainText
 	h["X-Content-Type-Options"] = noSniff

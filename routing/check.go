@@ -8,7 +8,9 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/variables"
 )
@@ -19,6 +21,13 @@ type updateResponse struct {
 
 	// URL is that of the file for the client's platform, or the package's website. It may be empty.
 	URL string `json:"url,omitempty"`
+
+	// The others are about the installed version. Security is nil if it is unknown whether that has a vulnerability.
+	Security    *bool  `json:"security,omitempty"`
+	Advisory    string `json:"advisory,omitempty"` // its ID
+	AdvisoryURL string `json:"advisory_url,omitempty"`
+	Fixed       string `json:"fixed,omitempty"`     // the first version without any of its vulnerabilities
+	Withdrawn   string `json:"withdrawn,omitempty"` // the reason
 }
 
 // checkUpdate responds to an installed program with the newest version, and records the
@@ -32,12 +41,42 @@ func (g *Gateway) checkUpdate(rq *request) {
 		return
 	}
 	found, err := g.newestVersion(rq)
+	installed := rq.installedVersion()
+	if g.warn(&found, rq.match.Rule.Package, installed) && err != nil {
+		found.Version, err = installed, nil // the warning matters more than the update
+	}
 	if err != nil {
 		rq.unavailable("The newest version is unknown at the moment. Try again later.")
 	} else {
 		rq.version(found)
 	}
 	g.downloaded(rq, "", "")
+}
+
+// installedVersion returns the version that an update check names, or "".
+func (rq *request) installedVersion() string {
+	e := &event.Event{UserAgent: variables.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent)}
+	rq.setClient(e)
+	rq.setInstallation(e, &rq.match)
+	return e.Version
+}
+
+// warn adds what is known about the installed version, and reports whether that must not be used.
+func (g *Gateway) warn(found *updateResponse, p *catalog.Package, installed string) bool {
+	if installed == "" {
+		return false
+	}
+	if w := p.Withdrawal(installed); w != nil {
+		found.Withdrawn = w.Reason
+	}
+	s := g.opts.Releases.Security(p, installed)
+	if s.Verdict != releases.Unknown {
+		found.Security = new(s.Verdict == releases.Affected)
+	}
+	if s.Verdict == releases.Affected {
+		found.Advisory, found.AdvisoryURL, found.Fixed = s.Advisories[0].ID, s.Advisories[0].URL, s.Fixed
+	}
+	return found.Withdrawn != "" || s.Verdict == releases.Affected
 }
 
 // newestVersion returns the version that the route has, or that of the package's files.

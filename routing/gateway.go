@@ -24,6 +24,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/helm"
 	"github.com/tallygate/tallygate/routing/latest"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/unmatched"
@@ -81,6 +82,9 @@ type Options struct {
 	// Latest finds the newest version for requests that have "latest" instead of one. Nil: they
 	// are redirected as they are.
 	Latest *latest.Versions
+
+	// Releases has the releases and advisories of packages. Nil: none are known.
+	Releases *releases.Lists
 
 	// Base serves the base domain's own pages (badges, status page). It may be nil. npm install
 	// events are not passed to it.
@@ -294,12 +298,13 @@ const (
 	kindEvent
 	kindInstall
 	kindCheck
+	kindInstaller
 	kindBase // the base domain's own pages, and front pages
 	kinds
 )
 
 var kindNames = [kinds]string{
-	"none", "unknown-host", "file", "catch-all", "image", "python", "pixel", "event", "npm-install", "update-check", "base",
+	"none", "unknown-host", "file", "catch-all", "image", "python", "pixel", "event", "npm-install", "update-check", "installer", "base",
 }
 
 func (k kind) String() string { return kindNames[k] }

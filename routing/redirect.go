@@ -31,6 +31,9 @@ func (g *Gateway) redirect(rq *request) {
 		g.notFound(rq)
 		return
 	}
+	if rq.refusesWithdrawn(location) {
+		return
+	}
 	g.sendTo(rq, location)
 	g.downloaded(rq, location, host)
 }
@@ -280,6 +283,9 @@ func (g *Gateway) partOfWheel(rq *request) {
 		g.notFound(rq)
 		return
 	}
+	if rq.refusesWithdrawn(location) {
+		return
+	}
 	rq.w.Header()["Cache-Control"] = noStore
 	rq.status = g.opts.Part(rq.w, rq.r, location)
 	g.downloaded(rq, location, host)
@@ -305,6 +311,9 @@ func (g *Gateway) chart(rq *request) {
 		}
 		if chart == "" {
 			continue
+		}
+		if rq.refusesWithdrawn(chart) {
+			return
 		}
 		g.sendTo(rq, chart)
 		// If the chart is on one of this cluster's hosts, the next request counts.

@@ -193,6 +193,9 @@ func (g *Gateway) findOwn(rq *request, host *table.Host) server {
 	if g.opts.Python != nil && host.ServesIndex(rq.path, rq.match.Rule) {
 		return (*Gateway).index
 	}
+	if p := rq.table.Installer(host, rq.path, rq.match.Rule); p != nil {
+		return func(g *Gateway, rq *request) { g.installer(rq, p) }
+	}
 	if !matched {
 		if merged := doubleSlashes.ReplaceAllString(rq.path, "/"); merged != rq.path {
 			rq.path = merged // of a script that joins https://get.acme.org/ and /dl/1.2

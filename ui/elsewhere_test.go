@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/webapi"
 	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
@@ -48,7 +49,7 @@ func TestEditSourcesOfPublicCounts(t *testing.T) {
 	var store *fake.Store
 	s := open(t, func(w *fake.World) {
 		store = w.Store
-		w.Figures.Counters = counters.New(counters.Options{View: w.Store.View}).Of
+		w.Figures.Counters = counters.New(counters.Options{Store: &webapi.Store{View: w.Store.View}}).Of
 	}).as(fake.Operator)
 	const home = "/packages/acme/docker/server"
 	if text := s.text("/packages/acme/event/telemetry"); !strings.Contains(text, "Add where else this package is published") {

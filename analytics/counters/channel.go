@@ -4,17 +4,15 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math"
-	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/variables"
+	"github.com/tallygate/tallygate/routing/webapi"
 )
 
 // Channel is a service that publishes download counts.
@@ -33,7 +31,7 @@ var (
 	gitHub = &Channel{
 		Key: "github", Name: "GitHub releases", page: "https://github.com/", api: "https://api.github.com",
 		Counts: "Requests for files of releases, without source code archives, checksums, signatures and the feeds of updaters. GitHub may list only the newest 1,000 releases. It publishes totals, so days are known from the first reading on.",
-		Totals: true, read: readGitHub,
+		Totals: true, read: countGitHub,
 	}
 	dockerHub = &Channel{
 		Key: "dockerhub", Name: "Docker Hub", page: "https://hub.docker.com/r/", api: "https://hub.docker.com",
@@ -70,51 +68,21 @@ const brewCounts = "Installs by people who let Homebrew collect analytics. Homeb
 // channels are all channels.
 var channels = []*Channel{gitHub, dockerHub, pypi, npm, homebrew, homebrewCask, crates}
 
-const (
-	maxPages = 1000   // GitHub lists at most 10,000 releases, in pages of 100 or fewer
-	maxParts = 20_000 // assets whose last count is stored; the downloads of older ones are no longer counted
-)
+// maxParts is the number of files whose last count is stored. The downloads of older ones are no longer counted.
+const maxParts = 20_000
 
-// release is a release of a GitHub repository.
-type release struct {
-	Tag         string    `json:"tag_name"`
-	PublishedAt time.Time `json:"published_at"`
-	Assets      []struct {
-		ID        int64     `json:"id"`
-		Name      string    `json:"name"`
-		Downloads int64     `json:"download_count"`
-		CreatedAt time.Time `json:"created_at"`
-	} `json:"assets"`
-}
+var errEmpty = errors.New("nothing to count")
 
-// readGitHub reads the counts of all release assets. An asset that is replaced gets a new ID and
+// countGitHub counts the downloads of all files of releases. A file that is replaced gets a new ID and
 // starts at zero, and a deleted one is no longer listed, so each is compared with its own last count.
-//
-// https://docs.github.com/en/rest/releases/releases
-func readGitHub(ctx context.Context, c *client, of string, h *History, now time.Time) error {
-	var releases []release
-	next := "/repos/" + of + "/releases?per_page=100"
-	for range maxPages {
-		var page []release
-		header, err := c.get(ctx, next, &page)
-		if fewer := smallerPage(next); fewer != "" && isTooMuch(err) {
-			next = fewer // GitHub needs too long for a page of releases with hundreds of files
-			continue
-		}
-		if refused, ok := errors.AsType[*refusedError](err); ok && refused.status == http.StatusUnprocessableEntity && releases != nil {
-			break // GitHub links to the page after the last release that it lists, and refuses it
-		}
-		if err != nil {
-			return err
-		}
-		releases = append(releases, page...)
-		if next = nextPage(header); next == "" {
-			break
-		}
+func countGitHub(ctx context.Context, c *client, of string, h *History, now time.Time) error {
+	list, err := c.releases(ctx, c.Client, releases.Project("https://github.com/"+of))
+	if err != nil {
+		return err
 	}
 	parts := map[int64]int64{}
-	for _, r := range releases {
-		for _, a := range r.Assets {
+	for _, r := range list {
+		for _, a := range r.Files {
 			parts[a.ID] = a.Downloads
 		}
 	}
@@ -125,8 +93,8 @@ func readGitHub(ctx context.Context, c *client, of string, h *History, now time.
 	}
 	clear(parts)
 	added, versions, all := int64(0), map[string]int64{}, h.Versions == nil
-	for _, r := range releases {
-		for _, a := range r.Assets {
+	for _, r := range list {
+		for _, a := range r.Files {
 			last, known := h.Parts[a.ID]
 			if _, twice := parts[a.ID]; twice {
 				continue // a release was published while the pages were read
@@ -136,7 +104,7 @@ func readGitHub(ctx context.Context, c *client, of string, h *History, now time.
 				continue
 			}
 			// An older asset that wasn't listed last time, such as that of a hidden release, was counted before.
-			if known || h.Read.IsZero() || a.CreatedAt.After(h.Read) || r.PublishedAt.After(h.Read) {
+			if known || h.Read.IsZero() || a.Uploaded.After(h.Read) || r.Published.After(h.Read) {
 				added += parts[a.ID] - last
 				versions[r.Tag] += parts[a.ID] - last
 			}
@@ -168,36 +136,6 @@ func isDownload(name string) bool {
 	return name == "" || event.FileReason(path, "") == "" && variables.IsArtifact(path, "", "", false) && !strings.HasSuffix(name, ".zsync")
 }
 
-// smallerPage returns the URL of a page that begins with the same release and has fewer, or "" if it has only one.
-func smallerPage(at string) string {
-	u, err := url.Parse(at)
-	if err != nil {
-		return ""
-	}
-	q := u.Query()
-	size, _ := strconv.Atoi(q.Get("per_page"))
-	fewer := map[int]int{100: 50, 50: 10, 10: 1}[size] // each divides the one before
-	if fewer == 0 {
-		return ""
-	}
-	page, _ := strconv.Atoi(q.Get("page"))
-	q.Set("per_page", strconv.Itoa(fewer))
-	q.Set("page", strconv.Itoa((max(page, 1)-1)*size/fewer+1))
-	u.RawQuery = q.Encode()
-	return u.String()
-}
-
-// nextPage returns the link to the next page, or "" on the last one (RFC 8288).
-func nextPage(header http.Header) string {
-	for link := range strings.SplitSeq(strings.Join(header.Values("Link"), ","), ",") {
-		target, parameters, _ := strings.Cut(strings.TrimSpace(link), ">")
-		if strings.Contains(parameters, `rel="next"`) {
-			return strings.TrimPrefix(target, "<")
-		}
-	}
-	return ""
-}
-
 // readDockerHub reads the total of a repository.
 //
 // https://docs.docker.com/reference/api/hub/latest/
@@ -205,12 +143,12 @@ func readDockerHub(ctx context.Context, c *client, of string, h *History, now ti
 	var repository struct {
 		Pulls *int64 `json:"pull_count"`
 	}
-	_, err := c.get(ctx, "/v2/repositories/"+of+"/", &repository)
-	if errors.Is(err, errMissing) { // that path is deprecated
-		_, err = c.get(ctx, "/v2/namespaces/"+strings.Replace(of, "/", "/repositories/", 1), &repository)
+	_, err := c.Get(ctx, "/v2/repositories/"+of+"/", &repository)
+	if errors.Is(err, webapi.ErrMissing) { // that path is deprecated
+		_, err = c.Get(ctx, "/v2/namespaces/"+strings.Replace(of, "/", "/repositories/", 1), &repository)
 	}
 	if err == nil && repository.Pulls == nil {
-		err = errFormat
+		err = webapi.ErrFormat
 	}
 	if err != nil {
 		return err
@@ -230,7 +168,7 @@ func readPyPI(ctx context.Context, c *client, of string, h *History, _ time.Time
 			Downloads int64  `json:"downloads"`
 		} `json:"data"`
 	}
-	if _, err := c.get(ctx, "/api/packages/"+url.PathEscape(of)+"/overall?mirrors=false", &answer); err != nil {
+	if _, err := c.Get(ctx, "/api/packages/"+url.PathEscape(of)+"/overall?mirrors=false", &answer); err != nil {
 		return err
 	}
 	for _, d := range answer.Data {
@@ -260,7 +198,7 @@ func readNPM(ctx context.Context, c *client, of string, h *History, now time.Tim
 		} `json:"downloads"`
 	}
 	period := from.UTC().Format(time.DateOnly) + ":" + now.Add(-day).UTC().Format(time.DateOnly)
-	if _, err := c.get(ctx, "/downloads/range/"+period+"/"+strings.ReplaceAll(url.PathEscape(of), "%2F", "/"), &answer); err != nil {
+	if _, err := c.Get(ctx, "/downloads/range/"+period+"/"+strings.ReplaceAll(url.PathEscape(of), "%2F", "/"), &answer); err != nil {
 		return err
 	}
 	list := answer.Downloads
@@ -286,11 +224,11 @@ func readHomebrew(ctx context.Context, c *client, of string, h *History, now tim
 		} `json:"analytics"`
 		Generated string `json:"generated_date"`
 	}
-	if _, err := c.get(ctx, "/"+url.PathEscape(of)+".json", &answer); err != nil {
+	if _, err := c.Get(ctx, "/"+url.PathEscape(of)+".json", &answer); err != nil {
 		return err
 	}
 	if answer.Analytics.Install == nil {
-		return errFormat
+		return webapi.ErrFormat
 	}
 	end := now.Truncate(day)
 	if t, err := time.Parse(time.DateOnly, answer.Generated); err == nil && t.Before(end) {
@@ -328,11 +266,11 @@ func readCrates(ctx context.Context, c *client, of string, h *History, now time.
 		} `json:"versions"`
 	}
 	path := "/api/v1/crates/" + url.PathEscape(of)
-	if _, err := c.get(ctx, path, &about); err != nil {
+	if _, err := c.Get(ctx, path, &about); err != nil {
 		return err
 	}
 	if about.Crate.Downloads == nil {
-		return errFormat
+		return webapi.ErrFormat
 	}
 	type dated struct {
 		Date      string `json:"date"`
@@ -344,7 +282,7 @@ func readCrates(ctx context.Context, c *client, of string, h *History, now time.
 			Others []dated `json:"extra_downloads"`
 		} `json:"meta"`
 	}
-	if _, err := c.get(ctx, path+"/downloads", &recent); err != nil {
+	if _, err := c.Get(ctx, path+"/downloads", &recent); err != nil {
 		return err
 	}
 	days, first := map[time.Time]int64{}, now
@@ -364,24 +302,4 @@ func readCrates(ctx context.Context, c *client, of string, h *History, now time.
 		h.version(v.Number, max(v.Downloads, h.Versions[v.Number]))
 	}
 	return nil
-}
-
-// resetTime returns when requests are allowed again after the service refused one or said that none are
-// left, or zero. GitHub answers with 403 or 429, the others with 429.
-func resetTime(resp *http.Response, now time.Time) time.Time {
-	refused := resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusForbidden || resp.StatusCode == http.StatusServiceUnavailable
-	none := resp.Header.Get("X-Ratelimit-Remaining") == "0"
-	if refused {
-		// A wait of decades is a mistake.
-		if wait, ok := origin.ParseRetryAfter(resp.Header.Get("Retry-After"), now); ok && wait <= math.MaxInt32*time.Second {
-			return now.Add(wait)
-		}
-	}
-	if reset, err := strconv.ParseInt(resp.Header.Get("X-Ratelimit-Reset"), 10, 64); err == nil && none {
-		return time.Unix(reset, 0)
-	}
-	if resp.StatusCode == http.StatusTooManyRequests {
-		return now.Add(time.Hour)
-	}
-	return time.Time{}
 }

@@ -1,11 +1,6 @@
 package counters
 
 import (
-	"bytes"
-	"compress/flate"
-	"encoding/json"
-	"errors"
-	"io"
 	"slices"
 	"time"
 )
@@ -121,22 +116,4 @@ func (h *History) Between(from, to time.Time) (n int64, known bool) {
 		}
 	}
 	return n, known
-}
-
-// encode returns the history as compressed JSON.
-func (h *History) encode() ([]byte, error) {
-	var b bytes.Buffer
-	w, _ := flate.NewWriter(&b, flate.BestCompression) // the level is valid
-	if err := errors.Join(json.NewEncoder(w).Encode(h), w.Close()); err != nil {
-		return nil, err
-	}
-	return b.Bytes(), nil
-}
-
-// maxDecoded limits the memory for a damaged history.
-const maxDecoded = 16 << 20
-
-func decode(data []byte) (*History, error) {
-	h := new(History)
-	return h, json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(data)), maxDecoded)).Decode(h)
 }

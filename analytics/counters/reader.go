@@ -17,23 +17,21 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/webapi"
 )
 
 // Options configure a [Reader].
 type Options struct {
-	View      func() *catalog.View
-	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
-	Sealer    Sealer
-	Actor     catalog.Actor // stores the counters
+	Store     *webapi.Store
 	Transport http.RoundTripper
 	Logger    *slog.Logger
 
 	// Off prevents all requests. Counters that were read before are still shown.
 	Off bool
 
-	// GitHubToken raises GitHub's limit from 60 to 5,000 requests per hour. Empty: that of the operator's
-	// credential for github.com, if there is one.
-	GitHubToken string
+	// Releases reads all releases of a project, like [releases.Reader.All].
+	Releases func(context.Context, *webapi.Client, releases.Project) ([]releases.Release, error)
 
 	Now  func() time.Time  // nil: time.Now
 	Pace time.Duration     // between requests to a service; zero: two seconds
@@ -53,10 +51,13 @@ const (
 	minPause = 5 * time.Second // between two updates of the list of counters
 )
 
-// Sealer encrypts secrets of the catalog.
-type Sealer interface {
-	Seal(view *catalog.View, name string, plain []byte) ([]byte, error)
-	Open(view *catalog.View, name string, sealed []byte) ([]byte, error)
+// client sends the requests of one reading.
+type client struct {
+	*webapi.Client
+	releases func(context.Context, *webapi.Client, releases.Project) ([]releases.Release, error)
+
+	// former returns the history of a repository under its former name, which has any of the assets, or nil.
+	former func(assets map[int64]int64) *History
 }
 
 // Reader reads and returns counters.
@@ -127,7 +128,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 
 // update lists the counters of all packages. New ones are first, because someone may wait for them.
 func (r *Reader) update() {
-	view := r.opts.View()
+	view := r.opts.Store.View()
 	if view.Version() == r.version {
 		return
 	}
@@ -171,35 +172,38 @@ func (r *Reader) due() (Source, *History) {
 func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 	now := r.opts.Now().UTC().Truncate(time.Second)
 	c := &client{
-		transport: r.opts.Transport, api: s.api, now: r.opts.Now,
-		wait:   func(ctx context.Context) error { return r.wait(ctx, s.Key) },
-		former: func(assets map[int64]int64) *History { return r.former(s, assets) },
+		Client: &webapi.Client{
+			Transport: r.opts.Transport, API: s.api, Now: r.opts.Now,
+			Wait: func(ctx context.Context) error { return r.wait(ctx, s.Key) },
+		},
+		releases: r.opts.Releases,
+		former:   func(assets map[int64]int64) *History { return r.former(s, assets) },
 	}
 	if url := r.opts.APIs[s.Key]; url != "" {
-		c.api = url
+		c.API = url
 	}
 	if s.Channel == gitHub {
-		c.token = r.gitHubToken()
+		c.Token = r.opts.Store.GitHubToken()
 	}
 	r.after[s.ID()] = now.Add(retry)
 	problem := h.Problem
 	err := s.read(ctx, c, s.Of, h, now)
-	if !c.until.IsZero() && c.refused == nil {
-		r.after[s.Key] = c.until
+	if !c.Until.IsZero() && c.Refused == nil {
+		r.after[s.Key] = c.Until
 	}
-	var limit *limitError
-	var refused *refusedError
+	var limit *webapi.LimitError
+	var refused *webapi.RefusedError
 	switch {
 	case ctx.Err() != nil:
 		return
-	case errors.As(err, &limit) && c.refused != nil:
-		r.after[s.ID()] = limit.until // with the token, others can be read
+	case errors.As(err, &limit) && c.Refused != nil:
+		r.after[s.ID()] = limit.Until // with the token, others can be read
 		return
 	case errors.As(err, &limit):
 		delete(r.after, s.ID()) // that of the channel applies
-		r.opts.Logger.Info("a service limits requests for public download counts", "service", s.Name, "until", limit.until)
-		r.save(ctx, term, s.Key, &History{Until: limit.until})
-		if c.token != "" || c.requests < manyRequests {
+		r.opts.Logger.Info("a service limits requests for public download counts", "service", s.Name, "until", limit.Until)
+		r.save(ctx, term, s.Key, &History{Until: limit.Until})
+		if c.Token != "" || c.Requests < manyRequests {
 			return
 		}
 		// The next attempt would use up the limit again, and no other counter would be read.
@@ -208,18 +212,18 @@ func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 		h.Read, h.Problem = now, ""
 	case errors.Is(err, errEmpty):
 		h.Read, h.Problem = now, "No release has files."
-	case errors.Is(err, errMissing):
+	case errors.Is(err, webapi.ErrMissing):
 		h.Problem = "Not found at " + s.service() + ". Check the name."
 	default:
 		r.opts.Logger.Warn("cannot read public download counts; trying again in an hour", "service", s.Name, "of", s.Of, "err", err)
 		h, _ = r.history(s.ID()) // a part may have been read
 		h.Problem = s.service() + " can’t be reached. The next attempt is within an hour."
 		switch {
-		case errors.Is(err, errToken):
+		case errors.Is(err, webapi.ErrToken):
 			h.Problem = "GitHub rejects the token. Ask an operator to replace it."
-		case errors.As(err, &refused) && refused.reason != "" && refused.status < http.StatusInternalServerError:
-			h.Problem = s.service() + " refuses the request: " + refused.reason
-		case errors.Is(err, errFormat):
+		case errors.As(err, &refused) && refused.Reason != "" && refused.Status < http.StatusInternalServerError:
+			h.Problem = s.service() + " refuses the request: " + refused.Reason
+		case errors.Is(err, webapi.ErrFormat):
 			h.Problem = s.service() + " sent an error. The next attempt is within an hour."
 		}
 		if h.Problem != problem {
@@ -231,27 +235,10 @@ func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 	r.save(ctx, term, s.ID(), h)
 }
 
-// gitHubHost is the registry of the credential whose password is the token for GitHub.
-const gitHubHost = "github.com"
-
-// gitHubToken returns the token for GitHub, or "". The operator sets it in a file or as a credential.
-func (r *Reader) gitHubToken() string {
-	view := r.opts.View()
-	cr := view.CredentialFor("", gitHubHost)
-	if r.opts.GitHubToken != "" || cr == nil {
-		return r.opts.GitHubToken
-	}
-	token, err := r.opts.Sealer.Open(view, cr.SealedName(), cr.Sealed)
-	if err != nil {
-		r.opts.Logger.Warn("cannot decrypt the token for GitHub", "err", err)
-	}
-	return string(token)
-}
-
 // former returns the history of a repository that has any of the assets: GitHub keeps their IDs when the
 // repository is renamed. It is nil if there is none.
 func (r *Reader) former(s Source, assets map[int64]int64) *History {
-	for secret := range r.opts.View().Secrets(catalog.PublicCounts + gitHub.Key + ":") {
+	for secret := range r.opts.Store.View().Secrets(catalog.PublicCounts + gitHub.Key + ":") {
 		id := strings.TrimPrefix(secret.Name, catalog.PublicCounts)
 		if h, err := r.history(id); err == nil && id != s.ID() {
 			for asset := range h.Parts {
@@ -273,40 +260,18 @@ func (r *Reader) wait(ctx context.Context, key string) error {
 
 // save stores a history. If it can't, the counter is read again in an hour.
 func (r *Reader) save(ctx context.Context, term uint64, id string, h *History) {
-	if err := r.store(ctx, term, id, h); err != nil && ctx.Err() == nil {
+	if err := r.opts.Store.Save(ctx, term, catalog.PublicCounts+id, h); err != nil && ctx.Err() == nil {
 		r.opts.Logger.Warn("cannot store public download counts; trying again in an hour", "of", id, "err", err)
 	}
 }
 
-func (r *Reader) store(ctx context.Context, term uint64, id string, h *History) error {
-	data, err := h.encode()
-	if err != nil {
-		return err
-	}
-	view, name := r.opts.View(), catalog.PublicCounts+id
-	secret := &catalog.Secret{ID: catalog.NewID(), Name: name}
-	if old := view.SecretByName(name); old != nil {
-		secret.ID = old.ID
-	}
-	if secret.Sealed, err = r.opts.Sealer.Seal(view, name, data); err != nil {
-		return err
-	}
-	result, err := r.opts.ProposeAs(ctx, term, catalog.NewCommand(r.opts.Now(), r.opts.Actor, catalog.Op{Secret: secret}))
-	return errors.Join(err, result.Err())
-}
-
 // history returns the history of a counter, or the limit of a channel. It is empty if none is stored.
 func (r *Reader) history(id string) (*History, error) {
-	view := r.opts.View()
-	secret := view.SecretByName(catalog.PublicCounts + id)
-	if secret == nil {
-		return new(History), nil
-	}
-	data, err := r.opts.Sealer.Open(view, secret.Name, secret.Sealed)
-	if err != nil {
+	h := new(History)
+	if err := r.opts.Store.Load(catalog.PublicCounts+id, h); err != nil {
 		return new(History), err
 	}
-	return decode(data)
+	return h, nil
 }
 
 // Counter is a source of a package with its history.

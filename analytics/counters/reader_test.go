@@ -20,6 +20,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/webapi"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -52,13 +54,16 @@ func newTestReader(t *testing.T, packages ...*catalog.Package) *testReader {
 	for _, c := range channels {
 		apis[c.Key] = server.URL
 	}
-	tr.Reader = New(Options{
-		View: tr.store.View, Sealer: sealer{}, Transport: pool.Transport(), Logger: slog.New(slog.DiscardHandler), Actor: catalog.Actor{Kind: "node", Operator: true},
+	kept := &webapi.Store{
+		View: tr.store.View, Sealer: sealer{}, Actor: catalog.Actor{Kind: "node", Operator: true}, Token: "s3cret", Logger: slog.New(slog.DiscardHandler),
 		ProposeAs: func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
 			result, _ := tr.store.Apply(cmd)
 			return result, nil
 		},
-		GitHubToken: "s3cret", Now: func() time.Time { return tr.now }, Pace: time.Nanosecond, APIs: apis,
+	}
+	tr.Reader = New(Options{
+		Store: kept, Transport: pool.Transport(), Logger: kept.Logger, Releases: releases.NewReader(releases.Options{Store: kept}).All,
+		Now: func() time.Time { return tr.now }, Pace: time.Nanosecond, APIs: apis,
 	})
 	tr.begin()
 	return tr
@@ -305,10 +310,10 @@ func TestSourcesOfPackages(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	h := &History{Total: 1}
 	h.set(time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), 5)
-	data, _ := h.encode()
+	data, _ := json.Marshal(h)
 	f.Add(data)
 	f.Fuzz(func(_ *testing.T, data []byte) {
-		if h, err := decode(data); err == nil {
+		if h := new(History); json.Unmarshal(data, h) == nil {
 			h.Between(time.Time{}, time.Now())
 			_, _ = json.Marshal(h)
 		}
@@ -458,7 +463,7 @@ func TestProblemsAreShown(t *testing.T) {
 // The token must only be sent to GitHub.
 func TestGitHubTokenFromCredential(t *testing.T) {
 	tr := newTestReader(t, &catalog.Package{Name: "cli", Type: catalog.NPM, PublicCounts: []string{"github:acme/rocket", "npm:cli"}})
-	tr.opts.GitHubToken = ""
+	tr.opts.Store.Token = ""
 	tr.apply(catalog.Op{Credential: &catalog.Credential{ID: "c", Registry: "github.com", Username: "bot", Sealed: []byte("t0ken")}})
 	got := map[string]string{}
 	tr.mux.HandleFunc("/", func(rw http.ResponseWriter, r *http.Request) {
@@ -576,7 +581,7 @@ func TestReleasesAreCountedAsFarAsGitHubListsThem(t *testing.T) {
 
 func TestRepositoryThatNeedsATokenDoesNotUseUpEveryHour(t *testing.T) {
 	tr := newTestReader(t, releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}"))
-	tr.opts.GitHubToken = ""
+	tr.opts.Store.Token = ""
 	tr.endlessReleases(58, func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusTooManyRequests) })
 	tr.round()
 	tr.now = tr.now.Add(2 * time.Hour)

@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/webapi"
 )
 
 // local is a catalog without consensus.
@@ -142,7 +143,7 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		Explain: func(_, _ string, _ *catalog.Place) (Explanation, bool) {
 			return Explanation{Owner: "acme", Summary: "redirects", Candidates: []Candidate{{Owner: "acme", Wins: true}, {Owner: "globex"}}}, true
 		},
-		Counters: counters.New(counters.Options{View: env.catalog.View, Sealer: plainSealer{}, Logger: slog.New(slog.DiscardHandler)}).Of,
+		Counters: counters.New(counters.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
 		Reports:  env.reports, Notifications: newNotifications(tb, env.catalog),
 		Domains: domainsWithoutDNS{domains.New(domains.Options{Base: base})},
 		Check: publish.Checker{Table: func() *table.Table {

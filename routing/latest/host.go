@@ -4,18 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"html"
-	"io"
 	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/template"
 	"github.com/tallygate/tallygate/routing/variables"
 )
@@ -50,94 +47,49 @@ func (f file) project() string {
 	return p.key()
 }
 
-// releaseFiles are the paths of files that belong to a release, with the project and the tag.
-var releaseFiles = []struct {
-	path   *regexp.Regexp
-	latest string // redirects to the newest release
-	feed   string // lists releases, newest first
-}{
-	// GitLab
-	{regexp.MustCompile(`^(/.+)/-/(?:releases/(.+)/downloads/.+|archive/(.+)/[^/]+)$`), "/-/releases/permalink/latest", "/-/releases.atom"},
-	// GitHub, Gitea, Forgejo; only GitHub has refs/tags
-	{regexp.MustCompile(`^(/.+/.+)/(?:releases/download/(.+)/[^/]+|archive/(?:refs/tags/)?(.+)\.(?:tar\.gz|zip))$`), "/releases/latest", "/releases.atom"},
-}
-
-var (
-	releasePath = regexp.MustCompile(`/(?:releases/tag|-/releases)/(.+)$`)
-	feedLink    = regexp.MustCompile(`<link\b[^>]*\shref="([^"]+)"`)
-	tagLink     = regexp.MustCompile(`href="([^"]+/releases/tag/[^"]+)"`)
-	published   = regexp.MustCompile(`<published>([^<]+)</published>`)
-	versionText = regexp.MustCompile(`^v?[0-9][0-9A-Za-z.+~_-]{0,63}$`)
-
-	// preRelease recognizes versions such as 1.2.0-rc.1, 2.0b3 and 1.3-SNAPSHOT.
-	preRelease = regexp.MustCompile(`(?i)[-._+0-9](?:alpha|beta|rc|pre|preview|dev|snapshot|nightly|canary|next|[ab][0-9]+)(?:[-._+0-9]|$)`)
-)
+var tagLink = regexp.MustCompile(`href="([^"]+/releases/tag/[^"]+)"`)
 
 const (
-	maxFeed     = 4 << 20 // bytes, with release notes
-	maxReleases = 4       // older ones that may have the file if the newest doesn't
-	maxPages    = 10      // of the list of releases, with 10 each at GitHub
+	maxReleases = 4  // older ones that may have the file if the newest doesn't
+	maxPages    = 10 // of the list of releases, with 10 each at GitHub
 )
 
-// project has the URLs at which a file's host lists its versions.
+// project is where a file's host tells its versions: in releases, or else in a text file.
 type project struct {
-	latest, feed  string // URLs; without a feed, latest is a text file
-	before, after string // the version in a tag
+	releases.Product
+	text string // URL of the text file
 }
 
 // key identifies a project. Products that share a repository differ in their tags.
 func (p *project) key() string {
-	if p.feed == "" {
-		return p.latest
-	}
-	return p.latest + " " + p.before + " " + p.after
+	return cmp.Or(p.text, string(p.Project)+" "+p.Before+" "+p.After)
 }
 
 // projectOf returns the project of a file. Hosts that aren't known have the version in a text
 // file, latest.txt, next to the first part of the URL that contains the version.
 func projectOf(f file) (p project, err error) {
-	u, err := url.Parse(string(f))
-	if err != nil {
-		return p, err
+	var tag string
+	if p.Project, tag, _ = releases.Locate(string(f)); p.Project == "" {
+		return textFile(f), nil
 	}
-	for _, form := range releaseFiles {
-		m := form.path.FindStringSubmatch(u.Path)
-		if m == nil {
-			continue
-		}
-		before, after, found := strings.Cut(m[2]+m[3], placeholder)
-		if !found {
-			return p, errors.New("the tag of the release doesn't depend on the version")
-		}
-		base := url.URL{Scheme: u.Scheme, Host: u.Host, Path: m[1]}
-		return project{base.String() + form.latest, base.String() + form.feed, before, after}, nil
+	found := false
+	if p.Before, p.After, found = strings.Cut(tag, placeholder); !found {
+		return project{}, errors.New("the tag of the release doesn't depend on the version")
 	}
-	return textFile(f), nil
+	return p, nil
 }
 
 func textFile(f file) project {
 	before, _, _ := strings.Cut(string(f), placeholder)
 	slash := strings.LastIndexByte(before, '/') + 1
-	return project{latest: before[:slash] + "latest.txt", before: before[slash:]}
+	return project{releases.Product{Before: before[slash:]}, before[:slash] + "latest.txt"}
 }
 
 // HasReleases reports whether the newest version of a file is known without a latest.txt. It
 // takes the outgoing URL of a route.
 func HasReleases(outgoing string) bool {
 	p, err := projectOf(file(strings.NewReplacer("{version}", placeholder, "{+version}", placeholder).Replace(outgoing)))
-	return err == nil && p.feed != ""
-}
-
-// version returns the version in a tag, or "" if it is a tag of something else.
-func (p *project) version(tag string) string {
-	version, ok := strings.CutPrefix(tag, p.before)
-	if !ok {
-		return ""
-	}
-	if version, ok = strings.CutSuffix(version, p.after); !ok || p.before != "" && !versionText.MatchString(version) {
-		return "" // for example, "vscode-1.2" isn't version "scode-1.2"
-	}
-	return version
+	return err == nil && p.text == ""
 }
 
 // lookup returns the newest version of a file, "" if its host lists none, or [Name] if the host has
@@ -147,19 +99,19 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 	if err != nil {
 		return "", err
 	}
-	if strings.Contains(p.latest, anyValue) {
+	if strings.Contains(strings.ToUpper(p.text+string(p.Project)), anyValue) {
 		return "", ErrNone
 	}
 	tag, err := v.newest(ctx, &p)
-	if err == nil && tag == "" && p.feed != "" { // other hosts have directories called archive, too
+	if err == nil && tag == "" && p.text == "" { // other hosts have directories called archive, too
 		p = textFile(f)
 		tag, err = v.newest(ctx, &p)
 	}
 	if err != nil || tag == "" {
 		return "", err
 	}
-	newest := p.version(tag)
-	if strings.Contains(p.latest, "/-/") && newest != "" {
+	newest := p.Version(tag)
+	if p.Project.OnGitLab() && newest != "" {
 		// GitLab's latest release may be a pre-release, or planned for a future date.
 		released, err := v.releases(ctx, &p)
 		switch {
@@ -167,11 +119,11 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 			return "", err
 		case released != nil:
 			newest = cmp.Or(append(released, "")...)
-		case preRelease.MatchString(newest): // GitLab has feeds from version 17
+		case releases.IsPreRelease(newest): // GitLab has feeds from version 17
 			newest = ""
 		}
 	}
-	if p.feed != "" && (newest == "" || strings.TrimSuffix(p.before, "v") != "") {
+	if p.text == "" && (newest == "" || strings.TrimSuffix(p.Before, "v") != "") {
 		highest, err := v.highest(ctx, &p, f, known)
 		if err != nil && newest == "" {
 			return "", err
@@ -181,14 +133,14 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 		}
 	}
 	marked := newest
-	if newest != "" && p.feed != "" {
+	if newest != "" && p.text == "" {
 		newest = v.release(ctx, &p, f, newest)
 	}
 	if newest != "" && newest == known {
 		return known, nil
 	}
 	if strings.Contains(string(f), anyValue) {
-		if newest != "" || p.feed == "" {
+		if newest != "" || p.text != "" {
 			return newest, nil
 		}
 		versions, err := v.releases(ctx, &p)
@@ -198,10 +150,10 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 	if newest != "" {
 		versions = append(versions, newest)
 	}
-	if p.feed == "" { // people write the name of the tag, too
+	if p.text != "" { // people write the name of the tag, too
 		versions = append(versions, strings.TrimPrefix(newest, "v"))
 	}
-	if found, err := v.first(ctx, f, versions); err != nil || found != "" || p.feed == "" {
+	if found, err := v.first(ctx, f, versions); err != nil || found != "" || p.text != "" {
 		return found, err
 	}
 	if versions, err = v.releases(ctx, &p); err != nil {
@@ -228,7 +180,7 @@ func (v *Versions) first(ctx context.Context, f file, versions []string) (string
 	for _, version := range versions {
 		status, err := origin.FileStatus(ctx, v.transport, f.at(version))
 		if err == nil {
-			err = failure(status)
+			err = releases.Failure(status)
 		}
 		if err != nil {
 			return "", err
@@ -242,44 +194,22 @@ func (v *Versions) first(ctx context.Context, f file, versions []string) (string
 
 // newest returns the tag of the latest release, or "" if the project has no releases.
 func (v *Versions) newest(ctx context.Context, p *project) (string, error) {
-	if p.feed == "" {
-		text, err := v.read(ctx, p.latest, 1<<10)
+	if p.text != "" {
+		text, err := releases.ReadText(ctx, v.transport, p.text, 1<<10)
 		text, _, _ = strings.Cut(strings.TrimSpace(text), "\n")
-		if text = strings.TrimSpace(text); !versionText.MatchString(text) {
+		if text = strings.TrimSpace(text); !releases.IsVersion(text) {
 			return "", err
 		}
-		return p.before + strings.TrimPrefix(text, p.before), err
+		return p.Before + strings.TrimPrefix(text, p.Before), err
 	}
-	req, err := request(ctx, p.latest)
-	if err != nil {
-		return "", err
-	}
-	tag := ""
-	resp, err := origin.Follow(v.transport, req, func(next *http.Request) bool {
-		// A project that was renamed redirects to its new address first.
-		if m := releasePath.FindStringSubmatch(next.URL.Path); m != nil && m[1] != "permalink/latest" {
-			tag = m[1]
-		}
-		return tag == ""
-	})
-	if err != nil {
-		return "", err
-	}
-	_ = resp.Body.Close()
-	switch {
-	case tag != "":
-		return tag, nil
-	case resp.StatusCode == http.StatusForbidden:
-		return "", fmt.Errorf("the host answered %d", resp.StatusCode)
-	}
-	return "", failure(resp.StatusCode) // for example, an empty list of releases
+	return p.Project.Marked(ctx, v.transport)
 }
 
 // highest returns the highest version of a product that shares its repository with others, or else "". The release
 // that such a repository calls the latest is of any product, and often only the one that was published last.
 func (v *Versions) highest(ctx context.Context, p *project, f file, known string) (string, error) {
-	tags, err := v.tags(ctx, p)
-	if err != nil || !p.shares(tags) {
+	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
+	if err != nil || !p.Shares(tags) {
 		return "", err
 	}
 	versions := p.versions(tags)
@@ -289,9 +219,9 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 			return known, nil
 		}
 	}
-	list := strings.TrimSuffix(p.feed, ".atom")
+	list := p.Project.Page()
 	for n := 1; len(versions) == 0 && n <= maxPages; n++ {
-		page, err := v.read(ctx, list+"?page="+strconv.Itoa(n), maxFeed)
+		page, err := releases.ReadText(ctx, v.transport, list+"?page="+strconv.Itoa(n), releases.MaxPage)
 		links := tagLink.FindAllStringSubmatch(page, -1)
 		if err != nil || links == nil {
 			return "", err
@@ -299,7 +229,7 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 		for _, link := range links {
 			// Release notes also link to other repositories.
 			if at, _, _ := strings.Cut(link[1], "/tag/"); strings.HasSuffix(strings.ToLower(list), strings.ToLower(at)) {
-				tags = append(tags, tagOf(link[1]))
+				tags = append(tags, releases.TagOf(link[1]))
 			}
 		}
 		versions = p.versions(tags)
@@ -307,20 +237,15 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 	return cmp.Or(append(versions, "")...), nil
 }
 
-// shares reports whether some of the tags are versions of other products.
-func (p *project) shares(tags []string) bool {
-	return slices.ContainsFunc(tags, func(tag string) bool { return p.version(tag) == "" && variables.HasVersion(tag) })
-}
-
 // versions returns the versions in tags without pre-releases, the highest first if there are other products.
 func (p *project) versions(tags []string) []string {
 	versions := []string{}
 	for _, tag := range tags {
-		if version := p.version(tag); version != "" && !preRelease.MatchString(version) {
+		if version := p.Version(tag); version != "" && !releases.IsPreRelease(version) {
 			versions = append(versions, version)
 		}
 	}
-	if p.shares(tags) {
+	if p.Shares(tags) {
 		slices.SortStableFunc(versions, func(a, b string) int { return variables.CompareVersions(b, a) })
 	}
 	return versions
@@ -328,74 +253,9 @@ func (p *project) versions(tags []string) []string {
 
 // releases returns the versions in the feed of a project, newest first. It returns nil if there is no feed.
 func (v *Versions) releases(ctx context.Context, p *project) ([]string, error) {
-	tags, err := v.tags(ctx, p)
+	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
 	if tags == nil {
 		return nil, err
 	}
 	return p.versions(tags), err
-}
-
-// tags returns the tags in the feed of a project, with "" for releases that aren't out yet.
-func (v *Versions) tags(ctx context.Context, p *project) (tags []string, err error) {
-	feed, err := v.read(ctx, p.feed, maxFeed)
-	for _, entry := range strings.Split(feed, "<entry")[1:] {
-		tag := ""
-		if link := feedLink.FindStringSubmatch(entry); link != nil {
-			tag = tagOf(link[1])
-		}
-		if date := published.FindStringSubmatch(entry); date != nil {
-			if at, err := time.Parse(time.RFC3339, date[1]); err == nil && at.After(v.now()) {
-				tag = ""
-			}
-		}
-		tags = append(tags, tag)
-	}
-	return tags, err
-}
-
-// tagOf returns the tag in a link to a release, which is escaped for HTML, or "".
-func tagOf(link string) string {
-	u, err := url.Parse(html.UnescapeString(link))
-	if err != nil {
-		return ""
-	}
-	if m := releasePath.FindStringSubmatch(u.Path); m != nil {
-		return m[1]
-	}
-	return ""
-}
-
-// read returns up to limit bytes at a URL, or "" if there is nothing.
-func (v *Versions) read(ctx context.Context, at string, limit int64) (string, error) {
-	req, err := request(ctx, at)
-	if err != nil {
-		return "", err
-	}
-	resp, err := v.transport.RoundTrip(req)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return "", failure(resp.StatusCode)
-	}
-	data, err := io.ReadAll(io.LimitReader(resp.Body, limit))
-	return string(data), err
-}
-
-func request(ctx context.Context, at string) (*http.Request, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at, nil)
-	if err == nil {
-		req.Header = http.Header{"User-Agent": {"tallygate"}, "Via": {origin.Via(nil)}}
-	}
-	return req, err
-}
-
-// failure returns an error for a status that doesn't show whether a file exists. Object stores
-// return 403 for missing files.
-func failure(status int) error {
-	if status != http.StatusTooManyRequests && status < 500 {
-		return nil
-	}
-	return fmt.Errorf("the host answered %d", status)
 }

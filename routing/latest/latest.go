@@ -1,7 +1,8 @@
 // Package latest finds the newest version of a file, for requests that have "latest" where the
 // version belongs. So /dl/latest/linux.tgz leads to /dl/1.3/linux.tgz.
 //
-// Each node asks the file's host itself, and only for files that clients request. Known versions
+// It takes the version from the leader's list of releases. Until there is one, while it isn't up to date, and on
+// other hosts, each node asks the file's host itself, and only for files that clients request. These versions
 // are stored, also across restarts, and are used while the host doesn't respond.
 package latest
 
@@ -14,6 +15,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,6 +26,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/durable"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/template"
 	"github.com/tallygate/tallygate/routing/variables"
@@ -57,6 +60,9 @@ var errBusy = errors.New("too many lookups at once; try again later")
 
 // Versions finds and caches the newest versions of files. It is safe for concurrent use.
 type Versions struct {
+	// Lists may be set before the first use.
+	Lists *releases.Lists
+
 	transport http.RoundTripper
 	path      string // of the file with the known versions
 	logger    *slog.Logger
@@ -139,10 +145,7 @@ func (v *Versions) Resolve(ctx context.Context, m *table.Match) (version string,
 		if !strings.Contains(location, placeholder) {
 			continue
 		}
-		if version, failure = v.find(ctx, file(location)); version == "" && failure != nil {
-			version = v.sibling(file(location))
-		}
-		if version != "" {
+		if version, failure = v.newestOf(ctx, m.Rule.Package, m.Rule.Route, file(location)); version != "" {
 			return version, nil
 		}
 		err = cmp.Or(err, failure)
@@ -155,7 +158,7 @@ func (v *Versions) Resolve(ctx context.Context, m *table.Match) (version string,
 // value is missing or the host has no such file. If the version is unknown, it returns "" and the
 // reason. known is the version if the catalog has it, and then nothing is looked up.
 func (v *Versions) Newest(ctx context.Context, p *catalog.Package, known string, overrides, given map[string]string) (version, path string, err error) {
-	if v == nil && known == "" {
+	if known = p.Instead(known); v == nil && known == "" {
 		return "", "", ErrNone
 	}
 	for i := range p.Routes {
@@ -180,13 +183,13 @@ func (v *Versions) Newest(ctx context.Context, p *catalog.Package, known string,
 		var failure error
 		if known == "" {
 			// All checks ask for the release, so its version is the newest known one while the host refuses.
-			newest, failure = v.ofRoute(ctx, r, name, release)
+			newest, failure = v.ofRoute(ctx, p, r, name, release)
 			err = cmp.Or(err, failure)
 		}
 		if complete {
 			version = known
 			if known == "" {
-				version, failure = v.ofRoute(ctx, r, name, file)
+				version, failure = v.ofRoute(ctx, p, r, name, file)
 			}
 			if failure != nil {
 				version = cmp.Or(newest, version)
@@ -211,7 +214,7 @@ func (v *Versions) Newest(ctx context.Context, p *catalog.Package, known string,
 
 // ofRoute returns the newest version that one of a route's origins has. name is the variable for it.
 // With an error, the version may be outdated.
-func (v *Versions) ofRoute(ctx context.Context, r *catalog.Route, name string, values map[string]string) (version string, err error) {
+func (v *Versions) ofRoute(ctx context.Context, p *catalog.Package, r *catalog.Route, name string, values map[string]string) (version string, err error) {
 	values[name] = placeholder
 	for _, url := range append([]string{*r.OutgoingURL}, r.FailoverOrigins...) {
 		location, failure := template.Expand(url, values)
@@ -219,10 +222,8 @@ func (v *Versions) ofRoute(ctx context.Context, r *catalog.Route, name string, v
 		if failure != nil || !strings.Contains(location, placeholder) {
 			continue
 		}
-		if version, failure = v.find(ctx, file(location)); version == "" && failure != nil {
-			version = v.sibling(file(location))
-		}
-		if version != "" && version != Name { // the version of a file at "latest" is unknown
+		version, failure = v.newestOf(ctx, p, r, file(location))
+		if version != "" && version != Name && p.Withdrawal(version) == nil { // the version of a file at "latest" is unknown
 			return version, failure
 		}
 		err = cmp.Or(err, failure)
@@ -230,7 +231,57 @@ func (v *Versions) ofRoute(ctx context.Context, r *catalog.Route, name string, v
 	return "", err
 }
 
-// find returns the newest version of a file.
+// newestOf returns the newest version of a route's file that isn't withdrawn, or else the withdrawn one. With an
+// error, the version may be outdated.
+func (v *Versions) newestOf(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (string, error) {
+	listed, current := v.listed(ctx, p, r, f)
+	if listed != "" && current {
+		return listed, nil
+	}
+	version, err := v.find(ctx, f)
+	if version == "" && err != nil {
+		version = v.sibling(f)
+	}
+	if listed != "" && (version == "" || p.Withdrawal(version) != nil || releases.Compare(version, listed) <= 0) {
+		return listed, nil
+	}
+	return cmp.Or(p.Instead(version), version), err
+}
+
+// listed returns the newest version of a route's file in the list of releases, or "", and whether the list is up
+// to date.
+func (v *Versions) listed(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (version string, current bool) {
+	of, err := projectOf(f)
+	// Clients may choose the project of a route, but can't make the leader read it.
+	if err != nil || of.text != "" || !slices.ContainsFunc(r.Origins(), func(outgoing string) bool {
+		return strings.HasPrefix(strings.ToLower(outgoing), strings.ToLower(string(of.Project))+"/")
+	}) {
+		return "", false
+	}
+	wait := nextWait
+	if v.Lists.List(of.Project) == nil {
+		wait = 0
+	}
+	current = v.Lists.Ask(ctx, releases.Question{Project: of.Project}, wait) == nil
+	known := releases.Known{Package: p, Product: of.Product, List: v.Lists.List(of.Project)}
+	_, _, name := releases.Locate(string(f))
+	in := func(version string) string { return strings.ReplaceAll(name, placeholder, version) }
+	var found *releases.Release
+	switch literal := known.List.Release(of.Before + Name + of.After); {
+	case literal != nil && !literal.Gone && literal.File(in(Name)) != nil:
+		return Name, current
+	case name == "" || strings.Contains(name, anyValue):
+		found = known.Latest(nil)
+	default:
+		found = known.LatestWith(in)
+	}
+	if found == nil {
+		return "", false
+	}
+	return known.Version(found.Tag), current
+}
+
+// find asks the host for the newest version of a file.
 func (v *Versions) find(ctx context.Context, f file) (string, error) {
 	known, now := v.files.Entry(f), v.now()
 	wait := nextWait

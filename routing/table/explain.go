@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/variables"
 )
 
 // Explanation is the answer to "which rule serves this URL, and why?"
@@ -92,10 +93,30 @@ func (e *explainer) explain(t *Table) {
 		e.images(true)
 	default:
 		e.ownHost()
+		e.releases(t)
 	}
 	if e.path == "/" && e.Owner != "" && !slices.ContainsFunc(e.Candidates, func(c Candidate) bool { return c.Wins }) {
 		if o := t.src.Organization(e.Owner); o == nil || !o.HideFrontPage {
 			e.Summary = "No route matches, so the response is the front page of " + e.Host + "."
+		}
+	}
+}
+
+// releases explains install scripts and withdrawn versions.
+func (e *explainer) releases(t *Table) {
+	m := new(Match)
+	e.host.Match(e.path, e.query, m)
+	if p := t.Installer(e.host, e.path, m.Rule); p != nil {
+		e.Summary = "This is the install script of " + p.Name + "."
+		for i := range e.Candidates {
+			e.Candidates[i].Wins = false
+		}
+		return
+	}
+	for _, v := range m.Vars {
+		if w := m.Rule.Package.Withdrawal(v.Value); w != nil && m.Origins() > 0 && m.Rule.Route.Kind != catalog.CheckRoute &&
+			(v.Name == variables.Version || m.Rule.Overrides[v.Name] == variables.Version) {
+			e.Summary = fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason)
 		}
 	}
 }

@@ -62,8 +62,10 @@ func (f *fakeSource) Package(id string) *catalog.Package             { return f.
 func (f *fakeSource) Packages() iter.Seq[*catalog.Package]           { return sorted(f.packages) }
 func (f *fakeSource) Collections() iter.Seq[*catalog.Collection]     { return sorted(f.collections) }
 func (f *fakeSource) Domains() iter.Seq[*catalog.Domain]             { return sorted(f.domains) }
-func (f *fakeSource) Pixel(id string) *catalog.Pixel                 { return f.pixels[id] }
-func (f *fakeSource) Pixels() iter.Seq[*catalog.Pixel]               { return sorted(f.pixels) }
+func (*fakeSource) Installer(_, _, _ string) *catalog.Package        { return nil }
+
+func (f *fakeSource) Pixel(id string) *catalog.Pixel   { return f.pixels[id] }
+func (f *fakeSource) Pixels() iter.Seq[*catalog.Pixel] { return sorted(f.pixels) }
 
 func (f *fakeSource) PackagesOf(owner string) iter.Seq[*catalog.Package] {
 	return filter(f.Packages(), func(p *catalog.Package) bool { return p.Owner == owner })

@@ -71,6 +71,7 @@ type View interface {
 	Collections() iter.Seq[*catalog.Collection]
 	CollectionsOf(owner string) iter.Seq[*catalog.Collection]
 	Domains() iter.Seq[*catalog.Domain]
+	Installer(owner, domain, name string) *catalog.Package
 	Pixel(id string) *catalog.Pixel
 	Pixels() iter.Seq[*catalog.Pixel]
 }
@@ -161,6 +162,27 @@ func (t *Table) claimed(name, owner string) *Host {
 
 // Pixel returns a pixel by ID, or nil.
 func (t *Table) Pixel(id string) *catalog.Pixel { return t.src.Pixel(id) }
+
+// Installer returns the package whose install script is at a path of a host, or nil. matched is the rule that
+// [Host.Match] found, or nil. It takes precedence, unless it would take the "install" of /install/NAME.sh for the
+// value of a variable.
+func (t *Table) Installer(h *Host, escapedPath string, matched *Rule) *catalog.Package {
+	rest, ok := strings.CutPrefix(escapedPath, "/install")
+	if !ok {
+		return nil
+	}
+	if rest, ok = strings.CutSuffix(rest, ".sh"); !ok {
+		rest, ok = strings.CutSuffix(rest, ".ps1")
+	}
+	name, named := strings.CutPrefix(rest, "/")
+	if !ok || named == (name == "") || matched != nil && (!named || matched.Kind == CatchAllRule || matched.prefix() > 1) {
+		return nil
+	}
+	if h.kind == CustomHost {
+		return t.src.Installer(h.owner, h.name, name)
+	}
+	return t.src.Installer(h.owner, "", name)
+}
 
 // PackageByID returns a package by ID, or nil.
 func (t *Table) PackageByID(id string) *catalog.Package { return t.src.Package(id) }

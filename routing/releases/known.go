@@ -1,0 +1,298 @@
+package releases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/install"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/webapi"
+)
+
+// Lists returns the lists that the leader has stored. It is safe for concurrent use. A nil Lists has none.
+type Lists struct {
+	store     *webapi.Store
+	askLeader func(context.Context, Question) (time.Duration, error)
+	decoded   *lru.Cache[Project, storedList]
+	verdicts  *lru.Cache[versionOf, verdict]
+	answers   *origin.Cache[Question, struct{}]
+}
+
+type storedList struct {
+	*List
+	version uint64 // of its secret
+}
+
+// Question asks the leader to bring the list of a project up to date or, with a file, to add its digest.
+type Question struct {
+	Project   Project
+	Tag, File string
+	Urgent    bool // nothing but the list can answer the client
+}
+
+const (
+	maxLists = 1024 // that a node keeps decoded
+
+	// grace is how long an answer of the leader is still used while the next one is on its way.
+	grace = 20 * time.Second
+
+	checkTimeout  = 30 * time.Second
+	digestTimeout = 10 * time.Minute
+)
+
+// NewLists returns the lists in a store. askLeader calls [Reader.Answer] there, and returns when this node has the
+// leader's catalog.
+func NewLists(store *webapi.Store, askLeader func(context.Context, Question) (time.Duration, error)) *Lists {
+	decoded, _ := lru.New[Project, storedList](maxLists) // fails only for sizes below 1
+	verdicts, _ := lru.New[versionOf, verdict](4 * maxLists)
+	return &Lists{store, askLeader, decoded, verdicts, origin.NewCache(origin.CacheOptions[Question, struct{}]{
+		Limit: 4 * maxLists, Timeout: digestTimeout, Pause: grace,
+	})}
+}
+
+// Close cancels all questions to the leader.
+func (l *Lists) Close(context.Context) error {
+	l.answers.Close()
+	return nil
+}
+
+// List returns the list of a project, or nil if none was read.
+func (l *Lists) List(p Project) *List {
+	if l == nil {
+		return nil
+	}
+	secret := l.store.View().SecretByName(p.secretName())
+	if secret == nil {
+		return nil
+	}
+	known, _ := l.decoded.Get(p)
+	if known.version != secret.Version {
+		known = storedList{new(List), secret.Version}
+		if err := l.store.Load(secret.Name, known.List); err != nil {
+			return nil // its key may not have arrived yet
+		}
+		l.decoded.Add(p, known)
+	}
+	return known.List
+}
+
+// Ask returns nil if the leader has answered a question in the last five minutes. Otherwise, it asks again, and waits
+// for that up to wait, unless the last attempt failed.
+func (l *Lists) Ask(ctx context.Context, q Question, wait time.Duration) error {
+	if l == nil {
+		return errors.New("this gateway reads no releases")
+	}
+	known, now := l.answers.Entry(q), time.Now()
+	if now.Before(known.Until) {
+		return nil
+	}
+	usable := now.Before(known.Until.Add(grace)) && q.File == ""
+	if usable || now.Sub(known.Retry) < interval {
+		wait = 0
+	}
+	_, err := l.answers.Refresh(ctx, q, known, 0, wait, func(ctx context.Context) (struct{}, time.Duration, error) {
+		if q.File == "" {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, checkTimeout)
+			defer cancel()
+		}
+		valid, err := l.askLeader(ctx, q)
+		return struct{}{}, valid, err
+	})
+	switch {
+	case usable:
+		return nil
+	case wait == 0 && known.Err != nil:
+		return known.Err
+	}
+	return err
+}
+
+// Known is what is known about the releases of one product of a package.
+type Known struct {
+	Package *catalog.Package
+	Product       // zero if the package has none
+	List    *List // nil until it was read
+}
+
+// Of returns what is known about each product of a package. There is at least one, and installers use the first.
+func (l *Lists) Of(p *catalog.Package) (list []Known) {
+	for _, product := range Products(p) {
+		list = append(list, Known{p, product, l.List(product.Project)})
+	}
+	if list == nil {
+		return []Known{{Package: p}}
+	}
+	return list
+}
+
+type versionOf struct {
+	p       *catalog.Package
+	version string
+}
+
+type verdict struct {
+	Security
+	from Known
+}
+
+// Security is like [Known.Security] for a package's first product. It remembers the result, because update
+// checks repeat few versions.
+func (l *Lists) Security(p *catalog.Package, version string) Security {
+	if l == nil {
+		return l.Of(p)[0].Security(version)
+	}
+	v, ok := l.verdicts.Get(versionOf{p, version})
+	if !ok || v.from.List != l.List(v.from.Project) {
+		v.from = l.Of(p)[0]
+		v.Security = v.from.Security(version)
+		l.verdicts.Add(versionOf{p, version}, v)
+	}
+	return v.Security
+}
+
+// Releases returns the product's releases, newest first.
+func (k Known) Releases() (list []*Release) {
+	if k.List != nil {
+		for i := range k.List.Releases {
+			if r := &k.List.Releases[i]; !r.Gone && k.Version(r.Tag) != "" {
+				list = append(list, r)
+			}
+		}
+	}
+	return list
+}
+
+// Release returns the release with a version, or nil.
+func (k Known) Release(version string) *Release {
+	for _, r := range k.Releases() {
+		if catalog.SameVersion(k.Version(r.Tag), version) || catalog.SameVersion(r.Version(), version) {
+			return r
+		}
+	}
+	return nil
+}
+
+// Latest returns the release to which "latest" leads among those that fit, or nil. fits may be nil.
+func (k Known) Latest(fits func(*Release) bool) *Release {
+	if k.List == nil {
+		return nil
+	}
+	for _, r := range k.List.line(k.Product) {
+		if (fits == nil || fits(r)) && (len(k.Package.Withdrawn) == 0 || k.Package.Withdrawal(r.Version()) == nil) {
+			return r
+		}
+	}
+	return nil
+}
+
+// LatestWith returns the release to which "latest" leads for a file, or nil. name returns its name in a version.
+// A checksum or signature follows the file that it describes, so that they always fit.
+func (k Known) LatestWith(name func(version string) string) *Release {
+	full := name("1.0")
+	for i := len(full); i > 0 && event.FileReason("/"+full, "") == event.Companion; {
+		if i = strings.LastIndexByte(full[:i], '.'); i <= 0 {
+			break
+		}
+		if r := k.Latest(func(r *Release) bool { return r.File(strings.TrimSuffix(name(k.Version(r.Tag)), full[i:])) != nil }); r != nil {
+			return r
+		}
+	}
+	return k.Latest(func(r *Release) bool { return r.File(name(k.Version(r.Tag))) != nil })
+}
+
+// URL returns where the host has a file.
+func (p Project) URL(r *Release, f *File) string {
+	escape := func(path string) string { return (&url.URL{Path: path}).EscapedPath() }
+	switch {
+	case f.URL != "":
+		return f.URL
+	case p.OnGitLab():
+		return p.Page() + "/" + url.PathEscape(r.Tag) + "/downloads/" + escape(f.Name)
+	}
+	return p.Page() + "/download/" + escape(r.Tag) + "/" + escape(f.Name)
+}
+
+// HeldBack reports whether a file was replaced, and no person has confirmed its content.
+func (k Known) HeldBack(r *Release, f *File) bool {
+	return !f.Replaced.IsZero() && !f.Gone && !k.Package.Confirms(r.Version(), f.Name, f.SHA256)
+}
+
+// Choose returns the file of a release that the installer uses on a system, or nil.
+func (k Known) Choose(r *Release, s install.System) *File {
+	if in := k.Package.Installer; in != nil {
+		for _, system := range []string{s.String(), s.OS + "/" + s.Arch} {
+			if name, ok := in.Files[system]; ok {
+				return r.File(strings.ReplaceAll(name, "{version}", r.Version()))
+			}
+		}
+	}
+	name, _ := install.Choose(k.Project.Name(), r.Names(), s)
+	return r.File(name)
+}
+
+// Installable returns the file to install on a system, of a version or else of the latest that has one. The error
+// is a sentence for the person who installs.
+func (k Known) Installable(version string, s install.System) (*Release, *File, error) {
+	var r *Release
+	name := k.Package.Name
+	if version == "" || version == "latest" {
+		if r = k.Latest(func(r *Release) bool { return k.Choose(r, s) != nil }); r == nil {
+			return nil, nil, Refusal(fmt.Sprintf("No release of %s has a file for %s. See %s", name, s, k.Project.Page()))
+		}
+	} else if r = k.Release(version); r == nil && k.Package.Withdrawal(version) == nil {
+		return nil, nil, Refusal(fmt.Sprintf("%s has no such version. See %s", name, k.Project.Page()))
+	}
+	if r != nil {
+		version = r.Version()
+	}
+	if w := k.Package.Withdrawal(version); w != nil {
+		return nil, nil, Refusal(Withdrawn(k.Package, w))
+	}
+	switch f := k.Choose(r, s); {
+	case r.Trimmed:
+		return nil, nil, Refusal(fmt.Sprintf("%s %s is too old for this installer. Download it from %s", name, version, k.Project.Page()))
+	case f == nil:
+		return nil, nil, Refusal(fmt.Sprintf("%s %s has no file for %s. See %s", name, version, s, k.Project.Page()))
+	case k.HeldBack(r, f):
+		return nil, nil, Refusal(fmt.Sprintf("%s was replaced after its release, and the maintainers of %s haven't confirmed that. Try again later, or choose another version.", f.Name, name))
+	default:
+		return r, f, nil
+	}
+}
+
+// Refusal is why a file isn't installed, in whole sentences.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+// Withdrawn returns what clients are told about a withdrawn version.
+func Withdrawn(p *catalog.Package, w *catalog.Withdrawal) string {
+	return fmt.Sprintf("%s %s was withdrawn: %s", p.Name, w.Version, w.Reason)
+}
+
+// Replacement is a released file that got another content.
+type Replacement struct {
+	Release *Release
+	File    *File
+}
+
+// Unconfirmed returns the replaced files whose new digest is known, and that no person has confirmed.
+func (k Known) Unconfirmed() (list []Replacement) {
+	for _, r := range k.Releases() {
+		for i := range r.Files {
+			if f := &r.Files[i]; k.HeldBack(r, f) && f.SHA256 != "" {
+				list = append(list, Replacement{r, f})
+			}
+		}
+	}
+	return list
+}

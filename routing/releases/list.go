@@ -1,0 +1,313 @@
+package releases
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// List is what is known about the releases of a project. A stored one is immutable.
+type List struct {
+	Marked   string    `json:"marked,omitempty"`   // tag of the release that the host calls the latest
+	Releases []Release `json:"releases,omitempty"` // newest first
+
+	// Advisories are the published ones. AdvisoriesRead is false until they were read, and if the host has none.
+	Advisories     []Advisory `json:"advisories,omitempty"`
+	AdvisoriesRead bool       `json:"advisories_read,omitempty"`
+
+	// Seen is a hash of the host's redirect and feed before the releases were read.
+	Seen string `json:"seen,omitempty"`
+
+	lines sync.Map // []*Release by Product, see [List.line]
+}
+
+// Release is a published release.
+type Release struct {
+	Tag       string    `json:"tag"`
+	Published time.Time `json:"published"`     // the first time, if the tag was released again
+	Pre       bool      `json:"pre,omitempty"` // the host calls it a pre-release
+	Files     []File    `json:"files,omitempty"`
+
+	Uploading bool `json:"uploading,omitempty"` // it is new, and lacks files of the release before
+	Trimmed   bool `json:"trimmed,omitempty"`   // its files didn't fit into the list
+	Gone      bool `json:"gone,omitempty"`      // deleted; kept in case it returns with other files
+
+	draft bool // only the operator's token sees it
+}
+
+// File is an uploaded file of a release.
+type File struct {
+	Name   string `json:"name"`
+	ID     int64  `json:"id,omitempty"`
+	Size   int64  `json:"size,omitempty"`   // in bytes; GitLab doesn't tell
+	SHA256 string `json:"sha256,omitempty"` // empty until it is needed, unless the host tells
+	URL    string `json:"url,omitempty"`    // only if the file isn't below its release
+	Gone   bool   `json:"gone,omitempty"`   // as for a release
+
+	// Replaced is when the file last got another content than it was released with, or zero. First is the
+	// digest of that, if it was known.
+	Replaced time.Time `json:"replaced,omitzero"`
+	First    string    `json:"first,omitempty"`
+
+	// These are only known right after a reading.
+	Downloads int64     `json:"-"`
+	Uploaded  time.Time `json:"-"`
+}
+
+// Advisory is an entry of a published advisory.
+type Advisory struct {
+	catalog.Advisory
+	Package string `json:"package,omitempty"` // as the advisory names it
+}
+
+const (
+	// uploadTime is how long after its publication the files of a release may change. Build jobs upload twice.
+	uploadTime = time.Hour
+
+	maxReleases = 2000
+	maxFiles    = 3000 // of all releases; about as many digests fit into a secret
+	keptPerLine = 3    // releases of each product whose files are kept first
+)
+
+// Release returns the release with a tag, or nil. l may be nil.
+func (l *List) Release(tag string) *Release {
+	if l == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(l.Releases, func(r Release) bool { return r.Tag == tag }); i >= 0 {
+		return &l.Releases[i]
+	}
+	return nil
+}
+
+// File returns the file with a name, or nil if the release has none. r may be nil.
+func (r *Release) File(name string) *File {
+	if f := r.formerFile(name); f != nil && !f.Gone {
+		return f
+	}
+	return nil
+}
+
+// formerFile is like File, but also finds deleted files.
+func (r *Release) formerFile(name string) *File {
+	if r == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(r.Files, func(f File) bool { return f.Name == name }); i >= 0 {
+		return &r.Files[i]
+	}
+	return nil
+}
+
+// Names returns the names of the files.
+func (r *Release) Names() (names []string) {
+	for _, f := range r.Files {
+		if !f.Gone {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}
+
+// Stable reports whether neither the host nor its name calls it a pre-release.
+func (r *Release) Stable() bool { return !r.Pre && !IsPreRelease(r.Tag) }
+
+// clone returns a copy that may be changed. l may be nil.
+func (l *List) clone() *List {
+	if l == nil {
+		return new(List)
+	}
+	c := &List{Marked: l.Marked, Releases: slices.Clone(l.Releases), Advisories: l.Advisories, AdvisoriesRead: l.AdvisoriesRead, Seen: l.Seen}
+	for i := range c.Releases {
+		c.Releases[i].Files = slices.Clone(c.Releases[i].Files)
+	}
+	return c
+}
+
+// merge adds the releases that the host listed, which are all that it has if whole is set, and else the newest.
+func (l *List) merge(read []Release, whole bool, now time.Time) {
+	before := map[string]*Release{}
+	for i := range l.Releases {
+		before[l.Releases[i].Tag] = &l.Releases[i]
+	}
+	var merged []Release
+	listed := map[string]bool{}
+	for _, r := range read {
+		if r.draft || listed[r.Tag] || r.Published.After(now.Add(uploadTime)) { // a release moves on while pages are read
+			continue
+		}
+		listed[r.Tag], r.Files = true, slices.Clone(r.Files)
+		if old := before[r.Tag]; old != nil {
+			r.follow(old, now)
+		}
+		merged = append(merged, r)
+	}
+	for _, old := range slices.Backward(l.Releases) {
+		// Hosts list only so many, so an absent release was deleted only if an older one is there.
+		whole = whole || listed[old.Tag] && !old.Gone
+		before[old.Tag].Gone = old.Gone || whole
+	}
+	for _, old := range l.Releases {
+		if !listed[old.Tag] {
+			merged = append(merged, old)
+		}
+	}
+	l.Releases = merged[:min(len(merged), maxReleases)]
+}
+
+// follow carries over what was known about a release, and notes the files that were replaced.
+func (r *Release) follow(old *Release, now time.Time) {
+	if old.Published.Before(r.Published) {
+		r.Published = old.Published
+	}
+	for i := range r.Files {
+		f := &r.Files[i]
+		was := old.formerFile(f.Name)
+		if was == nil {
+			continue
+		}
+		f.Replaced, f.First = was.Replaced, was.First
+		if f.SHA256 == "" && f.ID == was.ID && f.Size == was.Size {
+			f.SHA256 = was.SHA256
+		}
+		if f.ID != was.ID || f.Size != was.Size || was.SHA256 != "" {
+			r.changed(f, was.SHA256, cmp.Or(f.Uploaded, now), f.ID == was.ID)
+		}
+	}
+	for _, was := range old.Files {
+		if was.Gone = true; r.formerFile(was.Name) == nil && r.watches(was.Name) {
+			r.Files = append(r.Files, was)
+		}
+	}
+}
+
+// changed notes that a file may have got another content at a time. was is its digest before, or "". inPlace is
+// set if the host doesn't know that the content was uploaded again.
+func (r *Release) changed(f *File, was string, at time.Time, inPlace bool) {
+	switch {
+	case f.SHA256 != "" && f.SHA256 == f.First:
+		f.Replaced, f.First = time.Time{}, ""
+	case f.SHA256 != "" && f.SHA256 == was, !r.watches(f.Name):
+	case inPlace || at.After(r.Published.Add(uploadTime)):
+		if f.Replaced.IsZero() {
+			f.First = was
+		}
+		f.Replaced = at
+	}
+}
+
+// watches reports whether a file must keep its content. Those of moving tags such as nightly needn't, and neither do
+// checksums, signatures and feeds, which are made again when a file is added.
+func (r *Release) watches(name string) bool {
+	_, version := SplitTag(r.Tag)
+	return version != "" && !movingTag.MatchString(r.Tag) && event.FileReason("/"+name, "") == ""
+}
+
+var (
+	movingTag = regexp.MustCompile(`(?i)(?:nightly|snapshot|latest|continuous|rolling|tip|dev|edge|canary|\.x)$`)
+	buildID   = regexp.MustCompile(`[0-9a-f]{7,}|[0-9]{6,}`)
+)
+
+// lacksFiles reports whether a release lacks a file of the highest stable one before it.
+func (l *List) lacksFiles(r *Release) bool {
+	product, version := SplitTag(r.Tag)
+	var before *Release
+	highest := ""
+	for i := range l.Releases {
+		o := &l.Releases[i]
+		if p, v := SplitTag(o.Tag); p == product && !o.Gone && !o.Uploading && o.Stable() && Compare(v, version) < 0 && (before == nil || Compare(v, highest) > 0) {
+			before, highest = o, v
+		}
+	}
+	if before == nil {
+		return false
+	}
+	shape := func(name, version string) string {
+		return buildID.ReplaceAllString(strings.ReplaceAll(name, version, ""), "")
+	}
+	has := map[string]bool{}
+	for _, name := range r.Names() {
+		has[shape(name, version)] = true
+	}
+	return slices.ContainsFunc(before.Names(), func(name string) bool { return !has[shape(name, highest)] })
+}
+
+// settle decides which releases are still being uploaded. The next call may be an interval later.
+func (l *List) settle(now time.Time) {
+	for i := range slices.Backward(l.Releases) {
+		r := &l.Releases[i]
+		r.Uploading = now.Before(r.Published.Add(uploadTime-interval)) && l.lacksFiles(r)
+	}
+}
+
+// trim keeps at most so many files: those of each product's newest releases, and of releases with replaced files,
+// then those of the newest others.
+func (l *List) trim(files int) {
+	var first, others []*Release
+	seen := map[string]int{}
+	for i := range l.Releases {
+		r := &l.Releases[i]
+		product, _ := SplitTag(r.Tag)
+		current := r.Stable() && !r.Gone
+		if current {
+			seen[product]++
+		}
+		if current && seen[product] <= keptPerLine || r.Tag == l.Marked || slices.ContainsFunc(r.Files, func(f File) bool { return !f.Replaced.IsZero() }) {
+			first = append(first, r)
+		} else {
+			others = append(others, r)
+		}
+	}
+	for _, r := range append(first, others...) {
+		if files -= len(r.Files); files < 0 && len(r.Files) > 0 {
+			r.Files, r.Trimmed = nil, true
+		}
+	}
+}
+
+// line returns the releases of a product to which "latest" may lead, in the order in which it does.
+func (l *List) line(p Product) []*Release {
+	if known, ok := l.lines.Load(p); ok {
+		return known.([]*Release)
+	}
+	var line []*Release
+	for i := range l.Releases {
+		r := &l.Releases[i]
+		if p.Version(r.Tag) != "" && !r.Gone && !r.Uploading && (r.Stable() || r.Tag == l.Marked) {
+			line = append(line, r)
+		}
+	}
+	// What a repository with several products calls the latest is of any of them, and often only the last one.
+	if p.Version(l.Marked) != "" && (strings.TrimSuffix(p.Before, "v") == "" || !p.Shares(l.recent())) {
+		product, marked := SplitTag(l.Marked)
+		line = slices.DeleteFunc(line, func(r *Release) bool {
+			name, version := SplitTag(r.Tag)
+			return r.Tag != l.Marked && (name != product || Compare(version, marked) > 0)
+		})
+	}
+	slices.SortStableFunc(line, func(a, b *Release) int { return Compare(b.Version(), a.Version()) })
+	if len(line) > 0 { // clients may name any product
+		l.lines.Store(p, line)
+	}
+	return line
+}
+
+// recent returns as many of the newest tags as a feed has. They show whether a repository has several products.
+func (l *List) recent() (tags []string) {
+	for _, r := range l.Releases[:min(len(l.Releases), 10)] {
+		tags = append(tags, r.Tag)
+	}
+	return tags
+}
+
+// Version returns the version as people write it, without the product and "v", or the tag if it has none.
+func (r *Release) Version() string {
+	_, version := SplitTag(r.Tag)
+	return cmp.Or(version, r.Tag)
+}

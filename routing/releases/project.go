@@ -1,0 +1,346 @@
+// Package releases knows the releases of projects on GitHub, GitLab, Gitea and Forgejo: their files, digests and
+// advisories.
+//
+// The leader's [Reader] stores a [List] for each project in the catalog, and every node reads them through its
+// [Lists]. What people decide, such as a withdrawal, is part of the package. [Known] has the functions of both,
+// so nodes with the same catalog agree.
+package releases
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/variables"
+)
+
+// Project is the URL of a repository with releases, such as https://github.com/acme/rocket. At GitLab it ends
+// with "/-", which comes before "/releases" there.
+type Project string
+
+const gitHub = "https://github.com/"
+
+func newProject(url string) Project {
+	if lower := strings.ToLower(url); strings.HasPrefix(lower, gitHub) {
+		return Project(lower)
+	}
+	return Project(url)
+}
+
+// OnGitLab reports whether the host is a GitLab.
+func (p Project) OnGitLab() bool { return strings.HasSuffix(string(p), "/-") }
+
+// Name returns the name of the repository, without its owner.
+func (p Project) Name() string {
+	path := strings.TrimSuffix(string(p), "/-")
+	return path[strings.LastIndexByte(path, '/')+1:]
+}
+
+// Page returns the URL of the public list of releases.
+func (p Project) Page() string { return string(p) + "/releases" }
+
+func (p Project) secretName() string { return catalog.ReleaseLists + string(p) }
+
+// releaseFiles match the paths of files that belong to a release: the project, then the tag and name of an
+// uploaded file, or the tag of an archive of the sources.
+var releaseFiles = []*regexp.Regexp{
+	regexp.MustCompile(`^(/.+/-)/(?:releases/(.+)/downloads/(.+)|archive/(.+)/[^/]+)$`),                              // GitLab
+	regexp.MustCompile(`^(/.+/.+)/(?:releases/download/(.+)/([^/]+)|archive/(?:refs/tags/)?(.+)\.(?:tar\.gz|zip))$`), // only GitHub has refs/tags
+}
+
+// Locate returns the project and the tag of the file at a URL, and its name, which is empty for an archive of the
+// sources. project is empty if the URL isn't that of a release's file.
+func Locate(location string) (project Project, tag, name string) {
+	if !strings.Contains(location, "/releases/") && !strings.Contains(location, "/archive/") {
+		return "", "", ""
+	}
+	u, err := url.Parse(location)
+	if err != nil {
+		return "", "", ""
+	}
+	for _, form := range releaseFiles {
+		if m := form.FindStringSubmatch(u.Path); m != nil {
+			return newProject((&url.URL{Scheme: u.Scheme, Host: u.Host, Path: m[1]}).String()), m[2] + m[4], m[3]
+		}
+	}
+	return "", "", ""
+}
+
+// Product is one line of releases of a project. Products that share a repository differ in their tags.
+type Product struct {
+	Project       Project
+	Before, After string // the version in a tag
+}
+
+var (
+	versionText = regexp.MustCompile(`^v?[0-9][0-9A-Za-z.+~_-]{0,63}$`)
+
+	// preRelease recognizes versions such as 1.2.0-rc.1, 2.0b3 and 1.3-SNAPSHOT.
+	preRelease = regexp.MustCompile(`(?i)[-._+0-9](?:alpha|beta|rc|pre|preview|dev|snapshot|nightly|canary|next|[ab][0-9]+)(?:[-._+0-9]|$)`)
+
+	// tagForms split tags such as cli@1.2.0 and k3s-v1.2, and else those such as go1.26 and r26.
+	tagForms = []*regexp.Regexp{regexp.MustCompile(`^(|.*?[-_@/])[vV]?([0-9]+\.[0-9].*)$`), regexp.MustCompile(`^([^0-9]*?)[vV]?([0-9].*)$`)}
+
+	variable = regexp.MustCompile(`\{[^}]*\}`)
+)
+
+// IsVersion reports whether a text has the form of a version, such as v1.2.
+func IsVersion(text string) bool { return versionText.MatchString(text) }
+
+// IsPreRelease reports whether a version has the name of a pre-release.
+func IsPreRelease(version string) bool { return preRelease.MatchString(version) }
+
+// SplitTag returns the name of the product and the version in a tag. Both are empty for tags such as nightly.
+func SplitTag(tag string) (product, version string) {
+	for _, form := range tagForms {
+		if m := form.FindStringSubmatch(tag); m != nil {
+			return m[1], m[2]
+		}
+	}
+	return "", ""
+}
+
+// Version returns the version in a tag as the path of a download has it, or "" if it is a tag of something else.
+func (p Product) Version(tag string) string {
+	version, ok := strings.CutPrefix(tag, p.Before)
+	if !ok {
+		return ""
+	}
+	if version, ok = strings.CutSuffix(version, p.After); !ok || p.Before != "" && !IsVersion(version) {
+		return "" // for example, "vscode-1.2" isn't version "scode-1.2"
+	}
+	return version
+}
+
+// Shares reports whether some of the tags are versions of other products.
+func (p Product) Shares(tags []string) bool {
+	return slices.ContainsFunc(tags, func(tag string) bool { return p.Version(tag) == "" && variables.HasVersion(tag) })
+}
+
+// Products returns the products to whose files the routes of a package lead, those of first choice first. Without
+// one, it is the package's website if that is a repository on GitHub, which may have advisories.
+func Products(p *catalog.Package) (list []Product) {
+	var loose []Product // whose routes don't name a version
+	for i := range p.Routes {
+		for _, outgoing := range p.Routes[i].Origins() {
+			switch product, versioned := productOf(outgoing); {
+			case product.Project == "" || slices.Contains(list, product):
+			case versioned:
+				list = append(list, product)
+			default:
+				loose = append(loose, product)
+			}
+		}
+	}
+	if path, ok := strings.CutPrefix(strings.TrimSuffix(p.Website, "/"), gitHub); ok && len(list)+len(loose) == 0 && strings.Count(path, "/") == 1 && !strings.ContainsAny(path, "?#") {
+		loose = append(loose, Product{Project: newProject(gitHub + path)})
+	}
+	for _, product := range loose {
+		if !slices.ContainsFunc(list, func(o Product) bool { return o.Project == product.Project }) {
+			list = append(list, product)
+		}
+	}
+	return list[:min(len(list), maxProducts)]
+}
+
+// maxProducts limits the requests that one package causes.
+const maxProducts = 20
+
+// productOf returns the product of an outgoing URL, and whether its tag has one variable, the version.
+func productOf(outgoing string) (p Product, versioned bool) {
+	const mark = "~VARIABLE~"
+	if !strings.Contains(outgoing, "/releases/") && !strings.Contains(outgoing, "/archive/") {
+		return p, false
+	}
+	outgoing = variable.ReplaceAllString(outgoing, mark)
+	project, tag, name := Locate(outgoing)
+	for _, folder := range []string{"/releases/download/", "/releases/latest/download/"} {
+		if before, _, found := strings.Cut(outgoing, folder); found && project == "" { // such as a catch-all
+			project, name = newProject(before), "*"
+		}
+	}
+	before, after, found := strings.Cut(tag, mark)
+	switch versioned = found && !strings.Contains(after, mark); {
+	case strings.Contains(strings.ToUpper(string(project)), mark), len(project.secretName()) > catalog.MaxSecretNameBytes, name == "" && !versioned:
+		return p, false
+	case !versioned:
+		return Product{Project: project}, false
+	}
+	return Product{project, before, after}, true
+}
+
+// PathOf returns the path and query at which a route of a package may lead to a URL, or "". A route with another
+// precedence may serve it instead.
+func PathOf(r *catalog.Route, location string) string {
+	for _, outgoing := range r.Origins() {
+		// Hosts ignore the case of a project's name.
+		n := len(variable.Split(outgoing, 2)[0])
+		if r.Kind == catalog.CatchAllRoute {
+			n = len(strings.TrimSuffix(outgoing, "*"))
+		}
+		if n > len(location) || !strings.EqualFold(outgoing[:n], location[:n]) || r.Kind == catalog.RegexpRoute || r.Kind == catalog.CheckRoute {
+			continue
+		}
+		if r.Kind == catalog.CatchAllRoute {
+			return strings.TrimSuffix(r.IncomingPath, "*") + location[n:]
+		}
+		var subject template.Subject
+		var captures template.Captures
+		rest, err := template.ParseIncoming("/-" + outgoing[n:])
+		if err != nil || !subject.Reset("/-"+location[n:], "") || !rest.Match(&subject, &captures) {
+			continue
+		}
+		values := map[string]string{}
+		for i, name := range rest.Names() {
+			values[name] = captures.Decoded(i)
+		}
+		if path, err := template.Expand(r.IncomingPath, values); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+// The pages below cost nothing of an API's limit.
+
+var (
+	releasePath = regexp.MustCompile(`/(?:releases/tag|-/releases)/(.+)$`)
+	feedLink    = regexp.MustCompile(`<link\b[^>]*\shref="([^"]+)"`)
+	published   = regexp.MustCompile(`<published>([^<]+)</published>`)
+	updated     = regexp.MustCompile(`<updated>[^<]+</updated>`)
+)
+
+// MaxPage is the size of the largest feed or page of releases that is read, in bytes.
+const MaxPage = 4 << 20
+
+// Marked returns the tag of the release that the host calls the latest, or "" if there is none.
+func (p Project) Marked(ctx context.Context, transport http.RoundTripper) (tag string, err error) {
+	at := p.Page() + "/latest"
+	if p.OnGitLab() {
+		at = p.Page() + "/permalink/latest"
+	}
+	req, err := request(ctx, at)
+	if err != nil {
+		return "", err
+	}
+	resp, err := origin.Follow(transport, req, func(next *http.Request) bool {
+		// A project that was renamed redirects to its new address first.
+		if m := releasePath.FindStringSubmatch(next.URL.Path); m != nil && m[1] != "permalink/latest" {
+			tag = m[1]
+		}
+		return tag == ""
+	})
+	if err != nil {
+		return "", err
+	}
+	_ = resp.Body.Close()
+	switch {
+	case tag != "":
+		return tag, nil
+	case resp.StatusCode == http.StatusForbidden:
+		return "", fmt.Errorf("the host answered %d", resp.StatusCode)
+	}
+	return "", Failure(resp.StatusCode) // for example, an empty list of releases
+}
+
+// Feed returns the tags of the newest releases, with "" for those that aren't out yet, and a text that changes with
+// them. tags is nil if there is no feed.
+func (p Project) Feed(ctx context.Context, transport http.RoundTripper, now time.Time) (tags []string, state string, err error) {
+	feed, err := ReadText(ctx, transport, p.Page()+".atom", MaxPage)
+	for _, entry := range strings.Split(feed, "<entry")[1:] {
+		tag := ""
+		if link := feedLink.FindStringSubmatch(entry); link != nil {
+			tag = TagOf(link[1])
+		}
+		if date := published.FindStringSubmatch(entry); date != nil {
+			if at, err := time.Parse(time.RFC3339, date[1]); err == nil && at.After(now) {
+				tag = ""
+			}
+		}
+		tags, state = append(tags, tag), state+tag+updated.FindString(entry)+" "
+	}
+	return tags, state, err
+}
+
+// TagOf returns the tag in a link to a release, which is escaped for HTML, or "".
+func TagOf(link string) string {
+	u, err := url.Parse(html.UnescapeString(link))
+	if err != nil {
+		return ""
+	}
+	if m := releasePath.FindStringSubmatch(u.Path); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// ReadText returns up to limit bytes at a URL, or "" if there is nothing.
+func ReadText(ctx context.Context, transport http.RoundTripper, at string, limit int64) (string, error) {
+	resp, err := get(ctx, transport, at)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return "", Failure(resp.StatusCode)
+	}
+	data, err := io.ReadAll(io.LimitReader(resp.Body, limit))
+	return string(data), err
+}
+
+func get(ctx context.Context, transport http.RoundTripper, at string) (*http.Response, error) {
+	req, err := request(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	return origin.Follow(transport, req, nil)
+}
+
+func request(ctx context.Context, at string) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at, nil)
+	if err == nil {
+		req.Header = http.Header{"User-Agent": {"tallygate"}, "Via": {origin.Via(nil)}}
+	}
+	return req, err
+}
+
+// Failure returns an error for a status that doesn't show whether a file exists. Object stores
+// return 403 for missing files.
+func Failure(status int) error {
+	if status != http.StatusTooManyRequests && status < 500 {
+		return nil
+	}
+	return fmt.Errorf("the host answered %d", status)
+}
+
+// Compare compares two versions like [strings.Compare]. Pre-releases come before their release.
+func Compare(a, b string) int {
+	rank := func(version string) (final int, suffix []string) {
+		version, _, _ = strings.Cut(strings.ToLower(version), "+")
+		if !IsPreRelease(version) {
+			final = 1
+		}
+		return final, suffixParts.FindAllString(strings.TrimLeft(catalog.BareVersion(version), ".0123456789"), -1)
+	}
+	if c := variables.CompareVersions(a, b); c != 0 {
+		return c
+	}
+	finalA, suffixA := rank(a)
+	finalB, suffixB := rank(b)
+	return cmp.Or(cmp.Compare(finalA, finalB), slices.CompareFunc(suffixA, suffixB, func(x, y string) int {
+		return cmp.Or(variables.CompareVersions(x, y), strings.Compare(x, y))
+	}))
+}
+
+var suffixParts = regexp.MustCompile(`[a-z]+|[0-9]+`)

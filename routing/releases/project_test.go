@@ -1,0 +1,72 @@
+package releases
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+func TestProductsOfRoutes(t *testing.T) {
+	for outgoing, want := range map[string]string{
+		"https://github.com/Acme/Rocket/releases/download/v{version}/{file}":           "[{https://github.com/acme/rocket v }]",
+		"https://github.com/acme/rocket/releases/download/cli@{release}/x.tgz":         "[{https://github.com/acme/rocket cli@ }]",
+		"https://github.com/acme/rocket/releases/download/{product}-{version}/x.tgz":   "[{https://github.com/acme/rocket  }]",
+		"https://github.com/acme/rocket/releases/download/*":                           "[{https://github.com/acme/rocket  }]",
+		"https://github.com/acme/rocket/releases/latest/download/{file}":               "[{https://github.com/acme/rocket  }]",
+		"https://git.acme.org/forge/acme/rocket/archive/v{version}.tar.gz":             "[{https://git.acme.org/forge/acme/rocket v }]",
+		"https://gitlab.com/acme/tools/rocket/-/releases/v{version}/downloads/{+path}": "[{https://gitlab.com/acme/tools/rocket/- v }]",
+		"https://github.com/acme/{name}/releases/download/v{version}/x.tgz":            "[]",
+		"https://files.acme.org/pub/rocket/archive/old.zip":                            "[]",
+		"https://files.acme.org/releases/{version}/x.tgz":                              "[]",
+	} {
+		if got := fmt.Sprint(Products(&catalog.Package{Routes: []catalog.Route{{OutgoingURL: &outgoing}}})); got != want {
+			t.Errorf("%s: got %s, want %s", outgoing, got, want)
+		}
+	}
+	if got := Products(&catalog.Package{Website: "https://github.com/acme/rocket/"}); len(got) != 1 || got[0].Project.Name() != "rocket" {
+		t.Errorf("by the website: got %v", got)
+	}
+}
+
+func TestPathOfAFile(t *testing.T) {
+	const file = "https://github.com/acme/rocket/releases/download/v1.2+7/rocket-1.2+7-linux.tar.gz"
+	for _, tt := range []struct{ incoming, outgoing, want string }{
+		{"/dl/{version}/{platform}.tgz", "https://github.com/Acme/rocket/releases/download/v{version}/rocket-{version}-{platform}.tar.gz", "/dl/1.2%2B7/linux.tgz"},
+		{"/get?v={version}&f={file}", "https://github.com/acme/rocket/releases/download/v{version}/{file}", "/get?v=1.2%2B7&f=rocket-1.2%2B7-linux.tar.gz"},
+		{"/dl/*", "https://github.com/acme/rocket/releases/download/*", "/dl/v1.2+7/rocket-1.2+7-linux.tar.gz"},
+		{"/dl/{version}.zip", "https://github.com/acme/rocket/releases/download/v{version}/rocket.zip", ""},
+		{"/dl/{version}/{file}", "https://github.com/acme/other/releases/download/v{version}/{file}", ""},
+	} {
+		route := &catalog.Route{IncomingPath: tt.incoming, OutgoingURL: &tt.outgoing, Kind: catalog.RouteKind("").For(tt.incoming)}
+		if got := PathOf(route, file); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.outgoing, got, tt.want)
+		}
+	}
+}
+
+func TestTagsAreSplit(t *testing.T) {
+	for tag, want := range map[string]string{
+		"v1.2.3": " 1.2.3", "cli@1.2.0": "cli@ 1.2.0", "@acme/s3-cli@1.2.0-rc.1": "@acme/s3-cli@ 1.2.0-rc.1", "k3s-v1.2": "k3s- 1.2", "tools/v0.3": "tools/ 0.3",
+		"go1.26": "go 1.26", "r26": "r 26", "2026-12-01": " 2026-12-01", "nightly": " ",
+	} {
+		if product, version := SplitTag(tag); product+" "+version != want {
+			t.Errorf("%s: got %q and %q, want %q", tag, product, version, want)
+		}
+	}
+}
+
+func TestVersionsAreOrdered(t *testing.T) {
+	order := strings.Fields("0.9 1.0.0-alpha 1.0.0-alpha.2 1.0.0-beta.2 1.0.0-beta.11 1.0rc1 v1.0 1.0-2 1.0.1 1.9 1.10")
+	for i, a := range order {
+		for _, b := range order[i+1:] {
+			if Compare(a, b) >= 0 || Compare(b, a) <= 0 {
+				t.Errorf("%s is not before %s", a, b)
+			}
+		}
+	}
+	if Compare("v1.2", "1.2.0+7") != 0 {
+		t.Error("v1.2 is not 1.2.0+7")
+	}
+}

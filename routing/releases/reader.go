@@ -1,0 +1,490 @@
+package releases
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/webapi"
+)
+
+// Options configure a [Reader].
+type Options struct {
+	Store  *webapi.Store
+	API    http.RoundTripper // a [webapi.Quota]
+	Pages  http.RoundTripper // for redirects and feeds
+	Files  http.RoundTripper
+	Logger *slog.Logger
+
+	// OnRequest limits the reader to the projects that clients have asked for.
+	OnRequest bool
+
+	Now func() time.Time // nil: time.Now
+}
+
+const (
+	// interval is the pause between two looks at the redirect and feed of a project. With the time for which nodes
+	// use an answer, a release is known after five minutes.
+	interval = 5*time.Minute - 2*grace
+
+	day      = 24 * time.Hour
+	minPause = 30 * time.Second // between two rounds
+
+	maxHashed = 4 << 30 // bytes
+)
+
+// Reader keeps the lists of releases up to date while this node is the leader. It is safe for concurrent use.
+//
+// Projects that clients asked for in the last day are checked every five minutes, others once a day. That costs
+// nothing of an API's limit unless something has changed. Once a day, all releases and advisories are read.
+type Reader struct {
+	opts    Options
+	lists   *Lists
+	hashing *semaphore.Weighted
+
+	mu       sync.Mutex
+	term     uint64             // zero unless it runs; guarded by mu, like the others
+	projects map[Project]*watch // those of packages
+	version  uint64             // of the catalog that they are from
+}
+
+// watch is what the leader remembers of a project.
+type watch struct {
+	project Project
+	term    uint64
+	turn    *semaphore.Weighted // guards the others, and the stored list
+
+	asked   time.Time // by a node
+	checked time.Time // the redirect and the feed
+	failed  error     // of that check
+	read    time.Time // the newest releases
+
+	wholeDue, advisoriesDue time.Time
+}
+
+// NewReader returns a reader, which does nothing until it runs.
+func NewReader(o Options) *Reader {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	return &Reader{opts: o, lists: NewLists(o.Store, nil), hashing: semaphore.NewWeighted(1)}
+}
+
+// Run is the leader's duty.
+func (r *Reader) Run(ctx context.Context, term uint64) error {
+	r.lead(term)
+	defer r.lead(0)
+	for pause := minPause; ; {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		began := time.Now()
+		watches := r.update(ctx)
+		pause = max(minPause, 100*time.Since(began)) // there may be a million packages
+		r.round(ctx, watches)
+	}
+}
+
+func (r *Reader) lead(term uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.term, r.projects, r.version = term, map[Project]*watch{}, 0
+}
+
+// update finds the projects of all packages and returns them. It deletes the lists of others.
+func (r *Reader) update(ctx context.Context) []*watch {
+	view := r.opts.Store.View()
+	r.mu.Lock()
+	term, known := r.term, r.version == view.Version()
+	r.mu.Unlock()
+	used := map[Project]bool{}
+	if !known {
+		for p := range view.Packages() {
+			for _, product := range Products(p) {
+				used[product.Project] = true
+				r.watch(product.Project)
+			}
+		}
+		for secret := range view.Secrets(catalog.ReleaseLists) {
+			// A mistake in a route, which is soon corrected, mustn't cost the digests.
+			if !used[Project(strings.TrimPrefix(secret.Name, catalog.ReleaseLists))] && r.opts.Now().Sub(secret.UpdatedAt) > 90*day {
+				r.logFailure(ctx, "", r.opts.Store.Delete(ctx, term, secret))
+			}
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.version = view.Version(); !known {
+		maps.DeleteFunc(r.projects, func(p Project, _ *watch) bool { return !used[p] })
+	}
+	return slices.Collect(maps.Values(r.projects))
+}
+
+// watch returns the state of a project, or nil unless this node is the leader.
+func (r *Reader) watch(p Project) *watch {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.term != 0 && r.projects[p] == nil {
+		now := r.opts.Now()
+		w := &watch{project: p, term: r.term, turn: semaphore.NewWeighted(1), read: now.Add(-uploadTime)}
+		if repository, ok := strings.CutPrefix(string(p), gitHub); ok && !r.opts.OnRequest && r.opts.Store.View().SecretByName(catalog.PublicCounts+"github:"+repository) != nil {
+			w.wholeDue = now.Add(day + 6*time.Hour) // see [Reader.All]
+		}
+		r.projects[p] = w
+	}
+	return r.projects[p]
+}
+
+// round does what is due. A slow host only delays its own projects.
+func (r *Reader) round(ctx context.Context, watches []*watch) {
+	byHost := map[string][]*watch{}
+	for _, w := range watches {
+		host := strings.Split(string(w.project), "/")[2]
+		byHost[host] = append(byHost[host], w)
+	}
+	var hosts sync.WaitGroup
+	for _, list := range byHost {
+		hosts.Go(func() {
+			for _, w := range list {
+				if w.turn.TryAcquire(1) {
+					r.visit(ctx, w)
+					w.turn.Release(1)
+					r.hashReplaced(ctx, w)
+				}
+			}
+		})
+	}
+	hosts.Wait()
+}
+
+// visit does what is due for a project.
+func (r *Reader) visit(ctx context.Context, w *watch) {
+	now, pause := r.opts.Now(), interval
+	if now.Sub(w.asked) > day {
+		if pause = day; r.opts.OnRequest {
+			return
+		}
+		if l := r.lists.List(w.project); isLimit(w.failed) || l != nil && slices.ContainsFunc(l.Releases, func(r Release) bool { return r.Uploading }) {
+			pause = uploadTime / 2
+		}
+	}
+	if now.Sub(w.checked) >= pause {
+		r.check(ctx, w)
+	}
+	if w.failed != nil || r.lists.List(w.project) == nil {
+		return
+	}
+	daily := func(due *time.Time, read func() error) {
+		if now.Before(*due) {
+			return
+		}
+		err := read()
+		if *due = now.Add(day); err != nil {
+			*due = now.Add(time.Hour)
+		}
+		r.logFailure(ctx, w.project, err)
+	}
+	daily(&w.advisoriesDue, func() error {
+		advisories, complete, err := readAdvisories(ctx, r.client(w.project), w.project)
+		if err != nil {
+			return err
+		}
+		return r.change(ctx, w, func(l *List) { l.Advisories, l.AdvisoriesRead = advisories, complete })
+	})
+	daily(&w.wholeDue, func() error {
+		all, whole, err := readReleases(ctx, r.client(w.project), w.project, nil)
+		if err != nil {
+			return err
+		}
+		return errors.Join(r.change(ctx, w, func(l *List) { l.merge(all, whole, now) }), r.hashAgain(ctx, w))
+	})
+}
+
+func isLimit(err error) bool {
+	_, ok := errors.AsType[*webapi.LimitError](err)
+	return ok
+}
+
+func (r *Reader) logFailure(ctx context.Context, p Project, err error) {
+	if err != nil && ctx.Err() == nil && !isLimit(err) && !errors.Is(err, errNoReleases) {
+		r.opts.Logger.Warn("cannot read the releases of a project; trying again later", "project", p, "err", err)
+	}
+}
+
+func (r *Reader) client(p Project) *webapi.Client {
+	c := &webapi.Client{Transport: r.opts.API, Now: r.opts.Now, Wait: func(ctx context.Context) error { return ctx.Err() }}
+	if strings.HasPrefix(string(p), gitHub) {
+		c.Token = r.opts.Store.GitHubToken()
+	}
+	return c
+}
+
+// ErrNotLeader is returned while this node doesn't read releases.
+var ErrNotLeader = errors.New("this node is not the leader")
+
+var errNoReleases = errors.New("the project has no public releases")
+
+// Answer answers a node's question, and returns for how long the node needn't ask again.
+func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, err error) {
+	w := r.watch(q.Project)
+	if w == nil {
+		return 0, ErrNotLeader
+	}
+	if q.File != "" {
+		return 0, r.hash(ctx, w, q.Tag, q.File)
+	}
+	if err := w.turn.Acquire(ctx, 1); err != nil {
+		return 0, err
+	}
+	defer w.turn.Release(1)
+	w.asked = r.opts.Now()
+	if age := w.asked.Sub(w.checked); age >= interval || age < 0 || w.failed != nil && (age >= time.Minute || q.Urgent && isLimit(w.failed) && age >= grace) {
+		if q.Urgent {
+			ctx = webapi.Urgent(ctx)
+		}
+		r.check(ctx, w)
+	}
+	return interval - r.opts.Now().Sub(w.checked), w.failed
+}
+
+// check reads the newest releases if the redirect or the feed of a project has changed, or if their files may have.
+func (r *Reader) check(ctx context.Context, w *watch) {
+	now := r.opts.Now()
+	err := r.readNewest(ctx, w, now)
+	if w.failed == nil {
+		r.logFailure(ctx, w.project, err)
+	}
+	w.checked, w.failed = now, err
+}
+
+func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time) error {
+	stored := r.lists.List(w.project)
+	marked, seen, err := r.look(ctx, w.project)
+	if err != nil {
+		return errors.Join(err, r.settle(ctx, w, stored))
+	}
+	changed := stored == nil || stored.Seen != seen
+	if !changed && !stored.unsettled(w.read, now) {
+		return r.settle(ctx, w, stored)
+	}
+	if stored != nil && now.Sub(w.asked) < day && (changed || slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading })) {
+		ctx = webapi.Urgent(ctx)
+	}
+	read, whole, err := readReleases(ctx, r.client(w.project), w.project, func(page []Release) bool {
+		return marked == "" || slices.ContainsFunc(page, func(r Release) bool { return r.Tag == marked || stored.Release(r.Tag) != nil })
+	})
+	if err == nil && marked != "" && !slices.ContainsFunc(read, func(r Release) bool { return r.Tag == marked }) && stored.Release(marked) == nil {
+		err = errors.New("the host's API doesn't list its latest release yet")
+	}
+	if err != nil {
+		if !changed {
+			err = nil // the list has all releases
+		}
+		return errors.Join(err, r.settle(ctx, w, stored))
+	}
+	if w.read = now; whole && stored == nil {
+		w.wholeDue = later(w.wholeDue, now.Add(day))
+	}
+	if stored != nil && stored.Marked != marked {
+		w.advisoriesDue = now // the release may repair a vulnerability
+	}
+	return r.change(ctx, w, func(l *List) {
+		l.merge(read, whole, now)
+		l.Marked, l.Seen = marked, seen
+		if i := slices.IndexFunc(l.Releases, func(r Release) bool { return r.Stable() && !r.Gone }); w.project.OnGitLab() {
+			l.Marked = "" // GitLab's latest release may be a pre-release, or planned for a future date
+			if i >= 0 {
+				l.Marked = l.Releases[i].Tag
+			}
+		}
+	})
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// look returns the tag that the host calls the latest, and a hash of that and its feed. It uses no token, so
+// the releases of a private repository stay unknown to those who name it in a route.
+func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	if marked, err = p.Marked(ctx, r.opts.Pages); err != nil {
+		return "", "", err
+	}
+	tags, state, err := p.Feed(ctx, r.opts.Pages, r.opts.Now())
+	if err == nil && marked == "" && tags == nil {
+		err = errNoReleases
+	}
+	sum := sha256.Sum256([]byte(marked + " " + state))
+	return marked, hex.EncodeToString(sum[:8]), err
+}
+
+// unsettled reports whether the files of a release may have changed since a reading: in the first hour, or in the
+// first week if it lacks some, which people may still build by hand.
+func (l *List) unsettled(read, now time.Time) bool {
+	for i := range l.Releases {
+		r := &l.Releases[i]
+		if !r.Gone && (read.Before(r.Published.Add(uploadTime)) || now.Sub(read) >= uploadTime && now.Sub(r.Published) < 7*day && r.Stable() && l.lacksFiles(r)) {
+			return true
+		}
+	}
+	return false
+}
+
+// settle lets releases become the latest whose hour has passed, also while their host doesn't respond.
+func (r *Reader) settle(ctx context.Context, w *watch, stored *List) error {
+	if stored == nil || !slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading }) {
+		return nil
+	}
+	return r.change(ctx, w, func(*List) {})
+}
+
+// change changes the list of a project, and stores it unless it is the same.
+func (r *Reader) change(ctx context.Context, w *watch, change func(*List)) error {
+	stored := r.lists.List(w.project)
+	l := stored.clone()
+	change(l)
+	l.settle(r.opts.Now())
+	before, _ := json.Marshal(stored) // both can be encoded
+	for files := maxFiles; ; files = files * 3 / 4 {
+		l.trim(files)
+		if after, _ := json.Marshal(l); bytes.Equal(before, after) {
+			return nil
+		}
+		if err := r.opts.Store.Save(ctx, w.term, w.project.secretName(), l); !errors.Is(err, webapi.ErrTooLarge) || files == 0 {
+			return err
+		}
+	}
+}
+
+// All reads all releases of a project with a client, for its public counts. They need the same pages once a day,
+// so the list is brought up to date with them.
+func (r *Reader) All(ctx context.Context, c *webapi.Client, p Project) ([]Release, error) {
+	began := r.opts.Now()
+	all, whole, err := readReleases(ctx, c, p, nil)
+	r.mu.Lock()
+	w := r.projects[p]
+	r.mu.Unlock()
+	if err != nil || w == nil || w.turn.Acquire(ctx, 1) != nil {
+		return all, err
+	}
+	defer w.turn.Release(1)
+	switch {
+	case r.lists.List(p) == nil:
+		w.wholeDue = began // the list doesn't exist yet, or the repository is private
+	case w.read.Before(began):
+		w.wholeDue = began.Add(day + 6*time.Hour)
+		r.logFailure(ctx, p, r.change(ctx, w, func(l *List) { l.merge(all, whole, began) }))
+	}
+	return all, nil
+}
+
+// hashReplaced adds the digests of replaced files whose host tells none, so that people can confirm them.
+func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
+	l := r.lists.List(w.project)
+	if l == nil {
+		return
+	}
+	for _, release := range l.Releases {
+		for _, f := range release.Files {
+			if !f.Replaced.IsZero() && f.SHA256 == "" && !f.Gone && !release.Gone {
+				r.logFailure(ctx, w.project, r.hash(ctx, w, release.Tag, f.Name))
+			}
+		}
+	}
+}
+
+// hashAgain looks for replaced files in the newest releases at GitLab, where only their content tells.
+func (r *Reader) hashAgain(ctx context.Context, w *watch) (err error) {
+	l := r.lists.List(w.project)
+	if l == nil || !w.project.OnGitLab() {
+		return nil
+	}
+	for _, release := range l.Releases[:min(len(l.Releases), keptPerLine)] {
+		for _, f := range release.Files {
+			if f.SHA256 != "" && !f.Gone && !release.Gone {
+				digest, failed := r.download(ctx, w.project.URL(&release, &f), 0)
+				if failed == nil {
+					failed = r.setDigest(ctx, w, release.Tag, f, digest)
+				}
+				err = errors.Join(err, failed)
+			}
+		}
+	}
+	return err
+}
+
+// hash adds the digest of a file whose host tells none.
+func (r *Reader) hash(ctx context.Context, w *watch, tag, name string) error {
+	if err := r.hashing.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer r.hashing.Release(1)
+	release := r.lists.List(w.project).Release(tag)
+	f := release.File(name)
+	if f == nil || f.SHA256 != "" {
+		return nil
+	}
+	digest, err := r.download(ctx, w.project.URL(release, f), f.Size)
+	if err == nil {
+		err = w.turn.Acquire(ctx, 1)
+	}
+	if err != nil {
+		return err
+	}
+	defer w.turn.Release(1)
+	return r.setDigest(ctx, w, tag, *f, digest)
+}
+
+// setDigest stores the digest of a file, unless the list has another file of its name by now.
+func (r *Reader) setDigest(ctx context.Context, w *watch, tag string, hashed File, digest string) error {
+	return r.change(ctx, w, func(l *List) {
+		release := l.Release(tag)
+		if f := release.File(hashed.Name); f != nil && f.ID == hashed.ID && f.SHA256 == hashed.SHA256 {
+			if f.SHA256 = digest; hashed.SHA256 != "" || digest == f.First {
+				release.changed(f, hashed.SHA256, r.opts.Now(), true)
+			}
+		}
+	})
+}
+
+// download returns the SHA-256 of the file at a URL. size is that which it must have, or zero.
+func (r *Reader) download(ctx context.Context, at string, size int64) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
+	defer cancel()
+	resp, err := get(ctx, r.opts.Files, at)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("the host answered %d for a file", resp.StatusCode)
+	}
+	sum := sha256.New()
+	n, err := io.Copy(sum, io.LimitReader(resp.Body, maxHashed))
+	if err == nil && (n == maxHashed || size != 0 && n != size || strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html")) {
+		err = errors.New("the host sent something else than the file that it lists")
+	}
+	return hex.EncodeToString(sum.Sum(nil)), err
+}

@@ -1,0 +1,446 @@
+package releases
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/install"
+	"github.com/tallygate/tallygate/routing/webapi"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// forge is a transport that responds as github.com, a Gitea at gitea.test and a GitLab at gitlab.test, all with the
+// same releases in each repository. It opens no connections.
+type forge struct {
+	mu       sync.Mutex
+	now      time.Time
+	releases []*hosted // newest first
+	private  bool
+	down     bool
+
+	advisories string
+	ids        int64
+	hour       time.Time // since when used counts
+	used       int       // requests to GitHub's API
+	refused    int
+	api, files int // requests in all
+}
+
+type hosted struct {
+	tag   string
+	at    time.Time
+	pre   bool
+	files []upload
+}
+
+type upload struct {
+	id            int64
+	name, content string
+	at            time.Time
+}
+
+func digest(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
+
+// release publishes a release with files.
+func (f *forge) release(tag string, names ...string) *hosted {
+	r := &hosted{tag: tag, at: f.now}
+	f.releases = slices.Insert(f.releases, 0, r)
+	for _, name := range names {
+		f.upload(r, name, tag+name)
+	}
+	return r
+}
+
+// upload adds or replaces a file.
+func (f *forge) upload(r *hosted, name, content string) {
+	f.ids++
+	r.files = append(slices.DeleteFunc(r.files, func(u upload) bool { return u.name == name }), upload{f.ids, name, content, f.now})
+}
+
+func (f *forge) RoundTrip(req *http.Request) (*http.Response, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.down {
+		return nil, errors.New("no route to host")
+	}
+	w, path := httptest.NewRecorder(), req.URL.Path
+	_, tag, name := Locate(req.URL.String())
+	switch {
+	case req.URL.Host == "api.github.com", strings.HasPrefix(path, "/api/v1/repos/"), strings.HasPrefix(path, "/api/v4/projects/"):
+		f.serveAPI(w, req)
+	case f.private:
+		w.WriteHeader(http.StatusNotFound)
+	case strings.HasSuffix(path, "/latest"):
+		if i := slices.IndexFunc(f.releases, func(r *hosted) bool { return !r.pre }); i >= 0 {
+			http.Redirect(w, req, strings.NewReplacer("/permalink/latest", "/", "/latest", "/tag/").Replace(path)+f.releases[i].tag, http.StatusFound)
+		}
+	case strings.HasSuffix(path, ".atom"):
+		for _, r := range f.releases[:min(10, len(f.releases))] {
+			fmt.Fprintf(w, `<entry><link href="/acme/rocket/releases/tag/%s"/></entry>`, r.tag)
+		}
+	case name != "":
+		f.files++
+		r := f.releases[slices.IndexFunc(f.releases, func(r *hosted) bool { return r.tag == tag })]
+		fmt.Fprint(w, r.files[slices.IndexFunc(r.files, func(u upload) bool { return u.name == name })].content)
+	default:
+		w.WriteHeader(http.StatusNotFound)
+	}
+	resp := w.Result()
+	resp.Request = req
+	return resp, nil
+}
+
+func (f *forge) serveAPI(w http.ResponseWriter, req *http.Request) {
+	type object = map[string]any
+	f.api++
+	onGitHub := req.URL.Host == "api.github.com"
+	if onGitHub {
+		if f.now.Sub(f.hour) >= time.Hour {
+			f.hour, f.used = f.now, 0
+		}
+		f.used++
+		w.Header().Set("X-RateLimit-Remaining", strconv.Itoa(max(60-f.used, 0)))
+		w.Header().Set("X-RateLimit-Reset", fmt.Sprint(f.hour.Add(time.Hour).Unix()))
+		if f.used > 60 {
+			f.refused++
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+	}
+	if strings.HasSuffix(req.URL.Path, "/security-advisories") {
+		fmt.Fprint(w, "["+f.advisories+"]")
+		return
+	}
+	size, _ := strconv.Atoi(req.FormValue("per_page") + req.FormValue("limit"))
+	page, _ := strconv.Atoi(req.FormValue("page"))
+	first := min(max(page-1, 0)*size, len(f.releases))
+	if first+size < len(f.releases) {
+		next, q := *req.URL, req.URL.Query()
+		q.Set("page", strconv.Itoa(max(page, 1)+1))
+		next.RawQuery = q.Encode()
+		w.Header().Set("Link", "<"+next.String()+`>; rel="next"`)
+	}
+	list := []object{}
+	for _, r := range f.releases[first:min(first+size, len(f.releases))] {
+		var files []object
+		for _, u := range r.files {
+			file := object{"id": u.id, "name": u.name, "size": len(u.content), "created_at": u.at, "download_count": f.api}
+			if onGitHub {
+				file["digest"] = "sha256:" + digest(u.content)
+			}
+			file["direct_asset_url"] = "https://gitlab.test/acme/rocket/-/releases/" + r.tag + "/downloads/" + u.name
+			files = append(files, file)
+		}
+		if req.URL.Host == "gitlab.test" {
+			list = append(list, object{"tag_name": r.tag, "released_at": r.at, "assets": object{"links": files}})
+		} else {
+			list = append(list, object{"tag_name": r.tag, "published_at": r.at, "prerelease": r.pre, "assets": files})
+		}
+	}
+	json.NewEncoder(w).Encode(list)
+}
+
+// leader is a [Reader] with a catalog and a forge.
+type leader struct {
+	*forge
+	*Reader
+	t       *testing.T
+	catalog *catalog.Store
+}
+
+var routes = map[string]string{
+	"GitHub": "https://github.com/acme/rocket/releases/download/v{version}/{file}",
+	"Gitea":  "https://gitea.test/acme/rocket/releases/download/v{version}/{file}",
+	"GitLab": "https://gitlab.test/acme/rocket/-/releases/v{version}/downloads/{file}",
+}
+
+type plain struct{}
+
+func (plain) Seal(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+func (plain) Open(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+
+// newLeader returns a leader with a package for each outgoing URL.
+func newLeader(t *testing.T, outgoing ...string) *leader {
+	l := &leader{forge: &forge{now: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)}, t: t, catalog: catalog.NewStore()}
+	l.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}})
+	for i, url := range outgoing {
+		id := strconv.Itoa(i)
+		l.apply(catalog.Op{Package: &catalog.Package{ID: id, Owner: "acme", Name: "rocket" + id, Type: catalog.File, Routes: []catalog.Route{
+			{ID: "r", IncomingPath: "/" + id + "/{version}/{file}", OutgoingURL: &url},
+		}}})
+	}
+	l.restart()
+	return l
+}
+
+// restart replaces the reader by one that remembers nothing.
+func (l *leader) restart() {
+	now := func() time.Time { return l.now }
+	store := &webapi.Store{
+		View: l.catalog.View, Sealer: plain{}, Actor: catalog.Actor{Kind: "node"},
+		ProposeAs: func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
+			result, _ := l.catalog.Apply(cmd)
+			return result, nil
+		},
+	}
+	l.Reader = NewReader(Options{
+		Store: store, API: &webapi.Quota{Transport: l.forge, Now: now}, Pages: l.forge, Files: l.forge, Now: now, Logger: slog.New(slog.DiscardHandler),
+	})
+	l.lead(1)
+}
+
+func (l *leader) apply(op catalog.Op) {
+	l.t.Helper()
+	if result, _ := l.catalog.Apply(catalog.NewCommand(l.now, catalog.Actor{Kind: "local"}, op)); result.Err() != nil {
+		l.t.Fatal(result.Err())
+	}
+}
+
+func (l *leader) known(i int) Known { return l.lists.Of(l.catalog.View().Package(strconv.Itoa(i)))[0] }
+
+// after lets time pass. Then a node asks for the first package, and the leader does a round.
+func (l *leader) after(d time.Duration) Known {
+	l.now = l.now.Add(d)
+	l.Answer(l.t.Context(), Question{Project: l.known(0).Project})
+	l.round(l.t.Context(), l.update(l.t.Context()))
+	return l.known(0)
+}
+
+// expect compares the versions to which "latest" leads for files.
+func (l *leader) expect(when string, k Known, want string, names ...string) {
+	l.t.Helper()
+	for _, name := range names {
+		got := ""
+		if r := k.LatestWith(func(version string) string { return strings.ReplaceAll(name, "VERSION", version) }); r != nil {
+			got = r.Version()
+		}
+		if got != want {
+			l.t.Errorf("%s: %s is of %q, want %q", when, name, got, want)
+		}
+	}
+}
+
+func TestLatestIsOneVersionForAllFiles(t *testing.T) {
+	for host, outgoing := range routes {
+		t.Run(host, func(t *testing.T) {
+			l := newLeader(t, outgoing)
+			all := []string{"r-VERSION-linux.tgz", "r-VERSION-linux.tgz.sha256", "mac.tgz", "mac.tgz.sha256"}
+			l.release("v1.2", "r-1.2-linux.tgz", "r-1.2-linux.tgz.sha256", "mac.tgz", "mac.tgz.sha256")
+			l.expect("at first", l.after(day), "1.2", all...)
+
+			l.release("v2.0-rc.1", "r-2.0-rc.1-linux.tgz", "mac.tgz").pre = true
+			r := l.release("v1.3", "r-1.3-linux.tgz", "mac.tgz")
+			l.expect("while checksums are uploaded", l.after(interval), "1.2", all...)
+			l.upload(r, "r-1.3-linux.tgz.sha256", "")
+			l.upload(r, "mac.tgz.sha256", "")
+			l.expect("after that", l.after(interval), "1.3", all...)
+
+			r = l.release("v1.4", "r-1.4-linux.tgz", "r-1.4-linux.tgz.sha256", "mac.tgz.sha256")
+			l.expect("without a file", l.after(interval), "1.3", all...)
+			l.down = true
+			k := l.after(time.Hour - interval)
+			l.expect("an hour later", k, "1.4", all[:2]...)
+			l.expect("an hour later", k, "1.3", all[2:]...)
+			l.down = false
+			l.after(interval)
+			l.upload(r, "mac.tgz", "")
+			l.expect("after a late upload", l.after(time.Hour), "1.4", all...)
+
+			p := *k.Package
+			p.Withdrawn = []catalog.Withdrawal{{Version: "1.4", Reason: "Broken"}}
+			l.apply(catalog.Op{Package: &p})
+			l.expect("withdrawn", l.known(0), "1.3", all...)
+			l.releases = l.releases[2:]
+			l.expect("deleted", l.after(interval), "1.2", all...)
+		})
+	}
+}
+
+func TestProductsKeepTheirLinesInALongList(t *testing.T) {
+	l := newLeader(t, "https://github.com/acme/rocket/releases/download/cli@{version}/{file}", "https://github.com/acme/rocket/releases/download/sdk@{version}/{file}")
+	l.release("cli@2.1.0", "x")
+	l.release("cli@1.9.5", "x") // a backport
+	names := strings.Fields("x a b c d e f g h i j k l m n o p q r s t u v w y z")
+	for i := range 300 {
+		l.release(fmt.Sprint("sdk@1.", i), names...)
+	}
+	l.expect("300 releases later", l.after(day), "2.1.0", "x")
+	l.expect("the other product", l.known(1), "1.299", "x")
+	if old := l.known(1).Release("1.0"); old == nil || !old.Trimmed {
+		t.Errorf("the oldest release is %+v, want it without files", old)
+	}
+	l.release("cli@2.2.0", "x")
+	l.expect("after its next release", l.after(interval), "2.2.0", "x")
+	if n := len(l.known(1).Releases()); n != 300 {
+		t.Errorf("got %d releases after reading only the first page, want 300", n)
+	}
+}
+
+func TestNothingIsWrittenOrRequestedWithoutAChange(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.2", "x")
+	l.after(day)
+	version, requests := l.catalog.View().Version(), l.api
+	for range 100 {
+		l.after(interval)
+	}
+	if l.api != requests {
+		t.Errorf("got %d requests to the API, want none", l.api-requests)
+	}
+	if l.after(day); l.api != requests+2 || l.catalog.View().Version() != version {
+		t.Errorf("a day later: got %d requests and %d changes, want 2 and none", l.api-requests, l.catalog.View().Version()-version)
+	}
+}
+
+func TestManyRepositoriesStayWithinGitHubsLimit(t *testing.T) {
+	var outgoing []string
+	for i := range 200 {
+		outgoing = append(outgoing, fmt.Sprintf("https://github.com/acme/r%d/releases/download/v{version}/{file}", i))
+	}
+	l := newLeader(t, outgoing...)
+	l.release("v1.2", "x")
+	l.now = l.now.Add(day)
+	askAll := func() {
+		for i := range outgoing {
+			l.Answer(t.Context(), Question{Project: l.known(i).Project})
+		}
+	}
+	askAll()
+	l.after(0)
+	if _, err := l.Answer(t.Context(), Question{Project: l.known(199).Project}); !isLimit(err) {
+		t.Errorf("the last project got %v, want a limit", err)
+	}
+	l.now = l.now.Add(grace)
+	if _, err := l.Answer(t.Context(), Question{Project: l.known(199).Project, Urgent: true}); err != nil {
+		t.Errorf("an installer got %v, want a request of the reserve", err)
+	}
+	for range 9 {
+		l.after(time.Hour)
+		askAll()
+	}
+	for i := range outgoing {
+		if k := l.known(i); k.Latest(nil) == nil || !k.List.AdvisoriesRead {
+			t.Fatalf("project %d isn't read after nine hours", i)
+		}
+	}
+	if l.refused > 0 || l.api != 400 {
+		t.Errorf("GitHub got %d requests and refused %d, want 400 and none", l.api, l.refused)
+	}
+}
+
+func TestReplacedFilesAreHeldBackUntilConfirmed(t *testing.T) {
+	const name = "rocket-linux-amd64.tgz"
+	for host, outgoing := range routes {
+		t.Run(host, func(t *testing.T) {
+			l := newLeader(t, outgoing)
+			expect := func(when, content string, held bool) {
+				t.Helper()
+				l.Answer(t.Context(), Question{Project: l.known(0).Project, Tag: "v1.2", File: name})
+				k := l.known(0)
+				_, _, err := k.Installable("", install.System{OS: "linux", Arch: "amd64", Libc: "gnu"})
+				if f := k.Release("1.2").File(name); f.SHA256 != digest(content) || (err != nil) != held || (len(k.Unconfirmed()) == 1) != held || len(k.Unconfirmed()) > 1 {
+					t.Errorf("%s: got %+v, %v and %d unconfirmed files", when, f, err, len(k.Unconfirmed()))
+				}
+			}
+			nightly, r := l.release("nightly", name), l.release("v1.2", name, "checksums.txt")
+			l.after(0)
+			expect("at first", "v1.2"+name, false)
+			l.upload(r, name, "second build")
+			l.after(interval)
+			expect("uploaded twice", "second build", false)
+			l.after(day)
+
+			l.upload(r, name, "second build")
+			l.upload(r, "checksums.txt", "more")
+			l.upload(nightly, name, "next")
+			l.after(day)
+			expect("the same content again", "second build", false)
+
+			files := r.files
+			r.files = nil
+			l.after(day)
+			r.files = files
+			l.upload(r, name, "other")
+			l.after(day)
+			l.restart()
+			l.after(day)
+			expect("deleted, and replaced a day later", "other", true)
+			l.apply(catalog.Op{Approve: &catalog.Approval{PackageID: "0", Version: "1.2", File: name, SHA256: digest("other")}})
+			expect("confirmed", "other", false)
+
+			l.releases = l.releases[1:]
+			l.after(day)
+			r = l.release("v1.2", name)
+			l.upload(r, name, "again")
+			l.after(interval)
+			expect("released again", "again", true)
+			l.upload(r, name, "second build")
+			l.after(day)
+			expect("restored", "second build", false)
+		})
+	}
+}
+
+func TestOverwrittenFilesAreNoticedAtGitLab(t *testing.T) {
+	l := newLeader(t, routes["GitLab"])
+	r := l.release("v1.2", "x.tgz")
+	l.Answer(t.Context(), Question{Project: l.after(day).Project, Tag: "v1.2", File: "x.tgz"})
+	r.files[0].content = "other"
+	if list := l.after(day).Unconfirmed(); len(list) != 1 || list[0].File.SHA256 != digest("other") {
+		t.Errorf("got %+v", list)
+	}
+}
+
+func TestAdvisoriesAreRead(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.1", "x")
+	if got := l.after(day).Security("1.1"); got.Verdict != NotAffected {
+		t.Errorf("without advisories: got %+v", got)
+	}
+	l.advisories = `{"ghsa_id":"GHSA-1","html_url":"https://github.com/a","withdrawn_at":null,"vulnerabilities":[{"package":{"name":"rocket"},"vulnerable_version_range":"< 1.2","patched_versions":null}]},
+		{"ghsa_id":"GHSA-2","withdrawn_at":"2026-12-01T00:00:00Z","vulnerabilities":[{"vulnerable_version_range":"*"}]}`
+	l.release("v1.2", "x")
+	if got := l.lists.Security(l.after(interval).Package, "1.1"); got.Verdict != Affected || got.Fixed != "1.2" || len(got.Advisories) != 1 {
+		t.Errorf("after the next release: got %+v", got)
+	}
+	l.advisories = ""
+	if got := l.lists.Security(l.after(day).Package, "1.1"); got.Verdict != NotAffected {
+		t.Errorf("after it was withdrawn: got %+v", got)
+	}
+}
+
+// The operator's token may read it, but any owner can name it in a route.
+func TestPrivateRepositoriesAreNotListed(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.private = true
+	l.release("v1.2", "secret")
+	k := l.after(day)
+	if _, err := l.All(t.Context(), l.client(k.Project), k.Project); err != nil || l.after(day).List != nil {
+		t.Errorf("got %v and the list %+v", err, l.known(0).List)
+	}
+}
+
+func TestOnlyRequestedProjectsAreReadWithoutPublicCounts(t *testing.T) {
+	l := newLeader(t, routes["GitHub"], routes["Gitea"])
+	l.opts.OnRequest = true
+	l.release("v1.2", "x")
+	if l.after(day).List == nil || l.known(1).List != nil {
+		t.Error("want the list of the requested project only")
+	}
+}

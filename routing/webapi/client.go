@@ -1,0 +1,249 @@
+// Package webapi reads the JSON APIs of services such as GitHub within their limits, and keeps the results in the
+// catalog, so that every node has them.
+package webapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+const (
+	requestTimeout = time.Minute
+	maxAnswer      = 32 << 20
+	maxReason      = 300 // characters
+
+	// UserAgent names the client, as GitHub and crates.io require.
+	UserAgent = "tallygate (https://github.com/tallygate/tallygate)"
+)
+
+// Errors of [Client.Get].
+var (
+	ErrMissing = errors.New("not found")
+	ErrFormat  = errors.New("unexpected response")
+	ErrToken   = errors.New("token rejected")
+)
+
+// LimitError is returned if the service accepts no requests until a time.
+type LimitError struct{ Until time.Time }
+
+func (e *LimitError) Error() string {
+	return "rate limit reached until " + e.Until.Format(time.RFC3339)
+}
+
+// RefusedError is an error status of a service, with its reason for people if it has one.
+type RefusedError struct {
+	Status int
+	Reason string
+}
+
+func (e *RefusedError) Error() string {
+	return strings.TrimSpace(fmt.Sprint("status ", e.Status, " ", e.Reason))
+}
+func (e *RefusedError) Unwrap() error { return ErrFormat }
+
+// refusalOf returns the error for a status, with the reason in the body if there is one.
+func refusalOf(resp *http.Response) *RefusedError {
+	var body struct{ Message, Detail string }
+	_ = json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&body) // it may be a page
+	reason := strings.Join(strings.Fields(cmp.Or(body.Message, body.Detail)), " ")
+	if letters := []rune(reason); len(letters) > maxReason {
+		reason = string(letters[:maxReason]) + "…"
+	}
+	return &RefusedError{resp.StatusCode, reason}
+}
+
+// isTooMuch reports whether a request may work for a smaller part: the service needed too long, or the response
+// was cut at maxAnswer.
+func isTooMuch(err error) bool {
+	var refused *RefusedError
+	if errors.As(err, &refused) {
+		return refused.Status >= http.StatusInternalServerError
+	}
+	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, origin.ErrTimeout)
+}
+
+// later returns the later of two times.
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// Client sends the requests of one reading.
+type Client struct {
+	Transport http.RoundTripper
+	API       string
+	Token     string // empty: none
+	Now       func() time.Time
+	Wait      func(ctx context.Context) error // before each request
+
+	Requests int // sent so far
+
+	// Until is when further requests are allowed, if the last response said that none are left.
+	Until time.Time
+
+	// Refused is set if the service refuses the token for this repository. The token is then left out, because
+	// everybody may read public ones. Limits apply only to requests without it.
+	Refused error
+}
+
+// Get decodes the JSON response for a path or URL of the API. Errors: ErrMissing, ErrFormat, ErrToken,
+// [*LimitError], [*RefusedError], those of the transport.
+//
+// Organizations on GitHub can refuse kinds of tokens (403), also for their public repositories.
+func (c *Client) Get(ctx context.Context, path string, into any) (http.Header, error) {
+	header, err := c.request(ctx, path, into)
+	var refused *RefusedError
+	if c.Token == "" || !errors.As(err, &refused) || refused.Status != http.StatusForbidden {
+		if c.Refused != nil && errors.Is(err, ErrMissing) {
+			err = c.Refused // it is private
+		}
+		return header, err
+	}
+	c.Token, c.Refused = "", err
+	return c.Get(ctx, path, into)
+}
+
+func (c *Client) request(ctx context.Context, path string, into any) (http.Header, error) {
+	if !c.Until.IsZero() {
+		return nil, &LimitError{c.Until}
+	}
+	if err := c.Wait(ctx); err != nil {
+		return nil, err
+	}
+	c.Requests++
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, origin.ErrTimeout)
+	defer cancel()
+	if strings.HasPrefix(path, "/") {
+		path = c.API + path
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header = http.Header{"User-Agent": {UserAgent}, "Accept": {"application/json"}}
+	if c.Token != "" && strings.HasPrefix(path, c.API+"/") {
+		req.Header.Set("Authorization", "Bearer "+c.Token)
+	}
+	resp, err := origin.Follow(c.Transport, req, nil) // a renamed repository redirects
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if until := resetTime(resp, c.Now()); !until.IsZero() {
+		now := c.Now() // the clocks may differ
+		c.Until = later(now.Add(time.Minute), until)
+	}
+	switch {
+	case resp.StatusCode == http.StatusOK:
+		if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(into); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrFormat, err)
+		}
+		return resp.Header, nil
+	case resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusGone:
+		return nil, ErrMissing
+	case resp.StatusCode == http.StatusUnauthorized && c.Token != "":
+		return nil, ErrToken
+	case !c.Until.IsZero():
+		return nil, &LimitError{c.Until}
+	}
+	refused := refusalOf(resp)
+	if strings.Contains(strings.ToLower(refused.Reason), "rate limit") { // GitHub's secondary limits may have no header
+		c.Until = c.Now().Add(10 * time.Minute)
+		return nil, &LimitError{c.Until}
+	}
+	return nil, refused
+}
+
+// maxPages limits a list. GitHub lists at most 10,000 releases, in pages of 100 or fewer.
+const maxPages = 1000
+
+// Pages reads a list until it ends, or until enough returns true for a page. It reports whether it has read all of
+// the list. The URL's page must have 100 items, if its parameter is per_page.
+func Pages[T any](ctx context.Context, c *Client, next string, enough func(page []T) bool) (list []T, whole bool, err error) {
+	for range maxPages {
+		var page []T
+		header, err := c.Get(ctx, next, &page)
+		if fewer := smallerPage(next); fewer != "" && isTooMuch(err) {
+			next = fewer // GitHub needs too long for a page of releases with hundreds of files
+			continue
+		}
+		if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Status == http.StatusUnprocessableEntity && list != nil {
+			break // GitHub links to the page after the last release that it lists, and refuses it
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		list = append(list, page...)
+		if next = nextPage(header); next == "" {
+			return list, true, nil
+		}
+		if enough != nil && enough(page) {
+			break
+		}
+	}
+	return list, false, nil
+}
+
+// smallerPage returns the URL of a page that begins with the same release and has fewer, or "" if it has only one.
+func smallerPage(at string) string {
+	u, err := url.Parse(at)
+	if err != nil {
+		return ""
+	}
+	q := u.Query()
+	size, _ := strconv.Atoi(q.Get("per_page"))
+	fewer := map[int]int{100: 50, 50: 10, 10: 1}[size] // each divides the one before
+	if fewer == 0 {
+		return ""
+	}
+	page, _ := strconv.Atoi(q.Get("page"))
+	q.Set("per_page", strconv.Itoa(fewer))
+	q.Set("page", strconv.Itoa((max(page, 1)-1)*size/fewer+1))
+	u.RawQuery = q.Encode()
+	return u.String()
+}
+
+// nextPage returns the link to the next page, or "" on the last one (RFC 8288).
+func nextPage(header http.Header) string {
+	for link := range strings.SplitSeq(strings.Join(header.Values("Link"), ","), ",") {
+		target, parameters, _ := strings.Cut(strings.TrimSpace(link), ">")
+		if strings.Contains(parameters, `rel="next"`) {
+			return strings.TrimPrefix(target, "<")
+		}
+	}
+	return ""
+}
+
+// resetTime returns when requests are allowed again after the service refused one or said that none are
+// left, or zero. GitHub answers with 403 or 429, the others with 429.
+func resetTime(resp *http.Response, now time.Time) time.Time {
+	refused := resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusForbidden || resp.StatusCode == http.StatusServiceUnavailable
+	none := resp.Header.Get("X-Ratelimit-Remaining") == "0"
+	if refused {
+		// A wait of decades is a mistake.
+		if wait, ok := origin.ParseRetryAfter(resp.Header.Get("Retry-After"), now); ok && wait <= math.MaxInt32*time.Second {
+			return now.Add(wait)
+		}
+	}
+	if reset, err := strconv.ParseInt(resp.Header.Get("X-Ratelimit-Reset"), 10, 64); err == nil && none {
+		return time.Unix(reset, 0)
+	}
+	if resp.StatusCode == http.StatusTooManyRequests {
+		return now.Add(time.Hour)
+	}
+	return time.Time{}
+}

@@ -1,0 +1,69 @@
+package webapi
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// reserve is the number of requests of each hour that only urgent readings may use.
+const reserve = 10
+
+// Quota is a transport through which several readers share what services allow. It sends a service one request at
+// a time, and none that the service would refuse: then it answers itself, as the service would.
+type Quota struct {
+	Transport http.RoundTripper
+	Now       func() time.Time
+
+	accounts sync.Map // *account by accountKey
+}
+
+type accountKey struct {
+	host      string
+	withToken bool
+}
+
+// account is what a service last said about its limit.
+type account struct {
+	turn  chan struct{} // full while a request is sent; guards the others
+	left  int
+	reset time.Time
+}
+
+type urgentKey struct{}
+
+// Urgent returns a context whose requests may use up the limit of a service, because clients wait for them.
+func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx, urgentKey{}, true) }
+
+// RoundTrip implements [http.RoundTripper].
+func (q *Quota) RoundTrip(req *http.Request) (*http.Response, error) {
+	found, _ := q.accounts.LoadOrStore(accountKey{req.URL.Host, req.Header.Get("Authorization") != ""}, &account{turn: make(chan struct{}, 1)})
+	a := found.(*account)
+	select {
+	case a.turn <- struct{}{}:
+		defer func() { <-a.turn }()
+	case <-req.Context().Done():
+		return nil, context.Cause(req.Context())
+	}
+	if q.Now().Before(a.reset) && (a.left <= 0 || a.left <= reserve && req.Context().Value(urgentKey{}) == nil) {
+		header := http.Header{"X-Ratelimit-Remaining": {"0"}, "X-Ratelimit-Reset": {strconv.FormatInt(a.reset.Unix(), 10)}}
+		return &http.Response{StatusCode: http.StatusTooManyRequests, Header: header, Body: http.NoBody, Request: req}, nil
+	}
+	resp, err := q.Transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	left, noLimit := strconv.Atoi(resp.Header.Get("X-Ratelimit-Remaining"))
+	reset, noTime := strconv.ParseInt(resp.Header.Get("X-Ratelimit-Reset"), 10, 64)
+	if until := resetTime(resp, q.Now()); !until.IsZero() {
+		a.left, a.reset = 0, until
+	} else if noLimit == nil && noTime == nil {
+		a.left, a.reset = left, time.Unix(reset, 0)
+	}
+	if latest := q.Now().Add(time.Hour + time.Minute); a.reset.After(latest) { // a clock is wrong
+		a.reset = latest
+	}
+	return resp, nil
+}

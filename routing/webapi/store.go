@@ -1,0 +1,98 @@
+package webapi
+
+import (
+	"bytes"
+	"compress/flate"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Store keeps values as compressed JSON in secrets of the catalog, which nodes of earlier releases replicate
+// without knowing their contents. It is safe for concurrent use.
+type Store struct {
+	View      func() *catalog.View
+	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
+	Sealer    Sealer
+	Actor     catalog.Actor
+	Logger    *slog.Logger
+
+	// Token raises GitHub's limit from 60 to 5,000 requests per hour. Empty: that of the operator's
+	// credential for github.com, if there is one.
+	Token string
+}
+
+// Sealer encrypts secrets of the catalog.
+type Sealer interface {
+	Seal(view *catalog.View, name string, plain []byte) ([]byte, error)
+	Open(view *catalog.View, name string, sealed []byte) ([]byte, error)
+}
+
+// ErrTooLarge is returned for a value that doesn't fit into a secret.
+var ErrTooLarge = errors.New("too large for the catalog")
+
+// maxDecoded limits the memory for a damaged value.
+const maxDecoded = 16 << 20
+
+// Load decodes the value with a name. If there is none, it has no effect.
+func (s *Store) Load(name string, into any) error {
+	view := s.View()
+	secret := view.SecretByName(name)
+	if secret == nil {
+		return nil
+	}
+	data, err := s.Sealer.Open(view, name, secret.Sealed)
+	if err != nil {
+		return err
+	}
+	return json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(data)), maxDecoded)).Decode(into)
+}
+
+// Save stores a value as the leader of a term.
+func (s *Store) Save(ctx context.Context, term uint64, name string, value any) (err error) {
+	var data bytes.Buffer
+	w, _ := flate.NewWriter(&data, flate.BestCompression) // the level is valid
+	if err := errors.Join(json.NewEncoder(w).Encode(value), w.Close()); err != nil {
+		return err
+	}
+	view, secret := s.View(), &catalog.Secret{ID: catalog.NewID(), Name: name}
+	if old := view.SecretByName(name); old != nil {
+		secret.ID = old.ID
+	}
+	if secret.Sealed, err = s.Sealer.Seal(view, name, data.Bytes()); err != nil {
+		return err
+	}
+	if len(secret.Sealed) > catalog.MaxSecretBytes {
+		return ErrTooLarge
+	}
+	return s.change(ctx, term, catalog.Op{Secret: secret})
+}
+
+// Delete deletes a stored value as the leader of a term.
+func (s *Store) Delete(ctx context.Context, term uint64, secret *catalog.Secret) error {
+	return s.change(ctx, term, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}})
+}
+
+func (s *Store) change(ctx context.Context, term uint64, op catalog.Op) error {
+	result, err := s.ProposeAs(ctx, term, catalog.NewCommand(time.Now(), s.Actor, op))
+	return errors.Join(err, result.Err())
+}
+
+// GitHubToken returns the token for GitHub, or "". The operator sets it in a file or as a credential.
+func (s *Store) GitHubToken() string {
+	view := s.View()
+	cr := view.CredentialFor("", "github.com")
+	if s.Token != "" || cr == nil {
+		return s.Token
+	}
+	token, err := s.Sealer.Open(view, cr.SealedName(), cr.Sealed)
+	if err != nil {
+		s.Logger.Warn("cannot decrypt the token for GitHub", "err", err)
+	}
+	return string(token)
+}
