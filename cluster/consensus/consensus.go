@@ -290,7 +290,12 @@ func (c *Consensus) start(opts Options) (err error) {
 	if conf.NoSnapshotRestoreOnStart, err = c.resume(opts.Known, found); err != nil {
 		return err
 	}
-	c.trans = transport{trans, preVote, log}
+	c.trans = newTransport(trans, preVote, log)
+	defer func() {
+		if c.raft == nil {
+			c.trans.stop()
+		}
+	}()
 	c.raft, err = raft.NewRaft(conf, c.fsm, log, state, f.snapshots, c.trans)
 	switch {
 	case err != nil && errors.Is(c.fsm.restored, catalog.ErrSnapshotFormat):

@@ -97,22 +97,40 @@ func (*logStore) IsMonotonic() bool { return true }
 // DeleteRange implements [raft.LogStore]. It keeps all entries after the older of the two
 // snapshots, so that either snapshot and the log contain the full state. raft keeps only a fixed
 // number of entries, and many writers add more than that between two snapshots.
+//
+// It also keeps the entries after a snapshot from the leader. raft would delete them but still
+// remember their index, and from then on reject everything that the leader sends.
 func (l *logStore) DeleteRange(from, to uint64) error {
 	last, err := l.LastIndex()
 	if err != nil {
 		return err
 	}
-	if to < last { // compaction; otherwise other entries or a snapshot replace these
-		found, err := l.snapshots.List()
-		if err != nil || len(found) < keptSnapshots {
-			return err
+	found, err := l.snapshots.List()
+	if err != nil {
+		return err
+	}
+	switch {
+	case to < last: // compaction
+		if len(found) < keptSnapshots {
+			return nil
 		}
 		to = min(to, found[keptSnapshots-1].Index)
+	case len(found) > 0 && from <= found[0].Index: // the leader's snapshot replaces these; otherwise, its entries do
+		to = min(to, found[0].Index)
 	}
 	if from > to {
 		return nil
 	}
 	return l.LogStore.DeleteRange(from, to)
+}
+
+// startsAfter reports whether the log starts right after a snapshot that ends with the given entry.
+func (l *logStore) startsAfter(index, term uint64) bool {
+	if first, err := l.FirstIndex(); err != nil || first != index+1 {
+		return false
+	}
+	found, err := l.snapshots.List()
+	return err == nil && slices.ContainsFunc(found, func(s *raft.SnapshotMeta) bool { return s.Index == index && s.Term == term })
 }
 
 // StoreLogs implements [raft.LogStore].
@@ -128,16 +146,54 @@ const stallTimeout = 10 * time.Second
 
 var errStalled = errors.New("this node's disk is not responding; another node should lead")
 
-// transport sends no heartbeats while the leader's disk doesn't respond. raft itself would
-// continue to send them, so no other node would be elected, and no change could be made until
-// someone restarts the leader.
+// transport corrects what raft sends and receives.
 type transport struct {
 	raft.Transport
 	raft.WithPreVote
-	log *logStore
+	log      *logStore
+	requests chan raft.RPC
+	stop     context.CancelFunc // ends receive
 }
 
-// AppendEntries implements [raft.Transport]. Heartbeats use it too.
+func newTransport(trans raft.Transport, preVote raft.WithPreVote, log *logStore) transport {
+	ctx, stop := context.WithCancel(context.Background())
+	t := transport{Transport: trans, WithPreVote: preVote, log: log, requests: make(chan raft.RPC), stop: stop}
+	go t.receive(ctx)
+	return t
+}
+
+// Consumer implements [raft.Transport].
+func (t transport) Consumer() <-chan raft.RPC { return t.requests }
+
+// receive passes the requests of other members to raft.
+//
+// If a response is lost or late, the leader sends the entries again. raft looks for the entry before
+// them only in the log, so it would reject the first entries after a snapshot, and get the snapshot
+// again and again. receive finds that entry in the snapshot, and makes raft skip its check.
+func (t transport) receive(ctx context.Context) {
+	for {
+		var rpc raft.RPC
+		select {
+		case rpc = <-t.Transport.Consumer():
+		case <-ctx.Done():
+			return
+		}
+		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && req.PrevLogEntry > 0 && t.log.startsAfter(req.PrevLogEntry, req.PrevLogTerm) {
+			checked := *req
+			checked.PrevLogEntry, checked.PrevLogTerm = 0, 0
+			rpc.Command = &checked
+		}
+		select {
+		case t.requests <- rpc:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// AppendEntries implements [raft.Transport]. Heartbeats use it too. It sends none while the leader's
+// disk doesn't respond. Otherwise no other node would be elected, and no change could be made until
+// someone restarts the leader.
 func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if started := t.log.writing.Load(); started != 0 && time.Since(time.Unix(0, started)) >= t.log.stallTimeout {
 		return errStalled
@@ -152,6 +208,7 @@ func (transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.
 
 // Close implements [raft.WithClose].
 func (t transport) Close() error {
+	t.stop()
 	if c, ok := t.Transport.(raft.WithClose); ok {
 		return c.Close()
 	}
@@ -190,6 +247,8 @@ func (s logSink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 			}
 		case "server-id":
 			args[i] = "peer"
+		case "time": // a duration; the line has its own time
+			args[i] = "elapsed"
 		default:
 			args[i] = strings.NewReplacer("-", "_", " ", "_").Replace(name)
 		}

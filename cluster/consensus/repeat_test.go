@@ -1,0 +1,80 @@
+package consensus
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// forgetfulTransport loses the response to the first entries that another member stores.
+type forgetfulTransport struct {
+	*raft.InmemTransport
+	lost atomic.Bool
+}
+
+func (f *forgetfulTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	err := f.InmemTransport.AppendEntries(id, target, args, resp)
+	if err == nil && resp.Success && len(args.Entries) > 0 && !f.lost.Swap(true) {
+		return errors.New("the response is lost")
+	}
+	return err
+}
+
+func TestNewMemberCatchesUpIfAResponseAfterItsSnapshotIsLost(t *testing.T) {
+	var trans forgetfulTransport
+	members := steadyGroup(t, 1, func(int) func(*Options) {
+		return func(o *Options) { trans.InmemTransport, o.Transport = o.Transport.(*raft.InmemTransport), &trans }
+	})
+	leader := members[0]
+	propose(t, leader.Consensus, organization(1))
+	if err := leader.raft.Snapshot().Error(); err != nil {
+		t.Fatal(err)
+	}
+	last := leader.Status().LastIndex
+	propose(t, leader.Consensus, organization(2))
+	if err := leader.files.store.DeleteRange(1, last); err != nil { // as after a restore
+		t.Fatal(err)
+	}
+
+	late := newMember(t, members, "late")
+	if err := leader.AddNonvoter(t.Context(), "late", address(late)); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "a response to be lost", trans.lost.Load)
+	propose(t, leader.Consensus, organization(3))
+	awaitAgreement(t, append(members, late))
+}
+
+func TestMemberKeepsEntriesAfterASnapshotFromTheLeader(t *testing.T) {
+	members := steadyGroup(t, 2)
+	leader, follower := members[0], members[1]
+	propose(t, leader.Consensus, organization(1))
+	snapshot := leader.raft.Snapshot()
+	if err := snapshot.Error(); err != nil {
+		t.Fatal(err)
+	}
+	propose(t, leader.Consensus, organization(2))
+	awaitAgreement(t, members)
+
+	meta, data, err := snapshot.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer data.Close()
+	request := raft.InstallSnapshotRequest{
+		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.id), Addr: []byte(address(leader))},
+		SnapshotVersion: meta.Version, Term: leader.Status().Term, LastLogIndex: meta.Index, LastLogTerm: meta.Term, Size: meta.Size,
+		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
+	}
+	var response raft.InstallSnapshotResponse
+	if err := leader.trans.InstallSnapshot(follower.id, follower.trans.LocalAddr(), &request, &response, data); err != nil || !response.Success {
+		t.Fatalf("install the snapshot: %+v, %v", response, err)
+	}
+	if first, err := follower.files.store.FirstIndex(); err != nil || first != meta.Index+1 {
+		t.Fatalf("the log starts at %d, want %d: %v", first, meta.Index+1, err)
+	}
+	propose(t, leader.Consensus, organization(3))
+	awaitAgreement(t, members)
+}
