@@ -263,6 +263,7 @@ func (c *Cluster) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	old := c.ring.Certificate()
 	var out certificateAnswer
 	if id := c.Leader(); id == c.opts.NodeID {
 		out, err = c.issue(c.opts.NodeID, csr)
@@ -273,6 +274,9 @@ func (c *Cluster) renew(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if !old.Equal(c.ring.Certificate()) {
+		return errors.New("this node's role changed in the meantime")
 	}
 	if err := c.ring.SetAuthorities(out.Authorities); err != nil {
 		return err
@@ -300,7 +304,11 @@ func (c *Cluster) issue(id string, csr []byte) (certificateAnswer, error) {
 	if node == nil || node.State != catalog.NodeMember {
 		return certificateAnswer{}, rpc.Errorf(rpc.CodeForbidden, "node %s is not a member", id)
 	}
-	cert, err := c.certify(node, csr)
+	as := *node
+	if group := c.raft.group(); group != nil && !as.Voter { // a future voter needs raft to catch up
+		as.Voter = slices.ContainsFunc(group.Servers(), func(s consensus.Server) bool { return s.ID == id })
+	}
+	cert, err := c.certify(&as, csr)
 	if err != nil {
 		return certificateAnswer{}, fmt.Errorf("sign a certificate: %w", err)
 	}

@@ -163,6 +163,7 @@ func (c *Cluster) handlePromotion(ctx context.Context, in voterRequest) (voterAn
 	if err := errors.Join(c.ring.SetAuthorities(in.Authorities), c.ring.SetCertificate(in.Certificate)); err != nil {
 		return voterAnswer{}, err
 	}
+	c.reportKey() // a rotation may be waiting for this certificate
 	c.dropConnections()
 	if err := c.raft.open(true); err != nil {
 		return voterAnswer{}, err
@@ -187,6 +188,7 @@ func (c *Cluster) handleDemotion(ctx context.Context, in voterRequest) (voterAns
 		return voterAnswer{CSR: csr}, err
 	}
 	err := errors.Join(c.ring.SetAuthorities(in.Authorities), c.ring.SetCertificate(in.Certificate))
+	c.reportKey()
 	c.dropConnections()
 	return voterAnswer{}, err
 }
@@ -305,10 +307,14 @@ func (a clusterAdapter) SetVoter(ctx context.Context, term uint64, id string, vo
 	return result.Err()
 }
 
-// Progress implements [voters.Cluster].
+// Progress implements [voters.Cluster]. It promotes a node again that no longer has what voters need,
+// for example because the cluster key was rotated while it caught up.
 func (a clusterAdapter) Progress(ctx context.Context, id string) (index, bytes uint64, err error) {
 	var out voterAnswer
 	err = a.c.client.Call(ctx, rpc.Peer{ID: id}, pathPromote, voterRequest{}, &out)
+	if err == nil && len(out.CSR) > 0 {
+		err = a.Promote(ctx, id)
+	}
 	return out.Index, out.Bytes, err
 }
 

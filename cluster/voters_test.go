@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+	"testing"
+)
+
+func TestFutureVoterRenewsItsCertificateAsAVoter(t *testing.T) {
+	nodes := newCluster(t, "eu", "us")
+	awaitStable(t, nodes, 1)
+	leader, future := nodes[0], nodes[1]
+	eventually(t, "a voter's certificate", func() error { // the leader soon removes a member that it doesn't need
+		if err := errors.Join(leader.raft.group().AddNonvoter(testContext(t), future.opts.NodeID, future.address), future.renew(testContext(t))); err != nil {
+			return err
+		}
+		if !future.ring.Identity().Voter {
+			return errors.New("it got a replica's certificate")
+		}
+		return nil
+	})
+}
+
+func TestPromotionIsRepeatedForANodeWithoutAVotersCertificate(t *testing.T) {
+	nodes := newCluster(t, "eu", "us", "ap")
+	awaitStable(t, nodes, 3)
+	leader := awaitLeader(t, nodes)
+	other := nodes[(slices.Index(nodes, leader)+1)%3]
+	csr, err := other.ring.CSR()
+	if err != nil {
+		t.Fatal(err)
+	}
+	replica := *leader.View().NodeByID(other.opts.NodeID)
+	replica.Voter = false
+	cert, err := leader.certify(&replica, csr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := other.ring.SetCertificate(cert); err != nil {
+		t.Fatal(err)
+	}
+
+	eventually(t, "the node to report progress", func() error {
+		index, _, err := clusterAdapter{leader.Cluster}.Progress(testContext(t), other.opts.NodeID)
+		if err == nil && index == 0 {
+			err = errors.New("it is at index 0")
+		}
+		return err
+	})
+	if !other.ring.Identity().Voter {
+		t.Error("the node still has a replica's certificate")
+	}
+}
