@@ -155,7 +155,7 @@ type chaos struct {
 	events map[string]string // acknowledged events: data directory of the node that received them, or "" if all have them
 }
 
-// startChaos starts three to five nodes. In two thirds of the seeds, they first run a released version
+// startChaos starts three to five nodes. In most seeds, they first run a released version
 // and all but the last one are upgraded in turn.
 func startChaos(t *testing.T, seed uint64) *chaos {
 	t.Helper()
@@ -163,7 +163,7 @@ func startChaos(t *testing.T, seed uint64) *chaos {
 	c := &chaos{testCluster: newCluster(t, specs), logs: t.ArtifactDir(), events: map[string]string{}}
 	c.lastRelease = buildReleased(t, released[len(released)-1])
 	binary := ""
-	if n := seed / 3 % 3; n > 0 {
+	if n := seed / 3 % uint64(len(released)+1); n > 0 {
 		binary = buildReleased(t, released[n-1])
 	}
 	for i, spec := range specs {
