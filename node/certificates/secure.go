@@ -79,7 +79,7 @@ func splitHost(text string) (host, port string, given bool) {
 
 // Secure reports whether this node has a valid certificate for a name.
 func (s *Store) Secure(host string) bool {
-	switch s.current(host).kind {
+	switch s.current(host).source {
 	case "own", "acme", "files":
 		return true
 	}

@@ -137,11 +137,11 @@ func NewStore(opts Options) *Store {
 
 // found is a certificate for a name.
 type found struct {
-	kind string
-	pair *tls.Certificate
+	source string // as in the label of metrics
+	pair   *tls.Certificate
 }
 
-func (f found) valid() bool { return f.pair != nil && f.kind != "expired" }
+func (f found) valid() bool { return f.pair != nil && f.source != "expired" }
 
 // GetCertificate is a [server.Certificates]. If there is no certificate for the name, it
 // returns neither one nor an error, which ends the handshake with the alert unrecognized_name
@@ -155,12 +155,12 @@ func (s *Store) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, er
 	f := s.choose(hello.Context(), name)
 	if f.pair == nil && name == "" {
 		var err error
-		f.kind = "self-signed"
+		f.source = "self-signed"
 		if f.pair, err = s.unnamed(); err != nil {
 			return nil, err
 		}
 	}
-	s.metrics.handshakes.WithLabelValues(f.kind).Inc()
+	s.metrics.handshakes.WithLabelValues(f.source).Inc()
 	return f.pair, nil
 }
 
@@ -245,7 +245,7 @@ func (s *Store) file(name string) (pair *tls.Certificate, coversName bool) {
 // more helpful for a client than an alert.
 func (s *Store) find(name string) found {
 	if name == "" {
-		return found{kind: "none"}
+		return found{source: "none"}
 	}
 	view, now := s.opts.View(), s.opts.Now()
 	var expired *tls.Certificate
@@ -259,7 +259,7 @@ func (s *Store) find(name string) found {
 	if expired != nil {
 		return found{"expired", expired}
 	}
-	return found{kind: "none"}
+	return found{source: "none"}
 }
 
 // candidates returns the certificates that may be used for a name, the best first.
