@@ -71,6 +71,8 @@ const (
 	// maxBatchBytes also makes a batch full. With the largest event, it stays below 1 MiB, the default
 	// limit of NATS servers.
 	maxBatchBytes = 512 << 10
+	// queueBytes is the memory that the queue has from the start, so that it grows only during an outage.
+	queueBytes = 1 << 20
 	// maxTries is how often a batch is tried before callers of Store get an error. Recorded events
 	// are tried until they are stored.
 	maxTries = 3
@@ -148,6 +150,7 @@ func New(o Options) *Recorder {
 		wake: make(chan struct{}, 1),
 		turn: make(chan struct{}, 1),
 	}
+	r.queue.Grow(queueBytes)
 	r.scratch.New = func() any { b := make([]byte, 0, 1024); return &b }
 	r.metrics = newMetrics(o.Registerer, r)
 	return r
@@ -326,8 +329,8 @@ func (r *Recorder) nextBatch() <-chan time.Time {
 		b.recorded = append(b.recorded, r.queue.Next(prefix+int(length))...)
 		b.events++
 	}
-	if r.since = now; r.queued == 0 && r.queue.Cap() > 4*maxBatchBytes {
-		r.queue = bytes.Buffer{} // free the memory that an outage took
+	if r.since = now; r.queued == 0 && r.queue.Cap() > 2*queueBytes {
+		r.queue = *bytes.NewBuffer(make([]byte, 0, queueBytes)) // free the memory that an outage took
 	}
 	n := 0
 	for events, size := b.events, len(b.recorded); n < len(r.calls) && !r.full(events, size); n++ {

@@ -552,6 +552,7 @@ func BenchmarkRecord(b *testing.B) {
 	}
 	e.ID = event.NewID(e.Time)
 	b.ReportAllocs()
+	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			r.Record(e)
