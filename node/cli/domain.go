@@ -130,7 +130,7 @@ func printDomain(out io.Writer, s *domains.Status) error {
 	fmt.Fprintln(out)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TYPE\tNAME\tVALUE\tFOUND")
-	var notes []string
+	var remarks []string
 	for _, r := range s.Records {
 		found := string(r.Outcome)
 		if found == "" {
@@ -138,14 +138,14 @@ func printDomain(out io.Writer, s *domains.Status) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Type, r.Name, r.Value, found)
 		if r.Note != "" {
-			notes = append(notes, r.Type+": "+r.Note+".")
+			remarks = append(remarks, r.Type+": "+r.Note+".")
 		}
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	for _, note := range notes {
-		fmt.Fprintln(out, note)
+	for _, remark := range remarks {
+		fmt.Fprintln(out, remark)
 	}
 	fmt.Fprintln(out, "\nCertificate:", s.Certificate.Text)
 	if s.CheckedAt != nil {

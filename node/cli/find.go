@@ -23,11 +23,11 @@ func (t *target) missed(err error) error {
 	if !isNotFound(err) || len(t.words) == 0 {
 		return err
 	}
-	place, name := t.words[:len(t.kind.within)], strings.Join(t.words, "/")
+	parents, name := t.words[:len(t.kind.within)], strings.Join(t.words, "/")
 	if !t.one {
-		return fmt.Errorf("%s %s not found, or you don't have access to it", strings.ToLower(t.kind.within[len(place)-1]), name)
+		return fmt.Errorf("%s %s not found, or you don't have access to it", strings.ToLower(t.kind.within[len(parents)-1]), name)
 	}
-	list := strings.Join(append([]string{"tallygate get", t.kind.names[0]}, place...), " ")
+	list := strings.Join(append([]string{"tallygate get", t.kind.names[0]}, parents...), " ")
 	return fmt.Errorf("%s %s not found, or you don't have access to it; list what exists with `%s`", t.kind.names[0], name, list)
 }
 

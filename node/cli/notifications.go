@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/node/api"
@@ -35,18 +36,15 @@ func (c *notificationsListCommand) Run(ctx context.Context, env *environment) er
 		if !n.Confirmed && n.Problem == "" {
 			problem = "not confirmed by the recipient"
 		}
-		return []any{n.ID, cmp.Or(n.About, "(no longer available)"), n.Channel, n.Recipient, joinKinds(n.Kinds), problem}
+		return []any{n.ID, cmp.Or(n.About, "(no longer available)"), n.Channel, n.Recipient, joinWords(n.Kinds), problem}
 	})
 }
 
-func joinKinds(kinds []notify.Kind) (text string) {
-	for i, k := range kinds {
-		if i > 0 {
-			text += ","
-		}
-		text += string(k)
+func joinWords[T ~string](words []T) (text string) {
+	for _, w := range words {
+		text += "," + string(w)
 	}
-	return text
+	return strings.TrimPrefix(text, ",")
 }
 
 type notificationsCreateCommand struct {

@@ -390,18 +390,18 @@ func parseTarget(kind string, words []string, needItem, mayItem bool) (target, e
 		least = most
 	}
 	if len(words) < least || len(words) > most {
-		want := strings.Join(k.within, " ")
+		expected := strings.Join(k.within, " ")
 		if most > len(k.within) {
 			item := k.item
 			if !needItem {
 				item = "[" + item + "]"
 			}
-			want = strings.TrimSpace(want + " " + item)
+			expected = strings.TrimSpace(expected + " " + item)
 		}
-		if want == "" {
-			want = "no arguments"
+		if expected == "" {
+			expected = "no arguments"
 		}
-		return target{}, usage("%s takes %s, but got %s", k.names[0], want, count(len(words), "argument"))
+		return target{}, usage("%s takes %s, but got %s", k.names[0], expected, count(len(words), "argument"))
 	}
 	t.path, t.one = k.at(words), len(words) > len(k.within)
 	return t, nil

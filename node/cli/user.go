@@ -39,11 +39,7 @@ func (c *userCreateCommand) Run(ctx context.Context, env *environment) error {
 		_, err = fmt.Fprintf(env.stdout, "%s\n", made.ID)
 		return err
 	}
-	var link admin.SignInLink
-	if err := c.ask(ctx, "POST", "/v1/sign-in-links", nil, map[string]string{"user": c.Name}, &link); err != nil {
-		return err
-	}
-	return printLink(env, link)
+	return c.createLink(ctx, env, "/v1/sign-in-links", map[string]string{"user": c.Name})
 }
 
 // readPassword reads a password from standard input, because other users of the machine
@@ -67,7 +63,12 @@ func readSecret(in io.Reader, what, flag string) (string, error) {
 	return secret, nil
 }
 
-func printLink(env *environment, link admin.SignInLink) error {
+// createLink sends a request that creates a sign-in link, and prints the link.
+func (c *remote) createLink(ctx context.Context, env *environment, path string, in any) error {
+	var link admin.SignInLink
+	if err := c.ask(ctx, "POST", path, nil, in, &link); err != nil {
+		return err
+	}
 	fmt.Fprintf(env.stderr, "single-use sign-in link for %s, valid until %s:\n", link.User, link.ExpiresAt.Local().Format(time.DateTime))
 	_, err := fmt.Fprintln(env.stdout, link.URL)
 	return err
@@ -113,11 +114,7 @@ type userPasswordCommand struct {
 
 func (c *userPasswordCommand) Run(ctx context.Context, env *environment) error {
 	if c.Reset {
-		var link admin.SignInLink
-		if err := c.ask(ctx, "POST", "/v1/users/"+url.PathEscape(c.Name)+"/reset", nil, nil, &link); err != nil {
-			return err
-		}
-		return printLink(env, link)
+		return c.createLink(ctx, env, "/v1/users/"+url.PathEscape(c.Name)+"/reset", nil)
 	}
 	if !c.PasswordStdin {
 		return usage("use --password-stdin < FILE to set a password, or --reset to remove it and print a sign-in link")
@@ -141,8 +138,7 @@ type userDisableCommand struct {
 }
 
 func (c *userDisableCommand) Run(ctx context.Context, env *environment) error {
-	yes := true
-	changed, err := changeUser(ctx, &c.remote, c.Name, admin.UserChange{Disabled: &yes})
+	changed, err := changeUser(ctx, &c.remote, c.Name, admin.UserChange{Disabled: new(true)})
 	if err != nil {
 		return err
 	}
@@ -159,8 +155,7 @@ type userEnableCommand struct {
 }
 
 func (c *userEnableCommand) Run(ctx context.Context) error {
-	no := false
-	_, err := changeUser(ctx, &c.remote, c.Name, admin.UserChange{Disabled: &no})
+	_, err := changeUser(ctx, &c.remote, c.Name, admin.UserChange{Disabled: new(false)})
 	return err
 }
 
@@ -181,11 +176,7 @@ type signInLinkCommand struct {
 }
 
 func (c *signInLinkCommand) Run(ctx context.Context, env *environment) error {
-	var link admin.SignInLink
-	if err := c.ask(ctx, "POST", "/v1/sign-in-links", nil, map[string]string{"user": c.User}, &link); err != nil {
-		return err
-	}
-	return printLink(env, link)
+	return c.createLink(ctx, env, "/v1/sign-in-links", map[string]string{"user": c.User})
 }
 
 type tokenListCommand struct {
@@ -207,11 +198,7 @@ func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
 		return t.Local().Format(time.DateTime)
 	}
 	return list(c.output, env.stdout, answer.Tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES", func(t admin.KnownToken) []any {
-		scopes := make([]string, len(t.Scopes))
-		for i, s := range t.Scopes {
-			scopes[i] = string(s)
-		}
-		return []any{t.ID, t.Name, t.User, strings.Join(scopes, ","), when(t.LastUsed), when(t.ExpiresAt)}
+		return []any{t.ID, t.Name, t.User, joinWords(t.Scopes), when(t.LastUsed), when(t.ExpiresAt)}
 	})
 }
 

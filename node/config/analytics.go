@@ -3,7 +3,6 @@ package config
 import (
 	"crypto/tls"
 	"errors"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -31,11 +30,8 @@ func (v *validator) export(c *Config) Export {
 		}
 		return e
 	}
-	if !filepath.IsAbs(e.To) {
-		u, err := url.Parse(e.To)
-		if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || strings.Trim(u.Path, "/") == "" || u.User != nil {
-			v.wrong("export-to", e.To, "must be an absolute path or the URL of a bucket, such as /srv/exports or https://s3.example.com/bucket/prefix?region=eu-west-1")
-		}
+	if !filepath.IsAbs(e.To) && !isBucketURL(e.To) {
+		v.wrong("export-to", e.To, "must be an absolute path or the URL of a bucket, such as /srv/exports or https://s3.example.com/bucket/prefix?region=eu-west-1")
 	}
 	v.readable("export-credentials", e.Credentials)
 	switch e.Format {
@@ -87,8 +83,7 @@ func (v *validator) bucket(address, credentials string) (string, string) {
 		}
 		return "", ""
 	}
-	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || strings.Trim(u.Path, "/") == "" || u.User != nil {
+	if !isBucketURL(address) {
 		v.wrong("archive-url", address, "must be the URL of a bucket, such as https://s3.example.com/bucket/prefix?region=eu-west-1")
 	}
 	v.readable("archive-credentials", credentials)
@@ -128,7 +123,7 @@ func (v *validator) database(field, path, usual, from string) geo.Origin {
 	case info.IsDir():
 		v.wrong(field, path, "is a directory; use the path of a file, such as GeoLite2-Country.mmdb")
 	}
-	if u, err := url.Parse(from); from != "" && (err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "") {
+	if from != "" && webURL(from) == nil {
 		v.wrong(field+"-url", "", "must be an http or https URL, such as https://example.org/database.mmdb.gz") // the value may contain a key
 	}
 	return geo.Origin{URL: from, File: path}

@@ -4,13 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
-	"net/netip"
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"syscall"
 )
 
@@ -102,56 +98,4 @@ func unreadable(err error) string {
 		name = u.Username
 	}
 	return message + "; let the user " + name + " read it, who runs the node"
-}
-
-var hostName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9._-]{0,252})$`)
-
-// seed parses HOST or HOST:PORT, where HOST is a name or an IP address.
-func (v *validator) seed(field, value string) string {
-	text := strings.TrimSpace(value)
-	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
-		return net.JoinHostPort(a.String(), GossipPort)
-	}
-	if !strings.Contains(text, ":") {
-		text = net.JoinHostPort(text, GossipPort)
-	}
-	host, port, err := net.SplitHostPort(text)
-	_, notAddress := netip.ParseAddr(host)
-	if err != nil || !goodPort(port) || port == "0" || notAddress != nil && !hostName.MatchString(host) {
-		v.wrong(field, value, "must be HOST or HOST:PORT of a member, such as node1.example.org or 192.0.2.7:"+GossipPort)
-		return ""
-	}
-	return text
-}
-
-// advertise parses an IP address that other nodes can connect to.
-func (v *validator) advertise(field, value string) string {
-	if value == "" {
-		return ""
-	}
-	a, err := netip.ParseAddr(strings.Trim(value, "[]"))
-	if err != nil || a.IsUnspecified() || a.IsMulticast() {
-		message := "must be an IP address where other nodes can reach this machine, such as 192.0.2.7"
-		if host, _, splitErr := net.SplitHostPort(value); splitErr == nil {
-			message = "must not include a port; use " + host
-		}
-		v.wrong(field, value, message)
-		return ""
-	}
-	return a.String()
-}
-
-// apart rejects two listeners on the same port.
-func (v *validator) apart(field, a, other, b string) {
-	_, portA, errA := net.SplitHostPort(a)
-	_, portB, errB := net.SplitHostPort(b)
-	if errA == nil && errB == nil && portA == portB && portA != "0" && (a == b || wildcard(a) || wildcard(b)) {
-		v.wrong(other, b, "uses the same port as --"+field+"; choose another")
-	}
-}
-
-func wildcard(address string) bool {
-	host, _, _ := net.SplitHostPort(address)
-	a, err := netip.ParseAddr(host)
-	return host == "" || err == nil && a.IsUnspecified()
 }

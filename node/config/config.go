@@ -10,9 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,8 +21,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Config holds the flags of `tallygate run` as they were given. [Config.Validate]
@@ -211,16 +209,16 @@ type NATS struct {
 
 // FieldError reports one invalid field under the name of its flag.
 type FieldError struct {
-	Field   string
-	Value   string // empty: none, or a secret
-	Message string // what is wrong, and the remedy
-	Place   string // FILE:LINE if the value is from a file; otherwise empty
+	Field    string
+	Value    string // empty: none, or a secret
+	Message  string // what is wrong, and the remedy
+	Position string // FILE:LINE if the value is from a file; otherwise empty
 }
 
 func (e *FieldError) Error() string {
 	name := "--" + e.Field
-	if e.Place != "" {
-		name = e.Place + ": " + e.Field
+	if e.Position != "" {
+		name = e.Position + ": " + e.Field
 	}
 	if e.Value != "" {
 		name += " " + strconv.Quote(e.Value)
@@ -305,7 +303,7 @@ func (c *Config) Validate() (*Settings, error) {
 	}
 	s.Proxies = v.prefixes("trusted-proxies", c.Proxies)
 	s.Balancers = v.prefixes("proxy-protocol", c.ProxyProtocol)
-	if !c.AdminInsecure && s.AdminListen != "" && !loopback(s.AdminListen) {
+	if host, _, err := net.SplitHostPort(s.AdminListen); err == nil && !c.AdminInsecure && !loopback(host) {
 		v.wrong("admin-listen", c.AdminListen, "is not a loopback address, so passwords and sessions would be sent over the network unencrypted; listen on 127.0.0.1 and use --admin-tls-listen or a TLS proxy, or allow it with --admin-insecure")
 	}
 	s.Geo = v.geo(c.DataDir, c.GeoCountry, c.GeoCountryURL, c.GeoASN, c.GeoASNURL)
@@ -347,37 +345,17 @@ func (v *validator) wrong(field, value, message string) {
 	v.errs = append(v.errs, &FieldError{Field: field, Value: withoutPassword(value), Message: message})
 }
 
-// outgoingProxies warns about variables that net/http silently misreads.
-func (v *validator) outgoingProxies() {
-	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"} {
-		if value := os.Getenv(name); value != "" && !serverURL(value) {
-			v.warnings = append(v.warnings, fmt.Errorf("%s must be a URL such as http://proxy.example.org:3128; %s", name, encodePassword))
+func (v *validator) warn(field, value, message string) {
+	v.warnings = append(v.warnings, &FieldError{Field: field, Value: value, Message: message})
+}
+
+// unused rejects flags that are set although they have no effect. values has them by name.
+func (v *validator) unused(message string, values map[string]string) {
+	for _, field := range slices.Sorted(maps.Keys(values)) {
+		if values[field] != "" {
+			v.wrong(field, values[field], message)
 		}
 	}
-}
-
-const encodePassword = "in a password, write / as %2F, # as %23, ? as %3F and % as %25"
-
-// serverURL reports whether a server's URL, with or without a scheme, is valid, and its password is read whole.
-func serverURL(s string) bool {
-	if s = strings.TrimSpace(s); !strings.Contains(s, "://") {
-		s = "//" + s
-	}
-	u, err := url.Parse(s)
-	return err == nil && !strings.Contains(u.Path+u.RawQuery+u.Fragment, "@")
-}
-
-// withoutPassword hides the password in a URL, even if a character in it makes the URL invalid.
-func withoutPassword(value string) string {
-	start := 0
-	if scheme, _, ok := strings.Cut(value, "://"); ok && !strings.Contains(scheme, ":") {
-		start = len(scheme) + len("://")
-	}
-	colon, end := start+strings.Index(value[start:], ":"), strings.LastIndex(value, "@")
-	if colon < start || colon > end {
-		return value
-	}
-	return value[:colon] + ":xxxxx" + value[end:]
 }
 
 func (v *validator) need(field, value string) string {
@@ -398,43 +376,6 @@ func (v *validator) socket(field, dir string) {
 	if err == nil && len(path) > socketLimit {
 		v.wrong(field, dir, fmt.Sprintf("is too long: the path of the socket %s would have %d bytes, and the limit is %d; choose a shorter path", path, len(path), socketLimit))
 	}
-}
-
-func (v *validator) address(field, value string) string {
-	host, port, err := net.SplitHostPort(value)
-	if err != nil {
-		v.wrong(field, value, "must be HOST:PORT, such as 127.0.0.1:8080, or :8080 for all addresses")
-		return ""
-	}
-	if !goodPort(port) {
-		v.wrong(field, value, fmt.Sprintf("invalid port %q; use a number from 1 to 65535, or 0 for any free port", port))
-		return ""
-	}
-	if host != "" && host != "localhost" {
-		if _, err := netip.ParseAddr(host); err != nil {
-			v.wrong(field, value, fmt.Sprintf("invalid host %q; use an IP address of this machine", host))
-			return ""
-		}
-	}
-	return value
-}
-
-func goodPort(port string) bool {
-	n, err := strconv.Atoi(port)
-	return err == nil && n >= 0 && n <= 65535
-}
-
-func (v *validator) domain(field, value string) string {
-	ascii, err := catalog.CanonicalDomain(strings.ToLower(value))
-	if err != nil {
-		if u, perr := url.Parse(value); perr == nil && u.Host != "" {
-			v.wrong(field, value, fmt.Sprintf("must be a domain name, not a URL; use %s", u.Hostname()))
-		} else {
-			v.wrong(field, value, "must be a domain name, such as gateway.example.org")
-		}
-		return ""
-	}
-	return ascii
 }
 
 func (v *validator) sync(field, value string) string {
@@ -469,39 +410,6 @@ func (v *validator) size(field, value string, least int64) int64 {
 		return 0
 	}
 	return int64(n)
-}
-
-func (v *validator) prefixes(field string, texts []string) (list []netip.Prefix) {
-	for _, p := range texts {
-		if prefix, ok := parsePrefix(p); ok {
-			list = append(list, prefix)
-		} else {
-			v.wrong(field, p, "must be an IP address or a CIDR, such as 192.0.2.7 or 10.0.0.0/8")
-		}
-	}
-	return list
-}
-
-func parsePrefix(s string) (netip.Prefix, bool) {
-	if p, err := netip.ParsePrefix(s); err == nil {
-		return p.Masked(), true
-	}
-	if a, err := netip.ParseAddr(s); err == nil {
-		return netip.PrefixFrom(a, a.BitLen()), true
-	}
-	return netip.Prefix{}, false
-}
-
-func loopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return false
-	}
-	if strings.EqualFold(host, "localhost") {
-		return true
-	}
-	a, err := netip.ParseAddr(host)
-	return err == nil && a.IsLoopback()
 }
 
 // CredentialHelper is a program that provides passwords for a registry.

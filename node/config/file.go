@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
@@ -20,21 +22,16 @@ import (
 type File struct {
 	name   string
 	values map[string]any
-	keys   []fileKey
+	keys   []*yaml.Node
 	used   map[string]string // FILE:LINE of the values in use, by flag name
 	errs   []error
-}
-
-type fileKey struct {
-	name string
-	line int
 }
 
 // Mistakes returns an error with file and line for each key that is not a flag of
 // `tallygate run` and for each value that no flag accepts.
 func (f *File) Mistakes() []error { return f.errs }
 
-// Locate sets the Place of each [FieldError] in err whose value is from the file.
+// Locate sets the Position of each [FieldError] in err whose value is from the file.
 func (f *File) Locate(err error) {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, e := range joined.Unwrap() {
@@ -44,7 +41,7 @@ func (f *File) Locate(err error) {
 	}
 	var field *FieldError
 	if errors.As(err, &field) {
-		field.Place = f.used[field.Field]
+		field.Position = f.used[field.Field]
 	}
 }
 
@@ -78,7 +75,7 @@ func (f *File) Load(r io.Reader) (kong.Resolver, error) {
 	for i := 0; i+1 < len(settings); i += 2 {
 		key, value := settings[i], settings[i+1]
 		switch {
-		case f.has(key.Value):
+		case f.line(key.Value) > 0:
 			f.errs = append(f.errs, fmt.Errorf("%s:%d: %s is set twice; remove one", f.name, key.Line, key.Value))
 		case value.Kind == yaml.ScalarNode && value.Style == 0 && text.QuotesAround(value.Value):
 			f.errs = append(f.errs, fmt.Errorf("%s:%d: %s: %s; %s", f.name, value.Line, key.Value, text.Quotes, text.StraightQuotes))
@@ -94,24 +91,22 @@ func (f *File) Load(r io.Reader) (kong.Resolver, error) {
 		default:
 			f.errs = append(f.errs, fmt.Errorf("%s:%d: %s must be a single value or a list, not a mapping", f.name, value.Line, key.Value))
 		}
-		f.keys = append(f.keys, fileKey{key.Value, key.Line})
+		f.keys = append(f.keys, key)
 	}
 	return f, nil
 }
 
-func (f *File) has(key string) bool {
-	for _, k := range f.keys {
-		if k.name == key {
-			return true
-		}
+// line returns the line that first sets a flag, or zero.
+func (f *File) line(name string) int {
+	if i := slices.IndexFunc(f.keys, func(key *yaml.Node) bool { return key.Value == name }); i >= 0 {
+		return f.keys[i].Line
 	}
-	return false
+	return 0
 }
 
 // Validate records an error for each key that is not a flag of `tallygate run`. It
 // always returns nil; see [File.Mistakes].
 func (f *File) Validate(app *kong.Application) error {
-	known := map[string]bool{}
 	var names []string
 	for _, command := range app.Children {
 		if command.Name != "run" {
@@ -119,14 +114,13 @@ func (f *File) Validate(app *kong.Application) error {
 		}
 		for _, flag := range command.Flags {
 			if flag.Name != "config" {
-				known[flag.Name] = true
 				names = append(names, flag.Name)
 			}
 		}
 	}
 	for _, key := range f.keys {
-		if !known[key.name] {
-			f.errs = append(f.errs, fmt.Errorf("%s:%d: unknown key %q%s", f.name, key.line, key.name, Suggest(key.name, names)))
+		if !slices.Contains(names, key.Value) {
+			f.errs = append(f.errs, fmt.Errorf("%s:%d: unknown key %q%s", f.name, key.Line, key.Value, Suggest(key.Value, names)))
 		}
 	}
 	return nil
@@ -143,11 +137,7 @@ func (f *File) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 	if !ok {
 		return nil, nil
 	}
-	for _, key := range f.keys {
-		if key.name == flag.Name {
-			f.used[flag.Name] = fmt.Sprintf("%s:%d", f.name, key.line)
-		}
-	}
+	f.used[flag.Name] = fmt.Sprintf("%s:%d", f.name, f.line(flag.Name))
 	return value, nil
 }
 
@@ -156,7 +146,7 @@ func (f *File) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 func Suggest(word string, candidates []string) string {
 	best, nearest := "", len(word)/2+1
 	for _, c := range candidates {
-		if d := distance(word, c); d < nearest {
+		if d := syntax.EditDistance(word, c, nearest); d < nearest {
 			best, nearest = c, d
 		}
 	}
@@ -164,24 +154,4 @@ func Suggest(word string, candidates []string) string {
 		return ""
 	}
 	return fmt.Sprintf(" (did you mean %q?)", best)
-}
-
-// distance is the Levenshtein distance in bytes.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		diagonal := row[0]
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			diagonal, row[j] = row[j], min(row[j]+1, row[j-1]+1, diagonal+cost)
-		}
-	}
-	return row[len(b)]
 }

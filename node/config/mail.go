@@ -30,14 +30,10 @@ func (v *validator) mail(c *Config) *Mail {
 	const server, password, from = "smtp-url", "smtp-password-file", "smtp-from"
 	const tokenURL, clientID, clientSecret, refreshToken = "smtp-oauth-token-url", "smtp-oauth-client-id", "smtp-oauth-client-secret-file", "smtp-oauth-refresh-token-file"
 	if c.SMTPURL == "" {
-		for field, value := range map[string]string{
+		v.unused("requires --"+server, map[string]string{
 			password: c.SMTPPasswordFile, from: c.SMTPFrom, "smtp-ca": c.SMTPCA, tokenURL: c.SMTPTokenURL, clientID: c.SMTPClientID,
 			clientSecret: c.SMTPClientSecretFile, refreshToken: c.SMTPRefreshTokenFile,
-		} {
-			if value != "" {
-				v.wrong(field, value, "requires --"+server)
-			}
-		}
+		})
 		return nil
 	}
 	m := new(Mail)
@@ -64,22 +60,17 @@ func (v *validator) mail(c *Config) *Mail {
 	}
 	// It isn't an error, because a server can use any port.
 	if m.TLS && (m.Port == 587 || m.Port == 25) {
-		v.warnings = append(v.warnings, &FieldError{Field: server, Value: c.SMTPURL, Message: fmt.Sprintf("servers use STARTTLS on port %d; use smtp:// instead of smtps://", m.Port)})
+		v.warn(server, c.SMTPURL, fmt.Sprintf("servers use STARTTLS on port %d; use smtp:// instead of smtps://", m.Port))
 	} else if !m.TLS && m.Port == 465 {
-		v.warnings = append(v.warnings, &FieldError{Field: server, Value: c.SMTPURL, Message: "servers use TLS from the start on port 465; use smtps:// instead of smtp://"})
+		v.warn(server, c.SMTPURL, "servers use TLS from the start on port 465; use smtps:// instead of smtp://")
 	}
 	m.CAs = v.authorities("smtp-ca", c.SMTPCA)
 	if c.SMTPTokenURL == "" {
-		for field, value := range map[string]string{clientID: c.SMTPClientID, clientSecret: c.SMTPClientSecretFile, refreshToken: c.SMTPRefreshTokenFile} {
-			if value != "" {
-				v.wrong(field, value, "requires --"+tokenURL)
-			}
-		}
+		v.unused("requires --"+tokenURL, map[string]string{clientID: c.SMTPClientID, clientSecret: c.SMTPClientSecretFile, refreshToken: c.SMTPRefreshTokenFile})
 	}
 	switch {
 	case c.SMTPTokenURL != "":
-		t, err := url.Parse(c.SMTPTokenURL)
-		if err != nil || t.Host == "" || t.Scheme != "https" && (t.Scheme != "http" || !loopback(withPort(t.Host))) {
+		if t := webURL(c.SMTPTokenURL); t == nil || unencrypted(t) {
 			v.wrong(tokenURL, c.SMTPTokenURL, "must be an https URL, such as https://login.microsoftonline.com/TENANT-ID/oauth2/v2.0/token or https://oauth2.googleapis.com/token")
 		}
 		if m.Username == "" {

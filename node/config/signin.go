@@ -1,12 +1,9 @@
 package config
 
 import (
-	"net/url"
 	"os"
 	"regexp"
 	"strings"
-
-	"golang.org/x/net/idna"
 
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
@@ -39,8 +36,7 @@ var prefixes = regexp.MustCompile(`^(/[A-Za-z0-9_-]+)*/*$`)
 func (v *validator) signIn(c *Config) SignIn {
 	var s SignIn
 	if c.AdminURL != "" {
-		u, err := url.Parse(c.AdminURL)
-		if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || !prefixes.MatchString(u.EscapedPath()) || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
+		if u := webURL(c.AdminURL); u == nil || !prefixes.MatchString(u.EscapedPath()) || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
 			v.wrong("admin-url", c.AdminURL, "must be a URL such as https://gate.example.org or https://tools.example.org/tallygate; its path can have letters, digits, - and _")
 		} else {
 			s.Origin, s.Prefix = browserOrigin(u), strings.TrimRight(u.Path, "/")
@@ -50,12 +46,7 @@ func (v *validator) signIn(c *Config) SignIn {
 	const issuer, id, secret = "oidc-issuer", "oidc-client-id", "oidc-client-secret-file"
 	if c.OIDCIssuer == "" {
 		const unused = "requires --" + issuer
-		if c.OIDCClientID != "" {
-			v.wrong(id, c.OIDCClientID, unused)
-		}
-		if c.OIDCClientSecretFile != "" {
-			v.wrong(secret, c.OIDCClientSecretFile, unused)
-		}
+		v.unused(unused, map[string]string{id: c.OIDCClientID, secret: c.OIDCClientSecretFile})
 		if c.OIDCTrustEmail {
 			v.wrong("oidc-trust-email", "", unused)
 		}
@@ -63,30 +54,19 @@ func (v *validator) signIn(c *Config) SignIn {
 	}
 	// Providers show the URL of the discovery document, and other programs ask for it.
 	o := &OIDC{Issuer: strings.TrimSuffix(c.OIDCIssuer, "/.well-known/openid-configuration"), ClientID: v.need(id, c.OIDCClientID), TrustEmail: c.OIDCTrustEmail}
-	u, err := url.Parse(c.OIDCIssuer)
-	switch {
-	case err != nil || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.Scheme != "https" && u.Scheme != "http":
+	switch u := webURL(c.OIDCIssuer); {
+	case u == nil || u.RawQuery != "" || u.Fragment != "":
 		v.wrong(issuer, c.OIDCIssuer, "must be the URL of an OpenID Connect provider, such as https://id.example.org")
-	case u.Scheme == "http" && !loopback(withPort(u.Host)):
+	case unencrypted(u):
 		v.wrong(issuer, c.OIDCIssuer, "must use https: over plain HTTP, an attacker on the network could sign in as any user")
 	}
 	if c.OIDCClientSecretFile == "" {
 		v.wrong(secret, "", "is required by --"+issuer+"; register the gateway as a confidential client or web application, and set this to a file with its client secret")
-		s.OIDC = o
-		return s
+	} else {
+		o.ClientSecret = v.secret(secret, c.OIDCClientSecretFile, "the client secret")
 	}
-	o.ClientSecret = v.secret(secret, c.OIDCClientSecretFile, "the client secret")
 	s.OIDC = o
 	return s
-}
-
-// browserOrigin returns the Origin header of a URL: in lower case and ASCII, without the default port (RFC 6454, section 4).
-func browserOrigin(u *url.URL) string {
-	host := strings.ToLower(u.Host)
-	if ascii, err := idna.Lookup.ToASCII(u.Hostname()); err == nil {
-		host = ascii + strings.TrimPrefix(u.Host, u.Hostname())
-	}
-	return u.Scheme + "://" + strings.TrimSuffix(host, map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
 }
 
 // secret returns the content of a file. what is the missing content, for the error.
@@ -98,14 +78,7 @@ func (v *validator) secret(field, path, what string) string {
 	} else if content == "" {
 		v.wrong(field, path, "is empty; write "+what+" to it")
 	} else if Quoted(content) {
-		v.warnings = append(v.warnings, &FieldError{Field: field, Value: path, Message: what + " is in quotes, which count as part of it; remove them unless you mean them"})
+		v.warn(field, path, what+" "+inQuotes+removeQuotes)
 	}
 	return content
-}
-
-func withPort(host string) string {
-	if strings.LastIndexByte(host, ':') > strings.LastIndexByte(host, ']') {
-		return host
-	}
-	return host + ":80"
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"slices"
 	"strconv"
@@ -43,12 +42,7 @@ func (v *validator) gatewayTLS(c *Config) *GatewayTLS {
 		if c.HSTS != 0 {
 			v.wrong("hsts", c.HSTS.String(), unused)
 		}
-		if c.GatewayTLSCert != "" {
-			v.wrong(cert, c.GatewayTLSCert, unused)
-		}
-		if c.GatewayTLSKey != "" {
-			v.wrong(key, c.GatewayTLSKey, unused)
-		}
+		v.unused(unused, map[string]string{cert: c.GatewayTLSCert, key: c.GatewayTLSKey})
 		return nil
 	}
 	s := &GatewayTLS{
@@ -78,12 +72,7 @@ func (v *validator) adminTLS(c *Config) *AdminTLS {
 	const listen, cert, key = "admin-tls-listen", "admin-tls-cert", "admin-tls-key"
 	if c.AdminTLSListen == "" || c.AdminTLSListen == "off" {
 		const unused = "has no effect because the HTTPS listener is off; set --" + listen + ", for example to :8443"
-		if c.AdminTLSCert != "" {
-			v.wrong(cert, c.AdminTLSCert, unused)
-		}
-		if c.AdminTLSKey != "" {
-			v.wrong(key, c.AdminTLSKey, unused)
-		}
+		v.unused(unused, map[string]string{cert: c.AdminTLSCert, key: c.AdminTLSKey})
 		return nil
 	}
 	s := &AdminTLS{Listen: v.address(listen, c.AdminTLSListen), Certificate: c.AdminTLSCert, Key: c.AdminTLSKey}
@@ -136,7 +125,7 @@ func (v *validator) authorities(field, path string) *x509.CertPool {
 	}
 	certificates, rejected, err := server.ReadAuthorities(data)
 	for _, problem := range rejected {
-		v.warnings = append(v.warnings, &FieldError{Field: field, Value: path, Message: problem.Error() + "; it is not trusted"})
+		v.warn(field, path, problem.Error()+"; it is not trusted")
 	}
 	switch {
 	case err != nil:
@@ -193,9 +182,8 @@ func (v *validator) acme(c *Config) (s ACME) {
 		case "letsencrypt":
 			text = letsEncrypt
 		}
-		u, err := url.Parse(text)
-		switch {
-		case err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil || u.Fragment != "":
+		switch u := webURL(text); {
+		case u == nil || u.Scheme != "https" || u.User != nil || u.Fragment != "":
 			v.wrong(directory, text, "must be letsencrypt or the https URL of an ACME directory, such as "+letsEncrypt) // RFC 8555, section 6.1
 		case slices.Contains(s.Directories, text):
 			v.wrong(directory, text, "is given twice; remove one")
@@ -205,11 +193,7 @@ func (v *validator) acme(c *Config) (s ACME) {
 	}
 	s.Bindings = v.bindings("acme-credentials", c.ACMECredentials, s.Directories)
 	s.DNSHook = v.program("acme-dns-hook", c.ACMEHook)
-	s.Email = c.ACMEEmail
-	if s.Email == "" {
-		return s
-	}
-	if !text.IsAddress(s.Email) {
+	if s.Email = c.ACMEEmail; s.Email != "" && !text.IsAddress(s.Email) {
 		v.wrong(email, s.Email, "must be an e-mail address, such as certificates@example.org")
 	}
 	return s

@@ -43,7 +43,9 @@ func Quoted(value string) bool {
 }
 
 // QuotesKept is the warning about a secret in quotes. They aren't removed, because it may be in use with them.
-const QuotesKept = "is in quotes, which count as part of it (docker --env-file keeps them); remove them unless you mean them"
+const QuotesKept = inQuotes + " (docker --env-file keeps them)" + removeQuotes
+
+const inQuotes, removeQuotes = "is in quotes, which count as part of it", "; remove them unless you mean them"
 
 // Paths returns the mapper of flags with text. In names of files and directories, it replaces a leading ~/ by the
 // home directory, which shells don't do after "=" or in files. A folder named ~ that is in use stays in use.

@@ -40,8 +40,8 @@ func (w *writer) image(s *site, r *table.Rule) {
 		w.differ(img.about, "only public images can be pulled; private ones must be pulled from "+host)
 	}
 
-	known, asked := w.realms[img.registry]
-	if !asked {
+	known, cached := w.realms[img.registry]
+	if !cached {
 		var err error
 		repository := img.repository
 		if strings.Contains(repository, "$") {

@@ -43,7 +43,7 @@ const maxCandidates = 50
 
 // explainer collects the candidates of one request.
 type explainer struct {
-	Explanation
+	out    Explanation
 	host   *Host
 	path   string
 	query  string
@@ -54,50 +54,50 @@ type explainer struct {
 // Explain returns which rules a request matches, which of them is selected, and why. It looks at
 // all rules of the host. rawURL may lack a scheme. client decides which mirrors are used; nil: none.
 func (t *Table) Explain(method, rawURL string, client *catalog.Place) Explanation {
-	e := &explainer{Explanation: Explanation{Method: method, URL: rawURL, Candidates: []Candidate{}}, opts: &t.opts, client: client}
+	e := &explainer{out: Explanation{Method: method, URL: rawURL, Candidates: []Candidate{}}, opts: &t.opts, client: client}
 	e.explain(t)
-	return e.Explanation
+	return e.out
 }
 
 func (e *explainer) explain(t *Table) {
-	full := e.URL
+	full := e.out.URL
 	if !strings.Contains(full, "://") {
 		full = "http://" + strings.TrimPrefix(full, "//")
 	}
 	u, err := url.Parse(full)
 	if err != nil || u.Host == "" {
-		e.Summary = "This is not a URL. Use a host and a path, such as https://dl.example.com/app/1.0."
+		e.out.Summary = "This is not a URL. Use a host and a path, such as https://dl.example.com/app/1.0."
 		return
 	}
 	e.path, e.query = u.EscapedPath(), u.RawQuery
 	if e.path == "" {
 		e.path = "/"
 	}
-	e.Host = strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
-	e.host = t.Host(e.Host)
+	e.out.Host = strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
+	e.host = t.Host(e.out.Host)
 	if e.host == nil {
-		e.Summary = t.unservedReason(e.Host)
+		e.out.Summary = t.unservedReason(e.out.Host)
 		return
 	}
-	e.Owner = e.host.owner
+	e.out.Owner = e.host.owner
 	if e.installs() {
-		e.Summary = "This is an npm install event, which is handled before any route."
+		e.out.Summary = "This is an npm install event, which is handled before any route."
 		return
 	}
 	switch e.host.kind {
 	case BaseHost:
-		e.Summary = "The base domain serves badges, npm install events and the status page. Routes don't apply to it."
+		e.out.Summary = "The base domain serves badges, npm install events and the status page. Routes don't apply to it."
 	case StaticHost:
-		e.Summary = "This host only serves tracking pixels, at /a.png?x-pxid=ID."
+		e.out.Summary = "This host only serves tracking pixels, at /a.png?x-pxid=ID."
 	case DockerHost:
 		e.images(true)
 	default:
 		e.ownHost()
 		e.releases(t)
 	}
-	if e.path == "/" && e.Owner != "" && !slices.ContainsFunc(e.Candidates, func(c Candidate) bool { return c.Wins }) {
-		if o := t.src.Organization(e.Owner); o == nil || !o.HideFrontPage {
-			e.Summary = "No route matches, so the response is the front page of " + e.Host + "."
+	if e.path == "/" && e.out.Owner != "" && !slices.ContainsFunc(e.out.Candidates, func(c Candidate) bool { return c.Wins }) {
+		if o := t.src.Organization(e.out.Owner); o == nil || !o.HideFrontPage {
+			e.out.Summary = "No route matches, so the response is the front page of " + e.out.Host + "."
 		}
 	}
 }
@@ -107,16 +107,16 @@ func (e *explainer) releases(t *Table) {
 	m := new(Match)
 	e.host.Match(e.path, e.query, m)
 	if p := t.Installer(e.host, e.path, m.Rule); p != nil {
-		e.Summary = "This is the install script of " + p.Name + "."
-		for i := range e.Candidates {
-			e.Candidates[i].Wins = false
+		e.out.Summary = "This is the install script of " + p.Name + "."
+		for i := range e.out.Candidates {
+			e.out.Candidates[i].Wins = false
 		}
 		return
 	}
 	for _, v := range m.Vars {
 		if w := m.Rule.Package.Withdrawal(v.Value); w != nil && m.Origins() > 0 && m.Rule.Route.Kind != catalog.CheckRoute &&
 			(v.Name == variables.Version || m.Rule.Overrides[v.Name] == variables.Version) {
-			e.Summary = fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason)
+			e.out.Summary = fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func (e *explainer) releases(t *Table) {
 // installs reports whether the request is an npm install event.
 func (e *explainer) installs() bool {
 	const path = "/package-event/install"
-	return e.Method == http.MethodPost && (e.path == path || strings.HasPrefix(e.path, path+"/")) &&
+	return e.out.Method == http.MethodPost && (e.path == path || strings.HasPrefix(e.path, path+"/")) &&
 		e.host.kind != DockerHost && e.host.kind != StaticHost
 }
 
@@ -152,7 +152,7 @@ func (e *explainer) ownHost() {
 		return
 	}
 	if e.path == "/a.png" && e.host.HasPixels() && hasParam(e.query, "x-pxid") {
-		e.Summary = "This is a tracking pixel, which is served before any route."
+		e.out.Summary = "This is a tracking pixel, which is served before any route."
 		return
 	}
 	m := new(Match)
@@ -173,12 +173,12 @@ func (e *explainer) ownHost() {
 func (e *explainer) python() *Rule {
 	name := projectIn(e.path)
 	if name == "" {
-		e.Summary = "The package index returns its list of projects."
+		e.out.Summary = "The package index returns its list of projects."
 		return nil
 	}
 	project := e.host.Python(name)
 	if project == nil {
-		e.Summary = "The package index has no project with this name, so the response is 404."
+		e.out.Summary = "The package index has no project with this name, so the response is 404."
 		return nil
 	}
 	e.add(project, true, nil)
@@ -190,10 +190,10 @@ func (e *explainer) images(only bool) {
 	name, ok := repository(e.path)
 	switch {
 	case !ok && only:
-		e.Summary = "This host only serves the registry, under /v2/."
+		e.out.Summary = "This host only serves the registry, under /v2/."
 		return
 	case !ok:
-		e.Summary = "This is a registry request without a repository, which the gateway answers itself."
+		e.out.Summary = "This is a registry request without a repository, which the gateway answers itself."
 		return
 	}
 	wins := e.host.Image(name)
@@ -211,7 +211,7 @@ func (e *explainer) images(only bool) {
 	})
 	e.finish(wins, nil)
 	if wins == nil {
-		e.Summary = fmt.Sprintf("No image or collection on %s matches %s, so the response is NAME_UNKNOWN.", e.Host, name)
+		e.out.Summary = fmt.Sprintf("No image or collection on %s matches %s, so the response is NAME_UNKNOWN.", e.out.Host, name)
 	}
 }
 
@@ -244,21 +244,21 @@ func (e *explainer) consider(r *Rule, m *Match) {
 		e.add(r, true, p.appendVars(nil, &c))
 	case r.Kind != RegexpRule && p.incoming.MatchPath(&m.subject, &c):
 		e.add(r, false, nil)
-		e.Candidates[len(e.Candidates)-1].Why = "It does not match: " + p.incoming.Missing(&m.subject) + "."
+		e.out.Candidates[len(e.out.Candidates)-1].Why = "It does not match: " + p.incoming.Missing(&m.subject) + "."
 	}
 }
 
 func (e *explainer) add(r *Rule, matches bool, vars []Var) {
-	e.Candidates = append(e.Candidates, Candidate{RuleRef: r.ref(), Matches: matches, Variables: vars, rule: r})
+	e.out.Candidates = append(e.out.Candidates, Candidate{RuleRef: r.ref(), Matches: matches, Variables: vars, rule: r})
 }
 
 // finish sorts the candidates in the order in which they are tried, explains why the first
 // match takes precedence over each of the others, and expands its location.
 func (e *explainer) finish(wins *Rule, m *Match) {
-	slices.SortFunc(e.Candidates, func(a, b Candidate) int { return a.rule.compare(b.rule) })
+	slices.SortFunc(e.out.Candidates, func(a, b Candidate) int { return a.rule.compare(b.rule) })
 	matching := 0
-	for i := range e.Candidates {
-		c := &e.Candidates[i]
+	for i := range e.out.Candidates {
+		c := &e.out.Candidates[i]
 		if c.Matches {
 			matching++
 		}
@@ -279,14 +279,14 @@ func (e *explainer) finish(wins *Rule, m *Match) {
 			c.Why = "It does not match."
 		}
 	}
-	e.Candidates = e.Candidates[:min(len(e.Candidates), maxCandidates)]
+	e.out.Candidates = e.out.Candidates[:min(len(e.out.Candidates), maxCandidates)]
 	if wins == nil {
-		if e.Summary == "" {
-			e.Summary = fmt.Sprintf("No route of %s matches, so the response is 404.", e.Host)
+		if e.out.Summary == "" {
+			e.out.Summary = fmt.Sprintf("No route of %s matches, so the response is 404.", e.out.Host)
 		}
 		return
 	}
-	e.Summary = e.selectedSummary(wins, matching)
+	e.out.Summary = e.selectedSummary(wins, matching)
 	if m != nil && wins == m.Rule && m.Origins() > 0 {
 		e.resolve(m)
 	} else {
@@ -318,22 +318,22 @@ func (e *explainer) choose(r *Rule, m *Match) {
 		if m != nil {
 			var err error
 			if location, _, err = m.Expand(i); err != nil {
-				e.Summary += " But the request can't be redirected (" + err.Error() + "), so the response is 404."
+				e.out.Summary += " But the request can't be redirected (" + err.Error() + "), so the response is 404."
 				return
 			}
 			if n == 0 {
-				e.Location = location
+				e.out.Location = location
 			}
 		}
 		host, problem := e.problem(r, location)
 		if problem == "" {
 			chosen = i
 			if m != nil {
-				e.Location = location
+				e.out.Location = location
 			}
 			break
 		}
-		e.Summary += " " + host + " " + problem + "."
+		e.out.Summary += " " + host + " " + problem + "."
 	}
 	at := "."
 	if m == nil { // there is no location
@@ -346,18 +346,18 @@ func (e *explainer) choose(r *Rule, m *Match) {
 		for _, m := range mirrors {
 			all = append(all, m.For...)
 		}
-		e.Summary += " Clients from " + strings.Join(all, ", ") + " get a mirror."
+		e.out.Summary += " Clients from " + strings.Join(all, ", ") + " get a mirror."
 	case chosen >= general:
-		e.Summary += " This client gets the mirror for " + strings.Join(mirrors[chosen-general].For, ", ") + at
+		e.out.Summary += " This client gets the mirror for " + strings.Join(mirrors[chosen-general].For, ", ") + at
 	case own > 0:
-		e.Summary += " So this client gets the general origin" + at
+		e.out.Summary += " So this client gets the general origin" + at
 	case e.client.Addr.IsValid() && e.client.Country == "":
-		e.Summary += " No mirror is for this client, whose country is unknown."
+		e.out.Summary += " No mirror is for this client, whose country is unknown."
 	default:
-		e.Summary += " No mirror is for this client."
+		e.out.Summary += " No mirror is for this client."
 	}
 	if len(mirrors) > 0 && e.client != nil && !e.client.Addr.IsValid() && e.opts.Located != nil && !e.opts.Located() {
-		e.Summary += " But this node has no network database, so it doesn't know which clients are there."
+		e.out.Summary += " But this node has no network database, so it doesn't know which clients are there."
 	}
 }
 
@@ -388,11 +388,11 @@ func (e *explainer) resolve(m *Match) {
 	}
 	switch version, err := e.opts.Latest(m); {
 	case version == "latest":
-		e.Summary += " The origin has a file at “latest”, so this isn't replaced by a version."
+		e.out.Summary += " The origin has a file at “latest”, so this isn't replaced by a version."
 	case version != "":
-		e.Summary += " The latest version is " + version + "."
+		e.out.Summary += " The latest version is " + version + "."
 	case err != nil:
-		e.Summary += " The latest version is unknown (" + err.Error() + ")."
+		e.out.Summary += " The latest version is unknown (" + err.Error() + ")."
 	}
 }
 
@@ -403,7 +403,7 @@ func (e *explainer) selectedSummary(r *Rule, matching int) string {
 	if matching <= 1 {
 		return what + " serves it. No other route matches."
 	}
-	for _, c := range e.Candidates {
+	for _, c := range e.out.Candidates {
 		if c.Matches && !c.Wins {
 			_, why, _ := strings.Cut(c.Why, "but ")
 			return fmt.Sprintf("%s serves it. %d routes match; compared with the next one, %s, %s", what, matching, c.Pattern, why)

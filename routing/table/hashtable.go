@@ -54,7 +54,7 @@ func (t *pages[V]) get(hash uint64) (val V) {
 	return val
 }
 
-// vacant reports whether there is certainly no value for a hash, by checking whether its place
+// vacant reports whether there is certainly no value for a hash, by checking whether its slot
 // is empty. If it is called for several hashes in a row, the reads overlap.
 func (t *pages[V]) vacant(hash uint64) bool {
 	slots := t.few

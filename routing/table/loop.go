@@ -16,7 +16,7 @@ const (
 
 // Loop reports whether a route leads back to itself, possibly through other routes and hosts.
 // It returns an example of the URLs on the way, or nil if some request for the route leaves the
-// gateway. origin is the place of an outgoing URL in [catalog.Route.Origins]. here reports whether
+// gateway. origin is the index of an outgoing URL in [catalog.Route.Origins]. here reports whether
 // a port in a URL belongs to the gateway; it gets "" if the URL has none.
 //
 // Domains of the package's owner count as served even if their claim isn't verified yet.

@@ -22,7 +22,7 @@ type Match struct {
 	Vars  []Var // by first appearance, decoded
 	Extra []Var // query parameters that aren't in the template, decoded, in their order
 
-	mirrors []uint8 // those for the client, by their place among the rule's mirrors
+	mirrors []uint8 // those for the client, by their index among the rule's mirrors
 	rawPath string
 	subject template.Subject
 	search  search
@@ -124,7 +124,7 @@ func (m *Match) Location(i int) (location, host string, err error) {
 	return m.Expand(i - len(m.mirrors))
 }
 
-// Expand expands an outgoing URL by its place in [catalog.Route.Origins], like [Match.Location].
+// Expand expands an outgoing URL by its index in [catalog.Route.Origins], like [Match.Location].
 func (m *Match) Expand(i int) (location, host string, err error) {
 	if m.Rule.Kind == CatchAllRule {
 		out := &m.Rule.rest.catchAll.outs[i]

@@ -82,10 +82,10 @@ func (t *Table) MovedRoutes() []string {
 	return t.conflictTexts(nil, moved, "")
 }
 
-// conflictTexts describes the overlaps that are wanted on all hosts, with a remark.
-func (t *Table) conflictTexts(owners []string, wanted func(a, b *Rule) bool, remark string) (texts []string) {
+// conflictTexts describes the overlaps on all hosts for which include returns true, with a remark.
+func (t *Table) conflictTexts(owners []string, include func(a, b *Rule) bool, remark string) (texts []string) {
 	s := newOverlapSearch(maxTies)
-	s.wanted = wanted
+	s.include = include
 	var hosts []*Host
 	t.hosts.all(func(_ uint64, slot hostSlot) bool {
 		for h := slot.host; h != nil; h = h.other {
@@ -121,10 +121,10 @@ type overlap struct {
 // overlapSearch finds the rules that match requests for other rules. It uses the index of a host, so it
 // doesn't compare each rule with all others.
 type overlapSearch struct {
-	wanted func(a, b *Rule) bool // nil: all
-	most   int                   // maximum length of found
-	start  time.Time
-	ended  bool // at one of these limits
+	include func(a, b *Rule) bool // nil: all
+	most    int                   // maximum length of found
+	start   time.Time
+	ended   bool // at one of these limits
 
 	found    []overlap
 	partners map[*Rule][]*Rule // on the present host
@@ -238,7 +238,7 @@ func (s *overlapSearch) between(h *Host, rules []*Rule, stored *Host, others fun
 // add adds an overlap, unless it is known or a rule has too many.
 func (s *overlapSearch) add(o overlap) {
 	known := s.partners[o.rule]
-	if s.ended || len(known) >= maxOverlaps || len(s.partners[o.other]) >= maxOverlaps || slices.Contains(known, o.other) || s.wanted != nil && !s.wanted(o.rule, o.other) {
+	if s.ended || len(known) >= maxOverlaps || len(s.partners[o.other]) >= maxOverlaps || slices.Contains(known, o.other) || s.include != nil && !s.include(o.rule, o.other) {
 		return
 	}
 	if len(s.found) == s.most {

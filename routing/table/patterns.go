@@ -56,7 +56,7 @@ type bucket struct {
 	inside [4]tuple // memory for few tuples
 }
 
-// tuple is a place at which rules have a literal.
+// tuple is a position at which rules have a literal.
 type tuple struct {
 	kind    tupleKind
 	lead    uint8  // of a shape: segments before the first variable

@@ -46,7 +46,7 @@ func (k RuleKind) String() string {
 type Rule struct {
 	Kind       RuleKind
 	mirrors    uint8               // how many of the outgoing URLs, the last ones, are for certain clients
-	ord        uint16              // the route's place in the package
+	ord        uint16              // the route's index in the package
 	ChosenFile bool                // the client chooses the name of the file, as with /* or {file}
 	byQuery    bool                // the query selects the file, as with /get?name={name}
 	Package    *catalog.Package    // nil for a collection

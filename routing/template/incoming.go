@@ -114,7 +114,7 @@ func (t *Incoming) Parse(s string) error {
 	return c.compile(c.pieces)
 }
 
-// String returns the source of the template.
+// String returns the template as it was written.
 func (t *Incoming) String() string { return t.src }
 
 // Names returns the names of the variables in the order of their first appearance.

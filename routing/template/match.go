@@ -198,8 +198,8 @@ func (m *matcher) literal(p *part, pos int) bool {
 			continue
 		}
 		encoded := m.enc != nil && m.enc[pos+k] != 0
-		wanted := enc != "" && enc[int(p.span.off)+k] != 0
-		if encoded != wanted {
+		expected := enc != "" && enc[int(p.span.off)+k] != 0
+		if encoded != expected {
 			return false
 		}
 	}
@@ -231,11 +231,11 @@ func (m *matcher) repeated(p *part, pos int) (n int, ok bool) {
 
 // repeatedAcross compares a value of the path with one of the query after decoding both.
 func (m *matcher) repeatedAcross(v *capture, pos int) (n int, ok bool) {
-	want := v.plain()
-	if !strings.HasPrefix(m.text[pos:], want) || !m.boundary(pos+len(want)) {
+	value := v.plain()
+	if !strings.HasPrefix(m.text[pos:], value) || !m.boundary(pos+len(value)) {
 		return 0, false
 	}
-	return len(want), true
+	return len(value), true
 }
 
 // variable matches the variable at part i, which starts at pos, and the rest.
@@ -371,7 +371,7 @@ type Captures struct {
 	used []bool // pairs of the subject's query that the template matched
 
 	failed [MaxVariables*2 + 2]failure // see matcher
-	chooser
+	choice chooser
 }
 
 // capture is one value, which is a part of a subject.
@@ -379,17 +379,17 @@ type capture struct {
 	text string // canonical
 	enc  []byte // like Subject.enc, for text; nil if nothing is set
 	at   int32  // start of text in the matched path or parameter; 0 if it wasn't set by a template
-	from source
+	from encoding
 	set  bool
 }
 
-// source is the original encoding of a capture's text.
-type source uint8
+// encoding is the original encoding of a capture's text.
+type encoding uint8
 
 const (
-	fromPath  source = iota // by {v}
-	fromQuery               // by {v}, or by {+v} if multi is set
-	fromTail                // by {+v} in the path
+	fromPath  encoding = iota // by {v}
+	fromQuery                 // by {v}, or by {+v} if multi is set
+	fromTail                  // by {+v} in the path
 	fromQueryTail
 )
 

@@ -104,7 +104,7 @@ func expander(s string, names []string) (*Outgoing, error) {
 	return o, o.compile(tokens, names)
 }
 
-// String returns the source of the template.
+// String returns the template as it was written.
 func (o *Outgoing) String() string { return o.src }
 
 // Host returns the authority of the template, host or host:port, unchanged.
@@ -433,13 +433,13 @@ type chooser struct {
 
 // keepGiven records which variables have a value; before a path is matched, none has.
 func (c *Captures) keepGiven(path bool) {
-	c.given = 0
+	c.choice.given = 0
 	if path {
 		return
 	}
 	for i := range c.vars {
 		if c.vars[i].set {
-			c.given |= 1 << i
+			c.choice.given |= 1 << i
 		}
 	}
 }
@@ -451,20 +451,20 @@ func (m *matcher) choose() {
 		return
 	}
 	c := m.c
-	if c.lower = strings.ToLower(m.text); len(c.lower) != len(m.text) {
-		c.lower = m.text
+	if c.choice.lower = strings.ToLower(m.text); len(c.choice.lower) != len(m.text) {
+		c.choice.lower = m.text
 	}
-	c.score = math.MinInt
+	c.choice.score = math.MinInt
 	m.compare()
 	for i := range c.vars {
-		if c.given&(1<<i) == 0 {
+		if c.choice.given&(1<<i) == 0 {
 			c.vars[i].set = false
 		}
 	}
 	m.choosing, m.budget = true, maxShapedSteps
 	m.rest(0, 0)
 	m.choosing = false
-	copy(c.vars, c.best)
+	copy(c.vars, c.choice.best)
 }
 
 // isUnique reports whether the longest match is also the shortest one, so that there is no other. It
@@ -472,7 +472,7 @@ func (m *matcher) choose() {
 func (m *matcher) isUnique() bool {
 	for i := range m.parts {
 		p := &m.parts[i]
-		if p.kind == literal || m.c.given&(1<<p.v) != 0 || i+1 == len(m.parts) {
+		if p.kind == literal || m.c.choice.given&(1<<p.v) != 0 || i+1 == len(m.parts) {
 			continue
 		}
 		v, next := &m.c.vars[p.v], &m.parts[i+1]
@@ -493,15 +493,15 @@ func (m *matcher) compare() bool {
 	c, score := m.c, 0
 	for i := range m.parts {
 		p := &m.parts[i]
-		if p.kind == literal || c.given&(1<<p.v) != 0 {
+		if p.kind == literal || c.choice.given&(1<<p.v) != 0 {
 			continue
 		}
 		v := &c.vars[p.v]
-		score += variables.Shape(m.t.Name(int(p.v)), c.lower[v.at:int(v.at)+len(v.text)])
+		score += variables.Shape(m.t.Name(int(p.v)), c.choice.lower[v.at:int(v.at)+len(v.text)])
 	}
-	if score > c.score {
-		c.score = score
-		c.best = append(c.best[:0], c.vars...)
+	if score > c.choice.score {
+		c.choice.score = score
+		c.choice.best = append(c.choice.best[:0], c.vars...)
 	}
 	return false
 }

@@ -209,8 +209,8 @@ func hasParameter(query []byte, name string) bool {
 	return false
 }
 
-// decodesTo reports whether a query's name or value decodes to want.
-func decodesTo(b []byte, want string) bool {
+// decodesTo reports whether a query's name or value decodes to text.
+func decodesTo(b []byte, text string) bool {
 	n := 0
 	for i := 0; i < len(b); i++ {
 		c := b[i]
@@ -220,12 +220,12 @@ func decodesTo(b []byte, want string) bool {
 		} else if c == '+' {
 			c = ' '
 		}
-		if n >= len(want) || want[n] != c {
+		if n >= len(text) || text[n] != c {
 			return false
 		}
 		n++
 	}
-	return n == len(want)
+	return n == len(text)
 }
 
 // AppendRaw appends a part of a request's URL unchanged, except that "#" and bytes that are invalid

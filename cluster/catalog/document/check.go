@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,10 +104,7 @@ func causedByRejectedClaim(s *step, e *catalog.Error, refused map[claim]bool) bo
 func (p *planner) owned() bool {
 	before := p.r.Count()
 	mine := func(owner, field string, pos *Position) {
-		if owner == "" {
-			owner = p.opts.Owner
-		}
-		if owner != "" && !p.opts.Owns(owner) {
+		if owner = cmp.Or(owner, p.opts.Owner); owner != "" && !p.opts.Owns(owner) {
 			p.problem(pos, field, fmt.Sprintf("there is no organization or user %q of which you are an admin", owner),
 				"leave it out, or ask for the role admin; a new organization is created with `tallygate create organization`")
 		}
@@ -127,8 +125,8 @@ func (p *planner) owned() bool {
 	for i := range p.doc.Networks {
 		p.problem(&p.doc.Networks[i].Position, "", "networks are changed by operators", "leave them out")
 	}
-	for i := range p.doc.Domains {
-		mine(p.doc.Domains[i].Owner, "owner", &p.doc.Domains[i].Position)
+	for _, d := range p.doc.Domains {
+		mine(d.Owner, "owner", &d.Position)
 	}
 	for _, k := range p.doc.Packages {
 		mine(k.Owner, "owner", &k.Position)
@@ -136,15 +134,13 @@ func (p *planner) owned() bool {
 			unknown(current.Owner, k.ID, "id", &k.Position)
 		}
 	}
-	for i := range p.doc.Collections {
-		c := &p.doc.Collections[i]
+	for _, c := range p.doc.Collections {
 		mine(c.Owner, "owner", &c.Position)
 		if current := p.view.Collection(c.ID); current != nil {
 			unknown(current.Owner, c.ID, "id", &c.Position)
 		}
 	}
-	for i := range p.doc.Pixels {
-		x := &p.doc.Pixels[i]
+	for _, x := range p.doc.Pixels {
 		mine(x.Owner, "owner", &x.Position)
 		if current := p.view.Pixel(x.ID); current != nil {
 			unknown(current.Owner, x.ID, "id", &x.Position)

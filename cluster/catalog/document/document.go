@@ -35,10 +35,10 @@ type Document struct {
 
 	Organizations []Organization
 	Users         []User
-	Domains       []Domain
+	Domains       []*Domain
 	Packages      []*Package
-	Collections   []Collection
-	Pixels        []Pixel
+	Collections   []*Collection
+	Pixels        []*Pixel
 	Networks      []Network
 
 	// Problems are the errors found while reading. A document with errors can't be planned, but the

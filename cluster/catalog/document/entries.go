@@ -153,7 +153,8 @@ func (p *parser) user(m *syntax.Mapping) {
 }
 
 func (p *parser) domain(m *syntax.Mapping) {
-	var d Domain
+	d := new(Domain)
+	p.owners = append(p.owners, &d.Owner)
 	e := p.begin(m, &d.Position)
 	e.Required("name", "set it to the domain name, such as get.acme.org")
 	e.read(&d.Domain, "owner", "name", "state")
@@ -177,7 +178,8 @@ func (p *parser) domain(m *syntax.Mapping) {
 }
 
 func (p *parser) pixel(m *syntax.Mapping) {
-	var x Pixel
+	x := new(Pixel)
+	p.owners = append(p.owners, &x.Owner)
 	e := p.begin(m, &x.Position)
 	e.Required("name", "set it to a name that is unique within the owner")
 	e.read(&x.Pixel, "owner", "name", "id", "package_id", "domains")
@@ -194,7 +196,8 @@ func (p *parser) pixel(m *syntax.Mapping) {
 }
 
 func (p *parser) collection(m *syntax.Mapping) {
-	var c Collection
+	c := new(Collection)
+	p.owners = append(p.owners, &c.Owner)
 	e := p.begin(m, &c.Position)
 	e.Required("pattern", "set it to the images to include, such as acme/*")
 	e.Required("backend_domain", "set it to the registry that hosts the images, such as ghcr.io")
@@ -234,6 +237,7 @@ func (p *parser) network(m *syntax.Mapping) {
 
 func (p *parser) pkg(m *syntax.Mapping) {
 	k := new(Package)
+	p.owners = append(p.owners, &k.Owner)
 	e := p.begin(m, &k.Position)
 	e.Required("name", "set it to the package's name, unique for its owner and type")
 	kind := e.Required("type", "set it to one of docker, file, python, event, npm, hackage")

@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -30,9 +31,9 @@ type parser struct {
 	lines map[string]int // of the top-level keys of the current document
 	names names
 
-	number int    // of the current document
-	owner  string // of its entries without one
-	start  [4]int // where its packages, domains, pixels and collections start
+	number int       // of the current document
+	owner  string    // of its entries without one
+	owners []*string // of its packages, domains, pixels and collections
 }
 
 // entry reads a value below a top-level key.
@@ -103,30 +104,11 @@ func (p *parser) reader(key string) func(*syntax.Mapping) {
 // endDocument sets the document's owner for entries that have none. It is called at the end,
 // because "owner" may follow them.
 func (p *parser) endDocument() {
-	d := p.doc
-	if p.owner != "" {
-		for i := p.start[0]; i < len(d.Packages); i++ {
-			p.setDefaultOwner(&d.Packages[i].Owner)
-		}
-		for i := p.start[1]; i < len(d.Domains); i++ {
-			p.setDefaultOwner(&d.Domains[i].Owner)
-		}
-		for i := p.start[2]; i < len(d.Pixels); i++ {
-			p.setDefaultOwner(&d.Pixels[i].Owner)
-		}
-		for i := p.start[3]; i < len(d.Collections); i++ {
-			p.setDefaultOwner(&d.Collections[i].Owner)
-		}
+	for _, owner := range p.owners {
+		*owner = cmp.Or(*owner, p.owner)
 	}
-	p.owner = ""
+	p.owner, p.owners = "", nil
 	clear(p.lines)
-	p.start = [4]int{len(d.Packages), len(d.Domains), len(d.Pixels), len(d.Collections)}
-}
-
-func (p *parser) setDefaultOwner(owner *string) {
-	if *owner == "" {
-		*owner = p.owner
-	}
 }
 
 // keyCorrections maps common mistakes to the correct keys.

@@ -33,8 +33,7 @@ func (p *planner) addImpliedClaim(c claim, pos *Position, field string) {
 // domains is called after everything that is served on a domain, because a separate entry has
 // more data than a reference.
 func (p *planner) domains() {
-	for i := range p.doc.Domains {
-		d := &p.doc.Domains[i]
+	for _, d := range p.doc.Domains {
 		owner := p.ownerOf(d.Owner, &d.Position)
 		if owner == "" || d.Name == "" || !p.checkDuplicate(&d.Position, "name", "domain", owner, d.Name) {
 			continue
@@ -97,8 +96,8 @@ func (p *planner) prune() {
 			p.drop(catalog.KindPixel, x.ID, owner+"/"+x.Name, x, x.Version)
 		}
 		var collections []*catalog.Collection
-		for i := range p.doc.Collections {
-			if c := &p.doc.Collections[i]; c.Owner == owner || c.Owner == "" && p.opts.Owner == owner {
+		for _, c := range p.doc.Collections {
+			if c.Owner == owner || c.Owner == "" && p.opts.Owner == owner {
 				collections = append(collections, &c.Collection)
 			}
 		}

@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -104,10 +105,7 @@ func (p *planner) checkDuplicate(pos *Position, field, what string, key ...strin
 
 // ownerOf returns the owner of an entry. If it has none, it reports that and returns "".
 func (p *planner) ownerOf(owner string, pos *Position) string {
-	if owner == "" {
-		owner = p.opts.Owner
-	}
-	if owner == "" {
+	if owner = cmp.Or(owner, p.opts.Owner); owner == "" {
 		p.problem(pos, "owner", "owner is missing", "add owner here, or at the top of the file for all entries")
 		return ""
 	}
@@ -245,36 +243,29 @@ func collectionKeyOf(c *catalog.Collection) string {
 // readIDs records the IDs of entries, and what makes those with soft IDs unique, so that an object
 // of another entry isn't mistaken for a renamed one.
 func (p *planner) readIDs() {
-	owned := func(owner string) string {
-		if owner == "" {
-			return p.opts.Owner
-		}
-		return owner
-	}
 	for _, k := range p.doc.Packages {
 		if k.SoftID {
-			p.keys[packageKeyOf(&catalog.Package{Owner: owned(k.Owner), Type: k.Type, Name: k.Name})] = true
+			p.keys[packageKeyOf(&catalog.Package{Owner: cmp.Or(k.Owner, p.opts.Owner), Type: k.Type, Name: k.Name})] = true
 		} else if k.ID != "" {
 			p.entries[catalog.Ref{Kind: catalog.KindPackage, ID: k.ID}] = true
 		}
 	}
-	for i := range p.doc.Collections {
-		if c := &p.doc.Collections[i]; c.SoftID {
-			p.keys[collectionKeyOf(&catalog.Collection{Owner: owned(c.Owner), Domain: c.Domain, Pattern: c.Pattern})] = true
+	for _, c := range p.doc.Collections {
+		if c.SoftID {
+			p.keys[collectionKeyOf(&catalog.Collection{Owner: cmp.Or(c.Owner, p.opts.Owner), Domain: c.Domain, Pattern: c.Pattern})] = true
 		} else if c.ID != "" {
 			p.entries[catalog.Ref{Kind: catalog.KindCollection, ID: c.ID}] = true
 		}
 	}
-	for i := range p.doc.Pixels {
-		if x := &p.doc.Pixels[i]; x.ID != "" {
+	for _, x := range p.doc.Pixels {
+		if x.ID != "" {
 			p.entries[catalog.Ref{Kind: catalog.KindPixel, ID: x.ID}] = true
 		}
 	}
 }
 
 func (p *planner) collections() {
-	for i := range p.doc.Collections {
-		c := &p.doc.Collections[i]
+	for _, c := range p.doc.Collections {
 		owner := p.ownerOf(c.Owner, &c.Position)
 		if owner == "" || c.Pattern == "" || !p.checkDuplicate(&c.Position, "pattern", "collection", owner, c.Domain, c.Pattern) {
 			continue
@@ -284,12 +275,8 @@ func (p *planner) collections() {
 		}
 		desired := c.Collection
 		desired.Owner = owner
-		var byID *catalog.Collection
-		if desired.ID != "" {
-			byID = p.view.Collection(desired.ID)
-		}
 		current, ok := identify(p, &c.Position, &desired.ID, c.SoftID, found[catalog.Collection]{
-			kind: catalog.KindCollection, byID: byID, byKey: p.collection(owner, desired.Domain, desired.Pattern),
+			kind: catalog.KindCollection, byID: p.view.Collection(desired.ID), byKey: p.collection(owner, desired.Domain, desired.Pattern),
 			id:  func(c *catalog.Collection) string { return c.ID },
 			key: collectionKeyOf,
 		})
@@ -324,8 +311,7 @@ func (p *planner) collection(owner, domain, pattern string) *catalog.Collection 
 }
 
 func (p *planner) pixels() {
-	for i := range p.doc.Pixels {
-		x := &p.doc.Pixels[i]
+	for _, x := range p.doc.Pixels {
 		owner := p.ownerOf(x.Owner, &x.Position)
 		if owner == "" || x.Name == "" || !p.checkDuplicate(&x.Position, "name", "pixel", owner, x.Name) {
 			continue
@@ -335,12 +321,8 @@ func (p *planner) pixels() {
 		}
 		desired := x.Pixel
 		desired.Owner, desired.Domains = owner, slices.Clone(x.Domains)
-		var byID *catalog.Pixel
-		if desired.ID != "" {
-			byID = p.view.Pixel(desired.ID)
-		}
 		current, ok := identify(p, &x.Position, &desired.ID, false, found[catalog.Pixel]{
-			kind: catalog.KindPixel, byID: byID, byKey: p.view.PixelByName(owner, desired.Name),
+			kind: catalog.KindPixel, byID: p.view.Pixel(desired.ID), byKey: p.view.PixelByName(owner, desired.Name),
 			id: func(x *catalog.Pixel) string { return x.ID },
 		})
 		if !ok {

@@ -33,13 +33,9 @@ func (p *planner) packages() {
 
 func (p *planner) pkg(k *Package, owner string) {
 	key := packageKey{owner, k.Type, k.Name}
-	var byID *catalog.Package
-	if k.ID != "" {
-		byID = p.view.Package(k.ID)
-	}
 	id := k.ID
 	current, ok := identify(p, &k.Position, &id, k.SoftID, found[catalog.Package]{
-		kind: catalog.KindPackage, byID: byID, byKey: p.view.PackageByName(owner, k.Type, k.Name),
+		kind: catalog.KindPackage, byID: p.view.Package(k.ID), byKey: p.view.PackageByName(owner, k.Type, k.Name),
 		id:  func(k *catalog.Package) string { return k.ID },
 		key: packageKeyOf,
 	})

@@ -17,7 +17,7 @@ type builder struct {
 
 	groups      []*group // in the order of their first rules
 	byKey       map[groupKey]*group
-	collections []document.Collection
+	collections []*document.Collection
 	owners      map[string]bool
 }
 
@@ -112,7 +112,7 @@ func (b *builder) group(u *rule, id string, kind catalog.PackageType, split stri
 
 // named sets the name of the package: that of the first rule with one, or else the one derived from
 // the first rule.
-func (g *group) named(u *rule, name, derived string) {
+func (g *group) named(name, derived string) {
 	if g.derived == "" {
 		g.derived = derived
 	}
@@ -193,8 +193,7 @@ func (b *builder) finish() {
 		b.doc.Packages = append(b.doc.Packages, k)
 	}
 	rules := make(map[string]bool)
-	for i := range b.collections {
-		c := &b.collections[i]
+	for _, c := range b.collections {
 		c.ID = unused(rules, c.ID, c.ID+":"+c.Domain)
 	}
 	b.doc.Collections = b.collections

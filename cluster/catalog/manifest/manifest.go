@@ -169,13 +169,13 @@ func (b *builder) dockerV1(u *rule) {
 		u.mark(&g.pkg.Position, "image.registry", "registry")
 		u.mark(&g.pkg.Position, "image.plain_http", "registry")
 	}
-	g.named(u, name, repository)
+	g.named(name, repository)
 	g.on(u, domain)
 }
 
 func (b *builder) dockerV2(u *rule) {
 	domain := document.CanonicalDomain(u.required("domain"))
-	c := document.Collection{SoftID: true, Position: document.Position{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
+	c := &document.Collection{SoftID: true, Position: document.Position{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
 	c.Owner, c.Domain = u.owner, domain
 	c.Pattern, c.ID = u.required("pattern"), u.required("rule-id")
 	c.Registry, c.PlainHTTP = bareRegistry(u.required("registry"))
@@ -222,7 +222,7 @@ func (b *builder) file(u *rule, route catalog.Route, prefix string) {
 		return
 	}
 	g := b.group(u, id, catalog.File, "")
-	g.named(u, name, domain+prefix)
+	g.named(name, domain+prefix)
 	g.on(u, domain)
 	g.route(u, domain, route)
 }
@@ -249,7 +249,7 @@ func (b *builder) telemetryV1(u *rule) {
 	g := b.group(u, id, catalog.Event, split)
 	g.pkg.Events = access
 	u.mark(&g.pkg.Position, "events", "access-tokens")
-	g.named(u, name, domain+literalPrefix(path))
+	g.named(name, domain+literalPrefix(path))
 	g.on(u, domain)
 	g.route(u, domain, catalog.Route{IncomingPath: path})
 }
@@ -306,7 +306,7 @@ func (b *builder) pythonV1(u *rule) {
 		p.RepositoryURL, p.PlainHTTP = index, plainHTTP
 		u.mark(&g.pkg.Position, "index.repository_url", "backend-simple-index-url")
 	}
-	g.named(u, name, name)
+	g.named(name, name)
 	g.on(u, domain)
 	g.file(u, domain, f)
 }

@@ -319,13 +319,8 @@ func (m *Mapping) Texts(key string) []string {
 // Map returns the value of a key as a mapping of text to text, with its keys in the order of the
 // file.
 func (m *Mapping) Map(key string) (values map[string]string, keys []*Node) {
-	n := m.Get(key)
-	if n == nil || IsNull(n) {
-		return nil, nil
-	}
-	inner := m.r.Mapping(n, m.sub(key))
+	inner := m.Inner(key)
 	if inner == nil {
-		m.broken = true
 		return nil, nil
 	}
 	values = make(map[string]string, len(inner.pairs))

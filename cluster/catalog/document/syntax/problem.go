@@ -74,16 +74,16 @@ func Nearest(word string, known []string) string {
 		if plain == word {
 			return k
 		}
-		if d := editDistance(word, plain, least); d < least {
+		if d := EditDistance(word, plain, least); d < least {
 			best, least = k, d
 		}
 	}
 	return best
 }
 
-// editDistance returns the number of insertions, deletions, replacements and swaps of adjacent
+// EditDistance returns the number of insertions, deletions, replacements and swaps of adjacent
 // characters between a and b (optimal string alignment), or limit if there are more.
-func editDistance(a, b string, limit int) int {
+func EditDistance(a, b string, limit int) int {
 	if len(a) > 64 || max(len(a)-len(b), len(b)-len(a)) >= limit {
 		return limit
 	}
