@@ -11,7 +11,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/operations"
 	"github.com/tallygate/tallygate/node/probe"
@@ -89,7 +88,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			PixelBase: n.pixelBase(),
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
 		},
-		Operate: operate.Options{Cluster: n.operations, SQL: n.analytics.SQL(), QueryError: admin.QueryError},
+		Operate: operate.Options{Cluster: n.operations, SQL: n.analytics.SQL()},
 	}), nil
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Scope is which rows a statement can read. The zero value allows none.
@@ -24,6 +26,25 @@ type Scope struct {
 
 // All is the scope of operators.
 var All = Scope{All: true}
+
+// ScopeOf decides which rows of an owner the caller may read, for the API, MCP and pages. It is the
+// same as in reports: members read everything that their organization owns, others only the packages
+// that are shared with them. The owner "" means all owners, which only operators may read. If the
+// caller may read nothing, ok is false and the scope allows no rows.
+func ScopeOf(view *catalog.View, caller access.Identity, owner string) (scope Scope, ok bool) {
+	switch {
+	case owner == "" && caller.Operator():
+		return All, true
+	case !view.HasOwner(owner):
+	case caller.Role(view, owner) != "":
+		return Scope{Owner: owner}, true
+	case caller.User != nil:
+		if shared := view.SharedPackages(caller.User.ID, owner); len(shared) > 0 {
+			return Scope{Owner: owner, Packages: shared}, true
+		}
+	}
+	return Scope{}, false
+}
 
 // restrict hides the views behind temporary ones with the same names until the transaction ends.
 // DuckDB looks for a name without a schema in the schema temp first, so the guard allows no

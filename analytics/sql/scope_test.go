@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -246,6 +248,52 @@ func TestMembersHaveTheSameViews(t *testing.T) {
 		}
 		if !slices.EqualFunc(p.Rows, v.Columns, func(row []*string, c sql.Column) bool { return *row[0] == c.Name && *row[1] == c.Type }) {
 			t.Errorf("%s has different columns for members", v.Name)
+		}
+	}
+}
+
+func TestWhoMayReadWhichRows(t *testing.T) {
+	user := func(name string) catalog.Op {
+		return catalog.Op{User: &catalog.User{ID: name, Name: name, Operator: name == "olga"}}
+	}
+	npm := func(id string) catalog.Op {
+		return catalog.Op{Package: &catalog.Package{ID: id, Owner: "kim", Name: id, Type: catalog.NPM}}
+	}
+	objects := catalog.NewStore()
+	result, _ := objects.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "node", Operator: true},
+		user("olga"), user("kim"), user("max"), user("gus"), npm("shared"), npm("private"),
+		catalog.Op{Organization: &catalog.Organization{ID: "o1", Name: "acme"}},
+		catalog.Op{Membership: &catalog.Membership{ID: "m1", OrganizationID: "o1", UserID: "kim", Role: catalog.RoleOwner}},
+		catalog.Op{Membership: &catalog.Membership{ID: "m2", OrganizationID: "o1", UserID: "max", Role: catalog.RoleMember}},
+		catalog.Op{Permission: &catalog.Permission{ID: "p1", PackageID: "shared", UserID: "gus", Level: catalog.RoleMember}},
+	))
+	if err := result.Err(); err != nil {
+		t.Fatal(err)
+	}
+	view := objects.View()
+	as := func(name string) access.Identity { return access.Identity{User: view.UserByName(name)} }
+	for _, c := range []struct {
+		name   string
+		caller access.Identity
+		owner  string
+		want   sql.Scope // zero: refused
+	}{
+		{"operator, all owners", as("olga"), "", sql.All},
+		{"local command, all owners", access.Local, "", sql.All},
+		{"operator, one owner", as("olga"), "acme", sql.Scope{Owner: "acme"}},
+		{"operator, unknown owner", as("olga"), "nobody", sql.Scope{}},
+		{"member, all owners", as("max"), "", sql.Scope{}},
+		{"member, the organization", as("max"), "acme", sql.Scope{Owner: "acme"}},
+		{"member, another member", as("max"), "kim", sql.Scope{}},
+		{"user, own packages", as("kim"), "kim", sql.Scope{Owner: "kim"}},
+		{"guest, shared package", as("gus"), "kim", sql.Scope{Owner: "kim", Packages: []string{"shared"}}},
+		{"guest, the host's organization", as("gus"), "acme", sql.Scope{}},
+		{"anonymous, all owners", access.Identity{}, "", sql.Scope{}},
+		{"anonymous, one owner", access.Identity{}, "acme", sql.Scope{}},
+	} {
+		got, ok := sql.ScopeOf(view, c.caller, c.owner)
+		if !reflect.DeepEqual(got, c.want) || ok != (c.want.All || c.want.Owner != "") {
+			t.Errorf("%s: %+v, %t, want %+v", c.name, got, ok, c.want)
 		}
 	}
 }

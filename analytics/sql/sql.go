@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -35,6 +37,29 @@ func (f *Failed) Error() string { return f.Err.Error() }
 
 // Unwrap returns the database's error.
 func (f *Failed) Unwrap() error { return f.Err }
+
+// Describe returns the HTTP status, title and details of an error that the author of a query should
+// see. The status is zero for internal errors.
+func Describe(err error) (status int, title, detail string) {
+	const notAllowed = "the query is not allowed"
+	var refused *Refused
+	var failed *Failed
+	switch {
+	case errors.As(err, &refused):
+		return http.StatusBadRequest, notAllowed, refused.Reason
+	case errors.As(err, &failed):
+		return http.StatusBadRequest, "the query failed", failed.Error()
+	case errors.Is(err, ErrBusy):
+		return http.StatusServiceUnavailable, notAllowed, err.Error()
+	case errors.Is(err, store.ErrUnavailable):
+		return http.StatusServiceUnavailable, "events are unavailable", err.Error()
+	case errors.Is(err, ErrDeadline):
+		return http.StatusRequestTimeout, "the query was stopped", err.Error()
+	case errors.Is(err, ErrDisabled):
+		return http.StatusNotFound, "analytics is disabled on this node", "query a node that runs with --analytics"
+	}
+	return 0, "", ""
+}
 
 // Store provides connections to the database. *store.Store implements it.
 type Store interface {

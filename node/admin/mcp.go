@@ -268,10 +268,7 @@ func (a *API) sqlTool(w http.ResponseWriter, c *api.Call) error {
 	}
 	page, err := a.opts.SQL.Page(c.Context(), scope, in.Query, maxToolRows)
 	if err != nil {
-		if e := SQLError(err); e != nil {
-			return e
-		}
-		return err
+		return sqlError(err)
 	}
 	out, err := sql.NewEncoder(sql.CSV, w)
 	if err != nil {

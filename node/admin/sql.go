@@ -6,68 +6,34 @@ import (
 	"strconv"
 
 	"github.com/tallygate/tallygate/analytics/sql"
-	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/node/api"
 )
 
-// SQLError returns the error to send to the caller, or nil if it is an internal one.
-func SQLError(err error) *api.Error {
-	p := &api.Error{Title: "the query is not allowed", Message: err.Error()}
-	var refused *sql.Refused
-	var failed *sql.Failed
-	switch {
-	case errors.As(err, &refused):
-		p.Status, p.Message = http.StatusBadRequest, refused.Reason
-	case errors.As(err, &failed):
-		p.Status, p.Title, p.Message = http.StatusBadRequest, "the query failed", failed.Error()
-	case errors.Is(err, sql.ErrBusy):
-		p.Status = http.StatusServiceUnavailable
-	case errors.Is(err, store.ErrUnavailable):
-		p.Status, p.Title = http.StatusServiceUnavailable, "events are unavailable"
-	case errors.Is(err, sql.ErrDeadline):
-		p.Status, p.Title = http.StatusRequestTimeout, "the query was stopped"
-	case errors.Is(err, sql.ErrDisabled):
-		p.Status, p.Title, p.Message = http.StatusNotFound, "analytics is disabled on this node", "query a node that runs with --analytics"
-	default:
-		return nil
+// sqlError returns the error to send to the caller.
+func sqlError(err error) error {
+	if status, title, detail := sql.Describe(err); status != 0 {
+		return &api.Error{Status: status, Title: title, Message: detail}
 	}
-	return p
-}
-
-// QueryError returns the title and details of an error that the author of a query can fix, or
-// empty strings.
-func QueryError(err error) (title, detail string) {
-	if p := SQLError(err); p != nil {
-		return p.Title, p.Message
-	}
-	return "", ""
+	return err
 }
 
 // TruncatedTrailer follows a truncated SQL response, and contains the minimum number of rows in
 // the full result.
 const TruncatedTrailer = "Tallygate-Truncated"
 
-// sqlScope returns what the caller can query: the rows of an owner or, for operators, of all. It is
-// the same as in reports: members see everything that their organization owns, others only the
-// packages that it shares with them.
+// sqlScope returns the result of [sql.ScopeOf], with the error for the caller.
 func (a *API) sqlScope(c *api.Call, owner string) (sql.Scope, error) {
-	view := a.opts.Catalog.View()
+	scope, ok := sql.ScopeOf(a.opts.Catalog.View(), c.Caller, owner)
 	switch {
-	case owner == "" && c.Caller.Operator():
-		return sql.All, nil
+	case ok:
+		return scope, nil
 	case owner == "":
-		return sql.Scope{}, &api.Error{
+		return scope, &api.Error{
 			Status: http.StatusForbidden, Title: "only operators can query the events of all organizations",
 			Errors: []api.FieldError{{Field: "owner", Message: "set it to your organization or username"}},
 		}
-	case view.HasOwner(owner) && c.Caller.Role(view, owner) != "":
-		return sql.Scope{Owner: owner}, nil
-	case c.Caller.User != nil:
-		if shared := view.SharedPackages(c.Caller.User.ID, owner); len(shared) > 0 {
-			return sql.Scope{Owner: owner, Packages: shared}, nil
-		}
 	}
-	return sql.Scope{}, &api.Error{
+	return scope, &api.Error{
 		Status: http.StatusNotFound, Title: "owner not found",
 		Errors: []api.FieldError{{Field: "owner", Message: "you are not a member of " + strconv.Quote(owner) + ", or it doesn't exist"}},
 	}
@@ -83,7 +49,7 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call) error {
 		Owner  string `json:"owner"`
 	}
 	if err := readJSON(c, &in); errors.Is(err, errLargeJSON) {
-		return SQLError(sql.ErrTooLong)
+		return sqlError(sql.ErrTooLong)
 	} else if err != nil {
 		return err
 	}
@@ -111,10 +77,7 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call) error {
 		a.opts.Logger.Warn("SQL response interrupted", "request_id", c.RequestID, "err", err)
 		panic(http.ErrAbortHandler)
 	}
-	if p := SQLError(err); p != nil {
-		return p
-	}
-	return err
+	return sqlError(err)
 }
 
 // started sets the media type with the first byte, so that earlier errors can still be sent as

@@ -25,10 +25,6 @@ type Options struct {
 	Cluster Operations
 	SQL     Statements
 
-	// QueryError returns the title and details of an error that the author of a query can fix, or
-	// empty strings.
-	QueryError func(err error) (title, detail string)
-
 	// AuditTabs returns links to the pages next to the audit log of an organization, or of "".
 	AuditTabs func(user *catalog.User, organization string) []page.Link
 }

@@ -2,7 +2,7 @@ package operate
 
 import "testing"
 
-func TestPlaceOf(t *testing.T) {
+func TestPositionOf(t *testing.T) {
 	for _, c := range []struct {
 		message, query string
 		line, column   int
@@ -14,7 +14,7 @@ func TestPlaceOf(t *testing.T) {
 		{"x\n\nLINE 9: foo\n        ^", "foo", 0, 0},
 		{"x\n\nLINE 1: other\n        ^", "foo", 1, 1},
 	} {
-		if line, column := placeOf(c.message, c.query); line != c.line || column != c.column {
+		if line, column := positionOf(c.message, c.query); line != c.line || column != c.column {
 			t.Errorf("%q is at %d:%d, want %d:%d", c.message, line, column, c.line, c.column)
 		}
 	}

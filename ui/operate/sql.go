@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -64,27 +65,22 @@ var examples = []starter{
 	{Name: "Events per node", Query: "SELECT region, node, count(*) AS events, max(time) AS newest\nFROM events\nWHERE time > now()::TIMESTAMP - INTERVAL 1 DAY\nGROUP BY ALL ORDER BY events DESC"},
 }
 
-// sqlScope returns what the user can query, and whose events a member can choose from: those of
-// their organizations, their own, and those of packages that others share with them.
-func (s *handler) sqlScope(r *http.Request, user *catalog.User) (sql.Scope, []string) {
-	if user.Operator {
-		return sql.All, nil
-	}
-	view := s.Catalog()
-	owners := page.OwnersOf(view, user)
-	for p := range view.PermissionsOfUser(user.ID) {
-		if pkg := view.Package(p.PackageID); pkg != nil && !slices.Contains(owners, pkg.Owner) {
-			owners = append(owners, pkg.Owner)
+// sqlScope returns the rows of the chosen owner that the user can query, and the owners that a member
+// can choose from: their organizations, themselves, and those who share packages with them. Operators
+// query all rows.
+func (s *handler) sqlScope(r *http.Request, user *catalog.User) (scope sql.Scope, owners []string) {
+	view, owner := s.Catalog(), ""
+	if !user.Operator {
+		owners = page.OwnersOf(view, user)
+		for p := range view.PermissionsOfUser(user.ID) {
+			if pkg := view.Package(p.PackageID); pkg != nil && !slices.Contains(owners, pkg.Owner) {
+				owners = append(owners, pkg.Owner)
+			}
 		}
+		owner = owners[max(slices.Index(owners, r.FormValue("owner")), 0)]
 	}
-	owner := r.FormValue("owner")
-	if !slices.Contains(owners, owner) {
-		owner = owners[0]
-	}
-	if view.Role(user.ID, owner) == "" {
-		return sql.Scope{Owner: owner, Packages: view.SharedPackages(user.ID, owner)}, owners
-	}
-	return sql.Scope{Owner: owner}, owners
+	scope, _ = sql.ScopeOf(view, access.Identity{User: user}, owner) // if it refuses, the scope has no rows
+	return scope, owners
 }
 
 // sqlPage shows the editor. Without JavaScript, it also runs the query.
@@ -113,7 +109,7 @@ func (s *handler) showSQL(w http.ResponseWriter, r *http.Request, user *catalog.
 	if r.Method == http.MethodPost {
 		data.Query = query
 		var err error
-		if data.Result, status, err = s.ask(r, scope, query, refused); err != nil {
+		if data.Result, status, err = s.runQuery(r, scope, query, refused); err != nil {
 			return err
 		}
 	} else if data.Query = r.URL.Query().Get("query"); data.Query == "" {
@@ -135,25 +131,25 @@ func (e starter) linked(owner string) starter {
 func (s *handler) sqlPanel(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	query, refused := readSQLForm(w, r)
 	scope, _ := s.sqlScope(r, user)
-	result, status, err := s.ask(r, scope, query, refused)
+	result, status, err := s.runQuery(r, scope, query, refused)
 	if err != nil {
 		return err
 	}
 	return s.Render(w, r, status, "_sql-result.gohtml", result)
 }
 
-// ask runs a query unless err is set, and returns the result or the error to show, with its status.
-func (s *handler) ask(r *http.Request, scope sql.Scope, query string, err error) (*sqlResult, int, error) {
+// runQuery runs a query unless err is set, and returns the result or the error to show, with its status.
+func (s *handler) runQuery(r *http.Request, scope sql.Scope, query string, err error) (*sqlResult, int, error) {
 	var answer *sql.Page
 	if err == nil {
 		answer, err = s.opts.SQL.Page(r.Context(), scope, query, shownRows)
 	}
 	if err != nil {
 		result := &sqlResult{}
-		if result.Wrong, result.Detail = s.opts.QueryError(err); result.Wrong == "" {
+		if _, result.Wrong, result.Detail = sql.Describe(err); result.Wrong == "" {
 			return nil, 0, err
 		}
-		result.Line, result.Column = placeOf(result.Detail, query)
+		result.Line, result.Column = positionOf(result.Detail, query)
 		return result, http.StatusUnprocessableEntity, nil
 	}
 	result := &sqlResult{Answer: answer, Count: int64(len(answer.Rows)), Chart: newColumnChart(answer)}
@@ -179,10 +175,7 @@ func (s *handler) sqlFile(w http.ResponseWriter, r *http.Request, user *catalog.
 		_, err := s.opts.SQL.Write(r.Context(), out, scope, query, sql.Format(format))
 		return err
 	})
-	if err == nil {
-		return nil
-	}
-	if wrong, _ := s.opts.QueryError(err); wrong == "" {
+	if status, _, _ := sql.Describe(err); status == 0 {
 		return err
 	}
 	return s.showSQL(w, r, user, query, nil) // shows the error
@@ -191,8 +184,8 @@ func (s *handler) sqlFile(w http.ResponseWriter, r *http.Request, user *catalog.
 // pointer matches the position in an error of DuckDB: part of the line with a caret below it.
 var pointer = regexp.MustCompile(`(?m)^LINE ([0-9]+): (.*)\n( *)\^`)
 
-// placeOf returns the line and column of an error, from 1, or zeros.
-func placeOf(message, query string) (line, column int) {
+// positionOf returns the line and column of an error, from 1, or zeros.
+func positionOf(message, query string) (line, column int) {
 	m := pointer.FindStringSubmatch(message)
 	if m == nil {
 		return 0, 0

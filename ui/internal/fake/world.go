@@ -181,7 +181,7 @@ func Sample() *World {
 			Notify:  w.notifications(),
 			Address: func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
 		},
-		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}, QueryError: admin.QueryError},
+		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}},
 	}
 	serve := sync.OnceValue(w.newAPI) // few pages need it
 	w.API = func(session string) http.Handler { return serve().Session(session) }
