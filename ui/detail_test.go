@@ -77,7 +77,7 @@ func (h slowReports) Breakdown(ctx context.Context, q report.Query, by report.Di
 	return h.Reports.Breakdown(ctx, q, by, limit)
 }
 
-func (h slowReports) Events(ctx context.Context, q report.Query, columns []string, before report.Place, limit int) ([]report.Event, error) {
+func (h slowReports) Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
 	if err := needTime(ctx); err != nil {
 		return nil, err
 	}

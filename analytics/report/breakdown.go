@@ -30,38 +30,30 @@ type Part struct {
 // measure, highest first, each with all counts. It returns ErrQuery for unique sources.
 func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int) ([]Part, error) {
 	q.names = r.names(ctx)
-	measure, ok := measures[q.Measure]
-	if !ok || measure.rolled == "" {
-		return nil, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
+	measure, err := q.additive(by)
+	if err != nil {
+		return nil, err
 	}
 	list := []Part{}
-	err := r.planned(ctx, q, q.rolledBy(by), func(p *plan) error {
+	err = r.planned(ctx, q, q.rolledBy(by), func(p *plan) error {
 		var s Statement
 		s.Add("SELECT coalesce(key, '') AS k, coalesce(arg_max(label, labelled), ''), coalesce(sum(downloads), 0)::BIGINT AS downloads, coalesce(sum(views), 0)::BIGINT AS views, " +
 			"coalesce(sum(events), 0)::BIGINT AS events, count(DISTINCT package_id), min(first), max(last) FROM (")
-		err := p.parts(&s,
-			func() error {
+		p.parts(&s,
+			func() {
 				s.Add("SELECT key, label, labelled, package_id, downloads, views, events, day AS first, day AS last")
-				return p.rolledRows(&s, rollupTable(by)) // an owner's don't know the packages
+				p.rolledRows(&s, rollupTable(by)) // an owner's don't know the packages
 			},
-			func(q Query) error {
+			func(q Query) {
 				s.Add("SELECT ")
-				if err := s.dimension(by); err != nil {
-					return err
-				}
+				s.dimension(by)
 				s.Add(" AS key, " + label(by) + ", package_id, " + rollupFigures + ", min(time)::DATE AS first, max(time)::DATE AS last")
-				if err := s.from(p, q); err != nil {
-					return err
-				}
+				s.from(p, q)
 				s.Add(" AND counted GROUP BY key, package_id")
-				return nil
 			})
-		if err != nil {
-			return err
-		}
 		s.Add(") GROUP BY k ORDER BY "+measure.rolled+" DESC, k LIMIT ?", min(max(limit, 0), maxRows))
 		all := int64(0)
-		err = p.each(ctx, &s, func(rows *sql.Rows) error {
+		err := p.each(ctx, &s, func(rows *sql.Rows) error {
 			part := Part{Unique: -1}
 			err := rows.Scan(&part.Key, &part.Label, &part.Downloads, &part.Views, &part.Events, &part.Packages, &part.First, &part.Last)
 			switch by {
@@ -101,9 +93,8 @@ type Coverage struct {
 // Coverage returns the counts with and without a company. It returns ErrQuery for unique sources.
 func (r *Reader) Coverage(ctx context.Context, q Query) (c Coverage, err error) {
 	q.names = r.names(ctx)
-	measure, ok := measures[q.Measure]
-	if !ok || measure.rolled == "" {
-		return Coverage{}, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
+	if _, err := q.additive(); err != nil {
+		return c, err
 	}
 	by := min(q.rolledBy(ByNetworkType), q.rolledBy(ByCompany))
 	err = r.planned(ctx, q, by, func(p *plan) error {
@@ -120,9 +111,7 @@ func (r *Reader) Coverage(ctx context.Context, q Query) (c Coverage, err error) 
 		s.Add(", ")
 		figure("dimension = 'company'")
 		s.Add(" FROM (")
-		if err := p.lists(&s, []Dimension{ByNetworkType, ByCompany}, false); err != nil {
-			return err
-		}
+		p.lists(&s, []Dimension{ByNetworkType, ByCompany}, false)
 		s.Add(")")
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var all int64
@@ -145,9 +134,9 @@ type ValueSeries struct {
 // returns ErrQuery for unique sources, and for a period without an end.
 func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, limit int) ([]ValueSeries, error) {
 	q.names = r.names(ctx)
-	measure, ok := measures[q.Measure]
-	if !ok || measure.rolled == "" {
-		return nil, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
+	measure, err := q.additive(by)
+	if err != nil {
+		return nil, err
 	}
 	if q.From.IsZero() || q.To.IsZero() {
 		return nil, fmt.Errorf("%w: a period without an end", ErrQuery)
@@ -168,32 +157,23 @@ func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, 
 	err = r.planned(ctx, q, rolled, func(p *plan) error {
 		var s Statement
 		s.Add("WITH cells AS (SELECT coalesce(key, '') AS k, bucket, sum(n) AS n FROM (")
-		err := p.parts(&s,
-			func() error {
+		p.parts(&s,
+			func() {
 				s.Add("SELECT key, ")
 				b.expression(&s, "day::TIMESTAMP")
 				s.Add(" AS bucket, " + measure.rolled + " AS n")
-				err := p.rolledRows(&s, q.rollup(by))
+				p.rolledRows(&s, q.rollup(by))
 				s.Add(" AND " + measure.rolled + " > 0")
-				return err
 			},
-			func(q Query) error {
+			func(q Query) {
 				s.Add("SELECT ")
-				if err := s.dimension(by); err != nil {
-					return err
-				}
+				s.dimension(by)
 				s.Add(" AS key, ")
 				b.expression(&s, "time")
 				s.Add(" AS bucket, " + measure.figure + " AS n")
-				if err := s.from(p, q); err != nil {
-					return err
-				}
+				s.from(p, q)
 				s.Add(" AND " + measure.rows + " GROUP BY key, bucket")
-				return nil
 			})
-		if err != nil {
-			return err
-		}
 		s.Add(") GROUP BY k, bucket), most AS (SELECT k, sum(n) AS total FROM cells GROUP BY k ORDER BY total DESC, k LIMIT ?)"+
 			" SELECT k, bucket, n::BIGINT FROM cells JOIN most USING (k) ORDER BY total DESC, k", min(max(limit, 0), maxRows))
 		return p.each(ctx, &s, func(rows *sql.Rows) error {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 )
@@ -34,8 +33,8 @@ const maxMoved = 10
 // sources or the names of variables: that is an ErrQuery.
 func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []Dimension, limit int) (map[Dimension]Changes, error) {
 	q.names = r.names(ctx)
-	if measure, ok := measures[q.Measure]; !ok || measure.rolled == "" || slices.Contains(by, ByVariable) {
-		return nil, fmt.Errorf("%w: changes of %q by %q", ErrQuery, q.Measure, by)
+	if _, err := q.additive(by...); err != nil {
+		return nil, err
 	}
 	out := make(map[Dimension]Changes, len(by))
 	kinds := map[summaries][]Dimension{} // filters may leave only some dimensions with rollups
@@ -89,15 +88,11 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 	var s Statement
 	s.Add("SELECT *, (sum(n) OVER (PARTITION BY dimension))::BIGINT FROM (SELECT dimension, coalesce(key, '') AS k, coalesce(arg_max(label, labelled), ''),"+
 		" sum(n)::BIGINT AS n, sum(was)::BIGINT AS was, coalesce(sum(origins), ?)::BIGINT FROM (SELECT *, 0 AS was FROM (", Unknown)
-	if err := p.lists(&s, by, !p.rolled()); err != nil {
-		return err
-	}
+	p.lists(&s, by, !p.rolled())
 	s.Add(")")
 	if before != nil {
 		s.Add(" UNION ALL SELECT * REPLACE (0 AS n), n AS was FROM (")
-		if err := before.lists(&s, by, false); err != nil {
-			return err
-		}
+		before.lists(&s, by, false)
 		s.Add(")")
 	}
 	s.Add(") GROUP BY dimension, k) QUALIFY row_number() OVER (PARTITION BY dimension ORDER BY n DESC, k) <= ?"+
@@ -112,7 +107,6 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 		var sources int64
 		err := rows.Scan(&d, &c.Key, &c.Label, &c.Count, &c.Before, &sources, &all)
 		c.Row = c.named(d, p.filter.names)
-		c.Unique = Unknown
 		list := out[d]
 		if before == nil {
 			c.Before = Unknown

@@ -37,9 +37,11 @@ const (
 	companies       = `count(DISTINCT company)`
 )
 
-// measures has, for each measure, the condition for rows, the expression to count them, and the
+// measure has the condition for the rows of a [Measure], the expression to count them, and the
 // column in rollups, which is empty if counts can't be added up.
-var measures = map[Measure]struct{ rows, figure, rolled string }{
+type measure struct{ rows, figure, rolled string }
+
+var measures = map[Measure]measure{
 	"":            {isDownload, "count(*)", "downloads"},
 	Downloads:     {isDownload, "count(*)", "downloads"},
 	Views:         {isView, "count(*)", "views"},
@@ -92,6 +94,32 @@ func Dimensions() []Dimension { return slices.Sorted(maps.Keys(columns)) }
 // without a required end of the period.
 var ErrQuery = errors.New("query not understood")
 
+// check returns [ErrQuery] unless all dimensions are known, including those of the filters. Statements
+// are built only after this check.
+func check(filters []Filter, by ...Dimension) error {
+	for _, f := range filters {
+		if len(f.Values) > 0 || f.Contains != "" {
+			by = append(slices.Clip(by), f.Dimension)
+		}
+	}
+	for _, d := range by {
+		if !d.Known() {
+			return fmt.Errorf("%w: dimension %q", ErrQuery, d)
+		}
+	}
+	return nil
+}
+
+// additive returns the query's measure for a report by some dimensions. It returns [ErrQuery] if one
+// of them is unknown, or if counts of the measure can't be added up.
+func (q *Query) additive(by ...Dimension) (measure, error) {
+	m := measures[q.Measure]
+	if m.rolled == "" {
+		return m, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
+	}
+	return m, check(nil, by...)
+}
+
 // variablePrefix begins the dimension of a variable.
 const variablePrefix = "variable:"
 
@@ -107,18 +135,13 @@ func (s *Statement) Add(text string, args ...any) {
 	s.Args = append(s.Args, args...)
 }
 
-// dimension adds the expression of a dimension. NULL means unknown.
-func (s *Statement) dimension(d Dimension) error {
-	if name, ok := strings.CutPrefix(string(d), variablePrefix); ok && name != "" {
+// dimension adds the expression of a known dimension. NULL means unknown.
+func (s *Statement) dimension(d Dimension) {
+	if name, ok := strings.CutPrefix(string(d), variablePrefix); ok {
 		s.Add("nullif(variables[?], '')", name)
-		return nil
+		return
 	}
-	column, ok := columns[d]
-	if !ok {
-		return fmt.Errorf("%w: dimension %q", ErrQuery, d)
-	}
-	s.Add(column)
-	return nil
+	s.Add(columns[d])
 }
 
 // owned adds the condition for the current owner of events. For subject, see [Names.Owned].
@@ -130,7 +153,7 @@ func (q *Query) owned(s *Statement, subject string) {
 }
 
 // where adds the conditions of a query, except those of the measure.
-func (s *Statement) where(q Query) error {
+func (s *Statement) where(q Query) {
 	s.Add(" WHERE true")
 	equal := func(column, value string) {
 		if value != "" {
@@ -145,27 +168,22 @@ func (s *Statement) where(q Query) error {
 		s.Add(" AND NOT bot")
 	}
 	for _, f := range q.Filters {
-		if err := s.filter(f); err != nil {
-			return err
-		}
+		s.filter(f)
 	}
-	return nil
 }
 
-func (s *Statement) filter(f Filter) error {
-	return s.filterOn(f, func() error { return s.dimension(f.Dimension) })
-}
+func (s *Statement) filter(f Filter) { s.filterOn(f, func() { s.dimension(f.Dimension) }) }
 
 // filterOn adds a filter for the expression that column adds.
-func (s *Statement) filterOn(f Filter, column func() error) error {
+func (s *Statement) filterOn(f Filter, column func()) {
 	if f.Contains != "" {
 		s.Add(" AND contains(lower(")
-		err := column()
+		column()
 		s.Add("), lower(?))", f.Contains)
-		return err
+		return
 	}
 	if len(f.Values) == 0 {
-		return nil
+		return
 	}
 	s.Add(" AND ")
 	// A bare column lets DuckDB skip parts of the table.
@@ -178,9 +196,7 @@ func (s *Statement) filterOn(f Filter, column func() error) error {
 		s.Add("lower(")
 		value = "lower(?)"
 	}
-	if err := column(); err != nil {
-		return err
-	}
+	column()
 	if f.Dimension.IgnoresCase() {
 		s.Add(")")
 	}
@@ -191,7 +207,6 @@ func (s *Statement) filterOn(f Filter, column func() error) error {
 		s.Add(" NOT")
 	}
 	s.Add(" IN ("+value+strings.Repeat(", "+value, len(f.Values)-1)+")", toAny(f.Values)...)
-	return nil
 }
 
 func toAny(values []string) []any {

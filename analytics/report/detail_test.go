@@ -66,7 +66,7 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 	}
 	r := reader(t, events...)
 	var seen []string
-	var before report.Place
+	var before report.Cursor
 	for page := 0; page < 10; page++ {
 		list, err := r.Events(t.Context(), report.Query{Owner: "acme"}, []string{"version", "variables", "company"}, before, 5)
 		if err != nil {
@@ -79,7 +79,7 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 			if !before.Time.IsZero() && e.Time.After(before.Time) {
 				t.Errorf("%v after %v, want newest first", e.Time, before.Time)
 			}
-			before = report.Place{Time: e.Time, ID: e.ID}
+			before = report.Cursor{Time: e.Time, ID: e.ID}
 			if e.Values[1] != `{"a":"b"}` || e.Values[2] != "" {
 				t.Errorf("values %q", e.Values)
 			}
@@ -97,7 +97,7 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 
 func TestEventsReturnAllColumns(t *testing.T) {
 	r := reader(t, served(event.BinaryDownload, nil))
-	list, err := r.Events(t.Context(), report.Query{}, report.EventColumns(), report.Place{}, 5)
+	list, err := r.Events(t.Context(), report.Query{}, report.EventColumns(), report.Cursor{}, 5)
 	if err != nil || len(list) != 1 || len(list[0].Values) != len(report.EventColumns()) {
 		t.Errorf("%+v, %v", list, err)
 	}

@@ -49,15 +49,15 @@ type Event struct {
 	Values  []string  `json:"values"` // of the requested columns; empty if unknown
 }
 
-// Place is the position directly before the event with this time and ID. Zero is the end.
-type Place struct {
+// Cursor is the position directly before the event with this time and ID. Zero is the end.
+type Cursor struct {
 	Time time.Time `json:"time,omitzero"`
 	ID   string    `json:"id,omitempty"`
 }
 
-// Events returns at most limit events before a place, newest first. It includes events that don't
+// Events returns at most limit events before a cursor, newest first. It includes events that don't
 // count.
-func (r *Reader) Events(ctx context.Context, q Query, columns []string, before Place, limit int) (list []Event, err error) {
+func (r *Reader) Events(ctx context.Context, q Query, columns []string, before Cursor, limit int) (list []Event, err error) {
 	q.names = r.names(ctx)
 	limit = min(max(limit, 0), maxRows)
 	expressions := make([]string, len(columns))
@@ -82,13 +82,11 @@ func (r *Reader) Events(ctx context.Context, q Query, columns []string, before P
 	return list, err
 }
 
-func (p *plan) events(ctx context.Context, q Query, expressions []string, before Place, limit int) ([]Event, error) {
+func (p *plan) events(ctx context.Context, q Query, expressions []string, before Cursor, limit int) ([]Event, error) {
 	const order = " ORDER BY time DESC, coalesce(id::VARCHAR, '') DESC"
 	var found Statement
 	found.Add("(SELECT *")
-	if err := found.from(p, q); err != nil {
-		return nil, err
-	}
+	found.from(p, q)
 	if !before.Time.IsZero() {
 		found.Add(" AND (time < make_timestamp(?::BIGINT) OR coalesce(id::VARCHAR, '') < ?)", before.Time.UnixMicro(), before.ID)
 	}
@@ -101,7 +99,7 @@ func (p *plan) events(ctx context.Context, q Query, expressions []string, before
 		var e Event
 		var us int64
 		var values []any
-		if err := rows.Scan(&e.ID, &us, &e.Counted, (*anyList)(&values)); err != nil {
+		if err := rows.Scan(&e.ID, &us, &e.Counted, &values); err != nil {
 			return err
 		}
 		e.Time = time.UnixMicro(us).UTC()
@@ -115,29 +113,14 @@ func (p *plan) events(ctx context.Context, q Query, expressions []string, before
 	return list, err
 }
 
-// anyList scans a list.
-type anyList []any
-
-// Scan implements [sql.Scanner].
-func (l *anyList) Scan(v any) error {
-	list, ok := v.([]any)
-	if !ok {
-		return fmt.Errorf("%T is not a list", v)
-	}
-	*l = list
-	return nil
-}
-
 // Where returns filters as a condition on rows of the view events, with its parameters. Exports
 // use it to select the rows that reports count. It starts with " AND ", or is empty.
 func Where(filters []Filter) (condition string, args []any, err error) {
 	var s Statement
 	for _, f := range filters {
-		if err := s.filter(f); err != nil {
-			return "", nil, err
-		}
+		s.filter(f)
 	}
-	return s.Text, s.Args, nil
+	return s.Text, s.Args, check(filters)
 }
 
 // Cell makes text safe for tables that are opened in a spreadsheet, which would run text that

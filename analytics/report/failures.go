@@ -41,11 +41,9 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 	limit = min(max(limit, 0), maxRows)
 	list := []Failure{}
 	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
-		for _, find := range []func(*Statement, *plan, Query) error{failedPackages, missingFiles} {
+		for _, find := range []func(*Statement, *plan, Query){failedPackages, missingFiles} {
 			var s Statement
-			if err := find(&s, p, q); err != nil {
-				return err
-			}
+			find(&s, p, q)
 			s.Add(" LIMIT ?", limit)
 			err := p.each(ctx, &s, func(rows *sql.Rows) error {
 				var f Failure
@@ -65,20 +63,16 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 }
 
 // failedPackages adds the query for packages that the gateway couldn't get from their origins.
-func failedPackages(s *Statement, p *plan, q Query) error {
+func failedPackages(s *Statement, p *plan, q Query) {
 	const (
 		download = " AND package_id IS NOT NULL AND type IN ('" + event.ManifestFetch + "', '" + event.IndexFetch + "')"
 		failed   = " AND uncounted = '" + event.Failed + "'"
 	)
 	// Usually nothing has failed. Reading the failures first makes that case fast.
 	s.Add("WITH failures AS MATERIALIZED (SELECT package_id, reference, time, origin_host, status")
-	if err := s.from(p, q); err != nil {
-		return err
-	}
+	s.from(p, q)
 	s.Add(download + failed + `), worked AS MATERIALIZED (SELECT package_id, reference, max(time) AS last`)
-	if err := s.from(p, q); err != nil {
-		return err
-	}
+	s.from(p, q)
 	s.Add(download+` AND uncounted IS DISTINCT FROM '`+event.Failed+`' AND package_id IN (SELECT package_id FROM failures) GROUP BY ALL),
 		any_worked AS (SELECT package_id, max(last) AS last FROM worked GROUP BY package_id)
 		SELECT f.package_id, coalesce(arg_max(f.origin_host, f.time), ''), '', '', arg_max(f.status, f.time), count(*), epoch_us(min(f.time)), epoch_us(max(f.time))
@@ -86,7 +80,6 @@ func failedPackages(s *Statement, p *plan, q Query) error {
 			LEFT JOIN any_worked a ON a.package_id = f.package_id
 		WHERE (w.last IS NULL OR f.time > w.last) AND (a.last IS NULL OR f.time > a.last OR f.time > make_timestamp(?::BIGINT))
 		GROUP BY f.package_id ORDER BY count(*) DESC, f.package_id`, time.Now().Add(-failureWindow).UnixMicro())
-	return nil
 }
 
 // Since is the variable of an [event.FileCheck] with the time of the first failed check in a row,
@@ -95,22 +88,17 @@ const Since = "since"
 
 // missingFiles adds the query for downloaded files whose latest check failed, and the number of
 // downloads that were redirected to them since the first failed one.
-func missingFiles(s *Statement, p *plan, q Query) error {
+func missingFiles(s *Statement, p *plan, q Query) {
 	s.Add(`WITH missing AS MATERIALIZED (SELECT package_id, path, arg_max(domain, time) AS domain, arg_max(origin_host, time) AS origin_host,
 		arg_max(coalesce(status, 0), time) AS status, arg_max(try_cast(variables['` + Since + `'] AS TIMESTAMP), time) AS since, max(time) AS last`)
-	if err := s.from(p, q); err != nil {
-		return err
-	}
+	s.from(p, q)
 	s.Add(" AND type = '" + event.FileCheck + "' GROUP BY package_id, path HAVING arg_max(coalesce(status, 0), time) >= 400), redirected AS (SELECT package_id, path, time")
-	if err := s.from(p, q); err != nil {
-		return err
-	}
+	s.from(p, q)
 	s.Add(redirected + ` AND path IN (SELECT path FROM missing))
 		SELECT m.package_id, coalesce(m.origin_host, ''), coalesce(m.domain, ''), m.path, m.status,
 			count(*) FILTER (r.time >= coalesce(m.since, m.last)) AS requests, epoch_us(coalesce(m.since, m.last)), epoch_us(m.last)
 		FROM missing m JOIN redirected r ON r.package_id = m.package_id AND r.path = m.path
 		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path`)
-	return nil
 }
 
 // redirected selects counted downloads that the gateway answered with a redirect.
@@ -136,15 +124,13 @@ func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redi
 		s.Add(`SELECT package_id, path, coalesce(example.domain, ''), coalesce(example.names, []), coalesce(example.agent, '') FROM (
 			SELECT package_id, path, count(*) AS downloads,
 				arg_min({'domain': domain, 'names': map_keys(variables), 'agent': user_agent}, coalesce(cardinality(variables), 0)) AS example`)
-		if err := s.from(p, q); err != nil {
-			return err
-		}
+		s.from(p, q)
 		s.Add(redirected+` AND path IS NOT NULL GROUP BY package_id, path HAVING min(origin_id) <> max(origin_id))
 			ORDER BY downloads DESC, package_id, path LIMIT ?`, min(max(limit, 0), maxRows))
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var f Redirect
 			var names []any
-			err := rows.Scan(&f.PackageID, &f.Path, &f.Domain, (*anyList)(&names), &f.UserAgent)
+			err := rows.Scan(&f.PackageID, &f.Path, &f.Domain, &names, &f.UserAgent)
 			for _, name := range names {
 				text, _ := name.(string)
 				f.Variables = append(f.Variables, text)

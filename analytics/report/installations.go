@@ -104,9 +104,7 @@ func (p *plan) installed(ctx context.Context, last []Filter, bucket func(*Statem
 	s.Add("WITH counts AS (SELECT bucket, month, version, count(*) AS n FROM (SELECT ")
 	bucket(&s)
 	s.Add(" AS bucket, datediff('month', TIMESTAMP '1970-01-01', time) AS month, coalesce(arg_max(version, time), '') AS version")
-	if err := s.from(p, p.filter); err != nil {
-		return nil, err
-	}
+	s.from(p, p.filter)
 	s.Add(isInstallation + ` GROUP BY bucket, month, origin_id) GROUP BY bucket, month, version),
 		months AS (SELECT bucket, arg_max(month, (total, month)) AS month FROM (SELECT bucket, month, sum(n) AS total FROM counts GROUP BY bucket, month) GROUP BY bucket)
 		SELECT bucket, version, n FROM counts SEMI JOIN months USING (bucket, month)`)

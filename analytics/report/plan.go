@@ -41,6 +41,9 @@ func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*pla
 	if r.db == nil {
 		return ErrDisabled
 	}
+	if err := check(q.Filters); err != nil {
+		return err
+	}
 	p := &plan{db: r.db, filter: q, rest: []span{q.span()}, archived: span{beginning, forever}}
 	db, ok := r.db.(Connector)
 	if !ok {
@@ -64,13 +67,13 @@ func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*pla
 // from adds "FROM events_all WHERE …" with the query's conditions. For a period after all
 // archived rows, it uses the view without files, because planning a statement over years of
 // files takes longer than running it.
-func (s *Statement) from(p *plan, q Query) error {
+func (s *Statement) from(p *plan, q Query) {
 	if !q.From.IsZero() && CeilMicro(q.From) > p.archived.to || !q.To.IsZero() && CeilMicro(q.To) <= p.archived.from {
 		s.Add(" FROM events_recent")
 	} else {
 		s.Add(" FROM events_all")
 	}
-	return s.where(q)
+	s.where(q)
 }
 
 // span is the query's period; without an end on one side, all time on that side.
@@ -198,19 +201,19 @@ func (s *Statement) within(date string, days []dayRange) {
 // rolledRows adds "FROM table WHERE …" for the days that have rollups, with the query's owner,
 // package and filters. All filters must be on the rollup's dimension or on the sender. If the plan
 // has hours, the table must have rollups by hour.
-func (p *plan) rolledRows(s *Statement, table string) error {
+func (p *plan) rolledRows(s *Statement, table string) {
 	s.Add(" FROM " + table + " WHERE (")
 	s.within("day", p.days)
 	for _, h := range p.hours {
 		s.Add(" OR hour >= make_timestamp(?::BIGINT) AND hour < make_timestamp(?::BIGINT)", h.from, h.to)
 	}
 	s.Add(")")
-	return p.addFilters(s, "key")
+	p.addFilters(s, "key")
 }
 
 // addFilters adds the conditions of the query for a rollup, except for the days. Filters apply to the
 // column key, or are omitted if key is empty, and to the sender, which every rollup contains.
-func (p *plan) addFilters(s *Statement, key string) error {
+func (p *plan) addFilters(s *Statement, key string) {
 	p.filter.owned(s, RowSubject)
 	for _, c := range []struct{ column, value string }{
 		{"package_id", p.filter.PackageID}, {"pixel_id", p.filter.PixelID},
@@ -230,11 +233,8 @@ func (p *plan) addFilters(s *Statement, key string) error {
 		if column == "" {
 			continue
 		}
-		if err := s.filterOn(f, func() error { s.Add(column); return nil }); err != nil {
-			return err
-		}
+		s.filterOn(f, func() { s.Add(column) })
 	}
-	return nil
 }
 
 // spanQuery returns the query for one of the spans without rollups.
@@ -255,30 +255,19 @@ func (p *plan) rolled() bool { return len(p.days)+len(p.hours) > 0 }
 
 // parts adds the parts of a query, joined with UNION ALL: one for the rollup table, if any day has
 // rollups, and one for the rows of each remaining span. Both functions add a complete SELECT.
-func (p *plan) parts(s *Statement, rolled func() error, rest func(Query) error) error {
-	first := true
-	union := func() {
-		if !first {
+func (p *plan) parts(s *Statement, rolled func(), rest func(Query)) {
+	spans := p.rest
+	if p.rolled() {
+		rolled()
+	} else if len(spans) == 0 {
+		spans = []span{{0, 0}} // the period is empty and selects no rows
+	}
+	for i, sp := range spans {
+		if i > 0 || p.rolled() {
 			s.Add(" UNION ALL ")
 		}
-		first = false
+		rest(p.spanQuery(sp))
 	}
-	if p.rolled() {
-		union()
-		if err := rolled(); err != nil {
-			return err
-		}
-	}
-	for _, sp := range p.rest {
-		union()
-		if err := rest(p.spanQuery(sp)); err != nil {
-			return err
-		}
-	}
-	if first { // the period is empty and selects no rows
-		return rest(p.spanQuery(span{0, 0}))
-	}
-	return nil
 }
 
 // each runs a statement and calls f for each row.
@@ -376,9 +365,7 @@ func (p *plan) coverExpired(ctx context.Context, expired []int64, by summaries) 
 		period.from, microHour, period.to, microHour, period.from, period.to)
 	s.Add(" FROM (SELECT day, epoch_us(hour) AS start, downloads + views + events AS figure FROM " + p.filter.hours() + " WHERE ")
 	s.within("day", dayRanges(expired))
-	if err := p.addFilters(&s, ""); err != nil {
-		return false, err
-	}
+	p.addFilters(&s, "")
 	s.Add(") GROUP BY day")
 	days := p.days
 	enough = true
@@ -431,9 +418,7 @@ func (p *plan) hidesValues(ctx context.Context) (hidden bool, err error) {
 	var s Statement
 	s.Add("SELECT EXISTS (SELECT 1 FROM " + p.filter.rollup(by) + " WHERE ")
 	s.within("day", p.days)
-	if err := p.addFilters(&s, ""); err != nil {
-		return false, err
-	}
+	p.addFilters(&s, "")
 	s.Add(" AND key = ?)", Others)
 	err = p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&hidden) })
 	return hidden, err

@@ -96,9 +96,7 @@ func (r *Reader) newest(ctx context.Context, q Query, limit int, read func(p *pl
 func (p *plan) latest(ctx context.Context, q Query, limit int) ([]Latest, error) {
 	var found Statement
 	found.Add("(SELECT *")
-	if err := found.from(p, q); err != nil {
-		return nil, err
-	}
+	found.from(p, q)
 	found.Add(" ORDER BY time DESC, id DESC LIMIT ?)", limit)
 	var s Statement
 	s.Add(`SELECT coalesce(id::VARCHAR, ''), epoch_us(time), coalesce(type, ''), coalesce(owner, ''), coalesce(package_id, ''),

@@ -209,11 +209,11 @@ func RollupStatements(first, end int64) []Statement {
 		chosen = append(chosen, "'"+string(d)+"'")
 	}
 	for _, text := range []string{
-		"CREATE TEMP TABLE rare AS SELECT rowid AS place FROM rolling WHERE key IS NOT NULL AND dimension IN (" + strings.Join(chosen, ", ") + ")" +
+		"CREATE TEMP TABLE rare AS SELECT rowid AS rare_row FROM rolling WHERE key IS NOT NULL AND dimension IN (" + strings.Join(chosen, ", ") + ")" +
 			" QUALIFY row_number() OVER (PARTITION BY dimension, " + group + " ORDER BY downloads + views + events DESC, key) > " + strconv.Itoa(maxKeys),
 		"INSERT INTO rolling SELECT dimension, NULL, '" + Others + "', NULL, NULL, " + group + ", sum(downloads), sum(views), sum(events)" +
-			" FROM rolling JOIN rare ON rolling.rowid = place GROUP BY dimension, " + group,
-		"DELETE FROM rolling WHERE rowid IN (SELECT place FROM rare)",
+			" FROM rolling JOIN rare ON rolling.rowid = rare_row GROUP BY dimension, " + group,
+		"DELETE FROM rolling WHERE rowid IN (SELECT rare_row FROM rare)",
 		"DROP TABLE rare",
 	} {
 		list = append(list, Statement{text, nil})

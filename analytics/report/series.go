@@ -44,8 +44,8 @@ func (r *Reader) Series(ctx context.Context, q Query, step Bucket) ([]Point, err
 	err = r.planned(ctx, q, summed, func(p *plan) error {
 		var s Statement
 		s.Add("SELECT bucket, sum(n)::BIGINT FROM (")
-		err := p.parts(&s,
-			func() error {
+		p.parts(&s,
+			func() {
 				s.Add("SELECT ")
 				// Days of UTC need no hours.
 				table, column := p.filter.hours(), "hour"
@@ -54,37 +54,33 @@ func (r *Reader) Series(ctx context.Context, q Query, step Bucket) ([]Point, err
 				}
 				b.expression(&s, column)
 				s.Add(" AS bucket, sum(" + measure.rolled + ") AS n")
-				err := p.rolledRows(&s, table)
+				p.rolledRows(&s, table)
 				s.Add(" AND " + measure.rolled + " > 0 GROUP BY bucket")
-				return err
 			},
-			func(q Query) error {
+			func(q Query) {
 				s.Add("SELECT ")
 				b.expression(&s, "time")
 				s.Add(" AS bucket, " + measure.figure + " AS n")
-				if err := s.from(p, q); err != nil {
-					return err
-				}
+				s.from(p, q)
 				s.Add(" AND " + measure.rows + " GROUP BY bucket")
-				return nil
 			})
-		if err != nil {
-			return err
-		}
 		s.Add(") GROUP BY bucket")
-		return p.each(ctx, &s, func(rows *sql.Rows) error {
-			var bucket, count int64
-			if err := rows.Scan(&bucket, &count); err != nil {
-				return err
-			}
-			counts[b.start(bucket).UTC()] = count
-			return nil
-		})
+		return p.each(ctx, &s, b.scanInto(counts))
 	})
 	if err != nil {
 		return nil, err
 	}
 	return b.fill(counts), nil
+}
+
+// scanInto returns a function that reads the number of a bucket and its count from a row.
+func (b *buckets) scanInto(counts map[time.Time]int64) func(*sql.Rows) error {
+	return func(rows *sql.Rows) error {
+		var bucket, count int64
+		err := rows.Scan(&bucket, &count)
+		counts[b.start(bucket).UTC()] = count
+		return err
+	}
 }
 
 // utc reports whether the zone has the same time as UTC in all buckets.
@@ -102,24 +98,17 @@ func (r *Reader) oldest(ctx context.Context, q Query) (oldest time.Time, err err
 		}
 		var s Statement
 		s.Add("SELECT epoch_us(min(t)) FROM (")
-		err := p.parts(&s,
-			func() error {
+		p.parts(&s,
+			func() {
 				s.Add("SELECT min(" + column + ") AS t")
-				err := p.rolledRows(&s, table)
+				p.rolledRows(&s, table)
 				s.Add(" AND " + cmp.Or(measure.rolled, "downloads + views + events") + " > 0")
-				return err
 			},
-			func(q Query) error {
+			func(q Query) {
 				s.Add("SELECT min(time) AS t")
-				if err := s.from(p, q); err != nil {
-					return err
-				}
+				s.from(p, q)
 				s.Add(" AND " + measure.rows)
-				return nil
 			})
-		if err != nil {
-			return err
-		}
 		s.Add(")")
 		scan := func(rows *sql.Rows) error {
 			var us *int64
@@ -139,9 +128,7 @@ func (r *Reader) oldest(ctx context.Context, q Query) (oldest time.Time, err err
 		s = Statement{}
 		s.Add("SELECT epoch_us(min(time))")
 		q.From, q.To = oldest, oldest.Add(length)
-		if err := s.from(p, q); err != nil {
-			return err
-		}
+		s.from(p, q)
 		s.Add(" AND " + measure.rows)
 		return p.each(ctx, &s, scan)
 	})
@@ -161,14 +148,7 @@ func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points 
 			return err
 		}
 		counts := map[time.Time]int64{}
-		scan := func(rows *sql.Rows) error {
-			var bucket, count int64
-			if err := rows.Scan(&bucket, &count); err != nil {
-				return err
-			}
-			counts[b.start(bucket).UTC()] = count
-			return nil
-		}
+		scan := b.scanInto(counts)
 		if len(p.days) > 0 {
 			var s Statement
 			s.Add("SELECT (day - DATE '1970-01-01')::BIGINT, origins FROM rollup_uniques WHERE ")
@@ -194,9 +174,7 @@ func (p *plan) sourcesByRows(ctx context.Context, b *buckets, sp span, scan func
 	s.Add("SELECT ")
 	b.expression(&s, "time")
 	s.Add(" AS bucket, " + uniqueSources)
-	if err := s.from(p, p.spanQuery(sp)); err != nil {
-		return err
-	}
+	s.from(p, p.spanQuery(sp))
 	s.Add(" AND counted GROUP BY bucket")
 	return p.each(ctx, &s, scan)
 }
@@ -237,9 +215,7 @@ func (p *plan) mergedSeries(ctx context.Context, b *buckets) ([]Point, error) {
 		s.Add("SELECT DISTINCT ")
 		b.expression(&s, "time")
 		s.Add(", origin_id")
-		if err := s.from(p, p.spanQuery(sp)); err != nil {
-			return nil, err
-		}
+		s.from(p, p.spanQuery(sp))
 		s.Add(" AND counted AND origin_id IS NOT NULL")
 		err := p.each(ctx, &s, func(rows *sql.Rows) error {
 			var bucket int64

@@ -25,6 +25,9 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 	if !ok {
 		return nil, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
 	}
+	if err := check(nil, by); err != nil && by != ByVariable {
+		return nil, err
+	}
 	limit = min(max(limit, 0), maxRows)
 	list := []Row{}
 	rolled := q.rolledBy(by)
@@ -50,38 +53,35 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 
 // lists adds a table of the query's measure by several dimensions. Its columns are dimension,
 // key, label, labelled, n and sources, which rollups don't have.
-func (p *plan) lists(s *Statement, by []Dimension, sources bool) error {
+func (p *plan) lists(s *Statement, by []Dimension, sources bool) {
 	measure := measures[p.filter.Measure]
 	figures := measure.figure + " AS n, NULL::BIGINT AS origins"
 	if sources {
 		figures = measure.figure + " AS n, " + uniqueSources + " AS origins"
 	}
-	return p.parts(s,
-		func() error {
+	p.parts(s,
+		func() {
 			for i, from := range p.filter.rollups(by) {
 				if i > 0 {
 					s.Add(" UNION ALL ")
 				}
 				s.Add("SELECT " + from.dimension + " AS dimension, key, label, labelled, " + measure.rolled + " AS n, NULL::BIGINT AS origins")
-				if err := p.rolledRows(s, from.table); err != nil {
-					return err
-				}
+				p.rolledRows(s, from.table)
 				s.Add(" AND " + measure.rolled + " > 0")
 			}
-			return nil
 		},
-		func(q Query) error {
+		func(q Query) {
 			labels := "NULL AS label, NULL::TIMESTAMP AS labelled"
 			if slices.Contains(by, ByPackage) {
 				labels = label(ByPackage) // in the rows of other dimensions, it has no meaning
 			}
-			return p.groupingSets(s, q, by, labels+", "+figures, measure.rows)
+			p.groupingSets(s, q, by, labels+", "+figures, measure.rows)
 		})
 }
 
 // groupingSets adds a selection that reads the rows of a query once and groups them by each
 // dimension. Its columns are dimension, key and the figures.
-func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, condition string) error {
+func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, condition string) {
 	var names, keys, sets []string
 	for i, d := range by {
 		key := "d" + strconv.Itoa(i)
@@ -91,17 +91,12 @@ func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, cond
 	s.Add("SELECT CASE " + strings.Join(names, " ") + " END AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + figures +
 		" FROM (SELECT ")
 	for i, d := range by {
-		if err := s.dimension(d); err != nil {
-			return err
-		}
+		s.dimension(d)
 		s.Add(" AS " + keys[i] + ", ")
 	}
 	s.Add("package, company_domain, time, origin_id")
-	if err := s.from(p, q); err != nil {
-		return err
-	}
+	s.from(p, q)
 	s.Add(" AND " + condition + ") GROUP BY GROUPING SETS (" + strings.Join(sets, ", ") + ")")
-	return nil
 }
 
 // named sets a row's label: today's name of a package, or else the key.
@@ -129,9 +124,7 @@ func label(by Dimension) string {
 func (p *plan) topSources(ctx context.Context, by Dimension, limit int, list *[]Row) error {
 	var s Statement
 	s.Add("SELECT coalesce(key, '') AS k, label, origins FROM (")
-	if err := p.groupingSets(&s, p.filter, []Dimension{by}, label(by)+", "+uniqueSources+" AS origins", "counted"); err != nil {
-		return err
-	}
+	p.groupingSets(&s, p.filter, []Dimension{by}, label(by)+", "+uniqueSources+" AS origins", "counted")
 	s.Add(") ORDER BY origins DESC, k LIMIT ?", limit)
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var row Row
@@ -174,9 +167,7 @@ func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[strin
 		}
 	}
 	s = Statement{}
-	if err := p.groupingSets(&s, q, by, uniqueSources, measured); err != nil {
-		return err
-	}
+	p.groupingSets(&s, q, by, uniqueSources, measured)
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var d Dimension
 		var key sql.NullString
@@ -198,9 +189,7 @@ func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
 	measure := measures[p.filter.Measure]
 	var s Statement
 	s.Add("SELECT key, " + measure.figure + " AS figure, " + uniqueSources + " FROM (SELECT unnest(map_keys(variables)) AS key, origin_id")
-	if err := s.from(p, p.filter); err != nil {
-		return err
-	}
+	s.from(p, p.filter)
 	s.Add(" AND "+measure.rows+" AND cardinality(variables) > 0) GROUP BY key ORDER BY figure DESC, key LIMIT ?", limit)
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var row Row

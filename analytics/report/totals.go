@@ -26,9 +26,7 @@ func (r *Reader) Totals(ctx context.Context, q Query) (Totals, error) {
 		}
 		var s Statement
 		s.Add("SELECT coalesce(sum(downloads), 0)::BIGINT, coalesce(sum(views), 0)::BIGINT, coalesce(sum(events), 0)::BIGINT FROM (")
-		if err := p.figures(&s, table, "downloads, views, events"); err != nil {
-			return err
-		}
+		p.figures(&s, table, "downloads, views, events")
 		s.Add(")")
 		err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&t.Downloads, &t.Views, &t.Events) })
 		if err != nil {
@@ -54,9 +52,7 @@ func (p *plan) exactTotals(ctx context.Context, t *Totals) error {
 	var s Statement
 	s.Add("SELECT count(*) FILTER (" + isDownload + "), count(*) FILTER (" + isView + "), count(*) FILTER (" + isCollected + "), " +
 		uniqueSources + ", " + uniqueEndpoints + ", " + companies)
-	if err := s.from(p, p.filter); err != nil {
-		return err
-	}
+	s.from(p, p.filter)
 	s.Add(" AND counted")
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		return rows.Scan(&t.Downloads, &t.Views, &t.Events, &t.UniqueSources, &t.UniqueEndpoints, &t.Companies)
@@ -65,19 +61,16 @@ func (p *plan) exactTotals(ctx context.Context, t *Totals) error {
 
 // figures adds a table of counts from rollups and rows. Its columns are some of downloads, views
 // and events.
-func (p *plan) figures(s *Statement, table, columns string) error {
-	return p.parts(s,
-		func() error {
+func (p *plan) figures(s *Statement, table, columns string) {
+	p.parts(s,
+		func() {
 			s.Add("SELECT " + columns)
-			return p.rolledRows(s, table)
+			p.rolledRows(s, table)
 		},
-		func(q Query) error {
+		func(q Query) {
 			s.Add("SELECT " + columns + " FROM (SELECT " + rollupFigures)
-			if err := s.from(p, q); err != nil {
-				return err
-			}
+			s.from(p, q)
 			s.Add(" AND counted)")
-			return nil
 		})
 }
 
@@ -89,22 +82,16 @@ func (p *plan) companies(ctx context.Context) (n int64, err error) {
 	}
 	var s Statement
 	s.Add("SELECT count(DISTINCT key) FROM (")
-	err = p.parts(&s,
-		func() error {
+	p.parts(&s,
+		func() {
 			s.Add("SELECT key")
-			return p.rolledRows(&s, p.filter.rollup(ByCompany))
+			p.rolledRows(&s, p.filter.rollup(ByCompany))
 		},
-		func(q Query) error {
+		func(q Query) {
 			s.Add("SELECT company AS key")
-			if err := s.from(p, q); err != nil {
-				return err
-			}
+			s.from(p, q)
 			s.Add(" AND counted")
-			return nil
 		})
-	if err != nil {
-		return 0, err
-	}
 	s.Add(")")
 	err = p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&n) })
 	return n, err
@@ -115,22 +102,16 @@ func (p *plan) companies(ctx context.Context) (n int64, err error) {
 func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 	var s Statement
 	s.Add("SELECT coalesce(sum(downloads), 0)::BIGINT, coalesce(sum(views), 0)::BIGINT, coalesce(sum(events), 0)::BIGINT, count(DISTINCT key) FROM (")
-	err := p.parts(&s,
-		func() error {
+	p.parts(&s,
+		func() {
 			s.Add("SELECT key, downloads, views, events")
-			return p.rolledRows(&s, p.filter.rollup(ByCompany))
+			p.rolledRows(&s, p.filter.rollup(ByCompany))
 		},
-		func(q Query) error {
+		func(q Query) {
 			s.Add("SELECT company AS key, " + rollupFigures)
-			if err := s.from(p, q); err != nil {
-				return err
-			}
+			s.from(p, q)
 			s.Add(" AND counted GROUP BY company")
-			return nil
 		})
-	if err != nil {
-		return err
-	}
 	s.Add(")")
 	if err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&t.Downloads, &t.Views, &t.Events, &t.Companies) }); err != nil {
 		return err
@@ -139,7 +120,7 @@ func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 	sources, endpoints := NewMerged(), NewMerged()
 	s = Statement{}
 	p.stored(&s, func(string) { s.Add("SELECT origin_ids, endpoint_ids") })
-	err = p.each(ctx, &s, func(rows *sql.Rows) error {
+	err := p.each(ctx, &s, func(rows *sql.Rows) error {
 		var o, e []byte
 		if err := rows.Scan(&o, &e); err != nil {
 			return err
@@ -174,9 +155,7 @@ func (p *plan) collect(ctx context.Context, sp span, sources, endpoints *Uniques
 	const length = 36 // of an id as text
 	var s Statement
 	s.Add("SELECT string_agg(concat(coalesce(o, uuid '" + uuid.Nil.String() + "'), coalesce(e, uuid '" + uuid.Nil.String() + "')), '') FROM (SELECT DISTINCT origin_id AS o, endpoint_id AS e")
-	if err := s.from(p, p.spanQuery(sp)); err != nil {
-		return err
-	}
+	s.from(p, p.spanQuery(sp))
 	s.Add(" AND counted) GROUP BY hash(o) % 100")
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var ids sql.RawBytes

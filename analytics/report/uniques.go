@@ -180,9 +180,7 @@ const maxUncertain = exactUniques * 21 / 20
 func (p *plan) exactUniques(ctx context.Context, t *Totals) error {
 	var s Statement
 	s.Add("SELECT " + uniqueSources + ", " + uniqueEndpoints)
-	if err := s.from(p, p.filter); err != nil {
-		return err
-	}
+	s.from(p, p.filter)
 	s.Add(" AND counted")
 	return p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&t.UniqueSources, &t.UniqueEndpoints) })
 }

@@ -22,7 +22,7 @@ const ofRow = isDownload + "::INTEGER AS downloads, " + isView + "::INTEGER AS v
 
 // viewInput selects the data for the views: the view events, and rows of the rollup tables.
 type viewInput struct {
-	*Names
+	names  *Names
 	events string
 	rows   func(table string) string
 }
@@ -35,7 +35,7 @@ func (s viewInput) unrolled() string {
 // perDay selects counts by day, owner, package and pixel, from a rollup table and from rows. The
 // arguments have further columns for each.
 func (s viewInput) perDay(table, ofTable, ofRows string) string {
-	return "SELECT day, owner, package_id, pixel_id" + ofTable + ", downloads, views, events FROM " + s.Today(s.rows(table), "", "") + " SEMI JOIN rolled_days USING (day) WHERE NOT bot" +
+	return "SELECT day, owner, package_id, pixel_id" + ofTable + ", downloads, views, events FROM " + s.names.Today(s.rows(table), "", "") + " SEMI JOIN rolled_days USING (day) WHERE NOT bot" +
 		" UNION ALL SELECT time::DATE, owner, package_id, pixel_id" + ofRows + ", " + ofRow + s.unrolled()
 }
 
@@ -115,7 +115,7 @@ func (s viewInput) views() []SQLView {
 			Doc:     "All-time counts by package, without bots. Packages without counts are not listed.",
 			Example: "SELECT package, downloads, last_day FROM packages ORDER BY downloads DESC LIMIT 20",
 			SQL: "SELECT owner, package_id, arg_max(package, labelled) AS package, min(day) AS first_day, max(day) AS last_day, " + figures + " FROM (" +
-				"SELECT day, owner, package_id, label AS package, labelled, downloads, views, events FROM " + s.Today(s.rows("rollup_package"), "label", "") + " SEMI JOIN rolled_days USING (day) WHERE NOT bot" +
+				"SELECT day, owner, package_id, label AS package, labelled, downloads, views, events FROM " + s.names.Today(s.rows("rollup_package"), "label", "") + " SEMI JOIN rolled_days USING (day) WHERE NOT bot" +
 				" UNION ALL SELECT time::DATE, owner, package_id, package, time, " + ofRow + s.unrolled() +
 				") WHERE package_id IS NOT NULL GROUP BY owner, package_id",
 			Columns: append([]SQLColumn{

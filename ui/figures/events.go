@@ -125,9 +125,9 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 	plain.extra = nil
 	data.Keep = plain.pairs()
 
-	var before report.Place
+	var before report.Cursor
 	if t, err := time.Parse(time.RFC3339Nano, r.URL.Query().Get("before")); err == nil {
-		before = report.Place{Time: t, ID: r.URL.Query().Get("id")}
+		before = report.Cursor{Time: t, ID: r.URL.Query().Get("id")}
 		data.Newest = st.href()
 	}
 	var list []report.Event

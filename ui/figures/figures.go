@@ -76,7 +76,7 @@ type Reports interface {
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
-	Events(ctx context.Context, q report.Query, columns []string, before report.Place, limit int) ([]report.Event, error)
+	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
 	Failures

@@ -168,7 +168,7 @@ func (r *Reports) Failures(context.Context, report.Query, int) ([]report.Failure
 }
 
 // Events implements figures.Reports with an endless list of the latest events.
-func (r *Reports) Events(ctx context.Context, q report.Query, columns []string, before report.Place, limit int) ([]report.Event, error) {
+func (r *Reports) Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
 	latest, err := r.Latest(ctx, q, limit)
 	var events []report.Event
 	for _, e := range latest {
