@@ -27,7 +27,7 @@ func TestOperatorPagesCombineAllNodes(t *testing.T) {
 			return fmt.Errorf("%+v", c)
 		}
 		for _, m := range c.Members {
-			if m.Report == nil || m.Report.Recording == nil || m.Report.DiskTotal == 0 || !m.Gateway.Up {
+			if m.Report == nil || m.Recording == nil || m.Report.Vitals.DiskTotal == 0 || !m.Probe.Up {
 				return fmt.Errorf("%s: %+v", m.Name, m)
 			}
 		}

@@ -1,13 +1,17 @@
 package ui_test
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/internal/fake"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
@@ -18,14 +22,16 @@ func hostileCluster(o *fake.World) {
 	c := operate.Cluster{Leader: nasty[0]}
 	for i, name := range nasty {
 		c.Members = append(c.Members, operate.Member{
-			ID: name, Name: name, Region: name, State: name, Role: name, Version: name, ObservedBy: name,
-			Gateway:   operate.Probe{Checked: fake.Now, Error: name},
-			Addresses: []operate.Address{{Name: name, Address: name}},
-			Report:    &operate.Report{Waiting: int64(i), Recording: &operate.Recording{Error: name, Readers: []operate.Reader{{Node: name}}}},
+			Member: cluster.Member{
+				ID: name, Name: name, Region: name, State: cluster.State(name), Role: cluster.Role(name), Version: name, ObservedBy: name, Gateway: name,
+				Report: &cluster.Report{Vitals: cluster.Vitals{Unshipped: uint64(i)}},
+			},
+			Probe:     operate.Probe{Checked: fake.Now, Err: errors.New(name)},
+			Recording: &operate.Recording{Spool: spool.Status{Error: name, Readers: []spool.ReaderStatus{{Node: name}}}},
 		})
-		c.Certificates = append(c.Certificates, operate.Certificate{Domain: name, Expires: fake.Now, Problem: name})
+		c.Certificates = append(c.Certificates, operate.Certificate{Domain: name, Expires: fake.Now})
 		c.Origins = append(c.Origins, operate.Origin{Host: name, DownFrom: nasty, Failures: 1, Error: name})
-		c.Unmatched = append(c.Unmatched, operate.Unmatched{Host: name, Path: name, Count: 1})
+		c.Unmatched = append(c.Unmatched, unmatched.Row{Host: name, Path: name, Count: 1})
 	}
 	o.Cluster.State = c
 }
@@ -42,7 +48,7 @@ func TestClusterSummaryShowsProblems(t *testing.T) {
 		}
 	}
 	alone := open(t, func(o *fake.World) {
-		o.Cluster.State = operate.Cluster{Members: []operate.Member{{Name: "here", State: "alive", Role: "voter", Self: true, Report: &operate.Report{}}}}
+		o.Cluster.State = operate.Cluster{Members: []operate.Member{{Member: cluster.Member{Name: "here", State: "alive", Role: "voter", Self: true, Report: &cluster.Report{}}}}}
 	}).as(fake.Operator).page("/cluster", http.StatusOK)
 	for _, want := range []string{"lost", "1 of 1 voters up", "downloads continue", "all healthy", "all stored"} {
 		if text := alone.text(".strip"); !strings.Contains(text, want) {
@@ -61,7 +67,7 @@ func TestDrainAndRemoveNodes(t *testing.T) {
 	state := func(name string) string {
 		for _, m := range s.opts.Cluster.State.Members {
 			if m.Name == name {
-				return m.State
+				return string(m.State)
 			}
 		}
 		return "removed"
@@ -97,7 +103,7 @@ func TestDrainAndRemoveNodes(t *testing.T) {
 func TestRemovingTheLastCopyOfEventsNeedsConfirmation(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	s.opts.Cluster.Loses = "node gw-iad-1 has the last complete copy of 5 events"
-	s.opts.Cluster.State.Members[1].Incomplete = true
+	s.opts.Cluster.State.Members[1].Events = cluster.EventsIncomplete
 	if text := s.page("/cluster", http.StatusOK).text("#node-n2"); !strings.Contains(text, "events missing") {
 		t.Errorf("missing warning about an incomplete copy: %s", text)
 	}

@@ -28,7 +28,7 @@ type Reports interface {
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
-	Events(ctx context.Context, q report.Query, columns []string, before report.Place, limit int) ([]report.Event, error)
+	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
 	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
@@ -138,7 +138,7 @@ type reportRequest struct {
 	By      report.Dimension `json:"by"`
 	Limit   int              `json:"limit"`
 	Columns []string         `json:"columns,omitempty"`
-	Before  report.Place     `json:"before,omitzero"`
+	Before  report.Cursor    `json:"before,omitzero"`
 
 	// Of changes: the earlier period, and the dimensions.
 	From  time.Time          `json:"from,omitzero"`
@@ -264,7 +264,7 @@ func (r *Remote) Backlog(ctx context.Context, q report.Query) (report.Backlog, e
 }
 
 // Events implements [Reports].
-func (r *Remote) Events(ctx context.Context, q report.Query, columns []string, before report.Place, limit int) ([]report.Event, error) {
+func (r *Remote) Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
 	return askReport[[]report.Event](ctx, r, reportRequest{Method: "events", Query: q, Columns: columns, Before: before, Limit: limit})
 }
 

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -27,7 +26,6 @@ import (
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/operate"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 const (
@@ -137,14 +135,14 @@ func (o *Operations) Drain(ctx context.Context, nodeID string, on bool) error {
 		o.opts.Drain(on)
 		return nil
 	case o.opts.Cluster.View().NodeByID(nodeID) == nil:
-		return page.ErrNotFound
+		return cluster.ErrUnknownMember
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, client := o.opts.Cluster.RPC()
 	if err := client.Call(ctx, rpc.Peer{ID: nodeID}, pathDrain, draining{on}, nil); err != nil {
 		o.opts.Logger.With("component", "cluster").Warn("cannot reach a node to drain it", "peer", nodeID, "err", err)
-		return &operate.RefusedError{Reason: "The node isn’t responding, so it was not drained. Clients are sent to other nodes once it is marked as dead."}
+		return &cluster.Refusal{Reason: "The node isn’t responding, so it was not drained. Clients are sent to other nodes once it is marked as dead."}
 	}
 	return nil
 }
@@ -152,18 +150,6 @@ func (o *Operations) Drain(ctx context.Context, nodeID string, on bool) error {
 // Remove implements [operate.Operations].
 func (o *Operations) Remove(ctx context.Context, nodeID string, force bool) error {
 	_, _, err := o.opts.Cluster.Remove(ctx, nodeID, force)
-	var refused *cluster.Refusal
-	var loses cluster.LosesEvents
-	switch {
-	case errors.As(err, &loses):
-		return &operate.LosesEventsError{Reason: loses.Reason}
-	case errors.As(err, &refused):
-		return &operate.RefusedError{Reason: refused.Reason}
-	case errors.Is(err, cluster.ErrUnknownMember):
-		return page.ErrNotFound
-	case errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrLate):
-		return &operate.RefusedError{Reason: err.Error()}
-	}
 	return err
 }
 
@@ -184,17 +170,14 @@ func (o *Operations) Cluster(ctx context.Context) operate.Cluster {
 	c := operate.Cluster{CatalogVersion: o.opts.Cluster.View().Version(), Certificates: o.listCertificates()}
 	gateways := o.opts.Gateways()
 	for _, m := range members {
-		page := pageMember(m)
-		if g, ok := gateways[m.ID]; ok {
-			page.Gateway = operate.Probe{Checked: g.Checked, Up: g.Up, Since: g.Since}
-			if g.Err != nil {
-				page.Gateway.Error = g.Err.Error()
+		shown := operate.Member{Member: m, Probe: operate.Probe(gateways[m.ID])}
+		if in, ok := insights[m.ID]; ok && m.Report != nil {
+			for i, reader := range in.Spool.Readers {
+				in.Spool.Readers[i].Node = cmp.Or(names[reader.Node], reader.Node)
 			}
+			shown.Recording = &operate.Recording{Recorder: in.Recorder, Spool: in.Spool}
 		}
-		if in, ok := insights[m.ID]; ok && page.Report != nil {
-			page.Report.Recording = recordingOf(in, names)
-		}
-		c.Members = append(c.Members, page)
+		c.Members = append(c.Members, shown)
 		c.CatalogVersion = max(c.CatalogVersion, m.CatalogVersion)
 		if m.Role == cluster.RoleLeader {
 			c.Leader = m.Name
@@ -231,49 +214,8 @@ func (o *Operations) insights(ctx context.Context) map[string]insight {
 	return all
 }
 
-func pageMember(m cluster.Member) operate.Member {
-	out := operate.Member{
-		ID: m.ID, Name: m.Name, Region: m.Region, Role: string(m.Role), State: string(m.State), ObservedBy: m.ObservedBy,
-		Version: m.Version, Analytics: m.Analytics, Incomplete: m.Events == cluster.EventsIncomplete, Self: m.Self, CatalogVersion: m.CatalogVersion, Behind: m.CatalogLag,
-		RoundTrip: duration(m.RoundTrip),
-	}
-	if m.Since != nil {
-		out.Since = *m.Since
-	}
-	for _, a := range []operate.Address{{Name: "gateway", Address: m.Gateway}, {Name: "admin", Address: m.Admin}, {Name: "gossip", Address: m.Gossip}, {Name: "cluster", Address: m.Cluster}, {Name: "events", Address: m.NATS}} {
-		if a.Address != "" {
-			out.Addresses = append(out.Addresses, a)
-		}
-	}
-	if r := m.Report; r != nil {
-		out.Report = &operate.Report{
-			Started: r.Started, Ready: r.Vitals.Ready, ClockOffset: duration(r.ClockOffset), CertificateExpires: r.CertificateExpires,
-			DiskFree: r.Vitals.DiskFree, DiskTotal: r.Vitals.DiskTotal, Waiting: int64(r.Vitals.Unshipped),
-		}
-		if oldest := r.Vitals.OldestUnshipped; !oldest.IsZero() {
-			out.Report.IngestLag = max(0, r.Time.Sub(oldest))
-		}
-	}
-	return out
-}
-
-func duration(milliseconds float64) time.Duration {
-	return time.Duration(milliseconds * float64(time.Millisecond))
-}
-
-func recordingOf(in insight, names map[string]string) *operate.Recording {
-	r := &operate.Recording{
-		Recorded: in.Recorder.Recorded, Dropped: in.Recorder.Dropped,
-		Batches: in.Spool.Messages, Bytes: in.Spool.Bytes, Error: in.Spool.Error,
-	}
-	for _, reader := range in.Spool.Readers {
-		r.Readers = append(r.Readers, operate.Reader{Node: cmp.Or(names[reader.Node], reader.Node), Behind: reader.Behind})
-	}
-	return r
-}
-
 // allUnmatched adds up the nodes' counts of URLs without a route.
-func allUnmatched(insights map[string]insight) []operate.Unmatched {
+func allUnmatched(insights map[string]insight) []unmatched.Row {
 	type key struct{ host, path string }
 	sums := map[key]unmatched.Row{}
 	for _, in := range insights {
@@ -290,11 +232,7 @@ func allUnmatched(insights map[string]insight) []operate.Unmatched {
 	}
 	rows := slices.Collect(maps.Values(sums))
 	unmatched.Sort(rows)
-	var out []operate.Unmatched
-	for _, row := range rows[:min(len(rows), unmatchedRows)] {
-		out = append(out, operate.Unmatched(row))
-	}
-	return out
+	return rows[:min(len(rows), unmatchedRows)]
 }
 
 // allOrigins combines the nodes' observations of the origins. Those that are down for any node
@@ -307,7 +245,6 @@ func allOrigins(view *catalog.View, insights map[string]insight, names map[strin
 			if !ok || h.Failures > o.Failures {
 				o.Host, o.Failures, o.Since, o.Error = h.Host, h.Failures, h.Since, h.Error
 			}
-			o.Checked = o.Checked || h.Checked
 			if !h.Up {
 				o.DownFrom = append(o.DownFrom, cmp.Or(names[id], id))
 				slices.Sort(o.DownFrom)
@@ -317,7 +254,7 @@ func allOrigins(view *catalog.View, insights map[string]insight, names map[strin
 				if p := view.Package(name); p != nil {
 					name = p.Owner + "/" + p.Name
 				}
-				known := func(have operate.Refusal) bool { return have.Package == name }
+				known := func(other operate.Refusal) bool { return other.Package == name }
 				if !slices.ContainsFunc(o.Refusals, known) {
 					o.Refusals = append(o.Refusals, operate.Refusal{Package: name, Since: r.Since, Answer: r.String()})
 				}
@@ -334,7 +271,7 @@ func allOrigins(view *catalog.View, insights map[string]insight, names map[strin
 func (o *Operations) listCertificates() []operate.Certificate {
 	return slices.Clone(o.certificates.get(certificatesAge, func() (list []operate.Certificate) {
 		for _, c := range o.opts.Certificates.List() {
-			list = append(list, operate.Certificate{Domain: c.Domain, Expires: c.NotAfter, Problem: c.Problem})
+			list = append(list, operate.Certificate{Domain: c.Domain, Expires: c.NotAfter})
 		}
 		return list
 	}))

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -9,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -69,11 +69,14 @@ type expiry struct {
 // month, and all certificates are renewed in the last third of their life.
 const soon = 7 * 24 * time.Hour
 
+// memberRow is a member with its figures as the page shows them. They are zero if it has no report.
 type memberRow struct {
 	Member
-	Uptime time.Duration // zero: unknown
-	Full   bool          // less than 10% of the disk is free
-	Astray bool          // the clock is wrong
+	Uptime, Latency, ClockOffset time.Duration
+	Waiting                      int64         // batches of events that no analytics node has stored yet
+	IngestLag                    time.Duration // age of the oldest of them
+	Full                         bool          // less than 10% of the disk is free
+	Astray                       bool          // the clock is wrong
 }
 
 func (s *handler) clusterState(r *http.Request) clusterState {
@@ -82,31 +85,31 @@ func (s *handler) clusterState(r *http.Request) clusterState {
 	for _, m := range st.Members {
 		row := s.memberRow(m)
 		st.Rows = append(st.Rows, row)
-		if m.State == "left" {
+		if m.State == cluster.StateLeft {
 			continue
 		}
 		st.Present++
-		here := m.State == "alive" || m.State == "draining"
+		here := m.State == cluster.StateAlive || m.State == cluster.StateDraining
 		if here {
 			st.Alive++
 		}
-		if m.State != "alive" {
-			states[m.State] = append(states[m.State], m.Name)
+		if m.State != cluster.StateAlive {
+			states[string(m.State)] = append(states[string(m.State)], m.Name)
 		}
-		if m.Role != "replica" {
+		if m.Role != cluster.RoleReplica {
 			st.Voters++
 			if here {
 				st.Voting++
 			}
 		}
-		if m.Version != "" && m.State != "dead" && m.State != "stopped" {
+		if m.Version != "" && m.State.Present() {
 			versions[m.Version] = append(versions[m.Version], m.Name)
 		}
 		if m.Report == nil {
 			continue
 		}
-		st.Waiting += m.Report.Waiting
-		if m.Report.Waiting > 0 && (st.Slowest == nil || m.Report.IngestLag > st.Slowest.Report.IngestLag) {
+		st.Waiting += row.Waiting
+		if row.Waiting > 0 && (st.Slowest == nil || row.IngestLag > st.Slowest.IngestLag) {
 			st.Slowest = &row
 		}
 		st.Soonest.see(m.Name, m.Report.CertificateExpires, st.At)
@@ -143,9 +146,14 @@ func grouped(groups map[string][]string) string {
 func (s *handler) memberRow(m Member) memberRow {
 	row := memberRow{Member: m}
 	if r := m.Report; r != nil {
-		row.Uptime = max(0, s.Now().Sub(r.Started))
-		row.Full = r.DiskFree < r.DiskTotal/10
-		row.Astray = r.ClockOffset.Abs() > max(time.Second, m.RoundTrip)
+		const ms = float64(time.Millisecond)
+		row.Uptime, row.Latency, row.ClockOffset = max(0, s.Now().Sub(r.Started)), time.Duration(m.RoundTrip*ms), time.Duration(r.ClockOffset*ms)
+		row.Waiting = int64(r.Vitals.Unshipped)
+		if oldest := r.Vitals.OldestUnshipped; !oldest.IsZero() {
+			row.IngestLag = max(0, r.Time.Sub(oldest))
+		}
+		row.Full = r.Vitals.DiskFree < r.Vitals.DiskTotal/10
+		row.Astray = row.ClockOffset.Abs() > max(time.Second, row.Latency)
 	}
 	return row
 }
@@ -171,19 +179,16 @@ type nodeState struct {
 	Gone bool // the node was removed after the page was opened
 }
 
-// findNode returns a node by its name or id.
-func (s *handler) findNode(r *http.Request) (memberRow, bool) {
+// findNode returns a node by its name or ID. One that has left is the last choice, because its name may
+// have been reused.
+func (s *handler) findNode(r *http.Request) (row memberRow, found bool) {
 	name := r.PathValue("node")
-	members := s.opts.Cluster.Cluster(r.Context()).Members
-	slices.SortStableFunc(members, func(a, b Member) int {
-		return cmp.Compare(strings.Count(a.State, "left"), strings.Count(b.State, "left")) // their names may have been reused
-	})
-	for _, m := range members {
-		if m.Name == name || m.ID == name {
-			return s.memberRow(m), true
+	for _, m := range s.opts.Cluster.Cluster(r.Context()).Members {
+		if (m.Name == name || m.ID == name) && (!found || row.State == cluster.StateLeft && m.State != cluster.StateLeft) {
+			row, found = s.memberRow(m), true
 		}
 	}
-	return memberRow{}, false
+	return row, found
 }
 
 func (s *handler) nodePage(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
@@ -206,7 +211,7 @@ func (s *handler) showNode(w http.ResponseWriter, r *http.Request, user *catalog
 	data.nodeState = nodeState{Node: node, At: s.Now()}
 	data.MayChange = s.Access.May(s.Session(r), catalog.ScopeCluster)
 	data.Drain = page.Command{ID: "drain-command", Label: "Or run this on the node", Text: "tallygate drain"}
-	if node.State == "draining" {
+	if node.State == cluster.StateDraining {
 		data.Drain.Text += " --off"
 	}
 	data.Remove = page.Command{ID: "remove-command", Label: "Or run this on any other node", Text: "tallygate remove " + page.Quote(node.Name)}
@@ -248,7 +253,7 @@ func (s *handler) removeNode(w http.ResponseWriter, r *http.Request, user *catal
 	}
 	typed := strings.TrimSpace(r.PostFormValue("name"))
 	if typed != node.Name {
-		return s.refuseNode(w, r, user, &RefusedError{"The node was not removed. Type its name, " + node.Name + ", to confirm."}, typed)
+		return s.refuseNode(w, r, user, &cluster.Refusal{Reason: "The node was not removed. Type its name, " + node.Name + ", to confirm."}, typed)
 	}
 	if err := s.opts.Cluster.Remove(r.Context(), node.ID, r.PostFormValue("force") == "yes"); err != nil {
 		return s.refuseNode(w, r, user, err, typed)
@@ -259,13 +264,15 @@ func (s *handler) removeNode(w http.ResponseWriter, r *http.Request, user *catal
 
 // refuseNode shows a node's page with the reason why a change was refused.
 func (s *handler) refuseNode(w http.ResponseWriter, r *http.Request, user *catalog.User, err error, typed string) error {
-	var refused *RefusedError
-	var loses *LosesEventsError
+	reason := err.Error()
+	refused, ok := errors.AsType[*cluster.Refusal](err)
 	switch {
-	case errors.As(err, &loses):
-		return s.showNode(w, r, user, http.StatusConflict, nodePage{Message: page.Sentence("", loses.Reason), Typed: typed, Loses: true})
-	case errors.As(err, &refused):
-		return s.showNode(w, r, user, http.StatusConflict, nodePage{Message: page.Sentence("", refused.Reason), Typed: typed})
+	case ok:
+		reason = refused.Reason
+	case errors.Is(err, cluster.ErrUnknownMember):
+		return page.ErrNotFound
+	case !errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrLate):
+		return err
 	}
-	return err
+	return s.showNode(w, r, user, http.StatusConflict, nodePage{Message: page.Sentence("", reason), Typed: typed, Loses: errors.As(err, new(cluster.LosesEvents))})
 }

@@ -9,8 +9,12 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/recorder"
+	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -62,19 +66,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("GET /audit", s.SignedIn(s.audit))
 }
 
-// RefusedError is a refused operation. Reason is a sentence with the remedy.
-type RefusedError struct{ Reason string }
-
-func (e *RefusedError) Error() string { return e.Reason }
-
-// LosesEventsError is returned for the removal of a node with events that no other node has.
-// Force removes it anyway.
-type LosesEventsError struct{ Reason string }
-
-func (e *LosesEventsError) Error() string { return e.Reason }
-
-// Operations shows and manages the cluster. Pages have messages for [page.ErrNotFound] (unknown
-// node), *RefusedError and *LosesEventsError.
+// Operations shows and manages the cluster. Its errors are those of package cluster.
 type Operations interface {
 	// Cluster asks all members for their state. For members that don't respond within a second,
 	// it returns what this node knows.
@@ -84,7 +76,7 @@ type Operations interface {
 	Drain(ctx context.Context, nodeID string, on bool) error
 
 	// Remove removes a node permanently. It is refused if too few voters would remain for a
-	// quorum and, without force, if no other node has all of its events (*LosesEventsError).
+	// quorum and, without force, if no other node has all of its events ([cluster.LosesEvents]).
 	Remove(ctx context.Context, nodeID string, force bool) error
 }
 
@@ -95,88 +87,41 @@ type Cluster struct {
 	Term           uint64 // of the leader
 	CatalogVersion uint64 // latest known version
 
-	Certificates []Certificate // of the gateway's domains
-	Origins      []Origin      // origins that are checked or failing
-	Unmatched    []Unmatched   // unmatched requests, most frequent first
+	Certificates []Certificate   // of the gateway's domains
+	Origins      []Origin        // origins that are checked or failing
+	Unmatched    []unmatched.Row // unmatched requests, most frequent first
 }
 
-// Member is one node.
+// Member is one node, with what this node has observed of it.
 type Member struct {
-	ID         string
-	Name       string
-	Region     string
-	Role       string // "leader", "voter", "replica"
-	State      string // "alive", "suspect", "draining", "stopped", "left", "dead"
-	Since      time.Time
-	ObservedBy string // name of the node that reported the state
-	Version    string
-	Analytics  bool // stores events and answers queries
-	Incomplete bool // some events are missing in its store
-	Self       bool // the node that shows the page
-
-	CatalogVersion uint64
-	Behind         uint64 // catalog versions
-	RoundTrip      time.Duration
-	Gateway        Probe
-	Addresses      []Address
-
-	// Report is nil if the node doesn't respond.
-	Report *Report
+	cluster.Member
+	Probe     Probe
+	Recording *Recording // nil: not known in time
 }
-
-// Address is the address of one of a node's listeners.
-type Address struct{ Name, Address string }
 
 // Probe is the result of checking a gateway over HTTP.
 type Probe struct {
-	Checked time.Time // zero: not checked yet, or no address that other nodes can reach
 	Up      bool
 	Since   time.Time
-	Error   string
-}
-
-// Report is a node's own status.
-type Report struct {
-	Started            time.Time
-	Ready              bool
-	ClockOffset        time.Duration // difference to the clock of this node
-	CertificateExpires time.Time     // of the node's own certificate
-	DiskFree           uint64        // bytes
-	DiskTotal          uint64
-
-	Waiting   int64         // batches of events that no analytics node has stored yet
-	IngestLag time.Duration // age of the oldest of them
-
-	Recording *Recording // nil: not known in time
+	Checked time.Time // zero: not checked yet, or no address that other nodes can reach
+	Err     error
 }
 
 // Recording is the state of a node's event stream.
 type Recording struct {
-	Recorded int64 // events since the node's start
-	Dropped  int64
-	Batches  uint64 // stored in the stream
-	Bytes    uint64
-	Error    string // why events can't be recorded; empty: they can
-	Readers  []Reader
-}
-
-// Reader is an analytics node that reads a stream.
-type Reader struct {
-	Node   string // name
-	Behind uint64 // batches
+	Recorder recorder.Stats
+	Spool    spool.Status // its readers have names in place of IDs
 }
 
 // Certificate is a certificate of the gateway.
 type Certificate struct {
 	Domain  string
 	Expires time.Time // zero: none
-	Problem string
 }
 
 // Origin is a host from which packages are downloaded.
 type Origin struct {
 	Host     string
-	Checked  bool     // checked regularly; otherwise its state comes from downloads
 	DownFrom []string // names of the nodes for which it is down
 	Failures int      // consecutive failures, on the node with the most
 	Since    time.Time
@@ -189,12 +134,4 @@ type Refusal struct {
 	Package string // name with owner
 	Since   time.Time
 	Answer  string // of the origin
-}
-
-// Unmatched is a group of requests that no route matched.
-type Unmatched struct {
-	Host  string
-	Path  string
-	Count uint64 // since the nodes started
-	Last  time.Time
 }

@@ -39,13 +39,13 @@ func ref(s string) *string { return &s }
 
 // cluster is the actor for the sample's changes. Most of them have the time made.
 var (
-	cluster = catalog.Actor{Kind: "node"}
-	made    = Now.AddDate(0, -7, 0)
+	nodeActor = catalog.Actor{Kind: "node"}
+	made      = Now.AddDate(0, -7, 0)
 )
 
 func (s *Store) addPeople() {
 	user := func(id, name string, operator bool) {
-		s.apply(cluster, made, catalog.Op{User: &catalog.User{ID: id, Name: name, Operator: operator}},
+		s.apply(nodeActor, made, catalog.Op{User: &catalog.User{ID: id, Name: name, Operator: operator}},
 			catalog.Op{Login: &catalog.Login{ID: id, Email: name + "@example.org", Password: passwordHash, Disabled: name == "sam"}})
 	}
 	user("u1", Operator, true)
@@ -60,7 +60,7 @@ func (s *Store) addPeople() {
 				ops = append(ops, catalog.Op{Membership: &catalog.Membership{ID: org.ID + "-" + id, OrganizationID: org.ID, UserID: id, Role: role}})
 			}
 		}
-		s.apply(cluster, made, ops...)
+		s.apply(nodeActor, made, ops...)
 	}
 	organization(catalog.Organization{ID: "o1", Name: "orbit", Description: "Satellites, and the software that keeps them up", Website: "https://orbit.example"},
 		map[string]catalog.Role{"u3": catalog.RoleOwner, "u5": catalog.RoleAdmin, "u4": catalog.RoleMember})
@@ -69,7 +69,7 @@ func (s *Store) addPeople() {
 	organization(catalog.Organization{ID: "o3", Name: "nova"}, map[string]catalog.Role{"u3": catalog.RoleOwner, "u5": catalog.RoleMember})
 
 	all := []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite, catalog.ScopeExport, catalog.ScopeSQL, catalog.ScopeCluster}
-	s.apply(cluster, made,
+	s.apply(nodeActor, made,
 		catalog.Op{Token: &catalog.Token{ID: "t1", UserID: "u3", Name: "release pipeline", Hash: strings.Repeat("a1", 32), Scopes: all[1:2]}},
 		catalog.Op{Token: &catalog.Token{ID: "t2", UserID: "u1", Name: "release pipeline", Hash: access.Hash(OperatorToken), Scopes: all}},
 		catalog.Op{Token: &catalog.Token{ID: "t3", UserID: "u1", Name: "dashboard", Hash: access.Hash(ReadingToken), Scopes: all[:1]}},
@@ -90,17 +90,17 @@ func (s *Store) addPackages() {
 		if d.State == catalog.Pending {
 			found = catalog.RecordMissing
 		}
-		s.apply(cluster, made, catalog.Op{Domain: &d}, catalog.Op{DomainCheck: checked(d.ID, found)})
+		s.apply(nodeActor, made, catalog.Op{Domain: &d}, catalog.Op{DomainCheck: checked(d.ID, found)})
 	}
 	for _, p := range samplePackages() {
-		s.apply(cluster, made, catalog.Op{Package: p})
+		s.apply(nodeActor, made, catalog.Op{Package: p})
 	}
-	s.apply(cluster, made, catalog.Op{Collection: &catalog.Collection{ID: "c-acme", Owner: Member, Pattern: "acme/*", Registry: "ghcr.io"}},
+	s.apply(nodeActor, made, catalog.Op{Collection: &catalog.Collection{ID: "c-acme", Owner: Member, Pattern: "acme/*", Registry: "ghcr.io"}},
 		catalog.Op{Pixel: &catalog.Pixel{ID: "px-docs", Owner: Member, Name: "docs", PackageID: "p-server"}})
 	for i := range 24 {
-		s.apply(cluster, made, catalog.Op{Pixel: &catalog.Pixel{ID: fmt.Sprintf("dbba955a-7567-4300-8630-0880540000%02d", i), Owner: Member, Name: fmt.Sprintf("docs-%d", i)}})
+		s.apply(nodeActor, made, catalog.Op{Pixel: &catalog.Pixel{ID: fmt.Sprintf("dbba955a-7567-4300-8630-0880540000%02d", i), Owner: Member, Name: fmt.Sprintf("docs-%d", i)}})
 	}
-	s.apply(cluster, Now.AddDate(0, -1, 0),
+	s.apply(nodeActor, Now.AddDate(0, -1, 0),
 		catalog.Op{Segment: &catalog.Segment{ID: "g-1", Owner: Member, Name: "DACH without CI", Query: "country=DE&country=AT&country=CH&client!=containerd"}},
 		catalog.Op{Segment: &catalog.Segment{ID: "g-2", Owner: Member, Name: "Old versions", Query: "version=3.9.21&version=3.9.22"}},
 		catalog.Op{Share: &catalog.Share{ID: "s-1", Owner: Member, PackageID: "p-server", Hash: access.Hash(PackageLink)}},

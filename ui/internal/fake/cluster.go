@@ -10,10 +10,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/recorder"
+	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/operate"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // Operations is the state of a cluster's nodes.
@@ -80,10 +83,10 @@ func (o *Operations) Drain(_ context.Context, nodeID string, on bool) error {
 func (o *Operations) Remove(_ context.Context, nodeID string, force bool) error {
 	return o.change(nodeID, func(i int) error {
 		if o.Refusal != "" {
-			return &operate.RefusedError{Reason: o.Refusal}
+			return &cluster.Refusal{Reason: o.Refusal}
 		}
 		if o.Loses != "" && !force {
-			return &operate.LosesEventsError{Reason: o.Loses}
+			return cluster.LosesEvents{Refusal: &cluster.Refusal{Reason: o.Loses}}
 		}
 		o.State.Members = slices.Delete(slices.Clone(o.State.Members), i, i+1)
 		return nil
@@ -95,7 +98,7 @@ func (o *Operations) change(nodeID string, do func(i int) error) error {
 	defer o.mu.Unlock()
 	i := slices.IndexFunc(o.State.Members, func(m operate.Member) bool { return m.ID == nodeID })
 	if i < 0 {
-		return page.ErrNotFound
+		return cluster.ErrUnknownMember
 	}
 	return do(i)
 }
@@ -103,53 +106,54 @@ func (o *Operations) change(nodeID string, do func(i int) error) error {
 // SampleCluster returns a cluster of four nodes. One lags behind, and one is down.
 func SampleCluster() operate.Cluster {
 	up := operate.Probe{Checked: Now, Up: true, Since: Now.AddDate(0, 0, -3)}
-	readers := []operate.Reader{{Node: "gw-fra-1"}, {Node: "gw-iad-1", Behind: 3}}
+	readers := []spool.ReaderStatus{{Node: "gw-fra-1"}, {Node: "gw-iad-1", Behind: 3}}
+	recording := func(recorded, dropped int64, bytes uint64, readers []spool.ReaderStatus) *operate.Recording {
+		return &operate.Recording{Recorder: recorder.Stats{Recorded: recorded, Dropped: dropped}, Spool: spool.Status{Bytes: bytes, Readers: readers}}
+	}
 	return operate.Cluster{
 		Leader: "gw-fra-1", Term: 14, CatalogVersion: 182_441,
 		Members: []operate.Member{
+			{Probe: up, Recording: recording(48_204_113, 0, 4_812_000_000, readers), Member: cluster.Member{
+				ID: "n1", Name: "gw-fra-1", Region: "eu-central", Role: "leader", State: "alive", Since: new(Now.AddDate(0, 0, -12)), ObservedBy: "gw-fra-1",
+				Version: "0.1.0", Analytics: true, Self: true, CatalogVersion: 182_441, Gateway: "192.0.2.10:80", Cluster: "192.0.2.10:7947",
+				Report: &cluster.Report{
+					Started: Now.AddDate(0, 0, -12), CertificateExpires: Now.AddDate(0, 0, 61), Vitals: cluster.Vitals{Ready: true, DiskFree: 412e9, DiskTotal: 512e9},
+				},
+			}},
+			{Probe: up, Recording: recording(9_112_870, 0, 1_200_000_000, readers), Member: cluster.Member{
+				ID: "n2", Name: "gw-iad-1", Region: "us-east", Role: "voter", State: "draining", Since: new(Now.Add(-time.Hour)), ObservedBy: "gw-fra-1",
+				Version: "0.1.0", Analytics: true, CatalogVersion: 182_441, RoundTrip: 88,
+				Report: &cluster.Report{
+					Time: Now, Started: Now.Add(-30 * time.Hour), ClockOffset: -1.3, CertificateExpires: Now.AddDate(0, 0, 89),
+					Vitals: cluster.Vitals{Ready: true, DiskFree: 91e9, DiskTotal: 512e9, Unshipped: 3, OldestUnshipped: Now.Add(-600 * time.Millisecond)},
+				},
+			}},
 			{
-				ID: "n1", Name: "gw-fra-1", Region: "eu-central", Role: "leader", State: "alive", Since: Now.AddDate(0, 0, -12), ObservedBy: "gw-fra-1",
-				Version: "0.1.0", Analytics: true, Self: true, CatalogVersion: 182_441, Gateway: up,
-				Addresses: []operate.Address{{Name: "gateway", Address: "192.0.2.10:80"}, {Name: "cluster", Address: "192.0.2.10:7947"}},
-				Report: &operate.Report{
-					Started: Now.AddDate(0, 0, -12), Ready: true, CertificateExpires: Now.AddDate(0, 0, 61), DiskFree: 412e9, DiskTotal: 512e9,
-					Recording: &operate.Recording{Recorded: 48_204_113, Batches: 310_224, Bytes: 4_812_000_000, Readers: readers},
+				Probe:     operate.Probe{Checked: Now, Since: Now.Add(-4 * time.Minute), Err: errors.New("the gateway answered 503 Service Unavailable")},
+				Recording: recording(3_300_410, 12, 612_000_000, readers[:1]),
+				Member: cluster.Member{
+					ID: "n3", Name: "gw-sin-1", Region: "ap-southeast", Role: "replica", State: "alive", Since: new(Now.Add(-5 * time.Hour)), ObservedBy: "gw-iad-1",
+					Version: "0.0.9", CatalogVersion: 182_437, CatalogLag: 4, RoundTrip: 182,
+					Report: &cluster.Report{
+						Time: Now, Started: Now.Add(-5 * time.Hour), ClockOffset: 2300, CertificateExpires: Now.AddDate(0, 0, 6),
+						Vitals: cluster.Vitals{DiskFree: 12e9, DiskTotal: 256e9, Unshipped: 4_210, OldestUnshipped: Now.Add(-12 * time.Second)},
+					},
 				},
 			},
-			{
-				ID: "n2", Name: "gw-iad-1", Region: "us-east", Role: "voter", State: "draining", Since: Now.Add(-time.Hour), ObservedBy: "gw-fra-1",
-				Version: "0.1.0", Analytics: true, CatalogVersion: 182_441, RoundTrip: 88 * time.Millisecond, Gateway: up,
-				Report: &operate.Report{
-					Started: Now.Add(-30 * time.Hour), Ready: true, ClockOffset: -1300 * time.Microsecond, CertificateExpires: Now.AddDate(0, 0, 89), DiskFree: 91e9, DiskTotal: 512e9,
-					Waiting: 3, IngestLag: 600 * time.Millisecond,
-					Recording: &operate.Recording{Recorded: 9_112_870, Batches: 80_100, Bytes: 1_200_000_000, Readers: readers},
-				},
-			},
-			{
-				ID: "n3", Name: "gw-sin-1", Region: "ap-southeast", Role: "replica", State: "alive", Since: Now.Add(-5 * time.Hour), ObservedBy: "gw-iad-1",
-				Version: "0.0.9", CatalogVersion: 182_437, Behind: 4, RoundTrip: 182 * time.Millisecond,
-				Gateway: operate.Probe{Checked: Now, Since: Now.Add(-4 * time.Minute), Error: "the gateway answered 503 Service Unavailable"},
-				Report: &operate.Report{
-					Started: Now.Add(-5 * time.Hour), ClockOffset: 2300 * time.Millisecond, CertificateExpires: Now.AddDate(0, 0, 6), DiskFree: 12e9, DiskTotal: 256e9,
-					Waiting: 4_210, IngestLag: 12 * time.Second,
-					Recording: &operate.Recording{Recorded: 3_300_410, Dropped: 12, Batches: 41_000, Bytes: 612_000_000, Readers: readers[:1]},
-				},
-			},
-			{
-				ID: "n4", Name: "gw-fra-2", Region: "eu-central", Role: "voter", State: "dead", Since: Now.Add(-3 * time.Minute), ObservedBy: "gw-iad-1", Version: "0.1.0", CatalogVersion: 182_440,
-				Gateway: operate.Probe{Checked: Now, Since: Now.Add(-3 * time.Minute), Error: "the node is away"},
-			},
+			{Probe: operate.Probe{Checked: Now, Since: Now.Add(-3 * time.Minute), Err: errors.New("the node is away")}, Member: cluster.Member{
+				ID: "n4", Name: "gw-fra-2", Region: "eu-central", Role: "voter", State: "dead", Since: new(Now.Add(-3 * time.Minute)), ObservedBy: "gw-iad-1", Version: "0.1.0", CatalogVersion: 182_440,
+			}},
 		},
-		Certificates: []operate.Certificate{{Domain: "get.acme.org", Expires: Now.AddDate(0, 0, 44)}, {Domain: "new.acme.org", Problem: "no new certificate after 3 attempts"}},
+		Certificates: []operate.Certificate{{Domain: "get.acme.org", Expires: Now.AddDate(0, 0, 44)}, {Domain: "new.acme.org"}},
 		Origins: []operate.Origin{
-			{Host: "mirror.example.org", Checked: true, DownFrom: []string{"gw-fra-1", "gw-iad-1"}, Failures: 12, Since: Now.Add(-20 * time.Minute), Error: "the origin answered 502 Bad Gateway"},
-			{Host: "get.example.org", Checked: true, Refusals: []operate.Refusal{
+			{Host: "mirror.example.org", DownFrom: []string{"gw-fra-1", "gw-iad-1"}, Failures: 12, Since: Now.Add(-20 * time.Minute), Error: "the origin answered 502 Bad Gateway"},
+			{Host: "get.example.org", Refusals: []operate.Refusal{
 				{Package: "acme/agent", Since: Now.Add(-30 * time.Minute), Answer: "get.example.org answered 429 to /1.2/linux.tgz: quota exceeded; retried at 17:20 UTC"},
 			}},
 			{Host: "ghcr.io", Failures: 1, Since: Now.Add(-2 * time.Second), Error: "the origin did not answer in time"},
-			{Host: "github.com", Checked: true},
+			{Host: "github.com"},
 		},
-		Unmatched: []operate.Unmatched{
+		Unmatched: []unmatched.Row{
 			{Host: "get.acme.org", Path: "/install.sh", Count: 4_120, Last: Now.Add(-time.Second)},
 			{Host: "acme.docker.tallygate.example", Path: "/v2/rokcet/manifests/latest", Count: 310, Last: Now.Add(-time.Minute)},
 			{Host: "", Path: "/" + strings.Repeat("very-", 8) + "long", Count: 2, Last: Now.Add(-50 * time.Hour)},
