@@ -10,7 +10,6 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/cluster/access"
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/operations"
 	"github.com/tallygate/tallygate/node/probe"
@@ -195,7 +194,7 @@ func (n *Node) recording() front.Recording {
 func (n *Node) apiOptions() api.Options {
 	return api.Options{
 		Catalog: n.cluster, Check: n.routes().Check,
-		Explain: n.explainOwn, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Reports: n.analytics.Reports(),
+		Table: n.publisher.Table, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Reports: n.analytics.Reports(),
 		Domains: n.domains, Notifications: n.notify, Counters: counters.New(n.counters).Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
 		Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.adminURL, Version: version.Version, Logger: n.component("api"),
 	}
@@ -209,23 +208,6 @@ func (n *Node) routes() publish.Checker {
 // isGatewayPort reports whether the gateway listens on a port.
 func (n *Node) isGatewayPort(port string) bool {
 	return strings.HasSuffix(n.GatewayAddress(), ":"+port) || strings.HasSuffix(n.GatewayTLSAddress(), ":"+port)
-}
-
-// explainOwn returns the route that serves a URL; false before the first routing table.
-func (n *Node) explainOwn(method, url string, client *catalog.Place) (api.Explanation, bool) {
-	t := n.publisher.Table()
-	if t == nil {
-		return api.Explanation{}, false
-	}
-	e := t.Explain(method, url, client)
-	out := api.Explanation{Owner: e.Owner, Summary: e.Summary, Location: e.Location}
-	for _, c := range e.Candidates {
-		out.Candidates = append(out.Candidates, api.Candidate{
-			Kind: c.Kind, Pattern: c.Pattern, Owner: c.Owner, PackageID: c.PackageID, Package: c.Package,
-			Matches: c.Matches, Wins: c.Wins, Why: c.Why,
-		})
-	}
-	return out, true
 }
 
 // newAccess returns the control that signs users in.

@@ -1,10 +1,13 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
+	"io"
 	"net/http"
 	"strconv"
 
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/node/api"
 )
@@ -53,10 +56,7 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call) error {
 	} else if err != nil {
 		return err
 	}
-	if in.Format == "" {
-		in.Format = "json"
-	}
-	format, err := sql.ParseFormat(in.Format)
+	format, err := sql.ParseFormat(cmp.Or(in.Format, "json"))
 	if err != nil {
 		return &api.Error{Status: http.StatusUnprocessableEntity, Title: "unknown format", Errors: []api.FieldError{{Field: "format", Message: err.Error()}}}
 	}
@@ -64,40 +64,16 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call) error {
 	if err != nil {
 		return err
 	}
-	out := &started{ResponseWriter: w, media: format.ContentType()}
-	result, err := a.opts.SQL.Write(c.Context(), out, scope, in.Query, format)
-	if err == nil {
-		out.begin()
-		if result.Truncated {
-			w.Header().Set(TruncatedTrailer, strconv.FormatInt(result.Rows, 10))
-		}
-		return nil
-	}
-	if out.begun {
-		a.opts.Logger.Warn("SQL response interrupted", "request_id", c.RequestID, "err", err)
-		panic(http.ErrAbortHandler)
+	var result sql.Result
+	err = exports.Respond(w, c.Request, a.opts.Logger, func() {
+		w.Header().Set("Content-Type", format.ContentType())
+		w.Header().Set("Trailer", TruncatedTrailer)
+	}, func(out io.Writer) (err error) {
+		result, err = a.opts.SQL.Write(c.Context(), out, scope, in.Query, format)
+		return err
+	})
+	if err == nil && result.Truncated {
+		w.Header().Set(TruncatedTrailer, strconv.FormatInt(result.Rows, 10))
 	}
 	return sqlError(err)
-}
-
-// started sets the media type with the first byte, so that earlier errors can still be sent as
-// such.
-type started struct {
-	http.ResponseWriter
-	media string
-	begun bool
-}
-
-func (s *started) begin() {
-	if !s.begun {
-		s.begun = true
-		s.Header().Set("Content-Type", s.media)
-		s.Header().Set("Trailer", TruncatedTrailer)
-		s.WriteHeader(http.StatusOK)
-	}
-}
-
-func (s *started) Write(b []byte) (int, error) {
-	s.begin()
-	return s.ResponseWriter.Write(b)
 }

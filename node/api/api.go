@@ -40,8 +40,8 @@ type Options struct {
 	// catalog before the change. It may be nil.
 	Overlaps func(*catalog.View, *catalog.Package) []table.Conflict
 
-	// Explain returns which rule serves a URL. If nil, the operation doesn't exist.
-	Explain func(method, url string, client *catalog.Place) (Explanation, bool)
+	// Table returns the routing table, or nil before the first one. If Table is nil, no URL can be explained.
+	Table func() *table.Table
 	// Locate returns where an address is. It may be nil.
 	Locate func(netip.Addr) catalog.Place
 
@@ -153,7 +153,7 @@ func New(opts Options) *API {
 
 // ServeHTTP serves /v2/, /openapi.json and the patterns of [API.Patterns].
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	begin(w)
+	Begin(w)
 	a.mux.ServeHTTP(w, r)
 }
 

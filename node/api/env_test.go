@@ -133,6 +133,13 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 	)
 	env.apply(ops...)
 	control := access.New(env.catalog, nil)
+	routes := func() *table.Table {
+		built, err := table.Build(env.catalog.View(), table.Options{BaseDomain: base})
+		if err != nil {
+			tb.Error(err)
+		}
+		return built
+	}
 	opts := Options{
 		Catalog: env.catalog,
 		Identify: func(r *http.Request) access.Identity {
@@ -140,19 +147,11 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 			id, _ := control.Token(secret)
 			return id
 		},
-		Explain: func(_, _ string, _ *catalog.Place) (Explanation, bool) {
-			return Explanation{Owner: "acme", Summary: "redirects", Candidates: []Candidate{{Owner: "acme", Wins: true}, {Owner: "globex"}}}, true
-		},
+		Table:    routes,
 		Counters: counters.New(counters.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
 		Reports:  env.reports, Notifications: newNotifications(tb, env.catalog),
 		Domains: domainsWithoutDNS{domains.New(domains.Options{Base: base})},
-		Check: publish.Checker{Table: func() *table.Table {
-			built, err := table.Build(env.catalog.View(), table.Options{BaseDomain: base})
-			if err != nil {
-				tb.Error(err)
-			}
-			return built
-		}}.Check, BaseDomain: base, Version: "test", Logger: slog.New(slog.DiscardHandler), Now: time.Now,
+		Check:   publish.Checker{Table: routes}.Check, BaseDomain: base, Version: "test", Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 	}
 	if shared == nil {
 		shared = New(opts)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -33,11 +34,13 @@ type Error struct {
 	Status int    `json:"-"`
 	Title  string `json:"-"` // of problem+json. Default: the text of the status
 
+	RetryAfter int `json:"-"` // seconds for the header Retry-After; zero: none
+
 	etag    string
 	problem bool // encode as problem+json
 }
 
-// FieldError is an error of one field, or of one place in a file.
+// FieldError is an error of one field, or of one position in a file.
 type FieldError struct {
 	Code    string `json:"code,omitempty"`
 	File    string `json:"file,omitempty" hidden:"true"`
@@ -130,6 +133,12 @@ func (e *Error) UnmarshalJSON(b []byte) error {
 func (e *Error) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e.problem = isProblem(r.URL.Path)
 	w.Header().Set("Content-Type", e.ContentType("application/json"))
+	if e.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="tallygate"`)
+	}
+	if e.RetryAfter > 0 {
+		w.Header().Set("Retry-After", strconv.Itoa(e.RetryAfter))
+	}
 	w.WriteHeader(e.Status)
 	json.NewEncoder(w).Encode(e) //nolint:errcheck // the client has disconnected
 }
@@ -196,6 +205,11 @@ func newError(status int, message string, errs []error) *Error {
 }
 
 const notFoundMessage = "not found, or you don't have access to it"
+
+// NotSignedIn returns the error for anonymous callers.
+func NotSignedIn() *Error {
+	return &Error{Status: http.StatusUnauthorized, Title: "not signed in", Code: "unauthorized", Message: "send an API token in the header Authorization: Bearer TOKEN"}
+}
 
 func notFound() *Error {
 	return &Error{Status: http.StatusNotFound, Code: string(catalog.CodeNotFound), Message: notFoundMessage}

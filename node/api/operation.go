@@ -204,7 +204,7 @@ func (a *API) Handle(operators bool, scope catalog.Scope, serve func(http.Respon
 		op.subject = ofOperator
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
-		begin(w)
+		Begin(w)
 		c, err := a.admit(w, r, op)
 		if err == nil {
 			err = serve(w, c)
@@ -215,8 +215,8 @@ func (a *API) Handle(operators bool, scope catalog.Scope, serve func(http.Respon
 	}
 }
 
-// begin sets the header fields that all responses have.
-func begin(w http.ResponseWriter) {
+// Begin sets the header fields that all responses have.
+func Begin(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("X-Request-Id", catalog.NewID())
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -229,8 +229,7 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 	id := a.opts.Identify(r)
 	c := &Call{Request: r, Caller: id, RequestID: w.Header().Get("X-Request-Id"), api: a, op: op, view: a.opts.Catalog.View(), site: a.site(r, id), response: w.Header()}
 	if !id.Known() {
-		w.Header().Set("WWW-Authenticate", `Bearer realm="tallygate"`)
-		return c, &Error{Status: http.StatusUnauthorized, Title: "not signed in", Code: "unauthorized", Message: "send an API token in the header Authorization: Bearer TOKEN"}
+		return c, NotSignedIn()
 	}
 	seen, scope := true, op.scope
 	switch op.subject {

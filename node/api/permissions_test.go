@@ -3,12 +3,14 @@ package api
 import (
 	"fmt"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // The least rights with which an operation is allowed.
@@ -335,5 +337,15 @@ func TestIDsOfOthersLookMissing(t *testing.T) {
 	}
 	if after := env.catalog.View().Version(); after != before || requestCount < 30 {
 		t.Errorf("%d requests changed the catalog's version from %d to %d; want at least 30 requests and no change", requestCount, before, after)
+	}
+}
+
+func TestExplanationsHideRulesOfOtherOwners(t *testing.T) {
+	e := table.Explanation{Owner: "acme", Summary: "globex redirects", Location: "https://globex.example/", Candidates: []table.Candidate{
+		{RuleRef: table.RuleRef{Owner: "globex", Pattern: "/secret"}, Wins: true}, {RuleRef: table.RuleRef{Owner: "acme", Pattern: "/{file}"}},
+	}}
+	want := Explanation{Summary: "no route of acme serves this URL", Candidates: []Candidate{{Owner: "acme", Pattern: "/{file}"}}}
+	if got := ownRules(e, "acme"); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Route is a route of a file or event package.
@@ -181,7 +182,7 @@ type Candidate struct {
 }
 
 func (a *API) explain() {
-	if a.opts.Explain == nil {
+	if a.opts.Table == nil {
 		return
 	}
 	register(a, operation{
@@ -197,25 +198,27 @@ func (a *API) explain() {
 		if err != nil {
 			return nil, &Error{Status: http.StatusBadRequest, Errors: []FieldError{{Field: "client", Message: err.Error()}}}
 		}
-		e, ok := a.opts.Explain(cmp.Or(strings.ToUpper(in.Method), http.MethodGet), in.URL, client)
-		if !ok {
+		t := a.opts.Table()
+		if t == nil {
 			return nil, &Error{Status: http.StatusServiceUnavailable, Message: "the routing table is not ready yet; try again in a moment"}
 		}
-		return &output[Explanation]{Body: ownRules(e, c.owner)}, nil
+		return &output[Explanation]{Body: ownRules(t.Explain(cmp.Or(strings.ToUpper(in.Method), http.MethodGet), in.URL, client), c.owner)}, nil
 	})
 }
 
-// ownRules removes other owners' rules from an explanation. If one of them is selected, it says
+// ownRules returns an explanation without other owners' rules. If one of them is selected, it says
 // so without naming the owner.
-func ownRules(e Explanation, owner string) Explanation {
-	others := slices.ContainsFunc(e.Candidates, func(c Candidate) bool { return c.Owner != owner && c.Wins })
-	e.Candidates = slices.DeleteFunc(slices.Clone(e.Candidates), func(c Candidate) bool { return c.Owner != owner })
-	if others || e.Owner != owner {
-		e.Owner, e.Location = "", ""
-		e.Summary = "no route of " + owner + " serves this URL"
+func ownRules(e table.Explanation, owner string) Explanation {
+	out := Explanation{Owner: e.Owner, Summary: e.Summary, Location: e.Location, Candidates: []Candidate{}}
+	if e.Owner != owner || slices.ContainsFunc(e.Candidates, func(c table.Candidate) bool { return c.Owner != owner && c.Wins }) {
+		out.Owner, out.Location, out.Summary = "", "", "no route of "+owner+" serves this URL"
 	}
-	if e.Candidates == nil {
-		e.Candidates = []Candidate{}
+	for _, c := range e.Candidates {
+		if c.Owner == owner {
+			out.Candidates = append(out.Candidates, Candidate{
+				Kind: c.Kind, Pattern: c.Pattern, Owner: c.Owner, PackageID: c.PackageID, Package: c.Package, Matches: c.Matches, Wins: c.Wins, Why: c.Why,
+			})
+		}
 	}
-	return e
+	return out
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"reflect"
 	"strconv"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -67,6 +68,12 @@ func Document(api *huma.OpenAPI) {
 	}
 }
 
+// refusal has the fields of an [api.Error] that these operations set.
+type refusal struct {
+	Code    string `json:"code"`
+	Message string `json:"message"`
+}
+
 type document struct{ api *huma.OpenAPI }
 
 func (d document) add(method, path, id, tag, summary string, status int, answer reflect.Type, params ...*huma.Param) *huma.Operation {
@@ -74,8 +81,10 @@ func (d document) add(method, path, id, tag, summary string, status int, answer 
 	for scheme := range d.api.Components.SecuritySchemes {
 		op.Security = append(op.Security, map[string][]string{scheme: {}})
 	}
-	for _, name := range pathNames(path) {
-		op.Parameters = append(op.Parameters, &huma.Param{Name: name, In: "path", Required: true, Schema: &huma.Schema{Type: huma.TypeString}})
+	for segment := range strings.SplitSeq(path, "/") {
+		if name := strings.Trim(segment, "{}"); name != segment {
+			op.Parameters = append(op.Parameters, &huma.Param{Name: name, In: "path", Required: true, Schema: &huma.Schema{Type: huma.TypeString}})
+		}
 	}
 	op.Parameters = append(op.Parameters, params...)
 	done := &huma.Response{Description: http.StatusText(status)}
@@ -88,21 +97,6 @@ func (d document) add(method, path, id, tag, summary string, status int, answer 
 	}}
 	d.api.AddOperation(op)
 	return op
-}
-
-// pathNames matches the variables of a path.
-func pathNames(path string) (list []string) {
-	for i := 0; i < len(path); i++ {
-		if path[i] != '{' {
-			continue
-		}
-		from := i + 1
-		for path[i] != '}' {
-			i++
-		}
-		list = append(list, path[from:i])
-	}
-	return list
 }
 
 func textBody() *huma.MediaType { return &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString}} }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/admin"
@@ -34,21 +35,13 @@ const ContinuesHeader = "Tallygate-Continues"
 const maxKey = 255 // bytes of a key
 
 func (h *Handler) importRoutes() {
-	h.handle("POST /v2/packages/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) {
-		h.importInto(w, r, func(view *catalog.View, owner, id string) (artifact, bool) {
-			p := packageOf(view, owner, id)
-			return artifact{pkg: p}, p != nil
-		})
+	h.handle("POST /v2/packages/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
+		return h.importInto(w, r, artifact{pkg: packageOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))})
 	})
-	h.handle("POST /v2/tracking-pixels/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) {
-		h.importInto(w, r, func(view *catalog.View, owner, id string) (artifact, bool) {
-			p := pixelOf(view, owner, id)
-			return artifact{pixel: p}, p != nil
-		})
+	h.handle("POST /v2/tracking-pixels/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
+		return h.importInto(w, r, artifact{pixel: pixelOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))})
 	})
-	h.handle("POST /v2/{owner}/import", func(w http.ResponseWriter, r *http.Request) {
-		h.importInto(w, r, func(*catalog.View, string, string) (artifact, bool) { return artifact{}, true })
-	})
+	h.handle("POST /v2/{owner}/import", func(w http.ResponseWriter, r *http.Request) error { return h.importInto(w, r, artifact{}) })
 	h.handle("GET /v2/imports/{owner}", h.listImports)
 	h.handle("GET /v2/imports/{owner}/{id}", h.getImport)
 	h.handle("GET /v2/imports/{owner}/{id}/log", h.importLog)
@@ -77,42 +70,26 @@ type importPage struct {
 }
 
 func importOf(i imports.Import) Import {
-	out := Import{
+	return Import{
 		ID: i.ID, Owner: i.Owner, Target: i.Target, Status: i.Status, Total: i.Total, Imported: i.Imported, Failed: i.Failed, Size: i.Size,
-		Errors: i.Errors, Warnings: i.Warnings, Created: i.CreatedAt, Updated: i.UpdatedAt,
+		Errors: append([]imports.Log{}, i.Errors...), Warnings: append([]imports.Log{}, i.Warnings...), Created: i.CreatedAt, Updated: i.UpdatedAt,
 	}
-	if out.Errors == nil {
-		out.Errors = []imports.Log{}
-	}
-	if out.Warnings == nil {
-		out.Warnings = []imports.Log{}
-	}
-	return out
 }
 
-var errNoImports = &refusal{http.StatusServiceUnavailable, "unavailable", "this node can't record events right now"}
-
 // importInto imports a body for one artifact, or for several of an owner.
-func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, find func(view *catalog.View, owner, id string) (artifact, bool)) {
+func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact) error {
 	view, owner := h.opts.View(), r.PathValue("owner")
-	to, ok := find(view, owner, r.PathValue("id"))
-	if e := permit(view, identityOf(r.Context()), owner, to.pkg, catalog.ScopeWrite, catalog.RoleAdmin); e != nil {
-		h.fail(w, e)
-		return
+
+	if err := h.admit(r, to.pkg, catalog.ScopeWrite, catalog.RoleAdmin); err != nil {
+		return err
 	}
-	if !ok {
-		h.fail(w, notFound("the owner has no package or tracking pixel with this ID"))
-		return
-	}
-	if h.opts.Imports == nil {
-		h.fail(w, errNoImports)
-		return
+	if r.PathValue("id") != "" && !to.known() {
+		return notFound("the owner has no package or tracking pixel with this ID")
 	}
 	owner = ownerName(view, owner)
 	q := imports.Request{Owner: owner, Former: view.NamesOf(owner)[1:], Target: to.name(), Key: strings.TrimSpace(r.Header.Get(KeyHeader))}
 	if len(q.Key) > maxKey {
-		h.fail(w, &refusal{http.StatusUnprocessableEntity, "invalid-key", KeyHeader + " is longer than 255 bytes"})
-		return
+		return refuse(http.StatusUnprocessableEntity, "invalid-key", KeyHeader+" is longer than 255 bytes")
 	}
 	q.Since = map[string]time.Time{}
 	for _, name := range view.NamesOf(owner) {
@@ -129,10 +106,9 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, find func(v
 	if text := r.Header.Get(ContinuesHeader); text != "" {
 		q.Continues = strings.Split(text, ",")
 	}
-	in, e := h.upload(r.Header, body, owner, to)
-	if e != nil {
-		h.fail(w, e)
-		return
+	in, err := h.upload(r.Header, body, owner, to)
+	if err != nil {
+		return err
 	}
 	q.Size = func() int64 { return in.size }
 	state, err := h.opts.Imports.Run(r.Context(), q, in, in)
@@ -144,38 +120,34 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, find func(v
 		answer.Reported = reported
 		writeJSON(w, http.StatusOK, answer)
 	case errors.As(err, &format):
-		h.fail(w, &refusal{http.StatusUnsupportedMediaType, "unsupported-format", format.Error()})
+		return refuse(http.StatusUnsupportedMediaType, "unsupported-format", format.Error())
 	case errors.Is(err, imports.ErrTooMany):
-		h.fail(w, &refusal{http.StatusUnprocessableEntity, "too-many-active-imports", imports.ErrTooMany.Error()})
+		return refuse(http.StatusUnprocessableEntity, "too-many-active-imports", imports.ErrTooMany.Error())
 	case errors.Is(err, imports.ErrRunning):
-		h.fail(w, &refusal{http.StatusConflict, "already-running", imports.ErrRunning.Error() + ", or one of the same log: " + state.ID + "; try again when it has finished"})
+		return refuse(http.StatusConflict, "already-running", imports.ErrRunning.Error()+", or one of the same log: "+state.ID+"; try again when it has finished")
 	case errors.Is(err, imports.ErrOtherBody):
-		h.fail(w, &refusal{http.StatusUnprocessableEntity, "invalid-key", imports.ErrOtherBody.Error() + "; use a new key for each file, or tallygate import without --key"})
+		return refuse(http.StatusUnprocessableEntity, "invalid-key", imports.ErrOtherBody.Error()+"; use a new key for each file, or tallygate import without --key")
 	case errors.Is(err, imports.ErrDiverged):
-		h.fail(w, &refusal{http.StatusUnprocessableEntity, "different-file", imports.ErrDiverged.Error() + ": " + state.ID + "; if that import was interrupted, " +
-			"finish it first; to import all lines of this file, including those in common, send it with a new " + KeyHeader + " or --key"})
+		return refuse(http.StatusUnprocessableEntity, "different-file", imports.ErrDiverged.Error()+": "+state.ID+"; if that import was interrupted, "+
+			"finish it first; to import all lines of this file, including those in common, send it with a new "+KeyHeader+" or --key")
 	case errors.Is(err, imports.ErrAway):
-		w.Header().Set("Retry-After", "10")
-		h.fail(w, &refusal{http.StatusServiceUnavailable, "unavailable", "a node that may know an earlier import of this file is not responding, and its events might count twice; " +
-			"try again when it runs, or ten minutes after it stopped"})
+		return tryLater(10, "unavailable", "a node that may know an earlier import of this file is not responding, and its events might count twice; "+
+			"try again when it runs, or ten minutes after it stopped")
 	case errors.Is(err, event.ErrUnavailable):
 		w.Header().Set("Retry-After", "10")
 		if state.ID == "" { // it had not started
-			h.fail(w, &refusal{http.StatusServiceUnavailable, "unavailable", "the node is stopping or can't store events; send the same request again, to any node"})
-			return
+			return refuse(http.StatusServiceUnavailable, "unavailable", "the node is stopping or can't store events; send the same request again, to any node")
 		}
 		writeJSON(w, http.StatusServiceUnavailable, importOf(state))
 	case errors.Is(err, imports.ErrBody):
 		if state.ID == "" { // it had not started
-			h.fail(w, &refusal{http.StatusBadRequest, "incomplete-body", imports.ErrBody.Error() + ", or shorter than what was already imported with its key; send all of it again"})
-			return
+			return refuse(http.StatusBadRequest, "incomplete-body", imports.ErrBody.Error()+", or shorter than what was already imported with its key; send all of it again")
 		}
 		writeJSON(w, http.StatusBadRequest, importOf(state))
-	case r.Context().Err() != nil: // the client has disconnected
 	default:
-		h.opts.Logger.Error("import failed", "request_id", w.Header().Get("X-Request-Id"), "err", err)
-		h.fail(w, &refusal{http.StatusInternalServerError, "internal", "internal error; see the node's log for the ID in X-Request-Id"})
+		return err
 	}
+	return nil
 }
 
 // progressParam is a parameter of imports. If it is true, the response arrives when reports
@@ -210,14 +182,14 @@ func artifactsOf(view *catalog.View, owner string) string {
 
 // upload returns the reader of a body. It detects the format from the content, and only uses the headers for the
 // character encoding.
-func (h *Handler) upload(header http.Header, body io.Reader, owner string, to artifact) (*upload, *refusal) {
+func (h *Handler) upload(header http.Header, body io.Reader, owner string, to artifact) (*upload, error) {
 	u := &upload{from: body, lines: &lines{h: h, owner: owner, to: to, limits: importLimits()}}
 	switch strings.ToLower(strings.TrimSpace(header.Get("Content-Encoding"))) {
 	case "", "identity":
 	case "gzip", "x-gzip":
 		u.zipped = true
 	default:
-		return nil, &refusal{http.StatusUnsupportedMediaType, "unsupported-encoding", "Content-Encoding must be gzip or absent"}
+		return nil, refuse(http.StatusUnsupportedMediaType, "unsupported-encoding", "Content-Encoding must be gzip or absent")
 	}
 	media, params, err := mime.ParseMediaType(header.Get("Content-Type"))
 	if err != nil && header.Get("Content-Type") != "" {
@@ -229,7 +201,7 @@ func (h *Handler) upload(header http.Header, body io.Reader, owner string, to ar
 		u.charset = params["charset"]
 		return u, nil
 	}
-	return nil, &refusal{http.StatusUnsupportedMediaType, "unsupported-media-type", "Content-Type must be application/x-ndjson, or text/csv for an export of events"}
+	return nil, refuse(http.StatusUnsupportedMediaType, "unsupported-media-type", "Content-Type must be application/x-ndjson, or text/csv for an export of events")
 }
 
 // deadlineReader sets a new deadline for each read of a body, because the whole body may take hours.
@@ -237,7 +209,7 @@ type deadlineReader struct {
 	r       io.Reader
 	control *http.ResponseController
 	timeout time.Duration
-	stopped interrupted
+	stopped atomic.Bool
 	err     error // is repeated, because a request's body returns io.EOF after it has broken off
 }
 
@@ -245,12 +217,12 @@ func (p *deadlineReader) Read(b []byte) (n int, err error) {
 	if p.err != nil {
 		return 0, p.err
 	}
-	if p.stopped.is() {
+	if p.stopped.Load() {
 		return 0, context.Canceled
 	}
 	// Without support for deadlines, reads still end when the client disconnects.
 	_ = p.control.SetReadDeadline(time.Now().Add(p.timeout))
-	if p.stopped.is() {
+	if p.stopped.Load() {
 		return 0, context.Canceled // the deadline that was just set would undo the interruption
 	}
 	n, p.err = p.r.Read(b)
@@ -259,32 +231,30 @@ func (p *deadlineReader) Read(b []byte) (n int, err error) {
 
 // interrupt ends the current read and all later ones.
 func (p *deadlineReader) interrupt() {
-	p.stopped.set()
+	p.stopped.Store(true)
 	_ = p.control.SetReadDeadline(time.Unix(1, 0)) // otherwise, the read ends by its own deadline
 }
 
-func (h *Handler) readable(w http.ResponseWriter, r *http.Request, scope catalog.Scope, role catalog.Role) bool {
-	if e := permit(h.opts.View(), identityOf(r.Context()), r.PathValue("owner"), nil, scope, role); e != nil {
-		h.fail(w, e)
-		return false
+// admit returns an error unless the caller may use the imports of the owner in a request, or those of
+// one package.
+func (h *Handler) admit(r *http.Request, p *catalog.Package, scope catalog.Scope, role catalog.Role) error {
+	err := permit(h.opts.View(), identityOf(r.Context()), r.PathValue("owner"), p, scope, role)
+	if err == nil && h.opts.Imports == nil {
+		return refuse(http.StatusServiceUnavailable, "unavailable", "this node can't record events right now")
 	}
-	if h.opts.Imports == nil {
-		h.fail(w, errNoImports)
-		return false
-	}
-	return true
+	return err
 }
 
-// stateFailed sends the error if the state of an import can't be read.
-func (h *Handler) stateFailed(w http.ResponseWriter, r *http.Request, err error) {
+// stateError returns the response if the state of an import can't be read, or nil for nil.
+func (h *Handler) stateError(w http.ResponseWriter, r *http.Request, err error) error {
 	switch {
 	case errors.Is(err, imports.ErrNotFound):
-		h.fail(w, notFound(imports.ErrNotFound.Error()))
-	case r.Context().Err() != nil: // the client has disconnected
-	default:
-		h.opts.Logger.Warn("cannot read the state of imports", "request_id", w.Header().Get("X-Request-Id"), "err", err)
-		h.fail(w, &refusal{http.StatusServiceUnavailable, "unavailable", "a node that may have this import is not responding; try again later"})
+		return notFound(imports.ErrNotFound.Error())
+	case err == nil || r.Context().Err() != nil: // the client has disconnected
+		return err
 	}
+	h.opts.Logger.Warn("cannot read the state of imports", "request_id", w.Header().Get("X-Request-Id"), "err", err)
+	return refuse(http.StatusServiceUnavailable, "unavailable", "a node that may have this import is not responding; try again later")
 }
 
 // ownerNames returns the names of the owner in a request, the current one first.
@@ -293,8 +263,12 @@ func (h *Handler) ownerNames(r *http.Request) []string {
 	return view.NamesOf(ownerName(view, r.PathValue("owner")))
 }
 
-// find returns the import in a request, which may have begun before its owner was renamed.
-func (h *Handler) find(r *http.Request) (i imports.Import, err error) {
+// find returns the import in a request, if the caller has the scope and role. It may have begun before
+// its owner was renamed.
+func (h *Handler) find(w http.ResponseWriter, r *http.Request, scope catalog.Scope, role catalog.Role) (i imports.Import, err error) {
+	if err := h.admit(r, nil, scope, role); err != nil {
+		return i, err
+	}
 	for _, owner := range h.ownerNames(r) {
 		if i, err = h.opts.States.Get(r.Context(), owner, r.PathValue("id")); !errors.Is(err, imports.ErrNotFound) {
 			break
@@ -303,14 +277,11 @@ func (h *Handler) find(r *http.Request) (i imports.Import, err error) {
 	if err == nil && len(h.theirs([]imports.Import{i})) == 0 {
 		err = imports.ErrNotFound
 	}
-	return i, err
+	return i, h.stateError(w, r, err)
 }
 
 // theirs leaves out the imports of other people who had an owner's name before.
 func (h *Handler) theirs(list []imports.Import) []imports.Import {
-	if len(list) == 0 {
-		return nil
-	}
 	ids := h.opts.View().IDs()
 	return slices.DeleteFunc(list, func(i imports.Import) bool { return i.CreatedAt.Before(ids.Since(i.Owner)) })
 }
@@ -321,21 +292,20 @@ const (
 	maxPage     = 100
 )
 
-func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) {
+func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
 	scope := catalog.ScopeRead
 	if identityOf(r.Context()).May(catalog.ScopeWrite) { // tallygate import needs the list to find what a log had before
 		scope = catalog.ScopeWrite
 	}
-	if !h.readable(w, r, scope, catalog.RoleMember) {
-		return
+	if err := h.admit(r, nil, scope, catalog.RoleMember); err != nil {
+		return err
 	}
 	query := r.URL.Query()
 	limit := defaultPage
 	if text := query.Get("per_page"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			h.fail(w, &refusal{http.StatusUnprocessableEntity, "invalid-parameter", "per_page must be a number of at least 1"})
-			return
+			return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "per_page must be a number of at least 1")
 		}
 		limit = min(n, maxPage)
 	}
@@ -346,69 +316,52 @@ func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) {
 			case imports.Importing, imports.Done, imports.Aborted:
 				states = append(states, status)
 			default:
-				h.fail(w, &refusal{http.StatusUnprocessableEntity, "invalid-parameter", "status must be importing, done or aborted"})
-				return
+				return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "status must be importing, done or aborted")
 			}
 		}
 	}
 	after := query.Get("after")
 	if after != "" && uuid.Validate(after) != nil {
-		h.fail(w, &refusal{http.StatusUnprocessableEntity, "invalid-parameter", "after must be the ID of an import"})
-		return
+		return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "after must be the ID of an import")
 	}
 	list := []Import{}
 	found, err := h.opts.States.List(r.Context(), h.ownerNames(r), states, after, limit)
 	if err != nil {
-		h.stateFailed(w, r, err)
-		return
+		return h.stateError(w, r, err)
 	}
 	for _, i := range h.theirs(found) {
 		list = append(list, importOf(i))
 	}
 	writeJSON(w, http.StatusOK, importPage{list})
+	return nil
 }
 
-func (h *Handler) getImport(w http.ResponseWriter, r *http.Request) {
-	if !h.readable(w, r, catalog.ScopeRead, catalog.RoleMember) {
-		return
-	}
-	i, err := h.find(r)
-	if err != nil {
-		h.stateFailed(w, r, err)
-		return
-	}
-	writeJSON(w, http.StatusOK, importOf(i))
-}
-
-func (h *Handler) importLog(w http.ResponseWriter, r *http.Request) {
-	if !h.readable(w, r, catalog.ScopeRead, catalog.RoleMember) {
-		return
-	}
-	i, err := h.find(r)
-	if err != nil {
-		h.stateFailed(w, r, err)
-		return
-	}
-	w.Header().Set("Content-Type", "application/x-ndjson")
-	if err := h.opts.States.Log(r.Context(), i.Owner, i.ID, w); err != nil {
-		h.opts.Logger.Warn("import log interrupted", "err", err)
-		panic(http.ErrAbortHandler)
-	}
-}
-
-func (h *Handler) abortImport(w http.ResponseWriter, r *http.Request) {
-	if !h.readable(w, r, catalog.ScopeWrite, catalog.RoleAdmin) {
-		return
-	}
-	i, err := h.find(r)
+func (h *Handler) getImport(w http.ResponseWriter, r *http.Request) error {
+	i, err := h.find(w, r, catalog.ScopeRead, catalog.RoleMember)
 	if err == nil {
-		err = h.opts.States.Abort(r.Context(), i.Owner, i.ID)
+		writeJSON(w, http.StatusOK, importOf(i))
 	}
+	return err
+}
+
+func (h *Handler) importLog(w http.ResponseWriter, r *http.Request) error {
+	i, err := h.find(w, r, catalog.ScopeRead, catalog.RoleMember)
 	if err != nil {
-		h.stateFailed(w, r, err)
-		return
+		return err
 	}
-	w.WriteHeader(http.StatusNoContent)
+	return h.stateError(w, r, exports.Respond(w, r, h.opts.Logger, func() { w.Header().Set("Content-Type", "application/x-ndjson") },
+		func(out io.Writer) error { return h.opts.States.Log(r.Context(), i.Owner, i.ID, out) }))
+}
+
+func (h *Handler) abortImport(w http.ResponseWriter, r *http.Request) error {
+	i, err := h.find(w, r, catalog.ScopeWrite, catalog.RoleAdmin)
+	if err != nil {
+		return err
+	}
+	if err = h.opts.States.Abort(r.Context(), i.Owner, i.ID); err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return h.stateError(w, r, err)
 }
 
 // artifact is the package or pixel of an event, or neither if it is unknown.
@@ -478,9 +431,3 @@ func (a artifact) mark(e *event.Event, view *catalog.View) {
 		e.Type = event.PixelFetch
 	}
 }
-
-// interrupted is a flag that is set once.
-type interrupted struct{ v atomic.Bool }
-
-func (i *interrupted) set()     { i.v.Store(true) }
-func (i *interrupted) is() bool { return i.v.Load() }

@@ -281,7 +281,8 @@ func (l *lines) event(to artifact, now time.Time) *event.Event {
 func (l *lines) complete(e *event.Event, set *variables.Set) {
 	if l.h.opts.Clients != nil && e.UserAgent != "" {
 		c := l.h.opts.Clients.Recognize(e.UserAgent)
-		recognised(e, c)
+		e.Client, e.ClientVersion, e.ClientClass = c.Name, c.Version, string(c.Class)
+		e.Platform, e.Arch, e.Bot = c.Platform, c.Arch, c.Bot
 		for _, v := range c.Extra {
 			set.Add(v.Name, v.Value)
 		}
@@ -292,11 +293,6 @@ func (l *lines) complete(e *event.Event, set *variables.Set) {
 	}
 	e.Page = cmp.Or(e.Page, e.Referer)
 	e.SetCountable(nil, nil)
-}
-
-func recognised(e *event.Event, c client.Client) {
-	e.Client, e.ClientVersion, e.ClientClass = c.Name, c.Version, string(c.Class)
-	e.Platform, e.Arch, e.Bot = c.Platform, c.Arch, c.Bot
 }
 
 // enrich adds data about the address. The address isn't used afterwards.

@@ -28,7 +28,7 @@ import (
 // another table with such columns. The hosted service exports some rows twice; rows with the same
 // id count once. The file has no client addresses. Its pseudonyms are kept.
 type rows struct {
-	*lines
+	lines  *lines // of the same body
 	table  *imports.Rows
 	fields []string
 	column map[string]int // by name in an events export
@@ -135,7 +135,7 @@ func (r *rows) time() (time.Time, error) {
 			text = t.Format(time.RFC3339Nano)
 		}
 	}
-	return r.limits.ParseTime(text, r.h.opts.Now())
+	return r.lines.limits.ParseTime(text, r.lines.h.opts.Now())
 }
 
 // ignore counts a value that isn't imported.
@@ -179,7 +179,7 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	if err != nil {
 		return nil, undecodable("time " + err.Error())
 	}
-	if r.h.opts.Expired(when) {
+	if r.lines.h.opts.Expired(when) {
 		return nil, undecodable(expired)
 	}
 	id := r.get("id")
@@ -192,7 +192,7 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	if monthName.MatchString(r.get("version")) {
 		return nil, undecodable("a spreadsheet changed the version to a date: import the original file")
 	}
-	r.refresh()
+	r.lines.refresh()
 	to, problem := r.belongs(r.get("package"), r.get("pixel"))
 	if problem != nil {
 		return nil, problem
@@ -222,13 +222,13 @@ func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
 	case pkg != "":
 		named = []event.Variable{{Name: "$package", Value: pkg}}
 	}
-	to, _, problem := r.artifact(named)
+	to, _, problem := r.lines.artifact(named)
 	return to, problem
 }
 
 // row returns a new event for a row.
 func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
-	e := r.event(to, r.h.opts.Now())
+	e := r.lines.event(to, r.lines.h.opts.Now())
 	if u, err := uuid.Parse(id); err == nil && u != uuid.Nil {
 		e.ID = u // events exported from Tallygate keep their IDs
 	}
@@ -241,7 +241,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 	e.UserAgent = variables.Cut(r.get("user_agent"), maxUserAgent)
 
 	set := r.variables()
-	r.complete(e, &set)
+	r.lines.complete(e, &set)
 	if v := r.get("version"); v != "" {
 		if decimalComma.MatchString(v) {
 			v = decimalPoint(v)
@@ -310,20 +310,11 @@ func (r *rows) variables() (set variables.Set) {
 		return set
 	}
 	for name, v := range values {
-		addVariable(&set, name, v)
+		if v != nil {
+			set.Add(name, valueText(v)) // as the gateway would store it
+		}
 	}
 	return set
-}
-
-// addVariable adds a value in the form that the gateway would store. Nested values are stored as JSON.
-func addVariable(set *variables.Set, name string, v any) {
-	switch v := v.(type) {
-	case nil:
-	case string:
-		set.Add(name, v)
-	default:
-		set.Add(name, valueText(v))
-	}
 }
 
 // valueText returns a value of JSON as text: empty for null, and JSON for arrays and objects.
@@ -333,10 +324,7 @@ func valueText(v any) string {
 		return ""
 	case string:
 		return v
-	case bool:
-		return strconv.FormatBool(v)
-	case json.Number:
-		return v.String()
+
 	}
 	text, _ := json.Marshal(v) // of a decoded value it never fails
 	return string(text)

@@ -6,6 +6,7 @@ package transfer
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net/http"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing"
 )
 
@@ -51,9 +53,21 @@ type Handler struct {
 	patterns []string // of mux
 }
 
-func (h *Handler) handle(pattern string, serve http.HandlerFunc) {
+// handle mounts an operation. Errors other than [api.Error] are internal: their cause is logged.
+func (h *Handler) handle(pattern string, serve func(http.ResponseWriter, *http.Request) error) {
 	h.patterns = append(h.patterns, pattern)
-	h.mux.HandleFunc(pattern, serve)
+	h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		err := serve(w, r)
+		e, ok := errors.AsType[*api.Error](err)
+		switch {
+		case ok:
+			e.ServeHTTP(w, r)
+		case err != nil && r.Context().Err() == nil: // otherwise the client has disconnected
+			h.opts.Logger.Error("request failed", "operation", pattern, "request_id", w.Header().Get("X-Request-Id"), "err", err)
+			e = &api.Error{Status: http.StatusInternalServerError, Code: "internal", Message: "internal error; see the node's log for the ID in X-Request-Id"}
+			e.ServeHTTP(w, r)
+		}
+	})
 }
 
 // New returns a handler.
@@ -88,63 +102,41 @@ func (h *Handler) Wrap(next http.Handler, identify func(*http.Request) access.Id
 			next.ServeHTTP(w, r)
 			return
 		}
-		w.Header().Set("X-Request-Id", catalog.NewID())
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Cache-Control", "no-store")
+		api.Begin(w)
 		h.mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), identityKey{}, identify(r))))
 	})
 }
 
-// refusal is an error response in the format of the public API.
-type refusal struct {
-	Status  int    `json:"-"`
-	Code    string `json:"code"`
-	Message string `json:"message"`
+func refuse(status int, code, message string) error {
+	return &api.Error{Status: status, Code: code, Message: message}
 }
 
-func (e *refusal) Error() string { return e.Message }
-
-func notFound(what string) *refusal {
-	return &refusal{http.StatusNotFound, "not-found", what}
+// tryLater returns the error for a request that can succeed after some seconds.
+func tryLater(seconds int, code, message string) error {
+	return &api.Error{Status: http.StatusServiceUnavailable, Code: code, Message: message, RetryAfter: seconds}
 }
+
+func notFound(message string) error { return refuse(http.StatusNotFound, "not-found", message) }
 
 // permit returns an error unless the caller has the permission for an owner's objects, or for
 // one package of the owner. If the caller may not even read it, the error doesn't reveal
 // whether it exists.
-func permit(view *catalog.View, id access.Identity, owner string, p *catalog.Package, scope catalog.Scope, need catalog.Role) *refusal {
-	role := view.Role(userOf(id), owner)
+func permit(view *catalog.View, id access.Identity, owner string, p *catalog.Package, scope catalog.Scope, need catalog.Role) error {
+	role := id.Role(view, owner)
 	if p != nil {
-		role = view.PackageRole(userOf(id), p)
-	}
-	if id.Operator() {
-		role = catalog.RoleOwner
+		role = id.PackageRole(view, p)
 	}
 	switch {
 	case !id.Known():
-		return &refusal{http.StatusUnauthorized, "unauthorized", "send an API token in the header Authorization: Bearer TOKEN"}
+		return api.NotSignedIn()
 	case !view.HasOwner(owner) || role == "":
 		return notFound("no organization or user is named " + owner + ", or you don't have access to it")
 	case !id.May(scope):
-		return &refusal{http.StatusForbidden, "token-lacks-scope", "this requires a token with the scope " + string(scope)}
+		return refuse(http.StatusForbidden, "token-lacks-scope", "this requires a token with the scope "+string(scope))
 	case !role.Includes(need):
-		return &refusal{http.StatusForbidden, "forbidden", "this requires the role " + string(need) + "; yours is " + string(role)}
+		return refuse(http.StatusForbidden, "forbidden", "this requires the role "+string(need)+"; yours is "+string(role))
 	}
 	return nil
-}
-
-func userOf(id access.Identity) string {
-	if id.User == nil {
-		return ""
-	}
-	return id.User.ID
-}
-
-// fail sends an error response.
-func (h *Handler) fail(w http.ResponseWriter, e *refusal) {
-	if e.Status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", `Bearer realm="tallygate"`)
-	}
-	writeJSON(w, e.Status, e)
 }
 
 func writeJSON(w http.ResponseWriter, status int, v any) {

@@ -145,14 +145,14 @@ func forSheets(w io.Writer, zone *time.Location, write func(io.Writer) error) er
 func (s *handler) sendTable(w http.ResponseWriter, r *http.Request, t *table, zone *time.Location) error {
 	t.addNames()
 	if r.URL.Query().Get("format") == "parquet" {
-		return s.SendFile(w, t.name+".parquet", func(w io.Writer) error {
+		return s.SendFile(w, r, t.name+".parquet", func(w io.Writer) error {
 			_, err := s.opts.Exports.Write(r.Context(), w, exports.Query{
 				Kind: exports.Tables, Format: exports.Parquet, Table: &exports.Table{Columns: t.columns, Rows: t.rows},
 			})
 			return err
 		})
 	}
-	return s.SendFile(w, t.name+".csv", func(w io.Writer) error {
+	return s.SendFile(w, r, t.name+".csv", func(w io.Writer) error {
 		out := csv.NewWriter(w)
 		names := make([]string, len(t.columns))
 		for i, c := range t.columns {

@@ -193,7 +193,7 @@ func (s *handler) downloadEvents(w http.ResponseWriter, r *http.Request, user *c
 		_, err := s.opts.Exports.Write(r.Context(), w, q)
 		return err
 	}
-	return s.SendFile(w, st.fileName("events")+"."+string(q.Format), func(w io.Writer) error {
+	return s.SendFile(w, r, st.fileName("events")+"."+string(q.Format), func(w io.Writer) error {
 		if q.Format == exports.CSV {
 			return forSheets(w, st.period.Zone, write)
 		}

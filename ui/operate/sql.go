@@ -171,7 +171,7 @@ func (s *handler) sqlFile(w http.ResponseWriter, r *http.Request, user *catalog.
 		return &page.Error{Status: http.StatusBadRequest, Title: "Unknown format", Detail: "Choose CSV, JSON or Parquet."}
 	}
 	scope, _ := s.sqlScope(r, user)
-	err = s.SendFile(w, "result."+format, func(out io.Writer) error {
+	err = s.SendFile(w, r, "result."+format, func(out io.Writer) error {
 		_, err := s.opts.SQL.Write(r.Context(), out, scope, query, sql.Format(format))
 		return err
 	})

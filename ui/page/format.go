@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -90,30 +91,20 @@ func size(n uint64) string {
 	return strconv.FormatFloat(v, 'f', digits, 64) + " " + unit
 }
 
-// SendFile sends a file. If writing fails after the first byte, it aborts the connection, so that a
-// partial file doesn't look complete.
-func (s *Site) SendFile(w http.ResponseWriter, name string, write func(io.Writer) error) error {
-	out := &fileWriter{ResponseWriter: w, name: name}
-	err := write(out)
-	switch {
-	case err == nil:
-		out.begin() // also for an empty file
-		return nil
-	case out.started:
-		s.Logger.Warn("download interrupted", "err", err)
-		panic(http.ErrAbortHandler)
-	case errors.Is(err, report.ErrDisabled):
+// SendFile sends a file, whose name ends with one of [FileTypes]. See [exports.Respond] for errors.
+func (s *Site) SendFile(w http.ResponseWriter, r *http.Request, name string, write func(io.Writer) error) error {
+	err := exports.Respond(w, r, s.Logger, func() {
+		ending := name[strings.LastIndexByte(name, '.')+1:]
+		w.Header().Set("Content-Type", FileTypes[ending])
+		w.Header().Set("Content-Disposition", `attachment; filename="`+name+`"`)
+		if ending == "csv" {
+			_, _ = io.WriteString(w, byteOrderMark) // the next write fails, too
+		}
+	}, write)
+	if errors.Is(err, report.ErrDisabled) {
 		return &Error{Status: http.StatusNotFound, Title: "This node doesn’t store analytics"}
 	}
 	return err
-}
-
-// fileWriter sends the headers of a file with its first byte, so that an earlier error can still be
-// shown as a page.
-type fileWriter struct {
-	http.ResponseWriter
-	name    string // ends with one of fileTypes
-	started bool
 }
 
 // FileTypes are media types by file extension.
@@ -124,21 +115,3 @@ var FileTypes = map[string]string{
 
 // byteOrderMark starts CSV files. Without it, Excel reads UTF-8 as Windows-1252.
 const byteOrderMark = "\uFEFF"
-
-func (b *fileWriter) begin() {
-	if b.started {
-		return
-	}
-	b.started = true
-	ending := b.name[strings.LastIndexByte(b.name, '.')+1:]
-	b.Header().Set("Content-Type", FileTypes[ending])
-	b.Header().Set("Content-Disposition", `attachment; filename="`+b.name+`"`)
-	if ending == "csv" {
-		_, _ = io.WriteString(b.ResponseWriter, byteOrderMark) // the next write fails, too
-	}
-}
-
-func (b *fileWriter) Write(p []byte) (int, error) {
-	b.begin()
-	return b.ResponseWriter.Write(p)
-}
