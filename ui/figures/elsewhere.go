@@ -157,19 +157,13 @@ type sourcesPage struct {
 }
 
 func (s *handler) mountSources(mux *http.ServeMux) {
-	mux.Handle("GET /public-counts", s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-		return s.sources(w, r, user, nil)
-	}))
-	show := func(w http.ResponseWriter, r *http.Request, no *page.Refused) error {
-		user, _ := s.Access.Authenticate(s.Session(r))
-		return s.sources(w, r, user, no)
-	}
-	mux.Handle("POST /public-counts", s.Form(func(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+	mux.Handle("GET /public-counts", s.Show(s.sources))
+	mux.Handle("POST /public-counts", s.Form(func(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 		return s.changeSources(r, http.MethodPost, "", map[string]string{"source": r.PostFormValue("source")})
-	}, show))
-	mux.Handle("POST /public-counts/remove", s.Form(func(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+	}, s.sources))
+	mux.Handle("POST /public-counts/remove", s.Form(func(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 		return s.changeSources(r, http.MethodDelete, "/"+url.PathEscape(r.PostFormValue("source")), nil)
-	}, show))
+	}, s.sources))
 }
 
 func (s *handler) sources(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
@@ -186,14 +180,11 @@ func (s *handler) sources(w http.ResponseWriter, r *http.Request, user *catalog.
 	})
 }
 
-func (s *handler) changeSources(r *http.Request, method, source string, in any) (string, *page.Refused, error) {
+func (s *handler) changeSources(r *http.Request, method, source string, in any) (string, error) {
 	p := s.Catalog().Package(r.PostFormValue("in"))
 	if p == nil {
-		return "", nil, page.ErrNotFound
+		return "", page.ErrNotFound
 	}
-	if err := s.Ask(r, method, "/v2/packages/"+url.PathEscape(p.Owner)+"/"+url.PathEscape(p.ID)+"/public-counts"+source, in, nil); err != nil {
-		no, err := page.RefusedMessage(err, "source", "")
-		return "", no, err
-	}
-	return page.LocalPath(r.PostFormValue("next")), nil, nil
+	err := s.Ask(r, method, "/v2/packages/"+url.PathEscape(p.Owner)+"/"+url.PathEscape(p.ID)+"/public-counts"+source, in, nil)
+	return page.LocalPath(r.PostFormValue("next")), page.RefusedAt(err, "source", "")
 }

@@ -120,15 +120,9 @@ type notePage struct {
 }
 
 func (s *handler) mountNotes(mux *http.ServeMux) {
-	mux.Handle("GET /notes", s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-		return s.noteForm(w, r, user, nil)
-	}))
-	show := func(w http.ResponseWriter, r *http.Request, no *page.Refused) error {
-		user, _ := s.Access.Authenticate(s.Session(r))
-		return s.noteForm(w, r, user, no)
-	}
-	mux.Handle("POST /notes", s.Form(s.saveNote, show))
-	mux.Handle("POST /notes/delete", s.Form(s.deleteNote, show))
+	mux.Handle("GET /notes", s.Show(s.noteForm))
+	mux.Handle("POST /notes", s.Form(s.saveNote, s.noteForm))
+	mux.Handle("POST /notes/delete", s.Form(s.deleteNote, s.noteForm))
 }
 
 func (s *handler) noteForm(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
@@ -176,7 +170,7 @@ func (s *handler) notePath(r *http.Request) string {
 	return path
 }
 
-func (s *handler) saveNote(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) saveNote(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	method := http.MethodPost
 	if r.PostFormValue("id") != "" {
 		method = http.MethodPut
@@ -184,14 +178,11 @@ func (s *handler) saveNote(_ http.ResponseWriter, r *http.Request) (string, *pag
 	return s.changeNote(r, method, map[string]any{"date": r.PostFormValue("date"), "text": r.PostFormValue("text"), "shared": r.PostFormValue("shared") != ""})
 }
 
-func (s *handler) deleteNote(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) deleteNote(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	return s.changeNote(r, http.MethodDelete, nil)
 }
 
-func (s *handler) changeNote(r *http.Request, method string, in any) (string, *page.Refused, error) {
-	if err := s.Ask(r, method, s.notePath(r), in, nil); err != nil {
-		no, err := page.RefusedMessage(err, "note", "The note", map[string]string{"date": "The date", "text": "The text"})
-		return "", no, err
-	}
-	return page.LocalPath(r.PostFormValue("next")), nil, nil
+func (s *handler) changeNote(r *http.Request, method string, in any) (string, error) {
+	err := s.Ask(r, method, s.notePath(r), in, nil)
+	return page.LocalPath(r.PostFormValue("next")), page.RefusedAt(err, "note", "The note", map[string]string{"date": "The date", "text": "The text"})
 }

@@ -52,17 +52,11 @@ func (s *handler) segmentMenu(st state) *segmentMenu {
 }
 
 func (s *handler) mountSegments(mux *http.ServeMux) {
-	show := func(w http.ResponseWriter, r *http.Request, no *page.Refused) error {
-		user, _ := s.Access.Authenticate(s.Session(r))
-		return s.segments(w, r, user, no)
-	}
-	mux.Handle("GET /segments", s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-		return s.segments(w, r, user, nil)
-	}))
-	mux.Handle("POST /segments", s.Form(s.saveSegment, show))
-	mux.Handle("POST /segments/delete", s.Form(s.deleteSaved("segments"), show))
-	mux.Handle("POST /shares", s.Form(s.makeShare, show))
-	mux.Handle("POST /shares/delete", s.Form(s.deleteSaved("shares"), show))
+	mux.Handle("GET /segments", s.Show(s.segments))
+	mux.Handle("POST /segments", s.Form(s.saveSegment, s.segments))
+	mux.Handle("POST /segments/delete", s.Form(s.deleteSaved("segments"), s.segments))
+	mux.Handle("POST /shares", s.Form(s.makeShare, s.segments))
+	mux.Handle("POST /shares/delete", s.Form(s.deleteSaved("shares"), s.segments))
 }
 
 // segmentsPage lists an owner's segments and shared links.
@@ -148,34 +142,26 @@ func ownerPath(r *http.Request, what string) string {
 	return "/v1/owners/" + url.PathEscape(r.PostFormValue("owner")) + "/" + what
 }
 
-func (s *handler) saveSegment(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) saveSegment(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	in := map[string]string{"name": strings.TrimSpace(r.PostFormValue("name")), "query": r.PostFormValue("query")}
 	err := s.Ask(r, http.MethodPost, ownerPath(r, "segments"), in, nil)
-	if err != nil {
-		no, err := page.RefusedMessage(err, "segments", "The segment", map[string]string{"name": "The name"})
-		return "", no, err
-	}
-	return page.LocalPath(r.PostFormValue("next")), nil, nil
+	return page.LocalPath(r.PostFormValue("next")), page.RefusedAt(err, "segments", "The segment", map[string]string{"name": "The name"})
 }
 
-func (s *handler) deleteSaved(what string) func(http.ResponseWriter, *http.Request) (string, *page.Refused, error) {
-	return func(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) deleteSaved(what string) func(http.ResponseWriter, *http.Request, *catalog.User) (string, error) {
+	return func(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 		path := ownerPath(r, what) + "/" + url.PathEscape(r.PostFormValue("id"))
-		if err := s.Ask(r, http.MethodDelete, path, nil, nil); err != nil {
-			no, err := page.RefusedMessage(err, what, "It")
-			return "", no, err
-		}
-		return display.URL("/segments", [][2]string{{"owner", r.PostFormValue("owner")}}), nil, nil
+		err := s.Ask(r, http.MethodDelete, path, nil, nil)
+		return display.URL("/segments", [][2]string{{"owner", r.PostFormValue("owner")}}), page.RefusedAt(err, what, "It")
 	}
 }
 
 // makeShare creates a link and shows it once.
-func (s *handler) makeShare(w http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	in := map[string]string{"package_id": r.PostFormValue("package"), "segment_id": r.PostFormValue("segment")}
 	var made struct{ Path string }
 	if err := s.Ask(r, http.MethodPost, ownerPath(r, "shares"), in, &made); err != nil {
-		no, err := page.RefusedMessage(err, "shares", "The link")
-		return "", no, err
+		return "", page.RefusedAt(err, "shares", "The link")
 	}
 	link := s.BaseURL(r) + made.Path
 	s.ShowSecret(w, r, page.SecretPage{
@@ -184,5 +170,5 @@ func (s *handler) makeShare(w http.ResponseWriter, r *http.Request) (string, *pa
 		Lead:  "Anyone with this link can see these statistics without signing in. Copy it now: it won’t be shown again. You can revoke it at any time.",
 		Back:  display.URL("/segments", [][2]string{{"owner", r.PostFormValue("owner")}}),
 	})
-	return "", nil, nil
+	return "", nil
 }

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"errors"
 	"html/template"
 	"net/http"
@@ -25,16 +26,14 @@ func (s *handler) mountAccounts(mux *http.ServeMux) {
 	mux.Handle("GET /invitation", s.Handler(s.invitationPage))
 	mux.Handle("POST /invitation", s.Handler(s.acceptInvitation))
 
-	mux.Handle("GET /account", s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-		return s.account(w, r, user, nil)
-	}))
-	mux.Handle("POST /account/password", s.changes(s.changePassword))
-	mux.Handle("POST /account/factor", s.changes(s.beginFactor))
-	mux.Handle("POST /account/factor/confirm", s.changes(s.confirmFactor))
-	mux.Handle("POST /account/factor/remove", s.changes(s.removeFactor))
-	mux.Handle("POST /account/sessions/end", s.changes(s.endSession))
-	mux.Handle("POST /account/tokens", s.changes(s.newToken))
-	mux.Handle("POST /account/tokens/end", s.changes(s.endToken))
+	mux.Handle("GET /account", s.Show(s.account))
+	mux.Handle("POST /account/password", s.Form(s.changePassword, s.account))
+	mux.Handle("POST /account/factor", s.Form(s.beginFactor, s.account))
+	mux.Handle("POST /account/factor/confirm", s.Form(s.confirmFactor, s.account))
+	mux.Handle("POST /account/factor/remove", s.Form(s.removeFactor, s.account))
+	mux.Handle("POST /account/sessions/end", s.Form(s.endSession, s.account))
+	mux.Handle("POST /account/tokens", s.Form(s.newToken, s.account))
+	mux.Handle("POST /account/tokens/end", s.Form(s.endToken, s.account))
 }
 
 // maxCode is the longest code that is read, in bytes.
@@ -275,13 +274,6 @@ type tokenRow struct {
 	Expired bool
 }
 
-// outcome is the result of a change on the account page.
-type outcome struct {
-	Done string
-	Part string
-	Err  error
-}
-
 // done has the messages about finished changes, by the parameter "done" of the URL.
 var done = map[string]string{
 	"password":  "Your password is set. All other sessions have ended.",
@@ -291,25 +283,15 @@ var done = map[string]string{
 	"cancelled": "Two-step sign-in was not turned on.",
 }
 
-func (s *handler) account(w http.ResponseWriter, r *http.Request, user *catalog.User, o *outcome) error {
+func (s *handler) account(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	a, err := s.Access.Account(s.Session(r))
 	if err != nil {
 		s.AskToSignIn(w, r)
 		return nil
 	}
-	data := accountPage{Layout: s.Layout(r, user, "Your account", "account"), Refused: &page.Refused{}, Own: a}
+	data := accountPage{Layout: s.Layout(r, user, "Your account", "account"), Refused: cmp.Or(no, &page.Refused{}), Own: a}
 	data.Path = "/account"
-	status := http.StatusOK
-	if o != nil {
-		data.Part, data.Form, status = o.Part, r.PostForm, http.StatusUnprocessableEntity
-		if field := fieldError(o.Err); field != nil {
-			data.Wrong, data.Message = field.Field, fieldText(field)
-		} else if errors.Is(o.Err, access.ErrUnknown) {
-			data.Message = "This session or token no longer exists."
-		} else if status, data.Message, err = refusal(w, o.Err); err != nil {
-			return err
-		}
-	} else {
+	if no == nil {
 		data.Done = done[r.URL.Query().Get("done")]
 	}
 	if a.Enrol != nil {
@@ -334,7 +316,7 @@ func (s *handler) account(w http.ResponseWriter, r *http.Request, user *catalog.
 		data.Tokens = append(data.Tokens, row)
 	}
 	data.Lives = []page.Choice{{Value: "30", Text: "30 days"}, {Value: "90", Text: "90 days"}, {Value: "365", Text: "1 year"}, {Value: "0", Text: "No expiration"}}
-	return s.RenderSecret(w, r, status, "account.gohtml", data)
+	return s.RenderSecret(w, r, page.StatusOf(no), "account.gohtml", data)
 }
 
 var methods = map[catalog.SignInMethod]string{
@@ -398,26 +380,25 @@ func picture(text string) (template.HTML, error) {
 		size + `" height="` + size + `"/><path class="qr-lines" d="` + path.String() + `"/></svg>`), nil
 }
 
-// changes is signedIn for forms of the account page. After a change it redirects to the page, so
-// that reloading it doesn't repeat the change. If the change is refused, it shows the page with
-// the reason.
-func (s *handler) changes(h func(w http.ResponseWriter, r *http.Request) (then string, o outcome)) http.Handler {
-	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-		r.Body = http.MaxBytesReader(w, r.Body, page.MaxForm)
-		then, o := h(w, r)
-		switch {
-		case errors.Is(o.Err, access.ErrNoSession):
-			s.AskToSignIn(w, r)
-		case o.Err != nil:
-			return s.account(w, r, user, &o)
-		case then != "":
-			http.Redirect(w, r, then, http.StatusSeeOther)
+// accountRefused converts the error of a change to a *[page.Refused] for a part of the account page.
+func accountRefused(w http.ResponseWriter, part string, err error) error {
+	no := &page.Refused{Part: part}
+	switch field := fieldError(err); {
+	case err == nil, errors.Is(err, access.ErrNoSession):
+		return err
+	case field != nil:
+		no.Wrong, no.Message = field.Field, fieldText(field)
+	case errors.Is(err, access.ErrUnknown):
+		no.Message = "This session or token no longer exists."
+	default:
+		if no.Status, no.Message, err = refusal(w, err); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return no
 }
 
-func (s *handler) changePassword(w http.ResponseWriter, r *http.Request) (string, outcome) {
+func (s *handler) changePassword(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	opened, err := s.Access.ChangePassword(r.Context(), s.visit(r), s.Session(r), r.PostFormValue("current"), r.PostFormValue("password"))
 	if err == nil {
 		s.SetCookie(w, r, page.SessionCookie, opened.Secret, opened.Expires)
@@ -425,45 +406,45 @@ func (s *handler) changePassword(w http.ResponseWriter, r *http.Request) (string
 			s.SetCookie(w, r, page.DeviceCookie, opened.Device, opened.DeviceExpires)
 		}
 	}
-	return "/account?done=password", outcome{Part: "password", Err: err}
+	return "/account?done=password", accountRefused(w, "password", err)
 }
 
-func (s *handler) beginFactor(_ http.ResponseWriter, r *http.Request) (string, outcome) {
+func (s *handler) beginFactor(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	err := s.Access.BeginFactor(r.Context(), s.visit(r), s.Session(r), r.PostFormValue("current"))
-	return "/account#factor", outcome{Part: "factor", Err: err}
+	return "/account#factor", accountRefused(w, "factor", err)
 }
 
-func (s *handler) confirmFactor(w http.ResponseWriter, r *http.Request) (string, outcome) {
+func (s *handler) confirmFactor(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	recovery, err := s.Access.ConfirmFactor(r.Context(), s.Session(r), r.PostFormValue("code"))
 	if err != nil {
-		return "", outcome{Part: "factor", Err: err}
+		return "", accountRefused(w, "factor", err)
 	}
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Save these recovery codes", Recovery: recovery,
 		Lead: "Two-step sign-in is on. If you lose your phone, you can sign in with one of these codes instead. Each works once. Save them now: they won’t be shown again.",
 	})
-	return "", outcome{}
+	return "", nil
 }
 
-func (s *handler) removeFactor(_ http.ResponseWriter, r *http.Request) (string, outcome) {
+func (s *handler) removeFactor(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	then := "/account?done=factor"
 	if r.PostFormValue("cancel") != "" {
 		then = "/account?done=cancelled"
 	}
 	err := s.Access.RemoveFactor(r.Context(), s.visit(r), s.Session(r), r.PostFormValue("current"), r.PostFormValue("code"))
-	return then, outcome{Part: "factor", Err: err}
+	return then, accountRefused(w, "factor", err)
 }
 
-func (s *handler) endSession(_ http.ResponseWriter, r *http.Request) (string, outcome) {
+func (s *handler) endSession(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	id := r.PostFormValue("id")
 	if id == "" && r.PostFormValue("others") == "" {
-		return "", outcome{Part: "sessions", Err: access.ErrUnknown}
+		return "", accountRefused(w, "sessions", access.ErrUnknown)
 	}
 	err := s.Access.EndSession(r.Context(), s.Session(r), id)
-	return "/account?done=sessions", outcome{Part: "sessions", Err: err}
+	return "/account?done=sessions", accountRefused(w, "sessions", err)
 }
 
-func (s *handler) newToken(w http.ResponseWriter, r *http.Request) (string, outcome) {
+func (s *handler) newToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	name := strings.TrimSpace(r.PostFormValue("token_name"))
 	var scopes []catalog.Scope
 	for _, scope := range r.PostForm["scope"] {
@@ -471,7 +452,7 @@ func (s *handler) newToken(w http.ResponseWriter, r *http.Request) (string, outc
 	}
 	days, err := strconv.Atoi(r.PostFormValue("days"))
 	if err != nil || days < 0 || days > 3650 {
-		return "", outcome{Part: "tokens", Err: &access.FieldError{Field: "expires", Message: "is not one of the choices"}}
+		return "", accountRefused(w, "tokens", &access.FieldError{Field: "expires", Message: "is not one of the choices"})
 	}
 	var expires time.Time
 	if days > 0 {
@@ -479,18 +460,18 @@ func (s *handler) newToken(w http.ResponseWriter, r *http.Request) (string, outc
 	}
 	token, err := s.Access.NewOwnToken(r.Context(), s.Session(r), name, scopes, expires)
 	if err != nil {
-		return "", outcome{Part: "tokens", Err: err}
+		return "", accountRefused(w, "tokens", err)
 	}
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Save this token", Token: token,
 		Lead: "Copy the token now and store it securely: it won’t be shown again.",
 	})
-	return "", outcome{}
+	return "", nil
 }
 
-func (s *handler) endToken(_ http.ResponseWriter, r *http.Request) (string, outcome) {
+func (s *handler) endToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	err := s.Access.EndOwnToken(r.Context(), s.Session(r), r.PostFormValue("id"))
-	return "/account?done=tokens", outcome{Part: "tokens", Err: err}
+	return "/account?done=tokens", accountRefused(w, "tokens", err)
 }
 
 // SignInFirst returns the URL of the sign-in page that leads back to the invitation.

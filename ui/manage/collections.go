@@ -177,8 +177,7 @@ func exampleImage(pattern string) string {
 func (f *collectionForm) collectionOf(base *catalog.Collection) *catalog.Collection {
 	c := &catalog.Collection{ID: f.ID}
 	if base != nil {
-		copied := *base
-		c = &copied
+		c = new(*base)
 	}
 	c.Owner, c.Pattern, c.Registry, c.AlwaysProxy = f.Owner, f.Pattern, f.Registry, f.Proxied
 	c.Domain = f.Domain

@@ -24,9 +24,8 @@ type domainsPage struct {
 	Query  string
 	Owner  string
 	Rows   []domainCard
-	Prev   string
-	Next   string
-	Base   string // host that domains must point to
+	pager
+	Base string // host that domains must point to
 }
 
 // newDomain has the values and errors of the form for a new domain.
@@ -120,34 +119,17 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 	slices.SortStableFunc(all, func(a, b domains.Status) int { // domains that need action come first
 		return cmp.Compare(min(len(b.Todo), 1), min(len(a.Todo), 1))
 	})
-	if refused != nil || v.Get("id") != "" {
-		// The domain that was just changed comes first.
-		id := v.Get("id")
-		if refused != nil {
-			id = refused.ID
-		}
-		if i := slices.IndexFunc(all, func(d domains.Status) bool { return d.ID == id }); i > 0 {
-			d := all[i]
-			all = slices.Insert(slices.Delete(all, i, i+1), 0, d)
-		}
+	changed := v.Get("id") // the domain that was just changed comes first
+	if refused != nil {
+		changed = refused.ID
 	}
-	number, err := strconv.Atoi(v.Get("page"))
-	last := max(1, (len(all)+domainsPerPage-1)/domainsPerPage)
-	if err != nil || number < 1 {
-		number = 1
+	if i := slices.IndexFunc(all, func(d domains.Status) bool { return d.ID == changed }); i > 0 {
+		d := all[i]
+		all = slices.Insert(slices.Delete(all, i, i+1), 0, d)
 	}
-	number = min(number, last)
-	at := func(number int) string {
-		return display.URL("/domains", [][2]string{{"owner", data.Owner}, {"q", data.Query}, {"page", strconv.Itoa(number)}})
-	}
-	if number > 1 {
-		data.Prev = at(number - 1)
-	}
-	if number < last {
-		data.Next = at(number + 1)
-	}
-	first := (number - 1) * domainsPerPage
-	for i, d := range all[first:min(len(all), first+domainsPerPage)] {
+	number, _ := strconv.Atoi(v.Get("page")) // none: the first
+	all, data.pager = pageOf(all, number, domainsPerPage, "/domains", [2]string{"owner", data.Owner}, [2]string{"q", data.Query})
+	for i, d := range all {
 		card := s.domainCard(user, d, "domain-"+strconv.Itoa(i))
 		if refused != nil && refused.ID == d.ID {
 			card.Wrong = refused.Text

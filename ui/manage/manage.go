@@ -137,7 +137,7 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 		var warnings []string
 		for _, c := range routes.ConflictsWithOthers(p) {
 			if other := s.Catalog().Package(c.Other.PackageID); other != nil && s.Catalog().MaySee(user, other) {
-				warnings = append(warnings, asSentence(c.String()))
+				warnings = append(warnings, page.Sentence("", c.String()))
 			}
 		}
 		if len(warnings) > 0 {
@@ -180,6 +180,25 @@ func withCurrent(owners []string, present string) []string {
 	return append([]string{present}, owners...)
 }
 
+// pager has the links to the pages before and after one page of a list; empty: none.
+type pager struct{ Prev, Next string }
+
+// pageOf returns the items of the page with a number, counted from 1, or of the nearest one. Its links
+// are the path with the parameters and another number.
+func pageOf[T any](all []T, number, size int, path string, parameters ...[2]string) (items []T, links pager) {
+	at := func(number int) string {
+		return display.URL(path, append(slices.Clip(parameters), [2]string{"page", strconv.Itoa(number)}))
+	}
+	last := max(1, (len(all)+size-1)/size)
+	if number = min(max(number, 1), last); number > 1 {
+		links.Prev = at(number - 1)
+	}
+	if number < last {
+		links.Next = at(number + 1)
+	}
+	return all[(number-1)*size : min(len(all), number*size)], links
+}
+
 // mistake is an invalid field of a form.
 type mistake struct {
 	ID    string // element id of the message
@@ -210,7 +229,7 @@ func (p *mistakes) add(field, text string) {
 		p.at = map[string]int{}
 	}
 	p.at[field] = len(p.List)
-	p.List = append(p.List, mistake{ID: "wrong-" + strings.Trim(notWord.ReplaceAllString(field, "-"), "-"), Label: fieldLabel(field), Text: asSentence(text)})
+	p.List = append(p.List, mistake{ID: "wrong-" + strings.Trim(notWord.ReplaceAllString(field, "-"), "-"), Label: fieldLabel(field), Text: page.Sentence("", text)})
 }
 
 // Below returns the first error of the fields whose names start with prefix, or nil.
@@ -228,17 +247,6 @@ func (p *mistakes) Below(prefix string) *mistake {
 }
 
 var notWord = regexp.MustCompile(`[^a-z0-9]+`)
-
-func asSentence(s string) string {
-	if s == "" {
-		return s
-	}
-	s = strings.ToUpper(s[:1]) + s[1:]
-	if !strings.HasSuffix(s, ".") {
-		s += "."
-	}
-	return s
-}
 
 // labels are the form labels of catalog fields.
 var labels = map[string]string{

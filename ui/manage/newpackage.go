@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -92,7 +93,7 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 		data.Asked = owner
 	} else {
 		owner = owners[0]
-		// The publisher at github.com/acme is probably also called acme here.
+		// The author at github.com/acme is probably also called acme here.
 		if i := slices.IndexFunc(owners, func(name string) bool { return strings.Contains(data.Pasted, "/"+name+"/") }); i >= 0 {
 			owner = owners[i]
 		}
@@ -118,7 +119,7 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 		}
 	}
 	if s.mayAddOwner(user) && data.Asked == "" {
-		if name := data.publisher(); s.freeName(name) {
+		if name := data.author(); s.freeName(name) {
 			owner = name
 		}
 	}
@@ -225,8 +226,9 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	p := f.packageOf(base)
 	if org := s.newOwner(user, f); org != nil {
 		if err := s.Ask(r, http.MethodPost, "/v2/organizations", map[string]string{"name": org.Name}, nil); err != nil {
-			no, err := page.RefusedMessage(err, "owner", "The name")
-			if err != nil {
+			err = page.RefusedAt(err, "owner", "The name")
+			no, ok := errors.AsType[*page.Refused](err)
+			if !ok {
 				return err
 			}
 			data.Mistakes.add("owner", no.Message)
@@ -374,12 +376,12 @@ func (s *handler) freeName(name string) bool {
 	return len(catalog.Validate(s.Catalog(), catalog.NewCommand(time.Now(), catalog.Actor{}, org))) == 0
 }
 
-// publishers matches URLs and names that contain the publisher of a package.
-var publishers = regexp.MustCompile(`(?:(?:github|gitlab|codeberg|ghcr|quay|docker)\.(?:com|org|io)/(?:r/)?|@)([A-Za-z0-9-]+)/`)
+// authors matches URLs and names that contain the author of a package.
+var authors = regexp.MustCompile(`(?:(?:github|gitlab|codeberg|ghcr|quay|docker)\.(?:com|org|io)/(?:r/)?|@)([A-Za-z0-9-]+)/`)
 
-// publisher guesses the publisher from the pasted text, or returns "".
-func (p *packageEditPage) publisher() string {
-	if m := publishers.FindStringSubmatch(p.Pasted); m != nil {
+// author guesses the author from the pasted text, or returns "".
+func (p *packageEditPage) author() string {
+	if m := authors.FindStringSubmatch(p.Pasted); m != nil {
 		return strings.ToLower(m[1])
 	}
 	if owner, _, ok := strings.Cut(p.Form.Repository, "/"); ok && owner != "library" {

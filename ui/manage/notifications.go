@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/notify"
-	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -19,16 +19,10 @@ func (s *handler) mountNotifications(mux *http.ServeMux) {
 	if s.opts.Notify == nil {
 		return
 	}
-	show := func(w http.ResponseWriter, r *http.Request, no *page.Refused) error {
-		user, _ := s.Access.Authenticate(s.Session(r))
-		return s.notifications(w, r, user, no)
-	}
-	mux.Handle("GET /notifications", s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-		return s.notifications(w, r, user, nil)
-	}))
-	mux.Handle("POST /notifications", s.Form(s.subscribe, show))
-	mux.Handle("POST /notifications/test", s.Form(s.testNotification, show))
-	mux.Handle("POST /notifications/remove", s.Form(s.removeNotification, show))
+	mux.Handle("GET /notifications", s.Show(s.notifications))
+	mux.Handle("POST /notifications", s.Form(s.subscribe, s.notifications))
+	mux.Handle("POST /notifications/test", s.Form(s.testNotification, s.notifications))
+	mux.Handle("POST /notifications/remove", s.Form(s.removeNotification, s.notifications))
 
 	// The recipient of a message may have no account.
 	mux.Handle("GET /notifications/{action}", s.Handler(s.notificationLink))
@@ -96,12 +90,10 @@ const previewBudget = 2 * time.Second
 func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	cat := s.Catalog()
 	data := notificationsPage{
-		Layout: s.Layout(r, user, "Notifications", "account"), Refused: no,
+		Layout: s.Layout(r, user, "Notifications", "account"), Refused: cmp.Or(no, &page.Refused{}),
 		Done: notificationDone[r.URL.Query().Get("done")], SendsMail: s.opts.Notify.SendsMail(),
 	}
-	if no == nil {
-		data.Refused = &page.Refused{}
-	}
+
 	data.About = r.PostFormValue("about")
 	if id := r.URL.Query().Get("package"); id != "" {
 		data.About = "package:" + id
@@ -189,11 +181,7 @@ func (s *handler) subscription(user *catalog.User, about string) *notify.Subscri
 	return sub
 }
 
-func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
-	user, ok := s.Access.Authenticate(s.Session(r))
-	if !ok {
-		return "", nil, access.ErrNoSession
-	}
+func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	sub := s.subscription(user, r.PostFormValue("about"))
 	sub.Channel, sub.Address = notify.Channel(r.PostFormValue("channel")), r.PostFormValue("address")
 	for _, kind := range sub.PossibleKinds() { // the form may show those of another subject
@@ -202,7 +190,7 @@ func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request) (string, *pa
 		}
 	}
 	if err := s.opts.Notify.Subscribe(r.Context(), sub); err != nil {
-		return notificationRefused(err, "new")
+		return "", notificationRefused(err, "new")
 	}
 	done := "subscribed"
 	if !sub.Confirmed {
@@ -210,33 +198,25 @@ func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request) (string, *pa
 	}
 	// The same messages are often sent to a second place.
 	kind, subject, _ := strings.Cut(r.PostFormValue("about"), ":")
-	return display.URL("/notifications", [][2]string{{"done", done}, {kind, subject}}), nil, nil
+	return display.URL("/notifications", [][2]string{{"done", done}, {kind, subject}}), nil
 }
 
-func (s *handler) testNotification(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
-	user, ok := s.Access.Authenticate(s.Session(r))
-	if !ok {
-		return "", nil, access.ErrNoSession
-	}
+func (s *handler) testNotification(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	if err := s.opts.Notify.Test(r.Context(), user.ID, r.PostFormValue("id")); err != nil {
-		return notificationRefused(err, "list")
+		return "", notificationRefused(err, "list")
 	}
-	return "/notifications?done=sent", nil, nil
+	return "/notifications?done=sent", nil
 }
 
-func (s *handler) removeNotification(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
-	user, ok := s.Access.Authenticate(s.Session(r))
-	if !ok {
-		return "", nil, access.ErrNoSession
-	}
+func (s *handler) removeNotification(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	if err := s.opts.Notify.Unsubscribe(r.Context(), user.ID, r.PostFormValue("id")); err != nil {
-		return "", nil, page.Unavailable(err)
+		return "", page.Unavailable(err)
 	}
-	return "/notifications?done=removed", nil, nil
+	return "/notifications?done=removed", nil
 }
 
 // notificationRefused returns the message about an error, for a part of the page.
-func notificationRefused(err error, part string) (string, *page.Refused, error) {
+func notificationRefused(err error, part string) error {
 	no := &page.Refused{Part: part}
 	var mistake *notify.Mistake
 	var undelivered *notify.DeliveryError
@@ -250,9 +230,9 @@ func notificationRefused(err error, part string) (string, *page.Refused, error) 
 	case errors.Is(err, notify.ErrNotFound):
 		no.Message = "This notification no longer exists."
 	default:
-		return "", nil, page.Unavailable(err)
+		return page.Unavailable(err)
 	}
-	return "", no, nil
+	return no
 }
 
 // notificationLinkPage is opened from a message.

@@ -1,6 +1,8 @@
 package manage
 
 import (
+	"cmp"
+	"errors"
 	"iter"
 	"net/http"
 	"net/url"
@@ -52,10 +54,7 @@ func (s *handler) organizationOf(r *http.Request, user *catalog.User) (*catalog.
 	if org == nil {
 		return nil, nil, "", page.ErrNotFound
 	}
-	role := view.Role(user.ID, org.Name)
-	if user.Operator {
-		role = catalog.RoleOwner
-	}
+	role := access.Identity{User: user}.Role(view, org.Name)
 	if role == "" {
 		return nil, nil, "", page.ErrNotFound // don't reveal that it exists
 	}
@@ -113,10 +112,7 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 		data.Members = append(data.Members, row)
 	}
 	slices.SortFunc(data.Members, func(a, b personRow) int {
-		if d := b.Role.Level() - a.Role.Level(); d != 0 {
-			return d
-		}
-		return strings.Compare(a.Name, b.Name)
+		return cmp.Or(b.Role.Level()-a.Role.Level(), strings.Compare(a.Name, b.Name))
 	})
 	slices.Sort(data.OtherMembers)
 	data.Count = int64(len(data.Members))
@@ -164,61 +160,54 @@ func membersPath(org, member string) string {
 }
 
 // setRole changes the role of a member, or adds a user.
-func (s *handler) setRole(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) setRole(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	org, member, role := r.PathValue("organization"), strings.ToLower(strings.TrimSpace(r.PostFormValue("member"))), r.PostFormValue("role")
 	part, method, path, in := "members", http.MethodPut, membersPath(org, member), map[string]string{"role": role}
 	if r.PostFormValue("add") != "" {
 		part, method, path, in = "add", http.MethodPost, membersPath(org, ""), map[string]string{"username": member, "role": role}
 	}
 	if member == "" {
-		return "", &page.Refused{Part: part, Wrong: "member", Message: "Enter the name of a user."}, nil
+		return "", &page.Refused{Part: part, Wrong: "member", Message: "Enter the name of a user."}
 	}
 	if err := s.Ask(r, method, path, in, nil); err != nil {
-		no, err := page.RefusedMessage(err, part, member)
-		if no != nil && part == "add" && s.Catalog().UserByName(member) == nil {
+		err = page.RefusedAt(err, part, member)
+		if no, ok := errors.AsType[*page.Refused](err); ok && part == "add" && s.Catalog().UserByName(member) == nil {
 			no.Message = "There is no user “" + member + "”. Invite them with a link, so that they can create an account."
 		}
-		return "", no, err
+		return "", err
 	}
-	return organizationPath(org) + "?done=role", nil, nil
+	return organizationPath(org) + "?done=role", nil
 }
 
 // removeMember removes a member. Everyone may remove themselves.
-func (s *handler) removeMember(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) removeMember(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	org, member := r.PathValue("organization"), r.PostFormValue("member")
-	user, _ := s.Access.Authenticate(s.Session(r))
 	if err := s.Ask(r, http.MethodDelete, membersPath(org, member), nil, nil); err != nil {
-		no, err := page.RefusedMessage(err, "members", member)
-		return "", no, err
+		return "", page.RefusedAt(err, "members", member)
 	}
-	if user != nil && user.Name == member && !user.Operator {
-		return "/people?done=left", nil, nil
+	if user.Name == member && !user.Operator {
+		return "/people?done=left", nil
 	}
-	return organizationPath(org) + "?done=removed", nil, nil
+	return organizationPath(org) + "?done=removed", nil
 }
 
 // transferOwnership makes another member an owner, and the current owner an admin. If the second
 // step fails, the organization has two owners.
-func (s *handler) transferOwnership(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) transferOwnership(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	org, heir := r.PathValue("organization"), r.PostFormValue("member")
-	user, ok := s.Access.Authenticate(s.Session(r))
-	switch {
-	case !ok:
-		return "", nil, access.ErrNoSession
-	case r.PostFormValue("typed") != org:
-		return "", &page.Refused{Part: "owner", Wrong: "typed", Message: "Type the organization’s name, " + org + ", to confirm. Nothing was changed."}, nil
+	if r.PostFormValue("typed") != org {
+		return "", &page.Refused{Part: "owner", Wrong: "typed", Message: "Type the organization’s name, " + org + ", to confirm. Nothing was changed."}
 	}
 	for _, step := range []struct{ member, role string }{{heir, "owner"}, {user.Name, "admin"}} {
 		err := s.Ask(r, http.MethodPut, membersPath(org, step.member), map[string]string{"role": step.role}, nil)
 		if err != nil {
-			no, err := page.RefusedMessage(err, "owner", step.member)
-			return "", no, err
+			return "", page.RefusedAt(err, "owner", step.member)
 		}
 	}
-	return organizationPath(org) + "?done=owner", nil, nil
+	return organizationPath(org) + "?done=owner", nil
 }
 
-func (s *handler) invite(w http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) invite(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	org := r.PathValue("organization")
 	var made struct {
 		Secret    string    `json:"secret"`
@@ -227,24 +216,20 @@ func (s *handler) invite(w http.ResponseWriter, r *http.Request) (string, *page.
 	err := s.Ask(r, http.MethodPost, "/v2/organizations/"+url.PathEscape(org)+"/invitations",
 		map[string]string{"role": r.PostFormValue("role"), "email": strings.TrimSpace(r.PostFormValue("email"))}, &made)
 	if err != nil {
-		no, err := page.RefusedMessage(err, "invite", "That")
-		return "", no, err
+		return "", page.RefusedAt(err, "invite", "That")
 	}
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Send this link", Token: s.BaseURL(r) + "/invitation?" + url.Values{"secret": {made.Secret}}.Encode(), What: "link", Back: organizationPath(org),
 		Lead: "It lets one person join " + org + " as " + r.PostFormValue("role") + ", until " + made.ExpiresAt.UTC().Format("2 January 2006, 15:04 UTC") + ". Copy the link now: it won’t be shown again. Anyone who has it can use it, so send it privately.",
 	})
-	return "", nil, nil
+	return "", nil
 }
 
-func (s *handler) revokeInvitation(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) revokeInvitation(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	org := r.PathValue("organization")
 	path := "/v2/organizations/" + url.PathEscape(org) + "/invitations/" + url.PathEscape(r.PostFormValue("id"))
-	if err := s.Ask(r, http.MethodDelete, path, nil, nil); err != nil {
-		no, err := page.RefusedMessage(err, "invitations", "The invitation")
-		return "", no, err
-	}
-	return organizationPath(org) + "?done=revoked", nil, nil
+	err := s.Ask(r, http.MethodDelete, path, nil, nil)
+	return organizationPath(org) + "?done=revoked", page.RefusedAt(err, "invitations", "The invitation")
 }
 
 type settingsPage struct {
@@ -254,15 +239,15 @@ type settingsPage struct {
 	Done    string
 
 	Org    *catalog.Organization // saved or entered values
-	Counts []countedAs
+	Counts []aliases
 	Name   string   // current name
 	Owns   []string // objects that prevent the deletion
 	Delete bool     // the user may delete it
 	ByHand []page.ByHand
 }
 
-// countedAs lists the variables that are counted as a default one.
-type countedAs struct{ Variable, Names string }
+// aliases lists the variables that are counted as a default one.
+type aliases struct{ Variable, Names string }
 
 // defaultVariables are those that reports know.
 var defaultVariables = []string{"version", "platform", "page"}
@@ -270,10 +255,10 @@ var defaultVariables = []string{"version", "platform", "page"}
 // separates reports whether a character separates names of variables in the form.
 func separates(c rune) bool { return c == ',' || unicode.IsSpace(c) }
 
-// countsOf returns the variable overrides as the form shows them: a line for each default variable.
+// aliasesOf returns the variable overrides as the form shows them: a line for each default variable.
 // Names with spaces or commas, which events may have, are only in the API and the catalog file.
-func countsOf(overrides map[string]string) []countedAs {
-	lines := make([]countedAs, len(defaultVariables))
+func aliasesOf(overrides map[string]string) []aliases {
+	lines := make([]aliases, len(defaultVariables))
 	for i, variable := range defaultVariables {
 		var names []string
 		for name, as := range overrides {
@@ -282,7 +267,7 @@ func countsOf(overrides map[string]string) []countedAs {
 			}
 		}
 		slices.Sort(names)
-		lines[i] = countedAs{variable, strings.Join(names, " ")}
+		lines[i] = aliases{variable, strings.Join(names, " ")}
 	}
 	return lines
 }
@@ -333,7 +318,7 @@ func (s *handler) organizationSettings(w http.ResponseWriter, r *http.Request, u
 		typed.HideFrontPage = r.PostForm.Has("hide_front_page")
 		data.Org = &typed
 	}
-	data.Counts = countsOf(org.VariableOverrides)
+	data.Counts = aliasesOf(org.VariableOverrides)
 	for i, line := range data.Counts {
 		if field := "as_" + line.Variable; no.At("settings") && r.PostForm.Has(field) {
 			data.Counts[i].Names = r.PostFormValue(field)
@@ -345,12 +330,12 @@ func (s *handler) organizationSettings(w http.ResponseWriter, r *http.Request, u
 // ownedBy returns the number of objects of each kind that an owner has, in words.
 func ownedBy(v *catalog.View, owner string) []string {
 	return slices.DeleteFunc([]string{
-		counted("package", "packages", v.PackagesOf(owner)), counted("domain", "domains", v.DomainsOf(owner)), counted("pixel", "pixels", v.PixelsOf(owner)),
-		counted("collection", "collections", v.CollectionsOf(owner)), counted("registry credential", "registry credentials", v.CredentialsOf(owner)),
+		quantity("package", "packages", v.PackagesOf(owner)), quantity("domain", "domains", v.DomainsOf(owner)), quantity("pixel", "pixels", v.PixelsOf(owner)),
+		quantity("collection", "collections", v.CollectionsOf(owner)), quantity("registry credential", "registry credentials", v.CredentialsOf(owner)),
 	}, func(s string) bool { return s == "" })
 }
 
-func counted[T any](one, many string, all iter.Seq[T]) string {
+func quantity[T any](one, many string, all iter.Seq[T]) string {
 	n := int64(0)
 	for range all {
 		if n == maxOwned {
@@ -377,13 +362,13 @@ func fieldsOf(r *http.Request) map[string]string {
 // organizationFields are the subjects of messages about fields.
 var organizationFields = map[string]string{"website": "The website", "billing_email": "The billing address", "description": "The description"}
 
-func (s *handler) editOrganization(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) editOrganization(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	org, fields := r.PathValue("organization"), fieldsOf(r)
 	in := map[string]any{}
 	if r.PostForm.Has("as_" + defaultVariables[0]) { // pages of older versions don't have these fields
 		overrides, no := overridesOf(r)
 		if no != nil {
-			return "", no, nil
+			return "", no
 		}
 		if saved := s.Catalog().Organization(org); saved != nil {
 			for name, as := range saved.VariableOverrides {
@@ -399,21 +384,14 @@ func (s *handler) editOrganization(_ http.ResponseWriter, r *http.Request) (stri
 		in[name] = value
 	}
 	err := s.Ask(r, http.MethodPatch, "/v2/organizations/"+url.PathEscape(org), in, nil)
-	if err != nil {
-		no, err := page.RefusedMessage(err, "settings", "The name", organizationFields)
-		return "", no, err
-	}
-	return organizationPath(fields["name"]) + "/settings?done=saved", nil, nil
+	return organizationPath(fields["name"]) + "/settings?done=saved", page.RefusedAt(err, "settings", "The name", organizationFields)
 }
 
-func (s *handler) deleteOrganization(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) deleteOrganization(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	org := r.PathValue("organization")
 	if r.PostFormValue("typed") != org {
-		return "", &page.Refused{Part: "delete", Wrong: "typed", Message: "Type the organization’s name, " + org + ", to confirm. Nothing was deleted."}, nil
+		return "", &page.Refused{Part: "delete", Wrong: "typed", Message: "Type the organization’s name, " + org + ", to confirm. Nothing was deleted."}
 	}
-	if err := s.Ask(r, http.MethodDelete, "/v2/organizations/"+url.PathEscape(org), nil, nil); err != nil {
-		no, err := page.RefusedMessage(err, "delete", org)
-		return "", no, err
-	}
-	return "/people?done=deleted", nil, nil
+	err := s.Ask(r, http.MethodDelete, "/v2/organizations/"+url.PathEscape(org), nil, nil)
+	return "/people?done=deleted", page.RefusedAt(err, "delete", org)
 }

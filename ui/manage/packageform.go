@@ -1,8 +1,7 @@
 package manage
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -161,8 +161,7 @@ func readPackageForm(v url.Values) packageForm {
 func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 	p := &catalog.Package{ID: f.ID, Type: f.Type}
 	if base != nil {
-		copied := *base
-		p = &copied
+		p = new(*base)
 	}
 	before := p.Name
 	p.Owner, p.Name, p.ShortDescription, p.LongDescription, p.Website = f.Owner, f.Name, f.Description, f.About, f.Website
@@ -172,16 +171,10 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 	case catalog.File, catalog.Event:
 		p.Routes = f.routes()
 	case catalog.Docker:
-		image := catalog.Image{}
-		if p.Image != nil {
-			image = *p.Image
-		}
+		image := *cmp.Or(p.Image, &catalog.Image{})
 		image.Registry, image.Repository, image.AlwaysProxy = f.Registry, f.Repository, f.Proxied
 		image.FailoverRegistries, image.Mirrors = strings.Fields(f.Registries), readMirrors(f.Mirrors)
-		if image.Name = f.PulledAs; image.Name == "" {
-			image.Name = f.Name
-		}
-		if image.Name == image.Repository {
+		if image.Name = cmp.Or(f.PulledAs, f.Name); image.Name == image.Repository {
 			image.Name = ""
 		}
 		if f.PlainToTell {
@@ -189,10 +182,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 		}
 		p.Image = &image
 	case catalog.Python:
-		index := catalog.PythonProject{}
-		if p.Index != nil {
-			index = *p.Index
-		}
+		index := *cmp.Or(p.Index, &catalog.PythonProject{})
 		if base == nil || index.Project == catalog.NormalizePythonProject(before) {
 			index.Project = catalog.NormalizePythonProject(f.Name)
 		}
@@ -203,16 +193,16 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 		p.Index = &index
 	}
 	if p.Type == catalog.Event {
-		access := catalog.EventAccess{Restricted: f.Restricted}
+		events := catalog.EventAccess{Restricted: f.Restricted}
 		if p.Events != nil && f.Restricted && !f.Forget {
-			access.TokenHashes = slices.Clone(p.Events.TokenHashes)
+			events.TokenHashes = slices.Clone(p.Events.TokenHashes)
 		}
 		for _, token := range strings.Fields(f.Tokens) {
-			if sum := sha256.Sum256([]byte(token)); f.Restricted {
-				access.TokenHashes = append(access.TokenHashes, hex.EncodeToString(sum[:]))
+			if f.Restricted {
+				events.TokenHashes = append(events.TokenHashes, access.Hash(token))
 			}
 		}
-		p.Events = &access
+		p.Events = &events
 	}
 	return p
 }
@@ -244,8 +234,7 @@ func (f *packageForm) routes() []catalog.Route {
 		}
 		r := catalog.Route{ID: row.ID, Kind: catalog.RouteKind(row.Kind), IncomingPath: row.Path, Domain: row.Domain, FailoverOrigins: strings.Fields(row.Others), Mirrors: readMirrors(row.Mirrors), LatestVersion: row.Newest}
 		if row.URL != "" {
-			address := row.URL
-			r.OutgoingURL = &address
+			r.OutgoingURL = new(row.URL)
 		}
 		r.RedirectStatus, _ = strconv.Atoi(row.Status) // the form offers numbers
 		// The path type may have changed after the form was shown with the fields of another one.
@@ -307,16 +296,7 @@ func packageFacts(p *catalog.Package) []fact {
 	}
 	add("Domains", domains...)
 	add("Routes", routes...)
-	image, index, events := catalog.Image{}, catalog.PythonProject{}, catalog.EventAccess{}
-	if p.Image != nil {
-		image = *p.Image
-	}
-	if p.Index != nil {
-		index = *p.Index
-	}
-	if p.Events != nil {
-		events = *p.Events
-	}
+	image, index, events := cmp.Or(p.Image, &catalog.Image{}), cmp.Or(p.Index, &catalog.PythonProject{}), cmp.Or(p.Events, &catalog.EventAccess{})
 	add("Registry", append([]string{image.Registry}, image.FailoverRegistries...)...)
 	add("Repository", image.Repository)
 	add("Pulled as", image.PublicName())

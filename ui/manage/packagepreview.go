@@ -112,12 +112,12 @@ func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *
 	case errors.As(err, &refusal):
 		o.Why = "The form isn’t complete yet."
 		if e := refusal[0]; fieldLabel(e.Field) != "" {
-			o.Why += " " + fieldLabel(e.Field) + ": " + asSentence(e.Message)
+			o.Why += " " + fieldLabel(e.Field) + ": " + page.Sentence("", e.Message)
 		} else {
-			o.Why += " " + asSentence(e.Message)
+			o.Why += " " + page.Sentence("", e.Message)
 		}
 	case err != nil:
-		o.Why = asSentence(err.Error())
+		o.Why = page.Sentence("", err.Error())
 	case !mayExplain(s.Catalog(), viewer, &found):
 		o.Why = "You don’t have access to this host’s routes."
 	default:
@@ -140,7 +140,7 @@ func (s *handler) checkOrigins(ctx context.Context, o *packagePreview, f *packag
 	var refusal catalog.Refusal
 	switch {
 	case errors.As(err, &refusal):
-		o.Unchecked = "Fill in the form first. " + asSentence(fieldLabel(refusal[0].Field)+": "+refusal[0].Message)
+		o.Unchecked = "Fill in the form first. " + page.Sentence("", fieldLabel(refusal[0].Field)+": "+refusal[0].Message)
 	case err != nil:
 		s.Logger.Warn("cannot check the origins of a package", "err", err)
 		o.Unchecked = "The origin could not be checked. Try again."

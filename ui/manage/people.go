@@ -7,39 +7,30 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 func (s *handler) mountPeople(mux *http.ServeMux) {
-	again := func(show func(http.ResponseWriter, *http.Request, *catalog.User, *page.Refused) error) func(http.ResponseWriter, *http.Request, *page.Refused) error {
-		return func(w http.ResponseWriter, r *http.Request, no *page.Refused) error {
-			user, _ := s.Access.Authenticate(s.Session(r))
-			return show(w, r, user, no)
-		}
-	}
-	get := func(pattern string, show func(http.ResponseWriter, *http.Request, *catalog.User, *page.Refused) error) {
-		mux.Handle("GET "+pattern, s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error { return show(w, r, user, nil) }))
-	}
-	get("/people", s.people)
-	mux.Handle("POST /people/organizations", s.Form(s.createOrganization, again(s.people)))
-	mux.Handle("POST /people/convert", s.Form(s.convert, again(s.people)))
 
-	get("/organizations/{organization}", s.organization)
-	mux.Handle("POST /organizations/{organization}/members", s.Form(s.setRole, again(s.organization)))
-	mux.Handle("POST /organizations/{organization}/members/remove", s.Form(s.removeMember, again(s.organization)))
-	mux.Handle("POST /organizations/{organization}/owner", s.Form(s.transferOwnership, again(s.organization)))
-	mux.Handle("POST /organizations/{organization}/invitations", s.Form(s.invite, again(s.organization)))
-	mux.Handle("POST /organizations/{organization}/invitations/revoke", s.Form(s.revokeInvitation, again(s.organization)))
+	mux.Handle("GET /people", s.Show(s.people))
+	mux.Handle("POST /people/organizations", s.Form(s.createOrganization, s.people))
+	mux.Handle("POST /people/convert", s.Form(s.convert, s.people))
 
-	get("/organizations/{organization}/settings", s.organizationSettings)
-	mux.Handle("POST /organizations/{organization}/settings", s.Form(s.editOrganization, again(s.organizationSettings)))
-	mux.Handle("POST /organizations/{organization}/delete", s.Form(s.deleteOrganization, again(s.organizationSettings)))
+	mux.Handle("GET /organizations/{organization}", s.Show(s.organization))
+	mux.Handle("POST /organizations/{organization}/members", s.Form(s.setRole, s.organization))
+	mux.Handle("POST /organizations/{organization}/members/remove", s.Form(s.removeMember, s.organization))
+	mux.Handle("POST /organizations/{organization}/owner", s.Form(s.transferOwnership, s.organization))
+	mux.Handle("POST /organizations/{organization}/invitations", s.Form(s.invite, s.organization))
+	mux.Handle("POST /organizations/{organization}/invitations/revoke", s.Form(s.revokeInvitation, s.organization))
 
-	get("/users", s.users)
-	mux.Handle("POST /users", s.Form(s.newUser, again(s.users)))
-	mux.Handle("POST /users/{user}", s.Form(s.changeUser, again(s.users)))
+	mux.Handle("GET /organizations/{organization}/settings", s.Show(s.organizationSettings))
+	mux.Handle("POST /organizations/{organization}/settings", s.Form(s.editOrganization, s.organizationSettings))
+	mux.Handle("POST /organizations/{organization}/delete", s.Form(s.deleteOrganization, s.organizationSettings))
+
+	mux.Handle("GET /users", s.Show(s.users))
+	mux.Handle("POST /users", s.Form(s.newUser, s.users))
+	mux.Handle("POST /users/{user}", s.Form(s.changeUser, s.users))
 }
 
 type peoplePage struct {
@@ -142,32 +133,20 @@ func markCurrent(tabs []page.Link, here string) []page.Link {
 	return tabs
 }
 
-func (s *handler) createOrganization(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) createOrganization(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	name := strings.ToLower(strings.TrimSpace(r.PostFormValue("name")))
 	err := s.Ask(r, http.MethodPost, "/v2/organizations", map[string]string{"name": name}, nil)
-	if err != nil {
-		no, err := page.RefusedMessage(err, "new", "The name")
-		return "", no, err
-	}
-	return organizationPath(name) + "?done=founded", nil, nil
+	return organizationPath(name) + "?done=founded", page.RefusedAt(err, "new", "The name")
 }
 
 // convert converts the signed-in user to an organization.
-func (s *handler) convert(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
-	user, ok := s.Access.Authenticate(s.Session(r))
-	switch {
-	case !ok:
-		return "", nil, access.ErrNoSession
-	case r.PostFormValue("typed") != user.Name:
-		return "", &page.Refused{Part: "convert", Wrong: "typed", Message: "Type your current name, " + user.Name + ", to confirm. Nothing was changed."}, nil
+func (s *handler) convert(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	if r.PostFormValue("typed") != user.Name {
+		return "", &page.Refused{Part: "convert", Wrong: "typed", Message: "Type your current name, " + user.Name + ", to confirm. Nothing was changed."}
 	}
 	next := strings.ToLower(strings.TrimSpace(r.PostFormValue("new_name")))
 	err := s.Ask(r, http.MethodPost, "/v2/users/"+url.PathEscape(user.Name)+"/convert", map[string]string{"new_username": next}, nil)
-	if err != nil {
-		no, err := page.RefusedMessage(err, "convert", "Your new name")
-		return "", no, err
-	}
-	return organizationPath(user.Name) + "?done=converted", nil, nil
+	return organizationPath(user.Name) + "?done=converted", page.RefusedAt(err, "convert", "Your new name")
 }
 
 func organizationPath(name string) string { return "/organizations/" + url.PathEscape(name) }
@@ -198,15 +177,9 @@ type permission struct {
 }
 
 func (s *handler) mountAccess(mux *http.ServeMux) {
-	show := func(w http.ResponseWriter, r *http.Request, no *page.Refused) error {
-		user, _ := s.Access.Authenticate(s.Session(r))
-		return s.packageAccess(w, r, user, no)
-	}
-	mux.Handle("GET /packages/access", s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-		return s.packageAccess(w, r, user, nil)
-	}))
-	mux.Handle("POST /packages/access", s.Form(s.grant, show))
-	mux.Handle("POST /packages/access/remove", s.Form(s.revoke, show))
+	mux.Handle("GET /packages/access", s.Show(s.packageAccess))
+	mux.Handle("POST /packages/access", s.Form(s.grant, s.packageAccess))
+	mux.Handle("POST /packages/access/remove", s.Form(s.revoke, s.packageAccess))
 }
 
 // accessPath returns the page that lists who has access to a package. For an organization's
@@ -242,28 +215,21 @@ func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *ca
 }
 
 // grant gives a user access to a package, or another role.
-func (s *handler) grant(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
-	return s.setAccess(r, http.MethodPost, "", map[string]string{
+func (s *handler) grant(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	return s.setAccess(r, user, http.MethodPost, "", map[string]string{
 		"username": strings.ToLower(strings.TrimSpace(r.PostFormValue("member"))), "permission_level": r.PostFormValue("role"),
 	})
 }
 
-func (s *handler) revoke(_ http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
-	return s.setAccess(r, http.MethodDelete, "/"+url.PathEscape(r.PostFormValue("member")), nil)
+func (s *handler) revoke(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	return s.setAccess(r, user, http.MethodDelete, "/"+url.PathEscape(r.PostFormValue("member")), nil)
 }
 
-func (s *handler) setAccess(r *http.Request, method, path string, in any) (string, *page.Refused, error) {
-	user, ok := s.Access.Authenticate(s.Session(r))
-	if !ok {
-		return "", nil, access.ErrNoSession
-	}
+func (s *handler) setAccess(r *http.Request, user *catalog.User, method, path string, in any) (string, error) {
 	p, err := s.EditablePackage(user, r.PostFormValue("package"))
 	if err != nil {
-		return "", nil, err
+		return "", err
 	}
-	if err := s.Ask(r, method, permissionsPath(p)+path, in, nil); err != nil {
-		no, err := page.RefusedMessage(err, "access", "The user")
-		return "", no, err
-	}
-	return display.URL("/packages/access", [][2]string{{"package", p.ID}}), nil, nil
+	err = s.Ask(r, method, permissionsPath(p)+path, in, nil)
+	return display.URL("/packages/access", [][2]string{{"package", p.ID}}), page.RefusedAt(err, "access", "The user")
 }

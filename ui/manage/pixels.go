@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,8 +20,7 @@ type pixelsPage struct {
 	New    *pixelForm // nil: the user may not create pixels
 	Owners []string   // to choose from
 	Pixels []pixelRow
-	Prev   string // address of the page before; empty: this is the first
-	Next   string
+	pager
 }
 
 type pixelRow struct {
@@ -60,26 +60,12 @@ func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catal
 		found = cat.PixelsOf(owner)
 	}
 	all := slices.Collect(found)
-	at := func(data int) string {
-		return display.URL("/pixels", [][2]string{{"owner", owner}, {"page", strconv.Itoa(data)}})
-	}
-	number, err := strconv.Atoi(r.URL.Query().Get("page"))
-	if err != nil || number < 1 {
-		number = 1
-	}
+	number, _ := strconv.Atoi(r.URL.Query().Get("page")) // none: the first
 	if refused != nil && refused.ID != "" {
 		number = slices.IndexFunc(all, func(p *catalog.Pixel) bool { return p.ID == refused.ID })/pixelsPerPage + 1
 	}
-	last := max(1, (len(all)+pixelsPerPage-1)/pixelsPerPage)
-	number = min(number, last)
-	if number > 1 {
-		data.Prev = at(number - 1)
-	}
-	if number < last {
-		data.Next = at(number + 1)
-	}
-	first := (number - 1) * pixelsPerPage
-	for i, p := range all[first:min(len(all), first+pixelsPerPage)] {
+	all, data.pager = pageOf(all, number, pixelsPerPage, "/pixels", [2]string{"owner", owner})
+	for i, p := range all {
 		row := s.pixelOf(cat, user, p, "pixel-"+strconv.Itoa(i))
 		if row.Form = s.pixelFormOf(user, p.ID); refused != nil && refused.ID == p.ID && row.Form != nil {
 			refused.Packages = row.Form.Packages
@@ -96,14 +82,12 @@ func (s *handler) pixelOf(cat *catalog.View, user *catalog.User, p *catalog.Pixe
 	if len(p.Domains) > 0 {
 		host = p.Domains[0]
 	}
-	row := pixelRow{Pixel: p, URL: pixel.URL(host, p.ID), Title: p.Name, Snippets: []page.Command{
+	row := pixelRow{Pixel: p, URL: pixel.URL(host, p.ID), Title: cmp.Or(p.Name, p.ID), Snippets: []page.Command{
 		{ID: id + "-html", Label: "HTML, for pages and READMEs", Text: pixel.HTML(host, p.ID)},
 		{ID: id + "-markdown", Label: "Markdown, where HTML isn’t allowed", Text: pixel.Markdown(host, p.ID)},
 		{ID: id + "-spa", Label: "JavaScript, for single-page applications", Text: pixel.SPA(host, p.ID)},
 	}}
-	if row.Title == "" {
-		row.Title = p.ID
-	}
+
 	if pkg := cat.Package(p.PackageID); pkg != nil && cat.MaySee(user, pkg) {
 		row.PkgName, row.PkgHref = pkg.Owner+"/"+pkg.Name, display.PackagePath(pkg)
 	}
@@ -166,8 +150,7 @@ func (s *handler) savePixel(w http.ResponseWriter, r *http.Request, user *catalo
 		if was == nil {
 			return page.ErrNotFound
 		}
-		copied := *was
-		p, f.Owner, done = &copied, was.Owner, "saved"
+		p, f.Owner, done = new(*was), was.Owner, "saved"
 	} else if f.ID == "" {
 		p.ID = catalog.NewID()
 	}

@@ -52,17 +52,17 @@ const (
 
 func (s *handler) registryPage(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	v := r.URL.Query()
-	page := movesPage{From: v.Get("from"), Check: true}
-	page.Moved, _ = strconv.Atoi(v.Get("moved"))
-	if err := s.fillMoves(user, &page, v.Get("owner"), nil); err != nil {
+	data := movesPage{From: v.Get("from"), Check: true}
+	data.Moved, _ = strconv.Atoi(v.Get("moved"))
+	if err := s.fillMoves(user, &data, v.Get("owner"), nil); err != nil {
 		return err
 	}
-	return s.showMoves(w, r, user, http.StatusOK, &page)
+	return s.showMoves(w, r, user, http.StatusOK, &data)
 }
 
-func (s *handler) showMoves(w http.ResponseWriter, r *http.Request, user *catalog.User, status int, page *movesPage) error {
-	page.Layout = s.Layout(r, user, "Move images to another registry", "packages")
-	return s.Render(w, r, status, "registry.gohtml", page)
+func (s *handler) showMoves(w http.ResponseWriter, r *http.Request, user *catalog.User, status int, data *movesPage) error {
+	data.Layout = s.Layout(r, user, "Move images to another registry", "packages")
+	return s.Render(w, r, status, "registry.gohtml", data)
 }
 
 // fillMoves adds an owner's images to the page. chosen has the selected ones with the version
@@ -118,37 +118,37 @@ func (s *handler) changeRegistry(w http.ResponseWriter, r *http.Request, user *c
 		version, id, _ := strings.Cut(value, ":")
 		chosen[id], _ = strconv.ParseUint(version, 10, 64) // not a number: 0, which no object has
 	}
-	page := movesPage{From: v.Get("from"), To: strings.ToLower(strings.TrimSpace(v.Get("to"))), Check: v.Has("check")}
-	if err := s.fillMoves(user, &page, v.Get("owner"), chosen); err != nil {
+	data := movesPage{From: v.Get("from"), To: strings.ToLower(strings.TrimSpace(v.Get("to"))), Check: v.Has("check")}
+	if err := s.fillMoves(user, &data, v.Get("owner"), chosen); err != nil {
 		return err
 	}
-	if page.Chosen == 0 {
-		page.Mistakes.add("", "select the images to move")
+	if data.Chosen == 0 {
+		data.Mistakes.add("", "select the images to move")
 	}
-	if page.To == "" {
-		page.Mistakes.add("registry", "name the registry, such as ghcr.io")
+	if data.To == "" {
+		data.Mistakes.add("registry", "name the registry, such as ghcr.io")
 	}
-	if len(page.Mistakes.List) > 0 {
-		return s.showMoves(w, r, user, http.StatusUnprocessableEntity, &page)
+	if len(data.Mistakes.List) > 0 {
+		return s.showMoves(w, r, user, http.StatusUnprocessableEntity, &data)
 	}
-	ops, rows := page.moves(chosen)
+	ops, rows := data.moves(chosen)
 	if v.Get("do") == "move" {
 		err := s.change(r, ops...)
 		if err == nil {
-			http.Redirect(w, r, "/packages/registry?"+url.Values{"owner": {page.Owner}, "from": {page.To}, "moved": {strconv.Itoa(len(ops))}}.Encode(), http.StatusSeeOther)
+			http.Redirect(w, r, "/packages/registry?"+url.Values{"owner": {data.Owner}, "from": {data.To}, "moved": {strconv.Itoa(len(ops))}}.Encode(), http.StatusSeeOther)
 			return nil
 		}
-		return s.refuseMoves(w, r, user, &page, rows, err)
+		return s.refuseMoves(w, r, user, &data, rows, err)
 	}
-	page.Preview = true
+	data.Preview = true
 	id, _ := s.Access.Session(s.Session(r))
 	if err := s.opts.Editor.Refused(id, ops...); err != nil {
-		return s.refuseMoves(w, r, user, &page, rows, err)
+		return s.refuseMoves(w, r, user, &data, rows, err)
 	}
-	if page.Check {
+	if data.Check {
 		s.lookForImages(r.Context(), ops, rows)
 	}
-	return s.showMoves(w, r, user, http.StatusOK, &page)
+	return s.showMoves(w, r, user, http.StatusOK, &data)
 }
 
 // moves returns the operations for the selected images, and their rows.
@@ -168,30 +168,30 @@ func (p *movesPage) moves(chosen map[string]uint64) (ops []catalog.Op, rows []*m
 }
 
 // refuseMoves shows the page with the errors next to the images.
-func (s *handler) refuseMoves(w http.ResponseWriter, r *http.Request, user *catalog.User, page *movesPage, rows []*moveRow, err error) error {
+func (s *handler) refuseMoves(w http.ResponseWriter, r *http.Request, user *catalog.User, data *movesPage, rows []*moveRow, err error) error {
 	refused := s.readRefusal(err)
-	page.Preview = false
+	data.Preview = false
 	var refusal catalog.Refusal
 	if !errors.As(err, &refusal) {
-		page.Mistakes = refused.Mistakes
-		return s.showMoves(w, r, user, refused.Status, page)
+		data.Mistakes = refused.Mistakes
+		return s.showMoves(w, r, user, refused.Status, data)
 	}
 	for _, e := range refusal {
 		switch {
 		case e.Field == "image.registry":
-			page.Mistakes.add("registry", e.Message)
+			data.Mistakes.add("registry", e.Message)
 		case e.Op >= len(rows):
-			page.Mistakes.add("", e.Message)
+			data.Mistakes.add("", e.Message)
 		case e.Code == catalog.CodeVersionMismatch:
 			rows[e.Op].Wrong = "Someone else has changed it. This is the current version."
 		default:
-			rows[e.Op].Wrong = asSentence(e.Message)
+			rows[e.Op].Wrong = page.Sentence("", e.Message)
 		}
 	}
-	if len(page.Mistakes.List) == 0 {
-		page.Mistakes.add("", "nothing was changed, because some of the images can’t be moved")
+	if len(data.Mistakes.List) == 0 {
+		data.Mistakes.add("", "nothing was changed, because some of the images can’t be moved")
 	}
-	return s.showMoves(w, r, user, refused.Status, page)
+	return s.showMoves(w, r, user, refused.Status, data)
 }
 
 // lookForImages checks the first maxChecks images in the new registry.

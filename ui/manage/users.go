@@ -92,47 +92,42 @@ func (row *userRow) describe(view *catalog.View) {
 // userFields are the subjects of messages about fields.
 var userFields = map[string]string{"email": "The e-mail address"}
 
-func (s *handler) newUser(w http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) newUser(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	name := strings.ToLower(strings.TrimSpace(r.PostFormValue("name")))
 	in := map[string]any{"name": name, "email": strings.TrimSpace(r.PostFormValue("email")), "operator": r.PostFormValue("operator") != ""}
 	if err := s.Ask(r, http.MethodPost, "/v1/users", in, nil); err != nil {
-		no, err := page.RefusedMessage(err, "new", "The name", userFields)
-		return "", no, err
+		return "", page.RefusedAt(err, "new", "The name", userFields)
 	}
 	return s.signInLinkFor(w, r, "new", name, http.MethodPost, "/v1/sign-in-links", map[string]string{"user": name})
 }
 
 // changeUser disables, enables or resets a user, or creates a sign-in link.
-func (s *handler) changeUser(w http.ResponseWriter, r *http.Request) (string, *page.Refused, error) {
+func (s *handler) changeUser(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	name := r.PathValue("user")
 	path := "/v1/users/" + url.PathEscape(name)
 	switch do := r.PostFormValue("do"); do {
 	case "disable", "enable":
-		if err := s.Ask(r, http.MethodPatch, path, map[string]bool{"disabled": do == "disable"}, nil); err != nil {
-			no, err := page.RefusedMessage(err, "users", name, userFields)
-			return "", no, err
-		}
-		return "/users?done=" + do + "d", nil, nil
+		err := s.Ask(r, http.MethodPatch, path, map[string]bool{"disabled": do == "disable"}, nil)
+		return "/users?done=" + do + "d", page.RefusedAt(err, "users", name, userFields)
 	case "reset":
 		return s.signInLinkFor(w, r, "users", name, http.MethodPost, path+"/reset", nil)
 	case "link":
 		return s.signInLinkFor(w, r, "users", name, http.MethodPost, "/v1/sign-in-links", map[string]string{"user": name})
 	}
-	return "", &page.Refused{Part: "users", Message: "Unknown action."}, nil
+	return "", &page.Refused{Part: "users", Message: "Unknown action."}
 }
 
 // signInLinkFor creates a one-time sign-in link and shows it.
-func (s *handler) signInLinkFor(w http.ResponseWriter, r *http.Request, part, name, method, path string, in any) (string, *page.Refused, error) {
+func (s *handler) signInLinkFor(w http.ResponseWriter, r *http.Request, part, name, method, path string, in any) (string, error) {
 	var made struct {
 		URL string `json:"url"`
 	}
 	if err := s.Ask(r, method, path, in, &made); err != nil {
-		no, err := page.RefusedMessage(err, part, name, userFields)
-		return "", no, err
+		return "", page.RefusedAt(err, part, name, userFields)
 	}
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Send this link to " + name, Token: made.URL, What: "link", Back: "/users",
 		Lead: "With this link, " + name + " can sign in once within one day, and set a password. Copy it now: it won’t be shown again. Anyone who has it can use it, so send it privately.",
 	})
-	return "", nil, nil
+	return "", nil
 }

@@ -2,11 +2,13 @@ package page
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -106,7 +108,6 @@ var ErrMissingScope = &Error{
 // APIError is an error response of the API.
 type APIError struct {
 	Status  int
-	Code    string // may be empty
 	Field   string // of the request; may be empty
 	Message string // continues after the field's name, or is a sentence without its capital letter
 }
@@ -129,88 +130,58 @@ func (s *Site) Ask(r *http.Request, method, path string, in, out any) error {
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	w := &response{header: http.Header{}}
+	w := httptest.NewRecorder()
 	s.API(s.Session(r)).ServeHTTP(w, request)
 	switch {
-	case w.status >= http.StatusBadRequest:
-		return w.refusal()
-	case out == nil || w.body.Len() == 0:
+	case w.Code >= http.StatusBadRequest:
+		return apiError(w)
+	case out == nil || w.Body.Len() == 0:
 		return nil
 	}
-	if err := json.Unmarshal(w.body.Bytes(), out); err != nil {
+	if err := json.Unmarshal(w.Body.Bytes(), out); err != nil {
 		return fmt.Errorf("%s %s: %w", method, path, err)
 	}
 	return nil
 }
 
-// response keeps a response of the API in memory.
-type response struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-}
-
-func (w *response) Header() http.Header { return w.header }
-
-func (w *response) WriteHeader(status int) {
-	if w.status == 0 {
-		w.status = status
-	}
-}
-
-func (w *response) Write(b []byte) (int, error) {
-	w.WriteHeader(http.StatusOK)
-	return w.body.Write(b)
-}
-
-// refusal reads an error in either form of the API: its own, or problem+json (RFC 9457).
-func (w *response) refusal() error {
+// apiError reads an error in either form of the API: its own, or problem+json (RFC 9457).
+func apiError(w *httptest.ResponseRecorder) error {
 	var e struct {
-		Code, Field, Message string
-		Title, Detail        string
-		Errors               []struct{ Code, Field, Message string }
+		Field, Message, Title, Detail string
+		Errors                        []struct{ Field, Message string }
 	}
-	if err := json.Unmarshal(w.body.Bytes(), &e); err != nil {
-		return fmt.Errorf("the API returned status %d: %w", w.status, err)
+	if err := json.Unmarshal(w.Body.Bytes(), &e); err != nil {
+		return fmt.Errorf("the API returned status %d: %w", w.Code, err)
 	}
-	out := &APIError{Status: w.status, Code: e.Code, Field: e.Field, Message: e.Message}
-	switch {
-	case e.Message != "":
-	case len(e.Errors) > 0:
-		out.Code, out.Field, out.Message = e.Errors[0].Code, e.Errors[0].Field, e.Errors[0].Message
-	case e.Detail != "":
-		out.Message = e.Detail
-	default:
-		out.Message = e.Title
+	out := &APIError{Status: w.Code, Field: e.Field, Message: e.Message}
+	if e.Message == "" && len(e.Errors) > 0 {
+		out.Field, out.Message = e.Errors[0].Field, e.Errors[0].Message
 	}
-	out.Message = strings.TrimPrefix(out.Message, out.Field+": ")
+	out.Message = strings.TrimPrefix(cmp.Or(out.Message, e.Detail, e.Title), out.Field+": ")
 	return out
 }
 
-// RefusedMessage converts an error of the API to a message. subject is the name of the changed
-// object, for messages that continue after a name; fields has other subjects by field. Errors
-// that the user didn't cause are returned unchanged.
-func RefusedMessage(err error, part, subject string, fields ...map[string]string) (*Refused, error) {
-	var e *APIError
-	if !errors.As(err, &e) {
-		return nil, err
-	}
+// RefusedAt converts an error of the API to a *[Refused] for a part of the page. subject is the name of the
+// changed object, for messages that continue after a name; fields has other subjects by field. Nil and
+// errors that the user didn't cause are returned as they are.
+func RefusedAt(err error, part, subject string, fields ...map[string]string) error {
+	e, ok := errors.AsType[*APIError](err)
 	switch {
+	case !ok:
+		return err
 	case e.Status == http.StatusUnauthorized:
-		return nil, access.ErrNoSession
+		return access.ErrNoSession
 	case e.Status == http.StatusServiceUnavailable:
-		return nil, Unavailable(e)
+		return Unavailable(e)
 	case e.Status == http.StatusNotFound:
-		return &Refused{Part: part, Message: "It no longer exists, or you don’t have permission to change it."}, nil
+		return &Refused{Part: part, Message: "It no longer exists, or you don’t have permission to change it."}
 	case e.Status >= http.StatusInternalServerError:
-		return nil, e
+		return e
 	}
 	for _, named := range fields {
-		if name := named[e.Field]; name != "" {
-			subject = name
-		}
+		subject = cmp.Or(named[e.Field], subject)
 	}
-	return &Refused{Part: part, Wrong: e.Field, Message: Sentence(subject, WithoutID(e.Message))}, nil
+	return &Refused{Part: part, Wrong: e.Field, Message: Sentence(subject, WithoutID(e.Message))}
 }
 
 // WithoutID removes the id of the conflicting object from a message. Users know the object by

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // MaxForm is the size limit of most forms in bytes.
@@ -30,13 +32,16 @@ type Choice struct{ Value, Text string }
 // ByHand is an action of the page as a command and an API request.
 type ByHand struct{ What, Command, API string }
 
-// Refused is the message about a refused change; nil: no change was refused.
+// Refused is the error about a refused change. On a page, nil means that no change was refused.
 type Refused struct {
 	Part    string // part of the page with the form
 	Wrong   string // name of the invalid field
 	Message string
 	Form    url.Values // submitted values
+	Status  int        // of the response; default: 422
 }
+
+func (no *Refused) Error() string { return no.Message }
 
 // At reports whether the refused change belongs to a part of the page, whose form then keeps its
 // values.
@@ -64,26 +69,30 @@ func Sentence(subject, message string) string {
 	return strings.TrimSuffix(message, ".") + "."
 }
 
-// Form is [Site.SignedIn] for forms. After a change it redirects to the URL that do returns, so that
-// reloading the page doesn't repeat the change. If the change is refused, it shows the page with
-// the reason. An empty URL means that do has written the response.
-func (s *Site) Form(do func(w http.ResponseWriter, r *http.Request) (then string, no *Refused, err error), show func(http.ResponseWriter, *http.Request, *Refused) error) http.Handler {
-	return s.Handler(func(w http.ResponseWriter, r *http.Request) error {
-		if _, ok := s.User(r); !ok {
-			s.AskToSignIn(w, r)
-			return nil
-		}
-		r = s.rotate(w, r)
+// FormPage shows a page with forms, and the reason why one was refused, if no isn't nil.
+type FormPage func(w http.ResponseWriter, r *http.Request, user *catalog.User, no *Refused) error
+
+// Show is [Site.SignedIn] for a page with forms.
+func (s *Site) Show(show FormPage) http.Handler {
+	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error { return show(w, r, user, nil) })
+}
+
+// Form is [Site.SignedIn] for forms. After a change it redirects to the URL that change returns, so that
+// reloading the page doesn't repeat it. An empty URL means that change has written the response. If the
+// error is a *[Refused], it shows the page with the reason.
+func (s *Site) Form(change func(http.ResponseWriter, *http.Request, *catalog.User) (then string, err error), show FormPage) http.Handler {
+	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 		r.Body = http.MaxBytesReader(w, r.Body, MaxForm)
-		then, no, err := do(w, r)
+		then, err := change(w, r, user)
+		no, refused := errors.AsType[*Refused](err)
 		switch {
 		case errors.Is(err, access.ErrNoSession):
 			s.AskToSignIn(w, r)
+		case refused:
+			no.Form = r.PostForm
+			return show(w, r, user, no)
 		case err != nil:
 			return err
-		case no != nil:
-			no.Form = r.PostForm
-			return show(w, r, no)
 		case then != "":
 			// A load balancer may send the next request to a node that doesn't have the change yet.
 			s.SetCookie(w, r, VersionCookie, strconv.FormatUint(s.Catalog().Version(), 10), s.Now().Add(versionLifetime))
@@ -132,7 +141,7 @@ func (s *Site) ShowSecret(w http.ResponseWriter, r *http.Request, page SecretPag
 // StatusOf returns the HTTP status of a page with an optional error message.
 func StatusOf(no *Refused) int {
 	if no != nil {
-		return http.StatusUnprocessableEntity
+		return cmp.Or(no.Status, http.StatusUnprocessableEntity)
 	}
 	return http.StatusOK
 }
