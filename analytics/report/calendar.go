@@ -131,6 +131,32 @@ func (b *buckets) fill(counts map[time.Time]int64) []Point {
 	return points
 }
 
+// MaxPeriod is the longest period that users can ask for: ten years.
+const MaxPeriod = 10 * 366 * 24 * time.Hour
+
+// ParseZone returns the time zone with a name, or UTC for "". For an unknown name it returns UTC and false.
+func ParseZone(name string) (zone *time.Location, ok bool) {
+	zone, err := time.LoadLocation(name)
+	if err != nil || name == "Local" { // that of this machine
+		return time.UTC, false
+	}
+	return zone, true
+}
+
+// ParseTime parses the start or end of a period in a zone: a date, or a time with the layout. A date as
+// the end includes the whole day.
+func ParseTime(s, layout string, zone *time.Location, end bool) (time.Time, error) {
+	t, err := time.Parse(time.DateOnly, s)
+	if err != nil {
+		t, err = time.ParseInLocation(layout, s, zone)
+		return t.In(zone), err
+	}
+	if end {
+		t = t.AddDate(0, 0, 1)
+	}
+	return StartOfDay(t.Year(), t.Month(), t.Day(), zone), nil
+}
+
 // StartOfDay returns the first moment of a calendar day. month and day may be out of range, as
 // for time.Date. If clocks are set forward at midnight, as in Santiago, the day starts at 1:00,
 // for which time.Date would return 23:00 of the previous day.

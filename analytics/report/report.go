@@ -3,6 +3,7 @@
 package report
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -95,6 +96,26 @@ type Filter struct {
 	// Contains includes values that contain this text, ignoring case. It only works in [Reader.Top]
 	// by the same dimension, which then doesn't count unique sources. Values must be empty.
 	Contains string
+}
+
+// AddFilter returns the filters with another value for a dimension to include or exclude. Values of one
+// dimension are alternatives. The given filters stay as they are.
+func AddFilter(filters []Filter, d Dimension, value string, exclude bool) []Filter {
+	out := slices.Clone(filters)
+	i := slices.IndexFunc(out, func(f Filter) bool { return f.Dimension == d && f.Exclude == exclude })
+	if i < 0 {
+		return append(out, Filter{Dimension: d, Values: []string{value}, Exclude: exclude})
+	}
+	if !slices.Contains(out[i].Values, value) {
+		out[i].Values = append(slices.Clip(out[i].Values), value)
+	}
+	return out
+}
+
+// Where returns the query with one more filter, which rows must pass as well.
+func (q Query) Where(f Filter) Query {
+	q.Filters = append(slices.Clip(q.Filters), f)
+	return q
 }
 
 // Unknown replaces a number of unique sources, endpoints or companies that can't be determined,

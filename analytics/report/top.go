@@ -158,7 +158,7 @@ func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[strin
 	q := p.filter
 	for _, d := range by {
 		if len(by) == 1 { // read only the rows of these values
-			q.Filters = append(slices.Clone(q.Filters), Filter{Dimension: d, Values: slices.Collect(maps.Keys(uniques[d]))})
+			q = q.Where(Filter{Dimension: d, Values: slices.Collect(maps.Keys(uniques[d]))})
 		}
 		for key, n := range uniques[d] {
 			if key != Others { // it is not known which rows these are

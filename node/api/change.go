@@ -41,7 +41,7 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 		show = func() any { return nil }
 	}
 	a, ctx := c.api, c.Context()
-	want, err := c.ifMatch()
+	expected, err := c.ifMatch()
 	if err != nil {
 		return err
 	}
@@ -65,8 +65,8 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 			return err
 		}
 		main := mainOf(list)
-		if want != nil {
-			main.IfVersion = want
+		if expected != nil {
+			main.IfVersion = expected
 		} else if meta := metaOf(c.view, main); meta != nil && main.IfVersion == nil {
 			main.IfVersion = &meta.Version
 		}
@@ -94,7 +94,7 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 		if err := a.await(ctx, main); err != nil {
 			return err
 		}
-		if want != nil || attempt == retries {
+		if expected != nil || attempt == retries {
 			c.view = a.opts.Catalog.View()
 			meta := metaOf(c.view, main)
 			if meta == nil {

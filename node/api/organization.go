@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"net/http"
@@ -104,20 +105,12 @@ func (a *API) organizations() {
 
 // editOrganization sets the fields that the body has.
 func editOrganization(o *catalog.Organization, b *OrganizationBody) {
-	for _, f := range []struct {
-		to   *string
-		from *string
-	}{{&o.Name, b.Name}, {&o.Description, b.Description}, {&o.Website, b.Website}, {&o.BillingEmail, b.BillingEmail}} {
-		if f.from != nil {
-			*f.to = *f.from
-		}
-	}
+	o.Name, o.Description, o.Website = *cmp.Or(b.Name, &o.Name), *cmp.Or(b.Description, &o.Description), *cmp.Or(b.Website, &o.Website)
+	o.BillingEmail, o.HideFrontPage = *cmp.Or(b.BillingEmail, &o.BillingEmail), *cmp.Or(b.HideFrontPage, &o.HideFrontPage)
 	if b.VariableOverrides != nil {
 		o.VariableOverrides = catalog.OverridesOf(*b.VariableOverrides)
 	}
-	if b.HideFrontPage != nil {
-		o.HideFrontPage = *b.HideFrontPage
-	}
+
 }
 
 // mayOwnAnother returns an error if the caller owns as many organizations as one may. Operators may have

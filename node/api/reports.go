@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -78,10 +79,22 @@ type CoverageReport struct {
 	report.Coverage
 }
 
-// Ranking has the parameters of reports by a dimension.
-type Ranking struct {
+// RankingQuery has the parameters of reports by a dimension.
+type RankingQuery struct {
+	ReportQuery
 	By    report.Dimension `query:"by" required:"true" doc:"package, version, platform, arch, client, country, state, city, company, network_owner, network_type, region, domain, page, type, sender, or variable:NAME"`
 	Limit int              `query:"limit" minimum:"1" maximum:"10000" default:"100" doc:"Most results to return"`
+}
+
+func (in *RankingQuery) query(c *Call, now time.Time) (report.Query, error) {
+	q, err := in.ReportQuery.query(c, now)
+	return q, cmp.Or(err, known("by", in.By))
+}
+
+// StepQuery has the parameters of reports over time.
+type StepQuery struct {
+	ReportQuery
+	Step report.Bucket `query:"step" enum:"hour,day,week,month" default:"day" doc:"Length of each interval, in the time zone. Weeks start on Monday"`
 }
 
 // InstallationsReport has the active installations.
@@ -94,82 +107,49 @@ func (a *API) reports() {
 	if a.opts.Reports == nil {
 		return
 	}
-	mountReport(a, "totals", "getReportTotals", "Count downloads, views, events, unique origins and companies", func(ctx context.Context, r Reports, in *ReportQuery, q report.Query, p Period) (TotalsReport, error) {
-		now, err := r.Totals(ctx, q)
-		out := TotalsReport{Period: p, Totals: now}
-		if err != nil || !in.Compare {
-			return out, err
+	mountReport(a, "totals", "getReportTotals", "Count downloads, views, events, unique origins and companies", func(ctx context.Context, in *ReportQuery, q report.Query) (out TotalsReport, err error) {
+		out.Period = periodOf(q)
+		if out.Totals, err = a.opts.Reports.Totals(ctx, q); err == nil && in.Compare {
+			q = previous(q, a.opts.Now())
+			out.Previous = &TotalsReport{Period: periodOf(q)}
+			out.Previous.Totals, err = a.opts.Reports.Totals(ctx, q)
 		}
-		q, p = in.before(q, a.opts.Now())
-		before, err := r.Totals(ctx, q)
-		out.Previous = &TotalsReport{Period: p, Totals: before}
 		return out, err
 	})
-	mountReport(a, "series", "getReportSeries", "Count over time", func(ctx context.Context, r Reports, in *struct {
-		ReportQuery
-		Step report.Bucket `query:"step" enum:"hour,day,week,month" default:"day" doc:"Length of each interval, in the time zone. Weeks start on Monday"`
-	}, q report.Query, p Period,
-	) (SeriesReport, error) {
-		now, err := r.Series(ctx, q, in.Step)
-		out := SeriesReport{Period: p, Points: now}
-		if err != nil || !in.Compare {
-			return out, err
+	mountReport(a, "series", "getReportSeries", "Count over time", func(ctx context.Context, in *StepQuery, q report.Query) (out SeriesReport, err error) {
+		out.Period = periodOf(q)
+		if out.Points, err = a.opts.Reports.Series(ctx, q, in.Step); err == nil && in.Compare {
+			q = previous(q, time.Time{})
+			out.Previous = &SeriesReport{Period: periodOf(q)}
+			out.Previous.Points, err = a.opts.Reports.Series(ctx, q, in.Step)
 		}
-		q, p = in.before(q, time.Time{})
-		before, err := r.Series(ctx, q, in.Step)
-		out.Previous = &SeriesReport{Period: p, Points: before}
 		return out, err
 	})
-	mountReport(a, "top", "getReportTop", "List the top values of a dimension", func(ctx context.Context, r Reports, in *struct {
-		ReportQuery
-		Ranking
-	}, q report.Query, p Period,
-	) (out TopReport, err error) {
-		out.Period = p
-		if err := known("by", in.By); err != nil {
+	mountReport(a, "top", "getReportTop", "List the top values of a dimension", func(ctx context.Context, in *RankingQuery, q report.Query) (out TopReport, err error) {
+		out.Period = periodOf(q)
+		if out.Results, err = a.opts.Reports.Top(ctx, q, in.By, in.Limit); err != nil {
 			return out, err
 		}
-		if out.Results, err = r.Top(ctx, q, in.By, in.Limit); err != nil {
-			return out, err
+		if out.Coverage, err = coverage(ctx, a.opts.Reports, q, in.By); err == nil && in.Compare && len(out.Results) > 0 {
+			same := report.Filter{Dimension: in.By, Values: showAll(out.Results, func(row report.Row) string { return row.Key })}
+			out.Previous, err = a.opts.Reports.Top(ctx, previous(q, a.opts.Now()).Where(same), in.By, in.Limit)
 		}
-		if out.Coverage, err = coverage(ctx, r, q, in.By); err != nil || !in.Compare || len(out.Results) == 0 {
-			return out, err
-		}
-		same := report.Filter{Dimension: in.By}
-		for _, row := range out.Results {
-			same.Values = append(same.Values, row.Key)
-		}
-		q, _ = in.before(q, a.opts.Now())
-		q.Filters = append(slices.Clone(q.Filters), same)
-		out.Previous, err = r.Top(ctx, q, in.By, in.Limit)
 		return out, err
 	})
-	mountReport(a, "breakdown", "getReportBreakdown", "List the values of a dimension with all counts, first seen and last seen", func(ctx context.Context, r Reports, in *struct {
-		ReportQuery
-		Ranking
-	}, q report.Query, p Period,
-	) (out BreakdownReport, err error) {
-		out.Period = p
-		if err := known("by", in.By); err != nil {
-			return out, err
+	mountReport(a, "breakdown", "getReportBreakdown", "List the values of a dimension with all counts, first seen and last seen", func(ctx context.Context, in *RankingQuery, q report.Query) (out BreakdownReport, err error) {
+		out.Period = periodOf(q)
+		if out.Results, err = a.opts.Reports.Breakdown(ctx, q, in.By, in.Limit); err == nil {
+			out.Coverage, err = coverage(ctx, a.opts.Reports, q, in.By)
 		}
-		if out.Results, err = r.Breakdown(ctx, q, in.By, in.Limit); err != nil {
-			return out, err
-		}
-		out.Coverage, err = coverage(ctx, r, q, in.By)
 		return out, err
 	})
-	mountReport(a, "coverage", "getReportCoverage", "Count requests with a known company, and why others have none", func(ctx context.Context, r Reports, _ *ReportQuery, q report.Query, p Period) (CoverageReport, error) {
-		c, err := r.Coverage(ctx, q)
-		return CoverageReport{Period: p, Coverage: c}, err
+	mountReport(a, "coverage", "getReportCoverage", "Count requests with a known company, and why others have none", func(ctx context.Context, _ *ReportQuery, q report.Query) (CoverageReport, error) {
+		c, err := a.opts.Reports.Coverage(ctx, q)
+		return CoverageReport{Period: periodOf(q), Coverage: c}, err
 	})
-	mountReport(a, "installations", "getReportInstallations", "Count active installations, which are programs that check for updates, by version", func(ctx context.Context, r Reports, in *struct {
-		ReportQuery
-		Step report.Bucket `query:"step" enum:"hour,day,week,month" default:"day" doc:"Length of each interval, in the time zone. Weeks start on Monday"`
-	}, q report.Query, p Period,
-	) (InstallationsReport, error) {
-		found, err := r.Installations(ctx, q, in.Step)
-		return InstallationsReport{Period: p, Installations: found}, err
+	mountReport(a, "installations", "getReportInstallations", "Count active installations, which are programs that check for updates, by version", func(ctx context.Context, in *StepQuery, q report.Query) (InstallationsReport, error) {
+		found, err := a.opts.Reports.Installations(ctx, q, in.Step)
+		return InstallationsReport{Period: periodOf(q), Installations: found}, err
 	})
 }
 
@@ -184,11 +164,11 @@ func coverage(ctx context.Context, r Reports, q report.Query, by report.Dimensio
 
 // query has the parameters of all reports.
 type query interface {
-	query(c *Call, now time.Time) (report.Query, Period, error)
+	query(c *Call, now time.Time) (report.Query, error)
 }
 
 // mountReport mounts a report of an owner.
-func mountReport[In, Out any](a *API, name, id, summary string, ask func(context.Context, Reports, *In, report.Query, Period) (Out, error)) {
+func mountReport[In, Out any](a *API, name, id, summary string, read func(context.Context, *In, report.Query) (Out, error)) {
 	path, parameters := "/v1/reports/{owner}/"+name, []string(nil)
 	register(a, operation{
 		method: http.MethodGet, subject: ofOwner, partial: true, path: path, id: id, summary: summary, tag: "Reports", ours: true,
@@ -199,22 +179,20 @@ func mountReport[In, Out any](a *API, name, id, summary string, ask func(context
 		}
 		ctx, cancel := context.WithTimeout(c.Context(), reportTimeout)
 		defer cancel()
-		q, p, err := any(in).(query).query(c, a.opts.Now())
+		q, err := any(in).(query).query(c, a.opts.Now())
 		if err != nil {
 			return nil, err
 		}
-		out, err := ask(ctx, a.opts.Reports, in, q, p)
+		out, err := read(ctx, in, q)
 		switch {
 		case errors.Is(err, report.ErrPoints):
-			return nil, invalid("invalid-request", "step", report.ErrPoints.Error())
+			return nil, invalidParameter("step", report.ErrPoints.Error())
 		case errors.Is(err, report.ErrQuery): // dimensions are known, and the enums checked
-			return nil, invalid("invalid-request", "measure", "must not be "+string(q.Measure)+" in this report")
+			return nil, invalidParameter("measure", "must not be "+string(q.Measure)+" in this report")
 		case errors.Is(err, report.ErrExpired):
 			return nil, &Error{Status: http.StatusUnprocessableEntity, Code: "events-expired", Message: err.Error()}
 		case errors.Is(err, report.ErrMemory):
 			return nil, &Error{Status: http.StatusServiceUnavailable, Code: "no-figures", Message: report.ErrMemory.Error()}
-		case errors.As(err, new(*Error)):
-			return nil, err
 		case err != nil && c.Context().Err() == nil:
 			a.opts.Logger.Warn("report failed", "operation", id, "request_id", c.RequestID, "err", err)
 			return nil, &Error{Status: http.StatusServiceUnavailable, Code: "no-figures", Message: "statistics are unavailable; try again later"}
@@ -278,7 +256,7 @@ func (a *API) segments() {
 // segmentQuery checks the filters of a segment and returns them with the IDs of packages in place of
 // their names. A misspelled filter would be ignored, and a link to the segment would show everything.
 func segmentQuery(c *Call, query string) (string, error) {
-	refuse := func(why string) (string, error) { return "", invalid("invalid-request", "query", why) }
+	refuse := func(why string) (string, error) { return "", invalidParameter("query", why) }
 	v, err := url.ParseQuery(query)
 	if err != nil {
 		return refuse("is not a URL query; use one such as country=DE&client!=pip")
@@ -365,15 +343,13 @@ type PublicCount struct {
 func showCounter(c counters.Counter) PublicCount {
 	out := PublicCount{ID: c.ID(), Service: c.Name, URL: c.Page(), Hidden: c.Hidden, Versions: c.Versions, Problem: c.Problem}
 	if !c.Read.IsZero() {
-		read := Time(c.Read)
-		out.ReadAt = &read
+		out.ReadAt = new(Time(c.Read))
 		if c.Totals {
 			out.Total = &c.Total
 		}
 	}
 	if !c.Waits.IsZero() {
-		until := Time(c.Waits)
-		out.WaitsTo = &until
+		out.WaitsTo = new(Time(c.Waits))
 	}
 	return out
 }

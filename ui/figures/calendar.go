@@ -2,7 +2,7 @@ package figures
 
 import (
 	"context"
-	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,11 +33,11 @@ type day struct {
 const dayUnits = 13
 
 func (s *handler) calendar(ctx context.Context, st state) *calendar {
-	c := &calendar{frame: frame{ID: "days", URL: st.at("/panel/days")}, Measure: st.rankable().measure}
+	c := &calendar{frame: frame{ID: "days", URL: st.at("/panel/days")}, Measure: st.additive().measure}
 	zone := st.period.Zone
 	end := report.DaysAfter(st.now.In(zone), 1)
 	start := report.Week.Start(end.AddDate(-1, 0, 0))
-	q := st.rankable().query()
+	q := st.additive().query()
 	q.From, q.To = start, end
 	strands, err := s.opts.Reports.Stack(ctx, q, report.Day, report.ByCompany, 1)
 	s.settle(ctx, &c.frame, err)
@@ -48,13 +48,8 @@ func (s *handler) calendar(ctx context.Context, st state) *calendar {
 	if len(strands) > 0 {
 		counts = strands[0].Counts
 	}
-	top, total, busy := int64(1), int64(0), 0
-	for _, n := range counts {
-		top, total = max(top, n), total+n
-		if n > 0 {
-			busy++
-		}
-	}
+	top := highest(counts)
+
 	for i, t := 0, start; t.Before(end); i, t = i+1, report.DaysAfter(t, 1) {
 		d := day{X: 28 + i/7*dayUnits, Y: 16 + i%7*dayUnits, Label: t.Format("Mon 2 Jan 2006")}
 		if i < len(counts) && counts[i] > 0 {
@@ -66,20 +61,10 @@ func (s *handler) calendar(ctx context.Context, st state) *calendar {
 		c.Days = append(c.Days, d)
 		c.Width = d.X + dayUnits
 	}
-	for i := len(c.Days) - 1; i >= 0; i-- {
-		if c.Days[i].Count > 0 {
-			c.Rows = append(c.Rows, c.Days[i])
-		}
-	}
-	c.Label = display.Number(total) + " " + strings.ToLower(c.Measure.Label) + " on " + display.Plural(int64(busy), "day", "days") + " since " + start.Format("2 January 2006") + "."
+	c.Rows = slices.DeleteFunc(slices.Clone(c.Days), func(d day) bool { return d.Count == 0 })
+	slices.Reverse(c.Rows)
+	c.Label = display.Number(sum(counts)) + " " + strings.ToLower(c.Measure.Label) + " on " + display.Plural(int64(len(c.Rows)), "day", "days") + " since " + start.Format("2 January 2006") + "."
 	return c
-}
-
-func (s *handler) calendarPanel(w http.ResponseWriter, r *http.Request, st state) error {
-	return s.servePanel(w, r, "_calendar.gohtml", func(ctx context.Context) (any, *frame) {
-		c := s.calendar(ctx, st)
-		return c, &c.frame
-	})
 }
 
 // Weekdays returns the labels of every second row.

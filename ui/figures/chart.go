@@ -90,8 +90,8 @@ func newAxis(st state) chart {
 	starts := p.buckets()
 	d := chartData{Measure: st.measure.Label, Partial: st.now.Before(p.To) && len(starts) > 1, Zoom: zoom(st), Ticks: ticks(len(starts))}
 	for _, t := range starts {
-		d.Labels = append(d.Labels, bucketLabel(t, p.Step))
-		d.Short = append(d.Short, bucketTick(t, p.Step))
+		d.Labels = append(d.Labels, t.Format(bucketLayouts[p.Step].full))
+		d.Short = append(d.Short, t.Format(bucketLayouts[p.Step].short))
 		from, to := bucketRange(t, p.Step)
 		d.Starts = append(d.Starts, from)
 		d.Ends = append(d.Ends, to)
@@ -121,16 +121,48 @@ func (c *chart) setLevels(levels []int64, units int64) {
 	}
 }
 
-// addLine draws the counts of a line. Negative ones are unknown.
-func (c *chart) addLine(l *line) {
-	whole := len(l.Counts)
+// draw sets the paths of a line for counts or shares. Negative ones are unknown.
+func (c *chart) draw(l *line, values []int64) {
+	whole := len(values)
 	if c.Data.Partial {
-		if whole--; l.Counts[whole] >= 0 {
-			l.Partial = dot(l.Counts, whole, c.Data.Top)
+		if whole--; values[whole] >= 0 {
+			l.Partial = dot(values, whole, c.Data.Top)
 		}
 	}
-	l.Path = polyline(l.Counts, 0, whole, c.Data.Top)
-	c.Lines = append(c.Lines, *l)
+	l.Path = polyline(values, whole, c.Data.Top)
+}
+
+// newCountLines returns a chart with the counts of some lines, without a table or data for scripts.
+func newCountLines(st state, lines []line, label string) *chart {
+	c, top := newAxis(st), int64(0)
+	for _, l := range lines {
+		top = max(top, highest(l.Counts))
+	}
+	c.setLevels(levels(top), 1)
+	c.Label = label
+	for _, l := range lines {
+		if l.Slot > 0 {
+			c.draw(&l, l.Counts)
+			c.Lines = append(c.Lines, l)
+		}
+	}
+	return &c
+}
+
+// highest returns the highest count, or 0 if none is known.
+func highest(counts []int64) (top int64) {
+	for _, n := range counts {
+		top = max(top, n)
+	}
+	return top
+}
+
+// sum adds up the counts that are known.
+func sum(counts []int64) (total int64) {
+	for _, n := range counts {
+		total += max(n, 0)
+	}
+	return total
 }
 
 // newChart returns the chart of a period and the previous one.
@@ -146,28 +178,18 @@ func newChart(st state, now, before []report.Point) chart {
 	// Months differ in length, so buckets are compared by their position.
 	copy(d.Before, fill(earlierStarts, before))
 
-	var peak, total int64
-	at := 0
-	for i, n := range d.Now {
-		total += n
-		if n > peak {
-			peak, at = n, i
-		}
-	}
-	top := peak
-	for _, n := range d.Before {
-		top = max(top, n)
-	}
-	c.setLevels(levels(top), 1)
+	peak, total := highest(d.Now), sum(d.Now)
+	at := slices.Index(d.Now, peak)
+	c.setLevels(levels(max(peak, highest(d.Before))), 1)
 	for i := range starts {
 		label := ""
 		if i < len(earlierStarts) {
-			label = bucketLabel(earlierStarts[i], p.Step)
+			label = earlierStarts[i].Format(bucketLayouts[p.Step].full)
 		}
 		d.BeforeLabels = append(d.BeforeLabels, label)
 	}
 
-	c.Label = fmt.Sprintf("%s per %s, %s.", st.measure.Label, stepName(p.Step), p)
+	c.Label = fmt.Sprintf("%s per %s, %s.", st.measure.Label, p.Step, p)
 	switch {
 	case total == 0:
 		c.Label += " None."
@@ -182,9 +204,9 @@ func newChart(st state, now, before []report.Point) chart {
 		whole = d.Now[:len(d.Now)-1]
 		c.Partial = dot(d.Now, len(d.Now)-1, d.Top)
 	}
-	c.Line = polyline(d.Now, 0, len(whole), d.Top)
+	c.Line = polyline(d.Now, len(whole), d.Top)
 	c.Area = area(d.Now, len(whole), d.Top)
-	c.Before = polyline(d.Before, 0, len(d.Before), d.Top)
+	c.Before = polyline(d.Before, len(d.Before), d.Top)
 	for i := len(starts) - 1; i >= 0; i-- {
 		c.Rows = append(c.Rows, chartRow{
 			Label:   d.Labels[i],
@@ -294,49 +316,37 @@ func position(i, n int) float64 {
 	return float64(i) / float64(n-1)
 }
 
-// polyline returns the path through counts[from:to], without those that are negative. A single
+// polyline returns the path through counts[:to], without those that are negative. A single
 // point becomes a short line to be visible.
-func polyline(counts []int64, from, to int, top int64) string {
-	var b strings.Builder
-	points := 0
-	for i := from; i < to; i++ {
-		if counts[i] < 0 {
-			continue
+func polyline(counts []int64, to int, top int64) string {
+	var points []string
+	for i, n := range counts[:to] {
+		if n >= 0 {
+			points = append(points, point(counts, i, top))
 		}
-		b.WriteByte("ML"[min(points, 1)])
-		point(&b, counts, i, top)
-		points++
 	}
-	if points == 1 {
-		b.WriteString("h6")
+	switch len(points) {
+	case 0:
+		return ""
+	case 1:
+		return "M" + points[0] + "h6"
 	}
-	return b.String()
+	return "M" + strings.Join(points, "L")
 }
 
 // dot returns a line of zero length, which round line ends turn into a dot.
-func dot(counts []int64, i int, top int64) string {
-	var b strings.Builder
-	b.WriteByte('M')
-	point(&b, counts, i, top)
-	return b.String() + "h0"
-}
+func dot(counts []int64, i int, top int64) string { return "M" + point(counts, i, top) + "h0" }
 
 // area returns the path around the area below counts[:to].
 func area(counts []int64, to int, top int64) string {
 	if to < 2 {
 		return ""
 	}
-	var b strings.Builder
-	b.WriteString(polyline(counts, 0, to, top))
-	b.WriteString("L" + coordinate(chartWidth*position(to-1, len(counts))) + " " + strconv.Itoa(chartHeight))
-	b.WriteString("L0 " + strconv.Itoa(chartHeight) + "Z")
-	return b.String()
+	return fmt.Sprintf("%sL%s %dL0 %[3]dZ", polyline(counts, to, top), coordinate(chartWidth*position(to-1, len(counts))), chartHeight)
 }
 
-func point(b *strings.Builder, counts []int64, i int, top int64) {
-	b.WriteString(coordinate(chartWidth * position(i, len(counts))))
-	b.WriteByte(' ')
-	b.WriteString(coordinate(chartHeight - float64(counts[i])/float64(max(top, 1))*chartHeight))
+func point(counts []int64, i int, top int64) string {
+	return coordinate(chartWidth*position(i, len(counts))) + " " + coordinate(chartHeight-float64(counts[i])/float64(max(top, 1))*chartHeight)
 }
 
 // coordinate formats a coordinate with one decimal.
@@ -349,11 +359,7 @@ func sparkline(counts []int64) string {
 	if len(counts) < 2 {
 		return ""
 	}
-	var top int64
-	for _, n := range counts {
-		top = max(top, n)
-	}
-	return polyline(counts, 0, len(counts), top)
+	return polyline(counts, len(counts), highest(counts))
 }
 
 // change is the difference to the previous period.

@@ -98,10 +98,10 @@ func TestChartLabelAndData(t *testing.T) {
 }
 
 func TestPaths(t *testing.T) {
-	if got := polyline([]int64{0, 5, 10}, 0, 3, 10); got != "M0 204L500 102L1000 0" {
+	if got := polyline([]int64{0, 5, 10}, 3, 10); got != "M0 204L500 102L1000 0" {
 		t.Errorf("line %q, want \"M0 204L500 102L1000 0\"", got)
 	}
-	if got := polyline([]int64{7}, 0, 1, 7); got != "M0 0h6" {
+	if got := polyline([]int64{7}, 1, 7); got != "M0 0h6" {
 		t.Errorf("path of a single point: %q, want \"M0 0h6\"", got)
 	}
 	if got := area([]int64{0, 10}, 2, 10); got != "M0 204L1000 0L1000 204L0 204Z" {

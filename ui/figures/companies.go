@@ -6,10 +6,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
+	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -22,24 +21,23 @@ type coverage struct {
 	Blank bool   // no network is known, so the network database is missing
 }
 
-func newCoverage(c report.Coverage) *coverage {
+// coverage returns nil if nothing was counted.
+func (s *handler) coverage(ctx context.Context, st state) (*coverage, error) {
+	c, err := s.opts.Reports.Coverage(ctx, st.additive().query())
 	all := c.Company + c.Hosting + c.ISP + c.Unknown
-	if all == 0 {
-		return nil
+	if err != nil || all == 0 {
+		return nil, err
 	}
-	out := &coverage{Known: percent(c.Company, all), Blank: c.Unknown == all}
+	var rest []string
 	for _, part := range []struct {
 		n    int64
 		name string
 	}{{c.Hosting, "clouds and data centers"}, {c.ISP, "internet providers"}, {c.Unknown, "unknown networks"}} {
 		if part.n > 0 {
-			if out.Rest != "" {
-				out.Rest += ", "
-			}
-			out.Rest += percent(part.n, all) + " " + part.name
+			rest = append(rest, percent(part.n, all)+" "+part.name)
 		}
 	}
-	return out
+	return &coverage{Known: percent(c.Company, all), Rest: strings.Join(rest, ", "), Blank: c.Unknown == all}, nil
 }
 
 // stage classifies a company by its recent activity.
@@ -141,23 +139,11 @@ func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalo
 	}
 	var changes report.Changes
 	s.loadPanel(r, &page.Frame, func(ctx context.Context) error {
-		return parallel(
-			ctx,
-			func(ctx context.Context) (err error) {
-				d, _ := dimensionOf(string(report.ByCompany))
-				changes, err = s.list(ctx, st.rankable(), d, maxCompanies)
-				return err
-			},
+		return parallel(ctx, into(&changes, s.lister(report.ByCompany, maxCompanies), st.additive()), into(&page.Coverage, s.coverage, st),
 			func(ctx context.Context) (err error) {
 				page.Rows, err = s.companyRows(ctx, st, maxCompanies+1)
 				return err
-			},
-			func(ctx context.Context) error {
-				c, err := s.opts.Reports.Coverage(ctx, st.rankable().query())
-				page.Coverage = newCoverage(c)
-				return err
-			},
-		)
+			})
 	})
 	if page.More = len(page.Rows) > maxCompanies; page.More {
 		page.Rows = page.Rows[:maxCompanies]
@@ -175,18 +161,9 @@ func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalo
 	return s.Render(w, r, http.StatusOK, "companies.gohtml", page)
 }
 
-// rankable returns the state with a measure that can rank companies.
-func (st state) rankable() state {
-	if st.measure.Key == report.UniqueSources {
-		st.measure = measures[0]
-	}
-	return st
-}
-
 // companyRows returns the companies of the period, with the first and last day of all time.
 func (s *handler) companyRows(ctx context.Context, st state, limit int) ([]companyRow, error) {
-	q := st.rankable().query()
-	q.Filters = append(cloneFilters(q.Filters), report.Filter{Dimension: report.ByCompany, Values: []string{""}, Exclude: true})
+	q := st.additive().query().Where(report.Filter{Dimension: report.ByCompany, Values: []string{""}, Exclude: true})
 	parts, err := s.opts.Reports.Breakdown(ctx, q, report.ByCompany, limit)
 	if err != nil || len(parts) == 0 {
 		return nil, err
@@ -221,28 +198,15 @@ func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{name: st.fileName("companies"), columns: []exports.TableColumn{
-		column("company", "VARCHAR"),
-		column("company_domain", "VARCHAR"),
-		column("stage", "VARCHAR"),
-		column("first_seen", "DATE"),
-		column("last_seen", "DATE"),
-		column("downloads", "BIGINT"),
-		column("views", "BIGINT"),
-		column("events", "BIGINT"),
-		column("unique_origins", "BIGINT"),
-		column("packages", "BIGINT"),
-	}}
-	n := func(v int64) string {
-		if v < 0 {
-			return ""
-		}
-		return strconv.FormatInt(v, 10)
-	}
+	t := &table{name: st.fileName("companies"), columns: slices.Concat(
+		columns("VARCHAR", "company", "company_domain", "stage"),
+		columns("DATE", "first_seen", "last_seen"),
+		columns("BIGINT", "downloads", "views", "events", "unique_origins", "packages"),
+	)}
 	for _, row := range rows {
 		t.rows = append(t.rows, []string{
 			row.Key, row.Domain, row.Stage.Name, row.First.Format(time.DateOnly), row.Last.Format(time.DateOnly),
-			n(row.Downloads), n(row.Views), n(row.Events), n(row.Unique), n(row.Packages),
+			countCell(row.Downloads), countCell(row.Views), countCell(row.Events), countCell(row.Unique), countCell(row.Packages),
 		})
 	}
 	return t, nil

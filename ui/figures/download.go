@@ -16,7 +16,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // fileLinks are the URLs of a panel's data as files; empty: none.
@@ -36,43 +35,61 @@ type table struct {
 	rows    [][]string
 }
 
-func column(name, typ string) exports.TableColumn { return exports.TableColumn{Name: name, Type: typ} }
+// columns returns columns of one type.
+func columns(typ string, names ...string) (list []exports.TableColumn) {
+	for _, name := range names {
+		list = append(list, exports.TableColumn{Name: name, Type: typ})
+	}
+	return list
+}
+
+// countCell returns a count as a cell, which is empty if the count is unknown.
+func countCell(n int64) string {
+	if n < 0 {
+		return ""
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+// valueColumns returns the columns for the values of a dimension. Packages have an ID and a name.
+func valueColumns(d dimension) []exports.TableColumn {
+	if d.Key == report.ByPackage {
+		return columns("VARCHAR", "package_id", columnOf(d))
+	}
+	return columns("VARCHAR", columnOf(d))
+}
 
 // maxFileRows is the maximum number of rows in a file, as in reports.
 const maxFileRows = 10_000
 
 func (s *handler) mountDownloads(mux *http.ServeMux) {
-	for pattern, make := range map[string]func(*http.Request, state) (*table, error){
+	for pattern, read := range map[string]func(*http.Request, state) (*table, error){
 		"series":           s.seriesTable,
 		"top/{dimension}":  s.topTable,
 		"over/{dimension}": s.linesTable,
 		"companies":        s.companiesTable,
 	} {
-		mux.Handle("GET /download/"+pattern, s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-			st, err := s.panelState(r.Context(), r.URL.Query(), user)
-			if err != nil {
-				return err
-			}
-			t, err := make(r, st)
+		mux.Handle("GET /download/"+pattern, s.withState(func(w http.ResponseWriter, r *http.Request, st state) error {
+			t, err := read(r, st)
 			if err != nil {
 				return err
 			}
 			return s.sendTable(w, r, t, st.period.Zone)
 		}))
 	}
-	mux.Handle("GET /download/events", s.SignedIn(s.downloadEvents))
+	mux.Handle("GET /download/events", s.withState(s.downloadEvents))
 }
 
 // addNames adds a column of names for each column of codes: country_name for country.
 func (t *table) addNames() {
-	columns := make([]string, len(t.columns))
+	names := make([]string, len(t.columns))
 	for i, c := range t.columns {
-		columns[i] = c.Name
+		names[i] = c.Name
 	}
-	for _, i := range display.CodeColumns(columns) {
-		t.columns = append(t.columns, column(columns[i]+"_name", "VARCHAR"))
+	for _, i := range display.CodeColumns(names) {
+		t.columns = append(t.columns, columns("VARCHAR", names[i]+"_name")...)
 		for j, row := range t.rows {
-			t.rows[j] = append(row, display.Name(columns[i], row[i]))
+			t.rows[j] = append(row, display.Name(names[i], row[i]))
 		}
 	}
 }
@@ -103,18 +120,18 @@ func forSheets(w io.Writer, zone *time.Location, write func(io.Writer) error) er
 	writer.Go(func() { pipe.CloseWithError(write(pipe)) })
 
 	in, out := csv.NewReader(r), csv.NewWriter(w)
-	columns, err := in.Read()
+	names, err := in.Read()
 	if err != nil {
 		return err
 	}
-	codes, row := display.CodeColumns(columns), slices.Clone(columns)
-	for i, name := range columns {
+	codes, row := display.CodeColumns(names), slices.Clone(names)
+	for i, name := range names {
 		if name == "time" {
 			row[i] = withZone(name, zone)
 		}
 	}
 	for _, i := range codes {
-		row = append(row, columns[i]+"_name")
+		row = append(row, names[i]+"_name")
 	}
 	for err == nil {
 		if err = out.Write(row); err != nil {
@@ -122,9 +139,9 @@ func forSheets(w io.Writer, zone *time.Location, write func(io.Writer) error) er
 		}
 		if row, err = in.Read(); err == nil {
 			for _, i := range codes {
-				row = append(row, display.Name(columns[i], row[i]))
+				row = append(row, display.Name(names[i], row[i]))
 			}
-			for i, name := range columns {
+			for i, name := range names {
 				switch {
 				case name == "time":
 					row[i] = localTime(row[i], zone)
@@ -162,18 +179,15 @@ func (s *handler) sendTable(w http.ResponseWriter, r *http.Request, t *table, zo
 		}
 		_ = out.Write(names) // out.Error returns the error
 		for _, row := range t.rows {
-			cells := make([]string, len(row))
 			for i, text := range row {
 				switch t.columns[i].Type {
 				case "VARCHAR":
-					cells[i] = report.SheetText(text)
+					row[i] = report.SheetText(text)
 				case "TIMESTAMP":
-					cells[i] = localTime(text, zone)
-				default:
-					cells[i] = text
+					row[i] = localTime(text, zone)
 				}
 			}
-			_ = out.Write(cells)
+			_ = out.Write(row)
 		}
 		out.Flush()
 		return out.Error()
@@ -205,12 +219,12 @@ func columnOf(d dimension) string {
 }
 
 func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
-	points, err := s.opts.Reports.Series(r.Context(), st.query(), st.period.Step)
+	points, err := s.points(r.Context(), st)
 	if err != nil {
 		return nil, err
 	}
 	when, at := st.bucketColumn()
-	t := &table{name: st.fileName(string(st.measure.Key)), columns: []exports.TableColumn{when, column(string(st.measure.Key), "BIGINT")}}
+	t := &table{name: st.fileName(string(st.measure.Key)), columns: append(when, columns("BIGINT", string(st.measure.Key))...)}
 	for i, n := range fill(st.period.buckets(), points) {
 		t.rows = append(t.rows, []string{at(i), strconv.FormatInt(n, 10)})
 	}
@@ -219,12 +233,12 @@ func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
 
 // bucketColumn returns the column of the buckets, and a function for the value of the i-th
 // bucket: hours in UTC, or the first day in the page's time zone.
-func (st state) bucketColumn() (exports.TableColumn, func(i int) string) {
+func (st state) bucketColumn() ([]exports.TableColumn, func(i int) string) {
 	starts := st.period.buckets()
 	if st.period.Step == report.Hour {
-		return column("hour", "TIMESTAMP"), func(i int) string { return starts[i].UTC().Format(time.DateTime) }
+		return columns("TIMESTAMP", "hour"), func(i int) string { return starts[i].UTC().Format(time.DateTime) }
 	}
-	return column(string(st.period.Step), "DATE"), func(i int) string { return starts[i].Format(time.DateOnly) }
+	return columns("DATE", string(st.period.Step)), func(i int) string { return starts[i].Format(time.DateOnly) }
 }
 
 func (s *handler) topTable(r *http.Request, st state) (*table, error) {
@@ -236,27 +250,14 @@ func (s *handler) topTable(r *http.Request, st state) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{name: st.fileName(columnOf(d)), columns: []exports.TableColumn{column(columnOf(d), "VARCHAR"), column(string(st.measure.Key), "BIGINT")}}
-	if d.Key == report.ByPackage {
-		t.columns = append([]exports.TableColumn{column("package_id", "VARCHAR")}, t.columns...)
-	}
-	sources := st.measure.Key != report.UniqueSources
-	if sources {
-		t.columns = append(t.columns, column(string(report.UniqueSources), "BIGINT"))
-	}
+	counts := columns("BIGINT", slices.Compact([]string{string(st.measure.Key), string(report.UniqueSources)})...)
+	t := &table{name: st.fileName(columnOf(d)), columns: append(valueColumns(d), counts...)}
 	for _, row := range rows {
-		line := []string{row.Key, strconv.FormatInt(row.Count, 10)}
+		line := []string{row.Key}
 		if d.Key == report.ByPackage {
-			line = append([]string{row.Key}, row.Label, line[1])
+			line = append(line, row.Label)
 		}
-		if sources {
-			unique := ""
-			if row.Unique >= 0 {
-				unique = strconv.FormatInt(row.Unique, 10)
-			}
-			line = append(line, unique)
-		}
-		t.rows = append(t.rows, line)
+		t.rows = append(t.rows, append(line, []string{countCell(row.Count), countCell(row.Unique)}[:len(counts)]...))
 	}
 	return t, nil
 }
@@ -268,7 +269,7 @@ func (s *handler) linesTable(r *http.Request, st state) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	st = st.countable()
+	st = st.additive()
 	q := st.query()
 	if st.split.By == d.Key {
 		q = st.queryLines()
@@ -278,11 +279,9 @@ func (s *handler) linesTable(r *http.Request, st state) (*table, error) {
 		return nil, err
 	}
 	when, at := st.bucketColumn()
-	t := &table{name: st.fileName(columnOf(d) + "-over-time"), columns: []exports.TableColumn{when, column(columnOf(d), "VARCHAR"), column(string(st.measure.Key), "BIGINT")}}
+	t := &table{name: st.fileName(columnOf(d) + "-over-time"), columns: slices.Concat(when, valueColumns(d), columns("BIGINT", string(st.measure.Key)))}
 	names := s.namer(st)
-	if d.Key == report.ByPackage {
-		t.columns = slices.Insert(t.columns, 1, column("package_id", "VARCHAR"))
-	}
+
 	for _, strand := range strands {
 		value := []string{strand.Key}
 		if d.Key == report.ByPackage {

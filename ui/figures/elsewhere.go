@@ -19,18 +19,18 @@ import (
 )
 
 // elsewhere compares the gateway's downloads of a package with the public counts of services where it is
-// published. They are never added up, because a download can count in several places.
+// available. They are never added up, because a download can count at several services.
 type elsewhere struct {
 	frame
 	Chart   *chart // nil: no days to show
 	Rows    []publicRow
 	Waiting bool   // a counter is about to be read for the first time
-	Edit    string // URL of the page that changes the sources; empty: the user may not
+	Edit    string // URL of the page that changes the counters; empty: the user may not
 }
 
 // publicRow is the gateway, or a service.
 type publicRow struct {
-	line                      // its place is zero if it isn't on the chart
+	line                      // its slot is zero if it isn't on the chart
 	Counter *counters.Counter // nil: the gateway
 	Known   bool              // Count is known for at least one day of the period
 	Read    string            // date of the last reading; empty: never
@@ -65,8 +65,8 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 		return p
 	}
 	starts := st.period.buckets()
-	own := publicRow{line: line{Place: 1, Label: "This gateway"}}
-	points, err := s.opts.Reports.Series(ctx, st.withMeasure(measures[0]).withFilters(nil).query(), st.period.Step)
+	own := publicRow{line: line{Slot: 1, Label: "This gateway"}}
+	points, err := s.points(ctx, st.withMeasure(measures[0]).withFilters(nil))
 	if s.settle(ctx, &p.frame, err); err == nil {
 		own.Counts, own.Known = fill(starts, points), true
 		p.Rows = append(p.Rows, own)
@@ -76,7 +76,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	for i, c := range list {
 		row := publicRow{line: line{Label: c.Name}, Counter: &c}
 		if i+2 <= maxLines {
-			row.Place = i + 2
+			row.Slot = i + 2
 		}
 		row.Counts, row.Known = byBucket(c.History, starts, st.period.To)
 		if !c.Read.IsZero() {
@@ -95,10 +95,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 // byBucket returns the counts of a history by bucket, or -1 where they are unknown. Its days are in UTC,
 // so one belongs to the bucket with its noon.
 func byBucket(h *counters.History, starts []time.Time, to time.Time) (counts []int64, known bool) {
-	counts = make([]int64, len(starts))
-	for i := range counts {
-		counts[i] = report.Unknown
-	}
+	counts = slices.Repeat([]int64{report.Unknown}, len(starts))
 	for i, n := range h.Days {
 		noon := h.First.AddDate(0, 0, i).Add(12 * time.Hour)
 		bucket := sort.Search(len(starts), func(j int) bool { return starts[j].After(noon) }) - 1
@@ -111,62 +108,41 @@ func byBucket(h *counters.History, starts []time.Time, to time.Time) (counts []i
 
 // draw adds up the rows, and draws them unless the period is shown by hour.
 func (p *elsewhere) draw(st state) {
-	c, top, any := newAxis(st), int64(0), false
+	var lines []line
+	label := "Downloads per " + string(st.period.Step) + ", " + st.period.String() + ":"
 	for i := range p.Rows {
-		r := &p.Rows[i]
-		for _, n := range r.Counts {
-			r.Count += max(n, 0)
-			top = max(top, n)
+		l := &p.Rows[i].line
+		if l.Count = sum(l.Counts); l.Slot > 0 {
+			label += " " + l.Label + " " + display.Number(l.Count) + "."
 		}
-		any = any || r.Known && r.Counter != nil
+		lines = append(lines, *l)
 	}
-	if !any || st.period.Step == report.Hour {
-		return
+	if st.period.Step != report.Hour && slices.ContainsFunc(p.Rows, func(r publicRow) bool { return r.Known && r.Counter != nil }) {
+		p.Chart = newCountLines(st, lines, label)
 	}
-	c.setLevels(levels(top), 1)
-	c.Label = "Downloads per " + stepName(st.period.Step) + ", " + st.period.String() + ":"
-	for i := range p.Rows {
-		r := &p.Rows[i]
-		if r.Place == 0 {
-			continue
-		}
-		c.addLine(&r.line)
-		c.Label += " " + r.Label + " " + display.Number(r.Count) + "."
-	}
-	p.Chart = &c
 }
 
-func (s *handler) elsewherePanel(w http.ResponseWriter, r *http.Request, st state) error {
-	return s.servePanel(w, r, "_elsewhere.gohtml", func(ctx context.Context) (any, *frame) {
-		p := s.elsewhere(ctx, st)
-		if p == nil {
-			p = &elsewhere{frame: frame{ID: "elsewhere"}}
-		}
-		return p, &p.frame
-	})
-}
-
-// sourcesPage lists the sources of a package's public counts, to add and remove them.
-type sourcesPage struct {
+// countersPage lists the counters of a package's public counts, to add and remove them.
+type countersPage struct {
 	page.Layout
-	Package *catalog.Package
-	Sources []counters.Counter
-	Source  string // as typed
-	Next    string // URL to return to
-	No      *page.Refused
+	Package  *catalog.Package
+	Counters []counters.Counter
+	Typed    string // in the field for a new one
+	Next     string // URL to return to
+	No       *page.Refused
 }
 
-func (s *handler) mountSources(mux *http.ServeMux) {
-	mux.Handle("GET /public-counts", s.Show(s.sources))
+func (s *handler) mountCounters(mux *http.ServeMux) {
+	mux.Handle("GET /public-counts", s.Show(s.counters))
 	mux.Handle("POST /public-counts", s.Form(func(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-		return s.changeSources(r, http.MethodPost, "", map[string]string{"source": r.PostFormValue("source")})
-	}, s.sources))
+		return s.changeCounters(r, http.MethodPost, "", map[string]string{"source": r.PostFormValue("source")})
+	}, s.counters))
 	mux.Handle("POST /public-counts/remove", s.Form(func(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-		return s.changeSources(r, http.MethodDelete, "/"+url.PathEscape(r.PostFormValue("source")), nil)
-	}, s.sources))
+		return s.changeCounters(r, http.MethodDelete, "/"+url.PathEscape(r.PostFormValue("source")), nil)
+	}, s.counters))
 }
 
-func (s *handler) sources(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
+func (s *handler) counters(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	p, err := s.EditablePackage(user, r.FormValue("in"))
 	if err != nil {
 		return err
@@ -174,17 +150,17 @@ func (s *handler) sources(w http.ResponseWriter, r *http.Request, user *catalog.
 	if s.opts.Counters == nil {
 		return page.ErrNotFound
 	}
-	return s.Render(w, r, page.StatusOf(no), "sources.gohtml", sourcesPage{
-		Layout: s.Layout(r, user, "Public counts", "packages"), Package: p, Sources: s.opts.Counters(p),
-		Source: r.PostFormValue("source"), Next: page.LocalPath(r.FormValue("next")), No: no,
+	return s.Render(w, r, page.StatusOf(no), "sources.gohtml", countersPage{
+		Layout: s.Layout(r, user, "Public counts", "packages"), Package: p, Counters: s.opts.Counters(p),
+		Typed: r.PostFormValue("source"), Next: page.LocalPath(r.FormValue("next")), No: no,
 	})
 }
 
-func (s *handler) changeSources(r *http.Request, method, source string, in any) (string, error) {
+func (s *handler) changeCounters(r *http.Request, method, counter string, in any) (string, error) {
 	p := s.Catalog().Package(r.PostFormValue("in"))
 	if p == nil {
 		return "", page.ErrNotFound
 	}
-	err := s.Ask(r, method, "/v2/packages/"+url.PathEscape(p.Owner)+"/"+url.PathEscape(p.ID)+"/public-counts"+source, in, nil)
+	err := s.Ask(r, method, "/v2/packages/"+url.PathEscape(p.Owner)+"/"+url.PathEscape(p.ID)+"/public-counts"+counter, in, nil)
 	return page.LocalPath(r.PostFormValue("next")), page.RefusedAt(err, "source", "")
 }

@@ -90,26 +90,20 @@ func chosenColumns(r *http.Request) []string {
 }
 
 // eventsState returns the state and the columns of the events page.
-func (s *handler) eventsState(r *http.Request, user *catalog.User) (st state, columns []string, err error) {
-	if st, err = s.panelState(r.Context(), r.URL.Query(), user); err != nil {
-		return st, nil, err
-	}
+func eventsState(r *http.Request, st state) (_ state, columns []string) {
 	st.list = "/events"
 	if columns = chosenColumns(r); !slices.Equal(columns, defaultColumns) {
 		for _, name := range columns {
 			st.extra = append(st.extra, [2]string{"column", name})
 		}
 	}
-	return st, columns, nil
+	return st, columns
 }
 
-func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	st, columns, err := s.eventsState(r, user)
-	if err != nil {
-		return err
-	}
+func (s *handler) events(w http.ResponseWriter, r *http.Request, st state) error {
+	st, columns := eventsState(r, st)
 	data := eventsPage{
-		Layout: s.Layout(r, user, "Events", "events"), Bar: st.toolbar(s),
+		Layout: s.Layout(r, st.user, "Events", "events"), Bar: st.toolbar(s),
 		Action: st.list, Files: st.files("/download/events"), Frame: frame{ID: "events"},
 	}
 	if !s.Access.May(s.Session(r), catalog.ScopeExport) {
@@ -131,7 +125,7 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 		data.Newest = st.href()
 	}
 	var list []report.Event
-	s.loadPanel(r, &data.Frame, func(ctx context.Context) error {
+	s.loadPanel(r, &data.Frame, func(ctx context.Context) (err error) {
 		list, err = s.opts.Reports.Events(ctx, st.query(), slices.Concat(columns, packageColumns), before, eventsPerPage+1)
 		return err
 	})
@@ -171,11 +165,8 @@ func newSingleEvent(st state, columns []string, e report.Event) singleEvent {
 }
 
 // downloadEvents sends all events of the page as a file.
-func (s *handler) downloadEvents(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	st, columns, err := s.eventsState(r, user)
-	if err != nil {
-		return err
-	}
+func (s *handler) downloadEvents(w http.ResponseWriter, r *http.Request, st state) error {
+	st, columns := eventsState(r, st)
 	if !s.Access.May(s.Session(r), catalog.ScopeExport) {
 		return page.ErrMissingScope
 	}

@@ -34,10 +34,10 @@ func ReadFailures(ctx context.Context, reports Failures, cat packages, owner, pa
 	return slices.DeleteFunc(list, func(f report.Failure) bool { return cat.Package(f.PackageID) == nil }), more, err
 }
 
-// failures returns the failures of a page's packages. If the query takes too long, it returns the
-// URL from which the browser loads the banners. Other errors are logged only: the panels show that
+// addProblems adds banners about the failures of a page's packages, and returns the failures. If the query
+// takes too long, the browser loads the banners. Other errors are logged only: the panels show that
 // statistics are unavailable.
-func (s *handler) failures(ctx context.Context, st state) (list []report.Failure, late string) {
+func (s *handler) addProblems(ctx context.Context, st state, layout *page.Layout) []report.Failure {
 	owner, id := st.owner, ""
 	if st.pkg != nil {
 		owner, id = st.pkg.Owner, st.pkg.ID
@@ -46,18 +46,25 @@ func (s *handler) failures(ctx context.Context, st state) (list []report.Failure
 	if err != nil {
 		s.Logger.Debug("cannot read failed downloads", "err", err)
 		if ctx.Err() != nil {
-			late = st.at("/panel/failures")
+			layout.LateProblems = st.at("/panel/failures")
 		}
 	}
-	return list, late
+	for _, p := range OriginProblems(s.Catalog(), list, st.now) {
+		if p.Package != nil && s.MayEdit(st.user, p.Package.Owner) {
+			p.Href, p.Link = display.URL("/packages/edit", [][2]string{{"package", p.Package.ID}}), "Edit package"
+		}
+		layout.Problems = append(layout.Problems, p.Problem)
+	}
+	return list
 }
 
 // failuresPanel serves the banners for a page that was sent without them.
 func (s *handler) failuresPanel(w http.ResponseWriter, r *http.Request, st state) error {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
-	list, _ := s.failures(ctx, st)
-	return s.Render(w, r, http.StatusOK, "_problems.gohtml", s.banners(st, list))
+	var layout page.Layout
+	s.addProblems(ctx, st, &layout)
+	return s.Render(w, r, http.StatusOK, "_problems.gohtml", layout.Problems)
 }
 
 // packages is a catalog.
@@ -71,17 +78,6 @@ type OriginProblem struct {
 	Origin  string // host
 	Since   time.Time
 	Package *catalog.Package // nil if several are affected
-}
-
-// banners returns the problems for a page.
-func (s *handler) banners(st state, failures []report.Failure) (list []page.Problem) {
-	for _, p := range OriginProblems(s.Catalog(), failures, st.now) {
-		if p.Package != nil && s.MayEdit(st.user, p.Package.Owner) {
-			p.Href, p.Link = display.URL("/packages/edit", [][2]string{{"package", p.Package.ID}}), "Edit package"
-		}
-		list = append(list, p.Problem)
-	}
-	return list
 }
 
 // OriginProblems returns one problem for each origin that fails, and one for each with missing files.
@@ -159,13 +155,13 @@ func explainRefusal(failures []report.Failure, _ int64, what, since string) (tit
 // explainMissing returns the texts about files that an origin doesn't have.
 func explainMissing(failures []report.Failure, requests int64, what, since string) (title, detail string) {
 	const most = 3 // files in the list
-	subject, have, list, remedy := failures[0].Path, "has", "", "Upload the file again, or change the outgoing URL of its route."
+	subject, verb, list, remedy := failures[0].Path, "has", "", "Upload the file again, or change the outgoing URL of its route."
 	if n := len(failures); n > 1 {
 		paths := make([]string, 0, most)
 		for _, f := range failures[:min(n, most)] {
 			paths = append(paths, f.Path)
 		}
-		subject, have, list = display.Plural(int64(n), "file", "files"), "have", ": "+strings.Join(paths, ", ")
+		subject, verb, list = display.Plural(int64(n), "file", "files"), "have", ": "+strings.Join(paths, ", ")
 		if n > most {
 			list += " and " + display.Number(int64(n-most)) + " more"
 		}
@@ -175,7 +171,7 @@ func explainMissing(failures []report.Failure, requests int64, what, since strin
 	if requests == 0 {
 		led = "Downloads of " + what + " lead"
 	}
-	return subject + " " + have + " been missing at " + failures[0].Origin + " since " + since + ".",
+	return subject + " " + verb + " been missing at " + failures[0].Origin + " since " + since + ".",
 		led + " to status " + strconv.Itoa(failures[0].Status) + list + ". " + remedy
 }
 

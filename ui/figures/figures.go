@@ -36,7 +36,7 @@ type Options struct {
 	// Counters returns the public download counters of a package. Nil: none.
 	Counters func(p *catalog.Package) []counters.Counter
 
-	// CountersOff means that no public counts are read, so sources can't be added.
+	// CountersOff means that no public counts are read, so counters can't be added.
 	CountersOff bool
 
 	// Links returns the links on a package's page. See [manage.LinksOf].
@@ -117,8 +117,7 @@ type figures struct {
 // figures loads the panels and runs more at the same time.
 func (s *handler) figures(ctx context.Context, st state, more ...func(context.Context)) figures {
 	f := figures{Bar: st.toolbar(s)}
-	leading, _ := dimensionOf(string(st.leading()))
-	country, _ := dimensionOf(string(report.ByCountry))
+	leading, country := labeled(st.leading()), labeled(report.ByCountry)
 	jobs := append([]func(context.Context){
 		func(ctx context.Context) { f.Backlog = s.backlog(ctx, st) },
 		func(ctx context.Context) { f.Cards = s.cards(ctx, st) },
@@ -138,24 +137,22 @@ func (s *handler) figures(ctx context.Context, st state, more ...func(context.Co
 			lists = append(lists, g[0])
 		}
 		f.Tops = append(f.Tops, nil)
-		d, _ := dimensionOf(string(g[0]))
-		jobs = append(jobs, func(ctx context.Context) { f.Tops[i] = s.top(ctx, st, d, shortList) })
+		jobs = append(jobs, func(ctx context.Context) { f.Tops[i] = s.top(ctx, st, labeled(g[0]), shortList) })
 	}
 	s.loadPanels(context.WithValue(ctx, listsKey{}, lists), jobs...)
 	f.Off = f.Cards.Disabled
-	f.Bare = len(st.filters) == 0 && st.period.current(st.now) && f.Cards.empty() && f.Latest != nil && len(f.Latest.Rows) == 0 &&
-		!f.Latest.Late && !f.Latest.Failed && !f.Latest.Disabled
+	f.Bare = len(st.filters) == 0 && st.period.current(st.now) && f.Cards.empty() && f.Latest != nil && len(f.Latest.Rows) == 0 && f.Latest.ready()
 	return f
 }
 
 // panels returns the handlers of panels that can be requested alone, by their path below
 // "/panel/".
-func (s *handler) panels() map[string]func(http.ResponseWriter, *http.Request, state) error {
-	return map[string]func(http.ResponseWriter, *http.Request, state) error{
-		"backlog":         s.backlogPanel,
-		"cards":           s.cardsPanel,
-		"summary":         s.summaryPanel,
-		"series":          s.seriesPanel,
+func (s *handler) panels() map[string]stateHandler {
+	return map[string]stateHandler{
+		"backlog":         alone(s, "backlog", s.backlog),
+		"cards":           alone(s, "cards", s.cards),
+		"summary":         alone(s, "summary", s.summary),
+		"series":          alone(s, "series", s.series),
 		"top/{dimension}": s.topPanel,
 	}
 }
@@ -170,35 +167,26 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("POST /steps/networks", s.Operators(catalog.ScopeCluster, s.fetchNetworks))
 	mux.Handle("GET /{$}", s.SignedIn(s.overview))
 	mux.Handle("GET /search", s.SignedIn(s.search))
-	mux.Handle("GET /events", s.SignedIn(s.events))
+	mux.Handle("GET /events", s.withState(s.events))
 	mux.Handle("GET /companies", s.SignedIn(s.companies))
 	mux.Handle("GET /companies/{name}", s.SignedIn(s.company))
-	mux.Handle("GET /top/{dimension}", s.SignedIn(s.topPage))
+	mux.Handle("GET /top/{dimension}", s.withState(s.topPage))
 
-	panel := func(h func(http.ResponseWriter, *http.Request, state) error) http.Handler {
-		return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-			st, err := s.panelState(r.Context(), r.URL.Query(), user)
-			if err != nil {
-				return err
-			}
-			return h(w, r, st)
-		})
-	}
 	for path, h := range s.panels() {
-		mux.Handle("GET /panel/"+path, panel(h))
+		mux.Handle("GET /panel/"+path, s.withState(h))
 	}
-	mux.Handle("GET /panel/latest", panel(s.latestPanel))
-	mux.Handle("GET /panel/failures", panel(s.failuresPanel))
-	mux.Handle("GET /panel/elsewhere", panel(s.elsewherePanel))
-	mux.Handle("GET /panel/installations", panel(s.installationsPanel))
+	mux.Handle("GET /panel/latest", s.withState(alone(s, "latest", s.latest)))
+	mux.Handle("GET /panel/failures", s.withState(s.failuresPanel))
+	mux.Handle("GET /panel/elsewhere", s.withState(alone(s, "elsewhere", s.elsewhere)))
+	mux.Handle("GET /panel/installations", s.withState(alone(s, "installations", s.installations)))
 	mux.Handle("GET /panel/values", s.SignedIn(s.valuesPanel))
-	mux.Handle("GET /panel/days", panel(s.calendarPanel))
-	mux.Handle("GET /live", s.SignedIn(s.live))
+	mux.Handle("GET /panel/days", s.withState(alone(s, "calendar", s.calendar)))
+	mux.Handle("GET /live", s.withState(s.live))
 	s.mountDownloads(mux)
 	s.mountShared(mux)
 	s.mountSegments(mux)
 	s.mountNotes(mux)
-	s.mountSources(mux)
+	s.mountCounters(mux)
 }
 
 // pageReports queries the same report only once for all panels of a page.
@@ -216,12 +204,12 @@ type answers struct {
 }
 
 // once returns the answer to a query, which key identifies.
-func once[T any](ctx context.Context, key string, ask func(context.Context) (T, error)) (T, error) {
+func once[T any](ctx context.Context, key string, read func(context.Context) (T, error)) (T, error) {
 	page, ok := ctx.Value(answersKey{}).(*answers)
 	if !ok { // a panel that is requested alone
-		return ask(ctx)
+		return read(ctx)
 	}
-	call, _ := page.calls.LoadOrStore(key, sync.OnceValues(func() (T, error) { return ask(page.ctx) }))
+	call, _ := page.calls.LoadOrStore(key, sync.OnceValues(func() (T, error) { return read(page.ctx) }))
 	return call.(func() (T, error))()
 }
 

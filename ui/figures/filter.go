@@ -1,9 +1,9 @@
 package figures
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/display"
@@ -56,6 +56,12 @@ func dimensionOf(key string) (dimension, bool) {
 	return dimensions[i], true
 }
 
+// labeled returns a dimension that is known to exist with its labels.
+func labeled(key report.Dimension) dimension {
+	d, _ := dimensionOf(string(key))
+	return d
+}
+
 // Limits of filters in a URL. The pages create no URLs beyond them, so the rest is ignored.
 const (
 	maxFilters = 24
@@ -84,20 +90,26 @@ func parseFilters(v url.Values) []report.Filter {
 		}
 	}
 	// Maps have no order, but URLs and chips need one.
-	sort.Slice(filters, func(i, j int) bool {
-		a, b := filters[i], filters[j]
-		if ai, bi := rank(a.Dimension), rank(b.Dimension); ai != bi {
-			return ai < bi
-		}
-		if a.Dimension != b.Dimension {
-			return a.Dimension < b.Dimension
-		}
-		return !a.Exclude && b.Exclude
+	slices.SortFunc(filters, func(a, b report.Filter) int {
+		return cmp.Or(rank(a.Dimension)-rank(b.Dimension), cmp.Compare(a.Dimension, b.Dimension), cmp.Compare(filterKey(a), filterKey(b)))
 	})
-	if len(filters) > maxFilters {
-		filters = filters[:maxFilters]
+	return filters[:min(len(filters), maxFilters)]
+}
+
+// filterKey returns the URL parameter of a filter.
+func filterKey(f report.Filter) string {
+	if f.Exclude {
+		return string(f.Dimension) + "!"
 	}
-	return filters
+	return string(f.Dimension)
+}
+
+// rank returns the position of a dimension in URLs. Variables come last.
+func rank(d report.Dimension) int {
+	if i := slices.IndexFunc(dimensions, func(x dimension) bool { return x.Key == d }); i >= 0 {
+		return i
+	}
+	return len(dimensions)
 }
 
 // added returns the filters with that of the toolbar's form: "add" is the dimension, "value" the
@@ -110,36 +122,14 @@ func added(filters []report.Filter, v url.Values) []report.Filter {
 	}
 	value = display.CodeOf(string(d.Key), value)
 	if v.Get("is") == "not" {
-		return excluding(filters, d.Key, value)
+		return report.AddFilter(filters, d.Key, value, true)
 	}
 	return with(filters, d.Key, value)
 }
 
-// excluding returns the filters with the value excluded as well.
-func excluding(filters []report.Filter, d report.Dimension, value string) []report.Filter {
-	out := cloneFilters(filters)
-	for i, f := range out {
-		if f.Dimension == d && f.Exclude {
-			if !slices.Contains(f.Values, value) {
-				out[i].Values = append(f.Values, value)
-			}
-			return out
-		}
-	}
-	return append(out, report.Filter{Dimension: d, Values: []string{value}, Exclude: true})
-}
-
-func rank(d report.Dimension) int {
-	i := slices.IndexFunc(dimensions, func(x dimension) bool { return x.Key == d })
-	if i < 0 {
-		return len(dimensions)
-	}
-	return i
-}
-
 // with returns the filters with one more value to include.
 func with(filters []report.Filter, d report.Dimension, value string) []report.Filter {
-	out := cloneFilters(filters)
+	out := slices.Clone(filters)
 	for i, f := range out {
 		if f.Dimension == d && !f.Exclude {
 			// A list shows only values that the filter includes, so choosing one of several
@@ -153,8 +143,8 @@ func with(filters []report.Filter, d report.Dimension, value string) []report.Fi
 
 // without returns the filters without one value of the i-th.
 func without(filters []report.Filter, i int, value string) []report.Filter {
-	out := cloneFilters(filters)
-	out[i].Values = slices.DeleteFunc(out[i].Values, func(v string) bool { return v == value })
+	out := slices.Clone(filters)
+	out[i].Values = slices.DeleteFunc(slices.Clone(out[i].Values), func(v string) bool { return v == value })
 	if len(out[i].Values) == 0 {
 		out = slices.Delete(out, i, i+1)
 	}
@@ -164,64 +154,33 @@ func without(filters []report.Filter, i int, value string) []report.Filter {
 // turned returns the filters with one value of the i-th excluded instead of included, or the
 // other way around.
 func turned(filters []report.Filter, i int, value string) []report.Filter {
-	d, exclude := filters[i].Dimension, filters[i].Exclude
-	out := without(filters, i, value)
-	for j, f := range out {
-		if f.Dimension == d && f.Exclude == !exclude {
-			if !slices.Contains(f.Values, value) {
-				out[j].Values = append(f.Values, value)
-			}
-			return out
-		}
-	}
-	return append(out, report.Filter{Dimension: d, Values: []string{value}, Exclude: !exclude})
+	return report.AddFilter(without(filters, i, value), filters[i].Dimension, value, !filters[i].Exclude)
 }
 
-func cloneFilters(filters []report.Filter) []report.Filter {
-	out := slices.Clone(filters)
-	for i := range out {
-		out[i].Values = slices.Clone(out[i].Values)
-	}
-	return out
-}
-
-// valueOf returns an arriving event's value of a dimension. ok is false if arriving events don't
-// have the dimension.
-func valueOf(d report.Dimension, e *report.Latest) (value string, ok bool) {
-	switch d {
-	case report.ByPackage:
-		return e.PackageID, true
-	case report.ByVersion:
-		return e.Version, true
-	case report.ByPlatform:
-		return e.Platform, true
-	case report.ByClient:
-		return e.Client, true
-	case report.ByCountry:
-		return e.Country, true
-	case report.ByDomain:
-		return e.Domain, true
-	case report.ByType:
-		return e.Type, true
-	default:
-		return "", false
-	}
+// liveValues has the dimensions that arriving events have, each with the function that returns its value.
+var liveValues = map[report.Dimension]func(e *report.Latest) string{
+	report.ByPackage:  func(e *report.Latest) string { return e.PackageID },
+	report.ByVersion:  func(e *report.Latest) string { return e.Version },
+	report.ByPlatform: func(e *report.Latest) string { return e.Platform },
+	report.ByClient:   func(e *report.Latest) string { return e.Client },
+	report.ByCountry:  func(e *report.Latest) string { return e.Country },
+	report.ByDomain:   func(e *report.Latest) string { return e.Domain },
+	report.ByType:     func(e *report.Latest) string { return e.Type },
 }
 
 // streamable reports whether the filters apply to arriving events.
 func streamable(filters []report.Filter) bool {
-	return !slices.ContainsFunc(filters, func(f report.Filter) bool {
-		_, ok := valueOf(f.Dimension, &report.Latest{})
-		return !ok
-	})
+	return !slices.ContainsFunc(filters, func(f report.Filter) bool { return liveValues[f.Dimension] == nil })
 }
 
 // matches reports whether an arriving event passes the filters.
 func matches(filters []report.Filter, e *report.Latest) bool {
 	for _, f := range filters {
-		value, ok := valueOf(f.Dimension, e)
-		same := func(v string) bool { return v == value || f.Dimension.IgnoresCase() && strings.EqualFold(v, value) }
-		if !ok || slices.ContainsFunc(f.Values, same) == f.Exclude {
+		valueOf := liveValues[f.Dimension]
+		same := func(v string) bool {
+			return v == valueOf(e) || f.Dimension.IgnoresCase() && strings.EqualFold(v, valueOf(e))
+		}
+		if valueOf == nil || slices.ContainsFunc(f.Values, same) == f.Exclude {
 			return false
 		}
 	}

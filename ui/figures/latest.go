@@ -74,13 +74,6 @@ func newEventRow(cat *catalog.View, st state, e report.Latest) eventRow {
 	return row
 }
 
-func (s *handler) latestPanel(w http.ResponseWriter, r *http.Request, st state) error {
-	return s.servePanel(w, r, "_latest.gohtml", func(ctx context.Context) (any, *frame) {
-		p := s.latest(ctx, st)
-		return p, &p.frame
-	})
-}
-
 const (
 	// heartbeat keeps proxies from closing a quiet stream.
 	heartbeat = 15 * time.Second
@@ -115,10 +108,7 @@ func settled(rows []report.Latest, now time.Time) string {
 // missed returns the events, oldest first, that arrived after the last one that the browser has,
 // because the stream wasn't open yet or was interrupted.
 func (s *handler) missed(r *http.Request, st state) []report.Latest {
-	seen := r.Header.Get("Last-Event-ID")
-	if seen == "" {
-		seen = r.URL.Query().Get(seenParameter)
-	}
+	seen := cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get(seenParameter))
 	if seen == "" {
 		return nil
 	}
@@ -136,11 +126,7 @@ func (s *handler) missed(r *http.Request, st state) []report.Latest {
 
 // live streams arriving events as server-sent events (HTML Standard, section 9.2). Each is a
 // table row. An event may be sent twice.
-func (s *handler) live(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	st, err := s.panelState(r.Context(), r.URL.Query(), user)
-	if err != nil {
-		return err
-	}
+func (s *handler) live(w http.ResponseWriter, r *http.Request, st state) error {
 	id, ok := s.Access.Session(s.CookieSession(r))
 	if !ok {
 		s.AskToSignIn(w, r)

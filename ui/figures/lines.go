@@ -23,7 +23,7 @@ type split struct {
 }
 
 const (
-	// maxLines is the maximum number of lines. Each place has its own color and dashes, so a value
+	// maxLines is the maximum number of lines. Each slot has its own color and dashes, so a value
 	// keeps them while others are added or removed.
 	maxLines = 6
 
@@ -77,7 +77,7 @@ func (s *handler) readSplit(ctx context.Context, st *state, v url.Values) {
 	for i := range st.split.Values {
 		if key := lineParameter(i); v.Has(key) && page.Readable(v.Get(key)) {
 			value := display.CodeOf(string(by), v.Get(key))
-			if st.split.place(value) < 0 {
+			if st.split.slot(value) < 0 {
 				st.split.Values[i] = &value
 			}
 		}
@@ -92,7 +92,7 @@ func (s *handler) chooseLines(ctx context.Context, st *state, limit time.Duratio
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	rows, err := s.opts.Reports.Top(ctx, st.countable().query(), st.split.By, firstLines+2)
+	rows, err := s.opts.Reports.Top(ctx, st.additive().query(), st.split.By, firstLines+2)
 	if err != nil {
 		return // panels are late, and choose again when they are loaded
 	}
@@ -120,8 +120,8 @@ func (s split) pairs() [][2]string {
 	return pairs
 }
 
-// place returns the place of a value, or -1.
-func (s *split) place(value string) int {
+// slot returns the slot of a value, or -1.
+func (s *split) slot(value string) int {
 	return slices.IndexFunc(s.Values[:], func(v *string) bool { return v != nil && *v == value })
 }
 
@@ -134,14 +134,14 @@ func (s *split) count() (n int) {
 	return n
 }
 
-// add adds a value if there is a free place. It begins with a place that depends on the value, so
+// add adds a value if there is a free slot. It begins with a slot that depends on the value, so
 // that the same country usually has the same color everywhere.
 func (s *split) add(value string) {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(value)) // it never fails
 	for i := range s.Values {
-		if place := (int(h.Sum32()%maxLines) + i) % maxLines; s.Values[place] == nil {
-			s.Values[place] = &value
+		if slot := (int(h.Sum32()%maxLines) + i) % maxLines; s.Values[slot] == nil {
+			s.Values[slot] = &value
 			return
 		}
 	}
@@ -155,12 +155,12 @@ func (s *split) addFirst(value string) {
 }
 
 // toggled returns the URL of the page with a line added or removed, or "" if there is no free
-// place. Without its last line, the chart isn't divided.
+// slot. Without its last line, the chart isn't divided.
 func (st state) toggled(by report.Dimension, value string) string {
 	if st.split.By != by {
 		st.split = split{By: by, Shares: st.split.Shares}
 	}
-	if i := st.split.place(value); i >= 0 {
+	if i := st.split.slot(value); i >= 0 {
 		st.split.Values[i] = nil
 	} else if st.split.count() == maxLines {
 		return ""
@@ -173,32 +173,21 @@ func (st state) toggled(by report.Dimension, value string) string {
 	return st.href()
 }
 
-// countable returns the state with a measure that can be divided: a source can have several
-// versions, so unique sources can't.
-func (st state) countable() state {
-	if st.measure.Key == report.UniqueSources {
-		st.measure = measures[0]
-	}
-	return st
-}
-
 // queryLines returns the query for the values that have a line.
 func (st state) queryLines() report.Query {
-	q := st.query()
 	f := report.Filter{Dimension: st.split.By}
 	for _, value := range st.split.Values {
 		if value != nil {
 			f.Values = append(f.Values, *value)
 		}
 	}
-	q.Filters = append(cloneFilters(q.Filters), f)
-	return q
+	return st.query().Where(f)
 }
 
 // line is a value of the dimension that divides the chart.
 type line struct {
 	Key    string
-	Place  int // 1 to maxLines: its color and dashes
+	Slot   int // 1 to maxLines: its color and dashes
 	Label  string
 	Remove string // URL without it
 	Count  int64
@@ -211,7 +200,7 @@ type line struct {
 
 // lineData is a line for chart.js.
 type lineData struct {
-	Place  int     `json:"place"`
+	Slot   int     `json:"slot"`
 	Label  string  `json:"label"`
 	Counts []int64 `json:"counts"`
 	Total  string  `json:"total"` // for the image
@@ -219,10 +208,10 @@ type lineData struct {
 
 // divided loads the lines. One query returns all of them.
 func (s *handler) divided(ctx context.Context, st state, p *series) {
-	d, _ := dimensionOf(string(st.split.By))
+	d := labeled(st.split.By)
 	if st.measure.Key == report.UniqueSources {
-		p.Note = "Unique sources can’t be divided, so the chart shows downloads."
-		st = st.countable()
+		p.Hint = "Unique sources can’t be divided, so the chart shows downloads."
+		st = st.additive()
 	}
 	p.By, p.Measure = d, st.measure
 	p.Files = st.files("/download/over/" + string(d.Key))
@@ -230,27 +219,18 @@ func (s *handler) divided(ctx context.Context, st state, p *series) {
 	var all []report.Point
 	var list report.Changes
 	var marks []release
-	err := parallel(ctx,
+	questions := []func(context.Context) error{
 		func(ctx context.Context) (err error) {
 			strands, err = s.opts.Reports.Stack(ctx, st.queryLines(), st.period.Step, d.Key, maxLines)
 			return err
 		},
-		func(ctx context.Context) (err error) {
-			all, err = s.opts.Reports.Series(ctx, st.query(), st.period.Step)
-			return err
-		},
-		func(ctx context.Context) (err error) { // the same query as that of the list below the chart
-			list, err = s.list(ctx, st, d, d.length())
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			if !slices.Contains(versions, d.Key) {
-				marks, err = s.releases(ctx, st)
-				_, err = expired(err)
-			}
-			return err
-		},
-	)
+		into(&all, s.points, st),
+		into(&list, s.lister(d.Key, listLength(d.Key)), st), // the same query as that of the list below the chart
+	}
+	if !slices.Contains(versions, d.Key) {
+		questions = append(questions, into(&marks, s.releases, st))
+	}
+	err := parallel(ctx, questions...)
 	s.settle(ctx, &p.frame, err)
 	if err != nil {
 		return
@@ -271,14 +251,14 @@ func (s *handler) divided(ctx context.Context, st state, p *series) {
 			continue
 		}
 		l := line{
-			Key: *value, Place: i + 1, Label: names.label(d.Key, *value), Remove: st.toggled(d.Key, *value),
+			Key: *value, Slot: i + 1, Label: names.label(d.Key, *value), Remove: st.toggled(d.Key, *value),
 			Change: changes[*value], Counts: make([]int64, len(st.period.buckets())),
 		}
 		copy(l.Counts, counts[*value])
 		lines = append(lines, l)
 	}
-	for _, row := range list.Rows[:min(len(list.Rows), d.length())] {
-		if st.split.place(row.Key) < 0 {
+	for _, row := range list.Rows[:min(len(list.Rows), listLength(d.Key))] {
+		if st.split.slot(row.Key) < 0 {
 			if href := st.toggled(d.Key, row.Key); href != "" {
 				p.Others = append(p.Others, page.Link{Label: names.label(d.Key, row.Key), Href: href})
 			}
@@ -293,14 +273,9 @@ func (s *handler) divided(ctx context.Context, st state, p *series) {
 // newLines returns the chart of several lines. all are the counts of all values.
 func newLines(st state, d dimension, lines []line, all []int64) chart {
 	c := newAxis(st)
-	total, top := int64(0), int64(0)
-	for _, n := range all {
-		total += n
-	}
+	total, top := sum(all), int64(0)
 	for i := range lines {
-		for _, n := range lines[i].Counts {
-			lines[i].Count += n
-		}
+		lines[i].Count = sum(lines[i].Counts)
 	}
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(b.Count, a.Count) })
 	drawn := make([][]int64, len(lines))
@@ -334,22 +309,14 @@ func newLines(st state, d dimension, lines []line, all []int64) chart {
 	var said []string
 	for i := range lines {
 		l := &lines[i]
-		whole := len(all)
-		if c.Data.Partial {
-			whole--
-			if drawn[i][whole] >= 0 {
-				l.Partial = dot(drawn[i], whole, c.Data.Top)
-			}
-		}
-		l.Path = polyline(drawn[i], 0, whole, c.Data.Top)
-		c.Data.Lines = append(c.Data.Lines, lineData{Place: l.Place, Label: l.Label, Counts: l.Counts, Total: display.Number(l.Count) + " (" + l.Share + ")"})
+		c.draw(l, drawn[i])
+		said = append(said, l.Label+" "+display.Number(l.Count)+", "+l.Share)
+		c.Data.Lines = append(c.Data.Lines, lineData{Slot: l.Slot, Label: l.Label, Counts: l.Counts, Total: display.Number(l.Count) + " (" + l.Share + ")"})
 	}
 	c.Data.All, c.Data.Shares = all, st.split.Shares
-	for _, l := range lines {
-		said = append(said, l.Label+" "+display.Number(l.Count)+", "+l.Share)
-	}
+
 	c.Lines = lines
-	c.Label = st.measure.Label + " per " + stepName(st.period.Step) + " by " + strings.ToLower(d.One) + ", " + st.period.String() + ": " + strings.Join(said, "; ") + "."
+	c.Label = st.measure.Label + " per " + string(st.period.Step) + " by " + strings.ToLower(d.One) + ", " + st.period.String() + ": " + strings.Join(said, "; ") + "."
 	return c
 }
 
@@ -373,7 +340,7 @@ func percent(part, whole int64) string {
 	}
 }
 
-// splits returns the links that divide the chart, and those that change how it is drawn.
+// addSplits adds the links that divide the chart, and those that change how it is drawn.
 func (p *series) addSplits(st state) {
 	link := func(by report.Dimension, label string) page.Link {
 		there := st
@@ -384,8 +351,7 @@ func (p *series) addSplits(st state) {
 		return page.Link{Label: label, Href: there.href(), Current: by == st.split.By}
 	}
 	for _, key := range st.comparable() {
-		d, _ := dimensionOf(string(key))
-		l := link(key, d.Many)
+		l := link(key, labeled(key).Many)
 		l.Current = l.Current || key == report.ByVersion && slices.Contains(versions, st.split.By)
 		p.Splits = append(p.Splits, l)
 	}

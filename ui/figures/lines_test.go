@@ -46,7 +46,7 @@ func TestLinesKeepTheirColors(t *testing.T) {
 		t.Errorf("a seventh line leads to %s", href)
 	}
 	for _, country := range []string{"DE", "FR", "US", "GB", "NL"} {
-		st.split.Values[st.split.place(country)] = nil
+		st.split.Values[st.split.slot(country)] = nil
 	}
 	if href := st.toggled(report.ByCountry, "SE"); href != "/?period=7d" {
 		t.Errorf("without the last line: %s, want /?period=7d", href)
@@ -57,7 +57,7 @@ func TestSharesSkipBucketsWithoutCounts(t *testing.T) {
 	st := stateOf(t, "from=2026-11-20&to=2026-11-23")
 	st.split = split{By: report.ByVersion, Shares: true}
 	d, _ := dimensionOf("version")
-	c := newLines(st, d, []line{{Place: 1, Label: "1.0", Counts: []int64{1, 0, 3, 0}}, {Place: 4, Label: "2.0", Counts: []int64{3, 0, 3, 9}}}, []int64{4, 0, 12, 9})
+	c := newLines(st, d, []line{{Slot: 1, Label: "1.0", Counts: []int64{1, 0, 3, 0}}, {Slot: 4, Label: "2.0", Counts: []int64{3, 0, 3, 9}}}, []int64{4, 0, 12, 9})
 	if got := []string{c.Lines[0].Label, c.Lines[0].Share, c.Lines[1].Share}; !slices.Equal(got, []string{"2.0", "60%", "16%"}) {
 		t.Errorf("lines %q", got)
 	}

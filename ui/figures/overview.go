@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -29,14 +28,13 @@ const maxSuggestions = 3
 func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	st := s.readState(r.Context(), r.URL.Query(), user, nil)
 	page := overviewPage{Layout: s.Layout(r, user, "Overview", "overview")}
-	var failures []report.Failure
-	var late string
+
 	page.figures = s.figures(r.Context(), st, func(ctx context.Context) {
 		if user.Operator {
 			page.Steps = s.steps(ctx, r)
 		}
-	}, func(ctx context.Context) { failures, late = s.failures(ctx, st) })
-	page.Problems, page.LateProblems = append(page.Problems, s.banners(st, failures)...), late
+	}, func(ctx context.Context) { s.addProblems(ctx, st, &page.Layout) })
+
 	if page.Bare {
 		page.Suggestions, page.MayAdd = s.suggestions(st), len(s.EditableOwners(user)) > 0
 	}
@@ -111,10 +109,7 @@ func (s *handler) steps(ctx context.Context, r *http.Request) *steps {
 }
 
 func (s *handler) stepsPanel(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
-	return s.servePanel(w, r, "_steps.gohtml", func(ctx context.Context) (any, *frame) {
-		p := s.steps(ctx, r)
-		return p, &p.frame
-	})
+	return s.servePanel(w, r, "steps", func(ctx context.Context) panel { return s.steps(ctx, r) })
 }
 
 func (s *handler) fetchNetworks(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {

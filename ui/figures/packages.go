@@ -109,10 +109,8 @@ func (s *handler) packages(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Rows = append(data.Rows, row)
 	}
 	var failures []report.Failure
-	var late string
 	s.loadPanels(r.Context(), func(ctx context.Context) { s.countRows(ctx, st, &data) },
-		func(ctx context.Context) { failures, late = s.failures(ctx, st) })
-	data.Problems, data.LateProblems = append(data.Problems, s.banners(st, failures)...), late
+		func(ctx context.Context) { failures = s.addProblems(ctx, st, &data.Layout) })
 	for i, row := range data.Rows {
 		data.Rows[i].Failing = slices.ContainsFunc(failures, func(f report.Failure) bool { return f.PackageID == row.Package.ID })
 	}
@@ -261,30 +259,22 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		return page.ErrNotFound
 	}
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
-	var failures []report.Failure
-	var late string
-	var public *elsewhere
-	var installed *installations
-	data := &packagePage{
-		Layout: s.Layout(r, user, display.PackageName(p), "packages"),
-		figures: s.figures(r.Context(), st, func(ctx context.Context) { failures, late = s.failures(ctx, st) }, func(ctx context.Context) { public = s.elsewhere(ctx, st) },
-			func(ctx context.Context) { installed = s.installations(ctx, st) }),
-		Package:  p,
-		Commands: s.Gateway.Commands(p),
-		Where:    s.Gateway.Address(p),
-	}
-	data.Elsewhere, data.Installed = public, installed
+	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
+	data.figures = s.figures(r.Context(), st,
+		func(ctx context.Context) { s.addProblems(ctx, st, &data.Layout) },
+		func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
+		func(ctx context.Context) { data.Installed = s.installations(ctx, st) })
 	list := st.withOwner(st.home).withMeasure(measures[0])
 	list.pkg, list.list = nil, packagesPath
 	data.Back, data.OfOwner = list.href(), list.withOwner(p.Owner).href()
-	data.Problems, data.LateProblems = append(data.Problems, s.banners(st, failures)...), late
+
 	if s.MayEdit(user, p.Owner) {
 		data.Share = display.URL("/segments", [][2]string{{"owner", p.Owner}, {"package", p.ID}})
 	}
 	data.PackageLinks = s.opts.Links(user, p, r.URL.Query().Get("saved"))
 	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {
 		// Use the pasted file, so that nothing has to be replaced.
-		data.Commands[0].Text, data.Commands[0].Note = "curl -fLO "+page.Quote(s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+file), ""
+		data.Commands[0].Text, data.Commands[0].Hint = "curl -fLO "+page.Quote(s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+file), ""
 	}
 	for _, d := range p.Domains {
 		row := domainRow{Name: d.Name}

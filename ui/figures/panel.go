@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -28,6 +31,9 @@ type frame struct {
 
 	Expired string // with Failed: message, if the events have expired or need too much memory
 }
+
+// ready reports whether the panel shows its data instead of a message.
+func (f *frame) ready() bool { return !f.Late && !f.Failed && !f.Disabled }
 
 // wait is the time limit of a panel that is requested alone.
 const wait = 30 * time.Second
@@ -73,16 +79,39 @@ func (s *handler) loadPanels(ctx context.Context, panels ...func(context.Context
 	group.Wait()
 }
 
+// panel is a type that embeds frame.
+type panel interface{ ownFrame() *frame }
+
+func (f *frame) ownFrame() *frame { return f }
+
+// alone returns the handler for a panel that is requested alone. Its template is _NAME.gohtml. If load
+// returns nil, the panel is empty.
+func alone[T any, P interface {
+	*T
+	panel
+}](s *handler, name string, load func(context.Context, state) P) stateHandler {
+	return func(w http.ResponseWriter, r *http.Request, st state) error {
+		return s.servePanel(w, r, name, func(ctx context.Context) panel {
+			p := load(ctx, st)
+			if p == nil {
+				p = new(T)
+				p.ownFrame().ID = name
+			}
+			return p
+		})
+	}
+}
+
 // servePanel responds to the request for one panel.
-func (s *handler) servePanel(w http.ResponseWriter, r *http.Request, name string, make func(ctx context.Context) (any, *frame)) error {
+func (s *handler) servePanel(w http.ResponseWriter, r *http.Request, name string, load func(context.Context) panel) error {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
-	data, f := make(ctx)
+	p := load(ctx)
 	if err := r.Context().Err(); err != nil {
 		return err
 	}
-	s.failLate(f)
-	return s.Render(w, r, http.StatusOK, name, data)
+	s.failLate(p.ownFrame())
+	return s.Render(w, r, http.StatusOK, "_"+name+".gohtml", p)
 }
 
 // failLate marks a late panel as failed if it was requested alone. Otherwise the browser would
@@ -99,7 +128,7 @@ const waitParameter = "wait"
 
 // loadPanel loads the only panel of a page. If it is late, the page is sent without it, and the
 // browser loads it from the page's URL with the parameter waitParameter.
-func (s *handler) loadPanel(r *http.Request, f *frame, ask func(ctx context.Context) error) {
+func (s *handler) loadPanel(r *http.Request, f *frame, load func(ctx context.Context) error) {
 	q := r.URL.Query()
 	limit := s.opts.Budget
 	if q.Has(waitParameter) {
@@ -107,7 +136,7 @@ func (s *handler) loadPanel(r *http.Request, f *frame, ask func(ctx context.Cont
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
-	s.settle(ctx, f, ask(ctx))
+	s.settle(ctx, f, load(ctx))
 	if q.Has(waitParameter) {
 		s.failLate(f)
 	}
@@ -136,13 +165,6 @@ func (s *handler) backlog(ctx context.Context, st state) *backlog {
 	return p
 }
 
-func (s *handler) backlogPanel(w http.ResponseWriter, r *http.Request, st state) error {
-	return s.servePanel(w, r, "_backlog.gohtml", func(ctx context.Context) (any, *frame) {
-		p := s.backlog(ctx, st)
-		return p, &p.frame
-	})
-}
-
 // cards are the totals at the top of a page. Each selects the measure of the page.
 type cards struct {
 	frame
@@ -168,36 +190,18 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 		frame: frame{ID: "cards", URL: st.at("/panel/cards"), Refresh: st.period.current(st.now)},
 		Than:  st.than(),
 	}
-	var now, before report.Totals
-	began, lost := false, false
+	var t totals
 	series := make([][]report.Point, len(measures))
-	err := parallel(ctx,
-		func(ctx context.Context) (err error) {
-			now, err = s.opts.Reports.Totals(ctx, st.query())
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			q, ok := st.queryBefore()
-			if !ok {
-				return nil
+	err := parallel(ctx, into(&t, s.totals, st), func(ctx context.Context) (err error) {
+		// One after the other, so that a page doesn't use all database connections.
+		for i, m := range measures {
+			series[i], err = s.points(ctx, st.withMeasure(m))
+			if _, err = expired(err); err != nil {
+				return err
 			}
-			defer func() { lost, err = expired(err) }()
-			if before, err = s.opts.Reports.Totals(ctx, q); err == nil && before.Downloads+before.Views+before.Events > 0 {
-				began, err = s.beganAfter(ctx, q)
-			}
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			// One after the other, so that a page doesn't use all database connections.
-			for i, m := range measures {
-				series[i], err = s.opts.Reports.Series(ctx, st.withMeasure(m).query(), st.period.Step)
-				if _, err = expired(err); err != nil {
-					return err
-				}
-			}
-			return nil
-		},
-	)
+		}
+		return nil
+	})
 	s.settle(ctx, &c.frame, err)
 	starts := st.period.buckets()
 	for i, m := range measures {
@@ -207,9 +211,9 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 			Current: m.Key == st.measure.Key,
 		}
 		if err == nil {
-			card.Count, card.Before = figure(now, m.Key), figure(before, m.Key)
-			card.About = now.Approximate && m.Key == report.UniqueSources
-			card.Began, card.Lost = began && card.Before > 0, lost || card.Before < 0
+			card.Count, card.Before = figure(t.now, m.Key), figure(t.before, m.Key)
+			card.About = t.now.Approximate && m.Key == report.UniqueSources
+			card.Began, card.Lost = t.began && card.Before > 0, t.lost || card.Before < 0
 			if c.Than != "" && !card.Began && !card.Lost && card.Count >= 0 {
 				card.Change = changeOf(card.Count, card.Before)
 			}
@@ -228,6 +232,34 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 		c.Cards = append(c.Cards, card)
 	}
 	return c
+}
+
+// totals are the counts of a page's period, and of the one to compare with, if there is one.
+type totals struct {
+	now, before report.Totals
+	began       bool // recording started in the previous period or later
+	lost        bool // the events of the previous period have expired
+}
+
+func (s *handler) totals(ctx context.Context, st state) (t totals, err error) {
+	err = parallel(ctx, func(ctx context.Context) (err error) {
+		t.now, err = s.opts.Reports.Totals(ctx, st.query())
+		return err
+	}, func(ctx context.Context) (err error) {
+		if q, ok := st.queryBefore(); ok {
+			if t.before, err = s.opts.Reports.Totals(ctx, q); err == nil {
+				t.began, err = s.beganAfter(ctx, q)
+			}
+		}
+		t.lost, err = expired(err)
+		return err
+	})
+	return t, err
+}
+
+// points returns the page's measure over time.
+func (s *handler) points(ctx context.Context, st state) ([]report.Point, error) {
+	return s.opts.Reports.Series(ctx, st.query(), st.period.Step)
 }
 
 // beganAfter reports whether recording started in the query's period, regardless of its filters.
@@ -269,22 +301,7 @@ func figure(t report.Totals, m report.Measure) int64 {
 
 // empty reports whether nothing was counted.
 func (c *cards) empty() bool {
-	if c.Late || c.Failed || c.Disabled {
-		return false
-	}
-	for _, card := range c.Cards {
-		if card.Count != 0 || card.Before != 0 {
-			return false
-		}
-	}
-	return true
-}
-
-func (s *handler) cardsPanel(w http.ResponseWriter, r *http.Request, st state) error {
-	return s.servePanel(w, r, "_cards.gohtml", func(ctx context.Context) (any, *frame) {
-		c := s.cards(ctx, st)
-		return c, &c.frame
-	})
+	return c.ready() && !slices.ContainsFunc(c.Cards, func(c card) bool { return c.Count != 0 || c.Before != 0 })
 }
 
 // series is the time series of the selected measure.
@@ -305,7 +322,7 @@ type series struct {
 	Units    []page.Link // counts or shares
 	Versions []page.Link // how versions are combined; none: the lines aren't versions
 	Others   []page.Link // add a line
-	Note     string
+	Hint     string
 }
 
 // Heading returns the heading of the chart.
@@ -321,7 +338,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	p := &series{
 		frame:   frame{ID: "series", URL: st.at("/panel/series"), Refresh: st.period.current(st.now)},
 		Measure: st.measure,
-		Step:    stepName(st.period.Step),
+		Step:    string(st.period.Step),
 		Than:    st.than(),
 		Files:   st.files("/download/series"),
 	}
@@ -331,47 +348,21 @@ func (s *handler) series(ctx context.Context, st state) *series {
 		return p
 	}
 	var now, before []report.Point
-	var total, earlier report.Totals
+	var t totals
 	var marks []release
-	err := parallel(ctx,
-		func(ctx context.Context) (err error) { // the same queries as those of the cards
-			total, err = s.opts.Reports.Totals(ctx, st.query())
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			if q, ok := st.queryBefore(); ok {
-				earlier, err = s.opts.Reports.Totals(ctx, q)
-				_, err = expired(err)
-			}
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			marks, err = s.releases(ctx, st)
-			_, err = expired(err)
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			now, err = s.opts.Reports.Series(ctx, st.query(), st.period.Step)
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			whole, _, ok := st.period.compared(st.compare)
-			if !ok {
-				return nil
-			}
-			q := st.query()
-			q.From, q.To = whole.From, whole.To
-			before, err = s.opts.Reports.Series(ctx, q, st.period.Step)
-			p.Lost, err = expired(err)
-			return err
-		},
-	)
+	err := parallel(ctx, into(&t, s.totals, st), into(&marks, s.releases, st), into(&now, s.points, st), func(ctx context.Context) (err error) {
+		if whole, _, ok := st.period.compared(st.compare); ok {
+			before, err = s.points(ctx, st.withPeriod(whole))
+		}
+		p.Lost, err = expired(err)
+		return err
+	})
 	s.settle(ctx, &p.frame, err)
 	if err == nil {
 		p.Chart = newChart(st, now, before)
 		p.Chart.addReleases(marks)
 		p.Chart.Data.Picture = s.picture(st, p.Heading())
-		p.Chart.Data.Picture.addTotals(st, total, earlier)
+		p.Chart.Data.Picture.addTotals(st, t.now, t.before)
 		p.Chart.addNotes(s.notes(st))
 		if p.Lost || p.Than == "" {
 			p.Chart.removePrevious()
@@ -380,29 +371,20 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	return p
 }
 
-func (s *handler) seriesPanel(w http.ResponseWriter, r *http.Request, st state) error {
-	return s.servePanel(w, r, "_series.gohtml", func(ctx context.Context) (any, *frame) {
-		p := s.series(ctx, st)
-		return p, &p.frame
-	})
-}
-
 // parallel runs functions at the same time. It returns the first error after canceling the
 // others.
 func parallel(ctx context.Context, fs ...func(context.Context) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var group sync.WaitGroup
+	group, ctx := errgroup.WithContext(ctx)
 	for _, f := range fs {
-		group.Go(func() {
-			if err := f(ctx); err != nil {
-				cancel(err) // later calls have no effect
-			}
-		})
+		group.Go(func() error { return f(ctx) })
 	}
-	group.Wait()
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
+	return group.Wait()
+}
+
+// into returns a function for [parallel] that stores what read returns for a state.
+func into[T any](result *T, read func(context.Context, state) (T, error), st state) func(context.Context) error {
+	return func(ctx context.Context) (err error) {
+		*result, err = read(ctx, st)
+		return err
 	}
-	return nil
 }

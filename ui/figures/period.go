@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"sort"
@@ -52,9 +53,6 @@ const (
 	// allMonths is the length of "All time" until the first event is known.
 	allMonths = 119
 
-	// maxSpan is the maximum length of a custom period. Ten years have 120 months.
-	maxSpan = 10 * 366 * 24 * time.Hour
-
 	// firstYear is the earliest year, because the previous period is queried as well, and the
 	// store treats the year 1 as no limit.
 	firstYear = 1990
@@ -70,26 +68,18 @@ const (
 // values it uses the default and returns notices for the page.
 func parsePeriod(v url.Values, now time.Time) (period, []string) {
 	var notices []string
-	zone := time.UTC
-	if name := v.Get("tz"); name != "" {
-		// "Local" is the time zone of the server.
-		if z, err := time.LoadLocation(name); err == nil && name != "Local" {
-			zone = z
-		} else {
-			notices = append(notices, fmt.Sprintf("The time zone “%s” is not valid, so times are in UTC.", clip(name)))
-		}
+	zone, ok := report.ParseZone(v.Get("tz"))
+	if !ok {
+		notices = append(notices, fmt.Sprintf("The time zone “%s” is not valid, so times are in UTC.", clip(v.Get("tz"))))
 	}
 	if v.Get("from") != "" || v.Get("to") != "" {
-		p, err := parseCustom(v.Get("from"), v.Get("to"), zone)
-		if err == nil {
+		p, problem := parseCustom(v.Get("from"), v.Get("to"), zone)
+		if problem == "" {
 			return p, notices
 		}
-		notices = append(notices, err.Error()+" Showing the last 28 days.")
+		notices = append(notices, problem+" Showing the last 28 days.")
 	}
-	key := v.Get("period")
-	if key == "" {
-		key = defaultPeriod
-	}
+	key := cmp.Or(v.Get("period"), defaultPeriod)
 	for _, p := range presets {
 		if p.Key == key {
 			return p.ending(now, zone), notices
@@ -134,27 +124,23 @@ func monthsAfter(t time.Time, n int) time.Time {
 	return report.StartOfDay(t.Year(), t.Month()+time.Month(n), 1, t.Location())
 }
 
-func parseCustom(from, to string, zone *time.Location) (period, error) {
-	f, _, err := parseTime(from, zone)
-	if err != nil {
-		return period{}, fmt.Errorf("The start date %q is not valid. Use a date like 2026-11-24.", clip(from)) //nolint:revive,staticcheck // a sentence for the page
-	}
-	t, whole, err := parseTime(to, zone)
-	if err != nil {
-		return period{}, fmt.Errorf("The end date %q is not valid. Use a date like 2026-11-24.", clip(to)) //nolint:revive,staticcheck // a sentence for the page
-	}
-	if whole {
-		t = report.DaysAfter(t, 1)
-	}
+// parseCustom returns the period between two dates or hours, or a sentence about what is wrong with them.
+func parseCustom(from, to string, zone *time.Location) (p period, problem string) {
+	f, errFrom := report.ParseTime(from, hourLayout, zone, false)
+	t, errTo := report.ParseTime(to, hourLayout, zone, true)
 	switch {
+	case errFrom != nil:
+		return p, fmt.Sprintf("The start date %q is not valid. Use a date like 2026-11-24.", clip(from))
+	case errTo != nil:
+		return p, fmt.Sprintf("The end date %q is not valid. Use a date like 2026-11-24.", clip(to))
 	case !f.Before(t):
-		return period{}, fmt.Errorf("The end date is before the start date.") //nolint:revive,staticcheck // a sentence for the page
+		return p, "The end date is before the start date."
 	case f.Year() < firstYear:
-		return period{}, fmt.Errorf("There is no data before %d.", firstYear) //nolint:revive,staticcheck // a sentence for the page
-	case t.Sub(f) > maxSpan:
-		return period{}, fmt.Errorf("The period is longer than ten years.") //nolint:revive,staticcheck // a sentence for the page
+		return p, fmt.Sprintf("There is no data before %d.", firstYear)
+	case t.Sub(f) > report.MaxPeriod:
+		return p, "The period is longer than ten years."
 	}
-	return period{Key: customPeriod, From: f, To: t, Zone: zone, Step: stepFor(t.Sub(f))}, nil
+	return period{Key: customPeriod, From: f, To: t, Zone: zone, Step: stepFor(t.Sub(f))}, ""
 }
 
 // stepFor returns the buckets for a period of a length.
@@ -169,15 +155,6 @@ func stepFor(length time.Duration) report.Bucket {
 	default:
 		return report.Month
 	}
-}
-
-// parseTime parses a date or an hour in a zone. whole reports whether it was a date.
-func parseTime(s string, zone *time.Location) (t time.Time, whole bool, err error) {
-	if t, err = time.Parse(dateLayout, s); err == nil {
-		return report.StartOfDay(t.Year(), t.Month(), t.Day(), zone), true, nil
-	}
-	t, err = time.ParseInLocation(hourLayout, s, zone)
-	return t, false, err
 }
 
 // days returns the length in calendar days, or zero if it isn't a whole number.
@@ -316,41 +293,30 @@ func (p period) values() [][2]string {
 
 // String returns the period for people: "28 Oct – 24 Nov 2026".
 func (p period) String() string {
-	from, to := p.From, p.To
-	if p.Key == todayPeriod {
-		return from.Format("Monday, 2 January 2006")
-	}
-	layout := "2 Jan 2006"
+	first, last, layout := p.From, p.To, ", 15:04"
 	if p.days() > 0 {
-		to = report.DaysAfter(to, -1)
-		if from.Equal(to) {
-			return from.Format("Monday, 2 January 2006")
-		}
-	} else {
-		layout = "2 Jan 2006, 15:04"
+		last, layout = report.DaysAfter(last, -1), ""
 	}
-	if from.Year() == to.Year() && p.days() > 0 {
-		return from.Format("2 Jan") + " – " + to.Format(layout)
+	switch {
+	case p.Key == todayPeriod || p.days() == 1:
+		return first.Format("Monday, 2 January 2006")
+	case first.Year() == last.Year():
+		return first.Format("2 Jan"+layout) + " – " + last.Format("2 Jan 2006"+layout)
 	}
-	if p.days() == 0 && from.Year() == to.Year() {
-		return from.Format("2 Jan, 15:04") + " – " + to.Format(layout)
-	}
-	return from.Format(layout) + " – " + to.Format(layout)
+	return first.Format("2 Jan 2006"+layout) + " – " + last.Format("2 Jan 2006"+layout)
 }
 
 // Length returns the length of the period: "28 days".
 func (p period) Length() string {
-	if m := p.months(); p.Key == todayPeriod {
+	switch months, days := p.months(), p.days(); {
+	case p.Key == todayPeriod || months == 0 && days == 1:
 		return "day"
-	} else if m == 1 {
+	case months == 1:
 		return "month"
-	} else if m > 1 {
-		return strconv.Itoa(m) + " months"
-	}
-	if d := p.days(); d == 1 {
-		return "day"
-	} else if d > 1 {
-		return strconv.Itoa(d) + " days"
+	case months > 1:
+		return strconv.Itoa(months) + " months"
+	case days > 1:
+		return strconv.Itoa(days) + " days"
 	}
 	return strconv.Itoa(int(p.To.Sub(p.From).Hours())) + " hours"
 }
@@ -386,29 +352,10 @@ func fill(starts []time.Time, points []report.Point) []int64 {
 	return counts
 }
 
-// bucketLabel returns the full name of a bucket, bucketTick a short one for the axis.
-func bucketLabel(t time.Time, step report.Bucket) string {
-	switch step {
-	case report.Hour:
-		return t.Format("Mon 2 Jan, 15:04")
-	case report.Week:
-		return t.Format("Week of 2 Jan 2006")
-	case report.Month:
-		return t.Format("January 2006")
-	default:
-		return t.Format("Mon 2 Jan 2006")
-	}
+// bucketLayouts format the start of a bucket: as its full name, and as a short one for the axis.
+var bucketLayouts = map[report.Bucket]struct{ full, short string }{
+	report.Hour:  {"Mon 2 Jan, 15:04", "15:04"},
+	report.Day:   {"Mon 2 Jan 2006", "2 Jan"},
+	report.Week:  {"Week of 2 Jan 2006", "2 Jan"},
+	report.Month: {"January 2006", "Jan 2006"},
 }
-
-func bucketTick(t time.Time, step report.Bucket) string {
-	switch step {
-	case report.Hour:
-		return t.Format("15:04")
-	case report.Month:
-		return t.Format("Jan 2006")
-	default:
-		return t.Format("2 Jan")
-	}
-}
-
-func stepName(step report.Bucket) string { return string(step) }

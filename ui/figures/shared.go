@@ -2,14 +2,13 @@ package figures
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"net/http"
 	"net/url"
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -38,7 +37,7 @@ var sharedDimensions = []report.Dimension{
 }
 
 func (s *handler) mountShared(mux *http.ServeMux) {
-	shared := func(h func(http.ResponseWriter, *http.Request, state) error) http.Handler {
+	shared := func(h stateHandler) http.Handler {
 		return s.Handler(func(w http.ResponseWriter, r *http.Request) error {
 			w.Header().Set("X-Robots-Tag", "noindex")
 			st, err := s.sharedState(r)
@@ -66,36 +65,24 @@ func (s *handler) mountShared(mux *http.ServeMux) {
 // but no filters.
 func (s *handler) sharedState(r *http.Request) (state, error) {
 	cat := s.Catalog()
-	sum := sha256.Sum256([]byte(r.PathValue("secret")))
-	share := cat.ShareByHash(hex.EncodeToString(sum[:]))
+	share := cat.ShareByHash(access.Hash(r.PathValue("secret")))
 	if share == nil {
 		return state{}, errNoShare
 	}
 	v := r.URL.Query()
 	st := state{
 		user: &catalog.User{}, secret: r.PathValue("secret"), owner: share.Owner, home: share.Owner,
-		now: s.Now(), measure: measureOf(v.Get("show"), nil), framed: v.Get("embed") == "1",
+		now: s.Now(), framed: v.Get("embed") == "1", pkg: cat.Package(share.PackageID),
 	}
-	if share.PackageID != "" {
-		if st.pkg = cat.Package(share.PackageID); st.pkg == nil {
-			return state{}, errNoShare
+	if segment := cat.Segment(share.SegmentID); segment != nil && share.PackageID == "" {
+		if filters, err := url.ParseQuery(segment.Query); err == nil {
+			st.segment, st.filters = segment.Name, parseFilters(filters)
 		}
-		st.measure = measureOf(v.Get("show"), st.pkg)
-		s.readPeriod(r.Context(), &st, v)
-		s.readSplit(r.Context(), &st, v)
-		return st, nil
 	}
-	segment := cat.Segment(share.SegmentID)
-	if segment == nil {
-		return state{}, errNoShare
+	if st.pkg == nil && len(st.filters) == 0 {
+		return state{}, errNoShare // the link would show everything
 	}
-	filters, err := url.ParseQuery(segment.Query)
-	if err != nil {
-		return state{}, errNoShare // without filters, the link would show everything
-	}
-	if st.segment, st.filters = segment.Name, parseFilters(filters); len(st.filters) == 0 {
-		return state{}, errNoShare
-	}
+	st.measure = measureOf(v.Get("show"), st.pkg)
 	s.readPeriod(r.Context(), &st, v)
 	s.readSplit(r.Context(), &st, v)
 	return st, nil
@@ -119,6 +106,6 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 		return s.Render(w, r, http.StatusOK, "shared.gohtml", data)
 	}
 	data.figures = s.figures(r.Context(), st)
-	data.Tops = slices.DeleteFunc(data.Tops, func(t *top) bool { return len(t.Rows) == 0 && !t.Late && !t.Failed && !t.Disabled })
+	data.Tops = slices.DeleteFunc(data.Tops, func(t *top) bool { return len(t.Rows) == 0 && t.ready() })
 	return s.Render(w, r, http.StatusOK, "shared.gohtml", data)
 }

@@ -3,6 +3,7 @@ package figures
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -130,6 +131,15 @@ func (st state) query() report.Query {
 	return q
 }
 
+// additive returns the state with a measure whose counts can be added up and divided. A source can have
+// several versions, so unique sources can't.
+func (st state) additive() state {
+	if st.measure.Key == report.UniqueSources {
+		st.measure = measures[0]
+	}
+	return st
+}
+
 // queryBefore returns the query for the period to compare with, up to the same point. ok is false
 // if none exists.
 func (st state) queryBefore() (q report.Query, ok bool) {
@@ -254,12 +264,9 @@ func (st state) periodPairs() [][2]string {
 func filterPairs(filters []report.Filter) [][2]string {
 	var v [][2]string
 	for _, f := range filters {
-		key := string(f.Dimension)
-		if f.Exclude {
-			key += "!"
-		}
+
 		for _, value := range f.Values {
-			v = append(v, [2]string{key, value})
+			v = append(v, [2]string{filterKey(f), value})
 		}
 	}
 	return v
@@ -319,4 +326,18 @@ func (s *handler) panelState(ctx context.Context, v url.Values, user *catalog.Us
 	st := s.readState(ctx, v, user, pkg)
 	s.chooseLines(ctx, &st, wait)
 	return st, nil
+}
+
+// stateHandler serves a panel, a file or a page with one list.
+type stateHandler func(http.ResponseWriter, *http.Request, state) error
+
+// withState is [page.Site.SignedIn] for handlers that need the state in their URL.
+func (s *handler) withState(h stateHandler) http.Handler {
+	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
+		st, err := s.panelState(r.Context(), r.URL.Query(), user)
+		if err != nil {
+			return err
+		}
+		return h(w, r, st)
+	})
 }

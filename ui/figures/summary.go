@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,41 +59,22 @@ func (st state) explaining() []report.Dimension {
 
 func (s *handler) summary(ctx context.Context, st state) *summary {
 	p := &summary{frame: frame{ID: "summary", URL: st.at("/panel/summary")}}
-	earlierQuery, ok := st.queryBefore()
-	if !ok {
+	if st.than() == "" {
 		return p
 	}
-	var now, before report.Totals
-	began := false
+	var t totals
 	dimensions := st.explaining()
 	changes := make([]report.Changes, len(dimensions))
-	questions := []func(context.Context) error{
-		func(ctx context.Context) (err error) {
-			now, err = s.opts.Reports.Totals(ctx, st.query())
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			before, err = s.opts.Reports.Totals(ctx, earlierQuery)
-			return err
-		},
-		func(ctx context.Context) (err error) {
-			began, err = s.beganAfter(ctx, earlierQuery)
-			return err
-		},
-	}
+	questions := []func(context.Context) error{into(&t, s.totals, st)}
 	if st.measure.Key != report.UniqueSources {
 		for i, key := range dimensions {
-			d, _ := dimensionOf(string(key))
-			questions = append(questions, func(ctx context.Context) (err error) {
-				changes[i], err = s.list(ctx, st, d, d.length())
-				return err
-			})
+			questions = append(questions, into(&changes[i], s.lister(key, listLength(key)), st))
 		}
 	}
 	gone, err := expired(parallel(ctx, questions...))
 	s.settle(ctx, &p.frame, err)
-	total, earlier := figure(now, st.measure.Key), figure(before, st.measure.Key)
-	if err != nil || gone || began || total < 0 || earlier < 0 || total+earlier == 0 {
+	total, earlier := figure(t.now, st.measure.Key), figure(t.before, st.measure.Key)
+	if err != nil || gone || t.lost || t.began || total < 0 || earlier < 0 || total+earlier == 0 {
 		return p
 	}
 	p.Text = changeText(st.measure.Label, total, earlier, st.than())
@@ -161,7 +141,7 @@ func explain(st state, names namer, by report.Dimension, changes []report.Change
 		if difference*total < 0 || difference*beyond <= 0 || math.Abs(difference) < least || math.Abs(beyond) < least {
 			continue
 		}
-		b := newBar(st, names, dimension{Key: by}, c.Row, 1)
+		b := newBar(st, names, by, c.Row, 1)
 		v := moved{Name: b.Label, Href: b.Href, weight: math.Abs(beyond)}
 		if by == report.ByVersion || by == report.ByClient {
 			v.Name = string(by) + " " + v.Name
@@ -178,11 +158,4 @@ func explain(st state, names namer, by report.Dimension, changes []report.Change
 	}
 	slices.SortStableFunc(values, func(a, b moved) int { return cmp.Compare(b.weight, a.weight) })
 	return values[:min(len(values), maxOfOne)]
-}
-
-func (s *handler) summaryPanel(w http.ResponseWriter, r *http.Request, st state) error {
-	return s.servePanel(w, r, "_summary.gohtml", func(ctx context.Context) (any, *frame) {
-		p := s.summary(ctx, st)
-		return p, &p.frame
-	})
 }

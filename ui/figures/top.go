@@ -54,9 +54,9 @@ const (
 	fullList  = 500
 )
 
-// length returns the number of rows on a page with other lists.
-func (d dimension) length() int {
-	if d.Key == report.ByCountry {
+// listLength returns the number of rows on a page with other lists.
+func listLength(d report.Dimension) int {
+	if d == report.ByCountry {
 		return mapList
 	}
 	return shortList
@@ -76,20 +76,13 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		Tabs:      st.tabs(g, d.Key),
 		Files:     st.files("/download/top/" + string(d.Key)),
 	}
-	if limit != d.length() {
+	if limit != listLength(d.Key) {
 		p.URL = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(limit)})
 	}
 	var list report.Changes
-	questions := []func(context.Context) error{func(ctx context.Context) (err error) {
-		list, err = s.list(ctx, st, d, limit)
-		return err
-	}}
+	questions := []func(context.Context) error{into(&list, s.lister(d.Key, limit), st)}
 	if st.namedOnly(d.Key) {
-		questions = append(questions, func(ctx context.Context) error {
-			c, err := s.opts.Reports.Coverage(ctx, st.rankable().query())
-			p.Coverage = newCoverage(c)
-			return err
-		})
+		questions = append(questions, into(&p.Coverage, s.coverage, st))
 	}
 	err := parallel(ctx, questions...)
 	s.settle(ctx, &p.frame, err)
@@ -105,17 +98,13 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		rows, p.AllUnknown = nil, true // a single bar "Unknown" is less clear than a sentence
 	}
 	p.Fetch = st.user.Operator && (p.AllUnknown && d.Key == report.ByCountry || p.Coverage != nil && p.Coverage.Blank)
-	if len(rows) > limit && st.secret != "" {
-		rows = rows[:limit]
-	}
-	if len(rows) > limit {
-		rows = rows[:limit]
+	if len(rows) > limit && st.secret == "" {
 		p.More = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(longList)})
 		p.All = st.at("/top/" + string(d.Key))
 	}
 	names := s.namer(st)
-	for _, row := range rows {
-		b := newBar(st, names, d, row.Row, rows[0].Count)
+	for _, row := range rows[:min(len(rows), limit)] {
+		b := newBar(st, names, d.Key, row.Row, rows[0].Count)
 		if p.Changed {
 			b.Change = changeOf(row.Count, row.Before)
 		}
@@ -126,30 +115,35 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 
 // list returns the most frequent values of a dimension, one more than limit if there are more. It
 // compares them with the previous period if possible.
-func (s *handler) list(ctx context.Context, st state, d dimension, limit int) (report.Changes, error) {
-	q, ask := st.query(), limit+1
-	if d.Key == report.ByCountry {
-		ask = max(ask, len(catalog.CountryNames())) // the map needs all
+func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit int) (report.Changes, error) {
+	q, length := st.query(), limit+1
+	if d == report.ByCountry {
+		length = max(length, len(catalog.CountryNames())) // the map needs all
 	}
-	if st.namedOnly(d.Key) {
-		q.Filters = append(cloneFilters(q.Filters), report.Filter{Dimension: d.Key, Values: []string{""}, Exclude: true})
+	if st.namedOnly(d) {
+		q = q.Where(report.Filter{Dimension: d, Values: []string{""}, Exclude: true})
 	}
-	if before, ok := st.queryBefore(); ok && st.measure.Key != report.UniqueSources && d.Key != report.ByVariable {
+	if before, ok := st.queryBefore(); ok && st.measure.Key != report.UniqueSources && d != report.ByVariable {
 		began, err := s.beganAfter(ctx, before)
 		if _, err = expired(err); err != nil {
 			return report.Changes{}, err
 		}
-		lists, err := s.opts.Reports.Changes(ctx, q, before.From, before.To, []report.Dimension{d.Key}, ask)
-		list := lists[d.Key]
+		lists, err := s.opts.Reports.Changes(ctx, q, before.From, before.To, []report.Dimension{d}, length)
+		list := lists[d]
 		list.Compared = list.Compared && !began
 		return list, err
 	}
-	rows, err := s.opts.Reports.Top(ctx, q, d.Key, ask)
+	rows, err := s.opts.Reports.Top(ctx, q, d, length)
 	list := report.Changes{}
 	for _, row := range rows {
 		list.Rows = append(list.Rows, report.Change{Row: row})
 	}
 	return list, err
+}
+
+// lister returns [handler.list] for a dimension.
+func (s *handler) lister(d report.Dimension, limit int) func(context.Context, state) (report.Changes, error) {
+	return func(ctx context.Context, st state) (report.Changes, error) { return s.list(ctx, st, d, limit) }
 }
 
 // namedOnly reports whether a list leaves out requests without a value. A row for requests without
@@ -158,35 +152,35 @@ func (st state) namedOnly(d report.Dimension) bool {
 	return slices.Contains(networks, d) && st.company == ""
 }
 
-func newBar(st state, names namer, d dimension, row report.Row, longest int64) bar {
+func newBar(st state, names namer, d report.Dimension, row report.Row, longest int64) bar {
 	b := bar{
 		Label:   row.Label,
 		Count:   row.Count,
 		Unique:  row.Unique,
 		Unknown: row.Key == "",
 		Width:   coordinate(100*float64(row.Count)/float64(max(longest, 1))) + "%",
-		Href:    st.withFilters(with(st.filters, d.Key, row.Key)).href(),
-		Does:    "Only " + names.label(d.Key, row.Key),
+		Href:    st.withFilters(with(st.filters, d, row.Key)).href(),
+		Does:    "Only " + names.label(d, row.Key),
 	}
 	if b.Label == "" || b.Label == row.Key {
-		b.Label = names.label(d.Key, row.Key)
+		b.Label = names.label(d, row.Key)
 	}
 	if st.secret != "" {
 		b.Href, b.Does = "", ""
 		return b
 	}
-	b.Not = st.withFilters(excluding(st.filters, d.Key, row.Key)).href()
+	b.Not = st.withFilters(report.AddFilter(st.filters, d, row.Key, true)).href()
 	switch {
-	case d.Key == report.ByVariable:
+	case d == report.ByVariable:
 		// A variable has its own list of values.
 		b.Href, b.Does, b.Not = st.at("/top/"+url.PathEscape(variablePrefix+row.Key)), "Values of "+row.Key, ""
-	case d.Key == report.ByCompany && row.Key != "" && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner:
+	case d == report.ByCompany && row.Key != "" && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner:
 		// Others, with whom a package is shared, only filter by the company: its page has all packages.
 		there := st
 		there.company, there.list, there.pkg = row.Key, "", nil
 		b.Only, b.Href, b.Does = b.Href, there.href(), "Open "+row.Key
 	}
-	if d.Key != report.ByPackage {
+	if d != report.ByPackage {
 		return b
 	}
 	// The row of a package leads to its page, with the other filters. For a deleted package, it
@@ -214,14 +208,11 @@ func (s *handler) topPanel(w http.ResponseWriter, r *http.Request, st state) err
 	if err != nil {
 		return err
 	}
-	limit := d.length()
+	limit := listLength(d.Key)
 	if n, err := strconv.Atoi(r.URL.Query().Get("limit")); err == nil && n > 0 {
 		limit = min(n, longList)
 	}
-	return s.servePanel(w, r, "_top.gohtml", func(ctx context.Context) (any, *frame) {
-		p := s.top(ctx, st, d, limit)
-		return p, &p.frame
-	})
+	return s.servePanel(w, r, "top", func(ctx context.Context) panel { return s.top(ctx, st, d, limit) })
 }
 
 // topPage is a list as a separate page, for long lists and browsers without JavaScript.
@@ -232,17 +223,13 @@ type topPage struct {
 	Top  *top
 }
 
-func (s *handler) topPage(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
+func (s *handler) topPage(w http.ResponseWriter, r *http.Request, st state) error {
 	d, err := topOf(r)
 	if err != nil {
 		return err
 	}
-	st, err := s.panelState(r.Context(), r.URL.Query(), user)
-	if err != nil {
-		return err
-	}
 	data := topPage{
-		Layout: s.Layout(r, user, d.Many, ""),
+		Layout: s.Layout(r, st.user, d.Many, ""),
 		Back:   page.Link{Label: "Overview", Href: st.href()},
 	}
 	here := st
@@ -255,6 +242,12 @@ func (s *handler) topPage(w http.ResponseWriter, r *http.Request, user *catalog.
 	data.Top.Alone = true
 	data.Top.More, data.Top.All, data.Top.Tabs = "", "", nil
 	return s.Render(w, r, http.StatusOK, "top.gohtml", data)
+}
+
+// values are suggestions for the filter form.
+type values struct {
+	frame
+	Labels []string
 }
 
 // valuesPanel returns the most frequent values of a dimension for the filter form. It applies
@@ -271,17 +264,16 @@ func (s *handler) valuesPanel(w http.ResponseWriter, r *http.Request, user *cata
 		return err
 	}
 	st.filters = slices.DeleteFunc(st.filters, func(f report.Filter) bool { return f.Dimension == d.Key })
-	return s.servePanel(w, r, "_values.gohtml", func(ctx context.Context) (any, *frame) {
-		f, names := frame{ID: "values"}, s.namer(st)
+	return s.servePanel(w, r, "values", func(ctx context.Context) panel {
+		p, names := &values{frame: frame{ID: "values"}}, s.namer(st)
 		rows, err := s.opts.Reports.Top(ctx, st.query(), d.Key, longList)
-		s.settle(ctx, &f, err)
-		var values []string
+		s.settle(ctx, &p.frame, err)
 		for _, row := range rows {
 			if row.Key != "" {
-				values = append(values, names.label(d.Key, row.Key))
+				p.Labels = append(p.Labels, names.label(d.Key, row.Key))
 			}
 		}
-		return values, &f
+		return p
 	})
 }
 
@@ -291,11 +283,11 @@ type group []report.Dimension
 // The lists of each page, in order. A package's page has no list of packages.
 var (
 	networks       = group{report.ByCompany, report.ByNetworkOwner}
-	places         = group{report.ByDomain, report.ByRegion, report.ByType}
+	hosts          = group{report.ByDomain, report.ByRegion, report.ByType}
 	pages          = group{report.ByPage, report.ByVariable}
-	overviewGroups = []group{{report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, networks, places, pages}
-	packageGroups  = []group{{report.ByClient}, {report.ByPlatform}, {report.ByArch}, networks, places, pages}
-	companyGroups  = []group{{report.ByPackage}, {report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, places, pages}
+	overviewGroups = []group{{report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, networks, hosts, pages}
+	packageGroups  = []group{{report.ByClient}, {report.ByPlatform}, {report.ByArch}, networks, hosts, pages}
+	companyGroups  = []group{{report.ByPackage}, {report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, hosts, pages}
 
 	// Shared links don't show who uses a package.
 	sharedGroups = []group{{report.ByClient}, {report.ByPlatform}, {report.ByArch}}

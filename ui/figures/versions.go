@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"net/http"
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -25,20 +24,17 @@ type release struct {
 const minDistance = 0.12
 
 // releases returns the popular versions that appeared in the period, as many as fit, oldest first. It
-// reads the same reports as the panels with versions.
+// reads the same reports as the panels with versions. Expired events have no marks.
 func (s *handler) releases(ctx context.Context, st state) ([]release, error) {
 	if st.leading() != report.ByVersion {
 		return nil, nil
 	}
 	st.compare = withPrevious
-	if st.measure.Key == report.UniqueSources {
-		st.measure = measures[0]
-	}
+	st = st.additive()
 	old := map[string]bool{"": true, report.Others: true}
 	if st.period.Key != allTime {
-		d, _ := dimensionOf(string(report.ByVersion))
-		list, err := s.list(ctx, st, d, shortList)
-		if err != nil || !list.Compared {
+		list, err := s.list(ctx, st, report.ByVersion, shortList)
+		if gone, err := expired(err); gone || err != nil || !list.Compared {
 			return nil, err
 		}
 		for _, c := range slices.Concat(list.Rows, list.Moved) {
@@ -46,7 +42,7 @@ func (s *handler) releases(ctx context.Context, st state) ([]release, error) {
 		}
 	}
 	strands, err := s.opts.Reports.Stack(ctx, st.query(), st.period.Step, report.ByVersion, maxLines)
-	if err != nil {
+	if gone, err := expired(err); gone || err != nil {
 		return nil, err
 	}
 	return fitting(st, strands, old), nil
@@ -123,39 +119,13 @@ func (s *handler) installations(ctx context.Context, st state) *installations {
 	for i, v := range found.Versions[:min(len(found.Versions), maxInstalled)] {
 		row := line{Label: cmp.Or(v.Version, "Unknown"), Count: v.Count, Share: percent(v.Count, found.Count), Counts: v.Counts}
 		if i < maxLines {
-			row.Place = i + 1
+			row.Slot = i + 1
 		}
 		p.Rows = append(p.Rows, row)
 	}
 	p.More = int64(len(found.Versions) - len(p.Rows))
 	if st.period.Step != report.Hour && len(p.Rows) > 0 {
-		p.draw(st)
+		p.Chart = newCountLines(st, p.Rows[:min(len(p.Rows), maxLines)], "Active installations per "+string(st.period.Step)+" by version, "+st.period.String()+".")
 	}
 	return p
-}
-
-// draw adds a chart with the most frequent versions.
-func (p *installations) draw(st state) {
-	lines := p.Rows[:min(len(p.Rows), maxLines)]
-	top := int64(0)
-	for _, l := range lines {
-		top = max(top, slices.Max(l.Counts))
-	}
-	c := newAxis(st)
-	c.setLevels(levels(top), 1)
-	c.Label = "Active installations per " + stepName(st.period.Step) + " by version, " + st.period.String() + "."
-	for i := range lines {
-		c.addLine(&lines[i])
-	}
-	p.Chart = &c
-}
-
-func (s *handler) installationsPanel(w http.ResponseWriter, r *http.Request, st state) error {
-	return s.servePanel(w, r, "_installations.gohtml", func(ctx context.Context) (any, *frame) {
-		p := s.installations(ctx, st)
-		if p == nil {
-			p = &installations{frame: frame{ID: "installations"}}
-		}
-		return p, &p.frame
-	})
 }

@@ -240,7 +240,7 @@ func (c *content) text() string {
 	}
 	for _, p := range c.Packages {
 		line("\n", p.Name)
-		for _, s := range []string{p.Description, p.Command.Text, p.Command.Note} {
+		for _, s := range []string{p.Description, p.Command.Text, p.Command.Hint} {
 			if s != "" {
 				line("    ", s)
 			}

@@ -19,7 +19,7 @@ type Command struct {
 	ID    string // of the element that holds the text
 	Label string
 	Text  string
-	Note  string // hint on what to replace; may be empty
+	Hint  string // what to replace; may be empty
 }
 
 // Gateway is the public address of the gateway.
@@ -102,28 +102,28 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 		cs = append(cs, g.installScript(p))
 	case catalog.Event:
 		for _, route := range p.Routes {
-			path, note := example(route, nil)
+			path, hint := example(route, nil)
 			text := "curl -d " + Quote(`{"version": "1.0.0", "platform": "linux"}`) + " -H " + Quote("Content-Type: application/json")
 			if p.Events != nil && p.Events.Restricted {
 				text += " -H " + Quote("Authorization: Bearer TOKEN")
 			}
-			cs = append(cs, Command{Label: "Post an event", Text: text + " " + Quote(g.routeBase(p, route)+path), Note: note})
+			cs = append(cs, Command{Label: "Post an event", Text: text + " " + Quote(g.routeBase(p, route)+path), Hint: hint})
 		}
 	default:
 		for _, route := range readableFirst(p.Routes) {
 			if route.Kind == catalog.CheckRoute {
 				continue
 			}
-			path, note := example(route, nil)
-			c := Command{Label: "Download the file", Text: "curl -fLO " + Quote(g.routeBase(p, route)+path), Note: note}
+			path, hint := example(route, nil)
+			c := Command{Label: "Download the file", Text: "curl -fLO " + Quote(g.routeBase(p, route)+path), Hint: hint}
 			if route.OutgoingURL == nil {
 				c.Label, c.Text = "Send a request", "curl -i "+Quote(g.routeBase(p, route)+path)
 			} else if strings.HasSuffix(path, "/") || route.Kind == catalog.CatchAllRoute {
 				c.Text = "curl -fL " + Quote(g.routeBase(p, route)+path)
 			}
 			cs = append(cs, c)
-			if newest, note := example(route, map[string]string{"version": latest.Name}); newest != path && route.OutgoingURL != nil && latest.HasReleases(*route.OutgoingURL) {
-				cs = append(cs, Command{Label: "Download the latest version", Text: "curl -fLO " + Quote(g.routeBase(p, route)+newest), Note: note})
+			if newest, hint := example(route, map[string]string{"version": latest.Name}); newest != path && route.OutgoingURL != nil && latest.HasReleases(*route.OutgoingURL) {
+				cs = append(cs, Command{Label: "Download the latest version", Text: "curl -fLO " + Quote(g.routeBase(p, route)+newest), Hint: hint})
 			}
 		}
 	}
@@ -148,11 +148,11 @@ func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
 	}
 	route := p.Routes[i]
 	if route.OutgoingURL != nil {
-		path, note := example(route, nil)
-		if note != "" {
-			note += ". "
+		path, hint := example(route, nil)
+		if hint != "" {
+			hint += ". "
 		}
-		return []Command{{ID: "update-check-1", Label: "URL", Text: g.routeBase(p, route) + path, Note: note + "Use this URL in the updater of your program, such as Sparkle or electron-updater."}}
+		return []Command{{ID: "update-check-1", Label: "URL", Text: g.routeBase(p, route) + path, Hint: hint + "Use this URL in the updater of your program, such as Sparkle or electron-updater."}}
 	}
 	for _, name := range []string{"version", "platform"} {
 		if strings.Contains(route.IncomingPath, name) {
@@ -164,7 +164,7 @@ func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
 		}
 		route.IncomingPath += separator + name + "={" + name + "}"
 	}
-	path, note := example(route, map[string]string{"version": "~V", "platform": "~P"})
+	path, hint := example(route, map[string]string{"version": "~V", "platform": "~P"})
 	url := g.routeBase(p, route) + path
 	// in returns the URL with expressions of a language for the variables.
 	in := func(version, platform string) string {
@@ -172,9 +172,9 @@ func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
 		return strings.TrimSuffix(quoted, ` + ""`)
 	}
 	return []Command{
-		{ID: "update-check-1", Label: "Shell", Note: strings.TrimPrefix(note+". Set version to the installed version.", ". "), Text: `newest=$(curl -fsS -m 5 ${DO_NOT_TRACK:+-H "DNT: 1"} -H "Accept: text/plain" \
+		{ID: "update-check-1", Label: "Shell", Hint: strings.TrimPrefix(hint+". Set version to the installed version.", ". "), Text: `newest=$(curl -fsS -m 5 ${DO_NOT_TRACK:+-H "DNT: 1"} -H "Accept: text/plain" \
   "` + strings.NewReplacer("~V", "$version", "~P", "$(uname -s)").Replace(url) + `")`},
-		{ID: "update-check-2", Label: "Python", Note: note, Text: `import os, sys, urllib.parse, urllib.request
+		{ID: "update-check-2", Label: "Python", Hint: hint, Text: `import os, sys, urllib.parse, urllib.request
 
 def newest_version(installed):
     url = ` + in("urllib.parse.quote(installed)", "sys.platform") + `
@@ -183,7 +183,7 @@ def newest_version(installed):
         request.add_header("DNT", "1")
     with urllib.request.urlopen(request, timeout=5) as response:
         return response.read().decode().strip()`},
-		{ID: "update-check-3", Label: "Go", Note: note, Text: `func newestVersion(ctx context.Context, installed string) (string, error) {
+		{ID: "update-check-3", Label: "Go", Hint: hint, Text: `func newestVersion(ctx context.Context, installed string) (string, error) {
 	address := ` + in("url.QueryEscape(installed)", "runtime.GOOS") + `
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -204,7 +204,7 @@ def newest_version(installed):
 	}
 	return strings.TrimSpace(string(text)), err
 }`},
-		{ID: "update-check-4", Label: "JavaScript", Note: note, Text: `async function newestVersion(installed) {
+		{ID: "update-check-4", Label: "JavaScript", Hint: hint, Text: `async function newestVersion(installed) {
   const url = ` + in("encodeURIComponent(installed)", "process.platform") + `;
   const headers = process.env.DO_NOT_TRACK ? { DNT: "1" } : {};
   const response = await fetch(url, { headers, signal: AbortSignal.timeout(5000) });
@@ -237,7 +237,7 @@ func (g Gateway) installScript(p *catalog.Package) Command {
 	return Command{
 		Label: "Report installs",
 		Text:  `"postinstall": ` + strconv.Quote(`node -e "`+script+`"`),
-		Note:  "Add this to “scripts” in package.json. It reports only installs where the project allows the package’s install scripts: npm since version 12, pnpm, Yarn and Bun don’t run them otherwise.",
+		Hint:  "Add this to “scripts” in package.json. It reports only installs where the project allows the package’s install scripts: npm since version 12, pnpm, Yarn and Bun don’t run them otherwise.",
 	}
 }
 
@@ -269,7 +269,7 @@ func (g Gateway) routeBase(p *catalog.Package, route catalog.Route) string {
 
 // example returns a path that matches a route. Variables that given doesn't have get their names in
 // capitals as values.
-func example(route catalog.Route, given map[string]string) (path, note string) {
+func example(route catalog.Route, given map[string]string) (path, hint string) {
 	switch route.Kind {
 	case catalog.RegexpRoute:
 		return "/PATH", "PATH must match " + route.IncomingPath
@@ -295,9 +295,9 @@ func example(route catalog.Route, given map[string]string) (path, note string) {
 		return route.IncomingPath, ""
 	}
 	if len(names) > 0 {
-		note = "Replace " + display.Enumerate(names, "and")
+		hint = "Replace " + display.Enumerate(names, "and")
 	}
-	return path, note
+	return path, hint
 }
 
 // Quote quotes a word for a POSIX shell, if needed.

@@ -24,7 +24,7 @@ func TestCommands(t *testing.T) {
 		g    Gateway
 		p    catalog.Package
 		want []string
-		note string
+		hint string
 	}{
 		{
 			"image with a domain", secure,
@@ -101,16 +101,16 @@ func TestCommands(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string
-			note := ""
+			hint := ""
 			for _, command := range c.g.Commands(&c.p) {
 				got = append(got, command.Text)
-				note = command.Note
+				hint = command.Hint
 			}
 			if strings.Join(got, "\n") != strings.Join(c.want, "\n") {
 				t.Errorf("got  %s\nwant %s", strings.Join(got, "\n"), strings.Join(c.want, "\n"))
 			}
-			if note != c.note {
-				t.Errorf("note %q, want %q", note, c.note)
+			if hint != c.hint {
+				t.Errorf("hint %q, want %q", hint, c.hint)
 			}
 		})
 	}

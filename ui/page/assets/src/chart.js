@@ -63,7 +63,7 @@ function tip(host, data) {
         const rows = [title];
         const share = (n) => (data.all[idx] ? ` (${Math.round((1000 * n) / data.all[idx]) / 10}%)` : "");
         for (const l of data.lines?.toSorted((a, b) => b.counts[idx] - a.counts[idx]) ?? []) {
-          rows.push(line(`line-${l.place}`, l.label, number.format(l.counts[idx]) + share(l.counts[idx])));
+          rows.push(line(`line-${l.slot}`, l.label, number.format(l.counts[idx]) + share(l.counts[idx])));
         }
         if (data.now?.[idx] != null) rows.push(line("now", data.measure, number.format(data.now[idx])));
         if (data.before?.[idx] != null) rows.push(line("before", data.beforeLabels[idx], number.format(data.before[idx])));
@@ -157,7 +157,7 @@ function releases(data, paint, family) {
 // lines returns the series of a divided chart with their values: counts, or shares as in its levels.
 function lines(svg, data) {
   return data.lines.map((l) => {
-    const path = svg.querySelector(`.line-${l.place}`);
+    const path = svg.querySelector(`.line-${l.slot}`);
     const dash = getComputedStyle(path).strokeDasharray;
     return {
       values: l.counts.map((n, i) => (!data.shares ? n : data.all[i] ? (10_000 * n) / data.all[i] : null)),
