@@ -385,3 +385,14 @@ func invitationGone(err error) error {
 	}
 	return err
 }
+
+// Organizations returns the names of the organizations in which a user has at least a role, sorted.
+func Organizations(view *catalog.View, user *catalog.User, role catalog.Role) (names []string) {
+	for m := range view.MembershipsOfUser(user.ID) {
+		if o := view.OrganizationByID(m.OrganizationID); o != nil && m.Role.Includes(role) {
+			names = append(names, o.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -360,13 +360,7 @@ func (a *API) export(w http.ResponseWriter, c *api.Call) error {
 	view := a.opts.Catalog.View()
 	var owners []string
 	if !c.Caller.Operator() {
-		for m := range view.MembershipsOfUser(c.Caller.User.ID) {
-			if o := view.OrganizationByID(m.OrganizationID); o != nil && m.Role.Includes(catalog.RoleAdmin) {
-				owners = append(owners, o.Name)
-			}
-		}
-		slices.Sort(owners)
-		owners = append(owners, c.Caller.User.Name)
+		owners = append(access.Organizations(view, c.Caller.User, catalog.RoleAdmin), c.Caller.User.Name)
 	}
 	format := c.URL.Query().Get("format")
 	if format == "" || format == "catalog" {

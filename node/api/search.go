@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -76,13 +77,7 @@ func visible[O any](c *Call, owner string, all func() iter.Seq[O], of func(owner
 		return all()
 	}
 	return func(yield func(O) bool) {
-		names := []string{c.Caller.User.Name}
-		for m := range c.view.MembershipsOfUser(c.Caller.User.ID) {
-			if o := c.view.OrganizationByID(m.OrganizationID); o != nil {
-				names = append(names, o.Name)
-			}
-		}
-		for _, name := range names {
+		for _, name := range append([]string{c.Caller.User.Name}, access.Organizations(c.view, c.Caller.User, catalog.RoleMember)...) {
 			for o := range of(name) {
 				if !yield(o) {
 					return

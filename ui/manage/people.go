@@ -3,10 +3,10 @@ package manage
 import (
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -98,12 +98,9 @@ func (s *handler) people(w http.ResponseWriter, r *http.Request, user *catalog.U
 			}
 		}
 	} else {
-		for m := range view.MembershipsOfUser(user.ID) {
-			if org := view.OrganizationByID(m.OrganizationID); org != nil {
-				add(org)
-			}
+		for _, name := range access.Organizations(view, user, catalog.RoleMember) {
+			add(view.Organization(name))
 		}
-		slices.SortFunc(data.Organizations, func(a, b organizationRow) int { return strings.Compare(a.Name, b.Name) })
 	}
 	for range view.PackagesOf(user.Name) {
 		if data.Owns++; data.Owns == maxOwned {

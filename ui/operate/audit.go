@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -73,16 +74,8 @@ func (s *handler) audit(w http.ResponseWriter, r *http.Request, user *catalog.Us
 		From: v.Get("from"), To: v.Get("to"),
 	}
 	if !user.Operator {
-		data.Owners = []string{user.Name}
-		for m := range view.MembershipsOfUser(user.ID) {
-			if org := view.OrganizationByID(m.OrganizationID); org != nil && m.Role.Includes(catalog.RoleAdmin) {
-				data.Owners = append(data.Owners, org.Name)
-			}
-		}
-		slices.Sort(data.Owners[1:])
-		if data.Owner == "" {
-			data.Owner = user.Name
-		}
+		data.Owners = append([]string{user.Name}, access.Organizations(view, user, catalog.RoleAdmin)...)
+		data.Owner = cmp.Or(data.Owner, user.Name)
 		if !slices.Contains(data.Owners, data.Owner) {
 			if view.Role(user.ID, data.Owner) == "" {
 				return page.ErrNotFound
@@ -207,14 +200,9 @@ func describeChange(view *catalog.View, e *catalog.AuditEntry) auditRow {
 	}
 	was, is := e.Changed()
 	before, after := auditValues(view, e.Kind, was), auditValues(view, e.Kind, is)
-	names := slices.Collect(maps.Keys(before))
-	for name := range after {
-		if _, both := before[name]; !both {
-			names = append(names, name)
-		}
-	}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Compact(names) {
 		if before[name] == "" && after[name] == "" || name == "user_id" || name == "organization_id" {
 			continue // a secret, or an id whose name is in the row's title
 		}

@@ -83,11 +83,11 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 			name := Quote(host + "/" + p.Image.PublicName())
 			cs = append(cs, Command{Label: "Pull the image", Text: "docker pull " + name})
 			if maybeChart(p.Image.Repository) {
-				pull := "helm pull "
+				command := "helm pull "
 				if g.URLScheme() == "http" {
-					pull += "--plain-http "
+					command += "--plain-http "
 				}
-				cs = append(cs, Command{Label: "Or, if it is a Helm chart", Text: pull + "oci://" + name})
+				cs = append(cs, Command{Label: "Or, if it is a Helm chart", Text: command + "oci://" + name})
 			}
 		}
 	case catalog.Python:

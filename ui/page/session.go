@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -249,14 +248,7 @@ func LocalPath(path string) string {
 // OwnersOf returns the owners that a user can select: organizations, then the user. The first is
 // the default.
 func OwnersOf(cat *catalog.View, user *catalog.User) []string {
-	var owners []string
-	for m := range cat.MembershipsOfUser(user.ID) {
-		if org := cat.OrganizationByID(m.OrganizationID); org != nil {
-			owners = append(owners, org.Name)
-		}
-	}
-	slices.Sort(owners)
-	return append(owners, user.Name)
+	return append(access.Organizations(cat, user, catalog.RoleMember), user.Name)
 }
 
 // ChosenOwner returns the owner that a page shows if its URL asks for one. An empty result means
@@ -311,22 +303,17 @@ func (s *Site) MayEdit(user *catalog.User, owner string) bool {
 // operators, the list is limited to maxListed organizations.
 func (s *Site) EditableOwners(user *catalog.User) []string {
 	cat := s.Catalog()
+	if !user.Operator {
+		return append(access.Organizations(cat, user, catalog.RoleAdmin), user.Name)
+	}
 	var owners []string
-	if user.Operator {
-		for org := range cat.Organizations() {
-			if len(owners) == MaxListed {
-				break
-			}
-			owners = append(owners, org.Name)
+	for org := range cat.Organizations() {
+		if len(owners) == MaxListed {
+			break
 		}
-		return append(owners, user.Name)
+		owners = append(owners, org.Name)
 	}
-	for _, owner := range OwnersOf(cat, user) {
-		if s.MayEdit(user, owner) {
-			owners = append(owners, owner)
-		}
-	}
-	return owners
+	return append(owners, user.Name)
 }
 
 // MaxListed is the maximum number of suggestions in a field.
