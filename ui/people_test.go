@@ -208,13 +208,13 @@ func TestOperatorsManageUsers(t *testing.T) {
 	if !s.send("/users", url.Values{"name": {"lee"}}).says("Another user already has this name") {
 		t.Error("a name that is already used isn't refused")
 	}
+	if n := len(s.page("/users?q=kim@example.org", http.StatusOK).within("table").all("tr")); n != 2 {
+		t.Errorf("%d rows for the email address, want 2", n)
+	}
 	for do, want := range map[string]string{"disable": "All sessions have ended", "enable": "The user is enabled", "link": "Send this link to kim", "reset": "Send this link to kim", "x": "Unknown action"} {
 		if !s.send("/users/kim", url.Values{"do": {do}}).says(want) {
 			t.Errorf("%s: missing text %q", do, want)
 		}
-	}
-	if n := len(s.page("/users?q=kim@example.org", http.StatusOK).within("table").all("tr")); n != 2 {
-		t.Errorf("%d rows for the email address, want 2", n)
 	}
 }
 
