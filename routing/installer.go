@@ -56,7 +56,7 @@ func (g *Gateway) installer(rq *request, p *catalog.Package) {
 	case !query.Has("file") && err != nil:
 		rq.text(http.StatusOK, strings.TrimSpace(string(install.Answer{Error: err.Error()}.Text()))) // wget discards the text of errors
 	case !query.Has("file"):
-		download := url.Values{"system": {system.String()}, "version": {found.release.Version()}, "file": {found.file.Name}}
+		download := url.Values{"system": {system.String()}, "version": {found.known.Version(found.release.Tag)}, "file": {found.file.Name}}
 		answer := install.Answer{Version: found.release.Version(), URL: self + "?" + download.Encode(), File: found.file.Name, SHA256: found.file.SHA256}
 		rq.text(http.StatusOK, strings.TrimSpace(string(answer.Text())))
 	case err != nil:
@@ -123,7 +123,7 @@ func (g *Gateway) sendFile(rq *request, k releases.Known, r *releases.Release, f
 	rq.match.Rule = rule
 	g.sendTo(rq, location)
 	rq.record(rule, func(e *event.Event) {
-		e.Type, e.Status, e.Path, e.Version = event.BinaryDownload, rq.status, path, cmp.Or(k.Version(r.Tag), r.Version())
+		e.Type, e.Status, e.Path, e.Version = event.BinaryDownload, rq.status, path, k.Version(r.Tag)
 		if u, err := url.Parse(location); err == nil {
 			e.OriginHost = u.Host
 		}

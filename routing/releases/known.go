@@ -54,9 +54,12 @@ func NewLists(store *webapi.Store, askLeader func(context.Context, Question) (ti
 	decoded, _ := lru.New[Project, storedList](maxLists) // fails only for sizes below 1
 	verdicts, _ := lru.New[versionOf, verdict](4 * maxLists)
 	return &Lists{store, askLeader, decoded, verdicts, origin.NewCache(origin.CacheOptions[Question, struct{}]{
-		Limit: 4 * maxLists, Timeout: digestTimeout, Pause: grace,
+		Limit: 4 * maxLists, Timeout: digestTimeout, Pause: grace, Now: wallClock,
 	})}
 }
+
+// wallClock returns the time without its monotonic reading, which stands still while a machine is suspended.
+func wallClock() time.Time { return time.Now().Round(0) }
 
 // Close cancels all questions to the leader.
 func (l *Lists) Close(context.Context) error {
@@ -90,7 +93,11 @@ func (l *Lists) Ask(ctx context.Context, q Question, wait time.Duration) error {
 	if l == nil {
 		return errors.New("this gateway reads no releases")
 	}
-	known, now := l.answers.Entry(q), time.Now()
+	known, now := l.answers.Entry(q), wallClock()
+	if now.Before(known.Checked) || now.Add(grace).Before(known.Retry) { // the clock was set back
+		l.answers.Remove(q)
+		known = origin.Entry[struct{}]{}
+	}
 	if now.Before(known.Until) {
 		return nil
 	}
@@ -173,8 +180,11 @@ func (k Known) Releases() (list []*Release) {
 
 // Release returns the release with a version, or nil.
 func (k Known) Release(version string) *Release {
+	if r := k.List.Release(k.Before + version + k.After); r != nil && !r.Gone {
+		return r
+	}
 	for _, r := range k.Releases() {
-		if catalog.SameVersion(k.Version(r.Tag), version) || catalog.SameVersion(r.Version(), version) {
+		if catalog.SameVersion(r.Version(), version) {
 			return r
 		}
 	}

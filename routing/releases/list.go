@@ -139,7 +139,7 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 	var merged []Release
 	listed := map[string]bool{}
 	for _, r := range read {
-		if r.draft || listed[r.Tag] || r.Published.After(now.Add(uploadTime)) { // a release moves on while pages are read
+		if r.draft || listed[r.Tag] { // a release moves on while pages are read
 			continue
 		}
 		listed[r.Tag], r.Files = true, slices.Clone(r.Files)

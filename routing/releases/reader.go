@@ -34,7 +34,7 @@ type Options struct {
 	// OnRequest limits the reader to the projects that clients have asked for.
 	OnRequest bool
 
-	Now func() time.Time // nil: time.Now
+	Now func() time.Time // nil: the wall clock
 }
 
 const (
@@ -80,7 +80,7 @@ type watch struct {
 // NewReader returns a reader, which does nothing until it runs.
 func NewReader(o Options) *Reader {
 	if o.Now == nil {
-		o.Now = time.Now
+		o.Now = wallClock
 	}
 	return &Reader{opts: o, lists: NewLists(o.Store, nil), hashing: semaphore.NewWeighted(1)}
 }
@@ -185,14 +185,14 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 			pause = uploadTime / 2
 		}
 	}
-	if now.Sub(w.checked) >= pause {
+	if now.Sub(w.checked).Abs() >= pause {
 		r.check(ctx, w)
 	}
 	if w.failed != nil || r.lists.List(w.project) == nil {
 		return
 	}
 	daily := func(due *time.Time, read func() error) {
-		if now.Before(*due) {
+		if now.Before(*due) && due.Sub(now) < 2*day { // unless the clock was set back
 			return
 		}
 		err := read()
@@ -255,13 +255,13 @@ func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, e
 	}
 	defer w.turn.Release(1)
 	w.asked = r.opts.Now()
-	if age := w.asked.Sub(w.checked); age >= interval || age < 0 || w.failed != nil && (age >= time.Minute || q.Urgent && isLimit(w.failed) && age >= grace) {
+	if age := w.asked.Sub(w.checked).Abs(); age >= interval || w.failed != nil && (age >= time.Minute || q.Urgent && isLimit(w.failed) && age >= grace) {
 		if q.Urgent {
 			ctx = webapi.Urgent(ctx)
 		}
 		r.check(ctx, w)
 	}
-	return interval - r.opts.Now().Sub(w.checked), w.failed
+	return interval - r.opts.Now().Sub(w.checked).Abs(), w.failed
 }
 
 // check reads the newest releases if the redirect or the feed of a project has changed, or if their files may have.

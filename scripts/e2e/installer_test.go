@@ -1,0 +1,212 @@
+package e2e
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
+
+// gitea serves releases of acme/rocket as Gitea does, which tells no digests. Each has a program that prints its version.
+type gitea struct {
+	*httptest.Server
+
+	mu       sync.Mutex
+	releases []giteaRelease // newest first
+	files    map[string][]byte
+}
+
+type giteaRelease struct {
+	Tag       string           `json:"tag_name"`
+	Published time.Time        `json:"published_at"`
+	Assets    []map[string]any `json:"assets"`
+}
+
+func startGitea(t *testing.T) *gitea {
+	g := &gitea{files: map[string][]byte{}}
+	g.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		switch file := g.files[r.URL.Path]; {
+		case r.URL.Path == "/api/v1/repos/acme/rocket/releases":
+			json.NewEncoder(w).Encode(g.releases)
+		case r.URL.Path == "/acme/rocket/releases/latest":
+			http.Redirect(w, r, "/acme/rocket/releases/tag/"+g.releases[0].Tag, http.StatusFound)
+		case file != nil:
+			w.Write(file)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	t.Cleanup(g.Close)
+	return g
+}
+
+func (g *gitea) release(version string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	program := []byte("#!/bin/sh\necho " + version + "\n")
+	var archive bytes.Buffer
+	zipped := gzip.NewWriter(&archive)
+	files := tar.NewWriter(zipped)
+	files.WriteHeader(&tar.Header{Name: "rocket-" + version + "/rocket", Mode: 0o755, Size: int64(len(program))})
+	files.Write(program)
+	files.Close()
+	zipped.Close()
+	r := giteaRelease{Tag: "v" + version, Published: time.Now()}
+	for name, content := range map[string][]byte{
+		"linux-amd64.tar.gz": archive.Bytes(), "linux-arm64.tar.gz": archive.Bytes(), "windows-amd64.exe": program,
+		"linux-amd64.tar.gz.sha256": fmt.Appendf(nil, "%x", sha256.Sum256(archive.Bytes())),
+	} {
+		name = "rocket-" + version + "-" + name
+		g.files["/acme/rocket/releases/download/"+r.Tag+"/"+name] = content
+		r.Assets = append(r.Assets, map[string]any{"id": len(g.files), "name": name, "size": len(content), "created_at": r.Published})
+	}
+	g.releases = slices.Insert(g.releases, 0, r)
+}
+
+// startInstaller returns the URL of a node with an installer for the releases.
+func startInstaller(t *testing.T, g *gitea) (*harness.Node, string) {
+	n := harness.StartNode(t)
+	n.Apply(`
+owner: acme
+organizations: [{name: acme}]
+packages:
+  - name: rocket
+    type: file
+    domains: [localhost]
+    installer: true
+    routes:
+      - incoming_path: /{version}/{platform}.tgz
+        outgoing_url: ` + g.URL + `/acme/rocket/releases/download/v{version}/rocket-{version}-{platform}.tar.gz
+      - incoming_path: /{version}/{platform}.tgz.sha256
+        outgoing_url: ` + g.URL + `/acme/rocket/releases/download/v{version}/rocket-{version}-{platform}.tar.gz.sha256
+`)
+	_, port, _ := strings.Cut(n.Gateway, ":")
+	return n, "http://localhost:" + port
+}
+
+func TestOneLineInstalls(t *testing.T) {
+	harness.Needs(t, "curl")
+	g := startGitea(t)
+	g.release("1.1")
+	g.release("1.2")
+	n, gateway := startInstaller(t, g)
+	// install returns what the installed program prints, or else what the command does.
+	install := func(t *testing.T, command string) string {
+		dir := t.TempDir()
+		cmd := exec.Command("sh", "-c", strings.ReplaceAll(command, "URL", gateway))
+		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "BIN_DIR=" + dir, "DOTNET_ROOT=" + os.Getenv("DOTNET_ROOT"), "POWERSHELL_TELEMETRY_OPTOUT=1"}
+		out, err := cmd.CombinedOutput()
+		installed, _ := filepath.Glob(dir + "/*")
+		if err != nil || len(installed) != 1 {
+			return fmt.Sprintf("%v, %d files: %s", err, len(installed), out)
+		}
+		return strings.TrimSpace(harness.Command(t, "sh", installed[0]))
+	}
+	installs := 0
+	for _, tt := range []struct{ shell, command, want string }{
+		{"dash", "curl -fsSL URL/install.sh | dash", `^1\.2$`},
+		{"busybox", "busybox wget -qO- URL/install.sh | busybox ash", `^1\.2$`},
+		{"bash", "curl -fsSL URL/install/rocket.sh | VERSION=v1.1 bash", `^1\.1$`},
+		{"zsh", "curl -fsSL URL/install.sh | zsh", `^1\.2$`},
+		{"pwsh", "OS=Windows_NT PROCESSOR_ARCHITECTURE=AMD64 pwsh -NoProfile -Command 'irm URL/install.ps1 | iex'", `^1\.2$`},
+		{"sh", "curl -fsSL URL/install.sh | DO_NOT_TRACK=1 sh", `^1\.2$`},
+		{"sh", "curl -fsSL URL/install.sh | sh -s -- --version 7", `^exit status 1, 0 files: .*no such version`},
+		{"sh", "curl -sSL URL/install/anvil.sh | sh", `^exit status 1, 0 files: Nothing is published`},
+	} {
+		t.Run(tt.shell, func(t *testing.T) {
+			if _, err := exec.LookPath(tt.shell); tt.shell == "pwsh" && err != nil {
+				t.Skip("Debian has no package of PowerShell")
+			}
+			harness.Needs(t, tt.shell)
+			if got := install(t, tt.command); !regexp.MustCompile(tt.want).MatchString(got) {
+				t.Errorf("%s: got %q, want %s", tt.command, got, tt.want)
+			}
+			if strings.HasSuffix(tt.want, "$") && !strings.Contains(tt.command, "DO_NOT_TRACK") {
+				installs++
+			}
+		})
+	}
+	n.AwaitEvents()
+	all, counted := n.Count("select count(*) from events"), n.Count("select count(*) from events where counted and version in ('1.1', '1.2') and platform in ('linux', 'windows') and arch != ''")
+	if all != installs || counted != installs {
+		t.Errorf("got %d events and %d downloads, want %d of each", all, counted, installs)
+	}
+}
+
+func TestReleaseAppearsWhileClientsInstall(t *testing.T) {
+	const clients, atOnce = 1000, 20
+	g := startGitea(t)
+	g.release("1.2")
+	n, gateway := startInstaller(t, g)
+	get := func(url string) []byte {
+		resp, err := http.Get(url)
+		if err != nil {
+			t.Error(err)
+			return nil
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body)
+		if resp.StatusCode != http.StatusOK {
+			t.Errorf("%s: status %d: %s", url, resp.StatusCode, body)
+		}
+		return body
+	}
+	answer := regexp.MustCompile(`version=(.+)\n# file=rocket-(.+)-linux.*\n# url=(.+)\n# sha256=(.+)`)
+	install := func() (version string) {
+		text := get(gateway + "/install.sh?system=Linux/x86_64/gnu")
+		m := answer.FindStringSubmatch(string(text))
+		if m == nil || m[1] != m[2] || fmt.Sprintf("%x", sha256.Sum256(get(m[3]))) != m[4] {
+			t.Errorf("the download doesn't fit the answer %s", text)
+			return ""
+		}
+		return m[1]
+	}
+	var running sync.WaitGroup
+	versions, started := make([]string, clients), make(chan int)
+	for range atOnce {
+		running.Go(func() {
+			for i := range started {
+				versions[i] = install()
+			}
+		})
+	}
+	for i := range clients {
+		if started <- i; i == clients/3 {
+			g.release("1.3")
+			n.StepClock(t, 5*time.Minute)
+		}
+	}
+	close(started)
+	running.Wait()
+	harness.WaitFor(t, "the new version", func() error {
+		if version := install(); version != "1.3" {
+			return fmt.Errorf("got %s", version)
+		}
+		return nil
+	})
+	if versions[0] != "1.2" || slices.Contains(versions, "") {
+		t.Errorf("the clients got %v", slices.Compact(versions))
+	}
+	file, sum := get(gateway+"/latest/linux-amd64.tgz"), get(gateway+"/latest/linux-amd64.tgz.sha256")
+	if !bytes.Equal(file, get(gateway+"/1.3/linux-amd64.tgz")) || fmt.Sprintf("%x", sha256.Sum256(file)) != string(sum) {
+		t.Error("latest and its checksum aren't those of 1.3")
+	}
+}
