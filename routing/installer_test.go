@@ -96,9 +96,15 @@ func TestWithdrawnFilesAreGone(t *testing.T) {
 }
 
 func TestUpdateChecksTellOfVulnerabilities(t *testing.T) {
+	empty := httptest.NewServer(http.NotFoundHandler())
+	defer empty.Close()
 	expectResponses(t, func(p *catalog.Package) {
 		p.Advisories = []catalog.Advisory{{ID: "ACME-1", Affected: ">= 1.0, < 1.2", URL: "https://acme.test/1"}}
-		p.Routes = []catalog.Route{{IncomingPath: "/check", Kind: catalog.CheckRoute, LatestVersion: "1.3"}, {IncomingPath: "/unknown", Kind: catalog.CheckRoute}}
+		p.Routes = []catalog.Route{
+			{IncomingPath: "/check", Kind: catalog.CheckRoute, LatestVersion: "1.3"},
+			{IncomingPath: "/unknown", Kind: catalog.CheckRoute},
+			{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new(empty.URL + "/{version}/{file}")},
+		}
 	}, map[string]string{
 		"/check?version=1.1":            `200 {"version":"1.3","security":true,"advisory":"ACME-1","advisory_url":"https://acme.test/1","fixed":"1.2"}`,
 		"/check|User-Agent: rocket/1.0": `200 {"version":"1.3","security":true,`,
