@@ -38,6 +38,7 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/withdraw"
 )
 
 // Node is a node of the cluster. Call Start and Stop, or Run for both.
@@ -78,6 +79,7 @@ type Node struct {
 
 	releases      *releases.Lists
 	releaseReader *releases.Reader
+	withdrawals   *withdraw.Sources
 	counters      counters.Options
 
 	gateway  *server.Server

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -47,6 +48,17 @@ func (n *Node) newReleases() {
 	mux, _ := n.cluster.RPC()
 	mux.Handle(pathReleases, rpc.Func(0, n.answerAboutReleases))
 	mux.Handle(pathFetch, rpc.Func(0, n.fetch))
+}
+
+// downloadsByVersion returns the downloads of a package in the last days.
+func (n *Node) downloadsByVersion(ctx context.Context, p *catalog.Package, days int) (map[string]int64, error) {
+	to := report.Day.Next(report.Day.Start(time.Now().UTC()))
+	rows, err := n.analytics.Reports().Top(ctx, report.Query{Owner: p.Owner, PackageID: p.ID, From: to.AddDate(0, 0, -days), To: to}, report.ByVersion, 1000)
+	counts := map[string]int64{}
+	for _, row := range rows {
+		counts[row.Key] = row.Count
+	}
+	return counts, err
 }
 
 // readReleases is a duty of the leader.

@@ -30,6 +30,7 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/unmatched"
+	"github.com/tallygate/tallygate/routing/withdraw"
 )
 
 // Start starts the node and returns once it serves requests. If it fails, it stops what it has started. Parts
@@ -91,6 +92,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	// The gateway: images, Python packages, the base domain's own pages, and redirects.
 	index := n.newPythonIndex()
 	n.newContainers()
+	n.withdrawals = &withdraw.Sources{Lists: n.releases, Python: index.Files, Tags: n.images.Tags, Downloads: n.downloadsByVersion}
 	regions, err := n.newRegions()
 	if err != nil {
 		return err

@@ -33,6 +33,7 @@
 //   - path: the repository and the reference
 //   - pull: redirect, cached manifest or proxy
 //   - failover: the registries of an image, and which one is next
+//   - withdrawn: tags of withdrawn versions
 //   - anonymous: what a registry requires, and its anonymous tokens
 //   - manifests: the cache
 //   - record: the event, with the tag and platform of a digest
@@ -107,6 +108,8 @@ type Handler struct {
 	locate     func(*http.Request) catalog.Place
 	mirrored   *origin.Cache[string, bool] // by URL, whether an open mirror has it
 
+	versionDigests *origin.Cache[manifestKey, string] // of withdrawn versions and those before them
+
 	vault       Vault
 	vaultTokens *origin.Cache[vaultKey, string] // Authorization headers; empty if the registry requires none
 	problems    *origin.Cache[problemKey, struct{}]
@@ -143,6 +146,8 @@ func New(opts Options) *Handler {
 		firstPulls: newFirstPulls(opts.Packages, logger, m),
 		locate:     opts.Locate,
 		mirrored:   newCache[string, bool](maxHas, probeTimeout),
+
+		versionDigests: newCache[manifestKey, string](maxTagged, wholeTimeout),
 
 		vault:       opts.Vault,
 		vaultTokens: newCache[vaultKey, string](maxTokens, storedTimeout),

@@ -1,9 +1,7 @@
 package container
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -70,10 +68,10 @@ func (p *pull) proxy() error {
 		if link := rewriteLinks(resp.Header["Link"], resp.Request.URL, p.onward.at.repository, p.target.name); link != "" {
 			p.w.Header().Set("Link", link)
 		}
-		if p.onward.at.repository != p.target.name {
-			length = -1 // another name, another length
+		if p.onward.at.repository != p.target.name || p.withdrawals() != nil {
+			length = -1 // another name or fewer tags, another length
 			if p.target.kind == tags && !empty {
-				body, err = rename(body, p.target.name)
+				body, err = p.listedTags(body)
 			}
 		}
 	}
@@ -204,22 +202,4 @@ func (p *pull) stream(resp *http.Response) error {
 			return err
 		}
 	}
-}
-
-// rename replaces the repository's name in the body of tags/list with the client's name for it. All
-// other fields are unchanged.
-func rename(body []byte, name string) ([]byte, error) {
-	var list map[string]json.RawMessage
-	if err := json.Unmarshal(body, &list); err != nil {
-		return nil, badAnswer("its list of tags is invalid")
-	}
-	if list == nil {
-		return bytes.Clone(body), nil
-	}
-	quoted, err := json.Marshal(name)
-	if err != nil {
-		return nil, err
-	}
-	list["name"] = quoted
-	return json.Marshal(list)
 }

@@ -64,11 +64,17 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 	if p.private {
 		w.Header().Set("Cache-Control", "private, no-store")
 		p.upstream.endpoints = registries.endpoints[:1]
-		return p.serve()
+	} else {
+		p.addMirrors()
+		p.prefer()
 	}
-	p.addMirrors()
-	p.prefer()
-	err := p.serve()
+	err := p.avoidWithdrawn()
+	if err == nil {
+		err = p.serve()
+	}
+	if p.private || errors.Is(err, errWithdrawn) {
+		return err
+	}
 	p.recordFailure(err)
 	if err != nil && registries.mayNeedCredentials() && !answered(err) && r.Context().Err() == nil {
 		// It is unknown whether the image is public, so don't create a package.

@@ -45,6 +45,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -266,7 +267,7 @@ func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, ru
 	}
 	// Files in the catalog take precedence over the origin's page and don't need it, so they
 	// are available while the origin's index is down.
-	target := newView(&page{}, rule.Package.Index, host.Name()).target(name)
+	target := newView(&page{}, rule.Package.Index, host.Name()).withdraw(rule.Package).target(name)
 	var stale time.Duration
 	for _, maxAge := range []time.Duration{0, doubtAfter} {
 		if target != nil {
@@ -288,11 +289,15 @@ func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, ru
 		text(w, r, http.StatusNotFound, "This project has no file with this name.")
 		return
 	}
+	// Downloads through a cached redirect wouldn't be counted.
+	w.Header().Set("Cache-Control", "no-store")
+	if withdrawal := target.file.withdrawal; withdrawal != nil { // installers still use a yanked file that is pinned
+		text(w, r, http.StatusGone, releases.Withdrawn(rule.Package, withdrawal))
+		return
+	}
 	if stale > 0 {
 		markStale(w, stale)
 	}
-	// Downloads through a cached redirect wouldn't be counted.
-	w.Header().Set("Cache-Control", "no-store")
 	status := http.StatusFound
 	if r.Method == http.MethodHead {
 		status = h.head(w, r, target.url)

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/template"
 )
 
@@ -51,6 +52,8 @@ type file struct {
 
 	host string // of URL, with its port if it has one
 	dist distribution
+
+	withdrawal *catalog.Withdrawal // only in a view
 }
 
 // flagOr is a boolean in JSON, or a detail that implies true.

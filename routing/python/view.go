@@ -52,7 +52,7 @@ func (s *snapshot) view(pkg *catalog.Package, host string) *view {
 		if s.views == nil || len(s.views) == maxViews {
 			s.views = map[viewKey]*view{}
 		}
-		v = newView(s.page, pkg.Index, host)
+		v = newView(s.page, pkg.Index, host).withdraw(pkg)
 		s.views[key] = v
 	}
 	return v

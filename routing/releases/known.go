@@ -289,6 +289,17 @@ func Withdrawn(p *catalog.Package, w *catalog.Withdrawal) string {
 	return fmt.Sprintf("%s %s was withdrawn: %s", p.Name, w.Version, w.Reason)
 }
 
+// WithdrawalOf returns the withdrawal that stops a tag or a spelling of a version, or nil. covers reports whether
+// a withdrawn version includes it.
+func WithdrawalOf(p *catalog.Package, covers func(version, text string) bool, text string) *catalog.Withdrawal {
+	for i, w := range p.Withdrawn {
+		if w.UndoneAt.IsZero() && covers(w.Version, text) {
+			return &p.Withdrawn[i]
+		}
+	}
+	return nil
+}
+
 // Replacement is a released file that got another content.
 type Replacement struct {
 	Release *Release

@@ -1,0 +1,258 @@
+package container
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+const (
+	maxCompared  = 10 // withdrawn versions that a moving tag is compared with, the highest ones
+	withdrawnTTL = time.Minute
+	maxTagPages  = 20
+)
+
+var versionTag = regexp.MustCompile(`^v?[0-9]+(?:$|[-_.])`)
+
+// isVariant reports whether the rest of a tag after a version is empty or names a variant, such as "-alpine".
+func isVariant(rest string) bool {
+	return rest == "" || (rest[0] == '-' || rest[0] == '_') && !releases.IsPreRelease(rest)
+}
+
+// VersionOf returns the version in a tag without "v" and a variant, or "" for tags such as latest.
+func VersionOf(tag string) string {
+	if !versionTag.MatchString(tag) {
+		return ""
+	}
+	tag = catalog.BareVersion(tag)
+	end := 1
+	for !isVariant(tag[end:]) {
+		end++
+	}
+	return tag[:end]
+}
+
+// tagOf returns a version as tags spell it, which can't contain "+".
+func tagOf(version string) string { return strings.ReplaceAll(catalog.BareVersion(version), "+", "_") }
+
+// Covers reports whether a tag is of a version: v1.4.2 and 1.4.2-alpine are of 1.4.2, but 1.4.2-rc.1 isn't.
+func Covers(version, tag string) bool {
+	rest, ok := strings.CutPrefix(strings.ToLower(catalog.BareVersion(tag)), strings.ToLower(tagOf(version)))
+	return ok && isVariant(rest)
+}
+
+// withdrawals returns the package if versions of it are withdrawn, and else nil.
+func (p *pull) withdrawals() *catalog.Package {
+	if pkg := p.rule.Package; pkg != nil && slices.ContainsFunc(pkg.Withdrawn, func(w catalog.Withdrawal) bool { return w.UndoneAt.IsZero() }) {
+		return pkg
+	}
+	return nil
+}
+
+// avoidWithdrawn refuses the tags of withdrawn versions, and changes a moving tag that leads to one into the tag of
+// the version before: registries that pull through would answer an error with what they have cached.
+func (p *pull) avoidWithdrawn() error {
+	pkg, tag := p.withdrawals(), p.target.reference
+	if pkg != nil && p.target.kind == tags {
+		p.upstream.alwaysProxy = true // for [pull.listedTags]
+		p.r.Header.Del("If-None-Match")
+		p.r.Header.Del("If-Modified-Since")
+	}
+	if pkg == nil || p.target.kind != manifest || p.target.byDigest() {
+		return nil
+	}
+	denied := func(w *catalog.Withdrawal) error {
+		return refuse(http.StatusForbidden, codeDenied, releases.Withdrawn(pkg, w)).because(errWithdrawn)
+	}
+	w, candidates := releases.WithdrawalOf(pkg, Covers, tag), movedBy(pkg, tag)
+	if w != nil && !p.upstream.mayNeedCredentials() {
+		return denied(w)
+	}
+	if w == nil && len(candidates) == 0 {
+		return nil
+	}
+	digest, err := p.lookup(tag).digest(p.r.Context()) // which also keeps the reason from clients without access
+	switch {
+	case err != nil:
+		return err
+	case w != nil:
+		return denied(w)
+	case digest == "":
+		return nil
+	}
+	for _, w := range candidates {
+		for _, form := range tagForms(tag) {
+			if other, err := p.knownDigest(form[0] + tagOf(w.Version) + form[1]); err != nil {
+				return err
+			} else if other != digest {
+				continue
+			}
+			previous := pkg.Instead(w.Version)
+			instead := form[0] + tagOf(previous) + form[1]
+			if previous == "" || !follows(tag, previous) {
+				return denied(w)
+			}
+			if other, err := p.knownDigest(instead); err != nil || other == "" || other == digest {
+				return denied(w)
+			}
+			p.target.reference, p.onward.target.reference = instead, instead
+			return nil
+		}
+	}
+	return nil
+}
+
+// errWithdrawn is the cause of a refusal that is no failure of the registry.
+var errWithdrawn = errors.New("the version was withdrawn")
+
+// follows reports whether a tag may move to a version: latest to all, 1.4 only to those such as 1.4.2.
+func follows(tag, version string) bool {
+	line := VersionOf(tag)
+	return line == "" || strings.HasPrefix(catalog.BareVersion(version), line+".")
+}
+
+// movedBy returns the withdrawals of the versions to which a tag may lead.
+func movedBy(pkg *catalog.Package, tag string) (list []*catalog.Withdrawal) {
+	for i, w := range pkg.Withdrawn {
+		if w.UndoneAt.IsZero() && follows(tag, w.Version) {
+			list = append(list, &pkg.Withdrawn[i])
+		}
+	}
+	slices.SortFunc(list, func(a, b *catalog.Withdrawal) int { return releases.Compare(b.Version, a.Version) })
+	return list[:min(len(list), maxCompared)]
+}
+
+// tagForms returns what may stand before and after a version in the tags that a moving tag follows: alpine and
+// 1.4-alpine follow 1.4.2-alpine.
+func tagForms(tag string) (forms [][2]string) {
+	variants := []string{""}
+	if i := strings.IndexAny(tag, "-_"); i > 0 {
+		variants = append(variants, tag[i:])
+	}
+	if tag != "latest" && VersionOf(tag) == "" {
+		variants = append(variants, "-"+tag)
+	}
+	for _, variant := range slices.Backward(variants) {
+		forms = append(forms, [2]string{"", variant}, [2]string{"v", variant})
+	}
+	return forms
+}
+
+// lookup returns a copy of the pull that asks for another tag. It may outlive the request.
+func (p *pull) lookup(tag string) *pull {
+	q := *p
+	q.target.reference, q.onward.target.reference, q.onward.method = tag, tag, http.MethodHead
+	q.onward.out = outgoing(p.r, q.target)
+	q.onward.out.Del("If-None-Match")
+	q.onward.out.Del("If-Modified-Since")
+	return &q
+}
+
+// digest returns the digest of the manifest that the client would get, or "" if the registry doesn't tell.
+func (p *pull) digest(ctx context.Context) (digest string, err error) {
+	if p.private {
+		resp, _, err := p.fetch(ctx)
+		if err != nil {
+			return "", err
+		}
+		defer discard(resp)
+		return digestOf(resp), nil
+	}
+	accept := p.onward.out.Get("Accept")
+	allFailed, err := p.tryEach(ctx, func(ep endpoint, _ error) error {
+		h, err := p.onward.share(ctx, ep, keyOfManifest(ep, p.target, accept), accept)
+		if err == nil {
+			digest = h.digest
+		} else if errors.As(err, new(*redirectError)) {
+			return nil
+		}
+		return err
+	})
+	for _, ep := range p.upstream.endpoints {
+		if h := p.handler.manifests.get(keyOfManifest(ep, p.target, accept), false, true); allFailed && h != nil {
+			return h.digest, nil
+		}
+	}
+	return digest, err
+}
+
+// knownDigest returns the digest of a version's tag, or "" if it never had one. The last one stays known while the
+// registry is down, and after the tag was deleted. Only clients that could read the moving tag get here.
+func (p *pull) knownDigest(tag string) (string, error) {
+	q := p.lookup(tag)
+	key := keyOfManifest(p.upstream.endpoints[0], q.target, q.onward.out.Get("Accept"))
+	known := p.handler.versionDigests.Entry(key)
+	if time.Now().Before(known.Until) || !validTag.MatchString(tag) {
+		return known.Value, nil
+	}
+	e, err := p.handler.versionDigests.Refresh(p.r.Context(), key, known, origin.Gateways(p.r.Header), origin.Forever, func(ctx context.Context) (string, time.Duration, error) {
+		digest, err := q.digest(ctx)
+		if answered(err) && !isBusy(err) {
+			digest, err = known.Value, nil
+		}
+		return digest, withdrawnTTL, err
+	})
+	if !e.Checked.IsZero() {
+		err = nil
+	}
+	return e.Value, err
+}
+
+// listedTags returns the body of tags/list with the client's name of the repository, and without withdrawn versions.
+// All other fields are unchanged.
+func (p *pull) listedTags(body []byte) ([]byte, error) {
+	var list map[string]json.RawMessage
+	if err := json.Unmarshal(body, &list); err != nil {
+		return nil, badAnswer("its list of tags is invalid")
+	}
+	if list == nil {
+		return body, nil
+	}
+	list["name"], _ = json.Marshal(p.target.name) // strings always encode
+	var names []string
+	if pkg := p.withdrawals(); pkg != nil && json.Unmarshal(list["tags"], &names) == nil {
+		list["tags"], _ = json.Marshal(slices.DeleteFunc(names, func(tag string) bool { return releases.WithdrawalOf(pkg, Covers, tag) != nil }))
+	}
+	return json.Marshal(list)
+}
+
+// Tags returns the tags of a package's image, also those of withdrawn versions. With an error, it may return some.
+func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string, err error) {
+	t := target{kind: tags, name: pkg.Image.PublicName()}
+	p := &pull{handler: h, target: t, onward: registryRequest{
+		handler: h, target: t, method: http.MethodGet, owner: pkg.Owner, query: "n=1000", out: http.Header{"User-Agent": {userAgent}, "Via": {origin.Via(nil)}},
+	}}
+	p.upstream, _ = upstreamOf(&table.Rule{Package: pkg}, t.name)
+	if p.upstream.stored && h.vault != nil {
+		if cr, ok := h.vault.Credential(pkg.Owner, p.upstream.endpoints[0].host); ok && cr.ServePrivate {
+			p.onward.token, p.onward.credential, p.upstream.endpoints = clientToken{kind: tokenGateway}, cr, p.upstream.endpoints[:1]
+		}
+	}
+	for page := 0; page < maxTagPages && p.onward.query != ""; page++ {
+		resp, _, err := p.fetch(ctx)
+		if err != nil {
+			return all, err
+		}
+		var list struct{ Tags []string }
+		err = json.NewDecoder(io.LimitReader(resp.Body, maxList)).Decode(&list)
+		discard(resp)
+		if err != nil {
+			return all, badAnswer("its list of tags is invalid")
+		}
+		all = append(all, slices.DeleteFunc(list.Tags, func(tag string) bool { return !validTag.MatchString(tag) })...)
+		next, _, _, _ := cutLink(resp.Header.Get("Link"))
+		_, p.onward.query, _ = strings.Cut(next, "?")
+	}
+	return all, nil
+}
