@@ -30,7 +30,7 @@ func (n *Node) newNotifications() {
 		Actor: catalog.Actor{Kind: "node", ID: n.id, Name: n.settings.Name, Operator: true},
 		Mail:  mail, Transport: webhooks.Transport(), BaseURL: n.adminURL,
 		Reports: n.analytics.Reports(), Failures: n.failures, Example: n.exampleFailure, Domains: n.failingDomains, Filters: figures.Filters, Complete: n.complete,
-		Logger: n.component("notifications"),
+		Releases: n.releases, Logger: n.component("notifications"),
 	})
 	n.stack.Push("webhooks", func(context.Context) error {
 		webhooks.CloseIdle()

@@ -111,6 +111,9 @@ const Unknown = "Unknown"
 // PackageName returns the name of a package with its owner.
 func PackageName(p *catalog.Package) string { return p.Owner + "/" + p.Name }
 
+// ReleasesPath returns the path of the page with a package's releases.
+func ReleasesPath(p *catalog.Package) string { return URL("/releases", [][2]string{{"package", p.ID}}) }
+
 // TypeHints describe package types by their contents and clients.
 var TypeHints = map[catalog.PackageType]string{
 	catalog.Docker:  "Containers and charts: docker pull, podman, helm",

@@ -55,7 +55,9 @@ type progress struct {
 // Run is the leader's duty. It sends all messages that are due until ctx ends.
 func (s *Service) Run(ctx context.Context, term uint64) error {
 	seen := make(map[string]*progress)
+	var announced uint64
 	for {
+		announced = s.announce(ctx, term, announced)
 		s.round(ctx, term, seen)
 		select {
 		case <-time.After(interval):
@@ -79,7 +81,7 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 		known[sub.ID] = true
 		view := s.opts.View()
 		about, ok := sub.subject(view)
-		if !ok {
+		if !ok || sub.Automatic && len(sub.Pending) == 0 {
 			s.change(ctx, term, sub, s.command(deletion(sub.ID)))
 			continue
 		}

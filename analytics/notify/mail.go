@@ -120,7 +120,9 @@ func (c *mailer) message(to string, m Message, details, unsubscribe string) (*go
 	msg.Subject(m.Title)
 	msg.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no automatic replies
 	text := m.Text
-	if m.Kind != kindConfirmation {
+	if unsubscribe == "" {
+		text += "\n\n" + details + "\n\n-- \nYou get this message because you are an owner of " + m.About + "."
+	} else if m.Kind != kindConfirmation {
 		text += "\n\n" + details + "\n\n-- \nUnsubscribe: " + unsubscribe
 		if err := msg.SetListUnsubscribeOneClick(unsubscribe); err != nil {
 			msg.SetListUnsubscribe(unsubscribe) // one click requires https

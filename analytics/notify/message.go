@@ -28,6 +28,15 @@ const (
 	domainRecovery Kind = "domain-recovery"
 )
 
+// Kinds of messages about releases. Every subscription to a package or its owner gets them.
+const (
+	kindWithdrawal       Kind = "withdrawal"
+	kindWithdrawalUndone Kind = "withdrawal-undone"
+	kindFileReplaced     Kind = "file-replaced"
+	kindFileConfirmed    Kind = "file-confirmed"
+	kindAdvisory         Kind = "advisory"
+)
+
 // Kinds of messages about the subscription itself.
 const (
 	kindTest         Kind = "test"

@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/routing/releases"
 )
 
 // Options are what the service uses.
@@ -33,7 +34,8 @@ type Options struct {
 	Transport http.RoundTripper // for webhooks; refuses private addresses unless the operator allows them
 	BaseURL   func() string     // of the admin pages, without a trailing slash
 
-	Reports Reports
+	Reports  Reports
+	Releases *releases.Lists // nil: none are read
 
 	// Failures reads which origins currently fail, for all packages at once. Example returns a failure
 	// for previews.
@@ -158,6 +160,8 @@ func (s *Service) send(ctx context.Context, sub *Subscription, m Message) error 
 		err = s.post(ctx, sub, m)
 	case s.mailer == nil:
 		err = errors.New("this node can't send e-mail; set --smtp-url on all nodes")
+	case sub.Automatic:
+		err = s.mailer.send(ctx, sub, m, s.opts.BaseURL()+m.Path, "")
 	default:
 		err = s.mailer.send(ctx, sub, m, s.opts.BaseURL()+m.Path, s.link("unsubscribe", sub))
 	}

@@ -50,6 +50,10 @@ type Subscription struct {
 	// SigningKey signs the requests to a program's webhook. Subscriptions of earlier releases have none.
 	SigningKey string `json:"signing_key,omitempty"`
 
+	// Automatic is set if no user asked for it. It carries messages about releases to an owner who has no
+	// subscription, and is deleted when they are delivered.
+	Automatic bool `json:"automatic,omitempty"`
+
 	// Confirmed is set once the recipient has confirmed an e-mail address. Until then, it gets
 	// only the request to do so. A webhook is confirmed until it returns 410 Gone, and again by a
 	// test message that arrives.
@@ -85,7 +89,7 @@ type Subscription struct {
 //
 // Earlier releases drop fields that they don't know when they lead. So they must not find subscriptions
 // that need them: each release with new fields stores these under another prefix.
-var secretPrefixes = []string{"notifications/", "notifications-2/", "notifications-3/"}
+var secretPrefixes = []string{"notifications/", "notifications-2/", "notifications-3/", "notifications-4/"}
 
 // secretName returns the name of the subscription's secret. It never changes.
 func (sub *Subscription) secretName() string {
@@ -95,6 +99,9 @@ func (sub *Subscription) secretName() string {
 	}
 	if sub.SigningKey != "" {
 		prefix = secretPrefixes[2]
+	}
+	if sub.Automatic {
+		prefix = secretPrefixes[3]
 	}
 	return prefix + sub.UserID + "/" + sub.ID
 }
@@ -219,12 +226,17 @@ func (s *Service) read(view *catalog.View, secret *catalog.Secret) (*Subscriptio
 	if secret == nil {
 		return nil, ErrNotFound
 	}
+	sub := &Subscription{version: secret.Version}
+	return sub, s.open(view, secret, sub)
+}
+
+// open decrypts and decodes a secret.
+func (s *Service) open(view *catalog.View, secret *catalog.Secret, into any) error {
 	plain, err := s.opts.Sealer.Open(view, secret.Name, secret.Sealed)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	sub := &Subscription{version: secret.Version}
-	return sub, json.Unmarshal(plain, sub)
+	return json.Unmarshal(plain, into)
 }
 
 // list returns the subscriptions of a user, or of all users if owner is "". It skips those that this
@@ -246,7 +258,7 @@ func (s *Service) list(owner string) (list []*Subscription) {
 
 // Of returns a user's subscriptions, oldest first.
 func (s *Service) Of(userID string) []*Subscription {
-	list := s.list(userID + "/")
+	list := slices.DeleteFunc(s.list(userID+"/"), func(sub *Subscription) bool { return sub.Automatic })
 	slices.SortStableFunc(list, func(a, b *Subscription) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	return list
 }
@@ -259,16 +271,20 @@ func (s *Service) Get(userID, id string) (*Subscription, error) {
 
 // save returns the command that stores a subscription, unless it was changed in the meantime.
 func (s *Service) save(sub *Subscription) (*catalog.Command, error) {
-	plain, err := json.Marshal(sub)
+	return s.seal(sub.ID, sub.secretName(), sub.version, sub)
+}
+
+// seal returns the command that stores a value as a secret, if that still has a version.
+func (s *Service) seal(id, name string, version uint64, value any) (*catalog.Command, error) {
+	plain, err := json.Marshal(value)
 	if err != nil {
 		return nil, err
 	}
-	name := sub.secretName()
 	sealed, err := s.opts.Sealer.Seal(s.opts.View(), name, plain)
 	if err != nil {
 		return nil, err
 	}
-	return s.command(catalog.Op{Secret: &catalog.Secret{ID: sub.ID, Name: name, Sealed: sealed}, IfVersion: &sub.version}), nil
+	return s.command(catalog.Op{Secret: &catalog.Secret{ID: id, Name: name, Sealed: sealed}, IfVersion: &version}), nil
 }
 
 func (s *Service) command(op catalog.Op) *catalog.Command {
@@ -376,7 +392,7 @@ func (s *Service) BySecret(secret string) (*Subscription, error) {
 	if err != nil {
 		return nil, err
 	}
-	if subtle.ConstantTimeCompare([]byte(sub.Key), []byte(parts[2])) != 1 {
+	if sub.Automatic || subtle.ConstantTimeCompare([]byte(sub.Key), []byte(parts[2])) != 1 {
 		return nil, ErrNotFound
 	}
 	return sub, nil
