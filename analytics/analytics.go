@@ -127,11 +127,10 @@ func Open(o Options) (_ *Analytics, err error) {
 	o.NodeName = cmp.Or(o.NodeName, o.NodeID)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	fault := func(part string) func(string) {
-		return func(step string) {
-			if o.Fault != nil {
-				o.Fault(part + " " + step)
-			}
+		if o.Fault == nil {
+			return nil
 		}
+		return func(step string) { o.Fault(part + " " + step) }
 	}
 	sync, err := spool.ParseSync(o.SpoolSync)
 	if err != nil {
@@ -188,11 +187,15 @@ func Open(o Options) (_ *Analytics, err error) {
 	if err != nil {
 		return nil, err
 	}
+	var storeFault func(step string) error
+	if o.Fault != nil {
+		storeFault = func(step string) error { o.Fault("store " + step); return nil }
+	}
 	a.store, err = store.Open(store.Options{
 		Dir: storeDir, MemoryLimit: o.StoreMemory,
 		Retention: o.Retention, ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
-		Fault: func(step string) error { fault("store")(step); return nil },
+		Fault: storeFault,
 	})
 	if err != nil {
 		return nil, err
