@@ -110,7 +110,6 @@ func editOrganization(o *catalog.Organization, b *OrganizationBody) {
 	if b.VariableOverrides != nil {
 		o.VariableOverrides = catalog.OverridesOf(*b.VariableOverrides)
 	}
-
 }
 
 // mayOwnAnother returns an error if the caller owns as many organizations as one may. Operators may have

@@ -324,7 +324,6 @@ func valueText(v any) string {
 		return ""
 	case string:
 		return v
-
 	}
 	text, _ := json.Marshal(v) // of a decoded value it never fails
 	return string(text)

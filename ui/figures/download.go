@@ -250,14 +250,20 @@ func (s *handler) topTable(r *http.Request, st state) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	counts := columns("BIGINT", slices.Compact([]string{string(st.measure.Key), string(report.UniqueSources)})...)
-	t := &table{name: st.fileName(columnOf(d)), columns: append(valueColumns(d), counts...)}
+	t := &table{name: st.fileName(columnOf(d)), columns: append(valueColumns(d), columns("BIGINT", string(st.measure.Key))...)}
+	sources := st.measure.Key != report.UniqueSources // in a second column
+	if sources {
+		t.columns = append(t.columns, columns("BIGINT", string(report.UniqueSources))...)
+	}
 	for _, row := range rows {
 		line := []string{row.Key}
 		if d.Key == report.ByPackage {
 			line = append(line, row.Label)
 		}
-		t.rows = append(t.rows, append(line, []string{countCell(row.Count), countCell(row.Unique)}[:len(counts)]...))
+		if line = append(line, countCell(row.Count)); sources {
+			line = append(line, countCell(row.Unique))
+		}
+		t.rows = append(t.rows, line)
 	}
 	return t, nil
 }

@@ -264,7 +264,6 @@ func (st state) periodPairs() [][2]string {
 func filterPairs(filters []report.Filter) [][2]string {
 	var v [][2]string
 	for _, f := range filters {
-
 		for _, value := range f.Values {
 			v = append(v, [2]string{filterKey(f), value})
 		}

@@ -12,7 +12,6 @@ import (
 )
 
 func (s *handler) mountPeople(mux *http.ServeMux) {
-
 	mux.Handle("GET /people", s.Show(s.people))
 	mux.Handle("POST /people/organizations", s.Form(s.createOrganization, s.people))
 	mux.Handle("POST /people/convert", s.Form(s.convert, s.people))
