@@ -98,7 +98,7 @@ test e2e e2e-full chaos soak conformance: export TALLYGATE_E2E_BINARY := $(CURDI
 # there are processors, because end-to-end tests mostly wait.
 .PHONY: test
 test: build $(NODE_MODULES) setup-test $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS)/pebble ## Unit and end-to-end tests, with the real binary and real clients
-	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 15m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./ui ./scripts/e2e/... ./...
+	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 15m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./node/pagetest ./scripts/e2e/... ./...
 
 .PHONY: e2e
 e2e: build $(NODE_MODULES) setup-test $(TOOLS)/crane $(TOOLS)/pebble ## Only the end-to-end tests

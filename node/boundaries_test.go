@@ -10,15 +10,14 @@ import (
 // mayImport has the folders of this module that each folder may import, in addition to itself. For a
 // package, the entry with the longest matching path applies.
 var mayImport = map[string][]string{
-	"cluster":   {},                                                     // the nodes, their catalog and who may change it
-	"routing":   {"cluster"},                                            // answers requests; records through an interface of its own
-	"analytics": {"cluster", "routing"},                                 // stores and reports events
-	"ui":        {"cluster", "routing", "analytics", "scripts/browser"}, // the pages; their tests use a browser
-	"node":      {"cluster", "routing", "analytics", "ui"},              // puts the parts together; nothing imports it
-	"scripts":   {},                                                     // drives the built binary from outside
+	"cluster":   {},                                                           // the nodes, their catalog and who may change it
+	"routing":   {"cluster"},                                                  // answers requests; records through an interface of its own
+	"analytics": {"cluster", "routing"},                                       // stores and reports events
+	"ui":        {"cluster", "routing", "analytics"},                          // the pages
+	"node":      {"cluster", "routing", "analytics", "ui", "scripts/browser"}, // puts the parts together; nothing imports it; tests of pages use a browser
+	"scripts":   {},                                                           // drives the built binary from outside
 
 	"cluster/catalog": {}, // the replicated state: deterministic, no I/O
-	"ui/internal":     {"cluster", "routing", "analytics", "ui", "node", "scripts/browser"},
 }
 
 func TestImportBoundaries(t *testing.T) {

@@ -9,9 +9,12 @@
 // they share is in package page, which refers to none of them. Pages read the catalog, and change
 // it with the same rules as the API. They decide only who sees which owner: operators see all,
 // others their own. Other packages count the events and interpret the routes.
+//
+// The tests of whole pages need the real API, so they are in node/pagetest.
 package ui
 
 import (
+	"cmp"
 	"html/template"
 	"log/slog"
 	"net/http"
@@ -36,25 +39,19 @@ type Options struct {
 	Figures figures.Options
 	Manage  manage.Options
 	Operate operate.Options
+
+	// Templates are those of [ParseTemplates], which a test may watch. Nil: a shared set.
+	Templates *template.Template
 }
 
 // New returns the handler of the admin pages. It answers unknown paths with an error page, so
 // the API needs its own routes before it. It panics if a built-in template is invalid.
-func New(opts Options) http.Handler { return newHandler(opts, templates()) }
-
-// templates are parsed once, because executing them doesn't change them.
-var templates = sync.OnceValue(allTemplates)
-
-func allTemplates() *template.Template {
-	return page.ParseTemplates(figures.Templates, front.Templates, manage.Templates, operate.Templates)
-}
-
-func newHandler(opts Options, templates *template.Template) http.Handler {
+func New(opts Options) http.Handler {
 	if opts.Figures.Budget == 0 {
 		opts.Figures.Budget = time.Second
 	}
 	opts.Operate.AuditTabs = manage.AuditTabs
-	s := page.New(opts.Options, navigation, templates)
+	s := page.New(opts.Options, navigation, cmp.Or(opts.Templates, templates()))
 	opts.Figures.Links = func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks {
 		return manage.LinksOf(s, opts.Manage.Table(), user, p, saved)
 	}
@@ -82,22 +79,22 @@ func newHandler(opts Options, templates *template.Template) http.Handler {
 	return page.WithHeaders(guard.Handler(s.NeedCookies(mux)))
 }
 
-// RegisterStatus registers the public status page and its assets on the base domain's mux.
-func RegisterStatus(mux *http.ServeMux, opts operate.StatusOptions) {
-	registerStatus(mux, opts, templates())
+// templates are parsed once, because executing them doesn't change them.
+var templates = sync.OnceValue(ParseTemplates)
+
+// ParseTemplates returns a new set of the templates of all pages.
+func ParseTemplates() *template.Template {
+	return page.ParseTemplates(figures.Templates, front.Templates, manage.Templates, operate.Templates)
 }
 
-func registerStatus(mux *http.ServeMux, opts operate.StatusOptions, templates *template.Template) {
-	operate.RegisterStatus(mux, page.New(page.Options{Logger: opts.Logger}, nil, templates), opts)
+// RegisterStatus registers the public status page and its assets on the base domain's mux.
+func RegisterStatus(mux *http.ServeMux, opts operate.StatusOptions) {
+	operate.RegisterStatus(mux, page.New(page.Options{Logger: opts.Logger}, nil, templates()), opts)
 }
 
 // NewFront returns the public front pages of owners' hosts.
 func NewFront(opts front.Options, logger *slog.Logger) *front.Pages {
-	return newFront(opts, logger, templates())
-}
-
-func newFront(opts front.Options, logger *slog.Logger, templates *template.Template) *front.Pages {
-	return front.New(page.New(page.Options{Logger: logger}, nil, templates), opts)
+	return front.New(page.New(page.Options{Logger: logger}, nil, templates()), opts)
 }
 
 // navigation returns the pages in the navigation that a user may open. It keeps the selected owner,

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"bytes"
@@ -19,8 +19,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui/figures"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 func TestOverview(t *testing.T) {

@@ -1,11 +1,11 @@
-package ui_test
+package pagetest
 
 import (
 	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/ui/internal/fake"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
 func TestBadgePageShowsMarkup(t *testing.T) {

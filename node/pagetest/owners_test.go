@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"net/http"
@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/ui/internal/fake"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
 // inOrbit adds the member to the organization orbit.

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/access/providertest"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 // enrolling begins to set up an authenticator app for the operator.

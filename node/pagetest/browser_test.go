@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"context"
@@ -22,8 +22,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/scripts/browser"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 // tab is a page in Chromium.
@@ -241,7 +241,7 @@ func TestPagesAreAccessible(t *testing.T) { checkAccessibility(t, accessiblePage
 // or if there are errors in the console.
 func checkAccessibility(t *testing.T, pages []look) {
 	t.Helper()
-	axe, err := os.ReadFile("node_modules/axe-core/axe.min.js")
+	axe, err := os.ReadFile("../../ui/node_modules/axe-core/axe.min.js")
 	if err != nil {
 		t.Skip("axe-core is not installed: run npm ci in ui")
 	}

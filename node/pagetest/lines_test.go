@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"net/http"
@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/ui/internal/fake"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
 func TestChartLinesCanBeChosen(t *testing.T) {

@@ -1,4 +1,4 @@
-package ui
+package pagetest
 
 import (
 	"html/template"
@@ -7,26 +7,29 @@ import (
 	"sync/atomic"
 	"text/template/parse"
 
+	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/front"
 	"github.com/tallygate/tallygate/ui/operate"
+	"github.com/tallygate/tallygate/ui/page"
 )
 
-// NewWatched is like New, but calls executed with the name of each template that is executed.
-func NewWatched(opts Options, executed func(name string)) http.Handler {
+// newWatched is like ui.New, but calls executed with the name of each template that is executed.
+func newWatched(opts ui.Options, executed func(name string)) http.Handler {
 	onExecute.Store(&executed)
-	return newHandler(opts, watchedSet())
+	opts.Templates = watchedSet()
+	return ui.New(opts)
 }
 
-// RegisterWatchedStatus does the same for RegisterStatus.
-func RegisterWatchedStatus(mux *http.ServeMux, opts operate.StatusOptions, executed func(name string)) {
+// registerWatchedStatus does the same for ui.RegisterStatus.
+func registerWatchedStatus(mux *http.ServeMux, opts operate.StatusOptions, executed func(name string)) {
 	onExecute.Store(&executed)
-	registerStatus(mux, opts, watchedSet())
+	operate.RegisterStatus(mux, page.New(page.Options{}, nil, watchedSet()), opts)
 }
 
-// NewWatchedFront does the same for NewFront.
-func NewWatchedFront(opts front.Options, executed func(name string)) *front.Pages {
+// newWatchedFront does the same for ui.NewFront.
+func newWatchedFront(opts front.Options, executed func(name string)) *front.Pages {
 	onExecute.Store(&executed)
-	return newFront(opts, nil, watchedSet())
+	return front.New(page.New(page.Options{}, nil, watchedSet()), opts)
 }
 
 // onExecute is called by watched templates.
@@ -34,7 +37,7 @@ var onExecute atomic.Pointer[func(name string)]
 
 // watchedSet parses the templates once, because tests open hundreds of pages with them.
 var watchedSet = sync.OnceValue(func() *template.Template {
-	set := allTemplates().Funcs(template.FuncMap{
+	set := ui.ParseTemplates().Funcs(template.FuncMap{
 		"executed": func(name string) string {
 			(*onExecute.Load())(name)
 			return ""
@@ -51,10 +54,10 @@ var watchedSet = sync.OnceValue(func() *template.Template {
 	return set
 })
 
-// TemplateNames lists the templates that have content.
-func TemplateNames() []string {
+// templateNames lists the templates that have content.
+func templateNames() []string {
 	var names []string
-	for _, t := range allTemplates().Templates() {
+	for _, t := range ui.ParseTemplates().Templates() {
 		if t.Tree != nil && !parse.IsEmptyTree(t.Tree.Root) {
 			names = append(names, t.Name())
 		}

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"fmt"
@@ -13,9 +13,9 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/front"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -150,7 +150,7 @@ func TestFrontPageCanBeDisabled(t *testing.T) {
 }
 
 func TestFrontPageIsAccessible(t *testing.T) {
-	axe, err := os.ReadFile("node_modules/axe-core/axe.min.js")
+	axe, err := os.ReadFile("../../ui/node_modules/axe-core/axe.min.js")
 	if err != nil {
 		t.Skip("axe-core is not installed: run npm ci in ui")
 	}

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"context"
@@ -22,9 +22,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/geo"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/figures"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

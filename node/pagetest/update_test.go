@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/tallygate/tallygate/ui/internal/fake"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
 // shifts is a script that adds up all layout shifts, including those after user input.

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/routing/webapi"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 // publicCounts gives each package counters that have been read and counters that haven't.

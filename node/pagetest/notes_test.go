@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"io"
@@ -13,8 +13,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 // withNotes adds a private and a shared note to a package, and a note to an organization.

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"compress/gzip"
@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
 )

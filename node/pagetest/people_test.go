@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/ui/internal/fake"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
 // send posts a form and returns the resulting page, after a redirect if there is one.

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui/figures"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 func TestRowsHaveFilterLinks(t *testing.T) {

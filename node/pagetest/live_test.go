@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"bufio"
@@ -14,8 +14,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 // listen opens a stream of events and returns its lines.

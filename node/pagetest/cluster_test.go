@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"errors"
@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/routing/unmatched"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
 )

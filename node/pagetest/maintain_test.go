@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/routing/draft"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 	"github.com/tallygate/tallygate/ui/manage"
 )
 

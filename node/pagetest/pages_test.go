@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -162,7 +162,7 @@ func always(status int) map[string]int {
 func TestPages(t *testing.T) {
 	executed := map[string]bool{}
 	watched := func(o ui.Options) http.Handler {
-		return ui.NewWatched(o, func(name string) { executed[name] = true })
+		return newWatched(o, func(name string) { executed[name] = true })
 	}
 	for _, shape := range shapes {
 		t.Run(shape.name, func(t *testing.T) {
@@ -210,11 +210,11 @@ func TestPages(t *testing.T) {
 	counted.page("/public-counts?in=p-server", http.StatusOK)
 	s.post("/sql", url.Values{"query": {"select day"}})
 	mux := http.NewServeMux()
-	ui.RegisterWatchedStatus(mux, operate.StatusOptions{Service: func(context.Context) *operate.Service { return fake.SampleService() }}, func(name string) { executed[name] = true })
+	registerWatchedStatus(mux, operate.StatusOptions{Service: func(context.Context) *operate.Service { return fake.SampleService() }}, func(name string) { executed[name] = true })
 	mux.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
-	front := ui.NewWatchedFront(frontOptions(fake.Sample().Store.View), func(name string) { executed[name] = true })
+	front := newWatchedFront(frontOptions(fake.Sample().Store.View), func(name string) { executed[name] = true })
 	browse(front.Of("get.orbit.example", "orbit"))
-	for _, name := range ui.TemplateNames() {
+	for _, name := range templateNames() {
 		if !executed[name] {
 			t.Errorf("no test executes the template %s", name)
 		}

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"net/http"
@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 // TestAllPathsHaveThePrefix checks all attributes on all pages, so that it includes new links,

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"net/http"
@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/internal/fake"
 )
 
 // FuzzPages opens any page and submits any form as a signed-in user. There must be no server error,

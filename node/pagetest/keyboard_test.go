@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/tallygate/tallygate/ui/internal/fake"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
 // stops is a script that lists the elements that the Tab key must reach. missed has those that

@@ -1,4 +1,4 @@
-package ui_test
+package pagetest
 
 import (
 	"net/http"
@@ -9,7 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/tallygate/tallygate/ui/internal/fake"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
 func TestSearchRespectsAccess(t *testing.T) {
