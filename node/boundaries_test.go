@@ -10,7 +10,7 @@ import (
 // mayImport has the folders of this module that each folder may import, in addition to itself. For a
 // package, the entry with the longest matching path applies.
 var mayImport = map[string][]string{
-	"cluster":   {},                                                           // the nodes, their catalog and who may change it
+	"cluster":   {"cluster/catalog"},                                          // the nodes, their catalog and who may change it
 	"routing":   {"cluster"},                                                  // answers requests; records through an interface of its own
 	"analytics": {"cluster", "routing"},                                       // stores and reports events
 	"ui":        {"cluster", "routing", "analytics"},                          // the pages
