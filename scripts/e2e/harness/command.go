@@ -25,16 +25,18 @@ func WaitFor(t *testing.T, what string, ok func() error) {
 // WaitUpTo is [WaitFor] with another limit.
 func WaitUpTo(t *testing.T, limit time.Duration, what string, ok func() error) {
 	t.Helper()
-	deadline := time.Now().Add(limit)
+	begun := time.Now()
 	for {
 		err := ok()
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+		waited := time.Since(begun)
+		if waited > limit {
 			t.Fatalf("waited %v for %s: %v", limit, what, err)
 		}
-		time.Sleep(20 * time.Millisecond)
+		// Frequent checks would take the processor from the nodes during a long wait.
+		time.Sleep(min(max(waited/20, 20*time.Millisecond), 500*time.Millisecond))
 	}
 }
 
