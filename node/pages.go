@@ -87,14 +87,15 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			PixelBase: n.pixelBase(),
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
 		},
-		Operate: operate.Options{Cluster: n.operations, SQL: n.analytics.SQL()},
+		Releases: n.withdrawals,
+		Operate:  operate.Options{Cluster: n.operations, SQL: n.analytics.SQL()},
 	}), nil
 }
 
 // publicGateway returns the listener for commands that users copy from pages: HTTPS if enabled, because image
 // clients require it.
 func (n *Node) publicGateway() (page.Gateway, error) {
-	g := page.Gateway{BaseDomain: n.settings.BaseDomain, Scheme: "http"}
+	g := page.Gateway{BaseDomain: n.settings.BaseDomain, Scheme: "http", Table: n.publisher.Table}
 	address, usual := n.GatewayAddress(), "80"
 	if n.secure != nil {
 		g.Scheme, address, usual = "https", n.GatewayTLSAddress(), "443"

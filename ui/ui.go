@@ -5,10 +5,10 @@
 // panel is a template that can also be requested alone. The URL of a page contains its whole
 // state: period, filters and measure.
 //
-// This package only connects the pages, which are in packages figures, manage and operate. What
-// they share is in package page, which refers to none of them. Pages read the catalog, and change
-// it with the same rules as the API. They decide only who sees which owner: operators see all,
-// others their own. Other packages count the events and interpret the routes.
+// This package only connects the pages, which are in packages figures, manage, operate and
+// releases. What they share is in package page, which refers to none of them. Pages read the catalog,
+// and change it with the same rules as the API. They decide only who sees which owner: operators see
+// all, others their own. Other packages count the events and interpret the routes.
 //
 // The tests of whole pages need the real API, so they are in node/pagetest.
 package ui
@@ -26,11 +26,13 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/withdraw"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/front"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
+	"github.com/tallygate/tallygate/ui/releases"
 )
 
 // Options are what the pages use.
@@ -39,6 +41,8 @@ type Options struct {
 	Figures figures.Options
 	Manage  manage.Options
 	Operate operate.Options
+
+	Releases *withdraw.Sources
 
 	// Templates are those of [ParseTemplates], which a test may watch. Nil: a shared set.
 	Templates *template.Template
@@ -55,7 +59,10 @@ func New(opts Options) http.Handler {
 	opts.Figures.Links = func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks {
 		return manage.LinksOf(s, opts.Manage.Table(), user, p, saved)
 	}
+	about := &releases.Pages{Site: s, Sources: opts.Releases, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
+	opts.Figures.Banners = about.Banners
 	mux := http.NewServeMux()
+	about.Register(mux)
 	figures.Register(mux, s, opts.Figures)
 	manage.Register(mux, s, opts.Manage)
 	operate.Register(mux, s, opts.Operate)
@@ -84,7 +91,7 @@ var templates = sync.OnceValue(ParseTemplates)
 
 // ParseTemplates returns a new set of the templates of all pages.
 func ParseTemplates() *template.Template {
-	return page.ParseTemplates(figures.Templates, front.Templates, manage.Templates, operate.Templates)
+	return page.ParseTemplates(figures.Templates, front.Templates, manage.Templates, operate.Templates, releases.Templates)
 }
 
 // RegisterStatus registers the public status page and its assets on the base domain's mux.

@@ -88,3 +88,15 @@ func Capital(s string) string {
 	}
 	return strings.ToUpper(s[:1]) + s[1:]
 }
+
+// Percent formats a share. Small shares are "<1%", not 0.
+func Percent(part, whole int64) string {
+	switch p := 100 * float64(part) / float64(max(whole, 1)); {
+	case part == 0:
+		return "0%"
+	case p < 1:
+		return "<1%"
+	default:
+		return strconv.FormatFloat(p, 'f', 0, 64) + "%"
+	}
+}

@@ -111,6 +111,11 @@ const Unknown = "Unknown"
 // PackageName returns the name of a package with its owner.
 func PackageName(p *catalog.Package) string { return p.Owner + "/" + p.Name }
 
+// HasReleases reports whether a package has a page of releases: whether its downloads pass the gateway.
+func HasReleases(p *catalog.Package) bool {
+	return p.Type == catalog.File || p.Type == catalog.Python || p.Type == catalog.Docker
+}
+
 // ReleasesPath returns the path of the page with a package's releases.
 func ReleasesPath(p *catalog.Package) string { return URL("/releases", [][2]string{{"package", p.ID}}) }
 

@@ -24,6 +24,9 @@ var (
 // remove a second factor without entering the lost ones.
 const freshLink = 15 * time.Minute
 
+// freshSignIn is how long signing in shows that a user without a password is present.
+const freshSignIn = 15 * time.Minute
+
 // Account is the data that users see about their own account.
 type Account struct {
 	User         *catalog.User
@@ -109,6 +112,11 @@ func (c *Control) confirm(ctx context.Context, v Visit, o own, current string) e
 	if !c.needsCurrent(o) {
 		return nil
 	}
+	return c.verifyCurrent(ctx, v, o, current)
+}
+
+// verifyCurrent checks the password of a session's user, and counts wrong ones.
+func (c *Control) verifyCurrent(ctx context.Context, v Visit, o own, current string) error {
 	try, err := c.guard.password(o.user.ID, v.Source, "session/"+o.session.ID)
 	if err != nil {
 		return err
@@ -123,6 +131,26 @@ func (c *Control) confirm(ctx context.Context, v Visit, o own, current string) e
 	}
 	try.succeeded()
 	return nil
+}
+
+// Approve undoes a withdrawal or confirms a replaced file. A session isn't enough for that, because it may be stolen:
+// its user enters the password or, without one, has just signed in. Errors: *[FieldError], *[WaitError], [ErrBusy],
+// [ErrNoSession], [catalog.Refusal].
+func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, a catalog.Approval) error {
+	o, err := c.own(secret)
+	switch {
+	case errors.Is(err, ErrByToken):
+		err = &FieldError{Message: "A token can’t do this. Sign in as a person."}
+	case err != nil:
+	case o.login.Password != "":
+		err = c.verifyCurrent(ctx, v, o, current)
+	case c.expired(o.session.CreatedAt.Add(freshSignIn)):
+		err = &FieldError{Message: "You signed in more than 15 minutes ago. Sign out and in again, then repeat this."}
+	}
+	if err != nil {
+		return err
+	}
+	return c.propose(ctx, c.Command(o.actor(), catalog.Op{Approve: &a}))
 }
 
 // Account returns the account of a session's user.

@@ -397,6 +397,34 @@ func TestRemoveFactorRequiresPassword(t *testing.T) {
 	tc.signIn(c, "kim")
 }
 
+func TestApprovingWithoutAPasswordNeedsARecentSignIn(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "operator")
+	if err != nil {
+		t.Fatal(err)
+	}
+	session, _, err := c.Redeem(t.Context(), link, "browser")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &catalog.Package{ID: "p", Owner: "operator", Name: "sdk", Type: catalog.NPM, Withdrawn: []catalog.Withdrawal{{Version: "1", Reason: "Broken"}, {Version: "2", Reason: "Broken"}}}
+	if err := c.propose(t.Context(), c.Command(nodeActor, catalog.Op{Package: p})); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Approve(t.Context(), home, session, "", catalog.Approval{PackageID: "p", Version: "1"}); err != nil {
+		t.Errorf("right after signing in: %v", err)
+	}
+	tc.clock.at = tc.clock.at.Add(freshSignIn)
+	err = c.Approve(t.Context(), home, session, "", catalog.Approval{PackageID: "p", Version: "2"})
+	if _, refused := errors.AsType[*FieldError](err); !refused {
+		t.Errorf("later: %v, want a refusal", err)
+	}
+	if p = c.catalog.View().Package("p"); p.Withdrawal("1") != nil || p.Withdrawal("2") == nil {
+		t.Errorf("withdrawn: %+v", p.Withdrawn)
+	}
+}
+
 func TestSignInLinkReplacesLostCredentials(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()

@@ -45,6 +45,12 @@ var visits = []struct {
 	{path: "/packages/orbit/docker/worker", user: fake.Operator, status: sampleOnly},
 	{path: "/packages/acme/file/" + url.PathEscape(nasty[1]), user: fake.Operator, status: onlyIn("hostile")},
 	{path: "/packages/acme/file/" + url.PathEscape(nasty[3]), user: fake.Operator, status: onlyIn("hostile")},
+	{path: agentReleases, user: fake.Member, status: sampleOnly},
+	{path: "/releases?package=p-server", user: fake.Member, status: sampleOnly},
+	{path: "/releases?package=" + url.QueryEscape("id"+nasty[1]), user: fake.Member, status: onlyIn("hostile")},
+	{path: "/releases/withdraw?package=p-server&version=4.2.1", user: fake.Member, status: sampleOnly},
+	{path: confirmPath, user: fake.Member, status: sampleOnly},
+	{path: installerPath, user: fake.Member, status: sampleOnly},
 	{path: "/top/country", user: fake.Operator},
 	{path: "/top/variable:campaign?in=p-server&country=DE", user: fake.Operator, status: sampleOnly},
 	{path: "/panel/cards", user: fake.Operator},
@@ -205,6 +211,7 @@ func TestPages(t *testing.T) {
 	s.as(fake.Operator).post("/account/tokens", url.Values{"token_name": {"ci"}, "scope": {"read"}, "days": {"30"}})
 	conflict(openWith(t, nil, watched).as(fake.Operator))
 	openWith(t, nil, watched).as(fake.Member).page("/packages/access?package=p-server", http.StatusOK)
+	openWith(t, fake.Released, watched).as(fake.Member).page("/releases/withdraw?package=p-agent&version=4.2.0", http.StatusOK)
 	counted := openWith(t, publicCounts, watched).as(fake.Operator)
 	counted.page("/packages/acme/docker/server", http.StatusOK)
 	counted.page("/public-counts?in=p-server", http.StatusOK)

@@ -184,6 +184,15 @@ func (t *Table) Installer(h *Host, escapedPath string, matched *Rule) *catalog.P
 	return t.src.Installer(h.owner, "", name)
 }
 
+// RouteHidesInstaller reports whether a route answers at the path of an install script. t may be nil.
+func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
+	if t == nil {
+		return false
+	}
+	h, m := t.Host(host), new(Match)
+	return h != nil && h.Match(escapedPath, "", m) && t.Installer(h, escapedPath, m.Rule) == nil
+}
+
 // PackageByID returns a package by ID, or nil.
 func (t *Table) PackageByID(id string) *catalog.Package { return t.src.Package(id) }
 

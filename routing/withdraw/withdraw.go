@@ -38,7 +38,7 @@ type Release struct {
 	Files     []File    `json:"files,omitempty"`
 	Tags      []string  `json:"tags,omitempty"` // of an image
 
-	pre bool // its host calls it a pre-release
+	Pre bool `json:"pre,omitempty"` // its host calls it a pre-release
 }
 
 // File is a file of a release.
@@ -125,7 +125,7 @@ func (s *Sources) listed(ctx context.Context, p *catalog.Package) (found version
 			err = cmp.Or(s.Lists.Ask(ctx, releases.Question{Project: product.Project, Urgent: true}, patience), err)
 			for _, listed := range (releases.Known{Product: product, List: s.Lists.List(product.Project)}).Releases() {
 				r := found.add(listed.Version(), listed.Published)
-				r.pre = listed.Pre
+				r.Pre = listed.Pre
 				for _, f := range listed.Files {
 					if file := (File{f.Name, f.Size}); !f.Gone && !slices.Contains(r.Files, file) {
 						r.Files = append(r.Files, file)
@@ -214,7 +214,7 @@ func (s *Sources) Plan(ctx context.Context, p *catalog.Package, version string) 
 		listed = versions{}.withOthers(p, common(year)).sorted(p)
 	}
 	if i := slices.IndexFunc(listed, func(r Release) bool {
-		return releases.Compare(r.Version, plan.Version) < 0 && !r.pre && !releases.IsPreRelease(r.Version) && Of(p, r.Version) == nil && !Covers(p, plan.Version, r.Version)
+		return releases.Compare(r.Version, plan.Version) < 0 && !r.Pre && !releases.IsPreRelease(r.Version) && Of(p, r.Version) == nil && !Covers(p, plan.Version, r.Version)
 	}); i >= 0 {
 		plan.Previous = listed[i].Version
 	}

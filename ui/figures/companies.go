@@ -36,10 +36,10 @@ func (s *handler) coverage(ctx context.Context, st state) (*coverage, error) {
 		name string
 	}{{c.Hosting, "clouds and data centers"}, {c.ISP, "internet providers"}, {c.Unknown, "unknown networks"}} {
 		if part.n > 0 {
-			rest = append(rest, percent(part.n, all)+" "+part.name)
+			rest = append(rest, display.Percent(part.n, all)+" "+part.name)
 		}
 	}
-	return &coverage{Known: percent(c.Company, all), Rest: strings.Join(rest, ", "), Blank: c.Unknown == all}, nil
+	return &coverage{Known: display.Percent(c.Company, all), Rest: strings.Join(rest, ", "), Blank: c.Unknown == all}, nil
 }
 
 // stage classifies a company by its recent activity.

@@ -42,6 +42,9 @@ type Options struct {
 	// Links returns the links on a package's page. See [manage.LinksOf].
 	Links func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks
 
+	// Banners returns the banners about a package's releases.
+	Banners func(ctx context.Context, user *catalog.User, p *catalog.Package) []page.Problem
+
 	// Budget is how long a page waits for its panels. The browser loads the missing ones later.
 	Budget time.Duration
 }

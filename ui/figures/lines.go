@@ -288,7 +288,7 @@ func newLines(st state, d dimension, lines []line, all []int64) chart {
 			}
 			top = max(top, drawn[i][j])
 		}
-		l.Share = percent(l.Count, total)
+		l.Share = display.Percent(l.Count, total)
 	}
 	if st.split.Shares {
 		c.setLevels(levels((top+99)/100), 100)
@@ -300,7 +300,7 @@ func newLines(st state, d dimension, lines []line, all []int64) chart {
 		for _, l := range lines {
 			cell := display.Number(l.Counts[j])
 			if st.split.Shares {
-				cell = percent(l.Counts[j], all[j])
+				cell = display.Percent(l.Counts[j], all[j])
 			}
 			row.Cells = append(row.Cells, cell)
 		}
@@ -326,18 +326,6 @@ func basisPoints(part, whole int64) int64 {
 		return -1
 	}
 	return min(part, whole) * 10_000 / whole // an event may have arrived between the two queries
-}
-
-// percent formats a share. Small shares are "<1%", not 0.
-func percent(part, whole int64) string {
-	switch p := 100 * float64(part) / float64(max(whole, 1)); {
-	case part == 0:
-		return "0%"
-	case p < 1:
-		return "<1%"
-	default:
-		return strconv.FormatFloat(p, 'f', 0, 64) + "%"
-	}
 }
 
 // addSplits adds the links that divide the chart, and those that change how it is drawn.

@@ -233,6 +233,7 @@ type packagePage struct {
 	OwnHost  string // default host; empty: the package has domains
 	Where    string
 	Share    string // URL of the page that creates a shared link; empty: the user may not
+	Releases string // URL of the list of releases; empty: none
 	Back     string // URL of the list of packages
 	OfOwner  string // URL of the list of the owner's packages
 }
@@ -260,10 +261,15 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	}
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
 	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
+	var banners []page.Problem
 	data.figures = s.figures(r.Context(), st,
+		func(ctx context.Context) { banners = s.opts.Banners(ctx, user, p) },
 		func(ctx context.Context) { s.addProblems(ctx, st, &data.Layout) },
 		func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
 		func(ctx context.Context) { data.Installed = s.installations(ctx, st) })
+	if data.Problems = append(data.Problems, banners...); display.HasReleases(p) {
+		data.Releases = display.ReleasesPath(p)
+	}
 	list := st.withOwner(st.home).withMeasure(measures[0])
 	list.pkg, list.list = nil, packagesPath
 	data.Back, data.OfOwner = list.href(), list.withOwner(p.Owner).href()

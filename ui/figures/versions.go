@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -117,7 +118,7 @@ func (s *handler) installations(ctx context.Context, st state) *installations {
 	}
 	p.Latest, p.Total = recent, found.Count
 	for i, v := range found.Versions[:min(len(found.Versions), maxInstalled)] {
-		row := line{Label: cmp.Or(v.Version, "Unknown"), Count: v.Count, Share: percent(v.Count, found.Count), Counts: v.Counts}
+		row := line{Label: cmp.Or(v.Version, "Unknown"), Count: v.Count, Share: display.Percent(v.Count, found.Count), Counts: v.Counts}
 		if i < maxLines {
 			row.Slot = i + 1
 		}

@@ -86,6 +86,16 @@ func refusal(w http.ResponseWriter, err error) (status int, message string, _ er
 	return 0, "", page.Unavailable(err)
 }
 
+// PasswordRefusal returns the status and the message if err is about a password that was entered again. Otherwise,
+// the message is empty.
+func PasswordRefusal(w http.ResponseWriter, err error) (status int, message string) {
+	if field := fieldError(err); field != nil {
+		return http.StatusForbidden, fieldText(field)
+	}
+	status, message, _ = refusal(w, err)
+	return status, message
+}
+
 // fieldError returns the message of an error about a form or one of its fields, or nil.
 func fieldError(err error) *access.FieldError {
 	if errors.Is(err, access.ErrByToken) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/latest"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Command is text to copy, usually into a terminal.
@@ -27,6 +28,8 @@ type Gateway struct {
 	BaseDomain string // parent domain of the owners' hosts
 	Scheme     string // "http" or "https"; empty: http
 	Port       string // empty: default port of the scheme
+
+	Table func() *table.Table // the current routes; it returns nil until they are ready
 }
 
 // Host returns the host that clients use for a package, with the port unless it is the default:
@@ -69,7 +72,7 @@ func (g Gateway) URLScheme() string {
 	return g.Scheme
 }
 
-// maxCommands is the maximum number of commands for one package.
+// maxCommands is the maximum number of commands for one package, without those of its installer.
 const maxCommands = 3
 
 // Commands returns commands that install a package through the gateway, the best first.
@@ -132,11 +135,40 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 		checks = checks[:1]
 		checks[0].Label = "Check for updates"
 	}
-	cs = append(cs[:min(len(cs), maxCommands-len(checks))], checks...)
+	installer, _ := g.Installer(p)
+	cs = slices.Concat(installer, cs[:min(len(cs), maxCommands-len(checks))], checks)
 	for i := range cs {
 		cs[i].ID = CommandID(i)
 	}
 	return cs
+}
+
+// Installer returns the commands of a package's installer, if it has one, and the paths of its scripts at which a
+// route answers instead.
+func (g Gateway) Installer(p *catalog.Package) (cs []Command, taken []string) {
+	if p.Installer == nil {
+		return nil, nil
+	}
+	paths, curl := []string{"/install/" + p.Name}, "curl -fsSL "
+	if main := p.Installer.Main; main != nil && *main {
+		paths = []string{"/install", paths[0]}
+	}
+	if g.URLScheme() == "https" {
+		curl = "curl --proto '=https' -fsSL "
+	}
+	for _, script := range []struct{ ending, label, before, after string }{
+		{".sh", "Install on Linux or macOS", curl, " | sh"},
+		{".ps1", "Install on Windows, in PowerShell", "irm ", " | iex"},
+	} {
+		for _, path := range paths {
+			if path += script.ending; !g.Table().RouteHidesInstaller(g.HostName(p), path) {
+				cs = append(cs, Command{ID: "installer" + script.ending, Label: script.label, Text: script.before + g.URLScheme() + "://" + g.Host(p) + path + script.after})
+				break
+			}
+			taken = append(taken, path)
+		}
+	}
+	return cs, taken
 }
 
 // UpdateChecks returns how a program asks for its newest version, first in a shell and then in other

@@ -40,6 +40,8 @@ var funcs = template.FuncMap{
 	"ms":       milliseconds,
 	"offset":   offset,
 	"bytes":    size,
+	"size":     func(n int64) string { return size(uint64(max(n, 0))) },
+	"percent":  display.Percent,
 	"num64":    func(n uint64) string { return display.Number(int64(min(n, math.MaxInt64))) },
 	"join":     func(s []string) string { return display.Enumerate(s, "and") },
 }

@@ -142,7 +142,12 @@ func (r *Reports) Coverage(ctx context.Context, q report.Query) (report.Coverage
 func (r *Reports) Installations(ctx context.Context, q report.Query, step report.Bucket) (found report.Installations, err error) {
 	if step == "" {
 		t, err := r.Totals(ctx, q)
-		return report.Installations{Count: t.Downloads / 10}, err
+		rows, _ := r.Top(ctx, q, report.ByVersion, 20)
+		for _, row := range rows {
+			found.Versions = append(found.Versions, report.InstalledVersion{Version: row.Key, Count: row.Count / 10})
+		}
+		found.Count = t.Downloads / 10
+		return found, err
 	}
 	strands, err := r.Stack(ctx, q, step, report.ByVersion, 20)
 	for _, s := range strands {

@@ -168,7 +168,7 @@ func Sample() *World {
 		Options: page.Options{
 			Catalog: w.Store.View,
 			Access:  w.Store.Control(access.ProviderOptions{Issuer: "https://id.example.org"}),
-			Gateway: page.Gateway{BaseDomain: baseDomain, Scheme: "https"},
+			Gateway: page.Gateway{BaseDomain: baseDomain, Scheme: "https", Table: w.Store.table},
 			Version: "0.1.0",
 			Credits: func() []geo.Credit { return []geo.Credit{{Text: "IP geolocation by DB-IP", URL: "https://db-ip.com"}} },
 			Now:     func() time.Time { return Now },
@@ -182,6 +182,8 @@ func Sample() *World {
 			Address: func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
 		},
 		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}},
+
+		Releases: w.sources(),
 	}
 	serve := sync.OnceValue(w.newAPI) // few pages need it
 	w.API = func(session string) http.Handler { return serve().Session(session) }

@@ -1,0 +1,175 @@
+package pagetest
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"testing"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/pagetest/fake"
+)
+
+const (
+	agentPage     = "/packages/acme/file/agent"
+	agentReleases = "/releases?package=p-agent"
+	undoPath      = "/releases/undo?package=p-agent&version=4.2.0"
+	confirmPath   = "/releases/confirm?package=p-agent"
+	installerPath = "/releases/installer?package=p-agent"
+)
+
+func (s *site) agent() *catalog.Package { return s.opts.Store.View().Package("p-agent") }
+
+// mustSay fails the test for each text that the page lacks.
+func (d *doc) mustSay(texts ...string) {
+	d.t.Helper()
+	for _, text := range texts {
+		if !d.says(text) {
+			d.t.Errorf("no %q in: %s", text, textOf(d.root))
+		}
+	}
+}
+
+func TestReleasesAreListedWithTheirMarks(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	for path, want := range map[string][]string{
+		agentPage:                        {"4.3.0-rc.1 pre-release", "4.2.1 latest", "4.2.0 withdrawnContains a stolen token", "4.1.9 vulnerableGHSA-1: A crafted file can run code Fixed in 4.2.0.", "3.8.0 unknown"},
+		"/packages/acme/python/acme-cli": {"5.0b1 pre-release unknown", "4.2.1 latest unknown"},
+		"/packages/acme/docker/server":   {"4.2.1 unknown", "4.2.0 unknown"},
+	} {
+		d := s.page(s.page(path, http.StatusOK).link("Releases"), http.StatusOK)
+		if got := d.within("tbody").texts("th"); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+	s.page(agentReleases, http.StatusOK).mustSay("agent-4.2.1-linux-amd64.tar.gz 18 MB", "31%", "reaches the owner acme")
+	s.page("/releases?package=p-sdk", http.StatusNotFound)
+
+	s = open(t, nil).as(fake.Operator)
+	s.page(agentReleases, http.StatusOK).mustSay("haven’t been read from their host yet")
+	s.page("/releases?package=p-site", http.StatusOK).mustSay("No route of this package leads to releases")
+	s = open(t, func(o *fake.World) { fake.Released(o); failing(errDisk)(o) }).as(fake.Member)
+	s.page(agentReleases, http.StatusOK).mustSay("4.1.9 vulnerable", "isn’t known whether vulnerable versions are in use")
+}
+
+func TestBannersAboutReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		fake.Released(o)
+		o.Reports.OnTotals = func(_ context.Context, q report.Query) (report.Totals, error) {
+			return report.Totals{Downloads: 244, Companies: int64(7 * len(q.Filters))}, nil
+		}
+		o.Store.Must(catalog.Op{Share: &catalog.Share{ID: "s-agent", Owner: fake.Member, PackageID: "p-agent", Hash: access.Hash("agent-link")}},
+			catalog.Op{Permission: &catalog.Permission{ID: "reader", PackageID: "p-agent", UserID: "u3", Level: catalog.RoleMember}})
+	}).as(fake.Member)
+	for _, path := range []string{agentPage, agentReleases} {
+		s.page(path, http.StatusOK).mustSay("Vulnerable versions are in use.", "3,904 active installations, 39,052 downloads and 7 companies in the last 28 days", "linux-amd64.tar.gz of 4.2.1 was replaced", "244 downloads since", "Confirm…")
+	}
+	who := s.page(agentReleases, http.StatusOK).link("See who uses them")
+	if s.page(who, http.StatusOK); who != "/top/company?version=4.1.9&version=2.0.0&in=p-agent" {
+		t.Errorf("the link is %s", who)
+	}
+	for _, path := range []string{"/shared/agent-link", "/shared/agent-link?embed=1"} {
+		if d := s.page(path, http.StatusOK); d.says("ulnerable") || d.says("replaced") || d.says("Releases") {
+			t.Errorf("%s says: %s", path, textOf(d.root))
+		}
+	}
+
+	withdrawn, before := "/releases/withdraw?package=p-agent&version=4.2.0", s.agent()
+	form := url.Values{"reason": {"x"}, "current": {fake.Password}, "switch": {"off"}, "file": {"a"}, "sha256": {fake.NewDigest}, "version": {"4.2.1"}}
+	for user, status := range map[string][2]int{"kim": {http.StatusOK, http.StatusForbidden}, fake.Organizer: {http.StatusNotFound, http.StatusNotFound}} {
+		s.as(user)
+		for _, path := range []string{agentReleases, withdrawn, confirmPath, installerPath} {
+			if d := s.page(path, status[0]).within("main"); len(d.all("select")) > 0 || d.says("Withdraw 4") || d.says("password") || d.says("Switch") {
+				t.Errorf("%s offers %s a change: %s", path, user, textOf(d.root))
+			}
+		}
+		for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath} {
+			s.submit(path, form, status[1])
+		}
+	}
+	s.readOnly()
+	for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath} {
+		s.submit(path, form, http.StatusForbidden)
+	}
+	if s.agent() != before {
+		t.Error("the package was changed")
+	}
+}
+
+func TestWithdrawingShowsThePlanFirst(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	path := s.page(agentReleases, http.StatusOK).link("Withdraw 4.2.1…")
+	s.page(path, http.StatusOK).mustSay("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place", "Downloads from the host itself")
+	s.submit("/releases/withdraw?package=p-agent&version=4.2.7", url.Values{"reason": {"Broken"}}, http.StatusUnprocessableEntity).mustSay("is unknown")
+	s.submit(path, url.Values{"reason": {" "}}, http.StatusUnprocessableEntity).mustSay("Nothing was stopped. The reason")
+	s.opts.Store.Fail = errors.New("no leader")
+	s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusServiceUnavailable).mustSay("Nothing was stopped.")
+	s.opts.Store.Fail = nil
+	d := s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusSeeOther)
+	d.mustSay("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Last days with downloads", "We withdrew agent 4.2.1", "install 4.1.9")
+	if w := s.agent().Withdrawal("4.2.1"); w == nil || w.Reason != "Broken" || w.By != fake.Member || s.agent().Withdrawal("4.2.0") == nil {
+		t.Errorf("withdrawn: %+v", s.agent().Withdrawn)
+	}
+}
+
+func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	forms := map[string]url.Values{undoPath: {}, confirmPath: s.page(confirmPath, http.StatusOK).fields(".danger-form")}
+	before := s.agent()
+	for path, form := range forms {
+		form.Set("current", "wrong")
+		s.submit(path, form, http.StatusForbidden).mustSay("not your current password")
+	}
+	if s.agent() != before {
+		t.Fatal("the package was changed")
+	}
+	for path, form := range forms {
+		form.Set("current", fake.Password)
+		s.submit(path, form, http.StatusSeeOther)
+	}
+	if d := s.page(agentReleases, http.StatusOK); d.says("withdrawn") || d.says("was replaced") {
+		t.Errorf("the page says: %s", textOf(d.root))
+	}
+
+	s = open(t, fake.Released).as(fake.Member)
+	for guesses := 0; s.post(undoPath, url.Values{"current": {"wrong"}}).StatusCode != http.StatusTooManyRequests; guesses++ {
+		if guesses == 30 {
+			t.Fatal("guessing isn't limited")
+		}
+	}
+}
+
+func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
+	const host = "https://acme.gateway.tallygate.example"
+	s := open(t, fake.Released).as(fake.Member)
+	if s.submit(installerPath, url.Values{"switch": {"off"}}, http.StatusSeeOther); s.page(agentPage, http.StatusOK).says("| sh") {
+		t.Error("the command of an installer that is off is shown")
+	}
+	d := s.submit(installerPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
+	commands := []string{"curl --proto '=https' -fsSL " + host + "/install/agent.sh | sh", "irm " + host + "/install.ps1 | iex"}
+	d.mustSay(append(commands, "A route answers at /install.sh", "Automatic: agent-4.2.1-darwin-arm64.tar.gz")...)
+	s.page(agentPage, http.StatusOK).mustSay(commands...)
+
+	form := d.fields(".installer")
+	form.Set("program", "a b")
+	form.Set("darwin/arm64", "none")
+	form.Set("linux/amd64/musl", attr(d.within("select").all("option")[3], "value"))
+	form = s.submit(installerPath, form, http.StatusUnprocessableEntity).fields(".installer") // keeps what was entered
+	form.Set("program", "acme")
+	form.Del("main")
+	s.submit(installerPath, form, http.StatusSeeOther).mustSay("/install/agent.ps1")
+
+	p := *s.agent()
+	p.Advisories = []catalog.Advisory{{ID: "A-1", Affected: "< 2"}}
+	s.opts.Store.Must(catalog.Op{Package: &p})
+	s.submit("/packages/edit", s.page("/packages/edit?package=p-agent", http.StatusOK).fields("#package-form"), http.StatusSeeOther)
+	want := map[string]string{"darwin/arm64": "none", "linux/amd64/musl": "agent-{version}-linux-static.tar.gz"}
+	if in := s.agent().Installer; in == nil || in.Program != "acme" || *in.Main || !maps.Equal(in.Files, want) || len(s.agent().Advisories) != 1 {
+		t.Errorf("installer %+v, advisories %v", in, s.agent().Advisories)
+	}
+}

@@ -1,0 +1,115 @@
+package releases
+
+import (
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/install"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+type installerPage struct {
+	frame
+	Installer *catalog.Installer // as it is stored or was entered; nil: off
+	Main      bool
+	Saved     bool
+	Commands  []page.Command
+	Taken     []string // paths of the scripts at which a route answers
+	Version   string   // of the table
+	Missing   string   // why there is no table
+	Systems   []systemRow
+}
+
+type systemRow struct {
+	install.System
+	Automatic string // the file without a correction; empty: none
+	Chosen    string // the correction, or ""
+	Choices   []page.Choice
+}
+
+func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
+	f, err := s.open(r, user, "Installer", no)
+	if err != nil || f.Package.Type != catalog.File {
+		return page.ErrNotFound
+	}
+	p, data := *f.Package, installerPage{frame: f, Installer: f.Package.Installer, Saved: r.URL.Query().Has("saved")}
+	data.Commands, data.Taken = s.Gateway.Installer(&p)
+	if data.Installer != nil {
+		if no != nil && r.PostForm.Has("program") {
+			data.Installer = readInstaller(r, data.Installer)
+		}
+		data.Main = *data.Installer.Main
+	}
+	all, err := s.Sources.Releases(r.Context(), f.Package)
+	k := s.Sources.Lists.Of(&p)[0]
+	latest := k.Latest(nil)
+	if latest == nil {
+		data.Missing = whyMissing(&p, len(all), err)
+		return s.Render(w, r, page.StatusOf(no), "installer.gohtml", data)
+	}
+	data.Version = latest.Version()
+	version := regexp.MustCompile(`(^|[-_.v])` + regexp.QuoteMeta(data.Version) + `($|[-_.])`)
+	choices := []page.Choice{{Value: "none", Text: "None: refuse to install"}}
+	for _, name := range latest.Names() {
+		choices = append(choices, page.Choice{Value: version.ReplaceAllString(name, "${1}{version}${2}"), Text: name})
+	}
+	for _, system := range install.Systems {
+		row := systemRow{System: system, Choices: choices}
+		if data.Installer != nil {
+			p.Installer = &catalog.Installer{Files: maps.Clone(data.Installer.Files)}
+			row.Chosen = p.Installer.Files[system.String()]
+			delete(p.Installer.Files, system.String())
+		}
+		if file := k.Choose(latest, system); file != nil {
+			row.Automatic = file.Name
+		}
+		if row.Chosen != "" && !slices.ContainsFunc(choices, func(c page.Choice) bool { return c.Value == row.Chosen }) {
+			row.Choices = append(slices.Clip(choices), page.Choice{Value: row.Chosen, Text: describeFile(latest, row.Chosen)})
+		}
+		data.Systems = append(data.Systems, row)
+	}
+	return s.Render(w, r, page.StatusOf(no), "installer.gohtml", data)
+}
+
+// describeFile returns the text for a correction that isn't among the usual choices.
+func describeFile(r *releases.Release, pattern string) string {
+	if r.File(strings.ReplaceAll(pattern, "{version}", r.Version())) == nil {
+		return pattern + " (not in this release)"
+	}
+	return pattern
+}
+
+// readInstaller returns an installer with the changes of a form. Corrections for systems that the form lacks stay.
+func readInstaller(r *http.Request, before *catalog.Installer) *catalog.Installer {
+	in := &catalog.Installer{Program: strings.TrimSpace(r.PostFormValue("program")), Main: new(r.PostForm.Has("main")), Files: map[string]string{}}
+	maps.Copy(in.Files, before.Files)
+	for _, system := range install.Systems {
+		if key := system.String(); r.PostForm.Has(key) {
+			in.Files[key] = r.PostForm.Get(key)
+		}
+	}
+	maps.DeleteFunc(in.Files, func(_, name string) bool { return name == "" })
+	return in
+}
+
+func (s *Pages) saveInstaller(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	p, err := s.EditablePackage(user, r.FormValue("package"))
+	if err != nil {
+		return "", err
+	}
+	changed := *p
+	switch {
+	case r.PostFormValue("switch") == "off":
+		changed.Installer = nil
+	case p.Installer == nil:
+		changed.Installer = new(catalog.Installer)
+	case r.PostForm.Has("program"):
+		changed.Installer = readInstaller(r, p.Installer)
+	}
+	return link("installer", p, [2]string{"saved", "1"}), s.save(r, &changed, "Nothing was saved.")
+}

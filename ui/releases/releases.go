@@ -1,0 +1,283 @@
+// Package releases has the pages about the releases of a package: their list, withdrawals, replaced files and
+// the installer. All need a user who may see the package.
+package releases
+
+import (
+	"cmp"
+	"context"
+	"embed"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/container"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/manage"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// Templates are the pages and their parts. The pattern is needed because embedding a folder omits
+// files with an underscore.
+//
+//go:embed templates/*.gohtml
+var Templates embed.FS
+
+// Pages are the pages, with what they use.
+type Pages struct {
+	*page.Site
+	Sources *withdraw.Sources
+	Reports figures.Reports
+	Manage  manage.Options
+
+	Wait time.Duration // for reports; then a page is shown without its figures
+}
+
+// Register registers the pages.
+func (s *Pages) Register(mux *http.ServeMux) {
+	mux.Handle("GET /releases", s.Show(s.list))
+	mux.Handle("GET /releases/withdraw", s.Show(s.withdrawal))
+	mux.Handle("POST /releases/withdraw", s.Form(s.withdraw, s.withdrawal))
+	mux.Handle("POST /releases/undo", s.Form(s.undo, s.withdrawal))
+	mux.Handle("GET /releases/confirm", s.Show(s.replacement))
+	mux.Handle("POST /releases/confirm", s.Form(s.confirm, s.replacement))
+	mux.Handle("GET /releases/installer", s.Show(s.installer))
+	mux.Handle("POST /releases/installer", s.Form(s.saveInstaller, s.installer))
+}
+
+const (
+	days        = 28   // of the downloads in lists and banners
+	maxVersions = 1000 // whose downloads are read
+	maxLinked   = 50   // versions in the filter of a link
+	newest      = 30   // releases that are listed at first
+)
+
+// frame is what all pages have.
+type frame struct {
+	page.Layout
+	Package *catalog.Package
+	MayEdit bool
+	Refused *page.Refused
+	Account *accountState // only on pages with an approval
+}
+
+// open returns the frame of a page about the request's package.
+func (s *Pages) open(r *http.Request, user *catalog.User, title string, no *page.Refused) (frame, error) {
+	p, err := page.VisiblePackage(s.Catalog(), user, r.FormValue("package"))
+	if err != nil || !display.HasReleases(p) {
+		return frame{}, page.ErrNotFound
+	}
+	_, err = s.EditablePackage(user, p.ID)
+	return frame{Layout: s.Layout(r, user, title+" · "+display.PackageName(p), "packages"), Package: p, MayEdit: err == nil, Refused: no}, nil
+}
+
+// link returns the URL of a page about a package.
+func link(path string, p *catalog.Package, more ...[2]string) string {
+	return display.URL("/releases/"+path, append([][2]string{{"package", p.ID}}, more...))
+}
+
+// recent returns the query for the downloads of the last days, which are those of a package's page.
+func (s *Pages) recent(p *catalog.Package) report.Query {
+	end := s.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, 1)
+	return report.Query{Owner: p.Owner, PackageID: p.ID, From: end.AddDate(0, 0, -days), To: end, Measure: report.Downloads}
+}
+
+// ofVersions returns a filter for recorded versions, and the same as parameters of a URL.
+func ofVersions(versions []string) (filters []report.Filter, pairs [][2]string) {
+	for _, v := range versions[:min(len(versions), maxLinked)] {
+		pairs = append(pairs, [2]string{"version", v})
+	}
+	return []report.Filter{{Dimension: report.ByVersion, Values: versions}}, pairs
+}
+
+// exposure is how much vulnerable versions are used.
+type exposure struct {
+	Versions                            []string // as they were recorded
+	Installations, Downloads, Companies int64
+	Who                                 string // URL of the list of companies
+}
+
+// exposure returns the use of vulnerable versions, given the recent downloads by version.
+func (s *Pages) exposure(ctx context.Context, p *catalog.Package, downloads []report.Row) (e exposure, err error) {
+	if advisories, _ := s.Sources.Lists.Of(p)[0].Advisories(); len(advisories) == 0 {
+		return e, nil
+	}
+	count := func(version string, n int64, sum *int64) {
+		if n > 0 && s.isVulnerable(p, version) {
+			if *sum += n; !slices.Contains(e.Versions, version) {
+				e.Versions = append(e.Versions, version)
+			}
+		}
+	}
+	for _, row := range downloads {
+		count(row.Key, row.Count, &e.Downloads)
+	}
+	q := s.recent(p)
+	if slices.ContainsFunc(p.Routes, func(r catalog.Route) bool { return r.Kind == catalog.CheckRoute }) {
+		installed, err := s.Reports.Installations(ctx, q, "")
+		if err != nil {
+			return exposure{}, err
+		}
+		for _, v := range installed.Versions {
+			count(v.Version, v.Count, &e.Installations)
+		}
+	}
+	if len(e.Versions) == 0 {
+		return e, nil
+	}
+	var pairs [][2]string
+	q.Filters, pairs = ofVersions(e.Versions)
+	totals, err := s.Reports.Totals(ctx, q)
+	e.Companies, e.Who = totals.Companies, display.URL("/top/company", append(pairs, [2]string{"in", p.ID}))
+	return e, err
+}
+
+// isVulnerable reports whether an advisory affects a version as it was recorded.
+func (s *Pages) isVulnerable(p *catalog.Package, version string) bool {
+	if p.Type == catalog.Docker {
+		if version = container.VersionOf(version); strings.Count(version, ".") < 2 && !releases.IsPreRelease(version) {
+			version += ".9999" // a tag such as 1.4 moves on to the repair
+		}
+	}
+	return s.Sources.Lists.Security(p, version).Verdict == releases.Affected
+}
+
+// Banners returns the banners for the page of a package that the user may see.
+func (s *Pages) Banners(ctx context.Context, user *catalog.User, p *catalog.Package) []page.Problem {
+	var e exposure
+	if advisories, _ := s.Sources.Lists.Of(p)[0].Advisories(); len(advisories) > 0 {
+		downloads, _ := s.Reports.Top(ctx, s.recent(p), report.ByVersion, maxVersions) // the page's panels show errors
+		e, _ = s.exposure(ctx, p, downloads)
+	}
+	return s.banners(ctx, user, p, e, display.ReleasesPath(p))
+}
+
+// banners returns the banners about replaced files and vulnerable versions. details is the URL of the list.
+func (s *Pages) banners(ctx context.Context, user *catalog.User, p *catalog.Package, e exposure, details string) (list []page.Problem) {
+	replaced := s.unconfirmed(p)
+	if len(replaced) > 0 {
+		first := replaced[0]
+		b := page.Problem{Href: link("confirm", p), Link: "Details"}
+		if b.Title, b.Detail = s.Manage.Notify.DescribeReplaced(ctx, p, first); len(replaced) > 1 {
+			b.Detail += " " + display.Plural(int64(len(replaced)-1), "other file was", "other files were") + " replaced, too."
+		}
+		if _, err := s.EditablePackage(user, p.ID); err == nil {
+			b.Link = "Confirm…"
+		}
+		list = append(list, b)
+	}
+	if len(e.Versions) > 0 {
+		var use []string
+		add := func(n int64, one, many string) {
+			if n > 0 {
+				use = append(use, display.Plural(n, one, many))
+			}
+		}
+		add(e.Installations, "active installation", "active installations")
+		add(e.Downloads, "download", "downloads")
+		add(e.Companies, "company", "companies")
+		b := page.Problem{Title: "Vulnerable versions are in use.", Detail: display.Enumerate(use, "and") + " in the last 28 days.", Warning: true, Href: details, Link: "See the releases"}
+		if details == "" {
+			b.Href, b.Link = e.Who, "See who uses them"
+		}
+		list = append(list, b)
+	}
+	return list
+}
+
+type listPage struct {
+	frame
+	Rows      []row
+	Older     int64  // releases that aren't among the rows
+	Missing   string // why there is no list, or only a part
+	Total     int64  // downloads of all versions
+	Counted   bool   // the downloads could be read
+	Dated     bool   // a row has a date
+	Unknown   bool   // a row's verdict is
+	Unreached []string
+}
+
+type row struct {
+	withdraw.Release
+	Latest, Pre, Unknown bool
+	Security             releases.Security
+	Withdrawal           *catalog.Withdrawal
+	Downloads            int64
+}
+
+func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User, _ *page.Refused) error {
+	f, err := s.open(r, user, "Releases", nil)
+	if err != nil {
+		return err
+	}
+	p, data := f.Package, listPage{frame: f}
+	all, err := s.Sources.Releases(r.Context(), p)
+	data.Missing, data.Unreached = whyMissing(p, len(all), err), s.Manage.Notify.Unreached(p)
+	for _, stop := range p.Withdrawn { // its host may have deleted it
+		if stop.UndoneAt.IsZero() && !slices.ContainsFunc(all, func(r withdraw.Release) bool { return withdraw.Covers(p, stop.Version, r.Version) }) {
+			all = append(all, withdraw.Release{Version: stop.Version})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b withdraw.Release) int { return releases.Compare(b.Version, a.Version) })
+
+	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
+	defer cancel()
+	downloads, err := s.Reports.Top(ctx, s.recent(p), report.ByVersion, maxVersions)
+	e, exposureErr := s.exposure(ctx, p, downloads)
+	data.Counted, data.Problems = cmp.Or(err, exposureErr) == nil, append(data.Problems, s.banners(ctx, user, p, e, "")...)
+	for _, d := range downloads {
+		data.Total += d.Count
+	}
+	latest := s.latest(p, all)
+	for i, release := range all {
+		row := row{Release: release, Withdrawal: withdraw.Of(p, release.Version), Latest: slices.Contains(latest, release.Version)}
+		if i >= newest && !r.URL.Query().Has("all") && row.Withdrawal == nil && !row.Latest {
+			data.Older++
+			continue
+		}
+		row.Security = s.Sources.Lists.Security(p, release.Version)
+		row.Pre, row.Unknown = release.Pre || releases.IsPreRelease(release.Version), row.Security.Verdict == releases.Unknown
+		for _, d := range downloads {
+			if withdraw.Covers(p, release.Version, d.Key) {
+				row.Downloads += d.Count
+			}
+		}
+		data.Rows, data.Dated, data.Unknown = append(data.Rows, row), data.Dated || !release.Published.IsZero(), data.Unknown || row.Unknown
+	}
+	return s.Render(w, r, http.StatusOK, "releases.gohtml", data)
+}
+
+// whyMissing explains a list of releases that is empty or may be incomplete. err is that of reading it.
+func whyMissing(p *catalog.Package, listed int, err error) string {
+	switch {
+	case p.Type == catalog.File && len(releases.Products(p)) == 0:
+		return "No route of this package leads to releases on GitHub, GitLab, Gitea or Forgejo, so there is no list."
+	case err != nil && listed > 0:
+		return "This list may be out of date. " + page.Sentence("", err.Error())
+	case err != nil:
+		return "The releases haven’t been read from their host yet. " + page.Sentence("", err.Error()) + " Try again in a few minutes."
+	case listed == 0:
+		return "The package’s host lists no releases."
+	}
+	return ""
+}
+
+// latest returns the versions that clients get if they name none: one for each product. Images have a tag for it.
+func (s *Pages) latest(p *catalog.Package, all []withdraw.Release) (versions []string) {
+	for _, k := range s.Sources.Lists.Of(p) {
+		if r := k.Latest(nil); r != nil && p.Type == catalog.File {
+			versions = append(versions, r.Version())
+		}
+	}
+	if i := slices.IndexFunc(all, func(r withdraw.Release) bool {
+		return !releases.IsPreRelease(r.Version) && withdraw.Of(p, r.Version) == nil
+	}); i >= 0 && p.Type == catalog.Python {
+		versions = append(versions, all[i].Version)
+	}
+	return versions
+}

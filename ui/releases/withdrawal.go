@@ -1,0 +1,237 @@
+package releases
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/ui/manage"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// save stores a changed copy of a package. nothing is the sentence for a failure.
+func (s *Pages) save(r *http.Request, p *catalog.Package, nothing string) error {
+	id, _ := s.Access.Session(s.Session(r))
+	err := s.Manage.Editor.Edit(r.Context(), id, catalog.NewID(), catalog.Op{Package: p, IfVersion: new(p.Version)})
+	if err == nil {
+		return nil
+	}
+	return s.refused(err, nothing)
+}
+
+// refused returns the message about a change that the catalog or the cluster didn't make.
+func (s *Pages) refused(err error, nothing string) *page.Refused {
+	refusal, ok := errors.AsType[catalog.Refusal](err)
+	if !ok {
+		s.Logger.Warn("cannot save a change", "err", err)
+		return &page.Refused{Status: http.StatusServiceUnavailable, Message: nothing + " The cluster has no leader that this node can reach. Try again in a moment."}
+	}
+	switch e := refusal[0]; e.Code {
+	case catalog.CodeVersionMismatch:
+		return &page.Refused{Status: http.StatusConflict, Message: nothing + " Someone changed the package at the same time. Try again."}
+	case catalog.CodeForbidden:
+		return &page.Refused{Status: http.StatusForbidden, Message: nothing + " " + page.Sentence("", e.Message)}
+	default:
+		return &page.Refused{Message: nothing + " " + page.Sentence("The "+e.Field[strings.LastIndexByte(e.Field, '.')+1:], e.Message)}
+	}
+}
+
+type withdrawPage struct {
+	frame
+	Plan    *withdraw.Plan // nil: the version is unknown
+	Unknown string
+	Reason  string
+}
+
+// withdrawal shows what withdrawing a version would do or, once it is withdrawn, who has downloaded it.
+func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
+	f, err := s.open(r, user, "Withdrawal", no)
+	if err != nil {
+		return err
+	}
+	version := strings.TrimSpace(r.FormValue("version"))
+	if stop := withdraw.Of(f.Package, version); stop != nil {
+		return s.withdrawn(w, r, f, stop)
+	}
+	if !f.MayEdit {
+		return page.ErrReadOnly
+	}
+	data, status := withdrawPage{frame: f, Reason: r.PostFormValue("reason")}, page.StatusOf(no)
+	if data.Plan, err = s.Sources.Plan(r.Context(), f.Package, version); err != nil {
+		data.Unknown, status = err.Error(), http.StatusUnprocessableEntity
+	}
+	return s.Render(w, r, status, "withdraw.gohtml", data)
+}
+
+func (s *Pages) withdraw(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	p, err := s.EditablePackage(user, r.FormValue("package"))
+	if err != nil {
+		return "", err
+	}
+	const nothing = "Nothing was stopped."
+	plan, err := s.Sources.Plan(r.Context(), p, r.FormValue("version"))
+	if err != nil {
+		return "", &page.Refused{Message: nothing} // the page says why
+	}
+	changed := *p
+	changed.Withdrawn = []catalog.Withdrawal{{Version: plan.Version, Previous: plan.Previous, Reason: r.PostFormValue("reason")}} // the catalog adds it
+	return link("withdraw", p, [2]string{"version", plan.Version}), s.save(r, &changed, nothing)
+}
+
+type withdrawnPage struct {
+	frame
+	Withdrawal *catalog.Withdrawal
+	Notice     page.Command // to publish
+	Counted    bool         // the downloads could be read
+	Total      report.Part  // downloads of all time
+	Days       []report.Point
+	Lists      []downloaders
+	Details    string // URL of the version's statistics
+}
+
+// downloaders are the downloads by one dimension.
+type downloaders struct {
+	Title string
+	By    string
+	Rows  []report.Row
+}
+
+const listLength = 10
+
+func (s *Pages) withdrawn(w http.ResponseWriter, r *http.Request, f frame, stop *catalog.Withdrawal) error {
+	p, data := f.Package, withdrawnPage{frame: f, Withdrawal: stop}
+	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
+	defer cancel()
+	data.Counted, data.Account = s.countWithdrawn(ctx, &data) == nil, s.account(r)
+	text := "We withdrew " + p.Name + " " + stop.Version + " on " + stop.At.UTC().Format("2 January 2006, 15:04 MST") + ".\n" + page.Sentence("", "Reason: "+stop.Reason) + "\n"
+	if data.Counted && data.Total.Downloads > 0 {
+		text += "It was downloaded " + display.Plural(data.Total.Downloads, "time", "times") + ", first on " + data.Total.First.Format("2 January 2006") +
+			" and last on " + data.Total.Last.Format("2 January 2006") + ".\n"
+	}
+	text += "If you have this version, stop using it"
+	if instead := p.Instead(stop.Version); instead != "" {
+		text += ", and install " + instead + " or a later release instead"
+	}
+	data.Notice = page.Command{ID: "notice", Label: "Text to publish", Text: text + "."}
+	return s.Render(w, r, page.StatusOf(f.Refused), "withdrawn.gohtml", data)
+}
+
+// countWithdrawn adds the downloads of a withdrawn version to its page.
+func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
+	p, total := data.Package, &data.Total
+	q := report.Query{Owner: p.Owner, PackageID: p.ID, Measure: report.Downloads}
+	parts, err := s.Reports.Breakdown(ctx, q, report.ByVersion, maxVersions)
+	var versions []string
+	for _, part := range parts {
+		if part.Downloads == 0 || !withdraw.Covers(p, data.Withdrawal.Version, part.Key) {
+			continue
+		}
+		if versions == nil || part.First.Before(total.First) {
+			total.First = part.First
+		}
+		if part.Last.After(total.Last) {
+			total.Last = part.Last
+		}
+		versions, total.Downloads = append(versions, part.Key), total.Downloads+part.Downloads
+	}
+	if versions == nil {
+		return err
+	}
+	var pairs [][2]string
+	q.Filters, pairs = ofVersions(versions)
+	q.From, q.To = total.First, total.Last.AddDate(0, 0, 1)
+	data.Details = display.URL(display.PackagePath(p), append(pairs, [2]string{"period", "all"}))
+	data.Lists = []downloaders{{Title: "People and automation", By: string(report.BySender)}, {Title: "Countries", By: string(report.ByCountry)}, {Title: "Companies", By: string(report.ByCompany)}}
+	for i, list := range data.Lists {
+		if data.Lists[i].Rows, err = s.Reports.Top(ctx, q, report.Dimension(list.By), listLength); err != nil {
+			return err
+		}
+	}
+	q.From = q.To.AddDate(0, 0, -listLength)
+	data.Days, err = s.Reports.Series(ctx, q, report.Day)
+	data.Days = slices.DeleteFunc(data.Days, func(day report.Point) bool { return day.Count == 0 })
+	slices.Reverse(data.Days)
+	return err
+}
+
+// accountState is how the user proves to be present.
+type accountState struct{ HasPassword, ByToken bool }
+
+func (s *Pages) account(r *http.Request) *accountState {
+	a, _ := s.Access.Account(s.Session(r)) // without a session, the form is refused
+	return &accountState{a.HasPassword, a.ByToken}
+}
+
+func (s *Pages) undo(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	return s.approve(w, r, user, catalog.Approval{Version: r.FormValue("version")}, "The version is still withdrawn.")
+}
+
+// confirm accepts the content that the page showed, so a file that was replaced again stays held back.
+func (s *Pages) confirm(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	a := catalog.Approval{Version: r.FormValue("version"), File: r.FormValue("file"), SHA256: r.FormValue("sha256")}
+	if a.File == "" { // that would undo a withdrawal
+		return "", page.ErrNotFound
+	}
+	return s.approve(w, r, user, a, "The file isn’t confirmed.")
+}
+
+// approve checks the password and applies an approval. nothing is the sentence for a failure.
+func (s *Pages) approve(w http.ResponseWriter, r *http.Request, user *catalog.User, a catalog.Approval, nothing string) (string, error) {
+	p, err := s.EditablePackage(user, r.FormValue("package"))
+	if err != nil {
+		return "", err
+	}
+	a.PackageID = p.ID
+	err = s.Access.Approve(r.Context(), access.Visit{Source: s.Manage.Address(r)}, s.Session(r), r.PostFormValue("current"), a)
+	if err == nil || errors.Is(err, access.ErrNoSession) {
+		return display.ReleasesPath(p), err
+	}
+	status, message := manage.PasswordRefusal(w, err)
+	if message == "" {
+		return "", s.refused(err, nothing)
+	}
+	return "", &page.Refused{Status: status, Message: nothing + " " + message}
+}
+
+type replacementsPage struct {
+	frame
+	Files []replacedFile
+}
+
+type replacedFile struct {
+	releases.Replacement
+	Title, Detail string
+}
+
+// unconfirmed returns the replaced files of all products of a package.
+func (s *Pages) unconfirmed(p *catalog.Package) (list []releases.Replacement) {
+	for _, k := range s.Sources.Lists.Of(p) {
+		list = append(list, slices.DeleteFunc(k.Unconfirmed(), func(r releases.Replacement) bool { return slices.Contains(list, r) })...)
+	}
+	return list
+}
+
+// replacement shows the replaced files, each with a form to confirm it.
+func (s *Pages) replacement(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
+	f, err := s.open(r, user, "Replaced files", no)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
+	defer cancel()
+	data := replacementsPage{frame: f}
+	data.Account = s.account(r)
+	for _, replaced := range s.unconfirmed(f.Package) {
+		title, detail := s.Manage.Notify.DescribeReplaced(ctx, f.Package, replaced)
+		data.Files = append(data.Files, replacedFile{replaced, title, detail})
+	}
+	return s.Render(w, r, page.StatusOf(no), "replaced.gohtml", data)
+}
