@@ -216,7 +216,7 @@ func (n *Node) gatewayTargets() []probe.Target {
 	view := n.cluster.View()
 	var targets []probe.Target
 	for _, m := range n.cluster.Roster() {
-		t := probe.Target{ID: m.ID, Address: m.Gateway, Gone: !m.State.Present()}
+		t := probe.Target{ID: m.ID, Address: m.Gateway, Self: m.Self, Gone: !m.State.Present()}
 		switch node := view.NodeByID(m.ID); {
 		case node == nil || node.State != catalog.NodeMember:
 			continue

@@ -93,6 +93,10 @@ func (s *Spool) inspect(ctx context.Context, run *session) error {
 	if s.silent.Load() || run.server != nil && !run.server.JetStreamEnabled() {
 		return errUnanswered
 	}
+	if time.Since(s.inspected) < idleInterval && s.idle() {
+		return nil
+	}
+	s.inspected = time.Time{}
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	stream, err := run.js.Stream(ctx, s.stream)
@@ -119,12 +123,24 @@ func (s *Spool) inspect(ctx context.Context, run *session) error {
 	switch {
 	case !full(state, limit):
 		s.block(nil)
+		s.inspected = time.Now()
 	case limit < s.opts.MaxBytes:
 		s.block(fmt.Errorf("%w: the disk of %s is almost full, and the last %d MiB are reserved for the rest of the node; free some space", ErrFull, s.opts.Dir, s.opts.MinFree>>20))
 	default:
 		s.block(fmt.Errorf("%w: %d MiB of events are waiting for an analytics node, and the limit is %d MiB; start an analytics node, or increase --spool-max-bytes", ErrFull, state.Bytes>>20, limit>>20))
 	}
 	return nil
+}
+
+// idleInterval is the time between requests to the server while the spool is idle.
+const idleInterval = 5 * time.Second
+
+// idle reports whether the spool works, has room, and has had nothing to do since the last inspection.
+func (s *Spool) idle() bool {
+	s.mu.Lock()
+	unchanged := s.last.Load() <= s.state.LastSeq && s.oldestOf == 0 && !s.unsaved
+	s.mu.Unlock()
+	return unchanged && s.Writable() == nil && s.checkSpace(2*s.opts.MinFree) == nil
 }
 
 // observe updates the data for Status and metrics.

@@ -130,7 +130,9 @@ type Spool struct {
 	closed    bool
 	failures  int // starts in a row that failed
 
-	aged time.Time // when messages were last removed by age; used by Serve alone
+	// Used by Serve alone:
+	aged      time.Time // when messages were last removed by age
+	inspected time.Time // when the stream was last inspected, or zero if that found a problem
 
 	mu        sync.Mutex // guards the fields below
 	readers   map[string]*reader

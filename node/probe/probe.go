@@ -26,12 +26,17 @@ const (
 	timeout  = 1200 * time.Millisecond // for one attempt, so that DNS responses exclude a gateway that hangs within 5 s
 	again    = 500 * time.Millisecond
 	atOnce   = 32
+
+	// aloneInterval is the time between probes of a single node's own gateway while it is up. No
+	// other gateway could take over, and the probes would be much of an idle node's work.
+	aloneInterval = 5 * time.Second
 )
 
 // Target is a gateway to probe.
 type Target struct {
 	ID      string // of the node
 	Address string // HOST:PORT of its plain HTTP listener, or empty
+	Self    bool   // it is this node's gateway
 
 	// Gone is true if the node is known to be down. It then counts as down without a probe,
 	// even if its address is unknown.
@@ -135,6 +140,11 @@ type answer struct {
 // hangs doesn't delay the others.
 func (p *Prober) round(ctx context.Context) {
 	targets := p.opts.Targets()
+	if known := p.Gateways(); len(targets) == 1 && targets[0].Self && len(known) == 1 {
+		if g := known[targets[0].ID]; g.Up && time.Since(g.Checked) < aloneInterval {
+			return
+		}
+	}
 	answers, slots := make(chan answer), make(chan struct{}, atOnce)
 	asked := make(map[string]bool, len(targets))
 	for _, t := range targets {

@@ -130,3 +130,26 @@ func TestRemovedMembersAreForgotten(t *testing.T) {
 		t.Errorf("got gateways %v, want one", gateways)
 	}
 }
+
+func TestSingleNodeProbesItselfLessOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		targets := []Target{{ID: "a", Address: "a", Self: true}}
+		var probes atomic.Int32
+		p := New(Options{Targets: func() []Target { return targets }})
+		p.ask = func(context.Context, Target) error { probes.Add(1); return nil }
+		tenRounds := func() int32 {
+			for range 10 {
+				p.round(t.Context())
+				time.Sleep(interval)
+			}
+			return probes.Swap(0)
+		}
+		if n := tenRounds(); n != 2 {
+			t.Errorf("alone: got %d probes, want 2", n)
+		}
+		targets = append(targets, Target{ID: "b", Address: "b"})
+		if n := tenRounds(); n != 20 {
+			t.Errorf("with another node: got %d probes, want 20", n)
+		}
+	})
+}
