@@ -41,6 +41,9 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 	limit = min(max(limit, 0), maxRows)
 	list := []Failure{}
 	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
+		if found, err := anyFailure(ctx, p, q); err != nil || !found {
+			return err
+		}
 		for _, find := range []func(*Statement, *plan, Query){failedPackages, missingFiles} {
 			var s Statement
 			find(&s, p, q)
@@ -62,13 +65,27 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 	return list, err
 }
 
+// anyFailure reports whether a download or a check of a file has failed. Usually none has, and
+// notifications ask several times a minute: planning the other queries would keep an idle node busy.
+func anyFailure(ctx context.Context, p *plan, q Query) (found bool, err error) {
+	var s Statement
+	s.Add("SELECT 1")
+	s.from(p, q)
+	s.Add(" AND (uncounted = '" + event.Failed + "' OR type = '" + event.FileCheck + "' AND status >= 400) LIMIT 1")
+	err = p.each(ctx, &s, func(*sql.Rows) error {
+		found = true
+		return nil
+	})
+	return found, err
+}
+
 // failedPackages adds the query for packages that the gateway couldn't get from their origins.
 func failedPackages(s *Statement, p *plan, q Query) {
 	const (
 		download = " AND package_id IS NOT NULL AND type IN ('" + event.ManifestFetch + "', '" + event.IndexFetch + "')"
 		failed   = " AND uncounted = '" + event.Failed + "'"
 	)
-	// Usually nothing has failed. Reading the failures first makes that case fast.
+	// Few downloads fail, so reading the failures first is fast.
 	s.Add("WITH failures AS MATERIALIZED (SELECT package_id, reference, time, origin_host, status")
 	s.from(p, q)
 	s.Add(download + failed + `), worked AS MATERIALIZED (SELECT package_id, reference, max(time) AS last`)
