@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -26,6 +27,10 @@ func TestEveryFieldHasAKey(t *testing.T) {
 			before := keysOf(object)
 			switch v.Kind() {
 			case reflect.Struct:
+				if v.Type() == reflect.TypeFor[time.Time]() {
+					v.Set(reflect.ValueOf(now))
+					break
+				}
 				for field, value := range v.Fields() {
 					fill(v.Type().Name()+"."+field.Name, value)
 				}
