@@ -197,7 +197,7 @@ func (n *Node) apiOptions() api.Options {
 		Catalog: n.cluster, Check: n.routes().Check,
 		Table: n.publisher.Table, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Reports: n.analytics.Reports(),
 		Domains: n.domains, Notifications: n.notify, Counters: counters.New(n.counters).Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
-		Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.adminURL, Version: version.Version, Logger: n.component("api"),
+		Releases: n.withdrawals, Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.adminURL, Version: version.Version, Logger: n.component("api"),
 	}
 }
 

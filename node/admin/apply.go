@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/routing/container"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/static"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -90,6 +91,11 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	}
 	// The plan reports the errors of reading the file again, in the file's order and together
 	// with those of the catalog.
+	for _, k := range doc.Packages {
+		if k.Installer != nil {
+			k.Installer.Files = releases.NormalSystems(k.Installer.Files)
+		}
+	}
 	options := document.PlanOptions{
 		Prune: o.Prune, Includes: table.PatternTakes, Owner: o.Owner, NewID: catalog.NewID, Now: o.Now.UTC(), Actor: o.Actor, Owns: o.Owns,
 	}
@@ -400,6 +406,12 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	cmd.Format, cmd.Time, cmd.Actor = catalog.FormatOf(cmd.Ops), time.Now().UTC(), c.Actor()
 	var refused []*catalog.Error
 	for i := range cmd.Ops {
+		if cmd.Ops[i].Approve != nil && cmd.Actor.Kind != access.Local.Actor("").Kind {
+			return out, &api.Error{
+				Status: http.StatusForbidden, Title: "a person must do this",
+				Message: "use the package's page, which asks for your password, or the command line on a node",
+			}
+		}
 		if ref, _ := cmd.Ops[i].Target(); !slices.Contains(configurable, ref.Kind) {
 			refused = append(refused, &catalog.Error{
 				Code: catalog.CodeOperationInvalid, Op: i, Field: fmt.Sprintf("ops[%d]", i),

@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/withdraw"
 )
 
 // Options configure an [API].
@@ -59,6 +60,9 @@ type Options struct {
 
 	// Counters returns the public download counters of a package.
 	Counters func(*catalog.Package) []counters.Counter
+
+	// Releases know the versions of packages. Nil: there are no such operations.
+	Releases *withdraw.Sources
 
 	// Document adds operations of other packages to /openapi.json. It may be nil.
 	Document func(*huma.OpenAPI)
@@ -123,6 +127,7 @@ func New(opts Options) *API {
 	a.packages()
 	a.packageDomains()
 	a.routes()
+	a.releases()
 	a.permissions()
 	a.organizations()
 	a.users()

@@ -148,6 +148,7 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 			return id
 		},
 		Table:    routes,
+		Releases: downloaded,
 		Counters: counters.New(counters.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
 		Reports:  env.reports, Notifications: newNotifications(tb, env.catalog),
 		Domains: domainsWithoutDNS{domains.New(domains.Options{Base: base})},

@@ -37,6 +37,9 @@ type Package struct {
 
 	Project    string `json:"project,omitempty" doc:"Python packages: normalized project name"`
 	Restricted *bool  `json:"restricted,omitempty" doc:"Event packages: whether sending events requires a token"`
+
+	Installer  *Installer         `json:"installer,omitempty"`
+	Advisories []catalog.Advisory `json:"advisories,omitempty"`
 }
 
 // PackageLinks lead to a package and its parts.
@@ -65,6 +68,9 @@ type PackageBody struct {
 	RepositoryURL   *string `json:"repository_url,omitempty" nullable:"true" doc:"Python packages: URL of the origin's simple index. Default: https://pypi.org/simple/"`
 
 	Mirrors []Mirror `json:"mirrors,omitempty" nullable:"true" doc:"Docker and Python packages: registries or indexes that certain clients use before the others. Absent or null: unchanged"`
+
+	Installer  *Installer         `json:"installer,omitempty" doc:"File packages: the one-line installer. Absent: unchanged"`
+	Advisories []catalog.Advisory `json:"advisories,omitempty" nullable:"true" doc:"Vulnerabilities besides those published on GitHub. Absent or null: unchanged"`
 }
 
 // PackageChange is the body of a request that updates a package.
@@ -183,6 +189,9 @@ func showPackage(c *Call, p *catalog.Package) Package {
 		out.RepositoryURL, out.Project = &p.Index.RepositoryURL, p.Index.Project
 		out.Mirrors = showMirrors(p.Index.Mirrors)
 	}
+	if out.Advisories = p.Advisories; p.Installer != nil {
+		out.Installer = &Installer{new(true), p.Installer.Program, p.Installer.Main, p.Installer.Files}
+	}
 	if p.Events != nil {
 		out.Restricted = &p.Events.Restricted
 	}
@@ -233,6 +242,7 @@ func newPackage(c *Call, id string, b *NewPackage) (*catalog.Package, []catalog.
 func describe(p *catalog.Package, b *PackageBody) {
 	p.Name = value(b.Name)
 	p.ShortDescription, p.LongDescription, p.Website = value(b.ShortDescription), value(b.LongDescription), value(b.Website)
+	describeReleases(p, b)
 }
 
 func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op, error) {

@@ -60,6 +60,9 @@ var rights = map[string]struct {
 	"updatePackageNote": {admins, catalog.ScopeWrite, acme + "/file/notes/note", `{"date":"2026-12-01","text":"Mirror added"}`},
 	"deletePackageNote": {admins, catalog.ScopeWrite, acme + "/file/notes/note", ""},
 
+	"getReleases":     {members, catalog.ScopeRead, "/v1/releases/acme/file", ""},
+	"withdrawVersion": {admins, catalog.ScopeWrite, withdrawals, `{"version":"1.2","reason":"Stolen token"}`},
+
 	"getPublicCounts":   {members, catalog.ScopeRead, acme + "/file/public-counts", ""},
 	"createPublicCount": {admins, catalog.ScopeWrite, acme + "/file/public-counts", `{"source":"npm: rocket"}`},
 	"deletePublicCount": {admins, catalog.ScopeWrite, acme + "/file/public-counts/github:acme%2Frocket", ""},

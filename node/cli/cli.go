@@ -33,21 +33,24 @@ const (
 )
 
 type grammar struct {
-	Run     runCommand     `cmd:"" help:"Start a node in the foreground."`
-	Apply   applyCommand   `cmd:"" help:"Apply a catalog file to the cluster."`
-	Export  exportCommand  `cmd:"" help:"Print the catalog for apply, or a web server configuration that replaces Tallygate."`
-	Get     getCommand     `cmd:"" help:"Show catalog objects or the audit log."`
-	Create  createCommand  `cmd:"" help:"Create a catalog object."`
-	Update  updateCommand  `cmd:"" help:"Update a catalog object."`
-	Delete  deleteCommand  `cmd:"" help:"Delete a catalog object. Its recorded events are kept."`
-	SQL     sqlCommand     `cmd:"" name:"sql" help:"Run a read-only SQL query on recorded events."`
-	Import  importCommand  `cmd:"" help:"Import past events from a file."`
-	Status  statusCommand  `cmd:"" help:"Show node status."`
-	Profile profileCommand `cmd:"" help:"Save a CPU, memory or other profile of a node for go tool pprof."`
-	Health  healthCommand  `cmd:"" help:"Show domains and origins that have problems."`
-	Explain explainCommand `cmd:"" help:"Show which route serves a URL, and why."`
-	MCP     mcpCommand     `cmd:"" name:"mcp" help:"Connect an assistant that starts programs as MCP servers."`
-	User    struct {
+	Run      runCommand      `cmd:"" help:"Start a node in the foreground."`
+	Apply    applyCommand    `cmd:"" help:"Apply a catalog file to the cluster."`
+	Export   exportCommand   `cmd:"" help:"Print the catalog for apply, or a web server configuration that replaces Tallygate."`
+	Get      getCommand      `cmd:"" help:"Show catalog objects or the audit log."`
+	Create   createCommand   `cmd:"" help:"Create a catalog object."`
+	Update   updateCommand   `cmd:"" help:"Update a catalog object."`
+	Delete   deleteCommand   `cmd:"" help:"Delete a catalog object. Its recorded events are kept."`
+	SQL      sqlCommand      `cmd:"" name:"sql" help:"Run a read-only SQL query on recorded events."`
+	Import   importCommand   `cmd:"" help:"Import past events from a file."`
+	Status   statusCommand   `cmd:"" help:"Show node status."`
+	Profile  profileCommand  `cmd:"" help:"Save a CPU, memory or other profile of a node for go tool pprof."`
+	Health   healthCommand   `cmd:"" help:"Show domains and origins that have problems."`
+	Explain  explainCommand  `cmd:"" help:"Show which route serves a URL, and why."`
+	Releases releasesCommand `cmd:"" help:"List the releases of a package, with their state."`
+	Withdraw withdrawCommand `cmd:"" help:"Stop the downloads of one version on all nodes."`
+	Confirm  confirmCommand  `cmd:"" help:"Accept a replaced file of a release. Works only on a machine with a node."`
+	MCP      mcpCommand      `cmd:"" name:"mcp" help:"Connect an assistant that starts programs as MCP servers."`
+	User     struct {
 		Create     userCreateCommand   `cmd:"" help:"Create a user."`
 		List       userListCommand     `cmd:"" help:"List users and how they sign in."`
 		Password   userPasswordCommand `cmd:"" help:"Set or reset a user's password."`

@@ -20,6 +20,13 @@ func (getCommand) Help() string {
   tallygate get audit --query owner=acme --query by=kim`
 }
 
+func (withdrawCommand) Help() string {
+	return `Shows what it stops and what it can't, and asks.
+
+  tallygate withdraw acme rocket 1.4.2 --reason 'Contains a stolen token'
+  tallygate withdraw acme rocket 1.4.2 --undo`
+}
+
 func (healthCommand) Help() string {
 	return `Examples:
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -32,7 +33,7 @@ func (r Checker) isGatewayPort(port string) bool {
 
 // Check returns errors for the routes of a command. view is the catalog before it.
 func (r Checker) Check(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
-	return slices.Concat(Unroutable(view, cmd), repeated(view, cmd), mistyped(view, cmd), r.loops(view, cmd))
+	return slices.Concat(Unroutable(view, cmd), repeated(view, cmd), mistyped(view, cmd), r.loops(view, cmd), releases.Check(cmd))
 }
 
 // place identifies a route of a package.

@@ -150,21 +150,31 @@ type position struct {
 	past bool   // it is above all bounds
 }
 
+var allVersions = regexp.MustCompile(`(?i)^\s*(?:\*|all|all versions)\s*$`)
+
+// rangeParts returns the alternatives of a range.
+func rangeParts(text string) []string {
+	return strings.Split(spanText.ReplaceAllString(text, ">=$1, <=$2"), "||")
+}
+
+// unreadable reports whether a part of a range names no versions, or has other words.
+func unreadable(part string) bool {
+	return !allVersions.MatchString(part) && (!boundText.MatchString(part) || fillers.ReplaceAllString(boundText.ReplaceAllString(part, ""), "") != "")
+}
+
 // inRange returns whether a range contains a version.
 func inRange(text, version string) (verdict Verdict, at position) {
 	at.past = true
-	for part := range strings.SplitSeq(spanText.ReplaceAllString(text, ">=$1, <=$2"), "||") {
-		part = strings.TrimSpace(part)
-		if part == "*" || strings.EqualFold(part, "all") || strings.EqualFold(part, "all versions") {
+	for _, part := range rangeParts(text) {
+		if allVersions.MatchString(part) {
 			return Affected, position{}
 		}
-		found := boundText.FindAllStringSubmatch(part, -1)
-		if found == nil || fillers.ReplaceAllString(boundText.ReplaceAllString(part, ""), "") != "" {
+		if unreadable(part) {
 			verdict = max(verdict, Unknown)
 			continue
 		}
 		var below, above *bound // the nearest ones
-		for _, m := range found {
+		for _, m := range boundText.FindAllStringSubmatch(part, -1) {
 			operator, c := m[1], Compare(version, m[2])
 			within := strings.HasPrefix(catalog.BareVersion(version), m[2]+".") // as 8.1 is within 8
 			b := &bound{m[2], strings.ContainsAny(operator, "<≤"), strings.ContainsAny(operator, "=≤≥")}

@@ -49,6 +49,10 @@ func (s *site) caddyImages(b io.Writer) {
 	for i, img := range s.images {
 		name := fmt.Sprintf("image%d", i+1)
 		fmt.Fprintf(b, "\t\t%s%s\n\t\t@%s path_regexp %s %s\n\t\thandle @%s {\n", comment, oneLine(img.about), name, name, caddyQuoted(img.expr), name)
+		if img.gone != "" {
+			fmt.Fprintf(b, "\t\t\trespond %s %s\n\t\t}\n", caddyQuoted(img.gone), gone)
+			continue
+		}
 		if img.token {
 			fmt.Fprintf(b, "\t\t\t@anonymous not header Authorization *\n\t\t\theader @anonymous WWW-Authenticate %s\n\t\t\trespond @anonymous 401\n",
 				login(`,scope="repository:{re.`+name+`.1}:pull"`))

@@ -63,6 +63,10 @@ func (s *site) nginxImages(b io.Writer) {
 	}
 	fmt.Fprint(b, "\t\tadd_header Docker-Distribution-Api-Version registry/2.0;\n\t\treturn 200;\n\t}\n")
 	for _, img := range s.images {
+		if img.gone != "" {
+			fmt.Fprintf(b, "\tlocation ~ %s {\n\t\treturn %s %s;\n\t}\n", quoted(img.expr), gone, quoted(img.gone))
+			continue
+		}
 		scheme, host, _ := strings.Cut(img.registry, "://")
 		fmt.Fprintf(b, "\t%s%s\n\tlocation ~ %s {\n\t\tset $name $1;\n\t\tset $rest $2;\n", comment, oneLine(img.about), quoted(img.expr))
 		if img.token {

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/withdraw"
 )
 
 // match is one expression of a route, with the names of its groups.
@@ -35,7 +36,7 @@ func (w *writer) route(r *table.Rule) ([]response, error) {
 	code := found
 	switch {
 	case r.Route.OutgoingURL == nil && r.Kind == table.EventRule:
-		code = "410"
+		code = gone
 		w.differ(r.String(), "events are not recorded; the response is 410 Gone")
 	case r.Route.OutgoingURL == nil:
 		code = "200"
@@ -51,6 +52,9 @@ func (w *writer) route(r *table.Rule) ([]response, error) {
 		url, fragment, query, err := m.outgoing(r)
 		if err != nil {
 			return nil, fmt.Errorf("not included, because its outgoing URL %w", err)
+		}
+		if r.Route.Kind != catalog.CheckRoute {
+			list = append(list, w.withdrawn(r, m)...)
 		}
 		// The rest of the query is passed on.
 		rest := "$" + strconv.Itoa(len(m.groups)+1)
@@ -297,6 +301,10 @@ func (w *writer) project(s *site, r *table.Rule) {
 	project := "^/simple/" + strings.ReplaceAll(index.Project, "-", "[-_.]+")
 	about := r.String()
 	if index.RepositoryURL != "" {
+		for version, text := range withdrawals(r) {
+			s.add(response{about: about, expr: project + "/[^/?]+-" + version + "(?:[-+]|%2B|[.](?:tar|zip))", code: gone, text: text})
+			w.differ(about, "installers find withdrawn versions on the origin's page; yank them there")
+		}
 		s.add(response{about: about, expr: "(?i)" + project + "/?(?:[?]|$)", code: found, text: strings.ReplaceAll(index.RepositoryURL+index.Project+"/", "$", "%24")})
 		if strings.HasPrefix(index.RepositoryURL, "https://pypi.org/") {
 			dir := "/" + index.Project[:1] + "/" + index.Project + "/"
@@ -311,7 +319,9 @@ func (w *writer) project(s *site, r *table.Rule) {
 	}
 	var files []catalog.PythonFile
 	for _, f := range index.Files {
-		if f.Domain == "" || f.Domain == s.name {
+		if withdrawal := withdraw.Of(r.Package, f.Version); withdrawal != nil {
+			s.add(response{about: about, expr: project + "/" + quote(f.FileName) + "(?:[?]|$)", code: gone, text: goneText(r.Package, withdrawal)})
+		} else if f.Domain == "" || f.Domain == s.name {
 			files = append(files, f)
 		}
 	}

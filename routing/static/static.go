@@ -63,6 +63,7 @@ type image struct {
 	registry   string // URL without a path
 	repository string // $1: the name
 	token      bool
+	gone       string // if set, the body of a response with status 410
 }
 
 // writer collects the sites and their differences from the gateway.

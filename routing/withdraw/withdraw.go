@@ -45,6 +45,8 @@ type Release struct {
 type File struct {
 	Name string `json:"name"`
 	Size int64  `json:"size,omitempty" doc:"In bytes; missing if unknown"`
+
+	Unconfirmed string `json:"unconfirmed,omitempty" doc:"SHA-256 of a replacement that no person has confirmed"`
 }
 
 // Covers reports whether withdrawing a version of a package stops a text: a tag, or a version as it was recorded.
@@ -118,16 +120,21 @@ func (s *Sources) listed(ctx context.Context, p *catalog.Package) (found version
 		files, err = s.Python(ctx, p)
 		for _, f := range files {
 			r := found.add(f.Version, f.Uploaded)
-			r.Files = append(r.Files, File{f.Name, f.Size})
+			r.Files = append(r.Files, File{Name: f.Name, Size: f.Size})
 		}
 	default:
 		for _, product := range releases.Products(p) {
 			err = cmp.Or(s.Lists.Ask(ctx, releases.Question{Project: product.Project, Urgent: true}, patience), err)
-			for _, listed := range (releases.Known{Product: product, List: s.Lists.List(product.Project)}).Releases() {
+			k := releases.Known{Package: p, Product: product, List: s.Lists.List(product.Project)}
+			for _, listed := range k.Releases() {
 				r := found.add(listed.Version(), listed.Published)
 				r.Pre = listed.Pre
 				for _, f := range listed.Files {
-					if file := (File{f.Name, f.Size}); !f.Gone && !slices.Contains(r.Files, file) {
+					file := File{Name: f.Name, Size: f.Size}
+					if k.HeldBack(listed, &f) {
+						file.Unconfirmed = f.SHA256
+					}
+					if !f.Gone && !slices.Contains(r.Files, file) {
 						r.Files = append(r.Files, file)
 					}
 				}

@@ -140,6 +140,10 @@ func summarize(list string, element *keys) (id, summary string) {
 			url = "newest version"
 		}
 		return text("domain") + text("incoming_path"), cmp.Or(url, "counts requests, status 200")
+	case "advisories":
+		return text("id"), text("affected")
+	case "withdrawn":
+		return text("version"), text("reason")
 	case "files":
 		return strings.TrimPrefix(text("domain")+"/"+text("file_name"), "/"), text("url")
 	}

@@ -77,6 +77,9 @@ type Package struct {
 	// SoftID uses ID only for a new package. A package with the same owner, type and name keeps its
 	// ID.
 	SoftID bool
+
+	// Installs is the key installer if that is true or false. True keeps the settings of an existing one.
+	Installs *bool
 }
 
 // Collection is a desired collection.

@@ -247,6 +247,7 @@ func (p *parser) pkg(m *syntax.Mapping) {
 		k.Domains = append(k.Domains, catalog.PackageDomain{Name: CanonicalDomain(name)})
 	}
 	k.Notes = e.notes()
+	e.releases(k)
 	k.PublicCounts, k.HiddenPublicCounts = e.publicCounts("public_counts"), e.publicCounts("hidden_public_counts")
 	if slices.Contains(packageTypes, kind) {
 		k.Type = catalog.PackageType(kind)
@@ -256,6 +257,7 @@ func (p *parser) pkg(m *syntax.Mapping) {
 		k.Image = e.image()
 	case catalog.File:
 		k.Routes = e.routes(true)
+		e.installer(k)
 	case catalog.Python:
 		k.Index = e.python(k.Name)
 	case catalog.Event:
@@ -290,7 +292,7 @@ var typeKeys = map[string]string{
 	"routes": "file and event", "incoming_path": "file and event", "outgoing_url": "file and event",
 	"failover_origins": "file and event", "redirect_status": "file and event", "kind": "file and event", "counts": "file and event",
 	"project": "python", "repository_url": "python", "failover_indexes": "python", "files": "python",
-	"access_tokens": "event", "token_hashes": "event",
+	"access_tokens": "event", "token_hashes": "event", "installer": "file",
 }
 
 func (e entry) image() *catalog.Image {

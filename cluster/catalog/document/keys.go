@@ -14,8 +14,8 @@ import (
 // values are left out.
 type keys []key
 
-// key is a key with its value: a string, a [word], a []string, a [ranking], [keys] for a mapping of
-// text to text, or []keys for a list of mappings.
+// key is a key with its value: a string, a [word], a []string, a [ranking], [keys] for a mapping,
+// or []keys for a list of mappings.
 type key struct {
 	name  string
 	value any
@@ -39,13 +39,7 @@ func keysOf(object any) keys {
 		ks.text("website", o.Website)
 		ks.text("billing_email", o.BillingEmail)
 		ks.flag("hide_front_page", o.HideFrontPage)
-		var overrides keys
-		for _, name := range slices.Sorted(maps.Keys(o.VariableOverrides)) {
-			overrides.set(name, o.VariableOverrides[name])
-		}
-		if overrides != nil {
-			ks.set("variable_overrides", overrides)
-		}
+		ks.mapping("variable_overrides", o.VariableOverrides)
 		list(&ks, "notes", o.Notes, (*keys).note)
 	case *catalog.User:
 		ks.text("name", o.Name)
@@ -100,6 +94,7 @@ func (ks *keys) pkg(k *catalog.Package) {
 	list(ks, "notes", k.Notes, (*keys).note)
 	ks.texts("public_counts", k.PublicCounts)
 	ks.texts("hidden_public_counts", k.HiddenPublicCounts)
+	ks.releases(k)
 	if img := k.Image; img != nil {
 		ks.text("backend_registry", img.Registry)
 		ks.text("repository_name", img.Repository)
@@ -194,6 +189,16 @@ func (ks *keys) text(name, value string) {
 func (ks *keys) texts(name string, values []string) {
 	if len(values) > 0 {
 		ks.set(name, values)
+	}
+}
+
+func (ks *keys) mapping(name string, values map[string]string) {
+	var inner keys
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		inner.set(key, values[key])
+	}
+	if inner != nil {
+		ks.set(name, inner)
 	}
 }
 

@@ -14,6 +14,7 @@ func TestEveryFieldHasAKey(t *testing.T) {
 	notInFiles := []string{
 		"Organization.ID", "User.ID", "Network.ID", "Note.ID",
 		"PackageDomain.ID", "PackageDomain.CreatedAt", "Route.ID", "Route.CreatedAt",
+		"Package.Confirmed", "Withdrawal.At", "Withdrawal.By", "Withdrawal.UndoneAt", "Withdrawal.UndoneBy", // only people and the catalog set them
 	}
 	for _, object := range []any{
 		new(catalog.Organization), new(catalog.User), new(catalog.Package), new(catalog.Collection), new(catalog.Pixel), new(catalog.Network),

@@ -60,6 +60,7 @@ func (p *planner) pkg(k *Package, owner string) {
 		image.Repository = defaultRepository(owner, desired.Name)
 		desired.Image = &image
 	}
+	keepReleases(k, current, &desired)
 	if current != nil {
 		desired.ID, desired.Meta = current.ID, current.Meta
 		keepIDs(current, &desired)

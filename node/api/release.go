@@ -1,0 +1,110 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/withdraw"
+)
+
+// PackageRelease is a version of a package with its state.
+type PackageRelease struct {
+	withdraw.Release
+	Withdrawn  string   `json:"withdrawn,omitempty" doc:"Why the version was withdrawn"`
+	Advisories []string `json:"advisories,omitempty" doc:"IDs of the advisories that are known to affect it"`
+}
+
+// WithdrawalBody is the request body to withdraw a version.
+type WithdrawalBody struct {
+	Version  string `json:"version"`
+	Reason   string `json:"reason,omitempty" doc:"One line that clients show. Required unless dry_run is set"`
+	Previous string `json:"previous,omitempty" doc:"Version to which moving tags go back, and latest if the host lists no releases. Default: the one before"`
+	DryRun   bool   `json:"dry_run,omitempty" doc:"Only return what would be stopped"`
+}
+
+func (a *API) releases() {
+	if a.opts.Releases == nil {
+		return
+	}
+	const path, tag = "/v1/releases/{owner}/{package_id}", "Releases"
+	register(a, operation{method: http.MethodGet, subject: ofPackage, path: path, id: "getReleases", summary: "List the releases of a package", tag: tag, ours: true}, listReleases)
+	register(a, operation{
+		method: http.MethodPost, subject: ofPackage, path: path + "/withdrawals", id: "withdrawVersion", tag: tag, ours: true,
+		summary: "Withdraw a version. Only a person can undo that, on the package's page or on a node",
+	}, withdrawVersion)
+}
+
+func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
+	sources, list := c.api.opts.Releases, []PackageRelease{}
+	found, err := sources.Releases(c.Context(), c.pkg)
+	if err != nil {
+		c.Warn("the host didn't answer, so releases may be missing")
+	}
+	for _, w := range c.pkg.Withdrawn { // its host may not have it any more
+		if w.UndoneAt.IsZero() && !slices.ContainsFunc(found, func(r withdraw.Release) bool { return withdraw.Covers(c.pkg, w.Version, r.Version) }) {
+			found = append(found, withdraw.Release{Version: w.Version})
+		}
+	}
+	known := sources.Lists.Of(c.pkg)[0]
+	for _, r := range found {
+		shown := PackageRelease{Release: r, Withdrawn: cmp.Or(withdraw.Of(c.pkg, r.Version), new(catalog.Withdrawal)).Reason}
+		for _, advisory := range known.Security(r.Version).Advisories {
+			shown.Advisories = append(shown.Advisories, advisory.ID)
+		}
+		list = append(list, shown)
+	}
+	return &output[[]PackageRelease]{Body: list}, nil
+}
+
+func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withdraw.Plan], error) {
+	b, sources := in.Body, c.api.opts.Releases
+	plan, err := sources.Plan(c.Context(), c.pkg, b.Version)
+	if err != nil {
+		return nil, invalid("unknown-version", "", err.Error())
+	}
+	if b.Previous != "" && len(plan.Unanswered) == 0 {
+		if _, err := sources.Plan(c.Context(), c.pkg, b.Previous); err != nil {
+			return nil, invalid("unknown-version", "", err.Error())
+		}
+	}
+	if plan.Previous = cmp.Or(catalog.BareVersion(b.Previous), plan.Previous); b.DryRun {
+		return &output[*withdraw.Plan]{Body: plan}, nil
+	}
+	_, err = packages.edit(c, func(p *catalog.Package) ([]catalog.Op, error) {
+		p.Withdrawn = []catalog.Withdrawal{{Version: plan.Version, Reason: b.Reason, Previous: plan.Previous}} // the catalog adds it
+		return nil, nil
+	})
+	const meanwhile = " Until then, delete the version at its host."
+	switch refused, _ := errors.AsType[*Error](err); {
+	case errors.Is(err, cluster.ErrNoLeader):
+		err = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: "Nothing was stopped, because the cluster has no leader. Repeat this when it has one." + meanwhile}
+	case refused != nil && refused.Code == string(catalog.CodeCommandFormat):
+		refused.Message = "Nothing was stopped, because some nodes run an older version. Upgrade or remove them, and repeat this; `tallygate members` lists them." + meanwhile
+	}
+	return &output[*withdraw.Plan]{Body: plan}, err
+}
+
+// Installer is the one-line installer of a file package.
+type Installer struct {
+	Enabled *bool             `json:"enabled,omitempty" doc:"False removes the installer"`
+	Program string            `json:"program,omitempty" doc:"Name of the installed file. Default: that of the package"`
+	Main    *bool             `json:"main,omitempty" doc:"Whether it is also at /install.sh. Absent: unchanged"`
+	Files   map[string]string `json:"files,omitempty" doc:"Files for systems such as linux/amd64/musl, with {version}, or none"`
+}
+
+// describeReleases sets the installer and the advisories, if a request has them.
+func describeReleases(p *catalog.Package, b *PackageBody) {
+	if b.Advisories != nil {
+		p.Advisories = b.Advisories
+	}
+	if in := b.Installer; in != nil && in.Enabled != nil && !*in.Enabled {
+		p.Installer = nil
+	} else if in != nil {
+		p.Installer = &catalog.Installer{Program: in.Program, Main: in.Main, Files: releases.NormalSystems(in.Files)}
+	}
+}

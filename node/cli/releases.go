@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/routing/withdraw"
+)
+
+// ofPackage are the first arguments of the commands about releases.
+type ofPackage struct {
+	remote
+	Owner   string `arg:"" help:"Organization or user that owns the package."`
+	Package string `arg:"" help:"Name of the package, or TYPE/NAME."`
+}
+
+// releases sends a request for a path below the package's releases.
+func (c *ofPackage) releases(ctx context.Context, method, below string, in, out any) error {
+	id, err := c.id(ctx)
+	if err == nil {
+		err = c.ask(ctx, method, "/v1/releases/"+url.PathEscape(c.Owner)+"/"+url.PathEscape(id)+below, nil, in, out)
+	}
+	switch e, ok := errors.AsType[*api.Error](err); {
+	case ok && e.Title == "operation not found":
+		return errors.New("this node runs an older version, which can't list or withdraw releases; upgrade all nodes")
+	case ok && e.Code == string(catalog.CodeNotFound):
+		return fmt.Errorf("package %s/%s not found, or you don't have access to it", c.Owner, c.Package)
+	case ok && len(e.Errors) == 0:
+		e.Title = "" // only repeats the status
+	}
+	return err
+}
+
+func (c *ofPackage) id(ctx context.Context) (string, error) {
+	t, err := parseTarget("package", []string{c.Owner, c.Package}, true, true)
+	if err == nil {
+		err = c.findPackage(ctx, &t)
+	}
+	if err != nil {
+		return "", err
+	}
+	return url.PathUnescape(path.Base(t.path))
+}
+
+// approve sends an approval, which a node accepts only through its socket.
+func (c *ofPackage) approve(ctx context.Context, env *environment, a catalog.Approval, done string) (err error) {
+	if c.Addr != "" {
+		return errors.New("a token can't do this, because it may be stolen; use the package's page, or run the command on a machine with a node, without --addr")
+	}
+	if a.PackageID, err = c.id(ctx); err != nil {
+		return err
+	}
+	if err := c.ask(ctx, http.MethodPost, "/v1/commands", nil, map[string]any{"ops": []catalog.Op{{Approve: &a}}}, new(any)); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(env.stdout, done)
+	return err
+}
+
+type releasesCommand struct {
+	ofPackage
+	output
+}
+
+func (c *releasesCommand) Run(ctx context.Context, env *environment) error {
+	var all []api.PackageRelease
+	if err := c.releases(ctx, http.MethodGet, "", nil, &all); err != nil {
+		return err
+	}
+	return list(c.output, env.stdout, all, "VERSION,DATE,FILES OR TAGS,STATE", func(r api.PackageRelease) []any {
+		date, states := "-", []string{}
+		if !r.Published.IsZero() {
+			date = r.Published.Format(time.DateOnly)
+		}
+		if r.Withdrawn != "" {
+			states = append(states, "withdrawn: "+r.Withdrawn)
+		}
+		if len(r.Advisories) > 0 {
+			states = append(states, "affected by "+strings.Join(r.Advisories, ", "))
+		}
+		for _, f := range r.Files {
+			if f.Unconfirmed != "" {
+				states = append(states, fmt.Sprintf("%q was replaced by %s", f.Name, f.Unconfirmed))
+			}
+		}
+		return []any{r.Version, date, len(r.Files) + len(r.Tags), cmp.Or(strings.Join(states, "; "), "-")}
+	})
+}
+
+type confirmCommand struct {
+	ofPackage
+	Version string `arg:"" help:"Version of the release."`
+	File    string `arg:"" help:"Name of the replaced file."`
+	SHA256  string `arg:"" name:"sha256" help:"SHA-256 of the file that you have uploaded."`
+}
+
+func (c *confirmCommand) Run(ctx context.Context, env *environment) error {
+	var all []api.PackageRelease
+	if err := c.releases(ctx, http.MethodGet, "", nil, &all); err != nil {
+		return err
+	}
+	a := catalog.Approval{Version: catalog.BareVersion(c.Version), File: c.File, SHA256: strings.ToLower(c.SHA256)}
+	if !slices.ContainsFunc(all, func(r api.PackageRelease) bool {
+		return r.Version == a.Version && slices.ContainsFunc(r.Files, func(f withdraw.File) bool { return f.Name == a.File && f.Unconfirmed == a.SHA256 })
+	}) {
+		return errors.New("no replaced file with this version, name and SHA-256 waits for a confirmation; `tallygate releases` lists those that do")
+	}
+	return c.approve(ctx, env, a, c.File+" is confirmed.")
+}
+
+type withdrawCommand struct {
+	ofPackage
+	Version  string `arg:"" help:"Version to stop, such as 1.4.2."`
+	Reason   string `env:"-" help:"One line that clients show." placeholder:"TEXT"`
+	Previous string `env:"-" help:"Version to which moving tags go back, and latest if the host lists no releases. Default: the one before." placeholder:"VERSION"`
+	Yes      bool   `env:"-" help:"Don't ask before withdrawing."`
+	DryRun   bool   `env:"-" xor:"undo" help:"Only show what would be stopped."`
+	Undo     bool   `env:"-" xor:"undo" help:"Serve a withdrawn version again. Works only on a machine with a node, without --addr."`
+}
+
+func (c *withdrawCommand) Run(ctx context.Context, env *environment) error {
+	name := c.Package + " " + c.Version
+	if c.Undo {
+		return c.approve(ctx, env, catalog.Approval{Version: c.Version}, name+" is served again.")
+	}
+	if strings.TrimSpace(c.Reason) == "" && !c.DryRun {
+		return usage("missing --reason, which clients show; for example: --reason 'Contains a stolen token'")
+	}
+	in, plan := api.WithdrawalBody{Version: c.Version, Reason: c.Reason, Previous: c.Previous, DryRun: c.DryRun || !c.Yes}, new(withdraw.Plan)
+	if err := c.releases(ctx, http.MethodPost, "/withdrawals", in, plan); err != nil {
+		return err
+	}
+	if _, err := fmt.Fprint(env.stdout, planText(name, plan)); err != nil || c.DryRun {
+		return err
+	}
+	if in.DryRun {
+		fmt.Fprintf(env.stderr, "Withdraw %s? [y/N] ", name)
+		answer := make(chan string, 1)
+		go func() { // reading can't be interrupted
+			line, _ := bufio.NewReader(env.stdin).ReadString('\n')
+			answer <- strings.ToLower(strings.TrimSpace(line))
+		}()
+		select {
+		case line := <-answer:
+			in.DryRun, in.Previous = line != "y" && line != "yes", plan.Previous
+		case <-ctx.Done():
+		}
+		if in.DryRun {
+			return errors.New("nothing was stopped; answer y, or add --yes")
+		}
+		if err := c.releases(ctx, http.MethodPost, "/withdrawals", in, plan); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintln(env.stdout, name, "is withdrawn.")
+	return err
+}
+
+// planText describes what withdrawing a version does.
+func planText(name string, plan *withdraw.Plan) string {
+	stops := slices.Concat(plan.Files, plan.Tags)
+	for i, s := range stops {
+		stops[i] = strings.Trim(fmt.Sprintf("%q", s), `"`) // hosts choose the names
+	}
+	if plan.WeeklyDownloads >= 0 {
+		stops = append(stops, count(int(plan.WeeklyDownloads), "download")+" in the last seven days")
+	}
+	lines := slices.Concat([]string{"Withdrawing " + name + " stops:"}, stops)
+	text := strings.Join(lines, "\n  ") + "\nIt can't stop:\n  " + strings.Join(plan.Continues, "\n  ") + "\n"
+	return text + strings.Join(append(plan.Unanswered, "The version before it is "+cmp.Or(plan.Previous, "unknown")+".\n"), "\n")
+}

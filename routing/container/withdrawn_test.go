@@ -1,0 +1,89 @@
+package container
+
+import (
+	"encoding/base64"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+func TestTagsOfAVersion(t *testing.T) {
+	for tag, version := range map[string]string{
+		"1.4.2": "1.4.2", "v1.4.2": "1.4.2", "1.4.2-alpine3.19": "1.4.2", "1.4.2_7": "1.4.2", "1.4.2-rc.1": "1.4.2-rc.1", "1.4.2-rc.1-alpine": "1.4.2-rc.1",
+		"1.4.20": "1.4.20", "1.4.2.1": "1.4.2.1", "1.4-slim": "1.4", "latest": "", "1a2b3c4": "",
+	} {
+		if got := VersionOf(tag); got != version || Covers("1.4.2", tag) != (version == "1.4.2") {
+			t.Errorf("%s: got version %q, want %q; covered by 1.4.2: %v", tag, got, version, Covers("1.4.2", tag))
+		}
+	}
+}
+
+func TestWithdrawnTagsAreRefusedAndMovingOnesGoBack(t *testing.T) {
+	for name, wrap := range map[string][]func(*backend, http.Handler) http.Handler{"redirects": nil, "proxies": {withTokens}} {
+		t.Run(name, func(t *testing.T) {
+			b, digests := newBackend(t, wrap...), map[string]string{}
+			for _, tags := range []string{"1.4.1", "1.4.1-alpine", "1.4.2 v1.4.2 1.4 1 latest", "1.4.2-alpine alpine", "1.4.2-slim 1-slim", "1.4.20 edge", "2.0.0 2.0"} {
+				img := image(t)
+				for tag := range strings.FieldsSeq(tags) {
+					b.pushDirect(t, "acme/app:"+tag, img)
+					digests[tag] = digest(t, img)
+				}
+			}
+			h := host(b.image("acme/app"))
+			pkg, g := h["acme/app"].Package, newGateway(t, h)
+			g.pull(t, "acme/app:latest") // it is cached
+			pkg.Withdrawn = []catalog.Withdrawal{
+				{Version: "1.4.2", Reason: "stolen token", Previous: "1.4.1"}, {Version: "2.0.0", Reason: "stolen token", Previous: "1.4.20"},
+				{Version: "1.4.20", Reason: "mistake", UndoneAt: time.Now()},
+			}
+			g.takeEvents()
+			for tag := range strings.FieldsSeq("1.4.2 v1.4.2 1.4.2-alpine 1-slim 2.0") {
+				get, head := g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+tag), g.do(t, http.MethodHead, "/v2/acme/app/manifests/"+tag)
+				if body := text(t, get); get.StatusCode != 403 || head.StatusCode != 403 || !strings.Contains(body, `"DENIED"`) || !strings.Contains(body, "was withdrawn: stolen token") {
+					t.Errorf("%s: got %d, for HEAD %d: %s", tag, get.StatusCode, head.StatusCode, body)
+				}
+			}
+			if events := g.takeEvents(); len(events) > 0 {
+				t.Errorf("refusals were recorded as failures: %+v", events)
+			}
+			for tag, want := range map[string]string{"latest": "1.4.1", "1.4": "1.4.1", "1": "1.4.1", "alpine": "1.4.1-alpine", "edge": "edge", "1.4.20": "1.4.20"} {
+				if got := g.pull(t, "acme/app:"+tag); got != digests[want] {
+					t.Errorf("%s doesn't lead to %s", tag, want)
+				}
+			}
+			if list := text(t, g.do(t, http.MethodGet, "/v2/acme/app/tags/list")); !strings.Contains(list, `"1.4.20"`) || strings.Contains(list, `1.4.2"`) || strings.Contains(list, "1.4.2-") {
+				t.Errorf("got list %s", list)
+			}
+			if all, err := g.Tags(t.Context(), pkg); err != nil || len(all) != len(digests) || !slices.Contains(all, "1.4.2") {
+				t.Errorf("got tags %v, %v", all, err)
+			}
+		})
+	}
+}
+
+func TestOnlyClientsWithAccessLearnOfAWithdrawal(t *testing.T) {
+	v := newPrivateRegistry(t)
+	good, bad := image(t), image(t)
+	v.pushDirect(t, "acme/app:1.1", good)
+	v.pushDirect(t, "acme/app:1.2", bad)
+	v.pushDirect(t, "acme/app:latest", bad)
+	h := host(v.privateImage("app", "acme/app"))
+	h["app"].Package.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Reason: "stolen token", Previous: "1.1"}}
+	g := newSecureGateway(t, h)
+	login := "Basic " + base64.StdEncoding.EncodeToString([]byte("alice:secret"))
+	if resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/1.2", "Authorization", login); resp.StatusCode != 403 || !strings.Contains(text(t, resp), "stolen token") {
+		t.Errorf("with access: got %d", resp.StatusCode)
+	}
+	if resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/latest", "Authorization", login); resp.Header.Get("Docker-Content-Digest") != digest(t, good) {
+		t.Errorf("latest: got %d %s", resp.StatusCode, text(t, resp))
+	}
+	for _, tag := range []string{"1.2", "latest"} {
+		if resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/"+tag); resp.StatusCode != 401 || strings.Contains(text(t, resp), "stolen") {
+			t.Errorf("%s without access: got %d", tag, resp.StatusCode)
+		}
+	}
+}

@@ -1,0 +1,55 @@
+package python
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+func TestVersionsCompareAsByPEP440(t *testing.T) {
+	groups := []string{
+		"1.4 v1.4 1.4.0 01.04.0.0 0!1.4", "1.40", "1.0.4", "1!1.4", "1.4.2", "1.4.20", "0.1.4",
+		"1.4rc1 1.4.0-RC.1 1.4c1 1.4_pre1 1.4preview01", "1.4rc10", "1.4a 1.4alpha0", "1.4b0 1.4-beta",
+		"1.4.post1 1.4-1 1.4r1 1.4rev1", "1.4.post", "1.4.dev1 1.4dev1", "1.4rc1.dev1", "1.5+cu-12 1.5+CU.12", "1.5+cpu",
+	}
+	for i, one := range groups {
+		for j, other := range groups {
+			for a := range strings.FieldsSeq(one) {
+				for b := range strings.FieldsSeq(other) {
+					if Covers(a, b) != (i == j) {
+						t.Errorf("Covers(%q, %q) is %v", a, b, i != j)
+					}
+				}
+			}
+		}
+	}
+	if !Covers("1.5", "1.5+cpu") || Covers("1.5+cpu", "1.5") {
+		t.Error("a version must cover its local versions, and not the other way round")
+	}
+}
+
+func TestWithdrawnFilesAreYankedAndGone(t *testing.T) {
+	h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+	host, events := hostWith(skatesProject()), new(recorder)
+	const page = "/simple/rocket-skates/"
+	do(h, host, events, "GET", page).Body.Close() // it is cached
+	rule := host.rules["rocket-skates"]
+	rule.Package = new(*rule.Package)
+	rule.Package.Withdrawn = []catalog.Withdrawal{{Version: "1.1.0", Reason: `A "stolen" <token>`}}
+
+	for accept, want := range map[string]string{"text/html": `data-yanked="A &#34;stolen&#34; &lt;token&gt;"`, jsonType: `"yanked":"A \"stolen\" <token>"`} {
+		if got := read(t, do(h, host, events, "GET", page, "Accept: "+accept)); !strings.Contains(got, want) {
+			t.Errorf("the page lacks %s:\n%s", want, got)
+		}
+	}
+	for name, want := range map[string]int{wheelName: 410, wheelName + ".metadata": 410, "rocket_skates-1.0.tar.gz": 302} {
+		resp := do(h, host, events, "GET", page+name)
+		if body := read(t, resp); resp.StatusCode != want || want == 410 && !strings.Contains(body, "rocket-skates 1.1.0 was withdrawn: A") {
+			t.Errorf("%s: got %d %s, want %d", name, resp.StatusCode, body, want)
+		}
+	}
+	if files, err := h.Files(t.Context(), rule.Package); err != nil || len(files) < 2 || files[0].Version != "1.0" {
+		t.Errorf("got files %v, %v", files, err)
+	}
+}

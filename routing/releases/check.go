@@ -1,0 +1,64 @@
+package releases
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/install"
+)
+
+// normalSystem returns the name by which [Known.Choose] finds a system. One without a C library stands for both.
+func normalSystem(text string) (string, error) {
+	s, err := install.ParseSystem(text)
+	if strings.Count(text, "/") == 1 {
+		s.Libc = ""
+	}
+	return s.String(), err
+}
+
+// NormalSystems returns the files of an installer with the usual names of their systems, such as darwin/arm64 for
+// macos/aarch64. It leaves invalid and repeated ones for [Check].
+func NormalSystems(files map[string]string) map[string]string {
+	normal := maps.Clone(files)
+	for _, system := range slices.Sorted(maps.Keys(files)) {
+		if name, err := normalSystem(system); err == nil && normal[name] == "" {
+			delete(normal, system)
+			normal[name] = files[system]
+		}
+	}
+	return normal
+}
+
+// Check returns errors for the systems of installers and the ranges of advisories, which the catalog can't read.
+func Check(cmd *catalog.Command) (errs []*catalog.Error) {
+	for op := range cmd.Ops {
+		p := cmd.Ops[op].Package
+		if p == nil {
+			continue
+		}
+		fail := func(field, format string, args ...any) {
+			errs = append(errs, &catalog.Error{
+				Code: catalog.CodeTextInvalid, Op: op, Kind: catalog.KindPackage, Object: p.Owner + "/" + p.Name, Field: field, Message: fmt.Sprintf(format, args...),
+			})
+		}
+		for i, a := range p.Advisories {
+			if a.Affected != "" && !strings.EqualFold(a.Affected, "none") && slices.ContainsFunc(rangeParts(a.Affected), unreadable) {
+				fail(fmt.Sprintf("advisories[%d].affected", i), `%.80q is not a range of versions; write it like ">= 1.0, < 1.2 || 2.0", or all or none`, a.Affected)
+			}
+		}
+		if p.Installer == nil {
+			continue
+		}
+		for _, system := range slices.Sorted(maps.Keys(p.Installer.Files)) {
+			if name, err := normalSystem(system); err != nil {
+				fail("installer.files", "%s", err)
+			} else if name != system {
+				fail("installer.files", "%.60q is another name of %s; use only that one", system, name)
+			}
+		}
+	}
+	return errs
+}
