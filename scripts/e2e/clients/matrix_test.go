@@ -89,6 +89,7 @@ func TestEveryClientPullCountsOnce(t *testing.T) {
 	cases := slices.DeleteFunc(newCases(), func(c *pullCase) bool { return !*full && !c.quick })
 	e := newTestEnv(t)
 	e.pushImages(t, cases)
+	withdrawn := e.withdrawImages(t)
 
 	report := &report{}
 	for _, c := range selected {
@@ -104,6 +105,7 @@ func TestEveryClientPullCountsOnce(t *testing.T) {
 				})
 			}
 			e.recordClientName(row, m)
+			t.Run("withdrawn", func(t *testing.T) { checkWithdrawn(t, c, pull, withdrawn) })
 		})
 	}
 	if *full {

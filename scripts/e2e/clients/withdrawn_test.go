@@ -1,0 +1,41 @@
+package clients
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
+
+const reason = "Contains a stolen token"
+
+// withdrawImages publishes versions 1.1 and 1.2 at both registries, and withdraws 1.2, which is the latest. The
+// images have the digest of 1.1.
+func (e *testEnv) withdrawImages(t *testing.T) []*image {
+	t.Helper()
+	images := []*image{{registry: tokenRegistry, domain: tokenDomain}, {registry: openRegistry, domain: openDomain}}
+	for _, i := range images {
+		i.repository = "acme/withdrawn"
+		registry, bad := e.registries[i.registry], harness.NewImage(t, harness.OCIFormat, "amd64")
+		i.digest = registry.Push(t, i.repository, "1.1", harness.NewImage(t, harness.OCIFormat, "amd64"))
+		registry.Push(t, i.repository, tag, bad)
+		registry.Push(t, i.repository, "latest", bad)
+		e.gateway.Apply("packages:\n" + e.catalogEntry(i))
+		e.gateway.Run("withdraw", "acme", i.packageName(), tag, "--reason", reason, "--yes")
+	}
+	return images
+}
+
+// checkWithdrawn checks that a client can't pull the withdrawn version, and gets the one before as the latest.
+func checkWithdrawn(t *testing.T, c client, pull puller, images []*image) {
+	showsReason := slices.Contains([]string{"docker", "podman", "skopeo", "crane", "containerd 2"}, c.name) // others may show only the status
+	for _, i := range images {
+		if _, err := pull(t, i.reference(), ""); err == nil || showsReason && !strings.Contains(err.Error(), reason) {
+			t.Errorf("%s: got %v, want the reason", i.reference(), err)
+		}
+		if digests, err := pull(t, i.domain+"/"+i.public()+":latest", ""); err != nil || !slices.Contains(digests, i.digest) {
+			t.Errorf("latest at %s: got %v, %v; want %s", i.domain, digests, err, i.digest)
+		}
+	}
+}
