@@ -107,12 +107,23 @@ func (c *Control) needsCurrent(o own) bool {
 }
 
 // confirm checks the current password if it is required, so that an unlocked screen isn't enough to
-// take over an account.
+// take over an account. Users without one must have just signed in.
 func (c *Control) confirm(ctx context.Context, v Visit, o own, current string) error {
 	if !c.needsCurrent(o) {
-		return nil
+		return c.checkPresent(o)
 	}
 	return c.verifyCurrent(ctx, v, o, current)
+}
+
+// checkPresent returns an error if the user has no password and didn't just sign in.
+func (c *Control) checkPresent(o own) error {
+	switch {
+	case o.login.Password != "" || !c.expired(o.session.CreatedAt.Add(freshSignIn)):
+		return nil
+	case o.login.Identity == nil: // signing out would lock the user out
+		return &FieldError{Message: "You signed in more than 15 minutes ago. Open a new sign-in link, then repeat this. An operator creates one with “tallygate user sign-in-link " + o.user.Name + "”."}
+	}
+	return &FieldError{Message: "You signed in more than 15 minutes ago. Sign out and in again, then repeat this."}
 }
 
 // verifyCurrent checks the password of a session's user, and counts wrong ones.
@@ -144,8 +155,8 @@ func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, 
 	case err != nil:
 	case o.login.Password != "":
 		err = c.verifyCurrent(ctx, v, o, current)
-	case c.expired(o.session.CreatedAt.Add(freshSignIn)):
-		err = &FieldError{Message: "You signed in more than 15 minutes ago. Sign out and in again, then repeat this."}
+	default:
+		err = c.checkPresent(o)
 	}
 	if err != nil {
 		return err
@@ -260,6 +271,9 @@ func (c *Control) ConfirmFactor(ctx context.Context, secret, typed string) (reco
 	f := o.login.Factor
 	if f == nil || f.Confirmed {
 		return nil, &FieldError{Field: "", Message: "No authenticator app is being set up. Reload the page and try again."}
+	}
+	if err := c.checkPresent(o); err != nil { // every session sees a setup that another one has begun
+		return nil, err
 	}
 	plain, err := c.factorSecret(o.view, o.login)
 	if err != nil {

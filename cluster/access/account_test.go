@@ -309,3 +309,37 @@ func TestAcceptInvitation(t *testing.T) {
 		t.Errorf("expired invitation: got %v, want %v", err, ErrUnknownSecret)
 	}
 }
+
+func TestUserWithoutAPasswordMustHaveJustSignedIn(t *testing.T) {
+	for _, method := range []catalog.SignInMethod{catalog.SignInByProvider, catalog.SignInByLink} {
+		tc := newTestCluster(t)
+		c := tc.node()
+		user, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "kim", Email: "kim@example.org"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		signIn := func() string {
+			view := tc.store.View()
+			opened, err := c.createSession(t.Context(), view, view.User(user.ID), view.Login(user.ID), home, method)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return opened.Secret
+		}
+		old := signIn()
+		if err := c.BeginFactor(t.Context(), home, old, ""); err != nil {
+			t.Fatal(err)
+		}
+		tc.clock.at = tc.clock.at.Add(time.Hour)
+		_, password := c.ChangePassword(t.Context(), home, old, "", testPassword)
+		_, confirmation := c.ConfirmFactor(t.Context(), old, "123456")
+		for what, err := range map[string]error{"password": password, "confirmation": confirmation, "factor": c.BeginFactor(t.Context(), home, old, "")} {
+			if err == nil || !strings.Contains(err.Error(), "15 minutes") {
+				t.Errorf("%s, %s: got %v, want a request to sign in again", method, what, err)
+			}
+		}
+		if _, err := c.ChangePassword(t.Context(), home, signIn(), "", testPassword); err != nil {
+			t.Errorf("%s: %v", method, err)
+		}
+	}
+}

@@ -1,10 +1,10 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -99,7 +99,7 @@ func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name str
 		login.Disabled = *in.Disabled
 	}
 	if LocksOut(view, actor, op) {
-		return &FieldError{"disabled", "can't be set for the last operator; first run `tallygate user create NAME --operator`"}
+		return &FieldError{"disabled", "can't be set for the last operator who can sign in; first run `tallygate user create NAME --operator`, and let that user sign in and set a password"}
 	}
 	return c.changeAndEnd(ctx, actor, func(view *catalog.View) (ops []catalog.Op) {
 		if in.Password != nil {
@@ -115,26 +115,42 @@ func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name str
 // LocksOut reports whether a user's operations would leave no operator who can sign in. Clients of the
 // node's socket may do that, because they can also undo it.
 func LocksOut(view *catalog.View, actor catalog.Actor, ops ...catalog.Op) bool {
-	if userOf(view, actor) == "" {
+	self := userOf(view, actor)
+	if self == "" || !actor.Operator {
 		return false
 	}
-	operators := make(map[string]bool) // by ID
+	operators := make(map[string]bool)        // by ID
+	logins := make(map[string]*catalog.Login) // that the operations store
 	for u := range view.Users() {
-		if u.Operator {
-			operators[u.ID] = !view.IsDisabled(u.ID)
-		}
+		operators[u.ID] = u.Operator
 	}
 	for _, op := range ops {
 		switch {
 		case op.User != nil:
-			operators[op.User.ID] = op.User.Operator && !view.IsDisabled(op.User.ID)
-		case op.Login != nil && op.Login.Disabled:
-			delete(operators, op.Login.ID)
+			operators[op.User.ID] = op.User.Operator
+		case op.Login != nil:
+			logins[op.Login.ID] = op.Login
 		case op.Delete != nil && op.Delete.Kind == catalog.KindUser:
 			delete(operators, op.Delete.ID)
 		}
 	}
-	return actor.Operator && !slices.Contains(slices.Collect(maps.Values(operators)), true)
+	for id, operator := range operators {
+		login := cmp.Or(logins[id], view.Login(id), &catalog.Login{})
+		if operator && !login.Disabled && (id == self || login.Password != "" || login.Identity != nil || hasLastingToken(view, id)) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasLastingToken reports whether a user has a token that doesn't expire and can create sign-in links.
+func hasLastingToken(view *catalog.View, userID string) bool {
+	for t := range view.TokensOf(userID) {
+		if t.ExpiresAt.IsZero() && slices.Contains(t.Scopes, catalog.ScopeCluster) {
+			return true
+		}
+	}
+	return false
 }
 
 // userOf returns the ID of the user who acts. It is empty for nodes and the node's socket.

@@ -62,6 +62,9 @@ func TestDisabledUserIsResetWithoutALink(t *testing.T) {
 func TestLastOperatorStays(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
+	if _, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName); err != nil { // creates an operator without a password
+		t.Fatal(err)
+	}
 	kim, lou := tc.operator(c, "kim"), tc.operator(c, "lou")
 	if err := c.ChangeLogin(t.Context(), lou.Actor(""), "lou", LoginChange{Disabled: new(true)}); err != nil {
 		t.Fatalf("one of two operators: %v", err)
@@ -74,7 +77,11 @@ func TestLastOperatorStays(t *testing.T) {
 	if !LocksOut(view, kim.Actor(""), demotion) || !LocksOut(view, kim.Actor(""), remove(catalog.KindUser, kim.User.ID)) {
 		t.Error("the last operator may give up the role")
 	}
-	if LocksOut(view, kim.Actor(""), demotion, catalog.Op{User: &catalog.User{ID: catalog.NewID(), Name: "max", Operator: true}}) {
+	successor := catalog.Op{User: &catalog.User{ID: catalog.NewID(), Name: "max", Operator: true}}
+	if !LocksOut(view, kim.Actor(""), demotion, successor) {
+		t.Error("the last operator may hand over the role to a user who can't sign in")
+	}
+	if LocksOut(view, kim.Actor(""), demotion, successor, catalog.Op{Login: &catalog.Login{ID: successor.User.ID, Password: "hash"}}) {
 		t.Error("the last operator may not hand over the role")
 	}
 	if LocksOut(view, Local.Actor(""), demotion) {

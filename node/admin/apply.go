@@ -126,7 +126,7 @@ func (o *ApplyOptions) refuse(view *catalog.View, cmd *catalog.Command) []*catal
 		}
 	}
 	if access.LocksOut(view, cmd.Actor, cmd.Ops...) {
-		errs = append(errs, &catalog.Error{Code: catalog.CodeForbidden, Message: "no operator would be left; make another user an operator first"})
+		errs = append(errs, &catalog.Error{Code: catalog.CodeForbidden, Message: "no operator would be left who can sign in; first make a user with a password an operator"})
 	}
 	return errs
 }
