@@ -190,9 +190,8 @@ func (a *authority) move(ctx context.Context, from, to crypto.Signer) error {
 		return nil // an earlier leader changed the key but could not store that
 	}
 	account, err := a.client.GetAccount(ctx, acme.Account{PrivateKey: from})
-	var problem acme.Problem
-	if errors.As(err, &problem) && problem.Type == acme.ProblemTypeAccountDoesNotExist {
-		return nil
+	if isFinal(err) || err == nil && account.Status != acme.StatusValid {
+		return nil // unknown or deactivated: the next order creates an account with the new key
 	}
 	if err == nil {
 		_, err = a.client.AccountKeyRollover(ctx, account, to)

@@ -2,7 +2,6 @@ package certificates
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -50,7 +49,7 @@ func (t *term) get(name string) error {
 	log := t.i.store.opts.Logger
 	version := versionOf(view, acmePrefix+name)
 	o, started := t.begin(view, name, before)
-	o.requested = t.requested(name, version)
+	o.requested, o.urgent = t.requested(name, version), urgent
 	if err := t.store(view, name, started); err != nil {
 		log.Warn("cannot store an attempt, so no certificate is ordered", "domain", name, "err", err)
 		return err
@@ -80,8 +79,8 @@ func (t *term) get(name string) error {
 	if o.answered {
 		before.Validations = started.Validations
 	}
+	before.Orders = o.state.Orders
 	s := t.failed(view, name, before, err)
-	s.Orders = o.state.Orders
 	log.Warn("certificate was not issued", "domain", name, "attempts", s.Attempts, "next", s.Next, "err", err)
 	if storing := t.store(t.i.store.opts.View(), name, s); storing != nil {
 		log.Warn("cannot save the failed attempt", "domain", name, "err", storing)
@@ -118,7 +117,10 @@ type attempt struct {
 
 	state state // as stored while the attempt lasts; Orders is not nil
 
+	revocation uint64 // see [term.revocationOf]; when the attempt began
+
 	requested bool // by an operator
+	urgent    bool // the operator is waiting
 	answered  bool // an issuer accepted or refused the order, so that validations may have failed
 }
 
@@ -143,7 +145,7 @@ const (
 func (t *term) begin(view *catalog.View, name string, before state) (*attempt, state) {
 	now := t.i.opts.now().UTC()
 	recent := before.recent(now)
-	o := &attempt{name: name, first: before.Attempts}
+	o := &attempt{name: name, first: before.Attempts, revocation: t.revocationOf(view, name)}
 	if !before.Resume.IsZero() {
 		o.first = max(before.Attempts-1, 0) // the last attempt was interrupted, so its type hasn't failed
 	}
@@ -190,6 +192,9 @@ func (t *term) issue(ctx context.Context, o *attempt) error {
 		return err
 	}
 	view := t.i.store.opts.View()
+	if t.revocationOf(view, o.name) != o.revocation {
+		return errors.New("the new certificate's key is older than the request to revoke the old one")
+	}
 	put, err := sealOp(view, t.i.store.opts.Sealer, acmePrefix+o.name, cert)
 	if err != nil {
 		return err
@@ -210,7 +215,7 @@ func (t *term) order(ctx context.Context, o *attempt) (stored, error) {
 	old, _ := t.i.store.open(t.i.store.opts.View(), acmePrefix+o.name)
 	var failed []error
 	for _, a := range t.authorities {
-		chain, key, err := t.orderFrom(ctx, a, o, old.issuedBy(a))
+		chain, key, err := t.orderFrom(ctx, a, o, old)
 		if err == nil {
 			_, err = parsePair(chain, []byte(key))
 		}
@@ -230,23 +235,44 @@ func (t *term) order(ctx context.Context, o *attempt) (stored, error) {
 	return stored{}, errors.Join(failed...)
 }
 
-// downloadTime is how long a certificate that can't be downloaded keeps the leader from ordering another. Let's
-// Encrypt issues five a week for a name.
-const downloadTime = 48 * time.Hour
+// How long a certificate that can't be downloaded keeps the leader from ordering another. Let's Encrypt issues
+// five a week for a name.
+const (
+	downloadTime      = 48 * time.Hour
+	shortDownloadTime = time.Hour // if the old certificate is missing, expires soon, or must be replaced
+)
 
 // orderFrom returns a certificate's chain and key in PEM: of an earlier order if the issuer still has it,
-// or else of a new one. old is as in [authority.order].
-func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old *x509.Certificate) (chain []byte, key string, err error) {
+// or else of a new one. old is the certificate to replace, or the zero value.
+func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old parsed) (chain []byte, key string, err error) {
+	now := t.i.opts.now()
+	wait, replaces := downloadTime, old.issuedBy(a)
+	if o.requested || old.pair == nil || !now.Before(old.latest()) {
+		wait = shortDownloadTime
+		if o.state.Attempts%2 == 0 {
+			replaces = nil // it may be the reason for the failures, whatever the issuer reports
+		}
+	}
 	if earlier, ok := o.state.Orders[a.key()]; ok {
-		chain, err := a.download(ctx, earlier.URL)
-		if err != nil && t.i.opts.now().Sub(earlier.At).Abs() < downloadTime {
-			return nil, "", err
-		}
-		pair, err := parsePair(chain, []byte(earlier.Key))
-		if err == nil && t.i.opts.now().Before(facts{from: pair.Leaf.NotBefore, to: pair.Leaf.NotAfter}.renewal()) {
+		chain, failure := a.download(ctx, earlier.URL)
+		pair, _ := parsePair(chain, []byte(earlier.Key))
+		switch {
+		case earlier.Revocation != o.revocation: // its key may have leaked with the old one
+			if pair != nil {
+				if _, err := t.scheduleRevocation(ctx, pair.Leaf.Raw); err != nil {
+					return nil, "", err
+				}
+			} else if failure != nil {
+				t.i.store.opts.Logger.Warn("cannot revoke the certificate of an unfinished order; ask the issuer to revoke it", "domain", o.name, "order", earlier.URL, "err", failure)
+			}
+			delete(o.state.Orders, a.key())
+		case pair != nil && now.Before(facts{from: pair.Leaf.NotBefore, to: pair.Leaf.NotAfter}.renewal()):
 			return chain, earlier.Key, nil
-		}
-		delete(o.state.Orders, a.key())
+		case failure == nil:
+			delete(o.state.Orders, a.key())
+		case !o.urgent && now.Sub(earlier.At).Abs() <= wait:
+			return nil, "", failure
+		} // or else it is kept until the issuer accepts another order
 	}
 	signer, key, err := newKey()
 	if err != nil {
@@ -256,19 +282,19 @@ func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old *x50
 	if err != nil {
 		return nil, "", err
 	}
-	chain, err = a.order(ctx, o, csr, old, func(url string) error {
-		o.state.Orders[a.key()] = validatedOrder{URL: url, Key: key, At: t.i.opts.now().UTC()}
+	chain, err = a.order(ctx, o, csr, replaces, func(url string) error {
+		o.state.Orders[a.key()] = validatedOrder{URL: url, Key: key, At: t.i.opts.now().UTC(), Revocation: o.revocation}
 		return t.store(t.i.store.opts.View(), o.name, o.state)
 	})
 	return chain, key, err
 }
 
 // failed returns what to store about a failure. Where every issuer limits requests, the next
-// attempt is when the first limit ends.
+// attempt is when the first limit ends, unless there is a certificate to download.
 func (t *term) failed(view *catalog.View, name string, before state, err error) state {
 	now := t.i.opts.now()
-	s := state{Attempts: before.Attempts + 1, Error: trust.Explain(shorten(err.Error())), At: now.UTC(), Validations: before.Validations}
-	if until := t.limitedUntil(view, name); !until.IsZero() {
+	s := state{Attempts: before.Attempts + 1, Error: trust.Explain(shorten(err.Error())), At: now.UTC(), Validations: before.Validations, Orders: before.Orders}
+	if until := t.limitedUntil(view, name); !until.IsZero() && len(s.Orders) == 0 {
 		s.Next = until.UTC()
 		return s
 	}
@@ -334,7 +360,7 @@ func (t *term) paused(view *catalog.View, name string) (s state, until time.Time
 	if s.Resume.After(until) {
 		until = s.Resume
 	}
-	if limited := t.limitedUntil(view, name); limited.After(until) {
+	if limited := t.limitedUntil(view, name); limited.After(until) && len(s.Orders) == 0 {
 		until = limited
 	}
 	return s, until

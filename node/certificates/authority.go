@@ -93,7 +93,7 @@ func (a *authority) order(ctx context.Context, at *attempt, csr *x509.Certificat
 	client := acmez.Client{Client: a.client, ChallengeSolvers: at.solvers(a.i.solvers(a.term, csr.DNSNames))}
 	chains, err := client.ObtainCertificate(ctx, params)
 	at.answered = at.answered || seen.answered
-	if old != nil && refusesReplacement(err) {
+	if old != nil && !seen.placed && refusesReplacement(err) {
 		return a.order(ctx, at, csr, nil, validated)
 	}
 	if err != nil {
@@ -124,6 +124,7 @@ func (a *authority) download(ctx context.Context, orderURL string) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
+	ctx, seen := withResponses(ctx)
 	order, err := a.client.GetOrder(ctx, account, acme.Order{Location: orderURL})
 	var chains []acme.Certificate
 	switch {
@@ -134,7 +135,7 @@ func (a *authority) download(ctx context.Context, orderURL string) ([]byte, erro
 		chains, err = a.client.GetCertificateChain(ctx, account, order.Certificate)
 	}
 	switch {
-	case err != nil && !isFinal(err):
+	case err != nil && !isFinal(err) && !seen.gone:
 		return nil, fmt.Errorf("download the certificate of the last order: %w", err)
 	case len(chains) == 0:
 		return nil, nil
@@ -145,18 +146,16 @@ func (a *authority) download(ctx context.Context, orderURL string) ([]byte, erro
 // isFinal reports whether the issuer has refused a request, and would do so again.
 func isFinal(err error) bool {
 	var problem acme.Problem
-	return errors.As(err, &problem) && !isRateLimit(problem) && problem.Status < http.StatusInternalServerError
+	return errors.As(err, &problem) && !isRateLimit(problem) && problem.Type != acme.ProblemTypeBadNonce &&
+		problem.Status < http.StatusInternalServerError
 }
 
-// refusesReplacement reports whether an order may have failed because it names the
+// refusesReplacement reports whether an order may have been refused because it names the
 // certificate it replaces: an issuer refuses one that it doesn't know or that another
 // account ordered. Issuers report this with various problem types.
 func refusesReplacement(err error) bool {
-	var problem acme.Problem
-	if !errors.As(err, &problem) || problem.Resource != nil { // Resource: a failed validation
-		return false
-	}
-	return !isRateLimit(problem) && problem.Type != acme.ProblemTypeAccountDoesNotExist
+	problem, _ := errors.AsType[acme.Problem](err)
+	return isFinal(err) && problem.Type != acme.ProblemTypeAccountDoesNotExist
 }
 
 // checkAccount forgets the account if an error may mean that it isn't this cluster's any more: the issuer lost
@@ -232,6 +231,9 @@ func (a *authority) account(ctx context.Context) (acme.Account, error) {
 	}
 	if account, err = a.client.NewAccount(ctx, account); err != nil {
 		err = fmt.Errorf("ACME account: %w", err)
+		if problem, _ := errors.AsType[acme.Problem](err); problem.Type == acme.ProblemTypeUnauthorized {
+			err = fmt.Errorf("%w; if the account is deactivated, run `tallygate key rotate` to get a new one", err)
+		}
 		a.learnLimit(err, seen, "", true)
 		return acme.Account{}, err
 	}
@@ -313,6 +315,8 @@ type responses struct {
 	retryAfter string // its Retry-After header
 	created    string // URL of the last order or account that was created
 	answered   bool   // the issuer has accepted or rejected a signed request
+	placed     bool   // it has created an order or account
+	gone       bool   // it has answered a signed request with 404 or 410
 }
 
 type responsesKey struct{}
@@ -338,8 +342,11 @@ func (t observer) RoundTrip(r *http.Request) (*http.Response, error) {
 		seen.status, seen.retryAfter = resp.StatusCode, resp.Header.Get("Retry-After")
 	case r.Method == http.MethodPost && resp.StatusCode < http.StatusInternalServerError:
 		seen.answered = true
-		if resp.StatusCode == http.StatusCreated {
-			seen.created = resp.Header.Get("Location")
+		switch resp.StatusCode {
+		case http.StatusCreated:
+			seen.placed, seen.created = true, resp.Header.Get("Location")
+		case http.StatusNotFound, http.StatusGone:
+			seen.gone = true
 		}
 	}
 	return resp, nil

@@ -220,7 +220,7 @@ func (t *term) lastIssued(view *catalog.View) (last time.Time) {
 // without packages wait for the others, and until a twelfth of the wildcard's lifetime is left.
 func (t *term) scanBelowWildcards(view *catalog.View, now time.Time) {
 	var unused []string
-	waiting := false // a host with packages has no certificate yet
+	waiting := false // a host with packages has no valid certificate of its own
 	for _, prefix := range []string{acmePrefix, ownPrefix} {
 		for secret := range view.Secrets(prefix + "*.") {
 			parent := strings.TrimPrefix(secret.Name, prefix+"*.")
@@ -235,7 +235,8 @@ func (t *term) scanBelowWildcards(view *catalog.View, now time.Time) {
 					}
 					continue
 				}
-				if at, needed := t.i.need(view, host); needed && at.IsZero() {
+				own, _ := t.i.store.about(view, acmePrefix+host)
+				if _, needed := t.i.need(view, host); needed && !now.Before(own.to) {
 					waiting = true
 				}
 				if t.isDue(view, host, now) {

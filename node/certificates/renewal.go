@@ -70,6 +70,7 @@ type renewRequest struct {
 	Name    string `json:"name"`
 	Version uint64 `json:"version"`          // of the certificate to renew, as in [renewal]: a repeated request renews once
 	Revoke  []byte `json:"revoke,omitempty"` // the old certificate, DER: another leader may have replaced it already
+	Leaked  bool   `json:"leaked,omitempty"` // also without an old certificate, keys of unfinished orders may have leaked
 }
 
 // renewTime is the maximum time that an operator waits.
@@ -77,7 +78,8 @@ const renewTime = 2 * time.Minute
 
 // Renew asks the leader to replace the cluster's ACME certificate for a name by one with a new key,
 // and returns once this node has it. If the old key may have leaked, the issuer then revokes the old
-// certificate. After an error of an issuer, the leader keeps trying both.
+// certificate. After an error of an issuer, the leader keeps trying both. A leaked certificate that needs no
+// successor is only revoked, and the result is what [Store.Of] returns.
 //
 // Errors: [*Mistake], those of the issuers.
 func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, error) {
@@ -89,25 +91,29 @@ func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, er
 	if i == nil || len(i.opts.Directories) == 0 {
 		return Info{}, &Mistake{Field: "domain", Message: "this gateway doesn't request certificates; set --acme-directory"}
 	}
-	if _, needed := i.need(view, name); !needed {
-		return Info{}, &Mistake{Field: "domain", Message: name + " needs no certificate from an issuer: it is not served, has an uploaded certificate, or is covered by a wildcard; run `tallygate certificate list`"}
-	}
-	in := renewRequest{Name: name, Version: versionOf(view, acmePrefix+name)}
+	in := renewRequest{Name: name, Version: versionOf(view, acmePrefix+name), Leaked: leaked}
 	if old, ok := s.open(view, acmePrefix+name); ok && leaked {
 		in.Revoke = old.pair.Leaf.Raw
+	}
+	if _, needed := i.need(view, name); !needed && in.Revoke == nil {
+		return Info{}, &Mistake{Field: "domain", Message: name + " needs no certificate from an issuer: it is not served, has an uploaded certificate, or is covered by a wildcard; run `tallygate certificate list`"}
 	}
 	ctx, cancel := context.WithTimeout(ctx, renewTime)
 	defer cancel()
 	if err := i.ask(ctx, pathRenew, in, nil); err != nil {
 		return Info{}, err
 	}
-	var p parsed
-	err = i.awaitCatalog(ctx, func(view *catalog.View) (ok bool) {
-		p, ok = s.open(view, acmePrefix+name)
-		return ok && p.version > in.Version
+	err = i.awaitCatalog(ctx, func(view *catalog.View) bool {
+		version := versionOf(view, acmePrefix+name)
+		return version > in.Version || version == 0 && in.Revoke != nil
 	})
 	if err != nil {
 		return Info{}, err
+	}
+	p, ok := s.open(s.opts.View(), acmePrefix+name)
+	if !ok {
+		served, _ := s.Of(name)
+		return served, nil
 	}
 	owner, _, _ := s.opts.Names.Owner(view, name)
 	return infoOf(name, owner, "acme", p.pair, s.opts.Now().UTC()), nil
@@ -126,20 +132,19 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 			return err
 		}
 	}
-	for range 2 { // the current attempt may have started before this request
-		if versionOf(i.store.opts.View(), acmePrefix+in.Name) != in.Version {
-			break
-		}
-		t.renewEarly(in.Name, in.Version, true)
-		if err := t.want(in.Name).wait(ctx); err != nil {
-			if leaked != nil {
-				err = fmt.Errorf("the certificate is not replaced or revoked yet; the leader keeps trying: %w", err)
-			}
+	if in.Leaked && leaked == nil {
+		if err := t.dropOrders(in.Name); err != nil {
 			return err
 		}
 	}
-	if leaked == nil {
-		return nil
+	done := "the certificate was replaced"
+	switch err := t.renewNow(ctx, in.Name, in.Version); {
+	case leaked == nil:
+		return err
+	case errors.Is(err, errNotServed):
+		done = "no new certificate is needed"
+	case err != nil:
+		return fmt.Errorf("the certificate is not replaced or revoked yet; the leader keeps trying: %w", err)
 	}
 	// Earlier requests for the name may have failed, and success must mean that no leaked key is valid.
 	for _, leaf := range t.revocations() {
@@ -147,10 +152,25 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 			continue
 		}
 		if err := t.revoke(ctx, leaf); err != nil {
-			return fmt.Errorf("the certificate was replaced, but the old one is not revoked yet; the leader keeps trying: %w", err)
+			return fmt.Errorf("%s, but the old one is not revoked yet; the leader keeps trying: %w", done, err)
 		}
 	}
 	return nil
+}
+
+// renewNow replaces a version of a certificate, also during the pause after a failure.
+func (t *term) renewNow(ctx context.Context, name string, version uint64) (err error) {
+	for range 2 { // the current attempt may have started before this request
+		if versionOf(t.i.store.opts.View(), acmePrefix+name) != version {
+			return nil
+		}
+		t.renewEarly(name, version, true)
+		err = t.want(name).wait(ctx)
+		if _, _, unseen, _ := t.next(name); err != nil && !unseen {
+			break
+		}
+	}
+	return err
 }
 
 // issuedBy returns the certificate if the issuer issued it, or nil.
@@ -252,6 +272,9 @@ func (t *term) askIssuer(name string) bool {
 	before := t.renewals[name]
 	if before.version == r.version && before.early {
 		return false // an operator has requested it in the meantime
+	}
+	if before.version == r.version && r.at.IsZero() {
+		r.at = before.at // the request failed
 	}
 	t.renewals[name] = r
 	return !r.at.Equal(before.at)

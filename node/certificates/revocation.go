@@ -37,6 +37,26 @@ func (t *term) scheduleRevocation(ctx context.Context, der []byte) (*x509.Certif
 	return leaf, errors.Join(err, result.Err())
 }
 
+// revocationOf returns the version of the request to revoke a name's stored certificate, or 0 if there is
+// none. Keys that were made before that request may have leaked, too.
+func (t *term) revocationOf(view *catalog.View, name string) uint64 {
+	if p, ok := t.i.store.open(view, acmePrefix+name); ok {
+		return versionOf(view, revocationName(p.pair.Leaf))
+	}
+	return 0
+}
+
+// dropOrders forgets a name's unfinished orders, whose keys may have leaked, where [term.revocationOf] can't show that.
+func (t *term) dropOrders(name string) error {
+	view := t.i.store.opts.View()
+	s, _ := t.i.failure(view, name)
+	if len(s.Orders) == 0 {
+		return nil
+	}
+	s.Orders = nil
+	return t.store(view, name, s)
+}
+
 // revocations returns the certificates that must be revoked.
 func (t *term) revocations() (list []*x509.Certificate) {
 	store, view := t.i.store, t.i.store.opts.View()
@@ -72,12 +92,12 @@ func (t *term) finishRevocations() (err error) {
 }
 
 // storedAs returns the name and version under which a certificate is stored, or zero values. used is true if
-// clients may get it.
+// the name needs a successor first.
 func (t *term) storedAs(view *catalog.View, leaf *x509.Certificate) (name string, version uint64, used bool) {
 	for _, name := range leaf.DNSNames {
 		if p, ok := t.i.store.open(view, acmePrefix+name); ok && p.pair.Leaf.Equal(leaf) {
 			_, needed := t.i.need(view, name)
-			return name, p.version, needed || strings.HasPrefix(name, "*.")
+			return name, p.version, needed
 		}
 	}
 	return "", 0, false
@@ -98,6 +118,9 @@ func (t *term) revoke(ctx context.Context, leaf *x509.Certificate) error {
 	}
 	ops := []catalog.Op{done}
 	if name, version, _ := t.storedAs(view, leaf); name != "" { // it would be served if its domain returned
+		if err := t.dropOrders(name); err != nil {
+			return err
+		}
 		op, _ := deleteOp(view, acmePrefix+name)
 		op.IfVersion = &version
 		ops = append(ops, op)
@@ -109,7 +132,7 @@ func (t *term) revoke(ctx context.Context, leaf *x509.Certificate) error {
 }
 
 // askToRevoke asks the issuers in turn to revoke a certificate, until one does. It is no error if they refuse
-// one that has expired.
+// one that has expired, or if an issuer's clock agrees that it has.
 func (t *term) askToRevoke(ctx context.Context, leaf *x509.Certificate) error {
 	var failed []error
 	obsolete := t.i.opts.now().After(leaf.NotAfter)
@@ -127,7 +150,7 @@ func (t *term) askToRevoke(ctx context.Context, leaf *x509.Certificate) error {
 		obsolete = obsolete && isFinal(err)
 		failed = append(failed, fmt.Errorf("%s: %w", a.host(), err))
 	}
-	if obsolete {
+	if obsolete || t.lastIssued(t.i.store.opts.View()).After(leaf.NotAfter) {
 		return nil
 	}
 	return errors.Join(failed...)

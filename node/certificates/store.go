@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/big"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -270,12 +271,16 @@ func (s *Store) candidates(view *catalog.View, name string) []found {
 	if _, _, serves := s.opts.Names.Owner(view, name); !serves {
 		return list
 	}
+	var issued []found
 	for _, n := range covering(name) {
 		if p, ok := s.open(view, acmePrefix+n); ok && covers(p.pair.Leaf, name) {
-			list = append(list, found{"acme", p.pair})
+			issued = append(issued, found{"acme", p.pair})
 		}
 	}
-	return list
+	if len(issued) > 1 && s.issuer != nil && s.opts.Now().Before(s.issuer.coveredUntil(view, wildcard(name))) {
+		slices.Reverse(issued) // only the wildcard is renewed, and the issuer may have revoked the host's
+	}
+	return append(list, issued...)
 }
 
 // owned returns the uploaded certificates that may be used for a name.
@@ -416,6 +421,8 @@ type validatedOrder struct {
 	URL string    `json:"url"`
 	Key string    `json:"key"` // of the certificate, PEM
 	At  time.Time `json:"at"`
+
+	Revocation uint64 `json:"revocation,omitempty"` // see [term.revocationOf]; when the key was made
 }
 
 // sealOp returns the operation that stores a secret and replaces the one with the same name.

@@ -241,6 +241,10 @@ func (c *certificateRenewCommand) Run(ctx context.Context, env *environment) err
 	if err := c.ask(ctx, "POST", "/v1/certificates/"+url.PathEscape(c.Domain)+"/renew", nil, admin.Renewal{Revoke: c.Revoke}, &renewed); err != nil {
 		return err
 	}
+	if renewed.Serial == "" {
+		_, err := fmt.Fprintf(env.stdout, "the certificate for %s is revoked; it isn't renewed, so there is no new one\n", renewed.Domain)
+		return err
+	}
 	return printServed(env, &renewed)
 }
 
