@@ -5,10 +5,18 @@ import (
 	"strings"
 	"testing"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 const reason = "Contains a stolen token"
+
+// manifestOnly is an image whose layers were pushed before. The storage refuses HEAD requests for them.
+type manifestOnly struct{ image v1.Image }
+
+func (m manifestOnly) RawManifest() ([]byte, error) { return m.image.RawManifest() }
+func (m manifestOnly) Digest() (v1.Hash, error)     { return m.image.Digest() }
 
 // withdrawImages publishes versions 1.1 and 1.2 at both registries, and withdraws 1.2, which is the latest. The
 // images have the digest of 1.1.
@@ -17,10 +25,10 @@ func (e *testEnv) withdrawImages(t *testing.T) []*image {
 	images := []*image{{registry: tokenRegistry, domain: tokenDomain}, {registry: openRegistry, domain: openDomain}}
 	for _, i := range images {
 		i.repository = "acme/withdrawn"
-		registry, bad := e.registries[i.registry], harness.NewImage(t, harness.OCIFormat, "amd64")
+		registry, bad := e.registries[i.registry], harness.NewImage(t, harness.DockerFormat, "amd64")
 		i.digest = registry.Push(t, i.repository, "1.1", harness.NewImage(t, harness.OCIFormat, "amd64"))
 		registry.Push(t, i.repository, tag, bad)
-		registry.Push(t, i.repository, "latest", bad)
+		registry.Push(t, i.repository, "latest", manifestOnly{bad})
 		e.gateway.Apply("packages:\n" + e.catalogEntry(i))
 		e.gateway.Run("withdraw", "acme", i.packageName(), tag, "--reason", reason, "--yes")
 	}

@@ -120,7 +120,7 @@ func (r *Registry) Push(t *testing.T, repository, tag string, what remote.Taggab
 	case v1.Image:
 		err = remote.Write(ref, what, remote.WithTransport(via))
 	default:
-		err = fmt.Errorf("can't push a %T", what)
+		err = remote.Put(ref, what, remote.WithTransport(via)) // only the manifest
 	}
 	if err != nil {
 		t.Fatal(err)
