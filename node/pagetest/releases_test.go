@@ -101,17 +101,27 @@ func TestBannersAboutReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 	}
 }
 
+func TestBannersAboutReleasesAreCompletedLaterIfReportsAreSlow(t *testing.T) {
+	s := open(t, func(o *fake.World) { fake.Released(o); o.Figures.Budget = 1 }).as(fake.Member)
+	late := s.page(agentPage, http.StatusOK).within("#problems")
+	late.mustSay("was replaced")
+	s.page(attr(late.root, "hx-get"), http.StatusOK).mustSay("was replaced", "Vulnerable versions are in use.")
+}
+
 func TestWithdrawingShowsThePlanFirst(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	path := s.page(agentReleases, http.StatusOK).link("Withdraw 4.2.1…")
-	s.page(path, http.StatusOK).mustSay("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place", "Downloads from the host itself")
+	s.page(path, http.StatusOK).mustSay("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place. 4.1.9 has a known vulnerability", "reaches the owner acme", "Downloads from the host itself")
 	s.submit("/releases/withdraw?package=p-agent&version=4.2.7", url.Values{"reason": {"Broken"}}, http.StatusUnprocessableEntity).mustSay("is unknown")
 	s.submit(path, url.Values{"reason": {" "}}, http.StatusUnprocessableEntity).mustSay("Nothing was stopped. The reason")
 	s.opts.Store.Fail = errors.New("no leader")
 	s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusServiceUnavailable).mustSay("Nothing was stopped.")
 	s.opts.Store.Fail = nil
 	d := s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusSeeOther)
-	d.mustSay("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Last days with downloads", "We withdrew agent 4.2.1", "install 4.1.9")
+	d.mustSay("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Last days with downloads", "We withdrew agent 4.2.1")
+	if s.page(agentReleases, http.StatusOK).says("was replaced") {
+		t.Error("a file of a withdrawn version is offered for confirmation")
+	}
 	if w := s.agent().Withdrawal("4.2.1"); w == nil || w.Reason != "Broken" || w.By != fake.Member || s.agent().Withdrawal("4.2.0") == nil {
 		t.Errorf("withdrawn: %+v", s.agent().Withdrawn)
 	}

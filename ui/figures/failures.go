@@ -34,9 +34,9 @@ func ReadFailures(ctx context.Context, reports Failures, cat packages, owner, pa
 	return slices.DeleteFunc(list, func(f report.Failure) bool { return cat.Package(f.PackageID) == nil }), more, err
 }
 
-// addProblems adds banners about the failures of a page's packages, and returns the failures. If the query
-// takes too long, the browser loads the banners. Other errors are logged only: the panels show that
-// statistics are unavailable.
+// addProblems adds banners about the failures of a page's packages and the releases of its package, and returns the
+// failures. If the queries take too long, the browser loads the banners again. Other errors are logged only: the
+// panels show that statistics are unavailable.
 func (s *handler) addProblems(ctx context.Context, st state, layout *page.Layout) []report.Failure {
 	owner, id := st.owner, ""
 	if st.pkg != nil {
@@ -45,15 +45,21 @@ func (s *handler) addProblems(ctx context.Context, st state, layout *page.Layout
 	list, _, err := ReadFailures(ctx, s.opts.Reports, s.Catalog(), owner, id, st.now)
 	if err != nil {
 		s.Logger.Debug("cannot read failed downloads", "err", err)
-		if ctx.Err() != nil {
-			layout.LateProblems = st.at("/panel/failures")
-		}
 	}
+	var problems []page.Problem
 	for _, p := range OriginProblems(s.Catalog(), list, st.now) {
 		if p.Package != nil && s.MayEdit(st.user, p.Package.Owner) {
 			p.Href, p.Link = display.URL("/packages/edit", [][2]string{{"package", p.Package.ID}}), "Edit package"
 		}
-		layout.Problems = append(layout.Problems, p.Problem)
+		problems = append(problems, p.Problem)
+	}
+	if st.pkg != nil {
+		problems = append(problems, s.opts.Banners(ctx, st.user, st.pkg)...)
+	}
+	if ctx.Err() != nil {
+		layout.LateProblems, layout.InterimProblems = st.at("/panel/failures"), problems
+	} else {
+		layout.Problems = append(layout.Problems, problems...)
 	}
 	return list
 }
@@ -64,7 +70,7 @@ func (s *handler) failuresPanel(w http.ResponseWriter, r *http.Request, st state
 	defer cancel()
 	var layout page.Layout
 	s.addProblems(ctx, st, &layout)
-	return s.Render(w, r, http.StatusOK, "_problems.gohtml", layout.Problems)
+	return s.Render(w, r, http.StatusOK, "_problems.gohtml", append(layout.Problems, layout.InterimProblems...))
 }
 
 // packages is a catalog.

@@ -261,13 +261,11 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	}
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
 	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
-	var banners []page.Problem
 	data.figures = s.figures(r.Context(), st,
-		func(ctx context.Context) { banners = s.opts.Banners(ctx, user, p) },
 		func(ctx context.Context) { s.addProblems(ctx, st, &data.Layout) },
 		func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
 		func(ctx context.Context) { data.Installed = s.installations(ctx, st) })
-	if data.Problems = append(data.Problems, banners...); display.HasReleases(p) {
+	if display.HasReleases(p) {
 		data.Releases = display.ReleasesPath(p)
 	}
 	list := st.withOwner(st.home).withMeasure(measures[0])

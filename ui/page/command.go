@@ -157,8 +157,8 @@ func (g Gateway) Installer(p *catalog.Package) (cs []Command, taken []string) {
 		curl = "curl --proto '=https' -fsSL "
 	}
 	for _, script := range []struct{ ending, label, before, after string }{
-		{".sh", "Install on Linux or macOS", curl, " | sh"},
-		{".ps1", "Install on Windows, in PowerShell", "irm ", " | iex"},
+		{".sh", "On Linux or macOS", curl, " | sh"},
+		{".ps1", "In PowerShell", "irm ", " | iex"},
 	} {
 		for _, path := range paths {
 			if path += script.ending; !g.Table().RouteHidesInstaller(g.HostName(p), path) {

@@ -62,7 +62,8 @@ type Layout struct {
 	Keep     [][2]string // URL parameters that stay on other pages: the period and the filters
 	Problems []Problem
 
-	LateProblems string // URL of further problems, which the browser loads; empty: none
+	LateProblems    string    // URL of further problems, which the browser loads; empty: none
+	InterimProblems []Problem // what is known of them until then
 
 	StatusPage string // URL of the public status page; empty: none
 

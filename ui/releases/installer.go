@@ -9,7 +9,6 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/install"
-	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -20,7 +19,7 @@ type installerPage struct {
 	Saved     bool
 	Commands  []page.Command
 	Taken     []string // paths of the scripts at which a route answers
-	Version   string   // of the table
+	Latest    string   // version of the table
 	Missing   string   // why there is no table
 	Systems   []systemRow
 }
@@ -52,8 +51,8 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 		data.Missing = whyMissing(&p, len(all), err)
 		return s.Render(w, r, page.StatusOf(no), "installer.gohtml", data)
 	}
-	data.Version = latest.Version()
-	version := regexp.MustCompile(`(^|[-_.v])` + regexp.QuoteMeta(data.Version) + `($|[-_.])`)
+	data.Latest = latest.Version()
+	version := regexp.MustCompile(`(^|[-_.v])` + regexp.QuoteMeta(data.Latest) + `($|[-_.])`)
 	choices := []page.Choice{{Value: "none", Text: "None: refuse to install"}}
 	for _, name := range latest.Names() {
 		choices = append(choices, page.Choice{Value: version.ReplaceAllString(name, "${1}{version}${2}"), Text: name})
@@ -69,19 +68,11 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 			row.Automatic = file.Name
 		}
 		if row.Chosen != "" && !slices.ContainsFunc(choices, func(c page.Choice) bool { return c.Value == row.Chosen }) {
-			row.Choices = append(slices.Clip(choices), page.Choice{Value: row.Chosen, Text: describeFile(latest, row.Chosen)})
+			row.Choices = append(slices.Clip(choices), page.Choice{Value: row.Chosen, Text: row.Chosen})
 		}
 		data.Systems = append(data.Systems, row)
 	}
 	return s.Render(w, r, page.StatusOf(no), "installer.gohtml", data)
-}
-
-// describeFile returns the text for a correction that isn't among the usual choices.
-func describeFile(r *releases.Release, pattern string) string {
-	if r.File(strings.ReplaceAll(pattern, "{version}", r.Version())) == nil {
-		return pattern + " (not in this release)"
-	}
-	return pattern
 }
 
 // readInstaller returns an installer with the changes of a form. Corrections for systems that the form lacks stay.

@@ -60,10 +60,11 @@ const (
 // frame is what all pages have.
 type frame struct {
 	page.Layout
-	Package *catalog.Package
-	MayEdit bool
-	Refused *page.Refused
-	Account *accountState // only on pages with an approval
+	Package   *catalog.Package
+	MayEdit   bool
+	Refused   *page.Refused
+	Unreached []string      // owners who get no messages
+	Account   *accountState // only on pages with an approval
 }
 
 // open returns the frame of a page about the request's package.
@@ -73,7 +74,8 @@ func (s *Pages) open(r *http.Request, user *catalog.User, title string, no *page
 		return frame{}, page.ErrNotFound
 	}
 	_, err = s.EditablePackage(user, p.ID)
-	return frame{Layout: s.Layout(r, user, title+" · "+display.PackageName(p), "packages"), Package: p, MayEdit: err == nil, Refused: no}, nil
+	layout := s.Layout(r, user, title+" · "+display.PackageName(p), "packages")
+	return frame{Layout: layout, Package: p, MayEdit: err == nil, Refused: no, Unreached: s.Manage.Notify.Unreached(p)}, nil
 }
 
 // link returns the URL of a page about a package.
@@ -192,14 +194,13 @@ func (s *Pages) banners(ctx context.Context, user *catalog.User, p *catalog.Pack
 
 type listPage struct {
 	frame
-	Rows      []row
-	Older     int64  // releases that aren't among the rows
-	Missing   string // why there is no list, or only a part
-	Total     int64  // downloads of all versions
-	Counted   bool   // the downloads could be read
-	Dated     bool   // a row has a date
-	Unknown   bool   // a row's verdict is
-	Unreached []string
+	Rows    []row
+	Older   int64  // releases that aren't among the rows
+	Missing string // why there is no list, or only a part
+	Total   int64  // downloads of all versions
+	Counted bool   // the downloads could be read
+	Dated   bool   // a row has a date
+	Unknown bool   // a row is marked so
 }
 
 type row struct {
@@ -217,7 +218,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	}
 	p, data := f.Package, listPage{frame: f}
 	all, err := s.Sources.Releases(r.Context(), p)
-	data.Missing, data.Unreached = whyMissing(p, len(all), err), s.Manage.Notify.Unreached(p)
+	data.Missing = whyMissing(p, len(all), err)
 	for _, stop := range p.Withdrawn { // its host may have deleted it
 		if stop.UndoneAt.IsZero() && !slices.ContainsFunc(all, func(r withdraw.Release) bool { return withdraw.Covers(p, stop.Version, r.Version) }) {
 			all = append(all, withdraw.Release{Version: stop.Version})
@@ -258,9 +259,9 @@ func whyMissing(p *catalog.Package, listed int, err error) string {
 	case p.Type == catalog.File && len(releases.Products(p)) == 0:
 		return "No route of this package leads to releases on GitHub, GitLab, Gitea or Forgejo, so there is no list."
 	case err != nil && listed > 0:
-		return "This list may be out of date. " + page.Sentence("", err.Error())
+		return "This list may be out of date. The last attempt to read it failed: " + err.Error() + "."
 	case err != nil:
-		return "The releases haven’t been read from their host yet. " + page.Sentence("", err.Error()) + " Try again in a few minutes."
+		return "The releases haven’t been read from their host yet. The last attempt failed: " + err.Error() + "."
 	case listed == 0:
 		return "The package’s host lists no releases."
 	}

@@ -49,6 +49,7 @@ type withdrawPage struct {
 	Plan    *withdraw.Plan // nil: the version is unknown
 	Unknown string
 	Reason  string
+	Risky   bool // the previous version is vulnerable
 }
 
 // withdrawal shows what withdrawing a version would do or, once it is withdrawn, who has downloaded it.
@@ -67,6 +68,8 @@ func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog
 	data, status := withdrawPage{frame: f, Reason: r.PostFormValue("reason")}, page.StatusOf(no)
 	if data.Plan, err = s.Sources.Plan(r.Context(), f.Package, version); err != nil {
 		data.Unknown, status = err.Error(), http.StatusUnprocessableEntity
+	} else {
+		data.Risky = s.isVulnerable(f.Package, data.Plan.Previous)
 	}
 	return s.Render(w, r, status, "withdraw.gohtml", data)
 }
@@ -116,11 +119,7 @@ func (s *Pages) withdrawn(w http.ResponseWriter, r *http.Request, f frame, stop 
 		text += "It was downloaded " + display.Plural(data.Total.Downloads, "time", "times") + ", first on " + data.Total.First.Format("2 January 2006") +
 			" and last on " + data.Total.Last.Format("2 January 2006") + ".\n"
 	}
-	text += "If you have this version, stop using it"
-	if instead := p.Instead(stop.Version); instead != "" {
-		text += ", and install " + instead + " or a later release instead"
-	}
-	data.Notice = page.Command{ID: "notice", Label: "Text to publish", Text: text + "."}
+	data.Notice = page.Command{ID: "notice", Label: "Text to publish", Text: text + "If you have this version, stop using it, and install the latest one."}
 	return s.Render(w, r, page.StatusOf(f.Refused), "withdrawn.gohtml", data)
 }
 
@@ -211,10 +210,12 @@ type replacedFile struct {
 	Title, Detail string
 }
 
-// unconfirmed returns the replaced files of all products of a package.
+// unconfirmed returns the replaced files of all products of a package, except those of withdrawn versions.
 func (s *Pages) unconfirmed(p *catalog.Package) (list []releases.Replacement) {
 	for _, k := range s.Sources.Lists.Of(p) {
-		list = append(list, slices.DeleteFunc(k.Unconfirmed(), func(r releases.Replacement) bool { return slices.Contains(list, r) })...)
+		list = append(list, slices.DeleteFunc(k.Unconfirmed(), func(r releases.Replacement) bool {
+			return slices.Contains(list, r) || p.Withdrawal(r.Release.Version()) != nil
+		})...)
 	}
 	return list
 }
