@@ -5,6 +5,9 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"path"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -139,6 +142,9 @@ func (rq *clientRequest) url(path string) string {
 	return "http://" + rq.client.Authority + path
 }
 
+// packageRevision matches what distributions add to a version: 1.4.2-1, 1.4.2-1.el9, 1.4.2-r0.
+var packageRevision = regexp.MustCompile(`-r?[0-9].*$`)
+
 // refusesWithdrawn responds if a redirect to a location would download a withdrawn version, and reports whether
 // it did. That is whatever would count as this version, and whatever belongs to its release.
 func (rq *request) refusesWithdrawn(location string) bool {
@@ -151,10 +157,15 @@ func (rq *request) refusesWithdrawn(location string) bool {
 	_, tagged := releases.SplitTag(tag)
 	e, file := &event.Event{Type: event.BinaryDownload, Package: p.Name}, m.File(rq.path, location)
 	rq.setCaptures(e, m, file)
-	if m.Rule.Kind == table.CatchAllRule && !rq.asksForArtifact(e, file.Path) {
-		e.Version = "" // such as the manual of this version
+	w := p.Withdrawal(tagged)
+	if m.Rule.Kind != table.CatchAllRule || rq.asksForArtifact(e, file.Path) { // not the manual of this version
+		w = cmp.Or(w, p.Withdrawal(e.Version), p.Withdrawal(packageRevision.ReplaceAllString(e.Version, "")))
+		for folder := range strings.SplitSeq(path.Dir(file.Path), "/") {
+			if file.Chosen && !slices.ContainsFunc(m.Vars, func(v table.Var) bool { return v.Name == variables.Version }) {
+				w = cmp.Or(w, p.Withdrawal(folder))
+			}
+		}
 	}
-	w := cmp.Or(p.Withdrawal(tagged), p.Withdrawal(e.Version))
 	if w == nil {
 		return false
 	}

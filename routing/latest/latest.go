@@ -238,6 +238,11 @@ func (v *Versions) newestOf(ctx context.Context, p *catalog.Package, r *catalog.
 	if listed != "" && current {
 		return listed, nil
 	}
+	if listed != "" { // the host may hang
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, nextWait/4)
+		defer cancel()
+	}
 	version, err := v.find(ctx, f)
 	if version == "" && err != nil {
 		version = v.sibling(f)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/variables"
 )
 
 // Verdict is whether a version has a vulnerability. Greater ones are graver.
@@ -101,9 +102,10 @@ func (k Known) Security(version string) Security {
 
 // Ranges are free text. They have bounds, such as ">= 1.0", and single versions, with or without separators.
 var (
-	boundText = regexp.MustCompile(`(?i)(<=|=<|>=|=>|<|>|==?|≤|≥)?\s*\bv?([0-9]+(?:\.[0-9]+)*(?:[-._+]?[a-w][0-9a-z.+-]*|-[0-9][0-9a-z]*\b)?)(\.[x*])?`)
-	spanText  = regexp.MustCompile(`(v?[0-9][^\s,<>=]*)(?:\s+(?:-|–|to|through)\s+|-)(v?[0-9]+\.[0-9][^\s,]*)`)
-	fillers   = regexp.MustCompile(`(?i)[\s,;&]|\b(?:and|or|versions?)\b`)
+	boundText    = regexp.MustCompile(`(?i)(<=|=<|>=|=>|<|>|==?|≤|≥)?\s*\bv?([0-9]+(?:\.[0-9]+)*(?:[-._+]?[a-w][0-9a-z.+-]*|-[0-9][0-9a-z]*\b)?)(\.[x*])?`)
+	spanText     = regexp.MustCompile(`(v?[0-9][^\s,<>=]*)(?:\s+(?:-|–|to|through)\s+|-)(v?[0-9]+\.[0-9][^\s,]*)`)
+	minorVersion = regexp.MustCompile(`[0-9]+(?:\.[0-9]+)?`)
+	fillers      = regexp.MustCompile(`(?i)[\s,;&]|\b(?:and|or|versions?)\b`)
 )
 
 // bound is one end of a range of versions.
@@ -127,6 +129,11 @@ func match(a catalog.Advisory, version string) (verdict Verdict, fixed string) {
 		case Compare(patch, version) > 0:
 			if fixed == "" || Compare(patch, fixed) < 0 {
 				fixed = patch
+			}
+			line := minorVersion.FindString(patch)
+			if inside, _ := inRange(a.Affected, patch); verdict == NotAffected && line == minorVersion.FindString(version) &&
+				(inside == Affected || !strings.Contains(a.Affected, line)) {
+				verdict = Unknown // its own line was repaired, although the range says that it needn't be
 			}
 		default:
 			repaired = true
@@ -185,6 +192,8 @@ func inRange(text, version string) (verdict Verdict, at position) {
 			switch single := strings.Trim(operator, "=") == ""; {
 			case single && c == 0:
 				return Affected, position{}
+			case c != 0 && variables.CompareVersions(version, m[2]) == 0 && !IsPreRelease(version) && !IsPreRelease(m[2]):
+				verdict = max(verdict, Unknown) // suffixes such as -1 and -M3 come before a version or after it
 			case c > 0 && within && (single || b.upper == b.included):
 				verdict = max(verdict, Unknown) // "<= 8" may mean 8.0 or 8.x
 			case single:

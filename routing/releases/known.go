@@ -1,10 +1,12 @@
 package releases
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -148,20 +150,30 @@ type versionOf struct {
 
 type verdict struct {
 	Security
-	from Known
+	from []Known
 }
 
-// Security is like [Known.Security] for a package's first product. It remembers the result, because update
-// checks repeat few versions.
+// Security returns the gravest result of [Known.Security] for a package's products, and lets the leader know that
+// they are in use. It remembers the result, because update checks repeat few versions.
 func (l *Lists) Security(p *catalog.Package, version string) Security {
-	if l == nil {
-		return l.Of(p)[0].Security(version)
+	var v verdict
+	if l != nil {
+		v, _ = l.verdicts.Get(versionOf{p, version})
 	}
-	v, ok := l.verdicts.Get(versionOf{p, version})
-	if !ok || v.from.List != l.List(v.from.Project) {
-		v.from = l.Of(p)[0]
-		v.Security = v.from.Security(version)
-		l.verdicts.Add(versionOf{p, version}, v)
+	if v.from == nil || slices.ContainsFunc(v.from, func(k Known) bool { return k.List != l.List(k.Project) }) {
+		v = verdict{from: l.Of(p)}
+		for i, k := range v.from {
+			// Mirrors on other hosts have no advisories of their own.
+			if s := k.Security(version); i == 0 || s.Verdict > v.Verdict && k.List != nil && k.List.AdvisoriesRead {
+				v.Security = s
+			}
+		}
+		if l != nil {
+			l.verdicts.Add(versionOf{p, version}, v)
+		}
+	}
+	if project := v.from[0].Project; project != "" {
+		_ = l.Ask(context.Background(), Question{Project: project}, 0) // for later checks; it doesn't wait
 	}
 	return v.Security
 }
@@ -197,11 +209,19 @@ func (k Known) Latest(fits func(*Release) bool) *Release {
 		return nil
 	}
 	for _, r := range k.List.line(k.Product) {
-		if (fits == nil || fits(r)) && (len(k.Package.Withdrawn) == 0 || k.Package.Withdrawal(r.Version()) == nil) {
+		if (fits == nil || fits(r)) && k.Withdrawal(r) == nil {
 			return r
 		}
 	}
 	return nil
+}
+
+// Withdrawal returns the withdrawal that stops a release, or nil.
+func (k Known) Withdrawal(r *Release) *catalog.Withdrawal {
+	if len(k.Package.Withdrawn) == 0 {
+		return nil
+	}
+	return cmp.Or(k.Package.Withdrawal(r.Version()), k.Package.Withdrawal(k.Version(r.Tag)))
 }
 
 // LatestWith returns the release to which "latest" leads for a file, or nil. name returns its name in a version.
@@ -245,7 +265,17 @@ func (k Known) Choose(r *Release, s install.System) *File {
 			}
 		}
 	}
-	name, _ := install.Choose(k.Project.Name(), r.Names(), s)
+	// A file that was added later takes the place of none, or it could replace one without being held back.
+	var released []string
+	for _, f := range r.Files {
+		if !f.Late {
+			released = append(released, f.Name)
+		}
+	}
+	name, ok := install.Choose(k.Project.Name(), released, s)
+	if !ok {
+		name, _ = install.Choose(k.Project.Name(), r.Names(), s)
+	}
 	return r.File(name)
 }
 
@@ -261,10 +291,11 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 	} else if r = k.Release(version); r == nil && k.Package.Withdrawal(version) == nil {
 		return nil, nil, Refusal(fmt.Sprintf("%s has no such version. See %s", name, k.Project.Page()))
 	}
+	w := k.Package.Withdrawal(version)
 	if r != nil {
-		version = r.Version()
+		version, w = r.Version(), k.Withdrawal(r)
 	}
-	if w := k.Package.Withdrawal(version); w != nil {
+	if w != nil {
 		return nil, nil, Refusal(Withdrawn(k.Package, w))
 	}
 	switch f := k.Choose(r, s); {

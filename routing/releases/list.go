@@ -49,6 +49,7 @@ type File struct {
 	SHA256 string `json:"sha256,omitempty"` // empty until it is needed, unless the host tells
 	URL    string `json:"url,omitempty"`    // only if the file isn't below its release
 	Gone   bool   `json:"gone,omitempty"`   // as for a release
+	Late   bool   `json:"late,omitempty"`   // added after the first hour
 
 	// Replaced is when the file last got another content than it was released with, or zero. First is the
 	// digest of that, if it was known.
@@ -148,13 +149,10 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 		}
 		merged = append(merged, r)
 	}
-	for _, old := range slices.Backward(l.Releases) {
-		// Hosts list only so many, so an absent release was deleted only if an older one is there.
-		whole = whole || listed[old.Tag] && !old.Gone
-		before[old.Tag].Gone = old.Gone || whole
-	}
-	for _, old := range l.Releases {
-		if !listed[old.Tag] {
+	// Hosts list only so many, so an absent release was deleted only if it came before the last one that is there.
+	last := slices.IndexFunc(l.Releases, func(r Release) bool { return len(merged) > 0 && r.Tag == merged[len(merged)-1].Tag && !r.Gone })
+	for i, old := range l.Releases {
+		if old.Gone = old.Gone || whole || i < last; !listed[old.Tag] {
 			merged = append(merged, old)
 		}
 	}
@@ -169,10 +167,15 @@ func (r *Release) follow(old *Release, now time.Time) {
 	for i := range r.Files {
 		f := &r.Files[i]
 		was := old.formerFile(f.Name)
+		settled := r.Published.Add(uploadTime)
 		if was == nil {
+			f.Late = !old.Trimmed && cmp.Or(f.Uploaded, now.Add(-interval)).After(settled)
 			continue
 		}
-		f.Replaced, f.First = was.Replaced, was.First
+		if f.Size == 0 && now.Before(settled.Add(2*interval)) {
+			continue // a job may have overwritten it, which GitLab doesn't tell
+		}
+		f.Replaced, f.First, f.Late = was.Replaced, was.First, was.Late
 		if f.SHA256 == "" && f.ID == was.ID && f.Size == was.Size {
 			f.SHA256 = was.SHA256
 		}
@@ -181,7 +184,7 @@ func (r *Release) follow(old *Release, now time.Time) {
 		}
 	}
 	for _, was := range old.Files {
-		if was.Gone = true; r.formerFile(was.Name) == nil && r.watches(was.Name) {
+		if was.Gone = true; r.formerFile(was.Name) == nil && r.watches(was.Name) && now.After(r.Published.Add(uploadTime+2*interval)) {
 			r.Files = append(r.Files, was)
 		}
 	}
@@ -210,7 +213,7 @@ func (r *Release) watches(name string) bool {
 }
 
 var (
-	movingTag = regexp.MustCompile(`(?i)(?:nightly|snapshot|latest|continuous|rolling|tip|dev|edge|canary|\.x)$`)
+	movingTag = regexp.MustCompile(`(?i)\b(?:nightly|snapshot|latest|continuous|rolling|tip|dev|edge|canary)\b|\.x$|^v[0-9]$`)
 	buildID   = regexp.MustCompile(`[0-9a-f]{7,}|[0-9]{6,}`)
 )
 

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -45,6 +46,9 @@ const (
 	day      = 24 * time.Hour
 	minPause = 30 * time.Second // between two rounds
 
+	// advisoriesLast is how long versions are called safe after the advisories were last read.
+	advisoriesLast = 3 * day
+
 	maxHashed = 4 << 30 // bytes
 )
 
@@ -53,9 +57,8 @@ const (
 // Projects that clients asked for in the last day are checked every five minutes, others once a day. That costs
 // nothing of an API's limit unless something has changed. Once a day, all releases and advisories are read.
 type Reader struct {
-	opts    Options
-	lists   *Lists
-	hashing *semaphore.Weighted
+	opts  Options
+	lists *Lists
 
 	mu       sync.Mutex
 	term     uint64             // zero unless it runs; guarded by mu, like the others
@@ -67,6 +70,7 @@ type Reader struct {
 type watch struct {
 	project Project
 	term    uint64
+	hashing *semaphore.Weighted // held while a file is downloaded
 	turn    *semaphore.Weighted // guards the others, and the stored list
 
 	asked   time.Time // by a node
@@ -74,7 +78,10 @@ type watch struct {
 	failed  error     // of that check
 	read    time.Time // the newest releases
 
-	wholeDue, advisoriesDue time.Time
+	again bool // the API lagged behind the feed, or may have
+
+	wholeDue, advisoriesDue, hashesDue time.Time
+	advisoriesRead                     time.Time // or when this node began to try
 }
 
 // NewReader returns a reader, which does nothing until it runs.
@@ -82,7 +89,7 @@ func NewReader(o Options) *Reader {
 	if o.Now == nil {
 		o.Now = wallClock
 	}
-	return &Reader{opts: o, lists: NewLists(o.Store, nil), hashing: semaphore.NewWeighted(1)}
+	return &Reader{opts: o, lists: NewLists(o.Store, nil)}
 }
 
 // Run is the leader's duty.
@@ -143,7 +150,7 @@ func (r *Reader) watch(p Project) *watch {
 	defer r.mu.Unlock()
 	if r.term != 0 && r.projects[p] == nil {
 		now := r.opts.Now()
-		w := &watch{project: p, term: r.term, turn: semaphore.NewWeighted(1), read: now.Add(-uploadTime)}
+		w := &watch{project: p, term: r.term, turn: semaphore.NewWeighted(1), hashing: semaphore.NewWeighted(1), read: now.Add(-uploadTime), advisoriesRead: now}
 		if repository, ok := strings.CutPrefix(string(p), gitHub); ok && !r.opts.OnRequest && r.opts.Store.View().SecretByName(catalog.PublicCounts+"github:"+repository) != nil {
 			w.wholeDue = now.Add(day + 6*time.Hour) // see [Reader.All]
 		}
@@ -152,7 +159,7 @@ func (r *Reader) watch(p Project) *watch {
 	return r.projects[p]
 }
 
-// round does what is due. A slow host only delays its own projects.
+// round does what is due, at all hosts at once.
 func (r *Reader) round(ctx context.Context, watches []*watch) {
 	byHost := map[string][]*watch{}
 	for _, w := range watches {
@@ -177,6 +184,9 @@ func (r *Reader) round(ctx context.Context, watches []*watch) {
 // visit does what is due for a project.
 func (r *Reader) visit(ctx context.Context, w *watch) {
 	now, pause := r.opts.Now(), interval
+	if l := r.lists.List(w.project); l != nil && l.AdvisoriesRead && now.Sub(w.advisoriesRead) > advisoriesLast {
+		r.logFailure(ctx, w.project, r.change(ctx, w, func(l *List) { l.AdvisoriesRead = false }))
+	}
 	if now.Sub(w.asked) > day {
 		if pause = day; r.opts.OnRequest {
 			return
@@ -206,6 +216,7 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 		if err != nil {
 			return err
 		}
+		w.advisoriesRead = now
 		return r.change(ctx, w, func(l *List) { l.Advisories, l.AdvisoriesRead = advisories, complete })
 	})
 	daily(&w.wholeDue, func() error {
@@ -229,7 +240,7 @@ func (r *Reader) logFailure(ctx context.Context, p Project, err error) {
 }
 
 func (r *Reader) client(p Project) *webapi.Client {
-	c := &webapi.Client{Transport: r.opts.API, Now: r.opts.Now, Wait: func(ctx context.Context) error { return ctx.Err() }}
+	c := &webapi.Client{Transport: r.opts.API, Now: r.opts.Now, AnyToken: true, Wait: func(ctx context.Context) error { return ctx.Err() }}
 	if strings.HasPrefix(string(p), gitHub) {
 		c.Token = r.opts.Store.GitHubToken()
 	}
@@ -276,12 +287,12 @@ func (r *Reader) check(ctx context.Context, w *watch) {
 
 func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time) error {
 	stored := r.lists.List(w.project)
-	marked, seen, err := r.look(ctx, w.project)
+	marked, seen, tags, err := r.look(ctx, w.project)
 	if err != nil {
 		return errors.Join(err, r.settle(ctx, w, stored))
 	}
 	changed := stored == nil || stored.Seen != seen
-	if !changed && !stored.unsettled(w.read, now) {
+	if !changed && !w.again && !stored.unsettled(w.read, now) {
 		return r.settle(ctx, w, stored)
 	}
 	if stored != nil && now.Sub(w.asked) < day && (changed || slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading })) {
@@ -299,8 +310,14 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time) error 
 		}
 		return errors.Join(err, r.settle(ctx, w, stored))
 	}
-	if w.read = now; whole && stored == nil {
-		w.wholeDue = later(w.wholeDue, now.Add(day))
+	w.read = now
+	w.again = changed && slices.ContainsFunc(tags, func(tag string) bool {
+		return !slices.ContainsFunc(read, func(r Release) bool { return r.Tag == tag })
+	})
+	if stored == nil {
+		if w.wholeDue = now; whole {
+			w.wholeDue = now.Add(day)
+		}
 	}
 	if stored != nil && stored.Marked != marked {
 		w.advisoriesDue = now // the release may repair a vulnerability
@@ -317,27 +334,20 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time) error 
 	})
 }
 
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-// look returns the tag that the host calls the latest, and a hash of that and its feed. It uses no token, so
-// the releases of a private repository stay unknown to those who name it in a route.
-func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, err error) {
+// look returns the tag that the host calls the latest, a hash of that and its feed, and the feed's tags. It uses no
+// token, so the releases of a private repository stay unknown to those who name it in a route.
+func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, tags []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if marked, err = p.Marked(ctx, r.opts.Pages); err != nil {
-		return "", "", err
+		return "", "", nil, err
 	}
 	tags, state, err := p.Feed(ctx, r.opts.Pages, r.opts.Now())
 	if err == nil && marked == "" && tags == nil {
 		err = errNoReleases
 	}
 	sum := sha256.Sum256([]byte(marked + " " + state))
-	return marked, hex.EncodeToString(sum[:8]), err
+	return marked, hex.EncodeToString(sum[:8]), tags, err
 }
 
 // unsettled reports whether the files of a release may have changed since a reading: in the first hour, or in the
@@ -391,8 +401,8 @@ func (r *Reader) All(ctx context.Context, c *webapi.Client, p Project) ([]Releas
 	}
 	defer w.turn.Release(1)
 	switch {
-	case r.lists.List(p) == nil:
-		w.wholeDue = began // the list doesn't exist yet, or the repository is private
+	case r.lists.List(p) == nil || w.checked.IsZero() || w.failed != nil:
+		w.wholeDue = began // the repository may be private
 	case w.read.Before(began):
 		w.wholeDue = began.Add(day + 6*time.Hour)
 		r.logFailure(ctx, p, r.change(ctx, w, func(l *List) { l.merge(all, whole, began) }))
@@ -402,14 +412,18 @@ func (r *Reader) All(ctx context.Context, c *webapi.Client, p Project) ([]Releas
 
 // hashReplaced adds the digests of replaced files whose host tells none, so that people can confirm them.
 func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
-	l := r.lists.List(w.project)
-	if l == nil {
+	l, now := r.lists.List(w.project), r.opts.Now()
+	if l == nil || now.Before(w.hashesDue) { // which only rounds use
 		return
 	}
 	for _, release := range l.Releases {
 		for _, f := range release.Files {
-			if !f.Replaced.IsZero() && f.SHA256 == "" && !f.Gone && !release.Gone {
-				r.logFailure(ctx, w.project, r.hash(ctx, w, release.Tag, f.Name))
+			if f.Replaced.IsZero() || f.SHA256 != "" || f.Gone || release.Gone {
+				continue
+			}
+			if err := r.hash(ctx, w, release.Tag, f.Name); err != nil {
+				r.logFailure(ctx, w.project, err)
+				w.hashesDue = now.Add(day / 4)
 			}
 		}
 	}
@@ -437,10 +451,10 @@ func (r *Reader) hashAgain(ctx context.Context, w *watch) (err error) {
 
 // hash adds the digest of a file whose host tells none.
 func (r *Reader) hash(ctx context.Context, w *watch, tag, name string) error {
-	if err := r.hashing.Acquire(ctx, 1); err != nil {
+	if err := w.hashing.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer r.hashing.Release(1)
+	defer w.hashing.Release(1)
 	release := r.lists.List(w.project).Release(tag)
 	f := release.File(name)
 	if f == nil || f.SHA256 != "" {
@@ -483,7 +497,8 @@ func (r *Reader) download(ctx context.Context, at string, size int64) (string, e
 	}
 	sum := sha256.New()
 	n, err := io.Copy(sum, io.LimitReader(resp.Body, maxHashed))
-	if err == nil && (n == maxHashed || size != 0 && n != size || strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html")) {
+	signInPage := size == 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") && !strings.Contains(path.Ext(at), "htm")
+	if err == nil && (n == maxHashed || size != 0 && n != size || signInPage) {
 		err = errors.New("the host sent something else than the file that it lists")
 	}
 	return hex.EncodeToString(sum.Sum(nil)), err

@@ -109,6 +109,10 @@ func (f *forge) RoundTrip(req *http.Request) (*http.Response, error) {
 func (f *forge) serveAPI(w http.ResponseWriter, req *http.Request) {
 	type object = map[string]any
 	f.api++
+	if req.Header.Get("Authorization") != "" {
+		w.WriteHeader(http.StatusUnauthorized) // all tokens have expired
+		return
+	}
 	onGitHub := req.URL.Host == "api.github.com"
 	if onGitHub {
 		if f.now.Sub(f.hour) >= time.Hour {
@@ -202,6 +206,8 @@ func (l *leader) restart() {
 	l.Reader = NewReader(Options{
 		Store: store, API: &webapi.Quota{Transport: l.forge, Now: now}, Pages: l.forge, Files: l.forge, Now: now, Logger: slog.New(slog.DiscardHandler),
 	})
+	l.lists.askLeader = func(context.Context, Question) (time.Duration, error) { return 0, ErrNotLeader }
+	l.t.Cleanup(l.lists.answers.Close)
 	l.lead(1)
 }
 
@@ -442,5 +448,82 @@ func TestOnlyRequestedProjectsAreReadWithoutPublicCounts(t *testing.T) {
 	l.release("v1.2", "x")
 	if l.after(day).List == nil || l.known(1).List != nil {
 		t.Error("want the list of the requested project only")
+	}
+}
+
+var linux = install.System{OS: "linux", Arch: "amd64", Libc: "gnu"}
+
+func (l *leader) installs() string {
+	r, f, err := l.known(0).Installable("", linux)
+	if err != nil {
+		return err.Error()
+	}
+	return r.Tag + "/" + f.Name
+}
+
+func TestLateFilesTakeThePlaceOfNone(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.1", "rocket-linux-amd64.tgz")
+	r := l.release("v1.2", "rocket-linux-amd64.tgz")
+	l.after(day)
+	l.upload(r, "rocket-linux-amd64.tar.gz", "other")
+	l.upload(r, "rocket-darwin-arm64.tar.gz", "new")
+	if k := l.after(day); l.installs() != "v1.2/rocket-linux-amd64.tgz" || k.Choose(k.Release("1.2"), install.System{OS: "darwin", Arch: "arm64"}) == nil {
+		t.Errorf("got %s for Linux, or nothing for a system that had no file", l.installs())
+	}
+	r.files = r.files[1:]
+	if l.after(day); l.installs() != "v1.1/rocket-linux-amd64.tgz" {
+		t.Errorf("after the first file was deleted: got %s", l.installs())
+	}
+}
+
+func TestVersionsAreWithdrawnWhateverTheirTag(t *testing.T) {
+	l := newLeader(t, "https://github.com/acme/rocket/releases/download/v{version}-stable/{file}")
+	l.release("v1.1-stable", "rocket-linux-amd64")
+	l.release("v1.2-stable", "rocket-linux-amd64")
+	p := *l.after(day).Package
+	p.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Reason: "Broken"}}
+	l.apply(catalog.Op{Package: &p})
+	if _, _, err := l.known(0).Installable("1.2", linux); err == nil || l.installs() != "v1.1-stable/rocket-linux-amd64" {
+		t.Errorf("got %v for the withdrawn version, and %s as the latest", err, l.installs())
+	}
+}
+
+func TestNoVersionIsSafeByOldAdvisories(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.opts.Store.Token = "expired"
+	l.release("v1.2", "x")
+	l.after(day)
+	for i, want := range []Verdict{NotAffected, NotAffected, NotAffected, Unknown, NotAffected} {
+		l.down = i < 4
+		if got := l.after(day).Security("1.2").Verdict; got != want {
+			t.Errorf("on day %d: got %d, want %d", i+1, got, want)
+		}
+	}
+}
+
+func TestReleasingAnOldTagAgainDeletesNoOther(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	for i := range 150 {
+		l.release(fmt.Sprint("v1.", i), "x")
+	}
+	l.after(day)
+	l.releases = append(l.releases[149:], l.releases[:149]...)
+	if n := len(l.after(interval).Releases()); n != 150 {
+		t.Errorf("got %d releases, want 150", n)
+	}
+}
+
+func TestFileThatCannotBeHashedIsRarelyRequested(t *testing.T) {
+	l := newLeader(t, routes["GitLab"])
+	r := l.release("v1.2", "x.tgz")
+	l.after(day)
+	l.upload(r, "x.tgz", "<html>Sign in</html>")
+	l.after(day)
+	for range 100 {
+		l.after(minPause)
+	}
+	if l.files != 1 {
+		t.Errorf("got %d requests, want 1", l.files)
 	}
 }

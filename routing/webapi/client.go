@@ -90,6 +90,9 @@ type Client struct {
 	Now       func() time.Time
 	Wait      func(ctx context.Context) error // before each request
 
+	// AnyToken leaves out a token that the service rejects, for example because it has expired.
+	AnyToken bool
+
 	Requests int // sent so far
 
 	// Until is when further requests are allowed, if the last response said that none are left.
@@ -107,7 +110,8 @@ type Client struct {
 func (c *Client) Get(ctx context.Context, path string, into any) (http.Header, error) {
 	header, err := c.request(ctx, path, into)
 	var refused *RefusedError
-	if c.Token == "" || !errors.As(err, &refused) || refused.Status != http.StatusForbidden {
+	forbidden := errors.As(err, &refused) && refused.Status == http.StatusForbidden || c.AnyToken && errors.Is(err, ErrToken)
+	if c.Token == "" || !forbidden {
 		if c.Refused != nil && errors.Is(err, ErrMissing) {
 			err = c.Refused // it is private
 		}
