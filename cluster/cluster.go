@@ -13,6 +13,7 @@
 //	keys/                this node's key, certificate and trusted authorities
 //	raft/                log and snapshots of a voter
 //	replica/             a replica's copy of the catalog
+//	creating             ID of a new cluster, until the first start has succeeded
 //	restored             IDs of the clusters whose backups were restored here
 //	peers.json           last known addresses of other members
 package cluster
@@ -139,12 +140,18 @@ func Open(opts Options) (_ *Cluster, err error) {
 	}
 	c.sealer = keys.NewSealer(c.ring)
 	if kind == firstNode && c.ring.Certificate() == nil {
-		if err := c.signSelf(); err != nil {
+		if err := c.beginCreation(); err != nil {
 			return nil, err
 		}
 	}
 	if err := c.openCatalog(); err != nil {
 		return nil, err
+	}
+	if c.creating() {
+		if len(opts.Join) > 0 {
+			return nil, &Refusal{fmt.Sprintf("the first start in %s began to create a new cluster, and didn't finish. To finish it, start once without --join. To join another cluster, start with an empty --data-dir and a copy of a member's %s", opts.Dir, keyFileName)}
+		}
+		kind = firstNode
 	}
 	if err := c.openNetwork(); err != nil {
 		return nil, err
@@ -165,6 +172,9 @@ func Open(opts Options) (_ *Cluster, err error) {
 		if err := c.initSingleNode(); err != nil {
 			return nil, err
 		}
+	}
+	if err := c.endCreation(); err != nil {
+		return nil, err
 	}
 	return c, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/durable"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -66,6 +67,34 @@ func (c *Cluster) openKeys() (startKind, error) {
 		return newNode, nil // it lost its data directory, but not the key file elsewhere: see awaitContact
 	}
 	return restart, &Refusal{fmt.Sprintf("the key file %s exists, but this node has not joined a cluster yet; set --join to a member, or delete the file to create a new cluster", c.keyPath())}
+}
+
+// creatingPath returns the path of a file that contains the ID of a new cluster until its first start has
+// succeeded. After a failed start, the node would otherwise look like a voter that has lost its log, which
+// must never create a new one.
+func (c *Cluster) creatingPath() string { return filepath.Join(c.opts.Dir, "creating") }
+
+// beginCreation marks the cluster as unfinished, and issues its first certificate.
+func (c *Cluster) beginCreation() error {
+	if err := durable.WriteFile(c.creatingPath(), []byte(c.ring.Key().ClusterID)); err != nil {
+		return err
+	}
+	return c.signSelf()
+}
+
+// creating reports whether this node has begun to create its cluster, and has no catalog yet. A restore
+// creates a cluster with another ID.
+func (c *Cluster) creating() bool {
+	id, _ := os.ReadFile(c.creatingPath()) // usually missing
+	return string(id) == c.ring.Key().ClusterID && !c.Known()
+}
+
+// endCreation deletes the mark of beginCreation, if there is one.
+func (c *Cluster) endCreation() error {
+	if !exists(c.creatingPath()) {
+		return nil
+	}
+	return durable.Remove(c.creatingPath())
 }
 
 // keyPath returns the path of the operator's key file.
