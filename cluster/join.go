@@ -33,10 +33,12 @@ type joinedState struct {
 	failed error      // errors of the last attempt with all seeds
 }
 
-func (j *joinedState) voters() []string {
+// latest returns the voters and the catalog's version at the last admission. The version is zero if this
+// node wasn't admitted since its start.
+func (j *joinedState) latest() (voters []string, version uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.votes
+	return j.votes, j.needed
 }
 
 // setFailed records why this node isn't admitted, and reports whether that is new.
@@ -175,6 +177,14 @@ func (c *Cluster) recheckIfRefused(err error) error {
 	return err
 }
 
+// caughtUp reports whether a view is known to contain the changes that this node missed while it was away.
+func (c *Cluster) caughtUp(view *catalog.View) bool {
+	if _, needed := c.joined.latest(); needed > 0 {
+		return view.Version() >= needed
+	}
+	return c.leads()
+}
+
 func (c *Cluster) recheck() {
 	if c.leaving.Load() {
 		return // it would join again
@@ -258,6 +268,16 @@ func (c *Cluster) join(ctx context.Context, seed string) error {
 
 // applyJoinAnswer stores what the leader sent to this node.
 func (c *Cluster) applyJoinAnswer(answer rpc.JoinAnswer) error {
+	// Before the key, which followRotation would delete unless it knows that the catalog is outdated.
+	c.joined.mu.Lock()
+	c.joined.votes = nil
+	for _, m := range answer.Members {
+		if m.Voter {
+			c.joined.votes = append(c.joined.votes, m.ID)
+		}
+	}
+	c.joined.needed = answer.CatalogVersion
+	c.joined.mu.Unlock()
 	if len(answer.SealedKey) > 0 {
 		next, err := c.ring.Key().OpenNext(answer.SealedKey)
 		if err != nil {
@@ -278,15 +298,6 @@ func (c *Cluster) applyJoinAnswer(answer rpc.JoinAnswer) error {
 			return err
 		}
 	}
-	c.joined.mu.Lock()
-	c.joined.votes = nil
-	for _, m := range answer.Members {
-		if m.Voter {
-			c.joined.votes = append(c.joined.votes, m.ID)
-		}
-	}
-	c.joined.needed = answer.CatalogVersion
-	c.joined.mu.Unlock()
 	if c.raft.group() != nil && c.ring.Identity().Voter && !c.ring.NeedsRenewal(time.Now()) {
 		// The leader has made this node a voter. The certificate in the answer may be from before
 		// that, and the other voters would reject it.
@@ -331,9 +342,7 @@ func (c *Cluster) Joined(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	c.joined.mu.Lock()
-	needed := c.joined.needed
-	c.joined.mu.Unlock()
+	_, needed := c.joined.latest()
 	return c.progress.wait(ctx, max(needed, 1))
 }
 

@@ -290,3 +290,83 @@ func TestNodeThatLostItsDiskIsNotReady(t *testing.T) {
 		return nil
 	})
 }
+
+func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
+	first := start(t, testOptions(t, "n1"))
+	second := start(t, joinOptions(t, first, "n2", "eu"))
+	opts := joinOptions(t, first, "edge", "eu")
+	opts.NeverVote = true
+	edge := start(t, opts)
+	awaitStable(t, []*node{first, second, edge}, 1)
+	edge.stop()
+	if _, err := first.Leave(testContext(t), false); err != nil {
+		t.Fatal(err)
+	}
+	first.stop()
+	second.write("meanwhile")
+
+	// Without its services, it is like a node that was cut off: it doesn't ask for admission by itself.
+	cutOff, err := Open(opts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cutOff.Close(t.Context()) //nolint:errcheck // checked below
+	if _, err := cutOff.gossip.Join(testContext(t), []string{second.GossipAddress()}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the node to ask for the current voters", func() error {
+		cutOff.findLeader()
+		if len(cutOff.joinAgain) == 0 {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	if err := cutOff.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	edge = edge.restart(nil)
+	awaitStable(t, []*node{second, edge}, 1)
+	edge.write("back")
+}
+
+func TestOutdatedCatalogDoesNotDeleteANewKey(t *testing.T) {
+	first := start(t, testOptions(t, "n1"))
+	opts := joinOptions(t, first, "edge", "eu")
+	opts.NeverVote = true
+	edge := start(t, opts)
+	awaitStable(t, []*node{first, edge}, 1)
+	edge.stop()
+	next, _, err := first.ring.Key().Rotate()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := Open(opts) // without its services, the catalog doesn't change
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(t.Context()) //nolint:errcheck // the test is over
+	if err := c.setKey(next); err != nil {
+		t.Fatal(err)
+	}
+	version := c.View().Version()
+	for _, step := range []struct {
+		name     string
+		admitted uint64 // version of the leader's catalog
+		keeps    bool
+	}{
+		{"before the admission", 0, true},
+		{"behind the leader", version + 1, true},
+		{"with the current catalog, which has lost the rotation", version, false},
+	} {
+		c.joined.mu.Lock()
+		c.joined.needed = step.admitted
+		c.joined.mu.Unlock()
+		if err := c.followRotation(c.View()); err != nil {
+			t.Fatalf("%s: %v", step.name, err)
+		}
+		if got := c.ring.Key().Holds(next.Newest()); got != step.keeps {
+			t.Fatalf("%s: has the new key: %t, want %t", step.name, got, step.keeps)
+		}
+	}
+}

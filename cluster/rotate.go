@@ -222,13 +222,22 @@ func (c *Cluster) addAuthorities(sealed [][]byte) error {
 }
 
 // followRotation carries out the current stage on this node.
-func (c *Cluster) followRotation(cl *catalog.Cluster) error {
+func (c *Cluster) followRotation(view *catalog.View) error {
+	cl := view.Cluster()
 	if cl == nil {
 		return nil
 	}
 	key := c.ring.Key()
 	r := cl.Rotation
+	newest := cl.KeyGeneration
+	if r != nil {
+		newest = r.Generation
+	}
 	switch {
+	case key.Newest() > newest && !c.caughtUp(view):
+		// The key is from a rotation that this node has missed. If the current catalog doesn't have it
+		// either, the rotation was lost in a recovery, and the key is deleted below.
+		return nil
 	case r == nil && !key.Holds(cl.KeyGeneration):
 		return fmt.Errorf("the cluster uses key generation %d, but this node only has up to %d; copy the current cluster.key from another member and restart", cl.KeyGeneration, key.Newest())
 	case r == nil && len(key.Generations) > 1:

@@ -132,6 +132,9 @@ type voterRequest struct {
 	Certificate []byte   `json:"certificate,omitempty"`
 	Authorities [][]byte `json:"authorities,omitempty"` // trusted ones, DER
 	Signers     [][]byte `json:"signers,omitempty"`     // private keys of authorities, encrypted with the cluster key
+
+	// CatalogVersion is the version at which the leader decided. Older versions don't send it.
+	CatalogVersion uint64 `json:"catalog_version,omitempty"`
 }
 
 type voterAnswer struct {
@@ -176,6 +179,10 @@ func (c *Cluster) handlePromotion(ctx context.Context, in voterRequest) (voterAn
 func (c *Cluster) handleDemotion(ctx context.Context, in voterRequest) (voterAnswer, error) {
 	if err := c.fromVoter(ctx); err != nil {
 		return voterAnswer{}, err
+	}
+	// A late request of a former leader must not delete a log that the current one counts on.
+	if n := c.View().NodeByID(c.opts.NodeID); n != nil && n.Voter && in.CatalogVersion > 0 && in.CatalogVersion < n.Version {
+		return voterAnswer{}, rpc.Errorf(rpc.CodeUnavailable, "the request is outdated: this node is a voter in a newer catalog")
 	}
 	if len(in.Certificate) == 0 {
 		if c.raft.group() != nil {
@@ -267,8 +274,9 @@ func (a clusterAdapter) Demote(ctx context.Context, id string) error {
 // certificate.
 func (a clusterAdapter) changeRole(ctx context.Context, path, id string, voter bool) error {
 	c, peer := a.c, rpc.Peer{ID: id}
+	in := voterRequest{CatalogVersion: c.View().Version()}
 	var first voterAnswer
-	if err := c.client.Call(ctx, peer, path, voterRequest{}, &first); err != nil || len(first.CSR) == 0 {
+	if err := c.client.Call(ctx, peer, path, in, &first); err != nil || len(first.CSR) == 0 {
 		return err
 	}
 	node := c.View().NodeByID(id)
@@ -281,7 +289,7 @@ func (a clusterAdapter) changeRole(ctx context.Context, path, id string, voter b
 	if err != nil {
 		return err
 	}
-	in := voterRequest{Certificate: cert, Authorities: c.ring.Authorities()}
+	in.Certificate, in.Authorities = cert, c.ring.Authorities()
 	if voter {
 		in.Signers = c.sealedAuthorities()
 	}
@@ -318,12 +326,16 @@ func (a clusterAdapter) Progress(ctx context.Context, id string) (index, bytes u
 	return out.Index, out.Bytes, err
 }
 
-// votes reports whether a node may belong to the consensus group.
+// votes reports whether a node may belong to the consensus group. While the catalog is older than this
+// node's admission, the voters that the leader named count too: all others may be gone.
 func (c *Cluster) votes(id string) bool {
-	if n := c.View().NodeByID(id); n != nil {
-		return n.Voter
+	view := c.View()
+	n := view.NodeByID(id)
+	if n != nil && n.Voter {
+		return true
 	}
-	return slices.Contains(c.joined.voters(), id)
+	named, version := c.joined.latest()
+	return (n == nil || view.Version() < version) && slices.Contains(named, id)
 }
 
 // checkVote rejects raft connections of a former voter that still has its certificate, because it

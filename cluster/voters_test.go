@@ -4,6 +4,9 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 func TestFutureVoterRenewsItsCertificateAsAVoter(t *testing.T) {
@@ -50,4 +53,21 @@ func TestPromotionIsRepeatedForANodeWithoutAVotersCertificate(t *testing.T) {
 	if !other.ring.Identity().Voter {
 		t.Error("the node still has a replica's certificate")
 	}
+}
+
+func TestLateDemotionKeepsTheLogOfAVoter(t *testing.T) {
+	nodes := newCluster(t, "eu", "us", "ap")
+	awaitStable(t, nodes, 3)
+	sender, voter := nodes[0], nodes[1]
+	late := voterRequest{CatalogVersion: voter.View().NodeByID(voter.opts.NodeID).Version - 1}
+	eventually(t, "the request to be rejected as outdated", func() error {
+		err := sender.client.Call(testContext(t), rpc.Peer{ID: voter.opts.NodeID}, pathDemote, late, nil)
+		if err == nil || !consensus.Exists(voter.opts.Dir) {
+			t.Fatalf("the voter has deleted its log: %v", err)
+		}
+		if rpc.CodeOf(err) != rpc.CodeUnavailable {
+			return err
+		}
+		return nil
+	})
 }

@@ -85,20 +85,31 @@ func (w *watch) check() {
 			c.gossip.Forget(n.ID)
 		}
 	}
-	if err := c.followRotation(view.Cluster()); err != nil {
+	if err := c.followRotation(view); err != nil {
 		c.log.Warn("cluster key rotation is waiting for this node", "err", err)
 	}
 	if c.Leader() == "" {
-		// A leader may have announced itself before this node's catalog listed it as a voter.
-		for _, m := range c.gossip.Members() {
-			if m.State == membership.StateAlive && !m.Self && m.Extra[factLeads] > 0 {
-				c.learnLeader(m)
-			}
-		}
+		c.findLeader()
 	}
 	w.checkLeader(time.Now())
 	if err := c.peers.learn(c.gossip.Members(), c.isMember); err != nil {
 		c.log.Warn("cannot save the addresses of members; the next start needs --join", "err", err)
+	}
+}
+
+// findLeader looks for a leader that announced itself before this node knew it as a voter. If none of the
+// known voters runs, no peer can provide the catalog that lists it, but an admission names the current ones.
+func (c *Cluster) findLeader() {
+	claimed, voterRuns := false, false
+	for _, m := range c.nearest() {
+		voterRuns = voterRuns || c.votes(m.ID)
+		if m.State == membership.StateAlive && m.Extra[factLeads] > 0 {
+			claimed = true
+			c.learnLeader(m)
+		}
+	}
+	if claimed && !voterRuns {
+		c.recheck()
 	}
 }
 
