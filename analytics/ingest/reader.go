@@ -244,18 +244,19 @@ func (r *Reader) commit(ctx context.Context, batch []received) error {
 	return nil
 }
 
-// isStoreError reports whether the store, not the message, caused an error. On a disk that is
+// isStoreError reports whether the store, not the message, caused an error. If the disk or memory is
 // nearly full, a message may not fit, while the smaller write that sets it aside still works.
 func isStoreError(err error) bool {
 	if errors.Is(err, store.ErrUnavailable) || errors.Is(err, errInterrupted) {
 		return true
 	}
 	var de *duckdb.Error
-	if errors.As(err, &de) && (de.Type == duckdb.ErrorTypeIO || de.Type == duckdb.ErrorTypeTransaction) {
+	if errors.As(err, &de) && (de.Type == duckdb.ErrorTypeIO || de.Type == duckdb.ErrorTypeTransaction || de.Type == duckdb.ErrorTypeOutOfMemory) {
 		return true
 	}
 	text := err.Error()
-	return strings.Contains(text, "Failed to commit") || strings.Contains(text, "No space left") || strings.Contains(text, "IO Error")
+	return strings.Contains(text, "Failed to commit") || strings.Contains(text, "No space left") || strings.Contains(text, "IO Error") ||
+		strings.Contains(text, "Out of Memory")
 }
 
 // Metrics are shared by all readers of a node.

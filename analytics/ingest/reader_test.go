@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/duckdb/duckdb-go/v2"
+
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -172,4 +174,19 @@ func TestFeedDropsEventsForSlowSubscribers(t *testing.T) {
 	if got, open := <-late; open {
 		t.Errorf("new subscription after Close returned %+v", got)
 	}
+}
+
+// While a query takes the memory, only the small write that sets a message aside would succeed.
+func TestLackOfMemorySetsNothingAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &fakeStore{fail: func(write int, messages []store.Message) error {
+			if write <= 4*maxMessageTries && messages[0].Unreadable == nil {
+				return fmt.Errorf("count pulls: %w", &duckdb.Error{Type: duckdb.ErrorTypeOutOfMemory, Msg: "failed to allocate"})
+			}
+			return nil
+		}}
+		if err := New(Options{Store: s}).commit(t.Context(), batchOf(3)); err != nil || !slices.Equal(s.stored, upTo(3)) || len(s.aside) > 0 {
+			t.Errorf("%v; stored %v, set aside %v", err, s.stored, s.aside)
+		}
+	})
 }

@@ -136,15 +136,15 @@ func ReadOnly(ctx context.Context, db Connector, f func(*sql.Conn) error) error 
 		return err
 	}
 	defer conn.Close()
-	if _, err := conn.ExecContext(ctx, "BEGIN TRANSACTION READ ONLY"); err != nil {
-		return fmt.Errorf("begin: %w", err)
-	}
 	defer func() {
 		// ctx may have ended. A connection that can't end its transaction is closed.
 		if _, err := conn.ExecContext(context.WithoutCancel(ctx), "ROLLBACK"); err != nil {
 			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 		}
 	}()
+	if _, err := conn.ExecContext(ctx, "BEGIN TRANSACTION READ ONLY"); err != nil {
+		return fmt.Errorf("begin: %w", err)
+	}
 	return f(conn)
 }
 

@@ -144,7 +144,7 @@ func (s *Store) Archive(ctx context.Context, now time.Time) (moved bool, err err
 	}
 	start := time.Now()
 	ctx, end := s.background(ctx, conn)
-	defer func() { err = end(err, false) }()
+	defer func() { err = end(err) }()
 	chunks, err := s.chunks(ctx, conn, p)
 	if err != nil {
 		return false, fmt.Errorf("archive: %w", err)

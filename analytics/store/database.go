@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"net/url"
@@ -106,17 +107,27 @@ func column[T any](ctx context.Context, db database, query string) (list []T, er
 	return list, err
 }
 
-// begin begins a transaction on a new connection. It sees the rows of this moment, because the
-// caller holds mu.
+// begin begins a transaction on a new connection. It sees the rows of this moment, which are those
+// known in memory if the caller holds mu.
 func begin(ctx context.Context, db *sql.DB, statement string) (*sql.Conn, error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := run(ctx, conn, statement, "SELECT count(*) FROM archive_files"); err != nil { // the first read fixes the moment
-		return nil, errors.Join(err, conn.Close())
+		discard(ctx, conn)
+		return nil, err
 	}
 	return conn, nil
+}
+
+// discard rolls back the transaction of a connection, if it has one, and closes it instead of returning it
+// to the pool. Without memory, even BEGIN, COMMIT and ROLLBACK fail, and all later statements would, too.
+func discard(ctx context.Context, conn *sql.Conn) {
+	_ = runUnlessLost(func() error {
+		_ = run(context.WithoutCancel(ctx), conn, "ROLLBACK")
+		return conn.Raw(func(any) error { return driver.ErrBadConn })
+	})
 }
 
 // background is for work that holds a connection for long: rollups and files are written without
@@ -125,22 +136,18 @@ func begin(ctx context.Context, db *sql.DB, statement string) (*sql.Conn, error)
 // returns, which is canceled when the instance is about to close, and waits for mu with
 // LockContext. The returned function ends the transaction and closes the connection. It takes
 // the work's error and ignores cancellation, since the work is repeated later.
-func (s *Store) background(ctx context.Context, conn *sql.Conn) (context.Context, func(err error, committed bool) error) {
+func (s *Store) background(ctx context.Context, conn *sql.Conn) (context.Context, func(err error) error) {
 	inner, cancel := context.WithCancel(ctx)
 	instance := *s.life.Load()
 	stop := context.AfterFunc(instance, cancel)
-	return inner, func(err error, committed bool) error {
+	return inner, func(err error) error {
 		stop()
 		cancel()
 		if instance.Err() != nil && ctx.Err() == nil {
 			err = nil
 		}
-		return errors.Join(err, runUnlessLost(func() error {
-			if !committed {
-				_ = run(context.WithoutCancel(ctx), conn, "ROLLBACK") // the first error is more useful
-			}
-			return conn.Close()
-		}))
+		discard(ctx, conn)
+		return errors.Join(err, lostErr())
 	}
 }
 

@@ -68,8 +68,7 @@ func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (r
 		return false, err
 	}
 	ctx, end := s.background(ctx, conn)
-	done := false
-	defer func() { err = end(err, done) }()
+	defer func() { err = end(err) }()
 	if err = b.limit(ctx, conn); err == nil {
 		err = b.compute(ctx, conn)
 	}
@@ -109,7 +108,6 @@ func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (r
 	if err := s.opts.Fault("rolled"); err != nil {
 		return false, err
 	}
-	done = true
 	if err := runUnlessLost(func() error { return run(ctx, conn, "COMMIT") }); err != nil {
 		s.dirty = true // the commit may have succeeded, so read the state again
 		return false, fmt.Errorf("roll up %s: %w", b, err)

@@ -24,8 +24,7 @@ func (s *Store) RollMonth(ctx context.Context, now time.Time) (rolled bool, err 
 		return false, err
 	}
 	ctx, end := s.background(ctx, conn)
-	done := false
-	defer func() { err = end(err, done) }()
+	defer func() { err = end(err) }()
 	if err := mergeMonth(ctx, conn, month); err != nil {
 		return false, fmt.Errorf("roll up month %s: %w", monthName(month), err)
 	}
@@ -41,7 +40,6 @@ func (s *Store) RollMonth(ctx context.Context, now time.Time) (rolled bool, err 
 	if changed {
 		return true, nil // rolled back; it is tried again
 	}
-	done = true
 	if err := runUnlessLost(func() error { return run(ctx, conn, "COMMIT") }); err != nil {
 		s.dirty = true // the commit may have succeeded, so read the state again
 		return false, fmt.Errorf("roll up month %s: %w", monthName(month), err)

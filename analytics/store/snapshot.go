@@ -63,7 +63,7 @@ func (s *Store) Snapshot(ctx context.Context) (path string, c Contents, err erro
 	if _, err := conn.ExecContext(ctx, "ATTACH "+literal(path)+" AS "+name); err != nil {
 		return "", c, err
 	}
-	if c, err = s.copyTo(ctx, conn, name); err == nil {
+	if c, err = s.copyTo(ctx, name); err == nil {
 		err = run(ctx, conn, "CHECKPOINT "+name)
 	}
 	if err = errors.Join(err, run(context.WithoutCancel(ctx), conn, "DETACH "+name)); err != nil {
@@ -72,22 +72,18 @@ func (s *Store) Snapshot(ctx context.Context) (path string, c Contents, err erro
 	return path, c, nil
 }
 
-// copyTo fills an attached database in one transaction.
-func (s *Store) copyTo(ctx context.Context, conn *sql.Conn, name string) (c Contents, err error) {
-	if err := run(ctx, conn, "BEGIN"); err != nil {
+// copyTo fills an attached database in one transaction. It has a connection of its own, so that the
+// database can be detached after any failure.
+func (s *Store) copyTo(ctx context.Context, name string) (c Contents, err error) {
+	db := s.instance()
+	if db == nil {
+		return c, ErrUnavailable
+	}
+	conn, err := begin(ctx, db, "BEGIN")
+	if err != nil {
 		return c, err
 	}
-	defer func() {
-		end := "COMMIT"
-		if err != nil {
-			end = "ROLLBACK"
-		}
-		err = errors.Join(err, run(context.WithoutCancel(ctx), conn, end))
-	}()
-	// The first statement determines which rows the transaction sees.
-	if err := run(ctx, conn, "SELECT count(*) FROM archive_files"); err != nil {
-		return c, err
-	}
+	defer discard(ctx, conn)
 	if s.Partial() {
 		return c, ErrMissing
 	}
@@ -97,7 +93,10 @@ func (s *Store) copyTo(ctx context.Context, conn *sql.Conn, name string) (c Cont
 	if err := copyTables(ctx, conn, name); err != nil {
 		return c, err
 	}
-	return c, unarchive(ctx, conn, name)
+	if err := unarchive(ctx, conn, name); err != nil {
+		return c, err
+	}
+	return c, run(context.WithoutCancel(ctx), conn, "COMMIT")
 }
 
 // empty creates a database of this version without rows. COPY FROM DATABASE would create the

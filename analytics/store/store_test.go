@@ -446,6 +446,40 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	}
 }
 
+// A ROLLBACK that fails for lack of memory leaves its connection in this state.
+func TestWritesContinueAfterATransactionThatDidNotEnd(t *testing.T) {
+	s := open(t, Options{})
+	mustWrite(t, s, message(1, fullEventWithoutUniqueID()))
+	db := s.instance()
+	if err := run(t.Context(), s.writer, "BEGIN", "UPDATE offsets SET sequence = 9", "SELECT error('aborted')"); err == nil {
+		t.Fatal("the transaction is not aborted")
+	}
+	if _, err := s.Write(t.Context(), []Message{message(2, fullEventWithoutUniqueID())}); err == nil {
+		t.Fatal("a write in an aborted transaction succeeded")
+	}
+	mustWrite(t, s, message(2, fullEventWithoutUniqueID()))
+	if got := query(t, s, "SELECT count(*) FROM events_raw"); got != "2" || s.instance() != db {
+		t.Errorf("%s rows, want 2; reopened: %t", got, s.instance() != db)
+	}
+}
+
+func TestFailedBeginsLeaveNoTransactionInThePool(t *testing.T) {
+	s := open(t, Options{})
+	if _, err := begin(t.Context(), s.instance(), "BEGIN; SELECT error('aborted')"); err == nil {
+		t.Fatal("no error")
+	}
+	for range s.instance().Stats().Idle + 1 {
+		conn, err := s.Conn(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if err := run(t.Context(), conn, "SELECT count(*) FROM offsets"); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestCloseWorksAfterABadConnection(t *testing.T) {
 	s := open(t, Options{})
 	// database/sql does this when it can't roll back a transaction.

@@ -113,7 +113,8 @@ func (s *Store) logIsFull() bool {
 	return s.logged >= checkpointRows || err == nil && log.Size() >= checkpointLimit
 }
 
-// ensureOpen reopens the database or refreshes the data in memory if necessary.
+// ensureOpen reopens the database if necessary. After other failures, it replaces the writer's connection
+// and refreshes the data in memory.
 func (s *Store) ensureOpen(ctx context.Context) error {
 	if s.closed {
 		return ErrUnavailable
@@ -125,8 +126,13 @@ func (s *Store) ensureOpen(ctx context.Context) error {
 		return s.reopen(ctx)
 	}
 	if s.dirty {
+		discard(ctx, s.writer) // the failure may have left it in a transaction
+		var err error
+		if s.writer, err = s.db.Load().Conn(context.WithoutCancel(ctx)); err != nil {
+			return s.reopen(ctx)
+		}
 		if err := s.reload(ctx); err != nil {
-			if isFatal(err) || errors.Is(err, driver.ErrBadConn) || errors.Is(err, sql.ErrConnDone) {
+			if isFatal(err) {
 				s.closeWriter()
 			}
 			return err
