@@ -686,3 +686,36 @@ func TestOutdatedCopiesAreNotInstalled(t *testing.T) {
 		t.Errorf("%d events, want %d; %+v", st.Store.Events, stored, st.CatchUp)
 	}
 }
+
+// A power failure, or a lost disk, takes events from a stream that only one of two stores has read.
+func TestEventsThatAStreamLostAreCopied(t *testing.T) {
+	for _, lost := range []string{"its end", "everything"} {
+		t.Run(lost, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, "a")
+			a, b, edge := c.start("a", true), c.start("b", true), c.start("edge", false)
+			sameDir := func(n *node) func(*Options) { return func(o *Options) { o.Dir = n.options.Dir } }
+			edge.mustPut("/before")
+			c.settled(a, b, edge)
+			b.stop()
+			dir, left := filepath.Join(edge.options.Dir, "spool"), t.TempDir()
+			if lost == "its end" {
+				if err := os.CopyFS(left, os.DirFS(dir)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			edge.mustPut("/lost")
+			until(t, "a has the event", func() bool { return a.paths()["/lost"] == 1 })
+			edge.stop()
+			if err := errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(left))); err != nil {
+				t.Fatal(err)
+			}
+			c.start("edge", false, sameDir(edge))
+			b = c.start("b", true, sameDir(b))
+			until(t, "b has copied a", func() bool { return !b.catchUp.Status().Copied.IsZero() })
+			if got := b.paths(); got["/before"] != 1 || got["/lost"] != 1 {
+				t.Errorf("b has %v", got)
+			}
+		})
+	}
+}

@@ -72,7 +72,7 @@ func compare(ours, theirs Coverage, streams map[string]ingest.Status, gone func(
 			return notYetKnown, "" // or the node is away: its stream may have what they lack
 		}
 		// They would read on at the first message that they lack, if it is there.
-		if next := position(theirs, p.Node, p.Incarnation) + 1; next < s.First || !names(s.Segments, p.Incarnation) {
+		if next := position(theirs, p.Node, p.Incarnation) + 1; next < s.First || !reaches(s.Segments, p) {
 			return neitherHasAll, lacking
 		}
 	}
@@ -92,8 +92,7 @@ func lacks(ours Coverage, theirs store.Position, streams map[string]ingest.Statu
 		return false, true
 	}
 	if s := streams[theirs.Node]; s.Segments != nil {
-		// The rest will be read, or is recorded as a gap.
-		return last == 0 && !names(s.Segments, theirs.Incarnation), true
+		return !reaches(s.Segments, theirs), true // otherwise, the rest will be read, or is recorded as a gap
 	}
 	left := gone(theirs.Node)
 	return left, left || last > 0
@@ -109,8 +108,11 @@ func position(c Coverage, node, incarnation string) (sequence uint64) {
 	return sequence
 }
 
-func names(segments []spool.Segment, incarnation string) bool {
-	return slices.ContainsFunc(segments, func(s spool.Segment) bool { return s.Incarnation == incarnation })
+// reaches reports whether a stream has an incarnation up to a position. If the stream lost its end, the next
+// incarnation begins at or before it.
+func reaches(segments []spool.Segment, p store.Position) bool {
+	i := slices.IndexFunc(segments, func(s spool.Segment) bool { return s.Incarnation == p.Incarnation })
+	return i >= 0 && (i == len(segments)-1 || p.Sequence < segments[i+1].First)
 }
 
 // fills reports whether the other store has at least some of the events in a gap.

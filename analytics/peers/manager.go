@@ -262,7 +262,7 @@ func (m *Manager) Streams() []ingest.Status {
 	return list
 }
 
-// PresentStreams is [Manager.Streams] with the oldest message that each stream has now: while a
+// PresentStreams is [Manager.Streams] with the oldest message and the segments that each stream has now: while a
 // stream is read, messages are deleted from it. For one that can't be reached, the last known state is
 // used: only its own node deletes messages.
 func (m *Manager) PresentStreams(ctx context.Context) []ingest.Status {
@@ -278,6 +278,9 @@ func (m *Manager) PresentStreams(ctx context.Context) []ingest.Status {
 				return
 			}
 			list[i].First = info.State.FirstSeq
+			if segments, err := spool.Segments(info.Config.Metadata); err == nil { // it may have lost its end meanwhile
+				list[i].Segments = segments
+			}
 		})
 	}
 	looking.Wait()

@@ -93,6 +93,10 @@ func TestCopiesMustContainAllLocalEvents(t *testing.T) {
 		"they have the same gap":                           {Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 5, 20)}, Coverage{Positions: all(position("a", "1", 28)), Gaps: gap("a", 5, 20)}, streams(open(20, "1")), "", nothingLacking},
 		"they end before our gap":                          {Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 5, 20)}, Coverage{Positions: all(position("a", "1", 3))}, streams(open(20, "1")), "", nothingLacking},
 		"the stream lacks what follows their events":       {Coverage{Positions: all(position("a", "1", 90)), Gaps: gap("a", 5, 20)}, Coverage{Positions: all(position("a", "1", 28))}, streams(open(60, "1")), "", neitherHasAll},
+		"the stream has all of an earlier incarnation":     {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("a", "1", 100))}, streams(open(1, "1", "2")), "", nothingLacking},
+		"the stream lost its end":                          {Coverage{Positions: all(position("a", "1", 100))}, Coverage{Positions: all(position("a", "1", 101))}, streams(open(1, "1", "2")), "", helps},
+		"the stream lost an incarnation":                   {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("a", "1", 50))}, streams(open(1, "2")), "", helps},
+		"only we have the end that the stream lost":        {Coverage{Positions: all(position("a", "1", 101))}, Coverage{Positions: all(position("a", "0", 5), position("a", "1", 100))}, streams(open(1, "1", "2")), "", neitherHasAll},
 		"different gaps":                                   {Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 5, 10)}, Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 15, 20)}, streams(open(20, "1")), "", neitherHasAll},
 		"they lack events of a removed node":               {Coverage{Positions: all(position("d", "1", 5), position("a", "1", 30)), Gaps: gap("a", 5, 10)}, Coverage{Positions: all(position("a", "1", 30))}, streams(open(20, "1")), "d", notYetKnown},
 	}
