@@ -194,7 +194,7 @@ func (m *Manager) releaseSlot(r *run) {
 	delete(m.slots, r)
 }
 
-// Get returns one import.
+// Get returns one import, without its spans.
 func (m *Manager) Get(owner, id string) (Import, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -202,18 +202,24 @@ func (m *Manager) Get(owner, id string) (Import, error) {
 	if i == nil || i.Owner != owner {
 		return Import{}, ErrNotFound
 	}
-	return *i, nil
+	return withoutSpans(*i), nil
+}
+
+// withoutSpans leaves out what only [Manager.Matching] needs, and can be most of a state.
+func withoutSpans(i Import) Import {
+	i.Spans = nil
+	return i
 }
 
 // List returns at most limit imports of an owner, the newest first, beginning after the one with
-// the ID after. If states are given, it returns only imports in one of them.
+// the ID after. If states are given, it returns only imports in one of them. They have no spans.
 func (m *Manager) List(owner string, states []Status, after string, limit int) []Import {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	list := []Import{}
 	for _, i := range m.imports {
 		if i.Owner == owner && (len(states) == 0 || slices.Contains(states, i.Status)) {
-			list = append(list, *i)
+			list = append(list, withoutSpans(*i))
 		}
 	}
 	slices.SortFunc(list, newestFirst)

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -46,7 +47,8 @@ const (
 	frameError = 'e' // a Failure, at the end
 	frameEnd   = 'z' // a value
 
-	maxFrame   = 1 << 20
+	maxFrame   = 1 << 20   // of data
+	maxValue   = 256 << 20 // of the last frame; earlier releases accept only maxFrame
 	maxRequest = 1 << 20
 )
 
@@ -203,12 +205,12 @@ func readFrames(r io.Reader, w io.Writer) (kind byte, end []byte, err error) {
 			return 0, nil, err
 		}
 		switch kind, size := head[0], binary.BigEndian.Uint32(head[1:]); {
-		case size > maxFrame || !strings.ContainsRune("bdez", rune(kind)):
+		case (kind == frameError || kind == frameEnd) && size <= maxValue:
+			var value bytes.Buffer
+			_, err = io.CopyN(&value, r, int64(size))
+			return kind, value.Bytes(), err
+		case kind != frameBegin && kind != frameData || size > maxFrame:
 			return 0, nil, errors.New("invalid frame")
-		case kind == frameError || kind == frameEnd:
-			end = make([]byte, size)
-			_, err = io.ReadFull(r, end)
-			return kind, end, err
 		default:
 			if _, err := io.CopyN(w, r, int64(size)); err != nil {
 				return 0, nil, err

@@ -80,12 +80,16 @@ func (m *Imports) Get(ctx context.Context, owner, id string) (imports.Import, er
 }
 
 // List returns a page of an owner's imports, under all of its names, on all nodes that respond. The newest
-// are first.
+// are first. A list of only finished imports is complete, or fails with [imports.ErrAway]: clients look there
+// for the beginning of a log, and would import it again.
 func (m *Imports) List(ctx context.Context, names []string, states []imports.Status, after string, limit int) ([]imports.Import, error) {
 	const all = 1 << 20
 	var list []imports.Import
 	for _, owner := range names {
 		found, errs := askImports[[]imports.Import](ctx, m, importRequest{Method: "list", Owner: owner, States: states, Limit: all})
+		if err := m.away(errs); err != nil && slices.Equal(states, []imports.Status{imports.Done}) {
+			return nil, err
+		}
 		for _, err := range errs {
 			m.Logger.Warn("cannot get the imports of another node; the list is incomplete", "err", err)
 		}
@@ -127,15 +131,20 @@ const awaited = 10 * time.Minute
 // Matching implements [imports.Others].
 func (m *Imports) Matching(ctx context.Context, q imports.Request, first []byte) ([]imports.Match, error) {
 	found, errs := askImports[[]imports.Match](ctx, m, importRequest{Method: "matching", Request: q, First: first})
+	return slices.Concat(found...), m.away(errs)
+}
+
+// away returns [imports.ErrAway] if there are errors of live nodes, or a node has just stopped.
+func (m *Imports) away(errs []error) error {
 	for _, p := range m.Peers.Nodes() {
 		if p.ID != m.Self && !p.Alive && !p.gone() && time.Since(p.Since) < awaited {
 			errs = append(errs, fmt.Errorf("node %s is not responding", p.ID))
 		}
 	}
 	if len(errs) > 0 {
-		return slices.Concat(found...), fmt.Errorf("%w: %w", imports.ErrAway, errors.Join(errs...))
+		return fmt.Errorf("%w: %w", imports.ErrAway, errors.Join(errs...))
 	}
-	return slices.Concat(found...), nil
+	return nil
 }
 
 // Log writes the log of an import.

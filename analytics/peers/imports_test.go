@@ -93,6 +93,20 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 	if page, err := a.List(t.Context(), []string{"acme"}, nil, "", 10); err != nil || len(page) != 1 {
 		t.Errorf("List without that node: %+v, %v", page, err)
 	}
+	for _, b := range []Peer{{ID: "b", Alive: true}, {ID: "b", Since: time.Now()}} {
+		list.Set(Peer{ID: "a", Alive: true}, b)
+		if _, err := a.List(t.Context(), []string{"acme"}, []imports.Status{imports.Done}, "", 10); !errors.Is(err, imports.ErrAway) {
+			t.Errorf("List of finished imports without %+v: %v", b, err)
+		}
+	}
+}
+
+func TestValuesMayBeLargerThanAFrameOfData(t *testing.T) {
+	want := strings.Repeat("x", 3*maxFrame)
+	nodes := importNodes{"a": handle(func(context.Context, importRequest, io.Writer) (any, error) { return want, nil })}
+	if got, err := ask[string](t.Context(), nodes, "a", PathImports, importRequest{}, io.Discard); err != nil || got != want {
+		t.Errorf("%d bytes, %v; want %d", len(got), err, len(want))
+	}
 }
 
 // truncatedReader returns [io.ErrUnexpectedEOF] at the end.

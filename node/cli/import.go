@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
@@ -241,17 +242,28 @@ func (c *importCommand) imported(ctx context.Context) (all []transfer.Import, er
 	}
 }
 
+const noList = "nothing was imported, because the earlier imports can't be listed"
+
 func (c *importCommand) importsOf(ctx context.Context, query url.Values) ([]transfer.Import, error) {
 	resp, err := c.do(ctx, http.MethodGet, "/v2/imports/"+url.PathEscape(c.Owner), query, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+	switch resp.StatusCode {
+	case http.StatusOK:
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound:
+		return nil, nil // the import reports the same problem, or an earlier release doesn't let this token list
+	default: // without the list, a log that has grown would be imported in full
+		var e api.Error
+		_ = json.NewDecoder(resp.Body).Decode(&e) // a proxy may have answered
+		return nil, fmt.Errorf("%s: %s", noList, cmp.Or(e.Message, resp.Status))
+	}
 	var list struct {
 		Imports []transfer.Import `json:"event_imports"`
 	}
-	if resp.StatusCode != http.StatusOK || json.NewDecoder(resp.Body).Decode(&list) != nil {
-		return nil, nil // the import reports the same problem
+	if err := json.NewDecoder(resp.Body).Decode(&list); err != nil {
+		return nil, fmt.Errorf("%s: %w", noList, err)
 	}
 	return list.Imports, nil
 }

@@ -173,6 +173,32 @@ func TestLogsThatChangeDuringAnImport(t *testing.T) {
 	}
 }
 
+// Without the list, a log that has grown would count twice.
+func TestImportStopsWithoutTheListOfEarlierImports(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.ndjson")
+	if err := os.WriteFile(path, []byte("{}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for status, want := range map[int]bool{http.StatusOK: false, http.StatusTooManyRequests: false, http.StatusServiceUnavailable: false, http.StatusForbidden: true} {
+		sent := false
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				w.WriteHeader(status)
+				_, _ = io.WriteString(w, `{"event_imports":[`)
+				return
+			}
+			sent = true
+			_, _ = io.WriteString(w, `{"id":"i1","status":"done"}`)
+		}))
+		var problems bytes.Buffer
+		code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, nil, io.Discard, &problems)
+		server.Close()
+		if sent != want || (code == 0) != want || strings.Contains(problems.String(), noList) == want {
+			t.Errorf("list with status %d: got exit code %d, sent %t, want %t: %s", status, code, sent, want, &problems)
+		}
+	}
+}
+
 func TestInterruptedImport(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

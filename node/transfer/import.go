@@ -131,8 +131,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 		return refuse(http.StatusUnprocessableEntity, "different-file", imports.ErrDiverged.Error()+": "+state.ID+"; if that import was interrupted, "+
 			"finish it first; to import all lines of this file, including those in common, send it with a new "+KeyHeader+" or --key")
 	case errors.Is(err, imports.ErrAway):
-		return tryLater(10, "unavailable", "a node that may know an earlier import of this file is not responding, and its events might count twice; "+
-			"try again when it runs, or ten minutes after it stopped")
+		return nodeAway()
 	case errors.Is(err, event.ErrUnavailable):
 		w.Header().Set("Retry-After", "10")
 		if state.ID == "" { // it had not started
@@ -148,6 +147,12 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 		return err
 	}
 	return nil
+}
+
+// nodeAway returns the response for [imports.ErrAway].
+func nodeAway() error {
+	return tryLater(10, "unavailable", "a node that may know an earlier import is not responding, so events might count twice; "+
+		"try again when it runs, or ten minutes after it stopped")
 }
 
 // progressParam is a parameter of imports. If it is true, the response arrives when reports
@@ -254,6 +259,9 @@ func (h *Handler) stateError(w http.ResponseWriter, r *http.Request, err error) 
 		return err
 	}
 	h.opts.Logger.Warn("cannot read the state of imports", "request_id", w.Header().Get("X-Request-Id"), "err", err)
+	if errors.Is(err, imports.ErrAway) {
+		return nodeAway()
+	}
 	return refuse(http.StatusServiceUnavailable, "unavailable", "a node that may have this import is not responding; try again later")
 }
 
