@@ -76,7 +76,7 @@ type Import struct {
 	Size     int64 `json:"size"`     // bytes of the whole body, decompressed; 0: unknown
 
 	// Missing is the number of lines whose package or pixel did not exist, and Artifacts is
-	// [Request.Artifacts] of that time. When it has changed, the body is read again.
+	// [Request.Artifacts] of that time. When it has changed, these lines are read again.
 	Missing   int64  `json:"missing,omitempty"`
 	Artifacts string `json:"artifacts,omitempty"`
 

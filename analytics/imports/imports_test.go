@@ -322,7 +322,8 @@ func TestRepeatedUploadsCountOnce(t *testing.T) {
 				if key == "" {
 					return
 				}
-				if again := s.calls - calls; again > 70 {
+				// After a crash, the stored lines may be lost: see TestImportsAreCompleteAfterAPowerFailure.
+				if again := s.calls - calls; again > 70 && !strings.HasPrefix(failure, "the node crashes") {
 					t.Errorf("%d more batches: stored lines were imported again", again)
 				}
 				calls = s.calls

@@ -47,7 +47,7 @@ type run struct {
 
 // serve imports the rest of the body.
 func (r *run) serve() error {
-	if err := r.importLines(r.state.Series, math.MaxInt64); err != nil {
+	if err := r.importLines(r.state.Series, math.MaxInt64, nil); err != nil {
 		return err
 	}
 	if d, ok := r.body.decoder.(Summarizer); ok {
@@ -58,9 +58,10 @@ func (r *run) serve() error {
 	return nil
 }
 
-// importLines stores the events of the next lines, up to the line last or the end of the body.
-func (r *run) importLines(series string, last int64) error {
-	for r.body.last.line < last {
+// importLines stores the events of the next lines, up to the line last or the end of the body. It only
+// counts those in stored.
+func (r *run) importLines(series string, last int64, stored bits) error {
+	for n := 0; r.body.last.line < last; n++ {
 		next, err := r.body.peek(0)
 		if err != nil && !errors.Is(err, io.EOF) {
 			// The import keeps the events that it has read, because the client can't know how many there were.
@@ -75,7 +76,7 @@ func (r *run) importLines(series string, last int64) error {
 			}
 		}
 		r.body.consume()
-		r.add(series, next)
+		r.add(series, next, stored.has(n))
 		if len(r.batch) >= r.m.opts.MaxEvents || r.pending.Bytes >= r.m.opts.MaxBytes || r.pending.Records >= headRecords {
 			if err := r.store(); err != nil {
 				return err
@@ -85,11 +86,14 @@ func (r *run) importLines(series string, last int64) error {
 	return r.store()
 }
 
-// add puts a record into the batch.
-func (r *run) add(series string, next record) {
+// add puts a record into the batch, unless its event is stored.
+func (r *run) add(series string, next record, stored bool) {
 	r.pending.Series, r.pending.Cut = series, next.cut
 	r.pending.join(Span{Lines: next.line, Records: 1, Bytes: len(next.text)})
 	switch {
+	case stored:
+		r.pending.Imported++
+		r.pending.Stored.add(r.pending.Records - 1)
 	case next.problem == Skip:
 	case next.event != nil:
 		if next.event.UniqueID == "" {
@@ -97,6 +101,7 @@ func (r *run) add(series string, next record) {
 		}
 		r.batch = append(r.batch, next.event)
 		r.pending.Imported++
+		r.pending.Stored.add(r.pending.Records - 1)
 	default:
 		r.pending.Failed++
 		if next.problem.Type == ArtifactNotFound {
@@ -219,7 +224,7 @@ func (r *run) snapshot() *Import {
 	i.Spans = slices.Clone(i.Spans)
 	if r.pending.Records > 0 {
 		s := r.marked(r.pending)
-		s.Pending = true
+		s.Pending, s.Stored = true, nil
 		i.Spans = append(i.Spans, s)
 	}
 	return &i

@@ -31,6 +31,33 @@ type Span struct {
 	Imported int64 `json:"imported,omitempty"`
 	Failed   int64 `json:"failed,omitempty"`
 	Missing  int64 `json:"missing,omitempty"`
+
+	// Stored has the records whose events are known to be stored. They aren't stored again with those whose
+	// package was missing, because they may have been corrected since.
+	Stored bits `json:"stored,omitempty"`
+}
+
+// bits is a set of the records of a span, which are numbered from 0.
+type bits []byte
+
+func (b bits) has(n int) bool { return n/8 < len(b) && b[n/8]&(1<<(n%8)) != 0 }
+
+func (b *bits) add(n int) {
+	for len(*b) <= n/8 {
+		*b = append(*b, 0)
+	}
+	(*b)[n/8] |= 1 << (n % 8)
+}
+
+// joined returns a new set that also has the records of next, whose numbers begin at first.
+func (b bits) joined(next bits, first int) bits {
+	b = slices.Clone(b)
+	for n := range 8 * len(next) {
+		if next.has(n) {
+			b.add(first + n)
+		}
+	}
+	return b
 }
 
 const (
@@ -40,6 +67,8 @@ const (
 	// and maxHeld bytes.
 	maxRecords = 4096
 	maxHeld    = 4 << 20
+	// recentSpans is how many of the last spans can be read again after a power failure.
+	recentSpans = 1000
 
 	tagSize  = 2  // bytes for each record
 	markSize = 16 // bytes of the longest mark
@@ -138,22 +167,53 @@ func (r *run) keep(s Span) {
 		last := own[len(own)-1]
 		endsHead := len(head(append(own, s))) == len(own)
 		small := last.Records+s.Records <= maxRecords && last.Bytes+s.Bytes <= maxHeld
-		final := s.Series == "" || r.q.Artifacts == "" // no change of packages makes them be read again
-		if last.Series == s.Series && last.Cut == s.Cut && (s.Cut || !endsHead) && (small || final) {
+		if last.Series == s.Series && last.Cut == s.Cut && (s.Cut || !endsHead) && (small || s.Series == "") {
+			last.Stored = last.Stored.joined(s.Stored, last.Records)
 			last.join(s)
 			s, spans = last, spans[:len(spans)-1]
 		}
 	}
+	if n := len(spans); n > 0 && spans[n-1].Missing == 0 {
+		spans[n-1].Stored = nil
+	}
 	r.state.Spans = append(spans, r.marked(s))
+	if r.q.Artifacts == "" { // no change of packages makes spans be read again
+		r.state.joinOld()
+	}
 }
 
-// collapse joins the first spans of a finished import up to one with a missing package. They are never read
-// again, so the state of a log doesn't grow with each import.
+// joinOld joins the two spans before the recent ones, unless one is in the head, so that the state of a
+// large import stops growing.
+func (i *Import) joinOld() {
+	own := after(i.Spans, i.From)
+	if len(own)-recentSpans-2 < len(head(own)) {
+		return
+	}
+	at := len(i.Spans) - recentSpans - 1
+	if first, next := &i.Spans[at-1], i.Spans[at]; first.Series == next.Series && !next.Cut && len(next.Mark) == markSize {
+		first.join(next)
+		first.Mark = next.Mark
+		i.Spans = slices.Delete(i.Spans, at, at+1)
+	}
+}
+
+// doubt makes the spans pending that an import stored before its process ended. The spool isn't synced as
+// often as the state, so a power failure may have undone them.
+func (i *Import) doubt() {
+	for at, s := range i.Spans {
+		if s.Imported > 0 && s.Series != "" && s.Records <= maxRecords && s.Bytes <= maxHeld {
+			i.Spans[at].Pending = true
+		}
+	}
+}
+
+// collapse joins the first spans of a finished import up to one with a missing package, or one that
+// was just read again. They are never read again, so the state of a log doesn't grow with each import.
 func (r *run) collapse() {
 	spans := r.state.Spans
 	var joined Span
 	for i, s := range spans {
-		if s.Missing > 0 {
+		if s.Missing > 0 || s.Imported > 0 {
 			return
 		}
 		joined.join(s)
@@ -198,7 +258,9 @@ func (r *run) has(i *Match, spans []Span) (bool, error) {
 // returns [ErrDiverged] if the body has other lines, except at a cut, from where the lines are new.
 func (r *run) follow(i *Match, spans []Span) error {
 	for _, s := range spans {
-		again := s.Pending || s.Series != "" && i.outdated(r.q)
+		outdated := s.Series != "" && i.outdated(r.q)
+		whole := s.Pending || outdated && i.Status != Done && s.Imported > 0
+		again := whole || outdated && s.Missing > 0
 		if i.Marked && (again || s.Cut) {
 			switch same, err := r.has(i, []Span{s}); {
 			case err != nil:
@@ -211,9 +273,12 @@ func (r *run) follow(i *Match, spans []Span) error {
 			}
 		}
 		var err error
-		if again {
-			err = r.importLines(s.Series, s.Lines)
-		} else {
+		switch {
+		case whole:
+			err = r.importLines(s.Series, s.Lines, nil)
+		case again:
+			err = r.importLines(s.Series, s.Lines, s.Stored)
+		default:
 			err = r.skip(i, s)
 		}
 		if err != nil {

@@ -118,6 +118,7 @@ func (m *Manager) load() error {
 		i.tags = state.Tags
 		if i.Status == Importing {
 			i.Status = Aborted
+			i.doubt()
 			l := Log{Type: Progress, Class: Failure, Line: i.Lines, Message: stopped}
 			if len(i.Errors) < maxSamples {
 				i.Errors = append(i.Errors, l)
