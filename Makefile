@@ -28,6 +28,7 @@ CYCLONEDX     := v1.10.0
 NFPM          := v2.48.0
 VERSITYGW     := v1.8.0
 MAILPIT       := v1.33.1
+UV            := 0.12.21
 CONFORMANCE   := v0.0.0-20260831232431-97274622c111
 
 # The binary takes its version from the commit that it is built from, or from VERSION, for
@@ -97,11 +98,11 @@ test e2e e2e-full chaos soak conformance: export TALLYGATE_E2E_BINARY := $(CURDI
 # debuggers. `make check` vets. The slowest packages begin first, and more of them at once than
 # there are processors, because end-to-end tests mostly wait.
 .PHONY: test
-test: build $(NODE_MODULES) setup-test $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS)/pebble ## Unit and end-to-end tests, with the real binary and real clients
+test: build $(NODE_MODULES) setup-test $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Unit and end-to-end tests, with the real binary and real clients
 	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 15m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./node/pagetest ./scripts/e2e/... ./...
 
 .PHONY: e2e
-e2e: build $(NODE_MODULES) setup-test $(TOOLS)/crane $(TOOLS)/pebble ## Only the end-to-end tests
+e2e: build $(NODE_MODULES) setup-test $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Only the end-to-end tests
 	go test -count=1 -timeout 20m -v ./scripts/e2e/...
 
 .PHONY: screenshots
@@ -228,6 +229,11 @@ $(TOOLS)/caddy: | setup-build
 	GOBIN=$(TOOLS) go install github.com/caddyserver/caddy/v2/cmd/caddy@$(CADDY)
 $(TOOLS)/crane: | setup-build
 	GOBIN=$(TOOLS) go install github.com/google/go-containerregistry/cmd/crane@$(CRANE)
+# Debian has no uv. If neither PyPI nor conda-forge can be reached, its tests are skipped.
+$(TOOLS)/uv: | setup-test
+	python3 -m pip install --quiet --retries 0 --only-binary :all: --upgrade --target $(TOOLS)/uv-$(UV) uv==$(UV) || \
+	  micromamba create --quiet --yes --prefix $(TOOLS)/uv-$(UV) --channel conda-forge uv=$(UV) || true
+	if [ -x $(TOOLS)/uv-$(UV)/bin/uv ]; then ln -sf uv-$(UV)/bin/uv $@; else echo "cannot install uv; its tests are skipped" >&2; fi
 $(TOOLS)/regctl: | setup-build
 	GOBIN=$(TOOLS) go install github.com/regclient/regclient/cmd/regctl@$(REGCTL)
 $(TOOLS)/oras: | setup-build

@@ -92,7 +92,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	// The gateway: images, Python packages, the base domain's own pages, and redirects.
 	index := n.newPythonIndex()
 	n.newContainers()
-	n.withdrawals = &withdraw.Sources{Lists: n.releases, Python: index.Files, Tags: n.images.Tags, Downloads: n.downloadsByVersion}
+	n.withdrawals = &withdraw.Sources{Lists: n.releases, Python: index.Files, Tags: n.images.Tags, Digest: n.images.Digest, Downloads: n.downloadsByVersion}
 	regions, err := n.newRegions()
 	if err != nil {
 		return err

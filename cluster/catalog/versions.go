@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ const ReleasesFormat = 6
 // Limits of a package.
 const (
 	MaxWithdrawals    = 200
+	MaxWithdrawnTags  = 200 // of one version
 	MaxConfirmedFiles = 500 // the oldest are forgotten
 	MaxAdvisories     = 500
 	MaxInstallerFiles = 50
@@ -35,6 +37,10 @@ type Withdrawal struct {
 	// Previous is the version to which "latest" and moving tags go back where no list of releases
 	// says so. It may be empty.
 	Previous string `json:"previous,omitempty"`
+
+	// Digests are those of an image's tags of this version, by tag. They identify the image after its tags were
+	// deleted at the registry. Storing a package only adds tags.
+	Digests map[string]string `json:"digests,omitempty"`
 
 	// The others are set when the command is applied.
 	At       time.Time `json:"at,omitzero"`
@@ -97,6 +103,11 @@ func BareVersion(version string) string {
 
 // SameVersion reports whether two texts name one version, such as 1.2-RC1 and v1.2-rc1.
 func SameVersion(a, b string) bool { return strings.EqualFold(BareVersion(a), BareVersion(b)) }
+
+// HasWithdrawals reports whether a version of the package is withdrawn.
+func (p *Package) HasWithdrawals() bool {
+	return slices.ContainsFunc(p.Withdrawn, func(w Withdrawal) bool { return w.UndoneAt.IsZero() })
+}
 
 // Withdrawal returns the withdrawal that stops a version, or nil.
 func (p *Package) Withdrawal(version string) *Withdrawal {
@@ -177,7 +188,7 @@ func (p *Package) checkReleases(c *checker, before *Package) {
 func (c *checker) withdrawals(given []Withdrawal, before *Package) []Withdrawal {
 	merged := &Package{Withdrawn: slices.Clone(before.Withdrawn)}
 	for i, w := range given {
-		if !w.UndoneAt.IsZero() || slices.Contains(before.Withdrawn, w) {
+		if !w.UndoneAt.IsZero() || slices.ContainsFunc(before.Withdrawn, func(o Withdrawal) bool { return reflect.DeepEqual(o, w) }) {
 			continue // a copy of what is stored
 		}
 		c.version(at("withdrawn", i, "version"), w.Version)
@@ -190,17 +201,49 @@ func (c *checker) withdrawals(given []Withdrawal, before *Package) []Withdrawal 
 		w.Reason = strings.TrimSpace(w.Reason)
 		if known := merged.Withdrawal(w.Version); known != nil {
 			known.Reason, known.Previous = w.Reason, cmp.Or(w.Previous, known.Previous)
+			known.Digests = c.digests(at("withdrawn", i, "digests"), w.Digests, known.Digests)
 			continue
 		}
 		if !w.At.IsZero() && slices.ContainsFunc(merged.Withdrawn, func(o Withdrawal) bool { return o.Version == w.Version && o.At.Equal(w.At) }) {
 			continue // a copy from before it was undone
 		}
 		merged.Withdrawn = slices.DeleteFunc(merged.Withdrawn, func(o Withdrawal) bool { return SameVersion(o.Version, w.Version) })
-		merged.Withdrawn = append(merged.Withdrawn, Withdrawal{Version: w.Version, Reason: w.Reason, Previous: w.Previous, At: c.tx.now, By: c.tx.actor.Name})
+		merged.Withdrawn = append(merged.Withdrawn, Withdrawal{
+			Version: w.Version, Reason: w.Reason, Previous: w.Previous, At: c.tx.now, By: c.tx.actor.Name,
+			Digests: c.digests(at("withdrawn", i, "digests"), w.Digests, nil),
+		})
 	}
 	c.count("withdrawn", len(merged.Withdrawn), MaxWithdrawals, "withdrawn versions", "delete the files at their host instead")
 	return merged.Withdrawn
 }
+
+// digests checks the digests of tags, and returns them with those that are stored, which don't change.
+func (c *checker) digests(field string, given, stored map[string]string) map[string]string {
+	if len(given) == 0 {
+		return stored
+	}
+	all := maps.Clone(given)
+	maps.Copy(all, stored)
+	if c.count(field, len(all), MaxWithdrawnTags, "tags", "list one for each image") {
+		for _, tag := range slices.Sorted(maps.Keys(given)) {
+			if digest := given[tag]; c.required(field, tag, MaxNameBytes) && c.required(field, digest, MaxNameBytes) && !strings.Contains(digest, ":") {
+				c.fail(field, CodeHashInvalid, "%s is not a digest; use one that begins with sha256:", quoted(digest))
+			}
+		}
+	}
+	return all
+}
+
+// checkDelete keeps tokens from undoing withdrawals by deleting the package and creating it again. Only commands of
+// [ReleasesFormat] withdraw, so logs of older formats have the same results as without this check.
+func (p *Package) checkDelete(c *checker) {
+	if p.HasWithdrawals() && !c.tx.actor.isPerson() {
+		c.fail("", CodeForbidden, "has withdrawn versions, so only a person can delete it; use the package's page, or the command line on a node")
+	}
+}
+
+// isPerson reports whether the actor is a signed-in user, or uses the socket of a node.
+func (a Actor) isPerson() bool { return a.Kind == "user" || a.Kind == "local" }
 
 func (c *checker) version(field, version string) {
 	if c.required(field, version, MaxNameBytes) && (version == "latest" || !isPlainWord(version, ".-_+~!")) {
@@ -289,7 +332,7 @@ func (tx *transaction) approve(c *checker, a *Approval) {
 	}
 	c.object = before.label()
 	c.authorize(before, before)
-	if tx.actor.Kind != "user" && tx.actor.Kind != "local" {
+	if !tx.actor.isPerson() {
 		c.fail("", CodeForbidden, "a token can't undo a withdrawal or confirm a file; use the package's page, or the command line on a node")
 	}
 	after := *before

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -22,6 +23,7 @@ func TestMistakesAboutReleases(t *testing.T) {
 		{"latest", withdrawn(Withdrawal{Version: "latest", Reason: "x"}), CodeTextInvalid, "withdrawn[0].version"},
 		{"a range", withdrawn(Withdrawal{Version: "< 1.2", Reason: "x"}), CodeTextInvalid, "withdrawn[0].version"},
 		{"a path as the previous version", withdrawn(Withdrawal{Version: "1.2", Reason: "x", Previous: "../1"}), CodeTextInvalid, "withdrawn[0].previous"},
+		{"no digest", withdrawn(Withdrawal{Version: "1.2", Reason: "x", Digests: map[string]string{"1.2": "abc"}}), CodeHashInvalid, "withdrawn[0].digests"},
 		{"an advisory without versions", with(func(p *Package) { p.Advisories = []Advisory{{ID: "A"}} }), CodeFieldIsEmpty, "advisories[0].affected"},
 		{"a script as a link", with(func(p *Package) { p.Advisories = []Advisory{{ID: "A", Affected: "1", URL: "javascript:x"}} }), CodeFileURLInvalid, "advisories[0].url"},
 		{"a path as a program", with(func(p *Package) { p.Installer = &Installer{Program: "../sh"} }), CodeTextInvalid, "installer.program"},
@@ -45,7 +47,7 @@ func TestOnlyAPersonUndoesAWithdrawal(t *testing.T) {
 
 	mustApply(t, s, put(pkg("acme", "rocket"))) // as an older catalog file would
 	mustApply(t, s, withdrawing(Withdrawal{Version: "1.4.2", Reason: "x", UndoneAt: testTime}))
-	if w := rocket().Withdrawal("v1.4.2"); w == nil || *w != (Withdrawal{Version: "1.4.2", Reason: "Stolen token", At: testTime}) {
+	if w := rocket().Withdrawal("v1.4.2"); !reflect.DeepEqual(w, &Withdrawal{Version: "1.4.2", Reason: "Stolen token", At: testTime}) {
 		t.Fatalf("after storing the package: got %+v", w)
 	}
 
@@ -62,6 +64,38 @@ func TestOnlyAPersonUndoesAWithdrawal(t *testing.T) {
 	}
 	if mustApply(t, s, withdrawing(Withdrawal{Version: "v1.4.2", Reason: "Again"})); len(rocket().Withdrawn) != 1 || rocket().Withdrawal("1.4.2") == nil {
 		t.Errorf("withdrawn again: got %+v", rocket().Withdrawn)
+	}
+}
+
+func TestOnlyAPersonDeletesAPackageWithWithdrawals(t *testing.T) {
+	const id = "package-acme-rocket"
+	token := Actor{Kind: "token", ID: "t"}
+	for _, tt := range []struct {
+		actor           Actor
+		undone, deleted bool
+	}{{token, false, false}, {token, true, true}, {Actor{Kind: "user", ID: "user-admin"}, false, true}, {Actor{Kind: "local"}, false, true}} {
+		s := withMembers(t)
+		mustApply(t, s, withdrawing(Withdrawal{Version: "1.4.2", Reason: "x"}),
+			Op{Token: &Token{ID: "t", UserID: "user-admin", Name: "ci", Hash: strings.Repeat("ab", 32), Scopes: []Scope{ScopeWrite}}})
+		if tt.undone {
+			mustApply(t, s, Op{Approve: &Approval{PackageID: id, Version: "1.4.2"}})
+		}
+		cmd := command(NewID(), remove(KindPackage, id))
+		cmd.Actor = tt.actor
+		r, _ := s.Apply(cmd)
+		if (s.View().Package(id) == nil) != tt.deleted || !tt.deleted && !strings.Contains(fmt.Sprint(r.Errors), "only a person can delete it") {
+			t.Errorf("%+v: got %v", tt, r.Errors)
+		}
+	}
+}
+
+func TestDigestsOfAWithdrawalAreOnlyAdded(t *testing.T) {
+	s := withMembers(t)
+	for _, digests := range []map[string]string{{"1": "sha256:a"}, {"1": "sha256:b", "1-slim": "sha256:c"}, nil} {
+		mustApply(t, s, withdrawing(Withdrawal{Version: "1", Reason: "x", Digests: digests}))
+	}
+	if got := fmt.Sprint(s.View().Package("package-acme-rocket").Withdrawal("1").Digests); got != "map[1:sha256:a 1-slim:sha256:c]" {
+		t.Errorf("got %s", got)
 	}
 }
 

@@ -76,7 +76,7 @@ func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withd
 		return &output[*withdraw.Plan]{Body: plan}, nil
 	}
 	_, err = packages.edit(c, func(p *catalog.Package) ([]catalog.Op, error) {
-		p.Withdrawn = []catalog.Withdrawal{{Version: plan.Version, Reason: b.Reason, Previous: plan.Previous}} // the catalog adds it
+		p.Withdrawn = []catalog.Withdrawal{plan.Withdrawal(b.Reason)} // the catalog adds it
 		return nil, nil
 	})
 	const meanwhile = " Until then, delete the version at its host."

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,22 +19,31 @@ import (
 )
 
 const (
-	maxCompared  = 10 // withdrawn versions that a moving tag is compared with, the highest ones
+	maxCompared  = 10 // withdrawn versions without stored digests that a tag is compared with, the highest ones
 	withdrawnTTL = time.Minute
 	maxTagPages  = 20
 )
 
-var versionTag = regexp.MustCompile(`^v?[0-9]+(?:$|[-_.])`)
+var (
+	versionTag = regexp.MustCompile(`^v?[0-9]+(?:$|[-_.])`)
+
+	// prefixedTag matches tags such as distroless-1.4.2. Fewer numbers are often a system's version, as in alpine-3.19.
+	prefixedTag = regexp.MustCompile(`^.*?[-_](v?[0-9]+\.[0-9]+\.[0-9].*)$`)
+)
 
 // isVariant reports whether the rest of a tag after a version is empty or names a variant, such as "-alpine".
 func isVariant(rest string) bool {
-	return rest == "" || (rest[0] == '-' || rest[0] == '_') && !releases.IsPreRelease(rest)
+	return rest == "" || isSeparator(rune(rest[0])) && !releases.IsPreRelease(rest)
 }
 
 // VersionOf returns the version in a tag without "v" and a variant, or "" for tags such as latest.
 func VersionOf(tag string) string {
 	if !versionTag.MatchString(tag) {
-		return ""
+		m := prefixedTag.FindStringSubmatch(tag)
+		if m == nil {
+			return ""
+		}
+		tag = m[1]
 	}
 	tag = catalog.BareVersion(tag)
 	end := 1
@@ -46,22 +56,40 @@ func VersionOf(tag string) string {
 // tagOf returns a version as tags spell it, which can't contain "+".
 func tagOf(version string) string { return strings.ReplaceAll(catalog.BareVersion(version), "+", "_") }
 
-// Covers reports whether a tag is of a version: v1.4.2 and 1.4.2-alpine are of 1.4.2, but 1.4.2-rc.1 isn't.
+// Covers reports whether a tag is of a version: v1.4.2, 1.4.2-alpine and distroless-1.4.2 are of 1.4.2, but 1.4.2-rc.1
+// and 2.0-cuda-1.4.2 aren't.
 func Covers(version, tag string) bool {
-	rest, ok := strings.CutPrefix(strings.ToLower(catalog.BareVersion(tag)), strings.ToLower(tagOf(version)))
-	return ok && isVariant(rest)
+	_, _, ok := cutVersion(version, tag)
+	return ok
 }
+
+// cutVersion returns what stands before and after a version in a tag, and whether the tag is of that version.
+func cutVersion(version, tag string) (before, after string, ok bool) {
+	version = tagOf(version)
+	for i := range len(tag) {
+		if i > 0 && (!isSeparator(rune(tag[i-1])) || versionTag.MatchString(tag)) {
+			continue
+		}
+		rest := catalog.BareVersion(tag[i:])
+		if len(rest) >= len(version) && strings.EqualFold(rest[:len(version)], version) && isVariant(rest[len(version):]) {
+			return tag[:len(tag)-len(rest)], rest[len(version):], true
+		}
+	}
+	return "", "", false
+}
+
+func isSeparator(r rune) bool { return r == '-' || r == '_' }
 
 // withdrawals returns the package if versions of it are withdrawn, and else nil.
 func (p *pull) withdrawals() *catalog.Package {
-	if pkg := p.rule.Package; pkg != nil && slices.ContainsFunc(pkg.Withdrawn, func(w catalog.Withdrawal) bool { return w.UndoneAt.IsZero() }) {
+	if pkg := p.rule.Package; pkg != nil && pkg.HasWithdrawals() {
 		return pkg
 	}
 	return nil
 }
 
-// avoidWithdrawn refuses the tags of withdrawn versions, and changes a moving tag that leads to one into the tag of
-// the version before: registries that pull through would answer an error with what they have cached.
+// avoidWithdrawn refuses the tags of withdrawn versions, and other tags with their digests. It changes a moving one into
+// the tag of the version before: registries that pull through would answer an error with what they have cached.
 func (p *pull) avoidWithdrawn() error {
 	pkg, tag := p.withdrawals(), p.target.reference
 	if pkg != nil && p.target.kind == tags {
@@ -75,7 +103,7 @@ func (p *pull) avoidWithdrawn() error {
 	denied := func(w *catalog.Withdrawal) error {
 		return refuse(http.StatusForbidden, codeDenied, releases.Withdrawn(pkg, w)).because(errWithdrawn)
 	}
-	w, candidates := releases.WithdrawalOf(pkg, Covers, tag), movedBy(pkg, tag)
+	w, candidates := releases.WithdrawalOf(pkg, Covers, tag), comparedWith(pkg, tag)
 	if w != nil && !p.upstream.mayNeedCredentials() {
 		return denied(w)
 	}
@@ -92,45 +120,88 @@ func (p *pull) avoidWithdrawn() error {
 		return nil
 	}
 	for _, w := range candidates {
-		for _, form := range tagForms(tag) {
-			if other, err := p.knownDigest(form[0] + tagOf(w.Version) + form[1]); err != nil {
-				return err
-			} else if other != digest {
+		same, err := p.tagsWith(w, digest)
+		if err != nil {
+			return err
+		}
+		if len(same) == 0 {
+			continue
+		}
+		previous := pkg.Instead(w.Version)
+		for _, other := range same {
+			before, after, ok := cutVersion(w.Version, other)
+			if !ok || previous == "" || !movesBack(tag, before+after, w.Version, previous) {
 				continue
 			}
-			previous := pkg.Instead(w.Version)
-			instead := form[0] + tagOf(previous) + form[1]
-			if previous == "" || !follows(tag, previous) {
-				return denied(w)
+			instead := before + tagOf(previous) + after
+			if known, err := p.knownDigest(instead); err == nil && known != "" && known != digest {
+				p.target.reference, p.onward.target.reference = instead, instead
+				return nil
 			}
-			if other, err := p.knownDigest(instead); err != nil || other == "" || other == digest {
-				return denied(w)
-			}
-			p.target.reference, p.onward.target.reference = instead, instead
-			return nil
 		}
+		return denied(w)
 	}
 	return nil
+}
+
+// tagsWith returns the tags of a withdrawn version that have a digest, the shortest first. Withdrawals from catalog
+// files, or while the registry was down, may have no digests: the registry is then asked for the likely tags.
+func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, err error) {
+	digests := w.Digests
+	if len(digests) == 0 {
+		digests = map[string]string{}
+		for _, form := range tagForms(p.target.reference) {
+			tag := form[0] + tagOf(w.Version) + form[1]
+			if digests[tag], err = p.knownDigest(tag); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for tag, d := range digests {
+		if d == digest {
+			list = append(list, tag)
+		}
+	}
+	slices.SortFunc(list, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	return list, nil
 }
 
 // errWithdrawn is the cause of a refusal that is no failure of the registry.
 var errWithdrawn = errors.New("the version was withdrawn")
 
-// follows reports whether a tag may move to a version: latest to all, 1.4 only to those such as 1.4.2.
-func follows(tag, version string) bool {
-	line := VersionOf(tag)
-	return line == "" || strings.HasPrefix(catalog.BareVersion(version), line+".")
+// inLine reports whether a text such as 1 or v1.4 is the beginning of a version such as 1.4.2.
+func inLine(line, version string) bool {
+	return strings.HasPrefix(catalog.BareVersion(version), catalog.BareVersion(line)+".")
 }
 
-// movedBy returns the withdrawals of the versions to which a tag may lead.
-func movedBy(pkg *catalog.Package, tag string) (list []*catalog.Withdrawal) {
+// movesBack reports whether a tag is known to move, and may go from one version to another. Each of its words must be
+// latest, stable, a line of both versions, or a word of the variant. Clients that ask for sha-abc1234 want no other image.
+func movesBack(tag, variant, from, to string) bool {
+	moving := append(strings.FieldsFunc(variant, isSeparator), "latest", "stable")
+	return !slices.ContainsFunc(strings.FieldsFunc(tag, isSeparator), func(word string) bool {
+		return !slices.Contains(moving, word) && (!inLine(word, from) || !inLine(word, to))
+	})
+}
+
+// comparedWith returns the withdrawals whose digests a tag must not have. Tags of other versions, such as 1.4.1 and 1.3,
+// are served even if their image is the same.
+func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
+	var line string
+	if versionTag.MatchString(tag) {
+		line = VersionOf(tag)
+	}
+	var stored, others []*catalog.Withdrawal
 	for i, w := range pkg.Withdrawn {
-		if w.UndoneAt.IsZero() && follows(tag, w.Version) {
-			list = append(list, &pkg.Withdrawn[i])
+		switch {
+		case !w.UndoneAt.IsZero(), strings.Contains(line, ".") && !inLine(line, w.Version):
+		case len(w.Digests) > 0:
+			stored = append(stored, &pkg.Withdrawn[i])
+		default:
+			others = append(others, &pkg.Withdrawn[i])
 		}
 	}
-	slices.SortFunc(list, func(a, b *catalog.Withdrawal) int { return releases.Compare(b.Version, a.Version) })
-	return list[:min(len(list), maxCompared)]
+	slices.SortFunc(others, func(a, b *catalog.Withdrawal) int { return releases.Compare(b.Version, a.Version) })
+	return append(stored, others[:min(len(others), maxCompared)]...)
 }
 
 // tagForms returns what may stand before and after a version in the tags that a moving tag follows: alpine and
@@ -140,7 +211,7 @@ func tagForms(tag string) (forms [][2]string) {
 	if i := strings.IndexAny(tag, "-_"); i > 0 {
 		variants = append(variants, tag[i:])
 	}
-	if tag != "latest" && VersionOf(tag) == "" {
+	if tag != "latest" && !versionTag.MatchString(tag) {
 		variants = append(variants, "-"+tag)
 	}
 	for _, variant := range slices.Backward(variants) {
@@ -227,11 +298,11 @@ func (p *pull) listedTags(body []byte) ([]byte, error) {
 	return json.Marshal(list)
 }
 
-// Tags returns the tags of a package's image, also those of withdrawn versions. With an error, it may return some.
-func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string, err error) {
-	t := target{kind: tags, name: pkg.Image.PublicName()}
+// ownPull returns a request of the gateway itself for something of a package's image.
+func (h *Handler) ownPull(pkg *catalog.Package, method string, t target) *pull {
+	t.name = pkg.Image.PublicName()
 	p := &pull{handler: h, target: t, onward: registryRequest{
-		handler: h, target: t, method: http.MethodGet, owner: pkg.Owner, query: "n=1000", out: http.Header{"User-Agent": {userAgent}, "Via": {origin.Via(nil)}},
+		handler: h, target: t, method: method, owner: pkg.Owner, out: http.Header{"User-Agent": {userAgent}, "Via": {origin.Via(nil)}},
 	}}
 	p.upstream, _ = upstreamOf(&table.Rule{Package: pkg}, t.name)
 	if p.upstream.stored && h.vault != nil {
@@ -239,6 +310,28 @@ func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string,
 			p.onward.token, p.onward.credential, p.upstream.endpoints = clientToken{kind: tokenGateway}, cr, p.upstream.endpoints[:1]
 		}
 	}
+	return p
+}
+
+// Digest returns the digest that a tag of a package's image has at its registry.
+func (h *Handler) Digest(ctx context.Context, pkg *catalog.Package, tag string) (string, error) {
+	p := h.ownPull(pkg, http.MethodHead, target{kind: manifest, reference: tag})
+	p.onward.out.Set("Accept", anyManifest)
+	resp, _, err := p.fetch(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer discard(resp)
+	if digest := digestOf(resp); digest != "" {
+		return digest, nil
+	}
+	return "", badAnswer("it doesn't tell the digest of a tag")
+}
+
+// Tags returns the tags of a package's image, also those of withdrawn versions. With an error, it may return some.
+func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string, err error) {
+	p := h.ownPull(pkg, http.MethodGet, target{kind: tags})
+	p.onward.query = "n=1000"
 	for page := 0; page < maxTagPages && p.onward.query != ""; page++ {
 		resp, _, err := p.fetch(ctx)
 		if err != nil {

@@ -15,6 +15,8 @@ func TestTagsOfAVersion(t *testing.T) {
 	for tag, version := range map[string]string{
 		"1.4.2": "1.4.2", "v1.4.2": "1.4.2", "1.4.2-alpine3.19": "1.4.2", "1.4.2_7": "1.4.2", "1.4.2-rc.1": "1.4.2-rc.1", "1.4.2-rc.1-alpine": "1.4.2-rc.1",
 		"1.4.20": "1.4.20", "1.4.2.1": "1.4.2.1", "1.4-slim": "1.4", "latest": "", "1a2b3c4": "",
+		"distroless-1.4.2": "1.4.2", "ubi9_v1.4.2-arm64": "1.4.2", "distroless-1.4.2-rc.1": "1.4.2-rc.1", "distroless-11.4.2": "11.4.2",
+		"2.0-cuda-1.4.2": "2.0", "alpine-3.19": "", "sha-1234567": "",
 	} {
 		if got := VersionOf(tag); got != version || Covers("1.4.2", tag) != (version == "1.4.2") {
 			t.Errorf("%s: got version %q, want %q; covered by 1.4.2: %v", tag, got, version, Covers("1.4.2", tag))
@@ -26,7 +28,7 @@ func TestWithdrawnTagsAreRefusedAndMovingOnesGoBack(t *testing.T) {
 	for name, wrap := range map[string][]func(*backend, http.Handler) http.Handler{"redirects": nil, "proxies": {withTokens}} {
 		t.Run(name, func(t *testing.T) {
 			b, digests := newBackend(t, wrap...), map[string]string{}
-			for _, tags := range []string{"1.4.1", "1.4.1-alpine", "1.4.2 v1.4.2 1.4 1 latest", "1.4.2-alpine alpine", "1.4.2-slim 1-slim", "1.4.20 edge", "2.0.0 2.0"} {
+			for _, tags := range []string{"1.4.1", "1.4.1-alpine", "1.4.2 v1.4.2 1.4 1 latest sha-abc1234", "1.4.2-alpine alpine", "1.4.2-slim 1-slim", "1.4.20 edge", "2.0.0 2.0"} {
 				img := image(t)
 				for tag := range strings.FieldsSeq(tags) {
 					b.pushDirect(t, "acme/app:"+tag, img)
@@ -41,7 +43,7 @@ func TestWithdrawnTagsAreRefusedAndMovingOnesGoBack(t *testing.T) {
 				{Version: "1.4.20", Reason: "mistake", UndoneAt: time.Now()},
 			}
 			g.takeEvents()
-			for tag := range strings.FieldsSeq("1.4.2 v1.4.2 1.4.2-alpine 1-slim 2.0") {
+			for tag := range strings.FieldsSeq("1.4.2 v1.4.2 1.4.2-alpine 1-slim 2.0 sha-abc1234") {
 				get, head := g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+tag), g.do(t, http.MethodHead, "/v2/acme/app/manifests/"+tag)
 				if body := text(t, get); get.StatusCode != 403 || head.StatusCode != 403 || !strings.Contains(body, `"DENIED"`) || !strings.Contains(body, "was withdrawn: stolen token") {
 					t.Errorf("%s: got %d, for HEAD %d: %s", tag, get.StatusCode, head.StatusCode, body)
@@ -62,6 +64,44 @@ func TestWithdrawnTagsAreRefusedAndMovingOnesGoBack(t *testing.T) {
 				t.Errorf("got tags %v, %v", all, err)
 			}
 		})
+	}
+}
+
+func TestWithdrawnImagesAreKnownAfterTheirTagsWereDeleted(t *testing.T) {
+	before, after := newBackend(t, withTokens), newBackend(t, withTokens)
+	digests, w := map[string]string{}, catalog.Withdrawal{Version: "1.4.2", Reason: "stolen token", Previous: "1.4.1", Digests: map[string]string{}}
+	for _, tags := range []string{
+		"1.4.1", "distroless-1.4.1", "sha-fff0000", "1.4.2 latest stable v1.4 sha-abc1234 20260101 main", "distroless-1.4.2 distroless distroless-1.4 latest-distroless",
+	} {
+		img := image(t)
+		for tag := range strings.FieldsSeq(tags) {
+			if digests[tag] = digest(t, img); Covers(w.Version, tag) {
+				before.pushDirect(t, "acme/app:"+tag, img)
+			} else {
+				after.pushDirect(t, "acme/app:"+tag, img)
+			}
+		}
+	}
+	h := host(before.image("acme/app"))
+	g := newGateway(t, h)
+	for _, tag := range []string{"1.4.2", "distroless-1.4.2"} {
+		var err error
+		if w.Digests[tag], err = g.Digest(t.Context(), h["acme/app"].Package, tag); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h = host(after.image("acme/app"))
+	h["acme/app"].Package.Withdrawn = []catalog.Withdrawal{w}
+	g = newGateway(t, h)
+	for tag, want := range map[string]string{
+		"latest": "1.4.1", "stable": "1.4.1", "v1.4": "1.4.1", "sha-fff0000": "sha-fff0000",
+		"distroless": "distroless-1.4.1", "distroless-1.4": "distroless-1.4.1", "latest-distroless": "distroless-1.4.1",
+		"distroless-1.4.2": "", "sha-abc1234": "", "20260101": "", "main": "",
+	} {
+		resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+tag)
+		if body := text(t, resp); resp.Header.Get("Docker-Content-Digest") != digests[want] || (resp.StatusCode == http.StatusForbidden) != (want == "") {
+			t.Errorf("%s: got %d %s, want the image of %q", tag, resp.StatusCode, body, want)
+		}
 	}
 }
 

@@ -199,7 +199,10 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 }
 
 func TestUvInstallsThroughTheGateway(t *testing.T) {
-	uv, err := exec.LookPath("uv")
+	uv, err := exec.LookPath("../../.tools/uv") // from `make test`
+	if err != nil {
+		uv, err = exec.LookPath("uv")
+	}
 	if err != nil {
 		t.Skip("uv is not installed")
 	}

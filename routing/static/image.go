@@ -67,7 +67,7 @@ func (w *writer) image(s *site, r *table.Rule) {
 		s.tokens = append(s.tokens, response{about: "token for " + img.about, expr: scope, code: "200", text: noToken})
 	}
 	for version, text := range withdrawals(r) {
-		s.images = append(s.images, image{about: img.about, expr: "^/v2/(?:" + names + ")/manifests/" + version + "(?:[-_].*)?$", gone: text})
+		s.images = append(s.images, image{about: img.about, expr: "^/v2/(?:" + names + ")/manifests/(?:[A-Za-z][^/]*[-_])?" + version + "(?:[-_].*)?$", gone: text})
 		w.differ(img.about, "tags such as latest may lead to withdrawn versions, and pre-releases of these get 410")
 	}
 	s.images = append(s.images, img)

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/python"
@@ -21,11 +23,15 @@ import (
 // patience is how long sources are waited for, because a withdrawal is urgent.
 const patience = 3 * time.Second
 
+// maxLookups is how many digests are requested at once.
+const maxLookups = 16
+
 // Sources know the versions of packages. The functions return when their context ends.
 type Sources struct {
 	Lists  *releases.Lists
 	Python func(context.Context, *catalog.Package) ([]python.File, error)
 	Tags   func(context.Context, *catalog.Package) ([]string, error)
+	Digest func(ctx context.Context, p *catalog.Package, tag string) (string, error)
 
 	// Downloads returns the downloads of the last days by version, as it was recorded.
 	Downloads func(ctx context.Context, p *catalog.Package, days int) (map[string]int64, error)
@@ -153,6 +159,13 @@ type Plan struct {
 	WeeklyDownloads int64    `json:"weekly_downloads" doc:"Downloads of the last seven days; -1: unknown"`
 	Continues       []string `json:"continues" doc:"What the gateway can't stop"`
 	Unanswered      []string `json:"unanswered,omitempty" doc:"Why the plan may be incomplete"`
+
+	digests map[string]string // of all Tags, or nil
+}
+
+// Withdrawal returns the withdrawal to add to the package.
+func (p *Plan) Withdrawal(reason string) catalog.Withdrawal {
+	return catalog.Withdrawal{Version: p.Version, Reason: reason, Previous: p.Previous, Digests: p.digests}
 }
 
 // UnknownError is returned for a version that no source knows.
@@ -172,13 +185,13 @@ func (e *UnknownError) Error() string {
 
 // Plan returns what withdrawing a version would do, or an [*UnknownError]. One source that knows it is enough.
 func (s *Sources) Plan(ctx context.Context, p *catalog.Package, version string) (*Plan, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var week, year map[string]int64
 	var weekErr, yearErr error
 	var asking sync.WaitGroup
-	asking.Go(func() { week, weekErr = s.Downloads(ctx, p, 7) })
-	asking.Go(func() { year, yearErr = s.Downloads(ctx, p, 365) })
+	asking.Go(func() { week, weekErr = s.Downloads(limited, p, 7) })
+	asking.Go(func() { year, yearErr = s.Downloads(limited, p, 365) })
 	found, err := s.listed(ctx, p)
 	asking.Wait()
 
@@ -201,8 +214,17 @@ func (s *Sources) Plan(ctx context.Context, p *catalog.Package, version string) 
 		}
 		return nil, e
 	}
-	for _, r := range listed {
+	for _, r := range found {
 		plan.Tags = append(plan.Tags, slices.DeleteFunc(slices.Clone(r.Tags), func(tag string) bool { return !Covers(p, plan.Version, tag) })...)
+	}
+	slices.Sort(plan.Tags)
+	if err == nil {
+		plan.digests = s.digests(ctx, p, plan.Tags)
+	}
+	if p.Type == catalog.Docker && plan.digests == nil {
+		plan.Continues = append(plan.Continues, "Tags such as latest once the version's tags are deleted, because their digests are unknown. Move such tags first.")
+	}
+	for _, r := range listed {
 		if Covers(p, plan.Version, r.Version) {
 			for _, f := range r.Files {
 				plan.Files = append(plan.Files, f.Name)
@@ -226,6 +248,32 @@ func (s *Sources) Plan(ctx context.Context, p *catalog.Package, version string) 
 		plan.Previous = listed[i].Version
 	}
 	return plan, nil
+}
+
+// digests returns the digests of all tags, or nil: with only some, nodes wouldn't look for the others.
+func (s *Sources) digests(ctx context.Context, p *catalog.Package, tags []string) map[string]string {
+	if len(tags) == 0 || len(tags) > catalog.MaxWithdrawnTags {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	found := make([]string, len(tags))
+	asking, ctx := errgroup.WithContext(ctx)
+	asking.SetLimit(maxLookups)
+	for i, tag := range tags {
+		asking.Go(func() (err error) {
+			found[i], err = s.Digest(ctx, p, tag)
+			return err
+		})
+	}
+	if asking.Wait() != nil {
+		return nil
+	}
+	digests := make(map[string]string, len(tags))
+	for i, tag := range tags {
+		digests[tag] = found[i]
+	}
+	return digests
 }
 
 // withOthers adds the versions that the catalog names, and those that were downloaded.

@@ -22,7 +22,9 @@ func TestPlans(t *testing.T) {
 		version, down string
 		want          string
 	}{
-		{image, "v1.4.2", "", "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], 30 downloads"},
+		{image, "v1.4.2", "", "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], 30 downloads, map[1.4.2:of:1.4.2 v1.4.2-alpine:of:v1.4.2-alpine]"},
+		{image, "1.4.2", "v1.4.2-alpine", "[1.4.2 v1.4.2-alpine], 30 downloads, map[]; Tags such as latest"},
+		{image, "1.4.20", "", "[1.4.20 distroless-1.4.20], 0 downloads"},
 		{image, "1.4.1", "", "1.4.1 after 1.4.0: [1.4.1], 0 downloads"},
 		{image, "1.4", "", `Version "1.4" is unknown. The nearest are 1.4.2-rc.1, 1.4.1, 1.4.0, 1.3.`},
 		{image, "latest", "", `Version "latest" is unknown.`},
@@ -46,7 +48,13 @@ func TestPlans(t *testing.T) {
 					if hangs(ctx, "host") {
 						return nil, ctx.Err()
 					}
-					return strings.Fields("1 1.4 1.4.0 1.4.1 1.4.2 v1.4.2-alpine 1.4.2-rc.1 1.4.20 latest"), nil
+					return strings.Fields("1 1.4 1.4.0 1.4.1 1.4.2 v1.4.2-alpine 1.4.2-rc.1 1.4.20 distroless-1.4.20 latest"), nil
+				},
+				Digest: func(ctx context.Context, _ *catalog.Package, tag string) (string, error) {
+					if tag == tt.down && hangs(ctx, tag) {
+						return "", ctx.Err()
+					}
+					return "of:" + tag, nil
 				},
 				Python: func(context.Context, *catalog.Package) (list []python.File, _ error) {
 					for version := range strings.FieldsSeq("1.4 1.4.1 1.4.2rc1 1.4.2 1.4.2+cpu") {
@@ -64,7 +72,8 @@ func TestPlans(t *testing.T) {
 			plan, err := s.Plan(t.Context(), tt.p, tt.version)
 			got := fmt.Sprint(err)
 			if err == nil {
-				got = fmt.Sprintf("%s after %s: %v, %d downloads", plan.Version, plan.Previous, append(plan.Tags, plan.Files...), plan.WeeklyDownloads)
+				got = fmt.Sprintf("%s after %s: %v, %d downloads, %v; %s", plan.Version, plan.Previous, append(plan.Tags, plan.Files...), plan.WeeklyDownloads,
+					plan.Withdrawal("").Digests, plan.Continues[len(plan.Continues)-1])
 			}
 			if !strings.Contains(got, tt.want) {
 				t.Errorf("%s %s, down: %q: got %s, want %s", tt.p.Type, tt.version, tt.down, got, tt.want)

@@ -60,6 +60,7 @@ packages:
 	}
 	n.Apply(older)
 	shows(t, n.Run("releases", "acme", "docker/rocket"), "withdrawn: "+reason)
+	shows(t, n.Run("export"), "digests:")
 
 	const file = "/1.2/linux-amd64.tgz"
 	t.Run("curl", func(t *testing.T) {
@@ -88,7 +89,7 @@ packages:
 	for _, format := range []string{"caddy", "nginx"} {
 		t.Run(format, func(t *testing.T) {
 			host := "http://" + startWebServer(t, format, n.Run("export", "--format", format))
-			for _, path := range []string{file, "/simple/rocket/rocket-1.2.0.tar.gz", "/v2/acme/rocket/manifests/1.2"} {
+			for _, path := range []string{file, "/simple/rocket/rocket-1.2.0.tar.gz", "/v2/acme/rocket/manifests/1.2", "/v2/acme/rocket/manifests/distroless-1.2"} {
 				shows(t, run(t, "curl", "-si", host+path), "410 Gone", "was withdrawn: Has a &#34;stolen&#34; &#36;token &#123;x&#125;")
 			}
 			shows(t, run(t, "curl", "-si", host+"/1.1/linux-amd64.tgz"), "302")
@@ -97,6 +98,7 @@ packages:
 
 	// Only the socket undoes it.
 	shows(t, remote("withdraw", "acme", "file/rocket", "1.2", "--undo"), "a token can't", "exit status 1")
+	shows(t, remote("delete", "package", "acme", "file/rocket"), "only a person can delete it", "exit status 1")
 	var p struct{ ID string }
 	if err := n.Call("GET", "/v2/packages/acme/file/rocket", nil, &p); err != nil {
 		t.Fatal(err)

@@ -85,7 +85,7 @@ func (s *Pages) withdraw(_ http.ResponseWriter, r *http.Request, user *catalog.U
 		return "", &page.Refused{Message: nothing} // the page says why
 	}
 	changed := *p
-	changed.Withdrawn = []catalog.Withdrawal{{Version: plan.Version, Previous: plan.Previous, Reason: r.PostFormValue("reason")}} // the catalog adds it
+	changed.Withdrawn = []catalog.Withdrawal{plan.Withdrawal(r.PostFormValue("reason"))} // the catalog adds it
 	return link("withdraw", p, [2]string{"version", plan.Version}), s.save(r, &changed, nothing)
 }
 

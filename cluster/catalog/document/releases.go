@@ -17,6 +17,8 @@ func (e entry) releases(k *Package) {
 			e.Required("version", "set it to the version, such as 1.4.2")
 			e.Required("reason", "set it to one line that clients show")
 			e.read(&w, "version", "reason", "previous")
+			e.mark("digests", "digests")
+			w.Digests, _ = e.Map("digests")
 		}
 		k.Withdrawn = append(k.Withdrawn, w)
 	})
@@ -124,5 +126,6 @@ func (ks *keys) releases(k *catalog.Package) {
 		ks.text("version", w.Version)
 		ks.text("reason", w.Reason)
 		ks.text("previous", w.Previous)
+		ks.mapping("digests", w.Digests)
 	})
 }

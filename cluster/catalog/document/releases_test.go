@@ -60,3 +60,12 @@ func TestOlderFilesChangeNoWithdrawal(t *testing.T) {
 		t.Errorf("got %+v", p.Withdrawn)
 	}
 }
+
+func TestExportsKeepTheDigestsOfAWithdrawal(t *testing.T) {
+	from, to := newTestCatalog(t), newTestCatalog(t)
+	from.apply(rocketWith("withdrawn: [{version: '1.10', reason: Broken, digests: {'1.10': 'sha256:abc'}}]"))
+	to.apply(from.export())
+	if w := to.store.View().PackageByName("acme", catalog.File, "rocket").Withdrawal("1.10"); w.Digests["1.10"] != "sha256:abc" {
+		t.Errorf("got %+v", w)
+	}
+}

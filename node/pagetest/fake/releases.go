@@ -39,6 +39,7 @@ func (w *World) sources() *withdraw.Sources {
 		Tags: func(context.Context, *catalog.Package) ([]string, error) {
 			return []string{"latest", "4.2", "4.2.1", "4.2.1-alpine", "4.2.0"}, nil
 		},
+		Digest: func(context.Context, *catalog.Package, string) (string, error) { return "sha256:" + NewDigest, nil },
 		Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) {
 			return map[string]int64{"4.2.1": 1200}, nil
 		},
