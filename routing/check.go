@@ -58,7 +58,7 @@ func (rq *request) installedVersion() string {
 	e := &event.Event{UserAgent: variables.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent)}
 	rq.setClient(e)
 	rq.setInstallation(e, &rq.match)
-	return e.Version
+	return strings.ReplaceAll(e.Version, " ", "+") // which programs forget to escape
 }
 
 // warn adds what is known about the installed version, and reports whether that must not be used.
@@ -66,7 +66,8 @@ func (g *Gateway) warn(found *updateResponse, p *catalog.Package, installed stri
 	if installed == "" {
 		return false
 	}
-	if w := p.Withdrawal(installed); w != nil {
+	release, _, _ := strings.Cut(installed, "+")
+	if w := cmp.Or(p.Withdrawal(installed), p.Withdrawal(release)); w != nil {
 		found.Withdrawn = w.Reason
 	}
 	s := g.opts.Releases.Security(p, installed)

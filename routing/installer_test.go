@@ -95,6 +95,7 @@ func TestWithdrawnFilesAreGone(t *testing.T) {
 		"/dl/latest/linux.tgz":                    "302 " + files.URL + "/1.4.1/linux.tgz",
 		"/check?version=1.4.2":                    `200 {"version":"1.4.1","withdrawn":"It's $(bad)"}`,
 		"/check?version=1.4.2|Accept: text/plain": "200 1.4.1\n",
+		"/check?version=1.4.2+5":                  `200 {"version":"1.4.1","withdrawn":`,
 		"/check?version=1.4.1":                    `200 {"version":"1.4.1"}`,
 	})
 }

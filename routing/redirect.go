@@ -31,6 +31,9 @@ func (g *Gateway) redirect(rq *request) {
 		g.notFound(rq)
 		return
 	}
+	if p := rq.match.Rule.Package; p != nil && len(p.Withdrawn) > 0 {
+		location = g.opts.Releases.Instead(p, location)
+	}
 	if rq.refusesWithdrawn(location) {
 		return
 	}

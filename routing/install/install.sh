@@ -138,6 +138,7 @@ main() {
 	[ "$actual" = "$expected" ] || fail "the SHA-256 of $file is $actual, but should be $expected. Nothing was installed."
 
 	unpack || fail "cannot unpack $file."
+	chmod -R u+rwX "$tmp/files" # read-only directories couldn't be removed
 	only -name "$program" -perm -100 || only -name "$program" || only -perm -100 ||
 		only -name "$program*" -perm -100 || only -name "$program*" || fail "cannot tell which file in $file is $program."
 	[ -z "$(search \( -name '*.so' -o -name '*.so.*' -o -name '*.dylib' -o -name '*.dll' -o -path '*/lib/*' -o -path '*/libexec/*' -o -path '*/runtime/*' \))" ] ||

@@ -276,7 +276,7 @@ func (v *Versions) listed(ctx context.Context, p *catalog.Package, r *catalog.Ro
 	case literal != nil && !literal.Gone && literal.File(in(Name)) != nil:
 		return Name, current
 	case name == "" || strings.Contains(name, anyValue):
-		found = known.Latest(nil)
+		found = known.Latest(func(r *releases.Release) bool { return name == "" || len(r.Names()) > 0 })
 	default:
 		found = known.LatestWith(in)
 	}

@@ -192,7 +192,7 @@ func inRange(text, version string) (verdict Verdict, at position) {
 			switch single := strings.Trim(operator, "=") == ""; {
 			case single && c == 0:
 				return Affected, position{}
-			case c != 0 && variables.CompareVersions(version, m[2]) == 0 && !IsPreRelease(version) && !IsPreRelease(m[2]):
+			case c != 0 && variables.CompareVersions(version, m[2]) == 0 && !IsPreRelease(version) && !IsPreRelease(m[2]) && !strings.Contains(m[2], "+"):
 				verdict = max(verdict, Unknown) // suffixes such as -1 and -M3 come before a version or after it
 			case c > 0 && within && (single || b.upper == b.included):
 				verdict = max(verdict, Unknown) // "<= 8" may mean 8.0 or 8.x

@@ -239,6 +239,31 @@ func (k Known) LatestWith(name func(version string) string) *Release {
 	return k.Latest(func(r *Release) bool { return r.File(name(k.Version(r.Tag))) != nil })
 }
 
+// Instead returns where a link to the host's latest release, .../releases/latest/download/FILE, must lead while that
+// is withdrawn, or else the link. It doesn't wait.
+func (l *Lists) Instead(p *catalog.Package, link string) string {
+	project, name, found := strings.Cut(link, "/releases/latest/download/")
+	if !found {
+		return link
+	}
+	name, _, _ = strings.Cut(name, "?")
+	name, _ = url.PathUnescape(name)
+	for _, k := range l.Of(p) {
+		if k.Project != newProject(project) {
+			continue
+		}
+		_ = l.Ask(context.Background(), Question{Project: k.Project}, 0) // for later requests
+		if k.List == nil {
+			break
+		}
+		if marked := k.List.Release(k.List.Marked); marked != nil && k.Withdrawal(marked) != nil {
+			r := cmp.Or(k.Latest(func(r *Release) bool { return r.File(name) != nil }), marked)
+			return k.Project.URL(r, &File{Name: name})
+		}
+	}
+	return link
+}
+
 // URL returns where the host has a file.
 func (p Project) URL(r *Release, f *File) string {
 	escape := func(path string) string { return (&url.URL{Path: path}).EscapedPath() }
@@ -258,7 +283,9 @@ func (k Known) HeldBack(r *Release, f *File) bool {
 
 // Choose returns the file of a release that the installer uses on a system, or nil.
 func (k Known) Choose(r *Release, s install.System) *File {
+	programs := []string{k.Package.Name} // a release may have several, such as a client and a server
 	if in := k.Package.Installer; in != nil {
+		programs = append(programs, in.Program)
 		for _, system := range []string{s.String(), s.OS + "/" + s.Arch} {
 			if name, ok := in.Files[system]; ok {
 				return r.File(strings.ReplaceAll(name, "{version}", r.Version()))
@@ -272,9 +299,18 @@ func (k Known) Choose(r *Release, s install.System) *File {
 			released = append(released, f.Name)
 		}
 	}
-	name, ok := install.Choose(k.Project.Name(), released, s)
+	program := k.Project.Name()
+	for _, other := range programs {
+		if other != "" && slices.ContainsFunc(r.Files, func(f File) bool {
+			rest, ok := strings.CutPrefix(strings.ToLower(f.Name), strings.ToLower(other))
+			return ok && strings.IndexAny(rest, "-_.") == 0
+		}) {
+			program = other
+		}
+	}
+	name, ok := install.Choose(program, released, s)
 	if !ok {
-		name, _ = install.Choose(k.Project.Name(), r.Names(), s)
+		name, _ = install.Choose(program, r.Names(), s)
 	}
 	return r.File(name)
 }
@@ -285,7 +321,11 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 	var r *Release
 	name := k.Package.Name
 	if version == "" || version == "latest" {
-		if r = k.Latest(func(r *Release) bool { return k.Choose(r, s) != nil }); r == nil {
+		fits := func(r *Release) bool { return k.Choose(r, s) != nil }
+		if r = k.Latest(fits); r == nil { // a withdrawn one explains why
+			r = Known{new(catalog.Package), k.Product, k.List}.Latest(fits)
+		}
+		if r == nil {
 			return nil, nil, Refusal(fmt.Sprintf("No release of %s has a file for %s. See %s", name, s, k.Project.Page()))
 		}
 	} else if r = k.Release(version); r == nil && k.Package.Withdrawal(version) == nil {

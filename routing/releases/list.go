@@ -117,7 +117,7 @@ func (r *Release) Names() (names []string) {
 }
 
 // Stable reports whether neither the host nor its name calls it a pre-release.
-func (r *Release) Stable() bool { return !r.Pre && !IsPreRelease(r.Tag) }
+func (r *Release) Stable() bool { return !r.Pre && !IsPreRelease(r.Version()) }
 
 // clone returns a copy that may be changed. l may be nil.
 func (l *List) clone() *List {
@@ -213,7 +213,7 @@ func (r *Release) watches(name string) bool {
 }
 
 var (
-	movingTag = regexp.MustCompile(`(?i)\b(?:nightly|snapshot|latest|continuous|rolling|tip|dev|edge|canary)\b|\.x$|^v[0-9]$`)
+	movingTag = regexp.MustCompile(`(?i)(?:^|[0-9][-._+])(?:nightly|snapshot|latest|continuous|rolling|tip|dev|edge|canary)(?:$|[-_/][a-z]?[0-9])|\.x$|^v[0-9]$`)
 	buildID   = regexp.MustCompile(`[0-9a-f]{7,}|[0-9]{6,}`)
 )
 
@@ -280,14 +280,17 @@ func (l *List) line(p Product) []*Release {
 		return known.([]*Release)
 	}
 	var line []*Release
+	// Without a prefix, a route takes any tag. If some have none, the others are of other products.
+	bare := p.Before == "" && slices.ContainsFunc(l.Releases[:min(len(l.Releases), 100)], func(r Release) bool { return IsVersion(r.Tag) })
+	own := func(tag string) bool { return p.Version(tag) != "" && (!bare || IsVersion(tag)) }
 	for i := range l.Releases {
 		r := &l.Releases[i]
-		if p.Version(r.Tag) != "" && !r.Gone && !r.Uploading && (r.Stable() || r.Tag == l.Marked) {
+		if own(r.Tag) && !r.Gone && !r.Uploading && (r.Stable() || r.Tag == l.Marked) {
 			line = append(line, r)
 		}
 	}
 	// What a repository with several products calls the latest is of any of them, and often only the last one.
-	if p.Version(l.Marked) != "" && (strings.TrimSuffix(p.Before, "v") == "" || !p.Shares(l.recent())) {
+	if own(l.Marked) && (strings.TrimSuffix(p.Before, "v") == "" || !p.Shares(l.recent())) {
 		product, marked := SplitTag(l.Marked)
 		line = slices.DeleteFunc(line, func(r *Release) bool {
 			name, version := SplitTag(r.Tag)

@@ -326,9 +326,14 @@ func Failure(status int) error {
 
 // Compare compares two versions like [strings.Compare]. Pre-releases come before their release.
 func Compare(a, b string) int {
+	builds := strings.Contains(a, "+") && strings.Contains(b, "+") // forks count there, as in 1.2+k3s1
 	rank := func(version string) (final int, suffix []string) {
-		version, _, _ = strings.Cut(strings.ToLower(version), "+")
-		if !IsPreRelease(version) {
+		version = strings.ToLower(version)
+		release, _, _ := strings.Cut(version, "+")
+		if !builds {
+			version = release
+		}
+		if !IsPreRelease(release) {
 			final = 1
 		}
 		return final, suffixParts.FindAllString(strings.TrimLeft(catalog.BareVersion(version), ".0123456789"), -1)

@@ -527,3 +527,58 @@ func TestFileThatCannotBeHashedIsRarelyRequested(t *testing.T) {
 		t.Errorf("got %d requests, want 1", l.files)
 	}
 }
+
+func TestInstallerFindsItsProduct(t *testing.T) {
+	const file = "rocket-linux-amd64.tgz"
+	for name, tt := range map[string]struct {
+		tag, program string
+		releases     []string // oldest first
+		want         string
+	}{
+		"tags without a prefix":      {"{version}", "", []string{"1.2", "helm-chart-4.0.0"}, "1.2/" + file},
+		"only tags with a name":      {"{version}", "", []string{"jq-1.6", "jq-1.7"}, "jq-1.7/" + file},
+		"a name like a pre-release":  {"a-dev-server@{version}", "", []string{"a-dev-server@1.1", "sdk@2.0"}, "a-dev-server@1.1/" + file},
+		"one of a release's program": {"v{version}", "rocket-agent", []string{"v1.2"}, "v1.2/rocket-agent-linux-amd64.tgz"},
+	} {
+		l := newLeader(t, "https://github.com/acme/rocket/releases/download/"+tt.tag+"/{file}")
+		for _, tag := range tt.releases {
+			l.release(tag, file, "rocket-agent-linux-amd64.tgz")
+		}
+		p := *l.after(day).Package
+		p.Installer = &catalog.Installer{Program: tt.program}
+		if l.apply(catalog.Op{Package: &p}); l.installs() != tt.want {
+			t.Errorf("%s: got %s, want %s", name, l.installs(), tt.want)
+		}
+	}
+}
+
+func TestHostsLatestLinkAvoidsAWithdrawnVersion(t *testing.T) {
+	const link = "https://github.com/acme/rocket/releases/latest/download/latest.yml"
+	l := newLeader(t, link)
+	l.release("v1.0", "latest.yml")
+	l.release("v1.1", "latest.yml", "rocket-linux-amd64")
+	p := *l.after(day).Package
+	p.Withdrawn = []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}}
+	l.apply(catalog.Op{Package: &p})
+	if got := l.lists.Instead(l.known(0).Package, link); got != "https://github.com/acme/rocket/releases/download/v1.0/latest.yml" {
+		t.Errorf("got %s", got)
+	}
+	if got := l.installs(); got != "rocket0 1.1 was withdrawn: Broken" {
+		t.Errorf("without another version, the installer says %q", got)
+	}
+	l.release("v1.2", "latest.yml", "rocket-linux-amd64")
+	if got := l.lists.Instead(l.after(interval).Package, link); got != link {
+		t.Errorf("after the next release: got %s", got)
+	}
+}
+
+func TestMovingTagsAreNotWatched(t *testing.T) {
+	for tag, want := range map[string]bool{
+		"v1.2": true, "r26": true, "a-dev-server@1.1": true, "edge-router@1.1": true,
+		"nightly": false, "nightly-x64": false, "latest-1.4": false, "1.4-SNAPSHOT": false, "v2": false, "v1.x": false,
+	} {
+		if got := (&Release{Tag: tag}).watches("rocket.tgz"); got != want {
+			t.Errorf("%s: got %v, want %v", tag, got, want)
+		}
+	}
+}

@@ -324,7 +324,7 @@ func continues(p *catalog.Package) (list []string) {
 		switch r := &p.Routes[i]; {
 		case r.OutgoingURL == nil || r.Kind == catalog.CheckRoute || strings.Contains(*r.OutgoingURL, "/releases/download/"):
 		case strings.Contains(*r.OutgoingURL, "/releases/latest/download/"):
-			list = append(list, "Route "+r.IncomingPath+", where the host decides what is the latest release. Mark another one as the latest there.")
+			list = append(list, "Route "+r.IncomingPath+", unless the gateway has read the releases of its host. Mark another one as the latest there.")
 		case !strings.Contains(r.IncomingPath, "version}") && !strings.Contains(r.IncomingPath, "<version>"):
 			list = append(list, "Route "+r.IncomingPath+", except for downloads with the version in their path.")
 		}
