@@ -235,6 +235,10 @@ func (v *View) auditOwner(o object) string {
 		return o.Name
 	case owned:
 		return *o.owner()
+	case *Secret:
+		if id, ok := strings.CutPrefix(o.ID, aptKeys); ok {
+			return organization(id) + user(id)
+		}
 	case *Token:
 		return user(o.UserID)
 	case *Session:
@@ -388,7 +392,7 @@ const PublicCounts = "public-counts/"
 // isReading reports whether a secret has what the leader read from other services. It changes them every
 // day, so queries only return these changes if they ask for secrets.
 func isReading(name string) bool {
-	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists)
+	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists) || strings.HasPrefix(name, AptIndexes)
 }
 
 func (q *AuditQuery) chooses(e *AuditEntry) bool {

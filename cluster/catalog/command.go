@@ -112,6 +112,9 @@ type Op struct {
 	// Approve undoes a withdrawal or confirms a replaced file.
 	Approve *Approval `json:"approve,omitempty"`
 
+	// AptKeys sets the keys of an owner's apt repositories. IfVersion is that of their secret.
+	AptKeys *AptKeys `json:"apt_keys,omitempty"`
+
 	// IfVersion is the version that the object must have. Zero means that it must not exist; nil
 	// means no condition.
 	IfVersion *uint64 `json:"if_version,omitempty"`
@@ -227,12 +230,12 @@ func FormatOf(ops []Op) int {
 
 // since returns the format that introduced the operation.
 func (op *Op) since() int {
-	if op.Approve != nil {
+	if op.Approve != nil || op.AptKeys != nil {
 		return ReleasesFormat
 	}
 	if p := op.Package; p != nil {
 		switch {
-		case p.Installer != nil || len(p.Advisories)+len(p.Withdrawn)+len(p.Confirmed) > 0:
+		case p.Installer != nil || p.Apt || len(p.Advisories)+len(p.Withdrawn)+len(p.Confirmed) > 0:
 			return ReleasesFormat
 		case p.Index != nil && slices.ContainsFunc(p.Index.Files, func(f PythonFile) bool { return f.UploadTime != "" }):
 			return 4

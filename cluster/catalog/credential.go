@@ -117,6 +117,10 @@ func (s *Secret) label() string { return s.Name }
 
 func (s *Secret) check(c *checker, _ object) {
 	c.operatorOnly("id", true)
+	s.checkContent(c)
+}
+
+func (s *Secret) checkContent(c *checker) {
 	c.required("name", s.Name, MaxSecretNameBytes)
 	c.bytes("sealed", s.Sealed, MaxSecretBytes)
 	if other := c.tx.SecretByName(s.Name); other != nil && other.ID != s.ID {

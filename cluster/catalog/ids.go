@@ -89,7 +89,7 @@ func (v *View) IDs() *IDs {
 			}
 			ownerID, changed := holders[e.Owner]
 			if !changed {
-				ownerID = v.ownerID(e.Owner)
+				ownerID = v.OwnerID(e.Owner)
 			}
 			d := deletion{e.Kind, was.Type, ownerID, "", was.Name}
 			if ids.named[d] == "" && ownerID != "" {
@@ -102,8 +102,8 @@ func (v *View) IDs() *IDs {
 	return ids
 }
 
-// ownerID returns the ID of the organization or user with the name, or "".
-func (v *View) ownerID(name string) string {
+// OwnerID returns the ID of the organization or user with the name, or "".
+func (v *View) OwnerID(name string) string {
 	if o := v.Organization(name); o != nil {
 		return o.ID
 	}
@@ -171,7 +171,7 @@ func (ids *IDs) Package(p *Package) string {
 }
 
 func (ids *IDs) former(owner string, kind Kind, t PackageType, name string) string {
-	return ids.named[deletion{kind, t, ids.view.ownerID(owner), "", name}]
+	return ids.named[deletion{kind, t, ids.view.OwnerID(owner), "", name}]
 }
 
 // Image returns the id for the package of a collection's image. Every node derives the same
@@ -188,7 +188,7 @@ func (ids *IDs) Image(owner, repository string) string {
 
 // unused returns an ID that is derived from an owner and a repository.
 func (ids *IDs) unused(owner, repository string) string {
-	of := ids.view.ownerID(owner)
+	of := ids.view.OwnerID(owner)
 	for n := 0; ; n++ {
 		id := uuid.NewHash(sha256.New(), uuid.Nil, []byte(join(of, repository, strconv.Itoa(n))), 4).String()
 		if ids.view.Package(id) == nil && ids.deleted[id].kind == "" {

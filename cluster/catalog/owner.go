@@ -128,6 +128,7 @@ func (o *Organization) cascade(tx *transaction, after object) {
 	}
 	tx.reserveName(o.Name, o.ID)
 	tx.endSegments(o.Name)
+	tx.moveAptKeys(o.ID, "")
 	removeAll(tx, tx.MembershipsOf(o.ID))
 	removeAll(tx, tx.InvitationsOf(o.ID))
 }
@@ -172,6 +173,7 @@ func (u *User) cascade(tx *transaction, after object) {
 	}
 	tx.reserveName(u.Name, u.ID)
 	tx.endSegments(u.Name)
+	tx.moveAptKeys(u.ID, "")
 	removeAll(tx, tx.TokensOf(u.ID))
 	removeAll(tx, tx.SessionsOf(u.ID))
 	removeAll(tx, tx.SignInLinksOf(u.ID))
@@ -320,6 +322,7 @@ func (tx *transaction) convert(c *checker, v *Conversion, ifVersion *uint64) {
 	tx.set(&renamed) // without follow, because the objects that it owns keep the name
 	tx.set(&Organization{ID: v.OrganizationID, Name: name, Meta: fresh})
 	tx.set(&Membership{ID: v.MembershipID, OrganizationID: v.OrganizationID, UserID: user.ID, Role: RoleOwner, Meta: fresh})
+	tx.moveAptKeys(user.ID, v.OrganizationID)
 	for p := range tx.PackagesOf(name) {
 		tx.endPermissions(p.ID)
 	}

@@ -50,6 +50,7 @@ type Package struct {
 
 	// Since format 6. Storing a package doesn't change Confirmed, and only adds to Withdrawn.
 	Installer  *Installer      `json:"installer,omitempty"` // file packages
+	Apt        bool            `json:"apt,omitempty"`       // file packages: their .deb files are in the repository at /apt/
 	Advisories []Advisory      `json:"advisories,omitempty"`
 	Withdrawn  []Withdrawal    `json:"withdrawn,omitempty"`
 	Confirmed  []ConfirmedFile `json:"confirmed,omitempty"`
@@ -99,8 +100,8 @@ func (p *Package) servedKeys() []string {
 	switch {
 	case p.Type == NPM:
 		return []string{join(string(NPM), p.Name, p.ID)}
-	case p.Type == File && p.Installer != nil:
-		return p.installerKeys()
+	case p.Type == File && (p.Installer != nil || p.Apt):
+		return p.releaseKeys()
 	case p.Type == Docker && p.Image != nil:
 		name = p.Image.PublicName()
 	case p.Type == Python && p.Index != nil:
@@ -174,6 +175,7 @@ func (p *Package) checkType(c *checker) {
 	only("image", p.Image != nil, p.Type == Docker, CodeFieldNotForType)
 	only("index", p.Index != nil, p.Type == Python, CodeFieldNotForType)
 	only("installer", p.Installer != nil, p.Type == File, CodeNotAFilePackage)
+	only("apt", p.Apt, p.Type == File, CodeNotAFilePackage)
 	only("events", p.Events != nil, p.Type == Event, CodeFieldNotForType)
 	if p.Type == Docker && p.Image == nil {
 		c.fail("image", CodeRegistryIsEmpty, "a docker package requires an image: its registry and repository")

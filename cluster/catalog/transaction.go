@@ -97,6 +97,8 @@ func (tx *transaction) run(ops []Op) {
 			tx.used(c, op.Used)
 		case op.Approve != nil:
 			tx.approve(c, op.Approve)
+		case op.AptKeys != nil:
+			tx.setAptKeys(c, op.AptKeys, op.IfVersion)
 		default:
 			tx.delete(c, *op.Delete, op.IfVersion)
 		}

@@ -151,8 +151,8 @@ func (v *View) Installer(owner, domain, name string) *Package {
 
 func installerKey(owner, domain, name string) string { return join("installer", owner, domain, name) }
 
-// domainNames returns the names of a package's domains, or "" for the owner's own host.
-func (p *Package) domainNames() []string {
+// DomainNames returns the names of a package's domains, or "" for the owner's own host.
+func (p *Package) DomainNames() []string {
 	names := make([]string, max(1, len(p.Domains)))
 	for i := range p.Domains {
 		names[i] = p.Domains[i].Name
@@ -160,9 +160,15 @@ func (p *Package) domainNames() []string {
 	return names
 }
 
-// installerKeys returns the keys by which a package's install scripts are found.
-func (p *Package) installerKeys() (keys []string) {
-	for _, domain := range p.domainNames() {
+// releaseKeys returns the keys by which a package's apt repositories and install scripts are found.
+func (p *Package) releaseKeys() (keys []string) {
+	for _, domain := range p.DomainNames() {
+		if p.Apt {
+			keys = append(keys, join("apt", p.Owner, domain, p.ID))
+		}
+		if p.Installer == nil {
+			continue
+		}
 		keys = append(keys, installerKey(p.Owner, domain, p.Name))
 		if main := p.Installer.Main; main != nil && *main {
 			keys = append(keys, installerKey(p.Owner, domain, ""))
@@ -306,14 +312,14 @@ func (in *Installer) checked(c *checker, p *Package, before *Installer) *Install
 		checked.Main = before.Main
 	}
 	if checked.Main == nil {
-		checked.Main = new(!slices.ContainsFunc(p.domainNames(), func(domain string) bool {
+		checked.Main = new(!slices.ContainsFunc(p.DomainNames(), func(domain string) bool {
 			for range list[Package](c.tx.View, byServed, installerKey(p.Owner, domain, "")) { // also those with a name
 				return true
 			}
 			return false
 		}))
 	}
-	for _, domain := range p.domainNames() {
+	for _, domain := range p.DomainNames() {
 		if o := c.tx.Installer(p.Owner, domain, ""); *checked.Main && o != nil && o.ID != p.ID {
 			c.fail("installer.main", CodePackageIsConflicting, "package %s is behind /install.sh on the same host; set main to false there first, or here", quoted(o.label()))
 			checked.Main = new(false)

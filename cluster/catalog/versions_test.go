@@ -156,3 +156,34 @@ func TestMainInstallerNeverChangesByItself(t *testing.T) {
 		t.Error("an installer must be found by its name, on its own hosts only")
 	}
 }
+
+func TestAptKeysAreSetByAdminsAndFollowTheirOwner(t *testing.T) {
+	s := withMembers(t)
+	as := func(kind, name, owner string) string {
+		cmd := command(NewID(), Op{AptKeys: &AptKeys{Owner: owner, Name: "apt/keys/" + owner, Sealed: []byte(name)}, IfVersion: new(uint64)})
+		cmd.Actor = Actor{Kind: kind, ID: "user-" + name, Name: name, Operator: kind == "node"}
+		r, _ := s.Apply(cmd)
+		return fmt.Sprint(codes(r.Errors))
+	}
+	forbidden := fmt.Sprint([]Code{CodeForbidden})
+	for _, tt := range [][4]string{
+		{"user", "member", "acme", forbidden},
+		{"node", "eu1", "acme", forbidden},
+		{"user", "admin", "member", forbidden},
+		{"user", "admin", "acme", "[]"},
+		{"user", "admin", "acme", fmt.Sprint([]Code{CodeVersionMismatch})},
+		{"user", "member", "member", "[]"},
+	} {
+		if got := as(tt[0], tt[1], tt[2]); got != tt[3] {
+			t.Errorf("%v: got %s", tt, got)
+		}
+	}
+	mustApply(t, s, Op{Convert: &Conversion{UserID: "user-member", NewName: "kim", OrganizationID: "new", MembershipID: "m"}})
+	v := s.View()
+	if k := v.AptKeys("member"); k == nil || string(k.Sealed) != "member" || v.OwnerOf(k) != "member" || v.AptKeys("kim") != nil || string(v.AptKeys("acme").Sealed) != "admin" {
+		t.Errorf("after a conversion, the organization has %+v, and the user %+v", k, v.AptKeys("kim"))
+	}
+	if mustApply(t, s, Op{Delete: &Ref{Kind: KindOrganization, ID: "new"}}); s.View().SecretByName("apt/keys/member") != nil {
+		t.Error("the keys of a deleted owner are kept")
+	}
+}

@@ -80,6 +80,9 @@ type Package struct {
 
 	// Installs is the key installer if that is true or false. True keeps the settings of an existing one.
 	Installs *bool
+
+	// InApt is the key apt, or nil, which keeps what was chosen on the page.
+	InApt *bool
 }
 
 // Collection is a desired collection.

@@ -258,6 +258,7 @@ func (p *parser) pkg(m *syntax.Mapping) {
 	case catalog.File:
 		k.Routes = e.routes(true)
 		e.installer(k)
+		k.InApt = e.Bool("apt")
 	case catalog.Python:
 		k.Index = e.python(k.Name)
 	case catalog.Event:
@@ -292,7 +293,7 @@ var typeKeys = map[string]string{
 	"routes": "file and event", "incoming_path": "file and event", "outgoing_url": "file and event",
 	"failover_origins": "file and event", "redirect_status": "file and event", "kind": "file and event", "counts": "file and event",
 	"project": "python", "repository_url": "python", "failover_indexes": "python", "files": "python",
-	"access_tokens": "event", "token_hashes": "event", "installer": "file",
+	"access_tokens": "event", "token_hashes": "event", "installer": "file", "apt": "file",
 }
 
 func (e entry) image() *catalog.Image {

@@ -74,6 +74,7 @@ func keepReleases(k *Package, current, desired *catalog.Package) {
 	case *k.Installs:
 		desired.Installer = cmp.Or(current.Installer, new(catalog.Installer))
 	}
+	desired.Apt = k.Type == catalog.File && *cmp.Or(k.InApt, &current.Apt)
 	if desired.Advisories = slices.Clone(k.Advisories); k.Advisories == nil {
 		desired.Advisories = current.Advisories
 	}
@@ -106,6 +107,7 @@ func (ks *keys) releases(k *catalog.Package) {
 			ks.set("installer", inner)
 		}
 	}
+	ks.flag("apt", k.Apt)
 	list(ks, "advisories", k.Advisories, func(ks *keys, a *catalog.Advisory) {
 		ks.text("id", a.ID)
 		ks.text("affected", a.Affected)
