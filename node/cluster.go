@@ -58,6 +58,7 @@ func (n *Node) openCluster() (err error) {
 			cluster.Duty{Name: "notifications", Run: n.sendNotifications},
 			cluster.Duty{Name: "files", Run: n.checkFiles},
 			cluster.Duty{Name: "releases", Run: n.readReleases},
+			cluster.Duty{Name: "apt repositories", Run: n.signRepositories},
 			cluster.Duty{Name: "public counts", Run: n.readCounters}),
 		Logger: n.logger, Registerer: n.registry,
 	})

@@ -75,6 +75,7 @@ func (n *Node) newGateway(index *python.Handler, base http.Handler, front func(*
 		Helm:           helm.New(n.origins.Transport(), n.component("helm")),
 		Latest:         n.latest,
 		Releases:       n.releases,
+		Apt:            n.apt,
 		Base:           base,
 		Front:          front,
 		Unmatched:      unmatched,

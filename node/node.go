@@ -33,6 +33,7 @@ import (
 	"github.com/tallygate/tallygate/node/probe"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/node/server"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/latest"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -78,6 +79,7 @@ type Node struct {
 	names      atomic.Pointer[nameserver.Server] // nil if it hasn't started or is disabled
 
 	releases      *releases.Lists
+	apt           *apt.Repositories
 	releaseReader *releases.Reader
 	withdrawals   *withdraw.Sources
 	counters      counters.Options

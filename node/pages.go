@@ -88,6 +88,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
 		},
 		Releases: n.withdrawals,
+		Apt:      n.apt,
 		Operate:  operate.Options{Cluster: n.operations, SQL: n.analytics.SQL()},
 	}), nil
 }

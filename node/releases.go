@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/webapi"
@@ -42,7 +43,7 @@ func (n *Node) newReleases() {
 		Store: store, Transport: api, Releases: n.releaseReader.All, Off: !n.settings.PublicCounts, Logger: n.component("public counts"),
 	}
 	n.releases = releases.NewLists(store, n.askForReleases)
-	n.latest.Lists = n.releases
+	n.latest.Lists, n.apt = n.releases, apt.New(store)
 	n.stack.Push("releases", n.releases.Close)
 
 	mux, _ := n.cluster.RPC()
@@ -67,6 +68,14 @@ func (n *Node) readReleases(ctx context.Context, term uint64) error {
 		return err
 	}
 	return n.releaseReader.Run(ctx, term)
+}
+
+// signRepositories is a duty of the leader.
+func (n *Node) signRepositories(ctx context.Context, term uint64) error {
+	if err := n.awaitStart(ctx); err != nil {
+		return err
+	}
+	return (&apt.Builder{Repositories: n.apt, Term: term, Lists: n.releases, Download: n.releaseReader.Download, Hosts: n.origins.Transport()}).Run(ctx)
 }
 
 // readCounters is a duty of the leader.

@@ -180,7 +180,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	api = admin.New(admin.Options{
 		Options: n.apiOptions(), Transfer: transfers,
 		Access: n.access, Routes: n.routes(), SQL: n.analytics.SQL(),
-		Status: n.Status, Ready: n.Ready, Pages: pages, Cluster: clusterAdmin{n.cluster, n}, Sealer: n.cluster.Sealer(), Certificates: n.certs, Served: n.served, RegistryProblems: n.registryProblems, OriginTransport: n.origins.Transport(), Session: n.sessionSecret,
+		Status: n.Status, Ready: n.Ready, Pages: pages, Cluster: clusterAdmin{n.cluster, n}, Sealer: n.cluster.Sealer(), Apt: n.apt, Certificates: n.certs, Served: n.served, RegistryProblems: n.registryProblems, OriginTransport: n.origins.Transport(), Session: n.sessionSecret,
 		Gatherer: n.registry, BaseURL: n.adminURL, Origin: n.settings.SignIn.Origin,
 	})
 	remote := server.AbortStalled(tracer.Handler("admin", n.proxies.Handler(admin.Below(n.settings.SignIn.Prefix, admin.Limit(n.settings.RequestsPerSource, n.settings.Proxies, api.Remote())))))

@@ -22,14 +22,19 @@ func (rq *clientRequest) text(status int, message string) {
 	if sh, script := shellOf(rq.path); script && status >= http.StatusBadRequest {
 		message = strings.TrimSpace(string(install.Failure(sh, message)))
 	}
+	rq.plain(status, message+"\n")
+}
+
+// plain responds with exactly a text.
+func (rq *clientRequest) plain(status int, text string) {
 	h := rq.w.Header()
 	h["Content-Type"] = plainText
 	h["X-Content-Type-Options"] = noSniff
 	h["Cache-Control"] = noStore
-	h["Content-Length"] = []string{strconv.Itoa(len(message) + 1)}
+	h["Content-Length"] = []string{strconv.Itoa(len(text))}
 	rq.reply(status)
 	if rq.r.Method != http.MethodHead {
-		_, _ = rq.w.Write([]byte(message + "\n")) // fails only if the client has disconnected
+		_, _ = rq.w.Write([]byte(text)) // fails only if the client has disconnected
 	}
 }
 

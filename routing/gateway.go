@@ -19,6 +19,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/collect"
 	"github.com/tallygate/tallygate/routing/event"
@@ -85,6 +86,9 @@ type Options struct {
 
 	// Releases has the releases and advisories of packages. Nil: none are known.
 	Releases *releases.Lists
+
+	// Apt has the indexes of apt repositories. Nil: none are served.
+	Apt *apt.Repositories
 
 	// Base serves the base domain's own pages (badges, status page). It may be nil. npm install
 	// events are not passed to it.
@@ -299,12 +303,13 @@ const (
 	kindInstall
 	kindCheck
 	kindInstaller
+	kindApt
 	kindBase // the base domain's own pages, and front pages
 	kinds
 )
 
 var kindNames = [kinds]string{
-	"none", "unknown-host", "file", "catch-all", "image", "python", "pixel", "event", "npm-install", "update-check", "installer", "base",
+	"none", "unknown-host", "file", "catch-all", "image", "python", "pixel", "event", "npm-install", "update-check", "installer", "apt", "base",
 }
 
 func (k kind) String() string { return kindNames[k] }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/install"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -175,4 +176,46 @@ func (rq *request) refusesWithdrawn(location string) bool {
 	}
 	rq.text(http.StatusGone, message)
 	return true
+}
+
+// apt serves the apt repository of some packages. Only their .deb files are recorded.
+func (g *Gateway) apt(rq *request, packages []*catalog.Package) {
+	rq.kind = kindApt
+	if m := rq.r.Method; m != http.MethodGet && m != http.MethodHead {
+		rq.notAllowed("GET, HEAD")
+		return
+	}
+	below := strings.TrimPrefix(rq.path, "/apt/")
+	if m := apt.PoolPath.FindStringSubmatch(below); m != nil {
+		g.sendDeb(rq, packages, m[1], m[2])
+	} else if index, err := g.opts.Apt.Index(rq.host.Owner(), rq.host.Domain()); err != nil || index.Date.IsZero() {
+		rq.text(http.StatusServiceUnavailable, "This apt repository isn't ready: it needs keys, and a release with .deb files. Its maintainers see more on the package's page.")
+	} else if text, ok := index.File(below, rq.url("/apt/")); ok {
+		rq.plain(http.StatusOK, text)
+	} else {
+		rq.text(http.StatusNotFound, "This apt repository has no such file.")
+	}
+}
+
+// sendDeb redirects to the file with a digest. It doesn't ask the index, which clients keep and the leader may not
+// have updated yet.
+func (g *Gateway) sendDeb(rq *request, packages []*catalog.Package, sha256, arch string) {
+	refusal := "This file was replaced or deleted. Run apt update."
+	for _, p := range packages {
+		k := g.opts.Releases.Of(p)[0]
+		for _, r := range k.Releases() {
+			for i := range r.Files {
+				if f := &r.Files[i]; f.SHA256 != sha256 || f.Gone || k.HeldBack(r, f) {
+					continue
+				}
+				w := k.Withdrawal(r)
+				if w == nil {
+					g.sendFile(rq, k, r, &r.Files[i], install.System{OS: "linux", Arch: arch})
+					return
+				}
+				refusal = releases.Withdrawn(p, w)
+			}
+		}
+	}
+	rq.text(http.StatusGone, refusal)
 }

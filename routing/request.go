@@ -196,6 +196,9 @@ func (g *Gateway) findOwn(rq *request, host *table.Host) server {
 	if p := rq.table.Installer(host, rq.path, rq.match.Rule); p != nil {
 		return func(g *Gateway, rq *request) { g.installer(rq, p) }
 	}
+	if packages := rq.table.Apt(host, rq.path, rq.match.Rule); packages != nil && g.opts.Apt != nil {
+		return func(g *Gateway, rq *request) { g.apt(rq, packages) }
+	}
 	if !matched {
 		if merged := doubleSlashes.ReplaceAllString(rq.path, "/"); merged != rq.path {
 			rq.path = merged // of a script that joins https://get.acme.org/ and /dl/1.2

@@ -26,6 +26,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/withdraw"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/front"
@@ -43,6 +44,7 @@ type Options struct {
 	Operate operate.Options
 
 	Releases *withdraw.Sources
+	Apt      *apt.Repositories
 
 	// Templates are those of [ParseTemplates], which a test may watch. Nil: a shared set.
 	Templates *template.Template
@@ -59,7 +61,7 @@ func New(opts Options) http.Handler {
 	opts.Figures.Links = func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks {
 		return manage.LinksOf(s, opts.Manage.Table(), user, p, saved)
 	}
-	about := &releases.Pages{Site: s, Sources: opts.Releases, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
+	about := &releases.Pages{Site: s, Sources: opts.Releases, Apt: opts.Apt, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
 	opts.Figures.Banners = about.Banners
 	mux := http.NewServeMux()
 	about.Register(mux)

@@ -144,10 +144,10 @@ func (c *Control) verifyCurrent(ctx context.Context, v Visit, o own, current str
 	return nil
 }
 
-// Approve undoes a withdrawal or confirms a replaced file. A session isn't enough for that, because it may be stolen:
+// Approve applies a [catalog.Approval] or [catalog.AptKeys]. A session isn't enough for that, because it may be stolen:
 // its user enters the password or, without one, has just signed in. Errors: *[FieldError], *[WaitError], [ErrBusy],
 // [ErrNoSession], [catalog.Refusal].
-func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, a catalog.Approval) error {
+func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, op catalog.Op) error {
 	o, err := c.own(secret)
 	switch {
 	case errors.Is(err, ErrByToken):
@@ -161,7 +161,7 @@ func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, 
 	if err != nil {
 		return err
 	}
-	return c.propose(ctx, c.Command(o.actor(), catalog.Op{Approve: &a}))
+	return c.propose(ctx, c.Command(o.actor(), op))
 }
 
 // Account returns the account of a session's user.

@@ -412,11 +412,11 @@ func TestApprovingWithoutAPasswordNeedsARecentSignIn(t *testing.T) {
 	if err := c.propose(t.Context(), c.Command(nodeActor, catalog.Op{Package: p})); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Approve(t.Context(), home, session, "", catalog.Approval{PackageID: "p", Version: "1"}); err != nil {
+	if err := c.Approve(t.Context(), home, session, "", catalog.Op{Approve: &catalog.Approval{PackageID: "p", Version: "1"}}); err != nil {
 		t.Errorf("right after signing in: %v", err)
 	}
 	tc.clock.at = tc.clock.at.Add(freshSignIn)
-	err = c.Approve(t.Context(), home, session, "", catalog.Approval{PackageID: "p", Version: "2"})
+	err = c.Approve(t.Context(), home, session, "", catalog.Op{Approve: &catalog.Approval{PackageID: "p", Version: "2"}})
 	if _, refused := errors.AsType[*FieldError](err); !refused {
 		t.Errorf("later: %v, want a refusal", err)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/publish"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/collect"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/source"
@@ -49,6 +50,7 @@ type Options struct {
 	Cluster Cluster
 
 	Sealer Sealer // of stored passwords
+	Apt    *apt.Repositories
 
 	Certificates Certificates // of the cluster; if nil, none can be uploaded
 
@@ -120,6 +122,7 @@ func New(opts Options) *API {
 	a.mux.HandleFunc("POST /v1/sql", a.public.Handle(false, catalog.ScopeSQL, a.sql))
 	a.handleStream("GET /v1/explain", catalog.ScopeRead, a.explain)
 	a.handleStream("GET /debug/pprof/{name}", catalog.ScopeCluster, profile)
+	handle(a, "POST /v1/apt-keys", catalog.ScopeWrite, a.changeAptKeys)
 	a.mountCredentials()
 	a.mountCertificates()
 	a.mountTokens()

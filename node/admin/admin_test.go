@@ -406,3 +406,11 @@ func TestLargeFilesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestNoTokenChangesAptKeys(t *testing.T) {
+	f := newFixture(t)
+	w := f.do(f.api.Remote(), "POST", "/v1/apt-keys", `{"owner":"acme"}`, "Authorization", "Bearer "+f.token(catalog.ScopeWrite))
+	if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "a person must do this") {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+}

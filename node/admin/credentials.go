@@ -8,6 +8,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/routing/apt"
+	"github.com/tallygate/tallygate/routing/releases"
 )
 
 // Sealer encrypts passwords for the catalog.
@@ -98,3 +100,23 @@ func (a *API) setCredential(c *api.Call, in *NewCredential) (out Credential, err
 }
 
 const noKeyYet = "the cluster has no encryption key before it elects its first leader; try again in a moment"
+
+// changeAptKeys makes or replaces the keys of an owner's apt repositories, and returns the new spare key. Only the
+// socket may, because neither a token nor a session shows that a person is there.
+func (a *API) changeAptKeys(c *api.Call, in *apt.KeyChange) (string, error) {
+	if c.Actor().Kind != "local" {
+		return "", &api.Error{Status: http.StatusForbidden, Title: "a person must do this", Message: "use the package's page, which asks for your password, or the command line on a node"}
+	}
+	op, spare, err := a.opts.Apt.ChangeKeys(*in)
+	if refusal, ok := errors.AsType[releases.Refusal](err); ok {
+		return "", &api.Error{Status: http.StatusUnprocessableEntity, Title: "no key was changed", Message: string(refusal)}
+	}
+	if err != nil {
+		return "", err
+	}
+	result, err := a.opts.Catalog.Propose(c.Context(), catalog.NewCommand(time.Now(), c.Actor(), op))
+	if len(result.Errors) > 0 {
+		return "", api.Rejected(result.Errors)
+	}
+	return spare, err
+}

@@ -49,6 +49,7 @@ type grammar struct {
 	Releases releasesCommand `cmd:"" help:"List the releases of a package, with their state."`
 	Withdraw withdrawCommand `cmd:"" help:"Stop the downloads of one version on all nodes."`
 	Confirm  confirmCommand  `cmd:"" help:"Accept a replaced file of a release. Works only on a machine with a node."`
+	AptKeys  aptKeysCommand  `cmd:"" help:"Create or replace the keys of an owner's apt repositories. Works only on a machine with a node."`
 	MCP      mcpCommand      `cmd:"" name:"mcp" help:"Connect an assistant that starts programs as MCP servers."`
 	User     struct {
 		Create     userCreateCommand   `cmd:"" help:"Create a user."`

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/withdraw"
 )
 
@@ -179,4 +181,32 @@ func planText(name string, plan *withdraw.Plan) string {
 	lines := slices.Concat([]string{"Withdrawing " + name + " stops:"}, stops)
 	text := strings.Join(lines, "\n  ") + "\nIt can't stop:\n  " + strings.Join(plan.Continues, "\n  ") + "\n"
 	return text + strings.Join(append(plan.Unanswered, "The version before it is "+cmp.Or(plan.Previous, "unknown")+".\n"), "\n")
+}
+
+type aptKeysCommand struct {
+	remote
+	Owner    string `arg:"" help:"Organization or user that owns the packages."`
+	NewSpare string `env:"-" required:"" help:"New file for the private half of a new spare key." placeholder:"FILE"`
+	SignWith string `env:"-" help:"File with the private key that signs from now on: the spare one or, the first time, your own." placeholder:"FILE"`
+	Force    bool   `env:"-" help:"Change existing keys without the spare one. Clients learn of new keys only from a new .sources file."`
+}
+
+func (c *aptKeysCommand) Run(ctx context.Context, env *environment) error {
+	key, err := os.ReadFile(c.SignWith)
+	if err != nil && c.SignWith != "" {
+		return err
+	}
+	out, err := os.OpenFile(c.NewSpare, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // first, because there is no second copy
+	if err != nil {
+		return err
+	}
+	var spare string
+	if err := c.ask(ctx, http.MethodPost, "/v1/apt-keys", nil, apt.KeyChange{Owner: c.Owner, Key: string(key), Force: c.Force}, &spare); err != nil {
+		return errors.Join(err, out.Close(), os.Remove(c.NewSpare))
+	}
+	if _, err := fmt.Fprintln(out, spare); errors.Join(err, out.Sync(), out.Close()) != nil {
+		return fmt.Errorf("the keys were changed, but %s can't be written; make another spare key with --force", c.NewSpare)
+	}
+	_, err = fmt.Fprintf(env.stdout, "The only copy of the new spare key is in %s. Move it off this machine.\n", c.NewSpare)
+	return err
 }

@@ -195,6 +195,7 @@ var accessiblePages = []look{
 	{"withdraw", "/releases/withdraw?package=p-agent&version=4.2.1", fake.Operator, fake.Released, ""},
 	{"withdrawn", "/releases/withdraw?package=p-agent&version=4.2.0", fake.Operator, fake.Released, ""},
 	{"replaced files", confirmPath, fake.Operator, fake.Released, ""},
+	{"apt repository", aptPath, fake.Operator, withRepository, ""},
 	{"installer", installerPath, fake.Operator, fake.Released, ""},
 	{"packages", "/packages", fake.Operator, nil, ""},
 	{"many packages", "/packages?owner=acme", fake.Operator, many, ""},

@@ -50,6 +50,7 @@ var visits = []struct {
 	{path: "/releases?package=" + url.QueryEscape("id"+nasty[1]), user: fake.Member, status: onlyIn("hostile")},
 	{path: "/releases/withdraw?package=p-server&version=4.2.1", user: fake.Member, status: sampleOnly},
 	{path: confirmPath, user: fake.Member, status: sampleOnly},
+	{path: aptPath, user: fake.Member, status: sampleOnly},
 	{path: installerPath, user: fake.Member, status: sampleOnly},
 	{path: "/top/country", user: fake.Operator},
 	{path: "/top/variable:campaign?in=p-server&country=DE", user: fake.Operator, status: sampleOnly},

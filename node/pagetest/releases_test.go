@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
+	"github.com/tallygate/tallygate/routing/apt"
 )
 
 const (
@@ -21,6 +23,8 @@ const (
 	undoPath      = "/releases/undo?package=p-agent&version=4.2.0"
 	confirmPath   = "/releases/confirm?package=p-agent"
 	installerPath = "/releases/installer?package=p-agent"
+	aptPath       = "/releases/apt?package=p-agent"
+	aptKeysPath   = "/releases/apt/keys?package=p-agent"
 )
 
 func (s *site) agent() *catalog.Package { return s.opts.Store.View().Package("p-agent") }
@@ -83,17 +87,17 @@ func TestBannersAboutReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 	form := url.Values{"reason": {"x"}, "current": {fake.Password}, "switch": {"off"}, "file": {"a"}, "sha256": {fake.NewDigest}, "version": {"4.2.1"}}
 	for user, status := range map[string][2]int{"kim": {http.StatusOK, http.StatusForbidden}, fake.Organizer: {http.StatusNotFound, http.StatusNotFound}} {
 		s.as(user)
-		for _, path := range []string{agentReleases, withdrawn, confirmPath, installerPath} {
+		for _, path := range []string{agentReleases, withdrawn, confirmPath, installerPath, aptPath} {
 			if d := s.page(path, status[0]).within("main"); len(d.all("select")) > 0 || d.says("Withdraw 4") || d.says("password") || d.says("Switch") {
 				t.Errorf("%s offers %s a change: %s", path, user, textOf(d.root))
 			}
 		}
-		for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath} {
+		for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath, aptPath, aptKeysPath} {
 			s.submit(path, form, status[1])
 		}
 	}
 	s.readOnly()
-	for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath} {
+	for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath, aptPath, aptKeysPath} {
 		s.submit(path, form, http.StatusForbidden)
 	}
 	if s.agent() != before {
@@ -181,5 +185,52 @@ func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
 	want := map[string]string{"darwin/arm64": "none", "linux/amd64/musl": "agent-{version}-linux-static.tar.gz"}
 	if in := s.agent().Installer; in == nil || in.Program != "acme" || *in.Main || !maps.Equal(in.Files, want) || len(s.agent().Advisories) != 1 {
 		t.Errorf("installer %+v, advisories %v", in, s.agent().Advisories)
+	}
+}
+
+func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	s.submit(aptPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
+	s.page(aptPath, http.StatusOK).mustSay("Nothing is served until")
+	s.submit(aptKeysPath, url.Values{"current": {"wrong"}}, http.StatusForbidden).mustSay("No key was changed")
+	if !s.agent().Apt || s.view().AptKeys("acme") != nil {
+		t.Fatal("the switch had no effect, or a wrong password made keys")
+	}
+	spare := s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusOK).all("#secret")[0].FirstChild.Data
+	d := s.page(aptPath, http.StatusOK)
+	d.mustSay("/etc/apt/sources.list.d/acme.sources", "sudo apt install agent")
+	before := d.texts("dd")
+	s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusUnprocessableEntity).mustSay("acme has keys already")
+	s.submit(aptKeysPath, url.Values{"current": {fake.Password}, "key": {strings.ReplaceAll(spare, "\n", "\r\n")}}, http.StatusOK)
+	if after := s.page(aptPath, http.StatusOK).texts("dd"); after[0] != before[1] || slices.Contains(before, after[1]) {
+		t.Errorf("the keys were %v, and are %v", before, after)
+	}
+	open(t, withRepository).as(fake.Member).page(aptPath, http.StatusOK).mustSay("sudo apt install acme-agent", "Left out: it is not a Debian package.")
+}
+
+func TestHomebrewFormulaHasTheInstallersFiles(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	p := *s.agent()
+	p.ShortDescription = `Says "#{exit}"`
+	s.opts.Store.Must(catalog.Op{Package: &p})
+	d := s.page(installerPath, http.StatusOK)
+	d.mustSay("Formula/agent.rb", "class Agent < Formula", `desc "Says \"\#{exit}\""`, `version "4.2.1"`, "OS.mac? && Hardware::CPU.arm?", `sha256 "efef`)
+	if d.says(fake.NewDigest) {
+		t.Error("it has a replaced file")
+	}
+}
+
+// withRepository gives acme/agent an apt repository with keys and two files.
+func withRepository(w *fake.World) {
+	fake.Released(w)
+	p := *w.Store.View().Package("p-agent")
+	p.Apt = true
+	keys, _, err := w.Apt.ChangeKeys(apt.KeyChange{Owner: "acme"})
+	result, _ := w.Store.Propose(context.Background(), catalog.NewCommand(fake.Now, access.Local.Actor(""), keys, catalog.Op{Package: &p}))
+	listed := apt.Entry{Deb: apt.Deb{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: p.ID, Suite: apt.Stable, File: "agent_4.2.1_amd64.deb"}
+	omitted := apt.Entry{PackageID: p.ID, Suite: apt.Next, File: "agent_4.3.0-rc.1_amd64.deb", Omitted: "it is not a Debian package"}
+	name := catalog.AptIndexes + w.Store.View().OwnerID("acme") + "/" + p.DomainNames()[0]
+	if err := errors.Join(err, result.Err(), w.Secrets().Save(context.Background(), 1, name, apt.Index{Entries: []apt.Entry{listed, omitted}})); err != nil {
+		panic(err)
 	}
 }

@@ -438,7 +438,7 @@ func (r *Reader) hashAgain(ctx context.Context, w *watch) (err error) {
 	for _, release := range l.Releases[:min(len(l.Releases), keptPerLine)] {
 		for _, f := range release.Files {
 			if f.SHA256 != "" && !f.Gone && !release.Gone {
-				digest, failed := r.download(ctx, w.project.URL(&release, &f), 0)
+				digest, failed := r.download(ctx, w.project.URL(&release, &f), 0, io.Discard)
 				if failed == nil {
 					failed = r.setDigest(ctx, w, release.Tag, f, digest)
 				}
@@ -460,16 +460,40 @@ func (r *Reader) hash(ctx context.Context, w *watch, tag, name string) error {
 	if f == nil || f.SHA256 != "" {
 		return nil
 	}
-	digest, err := r.download(ctx, w.project.URL(release, f), f.Size)
+	_, err := r.verify(ctx, w, release, f, io.Discard)
+	return err
+}
+
+// Download copies a released file and returns its SHA-256, which is the one in the list, or is added there.
+func (r *Reader) Download(ctx context.Context, p Project, release *Release, f *File, to io.Writer) (string, error) {
+	w := r.watch(p)
+	if w == nil {
+		return "", ErrNotLeader
+	}
+	if err := w.hashing.Acquire(ctx, 1); err != nil {
+		return "", err
+	}
+	defer w.hashing.Release(1)
+	return r.verify(ctx, w, release, f, to)
+}
+
+// verify is Download for a caller who holds w.hashing.
+func (r *Reader) verify(ctx context.Context, w *watch, release *Release, f *File, to io.Writer) (string, error) {
+	digest, err := r.download(ctx, w.project.URL(release, f), f.Size, to)
+	if err == nil && f.SHA256 != "" && digest != f.SHA256 {
+		err = errOtherFile
+	}
 	if err == nil {
 		err = w.turn.Acquire(ctx, 1)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer w.turn.Release(1)
-	return r.setDigest(ctx, w, tag, *f, digest)
+	return digest, r.setDigest(ctx, w, release.Tag, *f, digest)
 }
+
+var errOtherFile = errors.New("the host sent something else than the file that it lists")
 
 // setDigest stores the digest of a file, unless the list has another file of its name by now.
 func (r *Reader) setDigest(ctx context.Context, w *watch, tag string, hashed File, digest string) error {
@@ -483,8 +507,8 @@ func (r *Reader) setDigest(ctx context.Context, w *watch, tag string, hashed Fil
 	})
 }
 
-// download returns the SHA-256 of the file at a URL. size is that which it must have, or zero.
-func (r *Reader) download(ctx context.Context, at string, size int64) (string, error) {
+// download copies the file at a URL and returns its SHA-256. size is that which it must have, or zero.
+func (r *Reader) download(ctx context.Context, at string, size int64, to io.Writer) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
 	resp, err := get(ctx, r.opts.Files, at)
@@ -496,10 +520,10 @@ func (r *Reader) download(ctx context.Context, at string, size int64) (string, e
 		return "", fmt.Errorf("the host answered %d for a file", resp.StatusCode)
 	}
 	sum := sha256.New()
-	n, err := io.Copy(sum, io.LimitReader(resp.Body, maxHashed))
+	n, err := io.Copy(io.MultiWriter(sum, to), io.LimitReader(resp.Body, maxHashed))
 	signInPage := size == 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") && !strings.Contains(path.Ext(at), "htm")
 	if err == nil && (n == maxHashed || size != 0 && n != size || signInPage) {
-		err = errors.New("the host sent something else than the file that it lists")
+		err = errOtherFile
 	}
 	return hex.EncodeToString(sum.Sum(nil)), err
 }

@@ -102,12 +102,14 @@ func (e *explainer) explain(t *Table) {
 	}
 }
 
-// releases explains install scripts and withdrawn versions.
+// releases explains install scripts, apt repositories and withdrawn versions.
 func (e *explainer) releases(t *Table) {
 	m := new(Match)
 	e.host.Match(e.path, e.query, m)
-	if p := t.Installer(e.host, e.path, m.Rule); p != nil {
-		e.out.Summary = "This is the install script of " + p.Name + "."
+	if p := t.Installer(e.host, e.path, m.Rule); p != nil || t.Apt(e.host, e.path, m.Rule) != nil {
+		if e.out.Summary = "This path belongs to the apt repository."; p != nil {
+			e.out.Summary = "This is the install script of " + p.Name + "."
+		}
 		for i := range e.out.Candidates {
 			e.out.Candidates[i].Wins = false
 		}

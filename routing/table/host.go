@@ -172,6 +172,14 @@ func (h *Host) Name() string { return h.name }
 // Owner returns the owner of the host's rules, or "" for static.BASE and BASE.
 func (h *Host) Owner() string { return h.owner }
 
+// Domain returns the name of a custom domain, or "" for other hosts.
+func (h *Host) Domain() string {
+	if h.kind != CustomHost {
+		return ""
+	}
+	return h.name
+}
+
 // Kind returns the kind of the host's name.
 func (h *Host) Kind() HostKind { return h.kind }
 

@@ -62,6 +62,7 @@ func (f *fakeSource) Package(id string) *catalog.Package             { return f.
 func (f *fakeSource) Packages() iter.Seq[*catalog.Package]           { return sorted(f.packages) }
 func (f *fakeSource) Collections() iter.Seq[*catalog.Collection]     { return sorted(f.collections) }
 func (f *fakeSource) Domains() iter.Seq[*catalog.Domain]             { return sorted(f.domains) }
+func (*fakeSource) AptPackages(...string) []*catalog.Package         { return nil }
 func (*fakeSource) Installer(_, _, _ string) *catalog.Package        { return nil }
 
 func (f *fakeSource) Pixel(id string) *catalog.Pixel   { return f.pixels[id] }

@@ -72,6 +72,7 @@ type View interface {
 	CollectionsOf(owner string) iter.Seq[*catalog.Collection]
 	Domains() iter.Seq[*catalog.Domain]
 	Installer(owner, domain, name string) *catalog.Package
+	AptPackages(ownerAndDomain ...string) []*catalog.Package
 	Pixel(id string) *catalog.Pixel
 	Pixels() iter.Seq[*catalog.Pixel]
 }
@@ -178,19 +179,26 @@ func (t *Table) Installer(h *Host, escapedPath string, matched *Rule) *catalog.P
 	if !ok || named == (name == "") || matched != nil && (!named || matched.Kind == CatchAllRule || matched.prefix() > 1) {
 		return nil
 	}
-	if h.kind == CustomHost {
-		return t.src.Installer(h.owner, h.name, name)
-	}
-	return t.src.Installer(h.owner, "", name)
+	return t.src.Installer(h.owner, h.Domain(), name)
 }
 
-// RouteHidesInstaller reports whether a route answers at the path of an install script. t may be nil.
+// Apt returns the packages of the apt repository to which a path of a host belongs, or nil. matched takes precedence
+// as for an installer.
+func (t *Table) Apt(h *Host, escapedPath string, matched *Rule) []*catalog.Package {
+	if !strings.HasPrefix(escapedPath, "/apt/") || matched != nil && (matched.Kind == CatchAllRule || matched.prefix() > 1) {
+		return nil
+	}
+	return t.src.AptPackages(h.owner, h.Domain())
+}
+
+// RouteHidesInstaller reports whether a route answers at the path of an install script or in an apt repository. t may
+// be nil.
 func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
 	if t == nil {
 		return false
 	}
 	h, m := t.Host(host), new(Match)
-	return h != nil && h.Match(escapedPath, "", m) && t.Installer(h, escapedPath, m.Rule) == nil
+	return h != nil && h.Match(escapedPath, "", m) && t.Installer(h, escapedPath, m.Rule) == nil && t.Apt(h, escapedPath, m.Rule) == nil
 }
 
 // PackageByID returns a package by ID, or nil.

@@ -53,18 +53,23 @@ func (s *Store) Load(name string, into any) error {
 	return json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(data)), maxDecoded)).Decode(into)
 }
 
-// Save stores a value as the leader of a term.
-func (s *Store) Save(ctx context.Context, term uint64, name string, value any) (err error) {
+// Seal returns the content of a secret with a value.
+func (s *Store) Seal(name string, value any) ([]byte, error) {
 	var data bytes.Buffer
 	w, _ := flate.NewWriter(&data, flate.BestCompression) // the level is valid
 	if err := errors.Join(json.NewEncoder(w).Encode(value), w.Close()); err != nil {
-		return err
+		return nil, err
 	}
-	view, secret := s.View(), &catalog.Secret{ID: catalog.NewID(), Name: name}
-	if old := view.SecretByName(name); old != nil {
+	return s.Sealer.Seal(s.View(), name, data.Bytes())
+}
+
+// Save stores a value as the leader of a term.
+func (s *Store) Save(ctx context.Context, term uint64, name string, value any) (err error) {
+	secret := &catalog.Secret{ID: catalog.NewID(), Name: name}
+	if old := s.View().SecretByName(name); old != nil {
 		secret.ID = old.ID
 	}
-	if secret.Sealed, err = s.Sealer.Seal(view, name, data.Bytes()); err != nil {
+	if secret.Sealed, err = s.Seal(name, value); err != nil {
 		return err
 	}
 	if len(secret.Sealed) > catalog.MaxSecretBytes {

@@ -5,11 +5,9 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,44 +21,12 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-// gitea serves releases of acme/rocket as Gitea does, which tells no digests. Each has a program that prints its version.
-type gitea struct {
-	*httptest.Server
+// gitea has releases with a program that prints its version.
+type gitea struct{ *harness.Gitea }
 
-	mu       sync.Mutex
-	releases []giteaRelease // newest first
-	files    map[string][]byte
-}
-
-type giteaRelease struct {
-	Tag       string           `json:"tag_name"`
-	Published time.Time        `json:"published_at"`
-	Assets    []map[string]any `json:"assets"`
-}
-
-func startGitea(t *testing.T) *gitea {
-	g := &gitea{files: map[string][]byte{}}
-	g.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		switch file := g.files[r.URL.Path]; {
-		case r.URL.Path == "/api/v1/repos/acme/rocket/releases":
-			json.NewEncoder(w).Encode(g.releases)
-		case r.URL.Path == "/acme/rocket/releases/latest":
-			http.Redirect(w, r, "/acme/rocket/releases/tag/"+g.releases[0].Tag, http.StatusFound)
-		case file != nil:
-			w.Write(file)
-		default:
-			http.NotFound(w, r)
-		}
-	}))
-	t.Cleanup(g.Close)
-	return g
-}
+func startGitea(t *testing.T) *gitea { return &gitea{harness.StartGitea(t, "127.0.0.1")} }
 
 func (g *gitea) release(version string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	program := []byte("#!/bin/sh\necho " + version + "\n")
 	var archive bytes.Buffer
 	zipped := gzip.NewWriter(&archive)
@@ -69,16 +35,11 @@ func (g *gitea) release(version string) {
 	files.Write(program)
 	files.Close()
 	zipped.Close()
-	r := giteaRelease{Tag: "v" + version, Published: time.Now()}
-	for name, content := range map[string][]byte{
-		"linux-amd64.tar.gz": archive.Bytes(), "linux-arm64.tar.gz": archive.Bytes(), "windows-amd64.exe": program,
-		"linux-amd64.tar.gz.sha256": fmt.Appendf(nil, "%x", sha256.Sum256(archive.Bytes())),
-	} {
-		name = "rocket-" + version + "-" + name
-		g.files["/acme/rocket/releases/download/"+r.Tag+"/"+name] = content
-		r.Assets = append(r.Assets, map[string]any{"id": len(g.files), "name": name, "size": len(content), "created_at": r.Published})
-	}
-	g.releases = slices.Insert(g.releases, 0, r)
+	name := "rocket-" + version + "-"
+	g.Release(version, map[string][]byte{
+		name + "linux-amd64.tar.gz": archive.Bytes(), name + "linux-arm64.tar.gz": archive.Bytes(), name + "windows-amd64.exe": program,
+		name + "linux-amd64.tar.gz.sha256": fmt.Appendf(nil, "%x", sha256.Sum256(archive.Bytes())),
+	})
 }
 
 // startInstaller returns the URL of a node with an installer for the releases.

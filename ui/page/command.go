@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"net"
 	"net/url"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/latest"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -149,15 +151,12 @@ func (g Gateway) Installer(p *catalog.Package) (cs []Command, taken []string) {
 	if p.Installer == nil {
 		return nil, nil
 	}
-	paths, curl := []string{"/install/" + p.Name}, "curl -fsSL "
+	paths := []string{"/install/" + p.Name}
 	if main := p.Installer.Main; main != nil && *main {
 		paths = []string{"/install", paths[0]}
 	}
-	if g.URLScheme() == "https" {
-		curl = "curl --proto '=https' -fsSL "
-	}
 	for _, script := range []struct{ ending, label, before, after string }{
-		{".sh", "On Linux or macOS", curl, " | sh"},
+		{".sh", "On Linux or macOS", g.curl() + " ", " | sh"},
 		{".ps1", "In PowerShell", "irm ", " | iex"},
 	} {
 		for _, path := range paths {
@@ -169,6 +168,34 @@ func (g Gateway) Installer(p *catalog.Package) (cs []Command, taken []string) {
 		}
 	}
 	return cs, taken
+}
+
+// curl returns the command for a download that must be trusted.
+func (g Gateway) curl() string {
+	if g.URLScheme() == "https" {
+		return "curl --proto '=https' -fsSL"
+	}
+	return "curl -fsSL"
+}
+
+// Apt returns the commands that add a package's apt repository and install a Debian package, and whether a route
+// answers instead. name may be empty.
+func (g Gateway) Apt(p *catalog.Package, name string) (c Command, taken bool) {
+	file, url := p.Owner+".sources", g.URLScheme()+"://"+g.Host(p)+"/apt/"
+	return Command{
+		ID: "apt", Label: "Install on Debian or Ubuntu", Hint: "For pre-releases too, use " + url + "next/" + file + ".",
+		Text: "sudo " + g.curl() + "o /etc/apt/sources.list.d/" + file + " " + url + file + "\nsudo apt update && sudo apt install " + Quote(cmp.Or(name, p.Name)),
+	}, g.Table().RouteHidesInstaller(g.HostName(p), "/apt/"+file) || g.Table().RouteHidesInstaller(g.HostName(p), "/apt/stable/InRelease")
+}
+
+// FileURL returns the URL at which a route of a package leads to a released file, or else the file's own.
+func (g Gateway) FileURL(p *catalog.Package, location string) string {
+	for i := range p.Routes {
+		if path := releases.PathOf(&p.Routes[i], location); path != "" {
+			return g.routeBase(p, p.Routes[i]) + path
+		}
+	}
+	return location
 }
 
 // UpdateChecks returns how a program asks for its newest version, first in a shell and then in other

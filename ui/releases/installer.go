@@ -1,14 +1,17 @@
 package releases
 
 import (
+	"context"
 	"maps"
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/install"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -22,6 +25,7 @@ type installerPage struct {
 	Latest    string   // version of the table
 	Missing   string   // why there is no table
 	Systems   []systemRow
+	Formula   formula
 }
 
 type systemRow struct {
@@ -51,7 +55,7 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 		data.Missing = whyMissing(&p, len(all), err)
 		return s.Render(w, r, page.StatusOf(no), "installer.gohtml", data)
 	}
-	data.Latest = latest.Version()
+	data.Latest, data.Formula = latest.Version(), s.formula(r.Context(), k, latest)
 	version := regexp.MustCompile(`(^|[-_.v])` + regexp.QuoteMeta(data.Latest) + `($|[-_.])`)
 	choices := []page.Choice{{Value: "none", Text: "None: refuse to install"}}
 	for _, name := range latest.Names() {
@@ -104,3 +108,39 @@ func (s *Pages) saveInstaller(_ http.ResponseWriter, r *http.Request, user *cata
 	}
 	return link("installer", p, [2]string{"saved", "1"}), s.save(r, &changed, "Nothing was saved.")
 }
+
+// formula has the values in a formula for a Homebrew tap.
+type formula struct {
+	Name, Class string
+	Files       []formulaFile
+	Incomplete  bool // some digests aren't known yet
+}
+
+type formulaFile struct{ Condition, URL, SHA256 string }
+
+// brewSystems has Homebrew's words for its systems.
+var brewSystems = map[string]string{"darwin": "mac", "linux": "linux", "arm64": "arm", "amd64": "intel"}
+
+// formula returns the formula with the files that the installer uses. It has the leader compute missing digests.
+func (s *Pages) formula(ctx context.Context, k releases.Known, r *releases.Release) (out formula) {
+	words := regexp.MustCompile(`[a-z0-9]+`).FindAllString(strings.ToLower(k.Package.Name), -1)
+	out.Name = strings.Join(words, "-")
+	for _, word := range words {
+		out.Class += strings.ToUpper(word[:1]) + word[1:]
+	}
+	for _, system := range install.Systems {
+		os, cpu := brewSystems[system.OS], brewSystems[system.Arch]
+		switch _, f, err := k.Installable(r.Version(), system); {
+		case err != nil || os == "" || cpu == "" || system.Libc == "musl":
+		case f.SHA256 == "":
+			out.Incomplete = true
+			_ = s.Sources.Lists.Ask(ctx, releases.Question{Project: k.Project, Tag: r.Tag, File: f.Name}, 0) // for the next visit
+		default:
+			out.Files = append(out.Files, formulaFile{"OS." + os + "? && Hardware::CPU." + cpu + "?", s.Gateway.FileURL(k.Package, k.Project.URL(r, f)), f.SHA256})
+		}
+	}
+	return out
+}
+
+// Ruby returns a text as a string of Ruby in which nothing is evaluated.
+func (formula) Ruby(text string) string { return strings.ReplaceAll(strconv.Quote(text), "#", `\#`) }

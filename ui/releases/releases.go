@@ -1,5 +1,5 @@
-// Package releases has the pages about the releases of a package: their list, withdrawals, replaced files and
-// the installer. All need a user who may see the package.
+// Package releases has the pages about the releases of a package: their list, withdrawals, replaced files,
+// the installer and the apt repository. All need a user who may see the package.
 package releases
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/withdraw"
@@ -32,6 +33,7 @@ var Templates embed.FS
 type Pages struct {
 	*page.Site
 	Sources *withdraw.Sources
+	Apt     *apt.Repositories
 	Reports figures.Reports
 	Manage  manage.Options
 
@@ -48,6 +50,9 @@ func (s *Pages) Register(mux *http.ServeMux) {
 	mux.Handle("POST /releases/confirm", s.Form(s.confirm, s.replacement))
 	mux.Handle("GET /releases/installer", s.Show(s.installer))
 	mux.Handle("POST /releases/installer", s.Form(s.saveInstaller, s.installer))
+	mux.Handle("GET /releases/apt", s.Show(s.repository))
+	mux.Handle("POST /releases/apt", s.Form(s.switchRepository, s.repository))
+	mux.Handle("POST /releases/apt/keys", s.Form(s.changeKeys, s.repository))
 }
 
 const (

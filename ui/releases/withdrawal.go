@@ -182,22 +182,27 @@ func (s *Pages) confirm(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	return s.approve(w, r, user, a, "The file isn’t confirmed.")
 }
 
-// approve checks the password and applies an approval. nothing is the sentence for a failure.
+// approve applies an approval to the request's package.
 func (s *Pages) approve(w http.ResponseWriter, r *http.Request, user *catalog.User, a catalog.Approval, nothing string) (string, error) {
 	p, err := s.EditablePackage(user, r.FormValue("package"))
 	if err != nil {
 		return "", err
 	}
 	a.PackageID = p.ID
-	err = s.Access.Approve(r.Context(), access.Visit{Source: s.Manage.Address(r)}, s.Session(r), r.PostFormValue("current"), a)
+	return display.ReleasesPath(p), s.withPassword(w, r, catalog.Op{Approve: &a}, nothing)
+}
+
+// withPassword checks the password and applies an operation. nothing is the sentence for a failure.
+func (s *Pages) withPassword(w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error {
+	err := s.Access.Approve(r.Context(), access.Visit{Source: s.Manage.Address(r)}, s.Session(r), r.PostFormValue("current"), op)
 	if err == nil || errors.Is(err, access.ErrNoSession) {
-		return display.ReleasesPath(p), err
+		return err
 	}
 	status, message := manage.PasswordRefusal(w, err)
 	if message == "" {
-		return "", s.refused(err, nothing)
+		return s.refused(err, nothing)
 	}
-	return "", &page.Refused{Status: status, Message: nothing + " " + message}
+	return &page.Refused{Status: status, Message: nothing + " " + message}
 }
 
 type replacementsPage struct {

@@ -15,7 +15,8 @@ import (
 // NewDigest is the SHA-256 of the file that [Released] replaces.
 var NewDigest = strings.Repeat("cd", 32)
 
-func (w *World) secrets() *webapi.Store {
+// Secrets returns the secrets of the catalog, as the leader writes them.
+func (w *World) Secrets() *webapi.Store {
 	return &webapi.Store{
 		View: w.Store.View, Sealer: sealer{}, Actor: catalog.Actor{Kind: "node", Operator: true},
 		ProposeAs: func(ctx context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
@@ -27,7 +28,7 @@ func (w *World) secrets() *webapi.Store {
 // sources has a Python index and a registry with a few versions. No leader reads lists of releases.
 func (w *World) sources() *withdraw.Sources {
 	return &withdraw.Sources{
-		Lists: releases.NewLists(w.secrets(), func(_ context.Context, q releases.Question) (time.Duration, error) {
+		Lists: releases.NewLists(w.Secrets(), func(_ context.Context, q releases.Question) (time.Duration, error) {
 			if w.Store.View().SecretByName(catalog.ReleaseLists+string(q.Project)) == nil {
 				return 0, releases.ErrNotLeader
 			}
@@ -56,13 +57,13 @@ func Released(w *World) {
 	for i, version := range []string{"4.3.0-rc.1", "4.2.1", "4.2.0", "4.1.9", "3.8.0"} {
 		r := releases.Release{Tag: "v" + version, Published: Now.AddDate(0, -i, -1)}
 		for _, system := range []string{"linux-amd64", "linux-static", "darwin-arm64"} {
-			r.Files = append(r.Files, releases.File{Name: "agent-" + version + "-" + system + ".tar.gz", Size: 18_400_000})
+			r.Files = append(r.Files, releases.File{Name: "agent-" + version + "-" + system + ".tar.gz", Size: 18_400_000, SHA256: strings.Repeat("ef", 32)})
 		}
 		list.Releases = append(list.Releases, r)
 	}
 	replaced := &list.Releases[1].Files[0]
 	replaced.Replaced, replaced.First, replaced.SHA256 = Now.Add(-time.Hour), strings.Repeat("ab", 32), NewDigest
-	if err := w.secrets().Save(context.Background(), 1, catalog.ReleaseLists+"https://github.com/acme/agent", list); err != nil {
+	if err := w.Secrets().Save(context.Background(), 1, catalog.ReleaseLists+"https://github.com/acme/agent", list); err != nil {
 		panic(err)
 	}
 	p := *w.Store.View().Package("p-agent")

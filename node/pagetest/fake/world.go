@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/publish"
+	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui"
@@ -184,6 +185,7 @@ func Sample() *World {
 		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}},
 
 		Releases: w.sources(),
+		Apt:      apt.New(w.Secrets()),
 	}
 	serve := sync.OnceValue(w.newAPI) // few pages need it
 	w.API = func(session string) http.Handler { return serve().Session(session) }

@@ -1,0 +1,263 @@
+package apt
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ProtonMail/go-crypto/openpgp"
+	"github.com/ProtonMail/go-crypto/openpgp/clearsign"
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/webapi"
+)
+
+func debWith(control string) []byte {
+	var archive bytes.Buffer
+	files := tar.NewWriter(&archive)
+	files.WriteHeader(&tar.Header{Name: "./control", Size: int64(len(control))})
+	files.Write([]byte(control))
+	files.Close()
+	return fmt.Appendf(nil, "!<arch>\n%-58s`\n2.0\n%-58s`\n%s", "debian-binary", "control.tar", archive.Bytes())
+}
+
+func TestControlFilesDescribeOnlyTheirOwnFile(t *testing.T) {
+	const valid = "Package: rocket\nVersion: 1:1.2~rc1\nArchitecture: all\n"
+	for content, want := range map[string]string{
+		string(debWith(valid + "filename: x\nSHA512: y\nSize: 1\nDescription: \xff\n more\n\n")): valid + "Description: ?\n more\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
+		string(debWith(valid + "\nPackage: sudo\n")):                                             "is invalid",
+		string(debWith(valid + "Description: x\n \r\nSource: sudo\n")):                           "is invalid",
+		string(debWith(valid + "PACKAGE: sudo\n")):                                               "is invalid",
+		string(debWith("Package: ../x\nVersion: 1\nArchitecture: all")):                          "lacks a valid",
+		string(debWith(valid + "X: " + strings.Repeat("x", maxControl))):                         "no readable control",
+		string(debWith(valid)[:300]):                                                             "no readable control",
+		"<html>":                                                                                 "not a Debian package",
+	} {
+		var h head
+		h.Write([]byte(content))
+		if d := h.deb("sum"); d.Stanza != want && (d.Stanza != "" || !strings.Contains(d.Invalid, want)) {
+			t.Errorf("got %+v, want %q", d, want)
+		}
+	}
+}
+
+type plain struct{}
+
+func (plain) Seal(_ *catalog.View, _ string, b []byte) ([]byte, error) { return b, nil }
+func (plain) Open(_ *catalog.View, _ string, b []byte) ([]byte, error) { return b, nil }
+
+// world is a catalog with the package acme/rocket, and the host of its files.
+type world struct {
+	*Repositories
+	t       *testing.T
+	catalog *catalog.Store
+	list    releases.List
+	files   sync.Map // by digest; a download of others hangs
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, catalog: catalog.NewStore()}
+	w.Repositories = New(&webapi.Store{
+		View: w.catalog.View, Sealer: plain{}, Actor: catalog.Actor{Kind: "node", Operator: true}, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		ProposeAs: func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
+			result, _ := w.catalog.Apply(cmd)
+			return result, nil
+		},
+	})
+	w.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: &catalog.Package{
+		ID: "p", Owner: "acme", Name: "rocket", Type: catalog.File, Apt: true,
+		Routes: []catalog.Route{{ID: "r", Kind: catalog.TemplateRoute, IncomingPath: "/{version}/{file}", OutgoingURL: new("https://host.test/acme/rocket/releases/download/v{version}/{file}")}},
+	}})
+	return w
+}
+
+func (w *world) apply(ops ...catalog.Op) {
+	w.t.Helper()
+	if result, _ := w.catalog.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...)); result.Err() != nil {
+		w.t.Fatal(result.Err())
+	}
+}
+
+// RoundTrip answers with the right time.
+func (*world) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{Header: http.Header{"Date": {time.Now().UTC().Format(http.TimeFormat)}}, Body: http.NoBody}, nil
+}
+
+func (w *world) lead() {
+	time.Sleep(30 * 365 * 24 * time.Hour) // the clock of a bubble starts before the keys' creation
+	op, _, err := w.ChangeKeys(KeyChange{Owner: "acme"})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.apply(op)
+	lists := releases.NewLists(w.store, func(context.Context, releases.Question) (time.Duration, error) { return time.Hour, nil })
+	b := &Builder{Repositories: w.Repositories, Lists: lists, Hosts: w}
+	b.Download = func(ctx context.Context, _ releases.Project, _ *releases.Release, f *releases.File, to io.Writer) (string, error) {
+		if content, ok := w.files.Load(f.SHA256); ok {
+			_, err := to.Write(content.([]byte))
+			return f.SHA256, err
+		}
+		<-ctx.Done()
+		return "", ctx.Err()
+	}
+	go b.Run(w.t.Context())
+}
+
+func (w *world) file(name, version, description string) releases.File {
+	content := debWith("Package: rocket\nVersion: " + version + "\nArchitecture: all\nDescription: " + description + "\n")
+	w.files.Store(digest(string(content)), content)
+	return releases.File{Name: name, SHA256: digest(string(content))}
+}
+
+func (w *world) release(version string, files ...releases.File) {
+	w.list.Releases = append(w.list.Releases, releases.Release{Tag: "v" + version, Files: files})
+}
+
+// expect stores the list, lets the leader work, and compares the versions that it has signed.
+func (w *world) expect(want string) *Index {
+	w.t.Helper()
+	if err := w.store.Save(w.t.Context(), 1, catalog.ReleaseLists+"https://host.test/acme/rocket", &w.list); err != nil {
+		w.t.Fatal(err)
+	}
+	time.Sleep(3500 * time.Millisecond)
+	x, _ := w.Index("acme", "")
+	var got []string
+	for _, e := range x.Entries {
+		if e.Omitted == "" {
+			got = append(got, e.Version)
+		}
+	}
+	if strings.Join(got, " ") != want {
+		w.t.Fatalf("got %v, want %s", got, want)
+	}
+	return x
+}
+
+func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.lead()
+		for _, v := range strings.Fields("1 2 3 4 5 10 11-rc1") {
+			w.release(v, w.file("a.deb", v, "a"), w.file("b.deb", v, "the same for another distribution"))
+		}
+		added := w.file("_added.deb", "10", "later")
+		added.Late = true
+		w.list.Releases[5].Files = append(w.list.Releases[5].Files, added)
+		first := w.expect("10 5 4 3 2 11-rc1")
+		if strings.Contains(first.packages(Stable), added.SHA256) {
+			t.Error("a file that was added later has displaced one")
+		}
+		byHash := "stable/by-hash/SHA256/" + digest(first.packages(Stable))
+
+		w.release("12", w.file("a.deb", "12", "a"), releases.File{Name: "hangs.deb", SHA256: "0"})
+		p := *w.catalog.View().Package("p")
+		p.Withdrawn = []catalog.Withdrawal{{Version: "10", Reason: "Broken"}}
+		w.apply(catalog.Op{Package: &p})
+		second := w.expect("5 4 3 2 11-rc1")
+		if text, _ := second.File(byHash, ""); text != first.packages(Stable) || !second.Date.After(first.Date) || second.Date.After(time.Now()) {
+			t.Errorf("%s follows %s, and the former list is %q", second.Date, first.Date, text)
+		}
+
+		replaced := w.file("a.deb", "5", "other")
+		replaced.Replaced, w.list.Releases = time.Now(), w.list.Releases[:7]
+		w.list.Releases[4].Files = []releases.File{replaced}
+		w.expect("4 3 2 1 11-rc1")
+		time.Sleep(25 * time.Hour)
+		w.apply(catalog.Op{Approve: &catalog.Approval{PackageID: "p", Version: "5", File: "a.deb", SHA256: replaced.SHA256}})
+		if _, kept := w.expect("5 4 3 2 1 11-rc1").File(byHash, ""); kept {
+			t.Error("a list is kept for more than a day")
+		}
+	})
+}
+
+func TestLargeIndexLosesItsOldestVersions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.lead()
+		for _, v := range strings.Fields("1 2 3 4 5") {
+			var files []releases.File
+			for i := range 6 { // 6 times 17 kB after compression, of which only the first is listed
+				var noise strings.Builder
+				for range 1000 {
+					noise.WriteString(rand.Text())
+				}
+				files = append(files, w.file(fmt.Sprint(i, ".deb"), v, noise.String()))
+			}
+			w.release(v, files...)
+		}
+		w.expect("5 4")
+	})
+}
+
+func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
+	w := newWorld(t)
+	key := func(config packet.Config, passphrase string) string {
+		e, err := openpgp.NewEntity("own", "", "", &config)
+		if err == nil && passphrase != "" {
+			err = e.EncryptPrivateKeys([]byte(passphrase), nil)
+		}
+		text, failed := armored(openpgp.PrivateKeyType, func(w io.Writer) error { return e.SerializePrivateWithoutSigning(w, nil) })
+		if err = errors.Join(err, failed); err != nil {
+			t.Fatal(err)
+		}
+		return text
+	}
+	ed := packet.Config{Algorithm: packet.PubKeyAlgoEdDSA, DefaultHash: crypto.SHA256}
+	change := func(c KeyChange) (k Keys, spare string, err error) {
+		c.Owner = "acme"
+		op, spare, err := w.ChangeKeys(c)
+		if err == nil {
+			w.apply(op)
+			k, err = w.Keys("acme")
+		}
+		return k, spare, err
+	}
+	own, spare, err := change(KeyChange{Key: key(packet.Config{RSABits: 2048}, "")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]KeyChange{
+		"not the spare one": {Key: key(ed, "")},
+		"public":            {Key: own.Public, Force: true},
+		"a passphrase":      {Key: key(ed, "secret"), Force: true},
+		"it expires":        {Key: key(packet.Config{Algorithm: ed.Algorithm, KeyLifetimeSecs: 1e8}, ""), Force: true},
+		"version 6":         {Key: key(packet.Config{Algorithm: packet.PubKeyAlgoEd25519, V6Keys: true}, ""), Force: true},
+	} {
+		if _, _, err := change(c); !errors.As(err, new(releases.Refusal)) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+	replaced, _, err := change(KeyChange{Key: spare})
+	if err != nil || strings.Contains(own.Private, spare) {
+		t.Fatalf("the spare key was refused or stored: %v", err)
+	}
+	trusted, _ := openpgp.ReadArmoredKeyRing(strings.NewReader(own.Public))
+	if slices.ContainsFunc(trusted, func(e *openpgp.Entity) bool { return e.PrivateKey != nil }) {
+		t.Error("clients get a private key")
+	}
+	for _, k := range []Keys{own, replaced} {
+		signed, _ := k.sign("a\n b", epoch)
+		block, _ := clearsign.Decode([]byte(signed))
+		if signer, err := block.VerifySignature(trusted, nil); err != nil || fmt.Sprintf("%X", signer.PrimaryKey.Fingerprint) != k.Signing {
+			t.Errorf("the first clients don't accept %s: %v", k.Signing, err)
+		}
+	}
+	if again, _, err := change(KeyChange{Force: true}); err != nil || again.Signing != replaced.Signing || again.Spare == replaced.Spare {
+		t.Errorf("a new spare key: got %s and %s, %v", again.Signing, again.Spare, err)
+	}
+}

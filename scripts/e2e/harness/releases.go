@@ -1,0 +1,167 @@
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// Gitea serves releases of acme/rocket as Gitea does, which tells no digests.
+type Gitea struct {
+	*httptest.Server
+
+	mu       sync.Mutex
+	releases []giteaRelease // newest first
+	files    map[string][]byte
+	requests map[string]int // of nodes, by the name of the file
+}
+
+type giteaRelease struct {
+	Tag       string           `json:"tag_name"`
+	Published time.Time        `json:"published_at"`
+	Assets    []map[string]any `json:"assets"`
+}
+
+// StartGitea starts a server on an IP address.
+func StartGitea(t *testing.T, address string) *Gitea {
+	t.Helper()
+	l, err := net.Listen("tcp", address+":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := &Gitea{files: map[string][]byte{}, requests: map[string]int{}}
+	g.Server = &httptest.Server{Listener: l, Config: &http.Server{Handler: g}}
+	g.Start()
+	t.Cleanup(g.Close)
+	return g
+}
+
+func (g *Gitea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch file := g.files[r.URL.Path]; {
+	case r.URL.Path == "/api/v1/repos/acme/rocket/releases":
+		_ = json.NewEncoder(w).Encode(g.releases)
+	case r.URL.Path == "/acme/rocket/releases/latest":
+		http.Redirect(w, r, "/acme/rocket/releases/tag/"+g.releases[0].Tag, http.StatusFound)
+	case file != nil:
+		if !strings.Contains(r.UserAgent(), "APT") {
+			g.requests[path.Base(r.URL.Path)]++
+		}
+		_, _ = w.Write(file)
+	default:
+		http.NotFound(w, r)
+	}
+}
+
+// Release publishes a version with files by their names.
+func (g *Gitea) Release(version string, files map[string][]byte) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := giteaRelease{Tag: "v" + version, Published: time.Now()}
+	for name, content := range files {
+		g.files["/acme/rocket/releases/download/"+r.Tag+"/"+name] = content
+		r.Assets = append(r.Assets, map[string]any{"id": len(g.files), "name": name, "size": len(content), "created_at": r.Published})
+	}
+	g.releases = slices.Insert(g.releases, 0, r)
+}
+
+// Requests returns how often others than apt have asked for a file.
+func (g *Gitea) Requests(name string) int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.requests[name]
+}
+
+// ReleaseDebs publishes a version with the package rocket for amd64 and arm64, in a compression of dpkg-deb.
+func (g *Gitea) ReleaseDebs(t *testing.T, version, compression string) {
+	t.Helper()
+	files := map[string][]byte{}
+	for _, arch := range []string{"amd64", "arm64"} {
+		dir, deb := t.TempDir(), filepath.Join(t.TempDir(), "rocket.deb")
+		writeBelow(t, dir, "DEBIAN/control", fmt.Sprintf("Package: rocket\nVersion: %s\nArchitecture: %s\nMaintainer: Acme <a@acme.test>\nDescription: flies\n Far.\n .\n And fast.\n", strings.ReplaceAll(version, "-", "~"), arch))
+		writeBelow(t, dir, "rocket-version", version)
+		Command(t, "dpkg-deb", "--root-owner-group", "-Z"+compression, "--build", dir, deb)
+		files["rocket_"+version+"_"+arch+".deb"] = []byte(Command(t, "cat", deb))
+	}
+	g.Release(version, files)
+}
+
+func writeBelow(t *testing.T, dir, name, content string) {
+	t.Helper()
+	name = filepath.Join(dir, name)
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(name, []byte(content), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Apt is this machine's apt with a root directory of its own.
+type Apt struct{ root string }
+
+// NewApt returns a system with no packages, and one .sources file.
+func NewApt(t *testing.T, sources string) *Apt {
+	t.Helper()
+	a := &Apt{t.TempDir()}
+	for _, name := range strings.Fields(`etc/apt/apt.conf.d/.keep etc/apt/preferences.d/.keep var/lib/dpkg/status var/log/apt/.keep var/cache/apt/archives/partial/.keep var/lib/apt/lists/partial/.keep`) {
+		writeBelow(t, a.root, name, "")
+	}
+	writeBelow(t, a.root, "etc/apt/sources.list.d/acme.sources", sources)
+	writeBelow(t, a.root, "apt.conf", fmt.Sprintf(`Dir "%s"; Dir::State::status "%[1]s/var/lib/dpkg/status"; APT::Sandbox::User "root"; Acquire::Retries "0";
+DPkg::Options { "--root=%[1]s"; "--log=%[1]s/dpkg.log"; "--force-not-root"; "--force-bad-path"; };
+`, a.root))
+	return a
+}
+
+// Get runs apt-get. A warning is an error, because that is all it has to say about a bad signature.
+func (a *Apt) Get(args ...string) error {
+	cmd := exec.Command("apt-get", append([]string{"-y"}, args...)...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "APT_CONFIG=" + a.root + "/apt.conf"}
+	out, err := cmd.CombinedOutput()
+	if err != nil || strings.Contains(string(out), "\nW: ") {
+		return fmt.Errorf("apt-get %v: exit status %d:\n%s", args, cmd.ProcessState.ExitCode(), out)
+	}
+	return nil
+}
+
+// Await updates until apt offers a version of rocket, and installs it once. No update may fail.
+func (a *Apt) Await(t *testing.T, version string) {
+	t.Helper()
+	WaitUpTo(t, 2*time.Minute, "rocket "+version, func() error {
+		if err := a.Get("update"); err != nil {
+			t.Fatal(err)
+		}
+		return a.Get("install", "--simulate", "rocket="+strings.ReplaceAll(version, "-", "~"))
+	})
+	if err := a.Get("install", "rocket"); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := os.ReadFile(a.root + "/rocket-version"); string(got) != version {
+		t.Fatalf("apt installed %q, want %s", got, version)
+	}
+}
+
+// AwaitText returns the body of a URL once it has the status 200 and is not a certain text.
+func AwaitText(t *testing.T, url, not string) (text string) {
+	t.Helper()
+	WaitUpTo(t, 2*time.Minute, url, func() (err error) {
+		if text, err = output(exec.Command("curl", "-fsS", url)); err == nil && text == not {
+			err = fmt.Errorf("it is still %s", text)
+		}
+		return err
+	})
+	return text
+}
