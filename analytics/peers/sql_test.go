@@ -53,7 +53,8 @@ func roundTrip(t *testing.T, scope sql.Scope) (got sql.Scope) {
 func TestOlderNodesRefuseStatementsWithAScope(t *testing.T) {
 	older := handle(func(_ context.Context, in struct {
 		Method string `json:"method"`
-	}, _ io.Writer) (any, error) {
+	}, _ io.Writer,
+	) (any, error) {
 		if in.Method == "check" || in.Method == "page" || in.Method == "write" {
 			return sql.Result{Rows: 1}, nil
 		}

@@ -39,7 +39,8 @@ func TestWithdrawnTagsAreRefusedAndMovingOnesGoBack(t *testing.T) {
 			pkg, g := h["acme/app"].Package, newGateway(t, h)
 			g.pull(t, "acme/app:latest") // it is cached
 			pkg.Withdrawn = []catalog.Withdrawal{
-				{Version: "1.4.2", Reason: "stolen token", Previous: "1.4.1"}, {Version: "2.0.0", Reason: "stolen token", Previous: "1.4.20"},
+				{Version: "1.4.2", Reason: "stolen token", Previous: "1.4.1"},
+				{Version: "2.0.0", Reason: "stolen token", Previous: "1.4.20"},
 				{Version: "1.4.20", Reason: "mistake", UndoneAt: time.Now()},
 			}
 			g.takeEvents()
