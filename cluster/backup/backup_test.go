@@ -210,6 +210,9 @@ func TestRestoreKnowsAllKindsWithSecrets(t *testing.T) {
 		if of.Kind() != reflect.Pointer || of.Elem().Kind() != reflect.Struct || of.Elem() == reflect.TypeFor[catalog.Cluster]() {
 			continue // the cluster object is not restored
 		}
+		if of.Elem() == reflect.TypeFor[catalog.AptKeys]() {
+			continue // an operation that stores a Secret
+		}
 		object := reflect.New(of.Elem())
 		if !sealedWithin(object.Elem()) {
 			continue
