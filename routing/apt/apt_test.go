@@ -42,6 +42,9 @@ func TestControlFilesDescribeOnlyTheirOwnFile(t *testing.T) {
 		string(debWith(valid + "filename: x\nSHA512: y\nSize: 1\nDescription: \xff\n more\n\n")): valid + "Description: ?\n more\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
 		string(debWith(valid + "\nPackage: sudo\n")):                                             "is invalid",
 		string(debWith(valid + "Description: x\n \r\nSource: sudo\n")):                           "is invalid",
+		string(debWith(valid + "Depends: runtime (= )\n")):                                       "is invalid",
+		string(debWith(valid + "Depends: libc6 >= 2.17\n")):                                      "is invalid",
+		string(debWith(valid + "Provides:\nDepends: a (>= 1:2~b) | c:any,\n d\n")):               valid + "Depends: a (>= 1:2~b) | c:any,\n d\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
 		string(debWith(valid + "PACKAGE: sudo\n")):                                               "is invalid",
 		string(debWith("Package: ../x\nVersion: 1\nArchitecture: all")):                          "lacks a valid",
 		string(debWith(valid + "X: " + strings.Repeat("x", maxControl))):                         "no readable control",
@@ -182,6 +185,28 @@ func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
 		if _, kept := w.expect("5 4 3 2 1 11-rc1").File(byHash, ""); kept {
 			t.Error("a list is kept for more than a day")
 		}
+	})
+}
+
+func TestNoFileTakesThePlaceOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.lead()
+		w.release("1", w.file("a.deb", "1", "a"))
+		w.release("2", w.file("a.deb", "2", "a"), w.file("b.deb", "2", "for another distribution"))
+		listed := w.expect("2 1").packages(Stable)
+
+		late := w.file("late.deb", "9", "added to an old release")
+		late.Late = true
+		w.list.Releases[0].Files = append(w.list.Releases[0].Files, late)
+		w.release("3", w.file("a.deb", "2", "its version was forgotten"))
+		if got := w.expect("2 1").packages(Stable); got != listed {
+			t.Errorf("got\n%swant\n%s", got, listed)
+		}
+
+		w.list.Releases = w.list.Releases[:2]
+		w.list.Releases[1].Files[0].Replaced = time.Now()
+		w.expect("1")
 	})
 }
 

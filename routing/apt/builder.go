@@ -146,17 +146,26 @@ func (b *Builder) entries(ctx context.Context, old *Index, all []releases.Known,
 				return version == "" || r.Stable() != (suite == Stable) || k.Withdrawal(r) != nil || !slices.ContainsFunc(r.Names(), isDeb)
 			})
 			slices.SortStableFunc(offered, func(a, b *releases.Release) int { return releases.Compare(b.Version(), a.Version()) })
-			for _, r := range offered[:min(len(offered), keep)] {
-				list = append(list, b.release(ctx, old, k, r, suite)...)
+			count := map[string]int{}
+			for _, r := range offered {
+				product, _ := releases.SplitTag(r.Tag)
+				if count[product]++; count[product] <= keep {
+					list = append(list, b.release(ctx, old, k, r, suite)...)
+				}
 			}
 		}
 	}
-	first := map[[3]string]string{}
+	first := map[[3]string]*Entry{}
+	for i, e := range list { // what clients have seen stays
+		if e.Omitted == "" && e.Suite == Stable && slices.Contains(old.Entries, e) {
+			first[[3]string{e.Name, e.Version, e.Arch}] = &list[i]
+		}
+	}
 	for i, e := range list {
-		if id := [3]string{e.Name, e.Version, e.Arch}; e.Omitted == "" && first[id] == "" {
-			first[id] = e.File
-		} else {
-			list[i].Omitted = cmp.Or(e.Omitted, first[id]+" has the same name, version and architecture")
+		if id := [3]string{e.Name, e.Version, e.Arch}; e.Omitted == "" {
+			if first[id] = cmp.Or(first[id], &list[i]); first[id] != &list[i] {
+				list[i].Omitted = first[id].File + " has the same name, version and architecture"
+			}
 		}
 	}
 	return list
@@ -166,24 +175,30 @@ func isDeb(name string) bool { return strings.HasSuffix(name, ".deb") }
 
 // release returns the files of a release. Those of a new one appear together, because they may depend on each other.
 func (b *Builder) release(ctx context.Context, old *Index, k releases.Known, r *releases.Release, suite string) (list []Entry) {
-	complete, known := !r.Uploading, false
+	complete, blocker := !r.Uploading, ""
+	known := slices.ContainsFunc(old.Entries, func(o Entry) bool { return o.PackageID == k.Package.ID && o.Tag == r.Tag && o.Omitted == "" })
 	names := slices.DeleteFunc(r.Names(), func(name string) bool { return !isDeb(name) })
 	rank := func(name string) string { return fmt.Sprint(r.File(name).Late, name) } // a file that was added later displaces none
 	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 	for _, name := range names {
-		f, e := r.File(name), Entry{PackageID: k.Package.ID, Suite: suite, File: name}
+		f, e := r.File(name), Entry{PackageID: k.Package.ID, Suite: suite, Tag: r.Tag, File: name}
 		i := slices.IndexFunc(old.Entries, func(o Entry) bool { return o.SHA256 != "" && o.SHA256 == f.SHA256 })
 		var err error
 		switch {
 		case k.HeldBack(r, f):
-			e.Omitted = "it was replaced, and no one has confirmed that"
+			e.Omitted, blocker = "it was replaced, and no one has confirmed that", name
 		case i >= 0:
-			e.Deb, known = old.Entries[i].Deb, true
+			e.Deb = old.Entries[i].Deb
 		default:
 			e.Deb, err = b.read(ctx, k.Project, r, f)
 		}
 		if e.Omitted = cmp.Or(e.Omitted, e.Invalid); err != nil {
-			e.Omitted = "it can't be read: " + err.Error()
+			if e.Omitted = "it can't be read: " + err.Error(); !known && !f.Late {
+				blocker = name
+			}
+		}
+		if f.Late && e.Stanza != "" && slices.ContainsFunc(list, func(o Entry) bool { return o.Name == e.Name && o.Arch == e.Arch }) {
+			e.Omitted = "it was added later, and its release has this package already"
 		}
 		if e.Omitted == "" && e.Stanza == "" {
 			complete, b.waiting = false, true
@@ -193,6 +208,9 @@ func (b *Builder) release(ctx context.Context, old *Index, k releases.Known, r *
 	}
 	if !complete && !known {
 		return nil
+	}
+	for i := 0; blocker != "" && i < len(list); i++ {
+		list[i].Omitted = cmp.Or(list[i].Omitted, "its release waits for "+blocker)
 	}
 	return list
 }

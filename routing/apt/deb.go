@@ -50,6 +50,10 @@ var (
 	ownField = regexp.MustCompile(`^(?:filename|size|md5sum|sha[0-9]+)$`)
 	identity = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+ [0-9A-Za-z][0-9A-Za-z.+~:-]* [a-z0-9-]+$`)
 
+	// One list of relations that apt can't parse stops it for all repositories of a machine.
+	relationField = regexp.MustCompile(`^(?:pre-depends|depends|recommends|suggests|enhances|conflicts|breaks|replaces|provides)$`)
+	relations     = regexp.MustCompile(`^(?:[^\s,|()\[\]<=>]+\s*(?:\(\s*[<=>]{1,2}\s*[^\s,|()<=>]+\s*\)\s*)?(?:[,|]\s*|$))*$`)
+
 	// PoolPath matches the path of a .deb below /apt/. Its groups are the SHA-256 and the architecture.
 	PoolPath = regexp.MustCompile(`^pool/([0-9a-f]{64})/[^/]+_([a-z0-9-]{1,32})\.deb$`)
 )
@@ -89,15 +93,15 @@ func (h *head) deb(sha256 string) Deb {
 	values, stanza := map[string]string{}, ""
 	for rest := strings.TrimSpace(strings.ToValidUTF8(string(control), "?")) + "\n"; rest != ""; {
 		m := field.FindStringSubmatch(rest)
-		if m == nil || values[strings.ToLower(m[1])] != "" {
+		if m == nil || values[strings.ToLower(m[1])] != "" || relationField.MatchString(strings.ToLower(m[1])) && !relations.MatchString(strings.TrimSpace(m[2])) {
 			return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file is invalid at %.40q", rest)}
 		}
 		name := strings.ToLower(m[1])
-		if values[name], rest = strings.TrimSpace(m[2]), rest[len(m[0]):]; !ownField.MatchString(name) {
+		if values[name], rest = strings.TrimSpace(m[2]), rest[len(m[0]):]; values[name] != "" && !ownField.MatchString(name) { // apt fails on an empty Provides
 			stanza += m[0]
 		}
 	}
-	d := Deb{SHA256: sha256, Name: values["package"], Version: values["version"], Arch: values["architecture"]}
+	d := Deb{SHA256: sha256, Name: strings.ToLower(values["package"]), Version: values["version"], Arch: values["architecture"]}
 	if !identity.MatchString(d.Name + " " + d.Version + " " + d.Arch) {
 		return Deb{SHA256: sha256, Invalid: "its control file lacks a valid Package, Version or Architecture"}
 	}

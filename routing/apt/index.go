@@ -40,6 +40,7 @@ type Entry struct {
 	Deb
 	PackageID string `json:"package_id"`
 	Suite     string `json:"suite"`
+	Tag       string `json:"tag"`
 	File      string `json:"file"`
 	Omitted   string `json:"omitted,omitempty"` // why clients don't see it
 }

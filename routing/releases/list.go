@@ -232,7 +232,8 @@ func (l *List) lacksFiles(r *Release) bool {
 		return false
 	}
 	shape := func(name, version string) string {
-		return buildID.ReplaceAllString(strings.ReplaceAll(name, version, ""), "")
+		dots := strings.NewReplacer("-", ".", "~", ".").Replace // a .deb of 1.0-rc1 has 1.0~rc1, which GitHub makes 1.0.rc1
+		return buildID.ReplaceAllString(strings.ReplaceAll(dots(name), dots(version), ""), "")
 	}
 	has := map[string]bool{}
 	for _, name := range r.Names() {
