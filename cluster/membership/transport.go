@@ -191,7 +191,7 @@ func (t *sockets) route(c *trackedConn) {
 		case <-t.done:
 		}
 	}
-	c.Close()
+	_ = c.Close()
 	if reason != "" {
 		t.reject(reason)
 	}
