@@ -36,6 +36,11 @@ func (p *progress) wait(ctx context.Context, version uint64) error {
 // View returns the catalog that the node serves. Its version never decreases.
 func (c *Cluster) View() *catalog.View { return c.replica.View() }
 
+// AwaitView returns when [Cluster.View] has reached a version, or ctx's error.
+func (c *Cluster) AwaitView(ctx context.Context, version uint64) error {
+	return c.progress.wait(ctx, version)
+}
+
 // viewChanged is called by the replica for each new view, one call at a time.
 func (c *Cluster) viewChanged(view *catalog.View, changes []catalog.Change) {
 	if view.Version() == 0 {

@@ -75,7 +75,11 @@ func (n *Node) signRepositories(ctx context.Context, term uint64) error {
 	if err := n.awaitStart(ctx); err != nil {
 		return err
 	}
-	return (&apt.Builder{Repositories: n.apt, Term: term, Lists: n.releases, Download: n.releaseReader.Download, Hosts: n.origins.Transport()}).Run(ctx)
+	builder := &apt.Builder{
+		Repositories: n.apt, Term: term, Lists: n.releases, Download: n.releaseReader.Download, Hosts: n.origins.Transport(),
+		AwaitView: n.cluster.AwaitView,
+	}
+	return builder.Run(ctx)
 }
 
 // readCounters is a duty of the leader.

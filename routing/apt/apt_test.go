@@ -118,6 +118,15 @@ func (w *world) lead() {
 		<-ctx.Done()
 		return "", ctx.Err()
 	}
+	b.AwaitView = func(ctx context.Context, version uint64) error {
+		for w.store.View().Version() < version && ctx.Err() == nil {
+			select {
+			case <-time.After(100 * time.Millisecond): // on the clock of synctest
+			case <-ctx.Done():
+			}
+		}
+		return ctx.Err()
+	}
 	go b.Run(w.t.Context())
 }
 

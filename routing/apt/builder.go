@@ -30,6 +30,9 @@ type Builder struct {
 	Download func(context.Context, releases.Project, *releases.Release, *releases.File, io.Writer) (sha256 string, err error)
 	Hosts    http.RoundTripper // to ask them for the time
 
+	// AwaitView returns when the catalog has reached a version, or the context ends.
+	AwaitView func(ctx context.Context, version uint64) error
+
 	debs    *origin.Cache[string, Deb] // by URL, ID and digest
 	waiting bool                       // for a file, in the last round
 }
@@ -38,16 +41,18 @@ type Builder struct {
 func (b *Builder) Run(ctx context.Context) error {
 	b.debs = origin.NewCache(origin.CacheOptions[string, Deb]{Limit: 4096, Timeout: time.Hour, Pause: 10 * time.Minute, Now: func() time.Time { return time.Now().Round(0) }})
 	defer b.debs.Close()
-	var version uint64
-	for built := (time.Time{}); ; {
+	for {
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if view := b.store.View(); view.Version() != version || b.waiting || time.Since(built).Abs() > 20*time.Second {
-			version, built, b.waiting = view.Version(), time.Now().Round(0), false
-			b.round(ctx, view)
+		view := b.store.View()
+		b.waiting = false
+		if b.round(ctx, view); !b.waiting {
+			idle, cancel := context.WithTimeout(ctx, 20*time.Second) // then what has failed is tried again
+			_ = b.AwaitView(idle, view.Version()+1)
+			cancel()
 		}
 	}
 }
