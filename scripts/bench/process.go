@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -17,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // process is a measured server.
@@ -168,21 +169,12 @@ func (p *process) count(query string) (int, error) {
 	return 0, nil
 }
 
-// cpu returns the CPU time of the process.
+// cpu returns the CPU time of the process. /proc has it only in steps of 10 ms.
 func (p *process) cpu() (time.Duration, error) {
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
-	if err != nil {
-		return 0, err
-	}
-	// Fields 14 and 15 of proc(5), counted from the end of the name, which may contain spaces.
-	fields := strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
-	if len(fields) < 13 {
-		return 0, errors.New("short /proc/PID/stat")
-	}
-	user, err1 := strconv.Atoi(fields[11])
-	system, err2 := strconv.Atoi(fields[12])
-	const tick = 10 * time.Millisecond // USER_HZ is 100 on Linux
-	return time.Duration(user+system) * tick, errors.Join(err1, err2)
+	var used unix.Timespec
+	clock := int32(^p.cmd.Process.Pid<<3 | 2) // what clock_getcpuclockid(3) returns on Linux
+	err := unix.ClockGettime(clock, &used)
+	return time.Duration(used.Nano()), err
 }
 
 // resident returns the resident memory of the process in bytes.
