@@ -68,6 +68,7 @@ func New(opts Options) http.Handler {
 	figures.Register(mux, s, opts.Figures)
 	manage.Register(mux, s, opts.Manage)
 	operate.Register(mux, s, opts.Operate)
+	mux.Handle("GET /panel/problems", s.SignedIn(s.AttentionPanel))
 	mux.HandleFunc("GET /assets/{name}", s.ServeAsset)
 	mux.Handle("/", s.Handler(func(_ http.ResponseWriter, r *http.Request) error {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {

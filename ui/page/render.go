@@ -65,6 +65,9 @@ type Layout struct {
 	LateProblems    string    // URL of further problems, which the browser loads; empty: none
 	InterimProblems []Problem // what is known of them until then
 
+	ProblemCount int  // for the menu: all problems that the user may see
+	Critical     bool // one of them is red
+
 	StatusPage string // URL of the public status page; empty: none
 
 	OwnSearch bool // the page has its own search field
@@ -97,6 +100,7 @@ func (s *Site) Layout(r *http.Request, user *catalog.User, title, here string) L
 	if user != nil {
 		c.Nav, c.Keep = s.navigation(r, user)
 	}
+	c.ProblemCount, c.Critical = s.countProblems(r, user)
 	// The secret of a link must not end up in a form.
 	if r.Method == http.MethodGet && !r.URL.Query().Has("secret") {
 		c.Path = r.URL.RequestURI()

@@ -4,6 +4,7 @@ package page
 
 import (
 	"compress/gzip"
+	"context"
 	"html/template"
 	"log/slog"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -39,6 +41,10 @@ type Options struct {
 	// Status returns current problems for the banner on all pages of a user. It is called for
 	// every page and must not block. Nil: no banner.
 	Status func(user *catalog.User) Status
+
+	// Problems returns the problems in a scope. When ctx ends, it returns those that are known, and false.
+	// Nil: there are none. Pages use [Site.Attention].
+	Problems func(ctx context.Context, scope problems.Scope) (list problems.List, complete bool)
 
 	// Gateway is the public address of the gateway, for commands to copy.
 	Gateway Gateway

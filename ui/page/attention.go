@@ -1,0 +1,78 @@
+package page
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+const (
+	// menuWait is how long a page waits for the number of problems. Then it shows the last known one.
+	menuWait = 50 * time.Millisecond
+	// panelWait is how long a list that the browser loads waits for the checks.
+	panelWait = 30 * time.Second
+	// unfolded is the number of problems that are shown at first.
+	unfolded = 3
+)
+
+// Attention is the data of the template _attention.gohtml, which is empty without problems.
+type Attention struct {
+	problems.List
+	Late string // URL of the complete list, which the browser loads; empty: this one is complete
+	All  bool   // no rows are folded, and the heading is hidden
+}
+
+// Attention returns the problems that a user may see: of a package if it isn't nil, or else of an owner, or
+// else all. It waits for the checks until ctx ends.
+func (s *Site) Attention(ctx context.Context, user *catalog.User, owner string, p *catalog.Package) (a Attention) {
+	if s.Problems == nil || user == nil {
+		return a
+	}
+	scope, query := problems.Scope{User: user, Owner: owner, Cluster: true}, [2]string{"owner", owner}
+	if p != nil {
+		scope.Owner, scope.PackageID, query = "", p.ID, [2]string{"package", p.ID}
+	}
+	var complete bool
+	if a.List, complete = s.Problems(ctx, scope); !complete {
+		a.Late = display.URL("/panel/problems", [][2]string{query})
+	}
+	return a
+}
+
+// AttentionPanel serves the list for a page that was sent before the checks had ended.
+func (s *Site) AttentionPanel(w http.ResponseWriter, r *http.Request, user *catalog.User) (err error) {
+	var p *catalog.Package
+	if id := r.FormValue("package"); id != "" {
+		if p, err = VisiblePackage(s.Catalog(), user, id); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), panelWait)
+	defer cancel()
+	a := s.Attention(ctx, user, r.FormValue("owner"), p)
+	a.Late = ""
+	return s.Render(w, r, http.StatusOK, "_attention.gohtml", a)
+}
+
+// countProblems returns the number of a user's problems for the menu.
+func (s *Site) countProblems(r *http.Request, user *catalog.User) (n int, critical bool) {
+	ctx, cancel := context.WithTimeout(r.Context(), menuWait)
+	defer cancel()
+	a := s.Attention(ctx, user, "", nil)
+	return len(a.List), a.Critical()
+}
+
+// Shown returns the rows that aren't folded.
+func (a Attention) Shown() problems.List {
+	if a.All {
+		return a.List
+	}
+	return a.List[:min(len(a.List), unfolded)]
+}
+
+// Folded returns the other rows.
+func (a Attention) Folded() problems.List { return a.List[len(a.Shown()):] }
