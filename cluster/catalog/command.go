@@ -42,6 +42,7 @@ const (
 	KindSegment      Kind = "segment"
 	KindShare        Kind = "share"
 	KindFormerName   Kind = "former-name"
+	KindAddress      Kind = "address"
 )
 
 // Command is one atomic change of the catalog: all of its operations take
@@ -100,6 +101,7 @@ type Op struct {
 	DomainCheck  *DomainCheck  `json:"domain_check,omitempty"`
 	Segment      *Segment      `json:"segment,omitempty"`
 	Share        *Share        `json:"share,omitempty"`
+	Address      *Address      `json:"address,omitempty"`
 
 	Delete *Ref `json:"delete,omitempty"`
 
@@ -230,6 +232,9 @@ func FormatOf(ops []Op) int {
 
 // since returns the format that introduced the operation.
 func (op *Op) since() int {
+	if op.Address != nil || op.Delete != nil && op.Delete.Kind == KindAddress {
+		return AddressFormat
+	}
 	if op.Approve != nil || op.AptKeys != nil {
 		return ReleasesFormat
 	}

@@ -183,6 +183,7 @@ var kinds = [...]Kind{
 	KindDomainCheck,
 	KindSegment, KindShare,
 	KindFormerName,
+	KindAddress,
 }
 
 // kindIndex returns the position of a kind in kinds, or -1.
@@ -201,7 +202,7 @@ var types = func() (all [len(kinds)]reflect.Type) {
 		(*User)(nil), (*Organization)(nil), (*Domain)(nil), (*Package)(nil), (*Pixel)(nil), (*Collection)(nil),
 		(*Token)(nil), (*Session)(nil), (*SignInLink)(nil), (*Cluster)(nil), (*Node)(nil), (*DataKey)(nil), (*Secret)(nil),
 		(*Credential)(nil), (*Membership)(nil), (*Permission)(nil), (*Invitation)(nil), (*Login)(nil), (*Network)(nil),
-		(*DomainCheck)(nil), (*Segment)(nil), (*Share)(nil), (*FormerName)(nil),
+		(*DomainCheck)(nil), (*Segment)(nil), (*Share)(nil), (*FormerName)(nil), (*Address)(nil),
 	} {
 		all[kindIndex(o.kind())] = reflect.TypeOf(o).Elem()
 	}
@@ -310,6 +311,7 @@ var schema = numbered(map[Kind][]index{
 	},
 	KindNetwork:     {of(byName, (*Network).Name)},
 	KindDomainCheck: {},
+	KindAddress:     {},
 	KindSegment:     {of(byOwner, func(s *Segment) string { return join(s.Owner, s.Name) })},
 	KindShare: {
 		of(byOwner, func(s *Share) string { return join(s.Owner, s.ID) }),

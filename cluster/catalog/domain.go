@@ -252,19 +252,30 @@ func (v *View) uses(o object, name string) bool {
 }
 
 // CheckReserved returns errors for domain names in a command that belong to the gateway itself:
-// its base domain and all names below it. The catalog doesn't know the base domain, which can
+// its base domain and all names below it. The base domain can
 // differ between nodes, so the proposer calls this first. base must be in canonical form. Names
 // that an object already has in v are allowed, because the base domain may have changed since.
+// Operators can give the gateway's [Address] to an owner, who can then use it.
 func CheckReserved(v *View, cmd *Command, base string) []*Error {
 	var errs []*Error
+	address := v.Address()
+	base = address.Base(base)
 	check := func(op int, o object, field, name string, code Code) {
-		if name != base && !strings.HasSuffix(name, "."+base) || v.uses(o, name) {
+		var message string
+		switch {
+		case v.uses(o, name):
+			return
+		case address.Has(name):
+			if cmd.Actor.trusted() || o.kind() != KindDomain && v.ServingDomain(name) != nil {
+				return
+			}
+			message = fmt.Sprintf("%s is an address of the gateway itself; ask an operator to add it as your domain", quoted(name))
+		case name == base || strings.HasSuffix(name, "."+base):
+			message = fmt.Sprintf("%s is a host of the gateway itself; packages without a domain are served on their owner's host under %s", quoted(name), base)
+		default:
 			return
 		}
-		errs = append(errs, &Error{
-			Code: code, Op: op, Kind: o.kind(), Object: printable(o.label()), Field: field,
-			Message: fmt.Sprintf("%s is a host of the gateway itself; packages without a domain are served on their owner's host under %s", quoted(name), base),
-		})
+		errs = append(errs, &Error{Code: code, Op: op, Kind: o.kind(), Object: printable(o.label()), Field: field, Message: message})
 	}
 	for i := range cmd.Ops {
 		op := &cmd.Ops[i]

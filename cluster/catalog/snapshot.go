@@ -58,7 +58,10 @@ func (v *View) WriteSnapshot(w io.Writer) error {
 	sw.write([]byte(snapshotMagic))
 	sw.write([]byte{snapshotFormat})
 	header := snapshotHeader{Version: v.version, Digest: v.digest[:]}
-	for _, n := range v.counts {
+	for number, n := range v.counts {
+		if kinds[number] == KindAddress && n == 0 {
+			break // the same bytes as from releases without this last kind
+		}
 		header.Counts = append(header.Counts, uint64(n))
 	}
 	sw.record(recordHeader, header)
