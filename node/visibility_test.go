@@ -13,16 +13,20 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// othersCatalog has two organizations. The names of all objects of orbit contain "zeppelin".
+// othersCatalog has two organizations. The names of all objects of orbit contain "zeppelin", except for
+// the package kite, which it shares.
 const othersCatalog = `
 organizations: [{name: acme}, {name: orbit}]
 packages:
   - {id: p-acme, owner: acme, name: rocket, type: file, routes: [{incoming_path: "/dl/{version}.tgz", outgoing_url: "https://origin.example/{version}.tgz"}]}
   - {id: p-orbit, owner: orbit, name: zeppelin-file, type: file, domains: [air.example], routes: [{incoming_path: "/air/{version}.tgz", outgoing_url: "https://zeppelin-origin.example/{version}.tgz"}]}
+  - {id: p-kite, owner: orbit, name: kite, type: file, domains: [air.example], routes: [{incoming_path: "/air/{version}", outgoing_url: "https://origin.example/{version}"}]}
+  - {id: p-image, owner: orbit, name: zeppelin-image, type: docker, domains: [zeppelin.example], backend_registry: registry.invalid, repository_name: zeppelin/image}
 pixels: [{id: 11111111-1111-4111-8111-111111111111, owner: orbit, name: zeppelin-pixel}]
 `
 
@@ -30,7 +34,7 @@ pixels: [{id: 11111111-1111-4111-8111-111111111111, owner: orbit, name: zeppelin
 // are included.
 func pageRoutes(t *testing.T) (patterns []string) {
 	var files []string
-	for _, dir := range []string{"", "figures/", "manage/", "operate/"} {
+	for _, dir := range []string{"", "*/"} {
 		found, err := filepath.Glob("../ui/" + dir + "*.go")
 		if err != nil {
 			t.Fatal(err)
@@ -64,7 +68,7 @@ func (r *testNode) create(path, body string) {
 }
 
 // An organization's owner requests every page and submits every form with the IDs and the name of another
-// organization in every parameter.
+// organization in every parameter. Being an admin of one of its packages reveals nothing else.
 func TestPagesHideOtherOrganizations(t *testing.T) {
 	n := startTestNode(t)
 	if _, err := n.call("POST", "/v1/apply?name=c.yaml", othersCatalog); err != nil {
@@ -76,6 +80,12 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 	n.create("/v1/owners/orbit/shares", `{"package_id":"p-orbit"}`)
 	n.create("/v2/collections/orbit", `{"type":"docker","pattern":"zeppelin/*","backend_domain":"ghcr.io"}`)
 	n.create("/v2/organizations/orbit/invitations", `{"role":"member"}`)
+	n.create("/v1/users", `{"name":"zeppelin-member"}`)
+	n.create("/v2/organizations/orbit/members", `{"username":"zeppelin-member","role":"member"}`)
+	n.create("/v2/organizations/orbit/notes", `{"date":"`+time.Now().UTC().AddDate(0, 0, -2).Format(time.DateOnly)+`","text":"zeppelin-note"}`)
+	if _, err := n.call("POST", "/v2/packages/orbit/p-kite/permissions", `{"username":"kim","permission_level":"admin"}`); err != nil && !strings.Contains(err.Error(), "204") {
+		t.Fatal(err)
+	}
 	client := newClient()
 	defer client.CloseIdleConnections()
 	r, err := http.NewRequest(http.MethodGet, "http://"+n.GatewayAddress()+"/air/1.tgz", nil)
@@ -111,10 +121,11 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 	for i := range view.InvitationsOf(view.Organization("orbit").ID) {
 		ids = append(ids, i.ID)
 	}
-	if len(ids) != 8 {
-		t.Fatalf("got IDs %q of orbit, want 8", ids)
+	if len(ids) != 9 {
+		t.Fatalf("got IDs %q of orbit, want 9", ids)
 	}
 	places := []url.Values{{}, {"owner": {"orbit"}}, {"organization": {"orbit"}}, {"in": {"p-orbit"}}, {"package": {"p-orbit"}}, {"package!": {"p-orbit"}}, {"from": {"orbit"}}, {"url": {"http://air.example/air/1.tgz"}, "sample": {"http://air.example/air/1.tgz"}, "type": {"file"}, "owner": {"acme"}}}
+	places = append(places, url.Values{"package": {"p-kite"}}, url.Values{"in": {"p-kite"}}, url.Values{"in": {"p-kite"}, "package": {"p-orbit"}}, url.Values{"owner": {"orbit"}, "q": {"e"}})
 	for _, id := range ids {
 		places = append(places, url.Values{"id": {id}}, url.Values{"id": {id}, "owner": {"acme"}, "package": {id}})
 	}
@@ -135,7 +146,7 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 		paths := []string{path}
 		if wild.MatchString(path) {
 			paths = nil
-			for _, id := range append(ids, "orbit") {
+			for _, id := range append(ids, "orbit", "kite") {
 				paths = append(paths, wild.ReplaceAllString(path, id))
 			}
 		}
@@ -159,11 +170,19 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 			}
 		}
 	}
+	for _, path := range []string{
+		"/packages/orbit/file/kite", "/v2/packages/orbit", "/v2/packages/orbit/overview", "/v2/packages/orbit/events", "/v2/packages/orbit/p-kite/permissions",
+		"/v1/reports/orbit/top?by=package&package=kite", "/sql?owner=orbit",
+	} {
+		if got := b.ask(n, http.MethodGet, path, nil); got.StatusCode != http.StatusOK || strings.Contains(got.text, "zeppelin") {
+			t.Errorf("%s: %s %.500s", path, got.Status, got.text)
+		}
+	}
 	if seen < 200 {
 		t.Errorf("only %d requests were successful, want at least 200", seen)
 	}
 	for e := range n.cluster.View().Audit(catalog.AuditQuery{Owner: "orbit"}) {
-		if e.Version > before {
+		if e.Version > before && !strings.Contains(e.After, "p-kite") {
 			t.Errorf("orbit was changed: %+v", e)
 		}
 	}

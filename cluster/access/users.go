@@ -295,55 +295,58 @@ func gone(err error) bool {
 
 // Invited is the data of an invitation for people who have its link.
 type Invited struct {
-	Organization string
+	Organization string           // or the owner of Package
+	Package      *catalog.Package // nil: the invitation is for the organization
 	Role         catalog.Role
 	Email        string // the invited person's address; may be empty
 }
 
-func (c *Control) invitation(secret string) (*catalog.View, *catalog.Invitation, *catalog.Organization) {
+// invitation returns the invitation with a secret, or nil if it isn't valid.
+func (c *Control) invitation(secret string) (*catalog.View, *catalog.Invitation, Invited) {
 	view, i := lookup(c, secret, (*catalog.View).InvitationByHash)
 	if i == nil || c.expired(i.ExpiresAt) {
-		return view, nil, nil
+		return view, nil, Invited{}
 	}
-	org := view.OrganizationByID(i.OrganizationID)
-	if org != nil && i.InvitedBy != "" {
-		// The catalog revokes invitations when a membership changes, but operators invite without one.
-		inviter := Identity{User: c.enabled(view, i.InvitedBy)}
-		if !catalog.MayAppoint(inviter.Role(view, org.Name), false, "", i.Role) {
-			return view, nil, nil
-		}
+	if p := view.Package(i.PackageID); p != nil && view.MayStillInvite(i, p) {
+		return view, i, Invited{Organization: p.Owner, Package: p, Role: i.Role, Email: i.Email}
 	}
-	return view, i, org
+	// The catalog revokes invitations when a membership changes, but operators invite without one.
+	org, inviter := view.OrganizationByID(i.OrganizationID), Identity{User: c.enabled(view, i.InvitedBy)}
+	if org == nil || i.InvitedBy != "" && !catalog.MayAppoint(inviter.Role(view, org.Name), false, "", i.Role) {
+		return view, nil, Invited{}
+	}
+	return view, i, Invited{Organization: org.Name, Role: i.Role, Email: i.Email}
 }
 
 // Invitation returns the invitation with a secret. Error: [ErrUnknownSecret].
 func (c *Control) Invitation(secret string) (Invited, error) {
-	_, i, org := c.invitation(secret)
-	if org == nil {
+	_, i, invited := c.invitation(secret)
+	if i == nil {
 		return Invited{}, ErrUnknownSecret
 	}
-	return Invited{Organization: org.Name, Role: i.Role, Email: i.Email}, nil
+	return invited, nil
 }
 
-// Accept makes the session's user a member of the organization that an invitation is for, and
-// deletes the invitation. Errors: [ErrUnknownSecret], [ErrNoSession], [ErrByToken], *[FieldError].
+// Accept gives the session's user the role that an invitation is for, and deletes the invitation.
+// Errors: [ErrUnknownSecret], [ErrNoSession], [ErrByToken], *[FieldError].
 func (c *Control) Accept(ctx context.Context, sessionSecret, secret string) error {
 	o, err := c.own(sessionSecret)
 	if err != nil {
 		return err
 	}
-	_, i, org := c.invitation(secret)
-	if org == nil {
+	view, i, to := c.invitation(secret)
+	switch {
+	case i == nil:
 		return ErrUnknownSecret
+	case to.Package != nil && view.PackageRole(o.user.ID, to.Package).Includes(i.Role):
+		return &FieldError{Field: "", Message: "You already have access to " + to.Package.Name + ". The invitation can still be used."}
+	case view.MembershipOf(i.OrganizationID, o.user.ID) != nil:
+		return &FieldError{Field: "", Message: "You are already a member of " + to.Organization + ". The invitation can still be used."}
 	}
-	if m := o.view.MembershipOf(org.ID, o.user.ID); m != nil {
-		return &FieldError{Field: "", Message: "You are already a member of " + org.Name + ". The invitation can still be used."}
-	}
-	err = c.propose(ctx, c.Command(o.actor(), catalog.Op{Membership: membershipBy(i, o.user.ID)}))
-	return invitationGone(err)
+	return invitationGone(c.propose(ctx, c.Command(o.actor(), accepting(view, i, o.user.ID))))
 }
 
-// Join accepts an invitation for a new user. It creates the user, its password, the membership and a
+// Join accepts an invitation for a new user. It creates the user, its password, its role and a
 // session atomically. Errors: [ErrUnknownSecret], *[FieldError], *[WaitError], [ErrBusy].
 func (c *Control) Join(ctx context.Context, v Visit, secret, name, password string) (opened Opened, err error) {
 	defer func() { c.metrics.signIn(catalog.SignInByInvitation, err) }()
@@ -351,8 +354,8 @@ func (c *Control) Join(ctx context.Context, v Visit, secret, name, password stri
 	if err != nil {
 		return Opened{}, err
 	}
-	view, i, org := c.invitation(secret)
-	if org == nil {
+	view, i, _ := c.invitation(secret)
+	if i == nil {
 		return Opened{}, ErrUnknownSecret
 	}
 	try.cancel() // a link contains a secret that can't be guessed
@@ -373,16 +376,22 @@ func (c *Control) Join(ctx context.Context, v Visit, secret, name, password stri
 	err = c.propose(ctx, c.Command(actorOf(user),
 		catalog.Op{User: user, IfVersion: new(uint64)},
 		catalog.Op{Login: login, IfVersion: new(uint64)},
-		catalog.Op{Membership: membershipBy(i, user.ID)},
+		accepting(view, i, user.ID),
 		catalog.Op{Session: session}))
 	c.knowDevice(view, login, &opened)
 	return opened, invitationGone(err)
 }
 
-func membershipBy(i *catalog.Invitation, userID string) *catalog.Membership {
-	return &catalog.Membership{
-		ID: catalog.NewID(), OrganizationID: i.OrganizationID, UserID: userID, Role: i.Role, InvitationID: i.ID,
+// accepting returns the operation that accepts an invitation.
+func accepting(view *catalog.View, i *catalog.Invitation, userID string) catalog.Op {
+	if p := view.Package(i.PackageID); p != nil {
+		permission := view.NewPermission(catalog.NewID(), p, userID, i.Role)
+		permission.InvitationID = i.ID
+		return catalog.Op{Permission: permission}
 	}
+	return catalog.Op{Membership: &catalog.Membership{
+		ID: catalog.NewID(), OrganizationID: i.OrganizationID, UserID: userID, Role: i.Role, InvitationID: i.ID,
+	}}
 }
 
 // invitationGone converts the refusal of an invitation to [ErrUnknownSecret] or a *[FieldError].

@@ -250,6 +250,9 @@ func (v *View) auditOwner(o object) string {
 	case *Membership:
 		return organization(o.OrganizationID)
 	case *Invitation:
+		if p := v.Package(o.PackageID); p != nil {
+			return p.Owner
+		}
 		return organization(o.OrganizationID)
 	case *Permission:
 		if p := v.Package(o.PackageID); p != nil {

@@ -238,6 +238,9 @@ func (op *Op) since() int {
 	if op.Approve != nil || op.AptKeys != nil {
 		return ReleasesFormat
 	}
+	if p, i := op.Permission, op.Invitation; p != nil && p.OrganizationID+p.InvitationID != "" || i != nil && i.PackageID != "" {
+		return ReleasesFormat
+	}
 	if p := op.Package; p != nil {
 		switch {
 		case p.Installer != nil || p.Apt || len(p.Advisories)+len(p.Withdrawn)+len(p.Confirmed) > 0:

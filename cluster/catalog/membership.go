@@ -39,7 +39,8 @@ type Membership struct {
 	Meta
 }
 
-// Invitation lets the holder of a link become a member of an organization. It can be used once.
+// Invitation lets the holder of a link become a member of an organization, or get a [Permission] for a
+// package. It can be used once.
 type Invitation struct {
 	ID             string    `json:"id"`
 	OrganizationID string    `json:"organization_id"`
@@ -53,6 +54,9 @@ type Invitation struct {
 	// role.
 	InvitedBy string `json:"invited_by,omitempty"`
 
+	// PackageID is set instead of OrganizationID for an invitation to one package. Since format 6.
+	PackageID string `json:"package_id,omitempty"`
+
 	Meta
 }
 
@@ -61,7 +65,7 @@ func (m *Membership) id() string    { return m.ID }
 func (m *Membership) label() string { return m.UserID + "@" + m.OrganizationID }
 
 // cascade revokes the invitations of a user who may no longer create them. Otherwise, a removed
-// member could return with one.
+// member could return with one. A member who is removed also loses access to single packages.
 func (m *Membership) cascade(tx *transaction, after object) {
 	role := Role("")
 	if after, ok := after.(*Membership); ok {
@@ -70,6 +74,11 @@ func (m *Membership) cascade(tx *transaction, after object) {
 	for i := range tx.InvitationsOf(m.OrganizationID) {
 		if i.InvitedBy == m.UserID && !MayAppoint(role, false, "", i.Role) {
 			tx.remove(i)
+		}
+	}
+	for p := range tx.PermissionsOfUser(m.UserID) {
+		if role == "" && p.OrganizationID == m.OrganizationID {
+			tx.remove(p)
 		}
 	}
 }
@@ -139,7 +148,14 @@ func (i *Invitation) id() string    { return i.ID }
 func (i *Invitation) label() string { return i.ID }
 
 func (i *Invitation) check(c *checker, before object) {
-	org := c.organization(i.OrganizationID)
+	switch {
+	case i.PackageID == "":
+		c.organization(i.OrganizationID)
+	case i.OrganizationID == "":
+		c.sharedPackage(i.PackageID, "role", i.Role)
+	default:
+		c.fail("package_id", CodeOperationInvalid, "an invitation is for an organization or for a package, not both")
+	}
 	i.InvitedBy = c.tx.actorUser()
 	if b, ok := before.(*Invitation); ok {
 		i.InvitedBy = b.InvitedBy
@@ -151,14 +167,14 @@ func (i *Invitation) check(c *checker, before object) {
 		c.fail("expires_at", CodeFieldIsEmpty, "is required, because invitations must expire")
 	}
 	i.ExpiresAt = i.ExpiresAt.UTC()
-	if org != nil {
-		c.mayAppoint(c.tx.Role(c.tx.actorUser(), org.Name), "", "", i.Role)
-	}
+	i.checkDelete(c) // the same people may create and revoke it
 }
 
 func (i *Invitation) checkDelete(c *checker) {
 	if org := c.tx.OrganizationByID(i.OrganizationID); org != nil {
 		c.mayAppoint(c.tx.Role(c.tx.actorUser(), org.Name), "", "", i.Role)
+	} else if p := c.tx.Package(i.PackageID); p != nil {
+		c.mayAppoint(c.tx.GrantingRole(c.tx.actorUser(), p), "", "", i.Role)
 	}
 }
 

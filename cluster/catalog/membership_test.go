@@ -76,7 +76,7 @@ func TestRolesDecideWhoMayChangeMembers(t *testing.T) {
 		"an invitation is accepted for a higher role":          {asUser("new"), []Op{accept("new", RoleAdmin)}, CodeInvitationInvalid},
 		"an admin accepts an invitation as a member":           {asUser("admin"), []Op{{Membership: &Membership{ID: "m-admin", OrganizationID: "org-acme", UserID: "user-admin", Role: RoleMember, InvitationID: "inv-member"}}}, CodeDuplicate},
 		"an invitation is accepted twice in one command":       {operator(), []Op{accept("new", RoleMember), accept("other", RoleMember)}, CodeInvitationInvalid},
-		"a permission for a package of an organization":        {asUser("owner"), []Op{{Permission: &Permission{ID: "p", PackageID: "package-acme-x", UserID: "user-new", Level: RoleMember}}}, CodeInvalidPackageOwner},
+		"a permission without the organization of its package": {asUser("owner"), []Op{{Permission: &Permission{ID: "p", PackageID: "package-acme-x", UserID: "user-new", Level: RoleMember}}}, CodeInvalidPackageOwner},
 		"an invitation without an expiry time":                 {operator(), []Op{{Invitation: &Invitation{ID: "i", OrganizationID: "org-acme", Role: RoleMember, Hash: strings.Repeat("00", 32)}}}, CodeFieldIsEmpty},
 		"an invitation with the hash of another one":           {operator(), []Op{{Invitation: &Invitation{ID: "i", OrganizationID: "org-acme", Role: RoleMember, Hash: hashOf(RoleMember), ExpiresAt: testTime.Add(1)}}}, CodeHashInUse},
 		"an actor without an ID adds a member":                 {Actor{Kind: "user"}, []Op{member("new", RoleMember)}, CodeForbidden},

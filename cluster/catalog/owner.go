@@ -357,7 +357,3 @@ func (v *View) ConvertedTo(userID string, after time.Time) (first *Organization)
 	}
 	return first
 }
-
-func (tx *transaction) endPermissions(packageID string) {
-	removeAll(tx, tx.PermissionsOf(packageID))
-}

@@ -122,6 +122,9 @@ func (p *Package) servedKeys() []string {
 func (p *Package) check(c *checker, before object) {
 	b, _ := before.(*Package)
 	p.Owner = c.owner(p.Owner)
+	if !c.keepsAddresses(b, p) {
+		return
+	}
 	p.checkType(c)
 	p.checkName(c)
 	p.checkInstalls(c, b)

@@ -1,19 +1,38 @@
 package catalog
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 )
 
-// Permission grants a user a role for one package of another user. Packages of organizations have
-// none, because members' roles apply.
+// Permission grants a user a role for one package, and for nothing else of its owner.
 type Permission struct {
 	ID        string `json:"id"`
 	PackageID string `json:"package_id"`
 	UserID    string `json:"user_id"`
 	Level     Role   `json:"level"`
 
+	// OrganizationID is that of the package's owner, or empty if a user owns it. Since format 6.
+	OrganizationID string `json:"organization_id,omitempty"`
+
+	// InvitationID is set by a command that accepts an invitation, as in [Membership]. Since format 6.
+	InvitationID string `json:"invitation_id,omitempty"`
+
 	Meta
+}
+
+// NewPermission returns a permission that gives a user a role for a package. It replaces the one that
+// the user has, or else gets the ID.
+func (v *View) NewPermission(id string, p *Package, userID string, level Role) *Permission {
+	perm := &Permission{ID: id, PackageID: p.ID, UserID: userID, Level: level}
+	if was := v.PermissionOf(p.ID, userID); was != nil {
+		perm.ID = was.ID
+	}
+	if org := v.Organization(p.Owner); org != nil {
+		perm.OrganizationID = org.ID
+	}
+	return perm
 }
 
 func (p *Permission) kind() Kind    { return KindPermission }
@@ -31,29 +50,121 @@ func (p *Permission) check(c *checker, before object) {
 	if other := c.tx.PermissionOf(p.PackageID, p.UserID); other != nil && other.ID != p.ID {
 		c.fail("user_id", CodeDuplicate, "the user already has a permission: %s", quoted(other.ID))
 	}
-	pkg := c.tx.Package(p.PackageID)
+	pkg := c.sharedPackage(p.PackageID, "level", p.Level)
 	if pkg == nil {
-		c.fail("package_id", CodePackageNotFound, "no package has the ID %s", quoted(p.PackageID))
 		return
 	}
-	switch owner := c.tx.UserByName(pkg.Owner); {
-	case owner == nil:
-		c.fail("package_id", CodeInvalidPackageOwner, "permissions are for packages of users; %s is an organization, so add the user as a member", quoted(pkg.Owner))
+	if p.OrganizationID != c.tx.NewPermission(p.ID, pkg, p.UserID, p.Level).OrganizationID {
+		c.fail("package_id", CodeInvalidPackageOwner, "the package belongs to %s; organization_id must be its ID, or empty for a user", quoted(pkg.Owner))
 		return
-	case owner.ID == p.UserID:
+	}
+	if owner := c.tx.UserByName(pkg.Owner); owner != nil && owner.ID == p.UserID {
 		c.fail("user_id", CodeCannotRevokeOwnership, "%s owns the package; transfer it first", quoted(pkg.Owner))
+	}
+	if p.InvitationID != "" {
+		p.accept(c, pkg)
+		return
 	}
 	was := Role("")
 	if b != nil {
 		was = b.Level
 	}
-	c.mayAppoint(c.tx.PackageRole(c.tx.actorUser(), pkg), p.UserID, was, p.Level)
+	c.mayAppoint(c.tx.GrantingRole(c.tx.actorUser(), pkg), p.UserID, was, p.Level)
+}
+
+// accept deletes the used invitation. If the command has errors, this has no effect.
+func (p *Permission) accept(c *checker, pkg *Package) {
+	inv := c.tx.Invitation(p.InvitationID)
+	p.InvitationID = ""
+	switch {
+	case inv == nil || inv.PackageID != p.PackageID || inv.Role != p.Level || !inv.ExpiresAt.After(c.tx.now) || !c.tx.MayStillInvite(inv, pkg):
+		c.fail("invitation_id", CodeInvitationInvalid, "the invitation was revoked or already used; ask for a new one")
+		return
+	case !c.trusted() && c.tx.actorUser() != p.UserID:
+		c.fail("invitation_id", CodeForbidden, "only the user who gets access can accept an invitation")
+	case c.tx.PackageRole(p.UserID, pkg).Includes(p.Level):
+		c.fail("user_id", CodeDuplicate, "the user already has access")
+	}
+	c.tx.remove(inv)
 }
 
 func (p *Permission) checkDelete(c *checker) {
 	if pkg := c.tx.Package(p.PackageID); pkg != nil {
-		c.mayAppoint(c.tx.PackageRole(c.tx.actorUser(), pkg), p.UserID, p.Level, "")
+		c.mayAppoint(c.tx.GrantingRole(c.tx.actorUser(), pkg), p.UserID, p.Level, "")
 	}
+}
+
+// sharedPackage returns the package for which someone gets a role, or nil. An organization stays the only
+// owner of its packages, because owners can take them away.
+func (c *checker) sharedPackage(id, field string, role Role) *Package {
+	pkg := c.tx.Package(id)
+	switch {
+	case pkg == nil:
+		c.fail("package_id", CodePackageNotFound, "no package has the ID %s", quoted(id))
+	case role == RoleOwner && c.tx.format >= ReleasesFormat && c.tx.Organization(pkg.Owner) != nil:
+		c.fail(field, CodeRoleInvalid, "%s stays the only owner of its packages; use member or admin", quoted(pkg.Owner))
+	}
+	return pkg
+}
+
+// GrantingRole returns the role with which a user gives and takes access to a package; see [MayAppoint].
+// Admins of its organization decide about all of it.
+func (v *View) GrantingRole(userID string, p *Package) Role {
+	if v.Role(userID, p.Owner).Includes(RoleAdmin) {
+		return RoleOwner
+	}
+	return v.PackageRole(userID, p)
+}
+
+// MayStillInvite reports whether the creator of an invitation to a package could create it now. Otherwise,
+// someone who lost access could return with one.
+func (v *View) MayStillInvite(i *Invitation, p *Package) bool {
+	if i.InvitedBy == "" {
+		return true
+	}
+	u := v.User(i.InvitedBy)
+	return u != nil && !v.IsDisabled(u.ID) && (u.Operator || MayAppoint(v.GrantingRole(u.ID, p), false, "", i.Role))
+}
+
+// InvitationsTo returns the invitations to a package, ordered by ID.
+func (v *View) InvitationsTo(packageID string) iter.Seq[*Invitation] {
+	return func(yield func(*Invitation) bool) {
+		for i := range v.InvitationsOf("") {
+			if i.PackageID == packageID && !yield(i) {
+				return
+			}
+		}
+	}
+}
+
+// endPermissions ends all access that was given to a package.
+func (tx *transaction) endPermissions(packageID string) {
+	removeAll(tx, tx.PermissionsOf(packageID))
+	removeAll(tx, tx.InvitationsTo(packageID))
+}
+
+// keepsAddresses rejects new names, domains and paths from an admin of only this package of an organization.
+// Its packages share domains, so these could take the downloads of the others, and conflicts would reveal them.
+func (c *checker) keepsAddresses(before, after *Package) bool {
+	if c.trusted() || before == nil || before.Owner != after.Owner || c.tx.Organization(before.Owner) == nil {
+		return true
+	}
+	user := c.tx.actorUser()
+	if c.tx.PermissionOf(before.ID, user) == nil || c.tx.Role(user, before.Owner).Includes(RoleAdmin) {
+		return true
+	}
+	isNew := func(r Route) bool {
+		return !slices.ContainsFunc(before.Routes, func(was Route) bool {
+			return was.IncomingPath == r.IncomingPath && was.Domain == r.Domain &&
+				cmp.Or(was.Kind.For(was.IncomingPath), TemplateRoute) == cmp.Or(r.Kind.For(r.IncomingPath), TemplateRoute)
+		})
+	}
+	if before.Name == after.Name && before.Type == after.Type && slices.Equal(before.attached(), after.attached()) &&
+		slices.Equal(before.servedKeys(), after.servedKeys()) && !slices.ContainsFunc(after.Routes, isNew) {
+		return true
+	}
+	c.fail("", CodeForbidden, "only admins of %s can change the name, domains and paths of its packages; ask one of them", quoted(before.Owner))
+	return false
 }
 
 // Permission returns the permission with an ID, or nil.
@@ -197,6 +308,6 @@ func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool
 func (tx *transaction) administersPackageOf(userID, owner string) bool {
 	return slices.ContainsFunc(slices.Collect(tx.PermissionsOfUser(userID)), func(p *Permission) bool {
 		pkg := tx.Package(p.PackageID)
-		return pkg != nil && pkg.Owner == owner && p.Level.Includes(RoleAdmin)
+		return pkg != nil && pkg.Owner == owner && p.OrganizationID == "" && p.Level.Includes(RoleAdmin)
 	})
 }

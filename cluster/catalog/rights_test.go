@@ -144,3 +144,55 @@ func TestRevokingATokenRevokesTokensItCreated(t *testing.T) {
 		t.Errorf("%d tokens remain, want only the other one", v.Count(KindToken))
 	}
 }
+
+func TestAccessToOnePackageOfAnOrganization(t *testing.T) {
+	s := withMembers(t)
+	rocket := pkg("acme", "rocket")
+	mustApply(t, s, put(rocket), put(pkg("acme", "secret")), claim("acme", "get.acme.dev", Verified))
+	grant := func(name string, role Role) Op {
+		return Op{Permission: s.View().NewPermission("p-"+name, rocket, "user-"+name, role)}
+	}
+	changed := func(edit func(*Package)) Op {
+		p := *rocket
+		edit(&p)
+		return put(&p)
+	}
+	invite := Op{Invitation: &Invitation{ID: "i", PackageID: rocket.ID, Role: RoleMember, Hash: hashOf(RoleMember), ExpiresAt: time.Now().Add(time.Hour)}}
+	accepted, joined := grant("other", RoleMember), member("other", RoleMember)
+	accepted.Permission.InvitationID, joined.Membership.InvitationID = "i", "i"
+	if FormatOf([]Op{grant("new", RoleMember)}) != ReleasesFormat {
+		t.Error("older nodes would get a permission that they refuse")
+	}
+	for i, step := range []struct {
+		by   string
+		op   Op
+		want Code
+	}{
+		{"member", grant("new", RoleMember), CodeForbidden},
+		{"owner", grant("new", RoleOwner), CodeRoleInvalid},
+		{"admin", grant("new", RoleAdmin), ""},
+		{"new", changed(func(p *Package) { p.Website = "https://acme.dev" }), ""},
+		{"new", changed(func(p *Package) { p.Name = "secret" }), CodeForbidden},
+		{"new", changed(func(p *Package) { p.Domains = []PackageDomain{{ID: "d", Name: "get.acme.dev"}} }), CodeForbidden},
+		{"new", changed(func(p *Package) { p.Routes = []Route{{ID: "r", IncomingPath: "/secret"}} }), CodeForbidden},
+		{"new", changed(func(p *Package) { p.Owner = "new" }), CodeForbidden},
+		{"new", claim("acme", "new.acme.dev", Pending), CodeForbidden},
+		{"new", invite, ""},
+		{"other", joined, CodeInvitationInvalid},
+		{"admin", remove(KindPermission, "p-new"), ""},
+		{"other", accepted, CodeInvitationInvalid}, // its author has lost access
+		{"admin", grant("new", RoleAdmin), ""},
+		{"other", accepted, ""},
+		{"admin", grant("member", RoleAdmin), ""},
+		{"admin", remove(KindMembership, "m-member"), ""},
+		{"member", put(rocket), CodeForbidden}, // the permission ended with the membership
+	} {
+		r, _ := s.Apply(recoded(t, NewCommand(time.Now(), asUser(step.by), step.op)))
+		if got := append(codes(r.Errors), ""); got[0] != step.want || step.op.Package != nil && len(got) > 2 {
+			t.Fatalf("step %d: got %v, want %q", i, r.Err(), step.want)
+		}
+	}
+	if v := s.View(); !v.MaySee(v.User("user-other"), rocket) || v.Role("user-other", "acme") != "" || v.Invitation("i") != nil {
+		t.Error("the invitation didn't give access to the package alone, once")
+	}
+}

@@ -174,6 +174,9 @@ func (a *API) unservable(view *catalog.View, cmd *catalog.Command) []*catalog.Er
 		return nil
 	}
 	known := catalog.Validate(view, cmd)
+	if slices.ContainsFunc(known, func(e *catalog.Error) bool { return e.Code == catalog.CodeForbidden }) {
+		return known // the others may name packages that the caller can't see
+	}
 	return append(known, WithoutRepeats(unserved, known)...)
 }
 

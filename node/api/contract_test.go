@@ -135,7 +135,7 @@ var requests = []request{
 	{"delete route of a docker package", "DELETE", acme + "/docker/routes/x", "", "", 422, "not-a-file-package"},
 
 	{"permissions", "GET", "/v2/packages/joe/joes/permissions", "", "joe", 200, ""},
-	{"permissions of an organization's package", "GET", acme + "/file/permissions", "", "", 404, "not-found"},
+	{"permissions of an organization's package", "GET", acme + "/file/permissions", "", "", 200, ""},
 	{"create permission", "POST", "/v2/packages/joe/joes/permissions", `{"username":"kay","permission_level":"admin"}`, "joe", 204, ""},
 	{"create permission for a missing user", "POST", "/v2/packages/joe/joes/permissions", `{"username":"nobody","permission_level":"admin"}`, "joe", 422, "user-does-not-exist"},
 	{"delete permission", "DELETE", "/v2/packages/joe/joes/permissions/cid", "", "joe", 204, ""},

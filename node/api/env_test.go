@@ -129,6 +129,7 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		catalog.Op{Collection: &catalog.Collection{ID: "collection2", Owner: "acme", Pattern: "tools/{a,b}", Registry: "ghcr.io"}},
 		catalog.Op{Network: &catalog.Network{ID: "network", Number: 64500, Type: catalog.ISP}},
 		permission("ann", catalog.RoleOwner), permission("bob", catalog.RoleAdmin), permission("cid", catalog.RoleMember), permission("mia", catalog.RoleMember),
+		catalog.Op{Invitation: &catalog.Invitation{ID: "guest", PackageID: "file", Role: catalog.RoleMember, Hash: access.Hash("tgi_y"), ExpiresAt: time.Now().Add(time.Hour)}},
 		catalog.Op{Invitation: &catalog.Invitation{ID: "invitation", OrganizationID: "org-acme", Role: catalog.RoleMember, Hash: access.Hash("tgi_x"), ExpiresAt: time.Now().Add(time.Hour)}},
 	)
 	env.apply(ops...)

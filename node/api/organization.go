@@ -208,7 +208,13 @@ func noUser(name string) error {
 	return &Error{Status: http.StatusNotFound, Code: string(catalog.CodeNotFound), Field: "username", Message: "no user is named " + strconv.Quote(name) + "; send new users an invitation link"}
 }
 
-// Invitation is an invitation to an organization. The link is shown once.
+// InvitationBody is the request body to create an invitation.
+type InvitationBody struct {
+	Role  catalog.Role `json:"role,omitempty" doc:"member, admin or owner"`
+	Email string       `json:"email,omitempty" doc:"E-mail address of the invited person, as a note. No e-mail is sent"`
+}
+
+// Invitation is an invitation to an organization or to one package. The link is shown once.
 type Invitation struct {
 	ID        string       `json:"id"`
 	Role      catalog.Role `json:"role,omitempty"`
@@ -222,24 +228,45 @@ type Invitation struct {
 const InvitationLifetime = 7 * 24 * time.Hour
 
 func (a *API) invitations() {
-	const tag, path = "Invitations", "/v2/organizations/{organization_name}/invitations"
+	a.invitationsTo(ofOrganization, organizationPath, "Invitation")
+	a.invitationsTo(ofPackage, packagePath, "PackageInvitation")
+}
+
+// invitationsTo mounts the invitations to organizations, or to single packages. name is part of the operations' IDs.
+func (a *API) invitationsTo(to subject, path, name string) {
+	const tag = "Invitations"
+	path += "/invitations"
+	all := func(c *Call) iter.Seq[*catalog.Invitation] {
+		if to == ofPackage {
+			return c.view.InvitationsTo(c.pkg.ID)
+		}
+		return c.view.InvitationsOf(c.organization.ID)
+	}
 	invitations := resource[catalog.Invitation, Invitation]{
-		find: named[catalog.Invitation](catalog.KindInvitation, "invitation_id"),
+		find: func(c *Call) *catalog.Invitation {
+			for i := range all(c) {
+				if i.ID == c.PathValue("invitation_id") {
+					return i
+				}
+			}
+			return nil
+		},
 		show: func(_ *Call, i *catalog.Invitation) Invitation {
 			return Invitation{ID: i.ID, Role: i.Role, Email: i.Email, CreatedAt: Time(i.CreatedAt), ExpiresAt: Time(i.ExpiresAt)}
 		},
 		put: func(i *catalog.Invitation) catalog.Op { return catalog.Op{Invitation: i} },
 	}
-	list(a, invitations, operation{subject: ofOrganization, need: catalog.RoleAdmin, path: path, id: "getInvitations", summary: "List open invitations", tag: tag, ours: true},
-		func(c *Call) iter.Seq[*catalog.Invitation] { return c.view.InvitationsOf(c.organization.ID) })
-	createSecret(a, invitations, operation{subject: ofOrganization, path: path, id: "createInvitation", summary: "Create a single-use invitation link", tag: tag, ours: true}, "tgi_",
-		func(c *Call, id, hash string, b *struct {
-			Role  catalog.Role `json:"role,omitempty" doc:"member, admin or owner"`
-			Email string       `json:"email,omitempty" doc:"E-mail address of the invited person, as a note. No e-mail is sent"`
-		},
-		) (*catalog.Invitation, error) {
-			return &catalog.Invitation{ID: id, OrganizationID: c.organization.ID, Role: b.Role, Email: b.Email, Hash: hash, ExpiresAt: a.opts.Now().Add(InvitationLifetime)}, nil
+	list(a, invitations, operation{subject: to, need: catalog.RoleAdmin, path: path, id: "get" + name + "s", summary: "List open invitations", tag: tag, ours: true}, all)
+	createSecret(a, invitations, operation{subject: to, path: path, id: "create" + name, summary: "Create a single-use invitation link", tag: tag, ours: true}, "tgi_",
+		func(c *Call, id, hash string, b *InvitationBody) (*catalog.Invitation, error) {
+			i := &catalog.Invitation{ID: id, Role: b.Role, Email: b.Email, Hash: hash, ExpiresAt: a.opts.Now().Add(InvitationLifetime)}
+			if to == ofPackage {
+				i.PackageID = c.pkg.ID
+			} else {
+				i.OrganizationID = c.organization.ID
+			}
+			return i, nil
 		},
 		func(i *Invitation, secret string) { i.Secret = secret })
-	remove(a, invitations, operation{subject: ofOrganization, path: path + "/{invitation_id}", id: "deleteInvitation", summary: "Revoke an invitation", tag: tag, ours: true})
+	remove(a, invitations, operation{subject: to, path: path + "/{invitation_id}", id: "delete" + name, summary: "Revoke an invitation", tag: tag, ours: true})
 }

@@ -99,7 +99,7 @@ func (c *Call) visiblePackages(owner string) iter.Seq[*catalog.Package] {
 			return
 		}
 		for perm := range c.view.PermissionsOfUser(c.Caller.User.ID) {
-			if p := c.view.Package(perm.PackageID); p != nil && (owner == "" || p.Owner == owner) && !yield(p) {
+			if p := c.view.Package(perm.PackageID); p != nil && (owner == "" || p.Owner == owner) && c.Caller.Role(c.view, p.Owner) == "" && !yield(p) {
 				return
 			}
 		}

@@ -153,7 +153,7 @@ func newToken(c *Call, id, hash string, b *struct {
 	return t, nil
 }
 
-// Permission is a user's role for a package of another user.
+// Permission is a user's role for one package.
 type Permission struct {
 	UserID   string       `json:"user_id"`
 	Username string       `json:"username"`
@@ -174,20 +174,20 @@ func (a *API) permissions() {
 		put: func(p *catalog.Permission) catalog.Op { return catalog.Op{Permission: p} },
 		key: func(p *catalog.Permission) string { return p.UserID },
 	}
-	array(a, permissions, operation{subject: ofPackage, path: path, id: "getPackagePermissions", summary: "List the permissions of a user's package", tag: tag, check: ofUsersPackage},
+	array(a, permissions, operation{subject: ofPackage, path: path, id: "getPackagePermissions", summary: "List the permissions for a package. Members of its organization have access without one", tag: tag},
 		func(c *Call) iter.Seq[*catalog.Permission] {
 			return func(yield func(*catalog.Permission) bool) {
-				if yield(&catalog.Permission{UserID: c.view.UserByName(c.owner).ID, Level: catalog.RoleOwner}) {
+				if owner := c.view.UserByName(c.owner); owner == nil || yield(&catalog.Permission{UserID: owner.ID, Level: catalog.RoleOwner}) {
 					c.view.PermissionsOf(c.pkg.ID)(yield)
 				}
 			}
 		})
 	register(a, operation{
-		method: http.MethodPost, subject: ofPackage, path: path, id: "setPackagePermission", summary: "Grant a user a permission for another user's package", tag: tag, status: http.StatusNoContent,
+		method: http.MethodPost, subject: ofPackage, path: path, id: "setPackagePermission", summary: "Give a user access to this package only", tag: tag, status: http.StatusNoContent,
 	}, func(c *Call, in *struct {
 		Body struct {
 			Username string       `json:"username,omitempty"`
-			Level    catalog.Role `json:"permission_level,omitempty" doc:"member, admin or owner"`
+			Level    catalog.Role `json:"permission_level,omitempty" doc:"member or admin; for a package of a user also owner"`
 		}
 	},
 	) (*none, error) {
@@ -197,19 +197,15 @@ func (a *API) permissions() {
 			if u == nil {
 				return nil, invalid(catalog.CodeUserNotFound, "username", "no user has this name")
 			}
-			p := &catalog.Permission{ID: id, PackageID: c.pkg.ID, UserID: u.ID, Level: in.Body.Level}
-			if was := c.permissionOf(u.Name); was != nil {
-				p.ID = was.ID
-			}
-			return []catalog.Op{{Permission: p}}, nil
+			return []catalog.Op{{Permission: c.view.NewPermission(id, c.pkg, u.ID, in.Body.Level)}}, nil
 		})
 	})
 	remove(a, permissions, operation{
 		subject: ofPackage, need: catalog.RoleMember, path: path + "/{username}", id: "deletePackagePermission", summary: "Revoke a permission for a package. Users can always revoke their own", tag: tag,
 		codes: []string{"cannot-delete-owner"}, check: func(c *Call) error {
 			name := c.PathValue("username")
-			if err := ofUsersPackage(c); err != nil || name != c.owner {
-				return err
+			if name != c.owner {
+				return nil
 			}
 			if !c.role.Includes(catalog.RoleAdmin) {
 				return forbidden("changing permissions requires the role admin for the package")
@@ -217,14 +213,6 @@ func (a *API) permissions() {
 			return invalid(catalog.CodeCannotDeleteOwner, "", name+" owns the package; transfer it first")
 		},
 	})
-}
-
-// ofUsersPackage returns an error if an organization owns the package: its members have roles instead.
-func ofUsersPackage(c *Call) error {
-	if c.view.UserByName(c.owner) == nil {
-		return notFound()
-	}
-	return nil
 }
 
 // permissionOf returns a user's permission for the package, or nil.

@@ -17,7 +17,7 @@ import (
 type getCommand struct {
 	remote
 	output
-	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, network or audit."`
+	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation, network or audit."`
 	Names []string `arg:"" optional:"" help:"Owner and name of the object: OWNER [NAME]. Without a name, all objects are listed."`
 	Query []string `name:"query" help:"Filter for the list, such as type=docker or owner=acme. Can be repeated." placeholder:"NAME=VALUE"`
 }
@@ -90,7 +90,7 @@ type createCommand struct {
 	remote
 	output
 	File  string   `short:"f" help:"YAML or JSON file with the fields, or - for standard input." placeholder:"FILE"`
-	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation or network."`
+	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation or network."`
 	Names []string `arg:"" optional:"" help:"Owner and fields of the object: OWNER FIELD=VALUE … Use FIELD:=JSON for values that are not text."`
 }
 
@@ -174,7 +174,7 @@ func (c *updateCommand) Run(ctx context.Context, env *environment) error {
 
 type deleteCommand struct {
 	remote
-	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation or network."`
+	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation or network."`
 	Names []string `arg:"" help:"Object to delete: OWNER NAME."`
 }
 
@@ -346,6 +346,7 @@ var objectKinds = []objectKind{
 	{names: []string{"public-count", "public-counts"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/public-counts", item: "SOURCE", columns: []string{"id", "total", "read_at", "hidden", "problem", "waits_until"}, noUpdate: true},
 	{names: []string{"organization-note", "organization-notes"}, within: []string{"ORGANIZATION"}, path: "/v2/organizations/%s/notes", item: "ID", name: "text", columns: []string{"id", "date", "text", "shared"}},
 	{names: []string{"invitation", "invitations"}, within: []string{"ORGANIZATION"}, path: "/v2/organizations/%s/invitations", item: "ID", name: "email", columns: []string{"id", "role", "email", "expires_at", "secret"}, noUpdate: true},
+	{names: []string{"package-invitation", "package-invitations"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/invitations", item: "ID", name: "email", columns: []string{"id", "role", "email", "expires_at", "secret"}, noUpdate: true},
 	{names: []string{"network", "networks"}, path: "/v1/networks", item: "ID", columns: []string{"id", "asn", "cidr", "network_type", "company", "company_domain", "confidence"}},
 	{names: []string{"audit"}, path: "/v1/audit", columns: []string{"number", "time", "by", "action", "kind", "owner", "name"}, noCreate: true, noUpdate: true, noDelete: true},
 }

@@ -13,6 +13,7 @@ import (
 
 	"rsc.io/qr"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -198,16 +199,20 @@ func (s *handler) showInvitation(w http.ResponseWriter, r *http.Request, status 
 func (s *handler) acceptInvitation(w http.ResponseWriter, r *http.Request) error {
 	r.Body = http.MaxBytesReader(w, r.Body, page.MaxForm)
 	data := invitationPage{Secret: r.PostFormValue("secret"), Name: r.PostFormValue("name")}
+	next := "/"
+	if invited, err := s.Access.Invitation(data.Secret); err == nil && invited.Package != nil {
+		next = display.PackagePath(invited.Package)
+	}
 	var err error
 	if _, ok := s.User(r); ok {
 		if err = s.Access.Accept(r.Context(), s.CookieSession(r), data.Secret); err == nil {
-			http.Redirect(w, r, "/", http.StatusSeeOther)
+			http.Redirect(w, r, next, http.StatusSeeOther)
 			return nil
 		}
 	} else {
 		var opened access.Opened
 		if opened, err = s.Access.Join(r.Context(), s.visit(r), data.Secret, data.Name, r.PostFormValue("password")); err == nil {
-			return s.StartSession(w, r, opened, "/")
+			return s.StartSession(w, r, opened, next)
 		}
 	}
 	if field := fieldError(err); field != nil {

@@ -153,7 +153,7 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 	}
 	if _, err := s.EditablePackage(user, p.ID); err == nil {
 		links.Edit = display.URL("/packages/edit", [][2]string{{"package", p.ID}})
-		links.Access = accessPath(s.Catalog(), p)
+		links.Access = accessPath(p)
 	}
 	return links
 }

@@ -188,7 +188,9 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 	data.Owners = withCurrent(s.EditableOwners(user), data.Form.Owner)
 	data.MayAddOwner = data.Form.Version == 0 && s.mayAddOwner(user)
 	for d := range s.Catalog().DomainsOf(data.Form.Owner) {
-		data.Claimed = append(data.Claimed, d.Name)
+		if s.MayEdit(user, d.Owner) { // not for admins of only this package
+			data.Claimed = append(data.Claimed, d.Name)
+		}
 	}
 	if data.Filled() {
 		data.Preview = s.previewPackage(r, user, &data.Form, data.Preview)

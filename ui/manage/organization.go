@@ -28,6 +28,7 @@ type organizationPage struct {
 	Members      []personRow
 	Count        int64 // of them
 	Invitations  []*catalog.Invitation
+	Guests       []guest // people with access to single packages
 	Grantable    []catalog.Role // roles that the user can give to new members
 	OtherMembers []string       // other members, who could become the owner
 	ByHand       []page.ByHand
@@ -125,6 +126,9 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 				data.Grantable = append(data.Grantable, to)
 			}
 		}
+		for p := range view.PackagesOf(org.Name) {
+			data.Guests = append(data.Guests, guestsOf(view, p)...)
+		}
 		for i := range view.InvitationsOf(org.ID) {
 			if s.Now().Before(i.ExpiresAt) {
 				data.Invitations = append(data.Invitations, i)
@@ -209,20 +213,24 @@ func (s *handler) transferOwnership(_ http.ResponseWriter, r *http.Request, user
 
 func (s *handler) invite(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	org := r.PathValue("organization")
+	return "", s.createInvitation(w, r, "/v2/organizations/"+url.PathEscape(org), "join "+org, organizationPath(org))
+}
+
+// createInvitation creates an invitation to the organization or package at a path of the API, and shows its link.
+func (s *handler) createInvitation(w http.ResponseWriter, r *http.Request, path, to, back string) error {
 	var made struct {
 		Secret    string    `json:"secret"`
 		ExpiresAt time.Time `json:"expires_at"`
 	}
-	err := s.Ask(r, http.MethodPost, "/v2/organizations/"+url.PathEscape(org)+"/invitations",
-		map[string]string{"role": r.PostFormValue("role"), "email": strings.TrimSpace(r.PostFormValue("email"))}, &made)
+	err := s.Ask(r, http.MethodPost, path+"/invitations", map[string]string{"role": r.PostFormValue("role"), "email": strings.TrimSpace(r.PostFormValue("email"))}, &made)
 	if err != nil {
-		return "", page.RefusedAt(err, "invite", "That")
+		return page.RefusedAt(err, "invite", "That")
 	}
 	s.ShowSecret(w, r, page.SecretPage{
-		Title2: "Send this link", Token: s.BaseURL(r) + "/invitation?" + url.Values{"secret": {made.Secret}}.Encode(), What: "link", Back: organizationPath(org),
-		Lead: "It lets one person join " + org + " as " + r.PostFormValue("role") + ", until " + made.ExpiresAt.UTC().Format("2 January 2006, 15:04 UTC") + ". Copy the link now: it won’t be shown again. Anyone who has it can use it, so send it privately.",
+		Title2: "Send this link", Token: s.BaseURL(r) + "/invitation?" + url.Values{"secret": {made.Secret}}.Encode(), What: "link", Back: back,
+		Lead: "It lets one person " + to + " as " + r.PostFormValue("role") + ", until " + made.ExpiresAt.UTC().Format("2 January 2006, 15:04 UTC") + ". Copy the link now: it won’t be shown again. Anyone who has it can use it, so send it privately.",
 	})
-	return "", nil
+	return nil
 }
 
 func (s *handler) revokeInvitation(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {

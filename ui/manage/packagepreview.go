@@ -92,6 +92,10 @@ func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *
 		target = s.Gateway.URLScheme() + "://" + target
 	}
 	o.Tried = target
+	if !user.Operator && s.Catalog().HasOwner(p.Owner) && s.Catalog().Role(user.ID, p.Owner) == "" {
+		o.Why = "You don’t have access to this host’s routes." // conflicts would name the other packages
+		return
+	}
 	method := http.MethodGet
 	if p.Type == catalog.Event {
 		method = http.MethodPost

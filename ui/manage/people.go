@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -153,79 +152,4 @@ func AuditTabs(user *catalog.User, organization string) []page.Link {
 		return organizationTabs(organization, catalog.RoleAdmin, "/audit")
 	}
 	return peopleTabs(user, "/audit")
-}
-
-// packageAccessPage says who can see and change a package of a user.
-type packageAccessPage struct {
-	page.Layout
-	Package *catalog.Package
-	Href    string
-	People  []permission
-	Roles   []catalog.Role
-	Refused *page.Refused
-	ByHand  []page.ByHand
-}
-
-// permission is a user's role for a package, as the API returns it.
-type permission struct {
-	Username string       `json:"username"`
-	Level    catalog.Role `json:"permission_level"`
-}
-
-func (s *handler) mountAccess(mux *http.ServeMux) {
-	mux.Handle("GET /packages/access", s.Show(s.packageAccess))
-	mux.Handle("POST /packages/access", s.Form(s.grant, s.packageAccess))
-	mux.Handle("POST /packages/access/remove", s.Form(s.revoke, s.packageAccess))
-}
-
-// accessPath returns the page that lists who has access to a package. For an organization's
-// package, this is the organization's page.
-func accessPath(view *catalog.View, p *catalog.Package) string {
-	if view.Organization(p.Owner) != nil {
-		return organizationPath(p.Owner)
-	}
-	return display.URL("/packages/access", [][2]string{{"package", p.ID}})
-}
-
-func permissionsPath(p *catalog.Package) string {
-	return "/v2/packages/" + url.PathEscape(p.Owner) + "/" + url.PathEscape(p.ID) + "/permissions"
-}
-
-func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
-	p, err := s.EditablePackage(user, r.FormValue("package"))
-	if err != nil {
-		return err
-	}
-	of := p.Owner + " " + page.Quote(p.Name)
-	data := packageAccessPage{
-		Layout: s.Layout(r, user, "Access to "+display.PackageName(p), "packages"), Package: p, Href: display.PackagePath(p), Roles: allRoles, Refused: no,
-		ByHand: []page.ByHand{
-			{What: "Give a user access", Command: "tallygate create permission " + of + " username=kim permission_level=member", API: "POST " + permissionsPath(p)},
-			{What: "Remove a user", Command: "tallygate delete permission " + of + " kim", API: "DELETE " + permissionsPath(p) + "/kim"},
-		},
-	}
-	if err := s.Ask(r, http.MethodGet, permissionsPath(p)+"?per_page=1000", nil, &data.People); err != nil {
-		return err
-	}
-	return s.Render(w, r, page.StatusOf(no), "package-access.gohtml", data)
-}
-
-// grant gives a user access to a package, or another role.
-func (s *handler) grant(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
-	return s.setAccess(r, user, http.MethodPost, "", map[string]string{
-		"username": strings.ToLower(strings.TrimSpace(r.PostFormValue("member"))), "permission_level": r.PostFormValue("role"),
-	})
-}
-
-func (s *handler) revoke(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
-	return s.setAccess(r, user, http.MethodDelete, "/"+url.PathEscape(r.PostFormValue("member")), nil)
-}
-
-func (s *handler) setAccess(r *http.Request, user *catalog.User, method, path string, in any) (string, error) {
-	p, err := s.EditablePackage(user, r.PostFormValue("package"))
-	if err != nil {
-		return "", err
-	}
-	err = s.Ask(r, method, permissionsPath(p)+path, in, nil)
-	return display.URL("/packages/access", [][2]string{{"package", p.ID}}), page.RefusedAt(err, "access", "The user")
 }
