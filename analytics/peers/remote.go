@@ -27,6 +27,7 @@ type Reports interface {
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
+	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
 	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
@@ -144,6 +145,8 @@ type reportRequest struct {
 	From  time.Time          `json:"from,omitzero"`
 	To    time.Time          `json:"to,omitzero"`
 	Lists []report.Dimension `json:"lists,omitempty"`
+
+	Period report.Span `json:"period,omitzero"` // of days, which also have the fields of changes
 }
 
 func (reportRequest) path() string { return PathReport }
@@ -167,6 +170,8 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Coverage(ctx, q.Query)
 	case "stack":
 		return r.Stack(ctx, q.Query, q.Step, q.By, q.Limit)
+	case "days":
+		return r.Days(ctx, q.Query, report.Span{From: q.From, To: q.To}, q.Period, q.Lists)
 	case "installations":
 		return r.Installations(ctx, q.Query, q.Step)
 	case "failures":
@@ -239,6 +244,11 @@ func (r *Remote) Coverage(ctx context.Context, q report.Query) (report.Coverage,
 // Stack implements [Reports].
 func (r *Remote) Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {
 	return askReport[[]report.ValueSeries](ctx, r, reportRequest{Method: "stack", Query: q, Step: step, By: by, Limit: limit})
+}
+
+// Days implements [Reports].
+func (r *Remote) Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error) {
+	return askReport[[]report.Daily](ctx, r, reportRequest{Method: "days", Query: q, From: before.From, To: before.To, Period: period, Lists: by})
 }
 
 // Installations implements [Reports].

@@ -67,12 +67,8 @@ func (p *plan) earlier(ctx context.Context, from, to time.Time, by summaries) (*
 	if _, ok := p.db.(*sql.Conn); !ok {
 		return before, nil // no rollups
 	}
-	if by == noSummaries {
-		s := Statement{Text: "SELECT coalesce(sum(downloads + views + events), 0)::BIGINT FROM rollup_type WHERE day >= ?::DATE AND day < ?::DATE", Args: []any{from.UTC(), to.UTC()}}
-		var passed int64
-		if err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&passed) }); err != nil || passed > maxPassedRows {
-			return nil, err
-		}
+	if many, err := p.tooManyRows(ctx, from, to, by); err != nil || many {
+		return nil, err
 	}
 	if err := before.split(ctx, by); errors.Is(err, ErrExpired) {
 		return nil, nil
@@ -80,6 +76,17 @@ func (p *plan) earlier(ctx context.Context, from, to time.Time, by summaries) (*
 		return nil, err
 	}
 	return before, nil
+}
+
+// tooManyRows reports whether a report that a page can do without would have to read too many rows of a period.
+func (p *plan) tooManyRows(ctx context.Context, from, to time.Time, by summaries) (bool, error) {
+	if _, ok := p.db.(*sql.Conn); !ok || by != noSummaries {
+		return false, nil
+	}
+	s := Statement{Text: "SELECT coalesce(sum(downloads + views + events), 0)::BIGINT FROM rollup_type WHERE day >= ?::DATE AND day < ?::DATE", Args: []any{from.UTC(), to.UTC()}}
+	var passed int64
+	err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&passed) })
+	return passed > maxPassedRows, err
 }
 
 // changes adds the lists of some dimensions to out. before may be nil.

@@ -1,6 +1,7 @@
 package report_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -30,6 +32,38 @@ func TestStack(t *testing.T) {
 		if _, err := r.Stack(t.Context(), bad, report.Day, report.ByVersion, 2); !errors.Is(err, report.ErrQuery) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestStoredChangeIsExplained(t *testing.T) {
+	var events []*event.Event
+	for day := -56; day < 0; day++ {
+		for i := range 40 {
+			e := served(event.BinaryDownload, nil)
+			e.Time, e.Sender, e.Version, e.NetworkOwner = noon.AddDate(0, 0, day), []string{event.Person, event.Automation}[i%2], "1.0", fmt.Sprint("net", i/4)
+			if i%4 < 2 {
+				e.PackageID, e.Package = "p2", "other"
+			} else if day >= -14 {
+				e.Version = "1.1"
+			}
+			if e.Version == "1.0" || e.Sender == event.Person || i == 3 {
+				events = append(events, e)
+			}
+		}
+	}
+	s, today := openStore(t, 0), noon.Truncate(24*time.Hour)
+	writeEvents(t, s, 1, events)
+	r := explain.Reader{
+		Reports: report.New(s), By: explain.Dimensions(), Name: func(_ report.Dimension, key string) string { return key },
+		Listed: func(context.Context, string) []explain.Release { return nil },
+	}
+	const want = "Downloads fell by 11%, all of it automation. Automated downloads of p1 fell by 90% when 1.1 came out on 27 Oct. Downloads by people are steady."
+	for _, from := range []string{"rows", "daily totals"} {
+		q := report.Query{Owner: "acme", From: today.AddDate(0, 0, -28), To: today}
+		if got, err := r.Explain(t.Context(), q, report.Span{From: today.AddDate(0, 0, -56), To: q.From}, ""); err != nil || got.String() != want {
+			t.Errorf("from %s: %q, %v, want %q", from, got, err, want)
+		}
+		rollUp(t, s, noon)
 	}
 }
 

@@ -353,7 +353,10 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 				func(r *report.Reader) (any, error) { return r.Breakdown(t.Context(), q, by, 3) },
 				func(r *report.Reader) (any, error) { return r.Coverage(t.Context(), q) })
 			if !q.From.IsZero() && !q.To.IsZero() {
-				reports = append(reports, func(r *report.Reader) (any, error) { return r.Stack(t.Context(), q, step, by, 3) })
+				reports = append(reports, func(r *report.Reader) (any, error) { return r.Stack(t.Context(), q, step, by, 3) }, func(r *report.Reader) (any, error) {
+					middle := report.DaysAfter(q.From, 2)
+					return r.Days(t.Context(), q, report.Span{From: q.From, To: middle}, report.Span{From: middle, To: q.To}, []report.Dimension{by})
+				})
 			}
 		}
 		get := reports[dice.IntN(len(reports))]

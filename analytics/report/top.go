@@ -82,13 +82,8 @@ func (p *plan) lists(s *Statement, by []Dimension, sources bool) {
 // groupingSets adds a selection that reads the rows of a query once and groups them by each
 // dimension. Its columns are dimension, key and the figures.
 func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, condition string) {
-	var names, keys, sets []string
-	for i, d := range by {
-		key := "d" + strconv.Itoa(i)
-		names = append(names, "WHEN GROUPING("+key+") = 0 THEN "+literal(string(d)))
-		keys, sets = append(keys, key), append(sets, "("+key+")")
-	}
-	s.Add("SELECT CASE " + strings.Join(names, " ") + " END AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + figures +
+	names, keys, sets := groupings(by)
+	s.Add("SELECT " + names + " AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + figures +
 		" FROM (SELECT ")
 	for i, d := range by {
 		s.dimension(d)
@@ -96,7 +91,17 @@ func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, cond
 	}
 	s.Add("package, company_domain, time, origin_id")
 	s.from(p, q)
-	s.Add(" AND " + condition + ") GROUP BY GROUPING SETS (" + strings.Join(sets, ", ") + ")")
+	s.Add(" AND " + condition + ") GROUP BY " + sets)
+}
+
+// groupings returns the parts of a statement that groups by each dimension: an expression for the name of a
+// row's dimension, the names of their columns, and the grouping sets.
+func groupings(by []Dimension) (name string, keys []string, sets string) {
+	for i, d := range by {
+		keys = append(keys, "d"+strconv.Itoa(i))
+		name += " WHEN GROUPING(" + keys[i] + ") = 0 THEN " + literal(string(d))
+	}
+	return "CASE" + name + " END", keys, "GROUPING SETS ((" + strings.Join(keys, "), (") + "))"
 }
 
 // named sets a row's label: today's name of a package, or else the key.

@@ -114,6 +114,35 @@ func (r *Reports) Stack(ctx context.Context, q report.Query, step report.Bucket,
 	return strands, err
 }
 
+// Days implements figures.Reports with a series for each value and sender.
+func (r *Reports) Days(ctx context.Context, q report.Query, _, _ report.Span, by []report.Dimension) ([]report.Daily, error) {
+	var list []report.Daily
+	for _, d := range by {
+		rows, err := r.Top(ctx, q, d, 3)
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			for _, sender := range []string{report.Person, report.Automation, ""} {
+				if d == report.BySender && sender != row.Key {
+					continue
+				}
+				of := q.Where(report.Filter{Dimension: report.BySender, Values: []string{sender}})
+				if d != report.BySender {
+					of = of.Where(report.Filter{Dimension: d, Values: []string{row.Key}})
+				}
+				points, _ := r.Series(ctx, of, report.Day) // Top has returned any error
+				daily := report.Daily{Dimension: d, Key: row.Key, Sender: sender}
+				for _, p := range points {
+					daily.Counts = append(daily.Counts, p.Count)
+				}
+				list = append(list, daily)
+			}
+		}
+	}
+	return list, nil
+}
+
 // Breakdown implements figures.Reports.
 func (r *Reports) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
 	if q.From.IsZero() {

@@ -1,0 +1,74 @@
+// Package explain says in a few sentences how downloads changed between two periods, and where.
+//
+// [Explain] is a pure function of daily counts and release dates. [Reader] gets those from the store.
+// It would rather name no cause than a wrong one.
+//
+// # Input
+//
+// An [Input] has two periods of whole days, and a [Series] of daily counts for each value and sender.
+// All series begin on the day [Input.First]. Days outside of both periods help to tell a step from noise,
+// so four weeks before the later period should be included.
+//
+// The series of the dimension [Sender] are required: their sum is the total. Each other dimension divides
+// the same downloads again, and may be left out or list only some values. A download by a person from
+// the network Acme in Germany counts in each of
+//
+//	Series{Dimension: Sender, Key: People, Sender: People}
+//	Series{Dimension: Network, Key: "Acme", Sender: People}
+//	Series{Dimension: Country, Key: "DE", Name: "Germany", Sender: People}
+//
+// An empty Key or Sender means unknown, and is never named. Neither are other dimensions, such as
+// versions: a new version merely replaces an old one. A company is a [Network].
+//
+// # Rules
+//
+// A change of the total under 2% is steady, and has no cause. Otherwise, a value is a cause if
+//
+//   - it makes up at least half of the change,
+//   - it changed at least three times as fast as the other values of its dimension, so that a value isn't
+//     named just for being large,
+//   - that difference is far beyond its noise from day to day, and
+//   - no other value gained two thirds of what it lost, or the other way around: that is a move, as from
+//     one client to another. People and automation don't replace each other.
+//
+// Senders are compared first. Packages, networks, countries and clients follow, among the downloads of the
+// sender if one is a cause. The first of these causes is named, unless a later one makes up clearly more of
+// the change, or as much with far fewer downloads. If other senders of that value changed too, it is named
+// without a sender.
+//
+// A release is named if the cause (without one, the total) made a step between the day before the release
+// and two days after it, stayed there until the end of the period, and the step makes up half of its
+// change. That needs a week of counts on each side. If there are several packages, only releases of a
+// package that is a cause count.
+//
+// # Output
+//
+// A [Result] has the findings as fields, and as text. The text begins with a headline:
+//
+//	Downloads are steady.
+//	Downloads fell by 7%. No single cause.
+//	Downloads fell by 19%, all of it automation.            a sender; "most of it" below 95%
+//	Downloads fell by 19%, most of it by people.
+//	Downloads fell by 19%, all of it from Acme.             a value without a sender
+//	Automation fell by 72% when 2.4.0 came out on 24 Nov.   a sender and a release, but no value
+//	Downloads by people rose by 30% when 2.4.0 came out on 24 Nov.
+//	Downloads rose by 40% when 2.4.0 came out on 24 Nov.    only a release
+//	1,200 downloads, after none before.
+//	No downloads, after 1,200 before.
+//
+// If a value is a cause, a sentence about it follows:
+//
+//	Automated downloads of skylark fell by 72% when 2.4.0 came out on 24 Nov.
+//	Downloads from Acme stopped.
+//	Downloads by people in Germany fell by 45%.
+//	Downloads with curl rose from 0 to 5,200.               from zero, or to ten times as many
+//
+// Percentages compare the two periods, and are rounded. Beside a release, they compare the days before and
+// after it: see [Around].
+//
+// The text ends with what people did, unless they are the cause, sent all downloads or none, or are as steady
+// as the total:
+//
+//	Downloads by people rose by 8%.
+//	Downloads by people are steady.
+package explain

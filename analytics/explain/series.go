@@ -1,0 +1,130 @@
+package explain
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+)
+
+const week = 7
+
+// days is a range of indexes of a series, [from, to).
+type days struct{ from, to int }
+
+// since returns the number of days of the range from a day on.
+func (r days) since(day int) int { return max(r.to-max(r.from, day), 0) }
+
+// data is an input with its periods as indexes.
+type data struct {
+	Input
+	before, period days
+}
+
+func newData(in Input) *data {
+	d := &data{Input: in}
+	d.before, d.period = d.indexes(in.Before), d.indexes(in.Period)
+	return d
+}
+
+// index returns the index of the day that contains t.
+func (d *data) index(t time.Time) int {
+	return int(math.Round(report.DaysAfter(t.In(d.First.Location()), 0).Sub(d.First).Hours() / 24))
+}
+
+func (d *data) indexes(s report.Span) days { return days{d.index(s.From), d.index(s.To)} }
+
+// value is the sum of some series, up to the end of the period.
+type value struct {
+	dimension   report.Dimension
+	key, name   string
+	counts      []float64
+	before, now float64 // sums of the two periods
+	length      int     // days of both periods
+}
+
+// anySender selects the series of all senders.
+const anySender = "*"
+
+// values returns the values of a dimension among the downloads of a sender.
+func (d *data) values(dimension report.Dimension, sender string) (list []value) {
+	at := map[string]int{}
+	for _, s := range d.Series {
+		if s.Dimension == Sender {
+			s.Sender = s.Key
+		}
+		if s.Dimension != dimension || sender != anySender && s.Sender != sender {
+			continue
+		}
+		if _, ok := at[s.Key]; !ok {
+			at[s.Key] = len(list)
+			list = append(list, d.zero())
+		}
+		v := &list[at[s.Key]]
+		v.dimension, v.key, v.name = dimension, s.Key, cmp.Or(s.Name, s.Key)
+		for i, n := range s.Counts[:min(len(s.Counts), len(v.counts))] {
+			v.counts[i] += float64(n)
+		}
+		v.before, v.now = v.sum(d.before), v.sum(d.period)
+	}
+	return list
+}
+
+func (d *data) zero() value {
+	return value{counts: make([]float64, max(d.period.to, 0)), length: d.before.since(0) + d.period.since(0)}
+}
+
+// total returns all downloads of a sender.
+func (d *data) total(sender string) value {
+	total := d.zero()
+	for _, v := range d.values(Sender, sender) {
+		total = total.plus(v, 1)
+	}
+	return total
+}
+
+func (v value) plus(other value, factor float64) value {
+	v.counts = slices.Clone(v.counts)
+	for i, n := range other.counts {
+		v.counts[i] += factor * n
+	}
+	v.before, v.now = v.before+factor*other.before, v.now+factor*other.now
+	return v
+}
+
+func (v value) without(other value) value { return v.plus(other, -1) }
+
+func (v value) sum(r days) (total float64) {
+	for i := max(r.from, 0); i < min(r.to, len(v.counts)); i++ {
+		total += v.counts[i]
+	}
+	return total
+}
+
+func (v value) change() float64 { return v.now - v.before }
+func (v value) steady() bool    { return IsSteady(int64(v.now), int64(v.before)) }
+
+// rate returns the change as a share of the earlier count, which is at least 1.
+func (v value) rate() float64 { return v.change() / max(v.before, 1) }
+
+// noise returns the standard deviation of the change by chance. It is at least that of independent downloads.
+func (v value) noise() float64 {
+	return max(v.dailyNoise()*math.Sqrt(float64(v.length)), math.Sqrt(max(v.before+v.now, 1)))
+}
+
+// dailyNoise estimates the standard deviation of a day. Differences to the week before remove weekends,
+// their differences from day to day remove trends, and the median ignores steps and single peaks.
+func (v value) dailyNoise() float64 {
+	var jumps []float64
+	for i, c := week+1, v.counts; i < len(c); i++ {
+		jumps = append(jumps, math.Abs(c[i]-c[i-week]-c[i-1]+c[i-1-week]))
+	}
+	if len(jumps) == 0 {
+		return 0
+	}
+	slices.Sort(jumps)
+	// The median of a normal distribution's absolute values is 0.6745 deviations, and four days double the deviation.
+	return jumps[len(jumps)/2] / 0.6745 / 2
+}

@@ -1,0 +1,117 @@
+package report
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Span is the period [From, To).
+type Span struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// Daily has the counts of one value of a dimension from one sender.
+type Daily struct {
+	Dimension Dimension `json:"dimension"`
+	Key       string    `json:"key"`
+	Sender    string    `json:"sender"`
+	Counts    []int64   `json:"counts"` // for each day of the query, oldest first
+}
+
+// maxDaily is the number of largest values, and of values that changed most, for each dimension and sender.
+const maxDaily = 5
+
+// Days returns daily counts by several dimensions in one pass: of the largest values, and of those that changed
+// most between two spans of whole days within the query's period. It returns nothing if daily totals can't answer
+// the query and there are too many events to read, and ErrQuery as [Reader.Stack] does.
+func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Dimension) (list []Daily, err error) {
+	q.names = r.names(ctx)
+	measure, err := q.additive(by...)
+	if err != nil {
+		return nil, err
+	}
+	if q.From.IsZero() || q.To.IsZero() || len(by) == 0 {
+		return nil, fmt.Errorf("%w: a period without an end, or no dimension", ErrQuery)
+	}
+	b, err := newBuckets(q, Day)
+	if err != nil {
+		return nil, err
+	}
+	number := func(t time.Time) int64 { // of a bucket
+		y, m, d := t.In(b.zone).Date()
+		return time.Date(y, m, d, 0, 0, 0, 0, time.UTC).UnixMicro() / microDay
+	}
+	first, length := number(q.From), len(b.fill(nil))
+	kind := daySummaries
+	for _, d := range by {
+		if kind = min(kind, q.rolledBy(d)); !b.utc() {
+			kind = noSummaries
+		}
+	}
+	err = r.planned(ctx, q, kind, func(p *plan) error {
+		if many, err := p.tooManyRows(ctx, q.From, q.To, kind); err != nil || many {
+			return err
+		}
+		var s Statement
+		s.Add("WITH cells AS NOT MATERIALIZED (")
+		p.dailyCells(&s, b, by, measure)
+		s.Add("), sums AS (SELECT dimension, key, sender")
+		for _, sp := range []Span{before, period} {
+			s.Add(", sum(if(bucket >= ?::BIGINT AND bucket < ?::BIGINT, n, 0))", number(sp.From), number(sp.To))
+		}
+		s.Add(" FROM cells GROUP BY dimension, key, sender), chosen AS (SELECT dimension AS d, key AS k FROM sums AS _(dimension, key, sender, was, n)"+
+			" QUALIFY row_number() OVER (PARTITION BY dimension, sender ORDER BY abs(n - was) DESC, key) <= ?"+
+			" OR row_number() OVER (PARTITION BY dimension, sender ORDER BY was DESC, key) <= ?)", maxDaily, maxDaily)
+		// Reading a row for each day would take longer than the query.
+		s.Add(" SELECT dimension, coalesce(key, ''), coalesce(sender, ''), string_agg(bucket || ':' || n, ' ') FROM (SELECT dimension, key, sender, bucket, sum(n) AS n" +
+			" FROM cells SEMI JOIN chosen ON dimension = d AND key IS NOT DISTINCT FROM k GROUP BY ALL) GROUP BY ALL ORDER BY 1, 2, 3")
+		return p.each(ctx, &s, func(rows *sql.Rows) error {
+			d, cells := Daily{Counts: make([]int64, length)}, ""
+			if err := rows.Scan(&d.Dimension, &d.Key, &d.Sender, &cells); err != nil {
+				return err
+			}
+			for cell := range strings.FieldsSeq(cells) {
+				bucket, count, _ := strings.Cut(cell, ":")
+				day, _ := strconv.ParseInt(bucket, 10, 64) // both are integers of the statement
+				if i := int(day - first); i >= 0 && i < length {
+					d.Counts[i], _ = strconv.ParseInt(count, 10, 64)
+				}
+			}
+			list = append(list, d)
+			return nil
+		})
+	})
+	return list, err
+}
+
+// dailyCells adds a table with the columns dimension, key, sender, bucket and n.
+func (p *plan) dailyCells(s *Statement, b *buckets, by []Dimension, m measure) {
+	p.parts(s,
+		func() {
+			for i, from := range p.filter.rollups(by) {
+				if i > 0 {
+					s.Add(" UNION ALL ")
+				}
+				s.Add("SELECT " + from.dimension + " AS dimension, key, sender, (day - DATE '1970-01-01')::BIGINT AS bucket, " + m.rolled + " AS n")
+				p.rolledRows(s, from.table)
+				s.Add(" AND " + m.rolled + " > 0")
+			}
+		},
+		func(q Query) {
+			names, keys, sets := groupings(by)
+			s.Add("SELECT " + names + " AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, sender, bucket, " + m.figure + " AS n FROM (SELECT ")
+			for i, d := range by {
+				s.dimension(d)
+				s.Add(" AS " + keys[i] + ", ")
+			}
+			b.expression(s, "time")
+			s.Add(" AS bucket, sender")
+			s.from(p, q)
+			s.Add(" AND " + m.rows + ") GROUP BY sender, bucket, " + sets)
+		})
+}
