@@ -91,6 +91,7 @@ func chosenColumns(r *http.Request) []string {
 
 // eventsState returns the state and the columns of the events page.
 func eventsState(r *http.Request, st state) (_ state, columns []string) {
+	st = st.untilNow()
 	st.list = "/events"
 	if columns = chosenColumns(r); !slices.Equal(columns, defaultColumns) {
 		for _, name := range columns {

@@ -45,6 +45,9 @@ type Options struct {
 	// Banners returns the banners about a package's releases.
 	Banners func(ctx context.Context, user *catalog.User, p *catalog.Package) []page.Problem
 
+	// Releases returns the releases that the host of a package lists, the highest first.
+	Releases func(ctx context.Context, p *catalog.Package) []Release
+
 	// Budget is how long a page waits for its panels. The browser loads the missing ones later.
 	Budget time.Duration
 }
@@ -77,6 +80,7 @@ type Reports interface {
 
 	// See [report.Reader] for these.
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
+	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
 	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
@@ -144,7 +148,7 @@ func (s *handler) figures(ctx context.Context, st state, more ...func(context.Co
 	}
 	s.loadPanels(context.WithValue(ctx, listsKey{}, lists), jobs...)
 	f.Off = f.Cards.Disabled
-	f.Bare = len(st.filters) == 0 && st.period.current(st.now) && f.Cards.empty() && f.Latest != nil && len(f.Latest.Rows) == 0 && f.Latest.ready()
+	f.Bare = len(st.filters) == 0 && st.untilNow().period.current(st.now) && f.Cards.empty() && f.Latest != nil && len(f.Latest.Rows) == 0 && f.Latest.ready()
 	return f
 }
 

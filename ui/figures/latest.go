@@ -44,6 +44,7 @@ func (r eventRow) Name() string {
 const latestLimit = 25
 
 func (s *handler) latest(ctx context.Context, st state) *latest {
+	st = st.untilNow()
 	p := &latest{
 		frame:  frame{ID: "latest", URL: st.at("/panel/latest")},
 		Limit:  latestLimit,
@@ -112,7 +113,7 @@ func (s *handler) missed(r *http.Request, st state) []report.Latest {
 	if seen == "" {
 		return nil
 	}
-	rows, err := s.opts.Reports.Latest(r.Context(), st.query(), latestLimit)
+	rows, err := s.opts.Reports.Latest(r.Context(), st.untilNow().query(), latestLimit)
 	if err != nil {
 		s.Logger.Warn("cannot read the events that a browser missed", "err", err)
 		return nil

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"sort"
 	"strconv"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -16,37 +18,56 @@ type period struct {
 	Key      string // a preset's, or "custom"
 	From, To time.Time
 	Step     report.Bucket
+	Stepped  bool // the user chose Step
 	Zone     *time.Location
 }
 
 // preset is a period that depends on the current time.
 type preset struct {
 	Key   string
-	Label string // empty: the period is in the menu, with its name
-	Name  string
-	days  int // zero: see ending
+	Label string // of its button; empty: the period is in the menu
+	Name  string // empty: only stored links have it
+
+	days   int  // of a period that ends with the last whole day, week or month
+	months int  // of a month, quarter or year of the calendar
+	last   bool // it is the one before the current one
 }
 
 var presets = []preset{
-	{"24h", "24 h", "Last 24 hours", 0},
-	{"7d", "7 d", "Last 7 days", 7},
-	{"28d", "28 d", "Last 28 days", 28},
-	{"90d", "90 d", "Last 90 days", 90},
-	{todayPeriod, "", "Today", 0},
-	{lastWeek, "", "Last week", 0},
-	{thisMonth, "", "This month", 0},
-	{lastMonth, "", "Last month", 0},
-	{twelveMonths, "", "12 months", 0},
-	{allTime, "", "All time", 0},
+	{Key: "7d", Label: "7 d", Name: "Last 7 days", days: 7},
+	{Key: "28d", Label: "28 d", Name: "Last 28 days", days: 28},
+	{Key: "90d", Label: "90 d", Name: "Last 13 weeks", days: 90},
+	{Key: "1y", Label: "1 y", Name: "Last 52 weeks", days: 364},
+	{Key: "this-month", Name: "This month", months: 1},
+	{Key: "this-quarter", Name: "This quarter", months: 3},
+	{Key: "this-year", Name: "This year", months: 12},
+	{Key: "last-month", Name: "Last month", months: 1, last: true},
+	{Key: "last-quarter", Name: "Last quarter", months: 3, last: true},
+	{Key: "last-year", Name: "Last year", months: 12, last: true},
+	{Key: todayPeriod, Name: "Today"},
+	{Key: lastHours, Name: "Last 24 hours"},
+	{Key: allTime, Name: "All time"},
+	{Key: lastWeek},
+	{Key: twelveMonths},
 }
+
+// presetOf returns the preset with a key, or zero.
+func presetOf(key string) preset {
+	if i := slices.IndexFunc(presets, func(p preset) bool { return p.Key == key }); i >= 0 {
+		return presets[i]
+	}
+	return preset{}
+}
+
+// chosenSteps are the buckets that users can choose.
+var chosenSteps = []report.Bucket{report.Day, report.Week, report.Month}
 
 const (
 	defaultPeriod = "28d"
 	customPeriod  = "custom"
 	todayPeriod   = "today"
+	lastHours     = "24h"
 	lastWeek      = "last-week"
-	thisMonth     = "this-month"
-	lastMonth     = "last-month"
 	twelveMonths  = "12-months"
 	allTime       = "all"
 
@@ -64,7 +85,7 @@ const (
 	hourLayout = "2006-01-02T15:04"
 )
 
-// parsePeriod returns the period for the URL parameters period, from, to and tz. For invalid
+// parsePeriod returns the period for the URL parameters period, from, to, step and tz. For invalid
 // values it uses the default and returns notices for the page.
 func parsePeriod(v url.Values, now time.Time) (period, []string) {
 	var notices []string
@@ -72,51 +93,93 @@ func parsePeriod(v url.Values, now time.Time) (period, []string) {
 	if !ok {
 		notices = append(notices, fmt.Sprintf("The time zone “%s” is not valid, so times are in UTC.", clip(v.Get("tz"))))
 	}
+	step := report.Bucket(v.Get("step"))
+	if step != "" && !slices.Contains(chosenSteps, step) {
+		notices, step = append(notices, fmt.Sprintf("The step “%s” is not valid. Use day, week or month.", clip(string(step)))), ""
+	}
 	if v.Get("from") != "" || v.Get("to") != "" {
 		p, problem := parseCustom(v.Get("from"), v.Get("to"), zone)
 		if problem == "" {
-			return p, notices
+			return p.in(step, now), notices
 		}
 		notices = append(notices, problem+" Showing the last 28 days.")
 	}
 	key := cmp.Or(v.Get("period"), defaultPeriod)
-	for _, p := range presets {
-		if p.Key == key {
-			return p.ending(now, zone), notices
-		}
+	if presetOf(key).Key == "" {
+		notices, key = append(notices, fmt.Sprintf("The period “%s” is not valid. Showing the last 28 days.", clip(key))), defaultPeriod
 	}
-	notices = append(notices, fmt.Sprintf("The period “%s” is not valid. Showing the last 28 days.", clip(key)))
-	p, _ := parsePeriod(url.Values{"tz": {v.Get("tz")}}, now)
-	return p, notices
+	return presetOf(key).ending(now, zone).in(step, now), notices
 }
 
-// ending returns a preset's period. Its last hour or day contains now, except for the last week and
-// month.
+// ending returns a preset's period. It ends with the last whole day or earlier, except for today, the last
+// 24 hours, 12 months, all time, and on the first day of the current month, quarter or year.
 func (p preset) ending(now time.Time, zone *time.Location) period {
 	now = now.In(zone)
-	month := report.Month.Start(now)
-	q := period{Key: p.Key, To: report.DaysAfter(now, 1), Step: report.Day, Zone: zone}
-	switch p.Key {
-	case "24h":
+	today, month := report.DaysAfter(now, 0), report.Month.Start(now)
+	q := period{Key: p.Key, To: report.DaysAfter(now, 1), Step: report.Month, Zone: zone}
+	switch {
+	case p.days > 0:
+		return p.whole(stepFor(time.Duration(p.days)*24*time.Hour), now)
+	case p.months > 0:
+		q.From = monthsAfter(month, -(int(now.Month()-1) % p.months))
+		if p.last {
+			q.From, q.To = monthsAfter(q.From, -p.months), q.From
+		} else if q.From.Before(today) {
+			q.To = today
+		}
+		q.Step = stepFor(q.To.Sub(q.From))
+	case p.Key == lastHours:
 		q.To, q.Step = now.Truncate(time.Hour).Add(time.Hour), report.Hour
 		q.From = q.To.Add(-24 * time.Hour)
-	case todayPeriod:
-		q.From, q.To, q.Step = report.DaysAfter(now, 0), report.Hour.Next(report.Hour.Start(now)), report.Hour
-	case lastWeek:
-		q.To = report.Week.Start(now)
+	case p.Key == todayPeriod:
+		q.From, q.To, q.Step = today, report.Hour.Next(report.Hour.Start(now)), report.Hour
+	case p.Key == lastWeek:
+		q.To, q.Step = report.Week.Start(now), report.Day
 		q.From = report.DaysAfter(q.To, -7)
-	case thisMonth:
-		q.From = month
-	case lastMonth:
-		q.From, q.To = monthsAfter(month, -1), month
-	case twelveMonths:
-		q.From, q.Step = monthsAfter(month, -11), report.Month
-	case allTime:
-		q.From, q.Step = monthsAfter(month, -allMonths), report.Month
+	case p.Key == twelveMonths:
+		q.From = monthsAfter(month, -11)
+	default:
+		q.From = monthsAfter(month, -allMonths)
+	}
+	return q
+}
+
+// whole returns the last whole days, weeks or months that are about as long as the preset's days.
+func (p preset) whole(step report.Bucket, now time.Time) period {
+	q := period{Key: p.Key, To: step.Start(now), Step: step, Zone: now.Location()}
+	switch step {
+	case report.Month:
+		q.From = monthsAfter(q.To, -max((p.days+15)/30, 1))
+	case report.Week:
+		q.From = report.DaysAfter(q.To, -(p.days+3)/7*7)
 	default:
 		q.From = report.DaysAfter(q.To, -p.days)
 	}
 	return q
+}
+
+// in returns the period with the buckets that the user chose, if any. Only the periods of buttons move to fit them.
+func (p period) in(step report.Bucket, now time.Time) period {
+	if step == "" || step == p.Step && p.Key != allTime {
+		return p
+	}
+	if of := presetOf(p.Key); of.days > 0 {
+		p = of.whole(step, now.In(p.Zone))
+	}
+	p.Step, p.Stepped = step, true
+	return p
+}
+
+// untilNow returns the period with the rest of today, if it ends earlier only to have whole days or weeks.
+func (p period) untilNow(now time.Time) period {
+	of := presetOf(p.Key)
+	if p.current(now) || of.days == 0 && (of.months == 0 || of.last) {
+		return p
+	}
+	if p.To = report.DaysAfter(now.In(p.Zone), 1); of.days > 0 {
+		p.From = p.Step.Next(p.From)
+	}
+	return p
 }
 
 // monthsAfter returns the start of the month that is n months after that of t.
@@ -145,12 +208,12 @@ func parseCustom(from, to string, zone *time.Location) (p period, problem string
 
 // stepFor returns the buckets for a period of a length.
 func stepFor(length time.Duration) report.Bucket {
-	switch days := int(length.Hours() / 24); {
+	switch days := int((length + time.Hour).Hours() / 24); { // clocks may have been set forward
 	case days <= 3:
 		return report.Hour
-	case days <= 183:
+	case days < explain.WeeksFrom:
 		return report.Day
-	case days <= 2*366:
+	case days < 2*365:
 		return report.Week
 	default:
 		return report.Month
@@ -184,13 +247,12 @@ func (p period) shifted(n int) period {
 
 // months returns the length in calendar months, or zero if the period isn't about whole ones.
 func (p period) months() int {
-	switch p.Key {
-	case thisMonth, lastMonth:
-		return 1
-	case twelveMonths:
+	switch of := presetOf(p.Key); {
+	case of.months > 0:
+		return of.months
+	case p.Key == twelveMonths:
 		return 12
-	}
-	if p.days() == 0 || p.From.Day() != 1 || p.To.Day() != 1 {
+	case p.days() == 0 || p.From.Day() != 1 || p.To.Day() != 1 || of.days > 0 && p.Step != report.Month:
 		return 0
 	}
 	return (p.To.Year()-p.From.Year())*12 + int(p.To.Month()-p.From.Month())
@@ -215,10 +277,7 @@ func (p period) compared(with comparison) (q period, name string, ok bool) {
 		return q, "", false
 	}
 	if months > 0 {
-		name = "previous month"
-		if months > 1 {
-			name = "previous " + strconv.Itoa(months) + " months"
-		}
+		name = "previous " + p.Length()
 		if with == withLastYear {
 			if name = "same months a year before"; months == 1 {
 				name = "same month a year before"
@@ -285,6 +344,9 @@ func (p period) values() [][2]string {
 	case p.Key != defaultPeriod:
 		v = append(v, [2]string{"period", p.Key})
 	}
+	if p.Stepped {
+		v = append(v, [2]string{"step", string(p.Step)})
+	}
 	if p.Zone != time.UTC {
 		v = append(v, [2]string{"tz", p.Zone.String()})
 	}
@@ -315,6 +377,8 @@ func (p period) Length() string {
 		return "month"
 	case months > 1:
 		return strconv.Itoa(months) + " months"
+	case p.Step == report.Week && days > 7 && days%7 == 0:
+		return strconv.Itoa(days/7) + " weeks"
 	case days > 1:
 		return strconv.Itoa(days) + " days"
 	}

@@ -27,21 +27,29 @@ func TestParsePeriod(t *testing.T) {
 		step                  report.Bucket
 		notice                string // part of the notices
 	}{
-		{"default is 28 days including today", "", "2026-10-28T00:00:00Z", "2026-11-25T00:00:00Z", report.Day, ""},
+		{"default is 28 whole days", "", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, ""},
 		{"24 hours include the current hour", "period=24h", "2026-11-23T13:00:00Z", "2026-11-24T13:00:00Z", report.Hour, ""},
-		{"days in a time zone", "period=7d&tz=Asia/Tokyo", "2026-11-18T00:00:00+09:00", "2026-11-25T00:00:00+09:00", report.Day, ""},
+		{"days in a time zone", "period=7d&tz=Asia/Tokyo", "2026-11-17T00:00:00+09:00", "2026-11-24T00:00:00+09:00", report.Day, ""},
 		{"weeks begin on Monday", "period=last-week", "2026-11-16T00:00:00Z", "2026-11-23T00:00:00Z", report.Day, ""},
+		{"90 days move to whole weeks", "period=90d", "2026-08-24T00:00:00Z", "2026-11-23T00:00:00Z", report.Week, ""},
+		{"or to the chosen step", "period=1y&step=month", "2025-11-01T00:00:00Z", "2026-11-01T00:00:00Z", report.Month, ""},
+		{"this quarter ends yesterday", "period=this-quarter", "2026-10-01T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, ""},
+		{"a quarter doesn't move", "period=last-quarter", "2026-07-01T00:00:00Z", "2026-10-01T00:00:00Z", report.Week, ""},
+		{"last year", "period=last-year", "2025-01-01T00:00:00Z", "2026-01-01T00:00:00Z", report.Week, ""},
+		{"dates don't move", "from=2026-09-02&to=2026-10-31", "2026-09-02T00:00:00Z", "2026-11-01T00:00:00Z", report.Week, ""},
+		{"nor with a step", "from=2026-11-04&to=2026-11-20&step=week", "2026-11-04T00:00:00Z", "2026-11-21T00:00:00Z", report.Week, ""},
+		{"unknown step", "step=hour", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "“hour”"},
 		{"one day is shown in hours", "from=2026-11-01&to=2026-11-01", "2026-11-01T00:00:00Z", "2026-11-02T00:00:00Z", report.Hour, ""},
 		{"custom hours", "from=2026-11-01T06:00&to=2026-11-01T18:00", "2026-11-01T06:00:00Z", "2026-11-01T18:00:00Z", report.Hour, ""},
 		{"a year is shown in weeks", "from=2025-11-01&to=2026-10-31", "2025-11-01T00:00:00Z", "2026-11-01T00:00:00Z", report.Week, ""},
 		{"more is shown in months", "from=2020-01-01&to=2026-10-31", "2020-01-01T00:00:00Z", "2026-11-01T00:00:00Z", report.Month, ""},
-		{"unknown period", "period=fortnight", "2026-10-28T00:00:00Z", "2026-11-25T00:00:00Z", report.Day, "“fortnight”"},
-		{"invalid date", "from=yesterday&to=2026-11-01", "2026-10-28T00:00:00Z", "2026-11-25T00:00:00Z", report.Day, `"yesterday"`},
-		{"end before start", "from=2026-11-02&to=2026-11-01", "2026-10-28T00:00:00Z", "2026-11-25T00:00:00Z", report.Day, "before the start date"},
-		{"more than ten years", "from=1996-11-02&to=2026-11-01", "2026-10-28T00:00:00Z", "2026-11-25T00:00:00Z", report.Day, "ten years"},
-		{"start before 1990", "from=0001-01-01&to=0001-01-02", "2026-10-28T00:00:00Z", "2026-11-25T00:00:00Z", report.Day, "before 1990"},
-		{"unknown time zone", "tz=Mars", "2026-10-28T00:00:00Z", "2026-11-25T00:00:00Z", report.Day, "“Mars”"},
-		{"time zone of the machine", "tz=Local", "2026-10-28T00:00:00Z", "2026-11-25T00:00:00Z", report.Day, "“Local”"},
+		{"unknown period", "period=fortnight", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "“fortnight”"},
+		{"invalid date", "from=yesterday&to=2026-11-01", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, `"yesterday"`},
+		{"end before start", "from=2026-11-02&to=2026-11-01", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "before the start date"},
+		{"more than ten years", "from=1996-11-02&to=2026-11-01", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "ten years"},
+		{"start before 1990", "from=0001-01-01&to=0001-01-02", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "before 1990"},
+		{"unknown time zone", "tz=Mars", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "“Mars”"},
+		{"time zone of the machine", "tz=Local", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "“Local”"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p, notices := parsePeriod(query(t, c.query), noon)
@@ -102,15 +110,17 @@ func TestPeriodsWithDaylightSavingTime(t *testing.T) {
 
 func TestComparedPeriods(t *testing.T) {
 	for _, c := range []struct{ query, from, to, name string }{
-		{"", "2026-09-30T00:00", "2026-10-27T12:00", "previous 28 days"}, // compared up to the current hour
-		{"period=7d", "2026-11-11T00:00", "2026-11-17T12:30", "previous 7 days"},
-		{"period=90d", "2026-05-28T00:00", "2026-08-26T00:00", "previous 90 days"},
+		{"", "2026-09-29T00:00", "2026-10-27T00:00", "previous 28 days"},
+		{"from=2026-10-28&to=2026-11-24", "2026-09-30T00:00", "2026-10-27T12:00", "previous 28 days"}, // compared up to the current hour
+		{"period=this-quarter", "2026-07-01T00:00", "2026-08-24T00:00", "previous 3 months"},
+		{"period=7d", "2026-11-10T00:00", "2026-11-17T00:00", "previous 7 days"},
+		{"period=90d", "2026-05-25T00:00", "2026-08-24T00:00", "previous 13 weeks"},
 		{"period=24h", "2026-11-16T13:00", "2026-11-17T12:30", "same time a week before"},
 		{"period=today", "2026-11-17T00:00", "2026-11-17T12:30", "same time a week before"},
-		{"period=this-month", "2026-10-01T00:00", "2026-10-24T12:00", "previous month"},
+		{"period=this-month", "2026-10-01T00:00", "2026-10-24T00:00", "previous month"},
 		{"period=last-month", "2026-09-01T00:00", "2026-10-01T00:00", "previous month"},
 		{"period=12-months", "2024-12-01T00:00", "2025-11-25T00:00", "previous 12 months"},
-		{"period=7d&compare=year", "2025-11-19T00:00", "2025-11-25T12:30", "same weekdays a year before"},
+		{"period=7d&compare=year", "2025-11-18T00:00", "2025-11-25T00:00", "same weekdays a year before"},
 		{"period=last-month&compare=year", "2025-10-01T00:00", "2025-11-01T00:00", "same month a year before"},
 		{"from=2026-11-02&to=2026-11-04", "2026-10-26T00:00", "2026-10-29T00:00", "same time a week before"},
 		{"from=2026-11-02&to=2026-11-11", "2026-10-19T00:00", "2026-10-29T00:00", "previous 10 days"},
@@ -147,8 +157,8 @@ func TestPreviousPeriods(t *testing.T) {
 
 func TestPeriodText(t *testing.T) {
 	for _, c := range []struct{ query, want, length string }{
-		{"", "28 Oct – 24 Nov 2026", "28 days"},
-		{"period=90d", "27 Aug – 24 Nov 2026", "90 days"},
+		{"", "27 Oct – 23 Nov 2026", "28 days"},
+		{"period=90d", "24 Aug – 22 Nov 2026", "13 weeks"},
 		{"period=24h", "23 Nov, 13:00 – 24 Nov 2026, 13:00", "24 hours"},
 		{"from=2026-11-01&to=2026-11-01", "Sunday, 1 November 2026", "day"},
 		{"from=2025-12-01&to=2026-01-31", "1 Dec 2025 – 31 Jan 2026", "2 months"},
@@ -162,7 +172,7 @@ func TestPeriodText(t *testing.T) {
 }
 
 func FuzzPeriod(f *testing.F) {
-	for _, s := range []string{"", "period=7d", "from=2026-11-01&to=2026-11-02", "from=0000-01-01&to=9999-12-31", "tz=../../etc/passwd", "from=2026-03-29T02:30&to=2026-03-30&tz=Europe/Berlin", "period=today&tz=Asia/Kolkata", "period=12-months", "period=all"} {
+	for _, s := range []string{"", "period=7d", "from=2026-11-01&to=2026-11-02", "from=0000-01-01&to=9999-12-31", "tz=../../etc/passwd", "from=2026-03-29T02:30&to=2026-03-30&tz=Europe/Berlin", "period=today&tz=Asia/Kolkata", "period=12-months", "period=all", "period=90d&step=month", "period=this-year&step=day"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
@@ -171,7 +181,7 @@ func FuzzPeriod(f *testing.F) {
 			t.Fatalf("%s is not before %s", p.From, p.To)
 		}
 		starts := p.buckets()
-		if len(starts) == 0 || len(starts) > 400 {
+		if len(starts) == 0 || len(starts) > 400 && !p.Stepped {
 			t.Fatalf("%d buckets", len(starts))
 		}
 		// Encoding and parsing a period must not change it.

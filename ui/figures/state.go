@@ -91,24 +91,31 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 	return st
 }
 
-// readPeriod reads the period and the comparison. "All time" starts with the first event.
+// readPeriod reads the period and the comparison. "All time" starts with the first event. Until there are
+// two whole days or weeks of events, periods include today.
 func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	st.period, st.notices = parsePeriod(v, st.now)
 	if c := comparison(v.Get("compare")); c == withLastYear || c == withNothing {
 		st.compare = c
 	}
-	if st.period.Key != allTime {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
 	defer cancel()
 	q := st.query()
+	if longer := st.untilNow(); !longer.period.To.Equal(q.To) {
+		q.From = st.period.Step.Start(q.To.Add(-1))
+		if young, _ := s.beganAfter(ctx, q); young { // the panels show errors
+			*st = longer
+		}
+	}
+	if st.period.Key != allTime {
+		return
+	}
 	q.From, q.Zone, q.Filters, q.Measure = time.Time{}, time.UTC, nil, report.Downloads
 	if points, err := s.opts.Reports.Series(ctx, q, report.Month); err == nil && len(points) > 0 {
 		if first := report.Month.Start(points[0].Time.In(st.period.Zone)); first.After(st.period.From) {
 			st.period.From = first
-			if st.period.Step = stepFor(st.period.To.Sub(first)); st.period.Step == report.Hour {
-				st.period.Step = report.Day
+			if !st.period.Stepped {
+				st.period.Step = stepFor(max(st.period.To.Sub(first), 7*24*time.Hour)) // no hours
 			}
 		}
 	}
@@ -215,7 +222,7 @@ func packed(filters [][2]string) [][2]string {
 }
 
 // keptParameters are the parameters that stay on all pages, except filters.
-var keptParameters = []string{"period", "from", "to", "tz", "compare", "bots"}
+var keptParameters = []string{"period", "from", "to", "step", "tz", "compare", "bots"}
 
 // Kept returns the parameters of a URL that stay when users go to another page: the period, with the
 // time zone and the comparison, and the filters. It returns them for pages with statistics, and for
@@ -300,6 +307,12 @@ func (st state) inside(p *catalog.Package) state {
 
 func (st state) withPeriod(p period) state {
 	st.period = p
+	return st
+}
+
+// untilNow returns the state for lists of single events, which include today. See [period.untilNow].
+func (st state) untilNow() state {
+	st.period = st.period.untilNow(st.now)
 	return st
 }
 

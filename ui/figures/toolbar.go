@@ -119,7 +119,7 @@ func (st state) toolbar(s *handler) toolbar {
 	}
 	if st.period.Key != allTime {
 		t.Earlier = st.withPeriod(st.period.shifted(-1)).href()
-		if later := st.period.shifted(1); later.From.Before(st.now) {
+		if later := st.period.shifted(1); later.From.Before(st.period.Step.Start(st.now.In(st.period.Zone))) {
 			t.Later = st.withPeriod(later).href()
 		}
 	}
@@ -134,14 +134,16 @@ func (st state) toolbar(s *handler) toolbar {
 			t.Presets = append(t.Presets, link)
 			continue
 		}
-		if t.More = append(t.More, link); link.Current {
+		if p.Name == "" {
+			t.Custom = t.Custom || link.Current
+		} else if t.More = append(t.More, link); link.Current {
 			t.Chosen = p.Name
 		}
 	}
 	for _, c := range []struct {
 		with comparison
 		name string
-	}{{withPrevious, "Previous period"}, {withLastYear, "Year before"}, {withNothing, "Nothing"}} {
+	}{{withPrevious, "Period before"}, {withLastYear, "Year before"}, {withNothing, "Nothing"}} {
 		other := st
 		other.compare = c.with
 		t.Compare = append(t.Compare, page.Link{Name: c.name, Href: other.href(), Current: c.with == st.compare})

@@ -9,8 +9,24 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/withdraw"
 	"github.com/tallygate/tallygate/ui/page"
 )
+
+// Release is a release that the host of a package lists.
+type Release struct {
+	withdraw.Release
+	Latest, Withdrawn, Vulnerable bool
+}
+
+// listed returns the releases of a package, which may be nil, the highest first. Images have none here:
+// their tags have no dates, and each visit would be a request to the registry.
+func (s *handler) listed(ctx context.Context, p *catalog.Package) []Release {
+	if p == nil || !display.HasReleases(p) || p.Type == catalog.Docker {
+		return nil
+	}
+	return s.opts.Releases(ctx, p)
+}
 
 // release marks the first download of a version on the chart.
 type release struct {
