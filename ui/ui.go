@@ -18,13 +18,9 @@ import (
 	"html/template"
 	"log/slog"
 	"net/http"
-	"net/url"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/withdraw"
@@ -57,7 +53,7 @@ func New(opts Options) http.Handler {
 		opts.Figures.Budget = time.Second
 	}
 	opts.Operate.AuditTabs = manage.AuditTabs
-	s := page.New(opts.Options, navigation, cmp.Or(opts.Templates, templates()))
+	s := page.New(opts.Options, header, cmp.Or(opts.Templates, templates()))
 	opts.Figures.Links = func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks {
 		return manage.LinksOf(s, opts.Manage.Table(), user, p, saved)
 	}
@@ -108,34 +104,3 @@ func NewFront(opts front.Options, logger *slog.Logger) *front.Pages {
 	return front.New(page.New(page.Options{Logger: logger}, nil, templates()), opts)
 }
 
-// navigation returns the pages in the navigation that a user may open. It keeps the selected owner,
-// period and filters, which it also returns for other links.
-func navigation(r *http.Request, user *catalog.User) (nav []page.Destination, keep [][2]string) {
-	owner := ""
-	if name := r.URL.Query().Get("owner"); name != "" && page.Readable(name) {
-		owner = "owner=" + url.QueryEscape(name)
-	}
-	statistics, others := figures.Kept(r.URL)
-	kept, passed := display.EncodeQuery(statistics), display.EncodeQuery(others)
-	nav = []page.Destination{
-		{Here: "overview", Label: "Overview", Href: withQuery("/", owner, kept)},
-		{Here: "events", Label: "Events", Href: withQuery("/events", owner, kept)},
-		{Here: "companies", Label: "Companies", Href: withQuery("/companies", owner, kept)},
-		{Here: "packages", Label: "Packages", Href: withQuery("/packages", owner, passed)},
-		{Here: "domains", Label: "Domains", Href: withQuery("/domains", passed)},
-		{Here: "people", Label: "People", Href: withQuery("/people", passed)},
-		{Here: "sql", Label: "SQL", Href: withQuery("/sql", owner, passed)},
-	}
-	if user.Operator {
-		nav = append(nav, page.Destination{Here: "cluster", Label: "Cluster", Href: withQuery("/cluster", passed)})
-	}
-	return nav, others
-}
-
-// withQuery adds the parts of a query that aren't empty.
-func withQuery(path string, parts ...string) string {
-	if parts = slices.DeleteFunc(parts, func(p string) bool { return p == "" }); len(parts) > 0 {
-		path += "?" + strings.Join(parts, "&")
-	}
-	return path
-}

@@ -25,6 +25,7 @@ type Reports interface {
 	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)
 	Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
+	Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
 	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
@@ -147,6 +148,8 @@ type reportRequest struct {
 	Lists []report.Dimension `json:"lists,omitempty"`
 
 	Period report.Span `json:"period,omitzero"` // of days, which also have the fields of changes
+
+	Pair [2]report.Dimension `json:"pair,omitzero"`
 }
 
 func (reportRequest) path() string { return PathReport }
@@ -166,6 +169,8 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Latest(ctx, q.Query, q.Limit)
 	case "breakdown":
 		return r.Breakdown(ctx, q.Query, q.By, q.Limit)
+	case "pairs":
+		return r.Pairs(ctx, q.Query, q.Pair, q.Limit)
 	case "coverage":
 		return r.Coverage(ctx, q.Query)
 	case "stack":
@@ -234,6 +239,11 @@ func (r *Remote) Latest(ctx context.Context, q report.Query, limit int) ([]repor
 // Breakdown implements [Reports].
 func (r *Remote) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
 	return askReport[[]report.Part](ctx, r, reportRequest{Method: "breakdown", Query: q, By: by, Limit: limit})
+}
+
+// Pairs implements [Reports].
+func (r *Remote) Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error) {
+	return askReport[[]report.Pair](ctx, r, reportRequest{Method: "pairs", Query: q, Pair: by, Limit: limit})
 }
 
 // Coverage implements [Reports].

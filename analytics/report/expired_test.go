@@ -73,6 +73,7 @@ func compareExpired(t *testing.T, archived bool, steps int) {
 			continue
 		}
 		add("breakdown", func() (any, error) { return r.Breakdown(t.Context(), q, by, 100) })
+		add("pairs", func() (any, error) { return r.Pairs(t.Context(), q, [2]report.Dimension{report.ByPackage, by}, 100) })
 		add("coverage", func() (any, error) { return r.Coverage(t.Context(), q) })
 		if !q.From.IsZero() {
 			add("stack", func() (any, error) { return r.Stack(t.Context(), q, step, by, 100) })

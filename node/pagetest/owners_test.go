@@ -33,6 +33,11 @@ func TestMembersOfSeveralOrganizationsChooseOne(t *testing.T) {
 	if got := s.page("/packages/orbit/docker/worker", http.StatusOK).text("h1"); !strings.Contains(got, "worker") {
 		t.Errorf("heading of a package of orbit: %q", got)
 	}
+	for _, path := range []string{"/packages/orbit/docker/worker", "/releases?package=p-worker", "/events?in=p-worker", "/people?owner=orbit"} {
+		if got := s.page(path, http.StatusOK).within(".nav").link("Overview"); got != "/?owner=orbit" {
+			t.Errorf("%s links to the overview %q, want that of orbit", path, got)
+		}
+	}
 	if d := s.page("/packages?owner=acme", http.StatusOK); !d.says("acme-cli") || d.says("worker") {
 		t.Error("the list isn't limited to packages of acme")
 	}

@@ -82,6 +82,7 @@ type Reports interface {
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
 	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
+	Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
 	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)

@@ -32,7 +32,6 @@ type packagesPage struct {
 	Chips  []chip      // filters of the download counts
 	Keep   [][2]string // URL parameters of the period and the filters
 
-	Owners  *ownerSwitch
 	MayAdd  bool
 	Deleted string      // name of the package that was just deleted
 	Tools   []page.Link // links to other pages about packages
@@ -75,7 +74,7 @@ func (s *handler) packages(w http.ResponseWriter, r *http.Request, user *catalog
 	cat := s.Catalog()
 	st := s.readState(r.Context(), unpacked(v), user, nil)
 	st.list = packagesPath
-	data.Owners, data.Deleted = st.ownerSwitch(cat), v.Get("deleted")
+	data.Deleted = v.Get("deleted")
 	data.MayAdd = s.MayEdit(user, st.owner)
 	data.Tools = manage.PackageTools(data.MayAdd)
 	if st.owner != page.ChosenOwner(cat, user, "") {

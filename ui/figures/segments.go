@@ -64,7 +64,6 @@ func (s *handler) mountSegments(mux *http.ServeMux) {
 // segmentsPage lists an owner's segments and shared links.
 type segmentsPage struct {
 	page.Layout
-	Owners   *ownerSwitch
 	Owner    string
 	May      bool
 	Segments []segmentRow
@@ -90,9 +89,7 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 	asked := r.FormValue("owner")
 	data := segmentsPage{Layout: s.Layout(r, user, "Segments and links", "overview"), No: no}
 	st := s.readState(r.Context(), url.Values{"owner": {asked}}, user, nil)
-	st.list = "/segments"
-	data.Owners, data.Owner, data.May = st.ownerSwitch(cat), st.owner, s.MayEdit(user, st.owner)
-	st.list = ""
+	data.Owner, data.May = st.owner, s.MayEdit(user, st.owner)
 	if data.Owner == "" {
 		return s.Render(w, r, http.StatusOK, "segments.gohtml", data)
 	}

@@ -54,7 +54,7 @@ type state struct {
 	pkg     *catalog.Package // on a package's page
 	list    string           // path of a page that shows one list; empty on others
 	owner   string           // empty: all owners
-	home    string           // default owner of the user
+	home    string           // owner that links needn't name
 	period  period
 	compare comparison
 	now     time.Time
@@ -85,7 +85,7 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 	if st.owner = page.ChosenOwner(cat, user, v.Get("owner")); pkg != nil {
 		st.owner = pkg.Owner
 	}
-	st.home = page.ChosenOwner(cat, user, "")
+	st.home = page.ImpliedOwner(cat, user)
 	s.readPeriod(ctx, &st, v)
 	s.readSplit(ctx, &st, v)
 	return st

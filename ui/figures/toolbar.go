@@ -72,7 +72,6 @@ type toolbar struct {
 	Action   string      // URL that the form is sent to
 	Keep     [][2]string // hidden fields of the form
 	Notices  []string
-	Owners   *ownerSwitch // nil: no choice
 	Segments *segmentMenu // nil: no menu
 
 	Filterable []dimension // dimensions in the filter form; none: no form
@@ -115,7 +114,6 @@ func (st state) toolbar(s *handler) toolbar {
 		Bots:    st.bots,
 		Action:  st.base(),
 		Notices: st.notices,
-		Owners:  st.ownerSwitch(names.cat),
 	}
 	if st.period.Key != allTime {
 		t.Earlier = st.withPeriod(st.period.shifted(-1)).href()
@@ -221,48 +219,6 @@ func (s *handler) visible(user *catalog.User, owner string) iter.Seq[*catalog.Pa
 			}
 		}
 	}
-}
-
-// ownerSwitch is the menu that selects an owner.
-type ownerSwitch struct {
-	Current string // empty: every owner
-	Links   []page.Link
-	More    bool        // there are more owners, so show a field for the name
-	Action  string      // URL that its form is sent to
-	Keep    [][2]string // hidden fields of the form
-}
-
-// maxOwners is the number of owners in the menu. Others have to be entered.
-const maxOwners = 12
-
-// ownerSwitch returns the menu, or nil if there is no choice.
-func (st state) ownerSwitch(cat *catalog.View) *ownerSwitch {
-	if st.pkg != nil || st.secret != "" {
-		return nil
-	}
-	w := &ownerSwitch{Current: st.owner, Action: st.base()}
-	add := func(owner, label string) {
-		w.Links = append(w.Links, page.Link{Label: label, Name: label, Href: st.withOwner(owner).href(), Current: owner == st.owner})
-	}
-	if st.user.Operator {
-		add("", "All organizations")
-		for org := range cat.Organizations() {
-			if len(w.Links) > maxOwners {
-				w.More = true
-				break
-			}
-			add(org.Name, org.Name)
-		}
-		w.Keep = st.withOwner("").pairs()
-	} else {
-		for _, owner := range page.OwnersOf(cat, st.user) {
-			add(owner, owner)
-		}
-	}
-	if len(w.Links) < 2 {
-		return nil
-	}
-	return w
 }
 
 // withOwner returns the state for another owner.

@@ -92,7 +92,7 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 	if data.New.Owner == "" {
 		data.New.Owner = owner
 	}
-	if owner != page.ChosenOwner(cat, user, "") {
+	if owner == v.Get("owner") {
 		data.Owner = owner
 	}
 	var all []domains.Status

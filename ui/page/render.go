@@ -53,13 +53,13 @@ func (s *Site) Execute(name string, data any) (*bytes.Buffer, error) {
 
 // Layout is the frame of all pages: navigation, banners and footer.
 type Layout struct {
+	Header
+
 	Title    string
 	Here     string        // current entry of the navigation
 	Path     string        // of this page, to return to it after changing the theme
 	User     *catalog.User // nil: not signed in
 	Theme    string        // "dark", "light", or "" for the system's
-	Nav      []Destination
-	Keep     [][2]string // URL parameters that stay on other pages: the period and the filters
 	Problems []Problem
 
 	LateProblems    string    // URL of further problems, which the browser loads; empty: none
@@ -98,7 +98,7 @@ func (s *Site) Layout(r *http.Request, user *catalog.User, title, here string) L
 		c.Credits = s.Credits()
 	}
 	if user != nil {
-		c.Nav, c.Keep = s.navigation(r, user)
+		c.Header = s.header(s.Catalog(), r, user)
 	}
 	c.ProblemCount, c.Critical = s.countProblems(r, user)
 	// The secret of a link must not end up in a form.

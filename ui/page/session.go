@@ -251,6 +251,27 @@ func OwnersOf(cat *catalog.View, user *catalog.User) []string {
 	return append(access.Organizations(cat, user, catalog.RoleMember), user.Name)
 }
 
+// OwnersInUse is [OwnersOf] without the user, if the user has organizations but no packages.
+func OwnersInUse(cat *catalog.View, user *catalog.User) []string {
+	owners := OwnersOf(cat, user)
+	for range cat.PackagesOf(user.Name) {
+		return owners
+	}
+	for range cat.PermissionsOfUser(user.ID) {
+		return owners
+	}
+	return owners[:max(len(owners)-1, 1)]
+}
+
+// ImpliedOwner returns the owner that a user's links needn't name. They name every organization, so
+// that they show the same to colleagues who belong to several.
+func ImpliedOwner(cat *catalog.View, user *catalog.User) string {
+	if user.Operator || len(OwnersOf(cat, user)) > 1 {
+		return ""
+	}
+	return user.Name
+}
+
 // ChosenOwner returns the owner that a page shows if its URL asks for one. An empty result means
 // all owners, for operators only.
 func ChosenOwner(cat *catalog.View, user *catalog.User, asked string) string {

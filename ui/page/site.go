@@ -76,18 +76,35 @@ type Problem struct {
 // Destination is an entry of the navigation. Here is the value that its pages pass to [Site.Layout].
 type Destination struct{ Here, Label, Href string }
 
+// Header has the menus at the top of a page.
+type Header struct {
+	Home          string // URL of the overview
+	Nav           []Destination
+	Organizations OwnerMenu
+	Keep          [][2]string // URL parameters that stay on other pages: the owner, the period and the filters
+}
+
+// OwnerMenu selects whose packages the pages show.
+type OwnerMenu struct {
+	Current string // empty: every owner
+	Links   []Link
+	More    bool        // there are more owners, so show a field for the name
+	Action  string      // URL that its form is sent to
+	Keep    [][2]string // hidden fields of the form
+}
+
 // Site has what all pages share. It is immutable after New.
 type Site struct {
 	Options
-	navigation func(r *http.Request, user *catalog.User) ([]Destination, [][2]string)
+	header func(*catalog.View, *http.Request, *catalog.User) Header
 	templates  *template.Template
 	zippers    sync.Pool // of *gzip.Writer
 }
 
-// New returns a site with the templates of its pages. See [ParseTemplates]. navigation returns
-// the entries that a user may open, and the URL parameters that stay on other pages.
-func New(opts Options, navigation func(r *http.Request, user *catalog.User) ([]Destination, [][2]string), templates *template.Template) *Site {
-	s := &Site{Options: opts, navigation: navigation, templates: templates}
+// New returns a site with the templates of its pages. See [ParseTemplates]. header returns
+// the menus of a signed-in user.
+func New(opts Options, header func(*catalog.View, *http.Request, *catalog.User) Header, templates *template.Template) *Site {
+	s := &Site{Options: opts, header: header, templates: templates}
 	if s.Logger == nil {
 		s.Logger = slog.Default()
 	}

@@ -161,6 +161,22 @@ func (r *Reports) Breakdown(ctx context.Context, q report.Query, by report.Dimen
 	return parts, err
 }
 
+// Pairs implements figures.Reports. Each value of the first dimension has three of the second.
+func (r *Reports) Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error) {
+	first, err := r.Top(ctx, q, by[0], limit)
+	second, _ := r.Top(ctx, q, by[1], limit)
+	var pairs []report.Pair
+	for i, a := range first {
+		for j, b := range second[min(i, len(second)):min(i+3, len(second))] {
+			if a.Key != "" && b.Key != "" {
+				today := Now.Truncate(24 * time.Hour)
+				pairs = append(pairs, report.Pair{Keys: [2]string{a.Key, b.Key}, Count: a.Count / int64(j+2), First: today.AddDate(0, 0, -20*(j+1)), Last: today.AddDate(0, 0, -i)})
+			}
+		}
+	}
+	return pairs, err
+}
+
 // Coverage implements figures.Reports.
 func (r *Reports) Coverage(ctx context.Context, q report.Query) (report.Coverage, error) {
 	t, err := r.Totals(ctx, q)

@@ -87,7 +87,7 @@ function replace(page, cause) {
 
   document.title = page.title;
   const callbacks = { beforeAttributeUpdated: (name, element) => name !== "open" || element.matches("[data-menu]") };
-  for (const part of [".nav", "#main"]) {
+  for (const part of [".where", ".nav", "#kept", "#main"]) {
     const old = document.querySelector(part);
     if (old) Idiomorph.morph(old, page.querySelector(part), { callbacks });
   }

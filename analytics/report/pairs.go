@@ -1,0 +1,73 @@
+package report
+
+import (
+	"context"
+	"database/sql"
+	"time"
+)
+
+// Pair is a combination of the values of two dimensions.
+type Pair struct {
+	Keys  [2]string `json:"keys"`
+	Count int64     `json:"count"`
+
+	// First and Last are the days (UTC) of the first and last counted event.
+	First time.Time `json:"first"`
+	Last  time.Time `json:"last"`
+}
+
+// Pairs returns at most limit combinations of the values of two dimensions, the highest count of the
+// query's measure first. It leaves out unknown values. Only pairs that begin with [ByPackage] have daily
+// totals; others need the events. It returns ErrQuery for unique sources.
+func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int) (list []Pair, err error) {
+	q.names = r.names(ctx)
+	measure, err := q.additive(by[:]...)
+	if err != nil {
+		return nil, err
+	}
+	// Every rollup has the package, so filters on it don't need another one.
+	others, packages := q, []Filter(nil)
+	others.Filters = nil
+	for _, f := range q.Filters {
+		if f.Dimension == ByPackage && by[0] == ByPackage {
+			packages = append(packages, f)
+		} else {
+			others.Filters = append(others.Filters, f)
+		}
+	}
+	rolled := noSummaries
+	if by[0] == ByPackage {
+		rolled = others.rolledBy(by[1])
+	}
+	err = r.planned(ctx, others, rolled, func(p *plan) error {
+		var s Statement
+		s.Add("SELECT a, b, sum(n)::BIGINT AS n, min(day), max(day) FROM (")
+		p.parts(&s,
+			func() {
+				s.Add("SELECT package_id AS a, key AS b, day, " + measure.rolled + " AS n")
+				p.rolledRows(&s, rollupTable(by[1]))
+				s.Add(" AND " + measure.rolled + " > 0")
+			},
+			func(q Query) {
+				s.Add("SELECT ")
+				s.dimension(by[0])
+				s.Add(" AS a, ")
+				s.dimension(by[1])
+				s.Add(" AS b, time::DATE AS day, " + measure.figure + " AS n")
+				s.from(p, q)
+				s.Add(" AND " + measure.rows + " GROUP BY ALL")
+			})
+		s.Add(") WHERE a <> '' AND b <> ''")
+		for _, f := range packages {
+			s.filterOn(f, func() { s.Add("a") })
+		}
+		s.Add(" GROUP BY a, b ORDER BY n DESC, a, b LIMIT ?", min(max(limit, 0), maxRows))
+		return p.each(ctx, &s, func(rows *sql.Rows) error {
+			var pair Pair
+			err := rows.Scan(&pair.Keys[0], &pair.Keys[1], &pair.Count, &pair.First, &pair.Last)
+			list = append(list, pair)
+			return err
+		})
+	})
+	return list, err
+}

@@ -1,0 +1,93 @@
+package ui
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// header returns the menus of a page. Their links keep the organization, the period and the filters.
+func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header {
+	statistics, others := figures.Kept(r.URL)
+	owner := shownOwner(cat, r, user, statistics)
+	of := func(owner string, kept [][2]string) [][2]string {
+		if owner == page.ImpliedOwner(cat, user) {
+			return kept
+		}
+		return append([][2]string{{"owner", owner}}, kept...)
+	}
+	h := page.Header{Home: display.URL("/", of(owner, statistics)), Keep: of(owner, others)}
+	h.Nav = []page.Destination{
+		{Here: "overview", Label: "Overview", Href: h.Home},
+		{Here: "companies", Label: "Companies", Href: display.URL("/companies", of(owner, statistics))},
+		{Here: "events", Label: "Events", Href: display.URL("/events", of(owner, statistics))},
+		{Here: "packages", Label: "Packages", Href: display.URL("/packages", h.Keep)},
+		{Here: "domains", Label: "Domains", Href: display.URL("/domains", h.Keep)},
+		{Here: "people", Label: "People", Href: display.URL("/people", h.Keep)},
+		{Here: "sql", Label: "SQL", Href: display.URL("/sql", h.Keep)},
+	}
+	if user.Operator {
+		h.Nav = append(h.Nav, page.Destination{Here: "cluster", Label: "Cluster", Href: display.URL("/cluster", h.Keep)})
+	}
+
+	// Pages that every organization has stay open when another one is chosen.
+	menu := page.OwnerMenu{Current: owner, Action: "/", Keep: statistics}
+	switch path := r.URL.Path; path {
+	case "/companies", "/events":
+		menu.Action = path
+	case "/domains", "/pixels", "/segments", "/sql":
+		menu.Action, menu.Keep = path, others
+	}
+	var names []string
+	names, menu.More = choices(cat, user)
+	if !slices.Contains(names, owner) {
+		names = append(names, owner)
+	}
+	for _, name := range names {
+		menu.Links = append(menu.Links, page.Link{
+			Label: cmp.Or(name, "All organizations"), Href: display.URL(menu.Action, of(name, menu.Keep)), Current: name == owner,
+		})
+	}
+	h.Organizations = menu
+	return h
+}
+
+// shownOwner returns the owner that a page is about; empty: all. Addresses name it, or one of its packages.
+func shownOwner(cat *catalog.View, r *http.Request, user *catalog.User, filters [][2]string) string {
+	v := r.URL.Query()
+	if slices.Contains(filters, [2]string{"package", v.Get("package")}) {
+		v.Del("package")
+	}
+	p := cmp.Or(cat.Package(cmp.Or(v.Get("in"), v.Get("package"))),
+		cat.PackageByName(r.PathValue("owner"), catalog.PackageType(r.PathValue("type")), r.PathValue("name")))
+	switch {
+	case p == nil || !cat.MaySee(user, p):
+		return page.ChosenOwner(cat, user, cmp.Or(r.PathValue("organization"), v.Get("owner")))
+	case page.ChosenOwner(cat, user, p.Owner) != p.Owner:
+		return user.Name // packages that others share are listed with the user's own
+	}
+	return p.Owner
+}
+
+// maxOwners is the number of organizations in an operator's menu. Others have to be entered.
+const maxOwners = 12
+
+// choices returns the owners in the menu, and whether there are more.
+func choices(cat *catalog.View, user *catalog.User) (names []string, more bool) {
+	if !user.Operator {
+		return page.OwnersInUse(cat, user), false
+	}
+	names = []string{""}
+	for org := range cat.Organizations() {
+		if len(names) > maxOwners {
+			return names, true
+		}
+		names = append(names, org.Name)
+	}
+	return names, false
+}
