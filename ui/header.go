@@ -21,17 +21,17 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 		}
 		return append([][2]string{{"owner", owner}}, kept...)
 	}
-	h := page.Header{Home: display.URL("/", of(owner, statistics)), Keep: of(owner, others)}
+	h := page.Header{Home: display.URL("/", of(owner, statistics)), Watch: "overview", Keep: of(owner, others)}
 	h.Nav = []page.Destination{
 		{Here: "overview", Label: "Overview", Href: h.Home},
 		{Here: "companies", Label: "Companies", Href: display.URL("/companies", of(owner, statistics))},
 		{Here: "events", Label: "Events", Href: display.URL("/events", of(owner, statistics))},
-		{Here: "packages", Label: "Packages", Href: display.URL("/packages", h.Keep)},
 		{Here: "domains", Label: "Domains", Href: display.URL("/domains", h.Keep)},
 		{Here: "people", Label: "People", Href: display.URL("/people", h.Keep)},
 		{Here: "sql", Label: "SQL", Href: display.URL("/sql", h.Keep)},
 	}
 	if user.Operator {
+		h.Watch = "cluster"
 		h.Nav = append(h.Nav, page.Destination{Here: "cluster", Label: "Cluster", Href: display.URL("/cluster", h.Keep)})
 	}
 

@@ -60,6 +60,9 @@ func New(opts Options) http.Handler {
 	about := &releases.Pages{Site: s, Sources: opts.Releases, Apt: opts.Apt, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
 	opts.Figures.Banners = about.Banners
 	opts.Figures.Releases = about.Listed
+	if opts.Releases != nil {
+		opts.Figures.Lists = opts.Releases.Lists
+	}
 	mux := http.NewServeMux()
 	about.Register(mux)
 	figures.Register(mux, s, opts.Figures)

@@ -100,3 +100,11 @@ func Percent(part, whole int64) string {
 		return strconv.FormatFloat(p, 'f', 0, 64) + "%"
 	}
 }
+
+// Day formats a day in UTC, with its year unless that is the one of now.
+func Day(t, now time.Time) string {
+	if t.UTC().Year() == now.UTC().Year() {
+		return t.UTC().Format("2 Jan")
+	}
+	return t.UTC().Format("2 Jan 2006")
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -32,6 +33,9 @@ type Options struct {
 	Exports Exports
 	Live    Live
 	Setup   Setup
+
+	// Lists has the releases that the leader has stored. It may be nil.
+	Lists *releases.Lists
 
 	// Counters returns the public download counters of a package. Nil: none.
 	Counters func(p *catalog.Package) []counters.Counter
@@ -183,6 +187,8 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	for path, h := range s.panels() {
 		mux.Handle("GET /panel/"+path, s.withState(h))
 	}
+	mux.Handle("GET /panel/packages", s.withState(s.boardPanel))
+	mux.Handle("GET /panel/first-day", s.withState(alone(s, "first-day", s.firstDay)))
 	mux.Handle("GET /panel/latest", s.withState(alone(s, "latest", s.latest)))
 	mux.Handle("GET /panel/failures", s.withState(s.failuresPanel))
 	mux.Handle("GET /panel/elsewhere", s.withState(alone(s, "elsewhere", s.elsewhere)))

@@ -3,7 +3,12 @@ package figures
 import (
 	"context"
 	"net/http"
+	"slices"
+	"strings"
+	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -11,10 +16,25 @@ import (
 type overviewPage struct {
 	page.Layout
 	figures
-	Steps       *steps       // nil: the user isn't an operator
+	Attention page.Attention
+	Board     *board
+	Steps     *steps    // nil: the user isn't an operator
+	FirstDay  *firstDay // nil: there are enough days for charts, or the user chose what to see
+	Deleted   string    // name of the package that was just deleted
+
 	Suggestions []suggestion // commands to try if there are no downloads yet
 	MayAdd      bool         // the user may create packages
 }
+
+// firstDay has the counts of an owner until there are two whole days.
+type firstDay struct {
+	frame
+	Measure          measure
+	Today, Yesterday int64
+}
+
+// One returns the name of what is counted, in the singular.
+func (p *firstDay) One() string { return strings.TrimSuffix(string(p.Measure.Key), "s") }
 
 // suggestion is a command to try, with its package.
 type suggestion struct {
@@ -25,20 +45,130 @@ type suggestion struct {
 // maxSuggestions is the maximum number of commands on the empty overview.
 const maxSuggestions = 3
 
+// briefList is the length of the lists below the packages.
+const briefList = 6
+
 func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	st := s.readState(r.Context(), r.URL.Query(), user, nil)
-	page := overviewPage{Layout: s.Layout(r, user, "Overview", "overview")}
-
-	page.figures = s.figures(r.Context(), st, func(ctx context.Context) {
-		if user.Operator {
-			page.Steps = s.steps(ctx, r)
-		}
-	}, func(ctx context.Context) { s.addProblems(ctx, st, &page.Layout) })
-
-	if page.Bare {
-		page.Suggestions, page.MayAdd = s.suggestions(st), len(s.EditableOwners(user)) > 0
+	ctx, cancel := context.WithTimeout(r.Context(), s.opts.Budget)
+	defer cancel()
+	v := r.URL.Query()
+	if owners := page.OwnersInUse(s.Catalog(), user); !user.Operator && !v.Has("owner") && len(owners) > 1 {
+		v.Set("owner", s.busiest(ctx, owners))
+		http.Redirect(w, r, "/?"+v.Encode(), http.StatusSeeOther)
+		return nil
 	}
-	return s.Render(w, r, http.StatusOK, "overview.gohtml", page)
+	l := readListing(v)
+	st := s.readState(ctx, v, user, nil).listed(l)
+	data := overviewPage{Layout: s.Layout(r, user, "Overview", "overview"), Deleted: v.Get("deleted")}
+	jobs := []func(context.Context){
+		func(ctx context.Context) { data.Attention = s.Attention(ctx, user, st.owner, nil) },
+		func(ctx context.Context) { s.addProblems(ctx, st, &data.Layout) },
+		func(ctx context.Context) { data.Board = s.board(ctx, st, l) },
+	}
+	if user.Operator {
+		jobs = append(jobs, func(ctx context.Context) { data.Steps = s.steps(ctx, r) })
+	}
+	own, shared := s.hasPackages(st)
+	switch {
+	case shared && !own: // the owner's totals would be zero
+		l.Chart, data.Bar = false, st.toolbar(s)
+		s.loadPanels(ctx, jobs...)
+		data.Board.Views = nil
+	case l.Chart:
+		data.figures = s.figures(ctx, st, jobs...)
+		data.Bare = false
+	case !shared && s.isYoung(ctx, st):
+		st = st.untilNow()
+		s.loadPanels(ctx, append(jobs,
+			func(ctx context.Context) { data.FirstDay = s.firstDay(ctx, st) },
+			func(ctx context.Context) { data.Latest = s.latest(ctx, st) })...)
+		data.Bare = data.Latest.ready() && len(data.Latest.Rows) == 0 && data.FirstDay.Today+data.FirstDay.Yesterday == 0
+		data.Suggestions, data.MayAdd = s.suggestions(st), len(s.EditableOwners(user)) > 0
+	default:
+		data.Bar, data.Tops = st.toolbar(s), make([]*top, 2)
+		s.loadPanels(ctx, append(jobs,
+			func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) },
+			func(ctx context.Context) { data.Cards = s.cards(ctx, st) },
+			func(ctx context.Context) { data.Summary = s.summary(ctx, st) },
+			func(ctx context.Context) { data.Tops[0] = s.top(ctx, st, labeled(report.ByCountry), briefList) },
+			func(ctx context.Context) { data.Tops[1] = s.top(ctx, st, labeled(report.ByCompany), briefList) })...)
+		data.Off = data.Cards.Disabled
+	}
+	return s.Render(w, r, http.StatusOK, "overview.gohtml", data)
+}
+
+// packages redirects from the former list of packages.
+func (s *handler) packages(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
+	v := r.URL.Query()
+	pairs, _ := Kept(r.URL)
+	pairs = append(pairs, [][2]string{{"owner", v.Get("owner")}, {"q", strings.TrimSpace(v.Get("q") + " " + v.Get("type"))}, {"deleted", v.Get("deleted")}}...)
+	http.Redirect(w, r, display.URL("/", slices.DeleteFunc(pairs, func(p [2]string) bool { return p[1] == "" })), http.StatusSeeOther)
+	return nil
+}
+
+// busiest returns the owner with the most downloads in the last four weeks. Without any, or without
+// statistics, it is the first one with packages.
+func (s *handler) busiest(ctx context.Context, owners []string) string {
+	best, most := owners[0], int64(-1)
+	for _, owner := range owners {
+		for range s.Catalog().PackagesOf(owner) {
+			q := report.Query{Owner: owner, From: report.DaysAfter(s.Now().UTC(), -28), To: s.Now(), Zone: time.UTC, Measure: report.Downloads}
+			points, _ := s.opts.Reports.Series(ctx, q, report.Month) // the overview shows errors
+			var n int64
+			for _, p := range points {
+				n += p.Count
+			}
+			if n > most {
+				best, most = owner, n
+			}
+			break
+		}
+	}
+	return best
+}
+
+// hasPackages reports whether the page's owner has packages, and whether others share some with them.
+func (s *handler) hasPackages(st state) (own, shared bool) {
+	for p := range s.visible(st.user, st.owner) {
+		if st.owner != "" && p.Owner != st.owner {
+			return own, true
+		}
+		if own = true; st.owner != st.user.Name {
+			break
+		}
+	}
+	return own, false
+}
+
+// isYoung reports whether the page shows everything, and there is nothing before yesterday.
+func (s *handler) isYoung(ctx context.Context, st state) bool {
+	if st.period.Key != defaultPeriod || len(st.filters) > 0 {
+		return false
+	}
+	q := st.query()
+	q.From = report.DaysAfter(st.now.In(st.period.Zone), -1)
+	young, _ := s.beganAfter(ctx, q) // the panels show errors
+	return young
+}
+
+// firstDay counts downloads, or else events or views if there are only those.
+func (s *handler) firstDay(ctx context.Context, st state) *firstDay {
+	p := &firstDay{frame: frame{ID: "first-day", URL: st.at("/panel/first-day")}, Measure: defaultMeasure(nil)}
+	var days [2]report.Totals
+	var err error
+	for i := 0; i < len(days) && err == nil; i++ {
+		q, now := st.query(), st.now.In(st.period.Zone)
+		q.From, q.To = report.DaysAfter(now, -i), report.DaysAfter(now, 1-i)
+		days[i], err = s.opts.Reports.Totals(ctx, q)
+	}
+	s.settle(ctx, &p.frame, err)
+	for _, key := range []report.Measure{report.Downloads, report.Events, report.Views} {
+		if p.Today, p.Yesterday = figure(days[0], key), figure(days[1], key); p.Today+p.Yesterday > 0 {
+			p.Measure = measureOf(string(key), nil)
+			break
+		}
+	}
+	return p
 }
 
 // suggestions returns commands for packages of different types.

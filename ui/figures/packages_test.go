@@ -26,7 +26,7 @@ func BenchmarkFindNothing(b *testing.B) {
 	s := &handler{Site: page.New(page.Options{Catalog: store.View}, nil, nil)}
 	b.ResetTimer()
 	for b.Loop() {
-		if found := s.find(operator, "", "", "rocket skates", 0, perPage); found != nil {
+		if found := s.find(operator, "", "rocket skates", perPage); found != nil {
 			b.Fatal(found)
 		}
 	}

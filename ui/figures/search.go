@@ -35,10 +35,9 @@ var destinations = []struct {
 	label, words, path string
 	operator           bool
 }{
-	{"Overview", "statistics downloads", "/", false},
+	{"Overview", "statistics downloads packages images", "/", false},
 	{"Events", "requests pulls", "/events", false},
 	{"Companies", "customers", "/companies", false},
-	{"Packages", "images", "/packages", false},
 	{"New package", "create add", "/packages/new", false},
 	{"Change registry", "move", "/packages/registry", false},
 	{"Collections", "patterns", "/collections", false},
@@ -84,7 +83,7 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 	}
 	n := 0
 	for _, owner := range owners {
-		for _, p := range s.find(user, owner, "", data.Query, 0, maxFound-n) {
+		for _, p := range s.find(user, owner, data.Query, maxFound-n) {
 			data.Found = append(data.Found, found{"Package", display.PackageName(p), st.inside(p).withMeasure(defaultMeasure(p)).href()})
 			n++
 		}
@@ -111,6 +110,19 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 	})
 	data.Found = append(append(data.Found, companies...), versions...)
 	return s.Render(w, r, http.StatusOK, "search.gohtml", data)
+}
+
+// find returns the first packages that match a search. See [matcher]. It looks at every package until it has enough.
+func (s *handler) find(user *catalog.User, owner, search string, limit int) (found []*catalog.Package) {
+	matches := matcher(search)
+	for p := range s.visible(user, owner) {
+		if matches(p) {
+			if found = append(found, p); len(found) == limit {
+				break
+			}
+		}
+	}
+	return found
 }
 
 func findDomains(cat *catalog.View, owners []string, text string) (list []found) {

@@ -205,9 +205,6 @@ func (st state) pairs() [][2]string {
 	filters := slices.DeleteFunc(filterPairs(st.filters), func(p [2]string) bool {
 		return st.company != "" && p == [2]string{string(report.ByCompany), st.company}
 	})
-	if st.list == packagesPath {
-		filters = packed(filters)
-	}
 	return append(append(v, filters...), st.extra...)
 }
 

@@ -54,6 +54,9 @@ const (
 	fullList  = 500
 )
 
+// minMapped is the number of countries from which the map is shown.
+const minMapped = 5
+
 // listLength returns the number of rows on a page with other lists.
 func listLength(d report.Dimension) int {
 	if d == report.ByCountry {
@@ -91,7 +94,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	}
 	rows := list.Rows
 	p.Changed = list.Compared
-	if d.Key == report.ByCountry {
+	if d.Key == report.ByCountry && limit > briefList && len(rows) >= minMapped {
 		p.World = s.newWorld(st, rows)
 	}
 	if len(rows) == 1 && rows[0].Key == "" {
@@ -99,7 +102,9 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	}
 	p.Fetch = st.user.Operator && (p.AllUnknown && d.Key == report.ByCountry || p.Coverage != nil && p.Coverage.Blank)
 	if len(rows) > limit && st.secret == "" {
-		p.More = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(longList)})
+		if limit > briefList {
+			p.More = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(longList)})
+		}
 		p.All = st.at("/top/" + string(d.Key))
 	}
 	names := s.namer(st)

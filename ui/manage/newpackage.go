@@ -341,7 +341,7 @@ func (s *handler) deletePackage(w http.ResponseWriter, r *http.Request, user *ca
 	version, _ := strconv.ParseUint(r.PostFormValue("version"), 10, 64)
 	err = s.change(r, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}, IfVersion: &version})
 	if err == nil {
-		http.Redirect(w, r, "/packages?deleted="+url.QueryEscape(display.PackageName(p)), http.StatusSeeOther)
+		http.Redirect(w, r, display.URL("/", [][2]string{{"owner", p.Owner}, {"deleted", display.PackageName(p)}}), http.StatusSeeOther)
 		return nil
 	}
 	refused := s.readRefusal(err)

@@ -70,7 +70,6 @@ type Layout struct {
 
 	StatusPage string // URL of the public status page; empty: none
 
-	OwnSearch bool // the page has its own search field
 	Unlisted  bool // hidden from search engines
 
 	Version string
