@@ -181,9 +181,9 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 			})
 		}
 	}
-	data.Layout = s.Layout(r, user, title, "packages")
+	data.Layout = s.Layout(r, user, title, "overview")
 	if r.Method == http.MethodPost {
-		data.Path = "/packages"
+		data.Path = "/"
 	}
 	data.Owners = withCurrent(s.EditableOwners(user), data.Form.Owner)
 	data.MayAddOwner = data.Form.Version == 0 && s.mayAddOwner(user)

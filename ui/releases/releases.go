@@ -79,7 +79,7 @@ func (s *Pages) open(r *http.Request, user *catalog.User, title string, no *page
 		return frame{}, page.ErrNotFound
 	}
 	_, err = s.EditablePackage(user, p.ID)
-	layout := s.Layout(r, user, title+" · "+display.PackageName(p), "packages")
+	layout := s.Layout(r, user, title+" · "+display.PackageName(p), "overview")
 	return frame{Layout: layout, Package: p, MayEdit: err == nil, Refused: no, Unreached: s.Manage.Notify.Unreached(p)}, nil
 }
 
