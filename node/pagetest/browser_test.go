@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
@@ -35,20 +34,15 @@ type tab struct {
 // openTab starts a browser, or skips the test if none is installed.
 func openTab(t *testing.T) *tab {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 15*time.Minute)
-	ctx, stop, err := browser.Start(ctx, t.TempDir())
+	// The tab has no time limit, because the time for all its pages depends on the machine's load.
+	ctx, stop, err := browser.Start(context.WithoutCancel(t.Context()), t.TempDir())
 	if errors.Is(err, browser.ErrMissing) {
-		cancel()
 		t.Skip(err)
 	}
 	if err != nil {
-		cancel()
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		stop()
-		cancel()
-	})
+	t.Cleanup(stop)
 	b := &tab{t, ctx}
 	// Before other scripts run, start recording what the content security policy blocks.
 	_, err = chromedp.Call(ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `
@@ -122,10 +116,10 @@ func (b *tab) show(s *site, path, user string, width int64, scheme string) {
 	if err := chromedp.Do(b.ctx,
 		chromedp.EmulateViewport(width, 900),
 		chromedp.Navigate(s.server.URL+path),
-		browser.Visible("html.has-script"),
 	); err != nil {
 		b.t.Fatal(err)
 	}
+	b.until(`document.readyState === "complete" && document.querySelector("html.has-script")`)
 }
 
 // prefer sets the color scheme that the user prefers.
@@ -151,7 +145,7 @@ func eval[T any](b *tab, script string) T {
 // until waits until a script returns true, on this page or the next.
 func (b *tab) until(script string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(b.ctx, browser.Patience)
 	defer cancel()
 	if err := chromedp.Do(ctx, browser.Until(script)); err != nil {
 		b.t.Fatalf("at %s: %v", eval[string](b, `location.href + " with " + document.activeElement.outerHTML`), err)

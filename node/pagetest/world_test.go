@@ -51,7 +51,7 @@ func openWith(t *testing.T, change func(*fake.World), make func(ui.Options) http
 	opts := fake.Sample()
 	opts.Logger = quiet
 	opts.Figures.Exports = textExports{}
-	opts.Figures.Budget = time.Minute // include all panels in the page even on a busy machine
+	opts.Figures.Budget = time.Hour // include all panels in the page even on a busy machine
 	if change != nil {
 		change(opts)
 	}

@@ -18,6 +18,10 @@ import (
 // ErrMissing is returned by Start if Chromium isn't installed.
 var ErrMissing = errors.New("can't find Chromium")
 
+// Patience limits the start of the browser, and is meant as the limit of each step. It only ends what
+// would hang, so it is long enough for a very busy machine.
+const Patience = 5 * time.Minute
+
 // userAgent is that of Chromium with a window. In headless mode it contains HeadlessChrome, which
 // the node recognizes as a bot.
 const userAgent = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/148.0.0.0 Safari/537.36"
@@ -38,6 +42,7 @@ func Start(ctx context.Context, dir string) (tab context.Context, stop func(), e
 	ctx, cancelAllocator := chromedp.NewExecAllocator(ctx,
 		chromedp.ExecPath(path),
 		chromedp.UserDataDir(dir),
+		chromedp.WSURLReadTimeout(Patience),
 		chromedp.WindowSize(1280, 1000),
 		chromedp.NoSandbox, // required to run as root
 		chromedp.Flag("headless", true),

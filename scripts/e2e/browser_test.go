@@ -19,9 +19,7 @@ import (
 // openTab starts a browser with an empty profile and opens a tab.
 func openTab(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	t.Cleanup(cancel)
-	tab, stop, err := browser.Start(ctx, t.TempDir())
+	tab, stop, err := browser.Start(context.Background(), t.TempDir())
 	if errors.Is(err, browser.ErrMissing) {
 		t.Skip(err)
 	}
@@ -36,7 +34,7 @@ func openTab(t *testing.T) context.Context {
 func steps(t *testing.T, ctx context.Context, actions ...chromedp.Action[chromedp.Void]) {
 	t.Helper()
 	for i, a := range actions {
-		short, cancel := context.WithTimeout(ctx, 30*time.Second)
+		short, cancel := context.WithTimeout(ctx, harness.Patience)
 		err := chromedp.Do(short, a)
 		cancel()
 		if err != nil {

@@ -21,7 +21,7 @@ func TestDownloadsContinueOnAFullDisk(t *testing.T) {
 		t.Fatalf("not ready before the disk is full: %s", body)
 	}
 	acknowledged := 0
-	client := &http.Client{Timeout: 30 * time.Second}
+	client := &http.Client{Timeout: harness.Patience}
 	if _, status, err := post(client, n.Gateway, "get.acme.test", "/events", `{"when":"before"}`); err != nil || status != 200 {
 		t.Fatalf("status %d, %v", status, err)
 	}
@@ -99,7 +99,7 @@ func TestDownloadsContinueOnAReadOnlyDisk(t *testing.T) {
 	disk := harness.NewDisk(t)
 	n := harness.StartNodeWith(t, harness.NodeOptions{Dir: disk.Dir})
 	n.Apply(filesCatalog("https://origin.example"))
-	client := &http.Client{Timeout: 30 * time.Second}
+	client := &http.Client{Timeout: harness.Patience}
 	acknowledged := 0
 	for range 20 {
 		if _, status, err := post(client, n.Gateway, "get.acme.test", "/events", `{"when":"before"}`); err != nil || status != http.StatusOK {
@@ -180,7 +180,7 @@ func TestDownloadsContinueOnASlowDisk(t *testing.T) {
 	var clients sync.WaitGroup
 	for range 4 {
 		clients.Go(func() {
-			client := &http.Client{Timeout: time.Minute}
+			client := &http.Client{Timeout: harness.Patience}
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {
 				if _, status, err := post(client, n.Gateway, "get.acme.test", "/events", `{"when":"during"}`); err == nil && status == http.StatusOK {

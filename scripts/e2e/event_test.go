@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -55,7 +54,7 @@ func TestAcknowledgedEventsSurviveAKill(t *testing.T) {
 		wg           sync.WaitGroup
 	)
 	client := &http.Client{
-		Timeout:   10 * time.Second,
+		Timeout:   harness.Patience,
 		Transport: &http.Transport{MaxConnsPerHost: connections, MaxIdleConnsPerHost: connections},
 	}
 	defer client.CloseIdleConnections()

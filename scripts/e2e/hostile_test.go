@@ -93,7 +93,7 @@ func sendRaw(t *testing.T, address, request string) string {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(harness.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	_, _ = io.WriteString(conn, request) // the server may close the connection early
@@ -212,7 +212,7 @@ func TestHostileRequests(t *testing.T) {
 }
 
 // sendSlowHeader sends a header byte by byte. The channel receives nil once the node closes the
-// connection, or an error after a minute.
+// connection, or an error if it stays open.
 func sendSlowHeader(t *testing.T, address string) <-chan error {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
@@ -222,14 +222,14 @@ func sendSlowHeader(t *testing.T, address string) <-chan error {
 	ended := make(chan error, 1)
 	go func() {
 		defer conn.Close()
-		_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
+		_ = conn.SetReadDeadline(time.Now().Add(harness.Patience))
 		go func() {
 			for _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nX: "); err == nil; _, err = io.WriteString(conn, "a") {
 				time.Sleep(time.Second)
 			}
 		}()
 		if _, err := io.Copy(io.Discard, conn); os.IsTimeout(err) {
-			ended <- errors.New("the connection is still open after a minute")
+			ended <- errors.New("the connection is still open")
 			return
 		}
 		ended <- nil

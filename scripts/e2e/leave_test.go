@@ -16,7 +16,7 @@ import (
 // With the exported configuration, another web server serves the same downloads once all nodes are
 // off.
 func TestDownloadsContinueWithoutTallygate(t *testing.T) {
-	harness.Needs(t, "curl")
+	harness.Needs(t, "curl", "nginx") // without any web server, the test would pass and prove nothing
 	origin := http.NewServeMux()
 	files := httptest.NewServer(origin)
 	t.Cleanup(files.Close)

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
@@ -149,7 +148,7 @@ func (o onlyTLS) RoundTrip(r *http.Request) (*http.Response, error) {
 // GET and HEAD, and returns the status codes.
 func (g *privateGateway) statuses(t *testing.T, image, authorization string) []int {
 	t.Helper()
-	client := &http.Client{Transport: g.transport(), Timeout: 30 * time.Second}
+	client := &http.Client{Transport: g.transport(), Timeout: harness.Patience}
 	var list []int
 	// Not referrers, which this registry doesn't support: it responds with 404 to everyone.
 	for _, path := range []string{"manifests/1.2", "manifests/" + g.digest, "tags/list", "blobs/" + g.digest} {

@@ -383,7 +383,7 @@ func (s *allTypesNode) operatorClient(t *testing.T) func(path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	browser := &http.Client{Jar: jar, Timeout: time.Minute}
+	browser := &http.Client{Jar: jar, Timeout: harness.Patience}
 	t.Cleanup(browser.CloseIdleConnections)
 	resp, err := browser.PostForm("http://"+s.Admin+"/sign-in", url.Values{"token": {operatorToken}})
 	if err != nil {

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that a make target needs, unless their commands exist.
+# Installs the Debian packages that a make target needs, unless their commands exist. It starts and
+# enables no service: tests and benchmarks run their own servers.
 #   build         for `make run`, in addition to Go
 #   amd64, arm64  to build a static binary for this architecture
 #   ui            Node.js, to build the styles and scripts of the admin pages
-#   test          clients, registry and browser for the end-to-end tests
+#   test          clients, registry, web server and browser for the end-to-end tests
 #   clients       the container clients in docs/clients.md that Debian has, and Postfix unless there is another mail server
 #   bench         load generators and other servers
 #   pictures      the browser and pngquant, for screenshots
@@ -18,7 +19,7 @@ amd64) package_of=([x86_64-linux-gnu-g++]=g++-x86-64-linux-gnu) ;;
 arm64) package_of=([aarch64-linux-gnu-g++]=g++-aarch64-linux-gnu [mold]=mold) ;;
 ui) package_of=([node]=nodejs [npm]=npm) ;;
 test) package_of=([curl]=curl [skopeo]=skopeo [docker-registry]=docker-registry [chromium-headless-shell]=chromium-headless-shell [wget]=wget [aria2c]=aria2 [python3]=python3 [pip]=python3-pip [podman]=podman [ip]=iproute2 [dig]=bind9-dnsutils [mold]=mold
-	[busybox]=busybox [zsh]=zsh [unzip]=unzip [xz]=xz-utils [bzip2]=bzip2 [zstd]=zstd) ;;
+	[busybox]=busybox [zsh]=zsh [unzip]=unzip [xz]=xz-utils [bzip2]=bzip2 [zstd]=zstd [nginx]=nginx) ;;
 clients) package_of=([dockerd]=docker.io [containerd]=containerd [ctr]=containerd [runc]=runc [podman]=podman [buildah]=buildah [skopeo]=skopeo
 	[docker-registry]=docker-registry [ip]=iproute2 [iptables]=iptables [sendmail]=postfix) ;;
 bench) package_of=([wrk]=wrk [taskset]=util-linux [etcd]=etcd-server [strace]=strace [dnsperf]=dnsperf [nginx]=nginx) ;;
@@ -33,6 +34,7 @@ if [[ $1 == build ]] && ! go version >/dev/null; then # prints its own error, fo
 	exit 1
 fi
 
+PATH=$PATH:/usr/sbin
 missing=()
 for command in "${!package_of[@]}"; do
 	command -v "$command" >/dev/null || missing+=("${package_of[$command]}")
@@ -45,6 +47,30 @@ if ! command -v apt-get >/dev/null; then
 fi
 sudo=()
 [[ $(id -u) == 0 ]] || sudo=(sudo)
-echo "installing ${missing[*]}" >&2
+cat >&2 <<-END
+	Installing these packages and their dependencies with ${sudo[*]:+sudo }apt-get. No service is started or enabled.
+	  $(printf '%s\n' "${missing[@]}" | sort -u | xargs)
+END
 "${sudo[@]}" apt-get update -qq
-DEBIAN_FRONTEND=noninteractive "${sudo[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+
+# Packages start their services through two programs, which do nothing in this installation. A
+# policy-rc.d would apply to the whole machine, and stay if this script is killed.
+inert=$(mktemp -d)
+ln -s /bin/true "$inert"/invoke-rc.d
+ln -s /bin/true "$inert"/deb-systemd-invoke
+
+# Packages enable their services with links. Once those are removed, upgrades leave them disabled.
+enabled() { find /etc/systemd/{system,user}/*.wants /etc/rc[2-5].d/S* -type l 2>/dev/null | sort || true; }
+before=$(enabled)
+finish() {
+	rm -r "$inert"
+	for link in $(comm -13 <(echo "$before") <(enabled)); do
+		case $link in
+		/etc/rc?.d/*) "${sudo[@]}" mv "$link" "${link/.d\/S/.d/K}" ;; # as update-rc.d disable does
+		*) "${sudo[@]}" rm "$link" ;;
+		esac
+	done
+}
+trap finish EXIT
+"${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
+	-o DPkg::Path="$inert:/usr/sbin:/usr/bin:/sbin:/bin" "${missing[@]}" >/dev/null

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 
@@ -345,7 +344,7 @@ func (c *testCluster) handshake(node int, domain string) (*x509.Certificate, err
 }
 
 func (c *testCluster) handshakeWith(node int, domain string, root *x509.CertPool) (*x509.Certificate, error) {
-	dialer := &net.Dialer{Timeout: 15 * time.Second}
+	dialer := &net.Dialer{Timeout: harness.Patience}
 	conn, err := tls.DialWithDialer(dialer, "tcp", net.JoinHostPort(c.hosts[node], c.https), &tls.Config{ServerName: domain, RootCAs: root})
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ func TestClusterWorksWhileOneClockIsWrong(t *testing.T) {
 	c.nodes[0].createEventPackage(t)
 	c.awaitEqualCatalogs()
 	acknowledged := map[string]bool{}
-	client := &http.Client{Timeout: 30 * time.Second}
+	client := &http.Client{Timeout: harness.Patience}
 	step := 0
 	checkCluster := func(when string) {
 		t.Helper()
@@ -88,7 +88,7 @@ func (m *member) signIn(t *testing.T) []*http.Cookie {
 		t.Fatal(err)
 	}
 	site := &url.URL{Scheme: "http", Host: m.host.Address + ":8090", Path: "/sign-in"}
-	browser := &http.Client{Jar: jar, Timeout: 30 * time.Second, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	browser := &http.Client{Jar: jar, Timeout: harness.Patience, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	resp, err := browser.PostForm(site.String(), url.Values{"token": {adminToken}})
 	if err != nil {
 		t.Fatal(err)

@@ -84,7 +84,7 @@ func (c *testCluster) newMember(i int, spec nodeSpec) *member {
 	return &member{
 		name: spec.name, region: spec.region, host: c.wan.Host(spec.name, spec.region, byte(11+i)),
 		http: &http.Client{
-			Timeout:       30 * time.Second,
+			Timeout:       harness.Patience,
 			Transport:     &http.Transport{MaxIdleConnsPerHost: 64},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
@@ -139,7 +139,7 @@ func (m *member) members() ([]memberInfo, error) {
 func (c *testCluster) awaitMembers(alive, voters int) {
 	c.t.Helper()
 	for _, m := range c.running() {
-		harness.WaitUpTo(c.t, 3*time.Minute, fmt.Sprintf("%s to report %d alive members and %d voters", m.name, alive, voters), func() error {
+		harness.WaitFor(c.t, fmt.Sprintf("%s to report %d alive members and %d voters", m.name, alive, voters), func() error {
 			all, err := m.members()
 			if err != nil {
 				return err
@@ -308,9 +308,9 @@ func (m *member) location(ctx context.Context, p string) (string, error) {
 	return "", fmt.Errorf("%s on %s: %s", p, m.name, resp.Status)
 }
 
-// awaitRedirect waits up to 30 seconds until the node redirects package p to a value.
+// awaitRedirect waits until the node redirects package p to a value.
 func (m *member) awaitRedirect(ctx context.Context, p, value string) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, harness.Patience)
 	defer cancel()
 	want := "http://origin.acme.test/" + value + "/1"
 	for {

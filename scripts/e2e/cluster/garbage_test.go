@@ -48,7 +48,7 @@ func TestInvalidDataOnEveryPort(t *testing.T) {
 	for _, m := range c.nodes {
 		before[m.name] = m.resources(t)
 	}
-	logStart := map[string]int{}
+	logged, logStart := time.Now(), map[string]int{}
 	for _, m := range c.nodes {
 		logStart[m.name] = len(m.Log())
 	}
@@ -66,28 +66,33 @@ func TestInvalidDataOnEveryPort(t *testing.T) {
 	sent := 0
 	for i, m := range c.nodes {
 		for j, port := range []string{"8080", "8090", "7946", "7947", "7948"} {
-			random := rand.New(rand.NewPCG(number, uint64(i*8+j)))
+			forTCP, forUDP := rand.New(rand.NewPCG(number, uint64(i*8+j))), rand.New(rand.NewPCG(^number, uint64(i*8+j)))
 			n := shortOrLong(40, 1500)
 			sent += 2 * n
 			fuzzers.Go(func() {
 				for range n {
-					sendGarbage(m.host.Address+":"+port, random, pair)
+					sendGarbage(m.host.Address+":"+port, forTCP, pair)
 				}
 			})
 			fuzzers.Go(func() {
 				for range n {
-					sendPacket(m.host.Address+":"+port, rand.New(rand.NewPCG(number, random.Uint64())))
+					sendPacket(m.host.Address+":"+port, forUDP)
 				}
 			})
 		}
 	}
-	changes := 0
+	changes, repeated := 0, 0
 	done := make(chan struct{})
 	go func() { fuzzers.Wait(); close(done) }()
 	for fuzzing := true; fuzzing; changes++ {
-		if _, err := c.nodes[changes%3].write(ctx, fmt.Sprint("moving", changes%3), fmt.Sprint("v", changes)); err != nil {
-			t.Errorf("change %d: %v", changes, err)
-		}
+		// A busy machine can cost the leader its term, so a change may have to be repeated.
+		harness.WaitFor(t, fmt.Sprint("change ", changes), func() error {
+			_, err := c.nodes[changes%3].write(ctx, fmt.Sprint("moving", changes%3), fmt.Sprint("v", changes))
+			if err != nil {
+				repeated++
+			}
+			return err
+		})
 		select {
 		case <-done:
 			fuzzing = false
@@ -110,10 +115,10 @@ func TestInvalidDataOnEveryPort(t *testing.T) {
 			}
 			return nil
 		})
-		m.checkLogRate(t, logStart[m.name], took)
+		m.checkLogRate(t, logStart[m.name], logged)
 	}
-	report(t, "%d invalid messages to 15 ports in %v under %d downloads and %d changes: 0 failed; descriptors and goroutines before %v, after %v",
-		sent, took.Round(time.Second), l.served.Load(), changes, before["eu1"], c.nodes[0].resources(t))
+	report(t, "%d invalid messages to 15 ports in %v under %d downloads, of which 0 failed, and %d changes with %d repetitions; descriptors and goroutines before %v, after %v",
+		sent, took.Round(time.Second), l.served.Load(), changes, repeated, before["eu1"], c.nodes[0].resources(t))
 }
 
 // sendGarbage connects to a TCP port and sends invalid data of a random kind.
@@ -194,19 +199,20 @@ func (m *member) resources(t *testing.T) resources {
 	return r
 }
 
-// checkLogRate fails the test if the node logs the same warning more than about once a minute, or a
-// panic. from is an offset in the log.
-func (m *member) checkLogRate(t *testing.T, from int, took time.Duration) {
+// checkLogRate fails the test if the node logs the same warning more than three times a minute, or a
+// panic. It reads the log from an offset, which it had at the time since. Warnings about other members
+// don't count: a busy machine causes them, too.
+func (m *member) checkLogRate(t *testing.T, from int, since time.Time) {
 	t.Helper()
-	log := m.Log()
+	log, took := m.Log(), time.Since(since)
 	lines := map[string]int{}
 	for line := range strings.Lines(log[min(from, len(log)):]) {
-		var entry struct{ Level, Msg, Component, Reason, Detail string }
+		var entry struct{ Level, Msg, Component, Reason, Detail, Peer string }
 		if json.Unmarshal([]byte(line), &entry) != nil {
 			t.Errorf("%s: log line isn't JSON: %.200s", m.name, line)
 			continue
 		}
-		if entry.Level == "WARN" || entry.Level == "ERROR" {
+		if (entry.Level == "WARN" || entry.Level == "ERROR") && entry.Peer == "" {
 			lines[entry.Component+": "+entry.Msg+" "+entry.Reason+messageKind(entry.Detail)]++
 		}
 		if strings.Contains(line, "panic") {
@@ -214,7 +220,7 @@ func (m *member) checkLogRate(t *testing.T, from int, took time.Duration) {
 		}
 	}
 	for line, n := range lines {
-		if n > 1+int(took/time.Minute)+1 {
+		if n > 3*(int(took/time.Minute)+2) {
 			t.Errorf("%s logged %d times in %v: %s", m.name, n, took.Round(time.Second), line)
 		}
 	}

@@ -42,7 +42,7 @@ func (c *testCluster) propagate(delay time.Duration, changes int) {
 	t.Helper()
 	var all, last []time.Duration // one for each change and node, one for each change
 	for i := range changes {
-		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
 		value := fmt.Sprintf("%v-%d", delay, i)
 		node := c.nodes[i%len(c.nodes)]
 		start := time.Now()

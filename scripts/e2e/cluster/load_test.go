@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 // load is a set of clients that keep downloading a package.
@@ -34,7 +36,7 @@ func startLoad(t *testing.T, nodes []*member, p string, fallback bool) *load {
 	for i, m := range nodes {
 		for c := range 2 {
 			l.done.Go(func() {
-				client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{}, CheckRedirect: m.http.CheckRedirect}
+				client := &http.Client{Timeout: harness.Patience, Transport: &http.Transport{}, CheckRedirect: m.http.CheckRedirect}
 				defer client.CloseIdleConnections()
 				for n := 0; ctx.Err() == nil; n++ {
 					err := l.download(client, m, p)

@@ -33,7 +33,7 @@ func startWriter(t *testing.T, nodes ...*member) *writer {
 		wr.done.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				// Not canceled with ctx: the last write may finish.
-				attempt, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+				attempt, cancel := context.WithTimeout(context.Background(), harness.Patience)
 				if _, err := m.write(attempt, "of-"+m.name, fmt.Sprint("v", n)); err != nil {
 					wr.mu.Lock()
 					wr.failed = append(wr.failed, m.name+": "+err.Error())
@@ -224,7 +224,7 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 	if got, err := one.location(ctx, "steady"); err != nil || got != "http://origin.acme.test/kept/1" && got != "http://origin.acme.test/alone/1" {
 		t.Errorf("redirect to %q, %v", got, err)
 	}
-	within, cancel := context.WithTimeout(ctx, 20*time.Second)
+	within, cancel := context.WithTimeout(ctx, harness.Patience)
 	if _, err := one.write(within, "steady", "recovered"); err != nil {
 		t.Error(err)
 	}

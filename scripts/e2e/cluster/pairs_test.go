@@ -537,7 +537,7 @@ func (c *chaos) check(stop func()) {
 		return // the first release doesn't tell whether its store is complete
 	}
 	// Until a store is complete, another node answers for it.
-	harness.WaitUpTo(c.t, 2*time.Minute, "all stores to be complete", func() error {
+	harness.WaitFor(c.t, "all stores to be complete", func() error {
 		all, err := c.nodes[0].members()
 		if err != nil || slices.ContainsFunc(all, func(s memberInfo) bool { return s.State == "alive" && s.Events != "complete" }) {
 			return fmt.Errorf("%+v, %w", all, err)

@@ -32,7 +32,7 @@ func TestIsolatedRegionKeepsServingAndReconnects(t *testing.T) {
 	// The others accept writes, and the isolated region serves its last catalog.
 	changes := 0
 	for time.Since(start) < time.Duration(shortOrLong(8, 60))*time.Second {
-		attempt, cancel := context.WithTimeout(ctx, 20*time.Second)
+		attempt, cancel := context.WithTimeout(ctx, harness.Patience)
 		if _, err := c.nodes[changes%4].write(attempt, fmt.Sprint("new", changes%10), fmt.Sprint("v", changes)); err != nil {
 			t.Errorf("write outside of the isolated region: %v", err)
 		}

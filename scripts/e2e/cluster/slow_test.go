@@ -46,7 +46,7 @@ func TestMemberOnASlowLinkCatchesUp(t *testing.T) {
 	c.nodes = append(c.nodes, slow)
 	caughtUp := func(what string) {
 		t.Helper()
-		harness.WaitUpTo(t, 5*time.Minute, what, func() error {
+		harness.WaitUpTo(t, 2*harness.Patience, what, func() error {
 			want, err := first.status()
 			if err != nil {
 				return err

@@ -105,7 +105,7 @@ func TestUnauthorizedNodesAreRefused(t *testing.T) {
 
 	c.awaitEqualCatalogs()
 	for _, m := range c.nodes {
-		within, cancel := context.WithTimeout(ctx, 20*time.Second)
+		within, cancel := context.WithTimeout(ctx, harness.Patience)
 		if err := m.awaitRedirect(within, "steady", "before"); err != nil {
 			t.Error(err)
 		}
@@ -164,7 +164,7 @@ func callWithKeysOf(dir, address, protocol, path string) ([]byte, error) {
 	}
 	transport := &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true}
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, Timeout: 10 * time.Second}
+	client := &http.Client{Transport: transport, Timeout: harness.Patience}
 	resp, err := client.Post("https://"+address+":7947"+path, "application/cbor", bytes.NewReader([]byte{0xa0})) // {}
 	if err != nil {
 		return nil, err

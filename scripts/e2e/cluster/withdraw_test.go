@@ -28,7 +28,7 @@ func TestEveryNodeRefusesAWithdrawnVersion(t *testing.T) {
 		return err
 	}
 	awaitGone := func(m *member, version, after string, since time.Time) {
-		for deadline := time.Now().Add(time.Minute); m.Get("GET", "get.acme.test", "/rocket/"+version).StatusCode != http.StatusGone; time.Sleep(5 * time.Millisecond) {
+		for deadline := time.Now().Add(harness.Patience); m.Get("GET", "get.acme.test", "/rocket/"+version).StatusCode != http.StatusGone; time.Sleep(5 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%s still serves version %s", m.name, version)
 			}

@@ -117,7 +117,7 @@ check_service() { # check downloads and data on the current machine
 	for ((i = 0; ; i++)); do
 		counted=$(tallygate sql --format csv "SELECT count(*) FROM downloads WHERE package = 'rocket-cli'" | tail -1)
 		[ "$counted" != $(wc -l <"$HOME/downloads") ] || break
-		[ $i -lt 100 ] || { echo "$counted downloads counted, want $(wc -l <"$HOME/downloads")"; return 1; }
+		[ $i -lt 1000 ] || { echo "$counted downloads counted, want $(wc -l <"$HOME/downloads")"; return 1; }
 		sleep 0.2
 	done
 	state | diff "$HOME/state" -

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 
@@ -123,7 +122,7 @@ func checkDownload(t *testing.T, n *harness.Node) {
 // sendEvent sends an event and returns the status code.
 func sendEvent(t *testing.T, n *harness.Node, value string) int {
 	t.Helper()
-	client := &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Timeout: harness.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 	req, err := http.NewRequest("POST", "http://"+n.Gateway+"/events", strings.NewReader(fmt.Sprintf(`{"v":%q}`, value)))
 	if err != nil {
 		t.Fatal(err)

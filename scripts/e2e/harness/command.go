@@ -3,9 +3,7 @@ package harness
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,13 +11,14 @@ import (
 	"time"
 )
 
-// commandTimeout limits the run time of a client.
-const commandTimeout = 2 * time.Minute
+// Patience limits each wait for something that must happen: a condition, a response, the end of a
+// command. It only ends tests that would hang, so it is long enough for a very busy machine.
+const Patience = 5 * time.Minute
 
-// WaitFor polls a condition for up to a minute.
+// WaitFor polls a condition for up to [Patience].
 func WaitFor(t *testing.T, what string, ok func() error) {
 	t.Helper()
-	WaitUpTo(t, time.Minute, what, ok)
+	WaitUpTo(t, Patience, what, ok)
 }
 
 // WaitUpTo is [WaitFor] with another limit.
@@ -43,7 +42,7 @@ func WaitUpTo(t *testing.T, limit time.Duration, what string, ok func() error) {
 // Command runs a client and returns its standard output.
 func Command(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	out, err := output(exec.CommandContext(ctx, name, args...))
 	if err != nil {
@@ -62,25 +61,23 @@ func output(cmd *exec.Cmd) (string, error) {
 	return stdout.String(), nil
 }
 
-// Needs skips the test if a client isn't installed. `make test` installs all of them.
+// Needs skips the test if a program isn't installed.
 func Needs(t *testing.T, commands ...string) {
 	t.Helper()
 	for _, c := range commands {
 		if _, err := LookPath(c); err != nil {
-			t.Skipf("%s is not installed; `make test` and `make e2e-full` install it", c)
+			t.Skipf("%s is not installed; `make e2e-full` installs it and runs this test", c)
 		}
 	}
 }
 
-// LookPath returns the path of a program in the project's .tools directory or in PATH.
+// LookPath returns the path of a program in the project's .tools directory, in PATH, or in
+// /usr/sbin, which only root has in PATH.
 func LookPath(name string) (string, error) {
-	own := filepath.Join(Root(), ".tools", name)
-	if _, err := os.Stat(own); err == nil {
-		return own, nil
+	for _, file := range []string{filepath.Join(Root(), ".tools", name), name, filepath.Join("/usr/sbin", name)} {
+		if path, err := exec.LookPath(file); err == nil {
+			return path, nil
+		}
 	}
-	path, err := exec.LookPath(name)
-	if errors.Is(err, exec.ErrDot) {
-		return "", err
-	}
-	return path, err
+	return "", &exec.Error{Name: name, Err: exec.ErrNotFound}
 }

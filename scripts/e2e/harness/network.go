@@ -147,7 +147,7 @@ func (h *Host) command(ctx context.Context, argv ...string) *exec.Cmd {
 // Try runs a program on the host and returns its standard output. env is added to the test's
 // environment.
 func (h *Host) Try(env []string, argv ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	cmd := h.command(ctx, argv...)
 	cmd.Env = append(os.Environ(), env...)

@@ -87,7 +87,7 @@ func (n *Node) TryStart() error {
 		GatewayTLS string `json:"gateway_tls"`
 		Admin      string
 	}
-	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(Patience); ; time.Sleep(20 * time.Millisecond) {
 		err := n.Call(http.MethodGet, "/v1/status", nil, &status)
 		switch {
 		case err == nil:
@@ -200,7 +200,7 @@ func (n *Node) Try(args ...string) (string, error) { return n.TryWithInput("", a
 
 // TryWithInput is [Node.Try] with standard input.
 func (n *Node) TryWithInput(stdin string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, Binary(), append(args, "--data-dir", n.Dir)...)
 	cmd.Stdin = strings.NewReader(stdin)
@@ -223,7 +223,7 @@ func (n *Node) Call(method, path string, in, answer any) error {
 	if err != nil {
 		return err
 	}
-	client := &http.Client{Timeout: time.Minute, Transport: &http.Transport{
+	client := &http.Client{Timeout: Patience, Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(n.Dir, "admin.sock"))
 		},
@@ -366,6 +366,6 @@ func (n *Node) do(url, method, host string, headers ...string) *http.Response {
 }
 
 var noRedirects = &http.Client{
-	Timeout:       30 * time.Second,
+	Timeout:       Patience,
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }

@@ -81,7 +81,7 @@ func (p *Process) AwaitExit(codes ...int) {
 	p.t.Helper()
 	select {
 	case <-p.exited:
-	case <-time.After(time.Minute):
+	case <-time.After(Patience):
 		p.t.Fatalf("%s is still running:\n%s", p.name, p.Log)
 	}
 	if got := p.cmd.ProcessState.ExitCode(); !slices.Contains(codes, got) {
@@ -97,7 +97,7 @@ func (p *Process) Stop() int {
 	}
 	select {
 	case <-p.exited:
-	case <-time.After(time.Minute):
+	case <-time.After(Patience):
 		p.t.Fatalf("%s did not exit after SIGTERM:\n%s", p.name, p.Log)
 	}
 	return p.cmd.ProcessState.ExitCode()

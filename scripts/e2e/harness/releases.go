@@ -140,7 +140,7 @@ func (a *Apt) Get(args ...string) error {
 // Await updates until apt offers a version of rocket, and installs it once. No update may fail.
 func (a *Apt) Await(t *testing.T, version string) {
 	t.Helper()
-	WaitUpTo(t, 2*time.Minute, "rocket "+version, func() error {
+	WaitFor(t, "rocket "+version, func() error {
 		if err := a.Get("update"); err != nil {
 			t.Fatal(err)
 		}
@@ -157,7 +157,7 @@ func (a *Apt) Await(t *testing.T, version string) {
 // AwaitText returns the body of a URL once it has the status 200 and is not a certain text.
 func AwaitText(t *testing.T, url, not string) (text string) {
 	t.Helper()
-	WaitUpTo(t, 2*time.Minute, url, func() (err error) {
+	WaitFor(t, url, func() (err error) {
 		if text, err = output(exec.Command("curl", "-fsS", url)); err == nil && text == not {
 			err = fmt.Errorf("it is still %s", text)
 		}
