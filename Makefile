@@ -57,7 +57,7 @@ help: ## List these targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  \033[1m%-11s\033[0m %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: run
-run: build bin/demo ## Build and start a node with a demonstration catalog. PORT=8080, ADDRESS=127.0.0.1, DATA=.demo
+run: build bin/demo ## Build and start a node with a year of made-up downloads, in .demo. PORT=8080, ADDRESS=127.0.0.1; DATA=DIR gets no made-up events
 	@exec bin/demo $(if $(DEMO_DATA),--data-dir '$(DEMO_DATA)') $(if $(PORT),--port $(PORT)) $(if $(ADDRESS),--address $(ADDRESS))
 
 .PHONY: demo
@@ -69,8 +69,8 @@ build: bin/tallygate ## Build bin/tallygate. VERSION=v1.2.0 for sources without 
 bin/tallygate: $(SOURCES) | setup-build
 	go build -buildvcs=auto -ldflags '$(GO_LDFLAGS)' -o $@ ./node/tallygate
 
-bin/demo: $(wildcard scripts/demo/*.go) go.mod go.sum | setup-build
-	go build -o $@ ./scripts/demo
+bin/demo: $(wildcard scripts/demo/*.go scripts/sample/*.go node/welcome/*.go) go.mod go.sum | setup-build
+	go build -ldflags '-s -w' -o $@ ./scripts/demo
 
 $(NODE_MODULES): ui/package.json ui/package-lock.json | setup-ui
 	cd ui && npm ci --no-audit --no-fund --loglevel=error

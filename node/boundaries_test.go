@@ -14,9 +14,10 @@ var mayImport = map[string][]string{
 	"routing":   {"cluster"},                                                  // answers requests; records through an interface of its own
 	"analytics": {"cluster", "routing"},                                       // stores and reports events
 	"ui":        {"cluster", "routing", "analytics"},                          // the pages
-	"node":      {"cluster", "routing", "analytics", "ui", "scripts/browser"}, // puts the parts together; nothing imports it; tests of pages use a browser
-	"scripts":   {},                                                           // drives the built binary from outside
+	"node":      {"cluster", "routing", "analytics", "ui", "scripts/browser"}, // puts the parts together; tests of pages use a browser
+	"scripts":   {"node/welcome"},                                             // drives the built binary from outside; the demo prints the node's welcome text
 
+	"node/welcome":    {}, // only text
 	"cluster/catalog": {}, // the replicated state: deterministic, no I/O
 }
 

@@ -89,6 +89,8 @@ func (n *Node) Status() admin.Status {
 			Version: view.Version(), Digest: hex.EncodeToString(digest[:]),
 			Organizations: view.Count(catalog.KindOrganization), Packages: view.Count(catalog.KindPackage),
 		},
+		PublicName:    n.publicName(),
+		Listeners:     n.listeners(),
 		Recording:     recording,
 		Steps:         n.operations.RecentSteps(ctx),
 		Registries:    n.registryProblems(),

@@ -49,6 +49,10 @@ type Node struct {
 	registry *prometheus.Registry
 	hook     func(point string)
 
+	ready     func(*Node) // called by Run once the node serves
+	linkLevel slog.Level  // of the log line with the first sign-in link
+	firstLink string      // empty unless this start created the first operator
+
 	id       string
 	started  time.Time
 	draining atomic.Bool   // accepts no new clients
@@ -100,12 +104,23 @@ type Option func(*Node)
 // so that tests can panic and stall there.
 func WithHook(hook func(point string)) Option { return func(n *Node) { n.hook = hook } }
 
+// WithWelcome sets a function that Run calls once the node serves. If that shows the first sign-in link to a
+// person, set showsLink: the link is then left to the debug log.
+func WithWelcome(ready func(*Node), showsLink bool) Option {
+	return func(n *Node) {
+		if n.ready = ready; showsLink {
+			n.linkLevel = slog.LevelDebug
+		}
+	}
+}
+
 // New returns a node. It opens no files or listeners yet.
 func New(settings *config.Settings, logger *slog.Logger, opts ...Option) (*Node, error) {
 	n := &Node{
 		settings: settings,
 		registry: prometheus.NewRegistry(),
 		hook:     func(string) {},
+		ready:    func(*Node) {},
 		quit:     make(chan struct{}),
 		issuing:  make(chan struct{}),
 	}
@@ -134,6 +149,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return err
 	}
 	tellSystemd(daemon.SdNotifyReady, n.logger)
+	n.ready(n)
 	// The start needs more memory than serving, up to twice as much with a million packages.
 	go debug.FreeOSMemory()
 	var refused error

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/tallygate/tallygate/node/config"
+	"github.com/tallygate/tallygate/node/welcome"
 )
 
 // portsFree returns an error that names all listeners whose port is in use. Without this check, the parts
@@ -60,4 +63,46 @@ func tryBind(address string) error {
 	}
 	_, err = (&net.ListenConfig{Control: bind}).Listen(context.Background(), "tcp", address)
 	return err
+}
+
+// listeners returns the open ports, once started.
+func (n *Node) listeners() []welcome.Listener {
+	list := []welcome.Listener{
+		{Name: "downloads", Address: n.GatewayAddress()},
+		{Name: "downloads (HTTPS)", Address: n.GatewayTLSAddress()},
+		{Name: "admin pages", Address: n.AdminAddress()},
+		{Name: "admin pages (HTTPS)", Address: n.AdminTLSAddress()},
+		{Name: "cluster: gossip", Address: bound(n.settings.Cluster.GossipListen, n.cluster.GossipAddress()), Members: true},
+		{Name: "cluster: changes", Address: bound(n.settings.Cluster.Listen, n.cluster.ClusterAddress()), Members: true},
+		{Name: "cluster: events", Address: bound(n.settings.Cluster.NATSListen, n.analytics.NATSAddress()), Members: true},
+	}
+	if names := n.names.Load(); names != nil {
+		list = append(list, welcome.Listener{Name: "DNS", Address: names.Address()})
+	}
+	return slices.DeleteFunc(list, func(l welcome.Listener) bool { return l.Address == "" })
+}
+
+// bound returns the address of a listener from its flag, which may have port 0, and the address at which
+// other nodes reach it. It returns "" if that is empty.
+func bound(flag, advertised string) string {
+	host, _, _ := net.SplitHostPort(flag)
+	_, port, err := net.SplitHostPort(advertised)
+	if err != nil {
+		return ""
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// Welcome returns what the welcome text says about the node, once started. It has a link only at the first
+// start.
+func (n *Node) Welcome() welcome.Node {
+	return welcome.Node{AdminURL: n.adminURL(), Link: n.firstLink, Public: n.publicName(), Listeners: n.listeners()}
+}
+
+// publicName returns the base domain, or "" if that works only on this machine.
+func (n *Node) publicName() string {
+	if base := n.settings.BaseDomain; !strings.HasSuffix("."+base, ".localhost") {
+		return base
+	}
+	return ""
 }

@@ -301,8 +301,8 @@ func (n *Node) firstOperator(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.logger.Info("open this single-use link to create the first operator",
-		"link", admin.LinkURL(n.adminURL(), secret), "until", expires)
+	n.firstLink = admin.LinkURL(n.adminURL(), secret)
+	n.logger.Log(ctx, n.linkLevel, "open this single-use link to create the first operator", "link", n.firstLink, "until", expires)
 	return nil
 }
 

@@ -267,10 +267,10 @@ func TestRaftLogsThroughSlog(t *testing.T) {
 	var out bytes.Buffer
 	handler := slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo})
 	l := NewLogger(slog.New(handler).With("component", "consensus"))
-	l.Debug("too quiet")
+	l.Info("too quiet")
 	l.Named("raft").With("last-index", 3).Warn("it happened", "error", errors.New("broken"), "peer", hclog.Fmt("%s!", "node-1"))
 	for range 10 * linesPerMinute {
-		l.With("term", 7).Info("again")
+		l.With("term", 7).Warn("again")
 	}
 	l.Warn(noLeader, "last-leader-addr", raft.ServerAddress(""), "last-leader-id", raft.ServerID(""))
 	l.Error("failed to heartbeat to", "peer", "a", "backoff time", time.Second)
@@ -280,7 +280,6 @@ func TestRaftLogsThroughSlog(t *testing.T) {
 		`msg=again component=consensus term=7`,
 		`msg=again component=consensus term=7`,
 		`msg=again component=consensus term=7`,
-		`level=INFO msg="heartbeat timeout reached, starting election" component=consensus last_leader_addr="" last_leader_id=""`,
 		`level=WARN msg="failed to heartbeat to" component=consensus peer=a backoff_time=1s`,
 		`level=WARN msg="heartbeat timeout reached, starting election" component=consensus last_leader_addr=a last_leader_id=n1`,
 	}

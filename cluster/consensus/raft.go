@@ -266,8 +266,8 @@ func (s logSink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 // noLeader is raft's message when it has not heard from a leader in time.
 const noLeader = "heartbeat timeout reached, starting election"
 
-// logLevel returns raft's level, or a lower one for messages that belong to normal operation or
-// report that a peer is down.
+// logLevel returns the level of a message of raft. Those that belong to normal operation are for the
+// debug log, and those that report that a peer is down are warnings.
 func logLevel(level hclog.Level, msg string, args []any) slog.Level {
 	failed := func(target error) bool {
 		return slices.ContainsFunc(args, func(a any) bool { err, ok := a.(error); return ok && errors.Is(err, target) })
@@ -281,18 +281,18 @@ func logLevel(level hclog.Level, msg string, args []any) slog.Level {
 		}
 		return slog.LevelWarn
 	case "peer has newer term, stopping replication", "rejecting pre-vote request since we have a leader", "appendEntries rejected, sending older logs":
-		return slog.LevelInfo
+		return slog.LevelDebug
 	case noLeader: // at the start, no leader was lost
 		if i := slices.Index(args, any("last-leader-id")); i >= 0 && i+1 < len(args) && args[i+1] == raft.ServerID("") {
-			return slog.LevelInfo
+			return slog.LevelDebug
 		}
 	case "failed to get previous log", "failed to get log": // a new voter has no log yet, and gets a snapshot
 		if failed(raft.ErrLogNotFound) {
-			return slog.LevelInfo
+			return slog.LevelDebug
 		}
 	case "failed to take snapshot": // canceled by a stop; raft only provides the text
 		if strings.Contains(fmt.Sprint(args...), ErrClosed.Error()) {
-			return slog.LevelInfo
+			return slog.LevelDebug
 		}
 	}
 	switch level {
@@ -300,8 +300,6 @@ func logLevel(level hclog.Level, msg string, args []any) slog.Level {
 		return slog.LevelError
 	case hclog.Warn:
 		return slog.LevelWarn
-	case hclog.Info:
-		return slog.LevelInfo
 	default:
 		return slog.LevelDebug
 	}

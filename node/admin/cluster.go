@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/welcome"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/ui/figures"
 )
@@ -189,6 +190,12 @@ type Status struct {
 	Raft       Raft             `json:"raft"`
 	Catalog    Catalog          `json:"catalog"`
 	Recording  analytics.Status `json:"recording"`
+
+	// PublicName is the name at which people reach the gateway. It is omitted until one is set.
+	PublicName string `json:"public_name,omitempty"`
+
+	// Listeners are all open ports.
+	Listeners []welcome.Listener `json:"listeners,omitempty"`
 
 	// Steps are the first steps after the installation. They are omitted if all are done.
 	Steps []figures.Step `json:"first_steps,omitempty"`

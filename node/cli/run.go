@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+	"github.com/coreos/go-systemd/v22/journal"
 
 	"github.com/tallygate/tallygate/analytics/geo"
 	"github.com/tallygate/tallygate/node"
@@ -35,11 +36,29 @@ func (c *runCommand) Run(ctx context.Context, env *environment) error {
 	config.LimitHeap()
 	logger := node.NewLogger(settings, env.stderr)
 	defer surviveSignals(logger)()
-	n, err := node.New(settings, logger)
+	n, err := node.New(settings, logger, welcomeOption(settings, env))
 	if err != nil {
 		return err
 	}
 	return n.Run(ctx)
+}
+
+// welcomeOption prints the welcome text to standard output: on a terminal at each start, and elsewhere, such as
+// in a container, at the first one. JSON logs and systemd's journal get only log lines.
+func welcomeOption(s *config.Settings, env *environment) node.Option {
+	terminal := stdoutIsTerminal(env.stdout)
+	inJournal, _ := journal.StdoutIsJournalStream() // false if that can't be told
+	wanted := s.LogFormat == "text" && s.LogLevel <= slog.LevelInfo && !inJournal
+	return node.WithWelcome(func(n *node.Node) {
+		w := n.Welcome()
+		if !wanted || !terminal && w.Link == "" {
+			return
+		}
+		if w.Program = os.Args[0]; filepath.Clean(s.DataDir) != "data" {
+			w.DataDir = s.DataDir
+		}
+		fmt.Fprint(env.stdout, w.Text())
+	}, wanted && terminal && stdoutIsTerminal(env.stderr))
 }
 
 // surviveSignals keeps the process running, until stop is called, after signals that don't ask a server to end: SIGHUP

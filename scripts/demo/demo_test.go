@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
@@ -40,12 +42,12 @@ func get(t *testing.T, url string) (int, []byte) {
 }
 
 func TestOriginContentIsReproducible(t *testing.T) {
-	first, err := startOrigin("127.0.0.1:0", false)
+	first, err := startOrigin("127.0.0.1:0", false, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer first.Close()
-	second, err := startOrigin(first.Addr, false) // the port is in use
+	second, err := startOrigin(first.Addr, false, time.Time{}) // the port is in use
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +88,7 @@ func TestOriginContentIsReproducible(t *testing.T) {
 
 // This uses the library of crane.
 func TestCraneFollowsRedirectsToTheRegistry(t *testing.T) {
-	o, err := startOrigin("127.0.0.1:0", false)
+	o, err := startOrigin("127.0.0.1:0", false, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +110,7 @@ func TestCraneFollowsRedirectsToTheRegistry(t *testing.T) {
 }
 
 func TestArchivesAreValid(t *testing.T) {
-	o, err := startOrigin("127.0.0.1:0", false)
+	o, err := startOrigin("127.0.0.1:0", false, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +154,7 @@ func startDemo(t *testing.T, dataDir string) *runningDemo {
 	reader, writer := io.Pipe()
 	ended := make(chan string, 1)
 	go func() {
-		code, err := run(ctx, &options{tallygate: harness.Binary(), dataDir: dataDir, address: "127.0.0.1"}, writer, io.Discard)
+		code, err := run(ctx, &options{tallygate: harness.Binary(), dataDir: dataDir, makeUp: true, address: "127.0.0.1"}, writer, io.Discard)
 		writer.Close()
 		if err != nil || code != 0 {
 			t.Errorf("exited with code %d, %v", code, err)
@@ -186,6 +188,31 @@ func TestSuggestedDownloadWorks(t *testing.T) {
 	url := regexp.MustCompile(`http://localhost:\d+/dl/1.0/linux.tgz`).FindString(d.text)
 	if status, body := get(t, url); status != http.StatusOK || len(body) == 0 {
 		t.Errorf("%s: status %d, %d bytes", url, status, len(body))
+	}
+}
+
+func TestOnlyANewDirectoryGetsMadeUpEvents(t *testing.T) {
+	const query = "SELECT count(DISTINCT time::DATE) >= 364, count(DISTINCT version), list(DISTINCT node) FROM downloads"
+	dir := filepath.Join(t.TempDir(), "new")
+	d := startDemo(t, dir)
+	if got := d.command("sql", "--format", "csv", query); !strings.Contains(got, "true,10,") || !strings.Contains(got, "made-up") || !strings.Contains(d.text, "are made up") {
+		t.Errorf("got events %s after %s", got, d.text)
+	}
+	harness.WaitFor(t, "the releases", func() error {
+		if got := d.command("releases", "demo", "hello-cli"); !strings.Contains(got, "latest") {
+			return errors.New(got)
+		}
+		return nil
+	})
+
+	// The second demo also finds the ports in use.
+	other := startDemo(t, t.TempDir())
+	if got := other.command("sql", "--format", "csv", query); !strings.Contains(got, "false,0,") || !strings.Contains(other.text, "is in use, so downloads are at localhost:") {
+		t.Errorf("an existing directory got events %s after %s", got, other.text)
+	}
+	d.stop()
+	if err := project.Insert(t.Context(), dir, nil, time.Now()); err == nil || !strings.Contains(err.Error(), "has events already") {
+		t.Errorf("adding to existing events: got %v, want an error", err)
 	}
 }
 

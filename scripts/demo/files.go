@@ -4,10 +4,16 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"regexp"
 	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/scripts/sample"
 )
 
 var (
@@ -17,16 +23,12 @@ var (
 
 // serveRelease serves a tarball for any version and three platforms.
 func serveRelease(w http.ResponseWriter, r *http.Request) {
-	version, file := r.PathValue("version"), releaseFile.FindStringSubmatch(r.PathValue("file"))
+	version, file := strings.TrimPrefix(r.PathValue("version"), "v"), releaseFile.FindStringSubmatch(r.PathValue("file"))
 	if !releaseVersion.MatchString(version) || file == nil {
 		http.NotFound(w, r)
 		return
 	}
-	archive, err := tarOf("hello-"+version+"/README", fmt.Appendf(nil,
-		"Hello %s for %s.\n\nThis file came through a download gateway, and was counted.\n", version, file[1]))
-	if err == nil {
-		archive, err = compress(archive)
-	}
+	archive, err := releaseArchive(version, file[1])
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -34,6 +36,41 @@ func serveRelease(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/gzip")
 	w.Header().Set("Content-Length", strconv.Itoa(len(archive)))
 	w.Write(archive) //nolint:errcheck // the client is gone
+}
+
+func releaseArchive(version, platform string) ([]byte, error) {
+	archive, err := tarOf("hello-"+version+"/README", fmt.Appendf(nil,
+		"Hello %s for %s.\n\nThis file came through a download gateway, and was counted.\n", version, platform))
+	if err != nil {
+		return nil, err
+	}
+	return compress(archive)
+}
+
+// registerReleases serves the list of releases of a year that ends at a time.
+func registerReleases(mux *http.ServeMux, end time.Time) {
+	releases := sample.Releases(end)
+	mux.Handle("GET /demo/hello/releases/latest", http.RedirectHandler("/demo/hello/releases/tag/v"+releases[0].Version, http.StatusFound))
+	mux.HandleFunc("GET /api/v1/repos/demo/hello/releases", func(w http.ResponseWriter, _ *http.Request) {
+		var list []map[string]any
+		for i, r := range releases {
+			var assets []map[string]any
+			for j, platform := range []string{"linux", "macos", "windows"} {
+				archive, err := releaseArchive(r.Version, platform)
+				if err != nil {
+					http.Error(w, err.Error(), http.StatusInternalServerError)
+					return
+				}
+				assets = append(assets, map[string]any{
+					"id": 1 + 3*i + j, "name": "hello-" + platform + ".tgz", "size": len(archive), "created_at": r.Published,
+					"digest": fmt.Sprintf("sha256:%x", sha256.Sum256(archive)),
+				})
+			}
+			list = append(list, map[string]any{"tag_name": "v" + r.Version, "published_at": r.Published, "assets": assets})
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(list) // fails if the client is gone
+	})
 }
 
 // tarOf returns a tar archive with one file.

@@ -13,18 +13,24 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/tallygate/tallygate/scripts/sample"
 )
 
 // released is the modification time of all files, so that their content is the same at every start.
 var released = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// pushImage pushes demo/hello with the tags 1.0 and latest.
+// pushImage pushes demo/hello with the tag latest, and one for each release.
 func pushImage(registry string) error {
 	index, err := helloIndex()
 	if err != nil {
 		return err
 	}
-	for _, tag := range []string{"1.0", "latest"} {
+	tags := []string{"latest"}
+	for _, r := range sample.Releases(released) {
+		tags = append(tags, r.Version)
+	}
+	for _, tag := range tags {
 		ref, err := name.NewTag(registry+"/demo/hello:"+tag, name.Insecure)
 		if err != nil {
 			return err

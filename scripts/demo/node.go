@@ -14,14 +14,17 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/tallygate/tallygate/node/welcome"
 )
 
 // startTimeout limits the time until a node is ready. This usually takes a second or two.
-const startTimeout = 2 * time.Minute
+const startTimeout = 5 * time.Minute
 
 // node is the child process.
 type node struct {
 	*options
+	log   io.Writer
 	cmd   *exec.Cmd
 	ended chan struct{} // closed once the process has ended
 }
@@ -31,23 +34,24 @@ type status struct {
 	Ready   bool
 	Gateway string
 	Admin   string
+
+	PublicName string `json:"public_name"`
+	Listeners  []welcome.Listener
 }
 
-func (n *node) start(stdout, stderr io.Writer) error {
-	gateway, admin, err := n.ports()
-	if err != nil {
-		return err
-	}
-	n.cmd = n.tool(context.Background(), "run", "--allow-private-origins",
+// start starts the node with these listeners. At the log level warn, it prints no welcome text itself.
+func (n *node) start(gateway, admin string) error {
+	n.cmd = n.tool(context.Background(), "run", "--allow-private-origins", "--log-level", "warn",
 		"--gateway-listen", gateway, "--admin-listen", admin,
 		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0")
-	n.cmd.Stdout, n.cmd.Stderr = stdout, stderr
+	n.cmd.Stdout, n.cmd.Stderr = n.log, n.log
 	// Use a new process group. Otherwise Ctrl-C in the terminal reaches the node twice, and the
 	// second one stops it immediately.
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := n.cmd.Start(); err != nil {
 		return fmt.Errorf("start the node: %w", err)
 	}
+	n.ended = make(chan struct{})
 	go func() {
 		n.cmd.Wait() //nolint:errcheck // see the exit code
 		close(n.ended)
@@ -55,11 +59,15 @@ func (n *node) start(stdout, stderr io.Writer) error {
 	return nil
 }
 
-// ports returns the addresses of the gateway and the admin pages.
+// defaultPort is that of the gateway. The admin pages get the tenth port after it.
+const defaultPort = 8080
+
+// ports returns the addresses of the gateway and the admin pages. If a default port is in use, both
+// have port 0.
 func (o *options) ports() (gateway, admin string, err error) {
 	port := o.port
 	if port == 0 {
-		port = 8080
+		port = defaultPort
 	}
 	gateway, admin = net.JoinHostPort(o.address, strconv.Itoa(port)), net.JoinHostPort("127.0.0.1", strconv.Itoa(port+10))
 	for _, addr := range []string{gateway, admin} {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,8 +14,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 )
 
-// origin serves the demo's packages: a registry at /v2/, files at /releases/ and a Python index at
-// /simple/.
+// origin serves the demo's packages: a registry at /v2/, releases as Gitea does, and a Python
+// index at /simple/.
 type origin struct {
 	Addr string
 
@@ -22,8 +23,8 @@ type origin struct {
 }
 
 // startOrigin starts an origin. If the address is in use, it takes another port, unless fixed is
-// set because an existing catalog has this address.
-func startOrigin(addr string, fixed bool) (*origin, error) {
+// set because an existing catalog has this address. until is the end of the made-up events, or zero.
+func startOrigin(addr string, fixed bool, until time.Time) (*origin, error) {
 	listener, err := net.Listen("tcp", addr)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		if fixed {
@@ -34,15 +35,17 @@ func startOrigin(addr string, fixed bool) (*origin, error) {
 	if err != nil {
 		return nil, fmt.Errorf("serve the demo's files: %w", err)
 	}
-	project, err := newProject()
+	python, err := newPythonProject()
 	if err != nil {
 		listener.Close()
 		return nil, err
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/v2/", registry.New(registry.Logger(log.New(io.Discard, "", 0))))
-	mux.HandleFunc("GET /releases/{version}/{file}", serveRelease)
-	project.register(mux)
+	mux.HandleFunc("GET /demo/hello/releases/download/{version}/{file}", serveRelease)
+	mux.HandleFunc("GET /releases/{version}/{file}", serveRelease) // in the catalogs of older demos
+	registerReleases(mux, cmp.Or(until, released))
+	python.register(mux)
 
 	o := &origin{
 		Addr:   listener.Addr().String(),

@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// project is a Python project with one wheel, in a simple index (PEP 503).
-type project struct {
+// pythonProject is a Python project with one wheel, in a simple index (PEP 503).
+type pythonProject struct {
 	file  string
 	wheel []byte
 }
 
-// newProject builds the wheel (PEP 427).
-func newProject() (*project, error) {
+// newPythonProject builds the wheel (PEP 427).
+func newPythonProject() (*pythonProject, error) {
 	const info = "demo_hello-1.0.dist-info/"
 	files := []struct{ name, content string }{
 		{"demo_hello/__init__.py", "\"\"\"Says hello.\"\"\"\n\n__version__ = \"1.0\"\n\n\ndef hello():\n    return \"hello\"\n"},
@@ -44,10 +44,10 @@ func newProject() (*project, error) {
 		}
 	}
 	err := z.Close()
-	return &project{file: "demo_hello-1.0-py3-none-any.whl", wheel: b.Bytes()}, err
+	return &pythonProject{file: "demo_hello-1.0-py3-none-any.whl", wheel: b.Bytes()}, err
 }
 
-func (p *project) register(mux *http.ServeMux) {
+func (p *pythonProject) register(mux *http.ServeMux) {
 	page := func(body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/html; charset=utf-8")

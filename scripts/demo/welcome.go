@@ -7,7 +7,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
+
+	"github.com/tallygate/tallygate/node/welcome"
 )
 
 // demoHost is the domain of the demo. It needs no DNS, and container clients allow plain HTTP for
@@ -15,14 +18,14 @@ import (
 const demoHost = "localhost"
 
 // demoCatalog returns the demo's catalog file, with the files at origin.
-func demoCatalog(origin string) []byte {
-	return []byte(strings.NewReplacer("HOST", demoHost, "REGISTRY", registryName(origin), "ORIGIN", origin).Replace(`# The catalog of "make run", applied once. docs/catalog.md describes the format.
+func demoCatalog(origin, description string) []byte {
+	return []byte(strings.NewReplacer("HOST", demoHost, "REGISTRY", registryName(origin), "ORIGIN", origin, "DESCRIPTION", description).Replace(`# The catalog of "make run", applied once. docs/catalog.md describes the format.
 # Its files are only available while "make run" is running.
 owner: demo
 
 organizations:
   - name: demo
-    description: Packages to try Tallygate with.
+    description: DESCRIPTION
 
 packages:
   - name: hello
@@ -38,7 +41,7 @@ packages:
     domains: [HOST]
     routes:
       - incoming_path: /dl/{version}/{platform}.tgz
-        outgoing_url: http://ORIGIN/releases/{version}/hello-{platform}.tgz
+        outgoing_url: http://ORIGIN/demo/hello/releases/download/v{version}/hello-{platform}.tgz
 
   - name: demo-hello
     type: python
@@ -60,19 +63,21 @@ pixels:
 `))
 }
 
-var originURL = regexp.MustCompile(`http://([^/]+)/releases/`)
+const defaultOrigin = "127.0.0.1:5055"
+
+var originURL = regexp.MustCompile(`http://([^/]+)/simple/`)
 
 // readOrigin returns the origin's address in an applied catalog, or the default address. applied
 // reports whether there is a catalog.
 func readOrigin(catalogFile string) (addr string, applied bool) {
 	content, err := os.ReadFile(catalogFile)
 	if err != nil {
-		return "127.0.0.1:5055", false
+		return defaultOrigin, false
 	}
 	if match := originURL.FindSubmatch(content); match != nil {
 		return string(match[1]), true
 	}
-	return "127.0.0.1:5055", true
+	return defaultOrigin, true
 }
 
 // registryName returns the registry's name for the catalog. On this machine it is localhost,
@@ -84,8 +89,8 @@ func registryName(origin string) string {
 	return origin
 }
 
-// welcome returns the message that is printed when the node is ready.
-func welcome(s status, o *options, link string) string {
+// welcomeText returns the text that is printed when the node is ready.
+func welcomeText(s status, o *options, link, origin string) string {
 	_, port, _ := net.SplitHostPort(s.Gateway)
 	host := strings.TrimSuffix(demoHost+":"+port, ":80")
 	pull := pullCommand(host, func(client string) bool {
@@ -95,26 +100,31 @@ func welcome(s status, o *options, link string) string {
 		_, err := exec.LookPath(client)
 		return err == nil
 	})
-	tool, dir := o.tallygate, o.dataDir
-	if filepath.Base(tool) == tool {
-		tool = "./" + tool
+	more := fmt.Sprintf(`Try these, and watch the admin pages:
+  curl -L http://%[1]s/dl/1.0/linux.tgz -o hello.tgz
+  %[2]s
+  curl -d '{"action":"launch"}' http://%[1]s/events
+
+`, host, pull)
+	if o.port == 0 && port != strconv.Itoa(defaultPort) {
+		more += fmt.Sprintf("Port %d or %d is in use, so downloads are at %s and the admin pages at %s.\n  To choose the ports: make run PORT=9000\n\n",
+			defaultPort, defaultPort+10, host, s.Admin)
 	}
-	return fmt.Sprintf(`
-  Tallygate is running.
-
-    Admin     http://%s/
-    Sign in   %s
-              (single use; for another: %s user sign-in-link --data-dir %s)
-
-  Try these, and watch the admin pages:
-
-    curl -L http://%s/dl/1.0/linux.tgz -o hello.tgz
-    %s
-    curl -d '{"action":"launch"}' http://%s/events
-
-  Ctrl-C stops it. Its data stays in %s.
-
-`, s.Admin, link, tool, dir, host, pull, host, dir)
+	if origin == defaultOrigin {
+		more += "The demo's own files and registry are at " + origin + ", on this machine only.\n"
+	} else {
+		more += "The demo's own files and registry are at " + origin + ", because " + defaultOrigin + " was in use.\n"
+	}
+	if until := madeUpUntil(o.dataDir); until.IsZero() {
+		more += "The data stays in " + o.dataDir + ". It has no made-up events: only a new .demo gets them.\n\n"
+	} else {
+		more += "All downloads before " + until.Local().Format("2 January 2006, 15:04") + " are made up. Delete " + o.dataDir + " to remove the demo or begin again.\n\n"
+	}
+	program := o.tallygate
+	if filepath.Base(program) == program {
+		program = "./" + program
+	}
+	return welcome.Node{Program: program, DataDir: o.dataDir, Link: link, Public: s.PublicName, Listeners: s.Listeners, More: more}.Text()
 }
 
 // pullCommand returns a command that pulls the image with an installed client.

@@ -18,6 +18,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/tallygate/tallygate/scripts/sample"
 )
 
 type options struct {
@@ -53,14 +55,18 @@ func run(ctx context.Context, o options) error {
 	if err := n.apply(ctx, packagesCatalog); err != nil {
 		return err
 	}
-	ids, err := n.packageIDs(ctx)
+	packages, err := n.command(ctx, "get", "package", project.Owner, "--output", "json")
+	if err != nil {
+		return err
+	}
+	ids, err := sample.IDs(packages)
 	if err != nil {
 		return err
 	}
 	if err := n.stop(); err != nil {
 		return err
 	}
-	if err := n.insertEvents(ctx, ids); err != nil {
+	if err := project.Insert(ctx, n.dir, ids, time.Now()); err != nil {
 		return fmt.Errorf("fill the database: %w", err)
 	}
 	if err := n.start(ctx); err != nil {
@@ -80,6 +86,8 @@ func run(ctx context.Context, o options) error {
 	}
 	return takeAll(ctx, n, work, ids)
 }
+
+var project = sample.Project{Owner: "acme", Image: "rocket", File: "rocket-cli", Python: "acme-rocket", Events: "telemetry"}
 
 // packagesCatalog has the packages of the generated events.
 const packagesCatalog = `
