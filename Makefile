@@ -135,7 +135,7 @@ package: bin/linux-$(ARCH)/tallygate $(TOOLS)/nfpm ## A Debian package, into bin
 	scripts/package/deb.sh $(TOOLS)/nfpm $(ARCH) bin
 
 .PHONY: image
-image: bin/linux-$(ARCH)/tallygate ## A container image, tallygate:latest, by docker, podman or buildah
+image: bin/linux-$(ARCH)/tallygate ## A container image, named in scripts/package/chart/image.env, by docker, podman or buildah
 	scripts/package/image.sh $(ARCH)
 
 # Without glibc's look-ups, which a static binary can't load. The linker warns of DuckDB's, which only word its errors.
@@ -148,7 +148,7 @@ bin/linux-%/tallygate: $(SOURCES) | setup-build setup-%
 	GOARCH=$* CGO_ENABLED=1 CC=$(CC_PREFIX)gcc CXX=$(CC_PREFIX)g++ go build -buildvcs=auto -tags netgo,osusergo -ldflags '$(GO_LDFLAGS) -extldflags "-static $(LINKER)"' -o $@ ./node/tallygate
 
 .PHONY: release
-release: setup-release bin/linux-amd64/tallygate bin/linux-arm64/tallygate $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod ## Archives, packages and images for amd64 and arm64, with checksums, a bill of materials and, with SIGN=KEY, a GPG signature; into bin/release
+release: setup-release bin/linux-amd64/tallygate bin/linux-arm64/tallygate $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod ## Archives, packages and images for amd64 and arm64, with an install script, a Homebrew formula, checksums, a bill of materials and, with SIGN=KEY, a GPG signature; into bin/release
 	scripts/package/release.sh $(TOOLS) $(SIGN)
 
 .PHONY: package-test

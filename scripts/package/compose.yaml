@@ -6,7 +6,7 @@
 # If you remove one node's volume, it restores its data from the others within a minute.
 
 x-node: &node
-  image: tallygate:latest
+  image: ${IMAGE_REPOSITORY}:${IMAGE_TAG} # from .env
   restart: unless-stopped
   healthcheck: {test: [CMD, tallygate, status, --ready], interval: 10s, start_period: 1m}
 

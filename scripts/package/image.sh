@@ -5,7 +5,8 @@
 set -euo pipefail
 arch=${1:?usage: image.sh ARCH [ARCHIVE]} archive=${2:-}
 version=$("bin/linux-$(go env GOARCH)/tallygate" version)
-image=tallygate:${version//+/-}
+. scripts/package/chart/image.env
+image=$IMAGE_REPOSITORY:${version//+/-}
 for engine in docker podman buildah none; do
 	# The client may be installed without a running daemon.
 	"$engine" info >/dev/null 2>&1 && break
@@ -23,5 +24,5 @@ cp /etc/ssl/certs/ca-certificates.crt "$context"/system/etc/ssl/certs/
 if [[ $archive ]]; then
 	"$engine" save --output "$archive" "$image"
 else # an archive may be for another architecture
-	"$engine" tag "$image" tallygate:latest
+	"$engine" tag "$image" "$IMAGE_REPOSITORY:$IMAGE_TAG"
 fi

@@ -11,6 +11,7 @@ for arch in amd64 arm64; do
 	scripts/package/deb.sh "$tools"/nfpm $arch $out
 	scripts/package/image.sh $arch "$out/tallygate-$version-image-$arch.tar"
 done
+scripts/package/installers.sh $out "$version"
 "$tools"/cyclonedx-gomod app -json -licenses -main node/tallygate -output "$out/tallygate-$version.cdx.json" .
 cd $out
 sha256sum -- * >SHA256SUMS

@@ -1,4 +1,4 @@
-image: {repository: tallygate, tag: latest, pullPolicy: IfNotPresent}
+image: {repository: "", tag: "", pullPolicy: IfNotPresent} # empty: as in image.env
 
 # Start with one node. Then store its key in a secret and set both clusterKeySecret and replicas.
 # NOTES.txt has the commands.

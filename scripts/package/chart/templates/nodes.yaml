@@ -27,7 +27,7 @@ spec:
             matchLabels: {{- include "labels" . | nindent 14 }}
       containers:
         - name: tallygate
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          image: {{ include "image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [run]
           env:
