@@ -14,6 +14,7 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -259,7 +260,7 @@ func (c *Cluster) join(ctx context.Context, seed string) error {
 	}
 	if len(addresses) > 0 {
 		if _, err := c.gossip.Join(ctx, addresses); err != nil {
-			return fmt.Errorf("join the gossip of %d members: %w", len(addresses), err)
+			return fmt.Errorf("join the gossip of %s: %w", text.Count(len(addresses), "member", "members"), err)
 		}
 	}
 	c.log.Info("joined", "seed", seed, "members", len(answer.Members)+1, "catalog_version", answer.CatalogVersion)

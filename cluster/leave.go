@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -204,8 +205,8 @@ func (c *Cluster) removeVoter(ctx context.Context, group *consensus.Consensus, n
 	switch {
 	case errors.As(err, &few):
 		silent := strings.Join(c.namesOf(few.Silent), " and ")
-		return rpc.Errorf(codeQuorum, "without %s, the cluster would have %d voters and could not elect a leader, because %s doesn't respond; start it again, or remove it first if it is permanently lost",
-			n.Name, few.Voters, silent)
+		return rpc.Errorf(codeQuorum, "without %s, the cluster would have %s and could not elect a leader, because %s doesn't respond; start it again, or remove it first if it is permanently lost",
+			n.Name, text.Count(few.Voters, "voter", "voters"), silent)
 	case err != nil:
 		return rpc.Errorf(codeNotLeader, "%v", err)
 	}

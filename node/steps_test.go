@@ -171,7 +171,7 @@ func TestDatabasesAreDownloadedToAllNodes(t *testing.T) {
 	}
 	eventually(t, "both nodes without databases", func() error {
 		s := step()
-		for _, want := range []string{"n1 has no country.mmdb or asn.mmdb (", "n2 has no country.mmdb or asn.mmdb ("} {
+		for _, want := range []string{"n1 lacks the databases of countries and networks (", "n2 lacks the databases of countries and networks ("} {
 			if s.Done || !strings.Contains(s.Detail, want) {
 				return fmt.Errorf("%+v", s)
 			}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -146,7 +147,7 @@ func (r *run) progress() {
 	r.reported = i.UpdatedAt
 	r.note(Log{
 		Type: Progress, Class: Info, Line: i.Lines, Events: &i.Imported, Failed: &i.Failed,
-		Message: fmt.Sprintf("%d events imported, %d failed", i.Imported, i.Failed),
+		Message: fmt.Sprintf("%s imported, %d failed", text.Count(i.Imported, "event", "events"), i.Failed),
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // Recorded is what the nodes had written to their streams at one time.
@@ -80,7 +81,7 @@ func (r *Recorded) Missing(positions []store.Position) string {
 			}
 		}
 		if n := ingest.Unread(s.Segments, s.First, s.Last, stored); n > 0 {
-			return fmt.Sprintf("%d batches of events of node %s that are not stored yet", n, s.Node)
+			return fmt.Sprintf("%s of events of node %s, not stored yet", text.Count(n, "batch", "batches"), s.Node)
 		}
 	}
 	return ""

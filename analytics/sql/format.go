@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // Format is the format of a result.
@@ -269,7 +271,7 @@ func (e *tableEncoder) End() error {
 			return err
 		}
 	}
-	if _, err := fmt.Fprintf(e.out, "(%d rows)\n", e.rows); err != nil {
+	if _, err := fmt.Fprintf(e.out, "(%s)\n", text.Count(e.rows, "row", "rows")); err != nil {
 		return err
 	}
 	return e.out.Flush()

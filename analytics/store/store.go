@@ -274,7 +274,7 @@ func (s *Store) shut(ctx context.Context, db *sql.DB) error {
 		case <-tick.C:
 			continue
 		case <-ctx.Done():
-			errs = append(errs, fmt.Errorf("%d queries still running: %w", db.Stats().InUse, ctx.Err()))
+			errs = append(errs, fmt.Errorf("queries still running (%d): %w", db.Stats().InUse, ctx.Err()))
 		}
 		break
 	}

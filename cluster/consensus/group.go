@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // Server is a member of the consensus group.
@@ -75,7 +77,7 @@ type SilentVotersError struct {
 }
 
 func (e *SilentVotersError) Error() string {
-	return fmt.Sprintf("the group would have %d voters and could not elect a leader, because these don't respond: %s", e.Voters, strings.Join(e.Silent, ", "))
+	return fmt.Sprintf("the group would have %s and could not elect a leader, because these don't respond: %s", text.Count(e.Voters, "voter", "voters"), strings.Join(e.Silent, ", "))
 }
 
 // answerTimeout is how long a voter may take to respond before another one is removed.

@@ -186,7 +186,7 @@ func clip(s string) string {
 func list(names []string) string {
 	const limit = 4
 	if len(names) > limit {
-		return fmt.Sprintf("%s and %d others", strings.Join(names[:limit], ", "), len(names)-limit)
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 	}
 	return strings.Join(names, ", ")
 }

@@ -116,9 +116,9 @@ func (v *Verifier) describe(view *catalog.View, d *catalog.Domain, seen *catalog
 	switch d.State {
 	case catalog.Asserted:
 		if seen.Target.Missed() {
-			return "Served: added by an operator. But clients don't reach this gateway: " + problem + ".", fmt.Sprintf("Point %s to %s.", d.Name, v.opts.Base)
+			return "The gateway serves this domain, but its DNS records don't lead here: " + problem + ".", fmt.Sprintf("Point %s to %s.", d.Name, v.opts.Base)
 		}
-		return "Served: added by an operator.", ""
+		return "The gateway serves this domain. An operator added it, so it needs no TXT record.", ""
 	case catalog.Verified:
 		if problem != "" {
 			return "Served. But at the last check, " + problem + ".", ""

@@ -178,7 +178,7 @@ func TestDomainAddedByOperatorIsCheckedUntilItsRecordIsRight(t *testing.T) {
 	}
 	v.zones.set(t, rightRecord)
 	v.checkAfter("set", time.Hour)
-	if s := v.status("set"); s.Summary != "Served: added by an operator." || s.Records[0].Outcome != catalog.RecordRight {
+	if s := v.status("set"); !strings.Contains(s.Summary, "An operator added it") || s.Records[0].Outcome != catalog.RecordRight {
 		t.Errorf("with its record: got %+v", s)
 	}
 	v.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // Organization is an organization.
@@ -128,7 +129,7 @@ func (c *Call) mayOwnAnother() error {
 	if owned < limit {
 		return nil
 	}
-	return invalid(catalog.CodeTooMany, "", fmt.Sprintf("you own %d organizations, and the limit is %d; delete one that you don't need, or ask an operator to create this one for you", owned, limit))
+	return invalid(catalog.CodeTooMany, "", fmt.Sprintf("you own %s, and the limit is %d; delete one that you don't need, or ask an operator to create this one for you", text.Count(owned, "organization", "organizations"), limit))
 }
 
 func (a *API) members() {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/node/server"
 )
 
@@ -198,7 +199,7 @@ func (s *Store) failing(domain string) string {
 	if st.Attempts == 0 {
 		return fmt.Sprintf("no certificate since the domain was added again; next attempt %s: %s", next, st.Error)
 	}
-	return fmt.Sprintf("no new certificate after %d attempts; next attempt %s: %s", st.Attempts, next, st.Error)
+	return fmt.Sprintf("no new certificate after %s; next attempt %s: %s", text.Count(st.Attempts, "attempt", "attempts"), next, st.Error)
 }
 
 // Of returns the certificate that this node serves for a name, or false if it has none. For a

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/node/admin"
 )
 
@@ -62,12 +63,7 @@ func (c *sqlCommand) Run(ctx context.Context, env *environment) error {
 }
 
 // count returns a number with its noun, such as "1 package" or "2 packages".
-func count(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
-}
+func count(n int, thing string) string { return text.Count(n, thing, thing+"s") }
 
 type statusCommand struct {
 	remote
@@ -104,12 +100,12 @@ func (c *statusCommand) Run(ctx context.Context, env *environment) error {
 		{"listeners", fmt.Sprintf("gateway %s, admin %s", gateway, s.Admin)},
 		{"raft", fmt.Sprintf("%s, term %d, applied %d of %d", s.Raft.State, s.Raft.Term, s.Raft.AppliedIndex, s.Raft.CommitIndex)},
 		{"catalog", fmt.Sprintf("version %d, %s, %s, digest %.12s", s.Catalog.Version, count(s.Catalog.Organizations, "organization"), count(s.Catalog.Packages, "package"), s.Catalog.Digest)},
-		{"recording", fmt.Sprintf("%d recorded, %s%d dropped since start; spool %d messages, %s; %d not stored yet",
-			s.Recording.Recorder.Recorded, waiting, s.Recording.Recorder.Dropped, s.Recording.Spool.Messages, bytesText(int64(s.Recording.Spool.Bytes)), s.Recording.Spool.Pending)},
+		{"recording", fmt.Sprintf("%d recorded, %s%d dropped since start; spool %s, %s; %d not stored yet",
+			s.Recording.Recorder.Recorded, waiting, s.Recording.Recorder.Dropped, count(int(s.Recording.Spool.Messages), "message"), bytesText(int64(s.Recording.Spool.Bytes)), s.Recording.Spool.Pending)},
 		{"analytics", "off on this node"},
 	}
 	if store := s.Recording.Store; store != nil {
-		rows[len(rows)-1][1] = fmt.Sprintf("%d events, %s on disk", store.Events, bytesText(store.Bytes))
+		rows[len(rows)-1][1] = fmt.Sprintf("%s, %s on disk", count(int(store.Events), "event"), bytesText(store.Bytes))
 	}
 	memory := bytesText(s.ResidentBytes) + " resident"
 	if s.Limits.Memory > 0 {
@@ -120,11 +116,11 @@ func (c *statusCommand) Run(ctx context.Context, env *environment) error {
 		rows = append(rows, [2]string{"limits", fmt.Sprintf("%s memory for analytics, %s disk for the spool", bytesText(s.Limits.Analytics), bytesText(s.Limits.Spool))})
 	}
 	for _, step := range s.Steps {
-		mark := "to do"
+		mark := "not done yet"
 		if step.Done {
 			mark = "done"
 		}
-		rows = append(rows, [2]string{"first step", strings.TrimSpace(fmt.Sprintf("%s: %s. %s %s", step.Title, mark, step.Detail, step.Todo))})
+		rows = append(rows, [2]string{"first step", strings.TrimSpace(fmt.Sprintf("%s (%s): %s %s", step.Title, mark, step.Detail, step.Todo))})
 	}
 	for _, database := range s.Recording.Networks {
 		if database.Type != "" {

@@ -116,7 +116,7 @@ func TestStatusShowsTheFirstSteps(t *testing.T) {
 	}))
 	defer server.Close()
 	_, out, _ := runCLI(t, "status", "--addr", server.URL, "--token", "t")
-	for _, want := range []string{"first step Domain: done. get.acme.org points to this gateway.\n", "first step First package: to do. The catalog has no packages. Create one.\n"} {
+	for _, want := range []string{"first step Domain (done): get.acme.org points to this gateway.\n", "first step First package (not done yet): The catalog has no packages. Create one.\n"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the output doesn't contain %q: %s", want, out)
 		}

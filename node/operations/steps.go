@@ -103,6 +103,10 @@ func (o *Operations) domainStep(ctx context.Context) (s figures.Step, host strin
 	case open != nil:
 		status := o.opts.Domains.Status(view, open)
 		s.Detail, s.Todo = open.Name+": "+status.Summary, status.Todo
+		if open.State.Serves() {
+			s.Detail = "The gateway serves " + open.Name + ", but no DNS record is known to lead here."
+			s.Todo = "Run `tallygate domain check " + open.Name + "` to see the record to create."
+		}
 	case local:
 		s.Detail, s.Todo = found.Text+".", "Add your own domain on the Domains page, or start all nodes with --base-domain."
 	default:
@@ -184,14 +188,13 @@ func (o *Operations) networksStep(ctx context.Context) figures.Step {
 		if len(state.Missing) == 0 {
 			continue
 		}
-		var files []string
-		for _, path := range state.Missing {
-			files = append(files, filepath.Base(path))
+		text := "Node " + name + " lacks the databases of countries and networks"
+		if len(state.Missing) == 1 {
+			text = "Node " + name + " lacks one of the two databases, the file " + filepath.Base(state.Missing[0])
 		}
-		text := name + " has no " + strings.Join(files, " or ")
 		if state.Fetching != "" {
 			s.Busy = true
-			text = name + " is downloading " + state.Fetching
+			text = "Node " + name + " is downloading " + state.Fetching
 		} else if state.Problem != "" {
 			text += " (" + state.Problem + ")"
 		}
@@ -201,7 +204,7 @@ func (o *Operations) networksStep(ctx context.Context) figures.Step {
 		s.Done, s.Detail = true, "Countries and companies are recognized."
 		return s
 	}
-	s.Detail = "Without them, the country and company of a download stay unknown forever, because addresses aren’t stored. " + strings.Join(missing, "; ") + "."
+	s.Detail = "Without them, the country and company of a download stay unknown forever, because addresses aren’t stored. " + strings.Join(missing, ". ") + "."
 	if !s.Busy {
 		s.Todo = "Download them on the Overview page, or with `tallygate geo update`."
 	}

@@ -135,7 +135,7 @@ type published struct {
 	Name        string
 	Description string
 	Website     string
-	Downloads   string // may be empty
+	Downloads   string // with the noun; may be empty
 	Command     page.Command
 }
 
@@ -185,7 +185,13 @@ func (p *Pages) content(view *catalog.View, host, owner string) *content {
 		}
 		item.Command.ID = page.CommandID(len(c.Packages)) // unique on the page
 		if shared[here.ID] {
-			item.Downloads = p.opts.Downloads(here.ID)
+			switch n := p.opts.Downloads(here.ID); n {
+			case "":
+			case "1":
+				item.Downloads = "1 download"
+			default:
+				item.Downloads = n + " downloads"
+			}
 		}
 		c.Packages = append(c.Packages, item)
 	}
@@ -246,7 +252,7 @@ func (c *content) text() string {
 			}
 		}
 		if p.Downloads != "" {
-			line("    ", p.Downloads, " downloads")
+			line("    ", p.Downloads)
 		}
 	}
 	if c.More {

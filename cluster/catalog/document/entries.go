@@ -305,6 +305,9 @@ func (e entry) image() *catalog.Image {
 	} else {
 		e.Required("backend_registry", "set it to the registry that hosts the image, such as ghcr.io")
 		e.read(img, "backend_registry=registry", "repository_name=repository")
+		if !e.Has("backend_registry") { // otherwise, the catalog's error about it would be reported for the name
+			e.pos.Mark("image.registry", ".backend_registry", e.Node.Line, e.Node.Column)
+		}
 	}
 	e.read(img, "public_name=name", "failover_registries", "always_proxy", "plain_http",
 		"allow_private_pulls", "token_host", "serve_with_stored_credentials")

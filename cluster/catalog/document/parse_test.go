@@ -288,3 +288,8 @@ func TestInvalidValuesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingRegistryIsReportedOnce(t *testing.T) {
+	_, problems := newTestCatalog(t).plan("organizations: [{name: acme}]\npackages:\n  - {owner: acme, name: rocket, type: docker}\n")
+	checkLines(t, problems, `catalog.yaml:3:5: packages[0].backend_registry: backend_registry is missing; set it to the registry that hosts the image, such as ghcr.io`)
+}

@@ -214,7 +214,7 @@ func (s *survey) grow() (Step, bool) {
 }
 
 func (s *survey) growth() string {
-	return fmt.Sprintf("%d members can be voters, so there should be %d voters; there are %d", s.eligible, s.target, len(s.voters))
+	return fmt.Sprintf("%d members can be voters, so there should be %d voters; there %s", s.eligible, s.target, s.voterCount())
 }
 
 // add adds the best candidate as a nonvoter.
@@ -292,14 +292,22 @@ func (s *survey) rest() string {
 	case len(s.voters) > s.target:
 		return fmt.Sprintf("there are %d voters instead of %d; none can be removed until more of them respond", len(s.voters), s.target)
 	case len(s.voters) < s.target:
-		return fmt.Sprintf("there are %d voters instead of %d, and no other member is ready", len(s.voters), s.target)
+		return fmt.Sprintf("there %s instead of %d, and no other member is ready", s.voterCount(), s.target)
 	}
 	for _, v := range s.voters {
 		if s.removalReason(v) != none {
 			return v.name() + " stays a voter because no other member is ready: " + s.explainRemoval(v)
 		}
 	}
-	return fmt.Sprintf("there are %d voters, as intended", len(s.voters))
+	return fmt.Sprintf("there %s, as intended", s.voterCount())
+}
+
+// voterCount returns "is 1 voter" or "are 3 voters".
+func (s *survey) voterCount() string {
+	if len(s.voters) == 1 {
+		return "is 1 voter"
+	}
+	return fmt.Sprintf("are %d voters", len(s.voters))
 }
 
 func (s *survey) step(a Action, n *node, reason string) Step {

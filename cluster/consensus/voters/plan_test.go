@@ -65,7 +65,7 @@ func TestPlan(t *testing.T) {
 		want    string // action and node ID
 		reason  string // substring
 	}{
-		"one node is the only voter":                                {"*a@r1", long, "nothing", "there are 1 voters, as intended"},
+		"one node is the only voter":                                {"*a@r1", long, "nothing", "there is 1 voter, as intended"},
 		"two nodes keep one voter":                                  {"*a@r1 b@r2", long, "nothing", ""},
 		"three nodes have three voters":                             {"*a@r1 b@r1 c@r1", just, "add-nonvoter b", "3 members can be voters"},
 		"nodes in other regions are preferred":                      {"*a@r1 b@r1 c@r2", just, "add-nonvoter c", ""},
