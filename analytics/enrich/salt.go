@@ -370,7 +370,7 @@ func (s *Salts) adopt(name string, salt []byte) {
 		s.since = s.now()
 		s.key.Store(newKey(salt, k.until))
 	}
-	s.log.Info("using the cluster's salt", "period", name, "changed", changed)
+	s.log.Debug("using the cluster's salt", "period", name, "changed", changed)
 }
 
 // Backup returns the salts that this node uses, by month ("2026-11"): the current one, and the

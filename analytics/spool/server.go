@@ -85,7 +85,7 @@ func (s *Spool) start(ctx context.Context) (err error) {
 		return err
 	}
 	s.failures = 0
-	s.log.Info("spool open", "stream", s.stream, "incarnation", run.incarnation, "messages", state.Msgs, "sequence", state.LastSeq)
+	s.log.Debug("spool open", "stream", s.stream, "incarnation", run.incarnation, "messages", state.Msgs, "sequence", state.LastSeq)
 	return nil
 }
 

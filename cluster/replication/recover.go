@@ -36,7 +36,7 @@ func openDisk(root string, files fileSystem, recent *Log, logger *slog.Logger, m
 	if err := d.recover(recent); err != nil {
 		return nil, fmt.Errorf("open replica in %s: %w", d.dir, err)
 	}
-	d.logger.Info("catalog loaded from disk", "version", d.view.Version())
+	d.logger.Debug("catalog loaded from disk", "version", d.view.Version())
 	return d, nil
 }
 

@@ -146,7 +146,7 @@ func (p *Publisher) step() (built bool, err error) {
 		if next, err = table.Build(view, p.opts); err != nil {
 			return false, err
 		}
-		p.logger.Info("routing table built", "catalog_version", view.Version(), "elapsed", time.Since(begun))
+		p.logger.Debug("routing table built", "catalog_version", view.Version(), "elapsed", time.Since(begun))
 	} else {
 		next = p.current.Load()
 		for _, s := range steps {

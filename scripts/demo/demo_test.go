@@ -199,7 +199,7 @@ func TestOnlyANewDirectoryGetsMadeUpEvents(t *testing.T) {
 		t.Errorf("got events %s after %s", got, d.text)
 	}
 	harness.WaitFor(t, "the releases", func() error {
-		if got := d.command("releases", "demo", "hello-cli"); !strings.Contains(got, "latest") {
+		if got := d.command("releases", "demo", "hello-cli"); !strings.Contains(got, "1.9") {
 			return errors.New(got)
 		}
 		return nil

@@ -143,7 +143,7 @@ func (m *Manager) plan(ctx context.Context, term uint64) bool {
 	}
 	step := m.opts.Planner.Plan(members, m.group.Servers(), m.changed, m.now())
 	if step.Action == Nothing {
-		if step.Reason != m.reason {
+		if step.Reason != m.reason && len(members) > 1 { // a single node has no choice to explain
 			m.reason = step.Reason
 			m.log.Info("no change of voters", "reason", step.Reason, "term", term)
 		}
