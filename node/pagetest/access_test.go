@@ -228,7 +228,7 @@ func TestMembersSeeOnlyTheirPackages(t *testing.T) {
 	if nav := overview.text(".nav"); strings.Contains(nav, "Cluster") {
 		t.Errorf("navigation %q", nav)
 	}
-	if list := s.page("/packages?owner=orbit", http.StatusOK); list.says("orbit/") || !list.says("acme/") {
+	if overview.says("worker") || !overview.says("acme-cli") {
 		t.Error("the list shows another owner's packages")
 	}
 	for path, want := range map[string]int{

@@ -70,7 +70,7 @@ func TestSignInWithAPassword(t *testing.T) {
 			t.Errorf("cookie %s: %v", name, c)
 		}
 	}
-	if who := s.page("/account", http.StatusOK).text(".menu-name"); who != "acme" {
+	if who := s.page("/account", http.StatusOK).within(".site-end").text(".menu-name"); who != "acme" {
 		t.Errorf("signed in as %s, want acme", who)
 	}
 }
@@ -269,7 +269,7 @@ func TestSignInWithAnIdentityProvider(t *testing.T) {
 			t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
 		}
 	}
-	if who := s.page("/account", http.StatusOK).text(".menu-name"); who != "kim" {
+	if who := s.page("/account", http.StatusOK).within(".site-end").text(".menu-name"); who != "kim" {
 		t.Errorf("signed in as %s, want kim", who)
 	}
 	if again := s.get(back); again.Header.Get("Location") != "/" {
@@ -414,7 +414,7 @@ func TestInvitationsCreateAccounts(t *testing.T) {
 	if answer.StatusCode != http.StatusSeeOther {
 		t.Fatalf("%s", answer.Status)
 	}
-	if who := s.page("/account", http.StatusOK).text(".menu-name"); who != "lou" {
+	if who := s.page("/account", http.StatusOK).within(".site-end").text(".menu-name"); who != "lou" {
 		t.Errorf("signed in as %s, want lou", who)
 	}
 	if d := s.page(path, http.StatusOK); !d.says("no longer valid") {

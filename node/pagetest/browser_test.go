@@ -172,7 +172,7 @@ type look struct {
 var accessiblePages = []look{
 	{"overview", "/", fake.Operator, nil, ""},
 	{"overview with filters", "/?country=DE&client!=pip&period=24h&show=views&tz=Mars", fake.Member, nil, ""},
-	{"overview with its table open", "/", fake.Operator, nil, `document.querySelector(".as-table").open = true`},
+	{"overview with its table open", "/?view=chart", fake.Operator, nil, `document.querySelector(".as-table").open = true`},
 	{"overview with menus open", "/", fake.Operator, nil, `document.querySelectorAll("details[data-menu]").forEach((d) => d.open = true)`},
 	{"overview by country", "/?by=country&show=unique_origins", fake.Operator, nil, `document.querySelector(".as-table").open = true`},
 	{"package by minor version", "/packages/acme/docker/server?by=minor_version&shares=1&period=90d", fake.Operator, nil, ""},
@@ -191,9 +191,6 @@ var accessiblePages = []look{
 	{"replaced files", confirmPath, fake.Operator, fake.Released, ""},
 	{"apt repository", aptPath, fake.Operator, withRepository, ""},
 	{"installer", installerPath, fake.Operator, fake.Released, ""},
-	{"packages", "/packages", fake.Operator, nil, ""},
-	{"many packages", "/packages?owner=acme", fake.Operator, many, ""},
-	{"no packages", "/packages?q=zzz", fake.Operator, nil, ""},
 	{"overview with a segment", "/?owner=acme&version=3.9.21&version=3.9.22", fake.Operator, nil, `document.querySelectorAll("details[data-menu]").forEach((d) => d.open = true)`},
 	{"events", "/events", fake.Operator, nil, `document.querySelector(".columns-menu").open = true`},
 	{"no events", "/events?client=nothing", fake.Operator, silent, ""},
@@ -279,7 +276,7 @@ func checkAccessibility(t *testing.T, pages []look) {
 			b.prefer("dark")
 			b.violations(browser.ColorRules)
 		})
-		load("narrow", 390)
+		load("narrow", 320) // WCAG 1.4.10
 	}
 }
 
@@ -312,7 +309,7 @@ func TestScripts(t *testing.T) {
 	live := &fake.Live{}
 	parent := t // pages are used by several subtests
 	s := open(parent, func(o *fake.World) { o.Figures.Live = live })
-	b.show(s, "/", fake.Operator, 1280, "light")
+	b.show(s, "/?view=chart", fake.Operator, 1280, "light")
 
 	t.Run("the script draws the chart", func(t *testing.T) {
 		b := &tab{t, b.ctx}
@@ -374,20 +371,19 @@ func TestScripts(t *testing.T) {
 		b := &tab{t, b.ctx}
 		eval[chromedp.Void](b, `document.querySelector("[data-theme-switch] button").click()`)
 		b.until(`document.documentElement.dataset.theme === "dark"`)
-		b.show(s, "/packages", fake.Operator, 1280, "light")
+		b.show(s, "/", fake.Operator, 1280, "light")
 		b.until(`document.documentElement.dataset.theme === "dark"`)
 	})
 	t.Run("the list of packages follows the search", func(t *testing.T) {
 		b := &tab{t, b.ctx}
-		b.press("/")
-		b.until(`document.activeElement.id === "search"`)
-		eval[chromedp.Void](b, `document.activeElement.value = ""`) // only the test browser types the slash into the field
+		b.show(open(parent, crowded), "/", fake.Operator, 1280, "light")
+		eval[chromedp.Void](b, `document.getElementById("package-search").focus()`)
 		b.press("worker")
 		b.until(`document.querySelectorAll("#results tbody tr").length === 1 && location.search === "?q=worker"`)
 	})
 	t.Run("the filter suggests values", func(t *testing.T) {
 		b := &tab{t, b.ctx}
-		b.show(s, "/?country=DE", fake.Operator, 1280, "light")
+		b.show(s, "/?country=DE&view=chart", fake.Operator, 1280, "light")
 		eval[chromedp.Void](b, `document.querySelector(".toolbar-filter details").open = true`)
 		b.until(`document.querySelector("#filter-values option[value='4.2.1']") !== null`)
 		eval[chromedp.Void](b, `(() => {
@@ -399,7 +395,7 @@ func TestScripts(t *testing.T) {
 	})
 	t.Run("dragging in the chart selects a period", func(t *testing.T) {
 		b := &tab{t, b.ctx}
-		b.show(s, "/?country=DE", fake.Operator, 1280, "light")
+		b.show(s, "/?country=DE&view=chart", fake.Operator, 1280, "light")
 		b.until(`document.querySelector(".u-over") !== null`)
 		box := eval[[]float64](b, `(() => {
 			const over = document.querySelector(".u-over").getBoundingClientRect();
@@ -418,7 +414,7 @@ func TestScripts(t *testing.T) {
 		b.until(`location.search.includes("from=2026-11-1") && location.search.includes("country=DE")`)
 		b.until(`document.querySelector(".custom > summary.chosen") !== null`)
 
-		b.show(s, "/?country=DE", fake.Operator, 1280, "light") // a click opens one day
+		b.show(s, "/?country=DE&view=chart", fake.Operator, 1280, "light") // a click opens one day
 		b.until(`document.querySelector(".u-over.opens") !== null`)
 		mouse(chromedp.MouseMoved, 0.5)
 		mouse(chromedp.MousePressed, 0.5)
@@ -446,7 +442,7 @@ func TestScripts(t *testing.T) {
 	})
 	t.Run("print shows the whole chart", func(t *testing.T) {
 		b := &tab{t, b.ctx}
-		b.show(s, "/", fake.Operator, 1280, "light")
+		b.show(s, "/?view=chart", fake.Operator, 1280, "light")
 		b.until(`document.querySelector(".uplot") !== null`)
 		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"}); err != nil {
 			t.Fatal(err)
@@ -464,7 +460,7 @@ func TestScripts(t *testing.T) {
 	})
 	t.Run("more rows are loaded into the list", func(t *testing.T) {
 		b := &tab{t, b.ctx}
-		b.show(s, "/", fake.Operator, 1280, "light")
+		b.show(s, "/?view=chart", fake.Operator, 1280, "light")
 		eval[chromedp.Void](b, `document.querySelector("#top-country .more a").click()`)
 		b.until(`document.querySelectorAll("#top-country li").length === 13`)
 		if path := eval[string](b, `location.pathname`); path != "/" {
@@ -477,7 +473,7 @@ func TestScripts(t *testing.T) {
 		s := open(parent, func(o *fake.World) {
 			o.Figures.Budget = 1
 		})
-		b.show(s, "/?country=DE", fake.Operator, 1280, "light")
+		b.show(s, "/?country=DE&view=chart", fake.Operator, 1280, "light")
 		b.until(`document.querySelector("#top-client .bars") !== null`)
 		b.until(`document.querySelector("#latest tbody tr") !== null`)
 	})
@@ -486,7 +482,7 @@ func TestScripts(t *testing.T) {
 		live := &fake.Live{}
 		var begun atomic.Bool
 		s := open(parent, func(o *fake.World) { o.Figures.Live, o.Figures.Reports = live, begins(&begun) })
-		b.show(s, "/", fake.Operator, 1280, "light")
+		b.show(s, "/?view=chart", fake.Operator, 1280, "light")
 		b.until(`document.getElementById("live-state").textContent === "Live"`)
 		begun.Store(true)
 		live.Send(fake.SampleEvent(0))

@@ -35,14 +35,14 @@ func TestRowsHaveFilterLinks(t *testing.T) {
 		t.Fatalf("%s has no row %s", panel, label)
 		return "", nil
 	}
-	d := s.page("/?period=7d", http.StatusOK)
+	d := s.page("/?period=7d&view=chart", http.StatusOK)
 	for _, tt := range []struct {
 		panel, label, row string
 		others            []string
 	}{
-		{"#top-client", "docker", "/?period=7d&client=docker", []string{"Exclude /?period=7d&client!=docker"}},
-		{"#top-package", "acme/server", "/packages/acme/docker/server?period=7d", []string{"Only /?period=7d&package=p-server", "Exclude /?period=7d&package!=p-server"}},
-		{"#top-company", "CERN", "/companies/CERN?period=7d", []string{"Only /?period=7d&company=CERN", "Exclude /?period=7d&company!=CERN"}},
+		{"#top-client", "docker", "/?period=7d&client=docker&view=chart", []string{"Exclude /?period=7d&client!=docker&view=chart"}},
+		{"#top-package", "acme/server", "/packages/acme/docker/server?period=7d", []string{"Only /?period=7d&package=p-server&view=chart", "Exclude /?period=7d&package!=p-server&view=chart"}},
+		{"#top-company", "CERN", "/companies/CERN?period=7d", []string{"Only /?period=7d&company=CERN&view=chart", "Exclude /?period=7d&company!=CERN&view=chart"}},
 	} {
 		if row, others := acts(d, tt.panel, tt.label); row != tt.row || !slices.Equal(others, tt.others) {
 			t.Errorf("%s: %s, %q", tt.label, row, others)
@@ -111,7 +111,7 @@ func TestSlowOriginWarningsAreLoadedLater(t *testing.T) {
 		o.Reports.Failing = []report.Failure{{PackageID: "p-server", Origin: "ghcr.io", Status: 502, Requests: 1, Since: fake.Clock()}}
 		o.Figures.Budget, o.Figures.Reports = time.Millisecond, slowReports{o.Reports}
 	}).as(fake.Operator)
-	for _, path := range []string{"/", "/packages", "/packages/acme/docker/server"} {
+	for _, path := range []string{"/", "/packages/acme/docker/server"} {
 		late := s.page(path, http.StatusOK).all("#problems")
 		if len(late) != 1 {
 			t.Errorf("%s has %d elements that load warnings, want 1", path, len(late))
@@ -125,7 +125,7 @@ func TestSlowOriginWarningsAreLoadedLater(t *testing.T) {
 }
 
 func TestMapColorsFollowTheCounts(t *testing.T) {
-	d := open(t, nil).as(fake.Operator).page("/", http.StatusOK).within(".world")
+	d := open(t, nil).as(fake.Operator).page("/?view=chart", http.StatusOK).within(".world")
 	got := map[string]string{}
 	for _, use := range d.all("use") {
 		_, code, _ := strings.Cut(attr(use, "href"), "#")
@@ -158,7 +158,7 @@ func TestFilterForm(t *testing.T) {
 // TestDownloadsMatchThePanels compares the rows of each file with those on the page.
 func TestDownloadsMatchThePanels(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	d := s.page("/?country=DE&period=7d", http.StatusOK)
+	d := s.page("/?country=DE&period=7d&view=chart", http.StatusOK)
 	read := func(panel string) [][]string {
 		answer := s.get(attr(d.within(panel).within(".files").all("a")[0], "href"))
 		text, _ := io.ReadAll(answer.Body)
@@ -183,7 +183,7 @@ func TestDownloadsMatchThePanels(t *testing.T) {
 	if len(series) != 8 || !slices.Equal(series[0], []string{"day", "downloads"}) || series[7][0] != "2026-11-24" {
 		t.Errorf("series %q", series)
 	}
-	d = s.page("/?country=DE&period=7d&by=package&line2=p-server&line5=p-sdk", http.StatusOK)
+	d = s.page("/?country=DE&period=7d&by=package&line2=p-server&line5=p-sdk&view=chart", http.StatusOK)
 	lines := read("#series")
 	if !slices.Equal(lines[0], []string{"day", "package_id", "package", "downloads"}) || len(lines) != 1+2*7 || !slices.Equal(lines[1][1:3], []string{"p-server", "server"}) {
 		t.Errorf("lines %q", lines)

@@ -23,8 +23,8 @@ import (
 	"github.com/tallygate/tallygate/ui/figures"
 )
 
-func TestOverview(t *testing.T) {
-	d := open(t, nil).as(fake.Operator).page("/", http.StatusOK)
+func TestOverviewWithChart(t *testing.T) {
+	d := open(t, nil).as(fake.Operator).page("/?view=chart", http.StatusOK)
 
 	if got, want := d.texts(".card-label"), []string{"Downloads", "Unique sources", "Views", "Events"}; !slices.Equal(got, want) {
 		t.Errorf("cards %q, want %q", got, want)
@@ -43,18 +43,18 @@ func TestOverview(t *testing.T) {
 	if got := len(d.all(".spark")); got != 4 {
 		t.Errorf("%d sparklines, want 4", got)
 	}
-	if got, want := d.texts("h2")[:8], []string{"Downloads per day", "Countries", "Packages", "Versions", "Clients", "Platforms", "Companies", "Domains"}; !slices.Equal(got, want) {
+	if got, want := d.texts("h2")[1:9], []string{"Downloads per day", "Countries", "Packages", "Versions", "Clients", "Platforms", "Companies", "Domains"}; !slices.Equal(got, want) {
 		t.Errorf("panels %q, want %q", got, want)
 	}
 	if got := len(d.within("#latest").within("tbody").all("tr")); got != 25 {
 		t.Errorf("%d latest events, want 25", got)
 	}
 	for text, want := range map[string]string{
-		"Germany":        "/?country=DE",
-		"linux":          "/?platform=linux",
+		"Germany":        "/?country=DE&view=chart",
+		"linux":          "/?platform=linux&view=chart",
 		"acme/server":    "/packages/acme/docker/server",
-		"Unique sources": "/?show=unique_origins",
-		"Last 7 days":    "/?period=7d",
+		"Unique sources": "/?show=unique_origins&view=chart",
+		"Last 7 days":    "/?period=7d&view=chart",
 	} {
 		if got := d.link(text); got != want {
 			t.Errorf("link of %s is %q, want %q", text, got, want)
@@ -112,38 +112,34 @@ func TestNavigationKeepsPeriodAndFilters(t *testing.T) {
 	const period, filters = "period=7d&tz=Asia%2FTokyo&compare=year", "client=docker&country=DE"
 	d := s.page("/?"+period+"&"+filters, http.StatusOK)
 	for label, want := range map[string]string{
-		"Events": "/events?" + period + "&" + filters, "Companies": "/companies?" + period + "&" + filters, "Packages": "/packages?" + period + "&filters=" + url.QueryEscape(filters),
+		"Events": "/events?" + period + "&" + filters, "Companies": "/companies?" + period + "&" + filters, "Domains": "/domains?" + period + "&filters=" + url.QueryEscape(filters),
 	} {
 		if got := d.within(".nav").link(label); got != want {
 			t.Errorf("link of %s is %q, want %q", label, got, want)
 		}
 	}
-	d = s.page("/packages?"+period, http.StatusOK)
-	if got, want := d.within("#results").within("tbody").link("server"), "/packages/acme/docker/server?"+period; got != want {
+	if got, want := d.within(".board").link("server"), "/packages/acme/docker/server?"+period+"&"+filters; got != want {
 		t.Errorf("link of a package is %q, want %q", got, want)
-	}
-	if got := d.within("#results").text("thead"); !strings.Contains(got, "Downloads, 19 Nov – 25 Nov 2026") {
-		t.Errorf("header of the list of packages: %q", got)
 	}
 }
 
 func TestComparisonCanBeChosen(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	for path, want := range map[string]string{
-		"/": "Previous 28 days", "/?compare=year": "Same weekdays a year before", "/?period=today": "Same time a week before", "/?period=last-month": "Previous month",
+		"/?view=chart": "Previous 28 days", "/?compare=year&view=chart": "Same weekdays a year before", "/?period=today&view=chart": "Same time a week before", "/?period=last-month&view=chart": "Previous month",
 	} {
 		if got := s.page(path, http.StatusOK).text(".legend"); !strings.Contains(got, want) {
 			t.Errorf("%s: legend %q, want %q", path, got, want)
 		}
 	}
-	for _, path := range []string{"/?compare=none", "/?period=all"} {
+	for _, path := range []string{"/?compare=none&view=chart", "/?period=all&view=chart"} {
 		d := s.page(path, http.StatusOK)
 		if len(d.all(".change")) > 0 || len(d.all(".bar-change")) > 0 || strings.Contains(d.text(".legend"), "revious") || d.text("#summary") != "" {
 			t.Errorf("%s shows a comparison", path)
 		}
 	}
 	// The sample has events of 300 days, so the chart begins with them.
-	if got := s.page("/?period=all", http.StatusOK).text(".toolbar-range"); got != "1 Jan – 24 Nov 2026 UTC" {
+	if got := s.page("/?period=all&view=chart", http.StatusOK).text(".toolbar-range"); got != "1 Jan – 24 Nov 2026 UTC" {
 		t.Errorf("range of all time: %q, want \"1 Jan – 24 Nov 2026 UTC\"", got)
 	}
 }
@@ -214,7 +210,7 @@ func TestLinksAndPanelsKeepFilters(t *testing.T) {
 	if got, want := d.link("Clear"), "/?owner=acme&period=7d"; got != want {
 		t.Errorf("link of Clear is %q, want %q", got, want)
 	}
-	if got, want := d.link("acme/server"), "/packages/acme/docker/server?period=7d&version!=latest&client=docker&client=podman&country=DE"; got != want {
+	if got, want := d.within(".board").link("server"), "/packages/acme/docker/server?period=7d&version!=latest&client=docker&client=podman&country=DE"; got != want {
 		t.Errorf("link of a package is %q, want %q", got, want)
 	}
 	for n := range d.root.Descendants() {
@@ -292,7 +288,7 @@ func TestFailedPanelsDoNotAffectOthers(t *testing.T) {
 		}
 		o.Figures.Reports = reports
 	}).as(fake.Operator)
-	d := s.page("/", http.StatusOK)
+	d := s.page("/?view=chart", http.StatusOK)
 	if got := d.text("#top-country"); !strings.Contains(got, "could not be loaded") || strings.Contains(got, errDisk.Error()) {
 		t.Errorf("countries: %q", got)
 	}
@@ -327,7 +323,7 @@ func TestMissingAnalyticsNodesAreReportedOnce(t *testing.T) {
 func TestExpiredPeriodsAreReported(t *testing.T) {
 	gone := fmt.Errorf("%w: start on 2026-11-20", report.ErrExpired)
 	s := open(t, failing(gone)).as(fake.Operator)
-	for _, path := range []string{"/", "/companies", "/events", "/top/version"} {
+	for _, path := range []string{"/?view=chart", "/companies", "/events", "/top/version"} {
 		if d := s.page(path, http.StatusOK); !d.says("start on 2026-11-20.") || d.says("log says why") {
 			t.Errorf("%s: %s", path, textOf(d.root))
 		}
@@ -356,7 +352,7 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 			},
 		}
 	}).as(fake.Operator)
-	d := s.page("/", http.StatusOK)
+	d := s.page("/?view=chart", http.StatusOK)
 	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[1], "–") || strings.Contains(cards[1], "-1") {
 		t.Errorf("cards %q", cards)
 	}
@@ -366,13 +362,13 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 }
 
 func TestSlowPanelsAreLoadedLater(t *testing.T) {
-	d := open(t, slow).as(fake.Operator).page("/?country=DE", http.StatusOK)
+	d := open(t, slow).as(fake.Operator).page("/?country=DE&view=chart", http.StatusOK)
 	for _, id := range []string{"#cards", "#series", "#top-country"} {
 		section := d.within(id).root
 		if got := attr(section, "hx-trigger"); got != "load, refresh" {
 			t.Errorf("%s has the trigger %q", id, got)
 		}
-		if got := attr(section, "hx-get"); !strings.HasSuffix(got, "?country=DE") {
+		if got := attr(section, "hx-get"); !strings.HasSuffix(got, "?country=DE&view=chart") {
 			t.Errorf("%s is loaded from %q", id, got)
 		}
 	}
@@ -383,13 +379,13 @@ func TestSlowPanelsAreLoadedLater(t *testing.T) {
 
 func TestOnlyCurrentPeriodsRefresh(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	if d := s.page("/", http.StatusOK); !has(d.within("#cards").root, "data-refresh") || !strings.HasPrefix(attr(d.within("#latest").within("tbody").root, "data-live"), "/live?seen=") {
+	if d := s.page("/?view=chart", http.StatusOK); !has(d.within("#cards").root, "data-refresh") || !strings.HasPrefix(attr(d.within("#latest").within("tbody").root, "data-live"), "/live?seen=") {
 		t.Error("a current period doesn't refresh")
 	}
-	if d := s.page("/?from=2026-10-01&to=2026-10-31", http.StatusOK); has(d.within("#cards").root, "data-refresh") || has(d.within("#latest").within("tbody").root, "data-live") {
+	if d := s.page("/?from=2026-10-01&to=2026-10-31&view=chart", http.StatusOK); has(d.within("#cards").root, "data-refresh") || has(d.within("#latest").within("tbody").root, "data-live") {
 		t.Error("a past period refreshes")
 	}
-	if d := s.page("/?region=eu", http.StatusOK); !d.says("Live updates don’t support this filter") {
+	if d := s.page("/?region=eu&view=chart", http.StatusOK); !d.says("Live updates don’t support this filter") {
 		t.Error("live updates are offered for an unsupported filter")
 	}
 }
@@ -446,7 +442,7 @@ func TestListsWithOnlyUnknownValues(t *testing.T) {
 			}
 			return []report.Row{{Key: "x", Count: 4, Unique: 2}, {Count: 3, Unique: 1}}, nil
 		}}
-	}).as(fake.Operator).page("/?client=curl", http.StatusOK)
+	}).as(fake.Operator).page("/?client=curl&view=chart", http.StatusOK)
 	if got := d.within("#top-page").text(".state"); got != "The page of these downloads is unknown." {
 		t.Errorf("text of the list of pages: %q, want \"The page of these downloads is unknown.\"", got)
 	}
@@ -496,62 +492,9 @@ func TestPackagePageShowsCommandsAndOrigins(t *testing.T) {
 	s.page("/packages/acme/docker/none", http.StatusNotFound)
 }
 
-func TestSearchPackages(t *testing.T) {
-	s := open(t, nil).as(fake.Operator)
-	for q, want := range map[string][]string{
-		"":              {"server", "acme-cli", "agent", "@acme/sdk", "worker", "site", "telemetry", "acme-plugins"},
-		"SERVER":        {"server"},
-		"acme/a":        {"acme-cli", "agent", "acme-plugins"},
-		"orbit":         {"worker", "site"},
-		"acme plug":     {"acme-plugins"},
-		"nothing at":    nil,
-		"@acme/sdk":     {"@acme/sdk"},
-		"\xff\xfe junk": {"server", "acme-cli", "agent", "@acme/sdk", "worker", "site", "telemetry", "acme-plugins"},
-	} {
-		d := s.page("/packages?q="+url.QueryEscape(q), http.StatusOK)
-		var got []string
-		for _, th := range d.all("th") {
-			if attr(th, "scope") == "row" {
-				links := (&doc{t, th}).all("a")
-				got = append(got, textOf(links[len(links)-1]))
-			}
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%q finds %q, want %q", q, got, want)
-		}
-	}
-	d := s.page("/packages?type=docker&q=acme", http.StatusOK)
-	if got, want := d.link("Python"), "/packages?q=acme&type=python"; got != want {
-		t.Errorf("link to another type is %q, want %q", got, want)
-	}
-}
-
-func TestPackageListHasPages(t *testing.T) {
-	s := open(t, many).as(fake.Operator)
-	seen := map[string]bool{}
-	pages := 0
-	for path := "/packages?type=npm"; path != ""; pages++ {
-		d := s.page(path, http.StatusOK)
-		for _, th := range d.all("th") {
-			if attr(th, "scope") == "row" {
-				seen[textOf(th)] = true
-			}
-		}
-		path = ""
-		for _, a := range d.within(".pages").all("a") {
-			if textOf(a) == "Next" {
-				path = attr(a, "href")
-			}
-		}
-	}
-	if len(seen) != 121 || pages != 3 {
-		t.Errorf("%d packages on %d pages, want 121 on 3", len(seen), pages)
-	}
-}
-
 func TestProblemsAreShownOnEveryPage(t *testing.T) {
 	s := open(t, many).as(fake.Operator)
-	for _, path := range []string{"/", "/packages", "/cluster", "/explain", "/nothing"} {
+	for _, path := range []string{"/", "/cluster", "/explain", "/nothing"} {
 		answer := s.get(path)
 		if d := parsed(t, answer); len(d.all(".banner-alarm")) != 1 || len(d.all(".banner-warning")) != 1 || !d.says("recording stopped: disk full Downloads go on.") {
 			t.Errorf("%s: %q", path, d.texts(".banner"))
@@ -588,7 +531,7 @@ func TestExplain(t *testing.T) {
 // TestPagesWorkWithoutScript uses only links and forms.
 func TestPagesWorkWithoutScript(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	d := s.page("/", http.StatusOK)
+	d := s.page("/?view=chart", http.StatusOK)
 	for n := range d.root.Descendants() {
 		if n.Type != html.ElementNode {
 			continue
@@ -693,20 +636,7 @@ func TestAssets(t *testing.T) {
 }
 
 func TestEventPackagesShowEvents(t *testing.T) {
-	var measures []report.Measure
-	s := open(t, func(o *fake.World) {
-		o.Figures.Reports = &fake.Reports{OnTop: func(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Row, error) {
-			measures = append(measures, q.Measure)
-			if q.Measure == report.Events {
-				return []report.Row{{Key: "p-telemetry", Count: 8595}}, nil
-			}
-			return nil, nil
-		}}
-	}).as(fake.Operator)
-	if text := s.page("/packages?type=event", http.StatusOK).text("tbody"); !strings.Contains(text, "8,595 events") {
-		t.Errorf("list %q, queried measures %v", text, measures)
-	}
-	s = open(t, nil).as(fake.Operator)
+	s := open(t, nil).as(fake.Operator)
 	for path, want := range map[string]string{
 		"/packages/acme/event/telemetry": "Events", "/packages/acme/event/telemetry?show=downloads": "Downloads", "/packages/acme/docker/server": "Downloads",
 	} {
@@ -752,9 +682,7 @@ func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
 	}
 	for _, links := range [][]string{
 		{"Events", "Companies", "Overview"},
-		{"Packages", "Overview"},
-		{"Packages", "server", "Packages", "Overview"},
-		{"Domains", "People", "SQL", "Cluster", "Packages", "Overview"},
+		{"Domains", "People", "SQL", "Cluster", "Overview"},
 		{"acme/server", "Overview"},
 	} {
 		at := "/?" + view
@@ -764,10 +692,6 @@ func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
 		if at != "/?"+view {
 			t.Errorf("after %q, the overview is at %s", links, at)
 		}
-	}
-	d := s.page(follow("/?"+view, "Packages")+"&type=docker", http.StatusOK)
-	if got := d.within(".chips").texts(".chip-turn"); len(got) != 1 || got[0] != "Country Germany" {
-		t.Errorf("filters on the list of packages: %q", got)
 	}
 }
 
@@ -820,7 +744,7 @@ func TestPagesRunEachQueryOnce(t *testing.T) {
 		counted.Reports = o.Figures.Reports
 		o.Figures.Reports = counted
 	}).as(fake.Operator)
-	for _, path := range []string{"/", "/?measure=views", "/?measure=unique_origins", "/packages/acme/docker/server"} {
+	for _, path := range []string{"/", "/?view=chart", "/?measure=views", "/?measure=unique_origins", "/packages/acme/docker/server"} {
 		counted.queries = map[string]int{}
 		s.page(path, http.StatusOK)
 		if len(counted.queries) < 8 {
@@ -845,7 +769,7 @@ func TestFailedListsDoNotAffectOthers(t *testing.T) {
 			}
 			return top(ctx, q, by, limit)
 		}
-	}).as(fake.Operator).page("/", http.StatusOK)
+	}).as(fake.Operator).page("/?view=chart", http.StatusOK)
 	if d.within("#top-country").says("Germany") || !d.within("#top-version").says("4.2.1") || !d.within("#top-client").says("docker") {
 		t.Errorf("page: %q", textOf(d.root))
 	}

@@ -38,7 +38,8 @@ func TestTabKeyReachesAllControls(t *testing.T) {
 		// be reached.
 		{"overview", "/?country=DE&from=2026-10-01&to=2026-10-31", fake.Operator, nil, ""},
 		{"package", "/packages/acme/docker/server?by=version&from=2026-10-01&to=2026-10-31", fake.Operator, nil, ""},
-		{"packages", "/packages", fake.Operator, nil, ""},
+		{"chart", "/?from=2026-10-01&to=2026-10-31&view=chart", fake.Operator, nil, ""},
+		{"many packages", "/", fake.Operator, crowded, ""},
 		{"form of a package", "/packages/edit?package=p-agent", fake.Operator, nil, openDetails},
 		{"domains", "/domains", fake.Operator, nil, openDetails},
 		{"badge", "/badge?package=p-server", fake.Operator, nil, ""},

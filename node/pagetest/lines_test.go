@@ -18,7 +18,7 @@ func TestChartLinesCanBeChosen(t *testing.T) {
 		slices.Sort(names)
 		return names
 	}
-	d := s.page("/", http.StatusOK)
+	d := s.page("/?view=chart", http.StatusOK)
 	d = s.page(d.within("#series").link("Countries"), http.StatusOK)
 	if got := names(d); !slices.Equal(got, []string{"China", "France", "Germany", "India", "United"}) {
 		t.Fatalf("default lines %q", got)
@@ -37,8 +37,8 @@ func TestChartLinesCanBeChosen(t *testing.T) {
 	if got := chart.texts("th")[:3]; !slices.Equal(got, []string{"day", "Germany", "Japan"}) {
 		t.Errorf("columns %q", got)
 	}
-	if got := attr(chart.all(".chip-remove")[0], "href"); got != "/?by=country&line4=JP" {
-		t.Errorf("link to remove Germany: %q, want \"/?by=country&line4=JP\"", got)
+	if got := attr(chart.all(".chip-remove")[0], "href"); got != "/?by=country&line4=JP&view=chart" {
+		t.Errorf("link to remove Germany: %q, want \"/?by=country&line4=JP&view=chart\"", got)
 	}
 	if got := names(s.page(chart.link("Add France"), http.StatusOK)); !slices.Equal(got, []string{"France", "Germany", "Japan"}) {
 		t.Errorf("lines after adding France: %q", got)

@@ -84,7 +84,7 @@ func TestStreamRepeatsEventsThatTotalsMayLack(t *testing.T) {
 			return []report.Latest{late, counted}, nil
 		}
 	}).as(fake.Operator)
-	stream := attr(s.page("/", http.StatusOK).within("#latest").within("tbody").root, "data-live")
+	stream := attr(s.page("/?view=chart", http.StatusOK).within("#latest").within("tbody").root, "data-live")
 	if !strings.Contains(stream, "seen=counted") {
 		t.Errorf("the stream is %s", stream)
 	}
@@ -98,7 +98,7 @@ func TestLatestEventsShowDayAndPixel(t *testing.T) {
 			earlier.ID, earlier.Time = "b", today.Time.Add(-time.Second)
 			return []report.Latest{today, earlier}, nil
 		}
-	}).as(fake.Operator).page("/", http.StatusOK).within("#latest").within("tbody")
+	}).as(fake.Operator).page("/?view=chart", http.StatusOK).within("#latest").within("tbody")
 	if got, want := d.texts("time"), []string{"00:00:00", "23 Nov 23:59:59"}; !slices.Equal(got, want) {
 		t.Errorf("times %q, want %q", got, want)
 	}

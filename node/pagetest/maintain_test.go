@@ -34,7 +34,7 @@ func init() {
 		{"/packages/access?package=nope", always(http.StatusNotFound)},
 		{"/packages/registry", nil},
 		{"/packages/registry?from=ghcr.io&moved=2", nil},
-		{"/packages?deleted=" + url.QueryEscape(nasty[0]), nil},
+		{"/?deleted=" + url.QueryEscape(nasty[0]), nil},
 		{"/collections?done=saved", nil},
 		{"/domains?done=added&id=claim-images.acme.example", nil},
 		{"/domains?" + url.Values{"q": {nasty[0]}, "owner": {nasty[1]}, "page": {"7"}}.Encode(), nil},

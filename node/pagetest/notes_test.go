@@ -34,10 +34,10 @@ func TestNotesAreVisibleOnlyWithAccess(t *testing.T) {
 	}{
 		{"/shared/" + fake.PackageLink, "", []string{"Article on a news site"}},
 		{"/packages/acme/docker/server", fake.Operator, []string{"Mirror in China added", "Article on a news site"}},
-		{"/", fake.Operator, []string{"acme/server: Mirror in China added", "orbit: New website", "acme/server: Article on a news site"}},
-		{"/?owner=acme&package!=p-server", fake.Operator, nil},
-		{"/?from=2026-11-22&to=2026-11-22&owner=acme", fake.Operator, []string{"acme/server: Article on a news site"}},
-		{"/?period=90d&owner=orbit", fake.Organizer, []string{"New website"}},
+		{"/?view=chart", fake.Operator, []string{"acme/server: Mirror in China added", "orbit: New website", "acme/server: Article on a news site"}},
+		{"/?owner=acme&package!=p-server&view=chart", fake.Operator, nil},
+		{"/?from=2026-11-22&to=2026-11-22&owner=acme&view=chart", fake.Operator, []string{"acme/server: Article on a news site"}},
+		{"/?period=90d&owner=orbit&view=chart", fake.Organizer, []string{"New website"}},
 	} {
 		if tt.user != "" {
 			s.as(tt.user)

@@ -18,7 +18,6 @@ func inOrbit(o *fake.World) {
 func TestMembersOfSeveralOrganizationsChooseOne(t *testing.T) {
 	s := open(t, inOrbit).as(fake.Member)
 	for _, tt := range []struct{ path, current string }{
-		{"/", "orbit"}, // organizations come before the user
 		{"/?owner=acme", "acme"},
 		{"/?owner=others", "orbit"},
 	} {
@@ -27,7 +26,10 @@ func TestMembersOfSeveralOrganizationsChooseOne(t *testing.T) {
 			t.Errorf("%s shows statistics of %q, want %s", tt.path, got, tt.current)
 		}
 	}
-	if got := s.page("/", http.StatusOK).within(".owners").link("acme"); got != "/?owner=acme" {
+	if got := s.get("/?period=7d").Header.Get("Location"); got != "/?owner=acme&period=7d" {
+		t.Errorf("without an owner, the overview leads to %q, want acme, which has more downloads", got)
+	}
+	if got := s.page("/?owner=orbit", http.StatusOK).within(".owners").link("acme"); got != "/?owner=acme" {
 		t.Errorf("link to choose acme: %q, want \"/?owner=acme\"", got)
 	}
 	if got := s.page("/packages/orbit/docker/worker", http.StatusOK).text("h1"); !strings.Contains(got, "worker") {
@@ -38,7 +40,7 @@ func TestMembersOfSeveralOrganizationsChooseOne(t *testing.T) {
 			t.Errorf("%s links to the overview %q, want that of orbit", path, got)
 		}
 	}
-	if d := s.page("/packages?owner=acme", http.StatusOK); !d.says("acme-cli") || d.says("worker") {
+	if d := s.page("/?owner=acme", http.StatusOK); !d.says("acme-cli") || d.says("worker") {
 		t.Error("the list isn't limited to packages of acme")
 	}
 }
@@ -60,7 +62,7 @@ func TestPackagePermissionsShowOnlyThatPackage(t *testing.T) {
 	}).as(fake.Member)
 	s.page("/packages/kim/npm/worker", http.StatusOK)
 	s.page("/packages/kim/npm/site", http.StatusNotFound)
-	if d := s.page("/packages", http.StatusOK); !d.says("worker") || d.says("site") {
+	if d := s.page("/", http.StatusOK); !d.says("worker") || d.says("site") {
 		t.Error("the list doesn't match the permissions")
 	}
 	companies := s.page("/panel/top/company?in=k-worker", http.StatusOK)

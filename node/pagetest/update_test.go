@@ -24,12 +24,13 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 	consoleErrors := b.consoleErrors()
 	s := open(t, func(o *fake.World) { o.Figures.Live = &fake.Live{} })
 	for _, c := range []struct{ name, page, click, address, focused string }{
-		{"a value in a list", "/", `#top-client .bar`, `client=`, `#top-client a`},
-		{"a country on the map", "/", `.world a`, `country=`, ``},
+		{"a value in a list", "/?view=chart", `#top-client .bar`, `client=`, `#top-client a`},
+		{"a country on the map", "/?view=chart", `.world a`, `country=`, ``},
 		{"a period", "/?country=DE", `.toolbar-period a[title="Last 7 days"]`, `period=7d&country=DE`, `a[title="Last 7 days"]`},
 		{"a period in the menu", "/", `.period-links a:not([aria-current])`, `period=`, `.custom > summary`},
 		{"removing a filter", "/?country=DE&client=docker", `.chip-remove`, ``, ``},
 		{"excluding a value", "/packages/acme/docker/server", `#top-client .bar-acts a[title="Exclude this"]`, `client!=`, ``}, // the link is only visible under the mouse, so it can't keep the focus
+		{"a column of packages", "/", `.board th[aria-sort] ~ th a`, `sort=change`, `.board th[aria-sort] a`},
 		{"a column of companies", "/companies", `th[aria-sort] ~ th a`, `sort=first`, ``},
 		{"a period of events", "/events", `.toolbar-period a[title="Last 7 days"]`, `period=7d`, ``},
 	} {
