@@ -53,7 +53,7 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 			Label: cmp.Or(name, "All organizations"), Href: display.URL(menu.Action, of(name, menu.Keep)), Current: name == owner,
 		})
 	}
-	h.Organizations = menu
+	h.OwnerMenu = menu
 	return h
 }
 

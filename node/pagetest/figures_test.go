@@ -189,7 +189,7 @@ func TestNoComparisonWithAPartlyRecordedPeriod(t *testing.T) {
 			return series(ctx, q, step)
 		}
 		o.Figures.Reports = reports
-	}).as(fake.Operator).page("/", http.StatusOK)
+	}).as(fake.Operator).page("/?view=chart", http.StatusOK)
 	if got := d.text(".card-change"); got != "No comparison yet" || len(d.all(".change")) > 0 || d.text("#summary") != "" {
 		t.Errorf("change %q", got)
 	}

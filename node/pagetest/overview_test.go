@@ -139,7 +139,7 @@ func TestOverviewOfManyPackages(t *testing.T) {
 			t.Fatalf("%s is on %d pages", name, seen[name])
 		}
 	}
-	for search, want := range map[string]string{"LIB-499": "lib-499", "高速": "データフレーム高速処理ライブラリ", "acme/ser": "server", "acme python": "acme-cli", "worker": ""} {
+	for search, want := range map[string]string{"LIB-499": "lib-499", "高速": "データフレーム高速処理ライブラリ", "acme/ser": "server", "acme npm": "@acme/sdk", "worker": ""} {
 		if got := strings.Join(listed(s.page("/?q="+url.QueryEscape(search), http.StatusOK)), " "); got != want {
 			t.Errorf("%q finds %q, want %q", search, got, want)
 		}

@@ -371,7 +371,7 @@ func (s *handler) describePackages(ctx context.Context, st state, b *board) erro
 			_, err = expired(err)
 			return err
 		}, func(ctx context.Context) error {
-			recent := report.Query{Owner: q.Owner, From: report.DaysAfter(st.now.UTC(), -7*sparkWeeks), Measure: q.Measure, Filters: q.Filters[len(q.Filters)-1:]}
+			recent := report.Query{Owner: q.Owner, From: report.DaysAfter(st.now.UTC(), -7*sparkWeeks), To: st.now, Measure: q.Measure, Filters: q.Filters[len(q.Filters)-1:]}
 			versions, _ = s.opts.Reports.Pairs(ctx, recent, [2]report.Dimension{report.ByPackage, report.ByVersion}, maxCounted) // older nodes can't answer it
 			return ctx.Err()
 		})

@@ -102,7 +102,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	}
 	p.Fetch = st.user.Operator && (p.AllUnknown && d.Key == report.ByCountry || p.Coverage != nil && p.Coverage.Blank)
 	if len(rows) > limit && st.secret == "" {
-		if limit > briefList {
+		if limit != briefList {
 			p.More = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(longList)})
 		}
 		p.All = st.at("/top/" + string(d.Key))
@@ -182,7 +182,7 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 	case d == report.ByCompany && row.Key != "" && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner:
 		// Others, with whom a package is shared, only filter by the company: its page has all packages.
 		there := st
-		there.company, there.list, there.pkg = row.Key, "", nil
+		there.company, there.list, there.pkg, there.extra = row.Key, "", nil, nil
 		b.Only, b.Href, b.Does = b.Href, there.href(), "Open "+row.Key
 	}
 	if d != report.ByPackage {

@@ -81,7 +81,7 @@ type Header struct {
 	Home          string // URL of the overview
 	Nav           []Destination
 	Watch string // the entry of Nav that shows the number of problems
-	Organizations OwnerMenu
+	OwnerMenu OwnerMenu
 	Keep          [][2]string // URL parameters that stay on other pages: the owner, the period and the filters
 }
 
