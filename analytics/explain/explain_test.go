@@ -94,7 +94,7 @@ func TestExplain(t *testing.T) {
 	}{
 		"nothing":                {one, nil, "Downloads are steady."},
 		"a holiday":              {one, []effect{during(release, release+7, .5)}, "Downloads fell by #%. No single cause. Downloads by people fell by #%."},
-		"a holiday of people":    {one, []effect{during(70, 77, .3, people)}, "Downloads fell by 8%, all of it by people."},
+		"a holiday of people":    {one, []effect{during(70, 77, .3, people)}, "Downloads fell by 7%, all of it by people."},
 		"a holiday in a country": {one, []effect{during(70, 80, .2, people, "US")}, "Downloads fell by #%, all of it by people. Downloads by people in US fell by #%."},
 		"growth":                 {one, []effect{func(_ source, day int) float64 { return 1 + float64(day)/100 }}, "Downloads rose by #%. No single cause. Downloads by people rose by #%."},
 		"a company leaves":       {two, []effect{during(56, length, 0, "Acme")}, "Downloads fell by 10%, all of it from Acme. Downloads from Acme stopped. Downloads by people fell by #%."},

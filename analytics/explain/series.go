@@ -109,9 +109,15 @@ func (v value) steady() bool    { return IsSteady(int64(v.now), int64(v.before))
 // rate returns the change as a share of the earlier count, which is at least 1.
 func (v value) rate() float64 { return v.change() / max(v.before, 1) }
 
-// noise returns the standard deviation of the change by chance. It is at least that of independent downloads.
-func (v value) noise() float64 {
-	return max(v.dailyNoise()*math.Sqrt(float64(v.length)), math.Sqrt(max(v.before+v.now, 1)))
+// noise returns the standard deviation of the change by chance.
+func (v value) noise() float64 { return v.noiseOf(v.length, v.before+v.now) }
+
+// few is the number of downloads a day below which most days are equal, so that they don't show the noise.
+const few = 5
+
+// noiseOf returns the standard deviation of a sum of some days. For few downloads, it is that of independent ones.
+func (v value) noiseOf(length int, sum float64) float64 {
+	return max(v.dailyNoise()*math.Sqrt(float64(length)), math.Sqrt(max(min(sum, few*float64(length)), 1)))
 }
 
 // dailyNoise estimates the standard deviation of a day. Differences to the week before remove weekends,

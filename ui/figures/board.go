@@ -103,18 +103,13 @@ type boardRow struct {
 
 // Change returns the change in percent.
 func (r *boardRow) Change() change {
-	if difference := max(r.Count-r.Before, r.Before-r.Count); difference*50 < r.Before {
-		return change{Text: "steady"}
-	}
 	return changeOf(r.Count, r.Before)
 }
 
 // Difference returns the change as a number with a sign, or "".
 func (r *boardRow) Difference() string {
-	if r.Count > r.Before {
-		return "+" + display.Number(r.Count-r.Before)
-	} else if r.Count < r.Before {
-		return display.Number(r.Count - r.Before)
+	if r.Count != r.Before {
+		return signed(r.Count - r.Before)
 	}
 	return ""
 }

@@ -1,7 +1,7 @@
 package figures
 
 import (
-	"fmt"
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -9,24 +9,25 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// chart is a time series. The server draws it as SVG, and the browser replaces that by an
-// interactive chart.
+// chart is a time series. The server draws all of it as SVG. The browser draws its lines again, with a cursor.
 type chart struct {
 	Label string // description for screen readers
 
-	Area, Line, Partial, Before string // paths in a view box of chartWidth × chartHeight
-	Levels                      []level
-	Ticks                       []tick
-	Rows                        []chartRow // the same as a table, newest first
-	Releases                    []release
-	Lines                       []line // instead of Area, Line, Partial and Before
-	Notes                       []note
-	AddNote                     string // URL of the form for a note; empty: the user may not add one
+	Bands   []band
+	Levels  []level
+	Ticks   []tick
+	Lines   []line
+	Rows    []chartRow // the same as a table, newest first
+	AddNote string     // URL of the form for a note; empty: the user may not add one
 
 	Data chartData
+
+	starts []time.Time // of the buckets
+	past   int         // number of buckets that have begun
 }
 
 // Size of the paths' view box, which is stretched to the size on the page.
@@ -35,8 +36,14 @@ const (
 	chartHeight = 204
 )
 
+// band shades some buckets.
+type band struct {
+	X, Width, Middle string // in percent of the width
+	Name             string // empty: a weekend
+}
+
 type level struct {
-	Y     string // from the top of the plot, in pixels
+	Y     string // in percent of the height
 	Label string
 }
 
@@ -48,105 +55,222 @@ type tick struct {
 
 type chartRow struct {
 	Label   string
-	Href    string // URL of the page for this day, week or month; empty for an hour
-	Count   int64
-	Before  int64
-	Change  change
+	Href    string   // URL of the page for this day, week or month; empty for an hour
 	Cells   []string // counts or shares of the lines
-	Partial bool
+	Partial string
 }
 
-// chartData is the input of chart.js.
+// line is a line of a chart.
+type line struct {
+	Key    string  `json:"-"`
+	Slot   int     `json:"slot"` // its color: 1 to maxLines, or a constant below
+	Label  string  `json:"label"`
+	Counts []int64 `json:"counts"` // by bucket; negative: unknown
+	Remove string  `json:"-"`      // URL without it
+	Count  int64   `json:"-"`
+	Share  string  `json:"-"`
+	Change change  `json:"-"` // from the previous period
+
+	Values        []int64 `json:"values"` // as they are drawn: Counts, or shares
+	Path, Partial string  `json:"-"`      // in a view box of chartWidth × chartHeight
+	End           lineEnd `json:"end"`
+}
+
+// The slots of lines that have the same color in every chart.
+const (
+	peopleSlot = maxLines + 1 + iota
+	automationSlot
+	greySlot // unknown senders, and the previous period
+	totalSlot
+)
+
+// lineEnd is the name and latest value beside a line.
+type lineEnd struct {
+	Name  string  `json:"name"`
+	Value string  `json:"value"` // "23.3k a week"; empty: the line has none
+	Y     float64 `json:"y"`     // in percent of the height
+	Dot   string  `json:"-"`     // path
+}
+
+// chartData is the input of chart.js and picture.js.
 type chartData struct {
-	Measure      string   `json:"measure"`
-	Now          []int64  `json:"now,omitempty"`
-	Before       []int64  `json:"before,omitempty"`
-	Labels       []string `json:"labels"`
-	BeforeLabels []string `json:"beforeLabels,omitempty"`
-	Short        []string `json:"short"`
-	Ticks        []int    `json:"ticks"`
-	Levels       []int64  `json:"levels"`
-	Top          int64    `json:"top"`
-	Partial      bool     `json:"partial"` // the last bucket is incomplete
-	Starts       []string `json:"starts"`  // of buckets, as URL parameters
-	Ends         []string `json:"ends"`
+	Lines   []line   `json:"lines"`
+	Labels  []string `json:"labels"`
+	Partial []string `json:"partial"` // for each bucket that isn't whole: "so far" or "in part"
+	Short   []string `json:"short"`
+	Ticks   []int    `json:"ticks"`
+	Levels  []string `json:"levels"` // evenly spaced from zero to Top
+	Top     int64    `json:"top"`    // for shares, in hundredths of a percent
+	All     []int64  `json:"all"`    // counts of all values, if the chart is divided
+	Starts  []string `json:"starts"` // of buckets, as URL parameters
+	Ends    []string `json:"ends"`
 
-	Releases []release `json:"releases"`
-	Notes    []note    `json:"notes"`
-	Zoom     string    `json:"-"` // URL to which the browser adds from and to
-
-	// Of a chart that is divided: its lines, the counts of all values, and whether levels are
-	// shares in hundredths of a percent.
-	Lines  []lineData `json:"lines,omitempty"`
-	All    []int64    `json:"all,omitempty"`
-	Shares bool       `json:"shares,omitempty"`
-
-	Picture picture `json:"picture"`
+	Releases []mark  `json:"releases"`
+	Notes    []note  `json:"notes"`
+	Zoom     string  `json:"-"` // URL to which the browser adds from and to
+	Picture  picture `json:"picture"`
 }
 
-// newAxis returns a chart with its horizontal axis.
-func newAxis(st state) chart {
-	p := st.period
-	starts := p.buckets()
-	d := chartData{Measure: st.measure.Label, Partial: st.now.Before(p.To) && len(starts) > 1, Zoom: zoom(st), Ticks: ticks(len(starts))}
-	for _, t := range starts {
-		d.Labels = append(d.Labels, t.Format(bucketLayouts[p.Step].full))
-		d.Short = append(d.Short, t.Format(bucketLayouts[p.Step].short))
-		from, to := bucketRange(t, p.Step)
-		d.Starts = append(d.Starts, from)
-		d.Ends = append(d.Ends, to)
+// newChart returns the chart of some lines. With all, which are the counts of all values, it can show shares.
+func newChart(st state, lines []line, all []int64, label string) *chart {
+	c := newAxis(st)
+	c.Label, c.Data.All = label, all
+	shares, top := st.split.Shares && all != nil, int64(0)
+	for _, l := range lines {
+		l.Values = slices.Repeat([]int64{report.Unknown}, len(c.starts))
+		for i, n := range l.Counts[:min(len(l.Counts), c.past)] {
+			if l.Values[i] = n; shares {
+				l.Values[i] = basisPoints(n, all[i])
+			}
+		}
+		top = max(top, highest(l.Values))
+		c.Lines = append(c.Lines, l)
 	}
-	c := chart{Data: d}
-	for n, i := range d.Ticks {
-		c.Ticks = append(c.Ticks, tick{
-			X:     coordinate(100*position(i, len(starts))) + "%",
-			Label: d.Short[i],
-			Odd:   (len(d.Ticks)-1-n)%2 == 1,
-		})
+	c.setLevels(top, shares)
+	for i := range c.Lines {
+		c.draw(&c.Lines[i], st.period.Step, shares)
+	}
+	spread(c.Lines)
+	c.Data.Lines = c.Lines
+	for i := c.past - 1; i >= 0; i-- {
+		row := chartRow{Label: c.Data.Labels[i], Partial: c.Data.Partial[i]}
+		if st.period.Step != report.Hour {
+			row.Href = st.withPeriod(st.period.bucket(c.starts[i])).href()
+		}
+		for _, l := range c.Lines {
+			switch {
+			case l.Values[i] < 0:
+				row.Cells = append(row.Cells, "–")
+			case shares:
+				row.Cells = append(row.Cells, display.Percent(l.Counts[i], all[i]))
+			default:
+				row.Cells = append(row.Cells, display.Number(l.Counts[i]))
+			}
+		}
+		c.Rows = append(c.Rows, row)
 	}
 	return c
 }
 
-// setLevels sets the vertical axis. Levels of shares are in percent, with 100 units each.
-func (c *chart) setLevels(levels []int64, units int64) {
-	top := levels[len(levels)-1]
-	c.Data.Top = top * units
-	for _, n := range levels {
-		c.Data.Levels = append(c.Data.Levels, n*units)
-		label := display.Compact(n)
-		if units > 1 {
-			label += "%"
-		}
-		c.Levels = append(c.Levels, level{Y: coordinate(chartHeight - float64(n)/float64(top)*chartHeight), Label: label})
-	}
-}
-
-// draw sets the paths of a line for counts or shares. Negative ones are unknown.
-func (c *chart) draw(l *line, values []int64) {
-	whole := len(values)
-	if c.Data.Partial {
-		if whole--; values[whole] >= 0 {
-			l.Partial = dot(values, whole, c.Data.Top)
-		}
-	}
-	l.Path = polyline(values, whole, c.Data.Top)
-}
-
-// newCountLines returns a chart with the counts of some lines, without a table or data for scripts.
+// newCountLines returns a chart with the counts of those lines that have a slot.
 func newCountLines(st state, lines []line, label string) *chart {
-	c, top := newAxis(st), int64(0)
-	for _, l := range lines {
-		top = max(top, highest(l.Counts))
-	}
-	c.setLevels(levels(top), 1)
-	c.Label = label
-	for _, l := range lines {
-		if l.Slot > 0 {
-			c.draw(&l, l.Counts)
-			c.Lines = append(c.Lines, l)
+	return newChart(st, slices.DeleteFunc(slices.Clone(lines), func(l line) bool { return l.Slot == 0 }), nil, label)
+}
+
+// newAxis returns a chart with its horizontal axis.
+func newAxis(st state) *chart {
+	p := st.period
+	c := &chart{starts: p.buckets()}
+	d := &c.Data
+	d.Zoom, d.Ticks = st.withPeriod(period{Key: defaultPeriod, Zone: p.Zone}).href(), ticks(len(c.starts))
+	for i, t := range c.starts {
+		d.Labels = append(d.Labels, t.Format(bucketLayouts[p.Step].full))
+		d.Short = append(d.Short, t.Format(bucketLayouts[p.Step].short))
+		d.Partial = append(d.Partial, p.partial(t, st.now))
+		part := p.bucket(t).values()
+		d.Starts, d.Ends = append(d.Starts, part[0][1]), append(d.Ends, part[1][1])
+		if !t.After(st.now) {
+			c.past = i + 1
+		}
+		if p.Step == report.Day && len(c.starts) <= maxShaded && (t.Weekday() == time.Saturday || i == 0 && t.Weekday() == time.Sunday) {
+			c.shade(float64(i)-0.5, float64(i+(7-int(t.Weekday()))%7)+0.5, "")
 		}
 	}
-	return &c
+	for n, i := range d.Ticks {
+		c.Ticks = append(c.Ticks, tick{X: c.x(float64(i)), Label: d.Short[i], Odd: (len(d.Ticks)-1-n)%2 == 1})
+	}
+	return c
+}
+
+// maxShaded is the number of days up to which weekends are wide enough to be shaded.
+const maxShaded = 190
+
+// HasDots reports whether the chart has buckets that aren't whole.
+func (c *chart) HasDots() bool {
+	return slices.ContainsFunc(c.Lines, func(l line) bool { return l.Partial != "" })
+}
+
+// x returns the position of a bucket in percent of the width.
+func (c *chart) x(bucket float64) string {
+	return coordinate(100*bucket/float64(max(len(c.starts)-1, 1))) + "%"
+}
+
+// shade adds a band between two buckets.
+func (c *chart) shade(from, to float64, name string) {
+	if from, to = max(from, 0), min(to, float64(len(c.starts)-1)); from < to {
+		c.Bands = append(c.Bands, band{X: c.x(from), Width: c.x(to - from), Middle: c.x((from + to) / 2), Name: name})
+	}
+}
+
+// setLevels sets the vertical axis for the highest value.
+func (c *chart) setLevels(top int64, shares bool) {
+	unit, sign := int64(1), ""
+	if shares {
+		unit, sign = 100, "%"
+	}
+	list := levels((top + unit - 1) / unit)
+	c.Data.Top = list[len(list)-1] * unit
+	for _, n := range list {
+		label := display.Compact(n) + sign
+		c.Data.Levels = append(c.Data.Levels, label)
+		c.Levels = append(c.Levels, level{Y: coordinate(c.y(n*unit)) + "%", Label: label})
+	}
+}
+
+// y returns the position of a value in percent of the height.
+func (c *chart) y(n int64) float64 { return 100 - 100*float64(n)/float64(c.Data.Top) }
+
+// draw sets the paths and the end of a line. A bucket that isn't whole is a dot: a line to it would look
+// like a fall.
+func (c *chart) draw(l *line, step report.Bucket, shares bool) {
+	whole, last := slices.Clone(l.Values), -1
+	for i, n := range l.Values {
+		if n >= 0 && c.Data.Partial[i] != "" {
+			whole[i], l.Partial = report.Unknown, l.Partial+dot(l.Values, i, c.Data.Top)
+		}
+		if n >= 0 && (whole[i] >= 0 || highest(whole[:i]) == 0) {
+			last = i
+		}
+	}
+	if l.Path = polyline(whole, c.Data.Top); last < 0 {
+		return
+	}
+	value := display.Compact(l.Values[last]) + " " + cmp.Or(c.Data.Partial[last], map[bool]string{false: "a ", true: "an "}[step == report.Hour]+string(step))
+	if shares {
+		value = display.Percent(l.Values[last], 10_000)
+	}
+	l.End = lineEnd{Name: clipTo(l.Label, maxEndName), Value: value, Y: c.y(l.Values[last]), Dot: dot(l.Values, last, c.Data.Top)}
+}
+
+// The room of the text at the end of a line: in letters, and in percent of the height.
+const (
+	maxEndName = 13
+	endHeight  = 14
+)
+
+// spread moves the ends of lines apart, so that their texts don't overlap.
+func spread(lines []line) {
+	var ends []*lineEnd
+	for i := range lines {
+		if lines[i].End.Value != "" {
+			ends = append(ends, &lines[i].End)
+		}
+	}
+	slices.SortStableFunc(ends, func(a, b *lineEnd) int { return cmp.Compare(a.Y, b.Y) })
+	for i := 1; i < len(ends); i++ {
+		ends[i].Y = max(ends[i].Y, ends[i-1].Y+endHeight)
+	}
+	for i, end := range ends {
+		end.Y = math.Round(min(end.Y, 100-endHeight/2-float64(len(ends)-1-i)*endHeight))
+	}
+}
+
+// basisPoints returns a share in hundredths of a percent, or -1 if the whole is zero.
+func basisPoints(part, whole int64) int64 {
+	if whole == 0 {
+		return report.Unknown
+	}
+	return min(part, whole) * 10_000 / whole // an event may have arrived between the two queries
 }
 
 // highest returns the highest count, or 0 if none is known.
@@ -163,103 +287,6 @@ func sum(counts []int64) (total int64) {
 		total += max(n, 0)
 	}
 	return total
-}
-
-// newChart returns the chart of a period and the previous one.
-func newChart(st state, now, before []report.Point) chart {
-	p := st.period
-	starts := p.buckets()
-	earlier, _, _ := p.compared(st.compare)
-	earlierStarts := earlier.buckets()
-
-	c := newAxis(st)
-	d := &c.Data
-	d.Now, d.Before = fill(starts, now), make([]int64, len(starts))
-	// Months differ in length, so buckets are compared by their position.
-	copy(d.Before, fill(earlierStarts, before))
-
-	peak, total := highest(d.Now), sum(d.Now)
-	at := slices.Index(d.Now, peak)
-	c.setLevels(levels(max(peak, highest(d.Before))), 1)
-	for i := range starts {
-		label := ""
-		if i < len(earlierStarts) {
-			label = earlierStarts[i].Format(bucketLayouts[p.Step].full)
-		}
-		d.BeforeLabels = append(d.BeforeLabels, label)
-	}
-
-	c.Label = fmt.Sprintf("%s per %s, %s.", st.measure.Label, p.Step, p)
-	switch {
-	case total == 0:
-		c.Label += " None."
-	case st.measure.Key == report.UniqueSources:
-		c.Label += fmt.Sprintf(" Most: %s, %s.", display.Number(peak), d.Labels[at])
-	default:
-		c.Label += fmt.Sprintf(" %s in all. Most: %s, %s.", display.Number(total), display.Number(peak), d.Labels[at])
-	}
-
-	whole := d.Now
-	if d.Partial {
-		whole = d.Now[:len(d.Now)-1]
-		c.Partial = dot(d.Now, len(d.Now)-1, d.Top)
-	}
-	c.Line = polyline(d.Now, len(whole), d.Top)
-	c.Area = area(d.Now, len(whole), d.Top)
-	c.Before = polyline(d.Before, len(d.Before), d.Top)
-	for i := len(starts) - 1; i >= 0; i-- {
-		c.Rows = append(c.Rows, chartRow{
-			Label:   d.Labels[i],
-			Href:    bucketHref(st, starts[i]),
-			Count:   d.Now[i],
-			Before:  d.Before[i],
-			Change:  changeOf(d.Now[i], d.Before[i]),
-			Partial: d.Partial && i == len(starts)-1,
-		})
-	}
-	return c
-}
-
-// bucketHref returns the URL of the page for one bucket, or "" for an hour.
-func bucketHref(st state, start time.Time) string {
-	if st.period.Step == report.Hour {
-		return ""
-	}
-	return st.withPeriod(period{Key: customPeriod, From: start, To: st.period.Step.Next(start), Zone: st.period.Zone}).href()
-}
-
-// addReleases marks releases on the chart.
-func (c *chart) addReleases(marks []release) {
-	c.Releases, c.Data.Releases = marks, marks
-	for i, m := range marks {
-		c.Label += []string{" First downloads:", ","}[min(i, 1)] + " version " + m.Version + ", " + c.Data.Labels[m.Bucket]
-	}
-	if len(marks) > 0 {
-		c.Label += "."
-	}
-}
-
-// removePrevious removes the previous period, if its events have expired.
-func (c *chart) removePrevious() {
-	c.Before, c.Data.Before = "", []int64{}
-	for i := range c.Rows {
-		c.Rows[i].Before, c.Rows[i].Change = report.Unknown, change{}
-	}
-}
-
-// zoom returns the URL of the page without its period.
-func zoom(st state) string {
-	p := period{Key: defaultPeriod, Zone: st.period.Zone}
-	return st.withPeriod(p).href()
-}
-
-// bucketRange returns a bucket as the URL parameters from and to.
-func bucketRange(t time.Time, step report.Bucket) (from, to string) {
-	end := step.Next(t)
-	if step == report.Hour {
-		return t.Format(hourLayout), end.Format(hourLayout)
-	}
-	return t.Format(dateLayout), report.DaysAfter(end, -1).Format(dateLayout)
 }
 
 // levels returns round numbers for the vertical axis, from zero up to top or more.
@@ -295,7 +322,7 @@ func levels(top int64) []int64 {
 // with the last one.
 func ticks(n int) []int {
 	every := 1
-	for _, every = range []int{1, 2, 3, 4, 6, 7, 8, 12, 14, 24, 26, 28, 36, 48} {
+	for _, every = range []int{1, 2, 3, 4, 6, 7, 8, 12, 14, 24, 26, 28, 36, 48, 91, 182, 364, 728} {
 		if (n+every-1)/every <= 8 {
 			break
 		}
@@ -316,11 +343,11 @@ func position(i, n int) float64 {
 	return float64(i) / float64(n-1)
 }
 
-// polyline returns the path through counts[:to], without those that are negative. A single
+// polyline returns the path through counts, without those that are negative. A single
 // point becomes a short line to be visible.
-func polyline(counts []int64, to int, top int64) string {
+func polyline(counts []int64, top int64) string {
 	var points []string
-	for i, n := range counts[:to] {
+	for i, n := range counts {
 		if n >= 0 {
 			points = append(points, point(counts, i, top))
 		}
@@ -337,14 +364,6 @@ func polyline(counts []int64, to int, top int64) string {
 // dot returns a line of zero length, which round line ends turn into a dot.
 func dot(counts []int64, i int, top int64) string { return "M" + point(counts, i, top) + "h0" }
 
-// area returns the path around the area below counts[:to].
-func area(counts []int64, to int, top int64) string {
-	if to < 2 {
-		return ""
-	}
-	return fmt.Sprintf("%sL%s %dL0 %[3]dZ", polyline(counts, to, top), coordinate(chartWidth*position(to-1, len(counts))), chartHeight)
-}
-
 func point(counts []int64, i int, top int64) string {
 	return coordinate(chartWidth*position(i, len(counts))) + " " + coordinate(chartHeight-float64(counts[i])/float64(max(top, 1))*chartHeight)
 }
@@ -359,7 +378,7 @@ func sparkline(counts []int64) string {
 	if len(counts) < 2 {
 		return ""
 	}
-	return polyline(counts, len(counts), highest(counts))
+	return polyline(counts, highest(counts))
 }
 
 // change is the difference to the previous period.
@@ -369,35 +388,19 @@ type change struct {
 	Down bool
 }
 
-// signed returns the change as "+5%".
-func (c change) signed() string {
-	switch {
-	case c.Up && c.Text != "new":
-		return "+" + c.Text
-	case c.Down:
-		return "−" + c.Text
-	}
-	return c.Text
-}
-
 func changeOf(now, before int64) change {
 	switch {
 	case before == 0 && now == 0:
 		return change{}
 	case before == 0:
 		return change{Text: "new", Up: true}
-	case now == before:
-		return change{Text: "0%"}
+	case explain.IsSteady(now, before):
+		return change{Text: "steady"}
 	}
 	c := change{Up: now > before, Down: now < before}
 	ratio := math.Abs(float64(now-before)) / float64(before)
-	switch {
-	case ratio >= 10:
-		c.Text = "×" + display.Compact(int64(float64(now)/float64(before)))
-	case ratio >= 0.1:
-		c.Text = strconv.FormatFloat(ratio*100, 'f', 0, 64) + "%"
-	default:
-		c.Text = strconv.FormatFloat(ratio*100, 'f', 1, 64) + "%"
+	if c.Text = strconv.Itoa(int(math.Round(ratio*100))) + "%"; ratio >= 10 {
+		c.Text = "×" + display.Compact(now/before)
 	}
 	return c
 }

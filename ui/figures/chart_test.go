@@ -2,7 +2,6 @@ package figures
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -74,38 +73,30 @@ func TestTicks(t *testing.T) {
 	}
 }
 
-func TestChartLabelAndData(t *testing.T) {
-	st := stateOf(t, "from=2026-11-22&to=2026-11-25&show=views")
-	st.measure = measureOf("views", nil)
-	st.period.Step = report.Day
-	day := func(d int) time.Time { return time.Date(2026, 11, d, 0, 0, 0, 0, time.UTC) }
-	c := newChart(st, []report.Point{{Time: day(22), Count: 1200}, {Time: day(24), Count: 40}}, []report.Point{{Time: day(15), Count: 600}})
-	if want := "Views per day, 22 – 25 Nov 2026. 1,240 in all. Most: 1,200, Sun 22 Nov 2026."; strings.ReplaceAll(c.Label, "22 Nov – 25", "22 – 25") != want {
-		t.Errorf("label %q", c.Label)
+func TestOnlyWholeBucketsAreJoined(t *testing.T) {
+	st := stateOf(t, "from=2026-11-04&to=2026-12-06&step=week") // from a Wednesday into the future
+	c := newChart(st, []line{{Label: "People", Counts: []int64{1, 2, 4, 3, 0}}, {Label: "Automation", Counts: []int64{0, 4, 4, 0, 0}}}, nil, "")
+	if l := c.Lines[0]; l.Path != "M250 102L500 0" || l.Partial != "M0 153h0M750 51h0" || l.End.Value != "4 a week" {
+		t.Errorf("line %+v", l)
 	}
-	if !c.Data.Partial || c.Partial == "" {
-		t.Error("the current day isn't marked as partial")
+	if c.Lines[1].End.Y-c.Lines[0].End.Y < endHeight {
+		t.Errorf("the names overlap: %+v", c.Lines)
 	}
-	if c.Data.Zoom != "/?show=views" || c.Data.Starts[1] != "2026-11-23" || c.Data.Ends[1] != "2026-11-23" {
-		t.Errorf("selection: URL %s, %s to %s", c.Data.Zoom, c.Data.Starts[1], c.Data.Ends[1])
+	if len(c.Rows) != 4 || c.Rows[0].Partial != "so far" || c.Rows[3].Partial != "in part" || c.Rows[3].Href != "/?from=2026-11-04&to=2026-11-08" {
+		t.Errorf("rows %+v", c.Rows)
 	}
-	if row := c.Rows[3]; row.Label != "Sun 22 Nov 2026" || row.Count != 1200 || row.Before != 600 || row.Change.Text != "100%" {
-		t.Errorf("last row %+v", row)
-	}
-	if empty := newChart(st, nil, nil); !strings.HasSuffix(empty.Label, " None.") {
-		t.Errorf("label %q", empty.Label)
+}
+
+func TestWeekendsAreShaded(t *testing.T) {
+	c := newAxis(stateOf(t, "from=2026-11-01&to=2026-11-11")) // from a Sunday
+	if want := []band{{"0%", "5%", "2.5%", ""}, {"55%", "20%", "65%", ""}}; !slices.Equal(c.Bands, want) {
+		t.Errorf("%v, want %v", c.Bands, want)
 	}
 }
 
 func TestPaths(t *testing.T) {
-	if got := polyline([]int64{0, 5, 10}, 3, 10); got != "M0 204L500 102L1000 0" {
-		t.Errorf("line %q, want \"M0 204L500 102L1000 0\"", got)
-	}
-	if got := polyline([]int64{7}, 1, 7); got != "M0 0h6" {
+	if got := polyline([]int64{7}, 7); got != "M0 0h6" {
 		t.Errorf("path of a single point: %q, want \"M0 0h6\"", got)
-	}
-	if got := area([]int64{0, 10}, 2, 10); got != "M0 204L1000 0L1000 204L0 204Z" {
-		t.Errorf("area %q, want \"M0 204L1000 0L1000 204L0 204Z\"", got)
 	}
 	if got := sparkline([]int64{3}); got != "" {
 		t.Errorf("sparkline of one point: %q", got)
@@ -122,8 +113,8 @@ func TestChanges(t *testing.T) {
 	}{
 		{0, 0, change{}},
 		{5, 0, change{Text: "new", Up: true}},
-		{5, 5, change{Text: "0%"}},
-		{103, 100, change{Text: "3.0%", Up: true}},
+		{101, 100, change{Text: "steady"}},
+		{103, 100, change{Text: "3%", Up: true}},
 		{112, 100, change{Text: "12%", Up: true}},
 		{0, 100, change{Text: "100%", Down: true}},
 		{2_000, 100, change{Text: "×20", Up: true}},

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 )
@@ -218,15 +219,23 @@ func columnOf(d dimension) string {
 	return cmp.Or(name[:min(len(name), 63)], "value")
 }
 
+// seriesTable has the total of each bucket and, if the chart has lines for senders, their counts.
 func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
-	points, err := s.points(r.Context(), st)
+	lines, all, err := s.bySender(r.Context(), st)
 	if err != nil {
 		return nil, err
 	}
 	when, at := st.bucketColumn()
 	t := &table{name: st.fileName(string(st.measure.Key)), columns: append(when, columns("BIGINT", string(st.measure.Key))...)}
-	for i, n := range fill(st.period.buckets(), points) {
-		t.rows = append(t.rows, []string{at(i), strconv.FormatInt(n, 10)})
+	for _, l := range lines {
+		t.columns = append(t.columns, columns("BIGINT", strings.ToLower(l.Label))...)
+	}
+	for i, n := range all {
+		row := []string{at(i), countCell(n)}
+		for _, l := range lines {
+			row = append(row, countCell(l.Counts[i]))
+		}
+		t.rows = append(t.rows, row)
 	}
 	return t, nil
 }
@@ -306,48 +315,35 @@ func (s *handler) linesTable(r *http.Request, st state) (*table, error) {
 	return t, nil
 }
 
-// picture has the texts around the chart in the image that users copy.
+// picture has the texts around the chart on a slide.
 type picture struct {
 	Title  string `json:"title"`
-	Detail string `json:"detail"` // period and filters
+	Detail string `json:"detail"` // subject, period and filters
+	Host   string `json:"host"`
 	File   string `json:"file"`
-	Now    string `json:"now"` // legend of a chart that isn't divided, with totals
-	Before string `json:"before"`
 }
 
-func (s *handler) picture(st state, heading string) picture {
-	names := s.namer(st)
+// picture returns the texts for a chart with a heading. Its title is the headline of the change, if there is one.
+func (s *handler) picture(st state, heading string, change explain.Result) picture {
 	subject := cmp.Or(st.company, st.segment, st.owner, "All organizations")
+	p := picture{File: st.fileName(string(st.measure.Key)) + ".png"}
 	if st.pkg != nil {
-		subject = display.PackageName(st.pkg)
+		subject, p.Host = display.PackageName(st.pkg), s.Gateway.Host(st.pkg)
 	}
-	p := picture{Title: subject + ": " + strings.ToLower(heading[:1]) + heading[1:], File: st.fileName(string(st.measure.Key)) + ".png"}
-	details := []string{st.period.String()}
-	for _, c := range st.chips(names) {
+	details := []string{subject, heading, st.period.String()}
+	if p.Title = strings.TrimSuffix(change.Headline.String(), "."); p.Title == "" {
+		p.Title, details = subject, details[1:]
+	}
+	for _, c := range st.chips(s.namer(st)) {
 		is := ": "
 		if c.Exclude {
 			is = " is not "
 		}
 		details = append(details, c.Name+is+c.Value)
 	}
+	if len(change.Headline) > 0 && (change.Release == nil || change.Dimension != "") { // otherwise, it compares the days around a release
+		details = append(details, "compared with the "+st.than())
+	}
 	p.Detail = strings.Join(details, " · ")
 	return p
-}
-
-// addTotals adds the legend of a chart that isn't divided. The totals are those of the cards.
-func (p *picture) addTotals(st state, now, before report.Totals) {
-	total, earlier := figure(now, st.measure.Key), figure(before, st.measure.Key)
-	p.Now = st.period.String()
-	if total >= 0 {
-		p.Now += ": " + display.Number(total)
-	}
-	if whole, _, ok := st.period.compared(st.compare); ok {
-		p.Before = whole.String()
-		if earlier >= 0 {
-			p.Before += ": " + display.Number(earlier)
-		}
-		if c := changeOf(total, earlier); total >= 0 && earlier > 0 {
-			p.Now += " (" + c.signed() + ")"
-		}
-	}
 }

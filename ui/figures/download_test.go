@@ -22,7 +22,7 @@ func TestColumnNames(t *testing.T) {
 
 func TestFileNames(t *testing.T) {
 	for period, want := range map[string]string{
-		"":                              "acme-downloads-2026-10-28-to-2026-11-24",
+		"":                              "acme-downloads-2026-10-27-to-2026-11-23",
 		"from=2026-11-01&to=2026-11-01": "acme-downloads-2026-11-01",
 		"period=24h":                    "acme-downloads-2026-11-23-to-2026-11-24",
 	} {

@@ -119,6 +119,7 @@ type figures struct {
 	Summary   *summary
 	Series    *series
 	Leading   *top // the list that matters most; nil on a company's page
+	Recent *recent // instead of Leading on the page of a package
 	Countries *top
 	Tops      []*top
 	Latest    *latest // nil: not on this page
@@ -135,21 +136,23 @@ func (s *handler) figures(ctx context.Context, st state, more ...func(context.Co
 		func(ctx context.Context) { f.Cards = s.cards(ctx, st) },
 		func(ctx context.Context) { f.Summary = s.summary(ctx, st) },
 		func(ctx context.Context) { f.Series = s.series(ctx, st) },
-		func(ctx context.Context) { f.Countries = s.top(ctx, st, country, mapList) },
+		func(ctx context.Context) { f.Countries = s.top(ctx, st, country, st.listLength(country.Key)) },
 	}, more...)
-	if st.company == "" {
+	if st.pkg != nil && st.secret == "" {
+		jobs = append(jobs, func(ctx context.Context) { f.Recent = s.recent(ctx, st) })
+	} else if st.company == "" {
 		jobs = append(jobs, func(ctx context.Context) { f.Leading = s.top(ctx, st, leading, shortList) })
 	}
 	if st.secret == "" {
 		jobs = append(jobs, func(ctx context.Context) { f.Latest = s.latest(ctx, st) })
 	}
-	lists := []report.Dimension{leading.Key, country.Key}
+	lists := []report.Dimension{leading.Key, country.Key, report.BySender}
 	for i, g := range st.groups() {
 		if !st.namedOnly(g[0]) { // these have filters of their own
 			lists = append(lists, g[0])
 		}
 		f.Tops = append(f.Tops, nil)
-		jobs = append(jobs, func(ctx context.Context) { f.Tops[i] = s.top(ctx, st, labeled(g[0]), shortList) })
+		jobs = append(jobs, func(ctx context.Context) { f.Tops[i] = s.top(ctx, st, labeled(g[0]), st.listLength(g[0])) })
 	}
 	s.loadPanels(context.WithValue(ctx, listsKey{}, lists), jobs...)
 	f.Off = f.Cards.Disabled
@@ -190,6 +193,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("GET /panel/packages", s.withState(s.boardPanel))
 	mux.Handle("GET /panel/first-day", s.withState(alone(s, "first-day", s.firstDay)))
 	mux.Handle("GET /panel/latest", s.withState(alone(s, "latest", s.latest)))
+	mux.Handle("GET /panel/releases", s.withState(alone(s, "recent", s.recent)))
 	mux.Handle("GET /panel/failures", s.withState(s.failuresPanel))
 	mux.Handle("GET /panel/elsewhere", s.withState(alone(s, "elsewhere", s.elsewhere)))
 	mux.Handle("GET /panel/installations", s.withState(alone(s, "installations", s.installations)))

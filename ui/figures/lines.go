@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
@@ -17,18 +16,22 @@ import (
 
 // split divides the chart by a dimension, with a line for each chosen value.
 type split struct {
-	By     report.Dimension // empty: one line for all
+	By     report.Dimension // empty: lines for people and automation
+	Total  bool // without By: one line for all
 	Values [maxLines]*string
 	Shares bool // draw shares of the total instead of counts
 }
 
 const (
-	// maxLines is the maximum number of lines. Each slot has its own color and dashes, so a value
-	// keeps them while others are added or removed.
+	// maxLines is the maximum number of lines. Each slot has its own color, so a value
+	// keeps it while others are added or removed.
 	maxLines = 6
 
 	// firstLines is the number of lines if no value was chosen.
 	firstLines = 5
+
+	// undivided is the value of the URL parameter "by" for one line.
+	undivided = "total"
 )
 
 // versions are the dimensions that combine versions.
@@ -64,7 +67,8 @@ func (st state) splittable(d report.Dimension) bool {
 // readSplit reads how the chart is divided.
 func (s *handler) readSplit(ctx context.Context, st *state, v url.Values) {
 	by := report.Dimension(v.Get("by"))
-	if by == "" {
+	if by == "" || by == report.BySender || by == undivided {
+		st.split.Total = by == undivided
 		return
 	}
 	if !st.splittable(by) {
@@ -105,6 +109,9 @@ func lineParameter(i int) string { return "line" + strconv.Itoa(i+1) }
 
 // pairs returns the URL parameters.
 func (s split) pairs() [][2]string {
+	if s.Total {
+		return [][2]string{{"by", undivided}}
+	}
 	if s.By == "" {
 		return nil
 	}
@@ -184,58 +191,21 @@ func (st state) queryLines() report.Query {
 	return st.query().Where(f)
 }
 
-// line is a value of the dimension that divides the chart.
-type line struct {
-	Key    string
-	Slot   int // 1 to maxLines: its color and dashes
-	Label  string
-	Remove string // URL without it
-	Count  int64
-	Share  string
-	Change change // from the previous period
-
-	Path, Partial string  // in a view box of chartWidth × chartHeight
-	Counts        []int64 // by bucket
-}
-
-// lineData is a line for chart.js.
-type lineData struct {
-	Slot   int     `json:"slot"`
-	Label  string  `json:"label"`
-	Counts []int64 `json:"counts"`
-	Total  string  `json:"total"` // for the image
-}
-
-// divided loads the lines. One query returns all of them.
-func (s *handler) divided(ctx context.Context, st state, p *series) {
-	d := labeled(st.split.By)
-	if st.measure.Key == report.UniqueSources {
-		p.Hint = "Unique sources can’t be divided, so the chart shows downloads."
-		st = st.additive()
-	}
-	p.By, p.Measure = d, st.measure
-	p.Files = st.files("/download/over/" + string(d.Key))
+// divided returns the lines of the chosen values, largest first. One query returns all of them.
+func (s *handler) divided(ctx context.Context, st state, p *series) (lines []line, all []int64, err error) {
+	by, starts := st.split.By, st.period.buckets()
+	p.By, p.Files = labeled(by), st.files("/download/over/"+string(by))
 	var strands []report.ValueSeries
-	var all []report.Point
+	var points []report.Point
 	var list report.Changes
-	var marks []release
-	questions := []func(context.Context) error{
-		func(ctx context.Context) (err error) {
-			strands, err = s.opts.Reports.Stack(ctx, st.queryLines(), st.period.Step, d.Key, maxLines)
-			return err
-		},
-		into(&all, s.points, st),
-		into(&list, s.lister(d.Key, listLength(d.Key)), st), // the same query as that of the list below the chart
-	}
-	if !slices.Contains(versions, d.Key) {
-		questions = append(questions, into(&marks, s.releases, st))
-	}
-	err := parallel(ctx, questions...)
-	s.settle(ctx, &p.frame, err)
+	err = parallel(ctx, func(ctx context.Context) (err error) {
+		strands, err = s.opts.Reports.Stack(ctx, st.queryLines(), st.period.Step, by, maxLines)
+		return err
+	}, into(&points, s.points, st), into(&list, s.lister(by, st.listLength(by)), st)) // the same query as that of the list below the chart
 	if err != nil {
-		return
+		return nil, nil, err
 	}
-	names := s.namer(st)
+	names, all := s.namer(st), fill(starts, points)
 	counts, changes := map[string][]int64{}, map[string]change{}
 	for _, strand := range strands {
 		counts[strand.Key] = strand.Counts
@@ -245,116 +215,48 @@ func (s *handler) divided(ctx context.Context, st state, p *series) {
 			changes[c.Key] = changeOf(c.Count, c.Before)
 		}
 	}
-	var lines []line
 	for i, value := range st.split.Values {
 		if value == nil {
 			continue
 		}
-		l := line{
-			Key: *value, Slot: i + 1, Label: names.label(d.Key, *value), Remove: st.toggled(d.Key, *value),
-			Change: changes[*value], Counts: make([]int64, len(st.period.buckets())),
-		}
+		l := line{Key: *value, Slot: i + 1, Label: names.label(by, *value), Remove: st.toggled(by, *value), Change: changes[*value], Counts: make([]int64, len(starts))}
 		copy(l.Counts, counts[*value])
+		l.Count, l.Share = sum(l.Counts), display.Percent(sum(l.Counts), sum(all))
 		lines = append(lines, l)
 	}
-	for _, row := range list.Rows[:min(len(list.Rows), listLength(d.Key))] {
-		if st.split.slot(row.Key) < 0 {
-			if href := st.toggled(d.Key, row.Key); href != "" {
-				p.Others = append(p.Others, page.Link{Label: names.label(d.Key, row.Key), Href: href})
-			}
-		}
-	}
-	p.Chart = newLines(st, d, lines, fill(st.period.buckets(), all))
-	p.Chart.addReleases(marks)
-	p.Chart.Data.Picture = s.picture(st, p.Heading())
-	p.Chart.addNotes(s.notes(st))
-}
-
-// newLines returns the chart of several lines. all are the counts of all values.
-func newLines(st state, d dimension, lines []line, all []int64) chart {
-	c := newAxis(st)
-	total, top := sum(all), int64(0)
-	for i := range lines {
-		lines[i].Count = sum(lines[i].Counts)
-	}
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(b.Count, a.Count) })
-	drawn := make([][]int64, len(lines))
-	for i := range lines {
-		l := &lines[i]
-		drawn[i] = slices.Clone(l.Counts)
-		for j, n := range l.Counts {
-			if st.split.Shares {
-				drawn[i][j] = basisPoints(n, all[j])
-			}
-			top = max(top, drawn[i][j])
+	for _, row := range list.Rows[:min(len(list.Rows), st.listLength(by))] {
+		if href := st.toggled(by, row.Key); href != "" && st.split.slot(row.Key) < 0 {
+			p.Others = append(p.Others, page.Link{Label: names.label(by, row.Key), Href: href})
 		}
-		l.Share = display.Percent(l.Count, total)
 	}
-	if st.split.Shares {
-		c.setLevels(levels((top+99)/100), 100)
-	} else {
-		c.setLevels(levels(top), 1)
-	}
-	for j := len(all) - 1; j >= 0; j-- {
-		row := chartRow{Label: c.Data.Labels[j], Href: bucketHref(st, st.period.buckets()[j]), Partial: c.Data.Partial && j == len(all)-1}
-		for _, l := range lines {
-			cell := display.Number(l.Counts[j])
-			if st.split.Shares {
-				cell = display.Percent(l.Counts[j], all[j])
-			}
-			row.Cells = append(row.Cells, cell)
-		}
-		c.Rows = append(c.Rows, row)
-	}
-	var said []string
-	for i := range lines {
-		l := &lines[i]
-		c.draw(l, drawn[i])
-		said = append(said, l.Label+" "+display.Number(l.Count)+", "+l.Share)
-		c.Data.Lines = append(c.Data.Lines, lineData{Slot: l.Slot, Label: l.Label, Counts: l.Counts, Total: display.Number(l.Count) + " (" + l.Share + ")"})
-	}
-	c.Data.All, c.Data.Shares = all, st.split.Shares
-
-	c.Lines = lines
-	c.Label = st.measure.Label + " per " + string(st.period.Step) + " by " + strings.ToLower(d.One) + ", " + st.period.String() + ": " + strings.Join(said, "; ") + "."
-	return c
-}
-
-// basisPoints returns a share in hundredths of a percent, or -1 if the whole is zero.
-func basisPoints(part, whole int64) int64 {
-	if whole == 0 {
-		return -1
-	}
-	return min(part, whole) * 10_000 / whole // an event may have arrived between the two queries
+	return lines, all, nil
 }
 
 // addSplits adds the links that divide the chart, and those that change how it is drawn.
-func (p *series) addSplits(st state) {
-	link := func(by report.Dimension, label string) page.Link {
+func (p *series) addSplits(st state, bySender bool) {
+	link := func(to split, label string, current bool) page.Link {
 		there := st
-		there.split = split{By: by, Shares: st.split.Shares}
-		if by == "" {
-			there.split = split{}
-		}
-		return page.Link{Label: label, Href: there.href(), Current: by == st.split.By}
+		there.split = to
+		return page.Link{Label: label, Href: there.href(), Current: current}
 	}
+	ofVersions := slices.Contains(versions, st.split.By)
+	if bySender || st.split.By != "" || st.split.Total {
+		p.Splits = append(p.Splits, link(split{}, labeled(report.BySender).Many, bySender))
+	}
+	p.Splits = append(p.Splits, link(split{Total: true}, "Total", st.split.By == "" && !bySender))
 	for _, key := range st.comparable() {
-		l := link(key, labeled(key).Many)
-		l.Current = l.Current || key == report.ByVersion && slices.Contains(versions, st.split.By)
-		p.Splits = append(p.Splits, l)
+		p.Splits = append(p.Splits, link(split{By: key, Shares: st.split.Shares}, labeled(key).Many, key == st.split.By || key == report.ByVersion && ofVersions))
 	}
-	if st.split.By == "" {
-		return
-	}
-	p.Whole = link("", "").Href
-	for _, shares := range []bool{false, true} {
-		there := st
-		there.split.Shares = shares
-		p.Units = append(p.Units, page.Link{Label: map[bool]string{false: "Counts", true: "Shares"}[shares], Href: there.href(), Current: shares == st.split.Shares})
-	}
-	if slices.Contains(versions, st.split.By) {
+	if ofVersions {
 		for i, key := range versions {
-			p.Versions = append(p.Versions, link(key, []string{"Each", "Minor", "Major"}[i]))
+			p.Versions = append(p.Versions, link(split{By: key, Shares: st.split.Shares}, []string{"Each", "Minor", "Major"}[i], key == st.split.By))
+		}
+	}
+	for i, label := range []string{"Counts", "Shares"} {
+		if to := st.split; to.By != "" {
+			to.Shares = i == 1
+			p.Units = append(p.Units, link(to, label, to.Shares == st.split.Shares))
 		}
 	}
 }

@@ -54,13 +54,9 @@ func TestLinesKeepTheirColors(t *testing.T) {
 }
 
 func TestSharesSkipBucketsWithoutCounts(t *testing.T) {
-	st := stateOf(t, "from=2026-11-20&to=2026-11-23")
+	st := stateOf(t, "from=2026-11-20&to=2026-11-23&step=day")
 	st.split = split{By: report.ByVersion, Shares: true}
-	d, _ := dimensionOf("version")
-	c := newLines(st, d, []line{{Slot: 1, Label: "1.0", Counts: []int64{1, 0, 3, 0}}, {Slot: 4, Label: "2.0", Counts: []int64{3, 0, 3, 9}}}, []int64{4, 0, 12, 9})
-	if got := []string{c.Lines[0].Label, c.Lines[0].Share, c.Lines[1].Share}; !slices.Equal(got, []string{"2.0", "60%", "16%"}) {
-		t.Errorf("lines %q", got)
-	}
+	c := newChart(st, []line{{Slot: 4, Label: "2.0", Counts: []int64{3, 0, 3, 9}}, {Slot: 1, Label: "1.0", Counts: []int64{1, 0, 3, 0}}}, []int64{4, 0, 12, 9}, "")
 	if got, want := c.Lines[0].Path, "M0 51L666.7 153L1000 0"; got != want {
 		t.Errorf("path %s, want %s", got, want)
 	}

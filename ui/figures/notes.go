@@ -39,11 +39,7 @@ func (s *handler) notes(st state) (notes []note, add string) {
 			if err != nil || !day.Before(st.period.To) || !report.DaysAfter(day, 1).After(st.period.From) || st.secret != "" && !n.Shared {
 				continue
 			}
-			after := slices.IndexFunc(starts, func(t time.Time) bool { return t.After(day) })
-			if after < 0 {
-				after = len(starts)
-			}
-			bucket := max(after-1, 0)
+			bucket := max(bucketOf(starts, day), 0)
 			shown := note{Text: n.Text, Bucket: bucket, X: coordinate(100*position(bucket, len(starts))) + "%", Date: day, Shared: n.Shared}
 			if name != "" && st.secret == "" {
 				shown.Text = name + ": " + n.Text
@@ -91,7 +87,7 @@ func (s *handler) notes(st state) (notes []note, add string) {
 
 // addNotes marks notes on the chart. add is the URL of the form for a new one.
 func (c *chart) addNotes(notes []note, add string) {
-	c.Notes, c.Data.Notes, c.AddNote = notes, notes, add
+	c.Data.Notes, c.AddNote = notes, add
 }
 
 // organizations returns the organizations whose packages the chart covers, if the user may see their notes.

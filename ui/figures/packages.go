@@ -27,6 +27,10 @@ type packagePage struct {
 	Where    string
 	Share    string // URL of the page that creates a shared link; empty: the user may not
 	Releases string // URL of the list of releases; empty: none
+
+	Statistics, Settings string // URLs of the tabs
+	InSettings           bool   // that tab is shown
+	Young                bool   // recording has just begun, so commands and the latest downloads matter most
 }
 
 // Tries reports whether the page has a command that works now.
@@ -52,10 +56,16 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	}
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
 	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
-	data.figures = s.figures(r.Context(), st,
-		func(ctx context.Context) { s.addProblems(ctx, st, &data.Layout) },
-		func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
-		func(ctx context.Context) { data.Installed = s.installations(ctx, st) })
+	data.Statistics, data.Settings = st.href(), display.URL(st.base(), append(st.pairs(), [2]string{"tab", "settings"}))
+	data.InSettings, data.Young = r.URL.Query().Get("tab") == "settings", st.young
+	problems := func(ctx context.Context) { s.addProblems(ctx, st, &data.Layout) }
+	if data.InSettings {
+		s.loadPanels(r.Context(), problems)
+	} else {
+		data.figures = s.figures(r.Context(), st, problems,
+			func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
+			func(ctx context.Context) { data.Installed = s.installations(ctx, st) })
+	}
 	if display.HasReleases(p) {
 		data.Releases = display.ReleasesPath(p)
 	}

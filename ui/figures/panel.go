@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -165,7 +164,7 @@ func (s *handler) backlog(ctx context.Context, st state) *backlog {
 	return p
 }
 
-// cards are the totals at the top of a page. Each selects the measure of the page.
+// cards are the totals at the top of a page. Each selects the measure or the sender of the page.
 type cards struct {
 	frame
 	Cards []card
@@ -174,7 +173,7 @@ type cards struct {
 
 type card struct {
 	measure
-	Href    string
+	Href    string // empty: it selects nothing
 	Current bool
 	Count   int64
 	About   bool // Count is estimated
@@ -183,55 +182,98 @@ type card struct {
 	Lost    bool // the events of the previous period have expired
 	Change  change
 	Spark   string
+
+	of     state  // what it counts
+	sender string // empty: all
+}
+
+// newCards returns all cards that a page may have, without their counts. The first has the main measure.
+func newCards(st state) (list []card) {
+	main, all := defaultMeasure(st.pkg), st
+	divided := st.sender() == "" || st.secret == "" && st.measure == main
+	if divided && st.sender() != "" {
+		all.filters = slices.DeleteFunc(slices.Clone(st.filters), func(f report.Filter) bool { return f.Dimension == report.BySender })
+	}
+	add := func(c card) {
+		if c.sender == "" || st.secret == "" { // readers of a link can't filter
+			c.Href, c.Current = c.of.href(), c.of.measure == st.measure && c.of.sender() == st.sender()
+		}
+		list = append(list, c)
+	}
+	add(card{measure: main, of: all.withMeasure(main)})
+	for _, c := range []card{
+		{sender: report.Person, measure: measure{main.Key, "By people", "From browsers, homes, and clients that report that they don’t run in CI"}},
+		{sender: report.Automation, measure: measure{main.Key, "By automation", "From CI, clouds, mirrors and scanners"}},
+	} {
+		if c.of = all.withMeasure(main).from(c.sender); divided {
+			add(c)
+		}
+	}
+	for _, m := range measures {
+		if m != main {
+			add(card{measure: m, of: all.withMeasure(m)})
+		}
+	}
+	return list
 }
 
 func (s *handler) cards(ctx context.Context, st state) *cards {
-	c := &cards{
-		frame: frame{ID: "cards", URL: st.at("/panel/cards"), Refresh: st.period.current(st.now)},
-		Than:  st.than(),
-	}
+	c := &cards{frame: frame{ID: "cards", URL: st.at("/panel/cards"), Refresh: st.period.current(st.now)}, Than: st.than()}
+	list := newCards(st)
 	var t totals
-	series := make([][]report.Point, len(measures))
-	err := parallel(ctx, into(&t, s.totals, st), func(ctx context.Context) (err error) {
-		// One after the other, so that a page doesn't use all database connections.
-		for i, m := range measures {
-			series[i], err = s.points(ctx, st.withMeasure(m))
-			if _, err = expired(err); err != nil {
-				return err
-			}
-		}
-		return nil
+	var senders report.Changes
+	err := parallel(ctx, into(&t, s.totals, list[0].of), func(ctx context.Context) (err error) {
+		senders, err = s.list(ctx, list[0].of, report.BySender, shortList)
+		_, err = expired(err)
+		return err
 	})
-	s.settle(ctx, &c.frame, err)
-	starts := st.period.buckets()
-	for i, m := range measures {
-		card := card{
-			measure: m,
-			Href:    st.withMeasure(m).href(),
-			Current: m.Key == st.measure.Key,
+	for i, card := range list {
+		card.Count, card.Before = figure(t.now, card.Key), figure(t.before, card.Key)
+		if card.sender != "" {
+			rows := slices.Concat(senders.Rows, senders.Moved, []report.Change{{Row: report.Row{Key: card.sender}}})
+			row := rows[slices.IndexFunc(rows, func(r report.Change) bool { return r.Key == card.sender })]
+			card.Count, card.Before = row.Count, row.Before
 		}
-		if err == nil {
-			card.Count, card.Before = figure(t.now, m.Key), figure(t.before, m.Key)
-			card.About = t.now.Approximate && m.Key == report.UniqueSources
-			card.Began, card.Lost = t.began && card.Before > 0, t.lost || card.Before < 0
-			if c.Than != "" && !card.Began && !card.Lost && card.Count >= 0 {
-				card.Change = changeOf(card.Count, card.Before)
-			}
-			var counts []int64
-			if series[i] != nil {
-				counts = fill(starts, series[i])
-			}
-			if st.now.Before(st.period.To) && len(counts) > 2 {
-				counts = counts[:len(counts)-1] // an incomplete bucket would look like a drop
-			}
-			card.Spark = sparkline(counts)
+		usual := i == 0 || card.Key == report.UniqueSources || err != nil && card.sender != ""
+		if !usual && !card.Current && card.Count <= 0 && card.Before <= 0 {
+			continue
 		}
-		if st.secret != "" && err == nil && card.Count == 0 && card.Before == 0 && !card.Current {
-			continue // readers of a link didn't choose what is counted
+		card.About = t.now.Approximate && card.Key == report.UniqueSources
+		card.Began, card.Lost = t.began && card.Before > 0, t.lost || card.Before < 0
+		if c.Than != "" && !card.Began && !card.Lost && card.Count >= 0 {
+			card.Change = changeOf(card.Count, card.Before)
+		}
+		if err == nil { // one after the other, so that a page doesn't use all database connections
+			card.Spark, err = s.spark(ctx, card.of)
 		}
 		c.Cards = append(c.Cards, card)
 	}
+	s.settle(ctx, &c.frame, err)
 	return c
+}
+
+// spark returns the sparkline of a total. It shows weeks instead of days, unless recording has just begun.
+func (s *handler) spark(ctx context.Context, st state) (string, error) {
+	if p := &st.period; p.Step == report.Day && !st.young {
+		p.Step = report.Week
+		// Without daily totals, more weeks would take too long.
+		summed := p.Zone == time.UTC && !slices.ContainsFunc(st.filters, func(f report.Filter) bool { return f.Dimension != report.BySender })
+		if first := report.DaysAfter(p.Step.Start(p.To), -7*sparkWeeks); summed && first.Before(p.From) {
+			p.From, p.To = first, p.Step.Start(p.To)
+		}
+	}
+	points, err := s.points(ctx, st)
+	starts := st.period.buckets()
+	var whole []int64 // others would look like a fall
+	for i, n := range fill(starts, points) {
+		if st.period.partial(starts[i], st.now) == "" {
+			whole = append(whole, n)
+		}
+	}
+	if _, err = expired(err); highest(whole) == 0 {
+		return "", err
+	}
+	return sparkline(whole), nil
 }
 
 // totals are the counts of a page's period, and of the one to compare with, if there is one.
@@ -302,73 +344,6 @@ func figure(t report.Totals, m report.Measure) int64 {
 // empty reports whether nothing was counted.
 func (c *cards) empty() bool {
 	return c.ready() && !slices.ContainsFunc(c.Cards, func(c card) bool { return c.Count != 0 || c.Before != 0 })
-}
-
-// series is the time series of the selected measure.
-type series struct {
-	frame
-	Measure measure
-	Step    string
-	Than    string // name of the period to compare with; empty: none
-	Lost    bool   // the events of the previous period have expired
-	Chart   chart
-	Files   fileLinks
-
-	Splits []page.Link // divide the chart
-
-	// If it is divided:
-	By       dimension
-	Whole    string      // URL of the undivided chart
-	Units    []page.Link // counts or shares
-	Versions []page.Link // how versions are combined; none: the lines aren't versions
-	Others   []page.Link // add a line
-	Hint     string
-}
-
-// Heading returns the heading of the chart.
-func (p *series) Heading() string {
-	heading := p.Measure.Label + " per " + p.Step
-	if p.By.Key != "" {
-		heading += " by " + strings.ToLower(p.By.One)
-	}
-	return heading
-}
-
-func (s *handler) series(ctx context.Context, st state) *series {
-	p := &series{
-		frame:   frame{ID: "series", URL: st.at("/panel/series"), Refresh: st.period.current(st.now)},
-		Measure: st.measure,
-		Step:    string(st.period.Step),
-		Than:    st.than(),
-		Files:   st.files("/download/series"),
-	}
-	p.addSplits(st)
-	if st.split.By != "" {
-		s.divided(ctx, st, p)
-		return p
-	}
-	var now, before []report.Point
-	var t totals
-	var marks []release
-	err := parallel(ctx, into(&t, s.totals, st), into(&marks, s.releases, st), into(&now, s.points, st), func(ctx context.Context) (err error) {
-		if whole, _, ok := st.period.compared(st.compare); ok {
-			before, err = s.points(ctx, st.withPeriod(whole))
-		}
-		p.Lost, err = expired(err)
-		return err
-	})
-	s.settle(ctx, &p.frame, err)
-	if err == nil {
-		p.Chart = newChart(st, now, before)
-		p.Chart.addReleases(marks)
-		p.Chart.Data.Picture = s.picture(st, p.Heading())
-		p.Chart.Data.Picture.addTotals(st, t.now, t.before)
-		p.Chart.addNotes(s.notes(st))
-		if p.Lost || p.Than == "" {
-			p.Chart.removePrevious()
-		}
-	}
-	return p
 }
 
 // parallel runs functions at the same time. It returns the first error after canceling the

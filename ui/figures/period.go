@@ -386,8 +386,10 @@ func (p period) Length() string {
 }
 
 // clip shortens untrusted text before it is displayed.
-func clip(s string) string {
-	const limit = 40
+func clip(s string) string { return clipTo(s, 40) }
+
+// clipTo shortens a text to a number of letters.
+func clipTo(s string, limit int) string {
 	if r := []rune(s); len(r) > limit {
 		return string(r[:limit]) + "…"
 	}
@@ -403,13 +405,40 @@ func (p period) buckets() []time.Time {
 	return starts
 }
 
+// bucket returns the part of the period that is in the bucket with a start.
+func (p period) bucket(start time.Time) period {
+	q := period{Key: customPeriod, From: start, To: p.Step.Next(start), Zone: p.Zone}
+	if q.From.Before(p.From) {
+		q.From = p.From
+	}
+	if q.To.After(p.To) {
+		q.To = p.To
+	}
+	return q
+}
+
+// partial returns why the bucket with a start has less than a whole one, or "".
+func (p period) partial(start, now time.Time) string {
+	switch part, end := p.bucket(start), p.Step.Next(start); {
+	case part.To.After(now):
+		return "so far"
+	case part.From.After(start) || part.To.Before(end):
+		return "in part"
+	}
+	return ""
+}
+
+// bucketOf returns the index of the bucket that contains a time, or -1 if it is before them.
+func bucketOf(starts []time.Time, t time.Time) int {
+	return sort.Search(len(starts), func(i int) bool { return starts[i].After(t) }) - 1
+}
+
 // fill returns the count of each bucket. A point between two starts belongs to the earlier
 // bucket.
 func fill(starts []time.Time, points []report.Point) []int64 {
 	counts := make([]int64, len(starts))
 	for _, p := range points {
-		i := sort.Search(len(starts), func(i int) bool { return starts[i].After(p.Time) }) - 1
-		if i >= 0 {
+		if i := bucketOf(starts, p.Time); i >= 0 {
 			counts[i] += p.Count
 		}
 	}

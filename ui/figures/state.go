@@ -66,6 +66,8 @@ type state struct {
 	company string      // on a company's page; also one of the filters
 	extra   [][2]string // other URL parameters of the page
 	split   split       // how the chart is divided
+	release string      // version to compare before and after; empty: that of the summary, if any
+	young   bool        // the period includes today, because recording has just begun
 	secret  string      // secret of a shared link; empty: the user is signed in
 	segment string      // name of the segment that a shared link shows
 	framed  bool        // a shared link is embedded in another website
@@ -95,6 +97,9 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 // two whole days or weeks of events, periods include today.
 func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	st.period, st.notices = parsePeriod(v, st.now)
+	if version := v.Get("release"); st.pkg != nil && page.Readable(version) {
+		st.release = version
+	}
 	if c := comparison(v.Get("compare")); c == withLastYear || c == withNothing {
 		st.compare = c
 	}
@@ -104,7 +109,7 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	if longer := st.untilNow(); !longer.period.To.Equal(q.To) {
 		q.From = st.period.Step.Start(q.To.Add(-1))
 		if young, _ := s.beganAfter(ctx, q); young { // the panels show errors
-			*st = longer
+			st.period, st.young = longer.period, true
 		}
 	}
 	if st.period.Key != allTime {
@@ -196,6 +201,9 @@ func (st state) pairs() [][2]string {
 		v = append(v, [2]string{"bots", "1"})
 	}
 	v = append(v, st.split.pairs()...)
+	if st.release != "" {
+		v = append(v, [2]string{"release", st.release})
+	}
 	if st.framed {
 		v = append(v, [2]string{"embed", "1"})
 	}
@@ -303,7 +311,7 @@ func (st state) inside(p *catalog.Package) state {
 }
 
 func (st state) withPeriod(p period) state {
-	st.period = p
+	st.period, st.release = p, ""
 	return st
 }
 
@@ -315,6 +323,26 @@ func (st state) untilNow() state {
 
 func (st state) withMeasure(m measure) state {
 	st.measure = m
+	return st
+}
+
+// from returns the state with only the requests of one sender, or of unknown ones.
+func (st state) from(sender string) state {
+	return st.withFilters(append(slices.Clip(st.filters), report.Filter{Dimension: report.BySender, Values: []string{sender}}))
+}
+
+// sender returns the known sender that the filters select, or "".
+func (st state) sender() string {
+	for _, f := range st.filters {
+		if f.Dimension == report.BySender && !f.Exclude && len(f.Values) == 1 {
+			return f.Values[0]
+		}
+	}
+	return ""
+}
+
+func (st state) withRelease(version string) state {
+	st.release = version
 	return st
 }
 

@@ -46,7 +46,7 @@ func (s *handler) releaseHref(st state, r explain.Release) string {
 	if st.pkg == nil {
 		return ""
 	}
-	return st.href()
+	return st.withRelease(r.Version).href()
 }
 
 // explained returns the explained change of the page's measure. It is zero if there is nothing to compare with.

@@ -152,7 +152,9 @@ func (st state) toolbar(s *handler) toolbar {
 	plain.period = period{Key: defaultPeriod, Zone: time.UTC}
 	t.Keep = plain.pairs()
 	if st.secret == "" {
-		t.Senders = st.senders(names)
+		if st.list != "" { // other pages have totals that lead there
+			t.Senders = st.senders(names)
+		}
 		t.FilterKeep = st.pairs()
 		t.Values = st.at("/panel/values")
 		for _, d := range dimensions {

@@ -58,7 +58,10 @@ const (
 const minMapped = 5
 
 // listLength returns the number of rows on a page with other lists.
-func listLength(d report.Dimension) int {
+func (st state) listLength(d report.Dimension) int {
+	if st.pkg != nil && st.secret == "" && (d == report.ByCountry || slices.Contains(networks, d)) {
+		return briefList
+	}
 	if d == report.ByCountry {
 		return mapList
 	}
@@ -79,7 +82,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		Tabs:      st.tabs(g, d.Key),
 		Files:     st.files("/download/top/" + string(d.Key)),
 	}
-	if limit != listLength(d.Key) {
+	if limit != st.listLength(d.Key) {
 		p.URL = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(limit)})
 	}
 	var list report.Changes
@@ -213,7 +216,7 @@ func (s *handler) topPanel(w http.ResponseWriter, r *http.Request, st state) err
 	if err != nil {
 		return err
 	}
-	limit := listLength(d.Key)
+	limit := st.listLength(d.Key)
 	if n, err := strconv.Atoi(r.URL.Query().Get("limit")); err == nil && n > 0 {
 		limit = min(n, longList)
 	}
@@ -291,7 +294,7 @@ var (
 	hosts          = group{report.ByDomain, report.ByRegion, report.ByType}
 	pages          = group{report.ByPage, report.ByVariable}
 	overviewGroups = []group{{report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, networks, hosts, pages}
-	packageGroups  = []group{{report.ByClient}, {report.ByPlatform}, {report.ByArch}, networks, hosts, pages}
+	packageGroups  = []group{networks, {report.ByClient}, {report.ByPlatform}, {report.ByArch}, {report.ByMinorVersion, report.ByMajorVersion}, hosts, pages}
 	companyGroups  = []group{{report.ByPackage}, {report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, hosts, pages}
 
 	// Shared links don't show who uses a package.

@@ -3,7 +3,6 @@ package figures
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/display"
@@ -28,58 +27,50 @@ func (s *handler) listed(ctx context.Context, p *catalog.Package) []Release {
 	return s.opts.Releases(ctx, p)
 }
 
-// release marks the first download of a version on the chart.
-type release struct {
-	Version string `json:"version"`
-	Bucket  int    `json:"bucket"`
-	X       string `json:"-"` // in percent of the width
-	Left    bool   `json:"-"` // the label is left of the line, because there is no space on the right
+// recent lists the highest releases of a package with their downloads.
+type recent struct {
+	frame
+	Rows     []recentRelease
+	Total    int64  // downloads of all versions
+	Count    int64  // of all releases
+	All      string // URL of their list
+	Versions *top   // instead of the rest, if the package's host lists no releases
 }
 
-// minDistance is the distance between two releases that leaves space for a label, as a share of the
-// width.
-const minDistance = 0.12
-
-// releases returns the popular versions that appeared in the period, as many as fit, oldest first. It
-// reads the same reports as the panels with versions. Expired events have no marks.
-func (s *handler) releases(ctx context.Context, st state) ([]release, error) {
-	if st.leading() != report.ByVersion {
-		return nil, nil
-	}
-	st.compare = withPrevious
-	st = st.additive()
-	old := map[string]bool{"": true, report.Others: true}
-	if st.period.Key != allTime {
-		list, err := s.list(ctx, st, report.ByVersion, shortList)
-		if gone, err := expired(err); gone || err != nil || !list.Compared {
-			return nil, err
-		}
-		for _, c := range slices.Concat(list.Rows, list.Moved) {
-			old[c.Key] = old[c.Key] || c.Before > 0
-		}
-	}
-	strands, err := s.opts.Reports.Stack(ctx, st.query(), st.period.Step, report.ByVersion, maxLines)
-	if gone, err := expired(err); gone || err != nil {
-		return nil, err
-	}
-	return fitting(st, strands, old), nil
+type recentRelease struct {
+	Release
+	Size, Downloads int64
 }
 
-func fitting(st state, strands []report.ValueSeries, old map[string]bool) []release {
-	var marks []release
-	width := len(st.period.buckets())
-	for _, strand := range strands {
-		first := slices.IndexFunc(strand.Counts, func(n int64) bool { return n > 0 })
-		if old[strand.Key] || first < 0 || first >= width || first == 0 && st.period.Key == allTime {
-			continue
+// maxRecent is the number of releases on the page of a package.
+const maxRecent = 4
+
+func (s *handler) recent(ctx context.Context, st state) *recent {
+	p := &recent{frame: frame{ID: "releases", URL: st.at("/panel/releases"), Refresh: st.period.current(st.now)}}
+	all := s.listed(ctx, st.pkg)
+	if len(all) == 0 && ctx.Err() == nil {
+		p.Versions = s.top(ctx, st, labeled(report.ByVersion), shortList)
+		return p
+	}
+	downloads, err := s.opts.Reports.Top(ctx, st.withMeasure(measures[0]).query(), report.ByVersion, maxFileRows/10)
+	if s.settle(ctx, &p.frame, cmp.Or(err, ctx.Err())); !p.ready() {
+		return p
+	}
+	p.Count, p.All = int64(len(all)), display.ReleasesPath(st.pkg)
+	for _, r := range all[:min(len(all), maxRecent)] {
+		row := recentRelease{Release: r}
+		for _, f := range r.Files {
+			row.Size += f.Size
 		}
-		x := position(first, width)
-		if !slices.ContainsFunc(marks, func(m release) bool { return math.Abs(position(m.Bucket, width)-x) < minDistance }) {
-			marks = append(marks, release{Version: clip(strand.Key), Bucket: first, X: coordinate(100*x) + "%", Left: x > 1-minDistance})
+		p.Rows = append(p.Rows, row)
+	}
+	for _, d := range downloads {
+		p.Total += d.Count
+		if i := slices.IndexFunc(p.Rows, func(r recentRelease) bool { return withdraw.Covers(st.pkg, r.Version, d.Key) }); i >= 0 {
+			p.Rows[i].Downloads += d.Count
 		}
 	}
-	slices.SortFunc(marks, func(a, b release) int { return a.Bucket - b.Bucket })
-	return marks
+	return p
 }
 
 // installations are the programs that check for updates, by version.

@@ -1,118 +1,86 @@
-// The chart as an image for mails and chats: title, period, legend, the SVG of the
-// server and the notes, always in light colours. The content security policy forbids images made of SVG,
-// so its elements are drawn on a canvas.
-const width = 960;
-const margin = 24;
-const left = margin + 40; // of the plot, after the labels of the vertical axis
-const plotWidth = width - left - margin - 16;
+// The chart as a slide of 16 to 9, always in light colours. The content security policy forbids images made
+// of SVG, so it is drawn on a canvas, from the data that the page's chart was drawn from.
+const width = 1600;
+const height = 900;
+const margin = 80;
+const maxNotes = 3;
 
-// pixels returns a coordinate of the SVG, which may be in percent of the width.
-const pixels = (value) => (value?.endsWith("%") ? (parseFloat(value) / 100) * plotWidth : parseFloat(value ?? 0));
-
-function applyStroke(ctx, element) {
-  const style = getComputedStyle(element);
-  ctx.strokeStyle = style.stroke;
-  ctx.lineWidth = parseFloat(style.strokeWidth);
-  ctx.lineCap = style.strokeLinecap;
-  ctx.lineJoin = "round";
-  ctx.setLineDash(style.strokeDasharray === "none" ? [] : style.strokeDasharray.split(",").map(parseFloat));
-}
-
-function drawElement(ctx, element, font) {
-  const style = getComputedStyle(element);
-  const at = (name) => pixels(element.getAttribute(name));
-  if (element.tagName === "path") {
-    const path = new Path2D();
-    // A canvas leaves out lines of no length, which are dots in SVG.
-    path.addPath(new Path2D(element.getAttribute("d").replace("h0", "h.1")), new DOMMatrix().scale(plotWidth / 1000, 1));
-    if (style.fill !== "none") {
-      ctx.fillStyle = style.fill;
-      ctx.fill(path);
-    }
-    if (style.stroke === "none") return;
-    applyStroke(ctx, element);
-    ctx.stroke(path);
-  } else if (element.tagName === "line") {
-    applyStroke(ctx, element);
-    ctx.beginPath();
-    ctx.moveTo(at("x1"), at("y1"));
-    ctx.lineTo(at("x2"), at("y2"));
-    ctx.stroke();
-  } else if (element.tagName === "circle") {
-    ctx.beginPath();
-    ctx.arc(at("cx"), at("cy"), at("r"), 0, 2 * Math.PI);
-    ctx.fillStyle = style.fill;
-    ctx.fill();
-  } else if (element.tagName === "text") {
-    ctx.font = `11px ${font}`;
-    ctx.fillStyle = style.fill;
-    ctx.textAlign = { middle: "center", end: "right" }[style.textAnchor] ?? "left";
-    ctx.textBaseline = style.dominantBaseline === "central" ? "middle" : "alphabetic";
-    ctx.fillText(element.textContent, at("x") + (style.transform === "none" ? 0 : new DOMMatrix(style.transform).e), at("y"));
-  }
-}
-
-// legend returns the texts beside the chart, each with the class of its line.
-function legend(data) {
-  const items = data.lines
-    ? data.lines.map((l) => [`line-${l.place}`, `${l.label}: ${l.total}`])
-    : [["now", data.picture.now], ["before", data.picture.before]];
-  return data.partial ? [...items, ["part", `${data.labels.at(-1)} so far`]] : items;
+// colours returns the light colour of each class.
+function colours(names) {
+  const light = document.createElement("div"); // colours depend on where an element is
+  light.className = "picture";
+  document.body.append(light);
+  const found = names.map((name) => {
+    const probe = light.appendChild(document.createElement("i"));
+    probe.className = name;
+    return [name, getComputedStyle(probe).color];
+  });
+  light.remove();
+  return Object.fromEntries(found);
 }
 
 function draw(host) {
   const data = JSON.parse(host.dataset.chart);
-  const font = getComputedStyle(host).fontFamily;
-  const light = document.createElement("div"); // colours depend on where an element is
-  light.className = "chart picture";
-  light.append(host.querySelector(".chart-svg").cloneNode(true));
-  document.body.append(light);
-
-  const canvas = document.createElement("canvas");
+  const lines = data.lines ?? [];
+  const notes = (data.notes ?? []).slice(-maxNotes);
+  const family = getComputedStyle(host).fontFamily;
+  const colour = colours(["paint-text", "paint-axis", "paint-grid", "paint-note", ...lines.map((l) => `line-${l.slot}`)]);
+  const canvas = Object.assign(document.createElement("canvas"), { width, height });
   const ctx = canvas.getContext("2d");
-  // Places of the legend's items, in as many rows as they need.
-  ctx.font = `13px ${font}`;
-  let x = margin;
-  let y = 92;
-  const items = legend(data).flatMap(([name, text]) => {
-    const line = light.querySelector(`.${name}`);
-    if (!text || !line) return [];
-    const room = 34 + ctx.measureText(text).width + 20;
-    if (x > margin && x + room > width - margin) [x, y] = [margin, y + 22];
-    const item = { line, text, x, y };
-    x += room;
-    return [item];
-  });
-  const top = y + 28;
-  const notes = data.notes ?? [];
-  canvas.width = 2 * width;
-  canvas.height = 2 * (top + 204 + 44 + notes.length * 20);
-  ctx.scale(2, 2);
-  ctx.fillStyle = "#fff";
-  ctx.fillRect(0, 0, canvas.width, canvas.height);
-  const color = getComputedStyle(light);
-  ctx.fillStyle = color.color;
-  ctx.font = `600 18px ${font}`;
-  ctx.fillText(data.picture.title, margin, 38, width - 2 * margin);
-  ctx.font = `13px ${font}`;
-  ctx.fillText(data.picture.detail, margin, 62, width - 2 * margin);
-  for (const { line, text, x, y } of items) {
-    applyStroke(ctx, line);
-    if (data.lines && line.matches(".part")) ctx.strokeStyle = color.color; // every line has one
+
+  // text writes a line, in a smaller size if it is wider than room.
+  const text = (words, x, y, { size = 20, weight = 400, fill = "paint-axis", align = "left", room = width - 2 * margin } = {}) => {
+    ctx.font = `${weight} ${size}px ${family}`;
+    ctx.font = `${weight} ${size * Math.max(0.6, Math.min(1, room / ctx.measureText(words).width))}px ${family}`;
+    ctx.fillStyle = colour[fill];
+    ctx.textAlign = align;
+    ctx.fillText(words, x, y, room);
+  };
+  const stroke = (points, name, lineWidth) => {
+    Object.assign(ctx, { strokeStyle: colour[name], lineWidth, lineCap: "round", lineJoin: "round" });
     ctx.beginPath();
-    ctx.moveTo(x + (line.matches(".part") ? 14 : 0), y - 4);
-    ctx.lineTo(x + (line.matches(".part") ? 14.1 : 26), y - 4);
+    for (const point of points) ctx.lineTo(...point);
     ctx.stroke();
-    ctx.fillText(text, x + 34, y, width - x - 34 - margin);
+  };
+  const dot = (x, y, name) => stroke([[x, y], [x + 0.1, y]], name, 13);
+
+  const plot = { left: margin + 76, right: width - margin - 200, top: 224, bottom: 764 - 30 * notes.length };
+  const x = (i) => plot.left + ((plot.right - plot.left) * i) / Math.max(data.labels.length - 1, 1);
+  const y = (share) => plot.bottom - (plot.bottom - plot.top) * share;
+
+  ctx.fillStyle = "#fff";
+  ctx.fillRect(0, 0, width, height);
+  text(data.picture.title, margin, 108, { size: 46, weight: 650, fill: "paint-text" });
+  text(data.picture.detail, margin, 156, { size: 24 });
+  data.levels.forEach((label, i) => {
+    const level = y(i / (data.levels.length - 1));
+    stroke([[plot.left, level], [plot.right, level]], "paint-grid", 1);
+    text(label, plot.left - 12, level + 7, { align: "right" });
+  });
+  for (const i of data.ticks) text(data.short[i], x(i), plot.bottom + 34, { align: "center" });
+  for (const { version, bucket } of data.releases ?? []) {
+    stroke([[x(bucket), plot.top - 6], [x(bucket), plot.bottom]], "paint-axis", 1);
+    text(version, x(bucket), plot.top - 16, { weight: 600, fill: "paint-text", align: "center" });
   }
-  ctx.translate(left, top);
-  for (const element of light.querySelectorAll("line, path, text, circle")) drawElement(ctx, element, font);
-  ctx.font = `13px ${font}`;
-  ctx.fillStyle = color.color;
-  ctx.textAlign = "left";
-  ctx.textBaseline = "alphabetic";
-  notes.forEach(({ bucket, text }, i) => ctx.fillText(`${data.labels[bucket]}: ${text}`, margin - left, 252 + i * 20, width - 2 * margin));
-  light.remove();
+  for (const { slot, values, end } of lines) {
+    const name = `line-${slot}`;
+    const points = values.map((n, i) => [x(i), y(n / data.top), i]).filter(([, , i]) => values[i] >= 0);
+    const whole = points.filter(([, , i]) => !data.partial[i]);
+    stroke(whole.map((p) => p.slice(0, 2)), name, 4);
+    for (const point of points) if (point === whole.at(-1) || !whole.includes(point)) dot(point[0], point[1], name);
+    if (!end.value) continue;
+    const at = y(1 - end.y / 100);
+    text(end.name, plot.right + 18, at, { size: 24, weight: 600, fill: name, room: 220 });
+    text(end.value, plot.right + 18, at + 27, { room: 220 });
+  }
+  notes.forEach((note, i) => {
+    dot(x(note.bucket), plot.bottom, "paint-note");
+    dot(margin + 6, plot.bottom + 69 + 30 * i, "paint-note");
+    text(`${data.labels[note.bucket]}: ${note.text}`, margin + 24, plot.bottom + 76 + 30 * i, { fill: "paint-text" });
+  });
+  const parts = data.short.filter((_, i) => data.partial[i] && lines.some((l) => l.values[i] >= 0));
+  text([data.picture.host, parts.length && `Single dots are incomplete: ${parts.join(", ")}`].filter(Boolean).join(" · "), margin, 856, { room: 1100 });
+  text("Counted by Tallygate", width - margin, 856, { align: "right" });
   return { canvas, file: data.picture.file };
 }
 

@@ -72,7 +72,7 @@ function replace(page, cause) {
   for (const chart of main.querySelectorAll("[data-chart].drawn")) {
     const picture = chart.cloneNode();
     picture.classList.remove("drawn");
-    picture.append(chart.querySelector(".chart-svg"));
+    picture.append(...chart.querySelectorAll(":scope > svg"));
     chart.replaceWith(picture);
   }
   // A panel that isn't ready keeps its old content until then.

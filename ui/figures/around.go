@@ -1,0 +1,203 @@
+package figures
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/explain"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// mark is a release on the chart.
+type mark struct {
+	Version string `json:"version"`
+	Bucket  int    `json:"bucket"`
+	X       string `json:"-"` // in percent of the width
+	Left    int    `json:"-"` // of its label, in pixels from X
+	Width   int    `json:"-"`
+	Href    string `json:"-"`
+	Current bool   `json:"-"`
+	Crowded bool   `json:"-"` // hidden on small screens
+}
+
+const (
+	// The distances between two releases that leave room for their labels, as shares of the width.
+	minDistance      = 0.1
+	minSmallDistance = 0.35
+
+	// noRelease is the value of the URL parameter "release" that selects none.
+	noRelease = "none"
+)
+
+// releases returns the releases of the page's package that the chart or the summary may name.
+func (s *handler) releases(ctx context.Context, st state) ([]explain.Release, error) {
+	if st.pkg == nil {
+		return nil, nil
+	}
+	q := st.additive().query()
+	if before, ok := st.queryBefore(); ok {
+		q.From = before.From
+	}
+	q.From = report.DaysAfter(q.From, -explain.Lead)
+	list, err := s.explainer(st).Releases(ctx, q)
+	_, err = expired(err)
+	return list, err
+}
+
+// addReleases marks as many releases on the chart as fit. It returns the comparison for the selected one, which
+// is that of the summary unless the user chose another.
+func (s *handler) addReleases(ctx context.Context, st state, c *chart, releases []explain.Release, named *explain.Release) (*around, error) {
+	version := st.release
+	if named != nil && st.pkg != nil {
+		releases = slices.Insert(slices.Clone(releases), 0, *named)
+		if !st.framed { // a frame has no room
+			version = cmp.Or(version, named.Version)
+		}
+	}
+	selected := slices.IndexFunc(releases, func(r explain.Release) bool { return r.Version == version })
+	if selected > 0 {
+		releases = slices.Insert(slices.Clone(releases), 0, releases[selected])
+	}
+	marks := &c.Data.Releases
+	for _, r := range releases {
+		bucket := bucketOf(c.starts, r.Time)
+		within := func(distance float64) bool {
+			return slices.ContainsFunc(*marks, func(m mark) bool { return math.Abs(float64(m.Bucket-bucket)) < distance*float64(len(c.starts)) })
+		}
+		if r.Time.Before(st.period.From) || !r.Time.Before(st.period.To) || within(minDistance) {
+			continue
+		}
+		m := mark{Version: clipTo(r.Version, 12), Bucket: bucket, X: c.x(float64(bucket)), Current: r.Version == version, Crowded: within(minSmallDistance)}
+		if m.Href = st.withRelease(r.Version).href(); st.framed {
+			m.Href = ""
+		}
+		m.Width = 14 + 7*len([]rune(m.Version))
+		m.Left = -m.Width / 2
+		*marks = append(*marks, m)
+	}
+	slices.SortFunc(*marks, func(a, b mark) int { return a.Bucket - b.Bucket })
+	if selected < 0 {
+		return nil, nil
+	}
+	return s.around(ctx, st.additive(), c, releases[0])
+}
+
+// around compares the days before and after a release.
+type around struct {
+	Version string
+	Close   string // URL of the page without it
+	Missing string // why there is no comparison
+
+	Basis    string // "averages of 3 whole weeks"
+	Per      report.Bucket
+	Rows     []aroundRow
+	Where    string      // "Where automation fell most"; empty: no networks
+	Networks []page.Link // Name is the difference
+}
+
+type aroundRow struct {
+	Slot          int // 0: all senders
+	Label         string
+	Before, After int64
+	Change        change
+}
+
+// maxNetworks is the number of networks that a comparison names.
+const maxNetworks = 2
+
+func (s *handler) around(ctx context.Context, st state, c *chart, r explain.Release) (*around, error) {
+	p := &around{Version: r.Version, Close: st.withRelease(noRelease).href(), Per: report.Day, Basis: "averages of 7 days"}
+	today := report.DaysAfter(st.now.In(st.period.Zone), 0)
+	known := report.Span{From: report.StartOfDay(firstYear, 1, 1, st.period.Zone), To: report.DaysAfter(st.period.To, 0)}
+	inWeeks := st.period.Step == report.Week || st.period.Step == report.Month
+	before, after, ok := explain.Around(r.Time, known, inWeeks)
+	if !ok || after.To.After(today) { // the days after a past period will do
+		known.To = today
+		before, after, ok = explain.Around(r.Time, known, inWeeks)
+	}
+	if !ok {
+		p.Missing = "The comparison needs seven whole days after the release."
+		return p, nil
+	}
+	length := int64(report.WholeDays(after.From, after.To))
+	if report.WholeDays(before.To, after.From) > 1 {
+		p.Per, length = report.Week, length/7
+		p.Basis = map[bool]string{false: "averages of " + strconv.Itoa(int(length)) + " whole weeks", true: "one whole week each"}[length == 1]
+	}
+	average := func(n int64) int64 { return int64(math.Round(float64(n) / float64(length))) }
+	moved := func(st state, by report.Dimension) (report.Changes, error) {
+		q := st.query()
+		q.From, q.To = after.From, after.To
+		lists, err := s.opts.Reports.Changes(ctx, q, before.From, before.To, []report.Dimension{by}, shortList)
+		return lists[by], err
+	}
+
+	q := st.query()
+	q.From = report.DaysAfter(before.From, 1)
+	began, err := s.beganAfter(ctx, q)
+	senders, movedErr := moved(st, report.BySender)
+	if gone, err := expired(cmp.Or(err, movedErr)); gone || err != nil || began || !senders.Compared {
+		p.Missing = "The days before the release weren’t recorded, or can’t be counted with these filters."
+		return p, err
+	}
+	var all, most report.Change // most is the sender that changed most
+	for _, key := range []string{report.Person, report.Automation, ""} {
+		rows := slices.Concat(senders.Rows, senders.Moved)
+		if i := slices.IndexFunc(rows, func(c report.Change) bool { return c.Key == key }); i >= 0 {
+			v := rows[i]
+			all.Count, all.Before = all.Count+v.Count, all.Before+v.Before
+			p.Rows = append(p.Rows, aroundRow{senderSlots[key], s.namer(st).label(report.BySender, key), average(v.Before), average(v.Count), changeOf(v.Count, v.Before)})
+			if math.Abs(float64(v.Count-v.Before)) > math.Abs(float64(most.Count-most.Before)) {
+				most = v
+			}
+		}
+	}
+	if len(p.Rows) == 1 {
+		p.Rows = nil
+	}
+	p.Rows = append(p.Rows, aroundRow{0, "All", average(all.Before), average(all.Count), changeOf(all.Count, all.Before)})
+	at := float64(bucketOf(c.starts, r.Time))
+	if !r.Time.Before(st.period.From) && r.Time.Before(st.period.To) {
+		c.shade(float64(bucketOf(c.starts, before.From)), at, "before")
+		c.shade(at, float64(bucketOf(c.starts, after.To.Add(-1))), "after")
+	}
+	if st.secret != "" || most.Count == 0 && most.Before == 0 || explain.IsSteady(most.Count, most.Before) {
+		return p, nil // shared links don't show who uses a package
+	}
+
+	of, who := st, strings.ToLower(st.measure.Label)
+	if len(p.Rows) > 1 {
+		of = st.from(most.Key)
+		who = map[string]string{report.Automation: "automation", report.Person: who + " by people", "": who + " by unknown senders"}[most.Key]
+	}
+	networks, err := moved(of, report.ByNetworkOwner)
+	rest := most.Count - most.Before
+	for _, n := range networks.Moved {
+		if difference := n.Count - n.Before; n.Key != "" && len(p.Networks) < maxNetworks && (difference > 0) == (most.Count > most.Before) && average(difference) != 0 {
+			href := of.withFilters(with(of.filters, report.ByNetworkOwner, n.Key)).withRelease(r.Version).href()
+			p.Networks, rest = append(p.Networks, page.Link{Label: n.Key, Href: href, Name: signed(average(difference))}), rest-difference
+		}
+	}
+	if len(p.Networks) > 0 {
+		p.Where = "Where " + who + map[bool]string{false: " fell most", true: " rose most"}[most.Count > most.Before]
+	}
+	if len(p.Networks) > 0 && average(rest) != 0 {
+		p.Networks = append(p.Networks, page.Link{Label: "Other networks", Name: signed(average(rest))})
+	}
+	_, err = expired(err)
+	return p, err
+}
+
+// signed formats a difference.
+func signed(n int64) string {
+	if n > 0 {
+		return "+" + display.Number(n)
+	}
+	return display.Number(n)
+}
