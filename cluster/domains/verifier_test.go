@@ -173,7 +173,7 @@ func TestDomainAddedByOperatorIsCheckedUntilItsRecordIsRight(t *testing.T) {
 	due(true, "a while after the leader's start")
 	v.checkAfter("set", 0)
 	due(false, "just checked")
-	if s := v.status("set"); !s.Serves || !strings.Contains(s.Summary, "clients don't reach this gateway") {
+	if s := v.status("set"); !s.Serves || !strings.Contains(s.Summary, "its DNS records don't lead here") {
 		t.Errorf("without a record: got %+v", s)
 	}
 	v.zones.set(t, rightRecord)
