@@ -15,6 +15,7 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"html/template"
 	"log/slog"
 	"net/http"
@@ -56,6 +57,9 @@ func New(opts Options) http.Handler {
 	s := page.New(opts.Options, header, cmp.Or(opts.Templates, templates()))
 	opts.Figures.Links = func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks {
 		return manage.LinksOf(s, opts.Manage.Table(), user, p, saved)
+	}
+	opts.Figures.Lookup = func(ctx context.Context, user *catalog.User, text string) *manage.Answer {
+		return manage.Lookup(ctx, s, opts.Manage, user, text)
 	}
 	about := &releases.Pages{Site: s, Sources: opts.Releases, Apt: opts.Apt, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
 	opts.Figures.Banners = about.Banners
@@ -106,4 +110,3 @@ func RegisterStatus(mux *http.ServeMux, opts operate.StatusOptions) {
 func NewFront(opts front.Options, logger *slog.Logger) *front.Pages {
 	return front.New(page.New(page.Options{Logger: logger}, nil, templates()), opts)
 }
-

@@ -31,6 +31,8 @@ var visits = []struct {
 	{path: "/?from=2026-11-01&to=2026-11-01&region=eu&variable:campaign=x", user: fake.Operator},
 	{path: "/?period=fortnight&from=never&to=2026-01-01&tz=Mars", user: fake.Operator},
 	{path: "/?" + url.Values{"client": nasty, "variable:" + nasty[0]: nasty, "tz": {nasty[0]}, "period": {nasty[1]}, "owner": {nasty[2]}}.Encode(), user: fake.Operator},
+	{path: "/search?q=registry.acme.example/server", user: fake.Operator},
+	{path: "/search?q=" + url.QueryEscape("curl https://example.com/"+nasty[1]), user: fake.Member},
 	{path: "/?view=chart", user: fake.Operator},
 	{path: "/?offset=50&sort=-change", user: fake.Operator},
 	{path: "/?q=" + url.QueryEscape(nasty[0]) + "&offset=-1&sort=x&owner=" + url.QueryEscape(nasty[1]), user: fake.Operator},

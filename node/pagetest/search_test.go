@@ -1,7 +1,9 @@
 package pagetest
 
 import (
+	"context"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
@@ -66,6 +69,13 @@ func TestSearchSuggestions(t *testing.T) {
 	eval[chromedp.Void](b, `document.activeElement.value = ""`)
 	b.press("cern" + kb.Enter)
 	b.until(`location.pathname === "/search" && document.querySelector("#found a").textContent === "CERN"`)
+	eval[chromedp.Void](b, `document.getElementById("search").focus()`)
+	b.press("registry.acme.example/server")
+	b.until(`document.querySelector("#search-answer a") !== null`)
+	b.press(kb.Tab)
+	b.until(`document.activeElement.textContent === "acme/server"`)
+	b.press(kb.Escape)
+	b.until(`document.activeElement.id === "search" && document.querySelector(".answer") === null`)
 	b.show(s, "/search", fake.Operator, 390, "light")
 	if !eval[bool](b, `document.getElementById("search").checkVisibility()`) {
 		t.Error("the search field is hidden on phones")
@@ -80,5 +90,56 @@ func TestSearchIsAccessible(t *testing.T) {
 		field.dispatchEvent(new Event("input"));
 		new MutationObserver(() => field.ariaExpanded === "true" && done()).observe(field, { attributes: true });
 	})`
-	checkAccessibility(t, []look{{"results", "/search?q=e", fake.Operator, nil, ""}, {"suggestions", "/account", fake.Operator, nil, suggest}})
+	const paste = `new Promise((done) => {
+		const field = document.getElementById("search");
+		field.focus();
+		field.value = "docker pull registry.acme.example/server";
+		field.dispatchEvent(new Event("input"));
+		new MutationObserver(done).observe(document.getElementById("search-answer"), { childList: true });
+	})`
+	checkAccessibility(t, []look{{"answer", "/account", fake.Operator, nil, paste}, {"results", "/search?q=e", fake.Operator, nil, ""}, {"suggestions", "/account", fake.Operator, nil, suggest}})
+}
+
+func TestSearchAnswersURLsAndCommands(t *testing.T) {
+	const agent = "acme.gateway.tallygate.example/agent/4.2.1/agent-linux-amd64.tar.gz"
+	missing := func(o *fake.World) {
+		o.Manage.Origins = fake.Origins{{Origin: "github.com", Text: "The server has no file at this URL."}}
+	}
+	regional := func(o *fake.World) {
+		o.Problems = func(context.Context, problems.Scope) (problems.List, bool) {
+			return problems.List{{Check: problems.Origins, Host: "ghcr.io", Nodes: []string{"eu1"}, Title: "ghcr.io is down from eu1"}}, true
+		}
+	}
+	for _, c := range []struct {
+		query  string
+		change func(*fake.World)
+		want   []string
+	}{
+		{"docker pull registry.acme.example/server:4.2", nil, []string{"server/manifests/4.2 This pull works.", "Packageacme/server", "Leads toghcr.io/acme/server", "Last served"}},
+		{"registry.acme.example/server:4.2", regional, []string{"there is a problem. ghcr.io is down from eu1."}},
+		{"registry.acme.example/v2/server/manifests/4.2", nil, []string{"This pull works."}},
+		{"docker pull acme.docker.tallygate.example/acme/new", nil, []string{"This pull works."}}, // a collection
+		{"docker pull registry.acme.example/typo", nil, []string{"fails. No image or collection"}},
+		{"docker pull images.acme.example/server", nil, []string{"fails.", "neither verified"}},
+		{"pip install -i https://kim:secret@acme.gateway.tallygate.example/simple Acme_CLI==1", nil, []string{"example/simple/acme-cli/ This download works."}},
+		{"curl -fLO 'https://" + agent + "'", nil, []string{"This download works.", "Leads togithub.com/acme/agent/releases/download/"}},
+		{agent + "?a=1&b=2", missing, []string{"b=2 This download fails. github.com: The server has no file"}},
+		{strings.ReplaceAll(agent, "4.2.1", "4.2.0"), fake.Released, []string{"fails.", "withdrawn: Contains a stolen token"}},
+		{"curl -fsSL https://acme.gateway.tallygate.example/install/agent.sh | sh", fake.Released, []string{"This download works.", "acme/agent"}},
+		{"docker run --rm ghcr.io/acme/server", nil, []string{"doesn’t pass the gateway", "Use this instead: docker pull registry.acme.example/server"}},
+		{"npm i @acme/sdk", nil, []string{"Packageacme/@acme/sdk"}},
+		{"docker pull orbit/worker", nil, []string{"Create a package for it"}}, // of another organization
+		{"https://get.orbit.example/x", nil, []string{"You don’t have access"}},
+	} {
+		got := open(t, c.change).as(fake.Member).page("/search?q="+url.QueryEscape(c.query), http.StatusOK).text(".answer")
+		if slices.ContainsFunc(c.want, func(want string) bool { return !strings.Contains(got, want) }) || strings.Contains(got, "secret") {
+			t.Errorf("%s: %q, want %q", c.query, got, c.want)
+		}
+	}
+	s := open(t, nil).as(fake.Member)
+	for _, name := range []string{"acme/server", "acme server", "4.2.1", "registry.acme.example", "\xff"} {
+		if d := s.page("/search?q="+url.QueryEscape(name), http.StatusOK); len(d.all(".answer")) > 0 {
+			t.Errorf("%q is answered like a URL: %s", name, d.text(".answer"))
+		}
+	}
 }

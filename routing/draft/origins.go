@@ -40,6 +40,7 @@ type Finding struct {
 	Origin string // host[:port]
 	Asked  string // requested path or image
 	Found  bool
+	Unsure bool   // it wasn't found, but clients may get it: from their network, or with their credentials
 	Text   string // a sentence
 }
 
@@ -173,6 +174,7 @@ func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Packag
 	case a.status == http.StatusNotFound:
 		f.Text = "The registry has no image with this name."
 	case a.status == http.StatusUnauthorized || a.status == http.StatusForbidden:
+		f.Unsure = p.Image.AllowPrivatePulls || p.Image.ServeStored
 		f.Text = "The registry requires credentials: the image is private, or its name is wrong."
 	case a.status == http.StatusTooManyRequests:
 		f.Text = "The registry’s rate limit is reached. Try again later."
@@ -264,6 +266,7 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string) Finding
 		// Some object stores sign URLs only for GET.
 		status, err = o.status(ctx, http.MethodGet, address)
 	}
+	f.Unsure = errors.Is(err, origin.ErrPrivateAddress) || status == http.StatusUnauthorized
 	switch {
 	case errors.Is(err, origin.ErrPrivateAddress):
 		f.Text = "The server has a private IP address, and the gateway connects only to public ones."

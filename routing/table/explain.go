@@ -24,6 +24,11 @@ type Explanation struct {
 	// Location is the URL to which the request is redirected. It is empty if no rule matches or
 	// the gateway answers itself.
 	Location string `json:"location,omitempty"`
+
+	// What serves the request, if it belongs to a package or a collection.
+	Package    *catalog.Package    `json:"-"`
+	Collection *catalog.Collection `json:"-"`
+	Fails      bool                `json:"-"` // the response is an error, whatever the origins say
 }
 
 // Candidate is a rule that matches a request, or nearly does.
@@ -59,6 +64,9 @@ func (t *Table) Explain(method, rawURL string, client *catalog.Place) Explanatio
 	return e.out
 }
 
+// fail sets the summary of a request whose response is an error.
+func (e *explainer) fail(summary string) { e.out.Summary, e.out.Fails = summary, true }
+
 func (e *explainer) explain(t *Table) {
 	full := e.out.URL
 	if !strings.Contains(full, "://") {
@@ -66,7 +74,7 @@ func (e *explainer) explain(t *Table) {
 	}
 	u, err := url.Parse(full)
 	if err != nil || u.Host == "" {
-		e.out.Summary = "This is not a URL. Use a host and a path, such as https://dl.example.com/app/1.0."
+		e.fail("This is not a URL. Use a host and a path, such as https://dl.example.com/app/1.0.")
 		return
 	}
 	e.path, e.query = u.EscapedPath(), u.RawQuery
@@ -76,7 +84,7 @@ func (e *explainer) explain(t *Table) {
 	e.out.Host = strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
 	e.host = t.Host(e.out.Host)
 	if e.host == nil {
-		e.out.Summary = t.unservedReason(e.out.Host)
+		e.fail(t.unservedReason(e.out.Host))
 		return
 	}
 	e.out.Owner = e.host.owner
@@ -97,7 +105,7 @@ func (e *explainer) explain(t *Table) {
 	}
 	if e.path == "/" && e.out.Owner != "" && !slices.ContainsFunc(e.out.Candidates, func(c Candidate) bool { return c.Wins }) {
 		if o := t.src.Organization(e.out.Owner); o == nil || !o.HideFrontPage {
-			e.out.Summary = "No route matches, so the response is the front page of " + e.out.Host + "."
+			e.out.Summary, e.out.Fails = "No route matches, so the response is the front page of "+e.out.Host+".", false
 		}
 	}
 }
@@ -110,6 +118,7 @@ func (e *explainer) releases(t *Table) {
 		if e.out.Summary = "This path belongs to the apt repository."; p != nil {
 			e.out.Summary = "This is the install script of " + p.Name + "."
 		}
+		e.out.Package, e.out.Fails, e.out.Location = p, false, ""
 		for i := range e.out.Candidates {
 			e.out.Candidates[i].Wins = false
 		}
@@ -118,7 +127,7 @@ func (e *explainer) releases(t *Table) {
 	for _, v := range m.Vars {
 		if w := m.Rule.Package.Withdrawal(v.Value); w != nil && m.Origins() > 0 && m.Rule.Route.Kind != catalog.CheckRoute &&
 			(v.Name == variables.Version || m.Rule.Overrides[v.Name] == variables.Version) {
-			e.out.Summary = fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason)
+			e.fail(fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason))
 		}
 	}
 }
@@ -180,7 +189,7 @@ func (e *explainer) python() *Rule {
 	}
 	project := e.host.Python(name)
 	if project == nil {
-		e.out.Summary = "The package index has no project with this name, so the response is 404."
+		e.fail("The package index has no project with this name, so the response is 404.")
 		return nil
 	}
 	e.add(project, true, nil)
@@ -192,7 +201,7 @@ func (e *explainer) images(only bool) {
 	name, ok := repository(e.path)
 	switch {
 	case !ok && only:
-		e.out.Summary = "This host only serves the registry, under /v2/."
+		e.fail("This host only serves the registry, under /v2/.")
 		return
 	case !ok:
 		e.out.Summary = "This is a registry request without a repository, which the gateway answers itself."
@@ -213,7 +222,7 @@ func (e *explainer) images(only bool) {
 	})
 	e.finish(wins, nil)
 	if wins == nil {
-		e.out.Summary = fmt.Sprintf("No image or collection on %s matches %s, so the response is NAME_UNKNOWN.", e.out.Host, name)
+		e.fail(fmt.Sprintf("No image or collection on %s matches %s, so the response is NAME_UNKNOWN.", e.out.Host, name))
 	}
 }
 
@@ -284,11 +293,11 @@ func (e *explainer) finish(wins *Rule, m *Match) {
 	e.out.Candidates = e.out.Candidates[:min(len(e.out.Candidates), maxCandidates)]
 	if wins == nil {
 		if e.out.Summary == "" {
-			e.out.Summary = fmt.Sprintf("No route of %s matches, so the response is 404.", e.out.Host)
+			e.fail(fmt.Sprintf("No route of %s matches, so the response is 404.", e.out.Host))
 		}
 		return
 	}
-	e.out.Summary = e.selectedSummary(wins, matching)
+	e.out.Summary, e.out.Package, e.out.Collection = e.selectedSummary(wins, matching), wins.Package, wins.Collection
 	if m != nil && wins == m.Rule && m.Origins() > 0 {
 		e.resolve(m)
 	} else {
@@ -320,7 +329,7 @@ func (e *explainer) choose(r *Rule, m *Match) {
 		if m != nil {
 			var err error
 			if location, _, err = m.Expand(i); err != nil {
-				e.out.Summary += " But the request can't be redirected (" + err.Error() + "), so the response is 404."
+				e.fail(e.out.Summary + " But the request can't be redirected (" + err.Error() + "), so the response is 404.")
 				return
 			}
 			if n == 0 {

@@ -46,6 +46,9 @@ type Options struct {
 	// Links returns the links on a package's page. See [manage.LinksOf].
 	Links func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks
 
+	// Lookup answers a search for a URL or an install command. See [manage.Lookup].
+	Lookup func(ctx context.Context, user *catalog.User, text string) *manage.Answer
+
 	// Banners returns the banners about a package's releases.
 	Banners func(ctx context.Context, user *catalog.User, p *catalog.Package) []page.Problem
 
@@ -118,8 +121,8 @@ type figures struct {
 	Cards     *cards
 	Summary   *summary
 	Series    *series
-	Leading   *top // the list that matters most; nil on a company's page
-	Recent *recent // instead of Leading on the page of a package
+	Leading   *top    // the list that matters most; nil on a company's page
+	Recent    *recent // instead of Leading on the page of a package
 	Countries *top
 	Tops      []*top
 	Latest    *latest // nil: not on this page

@@ -10,15 +10,17 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 // searchPage has the results of the search field in the header, which also suggests the first ones.
 type searchPage struct {
 	page.Layout
-	Query string
-	Found []found
-	Frame frame // state of companies and versions
+	Query  string
+	Answer *manage.Answer // nil: the query is no URL or install command
+	Found  []found
+	Frame  frame // state of companies and versions
 }
 
 type found struct{ Kind, Label, Href string }
@@ -57,10 +59,13 @@ var destinations = []struct {
 func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	v := r.URL.Query()
 	data := searchPage{Layout: s.Layout(r, user, "Search", ""), Frame: frame{ID: "found"}}
+	if data.Answer = s.opts.Lookup(r.Context(), user, v.Get("q")); data.Answer != nil {
+		s.addLastServed(r.Context(), data.Answer)
+	}
 	if q := strings.TrimSpace(v.Get("q")); page.Readable(q) {
 		data.Query = q
 	}
-	if data.Query == "" {
+	if data.Query == "" || data.Answer != nil && data.Answer.Package != nil {
 		return s.Render(w, r, http.StatusOK, "search.gohtml", data)
 	}
 	st := s.readState(r.Context(), unpacked(v), user, nil)
@@ -78,6 +83,9 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 		kept := others
 		if hasFilters(d.path) {
 			kept = statistics
+		}
+		if st.owner != st.home {
+			kept = append([][2]string{{"owner", st.owner}}, kept...)
 		}
 		data.Found = append(data.Found, found{"Page", d.label, display.URL(d.path, kept)})
 	}
@@ -110,6 +118,23 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 	})
 	data.Found = append(append(data.Found, companies...), versions...)
 	return s.Render(w, r, http.StatusOK, "search.gohtml", data)
+}
+
+// addLastServed adds the time of the last download of the answer's package, if there was one this week.
+func (s *handler) addLastServed(ctx context.Context, a *manage.Answer) {
+	if a.Package == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
+	defer cancel()
+	now := s.Now()
+	rows, _ := s.opts.Reports.Latest(ctx, report.Query{Owner: a.Package.Owner, PackageID: a.Package.ID, From: now.AddDate(0, 0, -7)}, 4*latestLimit) // it is optional
+	if i := slices.IndexFunc(rows, func(e report.Latest) bool { return e.Counted }); i >= 0 {
+		a.LastServed = display.Duration(max(now.Sub(rows[i].Time), 0)) + " ago"
+		if v := rows[i].Version; v != "" {
+			a.LastServed += ", version " + clip(v)
+		}
+	}
 }
 
 // find returns the first packages that match a search. See [matcher]. It looks at every package until it has enough.

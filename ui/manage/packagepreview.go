@@ -181,6 +181,7 @@ type explainPage struct {
 	Methods []string
 	Client  string // address, country or network
 	Error   string
+	Answer  *Answer // nil unless the method is GET
 	Result  *explanation
 }
 
@@ -212,14 +213,14 @@ func (s *handler) explain(w http.ResponseWriter, r *http.Request, user *catalog.
 		page.Method = http.MethodGet
 	}
 	if page.URL != "" {
-		target := page.URL
-		if !strings.Contains(target, "://") {
-			target = s.Gateway.URLScheme() + "://" + target
+		urls, _ := paste.Requests(page.URL)
+		if len(urls) == 0 {
+			urls = []string{s.Gateway.URLScheme() + "://" + page.URL}
 		}
 		var found table.Explanation
 		client, err := catalog.PlaceOf(page.Client, s.opts.Locate)
 		if err == nil {
-			found, err = s.route(page.Method, target, client)
+			found, err = s.likeliest(page.Method, urls, client)
 		}
 		switch {
 		case err != nil:
@@ -227,7 +228,9 @@ func (s *handler) explain(w http.ResponseWriter, r *http.Request, user *catalog.
 		case !mayExplain(s.Catalog(), user, &found):
 			page.Error = "You don’t have access to this host’s routes."
 		default:
-			page.Result = s.explanation(user, found)
+			if page.Result = s.explanation(user, found); page.Method == http.MethodGet {
+				page.Answer = s.answer(r.Context(), user, found)
+			}
 		}
 	}
 	return s.Render(w, r, http.StatusOK, "explain.gohtml", page)
@@ -249,7 +252,7 @@ func (s *handler) route(method, target string, client *catalog.Place, ops ...cat
 // host or of the matching route. Everyone may see that no route matches, because a request shows
 // the same.
 func mayExplain(cat *catalog.View, user *catalog.User, e *table.Explanation) bool {
-	if user.Operator || cat.Role(user.ID, e.Owner) != "" || len(e.Candidates) == 0 {
+	if user.Operator || cat.Role(user.ID, e.Owner) != "" || len(e.Candidates) == 0 || e.Package != nil && cat.MaySee(user, e.Package) {
 		return true
 	}
 	return slices.ContainsFunc(e.Candidates, func(c table.Candidate) bool { return c.Wins && cat.Role(user.ID, c.Owner) != "" })
@@ -258,14 +261,16 @@ func mayExplain(cat *catalog.View, user *catalog.User, e *table.Explanation) boo
 func (s *handler) explanation(user *catalog.User, e table.Explanation) *explanation {
 	cat := s.Catalog()
 	out := &explanation{Explanation: e}
+	if e.Package != nil && !user.Operator && cat.Role(user.ID, e.Owner) == "" && cat.Role(user.ID, e.Package.Owner) == "" {
+		out.Summary = "" // it may name routes of packages that aren't shared with the user
+	}
 	for _, c := range e.Candidates {
 		// Routes of other owners on a shared host stay hidden.
-		if !user.Operator && cat.Role(user.ID, c.Owner) == "" {
-			continue
-		}
 		shown := candidate{Candidate: c}
 		if p := cat.Package(c.PackageID); p != nil && cat.MaySee(user, p) {
 			shown.Href = display.PackagePath(p)
+		} else if !user.Operator && cat.Role(user.ID, c.Owner) == "" {
+			continue
 		}
 		if c.Wins {
 			out.Winner = &shown

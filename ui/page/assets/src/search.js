@@ -1,9 +1,10 @@
-// Suggestions of the search field in the header: the first results of the search page. Keys and roles
-// are those of a combobox with a list (ARIA Authoring Practices Guide).
+// Suggestions of the search field in the header: the first results of the search page, or its answer
+// for a URL. Keys and roles are those of a combobox with a list (ARIA Authoring Practices Guide).
 const input = document.querySelector("input[data-suggest]");
 
 if (input) {
   const list = document.getElementById("suggestions");
+  const status = document.getElementById("search-answer");
   let request;
   let timer;
   let active = -1;
@@ -17,7 +18,9 @@ if (input) {
     if (option) input.setAttribute("aria-activedescendant", option.id);
     else input.removeAttribute("aria-activedescendant");
   };
-  const show = (links) => {
+  const show = (links, answer) => {
+    answer?.classList.add("menu-body");
+    status.replaceChildren(answer ?? "");
     const selected = list.children[active]?.dataset.href;
     list.replaceChildren(...links.map((link, i) => {
       const option = document.createElement("li");
@@ -45,7 +48,8 @@ if (input) {
     try {
       const answer = await fetch(`${input.form.action}?${new URLSearchParams(new FormData(input.form))}`, { signal });
       const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-      if (!signal.aborted) show([...page.querySelectorAll("#found a")].slice(0, 12));
+      const links = [...page.querySelectorAll("#found a")].slice(0, 12);
+      if (!signal.aborted) show(links, links.length ? null : page.querySelector(".answer"));
     } catch {
       // Enter still opens the page of results.
     }
@@ -54,7 +58,9 @@ if (input) {
   input.addEventListener("input", () => {
     clearTimeout(timer);
     request?.abort();
-    if (input.value.trim()) timer = setTimeout(suggest, 150);
+    status.replaceChildren(); // it is about another URL
+    // For a URL, the node asks the origin, so that waits for the end of typing.
+    if (input.value.trim()) timer = setTimeout(suggest, /[.:].*\//.test(input.value) ? 400 : 150);
     else close();
   });
   input.addEventListener("keydown", (event) => {
@@ -63,18 +69,21 @@ if (input) {
     if (step && count) {
       event.preventDefault();
       mark(active < 0 && step < 0 ? count - 1 : (active + step + count) % count);
-    } else if (event.key === "Escape" && count) {
-      event.preventDefault(); // keeps the text
-      close();
     }
+  });
+  input.form.addEventListener("keydown", (event) => {
+    if (event.key !== "Escape" || !(list.children.length || status.children.length)) return;
+    event.preventDefault(); // keeps the text
+    input.focus();
+    close();
   });
   input.form.addEventListener("submit", (event) => {
     if (active < 0) return;
     event.preventDefault();
     location.assign(list.children[active].dataset.href);
   });
-  input.addEventListener("blur", close);
-  list.addEventListener("pointerdown", (event) => event.preventDefault()); // keeps the focus
+  input.form.addEventListener("focusout", (event) => status.contains(event.relatedTarget) || event.relatedTarget === input || close());
+  for (const part of [list, status]) part.addEventListener("pointerdown", (event) => event.preventDefault()); // keeps the focus
   list.addEventListener("click", (event) => {
     const option = event.target.closest("[role=option]");
     if (option) location.assign(option.dataset.href);

@@ -1,0 +1,46 @@
+package paste
+
+import (
+	"cmp"
+	"net/url"
+	"strings"
+)
+
+// Requests returns the URLs that a client may ask for first when it is given a text, the likeliest first, and
+// the package that the text describes, which may be nil. Both are empty for plain words and names such as
+// acme/rocket. The URLs have no credentials.
+func Requests(text string) (urls []string, found *Found) {
+	text = strings.TrimSpace(text)
+	if len(text) > MaxText || !strings.ContainsAny(text, " \t\r\n") && withHost(text) == "" {
+		return nil, nil
+	}
+	found, _ = Read(text)
+	if found != nil && found.Package.Image != nil {
+		image := found.Package.Image
+		urls = append(urls, "https://"+image.Registry+"/v2/"+image.Repository+"/manifests/"+cmp.Or(found.Sample, "latest"))
+	} else if found != nil && found.Package.Index != nil {
+		urls = append(urls, withHost(found.Package.Index.RepositoryURL+found.Package.Index.Project+"/"))
+	}
+	for _, words := range commands(strings.ReplaceAll(text, "&", `\&`)) { // people paste URLs without quotes
+		for _, word := range words {
+			if u := withHost(word); u != "" && len(words) == 1 {
+				urls = append([]string{u}, urls...) // HOST/PATH could also be an image
+			} else if u != "" {
+				urls = append(urls, u)
+			}
+		}
+	}
+	return urls, found
+}
+
+// withHost returns a word as a URL, or "" if it doesn't begin with a scheme or with a host and a slash.
+func withHost(word string) string {
+	if host, _, ok := strings.Cut(word, "/"); ok && !strings.Contains(word, "://") && (strings.ContainsAny(strings.Trim(host, "."), ".:") || host == "localhost") {
+		word = "https://" + word
+	}
+	u, ok := address(word)
+	if !ok {
+		return ""
+	}
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath, RawQuery: u.RawQuery}).String()
+}
