@@ -48,7 +48,7 @@ func (n *Node) newIssuer() *certificates.Issuer {
 		bindings[directory] = acme.EAB{KeyID: b.KeyID, MACKey: b.Key}
 	}
 	issuer := certificates.NewIssuer(n.certs, certificates.IssuerOptions{
-		Directories: n.settings.ACME.Directories, Email: n.settings.ACME.Email, Bindings: bindings,
+		Directories: n.settings.ACME.Directories, LetsEncrypt: n.settings.ACME.LetsEncrypt, Email: n.settings.ACME.Email, Bindings: bindings,
 		ByDNS: n.answersDNS, Answered: n.answered, Hook: n.settings.ACME.DNSHook, Resolvers: n.settings.Domains.Resolvers,
 		Self: n.id, Leader: n.cluster.Leader, ProposeAs: n.cluster.ProposeAs,
 		Call: func(ctx context.Context, node, path string, in, out any) error {
@@ -91,7 +91,7 @@ type servedRequest struct {
 // servedHere waits until this node has a new certificate, and returns the one that clients get.
 func (n *Node) servedHere(ctx context.Context, in servedRequest) (certificates.Served, error) {
 	s := certificates.Served{Node: n.settings.Name}
-	if n.settings.GatewayTLS == nil {
+	if !n.servesHTTPS() {
 		s.Text = "has no HTTPS listener; set --gateway-tls-listen to serve the certificate"
 		return s, nil
 	}
@@ -158,6 +158,9 @@ func (n *Node) certificatesChanged(changes []catalog.Change) {
 		return // it checks when it starts
 	}
 	n.domains.Committed(changes)
+	if changes == nil || slices.ContainsFunc(changes, func(c catalog.Change) bool { return c.Kind == catalog.KindAddress }) {
+		n.addressChanged()
+	}
 	for _, c := range changes {
 		secret, _ := c.Before.(*catalog.Secret)
 		if c.Kind == catalog.KindDomain || secret != nil && strings.HasPrefix(secret.Name, "certificates/own/") {
@@ -172,7 +175,7 @@ func (n *Node) plainGateway(gateway http.Handler) http.Handler {
 	if tls := n.settings.GatewayTLS; tls != nil && tls.Redirect {
 		gateway = n.certs.Redirects(func() string { return portText(n.GatewayTLSAddress()) }, gateway)
 	}
-	return n.issuer.Challenges(gateway)
+	return n.address.Watch(n.issuer.Challenges(gateway))
 }
 
 // quickGateway returns the handler for redirects and events on the HTTP listener.
@@ -182,7 +185,7 @@ func (n *Node) quickGateway(gateway *routing.Gateway, traced bool) server.Quick 
 		return nil
 	}
 	return func(w http.ResponseWriter, r *http.Request) bool {
-		return !strings.HasPrefix(r.URL.Path, certificates.ChallengePath) && gateway.ServeQuick(w, r)
+		return !strings.HasPrefix(r.URL.Path, certificates.ChallengePath) && n.address.Passes(r) && gateway.ServeQuick(w, r)
 	}
 }
 

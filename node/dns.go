@@ -20,14 +20,14 @@ func (n *Node) serveNames() error {
 	}
 	hosts := n.hostNames()
 	names := nameserver.New(nameserver.Options{
-		Address: s.Listen, Base: n.settings.BaseDomain, TTL: s.TTL, Limit: s.Limit, CAA: s.CAA,
+		Address: s.Listen, Base: n.baseDomain(), TTL: s.TTL, Limit: s.Limit, CAA: s.CAA,
 		Region: n.settings.Region, Regions: s.Regions, Gateways: n.namedGateways,
 		Country: func(a netip.Addr) string { return n.analytics.Networks().Lookup(a).Country },
 		Serves: func(host string) bool {
 			_, _, serves := hosts.Owner(n.cluster.View(), host)
 			return serves
 		},
-		Parent: hosts.Parent, Challenges: n.issuer.Record,
+		Parent: func(host string) bool { return hosts.In(n.cluster.View()).Parent(host) }, Challenges: n.issuer.Record,
 		Serial: func() uint32 { return uint32(n.cluster.View().Version()) },
 		Logger: n.component("dns"), Registerer: n.registry,
 	})
@@ -35,6 +35,7 @@ func (n *Node) serveNames() error {
 		return err
 	}
 	n.names.Store(names)
+	names.SetBase(n.baseDomain()) // it may have changed meanwhile
 	n.supervise("name server", names)
 	return nil
 }
@@ -162,6 +163,11 @@ func (n *Node) verifyDomains(ctx context.Context, term uint64) error {
 
 // gatewayAddresses returns the addresses of all gateways, both public and as the nodes see them.
 func (n *Node) gatewayAddresses() (list []netip.Addr) {
+	if a := n.cluster.View().Address(); a != nil {
+		if ip, err := netip.ParseAddr(a.IP); err == nil {
+			list = append(list, ip)
+		}
+	}
 	for _, m := range n.cluster.Roster() {
 		list = append(list, m.Public...)
 		if a, err := netip.ParseAddrPort(m.Gateway); err == nil {
@@ -186,13 +192,13 @@ func (n *Node) certificateOf(name string) domains.Certificate {
 		case "files":
 			c.Text, info.Problem = "Valid, from the node's --gateway-tls-cert file.", ""
 		}
-	case len(n.settings.ACME.Directories) == 0:
+	case !n.issuer.Issues():
 		c.Text = "None. This gateway doesn't request certificates; an operator can set one."
 	default:
 		c.Text = "None yet. It is requested once the domain is verified."
 	}
 	if info.Problem != "" {
-		c.Text = "There is " + info.Problem + "."
+		c.Text, c.Failed = "There is "+info.Problem+".", true
 	}
 	return c
 }

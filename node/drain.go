@@ -25,8 +25,7 @@ func (n *Node) setDraining(on bool) {
 		n.logger.Info("node accepts new clients again")
 	}
 	n.cluster.SetDraining(on)
-	n.gateway.SetDraining(on)
-	if n.secure != nil {
-		n.secure.SetDraining(on)
+	for _, s := range n.gateways() {
+		s.SetDraining(on)
 	}
 }

@@ -56,7 +56,7 @@ func (n *Node) locate() func(*http.Request) catalog.Place {
 }
 
 // newGateway returns the handler for all requests to the gateway.
-func (n *Node) newGateway(index *python.Handler, base http.Handler, front func(*table.Host) http.Handler, unmatched *unmatched.Counter) (*routing.Gateway, error) {
+func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func(*table.Host) http.Handler, unmatched *unmatched.Counter) (*routing.Gateway, error) {
 	var limiter *collect.RateLimiter
 	if n.settings.EventsPerSource > 0 {
 		limiter = collect.NewRateLimiter(n.settings.EventsPerSource, collect.DefaultLimits().Objects) // at least one full body
@@ -77,11 +77,11 @@ func (n *Node) newGateway(index *python.Handler, base http.Handler, front func(*
 		Releases:       n.releases,
 		Apt:            n.apt,
 		Base:           base,
+		BaseServes:     func(r *http.Request) bool { return baseServes(base, r) },
 		Front:          front,
 		Unmatched:      unmatched,
 		TrustedProxies: n.settings.Proxies,
 		Proxies:        n.proxies,
-		BaseDomain:     n.settings.BaseDomain,
 		FormerBases:    n.settings.FormerBases,
 		RateLimiter:    limiter,
 		Node:           n.settings.Name,

@@ -33,6 +33,7 @@ import (
 	"github.com/tallygate/tallygate/node/probe"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/node/server"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/latest"
@@ -78,6 +79,7 @@ type Node struct {
 	certs      *certificates.Store
 	issuer     *certificates.Issuer
 	domains    *domains.Verifier
+	address    *address.Service
 	notify     *notify.Service                   // set before the node serves requests
 	issuing    chan struct{}                     // closed once issuer and domains are set
 	names      atomic.Pointer[nameserver.Server] // nil if it hasn't started or is disabled
@@ -89,7 +91,8 @@ type Node struct {
 	counters      counters.Options
 
 	gateway  *server.Server
-	secure   *server.Server // the gateway over HTTPS, or nil
+	secure   *server.Server         // the gateway over HTTPS, or nil
+	later    map[int]*laterListener // by port
 	admin    *server.Server
 	adminTLS *server.Server // the same over HTTPS, or nil
 	socket   *server.Server

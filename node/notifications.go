@@ -28,7 +28,7 @@ func (n *Node) newNotifications() {
 	n.notify = notify.New(notify.Options{
 		View: n.cluster.View, Propose: n.cluster.Propose, ProposeAs: n.cluster.ProposeAs, Sealer: n.cluster.Sealer(),
 		Actor: catalog.Actor{Kind: "node", ID: n.id, Name: n.settings.Name, Operator: true},
-		Mail:  mail, Transport: webhooks.Transport(), BaseURL: n.adminURL,
+		Mail:  mail, Transport: webhooks.Transport(), BaseURL: n.publicURL,
 		Reports: n.analytics.Reports(), Failures: n.failures, Example: n.exampleFailure, Domains: n.failingDomains, Filters: figures.Filters, Complete: n.complete,
 		Releases: n.releases, Logger: n.component("notifications"),
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/node/transfer"
 	"github.com/tallygate/tallygate/node/uptime"
 	"github.com/tallygate/tallygate/node/version"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
@@ -35,7 +36,7 @@ func (n *Node) newOperations(unmatched *unmatched.Counter) *operations.Operation
 	return operations.New(operations.Options{
 		ID: n.id, Name: n.settings.Name, BaseDomain: n.settings.BaseDomain,
 		Cluster: n.cluster, Analytics: n.analytics, Gateways: n.prober.Gateways, Unmatched: unmatched, Origins: n.origins,
-		Certificates: n.certs, Domains: n.domains,
+		Certificates: n.certs, Domains: n.domains, Address: n.address,
 		HTTPS: n.secure != nil, BehindProxy: len(n.settings.Proxies) > 0, Issues: len(n.settings.ACME.Directories) > 0,
 		Authorities: n.settings.OriginCAs, Certificate: n.certificateOf, Drain: n.setDraining, Logger: n.logger,
 	})
@@ -55,19 +56,20 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 		return nil, err
 	}
 	sources := source.New(n.settings.Proxies)
-	return ui.New(ui.Options{
+	opts := ui.Options{
 		Options: page.Options{
-			Catalog: n.cluster.View,
-			Access:  n.access,
-			API:     parts.api,
-			Secure:  n.secureCookies(),
-			Origin:  n.settings.SignIn.Origin,
-			Prefix:  n.settings.SignIn.Prefix,
-			Status:  n.problems,
-			Gateway: gateway,
-			Version: version.Version,
-			Credits: n.analytics.Networks().Credits,
-			Logger:  n.logger,
+			Catalog:  n.cluster.View,
+			Access:   n.access,
+			API:      parts.api,
+			Secure:   n.secureCookies(),
+			Origin:   n.settings.SignIn.Origin,
+			Prefix:   n.settings.SignIn.Prefix,
+			Status:   n.problems,
+			Gateway:  gateway,
+			FirstRun: n.asksForAddress,
+			Version:  version.Version,
+			Credits:  n.analytics.Networks().Credits,
+			Logger:   n.logger,
 		},
 		Figures: figures.Options{
 			Reports:  originReports{n.analytics.Reports(), n},
@@ -84,12 +86,23 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			Domains:   n.domains,
 			Notify:    n.notify,
 			Badges:    parts.badges,
-			PixelBase: n.pixelBase(),
+			PixelBase: n.pixelBase,
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
 		},
 		Releases: n.withdrawals,
 		Apt:      n.apt,
 		Operate:  operate.Options{Cluster: n.operations, SQL: n.analytics.SQL()},
+	}
+	// The pages of the admin listener don't depend on the address, so that a wrong one locks nobody out.
+	listener := ui.New(opts)
+	opts.Secure, opts.Prefix = true, address.AdminPath
+	public := ui.New(opts)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if address.Arrived(r) {
+			public.ServeHTTP(w, r)
+			return
+		}
+		listener.ServeHTTP(w, r)
 	}), nil
 }
 
@@ -111,10 +124,11 @@ func (n *Node) publicGateway() (page.Gateway, error) {
 // pixelBase returns the base domain of pixels. Below localhost, nothing in front of the gateway
 // has the default port.
 func (n *Node) pixelBase() string {
-	if base := n.settings.BaseDomain; strings.HasSuffix(base, ".localhost") {
+	base := n.baseDomain()
+	if strings.HasSuffix(base, ".localhost") {
 		return net.JoinHostPort(base, portText(n.GatewayAddress()))
 	}
-	return n.settings.BaseDomain
+	return base
 }
 
 // newRegions returns the recorder of each region's availability, for the status page.
@@ -134,7 +148,7 @@ func (n *Node) newRegions() (*uptime.Service, error) {
 }
 
 // newBase returns the handler for the base domain: badges of packages, the status page, and health checks.
-func (n *Node) newBase(regions *uptime.Service) (base http.Handler, front func(*table.Host) http.Handler, err error) {
+func (n *Node) newBase(regions *uptime.Service) (base *http.ServeMux, front func(*table.Host) http.Handler, err error) {
 	badges, err := serve.New(serve.Options{
 		Catalog: func() serve.Catalog { return n.cluster.View() },
 		Reports: n.analytics.Reports(), Partial: func() bool { return n.analytics.ReportsLack() != "" },
@@ -151,8 +165,18 @@ func (n *Node) newBase(regions *uptime.Service) (base http.Handler, front func(*
 	mux.HandleFunc("GET /readyz", n.answerReady)
 	mux.HandleFunc("OPTIONS "+probe.Path, probe.Answer) // HAProxy's default method
 	mux.HandleFunc("OPTIONS /readyz", n.answerReady)
-	ui.RegisterStatus(mux, operate.StatusOptions{Name: n.settings.BaseDomain, Service: regions.Service, Logger: n.logger})
+	ui.RegisterStatus(mux, operate.StatusOptions{Name: n.baseDomain, Service: regions.Service, Logger: n.logger})
 	return mux, n.newFront(badges), nil
+}
+
+// baseServes reports whether the handler of the base domain takes precedence over the owner who is served at the
+// gateway's address.
+func baseServes(base *http.ServeMux, r *http.Request) bool {
+	if strings.HasPrefix(r.URL.Path, "/assets/") {
+		return page.IsAsset(r.URL.Path)
+	}
+	_, pattern := base.Handler(r)
+	return pattern != "" && r.URL.Path != "/"
 }
 
 // newFront returns the public pages at the root of owners' hosts.
@@ -198,7 +222,7 @@ func (n *Node) apiOptions() api.Options {
 		Catalog: n.cluster, Check: n.routes().Check,
 		Table: n.publisher.Table, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Reports: n.analytics.Reports(),
 		Domains: n.domains, Notifications: n.notify, Counters: counters.New(n.counters).Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
-		Releases: n.withdrawals, Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.adminURL, Version: version.Version, Logger: n.component("api"),
+		Releases: n.withdrawals, Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.publicURL, Version: version.Version, Logger: n.component("api"),
 	}
 }
 
@@ -220,7 +244,7 @@ func (n *Node) newAccess() *access.Control {
 	if o := n.settings.SignIn.OIDC; o != nil {
 		opts.Provider = access.NewProvider(access.ProviderOptions{
 			Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, TrustEmail: o.TrustEmail,
-			RedirectURL: func() string { return n.adminURL() + "/sign-in/openid/return" },
+			RedirectURL: func() string { return n.publicURL() + "/sign-in/openid/return" },
 		})
 	}
 	return access.NewControl(opts)
@@ -234,5 +258,8 @@ func (n *Node) secureCookies() bool {
 
 // sessionSecret returns the session's secret from a request.
 func (n *Node) sessionSecret(r *http.Request) string {
+	if address.Arrived(r) {
+		return page.SessionSecret(r, true, address.AdminPath)
+	}
 	return page.SessionSecret(r, n.secureCookies(), n.settings.SignIn.Prefix)
 }

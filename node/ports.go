@@ -76,6 +76,11 @@ func (n *Node) listeners() []welcome.Listener {
 		{Name: "cluster: changes", Address: bound(n.settings.Cluster.Listen, n.cluster.ClusterAddress()), Members: true},
 		{Name: "cluster: events", Address: bound(n.settings.Cluster.NATSListen, n.analytics.NATSAddress()), Members: true},
 	}
+	for _, port := range n.settings.LaterPorts {
+		if l := n.later[port]; l.Listening() {
+			list = append(list, welcome.Listener{Name: "the gateway's address", Address: l.Address()})
+		}
+	}
 	if names := n.names.Load(); names != nil {
 		list = append(list, welcome.Listener{Name: "DNS", Address: names.Address()})
 	}
@@ -101,7 +106,7 @@ func (n *Node) Welcome() welcome.Node {
 
 // publicName returns the base domain, or "" if that works only on this machine.
 func (n *Node) publicName() string {
-	if base := n.settings.BaseDomain; !strings.HasSuffix("."+base, ".localhost") {
+	if base := n.baseDomain(); !strings.HasSuffix("."+base, ".localhost") {
 		return base
 	}
 	return ""

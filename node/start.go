@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/node/server"
 	"github.com/tallygate/tallygate/node/traces"
 	"github.com/tallygate/tallygate/node/version"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/routing/latest"
@@ -131,12 +132,17 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	close(n.issuing)
 
 	// The listeners. Those for operators get their handlers below, when the API exists.
-	n.gateway = server.New(server.Options{
+	var atAddress http.Handler
+	n.address = n.newAddress()
+	gateway = n.address.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { atAddress.ServeHTTP(w, r) }), gateway)
+	plain := server.Options{
 		Name: "gateway", Network: "tcp", Address: n.settings.GatewayListen,
 		Handler: n.plainGateway(gateway), Logger: n.component("gateway"), Hook: n.hookAt("gateway "), Patience: clientPatience, ConnLimit: connections,
 		Balancers: n.settings.Balancers, Quick: n.quickGateway(redirects, tracer != nil),
-	})
-	n.secure = n.newSecureGateway(gateway, connections)
+	}
+	n.gateway = server.New(plain)
+	n.secure = n.newSecureGateway(n.address.Watch(gateway), connections)
+	n.later = n.newLaterListeners(plain, n.address.Watch(gateway))
 	n.admin = server.New(server.Options{
 		Name: "admin", Network: "tcp", Address: n.settings.AdminListen,
 		Logger: n.component("admin"), Hook: n.hookAt("admin "),
@@ -181,9 +187,14 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		Options: n.apiOptions(), Transfer: transfers,
 		Access: n.access, Routes: n.routes(), SQL: n.analytics.SQL(),
 		Status: n.Status, Ready: n.Ready, Pages: pages, Cluster: clusterAdmin{n.cluster, n}, Sealer: n.cluster.Sealer(), Apt: n.apt, Certificates: n.certs, Served: n.served, RegistryProblems: n.registryProblems, OriginTransport: n.origins.Transport(), Session: n.sessionSecret,
-		Gatherer: n.registry, BaseURL: n.adminURL, Origin: n.settings.SignIn.Origin,
+		Gatherer: n.registry, Address: n.address, BaseURL: n.publicURL, ListenerURL: n.adminURL, Origin: n.settings.SignIn.Origin,
 	})
-	remote := server.AbortStalled(tracer.Handler("admin", n.proxies.Handler(admin.Below(n.settings.SignIn.Prefix, admin.Limit(n.settings.RequestsPerSource, n.settings.Proxies, api.Remote())))))
+	limited := admin.Limit(n.settings.RequestsPerSource, n.settings.Proxies, api.Remote())
+	below := func(prefix string) http.Handler {
+		return server.AbortStalled(tracer.Handler("admin", n.proxies.Handler(admin.Below(prefix, limited))))
+	}
+	remote := below(n.settings.SignIn.Prefix)
+	atAddress = below(address.AdminPath)
 	n.admin.SetHandler(remote)
 	if n.adminTLS != nil {
 		n.adminTLS.SetHandler(remote)
@@ -195,9 +206,12 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	for _, s := range n.servers() {
 		listeners = append(listeners, s)
 	}
+	for _, l := range n.later {
+		listeners = append(listeners, l)
+	}
 	n.supervise("listeners", listeners...)
 	n.stack.Push("operators' requests", n.drain(operatorTime, n.admin, n.adminTLS, n.socket))
-	n.stack.Push("clients' requests", n.drain(clientTime, n.gateway, n.secure))
+	n.stack.Push("clients' requests", n.drain(clientTime, n.gateways()...))
 	n.stack.Push("what has no end", func(context.Context) error {
 		n.analytics.EndFeed()
 		n.imports.Stop()
@@ -214,6 +228,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if err := n.serveNames(); err != nil {
 		return err
 	}
+	n.addressChanged()
 	n.stack.Push("leadership", n.handOver)
 
 	if n.cluster.Alone() {
@@ -221,7 +236,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if d := n.cluster.View().ServingDomain(n.settings.BaseDomain); d != nil {
+	if d := n.cluster.View().ServingDomain(n.baseDomain()); d != nil && !n.cluster.View().Address().Has(d.Name) {
 		n.logger.Error("a domain is not served because it is also this node's --base-domain; choose another --base-domain, or another domain for its packages", "domain", d.Name, "owner", d.Owner)
 	}
 	n.logger.Info("ready",

@@ -507,7 +507,7 @@ func TestFormerBaseDomainsAreServed(t *testing.T) {
 func TestRequiredOptions(t *testing.T) {
 	rules := tableOf(t, testCatalog())
 	r := &recorder{}
-	g, err := routing.New(routing.Options{Table: func() *table.Table { return rules }, Recorder: r, BaseDomain: base})
+	g, err := routing.New(routing.Options{Table: func() *table.Table { return rules }, Recorder: r})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,7 +64,6 @@ func benchGateway(tb testing.TB) *routing.Gateway {
 		Clients:        client.New(),
 		Origins:        origins{},
 		TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
-		BaseDomain:     base,
 		Node:           "node-1",
 		Region:         "eu",
 	})

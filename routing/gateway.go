@@ -94,6 +94,10 @@ type Options struct {
 	// events are not passed to it.
 	Base http.Handler
 
+	// BaseServes reports whether Base gets a request to the gateway's address, although an owner is served there.
+	// It may be nil.
+	BaseServes func(*http.Request) bool
+
 	// Front returns what serves "/" on an owner's host where no route does, or nil for nothing. It
 	// may be nil.
 	Front func(*table.Host) http.Handler
@@ -107,9 +111,7 @@ type Options struct {
 	// Proxies finds proxies that should be trusted. It may be nil.
 	Proxies *source.Proxies
 
-	// BaseDomain is the suffix of the cluster's own hosts.
-	BaseDomain string
-	// FormerBases are earlier base domains. Their hosts are served like those of BaseDomain.
+	// FormerBases are earlier base domains. Their hosts are served like those of the table's.
 	FormerBases []string
 
 	Node   string // the node's name, for events
@@ -131,7 +133,6 @@ type Options struct {
 type Gateway struct {
 	opts    Options
 	source  *source.Resolver
-	base    string // the base domain, normalized
 	logger  *slog.Logger
 	metrics *metrics
 	repeats *repeats
@@ -165,7 +166,6 @@ func New(opts Options) (*Gateway, error) {
 	return &Gateway{
 		opts:     opts,
 		source:   source.New(opts.TrustedProxies),
-		base:     source.Host(opts.BaseDomain),
 		logger:   opts.Logger.With("component", "routing"),
 		metrics:  m,
 		repeats:  newRepeats(),
@@ -175,11 +175,13 @@ func New(opts Options) (*Gateway, error) {
 
 // currentHost returns the name under the base domain that a host under a former one stands for,
 // or the host itself.
-func (g *Gateway) currentHost(host string) string {
-	for _, former := range g.opts.FormerBases {
-		under, ok := strings.CutSuffix(host, former)
-		if ok && (under == "" || under == "static." || strings.HasSuffix(under, ".docker.") || strings.HasSuffix(under, ".gateway.")) {
-			return under + g.base
+func (g *Gateway) currentHost(t *table.Table, host string) string {
+	for _, bases := range [...][]string{g.opts.FormerBases, t.FormerBases()} {
+		for _, former := range bases {
+			under, ok := strings.CutSuffix(host, former)
+			if ok && (under == "" && !t.Address().Has(host) || under == "static." || strings.HasSuffix(under, ".docker.") || strings.HasSuffix(under, ".gateway.")) {
+				return under + t.BaseDomain()
+			}
 		}
 	}
 	return host

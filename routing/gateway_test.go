@@ -223,7 +223,6 @@ func newTestGateway(tb testing.TB, change ...func(*routing.Options)) *testGatewa
 		Containers:     fakeHandler("containers"),
 		Python:         fakeHandler("python"),
 		TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
-		BaseDomain:     base,
 		Node:           "node-1",
 		Region:         "eu",
 		Registerer:     w.registry,

@@ -56,7 +56,6 @@ type request struct {
 // read sets the data of the client's request.
 func (rq *clientRequest) read() {
 	rq.client = rq.gateway.source.Resolve(rq.r)
-	rq.client.Host = rq.gateway.currentHost(rq.client.Host)
 	rq.path, rq.query = target(rq.r)
 	rq.tracked = !source.OptedOut(rq.r.Header)
 }
@@ -141,12 +140,17 @@ func (g *Gateway) find(rq *request) server {
 	if t == nil {
 		return (*Gateway).notLoaded
 	}
+	rq.client.Host = g.currentHost(t, rq.client.Host)
 	host := t.Host(rq.client.Host)
 	rq.table, rq.host = t, host
-	if _, ok := npm.Match(rq.path); ok && g.acceptsInstalls(rq, host) {
+	own := rq.client.Host != "" && rq.client.Host == t.BaseDomain() || t.Address().Has(rq.client.Host)
+	if _, ok := npm.Match(rq.path); ok && (own || g.acceptsInstalls(rq, host)) {
+		if own {
+			rq.host = nil // for the packages of all owners
+		}
 		return (*Gateway).install
 	}
-	if rq.client.Host != "" && rq.client.Host == g.base {
+	if own && (host == nil || g.opts.BaseServes != nil && g.opts.BaseServes(rq.r)) {
 		return (*Gateway).servesBase
 	}
 	if host == nil {
@@ -255,11 +259,11 @@ func ruleKind(rule *table.Rule) kind {
 	return kindFile
 }
 
-// acceptsInstalls reports whether a host accepts npm install events: the base domain, localhost (for
+// acceptsInstalls reports whether a host other than the base domain accepts npm install events: localhost (for
 // the SDK's local port setting), and all hosts of owners except image hosts. On these, owners can
 // use the path for other methods than POST.
 func (g *Gateway) acceptsInstalls(rq *request, host *table.Host) bool {
-	if name := rq.client.Host; name == "localhost" || name != "" && name == g.base {
+	if rq.client.Host == "localhost" {
 		return true
 	}
 	if host == nil || rq.r.Method != http.MethodPost {

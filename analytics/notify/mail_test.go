@@ -356,7 +356,7 @@ func TestUnknownAuthoritiesOfMailServersAreNamed(t *testing.T) {
 
 func TestMessagesSayWhereTheirLinksWork(t *testing.T) {
 	for url, want := range map[string]string{
-		"http://127.0.0.1:8090":    "own machine. An operator can set the public address with --admin-url",
+		"http://127.0.0.1:8090":    "own machine until an operator sets its address at http://127.0.0.1:8090/setup",
 		"http://localhost:8090":    "own machine",
 		"http://[::1]:8090":        "own machine",
 		"https://10.2.0.7/gate":    "own network",

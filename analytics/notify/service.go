@@ -9,16 +9,14 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
@@ -115,18 +113,13 @@ func (s *Service) SendsMail() bool { return s.opts.Mail != nil }
 
 // LinkProblem returns why the links in messages don't work everywhere, with the remedy, or "".
 func (s *Service) LinkProblem() string {
-	u, err := url.Parse(s.opts.BaseURL())
-	if err != nil {
-		return ""
-	}
-	host := strings.ToLower(u.Hostname())
-	address, err := netip.ParseAddr(host)
-	const remedy = " An operator can set the public address with --admin-url."
-	switch {
-	case host == "localhost" || strings.HasSuffix(host, ".localhost") || err == nil && (address.Unmap().IsLoopback() || address.IsUnspecified()):
-		return "Links in this message only work on the gateway’s own machine." + remedy
-	case err == nil && (address.Unmap().IsPrivate() || address.Unmap().IsLinkLocalUnicast()):
-		return "Links in this message only work in the gateway’s own network." + remedy
+	base := s.opts.BaseURL()
+	remedy := " until an operator sets its address at " + base + "/setup"
+	switch address.ReachIn(base) {
+	case address.OwnMachine:
+		return "Links in this message only work on the gateway’s own machine" + remedy
+	case address.OwnNetwork:
+		return "Links in this message only work in the gateway’s own network" + remedy
 	}
 	return ""
 }

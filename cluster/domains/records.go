@@ -88,20 +88,8 @@ func (r *records) target(ctx context.Context, name string) catalog.DomainFinding
 			return finding(catalog.RecordRight, "")
 		}
 	}
-	way := ""
-	if len(there.aliases) > 0 {
-		way = fmt.Sprintf(", through its alias (CNAME) %s", strings.Join(there.aliases, " → "))
-	}
 	if len(there.addresses) == 0 {
-		switch end := there.end(name); {
-		case there.failure != "":
-			return finding(catalog.RecordUnknown, "%s", there.failure)
-		case there.absent && end != name:
-			return finding(catalog.RecordWrong, "%s is an alias (CNAME) for %s, which doesn't exist", name, end)
-		case there.absent:
-			return finding(catalog.RecordMissing, "%s has no records yet (the name doesn't exist)", name)
-		}
-		return finding(catalog.RecordMissing, "%s has no address%s", name, way)
+		return there.none(name)
 	}
 	var own places
 	if !r.isGateway(name) {
@@ -125,7 +113,28 @@ func (r *records) target(ctx context.Context, name string) catalog.DomainFinding
 	case len(others) < len(there.addresses):
 		return finding(catalog.RecordRight, "%s also points to %s, which is not this gateway; remove that address", name, list(others))
 	}
-	return finding(catalog.RecordWrong, "%s points to %s%s, which is not this gateway", name, list(others), way)
+	return finding(catalog.RecordWrong, "%s points to %s%s, which is not this gateway", name, list(others), there.way())
+}
+
+// way returns the aliases as the end of a sentence, or "".
+func (p places) way() string {
+	if len(p.aliases) == 0 {
+		return ""
+	}
+	return ", through its alias (CNAME) " + strings.Join(p.aliases, " → ")
+}
+
+// none returns why a name has no addresses.
+func (p places) none(name string) catalog.DomainFinding {
+	switch end := p.end(name); {
+	case p.failure != "":
+		return finding(catalog.RecordUnknown, "%s", p.failure)
+	case p.absent && end != name:
+		return finding(catalog.RecordWrong, "%s is an alias (CNAME) for %s, which doesn't exist", name, end)
+	case p.absent:
+		return finding(catalog.RecordMissing, "%s has no records yet (the name doesn't exist)", name)
+	}
+	return finding(catalog.RecordMissing, "%s has no address%s", name, p.way())
 }
 
 // isGateway reports whether a name belongs to the gateway itself.

@@ -52,12 +52,13 @@ type Certificate struct {
 	State    string     `json:"state" enum:"none,valid,expired" doc:"none: the domain is not available over HTTPS"`
 	NotAfter *time.Time `json:"not_after,omitempty"`
 	Text     string     `json:"text" doc:"Status in words, with any problem"`
+	Failed   bool       `json:"-"` // the last order failed
 }
 
 // Status returns the status of a domain as of a view.
 func (v *Verifier) Status(view *catalog.View, d *catalog.Domain) Status {
 	s := Status{
-		ID: d.ID, Name: d.Name, Owner: d.Owner, State: d.State, Serves: d.State.Serves() && d.Name != v.opts.Base, Target: v.opts.Base, HSTS: d.HSTS,
+		ID: d.ID, Name: d.Name, Owner: d.Owner, State: d.State, Serves: d.State.Serves() && (d.Name != v.base() || view.Address().Has(d.Name)), Target: v.base(), HSTS: d.HSTS,
 		Certificate: Certificate{State: "none", Text: "This gateway doesn't request certificates."},
 	}
 	if unicode, err := idna.Display.ToUnicode(d.Name); err == nil && unicode != d.Name {
@@ -80,6 +81,10 @@ func (v *Verifier) Status(view *catalog.View, d *catalog.Domain) Status {
 		until := seen.FailingSince.Add(v.opts.Grace)
 		s.ServesUntil = &until
 	}
+	if s.Serves && d.Name == view.Address().Host() {
+		s.Records, s.Summary = []Record{}, "The gateway serves this domain. It is its address, which `tallygate setup` checks."
+		return s
+	}
 	s.Records = v.requiredRecords(d, seen)
 	s.Summary, s.Todo = v.describe(view, d, seen, s.ServesUntil)
 	if end := expiryOf(view, d); !end.IsZero() && s.Todo != "" {
@@ -91,9 +96,9 @@ func (v *Verifier) Status(view *catalog.View, d *catalog.Domain) Status {
 // requiredRecords returns the records to set for a claim. A domain that an operator added needs no
 // proof.
 func (v *Verifier) requiredRecords(d *catalog.Domain, seen *catalog.DomainCheck) (records []Record) {
-	way := Record{Type: "CNAME", Name: d.Name, Value: v.opts.Base, Outcome: seen.Target.Outcome, Found: seen.Target.Text}
+	way := Record{Type: "CNAME", Name: d.Name, Value: v.base(), Outcome: seen.Target.Outcome, Found: seen.Target.Text}
 	if zone, err := publicsuffix.EffectiveTLDPlusOne(d.Name); err == nil && zone == d.Name {
-		way.Type, way.Note = "ALIAS", "a zone's own name can't have a CNAME record; if your DNS provider has no ALIAS or ANAME records, create A and AAAA records with the addresses of "+v.opts.Base
+		way.Type, way.Note = "ALIAS", "a zone's own name can't have a CNAME record; if your DNS provider has no ALIAS or ANAME records, create A and AAAA records with the addresses of "+v.base()
 	}
 	records = append(records, way)
 	if d.State != catalog.Asserted {
@@ -109,14 +114,14 @@ const (
 
 // describe returns a domain's status in a sentence, and the next step.
 func (v *Verifier) describe(view *catalog.View, d *catalog.Domain, seen *catalog.DomainCheck, until *time.Time) (summary, todo string) {
-	if d.Name == v.opts.Base {
+	if d.Name == v.base() {
 		return "Not served: it is also the gateway's base domain.", "Ask an operator to choose another --base-domain, or use another domain for your packages."
 	}
 	problem := problems(seen)
 	switch d.State {
 	case catalog.Asserted:
 		if seen.Target.Missed() {
-			return "The gateway serves this domain, but its DNS records don't lead here: " + problem + ".", fmt.Sprintf("Point %s to %s.", d.Name, v.opts.Base)
+			return "The gateway serves this domain, but its DNS records don't lead here: " + problem + ".", fmt.Sprintf("Point %s to %s.", d.Name, v.base())
 		}
 		return "The gateway serves this domain. An operator added it, so it needs no TXT record.", ""
 	case catalog.Verified:

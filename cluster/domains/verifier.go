@@ -34,7 +34,7 @@ type Options struct {
 	Shown     func(ctx context.Context, version uint64) error
 
 	Resolver *Resolver
-	Base     string              // the gateway's own name, in canonical form
+	Base     string              // the node's base domain, in canonical form; see [catalog.Address.Base]
 	Members  func() []netip.Addr // addresses of the cluster's nodes; if nil, only those of Base
 
 	// Certificate returns the certificate of a name. It may be nil.
@@ -59,10 +59,9 @@ const (
 // Verifier checks the DNS records of domains, as a duty of the leader, and provides the results
 // on every node.
 type Verifier struct {
-	opts    Options
-	records records
-	wake    chan struct{}
-	looks   *prometheus.CounterVec
+	opts  Options
+	wake  chan struct{}
+	looks *prometheus.CounterVec
 }
 
 // New returns a verifier.
@@ -75,11 +74,18 @@ func New(opts Options) *Verifier {
 	}
 	set := metric.NewSet("domains")
 	v := &Verifier{
-		opts: opts, records: records{resolver: opts.Resolver, base: opts.Base, members: opts.Members}, wake: make(chan struct{}, 1),
+		opts: opts, wake: make(chan struct{}, 1),
 		looks: set.CounterVec("checks_total", "DNS checks of domains by this node as the leader, by the resulting state.", "state"),
 	}
 	set.MustRegister(opts.Registerer)
 	return v
+}
+
+// base returns the gateway's own name.
+func (v *Verifier) base() string { return v.opts.View().Address().Base(v.opts.Base) }
+
+func (v *Verifier) records() *records {
+	return &records{resolver: v.opts.Resolver, base: v.base(), members: v.opts.Members}
 }
 
 // Committed makes the leader start the checks that are due after claims have changed or a check
@@ -176,12 +182,12 @@ func isDue(last *catalog.DomainCheck, now time.Time) bool {
 // CheckBase checks whether hosts under the base domain point to this gateway. If owner isn't empty, it
 // also checks that owner's hosts.
 func (v *Verifier) CheckBase(ctx context.Context, owner string) catalog.DomainFinding {
-	names := []string{v.opts.Base}
+	names := []string{v.base()}
 	if owner != "" {
-		names = append(names, owner+".docker."+v.opts.Base, owner+".gateway."+v.opts.Base)
+		names = append(names, owner+".docker."+v.base(), owner+".gateway."+v.base())
 	}
 	for _, name := range names {
-		if found := v.records.target(ctx, name); found.Outcome != catalog.RecordRight {
+		if found := v.records().target(ctx, name); found.Outcome != catalog.RecordRight {
 			return found
 		}
 	}
@@ -200,9 +206,9 @@ func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
 	defer cancel()
 	var proof catalog.DomainFinding
 	if d.State != catalog.Asserted {
-		proof = v.records.proof(looking, d)
+		proof = v.records().proof(looking, d)
 	}
-	target := v.records.target(looking, d.Name)
+	target := v.records().target(looking, d.Name)
 	if _, err := netip.ParseAddr(d.Name); err == nil && d.State == catalog.Asserted {
 		target = finding(catalog.RecordRight, "") // an operator's IP address has no records
 	}

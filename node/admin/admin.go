@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/publish"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/collect"
 	"github.com/tallygate/tallygate/routing/container"
@@ -65,8 +66,11 @@ type Options struct {
 
 	Gatherer prometheus.Gatherer
 
-	// BaseURL returns the URL of this listener for browsers, for sign-in links.
-	BaseURL func() string
+	Address *address.Service
+
+	// BaseURL returns the URL of the pages for sign-in links, and ListenerURL the one that doesn't depend on the
+	// gateway's address. ListenerURL may be nil.
+	BaseURL, ListenerURL func() string
 
 	// Origin is the site that browsers see, if a proxy changes the Host of requests, or empty.
 	Origin string
@@ -123,6 +127,7 @@ func New(opts Options) *API {
 	a.handleStream("GET /v1/explain", catalog.ScopeRead, a.explain)
 	a.handleStream("GET /debug/pprof/{name}", catalog.ScopeCluster, profile)
 	handle(a, "POST /v1/apt-keys", catalog.ScopeWrite, a.changeAptKeys)
+	a.mountAddress()
 	a.mountCredentials()
 	a.mountCertificates()
 	a.mountTokens()
@@ -254,8 +259,8 @@ func (a *API) remove(kind catalog.Kind) func(*api.Call, *none) (none, error) {
 	}
 }
 
-// metrics serves Prometheus. Only requests through a proxy, which may come from anywhere, need a
-// token.
+// metrics serves Prometheus. Only requests through a proxy or to the gateway's address, which may come from
+// anywhere, need a token.
 func (a *API) metrics() http.Handler {
 	open := promhttp.HandlerFor(a.opts.Gatherer, promhttp.HandlerOpts{})
 	protected := a.public.Handle(true, catalog.ScopeRead, func(w http.ResponseWriter, c *api.Call) error {
@@ -264,7 +269,7 @@ func (a *API) metrics() http.Handler {
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// A proxy that adds no header may still pass on the host of --admin-url.
-		if source.Forwarded(r) || r.TLS == nil && strings.EqualFold("https://"+r.Host, a.opts.Origin) {
+		if source.Forwarded(r) || address.Arrived(r) || r.TLS == nil && strings.EqualFold("https://"+r.Host, a.opts.Origin) {
 			protected.ServeHTTP(w, r)
 			return
 		}

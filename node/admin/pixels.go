@@ -45,7 +45,7 @@ func (a *API) pixels(c *api.Call, _ *none) (map[string]any, error) {
 	if owner != "" && !view.HasOwner(owner) {
 		return nil, &api.Error{Status: http.StatusNotFound, Title: "owner not found", Message: "no organization or user is named " + owner}
 	}
-	return map[string]any{"pixels": Pixels(view, owner, a.opts.BaseDomain)}, nil
+	return map[string]any{"pixels": Pixels(view, owner, view.Address().Base(a.opts.BaseDomain))}, nil
 }
 
 func withSnippets(p *catalog.Pixel, baseDomain string) Pixel {

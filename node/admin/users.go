@@ -47,6 +47,8 @@ type UserChange struct {
 
 // SignInLink is a single-use link to sign in.
 type SignInLink struct {
+	ListenerURL string `json:"listener_url,omitempty"` // the same link at the admin listener, for operators
+
 	URL       string    `json:"url"`
 	User      string    `json:"user"`
 	ExpiresAt time.Time `json:"expires_at"`
@@ -75,7 +77,7 @@ func (a *API) mountUsers() {
 		if err != nil {
 			return nil, userError(err)
 		}
-		return &SignInLink{URL: LinkURL(a.opts.BaseURL(), secret), User: name, ExpiresAt: expires}, nil
+		return a.link(name, secret, expires), nil
 	})
 	handle(a, "POST /v1/sign-in-links", catalog.ScopeCluster, func(c *api.Call, in *struct {
 		User string `json:"user"`
@@ -94,7 +96,16 @@ func (a *API) signInLink(c *api.Call, user string) (*SignInLink, error) {
 	if err != nil {
 		return nil, userError(err)
 	}
-	return &SignInLink{URL: LinkURL(a.opts.BaseURL(), secret), User: user, ExpiresAt: expires}, nil
+	return a.link(user, secret, expires), nil
+}
+
+// link returns a sign-in link. Operators also get it for the admin listener, to correct a wrong address.
+func (a *API) link(user, secret string, expires time.Time) *SignInLink {
+	link := &SignInLink{URL: LinkURL(a.opts.BaseURL(), secret), User: user, ExpiresAt: expires}
+	if u := a.opts.Catalog.View().UserByName(user); a.opts.ListenerURL != nil && (u == nil || u.Operator) && a.opts.ListenerURL() != a.opts.BaseURL() {
+		link.ListenerURL = LinkURL(a.opts.ListenerURL(), secret)
+	}
+	return link
 }
 
 func known(view *catalog.View, u *catalog.User) KnownUser {

@@ -70,7 +70,9 @@ func fillCollection(c *Call, col *catalog.Collection, b *CollectionBody) (claim 
 	return claim, err
 }
 
-func (c *Call) imageHost(owner string) string { return owner + ".docker." + c.api.opts.BaseDomain }
+func (c *Call) imageHost(owner string) string {
+	return owner + ".docker." + c.view.Address().Base(c.api.opts.BaseDomain)
+}
 
 func showCollection(c *Call, col *catalog.Collection) Collection {
 	return Collection{

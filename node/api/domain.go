@@ -265,7 +265,7 @@ func (c *Call) showDomains(p *catalog.Package) []Domain {
 			return out // nothing is served for them
 		}
 		out = append(out, Domain{
-			ID: ownHost, Name: p.Owner + "." + kind + "." + c.api.opts.BaseDomain, Owner: p.Owner, PackageID: p.ID, CreatedAt: Time(p.CreatedAt),
+			ID: ownHost, Name: p.Owner + "." + kind + "." + c.view.Address().Base(c.api.opts.BaseDomain), Owner: p.Owner, PackageID: p.ID, CreatedAt: Time(p.CreatedAt),
 			Links: link(ownHost),
 		})
 	}

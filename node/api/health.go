@@ -72,7 +72,7 @@ func (a *API) healths() {
 func (a *API) health(view *catalog.View, claims iter.Seq[*catalog.Domain], packages iter.Seq[*catalog.Package], collections iter.Seq[*catalog.Collection], problems bool) Health {
 	out := Health{Domains: []DomainHealth{}, Origins: []OriginHealth{}}
 	for d := range claims {
-		hidden := d.Name == a.opts.BaseDomain
+		hidden := d.Name == a.opts.BaseDomain && !view.Address().Has(d.Name)
 		if problems && !hidden && (d.State == catalog.Asserted || d.State == catalog.Verified) {
 			continue
 		}

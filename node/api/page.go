@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/source"
 )
 
@@ -95,8 +96,8 @@ func only[T any](all iter.Seq[T], keep func(T) bool) iter.Seq[T] {
 // site returns the scheme and host by which the caller has reached this API. Behind a proxy, they are those
 // of the proxy, so that no link leads a token to plain HTTP.
 func (a *API) site(r *http.Request, id access.Identity) string {
-	if id.Local && a.opts.Site != nil {
-		return a.opts.Site() // a socket has no host
+	if (id.Local || address.Arrived(r)) && a.opts.Site != nil {
+		return a.opts.Site() // a socket has no host, and a request to the gateway's address no longer has its path
 	}
 	if u, err := url.Parse(a.opts.AdminURL); err == nil && u.Host != "" &&
 		(strings.EqualFold(r.Host, u.Host) || source.Forwarded(r)) {

@@ -75,8 +75,8 @@ func (i *Issuer) account() (*account, error) {
 	}
 	// While the issuers know different keys, HTTP-01 only works for the first one.
 	key := a.key
-	if len(i.opts.Directories) > 0 { // other nodes also ask a leader without issuers
-		key = a.at(i.opts.Directories[0])
+	if list := i.directories(); len(list) > 0 { // other nodes also ask a leader without issuers
+		key = a.at(list[0])
 	}
 	if a.thumbprint, err = (&acme.Account{PrivateKey: key}).Thumbprint(); err != nil {
 		return nil, err

@@ -31,12 +31,9 @@ var token = regexp.MustCompile(`^[A-Za-z0-9_-]{1,256}$`)
 // depends on the token and the account's key, so every node can send it, even if its catalog is
 // outdated. It reveals nothing, because only the holder of the account's key can use it.
 func (i *Issuer) Challenges(next http.Handler) http.Handler {
-	if len(i.opts.Directories) == 0 {
-		return next
-	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, ok := strings.CutPrefix(r.URL.Path, ChallengePath)
-		if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead {
+		if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead || !i.Issues() {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -175,7 +172,7 @@ func (n Names) wildcards() []string {
 
 // byDNS reports whether a name can be validated by DNS-01 now.
 func (i *Issuer) byDNS(name string) bool {
-	_, ours := i.store.opts.Names.under(name)
+	_, ours := i.store.names().under(name)
 	return ours && i.opts.ByDNS != nil && i.opts.ByDNS()
 }
 
@@ -236,7 +233,7 @@ func (i *Issuer) Record(ctx context.Context, host string) ([]string, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if len(i.opts.Directories) == 0 || !i.validated(host) {
+	if !i.Issues() || !i.validated(host) {
 		return nil, nil
 	}
 	// After an error, resolvers ask the next name server.
@@ -259,7 +256,7 @@ func (i *Issuer) Record(ctx context.Context, host string) ([]string, error) {
 
 // validated reports whether the cluster orders certificates for a host, or for the wildcard below it.
 func (i *Issuer) validated(host string) bool {
-	for _, w := range i.store.opts.Names.wildcards() {
+	for _, w := range i.store.names().wildcards() {
 		if w == "*."+host {
 			return true
 		}

@@ -27,6 +27,7 @@ type IssuerOptions struct {
 	// Directories are the URLs of the issuers (RFC 8555, section 7.1.1). If one fails, the next is
 	// used. If empty, this node orders no certificates.
 	Directories []string
+	LetsEncrypt string              // directory to use instead if there are none, once the catalog's address accepts its terms
 	Email       string              // contact address for the issuers, or empty
 	Bindings    map[string]acme.EAB // external accounts by directory, or nil
 
@@ -131,6 +132,22 @@ func NewIssuer(store *Store, opts IssuerOptions) *Issuer {
 	return i
 }
 
+// directories returns the URLs of the issuers.
+func (i *Issuer) directories() []string {
+	if len(i.opts.Directories) == 0 && i.opts.LetsEncrypt != "" {
+		if a := i.store.opts.View().Address(); a != nil && a.LetsEncrypt {
+			return []string{i.opts.LetsEncrypt}
+		}
+	}
+	return i.opts.Directories
+}
+
+// Issues reports whether this node has an issuer.
+func (i *Issuer) Issues() bool { return len(i.directories()) > 0 }
+
+// Order requests a certificate for a name like a handshake does. [Store.Of] has the result.
+func (i *Issuer) Order(ctx context.Context, name string) { _ = i.obtain(ctx, name) }
+
 // Wake makes the leader check for due certificates, after a domain has changed.
 func (i *Issuer) Wake() {
 	select {
@@ -173,7 +190,7 @@ func Certifiable(name string) bool {
 func (i *Issuer) need(view *catalog.View, name string) (at time.Time, needed bool) {
 	now := i.opts.now()
 	if rest, wild := strings.CutPrefix(name, "*."); wild {
-		if !Certifiable(rest) || !i.byDNS(name) || !slices.Contains(i.store.opts.Names.wildcards(), name) {
+		if !Certifiable(rest) || !i.byDNS(name) || !slices.Contains(i.store.names().wildcards(), name) {
 			return time.Time{}, false
 		}
 	} else {
@@ -249,7 +266,7 @@ type wait struct {
 // Concurrent handshakes for the same name share one request.
 func (i *Issuer) obtain(ctx context.Context, name string) error {
 	view := i.store.opts.View()
-	if _, needed := i.need(view, name); !needed || len(i.opts.Directories) == 0 {
+	if _, needed := i.need(view, name); !needed || !i.Issues() {
 		return errNotServed
 	}
 	if s, ok := i.failure(view, name); ok && s.pauses(i.opts.now()) {

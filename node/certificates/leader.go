@@ -50,7 +50,7 @@ func newTerm(ctx context.Context, i *Issuer, number uint64) *term {
 		i: i, number: number, ctx: ctx,
 		slots: make(chan struct{}, i.opts.Workers), retries: make(chan struct{}, max(i.opts.Workers/2, 1)), jobs: make(map[string]*job), renewals: make(map[string]renewal),
 	}
-	for _, d := range i.opts.Directories {
+	for _, d := range i.directories() {
 		t.authorities = append(t.authorities, newAuthority(i, d, number))
 	}
 	return t
@@ -58,9 +58,12 @@ func newTerm(ctx context.Context, i *Issuer, number uint64) *term {
 
 // Run performs the leader's duties until the context ends, and then waits for active orders.
 func (i *Issuer) Run(ctx context.Context, number uint64) error {
-	if len(i.opts.Directories) == 0 {
-		<-ctx.Done()
-		return context.Cause(ctx)
+	for !i.Issues() {
+		select {
+		case <-i.wake:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 	}
 	t := newTerm(ctx, i, number)
 	if err := t.makeAccount(); err != nil {
@@ -147,12 +150,18 @@ func (t *term) want(name string) *job {
 func (t *term) scan() {
 	view, now := t.i.store.opts.View(), t.i.opts.now()
 	t.scanAt = now.Add(t.i.opts.Scan)
+	if !t.i.Issues() {
+		return // the operator no longer accepts the terms
+	}
 	for d := range view.Domains() {
+		if view.Address().Has(d.Name) && t.i.store.find(d.Name).pair == nil {
+			continue // its record may not exist yet; the check of the address or a first visit orders it
+		}
 		if d.State.Serves() && t.isDue(view, d.Name, now) {
 			t.want(d.Name)
 		}
 	}
-	for _, name := range append(t.i.store.opts.Names.wildcards(), t.i.store.opts.Names.Base) {
+	for _, name := range append(t.i.store.names().wildcards(), t.i.store.names().Base) {
 		if t.i.byDNS(name) && t.isDue(view, name, now) {
 			t.want(name)
 		}
@@ -225,7 +234,7 @@ func (t *term) scanBelowWildcards(view *catalog.View, now time.Time) {
 		for secret := range view.Secrets(prefix + "*.") {
 			parent := strings.TrimPrefix(secret.Name, prefix+"*.")
 			f, ok := t.i.store.about(view, secret.Name)
-			if !ok || !t.i.store.opts.Names.Parent(parent) || now.Before(f.renewal()) || !now.Before(f.to) {
+			if !ok || !t.i.store.names().Parent(parent) || now.Before(f.renewal()) || !now.Before(f.to) {
 				continue
 			}
 			for host, used := range hostsBelow(view, parent) {

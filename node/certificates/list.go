@@ -100,7 +100,7 @@ func (i Info) WarnAt() time.Time {
 func (i Info) ExpiresSoon(now time.Time) bool { return !now.Before(i.WarnAt()) }
 
 // renews reports whether certificates from issuers are renewed automatically.
-func (s *Store) renews() bool { return s.issuer != nil && len(s.issuer.opts.Directories) > 0 }
+func (s *Store) renews() bool { return s.issuer != nil && s.issuer.Issues() }
 
 // expiringFile returns the certificate from this node's files if it expires soon.
 func (s *Store) expiringFile(now time.Time) (Info, bool) {

@@ -24,10 +24,10 @@ const (
 // to the gateway itself. serves is true if the name is served, so that a certificate may be
 // ordered.
 func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serves bool) {
-	if n.Admin != "" && host == n.Admin {
+	if n.Admin != "" && host == n.Admin || view.Address().Has(host) {
 		return "", true, true
 	}
-	if under, ok := n.under(host); ok {
+	if under, ok := n.In(view).under(host); ok {
 		switch label, rest, nested := strings.Cut(under, "."); {
 		case under == "", under == staticLabel:
 			return "", true, true
@@ -44,6 +44,16 @@ func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serve
 	}
 	return "", false, false
 }
+
+// In returns the names with the gateway's address, if that is the base domain.
+func (n Names) In(view *catalog.View) Names {
+	if a := view.Address(); a.Base(n.Base) != n.Base {
+		n.Base, n.Former = a.Name, append(a.FormerBases(n.Base), n.Former...)
+	}
+	return n
+}
+
+func (s *Store) names() Names { return s.opts.Names.In(s.opts.View()) }
 
 // Parent reports whether owners' hosts are right below a name.
 func (n Names) Parent(host string) bool {

@@ -88,7 +88,7 @@ func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, er
 		return Info{}, &Mistake{Field: "domain", Message: err.Error()}
 	}
 	i, view := s.issuer, s.opts.View()
-	if i == nil || len(i.opts.Directories) == 0 {
+	if i == nil || !i.Issues() {
 		return Info{}, &Mistake{Field: "domain", Message: "this gateway doesn't request certificates; set --acme-directory"}
 	}
 	in := renewRequest{Name: name, Version: versionOf(view, acmePrefix+name), Leaked: leaked}

@@ -34,6 +34,7 @@ const (
 
 type grammar struct {
 	Run      runCommand      `cmd:"" help:"Start a node in the foreground."`
+	Setup    setupCommand    `cmd:"" help:"Set the domain at which people reach the gateway, and check its DNS record, ports and certificate."`
 	Apply    applyCommand    `cmd:"" help:"Apply a catalog file to the cluster."`
 	Export   exportCommand   `cmd:"" help:"Print the catalog for apply, or a web server configuration that replaces Tallygate."`
 	Get      getCommand      `cmd:"" help:"Show catalog objects or the audit log."`

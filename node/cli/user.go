@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/routing/address"
 )
 
 type userCreateCommand struct {
@@ -71,6 +72,11 @@ func (c *remote) createLink(ctx context.Context, env *environment, path string, 
 	}
 	fmt.Fprintf(env.stderr, "single-use sign-in link for %s, valid until %s:\n", link.User, link.ExpiresAt.Local().Format(time.DateTime))
 	_, err := fmt.Fprintln(env.stdout, link.URL)
+	if link.ListenerURL != "" {
+		fmt.Fprintln(env.stderr, "if that address doesn't work, use the node's own:", link.ListenerURL)
+	} else if only := address.ReachIn(link.URL).Only(); only != "" {
+		fmt.Fprintln(env.stderr, "it works", only, "until you set the gateway's address with `tallygate setup`")
+	}
 	return err
 }
 

@@ -30,8 +30,8 @@ type Config struct {
 	Name    string `name:"name" help:"Name of this node in the cluster. Default: the host name." placeholder:"NAME"`
 	Region  string `name:"region" default:"local" help:"Region that this node serves from." placeholder:"REGION"`
 
-	GatewayListen    string `name:"gateway-listen" default:":8080" help:"Address of the public HTTP listener (HTTP/1.1)." placeholder:"ADDR"`
-	GatewayTLSListen string `name:"gateway-tls-listen" default:"off" help:"Address of the public HTTPS listener (HTTP/1.1 and HTTP/2), or off." placeholder:"ADDR|off"`
+	GatewayListen    string `name:"gateway-listen" default:":8080" help:"Address of the public HTTP listener (HTTP/1.1). With the default, the node also opens port 80 once the gateway has an address." placeholder:"ADDR"`
+	GatewayTLSListen string `name:"gateway-tls-listen" default:"auto" help:"Address of the public HTTPS listener (HTTP/1.1 and HTTP/2), or off. auto: port 443 once the gateway has an address, unless it is behind a proxy or --gateway-listen has another port than 80 or the default." placeholder:"ADDR|auto|off"`
 	GatewayTLSCert   string `name:"gateway-tls-cert" help:"PEM certificate chain of the HTTPS listener, for hosts without a certificate from the cluster. Reloaded when it changes." placeholder:"FILE"`
 	GatewayTLSKey    string `name:"gateway-tls-key" help:"PEM private key for --gateway-tls-cert." placeholder:"FILE"`
 
@@ -41,7 +41,7 @@ type Config struct {
 	HTTP3         bool     `name:"http3" help:"Also serve HTTP/3, on the UDP port of --gateway-tls-listen."`
 	ProxyProtocol []string `name:"proxy-protocol" help:"Load balancers that send the client address to the public listeners with the PROXY protocol, version 1 or 2. Connections from them must start with its header." placeholder:"CIDR"`
 
-	ACMEDirectory []string `name:"acme-directory" help:"ACME directory URLs of certificate issuers, or letsencrypt. If one fails, the leader tries the next. Setting this accepts the issuers' terms of service. Use the same value on all nodes. Default: none." placeholder:"URL"`
+	ACMEDirectory []string `name:"acme-directory" help:"ACME directory URLs of certificate issuers, or letsencrypt. If one fails, the leader tries the next. Setting this accepts the issuers' terms of service. Use the same value on all nodes. Default: letsencrypt if its terms were accepted with the address of the gateway. off: none." placeholder:"URL"`
 	ACMEEmail     string   `name:"acme-email" help:"E-mail address that issuers can use to contact you about certificates." placeholder:"ADDRESS"`
 
 	ACMECredentials string `name:"acme-credentials" help:"File with external account bindings, for issuers that require them. Each line has the form DIRECTORY KEY-ID HMAC-KEY. Set it on all voters." placeholder:"FILE"`
@@ -73,7 +73,7 @@ type Config struct {
 
 	AdminInsecure bool `name:"admin-insecure" help:"Allow an --admin-listen address that is not loopback. Passwords and sessions are then sent over the network unencrypted."`
 
-	AdminURL             string `name:"admin-url" help:"URL of the admin UI in browsers and links, such as https://gate.example.org behind a TLS proxy, or https://tools.example.org/tallygate if other services share the host. With https, cookies are sent only over TLS. Default: the listener's address." placeholder:"URL"`
+	AdminURL             string `name:"admin-url" help:"URL of the admin UI in browsers and links, such as https://gate.example.org behind a TLS proxy, or https://tools.example.org/tallygate if other services share the host. With https, cookies are sent only over TLS. Default: https://ADDRESS/admin once tallygate setup has set the gateway's address, else the listener's address." placeholder:"URL"`
 	OIDCIssuer           string `name:"oidc-issuer" help:"URL of the OpenID Connect provider for signing in. It identifies users by their e-mail address. Register ADMIN-URL/sign-in/openid/return there as the redirect URL." placeholder:"URL"`
 	OIDCClientID         string `name:"oidc-client-id" help:"Client ID registered with --oidc-issuer." placeholder:"ID"`
 	OIDCClientSecretFile string `name:"oidc-client-secret-file" help:"File with the client secret for --oidc-issuer." placeholder:"FILE"`
@@ -92,7 +92,7 @@ type Config struct {
 	ClusterKeyFile string   `name:"cluster-key-file" help:"File with the cluster key. The first node creates it; each node that joins needs a copy. Default: cluster.key in the data directory." placeholder:"FILE"`
 	Voter          string   `name:"voter" default:"auto" help:"Whether the leader may make this node a Raft voter: auto or never." placeholder:"auto|never"`
 
-	BaseDomain    string   `name:"base-domain" default:"gateway.localhost" help:"Parent domain of the default hosts: OWNER.docker.NAME, OWNER.gateway.NAME, and static.NAME for tracking pixels. While you change it, add the former one after a comma: its hosts are still served." placeholder:"NAME[,FORMER]"`
+	BaseDomain    string   `name:"base-domain" default:"gateway.localhost" help:"Parent domain of the default hosts: OWNER.docker.NAME, OWNER.gateway.NAME, and static.NAME for tracking pixels. While you change it, add the former one after a comma: its hosts are still served. The address from tallygate setup replaces the default." placeholder:"NAME[,FORMER]"`
 	Manifest      string   `name:"manifest" help:"Gateway manifest to import at every start. Importing it again changes nothing." placeholder:"FILE"`
 	ManifestOwner string   `name:"manifest-owner" default:"default" help:"Owner of manifest rules that don't specify one." placeholder:"OWNER"`
 	Proxies       []string `name:"trusted-proxies" help:"Proxies whose X-Forwarded-For, Forwarded and X-Forwarded-Host headers are trusted." placeholder:"CIDR"`
@@ -147,6 +147,7 @@ type Settings struct {
 	Region            string
 	GatewayListen     string
 	GatewayTLS        *GatewayTLS // nil: off
+	LaterPorts        []int       // opened once the gateway has an address: 80, 443
 	MaxConnections    int         // 0: derived from the open file limit
 	EventsPerSource   int         // per second; 0: no limit
 	RequestsPerSource int         // API requests per second; 0: no limit
@@ -262,6 +263,7 @@ func (c *Config) Validate() (*Settings, error) {
 	}
 	v.socket("data-dir", c.DataDir)
 	s.GatewayTLS = v.gatewayTLS(c)
+	s.LaterPorts = laterPorts(c)
 	s.AdminTLS = v.adminTLS(c)
 	s.Cluster = v.cluster(c)
 	s.SignIn = v.signIn(c)

@@ -31,7 +31,7 @@ type GatewayTLS struct {
 // the node already receives traffic.
 func (v *validator) gatewayTLS(c *Config) *GatewayTLS {
 	const listen, cert, key = "gateway-tls-listen", "gateway-tls-cert", "gateway-tls-key"
-	if c.GatewayTLSListen == "" || c.GatewayTLSListen == "off" {
+	if c.GatewayTLSListen == "" || c.GatewayTLSListen == "off" || c.GatewayTLSListen == "auto" {
 		const unused = "has no effect because the HTTPS listener is off; set --" + listen + ", for example to :8443"
 		if c.HTTPSRedirect {
 			v.wrong("https-redirect", "true", unused)
@@ -58,6 +58,22 @@ func (v *validator) gatewayTLS(c *Config) *GatewayTLS {
 	}
 	v.pair(cert, s.Certificate, key, s.Key)
 	return s
+}
+
+// laterPorts returns the ports that the gateway opens once it has an address. It opens none if flags show that
+// something else is in front of it.
+func laterPorts(c *Config) (ports []int) {
+	const usual = ":8080"
+	if len(c.Proxies)+len(c.ProxyProtocol) > 0 || c.GatewayTLSListen == "off" {
+		return nil
+	}
+	if c.GatewayListen == usual {
+		ports = append(ports, 80)
+	}
+	if c.GatewayTLSListen == "auto" && (c.GatewayListen == usual || strings.HasSuffix(c.GatewayListen, ":80")) {
+		ports = append(ports, 443)
+	}
+	return ports
 }
 
 // AdminTLS configures the admin listener for HTTPS.
@@ -157,6 +173,7 @@ func (v *validator) systemAuthorities() {
 // ACME configures the issuers of certificates.
 type ACME struct {
 	Directories []string // URLs in order of preference; none: certificates are only uploaded
+	LetsEncrypt string   // URL for a gateway whose address accepts its terms; empty if the flag is set
 	Email       string
 	Bindings    map[string]Binding // by directory URL, for issuers that require one
 	DNSHook     string             // path of a program; empty: none
@@ -175,6 +192,9 @@ const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 // acme checks the flags for certificate issuers.
 func (v *validator) acme(c *Config) (s ACME) {
 	const directory, email = "acme-directory", "acme-email"
+	if strings.Join(c.ACMEDirectory, "") == "" {
+		s.LetsEncrypt = letsEncrypt
+	}
 	for _, text := range c.ACMEDirectory {
 		switch text {
 		case "", "off":

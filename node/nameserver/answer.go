@@ -54,7 +54,7 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from netip.Addr, udp bo
 // resolve answers one question.
 func (s *Server) resolve(ctx context.Context, r *dns.Msg, q dns.Question, e *edns) {
 	name := strings.ToLower(q.Name)
-	below, ours := strings.CutSuffix(name, s.zone)
+	below, ours := strings.CutSuffix(name, *s.zone.Load())
 	ours = ours && (below == "" || strings.HasSuffix(below, ".") && !strings.HasSuffix(below, `\.`))
 	if !ours || q.Qclass != dns.ClassINET || q.Qtype == dns.TypeAXFR || q.Qtype == dns.TypeIXFR {
 		r.Rcode = dns.RcodeRefused
@@ -87,7 +87,7 @@ func (s *Server) resolve(ctx context.Context, r *dns.Msg, q dns.Question, e *edn
 		r.Rcode = dns.RcodeNameError
 		s.count("nxdomain")
 	}
-	r.Ns = []dns.RR{s.soa(p, s.zone)}
+	r.Ns = []dns.RR{s.soa(p, *s.zone.Load())}
 }
 
 // edns has the data of a query's OPT record (RFC 6891).
@@ -189,7 +189,7 @@ type found struct {
 // look finds the records of a name. It is given in lower case without the base domain and the dot
 // before it, and is empty for the base domain itself.
 func (s *Server) look(ctx context.Context, p *plan, below string) (found, error) {
-	host := s.opts.Base
+	host := strings.TrimSuffix(*s.zone.Load(), ".")
 	if below != "" {
 		host = below + "." + host
 	}
@@ -240,7 +240,7 @@ func (s *Server) records(f found, p *plan, qtype uint16, name, country string) (
 		return []dns.RR{s.soa(p, name)}, nil
 	case qtype == dns.TypeNS:
 		for _, server := range p.servers {
-			target := server.label + "." + serversLabel + "." + s.zone
+			target := server.label + "." + serversLabel + "." + *s.zone.Load()
 			answer = append(answer, &dns.NS{Hdr: header(name, dns.TypeNS, serversTTL), Ns: target})
 			extra = append(extra, hosts(target, dns.TypeA, serversTTL, server.addresses)...)
 			extra = append(extra, hosts(target, dns.TypeAAAA, serversTTL, server.addresses)...)
@@ -257,12 +257,12 @@ func (s *Server) records(f found, p *plan, qtype uint16, name, country string) (
 // of this node's catalog. Its last number is how long resolvers cache that a name doesn't exist
 // (RFC 2308, section 5).
 func (s *Server) soa(p *plan, name string) *dns.SOA {
-	primary := s.zone
+	primary := *s.zone.Load()
 	if len(p.servers) > 0 {
-		primary = p.servers[0].label + "." + serversLabel + "." + s.zone
+		primary = p.servers[0].label + "." + serversLabel + "." + *s.zone.Load()
 	}
 	return &dns.SOA{
-		Hdr: header(name, dns.TypeSOA, s.ttl), Ns: primary, Mbox: "hostmaster." + s.zone, Serial: s.opts.Serial(),
+		Hdr: header(name, dns.TypeSOA, s.ttl), Ns: primary, Mbox: "hostmaster." + *s.zone.Load(), Serial: s.opts.Serial(),
 		Refresh: 3600, Retry: 600, Expire: 7 * 24 * 3600, Minttl: s.ttl,
 	}
 }

@@ -62,7 +62,7 @@ const (
 // Serve.
 type Server struct {
 	opts    Options
-	zone    string // Base with a dot at its end
+	zone    atomic.Pointer[string] // Base with a dot at its end
 	ttl     uint32
 	cookies *cookies
 	limit   *limiter
@@ -76,12 +76,16 @@ type Server struct {
 	address string
 }
 
+// SetBase replaces the base domain.
+func (s *Server) SetBase(base string) { s.zone.Store(new(base + ".")) }
+
 // New returns a server that is not bound yet.
 func New(opts Options) *Server {
 	s := &Server{
-		opts: opts, zone: opts.Base + ".", ttl: uint32(opts.TTL / time.Second), address: opts.Address,
+		opts: opts, ttl: uint32(opts.TTL / time.Second), address: opts.Address,
 		cookies: newCookies(), limit: newLimiter(opts.Limit), results: make(map[string]prometheus.Counter),
 	}
+	s.SetBase(opts.Base)
 	set := metric.NewSet("dns")
 	s.queries = set.CounterVec("queries_total",
 		"DNS queries by result: answered, nodata, nxdomain, refused (other domains), failed or malformed. Limited ones are also counted as limited.", "result")

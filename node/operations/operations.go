@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/probe"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/figures"
@@ -92,6 +93,7 @@ type Options struct {
 	Origins      *origin.Pool
 	Certificates *certificates.Store
 	Domains      *domains.Verifier
+	Address      *address.Service
 
 	HTTPS       bool // the gateway has an HTTPS listener
 	BehindProxy bool // a proxy in front of the gateway may serve HTTPS

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/ui/figures"
 )
 
@@ -68,13 +69,35 @@ func (o *Operations) Steps(ctx context.Context) []figures.Step {
 	if o.complete.Load() {
 		return nil
 	}
-	domain, host := o.domainStep(ctx)
-	list := []figures.Step{domain, o.httpsStep(ctx, host), o.networksStep(ctx), o.packageStep(), o.downloadStep(ctx)}
+	domain, https := o.reachSteps(ctx)
+	list := []figures.Step{domain, https, o.networksStep(ctx), o.packageStep(), o.downloadStep(ctx)}
 	if slices.ContainsFunc(list, func(s figures.Step) bool { return !s.Done }) {
 		return list
 	}
 	o.complete.Store(true)
 	return nil
+}
+
+// reachSteps returns the steps for the domain and for HTTPS: from the checks of the gateway's address, if it has one.
+func (o *Operations) reachSteps(ctx context.Context) (domain, https figures.Step) {
+	if o.opts.Cluster.View().Address().Host() == "" {
+		domain, host := o.domainStep(ctx)
+		return domain, o.httpsStep(ctx, host)
+	}
+	domain = figures.Step{Name: "domain", Title: "Domain", Detail: "The check took too long."}
+	https = figures.Step{Name: "https", Title: "HTTPS", Detail: "Certificates are checked once a domain points to this gateway.", Todo: "Set up the domain first."}
+	status, _ := o.opts.Address.Status(ctx) // only fails if ctx has ended
+	for _, c := range status.Checks {
+		step := &https
+		if c.Name == "name" || c.Name == "hosts" {
+			step = &domain
+		}
+		// A step shows its first check that failed, or else its last one.
+		if c.Name == "name" || c.Name == "port-80" || step.Done {
+			step.Done, step.Detail, step.Todo = c.State == address.Done, c.Title+": "+c.Text, c.Todo
+		}
+	}
+	return domain, https
 }
 
 // domainStep also returns a host that points to the gateway, or "".
@@ -108,7 +131,7 @@ func (o *Operations) domainStep(ctx context.Context) (s figures.Step, host strin
 			s.Todo = "Run `tallygate domain check " + open.Name + "` to see the record to create."
 		}
 	case local:
-		s.Detail, s.Todo = found.Text+".", "Add your own domain on the Domains page, or start all nodes with --base-domain."
+		s.Detail, s.Todo = found.Text+".", "Set the gateway’s address, on its page or with `tallygate setup`."
 	default:
 		s.Detail = found.Text + "."
 		s.Todo = fmt.Sprintf("Point %[1]s, *.docker.%[1]s, *.gateway.%[1]s and static.%[1]s to the nodes. If clients reach them at other addresses, set --public-address.", base)

@@ -63,6 +63,7 @@ var visits = []struct {
 	{path: "/panel/latest", user: fake.Member},
 	{path: "/panel/values?add=country&country=DE&in=p-server", user: fake.Operator, status: sampleOnly},
 	{path: "/panel/values?add=nothing", user: fake.Operator, status: always(http.StatusNotFound)},
+	{path: "/setup", user: fake.Operator},
 	{path: "/cluster", user: fake.Operator},
 	{path: "/cluster/gw-sin-1", user: fake.Operator, status: exceptHostile},
 	{path: "/cluster/n2?done=drained", user: fake.Operator, status: exceptHostile},
@@ -127,6 +128,7 @@ var visits = []struct {
 	{path: "/organizations/" + url.PathEscape(nasty[1]), user: fake.Operator, status: always(http.StatusNotFound)},
 	{path: "/nothing", user: fake.Operator, status: always(http.StatusNotFound)},
 	{path: "/nothing", status: always(http.StatusNotFound)},
+	{path: "/setup", user: fake.Member, status: always(http.StatusForbidden)},
 	{path: "/cluster", user: fake.Member, status: always(http.StatusForbidden)},
 	{path: "/cluster/gw-fra-1", user: fake.Member, status: always(http.StatusForbidden)},
 	{path: "/top/nothing", user: fake.Operator, status: always(http.StatusNotFound)},
@@ -220,8 +222,10 @@ func TestPages(t *testing.T) {
 	counted.page("/packages/acme/docker/server", http.StatusOK)
 	counted.page("/public-counts?in=p-server", http.StatusOK)
 	s.post("/sql", url.Values{"query": {"select day"}})
+	s.post("/setup", url.Values{"name": {"get.acme.example"}})
+	s.page("/setup", http.StatusOK)
 	mux := http.NewServeMux()
-	registerWatchedStatus(mux, operate.StatusOptions{Service: func(context.Context) *operate.Service { return fake.SampleService() }}, func(name string) { executed[name] = true })
+	registerWatchedStatus(mux, operate.StatusOptions{Name: func() string { return "" }, Service: func(context.Context) *operate.Service { return fake.SampleService() }}, func(name string) { executed[name] = true })
 	mux.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
 	front := newWatchedFront(frontOptions(fake.Sample().Store.View), func(name string) { executed[name] = true })
 	browse(front.Of("get.orbit.example", "orbit"))

@@ -19,7 +19,7 @@ import (
 func statusSite(t *testing.T, service *operate.Service, name string) *site {
 	t.Helper()
 	mux := http.NewServeMux()
-	ui.RegisterStatus(mux, operate.StatusOptions{Name: name, Service: func(context.Context) *operate.Service { return service }, Logger: quiet})
+	ui.RegisterStatus(mux, operate.StatusOptions{Name: func() string { return name }, Service: func(context.Context) *operate.Service { return service }, Logger: quiet})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	return &site{t: t, server: server, client: server.Client(), opts: fake.Sample()}

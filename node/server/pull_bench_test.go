@@ -66,7 +66,7 @@ func BenchmarkImagePull(b *testing.B) {
 	defer origins.CloseIdle()
 	var counter pullCounter
 	gateway, err := routing.New(routing.Options{
-		Table: func() *table.Table { return rules }, BaseDomain: "gateway.test", Recorder: &counter,
+		Table: func() *table.Table { return rules }, Recorder: &counter,
 		Clients: client.New(), Origins: origins, Containers: container.New(container.Options{Origins: origins}),
 	})
 	if err != nil {

@@ -99,7 +99,7 @@ func (s *site) respond(exprs []*regexp.Regexp, method, uri string) (status int, 
 
 func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 	rules := tableOf(t, routes)
-	gateway, err := routing.New(routing.Options{Table: func() *table.Table { return rules }, Recorder: discard{}, BaseDomain: "gate.test"})
+	gateway, err := routing.New(routing.Options{Table: func() *table.Table { return rules }, Recorder: discard{}})
 	if err != nil {
 		t.Fatal(err)
 	}

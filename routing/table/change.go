@@ -105,8 +105,10 @@ func (c *change) overridesOf(owner string) map[string]string {
 
 // ownHosts creates the hosts that exist without rules.
 func (c *change) ownHosts() {
-	if base := c.t.opts.BaseDomain; base != "" {
-		c.edit(base, "", func(*Host) {})
+	if base := c.t.base; base != "" {
+		if !c.t.address.Has(base) { // or it would hide the owner who is served there
+			c.edit(base, "", func(*Host) {})
+		}
 		c.edit("static."+base, "", func(*Host) {})
 	}
 }
@@ -177,10 +179,10 @@ func (h *Host) edit(step uint64) *Host {
 }
 
 // putDomain adds or removes an owner's claim on a name. Names below the base domain can only be
-// assigned by an operator, and static.BASE and BASE not at all.
+// assigned by an operator, and static.BASE and BASE not at all, unless BASE is the gateway's address.
 func (c *change) putDomain(d *catalog.Domain, in bool) {
 	serves := in && d.State.Serves()
-	if owner, kind, ok := c.t.ownHost(d.Name); ok {
+	if owner, kind, ok := c.t.ownHost(d.Name); ok && !c.t.address.Has(d.Name) {
 		if owner == d.Owner || kind == StaticHost || kind == BaseHost {
 			return
 		}
@@ -208,7 +210,7 @@ func (c *change) hostsOf(p *catalog.Package, f func(name string)) {
 		}
 		return
 	}
-	base := c.t.opts.BaseDomain
+	base := c.t.base
 	if base == "" {
 		return
 	}
@@ -260,10 +262,10 @@ func (c *change) putCollection(col *catalog.Collection, in bool) {
 	}
 	name := col.Domain
 	if name == "" {
-		if c.t.opts.BaseDomain == "" {
+		if c.t.base == "" {
 			return
 		}
-		name = col.Owner + ".docker." + c.t.opts.BaseDomain
+		name = col.Owner + ".docker." + c.t.base
 	}
 	r := &Rule{
 		Kind: CollectionRule, Collection: col, Overrides: c.overridesOf(col.Owner),

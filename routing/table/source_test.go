@@ -65,6 +65,7 @@ func (f *fakeSource) Domains() iter.Seq[*catalog.Domain]             { return so
 func (*fakeSource) AptPackages(...string) []*catalog.Package         { return nil }
 func (*fakeSource) Installer(_, _, _ string) *catalog.Package        { return nil }
 
+func (f *fakeSource) Address() *catalog.Address        { return nil }
 func (f *fakeSource) Pixel(id string) *catalog.Pixel   { return f.pixels[id] }
 func (f *fakeSource) Pixels() iter.Seq[*catalog.Pixel] { return sorted(f.pixels) }
 

@@ -35,7 +35,7 @@ import (
 type Options struct {
 	// BaseDomain is the suffix of the cluster's own hosts: OWNER.docker.BASE,
 	// OWNER.gateway.BASE, static.BASE and BASE itself. Lower case, without port and trailing
-	// dot. If empty, these hosts don't exist.
+	// dot. If empty, these hosts don't exist. The catalog's address replaces [catalog.LocalBase].
 	BaseDomain string
 
 	// Latest replaces "latest" in a match by the newest version, for explanations. It returns the
@@ -54,8 +54,13 @@ type Options struct {
 // Table contains the compiled rules of every host for one version of the catalog. It is immutable
 // and safe for concurrent use.
 type Table struct {
-	opts  Options
-	src   View
+	opts Options
+	src  View
+
+	address *catalog.Address // may be nil
+	base    string
+	former  []string // base domains that the address has replaced
+
 	step  uint64                    // counts the updates since Build
 	hosts pages[hostSlot]           // by the hash of their name
 	npm   pages[[]*catalog.Package] // packages of type npm by the hash of their name, the oldest first
@@ -63,6 +68,7 @@ type Table struct {
 
 // View contains the methods of [catalog.View] that a table uses.
 type View interface {
+	Address() *catalog.Address
 	Organization(name string) *catalog.Organization
 	CurrentName(former string) string
 	Package(id string) *catalog.Package
@@ -83,7 +89,8 @@ func Build(src View, opts Options) (*Table, error) {
 	if b := opts.BaseDomain; b != strings.ToLower(b) || strings.Trim(b, ".") != b || strings.ContainsAny(b, ":/ ") {
 		return nil, fmt.Errorf("base domain %q: want a lower-case name without port and trailing dot", b)
 	}
-	c := newChange(&Table{opts: opts, src: src})
+	a := src.Address()
+	c := newChange(&Table{opts: opts, src: src, address: a, base: a.Base(opts.BaseDomain), former: a.FormerBases(opts.BaseDomain)})
 	c.ownHosts()
 	for d := range src.Domains() {
 		c.putDomain(d, true)
@@ -104,9 +111,9 @@ func Build(src View, opts Options) (*Table, error) {
 // receiver, which isn't modified, the previous table. The cost is proportional to the changes,
 // independent of the catalog's size, except that a change of an owner's variable overrides
 // affects every rule of the owner. Nil changes mean that everything may have changed, and the
-// table is built from scratch.
+// table is built from scratch, as it is for a new address.
 func (t *Table) Update(src View, changes []catalog.Change) *Table {
-	if changes == nil {
+	if changes == nil || src.Address().Host() != t.address.Host() {
 		n, err := Build(src, t.opts)
 		if err != nil {
 			return t // the options were checked when t was built
@@ -205,11 +212,22 @@ func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
 func (t *Table) PackageByID(id string) *catalog.Package { return t.src.Package(id) }
 
 // BaseDomain returns the suffix of the cluster's own hosts.
-func (t *Table) BaseDomain() string { return t.opts.BaseDomain }
+func (t *Table) BaseDomain() string { return t.base }
+
+// FormerBases returns the base domains that the gateway's address has replaced.
+func (t *Table) FormerBases() []string { return t.former }
+
+// Address returns the names at which people reach the gateway, or nil. Its other fields may be outdated. t may be nil.
+func (t *Table) Address() *catalog.Address {
+	if t == nil {
+		return nil
+	}
+	return t.address
+}
 
 // ownHost parses the name of one of the cluster's own hosts. ok is false for other names.
 func (t *Table) ownHost(name string) (owner string, kind HostKind, ok bool) {
-	base := t.opts.BaseDomain
+	base := t.base
 	if base == "" {
 		return "", 0, false
 	}

@@ -164,7 +164,7 @@ func (f *facts) run() answer {
 	default:
 		a.Text = []string{f.org.Name + " publishes the packages on this host. Contact: " + f.org.Website}
 	}
-	a.Text = append(a.Text, "The operator of "+f.gateway.BaseDomain+" runs the server that redirects and records downloads. Its status page:")
-	a.Link = f.gateway.URLScheme() + "://" + f.gateway.WithPort(f.gateway.BaseDomain) + "/"
+	a.Text = append(a.Text, "The operator of "+f.gateway.Base()+" runs the server that redirects and records downloads. Its status page:")
+	a.Link = f.gateway.StatusURL()
 	return a
 }

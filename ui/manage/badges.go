@@ -73,7 +73,7 @@ func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	page.checkColors()
 	path := page.address()
 	page.Preview = previewPath + path
-	page.Snippets = snippets(s.Gateway.URLScheme()+"://"+s.Gateway.WithPort(s.Gateway.BaseDomain)+path, page.Kind.Alt, p.Website)
+	page.Snippets = snippets(s.Gateway.URL(path), page.Kind.Alt, p.Website)
 	return s.Render(w, r, http.StatusOK, "badge.gohtml", page)
 }
 

@@ -137,6 +137,9 @@ func (s *handler) showCollection(w http.ResponseWriter, r *http.Request, user *c
 	if f.Owner == "" || !s.MayEdit(user, f.Owner) {
 		f.Owner = data.Owners[0]
 	}
+	if f.Version == 0 && r.Method == http.MethodGet {
+		f.Domain = s.Catalog().DefaultDomain(f.Owner, user.Operator)
+	}
 	data.Owners = withCurrent(data.Owners, f.Owner)
 	for d := range s.Catalog().DomainsOf(f.Owner) {
 		data.Claimed = append(data.Claimed, d.Name)

@@ -85,7 +85,7 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 	cat := s.Catalog()
 	data := domainsPage{
 		Layout: s.Layout(r, user, "Domains", "domains"), Done: domainDone[v.Get("done")], Query: strings.TrimSpace(v.Get("q")),
-		Owners: s.EditableOwners(user), New: typed, Base: s.Gateway.BaseDomain,
+		Owners: s.EditableOwners(user), New: typed, Base: s.Gateway.Base(),
 	}
 	data.Path = "/domains"
 	owner := page.ChosenOwner(cat, user, v.Get("owner"))

@@ -39,8 +39,8 @@ type Options struct {
 	Badges  http.Handler // public badges, for previews
 	Notify  *notify.Service
 
-	// PixelBase is the base domain of pixels, with the port unless it is the default.
-	PixelBase string
+	// PixelBase returns the base domain of pixels, with the port unless it is the default.
+	PixelBase func() string
 
 	// Address returns the address of a client, which is never stored.
 	Address func(*http.Request) netip.Addr

@@ -124,6 +124,9 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 		}
 	}
 	data.Form.Owner, data.Form.ID = owner, catalog.NewID()
+	if domain := s.Catalog().DefaultDomain(owner, user.Operator); domain != "" && data.Form.Type != catalog.NPM && data.Form.Type != catalog.Hackage {
+		data.Form.Domains = []string{domain}
+	}
 	if found != nil && len(found.Forms) > 1 {
 		if chosen, err := strconv.Atoi(v.Get("form")); err == nil && chosen >= 0 && chosen < len(found.Forms) {
 			data.take(found, chosen)
@@ -140,9 +143,9 @@ func (p *packageEditPage) take(found *paste.Found, chosen int) {
 		found.Package.Routes = []catalog.Route{found.Forms[chosen].Route}
 		found.Sample = found.Forms[chosen].Sample
 	}
-	owner, id := p.Form.Owner, p.Form.ID
+	owner, id, domains := p.Form.Owner, p.Form.ID, p.Form.Domains
 	p.Form = formOf(found.Package)
-	p.Form.Owner, p.Form.ID, p.Form.Sample = owner, id, found.Sample
+	p.Form.Owner, p.Form.ID, p.Form.Domains, p.Form.Sample = owner, id, domains, found.Sample
 	if len(found.Forms) < 2 {
 		return
 	}

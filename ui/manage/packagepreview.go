@@ -62,7 +62,7 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 	o.Commands = s.Gateway.Commands(p)
 	bare := *p
 	bare.Domains = nil
-	o.Base, o.Target = s.Gateway.BaseDomain, s.Gateway.HostName(&bare)
+	o.Base, o.Target = s.Gateway.Base(), s.Gateway.HostName(&bare)
 	if base != nil && len(base.Domains) == 0 && len(p.Domains) > 0 && len(o.Commands) > 0 && p.Type != catalog.NPM {
 		o.Leaves = s.Gateway.HostName(base)
 	}

@@ -78,7 +78,7 @@ func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catal
 
 // pixelOf returns a pixel for the page. id is the prefix of its element ids.
 func (s *handler) pixelOf(cat *catalog.View, user *catalog.User, p *catalog.Pixel, id string) pixelRow {
-	host := "static." + s.opts.PixelBase
+	host := "static." + s.opts.PixelBase()
 	if len(p.Domains) > 0 {
 		host = p.Domains[0]
 	}
@@ -156,6 +156,9 @@ func (s *handler) savePixel(w http.ResponseWriter, r *http.Request, user *catalo
 	}
 	if !s.MayEdit(user, f.Owner) {
 		return page.ErrReadOnly
+	}
+	if domain := s.Catalog().DefaultDomain(f.Owner, false); domain != "" && f.Version == 0 {
+		p.Domains = []string{domain}
 	}
 	p.Name, p.PackageID = f.Name, f.PackageID
 	if f.Name == "" {

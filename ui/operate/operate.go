@@ -59,6 +59,8 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("POST /cluster/{node}/remove", s.Operators(catalog.ScopeCluster, s.removeNode))
 	mux.Handle("GET /panel/cluster", s.Operators(catalog.ScopeRead, s.clusterPanel))
 	mux.Handle("GET /panel/cluster/{node}", s.Operators(catalog.ScopeRead, s.nodePanel))
+	mux.Handle("GET /setup", s.Show(s.setupPage))
+	mux.Handle("POST /setup", s.Form(s.setAddress, s.setupPage))
 	mux.Handle("GET /sql", s.WithScope(catalog.ScopeSQL, s.sqlPage))
 	mux.Handle("POST /sql", s.WithScope(catalog.ScopeSQL, s.sqlPage))
 	mux.Handle("POST /panel/sql", s.WithScope(catalog.ScopeSQL, s.sqlPanel))

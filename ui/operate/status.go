@@ -37,7 +37,7 @@ type ServiceDay struct {
 
 // StatusOptions configures the public status page.
 type StatusOptions struct {
-	Name string // of the site: the base domain
+	Name func() string // of the site: the base domain
 
 	// Service returns the current state, or nil if it is unknown. The page is rendered once per
 	// returned pointer.
@@ -63,6 +63,7 @@ type renderedStatus struct {
 func RegisterStatus(mux *http.ServeMux, s *page.Site, opts StatusOptions) {
 	p := &statusPages{Site: s, status: opts}
 	mux.Handle("GET /{$}", page.WithHeaders(p.Handler(p.show)))
+	mux.Handle("GET /status", page.WithHeaders(p.Handler(p.show)))
 	mux.Handle("GET /assets/{name}", page.WithHeaders(http.HandlerFunc(p.ServeAsset)))
 }
 
@@ -111,7 +112,7 @@ func (p *statusPages) show(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (p *statusPages) make(r *http.Request, service *Service) (*renderedStatus, error) {
-	data := statusPage{Layout: p.Layout(r, nil, "Status", ""), Name: p.status.Name, Service: service}
+	data := statusPage{Layout: p.Layout(r, nil, "Status", ""), Name: p.status.Name(), Service: service}
 	data.Theme = "" // the page is the same for everyone
 	if service != nil {
 		for _, region := range service.Regions {

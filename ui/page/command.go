@@ -27,11 +27,34 @@ type Command struct {
 
 // Gateway is the public address of the gateway.
 type Gateway struct {
+	// These are the node's settings. Use the methods, which also know the address in the catalog.
 	BaseDomain string // parent domain of the owners' hosts
 	Scheme     string // "http" or "https"; empty: http
 	Port       string // empty: default port of the scheme
 
 	Table func() *table.Table // the current routes; it returns nil until they are ready
+}
+
+// address returns the gateway's address, or nil.
+func (g Gateway) address() *catalog.Address {
+	if g.Table == nil {
+		return nil
+	}
+	return g.Table().Address()
+}
+
+// Base returns the base domain.
+func (g Gateway) Base() string { return g.address().Base(g.BaseDomain) }
+
+// URL returns the URL of a path on the base domain.
+func (g Gateway) URL(path string) string { return g.URLScheme() + "://" + g.WithPort(g.Base()) + path }
+
+// StatusURL returns the URL of the status page. At the gateway's address, "/" may be an owner's front page.
+func (g Gateway) StatusURL() string {
+	if g.address().Has(g.Base()) {
+		return g.URL("/status")
+	}
+	return g.URL("/")
 }
 
 // Host returns the host that clients use for a package, with the port unless it is the default:
@@ -40,9 +63,9 @@ func (g Gateway) Host(p *catalog.Package) string { return g.WithPort(g.HostName(
 
 // HostName returns the host without the port.
 func (g Gateway) HostName(p *catalog.Package) string {
-	name := p.Owner + ".gateway." + g.BaseDomain
+	name := p.Owner + ".gateway." + g.Base()
 	if p.Type == catalog.Docker {
-		name = p.Owner + ".docker." + g.BaseDomain
+		name = p.Owner + ".docker." + g.Base()
 	}
 	if len(p.Domains) > 0 {
 		name = p.Domains[0].Name
@@ -53,14 +76,14 @@ func (g Gateway) HostName(p *catalog.Package) string {
 // ImageHost returns the host of a collection's images.
 func (g Gateway) ImageHost(owner, domain string) string {
 	if domain == "" {
-		domain = owner + ".docker." + g.BaseDomain
+		domain = owner + ".docker." + g.Base()
 	}
 	return g.WithPort(domain)
 }
 
 // WithPort adds the port to a host unless it is the default.
 func (g Gateway) WithPort(name string) string {
-	if g.Port == "" {
+	if g.Port == "" || g.address().Host() != "" {
 		return name
 	}
 	return net.JoinHostPort(name, g.Port)
@@ -68,10 +91,10 @@ func (g Gateway) WithPort(name string) string {
 
 // URLScheme returns "http" or "https".
 func (g Gateway) URLScheme() string {
-	if g.Scheme == "" {
-		return "http"
+	if g.address().Host() != "" {
+		return "https"
 	}
-	return g.Scheme
+	return cmp.Or(g.Scheme, "http")
 }
 
 // maxCommands is the maximum number of commands for one package, without those of its installer.
@@ -284,7 +307,7 @@ func maybeChart(repository string) bool {
 // outside of node_modules, which are those of the package's developers, or with Node.js before
 // 18, which has no fetch.
 func (g Gateway) installScript(p *catalog.Package) Command {
-	base := g.BaseDomain
+	base := g.Base()
 	if strings.HasSuffix(base, ".localhost") {
 		base = "localhost" // on most systems, Node.js can't resolve names below localhost
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/routing/address"
 )
 
 // funcs are the functions of templates.
@@ -33,6 +34,7 @@ var funcs = template.FuncMap{
 	"pkgPath":  display.PackagePath,
 	"pkgName":  display.PackageName,
 	"plural":   display.Plural,
+	"reach":    func(text string) string { return address.ReachIn(text).Only() },
 	"lower":    strings.ToLower,
 	"json":     jsonText,
 	"inc":      func(i int) int { return i + 1 },

@@ -70,7 +70,7 @@ type Layout struct {
 
 	StatusPage string // URL of the public status page; empty: none
 
-	Unlisted  bool // hidden from search engines
+	Unlisted bool // hidden from search engines
 
 	Version string
 	Credits []geo.Credit
@@ -108,7 +108,7 @@ func (s *Site) Layout(r *http.Request, user *catalog.User, title, here string) L
 		c.Theme = cookie.Value
 	}
 	if user != nil && s.Gateway.BaseDomain != "" {
-		c.StatusPage = s.Gateway.URLScheme() + "://" + s.Gateway.WithPort(s.Gateway.BaseDomain) + "/"
+		c.StatusPage = s.Gateway.StatusURL()
 	}
 	if user != nil && s.Status != nil {
 		for _, p := range s.Status(user).Problems {
@@ -217,6 +217,16 @@ func (s *Site) AssetURL(name string) string {
 		return a.url
 	}
 	return ""
+}
+
+// IsAsset reports whether a path is that of a built file.
+func IsAsset(path string) bool {
+	for _, a := range assets() {
+		if a.url == path {
+			return true
+		}
+	}
+	return false
 }
 
 // Styles returns the styles of all pages.

@@ -201,6 +201,11 @@ func (s *Site) StartSession(w http.ResponseWriter, r *http.Request, opened acces
 	if opened.Device != "" {
 		s.SetCookie(w, r, DeviceCookie, opened.Device, opened.DeviceExpires)
 	}
+	if next == "/" && s.FirstRun != nil && s.FirstRun() {
+		if user, ok := s.Access.Authenticate(opened.Secret); ok && user.Operator && s.Access.May(opened.Secret, catalog.ScopeCluster) {
+			next = "/setup"
+		}
+	}
 	http.Redirect(w, r, next, http.StatusSeeOther)
 	return nil
 }

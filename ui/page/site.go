@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/address"
 )
 
 // Options are what all pages use. Public pages need only Logger.
@@ -49,6 +50,9 @@ type Options struct {
 	// Gateway is the public address of the gateway, for commands to copy.
 	Gateway Gateway
 
+	// FirstRun reports whether operators are asked for the gateway's address when they sign in. Nil: never.
+	FirstRun func() bool
+
 	// Version of this build, shown in the footer.
 	Version string
 
@@ -78,11 +82,11 @@ type Destination struct{ Here, Label, Href string }
 
 // Header has the menus at the top of a page.
 type Header struct {
-	Home          string // URL of the overview
-	Nav           []Destination
-	Watch string // the entry of Nav that shows the number of problems
+	Home      string // URL of the overview
+	Nav       []Destination
+	Watch     string // the entry of Nav that shows the number of problems
 	OwnerMenu OwnerMenu
-	Keep          [][2]string // URL parameters that stay on other pages: the owner, the period and the filters
+	Keep      [][2]string // URL parameters that stay on other pages: the owner, the period and the filters
 }
 
 // OwnerMenu selects whose packages the pages show.
@@ -97,9 +101,9 @@ type OwnerMenu struct {
 // Site has what all pages share. It is immutable after New.
 type Site struct {
 	Options
-	header func(*catalog.View, *http.Request, *catalog.User) Header
-	templates  *template.Template
-	zippers    sync.Pool // of *gzip.Writer
+	header    func(*catalog.View, *http.Request, *catalog.User) Header
+	templates *template.Template
+	zippers   sync.Pool // of *gzip.Writer
 }
 
 // New returns a site with the templates of its pages. See [ParseTemplates]. header returns
@@ -165,9 +169,11 @@ func (s *Site) Operators(scope catalog.Scope, h func(http.ResponseWriter, *http.
 
 // BaseURL returns the URL of these pages for links that people send.
 func (s *Site) BaseURL(r *http.Request) string {
-	switch {
+	switch public := address.AdminURL("", s.Catalog().Address()); {
 	case s.Origin != "":
 		return s.Origin + s.Prefix
+	case public != "":
+		return public
 	case s.UsesTLS(r):
 		return "https://" + r.Host
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/publish"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/routing/table"
@@ -177,7 +178,7 @@ func Sample() *World {
 		Figures: figures.Options{Reports: w.Reports, Live: w.Live, Setup: w.Cluster},
 		Manage: manage.Options{
 			Editor: api.NewEditor(api.Options{Catalog: w.Store, BaseDomain: baseDomain, Now: Clock}),
-			Table:  w.Store.table, Origins: Origins{{Origin: "ghcr.io", Asked: "acme/server", Found: true, Text: "Image found, with the tag 1.18.0."}}, Badges: http.HandlerFunc(serveBadge), PixelBase: baseDomain,
+			Table:  w.Store.table, Origins: Origins{{Origin: "ghcr.io", Asked: "acme/server", Found: true, Text: "Image found, with the tag 1.18.0."}}, Badges: http.HandlerFunc(serveBadge), PixelBase: func() string { return baseDomain },
 			Domains: domains.New(domains.Options{View: w.Store.View, Propose: w.Store.Propose, Base: baseDomain, Now: Clock}),
 			Notify:  w.notifications(),
 			Address: func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
@@ -215,12 +216,23 @@ func (w *World) notifications() *notify.Service {
 	})
 }
 
+// address returns the service for the gateway's address, whose record never appears.
+func (w *World) address() *address.Service {
+	return address.New(address.Options{
+		View: w.Store.View, Propose: w.Store.Propose, BaseDomain: baseDomain,
+		Members: func() []netip.Addr { return nil }, Issues: func() bool { return false },
+		Lookup: func(context.Context, string) ([]netip.Addr, catalog.DomainFinding) {
+			return nil, catalog.DomainFinding{Outcome: catalog.RecordMissing}
+		},
+	})
+}
+
 func (w *World) newAPI() *admin.API {
 	logger := slog.New(slog.DiscardHandler)
 	return admin.New(admin.Options{
 		Options: api.Options{Catalog: w.Store, BaseDomain: baseDomain, Counters: w.Figures.Counters, Logger: logger, Now: Clock},
 		Access:  w.Access, Routes: publish.Checker{Table: w.Store.table}, Pages: http.NotFoundHandler(), Sealer: sealer{}, SQL: &sql.Runner{},
-		Gatherer: prometheus.NewRegistry(), BaseURL: func() string { return "https://gate.example.org" },
+		Address: w.address(), Gatherer: prometheus.NewRegistry(), BaseURL: func() string { return "https://gate.example.org" },
 	})
 }
 

@@ -19,6 +19,11 @@ if (here) {
   nav.scrollLeft += here.getBoundingClientRect().left - nav.getBoundingClientRect().left - (nav.clientWidth - here.clientWidth) / 2;
 }
 
+// The examples below a field show what is typed.
+document.querySelector("[data-echo]")?.addEventListener("input", ({ target }) => {
+  for (const echo of target.form.querySelectorAll("code b")) echo.textContent = target.value.trim() || target.placeholder;
+});
+
 // A session may end while a page stays open: then a panel's answer is a redirect
 // to the sign-in page, which the whole window follows (HX-Redirect). Any other
 // failure leaves the panel as it is and marks it as old.

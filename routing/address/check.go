@@ -1,0 +1,426 @@
+package address
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/net/publicsuffix"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Status is the address, and what is left to do until people reach the gateway there.
+type Status struct {
+	Name        string `json:"name,omitempty"` // empty: none is set
+	AdminURL    string `json:"admin_url,omitempty"`
+	LetsEncrypt bool   `json:"lets_encrypt"` // its terms were accepted
+	Issues      bool   `json:"issues"`       // the cluster orders certificates
+
+	Overrides []string `json:"overrides,omitempty"` // sentences about flags of this node that take precedence
+
+	Zone    string   `json:"zone,omitempty"`     // the registered domain, where records are usually managed
+	Records []Record `json:"records,omitempty"`  // none: the public IP address is unknown
+	FixedIP bool     `json:"fixed_ip,omitempty"` // by --public-address
+
+	Checks []Check `json:"checks,omitempty"`
+	Done   bool    `json:"done"`
+}
+
+// Record is a DNS record to create.
+type Record struct {
+	Type  string `json:"type"`
+	Name  string `json:"name"` // without the zone, as providers ask for it; "@" is the zone itself
+	Value string `json:"value"`
+}
+
+// Check is the result of one check. Those that depend on it are left out until it allows them.
+type Check struct {
+	Name  string `json:"name"` // name, port-80, port-443, certificate or hosts
+	Title string `json:"title"`
+	State State  `json:"state"`
+	Text  string `json:"text"`
+	Todo  string `json:"todo,omitempty"`
+}
+
+// State is the result of a check in one word.
+type State string
+
+// The states of a check.
+const (
+	Done    State = "done"
+	Waiting State = "waiting"
+	Failed  State = "failed"
+)
+
+// Times of checks.
+const (
+	probeTime = 2 * time.Second // for the answer at one port
+	orderTime = 2 * time.Second // of waiting for a certificate
+	statusAge = time.Second     // for which callers share a result
+)
+
+// checked is a status with what it was made from.
+type checked struct {
+	status  Status
+	version uint64 // of the address
+	at      time.Time
+}
+
+// Status checks the address from this node, which can take some seconds. Once the name leads here, it orders
+// the certificate: issuers allow only a few failed attempts.
+func (s *Service) Status(ctx context.Context) (Status, error) {
+	view := s.opts.View()
+	a := view.Address()
+	status := Status{Name: a.Host(), AdminURL: AdminURL(s.opts.AdminURL, a), Issues: s.opts.Issues(), Overrides: s.overrides(a)}
+	if status.Name == "" {
+		return status, nil
+	}
+	select {
+	case s.checking <- struct{}{}:
+		defer func() { <-s.checking }()
+	case <-ctx.Done():
+		return status, context.Cause(ctx)
+	}
+	if s.last.version == a.Version && time.Since(s.last.at) < statusAge {
+		return s.last.status, nil
+	}
+	status.LetsEncrypt, status.FixedIP = a.LetsEncrypt, len(s.opts.Public) > 0
+	status.Zone, _ = publicsuffix.EffectiveTLDPlusOne(a.Name) // Parse has checked it
+	c := &checker{Service: s, name: a.Name, want: s.wanted(a)}
+	status.Checks = c.run(ctx)
+	status.Records = records(a.Name, status.Zone, c.want)
+	if host := defaultHost(view, a.Name); host != "" && a.Base(s.opts.BaseDomain) == a.Name {
+		status.Records = append(status.Records, records("*."+a.Name, status.Zone, c.want)...)
+		if status.Checks[0].State == Done {
+			status.Checks = append(status.Checks, c.hosts(ctx, host))
+		}
+	}
+	status.Done = !slices.ContainsFunc(status.Checks, func(c Check) bool { return c.State != Done })
+	if err := context.Cause(ctx); err != nil {
+		return status, err
+	}
+	s.last = checked{status, a.Version, time.Now()}
+	return status, nil
+}
+
+// overrides describes the flags that take precedence over an address, which may be nil.
+func (s *Service) overrides(a *catalog.Address) (list []string) {
+	if base := s.opts.BaseDomain; base != catalog.LocalBase && base != a.Host() {
+		list = append(list, "Badges, and packages without a domain, stay at "+base+", because this node runs with --base-domain.")
+	}
+	if url := s.opts.AdminURL; url != "" && url != AdminURL("", a) {
+		list = append(list, "The admin pages stay at "+url+", because this node runs with --admin-url.")
+	}
+	return list
+}
+
+// wanted returns where the name must point, or nil if that is unknown.
+func (s *Service) wanted(a *catalog.Address) []netip.Addr {
+	if ip, err := netip.ParseAddr(a.IP); err == nil && len(s.opts.Public) == 0 {
+		return []netip.Addr{ip}
+	}
+	list := append(slices.DeleteFunc(s.opts.Members(), func(ip netip.Addr) bool { return !Public(ip) }), s.opts.Public...)
+	slices.SortFunc(list, netip.Addr.Compare)
+	return slices.Compact(list)
+}
+
+func records(name, zone string, ips []netip.Addr) (list []Record) {
+	if name == zone {
+		name = "@"
+	}
+	for _, ip := range ips {
+		list = append(list, Record{Type: recordType(ip), Name: strings.TrimSuffix(name, "."+zone), Value: ip.String()})
+	}
+	return list
+}
+
+func recordType(ip netip.Addr) string {
+	if ip.Is4() {
+		return "A"
+	}
+	return "AAAA"
+}
+
+// defaultHost returns a host below the base domain at which something is served, or "".
+func defaultHost(view *catalog.View, base string) string {
+	for p := range view.Packages() {
+		switch {
+		case len(p.Domains) > 0, p.Type == catalog.NPM, p.Type == catalog.Hackage:
+		case p.Type == catalog.Docker:
+			return p.Owner + ".docker." + base
+		default:
+			return p.Owner + ".gateway." + base
+		}
+	}
+	for c := range view.Collections() {
+		if c.Domain == "" {
+			return c.Owner + ".docker." + base
+		}
+	}
+	for p := range view.Pixels() {
+		if len(p.Domains) == 0 {
+			return "static." + base
+		}
+	}
+	return ""
+}
+
+// checker makes the checks of one status.
+type checker struct {
+	*Service
+	name string
+	want []netip.Addr // where the name must point
+}
+
+// reply is what a port of an IP address has answered.
+type reply struct {
+	ip        netip.Addr
+	connected bool
+	ours      bool                // a node of this cluster answered
+	chain     []*x509.Certificate // over HTTPS
+}
+
+// maxProbed limits the IP addresses of a name that are tried.
+const maxProbed = 8
+
+func (c *checker) run(ctx context.Context) []Check {
+	ips, found := c.opts.Lookup(ctx, c.name)
+	if len(ips) == 0 {
+		return []Check{c.unresolved(found)}
+	}
+	ips = ips[:min(len(ips), maxProbed)]
+	plain, secure := make([]reply, len(ips)), make([]reply, len(ips))
+	var probing sync.WaitGroup
+	for i, ip := range ips {
+		probing.Go(func() { plain[i] = c.probe(ctx, ip, false) })
+		probing.Go(func() { secure[i] = c.probe(ctx, ip, true) })
+	}
+	probing.Wait()
+	name := c.resolved(plain, secure)
+	if name.State != Done {
+		return []Check{name}
+	}
+	checks := []Check{name, c.port(plain, false), c.port(secure, true)}
+	if checks[1].State == Failed && checks[2].State == Failed {
+		return checks
+	}
+	return append(checks, c.certificate(ctx, secure))
+}
+
+// probe asks a port of an IP address whether it belongs to this cluster.
+func (c *checker) probe(ctx context.Context, ip netip.Addr, secure bool) reply {
+	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	defer cancel()
+	out := reply{ip: ip}
+	conn, err := c.opts.Dial(ctx, "tcp", netip.AddrPortFrom(ip, uint16(portOf(secure))).String())
+	if err != nil {
+		return out
+	}
+	defer conn.Close()
+	out.connected = true
+	if secure {
+		// The certificate has a check of its own. Without a name, a node answers before it has one, and orders none.
+		config := &tls.Config{InsecureSkipVerify: true}
+		if c.opts.Certificate(c.name).State != "none" || c.opts.Listen(portOf(true)) != nil {
+			config.ServerName = c.name
+		}
+		client := tls.Client(conn, config)
+		if client.HandshakeContext(ctx) != nil {
+			return out
+		}
+		out.chain, conn = client.ConnectionState().PeerCertificates, client
+	}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.name+probePath, nil)
+	if err != nil {
+		return out
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return out
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64)) // a part isn't the mark
+	// Proxies in front of the gateway often redirect all of HTTP to HTTPS.
+	out.ours = string(body) == c.mark() || !secure && resp.Header.Get("Location") == "https://"+c.name+probePath && c.probe(ctx, ip, true).ours
+	return out
+}
+
+func portOf(secure bool) int { return [...]int{80, 443}[index(secure)] }
+
+// unresolved returns the check of a name without addresses.
+func (c *checker) unresolved(found catalog.DomainFinding) Check {
+	check := Check{Name: "name", Title: "Name", State: Failed, Text: found.Text + "."}
+	switch found.Outcome {
+	case catalog.RecordMissing:
+		check.State, check.Text = Waiting, "Waiting for the record. It usually takes a few minutes."
+	case catalog.RecordUnknown:
+		check.Todo = "Ask your DNS provider whether the domain is active, or start the node with another --dns-resolver."
+	default:
+		check.Todo = "Replace it with the record above."
+	}
+	return check
+}
+
+// resolved returns the check of a name with addresses. One that isn't wanted is right if the cluster answers
+// there, as behind a CDN.
+func (c *checker) resolved(plain, secure []reply) Check {
+	check := Check{Name: "name", Title: "Name", State: Failed}
+	var right, wrong []netip.Addr
+	for i, r := range plain {
+		if slices.Contains(c.want, r.ip) || Public(r.ip) && (r.ours || secure[i].ours || slices.Contains(c.opts.Members(), r.ip)) {
+			right = append(right, r.ip)
+		} else {
+			wrong = append(wrong, r.ip)
+		}
+	}
+	visited := c.wasVisited(c.name, false) || c.wasVisited(c.name, true)
+	switch {
+	case len(wrong) == 0:
+		check.State, check.Text = Done, c.name+" points to "+list(right)+"."
+	case !Public(wrong[0]):
+		check.Text = fmt.Sprintf("%s points to %s, which can’t be reached from the internet.", c.name, wrong[0])
+		check.Todo = "At your DNS provider, enter the public IP address of your server or router instead."
+	case len(right) > 0:
+		check.Text = fmt.Sprintf("%s also points to %s, where this gateway doesn’t answer. Some clients and certificate issuers go there.", c.name, list(wrong))
+		check.Todo = fmt.Sprintf("At your DNS provider, delete the %s record with %s.", recordType(wrong[0]), wrong[0])
+		if slices.ContainsFunc(right, netip.Addr.Is4) && wrong[0].Is6() && !hasIPv6() && !slices.Contains(c.want, right[0]) {
+			check.State, check.Text, check.Todo = Done, c.name+" points to "+list(right)+".", "" // a CDN, whose IPv6 addresses this node can't try
+		}
+	case len(c.want) > 0:
+		check.Text = fmt.Sprintf("%s points to %s, not to this gateway.", c.name, list(wrong))
+		check.Todo = fmt.Sprintf("At your DNS provider, change the record to %s. If it has a proxy option, turn that off.", list(c.want))
+	case visited:
+		check.State, check.Text = Done, c.name+" points to "+list(wrong)+"."
+	default:
+		check.State, check.Text = Waiting, fmt.Sprintf("%s points to %s. Whether that is this gateway can’t be checked from here.", c.name, list(wrong))
+		check.Todo = "If it is, enter it as the public IP address."
+	}
+	return check
+}
+
+// port returns the check of port 80 or 443.
+func (c *checker) port(replies []reply, secure bool) Check {
+	port, scheme := portOf(secure), [...]string{"http", "https"}[index(secure)]
+	check := Check{Name: fmt.Sprint("port-", port), Title: fmt.Sprint("Port ", port), State: Done}
+	if slices.ContainsFunc(replies, func(r reply) bool { return r.ours }) {
+		check.Text = "This gateway answers."
+		return check
+	}
+	if c.wasVisited(c.name, secure) {
+		check.Text = "A request from outside has arrived."
+		return check
+	}
+	check.State = Failed
+	if err := c.opts.Listen(port); err != nil {
+		check.Text, check.Todo, _ = strings.Cut(err.Error(), "; ")
+		check.Text, check.Todo = sentence(check.Text), sentence(check.Todo)
+		return check
+	}
+	ip := replies[0].ip
+	if slices.Contains(ownIPs(), ip) {
+		check.Text = fmt.Sprintf("This gateway doesn’t answer at %s.", netip.AddrPortFrom(ip, uint16(port)))
+		check.Todo = fmt.Sprintf("Allow TCP port %d in this machine’s firewall, and let the node listen there on all addresses.", port)
+		return check
+	}
+	// Many routers drop requests from inside to their public address, or answer with their own pages.
+	target := "this machine"
+	if i := slices.IndexFunc(ownIPs(), func(ip netip.Addr) bool { return ip.Is4() && ip.IsGlobalUnicast() }); i >= 0 {
+		target = ownIPs()[i].String()
+	}
+	check.State, check.Text = Waiting, "Can’t be checked from here. Waiting for the first request from outside."
+	if replies[0].connected {
+		check.Text = "Can’t be checked from here: another server answers, perhaps your router. Waiting for the first request from outside."
+	}
+	check.Todo = fmt.Sprintf("In your router or firewall, forward TCP port %d to %s, port %[1]d. Then open %[3]s://%s from another network, such as a phone without Wi-Fi.", port, target, scheme, c.name)
+	return check
+}
+
+// certificate returns the check of the certificate, which a proxy may serve.
+func (c *checker) certificate(ctx context.Context, replies []reply) Check {
+	check := Check{Name: "certificate", Title: "Certificate", State: Done}
+	i := slices.IndexFunc(replies, func(r reply) bool { return r.ours })
+	if i >= 0 && c.verify(replies[i].chain) == nil {
+		check.Text = "Valid until " + replies[i].chain[0].NotAfter.UTC().Format("2 January 2006") + "."
+		return check
+	}
+	have := c.opts.Certificate(c.name)
+	if have.State != "valid" && c.opts.Issues() {
+		ctx, cancel := context.WithTimeout(ctx, orderTime)
+		defer cancel()
+		c.opts.Order(ctx, c.name)
+		have = c.opts.Certificate(c.name)
+	}
+	switch check.Text = have.Text; {
+	case have.State == "valid":
+	case !c.opts.Issues():
+		check.State, check.Text = Failed, "There is none, and this gateway doesn’t request certificates."
+		check.Todo = "Set the address again and accept the terms of Let’s Encrypt, or upload your own with: tallygate certificate set --domain " + c.name
+	case have.Failed:
+		check.State = Failed
+		check.Todo = "The issuer must reach this gateway on TCP port 80 or 443: allow both in the firewalls of the machine and its provider. To try again at once, run: tallygate certificate renew " + c.name
+	default:
+		check.State, check.Text = Waiting, "Requested. It usually takes a few seconds."
+	}
+	return check
+}
+
+func (c *checker) verify(chain []*x509.Certificate) error {
+	opts := x509.VerifyOptions{DNSName: c.name, Roots: c.opts.Authorities, Intermediates: x509.NewCertPool()}
+	for _, cert := range chain[1:] {
+		opts.Intermediates.AddCert(cert)
+	}
+	_, err := chain[0].Verify(opts)
+	return err
+}
+
+// hosts returns the check of a host below the address.
+func (c *checker) hosts(ctx context.Context, host string) Check {
+	check := Check{Name: "hosts", Title: "Other hosts", State: Done, Text: host + " has a record."}
+	if ips, _ := c.opts.Lookup(ctx, host); len(ips) == 0 {
+		check.State, check.Text = Waiting, "What has no domain is served at hosts such as "+host+", which has no record yet."
+		check.Todo = "At your DNS provider, give *." + c.name + " the same value as " + c.name + "."
+	}
+	return check
+}
+
+// ownIPs returns the addresses of this machine.
+func ownIPs() (list []netip.Addr) {
+	all, _ := net.InterfaceAddrs() // without them, the advice is less exact
+	for _, a := range all {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			list = append(list, p.Addr())
+		}
+	}
+	return list
+}
+
+func hasIPv6() bool {
+	return slices.ContainsFunc(ownIPs(), func(ip netip.Addr) bool { return ip.Is6() && Public(ip) })
+}
+
+func list(ips []netip.Addr) string {
+	texts := make([]string, len(ips))
+	for i, ip := range ips {
+		texts[i] = ip.String()
+	}
+	return strings.Join(texts, " and ")
+}
+
+// sentence returns a part of an error, which begins with an ASCII letter, as a sentence.
+func sentence(text string) string {
+	if text == "" {
+		return ""
+	}
+	return strings.ToUpper(text[:1]) + text[1:] + "."
+}

@@ -1,0 +1,135 @@
+package address
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Answer is an operator's answer to the question for the address.
+type Answer struct {
+	Name        string `json:"name,omitempty"`
+	IP          string `json:"ip,omitempty"`           // empty: as before
+	LetsEncrypt *bool  `json:"lets_encrypt,omitempty"` // accepts that issuer's terms; nil: as before
+	Local       bool   `json:"local,omitempty"`        // instead of a name: the gateway is only used on its machine
+}
+
+// Set stores the address, and serves there what was served at the one before. Errors: [catalog.Refusal], or
+// that the cluster can't be changed now.
+func (s *Service) Set(ctx context.Context, actor catalog.Actor, in Answer) error {
+	view := s.opts.View()
+	a, err := addressOf(in, view.Address())
+	if err != nil {
+		return err
+	}
+	propose := func(ops ...catalog.Op) (catalog.Result, error) {
+		return s.opts.Propose(ctx, catalog.NewCommand(time.Now(), actor, append([]catalog.Op{{Address: a}}, ops...)...))
+	}
+	moves := s.moves(ctx, view, a.Name)
+	result, err := propose(moves...)
+	if err == nil && len(result.Errors) > 0 && len(moves) > 0 {
+		result, err = propose() // packages that can't move stay at their hosts, which are still served
+	}
+	if err == nil && len(result.Errors) > 0 {
+		return catalog.Refusal(result.Errors)
+	}
+	return err
+}
+
+// addressOf checks an answer. before may be nil.
+func addressOf(in Answer, before *catalog.Address) (*catalog.Address, error) {
+	a := &catalog.Address{ID: catalog.AddressObject}
+	refuse := func(field, message string) (*catalog.Address, error) {
+		return nil, catalog.Refusal{{Code: catalog.CodeTextInvalid, Field: field, Message: message}}
+	}
+	if in.Local {
+		if in.Name != "" {
+			return refuse("name", "must be empty for a gateway that is only used on its machine")
+		}
+		return a, nil
+	}
+	var err error
+	if a.Name, err = Parse(in.Name); err != nil {
+		return refuse("name", err.Error())
+	}
+	if before != nil {
+		a.IP, a.LetsEncrypt = before.IP, before.LetsEncrypt
+	}
+	if in.LetsEncrypt != nil {
+		a.LetsEncrypt = *in.LetsEncrypt
+	}
+	if text := strings.Trim(in.IP, " []"); text != "" {
+		ip, err := netip.ParseAddr(text)
+		switch {
+		case err != nil:
+			return refuse("ip", "must be an IP address without a port, such as 203.0.113.7")
+		case !Public(ip):
+			return refuse("ip", "can't be reached from the internet; enter the public address that your hosting provider or router shows")
+		}
+		a.IP = ip.Unmap().WithZone("").String()
+	}
+	return a, nil
+}
+
+// moves returns the operations that serve an owner's packages, collections and pixels at a new address: those at
+// the one before, or those that only worked on this machine if they all have the same owner.
+func (s *Service) moves(ctx context.Context, view *catalog.View, name string) (ops []catalog.Op) {
+	old := view.Address().Host()
+	from := view.ServingDomain(old)
+	if name == "" || name == old || from == nil && (old != "" || s.opts.BaseDomain != catalog.LocalBase) {
+		return nil
+	}
+	// The old name stays, because people may use it, unless it never worked.
+	replace := old == ""
+	if !replace && s.opts.Certificate(old).State == "none" {
+		_, found := s.opts.Lookup(ctx, old)
+		replace = found.Outcome == catalog.RecordMissing
+	}
+	owners := map[string]bool{}
+	dropped := func(n string) bool { return n == name || replace && n == old }
+	for p := range view.Packages() {
+		if p.Type == catalog.NPM || p.Type == catalog.Hackage || !slices.Contains(p.DomainNames(), old) {
+			continue
+		}
+		moved := *p
+		kept := slices.DeleteFunc(slices.Clone(p.Domains), func(d catalog.PackageDomain) bool { return dropped(d.Name) })
+		moved.Domains = append([]catalog.PackageDomain{{ID: catalog.NewID(), Name: name}}, kept...)
+		ops, owners[p.Owner] = append(ops, catalog.Op{Package: &moved, IfVersion: &p.Version}), true
+		if len(ops) > catalog.MaxOps {
+			return nil
+		}
+	}
+	for p := range view.Pixels() {
+		if slices.Contains(p.Domains, old) || old == "" && len(p.Domains) == 0 {
+			moved := *p
+			moved.Domains = append([]string{name}, slices.DeleteFunc(slices.Clone(p.Domains), dropped)...)
+			ops, owners[p.Owner] = append(ops, catalog.Op{Pixel: &moved, IfVersion: &p.Version}), true
+		}
+	}
+	for c := range view.Collections() {
+		if replace && c.Domain == old { // a collection has only one domain
+			moved := *c
+			moved.Domain = name
+			ops, owners[c.Owner] = append(ops, catalog.Op{Collection: &moved, IfVersion: &c.Version}), true
+		}
+	}
+	if len(owners) != 1 {
+		return nil
+	}
+	for owner := range owners {
+		claim := catalog.Domain{ID: catalog.NewID(), Name: name, Owner: owner}
+		if d := view.Claim(owner, name); d != nil {
+			claim = *d
+		}
+		claim.State = catalog.Asserted
+		ops = slices.Insert(ops, 0, catalog.Op{Domain: &claim})
+	}
+	if replace && from != nil {
+		ops = append(ops, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindDomain, ID: from.ID}})
+	}
+	return ops
+}
