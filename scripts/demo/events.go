@@ -63,11 +63,12 @@ func createPackages(ctx context.Context, n *node, origin string, until time.Time
 	if _, err := n.waitReady(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.applyCatalog(ctx, origin, "Made-up packages, companies and downloads, to try Tallygate with."); err != nil {
+	if err := n.applyCatalog(ctx, origin, true); err != nil {
 		return nil, err
 	}
-	if _, err := n.command(ctx, "create", "organization-note", project.Owner, "date="+until.UTC().Format(time.DateOnly), "shared=true",
-		"text=Demo: all downloads and companies up to this day are made up"); err != nil {
+	// Charts end with the last whole day.
+	if _, err := n.command(ctx, "create", "organization-note", project.Owner, "date="+until.UTC().AddDate(0, 0, -1).Format(time.DateOnly), "shared=true",
+		"text=Demo: these downloads and companies are made up"); err != nil {
 		return nil, err
 	}
 	packages, err := n.command(ctx, "get", "package", project.Owner, "--output", "json")

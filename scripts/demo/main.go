@@ -95,7 +95,7 @@ func setUp(ctx context.Context, n *node, origin string, applied bool, stdout io.
 		return err
 	}
 	if !applied {
-		if err := n.applyCatalog(ctx, origin, "Packages to try Tallygate with."); err != nil {
+		if err := n.applyCatalog(ctx, origin, false); err != nil {
 			return err
 		}
 	}
@@ -109,10 +109,10 @@ func setUp(ctx context.Context, n *node, origin string, applied bool, stdout io.
 
 func (n *node) catalogFile() string { return filepath.Join(n.dataDir, "demo-catalog.yaml") }
 
-// applyCatalog applies the demo's catalog, with a description of its organization.
-func (n *node) applyCatalog(ctx context.Context, origin, description string) error {
+// applyCatalog applies the demo's catalog. madeUp says whether it will have made-up events.
+func (n *node) applyCatalog(ctx context.Context, origin string, madeUp bool) error {
 	draft := n.catalogFile() + ".new" // renamed once it is applied
-	if err := os.WriteFile(draft, demoCatalog(origin, description), 0o600); err != nil {
+	if err := os.WriteFile(draft, demoCatalog(origin, madeUp), 0o600); err != nil {
 		return err
 	}
 	if _, err := n.command(ctx, "apply", "-f", draft); err != nil {

@@ -17,27 +17,32 @@ import (
 // it.
 const demoHost = "localhost"
 
-// demoCatalog returns the demo's catalog file, with the files at origin.
-func demoCatalog(origin, description string) []byte {
-	return []byte(strings.NewReplacer("HOST", demoHost, "REGISTRY", registryName(origin), "ORIGIN", origin, "DESCRIPTION", description).Replace(`# The catalog of "make run", applied once. docs/catalog.md describes the format.
+// demoCatalog returns the demo's catalog file, with the files at origin. With madeUp, all descriptions say so:
+// pages show them beside the figures.
+func demoCatalog(origin string, madeUp bool) []byte {
+	mark := "."
+	if madeUp {
+		mark = ", with made-up figures."
+	}
+	return []byte(strings.NewReplacer("HOST", demoHost, "REGISTRY", registryName(origin), "ORIGIN", origin, "MARK", mark).Replace(`# The catalog of "make run", applied once. docs/catalog.md describes the format.
 # Its files are only available while "make run" is running.
 owner: demo
 
 organizations:
   - name: demo
-    description: DESCRIPTION
+    description: Packages to try TallygateMARK
 
 packages:
   - name: hello
     type: docker
-    short_description: A container image for two platforms.
+    short_description: A container imageMARK
     domains: [HOST]
     backend_registry: REGISTRY
     plain_http: true
 
   - name: hello-cli
     type: file
-    short_description: A tarball for each version and platform.
+    short_description: Tarballs of releasesMARK
     domains: [HOST]
     routes:
       - incoming_path: /dl/{version}/{platform}.tgz
@@ -45,14 +50,14 @@ packages:
 
   - name: demo-hello
     type: python
-    short_description: A Python project with one wheel.
+    short_description: A Python projectMARK
     domains: [HOST]
     repository_url: http://ORIGIN/simple/
     plain_http: true
 
   - name: hello-events
     type: event
-    short_description: Events that the program reports.
+    short_description: Events that the program reportsMARK
     domains: [HOST]
     incoming_path: /events
 

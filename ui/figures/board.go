@@ -98,7 +98,7 @@ type boardRow struct {
 	Released              string // the day of the release, or else of its first download; may be empty
 	Failing               bool
 	Events                bool // events are counted, unlike in other rows
-	Owner bool // the owner is shown, because the list has several
+	Owner                 bool // the owner is shown, because the list has several
 }
 
 // Change returns the change in percent.

@@ -307,7 +307,7 @@ func (s *handler) calendar(ctx context.Context, st state) *calendar {
 	}
 	c.Rows = slices.DeleteFunc(slices.Clone(c.Days), func(d day) bool { return d.Count == 0 })
 	slices.Reverse(c.Rows)
-	c.Label = display.Number(sum(counts)) + " " + strings.ToLower(c.Measure.Label) + " on " + display.Plural(int64(len(c.Rows)), "day", "days") + " since " + start.Format("2 January 2006") + "."
+	c.Label = display.Number(sum(counts)) + " " + c.Measure.Noun(sum(counts)) + " on " + display.Plural(int64(len(c.Rows)), "day", "days") + " since " + start.Format("2 January 2006") + "."
 	return c
 }
 

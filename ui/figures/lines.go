@@ -17,7 +17,7 @@ import (
 // split divides the chart by a dimension, with a line for each chosen value.
 type split struct {
 	By     report.Dimension // empty: lines for people and automation
-	Total  bool // without By: one line for all
+	Total  bool             // without By: one line for all
 	Values [maxLines]*string
 	Shares bool // draw shares of the total instead of counts
 }

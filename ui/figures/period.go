@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/report"
 )
@@ -382,7 +383,7 @@ func (p period) Length() string {
 	case days > 1:
 		return strconv.Itoa(days) + " days"
 	}
-	return strconv.Itoa(int(p.To.Sub(p.From).Hours())) + " hours"
+	return display.Plural(int64(p.To.Sub(p.From).Hours()), "hour", "hours")
 }
 
 // clip shortens untrusted text before it is displayed.

@@ -22,6 +22,14 @@ type measure struct {
 	Hint  string
 }
 
+// Noun returns what a count of the measure is called: "download" for 1, otherwise "downloads".
+func (m measure) Noun(count int64) string {
+	if count == 1 {
+		return strings.TrimSuffix(strings.ToLower(m.Label), "s")
+	}
+	return strings.ToLower(m.Label)
+}
+
 var measures = []measure{
 	{report.Downloads, "Downloads", "Pulls, file downloads and installs. A pull counts once, however many requests it takes"},
 	{report.UniqueSources, "Unique sources", "Different combinations of IP address and client, counted per calendar month"},

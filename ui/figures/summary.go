@@ -80,7 +80,7 @@ func (s *handler) explainer(st state) explain.Reader {
 	names := s.namer(st)
 	return explain.Reader{
 		Reports: s.opts.Reports,
-		Step: st.period.Step,
+		Step:    st.period.Step,
 		By:      slices.DeleteFunc(explain.Dimensions(), func(d report.Dimension) bool { return st.secret != "" && !slices.Contains(sharedDimensions, d) }),
 		Name: func(d report.Dimension, key string) string {
 			if d != report.ByPackage {
