@@ -245,7 +245,7 @@ func (n *Node) duties() ([]cluster.Duty, error) {
 	}
 	export, err := bucket.NewExport(bucket.ExportOptions{
 		Exports: n.analytics.Exports(), Destination: to, Owners: n.owners, Ownership: n.ownership, Complete: n.analytics.AwaitRecorded, Clock: n.analytics.DayTime,
-		Format: exports.Format(o.Format), Days: o.Days, Delay: o.Delay,
+		Format: exports.Format(o.Format), Days: o.Days, Delay: o.Delay, OnResult: func(err error) { n.exportErr.Store(&err) },
 		Dir: filepath.Join(n.settings.DataDir, "export"), Node: n.settings.Name, Logger: n.logger, Registerer: n.registry,
 	})
 	if err != nil {
@@ -260,6 +260,7 @@ func (n *Node) duties() ([]cluster.Duty, error) {
 				return ctx.Err()
 			}
 		}
+		defer n.exportErr.Store(nil) // the next leader reports its own
 		return export.Run(ctx)
 	}}}, nil
 }

@@ -85,7 +85,11 @@ func (a clusterAdmin) Backup(ctx context.Context, w io.Writer, o cluster.BackupO
 	for month, salt := range a.n.analytics.Salts() {
 		o.Attachments[datadir.SaltAttachment+month] = salt
 	}
-	return a.Cluster.Backup(ctx, w, o)
+	header, err := a.Cluster.Backup(ctx, w, o)
+	if err == nil {
+		a.n.noteBackup()
+	}
+	return header, err
 }
 
 // announce publishes the ports of this node's listeners to the other nodes.

@@ -7,15 +7,14 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/trust"
@@ -23,7 +22,6 @@ import (
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/probe"
 	"github.com/tallygate/tallygate/node/version"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // Ready returns the node's readiness checks.
@@ -50,9 +48,7 @@ func (n *Node) Ready() []admin.Check {
 		checks = append(checks, admin.Check{Name: "duties", OK: true, Message: err.Error()})
 	}
 	if err := n.analytics.StoreErr(); err != nil {
-		checks = append(checks, admin.Check{Name: "analytics", OK: true, Message: err.Error() +
-			"; downloads and recording continue. If the file is damaged, stop the node, move the folder " +
-			filepath.Join(n.settings.DataDir, "analytics") + " away, and start it"})
+		checks = append(checks, admin.Check{Name: "analytics", OK: true, Message: err.Error() + "; downloads and recording continue. " + n.storeRemedy()})
 	}
 	if problem := n.access.ProviderProblem(); problem != "" {
 		checks = append(checks, admin.Check{Name: "sign-in", OK: true, Message: problem})
@@ -102,6 +98,7 @@ func (n *Node) Status() admin.Status {
 		},
 		Goroutines: runtime.NumGoroutine(),
 	}
+	s.NeedsAttention, _ = n.problems.List(ctx, problems.Scope{Cluster: true}, problems.Fresh)
 	if err := n.cluster.Leaderless(); errors.Is(err, cluster.ErrNoLeader) {
 		s.Raft.Problem = err.Error()
 	}
@@ -109,89 +106,6 @@ func (n *Node) Status() admin.Status {
 		s.Ready = s.Ready && c.OK
 	}
 	return s
-}
-
-// problems returns the warnings that all pages show to a user. Problems of registries are shown
-// only to the owners of images there, and to operators.
-func (n *Node) problems(user *catalog.User) page.Status {
-	var s page.Status
-	if err := n.analytics.Ready(); err != nil {
-		s.Problems = append(s.Problems, page.Problem{
-			Title:  "Recording stopped: " + trust.Explain(err.Error()),
-			Detail: "Downloads continue, but new events are lost until this is fixed.",
-		})
-	}
-	if err := n.analytics.StoreErr(); err != nil {
-		s.Problems = append(s.Problems, page.Problem{
-			Title:   "Events are not being stored: " + err.Error(),
-			Detail:  "Downloads and recording continue.",
-			Warning: true,
-		})
-	}
-	if err := n.analytics.ClockDoubt(); err != nil && user.Operator {
-		s.Problems = append(s.Problems, page.Problem{Title: "Old data isn't deleted on " + n.settings.Name + ": " + err.Error(), Warning: true})
-	}
-	if lacks := n.analytics.ReportsLack(); lacks != "" {
-		p := page.Problem{Title: "Statistics are incomplete.", Detail: "Events are still being copied between nodes.", Warning: true}
-		if user.Operator {
-			p.Detail = "Missing: " + lacks + "."
-		}
-		s.Problems = append(s.Problems, p)
-	}
-	if p := silentNodes(n.cluster.Leaderless(), n.cluster.Roster()); p != nil {
-		s.Problems = append(s.Problems, *p)
-	}
-	if err := n.cluster.StuckDuties(); err != nil && user.Operator {
-		s.Problems = append(s.Problems, page.Problem{Title: "Node " + n.settings.Name + ": " + err.Error(), Warning: true})
-	}
-	if problem := n.access.ProviderProblem(); problem != "" && user.Operator {
-		s.Problems = append(s.Problems, page.Problem{Title: "Sign-in with the identity provider fails on " + n.settings.Name + ": " + problem, Warning: true})
-	}
-	if user.Operator {
-		for _, problem := range n.proxies.Problems() {
-			s.Problems = append(s.Problems, page.Problem{Title: problem, Warning: true})
-		}
-	}
-	view := n.cluster.View()
-	for _, p := range n.registryProblems() {
-		if !user.Operator && (p.Owner == "" || view.Role(user.ID, p.Owner) == "") {
-			continue // registry of another owner
-		}
-		s.Problems = append(s.Problems, page.Problem{Title: p.Registry + ": " + p.Detail, Warning: true})
-	}
-	for _, database := range n.analytics.Networks().Status() {
-		if warning := database.Warning(); warning != "" {
-			s.Problems = append(s.Problems, page.Problem{Title: warning, Warning: true})
-		}
-	}
-	return s
-}
-
-// silentNodes returns one warning about all nodes that don't respond and the consequences, or nil.
-// leaderless is the error of [cluster.Cluster.Leaderless].
-func silentNodes(leaderless error, nodes []cluster.Member) *page.Problem {
-	noLeader := errors.Is(leaderless, cluster.ErrNoLeader)
-	var names []string
-	for _, m := range nodes {
-		if m.State == cluster.StateDead || noLeader && m.State == cluster.StateStopped {
-			names = append(names, m.Name)
-		}
-	}
-	list := strings.Join(names, ", ")
-	switch {
-	case noLeader && len(names) > 0:
-		return &page.Problem{
-			Title:  "The configuration can’t be changed: the cluster has no leader.",
-			Detail: "Downloads continue. These nodes are not responding: " + list + ". Start them again. If they run at new addresses, restart this node with one of these in --join. Only if most voters are lost permanently, run tallygate recover.", Warning: true,
-		}
-	case noLeader:
-		return &page.Problem{Title: "The configuration can’t be changed: " + leaderless.Error(), Warning: true}
-	case len(names) == 1:
-		return &page.Problem{Title: "Node " + list + " is not responding.", Detail: "The other nodes are working.", Warning: true, Href: "/cluster/" + url.PathEscape(list)}
-	case len(names) > 1:
-		return &page.Problem{Title: strconv.Itoa(len(names)) + " nodes are not responding: " + list + ".", Detail: "The other nodes are working.", Warning: true, Href: "/cluster"}
-	}
-	return nil
 }
 
 // residentBytes returns the process's resident memory, from /proc/self/statm (proc(5)), or zero

@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,8 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -36,10 +36,9 @@ func TestNodeIsReadyWithADamagedAnalyticsDatabase(t *testing.T) {
 	if !strings.Contains(messages, "not a valid DuckDB") || !strings.Contains(messages, "move the folder "+dir+" away") {
 		t.Errorf("got messages %q, want the problem and its remedy", messages)
 	}
-	for _, p := range n.problems(&catalog.User{Operator: true}).Problems {
-		if strings.HasPrefix(p.Title, "Recording stopped") {
-			t.Errorf("the pages show %q, although recording continues: %s", p.Title, p.Detail)
-		}
+	found := n.Status().NeedsAttention.Of(problems.Statistics)
+	if len(found) != 1 || found[0].Kind != problems.StoreFails || !strings.Contains(found[0].Action.Text, dir) {
+		t.Errorf("got problems %+v, want only that of the store", found)
 	}
 }
 
@@ -82,37 +81,35 @@ func TestHealthChecksOfTheGateway(t *testing.T) {
 	}
 }
 
-func TestSilentNodes(t *testing.T) {
-	nodes := []cluster.Member{
-		{Name: "a", State: cluster.StateDead},
-		{Name: "b", State: cluster.StateAlive},
-		{Name: "c", State: cluster.StateStopped},
-		{Name: "d", State: cluster.StateDead},
-		{Name: "e", State: cluster.StateLeft},
+func TestProblemsOfOneNodeAreListedByAll(t *testing.T) {
+	first := startTestNode(t)
+	second := startJoined(t, first, "n2")
+	if _, err := second.call("POST", "/v1/cluster/backup", `{"no_passphrase":true}`); err != nil {
+		t.Fatal(err)
 	}
-	for _, c := range []struct {
-		name   string
-		err    error
-		nodes  []cluster.Member
-		banner string
-	}{
-		{"no problem", nil, nodes[1:2], ""},
-		{"one dead node", nil, nodes[:3], "Node a is not responding. The other nodes are working."},
-		{"two dead nodes", nil, nodes, "2 nodes are not responding: a, d. The other nodes are working."},
-		{
-			"no leader", fmt.Errorf("%w; bring these voters back: a, c", cluster.ErrNoLeader), nodes,
-			"The configuration can’t be changed: the cluster has no leader. Downloads continue. These nodes are not responding: a, c, d. Start them again. If they run at new addresses, restart this node with one of these in --join. Only if most voters are lost permanently, run tallygate recover.",
-		},
-		{"election", fmt.Errorf("%w; try again in a moment", cluster.ErrNoLeader), nodes[1:2], "The configuration can’t be changed: " + cluster.ErrNoLeader.Error() + "; try again in a moment"},
+	second.exportErr.Store(new(errors.New("access denied")))
+	for path, want := range map[string]string{
+		"/v1/health": "Scheduled exports fail on n2", "/v1/status": "Scheduled exports fail on n2", "/metrics": `tallygate_problems{check="backups",severity="warning"} 1`,
 	} {
-		got := ""
-		if p := silentNodes(c.err, c.nodes); p != nil {
-			got = strings.TrimSpace(p.Title + " " + p.Detail)
-		}
-		if got != c.banner {
-			t.Errorf("%s: got %q, want %q", c.name, got, c.banner)
-		}
+		eventually(t, path, func() error {
+			if got, err := first.call("GET", path, ""); err != nil || !strings.Contains(got, want) {
+				return fmt.Errorf("no %q: %w", want, err)
+			}
+			return nil
+		})
 	}
+	if !first.Status().Ready || !second.Status().Ready {
+		t.Error("the problem made a node unready")
+	}
+	second.exportErr.Store(nil)
+	eventually(t, "the problem to end", func() error {
+		for _, s := range first.problems.Find(t.Context(), problems.Fresh).Summaries(first.Status().NeedsAttention) {
+			if s.Check == problems.Backups && !strings.HasPrefix(s.Text, "last at") {
+				return fmt.Errorf("%+v", s)
+			}
+		}
+		return nil
+	})
 }
 
 func TestNodesProbeEachOthersGateways(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/domains"
@@ -76,6 +77,8 @@ type Node struct {
 	helpers    []credentialHelper
 	prober     *probe.Prober          // of all members' gateways
 	operations *operations.Operations // set before the node serves requests
+	problems   *problems.Finder       // set before the node serves requests
+	exportErr  atomic.Pointer[error]  // of the last scheduled export, while this node leads
 	certs      *certificates.Store
 	issuer     *certificates.Issuer
 	domains    *domains.Verifier

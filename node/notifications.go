@@ -2,14 +2,12 @@ package node
 
 import (
 	"context"
-	"net/http"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/notify"
-	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/ui/figures"
@@ -58,83 +56,38 @@ func (n *Node) awaitStart(ctx context.Context) error {
 	return nil
 }
 
-// failingDomains returns the domains that are about to fail, because their DNS records have disappeared or
-// their certificate has expired or will soon.
-func (n *Node) failingDomains(owner, packageID string) (list []notify.Failure) {
-	view, now := n.cluster.View(), time.Now()
-	p := view.Package(packageID)
-	for d := range view.DomainsOf(owner) {
-		if !d.State.Serves() || p != nil && !slices.ContainsFunc(p.Domains, func(pd catalog.PackageDomain) bool { return pd.Name == d.Name }) {
-			continue
-		}
-		if d.State == catalog.Failing {
-			s := n.domains.Status(view, d)
-			f := notify.Failure{Origin: d.Name, Since: now, Title: d.Name + " is about to stop working.", Detail: s.Summary + " " + s.Todo}
-			if check := view.DomainCheck(d.ID); check != nil {
-				f.Since = check.FailingSince
-			}
-			list = append(list, f)
-			continue
-		}
-		c, ok := n.certs.Of(d.Name)
-		if !ok || !c.ExpiresSoon(now) {
-			continue
-		}
-		title := "The certificate of " + d.Name + " expires on " + c.NotAfter.UTC().Format("2 January 2006, 15:04 MST") + "."
-		if now.After(c.NotAfter) {
-			title = "The certificate of " + d.Name + " has expired."
-		}
-		detail := n.certificateOf(d.Name).Text
-		if c.Kind == "acme" && c.Problem == "" {
-			detail = "It was not renewed automatically. Ask an operator to check the log of the leader."
-		}
-		list = append(list, notify.Failure{Origin: d.Name, Since: c.WarnAt(), Title: title, Detail: detail})
-	}
+// failingDomains returns the problems with an owner's domains and their certificates, or with those of a package.
+func (n *Node) failingDomains(owner, packageID string) []notify.Failure {
+	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	defer cancel()
+	list, _ := failuresIn(ctx, n.problems.FindDomains(ctx), owner, packageID) // only failed downloads cause errors
 	return list
 }
 
-// failures reads the failing origins of all packages, and describes them like the admin pages. One query for each
-// subscription would keep an idle node busy.
+// failures reads the failing origins of all packages. One query for each subscription would keep an idle node busy.
 func (n *Node) failures(ctx context.Context) (notify.FailuresOf, error) {
-	now, view, reports := time.Now(), n.cluster.View(), originReports{n.analytics.Reports(), n}
-	all, more, err := figures.ReadFailures(ctx, reports, view, "", "", now)
+	found, err := n.problems.FindOrigins(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if more {
-		return func(owner, packageID string) ([]notify.Failure, error) {
-			failures, _, err := figures.ReadFailures(ctx, reports, view, owner, packageID, now)
-			return n.describeFailures(failures, now), err
-		}, nil
-	}
-	type subject struct{ owner, packageID string }
-	found := map[subject][]report.Failure{}
-	for _, f := range all {
-		owner := view.Package(f.PackageID).Owner
-		for _, s := range []subject{{owner, ""}, {owner, f.PackageID}} {
-			found[s] = append(found[s], f)
-		}
-	}
 	return func(owner, packageID string) ([]notify.Failure, error) {
-		return n.describeFailures(found[subject{owner, packageID}], now), nil
+		return failuresIn(ctx, found, owner, packageID)
 	}, nil
 }
 
-func (n *Node) describeFailures(failures []report.Failure, now time.Time) (list []notify.Failure) {
-	for _, p := range figures.OriginProblems(n.cluster.View(), failures, now) {
-		list = append(list, notify.Failure{Origin: p.Origin, Since: p.Since, Title: p.Title, Detail: p.Detail})
+func failuresIn(ctx context.Context, found *problems.Findings, owner, packageID string) (failures []notify.Failure, err error) {
+	list, err := found.List(ctx, problems.Scope{Owner: owner, PackageID: packageID, Public: true})
+	for _, p := range list {
+		failures = append(failures, failureOf(p))
 	}
-	return list
+	return failures, err
+}
+
+func failureOf(p problems.Problem) notify.Failure {
+	return notify.Failure{Origin: p.Host, Since: p.Since, Title: p.Title + ".", Detail: p.Detail(), Silent: !p.Notify || p.Since.IsZero()}
 }
 
 // exampleFailure returns a failure of an origin that doesn't exist.
 func (n *Node) exampleFailure(_, packageID string) notify.Failure {
-	now := time.Now()
-	f := report.Failure{PackageID: packageID, Origin: "registry.example.org", Status: http.StatusBadGateway, Requests: 4, Since: now.Add(-10 * time.Minute)}
-	failures := []report.Failure{f}
-	if packageID == "" {
-		f.PackageID = "another" // the text then has the number of packages instead of a name
-		failures = append(failures, f)
-	}
-	return n.describeFailures(failures, now)[0]
+	return failureOf(problems.Example(n.cluster.View(), packageID, time.Now()))
 }

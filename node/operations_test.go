@@ -34,8 +34,8 @@ func TestOperatorPagesCombineAllNodes(t *testing.T) {
 		if want := []string{"get.nobody.test/install/{version}.sh 4"}; !slices.Equal(notFound(c), want) {
 			return fmt.Errorf("not found: %q", notFound(c))
 		}
-		if len(c.Origins) != 1 || c.Origins[0].Host != "files.example" || c.Origins[0].Error != "no route" {
-			return fmt.Errorf("origins: %+v", c.Origins)
+		if o := first.operations.Nodes(t.Context())[1].Origins; len(o) != 1 || o[0].Host != "files.example" || o[0].Error != "no route" {
+			return fmt.Errorf("origins: %+v", o)
 		}
 		return nil
 	})

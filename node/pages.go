@@ -38,7 +38,7 @@ func (n *Node) newOperations(unmatched *unmatched.Counter) *operations.Operation
 		Cluster: n.cluster, Analytics: n.analytics, Gateways: n.prober.Gateways, Unmatched: unmatched, Origins: n.origins,
 		Certificates: n.certs, Domains: n.domains, Address: n.address,
 		HTTPS: n.secure != nil, BehindProxy: len(n.settings.Proxies) > 0, Issues: len(n.settings.ACME.Directories) > 0,
-		Authorities: n.settings.OriginCAs, Certificate: n.certificateOf, Drain: n.setDraining, Logger: n.logger,
+		Authorities: n.settings.OriginCAs, Certificate: n.certificateOf, Drain: n.setDraining, Observed: n.observed, Logger: n.logger,
 	})
 }
 
@@ -64,7 +64,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			Secure:   n.secureCookies(),
 			Origin:   n.settings.SignIn.Origin,
 			Prefix:   n.settings.SignIn.Prefix,
-			Status:   n.problems,
+			Problems: n.recentProblems,
 			Gateway:  gateway,
 			FirstRun: n.asksForAddress,
 			Version:  version.Version,
@@ -72,7 +72,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			Logger:   n.logger,
 		},
 		Figures: figures.Options{
-			Reports:  originReports{n.analytics.Reports(), n},
+			Reports:  n.analytics.Reports(),
 			Exports:  n.analytics.Exports(),
 			Live:     n.analytics,
 			Setup:    n.operations,
@@ -91,7 +91,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 		},
 		Releases: n.withdrawals,
 		Apt:      n.apt,
-		Operate:  operate.Options{Cluster: n.operations, SQL: n.analytics.SQL()},
+		Operate:  operate.Options{Cluster: n.operations, Problems: n.problems, SQL: n.analytics.SQL()},
 	}
 	// The pages of the admin listener don't depend on the address, so that a wrong one locks nobody out.
 	listener := ui.New(opts)
@@ -220,7 +220,7 @@ func (n *Node) recording() front.Recording {
 func (n *Node) apiOptions() api.Options {
 	return api.Options{
 		Catalog: n.cluster, Check: n.routes().Check,
-		Table: n.publisher.Table, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Reports: n.analytics.Reports(),
+		Table: n.publisher.Table, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Problems: n.problems.List, Reports: n.analytics.Reports(),
 		Domains: n.domains, Notifications: n.notify, Counters: counters.New(n.counters).Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
 		Releases: n.withdrawals, Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.publicURL, Version: version.Version, Logger: n.component("api"),
 	}

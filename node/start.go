@@ -169,6 +169,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		Targets: n.gatewayTargets, BaseDomain: n.settings.BaseDomain, Balancers: n.settings.Balancers, OnRound: regions.Note, Logger: n.component("probe"),
 	})
 	n.operations = n.newOperations(unmatched)
+	n.newProblems()
 	n.newNotifications()
 	var api *admin.API
 	pages, err := n.newPages(pageParts{

@@ -62,7 +62,6 @@ func New(opts Options) http.Handler {
 		return manage.Lookup(ctx, s, opts.Manage, user, text)
 	}
 	about := &releases.Pages{Site: s, Sources: opts.Releases, Apt: opts.Apt, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
-	opts.Figures.Banners = about.Banners
 	opts.Figures.Releases = about.Listed
 	if opts.Releases != nil {
 		opts.Figures.Lists = opts.Releases.Lists

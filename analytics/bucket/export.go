@@ -56,7 +56,10 @@ type ExportOptions struct {
 	Now  func() time.Time // nil: time.Now
 	// Clock returns the time by which days are over, or an error while the clock may be wrong. Nothing is
 	// exported then. If nil, the clock is right.
-	Clock      func(now time.Time) (time.Time, error)
+	Clock func(now time.Time) (time.Time, error)
+	// OnResult receives the error of each run, or nil. It may be nil.
+	OnResult func(error)
+
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil: no metrics
 }
@@ -108,7 +111,11 @@ func (e *Export) Run(ctx context.Context) error {
 	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
 	for {
-		if err := e.Once(ctx); err != nil && ctx.Err() == nil {
+		err := e.Once(ctx)
+		if e.opts.OnResult != nil && ctx.Err() == nil {
+			e.opts.OnResult(err)
+		}
+		if err != nil && ctx.Err() == nil {
 			e.metrics.failures.Inc()
 			e.log.Warn("scheduled export failed; retrying", "err", err)
 		}

@@ -108,3 +108,19 @@ func Day(t, now time.Time) string {
 	}
 	return t.UTC().Format("2 Jan 2006")
 }
+
+// Bytes formats bytes with a decimal unit.
+func Bytes(n uint64) string {
+	v, unit := float64(n), "B"
+	for _, u := range []string{"kB", "MB", "GB", "TB", "PB"} {
+		if v < 1000 {
+			break
+		}
+		v, unit = v/1000, u
+	}
+	digits := 0
+	if v < 10 && unit != "B" {
+		digits = 1
+	}
+	return strconv.FormatFloat(v, 'f', digits, 64) + " " + unit
+}

@@ -212,7 +212,7 @@ func (s *Service) collectFailures(sub *Subscription, kind Kind, about subject, l
 		key := prefix + f.Origin
 		failing[key] = true
 		sent, known := sub.Failing[key]
-		if now.Sub(f.Since) < failingFor || known && (!sub.Recovered[key] || now.Sub(sent) < failureQuiet) {
+		if f.Silent || now.Sub(f.Since) < failingFor || known && (!sub.Recovered[key] || now.Sub(sent) < failureQuiet) {
 			continue
 		}
 		if sub.Failing == nil {

@@ -386,6 +386,12 @@ func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {
 	if len(list) != 2 || list[1]["domain"] != "get.acme.org" || list[1]["url"] != "https://gate.example.org/domains?owner=acme" {
 		t.Errorf("got %v", list)
 	}
+	w.domains = []Failure{{Origin: "get.acme.org", Silent: true}, {Origin: "new.acme.org", Silent: true}} // the first is no longer served
+	s.round(t.Context(), 1, seen)
+	w.now = w.now.Add(workingFor)
+	if s.round(t.Context(), 1, seen); len(hook.received()) != 2 {
+		t.Errorf("silent problems: got %v, want no new message", hook.received())
+	}
 	w.domains = nil
 	s.round(t.Context(), 1, seen)
 	w.now = w.now.Add(workingFor)

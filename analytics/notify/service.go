@@ -77,6 +77,7 @@ type Failure struct {
 	Since  time.Time
 	Title  string // "ghcr.io has been unavailable since 22:30 UTC."
 	Detail string // effects and remedy
+	Silent bool   // it gets no message, but the problem of an earlier one isn't over
 }
 
 // Service has the subscriptions, and sends their messages. It is safe for concurrent use.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -70,7 +71,10 @@ type Problem struct {
 	Packages []string  `json:"package_ids,omitempty" doc:"Affected packages"`
 	Nodes    []string  `json:"nodes,omitempty" doc:"Names of the affected nodes. Only operators see them"`
 
-	notify bool // subscribers get a message
+	// Notify is set if subscribers get a message. Those about releases are sent by what happened instead.
+	Notify bool `json:"-"`
+
+	blocks string // what can't be downloaded now, other than packages: "those from get.example.org"
 }
 
 // Action is what to do about a problem.
@@ -125,4 +129,79 @@ type Scope struct {
 	// Cluster adds the problems of nodes. Users who aren't operators get only those that affect their
 	// statistics and changes, without details.
 	Cluster bool
+
+	// Public leaves out what only operators may know, for texts that anybody in the scope may get.
+	Public bool
 }
+
+// viewer is a scope with the current permissions.
+type viewer struct {
+	Scope
+	view *catalog.View
+	now  time.Time
+}
+
+// mayAll reports whether no permission limits the scope.
+func (v viewer) mayAll() bool { return v.User == nil || v.User.Operator }
+
+// operator reports whether texts and actions are those for operators.
+func (v viewer) operator() bool { return v.mayAll() && !v.Public }
+
+// seesCluster reports whether the scope has all problems of nodes.
+func (v viewer) seesCluster() bool { return v.Cluster && v.operator() }
+
+// sees reports whether a package exists, and is in the scope.
+func (v viewer) sees(id string) bool {
+	if v.PackageID != "" && v.PackageID != id {
+		return false
+	}
+	p := v.view.Package(id)
+	return p != nil && (v.Owner == "" || v.Owner == p.Owner) && (v.mayAll() || v.view.MaySee(v.User, p))
+}
+
+// seesOwner reports whether all that belongs to an owner is in the scope.
+func (v viewer) seesOwner(owner string) bool {
+	return v.PackageID == "" && (v.Owner == "" || v.Owner == owner) && (v.mayAll() || v.view.Role(v.User.ID, owner) != "")
+}
+
+func (v viewer) mayEdit(p *catalog.Package) bool {
+	return v.mayAll() || v.view.PackageRole(v.User.ID, p).Includes(catalog.RoleAdmin)
+}
+
+// moment formats a time in UTC, without the date if it is today.
+func (v viewer) moment(t time.Time) string {
+	if t.UTC().Format(time.DateOnly) == v.now.UTC().Format(time.DateOnly) {
+		return t.UTC().Format("15:04 UTC")
+	}
+	return t.UTC().Format("2 Jan, 15:04 UTC")
+}
+
+// sentence makes a sentence of a message, such as that of an error.
+func sentence(text string) string {
+	if text = strings.TrimRight(text, ". "); text == "" {
+		return ""
+	}
+	if first, _, _ := strings.Cut(text, " "); !strings.ContainsAny(first, "./-_") { // names keep their case
+		text = display.Capital(text)
+	}
+	return text + "."
+}
+
+// some returns the first few names, and the number of the others.
+func some(names []string) string {
+	const most = 3
+	if len(names) > most {
+		names = append(names[:most:most], display.Number(int64(len(names)-most))+" more")
+	}
+	return display.Enumerate(names, "and")
+}
+
+// verb returns the form of a word for the number of things.
+func verb[T any](things []T, one, many string) string {
+	if len(things) == 1 {
+		return one
+	}
+	return many
+}
+
+func count(n int, one, many string) string { return display.Plural(int64(n), one, many) }

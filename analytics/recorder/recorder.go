@@ -100,13 +100,14 @@ type Recorder struct {
 	packed []byte
 	shared time.Time // when the last batch with several callers was made
 
-	mu     sync.Mutex   // guards the fields below; held for a copy of a batch at most
-	queue  bytes.Buffer // recorded events
-	queued int          // their number
-	since  time.Time    // when they began to wait for a batch
-	calls  []*call      // that are in no batch yet
-	closed bool
-	stats  Stats
+	mu       sync.Mutex   // guards the fields below; held for a copy of a batch at most
+	queue    bytes.Buffer // recorded events
+	queued   int          // their number
+	since    time.Time    // when they began to wait for a batch
+	calls    []*call      // that are in no batch yet
+	closed   bool
+	stats    Stats
+	lastDrop time.Time
 }
 
 // Stats counts since the start.
@@ -167,6 +168,7 @@ func (r *Recorder) Record(e *event.Event) {
 	defer r.mu.Unlock()
 	if r.closed || r.queue.Len()+len(*buf) > r.opts.MaxBytes {
 		r.stats.Dropped++
+		r.lastDrop = time.Now()
 		return
 	}
 	r.queue.Write(*buf)
@@ -403,6 +405,13 @@ func (r *Recorder) send(ctx context.Context, b *batch) error {
 	return err
 }
 
+// LastDrop returns when an event was last dropped, or the zero time.
+func (r *Recorder) LastDrop() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lastDrop
+}
+
 // finish ends the batch, which is stored if err is nil, and dropped otherwise.
 func (r *Recorder) finish(err error) {
 	b := &r.batch
@@ -411,6 +420,9 @@ func (r *Recorder) finish(err error) {
 	r.stats.Waiting -= b.events
 	if err != nil {
 		r.stats.Dropped += int64(b.events)
+		if b.events > 0 {
+			r.lastDrop = time.Now()
+		}
 	} else {
 		r.stats.Recorded += int64(b.events)
 	}

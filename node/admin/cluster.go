@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -199,6 +200,9 @@ type Status struct {
 
 	// Steps are the first steps after the installation. They are omitted if all are done.
 	Steps []figures.Step `json:"first_steps,omitempty"`
+
+	// NeedsAttention has all problems of the cluster. The two fields below have some of this node only.
+	NeedsAttention problems.List `json:"needs_attention"`
 
 	// Registries has problems of registries that owners have to fix.
 	Registries []container.Problem `json:"registries,omitempty"`

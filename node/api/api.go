@@ -8,6 +8,7 @@
 package api
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -19,6 +20,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -57,6 +59,9 @@ type Options struct {
 
 	// Problem returns a problem of this node's work for the cluster, or nil. It may be nil.
 	Problem func() error
+
+	// Problems returns the list of problems, see [problems.Finder.List]. Nil: there are none.
+	Problems func(context.Context, problems.Scope, time.Duration) (list problems.List, complete bool)
 
 	// Counters returns the public download counters of a package.
 	Counters func(*catalog.Package) []counters.Counter

@@ -1,20 +1,24 @@
 package api
 
 import (
+	"context"
 	"iter"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// Health is the state of domains and origins, as seen by this node.
+// Health has the problems, and the state of domains and origins as seen by this node.
 type Health struct {
+	NeedsAttention problems.List `json:"needs_attention" nullable:"false" doc:"All problems, the critical ones first. The list of an owner has none of the nodes"`
+	Incomplete     bool          `json:"incomplete,omitempty" doc:"Some checks didn't end in time, so there may be more problems"`
+
 	Domains []DomainHealth `json:"domains" nullable:"false"`
 	Origins []OriginHealth `json:"origins" nullable:"false"`
 	Problem string         `json:"problem,omitempty" doc:"Problem of this node's work for the cluster, and the remedy. Only operators see it"`
@@ -51,15 +55,18 @@ type HealthQuery struct {
 func (a *API) healths() {
 	register(a, operation{
 		method: http.MethodGet, subject: ofOwner, path: "/v1/owners/{owner}/health", id: "getHealth", tag: "Owners", ours: true,
-		summary: "Get the health of an owner's domains and origins, as seen by this node",
+		summary: "Get the problems of an owner, and the state of its domains and origins",
 	}, func(c *Call, in *HealthQuery) (*output[Health], error) {
-		return &output[Health]{Body: a.health(c.view, c.view.DomainsOf(c.owner), c.view.PackagesOf(c.owner), c.view.CollectionsOf(c.owner), in.Problems)}, nil
+		out := a.health(c.view, c.view.DomainsOf(c.owner), c.view.PackagesOf(c.owner), c.view.CollectionsOf(c.owner), in.Problems)
+		c.addProblems(&out, problems.Scope{User: c.Caller.User, Owner: c.owner})
+		return &output[Health]{Body: out}, nil
 	})
 	register(a, operation{
 		method: http.MethodGet, subject: ofOperator, path: "/v1/health", id: "getAllHealth", tag: "Cluster", ours: true,
-		summary: "Get the health of all domains and origins, as seen by this node",
+		summary: "Get all problems, and the state of all domains and origins",
 	}, func(c *Call, in *HealthQuery) (*output[Health], error) {
 		out := a.health(c.view, c.view.Domains(), c.view.Packages(), c.view.Collections(), in.Problems)
+		c.addProblems(&out, problems.Scope{Cluster: true})
 		if a.opts.Problem != nil {
 			if err := a.opts.Problem(); err != nil {
 				out.Problem = err.Error()
@@ -69,11 +76,23 @@ func (a *API) healths() {
 	})
 }
 
-func (a *API) health(view *catalog.View, claims iter.Seq[*catalog.Domain], packages iter.Seq[*catalog.Package], collections iter.Seq[*catalog.Collection], problems bool) Health {
+// checksTimeout is how long a request waits for the checks.
+const checksTimeout = 10 * time.Second
+
+func (c *Call) addProblems(h *Health, scope problems.Scope) {
+	if h.NeedsAttention = (problems.List{}); c.api.opts.Problems != nil {
+		ctx, cancel := context.WithTimeout(c.Context(), checksTimeout)
+		defer cancel()
+		list, complete := c.api.opts.Problems(ctx, scope, problems.Fresh)
+		h.NeedsAttention, h.Incomplete = list, !complete
+	}
+}
+
+func (a *API) health(view *catalog.View, claims iter.Seq[*catalog.Domain], packages iter.Seq[*catalog.Package], collections iter.Seq[*catalog.Collection], onlyFailing bool) Health {
 	out := Health{Domains: []DomainHealth{}, Origins: []OriginHealth{}}
 	for d := range claims {
 		hidden := d.Name == a.opts.BaseDomain && !view.Address().Has(d.Name)
-		if problems && !hidden && (d.State == catalog.Asserted || d.State == catalog.Verified) {
+		if onlyFailing && !hidden && (d.State == catalog.Asserted || d.State == catalog.Verified) {
 			continue
 		}
 		h := DomainHealth{Name: d.Name, Owner: d.Owner, State: d.State, Serves: d.State.Serves() && !hidden}
@@ -90,89 +109,30 @@ func (a *API) health(view *catalog.View, claims iter.Seq[*catalog.Domain], packa
 			}
 		}
 	}
-	for at, packages := range originsOf(packages, collections) {
-		h := OriginHealth{Origin: at, State: "up", Packages: packages.count, Collections: packages.collections, Owners: slices.Sorted(maps.Keys(packages.owners))}
+	for at, use := range problems.Uses(packages, collections) {
+		owners := map[string]bool{}
+		for _, p := range use.Packages {
+			owners[p.Owner] = true
+		}
+		for _, c := range use.Collections {
+			owners[c.Owner] = true
+		}
+		h := OriginHealth{Origin: at, State: "up", Packages: len(use.Packages), Collections: len(use.Collections), Owners: slices.Sorted(maps.Keys(owners))}
 		bad, ok := failing[origin.Key(at)]
-		i := slices.IndexFunc(bad.Refusals, func(r origin.Refusal) bool { return packages.ids[r.PackageID] })
+		i := slices.IndexFunc(bad.Refusals, func(r origin.Refusal) bool {
+			return slices.ContainsFunc(use.Packages, func(p *catalog.Package) bool { return p.ID == r.PackageID })
+		})
 		switch {
 		case ok && (!bad.Up || bad.Failures > 0): // few requests may be all that show it
 			h.State, h.Since, h.Error = "down", (*Time)(&bad.Since), bad.Error
 		case i >= 0:
 			r := &bad.Refusals[i]
 			h.State, h.Since, h.Error, h.Status, h.Path, h.RetryAt = "down", (*Time)(&r.Since), r.String(), r.Status, r.Path, (*Time)(&r.Retry)
-		case problems:
+		case onlyFailing:
 			continue
 		}
 		out.Origins = append(out.Origins, h)
 	}
 	slices.SortFunc(out.Origins, func(a, b OriginHealth) int { return strings.Compare(a.Origin, b.Origin) })
 	return out
-}
-
-// originUse counts the packages and collections that use an origin.
-type originUse struct {
-	count       int
-	collections int
-	owners      map[string]bool
-	ids         map[string]bool // of the packages
-}
-
-// originsOf returns which origins packages and collections use, by scheme and host.
-func originsOf(packages iter.Seq[*catalog.Package], collections iter.Seq[*catalog.Collection]) map[string]*originUse {
-	found := map[string]*originUse{}
-	at := func(address string) *originUse {
-		scheme, rest, ok := strings.Cut(address, "://")
-		if !ok {
-			return nil
-		}
-		at := scheme + "://" + rest[:strings.IndexAny(rest+"/", "/?#{")]
-		l := found[at]
-		if l == nil {
-			if u, err := url.Parse(at); err != nil || u.Host == "" {
-				return nil
-			}
-			l = &originUse{owners: map[string]bool{}, ids: map[string]bool{}}
-			found[at] = l
-		}
-		return l
-	}
-	add := func(p *catalog.Package, address string) {
-		if l := at(address); l != nil && !l.ids[p.ID] {
-			l.count, l.ids[p.ID] = l.count+1, true
-			l.owners[p.Owner] = true
-		}
-	}
-	for p := range packages {
-		for i := range p.Routes {
-			for _, u := range p.Routes[i].Origins() {
-				add(p, u)
-			}
-		}
-		if p.Index != nil {
-			for _, u := range p.Index.Indexes() {
-				add(p, u)
-			}
-		}
-		if p.Image != nil {
-			for _, registry := range p.Image.Registries() {
-				add(p, registryURL(registry, p.Image.PlainHTTP))
-			}
-		}
-	}
-	for col := range collections {
-		if l := at(registryURL(col.Registry, col.PlainHTTP)); l != nil {
-			l.collections++
-			l.owners[col.Owner] = true
-		}
-	}
-	return found
-}
-
-// registryURL returns the URL of the host that answers for a registry, such as
-// registry-1.docker.io for docker.io.
-func registryURL(registry string, plainHTTP bool) string {
-	if plainHTTP {
-		return "http://" + container.RegistryHost(registry)
-	}
-	return "https://" + container.RegistryHost(registry)
 }

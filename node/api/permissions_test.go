@@ -86,9 +86,9 @@ var rights = map[string]struct {
 	"deleteOrganizationMember":     {admins, catalog.ScopeWrite, "/v2/organizations/acme/members/mia", ""},
 	"getInvitations":               {admins, catalog.ScopeRead, "/v2/organizations/acme/invitations", ""},
 	"createInvitation":             {admins, catalog.ScopeWrite, "/v2/organizations/acme/invitations", `{"role":"member"}`},
-	"getPackageInvitations": {admins, catalog.ScopeRead, acme + "/file/invitations", ""},
-	"createPackageInvitation": {admins, catalog.ScopeWrite, acme + "/file/invitations", `{"role":"member"}`},
-	"deletePackageInvitation": {admins, catalog.ScopeWrite, acme + "/file/invitations/guest", ""},
+	"getPackageInvitations":        {admins, catalog.ScopeRead, acme + "/file/invitations", ""},
+	"createPackageInvitation":      {admins, catalog.ScopeWrite, acme + "/file/invitations", `{"role":"member"}`},
+	"deletePackageInvitation":      {admins, catalog.ScopeWrite, acme + "/file/invitations/guest", ""},
 	"deleteInvitation":             {admins, catalog.ScopeWrite, "/v2/organizations/acme/invitations/invitation", ""},
 
 	"getUserInformation":   {everyone, catalog.ScopeRead, "/v2/users/ann", ""},

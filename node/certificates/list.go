@@ -22,7 +22,7 @@ import (
 func (s *Store) List() (list []Info) {
 	view, now := s.opts.View(), s.opts.Now()
 	listed := make(map[string]bool)
-	expiring, report := s.expiringFile(now)
+	expiring, report := s.ExpiringFile(now)
 	for kind, prefix := range map[string]string{"own": ownPrefix, "acme": acmePrefix} {
 		for secret := range view.Secrets(prefix) {
 			domain := strings.TrimPrefix(secret.Name, prefix)
@@ -102,8 +102,8 @@ func (i Info) ExpiresSoon(now time.Time) bool { return !now.Before(i.WarnAt()) }
 // renews reports whether certificates from issuers are renewed automatically.
 func (s *Store) renews() bool { return s.issuer != nil && s.issuer.Issues() }
 
-// expiringFile returns the certificate from this node's files if it expires soon.
-func (s *Store) expiringFile(now time.Time) (Info, bool) {
+// ExpiringFile returns the certificate from this node's files if it expires soon.
+func (s *Store) ExpiringFile(now time.Time) (Info, bool) {
 	pair, _ := s.file("")
 	if pair == nil {
 		return Info{}, false
@@ -143,10 +143,48 @@ func (s *Store) Failing() []string {
 			}
 		}
 	}
-	if file, ok := s.expiringFile(now); ok {
+	if file, ok := s.ExpiringFile(now); ok {
 		failing[file.Domain] = true
 	}
 	return slices.Sorted(maps.Keys(failing))
+}
+
+// Troubled returns the certificates of the catalog that need a person, by name, and the number of valid ones.
+// They can't be issued, renewed or read, or are served and expire soon. It decrypts only these.
+func (s *Store) Troubled() (list []Info, valid int) {
+	view, now := s.opts.View(), s.opts.Now()
+	suspects := map[string]bool{}
+	for _, prefix := range []string{ownPrefix, acmePrefix} {
+		for secret := range view.Secrets(prefix) {
+			name := strings.TrimPrefix(secret.Name, prefix)
+			f, ok := s.about(view, secret.Name)
+			if !ok && prefix == ownPrefix {
+				list = append(list, Info{Domain: name, Kind: "own", Problem: "the uploaded certificate can't be decrypted"})
+			}
+			if ok && now.Before(f.to) {
+				valid++
+			}
+			if ok && (Info{NotBefore: f.from, NotAfter: f.to}).ExpiresSoon(now) {
+				suspects[name] = true
+			}
+		}
+	}
+	for secret := range view.Secrets(statePrefix) {
+		if name := strings.TrimPrefix(secret.Name, statePrefix); s.failing(name) != "" {
+			suspects[name] = true
+		}
+	}
+	for name := range suspects {
+		info, ok := s.Of(name)
+		if info.Kind == "expired" && view.SecretByName(ownPrefix+name) != nil {
+			info.Kind = "own"
+		}
+		if info.Kind != "files" && (info.Problem != "" || ok && info.ExpiresSoon(now)) { // another one may have replaced it
+			list = append(list, info)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Info) int { return cmp.Compare(a.Domain, b.Domain) })
+	return list, valid
 }
 
 // firstUploaded returns when the first of the served certificates that were uploaded expires, or the zero

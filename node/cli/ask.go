@@ -2,18 +2,15 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/node/admin"
 )
@@ -126,25 +123,13 @@ func (c *statusCommand) Run(ctx context.Context, env *environment) error {
 		if database.Type != "" {
 			rows = append(rows, [2]string{"networks", fmt.Sprintf("%s (%s), built %s", database.File, database.Type, database.Built.Format(time.DateOnly))})
 		}
-		if warning := database.Warning(); warning != "" {
-			rows = append(rows, [2]string{"warning", warning})
-		}
 	}
-	for _, problem := range recordingProblems(&s.Recording) {
-		rows = append(rows, [2]string{"problem", problem})
+	for _, p := range s.NeedsAttention {
+		rows = append(rows, [2]string{"problem", p.Title + ". " + p.Detail()})
 	}
-	if s.Raft.Problem != "" {
-		rows = append(rows, [2]string{"problem", s.Raft.Problem})
-	}
-	for _, problem := range s.Problems {
-		rows = append(rows, [2]string{"problem", problem})
-	}
-	for _, p := range s.Registries {
-		rows = append(rows, [2]string{"problem", p.Registry + ": " + p.Detail})
-	}
-	for _, check := range s.Checks {
-		if check.Message != "" {
-			rows = append(rows, [2]string{"problem", check.Name + ": " + check.Message})
+	for _, check := range s.Checks { // an earlier release has no list, and being drained is no problem
+		if check.Message != "" && (s.NeedsAttention == nil || !check.OK) {
+			rows = append(rows, [2]string{"check", check.Name + ": " + check.Message})
 		}
 	}
 	for _, row := range rows {
@@ -180,31 +165,6 @@ func (c *statusCommand) checkReady(ctx context.Context, env *environment) error 
 	}
 	_, err = fmt.Fprintln(env.stdout, "ready")
 	return err
-}
-
-// recordingProblems lists problems that don't make the node unready, because downloads
-// and recording continue.
-func recordingProblems(r *analytics.Status) (list []string) {
-	for _, stream := range r.Streams {
-		problem := "can't store events: " + stream.Error
-		if stream.Error != "" && stream.Pending > 0 && !slices.Contains(list, problem) {
-			list = append(list, problem)
-		}
-	}
-	if c := r.CatchUp; c != nil && (c.Lacks != "" || c.Problem != "") {
-		problem := "the event store is incomplete: " + cmp.Or(c.Problem, c.Lacks)
-		if c.From != "" {
-			problem += "; copying the missing events from node " + c.From
-		}
-		list = append(list, problem)
-	}
-	if r.Clock != "" {
-		list = append(list, "old data isn't deleted: "+r.Clock)
-	}
-	if r.Store != nil && r.Store.Bucket != nil && r.Store.Bucket.Error != "" {
-		list = append(list, "can't copy files to the archive bucket: "+r.Store.Bucket.Error)
-	}
-	return list
 }
 
 type explainCommand struct {

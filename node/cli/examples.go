@@ -30,8 +30,8 @@ func (withdrawCommand) Help() string {
 func (healthCommand) Help() string {
 	return `Examples:
 
-  tallygate health              # all owners (operators only)
-  tallygate health acme --all   # one organization, including domains and origins without problems`
+  tallygate health              # all owners and nodes (operators only)
+  tallygate health acme --all   # one organization, with all its domains and origins`
 }
 
 func (createCommand) Help() string {

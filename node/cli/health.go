@@ -14,8 +14,8 @@ import (
 type healthCommand struct {
 	remote
 	output
-	Owner string `arg:"" optional:"" help:"Organization or user to check. Default: all owners (operators only)."`
-	All   bool   `env:"-" help:"Also show domains and origins without problems."`
+	Owner string `arg:"" optional:"" help:"Organization or user to check. Default: all owners and nodes (operators only)."`
+	All   bool   `env:"-" help:"Also list all domains and origins with their state."`
 }
 
 func (c *healthCommand) Run(ctx context.Context, env *environment) error {
@@ -34,12 +34,28 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 	if c.Output != "table" {
 		return c.encode(env.stdout, h)
 	}
-	if h.Problem != "" {
-		fmt.Fprintln(env.stdout, "This node: "+h.Problem+".")
+	for i, p := range h.NeedsAttention {
+		if i > 0 {
+			fmt.Fprintln(env.stdout)
+		}
+		fmt.Fprintf(env.stdout, "%s: %s\n  cause   %s\n  effect  %s\n  action  %s\n", p.Severity, p.Title, p.Cause, p.Effect, p.Action.Text)
 	}
-	if len(h.Domains)+len(h.Origins) == 0 {
+	listed := h.NeedsAttention != nil // earlier releases have only domains and origins
+	switch {
+	case h.Incomplete:
+		fmt.Fprintln(env.stdout, "Some checks didn't end in time. Try again in a moment.")
+	case listed && len(h.NeedsAttention) == 0:
+		fmt.Fprintln(env.stdout, "All well.")
+	case !listed && h.Problem != "":
+		fmt.Fprintln(env.stdout, "This node: "+h.Problem+".")
+	case !listed && len(h.Domains)+len(h.Origins) == 0:
 		fmt.Fprintln(env.stdout, "No problems with domains or origins.")
+	}
+	if listed && !c.All || len(h.Domains)+len(h.Origins) == 0 {
 		return nil
+	}
+	if listed {
+		fmt.Fprintln(env.stdout)
 	}
 	w := tabwriter.NewWriter(env.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TYPE\tNAME\tSTATE\tOWNER\tDETAILS")

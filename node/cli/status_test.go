@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,29 +12,25 @@ import (
 )
 
 // A node stays ready when the disk of its event store is full, so status must show it.
-func TestStatusShowsStorageProblems(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"ready":true,"recording":{"recorder":{"recorded":9,"waiting":30},
-			"streams":[{"node":"a","pending":3,"error":"no space left"},{"node":"b","pending":1,"error":"no space left"},{"node":"c","error":"closed"}],
-			"catch_up":{"problem":"none has all"},"store":{"bucket":{"error":"access denied"}},"clock":"it went back"}}`)
-	}))
-	defer server.Close()
-	var out, problems bytes.Buffer
-	if code := Main(t.Context(), []string{"status", "--addr", server.URL, "--token", "t"}, strings.NewReader(""), &out, &problems); code != 0 {
-		t.Fatalf("got exit code %d: %s", code, &problems)
-	}
-	var got []string
-	for line := range strings.Lines(out.String()) {
-		if problem, ok := strings.CutPrefix(line, "problem"); ok {
-			got = append(got, strings.TrimSpace(problem))
+func TestStatusAndHealthShowTheProblems(t *testing.T) {
+	const full = `{"ready":true,"recording":{"recorder":{"recorded":9,"waiting":30}},"checks":[{"name":"analytics","ok":true,"message":"no space left"}]`
+	const listed = full + `,"needs_attention":[{"severity":"warning","title":"Events aren't stored","cause":"No space left.","effect":"Downloads continue.","action":{"text":"Free some."}}]}`
+	for _, c := range []struct{ command, answer, want string }{
+		{"status", listed, "goroutines\nproblem    Events aren't stored. No space left. Downloads continue. Free some.\n"},
+		{"status", full + "}", "goroutines\ncheck      analytics: no space left\n"}, // of an earlier release
+		{"health", listed, "warning: Events aren't stored\n  cause   No space left.\n  effect  Downloads continue.\n  action  Free some.\n"},
+		{"health", `{"needs_attention":[]}`, "All well.\n"},
+		{"health", `{"needs_attention":[],"incomplete":true}`, "Try again in a moment.\n"},
+		{"health", `{"domains":[{"name":"a.test","state":"lost","owner":"acme","summary":"Gone."}]}`, "acme   Gone.\n"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, c.answer) }))
+		code, out, problems := runCLI(t, c.command, "--addr", server.URL, "--token", "t")
+		if server.Close(); code != 0 || !strings.HasSuffix(out, c.want) {
+			t.Errorf("%s with %s: got exit code %d and\n%s%s\nwant the end %q", c.command, c.answer, code, out, problems, c.want)
 		}
-	}
-	const want = "can't store events: no space left|the event store is incomplete: none has all|old data isn't deleted: it went back|can't copy files to the archive bucket: access denied"
-	if strings.Join(got, "|") != want {
-		t.Errorf("got problems %q, want %q", got, want)
-	}
-	if !strings.Contains(out.String(), "9 recorded, 30 waiting in memory, 0 dropped") {
-		t.Errorf("the output doesn't contain the events in memory: %s", &out)
+		if c.command == "status" && !strings.Contains(out, "9 recorded, 30 waiting in memory, 0 dropped") {
+			t.Errorf("the output doesn't contain the events in memory: %s", out)
+		}
 	}
 }
 

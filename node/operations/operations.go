@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
@@ -37,8 +37,6 @@ const (
 	operationsTimeout = time.Second
 	// unmatchedRows is the number of URLs without a route from each node, and on the page in total.
 	unmatchedRows = 50
-	// certificatesAge is the maximum age of the list of certificates, because each must be decrypted for it.
-	certificatesAge = time.Minute
 	// stepsAge is short, so that `tallygate status` shows what was just done.
 	stepsAge = time.Second
 )
@@ -61,11 +59,12 @@ func (r *recent[T]) get(maxAge time.Duration, compute func() T) T {
 
 // insight has the observations of a node's gateway, for the pages of all nodes.
 type insight struct {
-	Recorder  recorder.Stats  `json:"recorder"`
-	Spool     spool.Status    `json:"spool"`
-	Unmatched []unmatched.Row `json:"unmatched"`
-	Origins   []origin.Health `json:"origins"`
-	Networks  networks        `json:"networks"`
+	Recorder  recorder.Stats    `json:"recorder"`
+	Spool     spool.Status      `json:"spool"`
+	Unmatched []unmatched.Row   `json:"unmatched"`
+	Origins   []origin.Health   `json:"origins"`
+	Networks  networks          `json:"networks"`
+	Observed  problems.Observed `json:"observed"`
 }
 
 func (o *Operations) insight(ctx context.Context) insight {
@@ -73,6 +72,7 @@ func (o *Operations) insight(ctx context.Context) insight {
 	return insight{
 		Recorder: recording.Recorder, Spool: recording.Spool,
 		Unmatched: o.opts.Unmatched.Top(unmatchedRows), Origins: o.opts.Origins.Health(), Networks: o.networks(),
+		Observed: o.opts.Observed(&recording),
 	}
 }
 
@@ -101,6 +101,7 @@ type Options struct {
 	Authorities *x509.CertPool
 	Certificate func(host string) domains.Certificate
 	Drain       func(on bool) // drains this node, or makes it accept new clients again
+	Observed    func(*analytics.Status) problems.Observed
 	Logger      *slog.Logger
 }
 
@@ -110,8 +111,7 @@ type Operations struct {
 	complete   atomic.Bool // all first steps were done
 	downloaded atomic.Bool // a download was counted
 
-	recentSteps  recent[[]figures.Step] // for /v1/status, which monitoring asks often
-	certificates recent[[]operate.Certificate]
+	recentSteps recent[[]figures.Step] // for /v1/status, which monitoring asks often
 }
 
 // New returns the operations, and registers the handlers for requests from other nodes.
@@ -155,21 +155,39 @@ func (o *Operations) Remove(ctx context.Context, nodeID string, force bool) erro
 	return err
 }
 
-// Cluster implements [operate.Operations].
-func (o *Operations) Cluster(ctx context.Context) operate.Cluster {
+// ask requests the reports and observations of all running nodes.
+func (o *Operations) ask(ctx context.Context) (members []cluster.Member, insights map[string]insight) {
 	ctx, cancel := context.WithTimeout(ctx, operationsTimeout)
 	defer cancel()
-	var insights map[string]insight
 	var asking sync.WaitGroup
 	asking.Go(func() { insights = o.insights(ctx) })
-	members := o.opts.Cluster.Members(ctx)
+	members = o.opts.Cluster.Members(ctx)
 	asking.Wait()
+	return members, insights
+}
 
+// Nodes returns what is known of all nodes, for the list of problems.
+func (o *Operations) Nodes(ctx context.Context) (nodes []problems.Node) {
+	members, insights := o.ask(ctx)
+	gateways := o.opts.Gateways()
+	for _, m := range members {
+		in, answered := insights[m.ID]
+		if !answered {
+			m.Report = nil // it wasn't fully checked
+		}
+		nodes = append(nodes, problems.Node{Member: m, Observed: in.Observed, Origins: in.Origins, Gateway: gateways[m.ID].Err, GatewaySince: gateways[m.ID].Since})
+	}
+	return nodes
+}
+
+// Cluster implements [operate.Operations].
+func (o *Operations) Cluster(ctx context.Context) operate.Cluster {
+	members, insights := o.ask(ctx)
 	names := make(map[string]string, len(members))
 	for _, m := range members {
 		names[m.ID] = m.Name
 	}
-	c := operate.Cluster{CatalogVersion: o.opts.Cluster.View().Version(), Certificates: o.listCertificates()}
+	c := operate.Cluster{CatalogVersion: o.opts.Cluster.View().Version()}
 	gateways := o.opts.Gateways()
 	for _, m := range members {
 		shown := operate.Member{Member: m, Probe: operate.Probe(gateways[m.ID])}
@@ -188,7 +206,7 @@ func (o *Operations) Cluster(ctx context.Context) operate.Cluster {
 			}
 		}
 	}
-	c.Unmatched, c.Origins = allUnmatched(insights), allOrigins(o.opts.Cluster.View(), insights, names)
+	c.Unmatched = allUnmatched(insights)
 	return c
 }
 
@@ -235,46 +253,4 @@ func allUnmatched(insights map[string]insight) []unmatched.Row {
 	rows := slices.Collect(maps.Values(sums))
 	unmatched.Sort(rows)
 	return rows[:min(len(rows), unmatchedRows)]
-}
-
-// allOrigins combines the nodes' observations of the origins. Those that are down for any node
-// come first, and then those that refuse files.
-func allOrigins(view *catalog.View, insights map[string]insight, names map[string]string) []operate.Origin {
-	seen := map[string]operate.Origin{}
-	for id, in := range insights {
-		for _, h := range in.Origins {
-			o, ok := seen[h.Host]
-			if !ok || h.Failures > o.Failures {
-				o.Host, o.Failures, o.Since, o.Error = h.Host, h.Failures, h.Since, h.Error
-			}
-			if !h.Up {
-				o.DownFrom = append(o.DownFrom, cmp.Or(names[id], id))
-				slices.Sort(o.DownFrom)
-			}
-			for _, r := range h.Refusals {
-				name := r.PackageID
-				if p := view.Package(name); p != nil {
-					name = p.Owner + "/" + p.Name
-				}
-				known := func(other operate.Refusal) bool { return other.Package == name }
-				if !slices.ContainsFunc(o.Refusals, known) {
-					o.Refusals = append(o.Refusals, operate.Refusal{Package: name, Since: r.Since, Answer: r.String()})
-				}
-			}
-			seen[h.Host] = o
-		}
-	}
-	return slices.SortedFunc(maps.Values(seen), func(a, b operate.Origin) int {
-		return cmp.Or(cmp.Compare(len(b.DownFrom), len(a.DownFrom)), cmp.Compare(len(b.Refusals), len(a.Refusals)), cmp.Compare(b.Failures, a.Failures), cmp.Compare(a.Host, b.Host))
-	})
-}
-
-// listCertificates returns the gateway's certificates, at most a minute old.
-func (o *Operations) listCertificates() []operate.Certificate {
-	return slices.Clone(o.certificates.get(certificatesAge, func() (list []operate.Certificate) {
-		for _, c := range o.opts.Certificates.List() {
-			list = append(list, operate.Certificate{Domain: c.Domain, Expires: c.NotAfter})
-		}
-		return list
-	}))
 }

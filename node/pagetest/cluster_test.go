@@ -5,21 +5,25 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/operate"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // hostileCluster uses nasty names in the state of the cluster.
 func hostileCluster(o *fake.World) {
 	c := operate.Cluster{Leader: nasty[0]}
+	o.Cluster.Faults = map[string][]problems.Fault{}
 	for i, name := range nasty {
 		c.Members = append(c.Members, operate.Member{
 			Member: cluster.Member{
@@ -29,36 +33,65 @@ func hostileCluster(o *fake.World) {
 			Probe:     operate.Probe{Checked: fake.Now, Err: errors.New(name)},
 			Recording: &operate.Recording{Spool: spool.Status{Error: name, Readers: []spool.ReaderStatus{{Node: name}}}},
 		})
-		c.Certificates = append(c.Certificates, operate.Certificate{Domain: name, Expires: fake.Now})
-		c.Origins = append(c.Origins, operate.Origin{Host: name, DownFrom: nasty, Failures: 1, Error: name})
+		o.Cluster.Faults[name] = []problems.Fault{{Kind: problems.RecordingStopped, Detail: name, Remedy: name}}
 		c.Unmatched = append(c.Unmatched, unmatched.Row{Host: name, Path: name, Count: 1})
 	}
 	o.Cluster.State = c
 }
 
-func TestClusterSummaryShowsProblems(t *testing.T) {
-	s := open(t, nil).as(fake.Operator)
-	strip := func() string { return s.page("/cluster", http.StatusOK).text(".strip") }
-	for _, want := range []string{
-		"OK", "2 of 3 voters up. One more failure loses the quorum.", "term 14", "3 of 4", "dead: gw-fra-2", "12 s", "4,213 batches waiting, oldest on gw-sin-1",
-		"6 d", "gw-sin-1", "0.0.9: gw-sin-1",
-	} {
-		if text := strip(); !strings.Contains(text, want) {
-			t.Errorf("missing %q in the summary: %s", want, text)
-		}
+// well has only the healthy nodes and domains of the sample.
+func well(o *fake.World) {
+	o.Store.Clear()
+	o.Cluster.State.Members = o.Cluster.State.Members[:2]
+}
+
+// troubled has a registry that refuses the password, and another that one node can't reach.
+func troubled(o *fake.World) {
+	o.Store.Must(catalog.Op{Credential: &catalog.Credential{ID: "cr", Owner: fake.Member, Registry: "ghcr.io", Username: "bot", Sealed: []byte("old"), ServePrivate: true}},
+		catalog.Op{Package: &catalog.Package{ID: "p-edge", Owner: fake.Member, Name: "edge", Type: catalog.Docker, Image: &catalog.Image{Registry: "quay.test", Repository: "acme/edge"}}})
+	o.Cluster.State.Members[1].State = cluster.StateAlive
+	refused := o.Store.View().Credential("cr").UpdatedAt
+	o.Cluster.Faults = map[string][]problems.Fault{"gw-fra-1": {{Kind: problems.PasswordRefused, Host: "ghcr.io", Owner: fake.Member, At: refused}}}
+	o.Cluster.Origins = map[string][]origin.Health{"gw-iad-1": {{Host: "quay.test", Failures: 5, Since: fake.Now, Error: "no such host"}}}
+	o.Reports.Failing = []report.Failure{{PackageID: "p-server", Origin: "ghcr.io", Status: 502, Requests: 214, Since: fake.Now, Last: refused}}
+}
+
+func TestClusterPageSaysWhetherAllIsWell(t *testing.T) {
+	d := open(t, well).as(fake.Operator).page("/cluster", http.StatusOK)
+	d.mustSay("All well 2 nodes in 2 regions.", "2 of 2 nodes answer, 1 drained", "2 of 2 voters, 2 needed", "91 GB free", "All on version 0.1.0")
+	if len(d.all(".todo")) > 0 {
+		t.Error("there is a list of problems")
 	}
-	alone := open(t, func(o *fake.World) {
-		o.Cluster.State = operate.Cluster{Members: []operate.Member{{Member: cluster.Member{Name: "here", State: "alive", Role: "voter", Self: true, Report: &cluster.Report{}}}}}
-	}).as(fake.Operator).page("/cluster", http.StatusOK)
-	for _, want := range []string{"lost", "1 of 1 voters up", "downloads continue", "all healthy", "all stored"} {
-		if text := alone.text(".strip"); !strings.Contains(text, want) {
-			t.Errorf("missing %q in the summary of a node without a leader: %s", want, text)
-		}
+	d = open(t, troubled).as(fake.Operator).page("/cluster", http.StatusOK)
+	d.mustSay("Downloads continue, except for 2 packages and those from gw-sin-1.", "gw-fra-2 doesn’t respond", "The clock of gw-sin-1 is wrong", "0.0.9 on 1 node, 0.1.0 on 2 nodes")
+	if got, want := d.text("h1"), strconv.Itoa(len(d.within(".todo").all("li")))+" problems"; got != want {
+		t.Errorf("got the heading %q, want %q", got, want)
 	}
-	s.opts.Cluster.State.Members[1].State = "dead"
-	s.opts.Cluster.State.Leader = ""
-	if text := strip(); !strings.Contains(text, "lost") || !strings.Contains(text, "1 of 3 voters up") {
-		t.Errorf("summary without a majority: %s", text)
+	open(t, func(o *fake.World) { well(o); o.Cluster.State.Leader = "" }).as(fake.Operator).page("/cluster", http.StatusOK).
+		mustSay("1 problem Downloads continue.", "The configuration can’t be changed The cluster has no leader. Downloads continue. Try again in a moment.")
+}
+
+func TestActionsSolveProblems(t *testing.T) {
+	s := open(t, troubled).as(fake.Operator)
+	d := s.page("/cluster", http.StatusOK)
+	password, drain := d.link("Enter new password"), d.link("Drain this node")
+	s.page(password, http.StatusOK).mustSay("New password for ghcr.io")
+	s.submit(password, url.Values{"username": {"bot"}}, http.StatusUnprocessableEntity).mustSay("The password must not be empty.")
+	s.submit(password, url.Values{"username": {"robot"}, "password": {"new"}}, http.StatusSeeOther).mustSay("The password is saved.")
+	if cr := s.opts.Store.View().Credential("cr"); cr.Username != "robot" || string(cr.Sealed) == "old" || !cr.ServePrivate {
+		t.Errorf("got the credential %+v", cr)
+	}
+	s.submit("/drain?node=gw-fra-1&node=gw-iad-1&node=gw-sin-1", nil, http.StatusConflict).mustSay("No other node would take new clients")
+	s.page(drain, http.StatusOK).mustSay("Drain gw-iad-1?")
+	s.submit(drain, nil, http.StatusSeeOther)
+	if d := s.page("/panel/problems", http.StatusOK); d.says("refuses the stored password") || !d.says("It is drained") {
+		t.Errorf("problems after both actions: %s", textOf(d.root))
+	}
+	for _, signIn := range []func() *site{s.readOnly, func() *site { return s.as(fake.Member) }} {
+		for _, path := range []string{password, drain} {
+			signIn().page(path, http.StatusForbidden)
+			s.submit(path, url.Values{"username": {"x"}, "password": {"x"}}, http.StatusForbidden)
+		}
 	}
 }
 
@@ -137,20 +170,13 @@ func TestReadOnlySessionsCannotChangeNodes(t *testing.T) {
 	}
 }
 
-func TestDeadNodesAreShownOnAllPages(t *testing.T) {
-	s := open(t, func(o *fake.World) {
-		o.Status = func(*catalog.User) page.Status {
-			return page.Status{Problems: []page.Problem{{Title: "The node gw-fra-2 doesn’t answer.", Href: "/cluster/gw-fra-2", Warning: true}}}
-		}
-	})
-	if d := s.as(fake.Operator).page("/", http.StatusOK); len(d.within(".banner").all("a")) != 1 {
-		t.Error("the overview has no link to the node")
-	}
-	d := s.page("/cluster/gw-fra-2", http.StatusOK)
-	if got := d.texts("h2"); len(d.all(".banner")) > 0 || !slices.Contains(got, "Restart") || slices.Contains(got, "Drain") {
+func TestDeadNodesAreShownToOperators(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	d := s.page(s.page("/panel/problems", http.StatusOK).link("How to restart it"), http.StatusOK)
+	if got := d.texts("h2"); d.text("h1") != "gw-fra-2" || !slices.Contains(got, "Restart") || slices.Contains(got, "Drain") {
 		t.Errorf("headings on the page of the node: %q", got)
 	}
-	if d := s.as(fake.Member).page("/", http.StatusOK); len(d.all(".banner")) > 0 {
-		t.Error("the banner is shown to a member")
+	if d := s.as(fake.Member).page("/panel/problems", http.StatusOK); d.says("gw-") {
+		t.Errorf("a member sees: %s", textOf(d.root))
 	}
 }

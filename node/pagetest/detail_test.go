@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -99,27 +100,21 @@ func TestSlowPagesWithOnePanelAreLoadedLater(t *testing.T) {
 	}
 }
 
-func (h slowReports) Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error) {
-	if err := needTime(ctx); err != nil {
-		return nil, err
-	}
-	return h.Reports.Failures(ctx, q, limit)
-}
-
-func TestSlowOriginWarningsAreLoadedLater(t *testing.T) {
+func TestSlowProblemsAreLoadedLater(t *testing.T) {
 	s := open(t, func(o *fake.World) {
 		o.Reports.Failing = []report.Failure{{PackageID: "p-server", Origin: "ghcr.io", Status: 502, Requests: 1, Since: fake.Clock()}}
-		o.Figures.Budget, o.Figures.Reports = time.Millisecond, slowReports{o.Reports}
-	}).as(fake.Operator)
-	for _, path := range []string{"/", "/packages/acme/docker/server"} {
-		late := s.page(path, http.StatusOK).all("#problems")
-		if len(late) != 1 {
-			t.Errorf("%s has %d elements that load warnings, want 1", path, len(late))
-			continue
+		list := o.Problems
+		o.Figures.Budget, o.Problems = time.Millisecond, func(ctx context.Context, scope problems.Scope) (problems.List, bool) {
+			if needTime(ctx) != nil {
+				return nil, false
+			}
+			return list(ctx, scope)
 		}
-		warning := s.page(attr(late[0], "hx-get"), http.StatusOK)
-		if !warning.says("ghcr.io has been unavailable") || warning.link("Edit package") != "/packages/edit?package=p-server" {
-			t.Errorf("%s: warning %q", path, textOf(warning.root))
+	}).as(fake.Member)
+	for _, path := range []string{"/?owner=acme", "/packages/acme/docker/server"} {
+		late := s.page(attr(s.page(path, http.StatusOK).within("#attention").root, "hx-get"), http.StatusOK)
+		if !late.says("ghcr.io has been unavailable") || late.link("Edit package") != "/packages/edit?package=p-server" {
+			t.Errorf("%s: problems %q", path, textOf(late.root))
 		}
 	}
 }

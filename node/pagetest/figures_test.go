@@ -492,15 +492,16 @@ func TestPackagePageShowsCommandsAndOrigins(t *testing.T) {
 	s.page("/packages/acme/docker/none", http.StatusNotFound)
 }
 
-func TestProblemsAreShownOnEveryPage(t *testing.T) {
+func TestTheMenuCountsProblemsOnEveryPage(t *testing.T) {
 	s := open(t, many).as(fake.Operator)
+	s.page("/cluster", http.StatusOK).mustSay("Recording stopped on gw-fra-1 Disk full.")
+	want := s.page("/cluster", http.StatusOK).text("h1")
 	for _, path := range []string{"/", "/cluster", "/explain", "/nothing"} {
-		answer := s.get(path)
-		if d := parsed(t, answer); len(d.all(".banner-alarm")) != 1 || len(d.all(".banner-warning")) != 1 || !d.says("recording stopped: disk full Downloads go on.") {
-			t.Errorf("%s: %q", path, d.texts(".banner"))
+		if got := parsed(t, s.get(path)).text(".count"); got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
 	}
-	if d := open(t, many).page("/sign-in", http.StatusOK); len(d.all(".banner-alarm")) > 0 {
+	if d := open(t, many).page("/sign-in", http.StatusOK); len(d.all(".count")) > 0 {
 		t.Error("problems are shown without signing in")
 	}
 }

@@ -48,6 +48,7 @@ func TestTabKeyReachesAllControls(t *testing.T) {
 		{"organization", "/organizations/comet", fake.Organizer, nil, openDetails},
 		{"account", "/account", fake.Operator, nil, ""},
 		{"sql", "/sql", fake.Operator, nil, ""},
+		{"cluster", "/cluster", fake.Operator, troubled, openDetails},
 		{"node", "/cluster/gw-sin-1", fake.Operator, nil, ""},
 	} {
 		t.Run(l.name, func(t *testing.T) {

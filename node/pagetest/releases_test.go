@@ -61,7 +61,7 @@ func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 	s.page(agentReleases, http.StatusOK).mustSay("4.1.9 vulnerable", "isn’t known whether vulnerable versions are in use")
 }
 
-func TestBannersAboutReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
+func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 	s := open(t, func(o *fake.World) {
 		fake.Released(o)
 		o.Reports.OnTotals = func(_ context.Context, q report.Query) (report.Totals, error) {
@@ -71,8 +71,9 @@ func TestBannersAboutReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 			catalog.Op{Permission: &catalog.Permission{ID: "reader", PackageID: "p-agent", UserID: "u3", Level: catalog.RoleMember}})
 	}).as(fake.Member)
 	for _, path := range []string{agentPage, agentReleases} {
-		s.page(path, http.StatusOK).mustSay("Vulnerable versions are in use.", "3,904 active installations, 39,052 downloads and 7 companies in the last 28 days", "linux-amd64.tar.gz of 4.2.1 was replaced", "244 downloads since", "Confirm…")
+		s.page(path, http.StatusOK).mustSay("known vulnerability", "in the last 7 days, also by 7 companies", "linux-amd64.tar.gz of 4.2.1 was replaced", "Confirm…")
 	}
+	s.page(confirmPath, http.StatusOK).mustSay("244 downloads since")
 	who := s.page(agentReleases, http.StatusOK).link("See who uses them")
 	if s.page(who, http.StatusOK); who != "/top/company?version=4.1.9&version=2.0.0&in=p-agent" {
 		t.Errorf("the link is %s", who)
@@ -103,13 +104,6 @@ func TestBannersAboutReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 	if s.agent() != before {
 		t.Error("the package was changed")
 	}
-}
-
-func TestBannersAboutReleasesAreCompletedLaterIfReportsAreSlow(t *testing.T) {
-	s := open(t, func(o *fake.World) { fake.Released(o); o.Figures.Budget = 1 }).as(fake.Member)
-	late := s.page(agentPage, http.StatusOK).within("#problems")
-	late.mustSay("was replaced")
-	s.page(attr(late.root, "hx-get"), http.StatusOK).mustSay("was replaced", "Vulnerable versions are in use.")
 }
 
 func TestWithdrawingShowsThePlanFirst(t *testing.T) {

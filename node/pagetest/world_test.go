@@ -20,12 +20,12 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/figures"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 var _ figures.Reports = (*report.Reader)(nil)
@@ -293,9 +293,6 @@ func hostile(o *fake.World) {
 		return rows, nil
 	}
 	o.Figures.Reports = reports
-	o.Status = func(*catalog.User) page.Status {
-		return page.Status{Problems: []page.Problem{{Title: nasty[0], Detail: nasty[1]}}}
-	}
 	hostileCluster(o)
 	o.Credits = func() []geo.Credit { return []geo.Credit{{Text: nasty[0], URL: "javascript:alert(1)"}} }
 }
@@ -377,7 +374,5 @@ func many(o *fake.World) {
 		return rows, nil
 	}
 	o.Figures.Reports = reports
-	o.Status = func(*catalog.User) page.Status {
-		return page.Status{Problems: []page.Problem{{Title: "recording stopped: disk full", Detail: "Downloads go on."}, {Title: "late", Warning: true}}}
-	}
+	o.Cluster.Faults = map[string][]problems.Fault{"gw-fra-1": {{Kind: problems.RecordingStopped, Detail: "disk full"}}}
 }

@@ -45,8 +45,10 @@ func (cr *Credential) refused() string {
 	if cr.Helper != nil {
 		return "it rejected the credentials of the credential helper; check which account the helper uses on this node"
 	}
-	return "it rejected the stored username and password; update them"
+	return passwordRefused
 }
+
+const passwordRefused = "it rejected the stored username and password; update them"
 
 // Vault provides the stored credentials for registries and checks the gateway tokens of clients.
 // It is called for every request, so that revoking one takes effect immediately. It must not block.
@@ -330,6 +332,9 @@ type Problem struct {
 	Detail   string    `json:"detail"`          // a sentence about the registry, without its name
 	At       time.Time `json:"at"`              // last seen
 }
+
+// RefusesPassword reports whether the registry rejects a password that is stored in the catalog.
+func (p Problem) RefusesPassword() bool { return p.Detail == passwordRefused }
 
 // Limits for the reported problems.
 const (

@@ -39,6 +39,7 @@ type state struct {
 	down     bool          // in health.down
 	reason   string        // the last failure's
 	since    time.Time     // of the first failure in a row
+	last     time.Time     // of the last failure
 	window   time.Duration // while down
 	until    time.Time     // while down: end of the window; failures before it are stragglers
 }
@@ -108,7 +109,7 @@ func (h *health) fail(host string, now time.Time, err error) (window time.Durati
 		s.since = now
 	}
 	s.failures++
-	s.reason = fmt.Sprint(err)
+	s.reason, s.last = fmt.Sprint(err), now
 	switch {
 	case s.down && now.Before(s.until):
 		return s.window, false // the request was sent before the host was considered down
@@ -177,6 +178,7 @@ type Health struct {
 	Checked  bool      `json:"checked"` // checked regularly, even without downloads
 	Failures int       `json:"failures,omitempty"`
 	Since    time.Time `json:"since,omitzero"`  // of the first of them
+	Last     time.Time `json:"last,omitzero"`   // of the last
 	Error    string    `json:"error,omitempty"` // of the last
 
 	// Refusals are the packages whose files the origin doesn't serve, although it may be up.
@@ -195,7 +197,7 @@ func (p *Pool) Health() []Health {
 	p.health.mu.Lock()
 	for host, s := range p.health.troubled {
 		known[host] = Health{
-			Host: host, Up: !s.down, Checked: known[host].Checked, Failures: s.failures, Since: s.since, Error: s.reason,
+			Host: host, Up: !s.down, Checked: known[host].Checked, Failures: s.failures, Since: s.since, Last: s.last, Error: s.reason,
 		}
 	}
 	p.health.mu.Unlock()

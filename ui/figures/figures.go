@@ -49,9 +49,6 @@ type Options struct {
 	// Lookup answers a search for a URL or an install command. See [manage.Lookup].
 	Lookup func(ctx context.Context, user *catalog.User, text string) *manage.Answer
 
-	// Banners returns the banners about a package's releases.
-	Banners func(ctx context.Context, user *catalog.User, p *catalog.Package) []page.Problem
-
 	// Releases returns the releases that the host of a package lists, the highest first.
 	Releases func(ctx context.Context, p *catalog.Package) []Release
 
@@ -94,7 +91,6 @@ type Reports interface {
 	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
-	Failures
 }
 
 // Live distributes arriving events.
@@ -197,7 +193,6 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("GET /panel/first-day", s.withState(alone(s, "first-day", s.firstDay)))
 	mux.Handle("GET /panel/latest", s.withState(alone(s, "latest", s.latest)))
 	mux.Handle("GET /panel/releases", s.withState(alone(s, "recent", s.recent)))
-	mux.Handle("GET /panel/failures", s.withState(s.failuresPanel))
 	mux.Handle("GET /panel/elsewhere", s.withState(alone(s, "elsewhere", s.elsewhere)))
 	mux.Handle("GET /panel/installations", s.withState(alone(s, "installations", s.installations)))
 	mux.Handle("GET /panel/values", s.SignedIn(s.valuesPanel))

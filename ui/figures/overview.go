@@ -62,7 +62,6 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 	data := overviewPage{Layout: s.Layout(r, user, "Overview", "overview"), Deleted: v.Get("deleted")}
 	jobs := []func(context.Context){
 		func(ctx context.Context) { data.Attention = s.Attention(ctx, user, st.owner, nil) },
-		func(ctx context.Context) { s.addProblems(ctx, st, &data.Layout) },
 		func(ctx context.Context) { data.Board = s.board(ctx, st, l) },
 	}
 	if user.Operator {

@@ -17,6 +17,7 @@ const packagesPath = "/packages"
 type packagePage struct {
 	page.Layout
 	figures
+	Attention page.Attention
 	Elsewhere *elsewhere     // nil: the package has no public counters
 	Installed *installations // nil: no program checks for updates
 	manage.PackageLinks
@@ -58,7 +59,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
 	data.Statistics, data.Settings = st.href(), display.URL(st.base(), append(st.pairs(), [2]string{"tab", "settings"}))
 	data.InSettings, data.Young = r.URL.Query().Get("tab") == "settings", st.young
-	problems := func(ctx context.Context) { s.addProblems(ctx, st, &data.Layout) }
+	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
 	if data.InSettings {
 		s.loadPanels(r.Context(), problems)
 	} else {

@@ -1,13 +1,17 @@
 package operate
 
 import (
+	"context"
 	"errors"
+	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -27,47 +31,35 @@ func (s *handler) polled(r *http.Request, user *catalog.User, title string) poll
 type clusterPage struct {
 	polled
 	State clusterState
+	Done  string // message about the last change; may be empty
 }
 
 func (s *handler) clusterPage(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	return s.Render(w, r, http.StatusOK, "cluster.gohtml", clusterPage{s.polled(r, user, "Cluster"), s.clusterState(r)})
+	state := s.clusterState(r)
+	data := clusterPage{s.polled(r, user, "Cluster"), state, done[r.URL.Query().Get("done")]}
+	data.ProblemCount, data.Critical = len(state.Attention.List), state.Attention.Critical()
+	return s.Render(w, r, http.StatusOK, "cluster.gohtml", data)
 }
 
 func (s *handler) clusterPanel(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
 	return s.Render(w, r, http.StatusOK, "_cluster.gohtml", s.clusterState(r))
 }
 
+// checksWait is how long the page waits for the checks. It reloads itself, so slow ones appear later.
+const checksWait = 2 * time.Second
+
 // clusterState is the content of the cluster page.
 type clusterState struct {
 	Cluster
-	At time.Time
+	Rows      []memberRow
+	Attention page.Attention
+	Checks    []problems.Summary
+	Complete  bool      // all checks have ended
+	Checked   time.Time // zero: never
 
-	Quorum         bool // the catalog can be changed
-	Tight          bool // one more failing voter would end the quorum
-	Voters, Voting int  // all voters, and those that respond
-	Alive, Present int  // nodes that respond, and all that haven't left
-	States         string
-
-	Slowest *memberRow // node with the oldest waiting events; nil: none
-	Waiting int64
-
-	Soonest expiry
-	Skew    string // nodes by version, if the versions differ
-
-	Rows []memberRow
+	Lead     string
+	Versions string
 }
-
-// expiry describes the certificate that expires next.
-type expiry struct {
-	What string // empty: none
-	At   time.Time
-	Left time.Duration
-	Soon bool // its renewal is overdue
-}
-
-// soon is the remaining lifetime below which a renewal is overdue. Node certificates live for a
-// month, and all certificates are renewed in the last third of their life.
-const soon = 7 * 24 * time.Hour
 
 // memberRow is a member with its figures as the page shows them. They are zero if it has no report.
 type memberRow struct {
@@ -75,72 +67,56 @@ type memberRow struct {
 	Uptime, Latency, ClockOffset time.Duration
 	Waiting                      int64         // batches of events that no analytics node has stored yet
 	IngestLag                    time.Duration // age of the oldest of them
-	Full                         bool          // less than 10% of the disk is free
-	Astray                       bool          // the clock is wrong
 }
 
-func (s *handler) clusterState(r *http.Request) clusterState {
-	st := clusterState{Cluster: s.opts.Cluster.Cluster(r.Context()), At: s.Now()}
-	states, versions := map[string][]string{}, map[string][]string{}
+func (s *handler) clusterState(r *http.Request) (st clusterState) {
+	var asking sync.WaitGroup
+	asking.Go(func() { st.Cluster = s.opts.Cluster.Cluster(r.Context()) })
+	ctx, cancel := context.WithTimeout(r.Context(), checksWait)
+	defer cancel()
+	found := s.opts.Problems.Find(ctx, problems.Recent)
+	list, _ := found.List(ctx, problems.Scope{Cluster: true}) // only the scope of an owner can fail
+	asking.Wait()
+	st.Attention, st.Checks, st.Complete, st.Checked = page.Attention{List: list, All: true}, found.Summaries(list), found.Complete, found.At
+
+	var nodes int64
+	regions, versions := map[string]bool{}, map[string][]string{}
 	for _, m := range st.Members {
-		row := s.memberRow(m)
-		st.Rows = append(st.Rows, row)
-		if m.State == cluster.StateLeft {
-			continue
-		}
-		st.Present++
-		here := m.State == cluster.StateAlive || m.State == cluster.StateDraining
-		if here {
-			st.Alive++
-		}
-		if m.State != cluster.StateAlive {
-			states[string(m.State)] = append(states[string(m.State)], m.Name)
-		}
-		if m.Role != cluster.RoleReplica {
-			st.Voters++
-			if here {
-				st.Voting++
-			}
+		if st.Rows = append(st.Rows, s.memberRow(m)); m.State != cluster.StateLeft {
+			nodes, regions[m.Region] = nodes+1, true
 		}
 		if m.Version != "" && m.State.Present() {
 			versions[m.Version] = append(versions[m.Version], m.Name)
 		}
-		if m.Report == nil {
-			continue
-		}
-		st.Waiting += row.Waiting
-		if row.Waiting > 0 && (st.Slowest == nil || row.IngestLag > st.Slowest.IngestLag) {
-			st.Slowest = &row
-		}
-		st.Soonest.see(m.Name, m.Report.CertificateExpires, st.At)
 	}
-	for _, c := range st.Certificates {
-		st.Soonest.see(c.Domain, c.Expires, st.At)
+	if st.Lead = list.Effect(); len(list) == 0 {
+		st.Lead = display.Plural(nodes, "node", "nodes") + " in " + display.Plural(int64(len(regions)), "region", "regions") + "."
 	}
-	st.Quorum = st.Leader != "" && st.Voting > st.Voters/2
-	st.Tight = st.Quorum && st.Voting < st.Voters && st.Voting-1 <= st.Voters/2
-	st.States = grouped(states)
-	if len(versions) > 1 {
-		st.Skew = grouped(versions)
-	}
+	st.Versions = describeVersions(versions)
 	return st
 }
 
-func (e *expiry) see(what string, at, now time.Time) {
-	if at.IsZero() || e.What != "" && !at.Before(e.At) {
-		return
+// describeVersions returns which nodes run which version.
+func describeVersions(nodes map[string][]string) string {
+	var parts []string
+	for _, version := range slices.Sorted(maps.Keys(nodes)) {
+		if len(nodes) == 1 {
+			return "All on version " + version
+		}
+		parts = append(parts, version+" on "+display.Plural(int64(len(nodes[version])), "node", "nodes"))
 	}
-	*e = expiry{What: what, At: at, Left: max(0, at.Sub(now)), Soon: at.Sub(now) < soon}
+	return strings.Join(parts, ", ")
 }
 
-// grouped returns names by what they have in common: "dead: a, b; suspect: c".
-func grouped(groups map[string][]string) string {
-	var parts []string
-	for what, names := range groups {
-		parts = append(parts, what+": "+strings.Join(names, ", "))
+// StateName returns the node's state in the words of the page.
+func (m memberRow) StateName() string {
+	switch m.State {
+	case cluster.StateAlive:
+		return "up"
+	case cluster.StateDead, cluster.StateSuspect:
+		return "not responding"
 	}
-	slices.Sort(parts)
-	return strings.Join(parts, "; ")
+	return string(m.State)
 }
 
 func (s *handler) memberRow(m Member) memberRow {
@@ -148,12 +124,7 @@ func (s *handler) memberRow(m Member) memberRow {
 	if r := m.Report; r != nil {
 		const ms = float64(time.Millisecond)
 		row.Uptime, row.Latency, row.ClockOffset = max(0, s.Now().Sub(r.Started)), time.Duration(m.RoundTrip*ms), time.Duration(r.ClockOffset*ms)
-		row.Waiting = int64(r.Vitals.Unshipped)
-		if oldest := r.Vitals.OldestUnshipped; !oldest.IsZero() {
-			row.IngestLag = max(0, r.Time.Sub(oldest))
-		}
-		row.Full = r.Vitals.DiskFree < r.Vitals.DiskTotal/10
-		row.Astray = row.ClockOffset.Abs() > max(time.Second, row.Latency)
+		row.Waiting, row.IngestLag = int64(r.Vitals.Unshipped), problems.EventDelay(r)
 	}
 	return row
 }
@@ -161,7 +132,6 @@ func (s *handler) memberRow(m Member) memberRow {
 type nodePage struct {
 	polled
 	nodeState
-	Quorum bool
 
 	MayChange bool
 	Done      string // message about the last change; may be empty
@@ -174,9 +144,10 @@ type nodePage struct {
 
 // nodeState is the part of a node's page that the browser reloads.
 type nodeState struct {
-	Node memberRow
-	At   time.Time
-	Gone bool // the node was removed after the page was opened
+	Node      memberRow
+	Attention page.Attention
+	At        time.Time
+	Gone      bool // the node was removed after the page was opened
 }
 
 // findNode returns a node by its name or ID. One that has left is the last choice, because its name may
@@ -192,23 +163,40 @@ func (s *handler) findNode(r *http.Request) (row memberRow, found bool) {
 }
 
 func (s *handler) nodePage(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	return s.showNode(w, r, user, http.StatusOK, nodePage{Done: nodeDone[r.URL.Query().Get("done")]})
+	return s.showNode(w, r, user, http.StatusOK, nodePage{Done: done[r.URL.Query().Get("done")]})
 }
 
-var nodeDone = map[string]string{
-	"drained": "The node is draining. It still answers requests, but gets no new clients.",
-	"back":    "The node accepts new clients again.",
+var done = map[string]string{
+	"password": "The password is saved. The next pull uses it.",
+	"drained":  "The node is draining. It still answers requests, but gets no new clients.",
+	"back":     "The node accepts new clients again.",
+}
+
+var errNoNode = &page.Error{Status: http.StatusNotFound, Title: "Node not found", Detail: "It may have been removed. The Cluster page lists all nodes."}
+
+// nodeState returns the state of a node with its problems.
+func (s *handler) nodeState(r *http.Request, node memberRow) nodeState {
+	ctx, cancel := context.WithTimeout(r.Context(), checksWait)
+	defer cancel()
+	list, _ := s.opts.Problems.List(ctx, problems.Scope{Cluster: true}, problems.Recent)
+	list = slices.DeleteFunc(list, func(p problems.Problem) bool { return !slices.Contains(p.Nodes, node.Name) })
+	for i := range list {
+		if a := &list[i].Action; a.Path == node.Path() {
+			*a = problems.Action{Text: a.Text}
+		}
+	}
+	return nodeState{Node: node, Attention: page.Attention{List: list, All: true}, At: s.Now()}
 }
 
 func (s *handler) showNode(w http.ResponseWriter, r *http.Request, user *catalog.User, status int, data nodePage) error {
 	node, ok := s.findNode(r)
 	if !ok {
-		return &page.Error{Status: http.StatusNotFound, Title: "Node not found", Detail: "It may have been removed. The Cluster page lists all nodes."}
+		return errNoNode
 	}
 	data.polled = s.polled(r, user, node.Name)
-	data.Poll = "/panel" + nodePath(node.Name)
-	data.Path = nodePath(node.Name)
-	data.nodeState = nodeState{Node: node, At: s.Now()}
+	data.Poll = "/panel" + problems.NodePath(node.Name)
+	data.Path = problems.NodePath(node.Name)
+	data.nodeState = s.nodeState(r, node)
 	data.MayChange = s.Access.May(s.Session(r), catalog.ScopeCluster)
 	data.Drain = page.Command{ID: "drain-command", Label: "Or run this on the node", Text: "tallygate drain"}
 	if node.State == cluster.StateDraining {
@@ -220,13 +208,13 @@ func (s *handler) showNode(w http.ResponseWriter, r *http.Request, user *catalog
 
 func (s *handler) nodePanel(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
 	node, ok := s.findNode(r)
-	return s.Render(w, r, http.StatusOK, "_node.gohtml", nodeState{Node: node, At: s.Now(), Gone: !ok})
+	state := s.nodeState(r, node)
+	state.Gone = !ok
+	return s.Render(w, r, http.StatusOK, "_node.gohtml", state)
 }
 
 // Path returns the path of the node's page.
-func (m memberRow) Path() string { return nodePath(m.Name) }
-
-func nodePath(name string) string { return "/cluster/" + url.PathEscape(name) }
+func (m memberRow) Path() string { return problems.NodePath(m.Name) }
 
 func (s *handler) drainNode(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	r.Body = http.MaxBytesReader(w, r.Body, page.MaxForm)
@@ -234,14 +222,14 @@ func (s *handler) drainNode(w http.ResponseWriter, r *http.Request, user *catalo
 	if !ok {
 		return page.ErrNotFound
 	}
-	on, done := r.PostFormValue("on") != "no", "drained"
+	on, result := r.PostFormValue("on") != "no", "drained"
 	if !on {
-		done = "back"
+		result = "back"
 	}
 	if err := s.opts.Cluster.Drain(r.Context(), node.ID, on); err != nil {
 		return s.refuseNode(w, r, user, err, "")
 	}
-	http.Redirect(w, r, nodePath(node.Name)+"?done="+done, http.StatusSeeOther)
+	http.Redirect(w, r, problems.NodePath(node.Name)+"?done="+result, http.StatusSeeOther)
 	return nil
 }
 

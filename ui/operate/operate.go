@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -26,8 +27,9 @@ var Templates embed.FS
 
 // Options are what the pages use.
 type Options struct {
-	Cluster Operations
-	SQL     Statements
+	Cluster  Operations
+	Problems *problems.Finder
+	SQL      Statements
 
 	// AuditTabs returns links to the pages next to the audit log of an organization, or of "".
 	AuditTabs func(user *catalog.User, organization string) []page.Link
@@ -61,6 +63,10 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("GET /panel/cluster/{node}", s.Operators(catalog.ScopeRead, s.nodePanel))
 	mux.Handle("GET /setup", s.Show(s.setupPage))
 	mux.Handle("POST /setup", s.Form(s.setAddress, s.setupPage))
+	mux.Handle("GET /drain", s.operatorsOnly(catalog.ScopeCluster, s.Show(s.drainPage)))
+	mux.Handle("POST /drain", s.operatorsOnly(catalog.ScopeCluster, s.Form(s.drainNodes, s.drainPage)))
+	mux.Handle("GET /credentials", s.operatorsOnly(catalog.ScopeWrite, s.Show(s.credentialPage)))
+	mux.Handle("POST /credentials", s.operatorsOnly(catalog.ScopeWrite, s.Form(s.setPassword, s.credentialPage)))
 	mux.Handle("GET /sql", s.WithScope(catalog.ScopeSQL, s.sqlPage))
 	mux.Handle("POST /sql", s.WithScope(catalog.ScopeSQL, s.sqlPage))
 	mux.Handle("POST /panel/sql", s.WithScope(catalog.ScopeSQL, s.sqlPanel))
@@ -89,9 +95,7 @@ type Cluster struct {
 	Term           uint64 // of the leader
 	CatalogVersion uint64 // latest known version
 
-	Certificates []Certificate   // of the gateway's domains
-	Origins      []Origin        // origins that are checked or failing
-	Unmatched    []unmatched.Row // unmatched requests, most frequent first
+	Unmatched []unmatched.Row // unmatched requests, most frequent first
 }
 
 // Member is one node, with what this node has observed of it.
@@ -113,27 +117,4 @@ type Probe struct {
 type Recording struct {
 	Recorder recorder.Stats
 	Spool    spool.Status // its readers have names in place of IDs
-}
-
-// Certificate is a certificate of the gateway.
-type Certificate struct {
-	Domain  string
-	Expires time.Time // zero: none
-}
-
-// Origin is a host from which packages are downloaded.
-type Origin struct {
-	Host     string
-	DownFrom []string // names of the nodes for which it is down
-	Failures int      // consecutive failures, on the node with the most
-	Since    time.Time
-	Error    string
-	Refusals []Refusal
-}
-
-// Refusal is a package whose files an origin doesn't serve now.
-type Refusal struct {
-	Package string // name with owner
-	Since   time.Time
-	Answer  string // of the origin
 }

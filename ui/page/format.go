@@ -41,8 +41,8 @@ var funcs = template.FuncMap{
 	"capital":  display.Capital,
 	"ms":       milliseconds,
 	"offset":   offset,
-	"bytes":    size,
-	"size":     func(n int64) string { return size(uint64(max(n, 0))) },
+	"bytes":    display.Bytes,
+	"size":     func(n int64) string { return display.Bytes(uint64(max(n, 0))) },
 	"percent":  display.Percent,
 	"num64":    func(n uint64) string { return display.Number(int64(min(n, math.MaxInt64))) },
 	"join":     func(s []string) string { return display.Enumerate(s, "and") },
@@ -77,22 +77,6 @@ func offset(d time.Duration) string {
 		return sign + display.Duration(d)
 	}
 	return sign + milliseconds(d)
-}
-
-// size formats bytes with a decimal unit.
-func size(n uint64) string {
-	v, unit := float64(n), "B"
-	for _, u := range []string{"kB", "MB", "GB", "TB", "PB"} {
-		if v < 1000 {
-			break
-		}
-		v, unit = v/1000, u
-	}
-	digits := 0
-	if v < 10 && unit != "B" {
-		digits = 1
-	}
-	return strconv.FormatFloat(v, 'f', digits, 64) + " " + unit
 }
 
 // SendFile sends a file, whose name ends with one of [FileTypes]. See [exports.Respond] for errors.

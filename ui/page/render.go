@@ -51,19 +51,15 @@ func (s *Site) Execute(name string, data any) (*bytes.Buffer, error) {
 	return &b, nil
 }
 
-// Layout is the frame of all pages: navigation, banners and footer.
+// Layout is the frame of all pages: navigation and footer.
 type Layout struct {
 	Header
 
-	Title    string
-	Here     string        // current entry of the navigation
-	Path     string        // of this page, to return to it after changing the theme
-	User     *catalog.User // nil: not signed in
-	Theme    string        // "dark", "light", or "" for the system's
-	Problems []Problem
-
-	LateProblems    string    // URL of further problems, which the browser loads; empty: none
-	InterimProblems []Problem // what is known of them until then
+	Title string
+	Here  string        // current entry of the navigation
+	Path  string        // of this page, to return to it after changing the theme
+	User  *catalog.User // nil: not signed in
+	Theme string        // "dark", "light", or "" for the system's
 
 	ProblemCount int  // for the menu: all problems that the user may see
 	Critical     bool // one of them is red
@@ -109,13 +105,6 @@ func (s *Site) Layout(r *http.Request, user *catalog.User, title, here string) L
 	}
 	if user != nil && s.Gateway.BaseDomain != "" {
 		c.StatusPage = s.Gateway.StatusURL()
-	}
-	if user != nil && s.Status != nil {
-		for _, p := range s.Status(user).Problems {
-			if (p.Href == "" || user.Operator) && p.Href != r.URL.Path {
-				c.Problems = append(c.Problems, p)
-			}
-		}
 	}
 	return c
 }

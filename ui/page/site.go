@@ -39,10 +39,6 @@ type Options struct {
 	// requests and adds it to redirects. Empty: none.
 	Prefix string
 
-	// Status returns current problems for the banner on all pages of a user. It is called for
-	// every page and must not block. Nil: no banner.
-	Status func(user *catalog.User) Status
-
 	// Problems returns the problems in a scope. When ctx ends, it returns those that are known, and false.
 	// Nil: there are none. Pages use [Site.Attention].
 	Problems func(ctx context.Context, scope problems.Scope) (list problems.List, complete bool)
@@ -61,20 +57,6 @@ type Options struct {
 
 	Logger *slog.Logger     // nil: slog.Default
 	Now    func() time.Time // nil: time.Now
-}
-
-// Status has the problems that every page shows.
-type Status struct {
-	Problems []Problem
-}
-
-// Problem is a current problem.
-type Problem struct {
-	Title   string // "recording stopped: disk full"
-	Detail  string // effects and remedy; may be empty
-	Warning bool   // a warning instead of an error
-	Href    string // page with details or the remedy; may be empty
-	Link    string // text of the link to it; default: Details
 }
 
 // Destination is an entry of the navigation. Here is the value that its pages pass to [Site.Layout].

@@ -8,14 +8,13 @@ import (
 	"embed"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/apt"
-	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/withdraw"
 	"github.com/tallygate/tallygate/ui/figures"
@@ -56,7 +55,7 @@ func (s *Pages) Register(mux *http.ServeMux) {
 }
 
 const (
-	days        = 28   // of the downloads in lists and banners
+	days        = 28   // of the downloads in lists
 	maxVersions = 1000 // whose downloads are read
 	maxLinked   = 50   // versions in the filter of a link
 	newest      = 30   // releases that are listed at first
@@ -146,66 +145,20 @@ func (s *Pages) exposure(ctx context.Context, p *catalog.Package, downloads []re
 
 // isVulnerable reports whether an advisory affects a version as it was recorded.
 func (s *Pages) isVulnerable(p *catalog.Package, version string) bool {
-	if p.Type == catalog.Docker {
-		if version = container.VersionOf(version); strings.Count(version, ".") < 2 && !releases.IsPreRelease(version) {
-			version += ".9999" // a tag such as 1.4 moves on to the repair
-		}
-	}
-	return s.Sources.Lists.Security(p, version).Verdict == releases.Affected
-}
-
-// Banners returns the banners for the page of a package that the user may see.
-func (s *Pages) Banners(ctx context.Context, user *catalog.User, p *catalog.Package) []page.Problem {
-	var e exposure
-	if advisories, _ := s.Sources.Lists.Of(p)[0].Advisories(); len(advisories) > 0 {
-		downloads, _ := s.Reports.Top(ctx, s.recent(p), report.ByVersion, maxVersions) // the page's panels show errors
-		e, _ = s.exposure(ctx, p, downloads)
-	}
-	return s.banners(ctx, user, p, e, display.ReleasesPath(p))
-}
-
-// banners returns the banners about replaced files and vulnerable versions. details is the URL of the list.
-func (s *Pages) banners(ctx context.Context, user *catalog.User, p *catalog.Package, e exposure, details string) (list []page.Problem) {
-	replaced := s.unconfirmed(p)
-	if len(replaced) > 0 {
-		first := replaced[0]
-		b := page.Problem{Href: link("confirm", p), Link: "Details"}
-		if b.Title, b.Detail = s.Manage.Notify.DescribeReplaced(ctx, p, first); len(replaced) > 1 {
-			b.Detail += " " + display.Plural(int64(len(replaced)-1), "other file was", "other files were") + " replaced, too."
-		}
-		if _, err := s.EditablePackage(user, p.ID); err == nil {
-			b.Link = "Confirm…"
-		}
-		list = append(list, b)
-	}
-	if len(e.Versions) > 0 {
-		var use []string
-		add := func(n int64, one, many string) {
-			if n > 0 {
-				use = append(use, display.Plural(n, one, many))
-			}
-		}
-		add(e.Installations, "active installation", "active installations")
-		add(e.Downloads, "download", "downloads")
-		add(e.Companies, "company", "companies")
-		b := page.Problem{Title: "Vulnerable versions are in use.", Detail: display.Enumerate(use, "and") + " in the last 28 days.", Warning: true, Href: details, Link: "See the releases"}
-		if details == "" {
-			b.Href, b.Link = e.Who, "See who uses them"
-		}
-		list = append(list, b)
-	}
-	return list
+	return s.Sources.Lists.Security(p, problems.Comparable(p, version)).Verdict == releases.Affected
 }
 
 type listPage struct {
 	frame
-	Rows    []row
-	Older   int64  // releases that aren't among the rows
-	Missing string // why there is no list, or only a part
-	Total   int64  // downloads of all versions
-	Counted bool   // the downloads could be read
-	Dated   bool   // a row has a date
-	Unknown bool   // a row is marked so
+	Attention page.Attention
+	Exposure  exposure
+	Rows      []row
+	Older     int64  // releases that aren't among the rows
+	Missing   string // why there is no list, or only a part
+	Total     int64  // downloads of all versions
+	Counted   bool   // the downloads could be read
+	Dated     bool   // a row has a date
+	Unknown   bool   // a row is marked so
 }
 
 type row struct {
@@ -235,7 +188,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	defer cancel()
 	downloads, err := s.Reports.Top(ctx, s.recent(p), report.ByVersion, maxVersions)
 	e, exposureErr := s.exposure(ctx, p, downloads)
-	data.Counted, data.Problems = cmp.Or(err, exposureErr) == nil, append(data.Problems, s.banners(ctx, user, p, e, "")...)
+	data.Counted, data.Exposure, data.Attention = cmp.Or(err, exposureErr) == nil, e, s.Attention(ctx, user, "", p)
 	for _, d := range downloads {
 		data.Total += d.Count
 	}

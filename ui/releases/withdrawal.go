@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -215,16 +216,6 @@ type replacedFile struct {
 	Title, Detail string
 }
 
-// unconfirmed returns the replaced files of all products of a package, except those of withdrawn versions.
-func (s *Pages) unconfirmed(p *catalog.Package) (list []releases.Replacement) {
-	for _, k := range s.Sources.Lists.Of(p) {
-		list = append(list, slices.DeleteFunc(k.Unconfirmed(), func(r releases.Replacement) bool {
-			return slices.Contains(list, r) || p.Withdrawal(r.Release.Version()) != nil
-		})...)
-	}
-	return list
-}
-
 // replacement shows the replaced files, each with a form to confirm it.
 func (s *Pages) replacement(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	f, err := s.open(r, user, "Replaced files", no)
@@ -235,7 +226,7 @@ func (s *Pages) replacement(w http.ResponseWriter, r *http.Request, user *catalo
 	defer cancel()
 	data := replacementsPage{frame: f}
 	data.Account = s.account(r)
-	for _, replaced := range s.unconfirmed(f.Package) {
+	for _, replaced := range problems.Unconfirmed(f.Package, s.Sources.Lists.Of(f.Package)) {
 		title, detail := s.Manage.Notify.DescribeReplaced(ctx, f.Package, replaced)
 		data.Files = append(data.Files, replacedFile{replaced, title, detail})
 	}

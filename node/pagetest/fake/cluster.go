@@ -10,10 +10,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/operate"
@@ -25,6 +27,9 @@ type Operations struct {
 	Refusal string         // why nothing can be removed; empty: it can
 	Loses   string         // the events that are lost with any node; empty: none
 	First   []figures.Step // Steps
+
+	Faults  map[string][]problems.Fault // by the name of the node
+	Origins map[string][]origin.Health
 
 	mu sync.Mutex // guards State and First once they are served
 }
@@ -65,6 +70,20 @@ func (o *Operations) Cluster(context.Context) operate.Cluster {
 	defer o.mu.Unlock()
 	c := o.State
 	c.Members = slices.Clone(c.Members)
+	return c
+}
+
+// nodes returns the state for the list of problems.
+func (o *Operations) nodes(ctx context.Context) (c problems.Cluster) {
+	state := o.Cluster(ctx)
+	if state.Leader == "" {
+		c.Leaderless = fmt.Errorf("%w; try again in a moment", cluster.ErrNoLeader)
+	}
+	for _, m := range state.Members {
+		c.Nodes = append(c.Nodes, problems.Node{
+			Member: m.Member, Gateway: m.Probe.Err, GatewaySince: m.Probe.Since, Observed: problems.Observed{Faults: o.Faults[m.Name]}, Origins: o.Origins[m.Name],
+		})
+	}
 	return c
 }
 
@@ -143,15 +162,6 @@ func SampleCluster() operate.Cluster {
 			{Probe: operate.Probe{Checked: Now, Since: Now.Add(-3 * time.Minute), Err: errors.New("the node is away")}, Member: cluster.Member{
 				ID: "n4", Name: "gw-fra-2", Region: "eu-central", Role: "voter", State: "dead", Since: new(Now.Add(-3 * time.Minute)), ObservedBy: "gw-iad-1", Version: "0.1.0", CatalogVersion: 182_440,
 			}},
-		},
-		Certificates: []operate.Certificate{{Domain: "get.acme.org", Expires: Now.AddDate(0, 0, 44)}, {Domain: "new.acme.org"}},
-		Origins: []operate.Origin{
-			{Host: "mirror.example.org", DownFrom: []string{"gw-fra-1", "gw-iad-1"}, Failures: 12, Since: Now.Add(-20 * time.Minute), Error: "the origin answered 502 Bad Gateway"},
-			{Host: "get.example.org", Refusals: []operate.Refusal{
-				{Package: "acme/agent", Since: Now.Add(-30 * time.Minute), Answer: "get.example.org answered 429 to /1.2/linux.tgz: quota exceeded; retried at 17:20 UTC"},
-			}},
-			{Host: "ghcr.io", Failures: 1, Since: Now.Add(-2 * time.Second), Error: "the origin did not answer in time"},
-			{Host: "github.com"},
 		},
 		Unmatched: []unmatched.Row{
 			{Host: "get.acme.org", Path: "/install.sh", Count: 4_120, Last: Now.Add(-time.Second)},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/geo"
 	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -187,6 +188,14 @@ func Sample() *World {
 
 		Releases: w.sources(),
 		Apt:      apt.New(w.Secrets()),
+	}
+	w.Operate.Problems = problems.New(problems.Options{
+		View: w.Store.View, Cluster: w.Cluster.nodes, Reports: w.Reports, Releases: w.Releases.Lists, Domain: w.Manage.Domains.Status,
+		Certificates: func() problems.CertificateState { return problems.CertificateState{Valid: 2} },
+		Logger:       slog.Default(), Now: func() time.Time { return Now },
+	})
+	w.Problems = func(ctx context.Context, scope problems.Scope) (problems.List, bool) {
+		return w.Operate.Problems.List(ctx, scope, problems.Fresh)
 	}
 	serve := sync.OnceValue(w.newAPI) // few pages need it
 	w.API = func(session string) http.Handler { return serve().Session(session) }

@@ -28,7 +28,10 @@ async function renew() {
     if (!answer.ok) throw new Error(answer.statusText);
     const text = await answer.text();
     if (paused) return;
-    Idiomorph.morph(document.getElementById("polled"), text, { morphStyle: "outerHTML" });
+    Idiomorph.morph(document.getElementById("polled"), text, {
+      morphStyle: "outerHTML",
+      callbacks: { beforeAttributeUpdated: (name) => name !== "open" }, // what the reader has unfolded stays open
+    });
     answered = Date.now();
     lost = 0;
   } catch {

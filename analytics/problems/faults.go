@@ -1,0 +1,153 @@
+package problems
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Fault is something that a node has found wrong with itself.
+type Fault struct {
+	Kind   string    `json:"kind"`
+	Detail string    `json:"detail"`           // what happened, such as an error
+	Remedy string    `json:"remedy,omitempty"` // replaces that of the kind
+	At     time.Time `json:"at,omitzero"`      // when a registry's fault was last seen
+
+	Host  string `json:"host,omitempty"`  // of a registry
+	Owner string `json:"owner,omitempty"` // who has to fix it; empty: an operator
+}
+
+// Kinds of faults. They are also those of the problems.
+const (
+	NotReady         = "not-ready"
+	CertificateFile  = "certificate-file"
+	DutyHangs        = "duty-hangs"
+	SignInFails      = "sign-in-fails"
+	RecordingStopped = "recording-stopped"
+	EventsLost       = "events-lost"
+	StoreFails       = "store-fails"
+	StoreIncomplete  = "store-incomplete"
+	ReportsLack      = "reports-incomplete"
+	ArchiveDamaged   = "archive-damaged"
+	ProxyUntrusted   = "proxy-untrusted"
+	NetworkDatabase  = "network-database"
+	ClockDoubted     = "clock-doubted"
+	ArchiveFails     = "archive-fails"
+	ExportFails      = "export-fails"
+
+	PasswordRefused = "password-refused" // by a registry
+	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
+)
+
+// faultText describes a kind of fault. NODES in the title stands for their names.
+type faultText struct {
+	check                 Check
+	critical              bool
+	title, effect, remedy string
+	public                string // title for people who aren't operators; empty: they don't see it
+	local                 bool   // they see only the fault of the node that they use
+}
+
+const seeLog = "See the node’s log."
+
+var faultTexts = map[string]faultText{
+	NotReady:        {check: Downloads, critical: true, title: "Downloads can’t be served by NODES", effect: "They fail for clients that are still sent there."},
+	CertificateFile: {check: Certificates, critical: true, title: "The certificate file of NODES must be replaced", effect: "Downloads over HTTPS fail once it has expired.", remedy: "Replace the file of --gateway-tls-cert."},
+	DutyHangs:       {check: Changes, title: "A task of the leader hangs on NODES", remedy: "Restart the node."},
+	SignInFails:     {check: Changes, title: "Sign-in with the identity provider fails on NODES", remedy: "Check the provider and the node’s settings for it."},
+	RecordingStopped: {
+		check: Statistics, title: "Recording stopped on NODES", public: "Some downloads aren’t counted",
+		effect: "Downloads continue, but new events are lost until this is fixed.", remedy: "Check the node’s disk, and --spool-max-bytes.",
+	},
+	EventsLost: {check: Statistics, title: "Events were lost on NODES", effect: "These downloads worked, but aren’t counted.", remedy: "Check the node’s disk, and --spool-max-bytes."},
+	StoreFails: {
+		check: Statistics, title: "Events are not being stored on NODES", public: "Statistics aren’t up to date", local: true,
+		effect: "Downloads and recording continue.", remedy: "Check the node’s disk and log.",
+	},
+	StoreIncomplete: {check: Statistics, title: "Some events are missing on NODES", remedy: "Keep all analytics nodes running until the events are copied."},
+	ReportsLack: {
+		check: Statistics, title: "Statistics are incomplete on NODES", public: "Statistics are incomplete", local: true,
+		remedy: "Keep all nodes running until the events are copied.",
+	},
+	ArchiveDamaged:  {check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may lack these events.", remedy: "Copy the files back from another analytics node or the archive bucket."},
+	ProxyUntrusted:  {check: Statistics, title: "Clients of NODES can’t be told apart", effect: "Downloads continue, but their sources, countries and companies are wrong."},
+	NetworkDatabase: {check: Statistics, title: "A network database of NODES must be replaced", remedy: "Run `tallygate geo update`."},
+	ClockDoubted:    {check: Clocks, title: "Old data isn’t deleted on NODES", remedy: "Check the machine’s clock."},
+	ArchiveFails:    {check: Backups, title: "Old events of NODES can’t be copied to the archive bucket", remedy: "Check --archive-url and its credentials."},
+	ExportFails:     {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},
+}
+
+func (f Fault) ofRegistry() bool { return f.Kind == PasswordRefused || f.Kind == RegistrySetup }
+
+// sharedFault is a fault with the nodes that have it.
+type sharedFault struct {
+	Fault
+	nodes []string
+	local bool // the asking node is one of them
+}
+
+// faults returns the faults of all nodes, each once.
+func (c *Cluster) faults() (list []sharedFault) {
+	for i := range c.Nodes {
+		n := &c.Nodes[i]
+		for _, f := range n.Faults {
+			j := slices.IndexFunc(list, func(o sharedFault) bool {
+				return o.Kind == f.Kind && o.Detail == f.Detail && o.Host == f.Host && o.Owner == f.Owner
+			})
+			if j < 0 {
+				j, list = len(list), append(list, sharedFault{Fault: f})
+			}
+			o := &list[j]
+			if o.nodes, o.local = append(o.nodes, n.Name), o.local || n.Self; f.At.After(o.At) {
+				o.At = f.At
+			}
+		}
+	}
+	return list
+}
+
+func (v viewer) faultProblems(c *Cluster) (list List) {
+	for _, f := range c.faults() {
+		text, known := faultTexts[f.Kind]
+		if !known { // of a newer release
+			text = faultText{check: Downloads, title: "There is a problem on NODES", effect: "Its effect on downloads is unknown."}
+		}
+		p := Problem{Check: text.check, Kind: f.Kind, Severity: criticalIf(text.critical), Effect: cmp.Or(text.effect, continues)}
+		switch {
+		case f.ofRegistry(): // see originProblems
+			continue
+		case v.operator():
+			p.Title, p.Cause, p.Nodes = strings.Replace(text.title, "NODES", some(f.nodes), 1), sentence(f.Detail), f.nodes
+			p.Action = onNodes(f.nodes, sentence(cmp.Or(f.Remedy, text.remedy, seeLog)))
+			if f.Kind == NotReady {
+				p.blocks = "those from " + some(f.nodes)
+			}
+		case text.public == "" || text.local && !f.local || slices.ContainsFunc(list, func(o Problem) bool { return o.Kind == f.Kind }):
+			continue
+		default:
+			p.Title, p.Cause, p.Action.Text = text.public, "A node of this gateway has a problem.", "If it lasts, tell an operator."
+			if f.Kind == ReportsLack {
+				p.Cause = "Events are still being copied between nodes."
+			}
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
+var errNotChecked = errors.New("the check for failed downloads has not ended")
+
+// unchecked returns a problem if statistics couldn't be read, because all may not be well then. It is left
+// out if a known problem explains it.
+func (v viewer) unchecked(known List, errs ...error) List {
+	err := cmp.Or(errs...)
+	if err == nil || !v.seesCluster() || slices.ContainsFunc(known, func(p Problem) bool { return p.Kind == StoreFails }) {
+		return nil
+	}
+	return List{{
+		Check: Statistics, Kind: "statistics-unreadable", Severity: Warning, Title: "Statistics can’t be read", Cause: sentence(err.Error()),
+		Effect: "Downloads continue, but those that fail or are vulnerable aren’t noticed.", Action: Action{Text: "Check that an analytics node runs."},
+	}}
+}

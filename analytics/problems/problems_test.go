@@ -1,0 +1,333 @@
+package problems
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/domains"
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+var now = time.Date(2026, 11, 10, 12, 0, 0, 0, time.UTC)
+
+const day = 24 * time.Hour
+
+// world is a healthy cluster of three nodes. acme has two images and a file, and orbit an image. ann is a member of
+// acme, and kim may only see acme/server.
+type world struct {
+	t            *testing.T
+	store        *catalog.Store
+	cluster      Cluster
+	failures     []report.Failure
+	err          error
+	downloads    []report.Row
+	certificates []Certificate
+	asked        atomic.Int64  // how often the nodes were asked
+	hang         chan struct{} // they answer when it is closed; nil: at once
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, store: catalog.NewStore()}
+	image := func(owner, name string, failover ...string) catalog.Op {
+		return catalog.Op{Package: &catalog.Package{
+			ID: name, Owner: owner, Name: name, Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: owner + "/" + name, FailoverRegistries: failover},
+		}}
+	}
+	w.apply(-day, catalog.Op{User: &catalog.User{ID: "ann", Name: "ann"}}, catalog.Op{User: &catalog.User{ID: "kim", Name: "kim"}},
+		catalog.Op{Organization: &catalog.Organization{ID: "acme", Name: "acme"}}, catalog.Op{Organization: &catalog.Organization{ID: "orbit", Name: "orbit"}},
+		catalog.Op{Membership: &catalog.Membership{ID: "m", OrganizationID: "acme", UserID: "ann", Role: catalog.RoleOwner}},
+		catalog.Op{Domain: &catalog.Domain{ID: "get", Owner: "acme", Name: "get.acme.test", State: catalog.Verified}},
+		image("acme", "server"), image("acme", "worker", "quay.io"), image("orbit", "moon"),
+		catalog.Op{Package: &catalog.Package{ID: "cli", Owner: "acme", Name: "cli", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}}},
+		catalog.Op{Permission: &catalog.Permission{ID: "p", OrganizationID: "acme", PackageID: "server", UserID: "kim", Level: catalog.RoleMember}})
+	for _, name := range []string{"eu1", "eu2", "us1"} {
+		w.cluster.Nodes = append(w.cluster.Nodes, Node{Member: cluster.Member{
+			Name: name, Region: name[:2], Role: cluster.RoleVoter, State: cluster.StateAlive, Self: name == "eu1", Since: new(now.Add(-day)),
+			Report: &cluster.Report{Time: now, Vitals: cluster.Vitals{DiskFree: 50e9, DiskTotal: 4e12}},
+		}})
+	}
+	return w
+}
+
+func (w *world) apply(ago time.Duration, ops ...catalog.Op) {
+	w.t.Helper()
+	if result, _ := w.store.Apply(catalog.NewCommand(now.Add(ago), catalog.Actor{Kind: "local", Operator: true}, ops...)); result.Err() != nil {
+		w.t.Fatal(result.Err())
+	}
+}
+
+func (w *world) Failures(_ context.Context, q report.Query, limit int) ([]report.Failure, error) {
+	list := slices.DeleteFunc(slices.Clone(w.failures), func(f report.Failure) bool {
+		return q.Owner != "" && w.store.View().Package(f.PackageID).Owner != q.Owner
+	})
+	return list[:min(len(list), limit)], w.err
+}
+
+func (w *world) Top(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Row, error) {
+	if q.To.Sub(q.From) != 7*day {
+		w.t.Errorf("downloads are read for %s, want 7 days", q.To.Sub(q.From))
+	}
+	return w.downloads, nil
+}
+
+func (w *world) Totals(context.Context, report.Query) (report.Totals, error) {
+	return report.Totals{Companies: 31}, nil
+}
+
+func (w *world) finder() *Finder {
+	f := New(Options{
+		View: w.store.View, Reports: w, Domain: domains.New(domains.Options{View: w.store.View, Base: "gate.test"}).Status,
+		Cluster: func(context.Context) Cluster {
+			if w.asked.Add(1); w.hang != nil {
+				<-w.hang
+			}
+			return Cluster{Nodes: slices.Clone(w.cluster.Nodes), Leaderless: w.cluster.Leaderless}
+		},
+		Certificates: func() CertificateState { return CertificateState{Troubled: w.certificates} },
+		Logger:       slog.Default(), Now: func() time.Time { return now },
+	})
+	w.t.Cleanup(func() { _ = f.Close(context.Background()) })
+	return f
+}
+
+// list returns a line for each problem.
+func (w *world) list(scope Scope) string {
+	w.t.Helper()
+	list, complete := w.finder().List(w.t.Context(), scope, Fresh)
+	var lines []string
+	for _, p := range list {
+		if !complete || p.Kind == "" || p.Cause == "" || p.Effect == "" || p.Action.Text == "" || (p.Action.Path == "") != (p.Action.Label == "") {
+			w.t.Errorf("incomplete problem: %+v", p)
+		}
+		lines = append(lines, fmt.Sprintf("%s %s: %s | %s | %s", p.Severity, p.Kind, p.Title, p.Effect, p.Action.Label))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (w *world) away(i int, ago time.Duration) {
+	n := &w.cluster.Nodes[i]
+	n.State, n.Since, n.Report = cluster.StateDead, new(now.Add(-ago)), nil
+}
+
+func (w *world) down(last time.Duration, nodes ...int) {
+	for _, i := range nodes {
+		w.cluster.Nodes[i].Origins = []origin.Health{{Host: "ghcr.io", Failures: 9, Since: now.Add(-time.Hour), Last: now.Add(-last), Error: "10.0.0.53 doesn't know it"}}
+	}
+}
+
+func (w *world) fail(id string, requests int64) {
+	w.failures = append(w.failures, report.Failure{PackageID: id, Origin: "ghcr.io", Status: 502, Requests: requests, Since: now.Add(-time.Hour), Last: now.Add(-time.Minute)})
+}
+
+func (w *world) refusePassword(set time.Duration) {
+	w.apply(set, catalog.Op{Credential: &catalog.Credential{ID: "cr", Owner: "acme", Registry: "ghcr.io", Username: "bot", Sealed: []byte("sealed")}})
+	w.cluster.Nodes[2].Faults = []Fault{{Kind: PasswordRefused, Host: "ghcr.io", Owner: "acme", Detail: "refused", At: now.Add(-time.Minute)}}
+	w.fail("server", 214)
+}
+
+func TestProblems(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*world)
+		want   string
+	}{
+		"all well":        {func(*world) {}, ""},
+		"a node restarts": {func(w *world) { w.away(1, 59*time.Second) }, ""},
+		"a node is down": {
+			func(w *world) { w.away(1, time.Minute) },
+			"warning node-down: eu2 doesn’t respond | eu1 answers its downloads. Changes are possible until 1 more voter fails. | How to restart it",
+		},
+		"a node doesn't answer the check": {func(w *world) { w.cluster.Nodes[1].Report = nil }, "warning node-slow: eu2 can’t be checked | Its downloads may be slow. | Show eu2"},
+		"the asking node has the wrong clock": {
+			func(w *world) {
+				w.cluster.Nodes[1].Report.ClockOffset, w.cluster.Nodes[2].Report.ClockOffset = 5000, 5001
+			},
+			"warning clock-offset: The clock of eu1 is wrong | Downloads continue, but are recorded with the wrong time. | Show eu1",
+		},
+		"red comes first": {
+			func(w *world) {
+				w.cluster.Nodes[0].Report.Vitals.DiskFree = 1e9
+				w.cluster.Nodes[2].Gateway, w.cluster.Nodes[2].GatewaySince = errors.New("refused"), now.Add(-time.Hour)
+			},
+			"critical gateway-down: The gateway of us1 doesn’t respond | Downloads fail for clients that are sent to it. | Show us1\n" +
+				"warning disk-low: The disk of eu1 is almost full | Downloads continue, but aren’t counted once it is full. | Show eu1",
+		},
+		"nodes share a fault, and a newer one has another": {
+			func(w *world) {
+				w.cluster.Nodes[0].Faults = []Fault{{Kind: ArchiveFails, Detail: "denied"}}
+				w.cluster.Nodes[2].Faults = []Fault{{Kind: ArchiveFails, Detail: "denied"}, {Kind: "new", Detail: "x"}}
+			},
+			"warning new: There is a problem on us1 | Its effect on downloads is unknown. | Show us1\n" +
+				"warning archive-fails: Old events of eu1 and us1 can’t be copied to the archive bucket | Downloads continue. | Show eu1",
+		},
+		"a change is on its way": {
+			func(w *world) {
+				w.cluster.Nodes[1].CatalogLag, w.cluster.Nodes[1].CatalogVersion = 1, w.store.View().Version()
+				w.apply(-time.Second, catalog.Op{User: &catalog.User{ID: "new", Name: "new"}})
+			}, "",
+		},
+		"a change hasn't arrived": {
+			func(w *world) {
+				w.cluster.Nodes[1].CatalogLag, w.cluster.Nodes[1].CatalogVersion = 1, w.store.View().Version()-1
+			},
+			"warning catalog-behind: eu2 serves an outdated configuration | Its downloads follow the earlier routes. | Show eu2",
+		},
+		"another node makes the backups": {func(w *world) { w.cluster.Nodes[0].Backup, w.cluster.Nodes[1].Backup = now.Add(-30*day), now }, ""},
+		"backups have stopped": {
+			func(w *world) { w.cluster.Nodes[0].Backup = now.Add(-8 * day) },
+			"warning backup-old: The last backup is 8 days old | Downloads continue, but later changes can’t be restored. | ",
+		},
+		"a password is refused": {
+			func(w *world) { w.refusePassword(-day) },
+			"critical password-refused: Pulls of acme/server fail | 214 pulls failed since 11:00 UTC. | Enter new password",
+		},
+		"the password was replaced": {func(w *world) { w.refusePassword(0) }, ""},
+		"an origin is down from some nodes": {
+			func(w *world) { w.down(0, 0, 1); w.fail("server", 1200); w.fail("moon", 4) },
+			"critical origin-down-from-nodes: ghcr.io is down from eu1 and eu2 | 1,204 requests for 2 packages failed. | Drain these nodes",
+		},
+		"they are drained": {
+			func(w *world) { w.down(0, 1); w.fail("server", 1); w.cluster.Nodes[1].State = cluster.StateDraining },
+			"warning origin-down-from-nodes: ghcr.io is down from eu2 | It is drained, so new clients use other nodes. | Show eu2",
+		},
+		"an origin is down from all nodes": {
+			func(w *world) { w.down(0, 0, 1, 2) },
+			"critical origin-down: ghcr.io has been unavailable since 11:00 UTC | Downloads of 2 packages fail unless they are cached. | Edit moon",
+		},
+		"nobody has asked it since": {func(w *world) { w.down(time.Hour, 0) }, ""},
+		"files are missing, and others refused": {
+			func(w *world) {
+				w.failures = []report.Failure{
+					{PackageID: "cli", Origin: "dl.test", Answer: "answered 429", Failover: true, Since: now},
+					{PackageID: "cli", Origin: "dl.test", Path: "/a", Status: 404, Requests: 30, Since: now},
+					{PackageID: "cli", Origin: "dl.test", Path: "/b", Status: 410, Requests: 1, Since: now.Add(-day)},
+					{PackageID: "deleted", Origin: "dl.test", Status: 502},
+				}
+			},
+			"critical missing-files: 2 files have been missing at dl.test since 9 Nov, 12:00 UTC | 31 downloads of acme/cli failed in the last 24 hours. | Correct the route\n" +
+				"warning origin-refuses: dl.test has refused files since 12:00 UTC | Downloads of acme/cli go to the next origin. | Edit package",
+		},
+		"failed downloads can't be read": {
+			func(w *world) { w.err = errors.New("no analytics node") },
+			"warning statistics-unreadable: Statistics can’t be read | Downloads continue, but those that fail or are vulnerable aren’t noticed. | ",
+		},
+		"certificates": {
+			func(w *world) {
+				w.certificates = []Certificate{{Name: "get.acme.test", Expires: now.Add(20 * day), Problem: "no AAAA record"}, {Name: "gate.test", Uploaded: true, Expires: now.Add(4 * day)}}
+			},
+			"critical certificate-uploaded: The certificate of gate.test expires in 4 days | Downloads over HTTPS fail from 14 Nov, 12:00 UTC. | \n" +
+				"warning certificate-not-renewed: The certificate of get.acme.test expires in 20 days | Downloads over HTTPS fail from 30 Nov, 12:00 UTC. | Show right record",
+		},
+		"vulnerable versions": {
+			func(w *world) {
+				p := *w.store.View().Package("server")
+				p.Advisories = []catalog.Advisory{{ID: "GHSA-1", Affected: ">= 2.2.0, < 2.2.2"}}
+				w.apply(0, catalog.Op{Package: &p})
+				w.downloads = []report.Row{{Key: "2.4.0", Count: 9}, {Key: "2.2.0", Count: 1900}, {Key: "2.2", Count: 5}, {Key: "2.2.1", Count: 40}}
+			},
+			"warning vulnerable-downloads: acme/server 2.2.0 and 2.2.1 have a known vulnerability | They were downloaded 1,940 times in the last 7 days, also by 31 companies. | See who uses them",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			c.change(w)
+			if got := w.list(Scope{Cluster: true}); got != c.want {
+				t.Errorf("got\n%s\nwant\n%s", got, c.want)
+			}
+		})
+	}
+}
+
+func TestPeopleSeeOnlyProblemsOfWhatTheyMaySee(t *testing.T) {
+	w := newWorld(t)
+	w.down(0, 0)
+	w.away(1, time.Hour)
+	w.fail("server", 1)
+	w.fail("worker", 20)
+	w.fail("moon", 300)
+	w.cluster.Nodes[2].Faults = []Fault{{Kind: RecordingStopped, Detail: "/var/lib is full"}, {Kind: DutyHangs, Detail: "hangs"}}
+	w.certificates = []Certificate{{Name: "get.acme.test", Uploaded: true}, {Name: "gate.test"}}
+	const (
+		certificate = "critical certificate-uploaded: get.acme.test has no certificate | Downloads over HTTPS fail. | \n"
+		down        = "critical origin-down: ghcr.io has been unavailable since 11:00 UTC | "
+		recording   = "warning recording-stopped: Some downloads aren’t counted | Downloads continue, but new events are lost until this is fixed. | "
+	)
+	ann, kim := w.store.View().User("ann"), w.store.View().User("kim")
+	for name, c := range map[string]struct {
+		scope Scope
+		want  string
+	}{
+		"owner":                {Scope{User: ann, Cluster: true}, certificate + down + "21 requests for 2 packages failed. | Edit server\n" + recording},
+		"one package":          {Scope{User: kim, Cluster: true}, down + "1 request for acme/server failed. | \n" + recording},
+		"another package":      {Scope{User: kim, PackageID: "cli"}, ""},
+		"another organization": {Scope{User: ann, Owner: "orbit"}, ""},
+		"a package's domain":   {Scope{User: ann, PackageID: "cli"}, strings.TrimSuffix(certificate, "\n")},
+		"a message":            {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package"},
+	} {
+		if got := w.list(c.scope); got != c.want {
+			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
+		}
+		list, _ := w.finder().List(t.Context(), c.scope, Fresh)
+		for _, secret := range []string{"eu1", "eu2", "us1", "10.0.0.53", "/var/lib"} {
+			if strings.Contains(fmt.Sprint(list), secret) {
+				t.Errorf("%s: the list reveals %s: %v", name, secret, list)
+			}
+		}
+	}
+}
+
+func TestFailuresOfOthersHideNone(t *testing.T) {
+	w := newWorld(t)
+	for range maxFailures {
+		w.fail("moon", 1)
+	}
+	w.fail("server", 1)
+	if got := w.list(Scope{Owner: "acme"}); !strings.Contains(got, "1 request for acme/server") {
+		t.Errorf("got %q, want the failure of acme/server", got)
+	}
+}
+
+func TestChecksRunOnDemandAndOnceForAll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		f := w.finder()
+		expect := func(what string, asked int64) {
+			t.Helper()
+			if synctest.Wait(); w.asked.Load() != asked {
+				t.Fatalf("%s: the nodes were asked %d times, want %d", what, w.asked.Load(), asked)
+			}
+		}
+		if _, err := f.FindOrigins(t.Context()); err != nil || !f.FindDomains(t.Context()).Complete {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Hour)
+		expect("an idle node with notifications", 0)
+
+		w.hang = make(chan struct{})
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			if f.Find(ctx, Recent).Complete {
+				t.Error("the findings are complete although the nodes haven't answered")
+			}
+			cancel()
+		}
+		close(w.hang)
+		if !f.Find(t.Context(), Recent).Complete {
+			t.Error("the findings are incomplete")
+		}
+		expect("pages", 1)
+		time.Sleep(time.Second)
+		f.Find(t.Context(), Fresh)
+		expect("a command", 2)
+	})
+}

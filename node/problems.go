@@ -1,0 +1,151 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/node/certificates"
+)
+
+const (
+	// lastBackupFile has the time of the last backup that this node wrote.
+	lastBackupFile = "last-backup"
+	// lossShown is how long lost events are a problem.
+	lossShown = time.Hour
+)
+
+// newProblems creates the finder of problems.
+func (n *Node) newProblems() {
+	n.problems = problems.New(problems.Options{
+		View: n.cluster.View, Reports: originReports{n.analytics.Reports(), n}, Releases: n.releases,
+		Cluster: func(ctx context.Context) problems.Cluster {
+			return problems.Cluster{Nodes: n.operations.Nodes(ctx), Leaderless: n.cluster.Leaderless(), Started: n.started}
+		},
+		Domain: n.domains.Status, Certificates: n.certificateState, Logger: n.component("problems"),
+	})
+	n.registry.MustRegister(n.problems)
+	n.stack.Push("checks for problems", n.problems.Close)
+}
+
+// recentProblems returns the problems for pages.
+func (n *Node) recentProblems(ctx context.Context, scope problems.Scope) (list problems.List, complete bool) {
+	return n.problems.List(ctx, scope, problems.Recent)
+}
+
+// observed returns what is wrong with this node, for the list of problems on all nodes.
+func (n *Node) observed(recording *analytics.Status) (o problems.Observed) {
+	add := func(kind, detail, remedy string) {
+		if detail != "" {
+			o.Faults = append(o.Faults, problems.Fault{Kind: kind, Detail: detail, Remedy: remedy})
+		}
+	}
+	addErr := func(kind string, err error, remedy string) {
+		if err != nil {
+			add(kind, trust.Explain(err.Error()), remedy)
+		}
+	}
+	addErr(problems.NotReady, n.cluster.Ready(), "")
+	addErr(problems.RecordingStopped, n.analytics.Ready(), "")
+	addErr(problems.StoreFails, n.analytics.StoreErr(), n.storeRemedy())
+	if err := n.exportErr.Load(); err != nil {
+		addErr(problems.ExportFails, *err, "")
+	}
+	if err := n.cluster.StuckDuties(); err != nil {
+		cause, remedy, _ := strings.Cut(err.Error(), ". ")
+		add(problems.DutyHangs, cause, remedy)
+	}
+	add(problems.SignInFails, n.access.ProviderProblem(), "")
+	for _, problem := range n.proxies.Problems() {
+		cause, remedy, _ := strings.Cut(problem, ". ")
+		add(problems.ProxyUntrusted, cause, remedy)
+	}
+	if file, soon := n.certs.ExpiringFile(time.Now()); soon {
+		add(problems.CertificateFile, "the certificate for "+file.Domain+" is valid until "+file.NotAfter.Format("2 January 2006, 15:04 MST"), "")
+	}
+	if at := n.analytics.Recorder().LastDrop(); time.Since(at) < lossShown && n.analytics.Ready() == nil {
+		add(problems.EventsLost, display.Plural(recording.Recorder.Dropped, "event was", "events were")+" dropped since the node started, the last at "+at.UTC().Format("15:04 MST"), "")
+	}
+	for _, stream := range recording.Streams {
+		if stream.Error != "" && stream.Pending > 0 && n.analytics.StoreErr() == nil {
+			add(problems.StoreFails, stream.Error, "")
+			break
+		}
+	}
+	if lacks := n.analytics.ReportsLack(); lacks != "" {
+		add(problems.ReportsLack, "missing: "+lacks, "")
+	} else if c := recording.CatchUp; c != nil {
+		add(problems.StoreIncomplete, cmp.Or(c.Problem, c.Lacks), "")
+	}
+	add(problems.ClockDoubted, recording.Clock, "")
+	if s := recording.Store; s != nil && s.MissingFiles > 0 {
+		add(problems.ArchiveDamaged, display.Plural(int64(s.MissingFiles), "file is", "files are")+" missing or damaged", "")
+	}
+	if s := recording.Store; s != nil && s.Bucket != nil {
+		add(problems.ArchiveFails, s.Bucket.Error, "")
+	}
+	for _, database := range recording.Networks {
+		cause, _, _ := strings.Cut(database.Warning(), "; run ")
+		add(problems.NetworkDatabase, cause, "")
+	}
+	for _, p := range n.registryProblems() {
+		f := problems.Fault{Kind: problems.RegistrySetup, Detail: p.Detail, At: p.At, Host: p.Registry, Owner: p.Owner}
+		if p.RefusesPassword() {
+			f.Kind = problems.PasswordRefused
+		}
+		o.Faults = append(o.Faults, f)
+	}
+	if text, err := os.ReadFile(filepath.Join(n.settings.DataDir, lastBackupFile)); err == nil {
+		o.Backup, _ = time.Parse(time.RFC3339, strings.TrimSpace(string(text))) // a damaged file means none
+	}
+	return o
+}
+
+// storeRemedy says what to do if the analytics database can't be used.
+func (n *Node) storeRemedy() string {
+	return "If the file is damaged, stop the node, move the folder " + filepath.Join(n.settings.DataDir, "analytics") + " away, and start it"
+}
+
+// noteBackup records that a backup was written. A full disk must not make the backup fail.
+func (n *Node) noteBackup() {
+	if err := durable.WriteFile(filepath.Join(n.settings.DataDir, lastBackupFile), []byte(time.Now().UTC().Format(time.RFC3339)+"\n")); err != nil {
+		n.logger.Warn("cannot record the time of the backup", "err", err)
+	}
+}
+
+// certificateState returns the certificates that need a person, and the domains that depend on them.
+func (n *Node) certificateState() (s problems.CertificateState) {
+	now, listed := time.Now(), map[string]bool{}
+	add := func(name string, c certificates.Info, shared bool) {
+		listed[name] = true
+		s.Troubled = append(s.Troubled, problems.Certificate{
+			Name: name, Uploaded: c.Kind == "own", Expires: c.NotAfter, WarnAt: c.WarnAt(), Problem: c.Problem, Shared: shared,
+		})
+	}
+	_, shared := n.certs.ExpiringFile(now)
+	troubled, valid := n.certs.Troubled()
+	for _, c := range troubled {
+		add(c.Domain, c, false)
+		shared = shared || strings.HasPrefix(c.Domain, "*.")
+	}
+	if s.Valid = valid; !shared {
+		return s
+	}
+	for d := range n.cluster.View().Domains() {
+		if !d.State.Serves() || listed[d.Name] {
+			continue
+		}
+		if c, ok := n.certs.Of(d.Name); ok && c.ExpiresSoon(now) {
+			add(d.Name, c, true)
+		}
+	}
+	return s
+}
