@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/ranking"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -53,7 +53,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 	defer cancel()
 	v := r.URL.Query()
 	if owners := page.OwnersInUse(s.Catalog(), user); !user.Operator && !v.Has("owner") && len(owners) > 1 {
-		v.Set("owner", s.busiest(ctx, owners))
+		v.Set("owner", ranking.Busiest(ctx, s.opts.Reports, s.Catalog(), owners, s.Now()))
 		http.Redirect(w, r, "/?"+v.Encode(), http.StatusSeeOther)
 		return nil
 	}
@@ -103,27 +103,6 @@ func (s *handler) packages(w http.ResponseWriter, r *http.Request, _ *catalog.Us
 	pairs = append(pairs, [][2]string{{"owner", v.Get("owner")}, {"q", strings.TrimSpace(v.Get("q") + " " + v.Get("type"))}, {"deleted", v.Get("deleted")}}...)
 	http.Redirect(w, r, display.URL("/", slices.DeleteFunc(pairs, func(p [2]string) bool { return p[1] == "" })), http.StatusSeeOther)
 	return nil
-}
-
-// busiest returns the owner with the most downloads in the last four weeks. Without any, or without
-// statistics, it is the first one with packages.
-func (s *handler) busiest(ctx context.Context, owners []string) string {
-	best, most := owners[0], int64(-1)
-	for _, owner := range owners {
-		for range s.Catalog().PackagesOf(owner) {
-			q := report.Query{Owner: owner, From: report.DaysAfter(s.Now().UTC(), -28), To: s.Now(), Zone: time.UTC, Measure: report.Downloads}
-			points, _ := s.opts.Reports.Series(ctx, q, report.Month) // the overview shows errors
-			var n int64
-			for _, p := range points {
-				n += p.Count
-			}
-			if n > most {
-				best, most = owner, n
-			}
-			break
-		}
-	}
-	return best
 }
 
 // hasPackages reports whether the page's owner has packages, and whether others share some with them.

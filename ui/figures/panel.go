@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/ranking"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -258,7 +259,7 @@ func (s *handler) spark(ctx context.Context, st state) (string, error) {
 		p.Step = report.Week
 		// Without daily totals, more weeks would take too long.
 		summed := p.Zone == time.UTC && !slices.ContainsFunc(st.filters, func(f report.Filter) bool { return f.Dimension != report.BySender })
-		if first := report.DaysAfter(p.Step.Start(p.To), -7*sparkWeeks); summed && first.Before(p.From) {
+		if first := report.DaysAfter(p.Step.Start(p.To), -7*ranking.MinWeeks); summed && first.Before(p.From) {
 			p.From, p.To = first, p.Step.Start(p.To)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/ranking"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/manage"
@@ -137,9 +138,9 @@ func (s *handler) addLastServed(ctx context.Context, a *manage.Answer) {
 	}
 }
 
-// find returns the first packages that match a search. See [matcher]. It looks at every package until it has enough.
+// find returns the first packages that match a search. See [ranking.Matcher]. It looks at every package until it has enough.
 func (s *handler) find(user *catalog.User, owner, search string, limit int) (found []*catalog.Package) {
-	matches := matcher(search)
+	matches := ranking.Matcher(search)
 	for p := range s.visible(user, owner) {
 		if matches(p) {
 			if found = append(found, p); len(found) == limit {

@@ -12,9 +12,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/draft"
+	"github.com/tallygate/tallygate/routing/paste"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/page"
-	"github.com/tallygate/tallygate/ui/paste"
 )
 
 // packagePreview is the preview next to a package form: install commands, the matching route, and the

@@ -3,7 +3,10 @@ package paste
 import (
 	"cmp"
 	"net/url"
+	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Requests returns the URLs that a client may ask for first when it is given a text, the likeliest first, and
@@ -43,4 +46,27 @@ func withHost(word string) string {
 		return ""
 	}
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath, RawQuery: u.RawQuery}).String()
+}
+
+// IsOriginOf reports whether a package leads to what was found. address is the URL in the text.
+func (f *Found) IsOriginOf(p *catalog.Package, address string) bool {
+	pasted := f.Package
+	switch {
+	case p.Type != pasted.Type:
+		return false
+	case p.Image != nil:
+		hub := strings.NewReplacer("registry-1.", "", "index.", "", "/library/", "/")
+		return hub.Replace(p.Image.Registry+"/"+p.Image.Repository) == hub.Replace(pasted.Image.Registry+"/"+pasted.Image.Repository)
+	case p.Index != nil:
+		return p.Index.Project == pasted.Index.Project
+	case p.Type != catalog.File:
+		return p.Name == pasted.Name
+	}
+	return slices.ContainsFunc(p.Routes, func(r catalog.Route) bool {
+		if r.OutgoingURL == nil {
+			return false
+		}
+		fixed := (*r.OutgoingURL)[:strings.IndexAny(*r.OutgoingURL+"*", "{*")]
+		return strings.Count(fixed, "/") > 2 && strings.HasPrefix(address, fixed)
+	})
 }

@@ -1,0 +1,99 @@
+package draft
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Outcome is whether a download works.
+type Outcome string
+
+// The outcomes.
+const (
+	Works  Outcome = "works"
+	Unsure Outcome = "unsure" // it works for some clients, or couldn't be checked
+	Fails  Outcome = "fails"
+)
+
+// Verdict says whether a download works now, in sentences.
+type Verdict struct {
+	Outcome       Outcome
+	Title, Detail string
+	LeadsTo       string // host and path at the origin; empty: none
+}
+
+// CheckFunc is [Origins.Check].
+type CheckFunc func(ctx context.Context, p *catalog.Package, sample string) ([]Finding, error)
+
+// judgeTime is the time limit for asking the origin, while a person waits.
+const judgeTime = 5 * time.Second
+
+// Judge asks the origin for what an explained request would get. withdrawal returns the withdrawal that stops a tag
+// of an image, or nil.
+func Judge(ctx context.Context, e table.Explanation, check CheckFunc, withdrawal func(*catalog.Package, string) *catalog.Withdrawal) Verdict {
+	what := "This download"
+	p, sample := requested(e)
+	if p != nil && p.Image != nil {
+		what = "This pull"
+		if stop := withdrawal(p, sample); stop != nil {
+			e.Fails, e.Summary = true, p.Name+" "+stop.Version+" was withdrawn: "+stop.Reason
+		}
+	}
+	v := Verdict{Outcome: Works, Title: what + " works.", Detail: "The gateway answers it without an origin."}
+	if e.Fails {
+		return Verdict{Outcome: Fails, Title: what + " fails.", Detail: e.Summary}
+	} else if p == nil {
+		return v
+	}
+	ctx, cancel := context.WithTimeout(ctx, judgeTime)
+	defer cancel()
+	findings, err := check(ctx, p, sample)
+	if _, v.LeadsTo, _ = strings.Cut(e.Location, "://"); len(findings) > 0 && p.Type != catalog.File {
+		v.LeadsTo = findings[0].Origin + "/" + findings[0].Asked
+	}
+	unchecked := what + " has a route, but its origin couldn’t be checked."
+	switch i := slices.IndexFunc(findings, func(f Finding) bool { return !f.Found }); {
+	case err != nil:
+		return Verdict{Unsure, unchecked, sentence(err.Error(), ""), v.LeadsTo}
+	case len(findings) == 0:
+	case i < 0:
+		v.Detail = findings[0].Origin + " has just answered. " + findings[0].Text
+	case findings[i].Unsure:
+		return Verdict{Unsure, unchecked, findings[i].Text, v.LeadsTo}
+	case i > 0:
+		return Verdict{Unsure, what + " fails at a mirror.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
+	default:
+		return Verdict{Fails, what + " fails.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
+	}
+	return v
+}
+
+// requested returns a package and a sample with which [Origins.Check] asks for exactly what a request gets, or nil
+// if it has no origin.
+func requested(e table.Explanation) (p *catalog.Package, sample string) {
+	u, err := url.Parse(e.URL)
+	if err != nil {
+		return nil, ""
+	}
+	name, reference, _ := strings.Cut(strings.TrimPrefix(u.Path, "/v2/"), "/manifests/")
+	switch c := e.Collection; {
+	case c != nil:
+		name, _, _ = strings.Cut(strings.NewReplacer("/blobs/", " ", "/tags/", " ", "/referrers/", " ").Replace(name), " ")
+		image := &catalog.Image{Registry: c.Registry, Repository: name, PlainHTTP: c.PlainHTTP, PrivatePulls: c.PrivatePulls}
+		return &catalog.Package{Owner: c.Owner, Name: name, Type: catalog.Docker, Image: image}, reference
+	case e.Package == nil:
+		return nil, ""
+	case e.Location != "": // with "latest" replaced, and at the origin that is used now
+		route := catalog.Route{IncomingPath: "/file", OutgoingURL: &e.Location}
+		return &catalog.Package{Owner: e.Package.Owner, Name: e.Package.Name, Type: catalog.File, Routes: []catalog.Route{route}}, route.IncomingPath
+	case e.Package.Image != nil || e.Package.Index != nil:
+		return e.Package, reference
+	}
+	return nil, ""
+}
