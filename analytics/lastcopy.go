@@ -16,6 +16,8 @@ import (
 type LastCopy struct {
 	// Batches of events are in the node's spool, and no other node has stored them.
 	Batches uint64 `json:"batches,omitempty"`
+	// Unopened is true if the spool has files, but couldn't be opened, so Batches is unknown.
+	Unopened bool `json:"unopened,omitempty"`
 	// Stored is true if no other live node has a complete copy of the events in the node's
 	// store. Events is their number, or zero if the store can't be read.
 	Stored bool  `json:"stored,omitempty"`
@@ -25,6 +27,7 @@ type LastCopy struct {
 // LastCopy returns which of the events recorded until now only this node has. While another node
 // may be copying them, it waits until ctx ends.
 func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
+	unopened := a.spool.Unopened()
 	_, newest := a.spool.Shared()
 	events, stored := int64(0), false
 	if a.store != nil {
@@ -32,23 +35,23 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 		events, stored = s.Events, err != nil || s.Events > 0
 	}
 	for {
-		var only LastCopy
+		only := LastCopy{Unopened: unopened}
 		if shared, _ := a.spool.Shared(); shared < newest {
 			only.Batches = newest - shared
 		}
-		if stored && !a.copyElsewhere() {
+		if stored && (a.catchUp == nil || !a.catchUp.CopiedElsewhere(ctx)) {
 			only.Stored, only.Events = true, events
 		}
-		if only == (LastCopy{}) || !a.readElsewhere() || !pause(ctx) {
+		if only == (LastCopy{}) || unopened || !a.readElsewhere() || !pause(ctx) {
 			return only
 		}
 	}
 }
 
-// Unshared reports whether events recorded here are on no other node, as far as that is known.
+// Unshared reports whether events recorded here may be on no other node.
 func (a *Analytics) Unshared() bool {
 	shared, newest := a.spool.Shared()
-	return shared < newest
+	return shared < newest || a.spool.Unopened()
 }
 
 // AwaitShared returns when other nodes have stored every event recorded here, when no other

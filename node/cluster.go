@@ -212,6 +212,10 @@ func describe(name string, only analytics.LastCopy, storing []cluster.Member) (l
 	if only == (analytics.LastCopy{}) {
 		return "", ""
 	}
+	if only.Unopened {
+		return "node " + name + " can't open its spool, which may have events that no other node has stored",
+			"correct the cause that `tallygate status` shows there"
+	}
 	var parts []string
 	switch {
 	case only.Events > 0:

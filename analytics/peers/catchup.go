@@ -133,9 +133,7 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	if !slices.ContainsFunc(nodes, func(p Peer) bool { return p.ID == c.opts.Self }) {
 		return // this node hasn't joined its cluster yet
 	}
-	if c.opts.Announce != nil {
-		defer func() { c.opts.Announce(c.Lacks() == "") }()
-	}
+	defer c.announce()
 	problem, lacks, waiting := "", "", false
 	// The store is complete if a complete one, or no other one, has more events. A missing node that
 	// never announced an address may store events, too.
@@ -168,6 +166,7 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		case helps:
 			lacks = reason
 			c.setLacks(lacks)
+			c.announce() // the copy may take hours
 			if !c.queued {
 				c.log.Info("events are missing that are no longer in any stream; copying the database of another node", "peer", p.ID, "detail", reason)
 			}
@@ -202,6 +201,26 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	})
 }
 
+func (c *CatchUp) announce() {
+	if c.opts.Announce != nil {
+		c.opts.Announce(c.Lacks() == "")
+	}
+}
+
+// CopiedElsewhere reports whether another node has a complete store, with all that is here and can't be read from a
+// stream. It asks that node, which may have called its store complete while this one was down.
+func (c *CatchUp) CopiedElsewhere(ctx context.Context) bool {
+	ours, unreadable := c.Coverage(ctx)
+	return slices.ContainsFunc(Nearest(c.opts.Peers.Nodes(), c.opts.Self), func(p Peer) bool {
+		if !p.Complete || unreadable != nil {
+			return p.Complete && ctx.Err() == nil
+		}
+		theirs, err := c.coverageOf(ctx, p.ID)
+		result, _ := c.compare(theirs, ours, c.opts.Manager.Streams())
+		return err == nil && result == nothingLacking
+	})
+}
+
 func (c *CatchUp) coverageOf(ctx context.Context, node string) (Coverage, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -219,6 +238,12 @@ func (c *CatchUp) compareWith(ctx context.Context, theirs Coverage, open []inges
 	if err != nil {
 		return 0, "", err
 	}
+	result, reason := c.compare(ours, theirs, open)
+	return result, reason, nil
+}
+
+// compare calls [compare] with what this node knows about the streams and their nodes.
+func (c *CatchUp) compare(ours, theirs Coverage, open []ingest.Status) (comparison, string) {
 	streams := map[string]ingest.Status{}
 	for _, s := range open {
 		streams[s.Node] = s
@@ -229,7 +254,7 @@ func (c *CatchUp) compareWith(ctx context.Context, theirs Coverage, open []inges
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v, reason := compare(ours, theirs, streams, func(node string) bool {
+	return compare(ours, theirs, streams, func(node string) bool {
 		if left, known := gone[node]; known {
 			return left
 		}
@@ -240,7 +265,6 @@ func (c *CatchUp) compareWith(ctx context.Context, theirs Coverage, open []inges
 		}
 		return time.Since(first) > unknownFor
 	})
-	return v, reason, nil
 }
 
 // copyHead comes before the file.

@@ -206,6 +206,16 @@ func (s *Spool) Shared() (shared, newest uint64) {
 	return newest - s.pendingAfter(stored), newest
 }
 
+// Unopened reports whether the spool may have messages of an earlier run, but couldn't be opened. Its counts are
+// zero until then.
+func (s *Spool) Unopened() bool {
+	if s.opened.Load() {
+		return false
+	}
+	_, err := os.Stat(s.storeDir())
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // Status is the state of the spool, at most a second old.
 type Status struct {
 	Stream      string `json:"stream"`

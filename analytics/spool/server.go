@@ -77,6 +77,7 @@ func (s *Spool) start(ctx context.Context) (err error) {
 	s.clampReaders(state.LastSeq)
 	s.mu.Unlock()
 	s.last.Store(state.LastSeq)
+	s.opened.Store(true)
 	if err := s.receivePositions(run); err != nil {
 		return err
 	}

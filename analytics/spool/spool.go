@@ -122,6 +122,7 @@ type Spool struct {
 	running atomic.Pointer[session] // nil while the server doesn't run
 	fault   atomic.Pointer[error]   // why writes are rejected, or nil
 	last    atomic.Uint64           // last sequence that we know of
+	opened  atomic.Bool             // the stream was opened at least once
 	silent  atomic.Bool             // the server did not respond to a publish
 	written atomic.Int64            // bytes since the disk was checked
 	check   chan struct{}           // capacity 1; check the health now
