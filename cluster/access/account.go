@@ -34,6 +34,7 @@ type Account struct {
 	Provider     string // issuer of the linked identity, or empty
 	HasPassword  bool
 	NeedsCurrent bool // changes require the current password
+	JustSignedIn bool // then a new token doesn't
 
 	Factor   bool       // signing in requires a second factor
 	Recovery int        // number of unused recovery codes
@@ -187,6 +188,7 @@ func (c *Control) Account(secret string) (Account, error) {
 		}
 		a.NeedsCurrent = c.needsCurrent(own{login: login, session: id.Session})
 	}
+	a.JustSignedIn = !c.expired(id.Session.CreatedAt.Add(freshSignIn))
 	for s := range view.SessionsOf(id.User.ID) {
 		if !s.Pending && !c.hasExpired(s) {
 			a.Sessions = append(a.Sessions, s)
@@ -352,8 +354,8 @@ func scopesOf(u *catalog.User) []catalog.Scope {
 }
 
 // NewOwnToken creates an API token for the session's user and returns its secret, which can't be
-// read again.
-func (c *Control) NewOwnToken(ctx context.Context, secret, name string, scopes []catalog.Scope, expires time.Time) (token string, err error) {
+// read again. A token outlives the session, so it needs the current password unless the user has just signed in.
+func (c *Control) NewOwnToken(ctx context.Context, v Visit, secret, current, name string, scopes []catalog.Scope, expires time.Time) (token string, err error) {
 	o, err := c.own(secret)
 	if err != nil {
 		return "", err
@@ -371,6 +373,11 @@ func (c *Control) NewOwnToken(ctx context.Context, secret, name string, scopes [
 	for _, s := range scopes {
 		if !slices.Contains(scopesOf(o.user), s) {
 			return "", &FieldError{Field: "scopes", Message: "include one that your role doesn’t allow"}
+		}
+	}
+	if c.expired(o.session.CreatedAt.Add(freshSignIn)) {
+		if err := c.confirm(ctx, v, o, current); err != nil {
+			return "", err
 		}
 	}
 	token, hash := NewSecret(tokenPrefix)

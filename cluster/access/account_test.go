@@ -68,7 +68,7 @@ func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
 	tc.user(c, "kim")
 	tc.user(c, "lou")
 	kim, lou := tc.signIn(c, "kim").Secret, tc.signIn(c, "lou").Secret
-	if _, err := c.NewOwnToken(t.Context(), lou, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{}); err != nil {
+	if _, err := c.NewOwnToken(t.Context(), home, lou, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
 	theirs, err := c.Account(lou)
@@ -107,13 +107,13 @@ func TestNewOwnTokenRejectsInvalidFields(t *testing.T) {
 	session := tc.signIn(c, "kim").Secret
 	for field, make := range map[string]func() (string, error){
 		"scopes": func() (string, error) {
-			return c.NewOwnToken(t.Context(), session, "ci", []catalog.Scope{catalog.ScopeCluster}, time.Time{})
+			return c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeCluster}, time.Time{})
 		},
 		"token_name": func() (string, error) {
-			return c.NewOwnToken(t.Context(), session, "", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+			return c.NewOwnToken(t.Context(), home, session, "", "", []catalog.Scope{catalog.ScopeRead}, time.Time{})
 		},
 		"expires": func() (string, error) {
-			return c.NewOwnToken(t.Context(), session, "ci", []catalog.Scope{catalog.ScopeRead}, tc.clock.at)
+			return c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead}, tc.clock.at)
 		},
 	} {
 		var wrong *FieldError
@@ -121,7 +121,7 @@ func TestNewOwnTokenRejectsInvalidFields(t *testing.T) {
 			t.Errorf("%s: %v", field, err)
 		}
 	}
-	if _, err := c.NewOwnToken(t.Context(), session, strings.Repeat("x", 300), []catalog.Scope{catalog.ScopeRead}, time.Time{}); err == nil {
+	if _, err := c.NewOwnToken(t.Context(), home, session, "", strings.Repeat("x", 300), []catalog.Scope{catalog.ScopeRead}, time.Time{}); err == nil {
 		t.Error("a name of 300 characters was accepted")
 	}
 }
@@ -131,7 +131,7 @@ func TestRevokedTokenIsInvalidOnEveryNode(t *testing.T) {
 	c, otherNode := tc.node(), tc.node()
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
-	token, err := c.NewOwnToken(t.Context(), session, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func TestReset(t *testing.T) {
 	user := tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
 	tc.factor(c, session)
-	token, err := c.NewOwnToken(t.Context(), session, "ci", []catalog.Scope{catalog.ScopeWrite}, time.Time{})
+	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeWrite}, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -341,5 +341,20 @@ func TestUserWithoutAPasswordMustHaveJustSignedIn(t *testing.T) {
 		if _, err := c.ChangePassword(t.Context(), home, signIn(), "", testPassword); err != nil {
 			t.Errorf("%s: %v", method, err)
 		}
+	}
+}
+
+func TestAnUnlockedScreenCreatesNoToken(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	session, read := tc.signIn(c, "kim").Secret, []catalog.Scope{catalog.ScopeRead}
+	tc.clock.at = tc.clock.at.Add(freshSignIn + time.Second)
+	var field *FieldError
+	if _, err := c.NewOwnToken(t.Context(), home, session, "", "ci", read, time.Time{}); !errors.As(err, &field) || field.Field != "current" {
+		t.Errorf("without the password: got %v, want an error about it", err)
+	}
+	if _, err := c.NewOwnToken(t.Context(), home, session, testPassword, "ci", read, time.Time{}); err != nil {
+		t.Error(err)
 	}
 }

@@ -161,7 +161,7 @@ func TestSessionByTokenIsLimitedToItsScopes(t *testing.T) {
 	if _, err := c.ChangePassword(t.Context(), home, session, "", "a long enough one"); !errors.Is(err, ErrByToken) {
 		t.Errorf("ChangePassword: got %v, want %v", err, ErrByToken)
 	}
-	if _, err := c.NewOwnToken(t.Context(), session, "more", []catalog.Scope{catalog.ScopeWrite}, time.Time{}); !errors.Is(err, ErrByToken) {
+	if _, err := c.NewOwnToken(t.Context(), home, session, "", "more", []catalog.Scope{catalog.ScopeWrite}, time.Time{}); !errors.Is(err, ErrByToken) {
 		t.Errorf("NewOwnToken: got %v, want %v", err, ErrByToken)
 	}
 	if err := c.propose(t.Context(), c.Command(nodeActor, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindToken, ID: id.Token.ID}})); err != nil {
@@ -196,7 +196,7 @@ func TestDisablingAUserRevokesAllCredentials(t *testing.T) {
 	c := tc.node()
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
-	token, err := c.NewOwnToken(t.Context(), session, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -463,7 +463,7 @@ func (s *handler) newToken(w http.ResponseWriter, r *http.Request, _ *catalog.Us
 	if days > 0 {
 		expires = s.Now().Add(time.Duration(days) * 24 * time.Hour).UTC()
 	}
-	token, err := s.Access.NewOwnToken(r.Context(), s.Session(r), name, scopes, expires)
+	token, err := s.Access.NewOwnToken(r.Context(), s.visit(r), s.Session(r), r.PostFormValue("current"), name, scopes, expires)
 	if err != nil {
 		return "", accountRefused(w, "tokens", err)
 	}
