@@ -78,6 +78,7 @@ type Cluster struct {
 	forced    atomic.Int64           // generation of a rotation that ignores absent members
 	departing sync.Mutex             // removes one node at a time
 	leaving   atomic.Bool            // this node has asked to leave the cluster
+	accepted  atomic.Bool            // the leader accepted this node's certificate just before it asked to leave
 	replaced  atomic.Pointer[string] // ID of the only voter while it is leaving, otherwise nil
 	admitting sync.RWMutex           // held for writing while the format is raised, so that no node is admitted
 

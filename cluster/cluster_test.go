@@ -261,3 +261,13 @@ func TestAllNodesAcceptWrites(t *testing.T) {
 	awaitStable(t, all, 3)
 	back.write("back")
 }
+
+// holds adapts a condition for [eventually].
+func holds(condition func() bool) func() error {
+	return func() error {
+		if condition() {
+			return nil
+		}
+		return errors.New("not yet")
+	}
+}

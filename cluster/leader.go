@@ -195,7 +195,13 @@ func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, loca
 	defer cancel()
 	err := c.askLeader(ctx, local, func(ctx context.Context, peer rpc.Peer) error {
 		err := c.client.Call(ctx, peer, path, in, out)
-		if c.leaving.Load() && errors.Is(err, rpc.ErrRefused) {
+		if !c.leaving.Load() {
+			return err
+		}
+		if errors.As(err, new(*rpc.Error)) {
+			c.accepted.Store(true)
+		}
+		if errors.Is(err, rpc.ErrRefused) && (c.accepted.Load() || !c.isMember(c.opts.NodeID)) {
 			return nil // this node has left, and the response was lost with the connection
 		}
 		return err

@@ -44,9 +44,18 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 		return "", &Refusal{"this is the only node of its cluster, so it can't leave; stop it instead"}
 	}
 	var out departed
+	// A node that has left is refused, but so is one whose certificate has expired.
+	asking, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	if c.Refresh(asking) == nil {
+		c.accepted.Store(true)
+	}
 	c.leaving.Store(true)
 	if err := c.depart(ctx, departure{Node: c.opts.NodeID, State: catalog.NodeLeft, Keep: !force}, &out); err != nil {
 		c.leaving.Store(false)
+		if errors.As(err, new(*Refusal)) {
+			c.accepted.Store(false) // it certainly hasn't left
+		}
 		return "", err
 	}
 	c.log.Info("this node has left the cluster", "lost", out.Lost)

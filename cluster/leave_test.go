@@ -55,3 +55,20 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// Others refuse the certificate of a node that has left, but also one that has expired.
+func TestNodeWithAnExpiredCertificateDoesNotBelieveThatItHasLeft(t *testing.T) {
+	nodes := newCluster(t, "eu", "us", "ap")
+	opts := joinOptions(t, nodes[0], "edge", "eu")
+	opts.NeverVote = true
+	edge := start(t, opts)
+	awaitStable(t, append(nodes, edge), 3)
+	stopAll(edge, nodes[1], nodes[2])
+	expireCertificates(t, nodes[0], fortyDays, edge)
+	eventually(t, "the leader to step down", holds(func() bool { return !nodes[0].leads() }))
+	edge = edge.restart(nil)
+	eventually(t, "the node to find a voter", holds(func() bool { return len(edge.leaderCandidates()) > 0 }))
+	if _, err := edge.Leave(t.Context(), false); err == nil {
+		t.Error("the node left a cluster without a leader")
+	}
+}

@@ -2,10 +2,14 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 // failFirstStart starts a new node while one of its addresses is taken.
@@ -59,4 +63,19 @@ func TestBackupIsRestoredAfterAFailedFirstStart(t *testing.T) {
 		t.Error("the node lacks the organization of the backup")
 	}
 	n.write("later")
+}
+
+func TestFirstStartThatWasKilledWithinRaftsBootstrapCanBeRepeated(t *testing.T) {
+	opts := testOptions(t, "n1")
+	failFirstStart(t, opts, opts.GossipListen)
+	os.MkdirAll(filepath.Join(opts.Dir, "raft"), 0o700)
+	s, err := raftboltdb.NewBoltStore(filepath.Join(opts.Dir, "raft", "state.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(s.Set([]byte("TallygateNode"), []byte(opts.NodeID)), s.Set([]byte("TallygateOrigin"), []byte("bootstrap")),
+		s.SetUint64([]byte("CurrentTerm"), 1), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a cluster", holds(start(t, opts).Known))
 }

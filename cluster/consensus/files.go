@@ -233,7 +233,23 @@ func (f *files) identify(id raft.ServerID, join bool, version uint64) (bootstrap
 			return false, fmt.Errorf("mark the raft data as this node's: %w", err)
 		}
 	}
-	return !exists && origin == originBootstrap, nil
+	if origin != originBootstrap || !exists {
+		return origin == originBootstrap, nil
+	}
+	return f.undoBootstrap()
+}
+
+// undoBootstrap reports whether raft was interrupted between the two writes of its bootstrap, the first term and the
+// first entry, and then undoes the first. A node that has ever led has a later term.
+func (f *files) undoBootstrap() (bool, error) {
+	key := []byte("CurrentTerm")
+	term, termErr := f.store.GetUint64(key)
+	last, logErr := f.store.LastIndex()
+	snapshots, err := f.snapshots.List()
+	if errors.Join(termErr, logErr, err) != nil || term != 1 || last > 0 || len(snapshots) > 0 {
+		return false, nil // raft reports damage when it starts
+	}
+	return true, f.store.SetUint64(key, 0)
 }
 
 // ErrNotEmpty is returned by Begin if dir already contains a log.
