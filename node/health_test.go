@@ -8,9 +8,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/node/config"
 )
@@ -97,6 +99,9 @@ func TestProblemsOfOneNodeAreListedByAll(t *testing.T) {
 			}
 			return nil
 		})
+	}
+	if list, err := first.clusterFailures(t.Context()); err != nil || !slices.ContainsFunc(list, func(f notify.Failure) bool { return f.Origin == problems.ExportFails }) {
+		t.Errorf("got %+v, %v for notifications", list, err)
 	}
 	if !first.Status().Ready || !second.Status().Ready {
 		t.Error("the problem made a node unready")

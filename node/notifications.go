@@ -27,7 +27,7 @@ func (n *Node) newNotifications() {
 		View: n.cluster.View, Propose: n.cluster.Propose, ProposeAs: n.cluster.ProposeAs, Sealer: n.cluster.Sealer(),
 		Actor: catalog.Actor{Kind: "node", ID: n.id, Name: n.settings.Name, Operator: true},
 		Mail:  mail, Transport: webhooks.Transport(), BaseURL: n.publicURL,
-		Reports: n.analytics.Reports(), Failures: n.failures, Example: n.exampleFailure, Domains: n.failingDomains, Filters: figures.Filters, Complete: n.complete,
+		Reports: n.analytics.Reports(), Failures: n.failures, Example: n.exampleFailure, Domains: n.failingDomains, Cluster: n.clusterFailures, Filters: figures.Filters, Complete: n.complete,
 		Releases: n.releases, Logger: n.component("notifications"),
 	})
 	n.stack.Push("webhooks", func(context.Context) error {
@@ -73,6 +73,19 @@ func (n *Node) failures(ctx context.Context) (notify.FailuresOf, error) {
 	return func(owner, packageID string) ([]notify.Failure, error) {
 		return failuresIn(ctx, found, owner, packageID)
 	}, nil
+}
+
+// clusterFailures returns the problems that belong to no owner.
+func (n *Node) clusterFailures(ctx context.Context) (failures []notify.Failure, err error) {
+	found, err := n.problems.FindCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := found.List(ctx, problems.Scope{Cluster: true, NoOwners: true})
+	for _, p := range list {
+		failures = append(failures, notify.Failure{Origin: p.Key(), Since: p.Since, Title: p.Title + ".", Detail: p.Detail()})
+	}
+	return failures, err
 }
 
 func failuresIn(ctx context.Context, found *problems.Findings, owner, packageID string) (failures []notify.Failure, err error) {

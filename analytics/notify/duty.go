@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -50,6 +51,17 @@ type progress struct {
 	after time.Time // next attempt, if the recipient didn't accept a message
 	pause time.Duration
 	works map[string]time.Time // since when origins and domains have worked, by their key in Subscription.Failing
+	fails map[string]time.Time // when problems of the cluster were first seen
+}
+
+// date sets the beginning of problems that have none to when they were first seen, so that brief ones get no message.
+func (p *progress) date(list []Failure, now time.Time) {
+	fails := make(map[string]time.Time, len(list))
+	for i, f := range list {
+		list[i].Since = cmp.Or(f.Since, p.fails[f.Origin], now)
+		fails[f.Origin] = list[i].Since
+	}
+	p.fails = fails
 }
 
 // Run is the leader's duty. It sends all messages that are due until ctx ends.
@@ -107,7 +119,7 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 			p = &progress{works: make(map[string]time.Time)}
 			seen[sub.ID] = p
 		}
-		if s.collect(ctx, sub, about, origins, p.works) && !s.store(ctx, term, sub) {
+		if s.collect(ctx, sub, about, origins, p) && !s.store(ctx, term, sub) {
 			continue // sent only once it is stored
 		}
 		if len(sub.Pending) == 0 || s.opts.Now().Before(p.after) {
@@ -144,9 +156,12 @@ func (s *Service) change(ctx context.Context, term uint64, sub *Subscription, cm
 }
 
 // find returns what fails now. Origins reads the failures of all packages once in a round.
-func (s *Service) find(kind Kind, about subject, origins func() (FailuresOf, error)) ([]Failure, error) {
-	if kind == DomainFailure {
+func (s *Service) find(ctx context.Context, kind Kind, about subject, origins func() (FailuresOf, error)) ([]Failure, error) {
+	switch kind {
+	case DomainFailure:
 		return s.opts.Domains(about.owner, about.packageID), nil
+	case ClusterProblem:
+		return s.opts.Cluster(ctx)
 	}
 	of, err := origins()
 	if err != nil {
@@ -156,17 +171,20 @@ func (s *Service) find(kind Kind, about subject, origins func() (FailuresOf, err
 }
 
 // collect adds the messages that are due, and reports whether the subscription has changed.
-func (s *Service) collect(ctx context.Context, sub *Subscription, about subject, origins func() (FailuresOf, error), works map[string]time.Time) (changed bool) {
-	for _, kind := range []Kind{OriginFailure, DomainFailure} {
-		if !slices.Contains(sub.Kinds, kind) {
+func (s *Service) collect(ctx context.Context, sub *Subscription, about subject, origins func() (FailuresOf, error), p *progress) (changed bool) {
+	for _, kind := range []Kind{OriginFailure, DomainFailure, ClusterProblem} {
+		if !slices.Contains(sub.Kinds, kind) || !sub.allows(s.opts.View(), kind) {
 			continue
 		}
-		list, err := s.find(kind, about, origins)
+		list, err := s.find(ctx, kind, about, origins)
 		if err != nil {
 			s.logger.Debug("cannot read failed downloads", "about", about.name, "err", err)
 			continue
 		}
-		changed = s.collectFailures(sub, kind, about, list, works) || changed
+		if kind == ClusterProblem {
+			p.date(list, s.opts.Now())
+		}
+		changed = s.collectFailures(sub, kind, about, list, p.works) || changed
 	}
 	now := s.opts.Now().UTC()
 	for _, due := range []struct {
@@ -201,12 +219,12 @@ func (s *Service) collect(ctx context.Context, sub *Subscription, about subject,
 
 func one(m Message, err error) ([]Message, error) { return []Message{m}, err }
 
+// keyPrefixes begin the keys in Subscription.Failing, because an origin may have the name of a domain.
+var keyPrefixes = map[Kind]string{OriginFailure: "", DomainFailure: "domain ", ClusterProblem: "cluster "}
+
 func (s *Service) collectFailures(sub *Subscription, kind Kind, about subject, list []Failure, works map[string]time.Time) (changed bool) {
 	now := s.opts.Now().UTC()
-	prefix := "" // of the keys; an origin may have the name of a domain
-	if kind == DomainFailure {
-		prefix = "domain "
-	}
+	prefix := keyPrefixes[kind]
 	failing := make(map[string]bool, len(list))
 	for _, f := range list {
 		key := prefix + f.Origin
@@ -223,9 +241,9 @@ func (s *Service) collectFailures(sub *Subscription, kind Kind, about subject, l
 		sub.Pending = append(sub.Pending, s.failure(kind, about, f))
 	}
 	for key, sent := range sub.Failing {
-		host, isDomain := strings.CutPrefix(key, "domain ")
+		host := strings.TrimPrefix(key, prefix)
 		switch {
-		case isDomain != (kind == DomainFailure):
+		case key[:strings.Index(key, " ")+1] != prefix: // of another kind
 		case failing[key]:
 			delete(works, key)
 		case works[key].IsZero():

@@ -15,6 +15,7 @@ type Kind string
 const (
 	OriginFailure    Kind = "origin-failure"
 	DomainFailure    Kind = "domain-failure"
+	ClusterProblem   Kind = "cluster-problem" // only for operators
 	UnusualDownloads Kind = "unusual-downloads"
 	NewCompany       Kind = "new-company"
 	WeeklySummary    Kind = "weekly-summary"
@@ -24,8 +25,9 @@ const (
 // Kinds of messages after a failure, for those who subscribed to failures. They have kinds of their
 // own so that programs don't take them for another failure.
 const (
-	originRecovery Kind = "origin-recovery"
-	domainRecovery Kind = "domain-recovery"
+	originRecovery  Kind = "origin-recovery"
+	domainRecovery  Kind = "domain-recovery"
+	clusterRecovery Kind = "cluster-recovery"
 )
 
 // Kinds of messages about releases. Every subscription to a package or its owner gets them.
@@ -45,12 +47,14 @@ const (
 
 // Kinds returns the kinds that users can subscribe to, in the order of forms.
 func Kinds() []Kind {
-	return []Kind{OriginFailure, DomainFailure, UnusualDownloads, NewCompany, WeeklySummary, MonthlySummary}
+	return []Kind{OriginFailure, DomainFailure, ClusterProblem, UnusualDownloads, NewCompany, WeeklySummary, MonthlySummary}
 }
 
 // Preselected reports whether a kind is selected unless users choose others. The rest may be
 // frequent, or repeats another kind.
-func (k Kind) Preselected() bool { return k != NewCompany && k != MonthlySummary }
+func (k Kind) Preselected() bool {
+	return k != NewCompany && k != MonthlySummary && k != ClusterProblem
+}
 
 // ofSegments reports whether there are messages of this kind about a segment: failures concern all
 // users.
@@ -66,6 +70,7 @@ type Message struct {
 	CreatedAt time.Time `json:"created_at"`
 	Origin    string    `json:"origin,omitempty"`    // host that fails
 	Domain    string    `json:"domain,omitempty"`    // domain that is about to fail
+	Problem   string    `json:"problem,omitempty"`   // of the cluster: "node-down on eu2"
 	Unusual   *Unusual  `json:"unusual,omitempty"`   // downloads of a day
 	Companies []Count   `json:"companies,omitempty"` // new ones
 	Summary   *Summary  `json:"summary,omitempty"`   // of a week or month
@@ -81,9 +86,12 @@ func newMessage(kind Kind, about subject, now time.Time) Message {
 func (s *Service) failure(kind Kind, about subject, f Failure) Message {
 	m := newMessage(kind, about, s.opts.Now())
 	m.Title, m.Text = about.name+": "+f.Title, f.Detail
-	if kind == DomainFailure {
+	switch kind {
+	case DomainFailure:
 		m.Domain, m.Path = f.Origin, display.URL("/domains", [][2]string{{"owner", about.owner}})
-	} else {
+	case ClusterProblem:
+		m.Title, m.Problem, m.Path = "Cluster: "+f.Title, f.Origin, "/cluster"
+	default:
 		m.Origin = f.Origin
 	}
 	return m
@@ -91,10 +99,15 @@ func (s *Service) failure(kind Kind, about subject, f Failure) Message {
 
 // recovery returns the message that the problem with an origin or domain is over.
 func (s *Service) recovery(kind Kind, about subject, host string) Message {
-	m := s.failure(kind, about, Failure{Origin: host, Title: "the problem with " + host + " is over.", Detail: "It hasn’t occurred for 10 minutes."})
-	if m.Kind = originRecovery; kind == DomainFailure {
-		m.Kind = domainRecovery
+	what, recovered := "with "+host, originRecovery
+	switch kind {
+	case DomainFailure:
+		recovered = domainRecovery
+	case ClusterProblem:
+		what, recovered = "“"+host+"”", clusterRecovery
 	}
+	m := s.failure(kind, about, Failure{Origin: host, Title: "the problem " + what + " is over.", Detail: "It hasn’t occurred for 10 minutes."})
+	m.Kind = recovered
 	return m
 }
 
@@ -115,6 +128,9 @@ func (s *Service) Preview(ctx context.Context, sub *Subscription) ([]Message, er
 				Detail: "Served until " + now.Add(2*day).UTC().Format("2 January 2006, 15:04 MST") + ", but its CNAME record is missing. Fix the records before then. They are checked again automatically.",
 			}),
 		}
+	}
+	if sub.allows(s.opts.View(), ClusterProblem) {
+		list = append(list, s.failure(ClusterProblem, about, Failure{Title: "eu2 doesn’t respond.", Detail: "eu1 answers its downloads. Start it again, or remove it."}))
 	}
 	list = append(list,
 		s.unusual(about, now.UTC().Truncate(day).Add(-day), &Unusual{Count: 4512, Usual: 1130, Moved: []Moved{{"version 2.1", 3204, 12}}}),

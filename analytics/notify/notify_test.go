@@ -38,6 +38,9 @@ type world struct {
 	mail     *Mail
 }
 
+// usualKinds are all kinds for people who aren't operators.
+var usualKinds = slices.DeleteFunc(Kinds(), func(k Kind) bool { return k == ClusterProblem })
+
 type plainSealer struct{}
 
 func (plainSealer) Seal(_ *catalog.View, _ string, plain []byte) ([]byte, error) { return plain, nil }
@@ -122,7 +125,7 @@ func (w *world) round(s *Service) { s.round(w.t.Context(), 1, make(map[string]*p
 
 func (w *world) subscribe(s *Service, channel Channel, address string) *Subscription {
 	w.t.Helper()
-	sub := &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: channel, Address: address, Kinds: Kinds()}
+	sub := &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: channel, Address: address, Kinds: usualKinds}
 	if err := s.Subscribe(w.t.Context(), sub); err != nil {
 		w.t.Fatal(err)
 	}
@@ -402,6 +405,42 @@ func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {
 	}
 }
 
+func TestOperatorsGetEachProblemOfTheClusterOnce(t *testing.T) {
+	w, hook := newWorld(t), newWebhook(t)
+	s, found := w.node(), []Failure{{Origin: "disk-low on eu2", Title: "The disk of eu2 is almost full."}}
+	s.opts.Cluster = func(context.Context) ([]Failure, error) { return slices.Clone(found), nil }
+	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Webhook, Address: hook.URL, Kinds: Kinds()}); err == nil {
+		t.Error("a user who is no operator has subscribed")
+	}
+	w.must(catalog.Op{User: &catalog.User{ID: "u-kim", Name: "kim", Operator: true}})
+	w.subscribeTo(s, hook, OriginFailure, ClusterProblem)
+	seen := make(map[string]*progress)
+	after := func(pause time.Duration, want ...string) {
+		t.Helper()
+		w.now = w.now.Add(pause)
+		s.round(t.Context(), 1, seen)
+		var got []string
+		for _, m := range hook.received() {
+			got = append(got, m["kind"].(string)+" "+m["problem"].(string))
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+	const problem, over = "cluster-problem disk-low on eu2", "cluster-recovery disk-low on eu2"
+	after(0)
+	after(failingFor, problem)
+	clear(seen) // another leader
+	after(time.Hour, problem)
+	after(time.Hour, problem)
+	found = nil
+	after(0, problem)
+	after(workingFor, problem, over)
+	w.must(catalog.Op{User: &catalog.User{ID: "u-kim", Name: "kim"}})
+	found = []Failure{{Origin: "no-leader", Since: w.now}}
+	after(time.Hour, problem, over)
+}
+
 func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
 	w, hook := newWorld(t), newWebhook(t)
 	s := w.node()
@@ -417,7 +456,7 @@ func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
 		t.Errorf("the subscription is still there: %v", err)
 	}
 	var mistake *Mistake
-	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Webhook, Address: hook.URL, Kinds: Kinds()}); !errors.As(err, &mistake) || mistake.Field != "about" {
+	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Webhook, Address: hook.URL, Kinds: usualKinds}); !errors.As(err, &mistake) || mistake.Field != "about" {
 		t.Errorf("a new subscription: %v", err)
 	}
 }
@@ -581,7 +620,7 @@ func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 	s := w.node()
 
 	var undelivered *DeliveryError
-	err = s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Email, Address: "nobody@example.org", Kinds: Kinds()})
+	err = s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Email, Address: "nobody@example.org", Kinds: usualKinds})
 	if !errors.As(err, &undelivered) || !strings.Contains(err.Error(), "no such mailbox") || len(s.Of("u-kim")) != 0 {
 		t.Fatalf("a mailbox that doesn't exist: %v", err)
 	}
@@ -682,7 +721,7 @@ func TestDisabledUsersGetNoMessages(t *testing.T) {
 	if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, errDisabled) {
 		t.Errorf("test message: got %v, want %v", err, errDisabled)
 	}
-	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Webhook, Address: hook.URL, Kinds: Kinds()}); !errors.Is(err, errDisabled) {
+	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Webhook, Address: hook.URL, Kinds: usualKinds}); !errors.Is(err, errDisabled) {
 		t.Errorf("new subscription: got %v, want %v", err, errDisabled)
 	}
 	if got := hook.received()[before:]; len(got) != 0 {

@@ -43,6 +43,9 @@ type Options struct {
 	// Domains returns an owner's domains that are about to fail, or only those of one package.
 	Domains func(owner, packageID string) []Failure
 
+	// Cluster returns the problems of the nodes. Origin is a key that stays the same, and Since may be zero.
+	Cluster func(ctx context.Context) ([]Failure, error)
+
 	// Filters returns the filters of a segment.
 	Filters func(query string) []report.Filter
 

@@ -89,7 +89,7 @@ type Subscription struct {
 //
 // Earlier releases drop fields that they don't know when they lead. So they must not find subscriptions
 // that need them: each release with new fields stores these under another prefix.
-var secretPrefixes = []string{"notifications/", "notifications-2/", "notifications-3/", "notifications-4/"}
+var secretPrefixes = []string{"notifications/", "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"}
 
 // secretName returns the name of the subscription's secret. It never changes.
 func (sub *Subscription) secretName() string {
@@ -102,6 +102,9 @@ func (sub *Subscription) secretName() string {
 	}
 	if sub.Automatic {
 		prefix = secretPrefixes[3]
+	}
+	if slices.Contains(sub.Kinds, ClusterProblem) {
+		prefix = secretPrefixes[4]
 	}
 	return prefix + sub.UserID + "/" + sub.ID
 }
@@ -206,8 +209,17 @@ func (s *Service) About(sub *Subscription) string {
 }
 
 // PossibleKinds returns the kinds of messages about the subject, in the order of forms.
-func (sub *Subscription) PossibleKinds() []Kind {
-	return slices.DeleteFunc(Kinds(), func(k Kind) bool { return sub.SegmentID != "" && !k.ofSegments() })
+func (sub *Subscription) PossibleKinds(view *catalog.View) []Kind {
+	return slices.DeleteFunc(Kinds(), func(k Kind) bool { return !sub.allows(view, k) })
+}
+
+// allows reports whether the subscription can get messages of a kind now.
+func (sub *Subscription) allows(view *catalog.View, k Kind) bool {
+	if k == ClusterProblem {
+		user := view.User(sub.UserID)
+		return user != nil && user.Operator && sub.OwnerID != ""
+	}
+	return sub.SegmentID == "" || k.ofSegments()
 }
 
 // Recipient returns the address as it may be shown. Only the host of a webhook isn't secret.
@@ -333,6 +345,9 @@ func (s *Service) check(sub *Subscription) error {
 	}
 	if sub.SegmentID != "" && slices.ContainsFunc(sub.Kinds, func(k Kind) bool { return !k.ofSegments() }) {
 		return &Mistake{"kind", "Messages about failures are not available for a segment. Subscribe to a package or an organization."}
+	}
+	if slices.Contains(sub.Kinds, ClusterProblem) && !sub.allows(view, ClusterProblem) {
+		return &Mistake{"kind", "Only operators get messages about the cluster, with a notification for all packages of an owner."}
 	}
 	if len(sub.Kinds) == 0 {
 		return &Mistake{"kind", "Select at least one kind of message."}

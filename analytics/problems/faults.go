@@ -137,7 +137,7 @@ func (v viewer) faultProblems(c *Cluster) (list List) {
 	return list
 }
 
-var errNotChecked = errors.New("the check for failed downloads has not ended")
+var errNotChecked = errors.New("a check for problems has not ended")
 
 // unchecked returns a problem if statistics couldn't be read, because all may not be well then. It is left
 // out if a known problem explains it.

@@ -141,6 +141,16 @@ func (f *Finder) FindDomains(ctx context.Context) *Findings {
 	return s
 }
 
+// FindCluster returns only the observations about nodes and certificates.
+func (f *Finder) FindCluster(ctx context.Context) (*Findings, error) {
+	s := f.FindDomains(ctx)
+	var ok bool
+	if s.nodes, ok = f.nodes.get(ctx, f.question(slowAge/2)); !ok || !s.Complete {
+		return nil, errNotChecked
+	}
+	return s, nil
+}
+
 // List returns the problems in a scope. It only waits if downloads of more than 1,000 packages fail: then it
 // reads those of the scope. After an error, the list may lack them.
 func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {

@@ -154,7 +154,7 @@ func (v viewer) nodeProblems(c *nodeFacts) (list List) {
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
 		for _, p := range append(v.reachProblems(&c.Cluster, n), v.reportProblems(n, offsets[n.Name])...) {
-			if p.Nodes = []string{n.Name}; p.Action.Path == "" {
+			if p.Nodes, p.node = []string{n.Name}, n.Name; p.Action.Path == "" {
 				p.Action = onNodes(p.Nodes, p.Action.Text)
 			}
 			p.Severity, p.Effect = cmp.Or(p.Severity, Warning), cmp.Or(p.Effect, continues)

@@ -74,6 +74,7 @@ type Problem struct {
 	// Notify is set if subscribers get a message. Those about releases are sent by what happened instead.
 	Notify bool `json:"-"`
 
+	node   string // name of the node, if each one has such a problem of its own
 	blocks string // what can't be downloaded now, other than packages: "those from get.example.org"
 }
 
@@ -85,6 +86,17 @@ type Action struct {
 
 	// Obvious is set if the label makes the text unnecessary.
 	Obvious bool `json:"-"`
+}
+
+// Key identifies a problem of the cluster while its texts change, such as "node-down on eu2".
+func (p Problem) Key() string {
+	switch {
+	case p.node != "":
+		return p.Kind + " on " + p.node
+	case p.Host != "":
+		return p.Kind + " of " + p.Host
+	}
+	return p.Kind
 }
 
 // Critical reports whether downloads fail, or will within 14 days.
@@ -130,6 +142,9 @@ type Scope struct {
 	// statistics and changes, without details.
 	Cluster bool
 
+	// NoOwners leaves out the problems of all owners.
+	NoOwners bool
+
 	// Public leaves out what only operators may know, for texts that anybody in the scope may get.
 	Public bool
 }
@@ -152,7 +167,7 @@ func (v viewer) seesCluster() bool { return v.Cluster && v.operator() }
 
 // sees reports whether a package exists, and is in the scope.
 func (v viewer) sees(id string) bool {
-	if v.PackageID != "" && v.PackageID != id {
+	if v.NoOwners || v.PackageID != "" && v.PackageID != id {
 		return false
 	}
 	p := v.view.Package(id)
@@ -161,7 +176,7 @@ func (v viewer) sees(id string) bool {
 
 // seesOwner reports whether all that belongs to an owner is in the scope.
 func (v viewer) seesOwner(owner string) bool {
-	return v.PackageID == "" && (v.Owner == "" || v.Owner == owner) && (v.mayAll() || v.view.Role(v.User.ID, owner) != "")
+	return !v.NoOwners && v.PackageID == "" && (v.Owner == "" || v.Owner == owner) && (v.mayAll() || v.view.Role(v.User.ID, owner) != "")
 }
 
 func (v viewer) mayEdit(p *catalog.Package) bool {

@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: The cluster has no leader
           description: Downloads continue, but the configuration can't be changed. Start the voters again. If most are permanently lost, see "When most voters are lost" in docs/operations.md.
+      - alert: TallygateCriticalProblem
+        expr: max by (check) (tallygate_problems{severity="critical"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some downloads fail or will within 14 days: {{ $labels.check }}"
+          description: "`tallygate health` shows the cause and what to do."
       - alert: TallygateServerErrors
         expr: sum by (instance) (rate(tallygate_routing_requests_total{code="5xx"}[5m])) > 0.01 * sum by (instance) (rate(tallygate_routing_requests_total[5m]))
         for: 5m

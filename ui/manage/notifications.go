@@ -74,7 +74,7 @@ var channelNames = map[notify.Channel]string{
 var kindNames = map[notify.Kind]string{
 	notify.OriginFailure: "Downloads fail because of an origin", notify.DomainFailure: "A domain or certificate is about to fail",
 	notify.UnusualDownloads: "Many more or fewer downloads than usual", notify.NewCompany: "First downloads by a company",
-	notify.WeeklySummary: "Weekly summary", notify.MonthlySummary: "Monthly summary",
+	notify.WeeklySummary: "Weekly summary", notify.MonthlySummary: "Monthly summary", notify.ClusterProblem: "The cluster has a problem",
 }
 
 var notificationDone = map[string]string{
@@ -144,7 +144,7 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 			data.Channels = append(data.Channels, page.Choice{Value: string(c), Text: channelNames[c]})
 		}
 	}
-	for _, k := range sub.PossibleKinds() {
+	for _, k := range sub.PossibleKinds(cat) {
 		data.Kinds = append(data.Kinds, page.Choice{Value: string(k), Text: kindNames[k]})
 	}
 	if a, err := s.Access.Account(s.Session(r)); err == nil && data.SendsMail {
@@ -184,7 +184,7 @@ func (s *handler) subscription(user *catalog.User, about string) *notify.Subscri
 func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	sub := s.subscription(user, r.PostFormValue("about"))
 	sub.Channel, sub.Address = notify.Channel(r.PostFormValue("channel")), r.PostFormValue("address")
-	for _, kind := range sub.PossibleKinds() { // the form may show those of another subject
+	for _, kind := range sub.PossibleKinds(s.Catalog()) { // the form may show those of another subject
 		if slices.Contains(r.PostForm["kind"], string(kind)) {
 			sub.Kinds = append(sub.Kinds, kind)
 		}
