@@ -106,6 +106,9 @@ func (o *Operations) domainStep(ctx context.Context) (s figures.Step, host strin
 	view, base := o.opts.Cluster.View(), o.opts.BaseDomain
 	var open *catalog.Domain
 	for d := range view.Domains() {
+		if address.ReachOf(d.Name) == address.OwnMachine {
+			continue // points here for this machine only
+		}
 		if seen := view.DomainCheck(d.ID); d.State.Serves() && seen != nil && seen.Target.Outcome == catalog.RecordRight {
 			s.Done, s.Detail = true, d.Name+" points to this gateway."
 			return s, d.Name

@@ -50,7 +50,7 @@ func (n Node) Text() string {
 		fmt.Fprintf(&b, "\nPeople reach this gateway at %s.\n\n", n.Public)
 	} else {
 		fmt.Fprintf(&b, "\nWhere will people reach this gateway? Until you answer, its links work only on this machine.\n"+
-			"  Answer on the first page after you sign in, or run: %s\n\n", n.command("setup"))
+			"  Answer on the first-run page: %s/setup\n  Or run: %s\n\n", n.AdminURL, n.command("setup"))
 	}
 	b.WriteString(n.More + "Ctrl-C stops the node.\n")
 

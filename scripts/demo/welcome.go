@@ -129,7 +129,8 @@ func welcomeText(s status, o *options, link, origin string) string {
 	if filepath.Base(program) == program {
 		program = "./" + program
 	}
-	return welcome.Node{Program: program, DataDir: o.dataDir, Link: link, Public: s.PublicName, Listeners: s.Listeners, More: more}.Text()
+	adminURL, _, _ := strings.Cut(link, "/sign-in/")
+	return welcome.Node{Program: program, DataDir: o.dataDir, AdminURL: adminURL, Link: link, Public: s.PublicName, Listeners: s.Listeners, More: more}.Text()
 }
 
 // pullCommand returns a command that pulls the image with an installed client.

@@ -92,7 +92,7 @@ e AS (
 		date + to_microseconds((86399000000 * (f + g) / 2)::BIGINT) AS moment
 	FROM n),
 sources AS (
-	SELECT *, if(farm, 0.2, hash(o * 4 + 3) %% 100003 / 100003) AS place, if(farm, 0, hash(o * 4 + 1) %% 1000 / 1000) AS net,
+	SELECT *, hash(o * 4 + 3) %% 100003 / 100003 AS place, if(farm, 0, hash(o * 4 + 1) %% 1000 / 1000) AS net,
 		if(farm, 1, 1 + floor(pow(hash(o * 4 + 2) %% 1000 / 1000, 1.8) * 10))::INTEGER AS who,
 		net < 0.34 AND CASE who WHEN 8 THEN age < 20 WHEN 9 THEN age > 35 WHEN 10 THEN age > 120 ELSE true END AS known
 	FROM e)
