@@ -11,7 +11,7 @@ import (
 
 func TestSharePackageWithUsers(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	d := s.page("/packages/acme/docker/server", http.StatusOK)
+	d := s.page("/packages/acme/docker/server?tab=settings", http.StatusOK)
 	link := ""
 	for _, a := range d.all("a") {
 		if strings.HasPrefix(attr(a, "href"), "/packages/access") {

@@ -64,7 +64,7 @@ func TestBadgePreviewIsPrivate(t *testing.T) {
 
 func TestPackagePageLinksToItsBadge(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	if got := s.page("/packages/acme/docker/server", http.StatusOK).link("Badge for a README"); got != "/badge?package=p-server" {
+	if got := s.page("/packages/acme/docker/server?tab=settings", http.StatusOK).link("Badge for a README"); got != "/badge?package=p-server" {
 		t.Errorf("the link is %q, want \"/badge?package=p-server\"", got)
 	}
 }

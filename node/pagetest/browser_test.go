@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -312,13 +311,13 @@ func TestScripts(t *testing.T) {
 	live := &fake.Live{}
 	parent := t // pages are used by several subtests
 	s := open(parent, func(o *fake.World) { o.Figures.Live = live })
-	b.show(s, "/?view=chart", fake.Operator, 1280, "light")
+	b.show(s, "/?period=24h&view=chart", fake.Operator, 1280, "light")
 
 	t.Run("the script draws the chart", func(t *testing.T) {
 		b := &tab{t, b.ctx}
 		b.until(`document.querySelector("[data-chart].drawn canvas") !== null`)
-		if label := eval[string](b, `document.querySelector("canvas").getAttribute("aria-label")`); !strings.HasPrefix(label, "Downloads per day") {
-			t.Errorf("label of the canvas: %q", label)
+		if label := eval[string](b, `document.querySelector(".chart-svg").getAttribute("aria-label")`); !strings.HasPrefix(label, "Downloads per hour") {
+			t.Errorf("label of the chart: %q", label)
 		}
 	})
 	t.Run("live events can be paused", func(t *testing.T) {
@@ -366,7 +365,7 @@ func TestScripts(t *testing.T) {
 			t.Error("a disabled shortcut works")
 		}
 		eval[chromedp.Void](b, `document.getElementById("single-keys").click()`)
-		eval[chromedp.Void](b, `document.querySelector(".toolbar-period a[aria-current]").focus()`)
+		eval[chromedp.Void](b, `document.querySelector(".toolbar-period a[title='Last 28 days']").focus()`)
 		b.press(kb.ArrowLeft)
 		b.until(`document.activeElement.title === "Last 7 days"`)
 	})
@@ -424,7 +423,7 @@ func TestScripts(t *testing.T) {
 		mouse(chromedp.MouseReleased, 0.5)
 		b.until(`location.search.includes("country=DE") && /from=(2026-11-1.)&to=\1/.test(location.search)`)
 	})
-	t.Run("the chart is saved as an image", func(t *testing.T) {
+	t.Run("the chart is saved as a slide", func(t *testing.T) {
 		b := &tab{t, b.ctx}
 		b.show(s, "/packages/acme/docker/server?period=this-month&compare=year", fake.Operator, 1280, "dark")
 		b.until(`document.querySelector("[data-chart].drawn") !== null`)
@@ -433,15 +432,7 @@ func TestScripts(t *testing.T) {
 			HTMLAnchorElement.prototype.click = function () { window.savedAs = this.download; };
 			document.querySelector("[data-picture=save]").click();
 		})()`)
-		b.until(`window.saved?.width === 1920 && window.savedAs === "acme-server-downloads-2026-11-01-to-2026-11-24.png"`)
-		height := eval[int](b, `saved.height`)
-		eval[chromedp.Void](b, `(() => {
-			const chart = document.querySelector("[data-chart]");
-			chart.dataset.chart = JSON.stringify({ ...JSON.parse(chart.dataset.chart), notes: [{ bucket: 0, text: "New website" }] });
-			saved = null;
-			document.querySelector("[data-picture=save]").click();
-		})()`)
-		b.until(`window.saved?.height === ` + strconv.Itoa(height+40))
+		b.until(`window.saved?.width === 1600 && saved.height === 900 && window.savedAs === "acme-server-downloads-2026-11-01-to-2026-11-23.png"`)
 	})
 	t.Run("print shows the whole chart", func(t *testing.T) {
 		b := &tab{t, b.ctx}
@@ -455,7 +446,7 @@ func TestScripts(t *testing.T) {
 		}
 		b.until(`(() => {
 			const picture = document.querySelector(".chart-svg").getBoundingClientRect();
-			return picture.width > 0 && picture.right <= innerWidth && getComputedStyle(document.querySelector(".uplot")).display === "none";
+			return picture.width > 0 && picture.right <= innerWidth && !document.querySelector(".uplot").checkVisibility() && document.querySelector(".whole").checkVisibility({ visibilityProperty: true });
 		})()`)
 		if left := eval[string](b, `[...document.querySelectorAll("main :is(button, .button, .text-button, .latest, .toolbar-filter, .series .tabs)")].filter((e) => e.checkVisibility()).map((e) => e.innerText).join("; ")`); left != "" {
 			t.Errorf("controls are printed: %s", left)

@@ -175,7 +175,7 @@ func TestDownloadsMatchThePanels(t *testing.T) {
 		t.Errorf("the page shows %q, the file %q", shown, clients[1])
 	}
 	series := read("#series")
-	if len(series) != 8 || !slices.Equal(series[0], []string{"day", "downloads"}) || series[7][0] != "2026-11-24" {
+	if len(series) != 8 || !slices.Equal(series[0], []string{"day", "downloads", "people", "automation", "unknown"}) || series[7][0] != "2026-11-23" {
 		t.Errorf("series %q", series)
 	}
 	d = s.page("/?country=DE&period=7d&by=package&line2=p-server&line5=p-sdk&view=chart", http.StatusOK)
@@ -208,7 +208,7 @@ func TestFilesForSpreadsheets(t *testing.T) {
 	if got := s.text("/download/top/version"); !strings.Contains(got, `"=""1.10""",3,2`) || !strings.Contains(got, "v2,1,1") {
 		t.Errorf("versions %q", got)
 	}
-	got := open(t, nil).as(fake.Operator).text("/download/series?period=today&tz=Asia/Kolkata")
+	got := open(t, nil).as(fake.Operator).text("/download/series?period=today&tz=Asia/Kolkata&by=total")
 	if !strings.Contains(got, "hour (Asia/Kolkata),downloads 2026-11-24 00:00:00,") {
 		t.Errorf("hours %q", got)
 	}
@@ -300,7 +300,7 @@ func TestSharedLinksShowOnlyTheirPackage(t *testing.T) {
 		t.Fatalf("%s, X-Robots-Tag %q", answer.Status, answer.Header.Get("X-Robots-Tag"))
 	}
 	d := parsed(t, answer)
-	if !d.says("acme/server") || !d.says("935k") {
+	if !d.says("acme/server") || !d.says("945k") {
 		t.Error("the package's numbers are missing")
 	}
 	for _, other := range []string{"acme-cli", "orbit", "CERN", "registry.acme.example", "Latest events", "/v2/"} {
@@ -325,7 +325,7 @@ func TestSharedLinksShowOnlyTheirPackage(t *testing.T) {
 		}
 	}
 	// Parameters in the URL don't change the filters of the link.
-	if d := visitor.page(u.Path+"?in=p-cli&owner=orbit&country=DE", http.StatusOK); !d.says("935k") {
+	if d := visitor.page(u.Path+"?in=p-cli&owner=orbit&country=DE", http.StatusOK); !d.says("945k") {
 		t.Error("parameters in the URL changed the result")
 	}
 	s.post("/shares/delete", url.Values{"owner": {"acme"}, "id": {s.opts.Store.View().ShareByHash(access.Hash(strings.TrimPrefix(u.Path, "/shared/"))).ID}})

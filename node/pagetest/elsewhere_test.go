@@ -40,7 +40,7 @@ func TestPublicCountsAreShown(t *testing.T) {
 			}
 		}
 	}
-	if !strings.Contains(s.text("/packages/acme/docker/server"), "77,001") {
+	if !strings.Contains(s.text("/packages/acme/docker/server?period=all"), "77,001") {
 		t.Error("the total isn't the sum of the days")
 	}
 }

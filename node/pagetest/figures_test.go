@@ -26,22 +26,22 @@ import (
 func TestOverviewWithChart(t *testing.T) {
 	d := open(t, nil).as(fake.Operator).page("/?view=chart", http.StatusOK)
 
-	if got, want := d.texts(".card-label"), []string{"Downloads", "Unique sources", "Views", "Events"}; !slices.Equal(got, want) {
+	if got, want := d.texts(".card-label"), []string{"Downloads", "By people", "By automation", "Unique sources", "Views", "Events"}; !slices.Equal(got, want) {
 		t.Errorf("cards %q, want %q", got, want)
 	}
-	if got := d.text(".card-figure"); got != "2.03M" {
-		t.Errorf("downloads %q, want \"2.03M\"", got)
+	if got := d.text(".card-figure"); got != "2.05M" {
+		t.Errorf("downloads %q, want \"2.05M\"", got)
 	}
-	for i, estimate := range []bool{false, true, false, false} {
+	for i, estimate := range []bool{false, false, false, true, false, false} {
 		if got := attr(d.all(".card-figure")[i], "title"); strings.HasPrefix(got, "About ") != estimate {
 			t.Errorf("title of card %d: %q", i, got)
 		}
 	}
-	if got := d.text(".card-change"); got != "▲up 16% from 1.74M" {
+	if got := d.text(".card-change"); got != "▲up 16% from 1.76M" {
 		t.Errorf("change %q", got)
 	}
-	if got := len(d.all(".spark")); got != 4 {
-		t.Errorf("%d sparklines, want 4", got)
+	if got := len(d.all(".spark")); got != 6 {
+		t.Errorf("%d sparklines, want 6", got)
 	}
 	if got, want := d.texts("h2")[1:9], []string{"Downloads per day", "Countries", "Packages", "Versions", "Clients", "Platforms", "Companies", "Domains"}; !slices.Equal(got, want) {
 		t.Errorf("panels %q, want %q", got, want)
@@ -62,43 +62,38 @@ func TestOverviewWithChart(t *testing.T) {
 	}
 	// The chart has a label, data for the script, and a table.
 	chart := d.within("#series")
-	if label := attr(chart.all(".chart-svg")[0], "aria-label"); !strings.HasPrefix(label, "Downloads per day, 28 Oct – 24 Nov 2026.") {
+	if label := attr(chart.all(".chart-svg")[0], "aria-label"); !strings.HasPrefix(label, "Downloads per day, 27 Oct – 23 Nov 2026: People 493,089; Automation") {
 		t.Errorf("label of the chart: %q", label)
 	}
 	if got := len(chart.within("tbody").all("tr")); got != 28 {
 		t.Errorf("%d rows in the table, want 28", got)
 	}
 	var data struct {
-		Now, Before, Levels []int64
-		Labels              []string
-		Partial             bool
+		Lines []struct{ Values []int64 }
 	}
 	if err := json.Unmarshal([]byte(attr(chart.all(".chart")[0], "data-chart")), &data); err != nil {
 		t.Fatal(err)
 	}
-	if len(data.Now) != 28 || len(data.Before) != 28 || attr(chart.all(".chart")[0], "data-zoom") != "/" || !data.Partial {
+	if len(data.Lines) != 3 || len(data.Lines[0].Values) != 28 || attr(chart.all(".chart")[0], "data-zoom") != "/?view=chart" {
 		t.Errorf("data %+v", data)
 	}
 }
 
-func TestSummaryExplainsChanges(t *testing.T) {
+func TestNewVersionIsNoCause(t *testing.T) {
 	d := open(t, func(o *fake.World) {
 		reports := fake.SampleReports()
 		top := reports.OnTop
 		reports.OnTop = func(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
 			rows, err := top(ctx, q, by, limit)
-			if by == report.ByVersion && q.To.After(fake.Now) {
+			if by == report.ByVersion && q.To.After(fake.Now.AddDate(0, 0, -1)) {
 				rows = append([]report.Row{{Key: "5.0", Label: "5.0", Count: 900_000, Unique: 1}}, rows...)
 			}
 			return rows, err
 		}
 		o.Figures.Reports = reports
-	}).as(fake.Operator).page("/", http.StatusOK)
-	if got, want := d.text("#summary"), "Downloads rose by 16% compared with the previous 28 days. Most of it: version 5.0 (+900,000, new)."; got != want {
+	}).as(fake.Operator).page("/?view=chart", http.StatusOK)
+	if got, want := d.text("#summary"), "Downloads rose by 16%. No single cause. Downloads by people rose by 16%."; got != want {
 		t.Errorf("summary %q, want %q", got, want)
-	}
-	if got := d.link("version 5.0"); got != "/?version=5.0" {
-		t.Errorf("link of the version: %q, want \"/?version=5.0\"", got)
 	}
 	for list, want := range map[string]string{"#top-version": "▲up new", "#top-country": "▲up 16%"} {
 		if got := d.within(list).text(".bar-change"); got != want {
@@ -126,15 +121,16 @@ func TestNavigationKeepsPeriodAndFilters(t *testing.T) {
 func TestComparisonCanBeChosen(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	for path, want := range map[string]string{
-		"/?view=chart": "Previous 28 days", "/?compare=year&view=chart": "Same weekdays a year before", "/?period=today&view=chart": "Same time a week before", "/?period=last-month&view=chart": "Previous month",
+		"/?view=chart": "previous 28 days", "/?compare=year&view=chart": "same weekdays a year before", "/?period=today&view=chart": "same time a week before", "/?period=last-month&view=chart": "previous month",
 	} {
-		if got := s.page(path, http.StatusOK).text(".legend"); !strings.Contains(got, want) {
-			t.Errorf("%s: legend %q, want %q", path, got, want)
+		d := s.page(path+"&by=total", http.StatusOK)
+		if got := attr(d.within(".card-change").all(".quiet")[0], "title"); !strings.Contains(got, want) || !slices.Equal(d.texts(".end-name"), []string{"Total", "Before"}) {
+			t.Errorf("%s: lines %q, compared with %q, want %q", path, d.texts(".end-name"), got, want)
 		}
 	}
 	for _, path := range []string{"/?compare=none&view=chart", "/?period=all&view=chart"} {
-		d := s.page(path, http.StatusOK)
-		if len(d.all(".change")) > 0 || len(d.all(".bar-change")) > 0 || strings.Contains(d.text(".legend"), "revious") || d.text("#summary") != "" {
+		d := s.page(path+"&by=total", http.StatusOK)
+		if len(d.all(".change")) > 0 || len(d.all(".bar-change")) > 0 || len(d.all(".end-name")) != 1 || d.text("#summary") != "" {
 			t.Errorf("%s shows a comparison", path)
 		}
 	}
@@ -162,19 +158,20 @@ func TestPagesNameDaysWithoutTotals(t *testing.T) {
 	}
 }
 
-func TestSharedPagesOmitEmptyCards(t *testing.T) {
+func TestEmptyCardsAreOmitted(t *testing.T) {
 	s := open(t, func(o *fake.World) {
 		reports := fake.SampleReports()
 		reports.OnTotals = func(context.Context, report.Query) (report.Totals, error) {
 			return report.Totals{Downloads: 3, UniqueSources: 2}, nil
 		}
+		reports.OnTop = nil
 		o.Figures.Reports = reports
 	})
 	if got, want := s.page("/shared/"+fake.PackageLink, http.StatusOK).texts(".card-label"), []string{"Downloads", "Unique sources"}; !slices.Equal(got, want) {
 		t.Errorf("shared page: %q, want %q", got, want)
 	}
-	if got := s.as(fake.Operator).page("/", http.StatusOK).texts(".card-label"); len(got) != 4 {
-		t.Errorf("overview: %q, want all four", got)
+	if got := s.as(fake.Operator).page("/?show=views", http.StatusOK).texts(".card-label"); len(got) != 3 {
+		t.Errorf("overview: %q, want the selected one too", got)
 	}
 }
 
@@ -224,7 +221,7 @@ func TestLinksAndPanelsKeepFilters(t *testing.T) {
 	for _, input := range d.within(".custom-form").all("input") {
 		keep[attr(input, "name")+"="+attr(input, "value")] = true
 	}
-	for _, want := range []string{"owner=acme", "country=DE", "client=docker", "client=podman", "version!=latest", "from=2026-11-18", "to=2026-11-24", "tz=UTC"} {
+	for _, want := range []string{"owner=acme", "country=DE", "client=docker", "client=podman", "version!=latest", "from=2026-11-17", "to=2026-11-23", "tz=UTC"} {
 		if !keep[want] {
 			t.Errorf("the form for a custom period lacks %s", want)
 		}
@@ -240,23 +237,20 @@ func TestQueriesMatchTheURL(t *testing.T) {
 		reports.OnSeries = func(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
 			mu.Lock()
 			defer mu.Unlock()
-			if q.To.After(fake.Now) {
+			if step == report.Day && q.Zone != time.UTC {
 				queries[q.Measure] = q
 			}
 			return series(ctx, q, step)
 		}
 		o.Figures.Reports = reports
 	}).as(fake.Operator)
-	s.page("/packages/acme/docker/server?period=7d&tz=Asia/Tokyo&bots=1&country!=", http.StatusOK)
+	s.page("/packages/acme/docker/server?period=7d&tz=Asia/Tokyo&bots=1&country!=&show=views&by=total&compare=none", http.StatusOK)
 	q := queries[report.Views]
-	if q.Owner != "acme" || q.PackageID != "p-server" || !q.Bots || q.Zone.String() != "Asia/Tokyo" || q.From.Format("2006-01-02T15:04Z07:00") != "2026-11-19T00:00+09:00" {
+	if q.Owner != "acme" || q.PackageID != "p-server" || !q.Bots || q.Zone.String() != "Asia/Tokyo" || q.From.Format("2006-01-02T15:04Z07:00") != "2026-11-18T00:00+09:00" {
 		t.Errorf("query %+v", q)
 	}
 	if len(q.Filters) != 1 || !q.Filters[0].Exclude || q.Filters[0].Dimension != report.ByCountry || !slices.Equal(q.Filters[0].Values, []string{""}) {
 		t.Errorf("filters %+v", q.Filters)
-	}
-	if len(queries) != 4 {
-		t.Errorf("queries by measure: %v", queries)
 	}
 }
 
@@ -334,7 +328,7 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 
 	// Only the previous period and the current unique sources have expired.
 	sample := fake.SampleReports()
-	begins := fake.Now.AddDate(0, 0, -28)
+	begins := fake.Now.AddDate(0, 0, -29)
 	s = open(t, func(o *fake.World) {
 		o.Figures.Reports = &fake.Reports{
 			OnTop: sample.OnTop, OnLatest: sample.OnLatest,
@@ -352,12 +346,12 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 			},
 		}
 	}).as(fake.Operator)
-	d := s.page("/?view=chart", http.StatusOK)
-	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[1], "–") || strings.Contains(cards[1], "-1") {
+	d := s.page("/?by=total", http.StatusOK)
+	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[3], "–") || strings.Contains(cards[3], "-1") {
 		t.Errorf("cards %q", cards)
 	}
-	if got := d.within("#series").text(".legend"); !strings.Contains(got, "Previous 28 days (expired)") {
-		t.Errorf("legend %q", got)
+	if got := d.within("#series").text(".note"); got != "The events of the previous 28 days have expired." {
+		t.Errorf("note %q", got)
 	}
 }
 
@@ -379,8 +373,10 @@ func TestSlowPanelsAreLoadedLater(t *testing.T) {
 
 func TestOnlyCurrentPeriodsRefresh(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	if d := s.page("/?view=chart", http.StatusOK); !has(d.within("#cards").root, "data-refresh") || !strings.HasPrefix(attr(d.within("#latest").within("tbody").root, "data-live"), "/live?seen=") {
-		t.Error("a current period doesn't refresh")
+	for path, refreshes := range map[string]bool{"/?view=chart": false, "/?period=today&view=chart": true} { // the latest events always include today
+		if d := s.page(path, http.StatusOK); has(d.within("#cards").root, "data-refresh") != refreshes || !strings.Contains(attr(d.within("#latest").within("tbody").root, "data-live"), "seen=") {
+			t.Errorf("%s: the totals must refresh only today, and events must be live", path)
+		}
 	}
 	if d := s.page("/?from=2026-10-01&to=2026-10-31&view=chart", http.StatusOK); has(d.within("#cards").root, "data-refresh") || has(d.within("#latest").within("tbody").root, "data-live") {
 		t.Error("a past period refreshes")
@@ -424,7 +420,7 @@ func TestListPageKeepsFilters(t *testing.T) {
 	d := open(t, nil).as(fake.Operator).page("/top/country?in=p-server&client=docker", http.StatusOK)
 	for text, want := range map[string]string{
 		"Germany":      "/packages/acme/docker/server?client=docker&country=DE",
-		"Last 90 days": "/top/country?in=p-server&period=90d&client=docker",
+		"Last 13 weeks": "/top/country?in=p-server&period=90d&client=docker",
 		"acme/server":  "/packages/acme/docker/server?client=docker",
 		"Clear":        "/top/country?in=p-server",
 	} {
@@ -479,7 +475,7 @@ func TestPackagePageShowsCommandsAndOrigins(t *testing.T) {
 		"/packages/orbit/file/site":          {"get.orbit.example Added by operator", "Everything below"},
 		"/packages/orbit/docker/worker":      {"proxied", "plain HTTP"},
 	} {
-		d := s.page(path, http.StatusOK)
+		d := s.page(path+"?tab=settings", http.StatusOK)
 		for _, want := range wants {
 			if !d.says(want) {
 				t.Errorf("%s: missing text %q", path, want)
@@ -554,7 +550,7 @@ func TestPagesWorkWithoutScript(t *testing.T) {
 		}
 	}
 	v.Set("from", "2026-11-01")
-	if got := s.page(attr(form.root, "action")+"?"+v.Encode(), http.StatusOK).text(".toolbar-range"); got != "1 – 24 Nov 2026 UTC" && got != "1 Nov – 24 Nov 2026 UTC" {
+	if got := s.page(attr(form.root, "action")+"?"+v.Encode(), http.StatusOK).text(".toolbar-range"); got != "1 Nov – 23 Nov 2026 UTC" {
 		t.Errorf("range after using the form: %q", got)
 	}
 }

@@ -295,7 +295,7 @@ func TestSlowPanelsTimeOut(t *testing.T) {
 			w := httptest.NewRecorder()
 			start := time.Now()
 			handler.ServeHTTP(w, r)
-			if took := time.Since(start); took != 30*time.Second {
+			if took := time.Since(start); took.Round(time.Second) != 30*time.Second {
 				t.Errorf("%s took %s", path, took)
 			}
 			d := parsed(t, w.Result())

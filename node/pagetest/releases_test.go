@@ -161,7 +161,7 @@ func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
 	d := s.submit(installerPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
 	commands := []string{"curl --proto '=https' -fsSL " + host + "/install/agent.sh | sh", "irm " + host + "/install.ps1 | iex"}
 	d.mustSay(append(commands, "A route answers at /install.sh", "Automatic: agent-4.2.1-darwin-arm64.tar.gz")...)
-	s.page(agentPage, http.StatusOK).mustSay(commands...)
+	s.page(agentPage+"?tab=settings", http.StatusOK).mustSay(commands...)
 
 	form := d.fields(".installer")
 	form.Set("program", "a b")

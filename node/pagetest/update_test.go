@@ -30,6 +30,7 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 		{"a period in the menu", "/", `.period-links a:not([aria-current])`, `period=`, `.custom > summary`},
 		{"removing a filter", "/?country=DE&client=docker", `.chip-remove`, ``, ``},
 		{"excluding a value", "/packages/acme/docker/server", `#top-client .bar-acts a[title="Exclude this"]`, `client!=`, ``}, // the link is only visible under the mouse, so it can't keep the focus
+		{"a release", "/packages/acme/python/acme-cli?period=all", `.release a`, `release=4.2.1`, `.release a`},
 		{"a column of packages", "/", `.board th[aria-sort] ~ th a`, `sort=change`, `.board th[aria-sort] a`},
 		{"a column of companies", "/companies", `th[aria-sort] ~ th a`, `sort=first`, ``},
 		{"a period of events", "/events", `.toolbar-period a[title="Last 7 days"]`, `period=7d`, ``},
@@ -90,7 +91,7 @@ func TestLateStatisticsReplaceThoseOfThePreviousPeriod(t *testing.T) {
 	if eval[bool](b, `blank`) {
 		t.Error("the chart was empty while the new one was loaded")
 	}
-	if got := eval[string](b, `document.querySelector(".card-figure").innerText`); got == "…" {
+	if got := eval[string](b, `document.querySelector(".card-figure").innerText`); got == "Counting…" {
 		t.Error("the totals are not loaded")
 	}
 }

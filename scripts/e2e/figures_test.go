@@ -103,7 +103,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 	// A shared link shows the package without signing in, until it is revoked.
 	steps(t, ctx,
 		chromedp.Navigate("http://"+n.Admin+"/packages/acme/file/rocket"),
-		browser.Press(`.show a[href^="/segments"]`), browser.Visible(".offer"),
+		browser.Press(`.head-acts a[href^="/segments"]`), browser.Visible(".offer"),
 		browser.Press(".offer .button-main"), browser.Visible("#secret"),
 	)
 	link := evaluate[string](t, ctx, "document.getElementById('secret').innerText")

@@ -155,7 +155,7 @@ func (s *handler) figures(ctx context.Context, st state, more ...func(context.Co
 	}
 	s.loadPanels(context.WithValue(ctx, listsKey{}, lists), jobs...)
 	f.Off = f.Cards.Disabled
-	f.Bare = len(st.filters) == 0 && st.untilNow().period.current(st.now) && f.Cards.empty() && f.Latest != nil && len(f.Latest.Rows) == 0 && f.Latest.ready()
+	f.Bare = len(st.filters) == 0 && st.untilNow().period.current(st.now) && f.Cards.Empty() && f.Latest != nil && len(f.Latest.Rows) == 0 && f.Latest.ready()
 	return f
 }
 

@@ -85,7 +85,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Suggestions, data.MayAdd = s.suggestions(st), len(s.EditableOwners(user)) > 0
 	default:
 		data.Bar, data.Tops = st.toolbar(s), make([]*top, 2)
-		s.loadPanels(ctx, append(jobs,
+		s.loadPanels(context.WithValue(ctx, listsKey{}, []report.Dimension{report.BySender, report.ByCountry}), append(jobs,
 			func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) },
 			func(ctx context.Context) { data.Cards = s.cards(ctx, st) },
 			func(ctx context.Context) { data.Summary = s.summary(ctx, st) },

@@ -71,7 +71,9 @@ func expired(err error) (bool, error) {
 func (s *handler) loadPanels(ctx context.Context, panels ...func(context.Context)) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
 	defer cancel()
-	ctx = context.WithValue(ctx, answersKey{}, &answers{ctx: ctx})
+	shared := new(answers)
+	ctx = context.WithValue(ctx, answersKey{}, shared)
+	shared.ctx = ctx // an answer may need others
 	var group sync.WaitGroup
 	for _, p := range panels {
 		group.Go(func() { p(ctx) })
@@ -342,8 +344,8 @@ func figure(t report.Totals, m report.Measure) int64 {
 	}
 }
 
-// empty reports whether nothing was counted.
-func (c *cards) empty() bool {
+// Empty reports whether nothing was counted.
+func (c *cards) Empty() bool {
 	return c.ready() && !slices.ContainsFunc(c.Cards, func(c card) bool { return c.Count != 0 || c.Before != 0 })
 }
 
