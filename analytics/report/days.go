@@ -64,7 +64,8 @@ func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Di
 		for _, sp := range []Span{before, period} {
 			s.Add(", sum(if(bucket >= ?::BIGINT AND bucket < ?::BIGINT, n, 0))", number(sp.From), number(sp.To))
 		}
-		s.Add(" FROM cells GROUP BY dimension, key, sender), chosen AS (SELECT dimension AS d, key AS k FROM sums AS _(dimension, key, sender, was, n)"+
+		s.Add(" FROM cells WHERE bucket >= ?::BIGINT", number(before.From))
+		s.Add(" GROUP BY dimension, key, sender), chosen AS (SELECT dimension AS d, key AS k FROM sums AS _(dimension, key, sender, was, n)"+
 			" QUALIFY row_number() OVER (PARTITION BY dimension, sender ORDER BY abs(n - was) DESC, key) <= ?"+
 			" OR row_number() OVER (PARTITION BY dimension, sender ORDER BY was DESC, key) <= ?)", maxDaily, maxDaily)
 		// Reading a row for each day would take longer than the query.

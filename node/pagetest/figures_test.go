@@ -419,10 +419,10 @@ func TestPanelsCanBeFetchedSeparately(t *testing.T) {
 func TestListPageKeepsFilters(t *testing.T) {
 	d := open(t, nil).as(fake.Operator).page("/top/country?in=p-server&client=docker", http.StatusOK)
 	for text, want := range map[string]string{
-		"Germany":      "/packages/acme/docker/server?client=docker&country=DE",
+		"Germany":       "/packages/acme/docker/server?client=docker&country=DE",
 		"Last 13 weeks": "/top/country?in=p-server&period=90d&client=docker",
-		"acme/server":  "/packages/acme/docker/server?client=docker",
-		"Clear":        "/top/country?in=p-server",
+		"acme/server":   "/packages/acme/docker/server?client=docker",
+		"Clear":         "/top/country?in=p-server",
 	} {
 		if got := d.link(text); got != want {
 			t.Errorf("link of %s is %q, want %q", text, got, want)
