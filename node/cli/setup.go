@@ -109,7 +109,7 @@ func (c *setupCommand) follow(ctx context.Context, out io.Writer, s *address.Sta
 		fmt.Fprintln(out, text)
 	}
 	if !s.Done && len(s.Records) > 0 {
-		fmt.Fprintf(out, "Where you manage the domain %s, add:\n\n", s.Zone)
+		fmt.Fprintf(out, "\nWhere you manage the domain %s, add:\n\n", s.Zone)
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "  TYPE\tNAME\tVALUE")
 		for _, r := range s.Records {

@@ -368,7 +368,7 @@ func (c *checker) certificate(ctx context.Context, replies []reply) Check {
 		check.Todo = "Set the address again and accept the terms of Let’s Encrypt, or upload your own with: tallygate certificate set --domain " + c.name
 	case have.Failed:
 		check.State = Failed
-		check.Todo = "The issuer must reach this gateway on TCP port 80 or 443: allow both in the firewalls of the machine and its provider. To try again at once, run: tallygate certificate renew " + c.name
+		check.Todo = "The node must reach the issuer, and the issuer must reach TCP port 80 or 443: allow both in the firewalls of the machine and its provider. To try again at once, run: tallygate certificate renew " + c.name
 	default:
 		check.State, check.Text = Waiting, "Requested. It usually takes a few seconds."
 	}

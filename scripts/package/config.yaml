@@ -4,6 +4,7 @@ data-dir: /var/lib/tallygate
 gateway-listen: ":80"
 admin-listen: 127.0.0.1:8090
 
+# `tallygate setup` sets the domain and HTTPS for all nodes. The settings for them below take precedence.
 # base-domain: gw.example.org
 # region: eu
 
