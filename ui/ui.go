@@ -68,7 +68,7 @@ func New(opts Options) http.Handler {
 	}
 	mux := http.NewServeMux()
 	about.Register(mux)
-	figures.Register(mux, s, opts.Figures)
+	about.ByVersion = figures.Register(mux, s, opts.Figures)
 	manage.Register(mux, s, opts.Manage)
 	operate.Register(mux, s, opts.Operate)
 	mux.Handle("GET /panel/problems", s.SignedIn(s.AttentionPanel))

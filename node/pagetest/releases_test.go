@@ -42,16 +42,16 @@ func (d *doc) mustSay(texts ...string) {
 func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	for path, want := range map[string][]string{
-		agentPage:                        {"4.3.0-rc.1 pre-release", "4.2.1 latest", "4.2.0 withdrawnContains a stolen token", "4.1.9 vulnerableGHSA-1: A crafted file can run code Fixed in 4.2.0.", "3.8.0 unknown"},
+		agentPage:                        {"4.3.0-rc.1 pre-release", "4.2.1 latest", "4.2.0 withdrawn", "4.1.9 vulnerable", "3.8.0 unknown"},
 		"/packages/acme/python/acme-cli": {"5.0b1 pre-release unknown", "4.2.1 latest unknown"},
 		"/packages/acme/docker/server":   {"4.2.1 unknown", "4.2.0 unknown"},
 	} {
 		d := s.page(s.page(path, http.StatusOK).link("Releases"), http.StatusOK)
-		if got := d.within("tbody").texts("th"); !slices.Equal(got, want) {
+		if got := d.within(".releases").within("tbody").texts("th"); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
 	}
-	s.page(agentReleases, http.StatusOK).mustSay("agent-4.2.1-linux-amd64.tar.gz 18 MB", "31%", "reaches the owner acme")
+	s.page(agentReleases, http.StatusOK).mustSay("agent-4.2.1-linux-amd64.tar.gz 18 MB", "3 files, 55 MB", "31%", "Withdrawn: Contains a stolen token", "GHSA-1: A crafted file can run code Fixed in 4.2.0.", "reaches the owner acme")
 	s.page("/releases?package=p-sdk", http.StatusNotFound)
 
 	s = open(t, nil).as(fake.Operator)
@@ -226,5 +226,28 @@ func withRepository(w *fake.World) {
 	name := catalog.AptIndexes + w.Store.View().OwnerID("acme") + "/" + p.DomainNames()[0]
 	if err := errors.Join(err, result.Err(), w.Secrets().Save(context.Background(), 1, name, apt.Index{Entries: []apt.Entry{listed, omitted}})); err != nil {
 		panic(err)
+	}
+}
+
+func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	d := s.page(s.page(s.page("/", http.StatusOK).within(".board").link("agent"), http.StatusOK).within(".page-tabs").link("Releases"), http.StatusOK)
+	d.within(".spread").mustSay("of downloads get 4.2, 2 months after its release.", "Downloads per week by minor version")
+	old := d.within("#old")
+	old.mustSay("Who still uses old versions", "CERN4.1.9 vulnerable")
+	if old.says("4.2.1") {
+		t.Errorf("the latest version counts as old: %s", textOf(old.root))
+	}
+	line := s.page(old.link("3.x"), http.StatusOK).within("#old")
+	if line.mustSay("Who uses 3.x", "3.9.22"); line.says("4.1.9") {
+		t.Errorf("users of 3.x: %s", textOf(line.root))
+	}
+	for _, link := range []string{line.link("CSV"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
+		if answer := s.get(link); answer.StatusCode != http.StatusOK {
+			t.Errorf("%s: %s", link, answer.Status)
+		}
+	}
+	if d = s.page(d.link("Last 28 days"), http.StatusOK); !d.says("Downloads per day by minor version") || len(d.all(".releases")) != 1 {
+		t.Errorf("another period: %s", d.text("main"))
 	}
 }

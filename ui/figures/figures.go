@@ -171,8 +171,9 @@ func (s *handler) panels() map[string]stateHandler {
 	}
 }
 
-// Register registers the pages with statistics, their panels and files.
-func Register(mux *http.ServeMux, site *page.Site, opts Options) {
+// Register registers the pages with statistics, their panels and files. It returns the function that makes their
+// part of the page of releases.
+func Register(mux *http.ServeMux, site *page.Site, opts Options) func(*http.Request, *catalog.User, *catalog.Package) ByVersion {
 	opts.Reports = pageReports{opts.Reports}
 	s := &handler{Site: site, opts: opts}
 	mux.Handle("GET /packages", s.SignedIn(s.packages))
@@ -203,6 +204,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	s.mountSegments(mux)
 	s.mountNotes(mux)
 	s.mountCounters(mux)
+	return s.byVersion
 }
 
 // pageReports queries the same report only once for all panels of a page.

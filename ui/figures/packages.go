@@ -1,12 +1,15 @@
 package figures
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
@@ -20,18 +23,85 @@ type packagePage struct {
 	Attention page.Attention
 	Elsewhere *elsewhere     // nil: the package has no public counters
 	Installed *installations // nil: no program checks for updates
-	manage.PackageLinks
+	packageHead
 	Package  *catalog.Package
 	Commands []page.Command
 	Domains  []domainRow
 	OwnHost  string // default host; empty: the package has domains
 	Where    string
-	Share    string // URL of the page that creates a shared link; empty: the user may not
-	Releases string // URL of the list of releases; empty: none
 
-	Statistics, Settings string // URLs of the tabs
-	InSettings           bool   // that tab is shown
 	Young                bool   // recording has just begun, so commands and the latest downloads matter most
+}
+
+// packageHead is the data of the template "package-head", together with the page's Package and Bar.
+type packageHead struct {
+	manage.PackageLinks
+	Share                          string // URL of the page that creates a shared link; empty: the user may not
+	Statistics, Releases, Settings string // URLs of the tabs; Releases may be empty
+	InReleases, InSettings         bool
+}
+
+func (s *handler) packageHead(st state, saved string) packageHead {
+	p := st.pkg
+	h := packageHead{
+		PackageLinks: s.opts.Links(st.user, p, saved),
+		Statistics:   st.href(), Settings: display.URL(st.base(), append(st.pairs(), [2]string{"tab", "settings"})),
+	}
+	if display.HasReleases(p) {
+		h.Releases = display.URL("/releases", append([][2]string{{"package", p.ID}}, st.periodPairs()...))
+	}
+	if s.MayEdit(st.user, p.Owner) {
+		h.Share = display.URL("/segments", [][2]string{{"owner", p.Owner}, {"package", p.ID}})
+	}
+	return h
+}
+
+// ByVersion is the head of the page of a package's releases, and its chart.
+type ByVersion struct {
+	packageHead
+	Bar    toolbar
+	Series *series
+	state  state
+}
+
+// At returns the URL of the page with another value of a parameter; empty: without it.
+func (b ByVersion) At(key, value string) string {
+	st := b.state
+	if st.extra = slices.DeleteFunc(slices.Clone(st.extra), func(p [2]string) bool { return p[0] == key }); value != "" {
+		st.extra = append(st.extra, [2]string{key, value})
+	}
+	return st.href()
+}
+
+// byVersion shows the shares of minor versions, and 13 weeks unless a period was chosen. The page's own links name the
+// package with "in", where no period means the default one.
+func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Package) (b ByVersion) {
+	v := r.URL.Query()
+	b.packageHead = s.packageHead(s.readState(r.Context(), unpacked(v), user, p), "")
+	if !v.Has("in") && !v.Has("period") && !v.Has("from") {
+		v.Set("period", "90d")
+	}
+	if !slices.Contains(versions, report.Dimension(v.Get("by"))) {
+		v.Set("by", string(report.ByMinorVersion))
+		v.Set("shares", "1")
+	}
+	v.Set("release", cmp.Or(v.Get("release"), noRelease))
+	maps.DeleteFunc(v, func(key string, _ []string) bool { // the lists below the chart have no filters
+		_, isFilter := dimensionOf(strings.TrimSuffix(key, "!"))
+		return isFilter
+	})
+	st := s.readState(r.Context(), v, user, p)
+	st.list = r.URL.Path
+	for _, key := range []string{"line", "all"} {
+		if page.Readable(v.Get(key)) && v.Get(key) != "" {
+			st.extra = append(st.extra, [2]string{key, v.Get(key)})
+		}
+	}
+	b.state, b.InReleases, b.Bar = st, true, st.toolbar(s)
+	b.Bar.Filterable, b.Bar.Senders = nil, nil
+	s.loadPanels(r.Context(), func(ctx context.Context) { b.Series = s.series(ctx, st) })
+	b.Series.Splits = nil
+	return b
 }
 
 // Tries reports whether the page has a command that works now.
@@ -56,8 +126,8 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		return page.ErrNotFound
 	}
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
-	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
-	data.Statistics, data.Settings = st.href(), display.URL(st.base(), append(st.pairs(), [2]string{"tab", "settings"}))
+	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "overview"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
+	data.packageHead = s.packageHead(st, r.URL.Query().Get("saved"))
 	data.InSettings, data.Young = r.URL.Query().Get("tab") == "settings", st.young
 	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
 	if data.InSettings {
@@ -67,14 +137,6 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 			func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
 			func(ctx context.Context) { data.Installed = s.installations(ctx, st) })
 	}
-	if display.HasReleases(p) {
-		data.Releases = display.ReleasesPath(p)
-	}
-
-	if s.MayEdit(user, p.Owner) {
-		data.Share = display.URL("/segments", [][2]string{{"owner", p.Owner}, {"package", p.ID}})
-	}
-	data.PackageLinks = s.opts.Links(user, p, r.URL.Query().Get("saved"))
 	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {
 		// Use the pasted file, so that nothing has to be replaced.
 		data.Commands[0].Text, data.Commands[0].Hint = "curl -fLO "+page.Quote(s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+file), ""

@@ -10,7 +10,11 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tallygate/tallygate/analytics/adoption"
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/ranking"
 	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -36,6 +40,9 @@ type Pages struct {
 	Reports figures.Reports
 	Manage  manage.Options
 
+	// ByVersion returns the head and the chart of the list.
+	ByVersion func(*http.Request, *catalog.User, *catalog.Package) figures.ByVersion
+
 	Wait time.Duration // for reports; then a page is shown without its figures
 }
 
@@ -58,7 +65,7 @@ const (
 	days        = 28   // of the downloads in lists
 	maxVersions = 1000 // whose downloads are read
 	maxLinked   = 50   // versions in the filter of a link
-	newest      = 30   // releases that are listed at first
+	newest      = 10   // releases that are listed at first
 )
 
 // frame is what all pages have.
@@ -73,7 +80,7 @@ type frame struct {
 
 // open returns the frame of a page about the request's package.
 func (s *Pages) open(r *http.Request, user *catalog.User, title string, no *page.Refused) (frame, error) {
-	p, err := page.VisiblePackage(s.Catalog(), user, r.FormValue("package"))
+	p, err := page.VisiblePackage(s.Catalog(), user, cmp.Or(r.FormValue("in"), r.FormValue("package")))
 	if err != nil || !display.HasReleases(p) {
 		return frame{}, page.ErrNotFound
 	}
@@ -101,46 +108,18 @@ func ofVersions(versions []string) (filters []report.Filter, pairs [][2]string) 
 	return []report.Filter{{Dimension: report.ByVersion, Values: versions}}, pairs
 }
 
-// exposure is how much vulnerable versions are used.
-type exposure struct {
-	Versions                            []string // as they were recorded
-	Installations, Downloads, Companies int64
-	Who                                 string // URL of the list of companies
-}
-
-// exposure returns the use of vulnerable versions, given the recent downloads by version.
-func (s *Pages) exposure(ctx context.Context, p *catalog.Package, downloads []report.Row) (e exposure, err error) {
-	if advisories, _ := s.Sources.Lists.Of(p)[0].Advisories(); len(advisories) == 0 {
-		return e, nil
+// vulnerableInstallations returns the number of programs that check for updates from a vulnerable version.
+func (s *Pages) vulnerableInstallations(ctx context.Context, p *catalog.Package) (n int64, err error) {
+	if !slices.ContainsFunc(p.Routes, func(r catalog.Route) bool { return r.Kind == catalog.CheckRoute }) {
+		return 0, nil
 	}
-	count := func(version string, n int64, sum *int64) {
-		if n > 0 && s.isVulnerable(p, version) {
-			if *sum += n; !slices.Contains(e.Versions, version) {
-				e.Versions = append(e.Versions, version)
-			}
+	installed, err := s.Reports.Installations(ctx, s.recent(p), "")
+	for _, v := range installed.Versions {
+		if s.isVulnerable(p, v.Version) {
+			n += v.Count
 		}
 	}
-	for _, row := range downloads {
-		count(row.Key, row.Count, &e.Downloads)
-	}
-	q := s.recent(p)
-	if slices.ContainsFunc(p.Routes, func(r catalog.Route) bool { return r.Kind == catalog.CheckRoute }) {
-		installed, err := s.Reports.Installations(ctx, q, "")
-		if err != nil {
-			return exposure{}, err
-		}
-		for _, v := range installed.Versions {
-			count(v.Version, v.Count, &e.Installations)
-		}
-	}
-	if len(e.Versions) == 0 {
-		return e, nil
-	}
-	var pairs [][2]string
-	q.Filters, pairs = ofVersions(e.Versions)
-	totals, err := s.Reports.Totals(ctx, q)
-	e.Companies, e.Who = totals.Companies, display.URL("/top/company", append(pairs, [2]string{"in", p.ID}))
-	return e, err
+	return n, err
 }
 
 // isVulnerable reports whether an advisory affects a version as it was recorded.
@@ -151,7 +130,14 @@ func (s *Pages) isVulnerable(p *catalog.Package, version string) bool {
 type listPage struct {
 	frame
 	Attention page.Attention
-	Exposure  exposure
+	figures.ByVersion
+	Headline, Detail string // how fast the newest version spreads
+	Installations int64 // with a vulnerable version
+	Users users
+	Count int64 // releases
+	Open int // the row whose files are shown
+	Columns int
+	All string // URL of the page with all releases
 	Rows      []row
 	Older     int64  // releases that aren't among the rows
 	Missing   string // why there is no list, or only a part
@@ -166,7 +152,10 @@ type row struct {
 	Latest, Pre, Unknown bool
 	Security             releases.Security
 	Withdrawal           *catalog.Withdrawal
-	Downloads            int64
+	Downloads, Size int64
+	Spark figures.Spark
+	Day string
+	Around, Who string // URLs; may be empty
 }
 
 func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User, _ *page.Refused) error {
@@ -174,7 +163,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	if err != nil {
 		return err
 	}
-	p, data := f.Package, listPage{frame: f}
+	p, data := f.Package, listPage{frame: f, ByVersion: s.ByVersion(r, user, f.Package), Columns: 2}
 	all, err := s.Sources.Releases(r.Context(), p)
 	data.Missing = whyMissing(p, len(all), err)
 	for _, stop := range p.Withdrawn { // its host may have deleted it
@@ -186,29 +175,86 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 
 	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
 	defer cancel()
-	downloads, err := s.Reports.Top(ctx, s.recent(p), report.ByVersion, maxVersions)
-	e, exposureErr := s.exposure(ctx, p, downloads)
-	data.Counted, data.Exposure, data.Attention = cmp.Or(err, exposureErr) == nil, e, s.Attention(ctx, user, "", p)
+	var downloads []report.Row
+	var weeks []report.ValueSeries
+	var reports errgroup.Group
+	reports.Go(func() (err error) {
+		downloads, err = s.Reports.Top(ctx, s.recent(p), report.ByVersion, maxVersions)
+		return err
+	})
+	reports.Go(func() (err error) {
+		q := s.recent(p)
+		q.To, q.Zone = report.Week.Start(s.Now().UTC()), time.UTC
+		q.From = q.To.AddDate(0, 0, -7*ranking.MinWeeks)
+		weeks, err = s.Reports.Stack(ctx, q, report.Week, report.ByVersion, maxVersions)
+		return err
+	})
+	reports.Go(func() (err error) {
+		data.Headline, data.Detail, err = adoption.Spread(ctx, s.Reports, s.recent(p), all, s.Now())
+		return err
+	})
+	reports.Go(func() (err error) {
+		data.Installations, err = s.vulnerableInstallations(ctx, p)
+		return err
+	})
+	data.Attention = s.Attention(ctx, user, "", p)
+	data.Counted, data.Count, data.All = reports.Wait() == nil, int64(len(all)), data.At("all", "1")
 	for _, d := range downloads {
 		data.Total += d.Count
 	}
+	data.Users = s.users(ctx, &data, downloads, adoption.Established(all, weeks, s.Now()), r.FormValue("line"))
 	latest := s.latest(p, all)
 	for i, release := range all {
-		row := row{Release: release, Withdrawal: withdraw.Of(p, release.Version), Latest: slices.Contains(latest, release.Version)}
-		if i >= newest && !r.URL.Query().Has("all") && row.Withdrawal == nil && !row.Latest {
+		row := s.row(p, release, downloads, weeks)
+		if row.Latest = slices.Contains(latest, release.Version); row.Latest && data.Open == 0 {
+			data.Open = len(data.Rows)
+		}
+		if i >= newest && !r.URL.Query().Has("all") && row.Withdrawal == nil && !row.Latest && row.Downloads*100 <= data.Total {
 			data.Older++
 			continue
 		}
 		row.Security = s.Sources.Lists.Security(p, release.Version)
-		row.Pre, row.Unknown = release.Pre || releases.IsPreRelease(release.Version), row.Security.Verdict == releases.Unknown
-		for _, d := range downloads {
-			if withdraw.Covers(p, release.Version, d.Key) {
-				row.Downloads += d.Count
-			}
-		}
-		data.Rows, data.Dated, data.Unknown = append(data.Rows, row), data.Dated || !release.Published.IsZero(), data.Unknown || row.Unknown
+		row.Unknown = row.Security.Verdict == releases.Unknown
+		data.Rows, data.Dated, data.Unknown = append(data.Rows, row), data.Dated || row.Day != "", data.Unknown || row.Unknown
+	}
+	if data.Dated {
+		data.Columns++
+	}
+	if data.Total > 0 {
+		data.Columns += 3
 	}
 	return s.Render(w, r, http.StatusOK, "releases.gohtml", data)
+}
+
+// row returns a release with its downloads.
+func (s *Pages) row(p *catalog.Package, r withdraw.Release, downloads []report.Row, weeks []report.ValueSeries) row {
+	row := row{Release: r, Withdrawal: withdraw.Of(p, r.Version), Pre: r.Pre || releases.IsPreRelease(r.Version)}
+	var recorded []string
+	for _, d := range downloads {
+		if withdraw.Covers(p, r.Version, d.Key) {
+			row.Downloads, recorded = row.Downloads+d.Count, append(recorded, d.Key)
+		}
+	}
+	counts := make([]int64, ranking.MinWeeks)
+	for _, v := range weeks {
+		if withdraw.Covers(p, r.Version, v.Key) {
+			for i, n := range v.Counts[:min(len(v.Counts), len(counts))] {
+				counts[i] += n
+			}
+		}
+	}
+	for _, f := range r.Files {
+		row.Size += f.Size
+	}
+	if row.Spark = figures.NewSpark(counts); row.Downloads > 0 {
+		row.Who = display.URL("/top/company", s.filter(p, recorded))
+	}
+	if now := s.Now(); !r.Published.IsZero() {
+		from, to := r.Published.AddDate(0, 0, -28), slices.MinFunc([]time.Time{r.Published.AddDate(0, 0, 28), now}, time.Time.Compare)
+		row.Day = display.Day(r.Published, now)
+		row.Around = display.URL(display.PackagePath(p), [][2]string{{"from", from.Format(time.DateOnly)}, {"to", to.Format(time.DateOnly)}, {"release", r.Version}})
+	}
+	return row
 }
 
 // whyMissing explains a list of releases that is empty or may be incomplete. err is that of reading it.

@@ -1,0 +1,78 @@
+package adoption
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/routing/withdraw"
+)
+
+var now = time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)
+
+// takeover has 100 downloads a day. 2.3 came out 100 days ago, 2.4 came out 28 days ago, and they took these at once.
+type takeover [2]int64
+
+func (t takeover) Stack(context.Context, report.Query, report.Bucket, report.Dimension, int) ([]report.ValueSeries, error) {
+	list := []report.ValueSeries{{Key: "2.2"}, {Key: "2.3"}, {Key: "2.4"}}
+	for ago := year; ago > 0; ago-- {
+		counts := []int64{100, 0, 0}
+		if ago <= 28 {
+			counts = []int64{0, 100 - t[1], t[1]}
+		} else if ago <= 100 {
+			counts = []int64{100 - t[0], t[0], 0}
+		}
+		for i, n := range counts {
+			list[i].Counts = append(list[i].Counts, n)
+		}
+	}
+	return list, nil
+}
+
+func released(version string, ago int) withdraw.Release {
+	return withdraw.Release{Version: version, Published: now.AddDate(0, 0, -ago)}
+}
+
+var dated = []withdraw.Release{released("3.0.0-rc.1", 2), released("2.4.1", 9), released("2.4.0", 28), released("2.3.0", 100), released("2.2.0", 500)}
+
+func TestSpread(t *testing.T) {
+	for _, tt := range []struct {
+		counts takeover
+		listed []withdraw.Release
+		want   string
+	}{
+		{takeover{64, 66}, dated, "66% of downloads get 2.4, 4 weeks after its release. 2.3 spread equally fast."},
+		{takeover{30, 66}, dated, "66% of downloads get 2.4, 4 weeks after its release. 2.3 had 30% by then."},
+		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0"}, {Version: "2.3.0"}}, "66% of downloads get 2.4, 4 weeks after its release. 2.3 had 30% by then."},
+		{takeover{30, 66}, []withdraw.Release{{Version: "2.2.0"}}, "0% of downloads get 2.2. "}, // it is older than the downloads
+		{takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, " "},
+	} {
+		headline, detail, err := Spread(t.Context(), tt.counts, report.Query{}, tt.listed, now)
+		if got := headline + " " + detail; got != tt.want || err != nil {
+			t.Errorf("got %q, %v, want %q", got, err, tt.want)
+		}
+	}
+}
+
+func TestEstablished(t *testing.T) {
+	if got := Established(dated, nil, now); got != "2.3.0" {
+		t.Errorf("by dates: %q, want 2.3.0", got)
+	}
+	weeks := []report.ValueSeries{{Key: "2.4.0", Counts: []int64{0, 9}}, {Key: "v2.3.0", Counts: []int64{9, 1}}}
+	if got := Established([]withdraw.Release{{Version: "2.4.0"}, {Version: "2.3.0", Tags: []string{"v2.3.0"}}}, weeks, now); got != "2.3.0" {
+		t.Errorf("by downloads: %q, want 2.3.0", got)
+	}
+}
+
+func TestUsersShowTheirGravestVersion(t *testing.T) {
+	pairs := []report.Pair{{Keys: [2]string{"A", "1.0"}, Count: 9}, {Keys: [2]string{"B", "1.0"}, Count: 8}, {Keys: [2]string{"B", "1.1"}, Count: 2}}
+	var got string
+	for _, u := range Users(pairs, func(v string) Concern { return map[string]Concern{"1.0": Replaced, "1.1": Vulnerable}[v] }) {
+		got += fmt.Sprintln(u.Company, u.Version, u.Others, u.Downloads)
+	}
+	if want := "B 1.1 1 10\nA 1.0 0 9\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,105 @@
+package releases
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/adoption"
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+const (
+	maxPairs = 10_000 // of company and version
+	maxLines = 6      // to choose from
+)
+
+// users are the companies that have downloaded old versions, or those of one line.
+type users struct {
+	Line              string // "1" for 1.x; empty: old versions
+	Lines             []page.Link
+	Rows              []userRow
+	Count, Vulnerable int64
+	All, CSV          string
+	Failed            bool
+}
+
+type userRow struct {
+	adoption.User
+	Href, Tag, Day string
+}
+
+// users returns who has downloaded the versions of data's package. Versions below established are old.
+func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Row, established, line string) (u users) {
+	p, q := data.Package, s.recent(data.Package)
+	concern := func(version string) adoption.Concern {
+		switch {
+		case s.isVulnerable(p, version):
+			return adoption.Vulnerable
+		case withdraw.Of(p, version) != nil:
+			return adoption.Withdrawn
+		case established != "" && adoption.Major(version) != "" && releases.Compare(problems.Comparable(p, version), established) < 0:
+			return adoption.Replaced
+		}
+		return adoption.None
+	}
+	lines, lineOf := adoption.Lines(downloads)
+	if slices.Contains(lines, line) {
+		u.Line = line
+	}
+	u.Lines = []page.Link{{Label: "Old", Href: data.At("line", ""), Current: u.Line == ""}}
+	for i, l := range lines {
+		if i < maxLines || l == u.Line {
+			u.Lines = append(u.Lines, page.Link{Label: l + ".x", Href: data.At("line", l), Current: l == u.Line})
+		}
+	}
+	var versions []string
+	for _, d := range downloads {
+		if u.Line == "" && concern(d.Key) != adoption.None || u.Line != "" && lineOf(d.Key) == u.Line {
+			versions = append(versions, d.Key)
+		}
+	}
+	if len(versions) == 0 {
+		return u
+	}
+	q.Filters, _ = ofVersions(versions)
+	pairs, err := s.Reports.Pairs(ctx, q, [2]report.Dimension{report.ByCompany, report.ByVersion}, maxPairs)
+	u.Failed = err != nil
+	all, used := adoption.Users(pairs, concern), map[string]int64{}
+	for _, pair := range pairs {
+		used[pair.Keys[1]] += pair.Count
+	}
+	filter := s.filter(p, slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Or(cmp.Compare(used[b], used[a]), strings.Compare(a, b)) }))
+	u.Count, u.CSV = int64(len(all)), display.URL("/download/top/company", append(filter, [2]string{"format", "csv"}))
+	for i, user := range all {
+		if user.Concern == adoption.Vulnerable {
+			u.Vulnerable++
+		}
+		if i >= listLength {
+			u.All = display.URL("/top/company", filter)
+			continue
+		}
+		u.Rows = append(u.Rows, userRow{
+			User: user, Day: display.Day(user.Last, s.Now()),
+			Href: display.URL(display.PackagePath(p), [][2]string{{"company", user.Company}, {"by", "version"}}),
+			Tag:  map[adoption.Concern]string{adoption.Vulnerable: "vulnerable", adoption.Withdrawn: "withdrawn"}[user.Concern],
+		})
+	}
+	return u
+}
+
+// filter returns the URL parameters for the recent downloads of some versions.
+func (s *Pages) filter(p *catalog.Package, versions []string) [][2]string {
+	q := s.recent(p)
+	_, pairs := ofVersions(versions)
+	return slices.Concat([][2]string{{"in", p.ID}, {"from", q.From.Format(time.DateOnly)}, {"to", s.Now().UTC().Format(time.DateOnly)}}, pairs)
+}
