@@ -129,7 +129,9 @@ func age(days int) string {
 // without a date count if they were downloaded in the first of the weeks, which are the last 13 by version.
 func Established(listed []withdraw.Release, weeks []report.ValueSeries, now time.Time) string {
 	for _, r := range listed {
-		downloaded := func(v report.ValueSeries) bool { return slices.Contains(append(slices.Clip(r.Tags), r.Version), v.Key) && firstDay(v.Counts) == 0 }
+		downloaded := func(v report.ValueSeries) bool {
+			return slices.Contains(append(slices.Clip(r.Tags), r.Version), v.Key) && firstDay(v.Counts) == 0
+		}
 		if isStable(r) && (r.Published.IsZero() && slices.ContainsFunc(weeks, downloaded) || !r.Published.IsZero() && r.Published.Before(now.AddDate(0, 0, -oldAfter))) {
 			return r.Version
 		}

@@ -103,7 +103,7 @@ func TestOverviewListsPackages(t *testing.T) {
 	if got := d.text(".board-idle"); !strings.HasPrefix(got, "1 package without downloads acme-plugins") || len(d.all("#package-search")) > 0 {
 		t.Errorf("folded: %q, or a search field for six packages", got)
 	}
-	if got, want := d.texts("h2")[:3], []string{"6 packages", "Countries", "Companies"}; !slices.Equal(got, want) {
+	if got, want := d.within("main").texts("h2"), []string{"Needs attention", "6 packages", "Countries", "Companies"}; !slices.Equal(got, want) {
 		t.Errorf("panels %q, want %q", got, want)
 	}
 	for _, tt := range [][2]string{

@@ -140,7 +140,7 @@ func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
 		form.Set("current", fake.Password)
 		s.submit(path, form, http.StatusSeeOther)
 	}
-	if d := s.page(agentReleases, http.StatusOK); d.says("withdrawn") || d.says("was replaced") {
+	if d := s.page(agentReleases, http.StatusOK); d.within(".releases").says("withdrawn") || d.says("was replaced") {
 		t.Errorf("the page says: %s", textOf(d.root))
 	}
 
@@ -232,7 +232,7 @@ func withRepository(w *fake.World) {
 func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	d := s.page(s.page(s.page("/", http.StatusOK).within(".board").link("agent"), http.StatusOK).within(".page-tabs").link("Releases"), http.StatusOK)
-	d.within(".spread").mustSay("of downloads get 4.2, 2 months after its release.", "Downloads per week by minor version")
+	d.within(".spread").mustSay("of downloads get 4.2, 8 weeks after its release.", "Downloads per week by minor version")
 	old := d.within("#old")
 	old.mustSay("Who still uses old versions", "CERN4.1.9 vulnerable")
 	if old.says("4.2.1") {

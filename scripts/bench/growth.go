@@ -82,7 +82,7 @@ func manyPackages(m *meter, packages int) {
 	m.command("export", "export")
 	m.command("list", "get", "package", "owner-0")
 	m.page("overview", "/?owner=owner-0")
-	m.page("list of packages", "/packages?owner=owner-0")
+	m.page("packages by change", "/?owner=owner-0&sort=change")
 	m.page("search", "/search?q=tool-7")
 	m.page("audit log", "/audit")
 	m.restart()

@@ -30,7 +30,7 @@ type packagePage struct {
 	OwnHost  string // default host; empty: the package has domains
 	Where    string
 
-	Young                bool   // recording has just begun, so commands and the latest downloads matter most
+	Young bool // recording has just begun, so commands and the latest downloads matter most
 }
 
 // packageHead is the data of the template "package-head", together with the page's Package and Bar.

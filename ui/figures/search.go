@@ -131,7 +131,9 @@ func (s *handler) addLastServed(ctx context.Context, a *manage.Answer) {
 	now := s.Now()
 	rows, _ := s.opts.Reports.Latest(ctx, report.Query{Owner: a.Package.Owner, PackageID: a.Package.ID, From: now.AddDate(0, 0, -7)}, 4*latestLimit) // it is optional
 	if i := slices.IndexFunc(rows, func(e report.Latest) bool { return e.Counted }); i >= 0 {
-		a.LastServed = display.Duration(max(now.Sub(rows[i].Time), 0)) + " ago"
+		if a.LastServed = "just now"; now.Sub(rows[i].Time) > 10*time.Second {
+			a.LastServed = display.Duration(now.Sub(rows[i].Time)) + " ago"
+		}
 		if v := rows[i].Version; v != "" {
 			a.LastServed += ", version " + clip(v)
 		}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/adoption"
 	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/analytics/ranking"
 	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/ranking"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/apt"
@@ -132,19 +132,19 @@ type listPage struct {
 	Attention page.Attention
 	figures.ByVersion
 	Headline, Detail string // how fast the newest version spreads
-	Installations int64 // with a vulnerable version
-	Users users
-	Count int64 // releases
-	Open int // the row whose files are shown
-	Columns int
-	All string // URL of the page with all releases
-	Rows      []row
-	Older     int64  // releases that aren't among the rows
-	Missing   string // why there is no list, or only a part
-	Total     int64  // downloads of all versions
-	Counted   bool   // the downloads could be read
-	Dated     bool   // a row has a date
-	Unknown   bool   // a row is marked so
+	Installations    int64  // with a vulnerable version
+	Users            users
+	Count            int64 // releases
+	Open             int   // the row whose files are shown
+	Columns          int
+	All              string // URL of the page with all releases
+	Rows             []row
+	Older            int64  // releases that aren't among the rows
+	Missing          string // why there is no list, or only a part
+	Total            int64  // downloads of all versions
+	Counted          bool   // the downloads could be read
+	Dated            bool   // a row has a date
+	Unknown          bool   // a row is marked so
 }
 
 type row struct {
@@ -152,10 +152,10 @@ type row struct {
 	Latest, Pre, Unknown bool
 	Security             releases.Security
 	Withdrawal           *catalog.Withdrawal
-	Downloads, Size int64
-	Spark figures.Spark
-	Day string
-	Around, Who string // URLs; may be empty
+	Downloads, Size      int64
+	Spark                figures.Spark
+	Day                  string
+	Around, Who          string // URLs; may be empty
 }
 
 func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User, _ *page.Refused) error {
