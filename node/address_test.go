@@ -72,7 +72,7 @@ func readResponse(t *testing.T, resp *http.Response, err error) pageResponse {
 func linksForOthers(t *testing.T, n *testNode, b *browser) map[string]string {
 	texts := map[string]string{}
 	links := regexp.MustCompile(`\s(?:href|hx-get)="(/[^"]*)"`)
-	for queue := []string{"/", "/packages", "/pixels?owner=acme", "/badge?package=p-file", "/collections/edit?owner=acme"}; len(queue) > 0; queue = queue[1:] {
+	for queue := []string{"/", "/pixels?owner=acme", "/badge?package=p-file", "/collections/edit?owner=acme"}; len(queue) > 0; queue = queue[1:] {
 		path, _, _ := strings.Cut(queue[0], "?")
 		// The pages of the cluster tell operators where its nodes listen.
 		if _, seen := texts[path]; seen || strings.Contains(path, "/cluster") || strings.HasPrefix(path, "/assets/") {

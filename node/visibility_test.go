@@ -125,7 +125,8 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 		t.Fatalf("got IDs %q of orbit, want 9", ids)
 	}
 	places := []url.Values{{}, {"owner": {"orbit"}}, {"organization": {"orbit"}}, {"in": {"p-orbit"}}, {"package": {"p-orbit"}}, {"package!": {"p-orbit"}}, {"from": {"orbit"}}, {"url": {"http://air.example/air/1.tgz"}, "sample": {"http://air.example/air/1.tgz"}, "type": {"file"}, "owner": {"acme"}}}
-	places = append(places, url.Values{"package": {"p-kite"}}, url.Values{"in": {"p-kite"}}, url.Values{"in": {"p-kite"}, "package": {"p-orbit"}}, url.Values{"owner": {"orbit"}, "q": {"e"}})
+	places = append(places, url.Values{"package": {"p-kite"}}, url.Values{"in": {"p-kite"}}, url.Values{"in": {"p-kite"}, "package": {"p-orbit"}}, url.Values{"owner": {"orbit"}, "q": {"e"}},
+		url.Values{"q": {"air.example/air/1.tgz"}}, url.Values{"q": {"air.example/air/1"}, "url": {"air.example/air/1"}}, url.Values{"owner": {"kim"}})
 	for _, id := range ids {
 		places = append(places, url.Values{"id": {id}}, url.Values{"id": {id}, "owner": {"acme"}, "package": {id}})
 	}
@@ -226,7 +227,7 @@ packages: [{owner: orbit, name: app, type: docker, backend_registry: "`+host+`",
 		n.create("/v2/organizations/"+tt.organization+"/members", fmt.Sprintf(`{"username":%q,"role":"member"}`, tt.name))
 		b := &browser{t: t}
 		b.signIn(n, tt.name)
-		if p := b.ask(n, http.MethodGet, "/packages", nil); p.StatusCode != http.StatusOK || strings.Contains(p.text, "tokens.example") != tt.shown {
+		if p := b.ask(n, http.MethodGet, "/", nil); p.StatusCode != http.StatusOK || strings.Contains(p.text, "tokens.example") != tt.shown {
 			t.Errorf("%s of %s: got %s, problem shown: %t, want %t", tt.name, tt.organization, p.Status, !tt.shown, tt.shown)
 		}
 	}

@@ -76,11 +76,11 @@ func TestNewDownloadsAppearOnThePage(t *testing.T) {
 	n.AwaitEvents()
 
 	link := strings.TrimSpace(n.Run("user", "sign-in-link"))
-	steps(t, ctx, chromedp.Navigate(link), browser.Press("form button.button-main"), browser.Visible(".cards .card-figure"))
+	steps(t, ctx, chromedp.Navigate(link), browser.Press("form button.button-main"), browser.Visible(".first-figure"))
 	// On a busy machine, the figures load after the page.
 	downloads := func(page, want string) {
 		t.Helper()
-		await(t, ctx, want+" downloads on "+page, "document.querySelector('.cards .card-figure').innerText", func(got string) bool { return got == want })
+		await(t, ctx, want+" downloads on "+page, "document.querySelector('.card-figure, .first-figure').firstChild.textContent.trim()", func(got string) bool { return got == want })
 	}
 	downloads("the overview", "1")
 	await(t, ctx, "the live feed", "document.getElementById('live-state').innerText", func(state string) bool { return state == "Live" })

@@ -74,7 +74,8 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 
 	awaitText(t, ctx, "#cards .card", "30")
 	awaitText(t, ctx, "#cards .card", "from 10")
-	steps(t, ctx, browser.Press(`#top-client .bar[title="Only curl"]`))
+	awaitText(t, ctx, ".board tbody", "+20")
+	steps(t, ctx, browser.Press(`.board-head a[href$="view=chart"]`), browser.Visible("#top-client .bar"), browser.Press(`#top-client .bar[title="Only curl"]`))
 	awaitText(t, ctx, ".chips", "Client curl")
 	awaitText(t, ctx, "#cards .card", "15")
 	awaitText(t, ctx, "#cards .card", "from 5")
@@ -134,7 +135,7 @@ func TestMembersCannotChangeAnything(t *testing.T) {
 	n.Run("create", "member", "acme", "username=kim", "role=member")
 	ctx := openTab(t)
 	signIn(t, ctx, n, "kim")
-	for _, path := range []string{"/packages", "/packages/acme/file/rocket", "/segments?owner=acme", "/organizations/acme"} {
+	for _, path := range []string{"/", "/packages/acme/file/rocket", "/segments?owner=acme", "/organizations/acme"} {
 		steps(t, ctx, chromedp.Navigate("http://"+n.Admin+path), browser.Visible("h1"))
 		awaitText(t, ctx, "main", "acme")
 		// Members can leave the organization.
