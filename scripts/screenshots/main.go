@@ -46,6 +46,11 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer os.RemoveAll(work)
+	stop, err := serveIndex(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	n := &node{options: o, dir: filepath.Join(work, "data")}
 
 	// The first start creates the database. The node must be stopped while it is filled.
@@ -100,7 +105,7 @@ packages:
     short_description: A tarball for each version and platform
     domains: [localhost]
     routes: [{incoming_path: "/dl/{version}/{platform}.tgz", outgoing_url: "https://files.example/{version}/rocket-{platform}.tgz"}]
-  - {name: acme-rocket, type: python, short_description: "A Python project with one wheel", domains: [localhost], repository_url: "https://pypi.example/simple/"}
+  - {name: acme-rocket, type: python, short_description: "A Python project with one wheel", domains: [localhost], repository_url: "http://` + index + `/simple/", plain_http: true}
   - {name: telemetry, type: event, short_description: "Events that rockets send home", domains: [localhost], incoming_path: /events}
 pixels: [{name: readme, id: demo-pixel, package: rocket-cli}]
 `
@@ -163,7 +168,7 @@ const (
 
 func (n *node) start(ctx context.Context) error {
 	n.cmd = exec.Command(n.tallygate, "run", "--data-dir", n.dir, "--name", "eu1", "--region", "eu", "--gateway-listen", gateway, "--admin-listen", admin,
-		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0", "--no-public-counts")
+		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0", "--no-public-counts", "--no-check-files", "--allow-private-origins")
 	n.cmd.Stderr = os.Stderr
 	if err := n.cmd.Start(); err != nil {
 		return err

@@ -31,15 +31,20 @@ func operatorPages(ids map[string]string) []page {
 	const release = "https://github.com/acme/rocket/releases/download/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz"
 	const statement = "SELECT time::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE time::DATE > current_date - 28\nGROUP BY day ORDER BY day"
 	return []page{
-		{"overview", "/", ""},
+		{"overview", "/?owner=acme", ""},
+		{"overview-chart", "/?owner=acme&view=chart", ""},
 		{"overview-filter", "/?country=DE&client!=containerd&period=90d", `document.querySelector(".toolbar-filter details").open = true`},
 		{"package", "/packages/acme/docker/rocket", ""},
+		{"package-settings", "/packages/acme/file/rocket-cli?tab=settings", ""},
+		{"package-access", "/packages/access?package=" + ids["rocket"], ""},
+		{"releases", "/releases?period=1y&package=" + ids["acme-rocket"], ""},
+		{"search", "/search?q=" + url.QueryEscape("pip install --index-url http://localhost/simple/ acme-rocket"), ""},
+		{"setup", "/setup", ""},
 		{"events", "/events", ""},
 		{"companies", "/companies?period=90d", ""},
 		{"company", "/companies/" + url.PathEscape("Example Motors"), ""},
 		{"countries", "/top/country", ""},
 		{"segments", "/segments?owner=acme&package=" + ids["rocket"], ""},
-		{"packages", "/packages", ""},
 		{"package-new", "/packages/new?owner=acme&paste=" + url.QueryEscape(release), ""},
 		{"package-edit", "/packages/edit?package=" + ids["rocket-cli"], ""},
 		{"explain", "/explain?url=" + url.QueryEscape("http://localhost/dl/1.9/linux.tgz"), ""},
@@ -56,7 +61,7 @@ func operatorPages(ids map[string]string) []page {
 		{"sql", "/sql", fmt.Sprintf(`document.getElementById("query").value = %q; document.querySelector("[data-run]").click()`, statement)},
 		{"cluster", "/cluster", ""},
 		{"node", "/cluster/eu1", ""},
-		{"help", "/packages", `document.getElementById("help").showModal()`},
+		{"help", "/?owner=acme", `document.getElementById("help").showModal()`},
 	}
 }
 
@@ -118,7 +123,7 @@ func (n *node) capture(tab context.Context, pages []page) error {
 }
 
 // settled is true when all panels are loaded and the chart is drawn.
-const settled = `document.readyState === "complete" && !document.querySelector(".busy, .htmx-request, [data-cancel]:not([hidden])") &&
+const settled = `document.readyState === "complete" && !document.querySelector(".busy, .wait, .htmx-request, [data-cancel]:not([hidden])") &&
 	(!document.querySelector("[data-chart]") || document.querySelector("[data-chart].drawn") !== null) &&
 	[...document.querySelectorAll(".world use")].every((country) => country.getBBox().width > 0) &&
 	(!document.getElementById("live-state") || document.getElementById("live-state").textContent !== "Connecting…")`
