@@ -27,6 +27,7 @@ import (
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/front"
 	"github.com/tallygate/tallygate/ui/manage"
+	"github.com/tallygate/tallygate/ui/moves"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -89,6 +90,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			PixelBase: n.pixelBase,
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
 		},
+		Moves:    moves.Options{Registries: n.images, Reports: n.analytics.Reports()},
 		Releases: n.withdrawals,
 		Apt:      n.apt,
 		Operate:  operate.Options{Cluster: n.operations, Problems: n.problems, SQL: n.analytics.SQL()},

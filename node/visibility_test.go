@@ -125,10 +125,10 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 		t.Fatalf("got IDs %q of orbit, want 9", ids)
 	}
 	places := []url.Values{{}, {"owner": {"orbit"}}, {"organization": {"orbit"}}, {"in": {"p-orbit"}}, {"package": {"p-orbit"}}, {"package!": {"p-orbit"}}, {"from": {"orbit"}}, {"url": {"http://air.example/air/1.tgz"}, "sample": {"http://air.example/air/1.tgz"}, "type": {"file"}, "owner": {"acme"}}}
-	places = append(places, url.Values{"package": {"p-kite"}}, url.Values{"in": {"p-kite"}}, url.Values{"in": {"p-kite"}, "package": {"p-orbit"}}, url.Values{"owner": {"orbit"}, "q": {"e"}},
+	places = append(places, url.Values{"package": {"p-kite"}}, url.Values{"in": {"p-kite"}}, url.Values{"in": {"p-kite"}, "package": {"p-orbit"}}, url.Values{"owner": {"orbit"}, "q": {"e"}, "person": {"kim"}},
 		url.Values{"q": {"air.example/air/1.tgz"}}, url.Values{"q": {"air.example/air/1"}, "url": {"air.example/air/1"}}, url.Values{"owner": {"kim"}})
 	for _, id := range ids {
-		places = append(places, url.Values{"id": {id}}, url.Values{"id": {id}, "owner": {"acme"}, "package": {id}})
+		places = append(places, url.Values{"id": {id}, "domain": {id}}, url.Values{"id": {id}, "owner": {"acme"}, "package": {id}})
 	}
 	wild := regexp.MustCompile(`\{[^}]*\}`)
 	b := &browser{t: t}
@@ -171,8 +171,9 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 			}
 		}
 	}
+	today := time.Now().UTC().Format(time.DateOnly)
 	for _, path := range []string{
-		"/packages/orbit/file/kite", "/v2/packages/orbit", "/v2/packages/orbit/overview", "/v2/packages/orbit/events", "/v2/packages/orbit/p-kite/permissions",
+		"/packages/orbit/file/kite", "/v2/packages/orbit", "/v2/packages/orbit/overview", "/v2/packages/orbit/events?start_date=" + today + "&end_date=" + today, "/v2/packages/orbit/p-kite/permissions",
 		"/v1/reports/orbit/top?by=package&package=kite", "/sql?owner=orbit",
 	} {
 		if got := b.ask(n, http.MethodGet, path, nil); got.StatusCode != http.StatusOK || strings.Contains(got.text, "zeppelin") {
@@ -183,7 +184,7 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 		t.Errorf("only %d requests were successful, want at least 200", seen)
 	}
 	for e := range n.cluster.View().Audit(catalog.AuditQuery{Owner: "orbit"}) {
-		if e.Version > before && !strings.Contains(e.After, "p-kite") {
+		if e.Version > before && !strings.Contains(e.ID+e.After, "p-kite") {
 			t.Errorf("orbit was changed: %+v", e)
 		}
 	}

@@ -33,6 +33,7 @@ type Reports interface {
 	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
 	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
+	Pulled(ctx context.Context, q report.Query, limit int) (map[string][]report.Pulled, error)
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
 }
 
@@ -183,6 +184,8 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Failures(ctx, q.Query, q.Limit)
 	case "redirects":
 		return r.Redirects(ctx, q.Query, q.Limit)
+	case "pulled":
+		return r.Pulled(ctx, q.Query, q.Limit)
 	case "backlog":
 		return r.Backlog(ctx, q.Query)
 	case "events":
@@ -276,6 +279,11 @@ func (r *Remote) Failures(ctx context.Context, q report.Query, limit int) ([]rep
 // Redirects implements [Reports].
 func (r *Remote) Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error) {
 	return askReport[[]report.Redirect](ctx, r, reportRequest{Method: "redirects", Query: q, Limit: limit})
+}
+
+// Pulled implements [Reports].
+func (r *Remote) Pulled(ctx context.Context, q report.Query, limit int) (map[string][]report.Pulled, error) {
+	return askReport[map[string][]report.Pulled](ctx, r, reportRequest{Method: "pulled", Query: q, Limit: limit})
 }
 
 // Backlog implements [Reports].

@@ -370,43 +370,6 @@ func TestDeletingRequiresTheName(t *testing.T) {
 	}
 }
 
-func TestMoveImagesToAnotherRegistry(t *testing.T) {
-	var checks atomic.Int64
-	s := open(t, func(o *fake.World) { o.Manage.Origins = countedOrigins{o.Manage.Origins, &checks} }).as(fake.Member)
-	second := &catalog.Package{ID: "p-second", Owner: "acme", Name: "second", Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "acme/second"}}
-	s.opts.Store.Must(catalog.Op{Package: second})
-	v := s.page("/packages/registry?from=ghcr.io", http.StatusOK).fields(".moves")
-	if len(v["package"]) != 2 {
-		t.Fatalf("%v", v)
-	}
-	v.Set("to", "Quay.io/x")
-	if d := s.submit("/packages/registry", v, http.StatusUnprocessableEntity); !strings.Contains(d.text("#wrong-registry"), "without a scheme or path") {
-		t.Error(d.text(".mistakes"))
-	}
-	v.Set("to", "quay.io")
-	d := s.submit("/packages/registry", v, http.StatusOK)
-	if text := d.text(".moves"); !strings.Contains(text, "quay.io/acme/server") || !strings.Contains(text, "Move 2 images") || checks.Load() != 2 {
-		t.Errorf("%d checks: %s", checks.Load(), text)
-	}
-	v = d.fields(".moves")
-	v.Set("do", "move")
-	changed := *s.opts.Store.View().Package("p-second")
-	changed.Website = "https://x.example"
-	s.opts.Store.Must(catalog.Op{Package: &changed})
-	d = s.submit("/packages/registry", v, http.StatusConflict)
-	if !strings.Contains(d.text("table"), "Someone else has changed it") || s.opts.Store.View().Package("p-server").Image.Registry != "ghcr.io" {
-		t.Error("some images were moved despite the conflict")
-	}
-	v = d.fields(".moves")
-	v.Set("do", "move")
-	s.submit("/packages/registry", v, http.StatusSeeOther)
-	for _, id := range []string{"p-server", "p-second"} {
-		if got := s.opts.Store.View().Package(id).Image.Registry; got != "quay.io" {
-			t.Errorf("registry of %s: %s, want quay.io", id, got)
-		}
-	}
-}
-
 func TestCollections(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	v := s.page("/collections/edit", http.StatusOK).fields("#collection-form")

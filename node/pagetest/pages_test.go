@@ -217,6 +217,7 @@ func TestPages(t *testing.T) {
 	s.page("/sign-in/code?next=/packages", http.StatusOK)
 	s.as(fake.Operator).post("/account/tokens", url.Values{"token_name": {"ci"}, "scope": {"read"}, "days": {"30"}})
 	conflict(openWith(t, nil, watched).as(fake.Operator))
+	moveImages(openWith(t, copied, watched).as(fake.Member))
 	openWith(t, nil, watched).as(fake.Member).page("/packages/access?package=p-server", http.StatusOK)
 	openWith(t, fake.Released, watched).as(fake.Member).page("/releases/withdraw?package=p-agent&version=4.2.0", http.StatusOK)
 	counted := openWith(t, publicCounts, watched).as(fake.Operator)

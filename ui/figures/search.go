@@ -42,7 +42,7 @@ var destinations = []struct {
 	{"Events", "requests pulls", "/events", false},
 	{"Companies", "customers", "/companies", false},
 	{"New package", "create add", "/packages/new", false},
-	{"Change registry", "move", "/packages/registry", false},
+	{"Move images", "change registry", "/packages/registry", false},
 	{"Collections", "patterns", "/collections", false},
 	{"Tracking pixels", "views", "/pixels", false},
 	{"Segments and links", "share saved filters", "/segments", false},

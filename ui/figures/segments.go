@@ -36,6 +36,9 @@ func (s *handler) segmentMenu(st state) *segmentMenu {
 		return nil
 	}
 	cat := s.Catalog()
+	if !st.user.Operator && cat.Role(st.user.ID, st.owner) == "" {
+		return nil // the user has access to this package only
+	}
 	m := &segmentMenu{
 		Owner: st.owner, Next: st.href(), May: s.MayEdit(st.user, st.owner),
 		Query:  display.EncodeQuery(filterPairs(st.filters)),

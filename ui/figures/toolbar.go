@@ -169,14 +169,15 @@ func (st state) toolbar(s *handler) toolbar {
 }
 
 // namer returns names for the keys that filters take. It keeps the ids of packages that the
-// user may not see and that the page's owner doesn't have: anyone can put an id into a URL.
+// user may not see and that the page isn't about: anyone can put an id into a URL.
 type namer struct {
 	cat   *catalog.View
 	user  *catalog.User
 	owner string
+	only  *catalog.Package // nil: the page is about all packages of the owner
 }
 
-func (s *handler) namer(st state) namer { return namer{s.Catalog(), st.user, st.owner} }
+func (s *handler) namer(st state) namer { return namer{s.Catalog(), st.user, st.owner, st.pkg} }
 
 func (n namer) label(d report.Dimension, key string) string {
 	if key == "" {
@@ -192,7 +193,7 @@ func (n namer) label(d report.Dimension, key string) string {
 
 // pkg returns the package with an id, or nil if its name must stay hidden.
 func (n namer) pkg(id string) *catalog.Package {
-	if p := n.cat.Package(id); p != nil && (p.Owner == n.owner || n.cat.MaySee(n.user, p)) {
+	if p := n.cat.Package(id); p != nil && (p.Owner == n.owner && (n.only == nil || n.only.ID == id) || n.cat.MaySee(n.user, p)) {
 		return p
 	}
 	return nil

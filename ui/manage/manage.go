@@ -89,8 +89,6 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("POST /packages/edit", s.SignedIn(s.savePackage))
 	mux.Handle("POST /packages/delete", s.SignedIn(s.deletePackage))
 	mux.Handle("POST /packages/outlook", s.SignedIn(s.previewPart))
-	mux.Handle("GET /packages/registry", s.SignedIn(s.registryPage))
-	mux.Handle("POST /packages/registry", s.SignedIn(s.changeRegistry))
 	mux.Handle("GET /collections", s.SignedIn(s.collections))
 	mux.Handle("GET /collections/edit", s.SignedIn(s.editCollection))
 	mux.Handle("POST /collections/edit", s.SignedIn(s.saveCollection))
@@ -120,6 +118,7 @@ type PackageLinks struct {
 	BadgeImage string // URL of the badge
 	Edit       string // URL of the form; empty: the user may not change the package
 	Access     string // URL of the page with the people who have access; empty: the user may not change the package
+	History    string // URL of its changes; empty: the user may not read them
 	Saved      string // message after saving; may be empty
 	Hidden     bool   // Saved warns that another package may serve some URLs
 }
@@ -155,6 +154,9 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 		links.Edit = display.URL("/packages/edit", [][2]string{{"package", p.ID}})
 		links.Access = accessPath(p)
 	}
+	if s.MayEdit(user, p.Owner) {
+		links.History = display.URL("/history", [][2]string{{"package", p.ID}})
+	}
 	return links
 }
 
@@ -166,7 +168,7 @@ func PackageTools(mayAdd bool) []page.Link {
 		{Label: "Which route matches?", Name: "Which route matches?", Href: "/explain"},
 	}
 	if mayAdd {
-		tools = append(tools, page.Link{Label: "Change registry", Name: "Change registry", Href: "/packages/registry"})
+		tools = append(tools, page.Link{Label: "Move images", Name: "Move images", Href: "/packages/registry"})
 	}
 	return tools
 }

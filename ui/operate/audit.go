@@ -15,26 +15,28 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/history"
+	"github.com/tallygate/tallygate/routing/move"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 type auditPage struct {
 	page.Layout
-	Tabs    []page.Link
-	Owner   string // empty: all
-	Owners  []string
-	By      string
-	Kind    string
-	Kinds   []page.Choice
-	From    string // days, UTC
-	To      string
-	Wrong   string // a date that can't be read
-	Entries []auditRow
-	Next    string // URL of the page with older changes; empty: none
-	CSV     string
-	NDJSON  string
-	Any     bool // a filter is set
-	ByHand  []page.ByHand
+	Tabs   []page.Link
+	Owner  string // empty: all
+	Owners []string
+	By     string
+	Kind   string
+	Kinds  []page.Choice
+	From   string // days, UTC
+	To     string
+	Wrong  string // a date that can't be read
+	Single bool   // only the changes of one request, each in a row
+	changes
+	CSV    string
+	NDJSON string
+	Any    bool // a filter is set
+	ByHand []page.ByHand
 }
 
 // auditRow is a change as people read it.
@@ -45,6 +47,7 @@ type auditRow struct {
 	Did    string // "changed"
 	Thing  string // "package"
 	Of     string // the owner, if the object's name doesn't include it
+	Gist   string // what an update was about: "website", "to ghcr.io"
 	Fields []auditField
 	Whole  string // URL of the whole entry, if values are shortened
 }
@@ -55,6 +58,7 @@ type auditField struct{ Name, Before, After string }
 // Limits that keep the page below 1 MB.
 const (
 	auditPerPage    = 50
+	auditRowBytes   = 150       // of the HTML around a change or a field
 	auditValueBytes = 2000      // longer values are shortened
 	auditPageBytes  = 400 << 10 // of values as HTML; the page ends with the change that reaches it
 )
@@ -80,7 +84,7 @@ func (s *handler) audit(w http.ResponseWriter, r *http.Request, user *catalog.Us
 			if view.Role(user.ID, data.Owner) == "" {
 				return page.ErrNotFound
 			}
-			return &page.Error{Status: http.StatusForbidden, Title: "This log is for admins", Detail: "Ask an owner or an admin of " + data.Owner + "."}
+			return errAuditForAdmins(data.Owner)
 		}
 	}
 	organization := ""
@@ -96,19 +100,21 @@ func (s *handler) audit(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	q.From = data.day(data.From, 0)
 	q.To = data.day(data.To, 1)
 	data.Any = data.By != "" || data.Kind != "" || data.From != "" || data.To != ""
-	size := 0
-	for e := range view.Audit(q) {
-		if n := len(data.Entries); n == auditPerPage || size >= auditPageBytes {
-			data.Next = data.address("/audit", q, "before", strconv.FormatUint(data.Entries[n-1].Number, 10))
-			break
+	requests := history.Requests(view.Audit(q), nil)
+	first, _ := strconv.ParseUint(v.Get("first"), 10, 64) // none: to the oldest
+	if data.Single = first > 0; data.Single {
+		requests = func(yield func(history.Request) bool) {
+			for e := range view.Audit(q) {
+				if e.Number < first || !yield(history.Request{Entries: []*catalog.AuditEntry{e}, All: 1, First: e.Number, Last: e.Number}) {
+					return
+				}
+			}
 		}
-		row := describeChange(view, e)
-		bytes, shortened := row.shorten()
-		if size += bytes; shortened {
-			row.Whole = data.address("/v1/audit", catalog.AuditQuery{Owner: q.Owner}, "before", strconv.FormatUint(e.Number+1, 10), "per_page", "1")
-		}
-		data.Entries = append(data.Entries, row)
 	}
+	data.changes = listChanges(view, requests, data.Owner, before, func(before string) string {
+		v.Set("before", before)
+		return "/audit?" + v.Encode()
+	})
 	data.CSV = data.address("/v1/audit/export", q, "format", "csv", "bom", "true")
 	data.NDJSON = data.address("/v1/audit/export", q, "format", "ndjson")
 	data.ByHand = []page.ByHand{{What: "The same list", Command: strings.TrimSpace("tallygate get audit " + data.flags(q)), API: "GET " + data.address("/v1/audit", q)}}
@@ -128,8 +134,8 @@ func (p *auditPage) day(text string, after int) time.Time {
 	return t.AddDate(0, 0, after)
 }
 
-// parameters returns the query for the API or, with page, for the page.
-func (p *auditPage) parameters(q catalog.AuditQuery, page bool) url.Values {
+// parameters returns the query for the API.
+func (p *auditPage) parameters(q catalog.AuditQuery) url.Values {
 	v := url.Values{}
 	set := func(name, value string) {
 		if value != "" {
@@ -139,11 +145,6 @@ func (p *auditPage) parameters(q catalog.AuditQuery, page bool) url.Values {
 	set("owner", q.Owner)
 	set("by", q.By)
 	set("kind", string(q.Kind))
-	if page {
-		set("from", p.From)
-		set("to", p.To)
-		return v
-	}
 	if !q.From.IsZero() {
 		v.Set("from", q.From.Format(time.RFC3339))
 	}
@@ -154,7 +155,7 @@ func (p *auditPage) parameters(q catalog.AuditQuery, page bool) url.Values {
 }
 
 func (p *auditPage) address(path string, q catalog.AuditQuery, more ...string) string {
-	v := p.parameters(q, path == "/audit")
+	v := p.parameters(q)
 	for i := 0; i+1 < len(more); i += 2 {
 		v.Set(more[i], more[i+1])
 	}
@@ -167,7 +168,7 @@ func (p *auditPage) address(path string, q catalog.AuditQuery, more ...string) s
 // flags returns the query as flags of the command line.
 func (p *auditPage) flags(q catalog.AuditQuery) string {
 	var flags []string
-	v := p.parameters(q, false)
+	v := p.parameters(q)
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		flags = append(flags, "--query "+name+"="+v.Get(name))
 	}
@@ -210,6 +211,13 @@ func describeChange(view *catalog.View, e *catalog.AuditEntry) auditRow {
 	}
 	for _, name := range e.Secrets {
 		row.Fields = append(row.Fields, auditField{Name: auditLabel(name), Before: "(secret)", After: "(new secret)"})
+	}
+	if direction := move.Direction(e); direction != "" {
+		row.Gist = "moved " + direction
+	} else if e.Action() == "update" && len(row.Fields) <= 3 {
+		for _, f := range row.Fields {
+			row.Gist = strings.TrimPrefix(row.Gist+", "+strings.ToLower(f.Name), ", ")
+		}
 	}
 	return row
 }

@@ -72,6 +72,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("POST /panel/sql", s.WithScope(catalog.ScopeSQL, s.sqlPanel))
 	mux.Handle("POST /sql/file", s.WithScope(catalog.ScopeSQL, s.sqlFile))
 	mux.Handle("GET /audit", s.SignedIn(s.audit))
+	mux.Handle("GET /history", s.SignedIn(s.history))
 }
 
 // Operations shows and manages the cluster. Its errors are those of package cluster.

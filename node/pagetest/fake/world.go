@@ -32,6 +32,7 @@ import (
 	"github.com/tallygate/tallygate/ui/badge"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/manage"
+	"github.com/tallygate/tallygate/ui/moves"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -52,6 +53,7 @@ type World struct {
 	Store   *Store
 	Reports *Reports
 	Live    *Live
+	Images  *Images
 	Cluster *Operations
 
 	Webhooks Webhooks
@@ -164,7 +166,7 @@ var (
 // Sample returns a busy gateway with nothing wrong.
 func Sample() *World {
 	w := &World{
-		Store: &Store{Store: catalog.StoreAt(sample())}, Reports: SampleReports(), Live: &Live{},
+		Store: &Store{Store: catalog.StoreAt(sample())}, Reports: SampleReports(), Live: &Live{}, Images: &Images{},
 		Cluster: &Operations{State: SampleCluster()},
 	}
 	w.Options = ui.Options{
@@ -184,6 +186,7 @@ func Sample() *World {
 			Notify:  w.notifications(),
 			Address: func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
 		},
+		Moves:   moves.Options{Registries: w.Images, Reports: w.Images},
 		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}},
 
 		Releases: w.sources(),

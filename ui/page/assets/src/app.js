@@ -4,6 +4,7 @@ import htmx from "htmx.org";
 import "./copy.js";
 import "./keys.js";
 import "./live.js";
+import "./move.js";
 import "./search.js";
 import "./theme.js";
 import "./update.js";

@@ -1,0 +1,122 @@
+// Package history reads the audit log by request, and selects what concerns one package, domain or person. Its
+// callers decide whose entries someone may read.
+package history
+
+import (
+	"encoding/json"
+	"iter"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Request is what one request changed.
+type Request struct {
+	Entries []*catalog.AuditEntry // those about the subject, newest first
+
+	All         int    // number of its entries, also about other subjects
+	First, Last uint64 // their numbers
+}
+
+// Subject reports whether an entry is about something. It is called with the entries of one pass
+// through the log, newest first.
+type Subject func(e *catalog.AuditEntry) bool
+
+// Requests joins consecutive entries of one command or request, and returns those about a subject. Nil: all.
+func Requests(entries iter.Seq[*catalog.AuditEntry], about Subject) iter.Seq[Request] {
+	return func(yield func(Request) bool) {
+		var r Request
+		var previous *catalog.AuditEntry
+		for e := range entries {
+			if previous == nil || e.Version != previous.Version && (e.Actor.RequestID == "" || e.Actor != previous.Actor) {
+				if len(r.Entries) > 0 && !yield(r) {
+					return
+				}
+				r = Request{Last: e.Number}
+			}
+			previous, r.First = e, e.Number
+			r.All++
+			if about == nil || about(e) {
+				r.Entries = append(r.Entries, e)
+			}
+		}
+		if len(r.Entries) > 0 {
+			yield(r)
+		}
+	}
+}
+
+// Package selects the changes of a package, and of its permissions, invitations, shared links and pixels.
+func Package(view *catalog.View, id string) Subject {
+	belongs := refersTo(view, "package_id", id)
+	return func(e *catalog.AuditEntry) bool { return e.Kind == catalog.KindPackage && e.ID == id || belongs(e) }
+}
+
+// Domain selects the changes of the claims on a domain name, and those that put something on it or took it off.
+func Domain(name string) Subject {
+	quoted := `"` + name + `"`
+	return func(e *catalog.AuditEntry) bool {
+		switch e.Kind {
+		case catalog.KindDomain:
+			return e.Label == name
+		case catalog.KindPackage, catalog.KindPixel, catalog.KindCollection:
+			return strings.Contains(e.Before+e.After, quoted) && uses(e.Before, quoted) != uses(e.After, quoted)
+		}
+		return false
+	}
+}
+
+// uses reports whether the domains in a value of an entry have a name.
+func uses(value, quoted string) bool {
+	var object struct{ Domain, Domains json.RawMessage }
+	_ = json.Unmarshal([]byte(value), &object) // written by the catalog; may be empty
+	return string(object.Domain) == quoted || strings.Contains(string(object.Domains), quoted)
+}
+
+// Person selects what a user changed, also with tokens, and the changes of the user's account and roles.
+func Person(view *catalog.View, user *catalog.User) Subject {
+	belongs := refersTo(view, "user_id", user.ID)
+	tokens := map[string]bool{} // that were deleted after the entry
+	return func(e *catalog.AuditEntry) bool {
+		if belongs(e) || (e.Kind == catalog.KindUser || e.Kind == catalog.KindLogin) && e.ID == user.ID {
+			tokens[e.ID] = e.Kind == catalog.KindToken
+			return true
+		}
+		if e.Actor.Kind != "token" {
+			return e.Actor.Kind == "user" && e.Actor.ID == user.ID
+		}
+		if t := view.Token(e.Actor.ID); t != nil {
+			return t.UserID == user.ID
+		}
+		// An organization's part of the log has no tokens, and an earlier user may have had the name.
+		return tokens[e.Actor.ID] || e.Actor.Name == user.Name && !e.Time.Before(user.CreatedAt)
+	}
+}
+
+// refersTo selects the changes of objects with an ID in a field. An update has only the changed fields, so the
+// ID is then in the object as it is, or in the later entry that deleted it.
+func refersTo(view *catalog.View, field, id string) Subject {
+	value, _ := json.Marshal(id) // never fails for a string
+	pair := `"` + field + `":` + string(value)
+	known := map[catalog.Ref]bool{}
+	return func(e *catalog.AuditEntry) bool {
+		if e.Kind == catalog.KindPackage || e.Kind == catalog.KindSecret {
+			return false // the largest objects refer to neither packages nor users
+		}
+		ref := catalog.Ref{Kind: e.Kind, ID: e.ID}
+		if was := strings.Contains(e.Before, pair); was || strings.Contains(e.After, pair) {
+			known[ref] = was
+			return true
+		}
+		if e.Action() != "update" {
+			return false
+		}
+		refers, ok := known[ref]
+		if !ok {
+			object, _ := json.Marshal(view.Object(e.Kind, e.ID)) // never fails for the catalog's objects
+			refers = strings.Contains(string(object), pair)
+			known[ref] = refers
+		}
+		return refers
+	}
+}

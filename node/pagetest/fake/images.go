@@ -1,0 +1,36 @@
+package fake
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/container"
+	"github.com/tallygate/tallygate/routing/move"
+)
+
+// Images has what registries have, and what was pulled.
+type Images struct {
+	Digests map[string]map[string]string // by location and tag
+	Pulls   map[string][]report.Pulled   // by package ID
+}
+
+// AskDigest implements move.Registries.
+func (f *Images) AskDigest(_ context.Context, image *catalog.Image, _, reference string) (string, error) {
+	if digest := f.Digests[move.Location(image)][reference]; digest != "" {
+		return digest, nil
+	}
+	return "", container.ErrMissing
+}
+
+// AskTags implements move.Registries.
+func (f *Images) AskTags(_ context.Context, image *catalog.Image, _ string) ([]string, error) {
+	return slices.Sorted(maps.Keys(f.Digests[move.Location(image)])), nil
+}
+
+// Pulled implements moves.Reports.
+func (f *Images) Pulled(context.Context, report.Query, int) (map[string][]report.Pulled, error) {
+	return f.Pulls, nil
+}

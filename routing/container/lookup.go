@@ -1,0 +1,103 @@
+package container
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+// Errors of [Handler.AskDigest] and [Handler.AskTags]. The text of any other one says why the registry can't be asked.
+var (
+	ErrMissing    = errors.New("the registry doesn't have it")
+	ErrDenied     = errors.New("the registry refuses access")
+	ErrLimited    = errors.New("the registry's rate limit is reached")
+	ErrNoPassword = errors.New("no password is stored for the registry")
+)
+
+// AskDigest asks the first registry of an image for the digest of a tag, or whether it has a digest. The
+// result is empty if the registry doesn't tell it. The request is anonymous, or has the stored credential
+// of the owner as. It bypasses the cache, and uses HEAD, which registries don't count as a pull.
+func (h *Handler) AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (string, error) {
+	if !validTag.MatchString(reference) && !validDigest(reference) {
+		return "", ErrMissing
+	}
+	resp, err := h.lookUp(ctx, image, as, http.MethodHead, target{kind: manifest, name: image.Repository, reference: reference})
+	if err != nil {
+		return "", err
+	}
+	defer discard(resp)
+	return digestOf(resp), nil
+}
+
+// AskTags is like [Handler.AskDigest], but returns the first page of the image's tags.
+func (h *Handler) AskTags(ctx context.Context, image *catalog.Image, as string) ([]string, error) {
+	resp, err := h.lookUp(ctx, image, as, http.MethodGet, target{kind: tags, name: image.Repository})
+	if err != nil {
+		return nil, err
+	}
+	defer discard(resp)
+	var list struct{ Tags []string }
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxList)).Decode(&list); err != nil {
+		return nil, errors.New("it sent an invalid list of tags")
+	}
+	return list.Tags, nil
+}
+
+// lookUp returns a successful response of an image's first registry.
+func (h *Handler) lookUp(ctx context.Context, image *catalog.Image, as, method string, t target) (*http.Response, error) {
+	a := &registryRequest{handler: h, target: t, method: method, out: http.Header{
+		"User-Agent": {userAgent}, "Accept": {anyManifest}, "Accept-Encoding": {"identity"}, "Via": {origin.Via(nil)},
+	}}
+	ep := resolve(image.Registry, image.Repository, image.PlainHTTP)
+	if as != "" {
+		found := false
+		if h.vault != nil {
+			a.credential, found = h.vault.Credential(as, ep.host)
+		}
+		if !found || image.ServeStored && !a.credential.ServePrivate {
+			return nil, ErrNoPassword
+		}
+		a.token = clientToken{kind: tokenGateway}
+	}
+	resp, err := a.fetchFrom(ctx, ep)
+	if err == nil {
+		// Some registries redirect to their storage, even for manifests that they don't have.
+		resp, err = h.followStorage(resp)
+	}
+	if err == nil && resp.StatusCode == http.StatusOK {
+		return resp, nil
+	}
+	if err == nil {
+		err = refusalOf(resp, t, ep)
+		discard(resp)
+	}
+	switch e := refusalFor(err); {
+	case e.status == http.StatusNotFound:
+		return nil, ErrMissing
+	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden:
+		return nil, ErrDenied
+	case isLimit(e.status):
+		return nil, ErrLimited
+	default:
+		return nil, errors.New(e.message)
+	}
+}
+
+// followStorage follows a redirect that clients would follow. Other servers get no credentials.
+func (h *Handler) followStorage(resp *http.Response) (*http.Response, error) {
+	if !origin.IsRedirect(resp.StatusCode) {
+		return resp, nil
+	}
+	defer discard(resp)
+	next, err := origin.Next(resp)
+	if err != nil {
+		return nil, fmt.Errorf("follow the registry's redirect: %w", err)
+	}
+	return follow(h.pauses.as(0), next, maxRedirects, func(*http.Response) bool { return true })
+}

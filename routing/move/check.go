@@ -1,0 +1,253 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/container"
+)
+
+// Registries asks the registries of images. See [container.Handler], also for the errors.
+type Registries interface {
+	AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (string, error)
+	AskTags(ctx context.Context, image *catalog.Image, as string) ([]string, error)
+}
+
+// Limits of a check.
+const (
+	// MaxTags is the number of pulled tags from which an image isn't checked.
+	MaxTags = 2000
+
+	maxRequests = 8 // at once, of all checks of a node
+	maxImages   = 4 // at once, of one check; few, so that a check that runs out of time has finished some
+	requestTime = 10 * time.Second
+)
+
+// Obstacle is why an image isn't ready.
+type Obstacle string
+
+// The obstacles.
+const (
+	NoImage      Obstacle = "no image"
+	NoTags       Obstacle = "no tags"       // see [Verdict.Tags]
+	OtherContent Obstacle = "other content" // Tags have another digest at the new registry
+	NotPublic    Obstacle = "not public"    // the image is public today, and private or missing there
+	NoPassword   Obstacle = "no password"   // the image is private, and no stored password opens it there
+	Limited      Obstacle = "limited"       // the new registry's rate limit is reached
+	Unreachable  Obstacle = "unreachable"   // see [Verdict.Err]
+	Copies       Obstacle = "copies"        // its failover registries or mirrors would stop working
+	TooManyTags  Obstacle = "too many tags"
+	OutOfTime    Obstacle = "out of time"
+)
+
+// Verdict is the result of checking an image.
+type Verdict struct {
+	Package, Moved *catalog.Package
+
+	Obstacle Obstacle // empty: the image is ready
+	Tags     []string // those that are in the way
+	Has      []string // tags at the new registry, if it lacks others
+	Err      error
+
+	Found      int64    // pulled tags that the new registry has
+	Uncompared int64    // those whose digest at one of the registries is unknown
+	Digests    []string // that clients pull without a tag, and only the old registry has
+}
+
+// Checker checks images. It is safe for concurrent use.
+type Checker struct {
+	registries Registries
+	slots      chan struct{} // of requests; further ones wait
+}
+
+// NewChecker returns a checker.
+func NewChecker(registries Registries) *Checker {
+	return &Checker{registries, make(chan struct{}, maxRequests)}
+}
+
+// Check finds out which images are ready: the new registry has each tag that was pulled, with the same digest.
+// Tags that the old registry no longer has don't matter. If the old one can't be asked, which is a reason to
+// move, digests aren't compared. pulled has the tags and digests by package ID. When ctx ends, the remaining
+// images are [OutOfTime].
+func (c *Checker) Check(ctx context.Context, plan Plan, images []*catalog.Package, pulled map[string][]string) []Verdict {
+	run := &check{Checker: c}
+	verdicts := make([]Verdict, len(images))
+	each(len(images), maxImages, func(i int) {
+		v := &verdicts[i]
+		v.Package, v.Moved = images[i], plan.Moved(images[i])
+		v.Obstacle = run.image(ctx, v, pulled[v.Package.ID])
+	})
+	return verdicts
+}
+
+// each calls f with the numbers below n, at most limit at once.
+func each(n, limit int, f func(i int)) {
+	var group sync.WaitGroup
+	free := make(chan struct{}, limit)
+	for i := range n {
+		free <- struct{}{}
+		group.Go(func() {
+			defer func() { <-free }()
+			f(i)
+		})
+	}
+	group.Wait()
+}
+
+// check is one call of [Checker.Check].
+type check struct {
+	*Checker
+	failed sync.Map // the error by registry that is down or limits requests, and gets no more
+}
+
+// ask sends one request to the registry of an image.
+func ask[T any](ctx context.Context, c *check, image *catalog.Image, request func(context.Context) (T, error)) (result T, err error) {
+	select {
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
+	case <-ctx.Done():
+		return result, ctx.Err()
+	}
+	if err, ok := c.failed.Load(image.Registry); ok {
+		return result, err.(error)
+	}
+	limited, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	result, err = request(limited)
+	if err != nil && ctx.Err() != nil {
+		return result, ctx.Err()
+	}
+	if obstacle := obstacleOf(err); obstacle == Limited || obstacle == Unreachable {
+		c.failed.LoadOrStore(image.Registry, err)
+	}
+	return result, err
+}
+
+func (c *check) digest(ctx context.Context, image *catalog.Image, as, reference string) (string, error) {
+	return ask(ctx, c, image, func(ctx context.Context) (string, error) { return c.registries.AskDigest(ctx, image, as, reference) })
+}
+
+func (c *check) tags(ctx context.Context, image *catalog.Image, as string) ([]string, error) {
+	return ask(ctx, c, image, func(ctx context.Context) ([]string, error) { return c.registries.AskTags(ctx, image, as) })
+}
+
+func obstacleOf(err error) Obstacle {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, container.ErrMissing):
+		return NoImage
+	case errors.Is(err, container.ErrDenied):
+		return NotPublic
+	case errors.Is(err, container.ErrNoPassword):
+		return NoPassword
+	case errors.Is(err, container.ErrLimited):
+		return Limited
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return OutOfTime
+	}
+	return Unreachable
+}
+
+// image checks one image, and fills in the rest of its verdict.
+func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle {
+	old, next := v.Package.Image, v.Moved.Image
+	switch {
+	case breaksCopies(old, next):
+		return Copies
+	case len(pulled) >= MaxTags:
+		return TooManyTags
+	}
+	// A stored password may only open an image that is private today: anonymous clients have none.
+	var oldAs, nextAs string
+	if old.AllowPrivatePulls || old.ServeStored {
+		if _, err := c.tags(ctx, old, ""); errors.Is(err, container.ErrDenied) {
+			oldAs = v.Package.Owner
+		}
+	}
+	if old.ServeStored { // clients with a gateway token need it even for a public image
+		if _, err := c.tags(ctx, next, v.Package.Owner); errors.Is(err, container.ErrNoPassword) {
+			return NoPassword
+		}
+	}
+	has, err := c.tags(ctx, next, "")
+	if oldAs != "" && errors.Is(err, container.ErrDenied) {
+		nextAs = oldAs
+		if has, err = c.tags(ctx, next, nextAs); errors.Is(err, container.ErrDenied) {
+			return NoPassword
+		}
+	}
+	listed := obstacleOf(err) // decides only if no tag is found, because some registries don't list tags
+	if listed != "" && listed != NoImage && listed != NotPublic {
+		v.Err = err
+		return listed
+	}
+
+	pulled = slices.DeleteFunc(slices.Clone(pulled), func(tag string) bool { return v.Package.Withdrawal(tag) != nil })
+	type answers struct {
+		old, next       string
+		oldErr, nextErr error
+	}
+	all := make([]answers, len(pulled))
+	each(len(pulled), maxRequests, func(i int) {
+		a := &all[i]
+		if a.next, a.nextErr = c.digest(ctx, next, nextAs, pulled[i]); a.nextErr == nil || errors.Is(a.nextErr, container.ErrMissing) {
+			a.old, a.oldErr = c.digest(ctx, old, oldAs, pulled[i])
+		}
+	})
+	var missing, other []string
+	for i, a := range all {
+		switch obstacle := obstacleOf(a.nextErr); {
+		case obstacle != "" && obstacle != NoImage:
+			v.Err = a.nextErr
+			return obstacle
+		case obstacleOf(a.oldErr) == OutOfTime:
+			return OutOfTime
+		case obstacle == NoImage && errors.Is(a.oldErr, container.ErrMissing):
+		case strings.Contains(pulled[i], ":"):
+			if obstacle == NoImage {
+				v.Digests = append(v.Digests, pulled[i])
+			}
+		case obstacle == NoImage:
+			missing = append(missing, pulled[i])
+		case a.old == "" || a.next == "":
+			v.Found++
+			v.Uncompared++
+		case a.old != a.next:
+			other = append(other, pulled[i])
+		default:
+			v.Found++
+		}
+	}
+	switch {
+	case v.Found == 0 && len(other) == 0 && len(has) == 0:
+		return cmp.Or(listed, NoImage)
+	case len(missing) > 0:
+		v.Tags, v.Has = missing, has
+		return NoTags
+	case len(other) > 0:
+		v.Tags = other
+		return OtherContent
+	}
+	return ""
+}
+
+// CopyCommand returns commands that copy what the new registry lacks, with all platforms and the same digests.
+func (v *Verdict) CopyCommand() string {
+	from, to := Location(v.Package.Image), Location(v.Moved.Image)
+	if v.Obstacle == "" {
+		var lines []string
+		for _, digest := range v.Digests {
+			lines = append(lines, fmt.Sprintf("crane copy %s@%s %s@%[2]s", from, digest, to))
+		}
+		return strings.Join(lines, "\n")
+	}
+	return "crane copy --all-tags " + from + " " + to
+}

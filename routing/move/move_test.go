@@ -1,0 +1,164 @@
+package move_test
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/container"
+	"github.com/tallygate/tallygate/routing/move"
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+func digest(content string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(content))) }
+
+// registry serves images, which have the content of each tag. The tag "!" makes one private, and "429" limits it.
+type registry struct {
+	host            string
+	images          map[string]map[string]string
+	running, asked  atomic.Int64
+	crowded, pulled atomic.Bool
+}
+
+func newRegistry(t *testing.T, images map[string]map[string]string) *registry {
+	r := &registry{images: images}
+	server := httptest.NewServer(r)
+	t.Cleanup(server.Close)
+	r.host = server.Listener.Addr().String()
+	return r
+}
+
+func (g *registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if g.running.Add(1) > 8 {
+		g.crowded.Store(true)
+	}
+	defer g.running.Add(-1)
+	g.asked.Add(1)
+	name, tag, manifest := strings.Cut(strings.TrimSuffix(strings.TrimPrefix(r.URL.Path, "/v2/"), "/tags/list"), "/manifests/")
+	tags := g.images[name]
+	_, password, _ := r.BasicAuth()
+	switch {
+	case password != "right" && (tags["!"] != "" || name == "" && g.images["acme/secret"] != nil):
+		w.Header().Set("Www-Authenticate", `Basic realm="test"`)
+		w.WriteHeader(http.StatusUnauthorized)
+	case name == "":
+	case tags["429"] != "":
+		w.WriteHeader(http.StatusTooManyRequests)
+	case tags == nil, manifest && tags[tag] == "":
+		w.WriteHeader(http.StatusNotFound)
+	case manifest:
+		g.pulled.CompareAndSwap(false, r.Method != http.MethodHead)
+		w.Header().Set("Docker-Content-Digest", digest(tags[tag]))
+	default:
+		_ = json.NewEncoder(w).Encode(map[string]any{"tags": slices.Sorted(maps.Keys(tags))})
+	}
+}
+
+// vault has a password for each registry, or none.
+type vault struct {
+	container.Vault
+	password string
+}
+
+func (v vault) Credential(owner, _ string) (container.Credential, bool) {
+	return container.Credential{ID: "c", Owner: owner, Username: "bot", Password: v.password}, v.password != ""
+}
+
+func check(t *testing.T, password, from, to string, image catalog.Image, pulled ...string) move.Verdict {
+	pool := origin.New(origin.Options{AllowPrivate: true, HeaderTimeout: time.Minute, IdleTimeout: time.Minute})
+	t.Cleanup(pool.CloseIdle)
+	plan, err := move.NewPlan(from+"/acme", to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	image.Registry, image.PlainHTTP = from, true
+	checker := move.NewChecker(container.New(container.Options{Origins: pool, Vault: vault{password: password}, PlainCredentials: true}))
+	p := &catalog.Package{ID: "p", Owner: "acme", Image: &image, Withdrawn: []catalog.Withdrawal{{Version: "0.9"}}}
+	return checker.Check(t.Context(), plan, []*catalog.Package{p}, map[string][]string{"p": pulled})[0]
+}
+
+func TestOnlyImagesWithAllPulledTagsAreReady(t *testing.T) {
+	type tags = map[string]string
+	pinned := digest("pinned")
+	for name, c := range map[string]struct {
+		old, next tags
+		password  string
+		want      move.Obstacle
+		detail    []string
+	}{
+		"copied":                 {tags{"1": "a", "2": "b", "3": "c"}, tags{"1": "a", "2": "b"}, "", "", nil},
+		"tag deleted at the old": {tags{"1": "a"}, tags{"1": "a"}, "", "", nil},
+		"tag withdrawn":          {tags{"0.9": "z", "1": "a"}, tags{"1": "a"}, "", "", nil},
+		"no tag in use":          {tags{"3": "c"}, tags{"3": "c"}, "", "", nil},
+		"digest missing":         {tags{"1": "a", pinned: "pinned"}, tags{"1": "a"}, "", "", []string{pinned}},
+		"tag missing":            {tags{"1": "a", "2": "b"}, tags{"1": "a"}, "", move.NoTags, []string{"2"}},
+		"another digest":         {tags{"1": "a", "2": "b"}, tags{"1": "a", "2": "x"}, "", move.OtherContent, []string{"2"}},
+		"image missing":          {tags{"1": "a"}, nil, "", move.NoImage, nil},
+		"unused image missing":   {tags{"3": "c"}, nil, "", move.NoImage, nil},
+		"rate limit":             {tags{"1": "a"}, tags{"429": "y"}, "", move.Limited, nil},
+		"public becomes private": {tags{"1": "a"}, tags{"!": "y", "1": "a"}, "right", move.NotPublic, nil},
+		"private":                {tags{"!": "y", "1": "a"}, tags{"!": "y", "1": "a"}, "right", "", nil},
+		"private, tag missing":   {tags{"!": "y", "1": "a", "2": "b"}, tags{"!": "y", "1": "a"}, "right", move.NoTags, []string{"2"}},
+		"private, no password":   {tags{"!": "y", "1": "a"}, tags{"!": "y", "1": "a"}, "", move.NoPassword, nil},
+		"private, old password":  {tags{"!": "y", "1": "a"}, tags{"!": "y", "1": "a"}, "wrong", move.NoPassword, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			serve := func(image tags) *registry {
+				images := map[string]tags{"acme/app": image}
+				if image["!"] != "" {
+					images["acme/secret"] = image
+				}
+				return newRegistry(t, images)
+			}
+			old, next := serve(c.old), serve(c.next)
+			image := catalog.Image{Repository: "acme/app", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
+			v := check(t, c.password, old.host, next.host, image, "0.9", "1", "2", pinned, "../no tag")
+			if v.Obstacle != c.want || !slices.Equal(append(v.Tags, v.Digests...), c.detail) || v.Uncompared > 0 || old.pulled.Load() || next.pulled.Load() {
+				t.Errorf("got %+v, want %q %v and no pull", v, c.want, c.detail)
+			}
+		})
+	}
+}
+
+func TestRegistryThatLimitsRequestsGetsNoMore(t *testing.T) {
+	tags := map[string]string{}
+	for i := range 200 {
+		tags[fmt.Sprint("v", i)] = "a"
+	}
+	old := newRegistry(t, map[string]map[string]string{"acme/app": {"429": "y"}})
+	next := newRegistry(t, map[string]map[string]string{"other/app": tags})
+	v := check(t, "", old.host, next.host+"/other", catalog.Image{Repository: "acme/app"}, slices.Collect(maps.Keys(tags))...)
+	if v.Obstacle != "" || v.Found != 200 || v.Uncompared != 200 || old.asked.Load() > 10 || next.crowded.Load() {
+		t.Errorf("got %+v after %d requests to the old registry; more than 8 at once: %t", v, old.asked.Load(), next.crowded.Load())
+	}
+}
+
+func TestPlans(t *testing.T) {
+	image := catalog.Image{Registry: "old:5000", Repository: "acme/tools/app", PlainHTTP: true, PrivatePulls: catalog.PrivatePulls{TokenHost: "auth.old"}}
+	for to, want := range map[string]*catalog.Image{
+		" GHCR.io ":              {Registry: "ghcr.io", Repository: "acme/tools/app"},
+		"https://ghcr.io/a/b/":   {Registry: "ghcr.io", Repository: "a/b/tools/app", Name: "acme/tools/app"},
+		"new:5000/acme":          {Registry: "new:5000", Repository: "acme/tools/app", PlainHTTP: true},
+		"old:5000":               nil,
+		"old:5000/acme":          nil,
+		"acme":                   nil,
+		"ghcr.io/acme/app:1":     nil,
+		"docker pull ghcr.io/go": nil,
+		"":                       nil,
+	} {
+		plan, err := move.NewPlan("old:5000/acme", to)
+		if got := plan.Moved(&catalog.Package{Image: &image}).Image; (err != nil) != (want == nil) || err == nil && !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %+v, %v, want %+v", to, got, err, want)
+		}
+	}
+}
