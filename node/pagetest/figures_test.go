@@ -670,7 +670,7 @@ func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
 	follow := func(path, text string) string {
 		t.Helper()
 		for _, a := range s.page(path, http.StatusOK).all("a") {
-			if strings.TrimSpace(textOf(a)) == text {
+			if label := textOf(a); label == text || strings.HasPrefix(label, text+" ") && strings.HasSuffix(label, " problems") {
 				return attr(a, "href")
 			}
 		}
