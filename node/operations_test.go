@@ -3,16 +3,18 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/ui/operate"
 )
 
 func TestOperatorPagesCombineAllNodes(t *testing.T) {
 	first := startTestNode(t)
-	second := startJoined(t, first, "n2")
+	second := startJoined(t, first, "n2", func(c *config.Config) { c.AllowPrivate = true })
 	client := newClient()
 	defer client.CloseIdleConnections()
 	for range 2 {
@@ -39,6 +41,18 @@ func TestOperatorPagesCombineAllNodes(t *testing.T) {
 		}
 		return nil
 	})
+
+	// Any node can be asked whether an origin responds to it.
+	for status, want := range map[int]bool{http.StatusNotFound: true, http.StatusBadGateway: false} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		eventually(t, fmt.Sprint("the result for status ", status), func() error {
+			if first.operations.Reaches(t.Context(), second.id, server.URL) != want {
+				return fmt.Errorf("got %t", !want)
+			}
+			return nil
+		})
+		server.Close()
+	}
 
 	// Operators can drain any node on the pages of another one.
 	b := &browser{t: t, cookies: map[string]string{}}

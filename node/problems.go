@@ -30,7 +30,7 @@ func (n *Node) newProblems() {
 		Cluster: func(ctx context.Context) problems.Cluster {
 			return problems.Cluster{Nodes: n.operations.Nodes(ctx), Leaderless: n.cluster.Leaderless(), Started: n.started}
 		},
-		Domain: n.domains.Status, Certificates: n.certificateState, Logger: n.component("problems"),
+		Reaches: n.operations.Reaches, Domain: n.domains.Status, Certificates: n.certificateState, Logger: n.component("problems"),
 	})
 	n.registry.MustRegister(n.problems)
 	n.stack.Push("checks for problems", n.problems.Close)
@@ -82,8 +82,8 @@ func (n *Node) observed(recording *analytics.Status) (o problems.Observed) {
 	}
 	if lacks := n.analytics.ReportsLack(); lacks != "" {
 		add(problems.ReportsLack, "missing: "+lacks, "")
-	} else if c := recording.CatchUp; c != nil {
-		add(problems.StoreIncomplete, cmp.Or(c.Problem, c.Lacks), "")
+	} else if c := recording.CatchUp; c != nil && c.Problem+c.Lacks != "" {
+		add(problems.StoreIncomplete, cmp.Or(c.Problem, "missing: "+c.Lacks), "")
 	}
 	add(problems.ClockDoubted, recording.Clock, "")
 	if s := recording.Store; s != nil && s.MissingFiles > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,7 +37,8 @@ const (
 // Options are the sources of a [Finder].
 type Options struct {
 	View         func() *catalog.View
-	Cluster      func(ctx context.Context) Cluster // asks all nodes
+	Cluster      func(ctx context.Context) Cluster                     // asks all nodes
+	Reaches      func(ctx context.Context, nodeID, origin string) bool // lets a node send a request
 	Reports      Reports
 	Domain       func(*catalog.View, *catalog.Domain) domains.Status
 	Certificates func() CertificateState
@@ -164,6 +166,9 @@ func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {
 		}
 	}
 	list := append(List{}, v.nodeProblems(&s.nodes)...)
+	if scope.PackageID != "" { // only what affects its downloads or statistics
+		list = slices.DeleteFunc(list, func(p Problem) bool { return !p.Critical() && faultTexts[p.Kind].public == "" })
+	}
 	list = append(list, v.originProblems(failures, &s.nodes)...)
 	list = append(list, v.hostProblems(s.hosts)...)
 	list = append(list, v.releaseProblems(s.releases)...)

@@ -90,7 +90,7 @@ func (v viewer) domainProblem(d *catalog.Domain, s domains.Status) Problem {
 	p.Action.Obvious = p.Action.Path != "" && s.Serves == s.State.Serves()
 	switch {
 	case s.State == catalog.Pending:
-		p.Kind, p.Title, p.Effect = "domain-pending", d.Name+" isn’t verified yet", "Downloads from it work once it is."
+		p.Kind, p.Title, p.Effect = "domain-pending", d.Name+" isn’t verified yet", "Downloads from it don’t work yet."
 	case !s.Serves:
 		p.Kind, p.Title, p.Effect = "domain-not-served", d.Name+" isn’t served", "No package uses it."
 		if v.view.Attachments(d.Owner, d.Name) > 0 {

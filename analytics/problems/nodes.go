@@ -53,13 +53,16 @@ type Observed struct {
 type nodeFacts struct {
 	Cluster
 	at   time.Time
-	uses map[string]*Use // of the origins that fail, by [origin.Key]
+	uses map[string]*Use // of the origins that fail, by [hostOf]
+
+	elsewhere map[string]reach // of the origins that are down for some nodes
 }
 
-func (f *Finder) readNodes(ctx context.Context, _ nodeFacts) nodeFacts {
+func (f *Finder) readNodes(ctx context.Context, last nodeFacts) nodeFacts {
 	facts := nodeFacts{Cluster: f.opts.Cluster(ctx), at: f.opts.Now()}
 	facts.Nodes = slices.DeleteFunc(facts.Nodes, func(n Node) bool { return n.State == cluster.StateLeft })
 	facts.uses = failingUses(f.opts.View(), &facts)
+	facts.elsewhere = f.tryElsewhere(ctx, &facts, last.elsewhere)
 	return facts
 }
 

@@ -6,12 +6,14 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
 const (
@@ -42,6 +44,7 @@ func (f *Finder) readFailures(ctx context.Context, scope Scope) failureFacts {
 // outage is an origin whose last requests failed.
 type outage struct {
 	host  string // see [hostOf]
+	name  string // in health data
 	nodes []string
 	down  bool // a node has stopped using it
 	since time.Time
@@ -57,7 +60,7 @@ func (c *nodeFacts) outages() (list []outage) {
 			}
 			host := hostOf(h.Host)
 			if _, ok := index[host]; !ok {
-				index[host], list = len(list), append(list, outage{host: host, since: h.Since, err: h.Error})
+				index[host], list = len(list), append(list, outage{host: host, name: h.Host, since: h.Since, err: h.Error})
 			}
 			o := &list[index[host]]
 			if o.down = o.down || !h.Up; !slices.Contains(o.nodes, c.Nodes[i].Name) {
@@ -69,6 +72,41 @@ func (c *nodeFacts) outages() (list []outage) {
 		}
 	}
 	return list
+}
+
+// reach tells whether an origin responded to a node that had no failures with it.
+type reach struct {
+	ok bool
+	at time.Time
+}
+
+// tryElsewhere finds out which origins are only down for some nodes. A node without failures may just not have
+// tried, and sending all clients to it wouldn't help then.
+func (f *Finder) tryElsewhere(ctx context.Context, c *nodeFacts, last map[string]reach) map[string]reach {
+	const most, keep = 8, 30 * time.Second // requests at a time, and how long their results hold
+	outages := c.outages()
+	results, tries := make([]reach, len(outages)), 0
+	var trying sync.WaitGroup
+	for i, o := range outages {
+		use := c.uses[o.host]
+		j := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.serves() && n.Report != nil && !slices.Contains(o.nodes, n.Name) })
+		switch {
+		case j < 0 || !o.down || len(use.Packages)+len(use.Collections) == 0:
+		case slices.ContainsFunc(c.Nodes[j].Origins, func(h origin.Health) bool { return h.Host == o.name && h.Checked && h.Failures == 0 }):
+			results[i].ok = true
+		case c.at.Sub(last[o.host].at) < keep:
+			results[i] = last[o.host]
+		case tries < most:
+			tries++
+			trying.Go(func() { results[i] = reach{f.opts.Reaches(ctx, c.Nodes[j].ID, o.name), c.at} })
+		}
+	}
+	trying.Wait()
+	byHost := make(map[string]reach, len(outages))
+	for i, o := range outages {
+		byHost[o.host] = results[i]
+	}
+	return byHost
 }
 
 // failures are failed downloads from one origin, or from several.
@@ -273,10 +311,8 @@ func (v viewer) outageProblem(o outage, all []outage, c *nodeFacts, failed *fail
 	}
 	p.Action = v.edit(p.Packages, "Edit package", remedy)
 
-	// A node without failures may not have tried, unless it checks the origin regularly. Even so, it is
-	// where clients are best sent.
 	affected := func(n *Node) bool { return slices.Contains(o.nodes, n.Name) }
-	if !v.operator() || !o.down || len(c.named(func(n *Node) bool { return n.serves() && n.Report != nil && !affected(n) })) == 0 {
+	if !v.operator() || !c.elsewhere[o.host].ok {
 		return List{p}
 	}
 	p.Kind, p.Title = "origin-down-from-nodes", p.Host+" is down from "+some(o.nodes)

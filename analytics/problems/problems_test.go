@@ -31,6 +31,7 @@ type world struct {
 	cluster      Cluster
 	failures     []report.Failure
 	err          error
+	nowhere      bool // no node reaches an origin
 	downloads    []report.Row
 	certificates []Certificate
 	asked        atomic.Int64  // how often the nodes were asked
@@ -94,6 +95,7 @@ func (w *world) finder() *Finder {
 			}
 			return Cluster{Nodes: slices.Clone(w.cluster.Nodes), Leaderless: w.cluster.Leaderless}
 		},
+		Reaches:      func(context.Context, string, string) bool { return !w.nowhere },
 		Certificates: func() CertificateState { return CertificateState{Troubled: w.certificates} },
 		Logger:       slog.Default(), Now: func() time.Time { return now },
 	})
@@ -204,6 +206,10 @@ func TestProblems(t *testing.T) {
 			func(w *world) { w.down(0, 0, 1, 2) },
 			"critical origin-down: ghcr.io has been unavailable since 11:00 UTC | Downloads of 2 packages fail unless they are cached. | Edit moon",
 		},
+		"the other nodes just haven't tried": {
+			func(w *world) { w.down(0, 1); w.fail("server", 6); w.nowhere = true },
+			"critical origin-down: ghcr.io has been unavailable since 11:00 UTC | 6 requests for acme/server failed. | Edit package",
+		},
 		"nobody has asked it since": {func(w *world) { w.down(time.Hour, 0) }, ""},
 		"files are missing, and others refused": {
 			func(w *world) {
@@ -267,19 +273,20 @@ func TestPeopleSeeOnlyProblemsOfWhatTheyMaySee(t *testing.T) {
 		scope Scope
 		want  string
 	}{
-		"owner":                {Scope{User: ann, Cluster: true}, certificate + down + "21 requests for 2 packages failed. | Edit server\n" + recording},
-		"one package":          {Scope{User: kim, Cluster: true}, down + "1 request for acme/server failed. | \n" + recording},
-		"another package":      {Scope{User: kim, PackageID: "cli"}, ""},
-		"another organization": {Scope{User: ann, Owner: "orbit"}, ""},
-		"a package's domain":   {Scope{User: ann, PackageID: "cli"}, strings.TrimSuffix(certificate, "\n")},
-		"a message":            {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package"},
+		"owner":                      {Scope{User: ann, Cluster: true}, certificate + down + "21 requests for 2 packages failed. | Edit server\n" + recording},
+		"one package":                {Scope{User: kim, Cluster: true}, down + "1 request for acme/server failed. | \n" + recording},
+		"another package":            {Scope{User: kim, PackageID: "cli"}, ""},
+		"another organization":       {Scope{User: ann, Owner: "orbit"}, ""},
+		"a package's domain":         {Scope{User: ann, PackageID: "cli"}, strings.TrimSuffix(certificate, "\n")},
+		"an operator's package page": {Scope{PackageID: "cli", Cluster: true}, certificate + strings.Replace(recording, "Some downloads aren’t counted", "Recording stopped on us1", 1) + "Show us1"},
+		"a message":                  {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package"},
 	} {
 		if got := w.list(c.scope); got != c.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
 		}
 		list, _ := w.finder().List(t.Context(), c.scope, Fresh)
 		for _, secret := range []string{"eu1", "eu2", "us1", "10.0.0.53", "/var/lib"} {
-			if strings.Contains(fmt.Sprint(list), secret) {
+			if (c.scope.User != nil || c.scope.Public) && strings.Contains(fmt.Sprint(list), secret) {
 				t.Errorf("%s: the list reveals %s: %v", name, secret, list)
 			}
 		}

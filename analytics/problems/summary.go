@@ -65,7 +65,7 @@ func (s *Findings) describe(check Check) (text string, unused bool) {
 		}
 		return "no failed downloads", false
 	case Releases:
-		return "no replaced files or vulnerable downloads", false
+		return "no vulnerable downloads", false
 	case Changes:
 		all, up := c.voters()
 		return fmt.Sprintf("%d of %s, %d needed", up, count(all, "voter", "voters"), all/2+1), false
@@ -91,7 +91,7 @@ func (s *Findings) describe(check Check) (text string, unused bool) {
 		if last := c.lastBackup(); !last.IsZero() {
 			return "last at " + viewer{now: c.at}.moment(last), false
 		}
-		return "none known; run tallygate backup", true
+		return "none known", true
 	}
 	return "unknown", true
 }

@@ -8,7 +8,9 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,6 +34,7 @@ import (
 const (
 	pathInsight = "/v1/insight" // requests a node's observations
 	pathDrain   = "/v1/drain"
+	pathReaches = "/v1/reaches" // asks a node whether an origin responds to it
 
 	// operationsTimeout is the maximum time that a page waits for other nodes.
 	operationsTimeout = time.Second
@@ -123,6 +126,7 @@ func New(opts Options) *Operations {
 		opts.Drain(d.On)
 		return struct{}{}, nil
 	}))
+	mux.Handle(pathReaches, rpc.Func(0, func(ctx context.Context, name string) (bool, error) { return o.reaches(ctx, name), nil }))
 	mux.Handle(pathFetchNetworks, rpc.Func(0, func(context.Context, struct{}) (struct{}, error) {
 		opts.Analytics.NetworksUpdater().Fetch()
 		return struct{}{}, nil
@@ -178,6 +182,37 @@ func (o *Operations) Nodes(ctx context.Context) (nodes []problems.Node) {
 		nodes = append(nodes, problems.Node{Member: m, Observed: in.Observed, Origins: in.Origins, Gateway: gateways[m.ID].Err, GatewaySince: gateways[m.ID].Since})
 	}
 	return nodes
+}
+
+// Reaches reports whether an origin, named as by [origin.At], responds to a node within a second.
+func (o *Operations) Reaches(ctx context.Context, nodeID, name string) (ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, operationsTimeout)
+	defer cancel()
+	if nodeID == o.opts.ID {
+		return o.reaches(ctx, name)
+	}
+	_, client := o.opts.Cluster.RPC()
+	return client.Call(ctx, rpc.Peer{ID: nodeID}, pathReaches, name, &ok) == nil && ok
+}
+
+func (o *Operations) reaches(ctx context.Context, name string) bool {
+	// A deadline would count as a failure of the origin, which may only be far away.
+	asking, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	if !strings.HasPrefix(name, "http://") {
+		name = "https://" + name
+	}
+	req, err := http.NewRequestWithContext(asking, http.MethodHead, name+"/", nil)
+	if err != nil {
+		return false
+	}
+	resp, err := o.opts.Origins.Transport().RoundTrip(req)
+	if err != nil {
+		return false
+	}
+	_ = resp.Body.Close() // it is empty
+	return resp.StatusCode < http.StatusInternalServerError
 }
 
 // Cluster implements [operate.Operations].

@@ -194,6 +194,7 @@ func Sample() *World {
 	}
 	w.Operate.Problems = problems.New(problems.Options{
 		View: w.Store.View, Cluster: w.Cluster.nodes, Reports: w.Reports, Releases: w.Releases.Lists, Domain: w.Manage.Domains.Status,
+		Reaches:      func(context.Context, string, string) bool { return true },
 		Certificates: func() problems.CertificateState { return problems.CertificateState{Valid: 2} },
 		Logger:       slog.Default(), Now: func() time.Time { return Now },
 	})
