@@ -273,13 +273,14 @@ func TestPeopleSeeOnlyProblemsOfWhatTheyMaySee(t *testing.T) {
 		scope Scope
 		want  string
 	}{
-		"owner":                      {Scope{User: ann, Cluster: true}, certificate + down + "21 requests for 2 packages failed. | Edit server\n" + recording},
-		"one package":                {Scope{User: kim, Cluster: true}, down + "1 request for acme/server failed. | \n" + recording},
-		"another package":            {Scope{User: kim, PackageID: "cli"}, ""},
-		"another organization":       {Scope{User: ann, Owner: "orbit"}, ""},
-		"a package's domain":         {Scope{User: ann, PackageID: "cli"}, strings.TrimSuffix(certificate, "\n")},
-		"an operator's package page": {Scope{PackageID: "cli", Cluster: true}, certificate + strings.Replace(recording, "Some downloads aren’t counted", "Recording stopped on us1", 1) + "Show us1"},
-		"a message":                  {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package"},
+		"owner":                {Scope{User: ann, Cluster: true}, certificate + down + "21 requests for 2 packages failed. | Edit server\n" + recording},
+		"one package":          {Scope{User: kim, Cluster: true}, down + "1 request for acme/server failed. | \n" + recording},
+		"another package":      {Scope{User: kim, PackageID: "cli"}, ""},
+		"another organization": {Scope{User: ann, Owner: "orbit"}, ""},
+		"a package's domain":   {Scope{User: ann, PackageID: "cli"}, strings.TrimSuffix(certificate, "\n")},
+		"an operator's package page": {Scope{PackageID: "cli", Cluster: true}, certificate + "critical certificate-missing: gate.test has no certificate | Downloads over HTTPS fail. | \n" +
+			strings.Replace(recording, "Some downloads aren’t counted", "Recording stopped on us1", 1) + "Show us1"},
+		"a message": {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package"},
 	} {
 		if got := w.list(c.scope); got != c.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
