@@ -217,7 +217,15 @@ func TestGatewayTokensPullWithStoredCredentials(t *testing.T) {
 	if _, err := g.pull("stored:1.2", "x", token); err == nil {
 		t.Error("a pull succeeded before the credential was stored")
 	}
+	const refused = "refuses the stored password"
+	g.storeCredential(t, "expired")
+	if _, err := g.pull("stored:1.2", "x", token); err == nil || !strings.Contains(g.Run("health"), refused) {
+		t.Errorf("with a wrong password: got error %v and the problems\n%s", err, g.Run("health"))
+	}
 	id := g.storeCredential(t, harness.PullerPassword+"\n")
+	if problems := g.Run("health"); strings.Contains(problems, refused) {
+		t.Errorf("problems after the password was replaced:\n%s", problems)
+	}
 	for range 2 {
 		if got, err := g.pull("stored:1.2", "x", token); err != nil || got != g.digest {
 			t.Fatalf("pull with a gateway token: %s, %v", got, err)
