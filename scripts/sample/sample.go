@@ -116,6 +116,8 @@ SELECT uuid() AS id, moment AS time,
 	CASE WHEN known THEN (['Example Motors', 'Example Bank', 'Northern Example Rail', 'Example Telescope Society', 'University of Example',
 		'Example Foods', 'City of Example', 'Example Press', 'Example Energy', 'Example Shipyards'])[who] END AS company,
 	CASE WHEN known THEN (['motors', 'bank', 'rail', 'telescope', 'university', 'foods', 'city', 'press', 'energy', 'shipyards'])[who] || '.example' END AS company_domain,
+	CASE WHEN known THEN company WHEN network_type = 'hosting' THEN (['Example Cloud', 'Example Hosting'])[1 + o %% 2]
+		WHEN network_type = 'isp' THEN (['Example Telecom', 'Example Cable', 'Example Mobile'])[1 + o %% 3] END AS network_owner,
 	false AS bot, true AS counted, ([200, 302, 302, 200, 200])[p] AS status, $node AS node, 'eu' AS region, if(client = 'browser', 'browser', 'client') AS client_class,
 	true AS countable, $node AS stream, '00000000-0000-4000-8000-000000000001'::UUID AS incarnation, ((%[1]d - age) * 100000 + i)::UBIGINT AS sequence, 0 AS position
 FROM sources WHERE moment < $until::TIMESTAMP ORDER BY moment`, days, perDay, newestMinor, newestAge, releaseEvery, farmAge)
