@@ -32,14 +32,15 @@
 //     one client to another. People and automation don't replace each other.
 //
 // Senders are compared first. Packages, networks, countries and clients follow, among the downloads of the
-// sender if one is a cause. The first of these causes is named, unless a later one makes up clearly more of
-// the change, or as much with far fewer downloads. If other senders of that value changed too, it is named
-// without a sender.
+// sender if one is a cause; they must then make up half of its change, too. After a move between networks,
+// countries and clients aren't compared. The first of these causes is named, unless a later one makes up
+// clearly more of the change, or as much with far fewer downloads. If other senders of that value changed too,
+// it is named without a sender.
 //
 // A release is named if the cause (without one, the total) made a step between the day before the release
 // and two days after it, stayed there until the end of the period, and the step makes up half of its
-// change. That needs a week of counts on each side. If there are several packages, only releases of a
-// package that is a cause count.
+// change. That needs a week of counts on each side. The return from a dip or a peak is no step. If there are
+// several packages, only releases of a package that is a cause count.
 //
 // # Output
 //

@@ -112,14 +112,19 @@ func Explain(in Input) Result {
 	}
 
 	sender := anySender
-	if v, ok := cause(d.values(Sender, anySender), total, total.change()); ok {
+	if v, found := cause(d.values(Sender, anySender), total, total.change()); found == isCause {
 		sender, f.Sender, f.subject, f.share = v.key, v.key, v, v.change()/total.change()
 	}
 	within := f.subject
 	onePackage := len(d.values(Package, anySender)) <= 1
 	var best *value
+	change := math.Copysign(max(math.Abs(total.change()), math.Abs(within.change())), total.change())
 	for _, dimension := range Dimensions() {
-		v, ok := cause(d.values(dimension, sender), within, total.change())
+		v, found := cause(d.values(dimension, sender), within, change)
+		if found == isMove && dimension == Network {
+			break // its country and client would only be what is left of the move
+		}
+		ok := found == isCause
 		if ok && dimension == Package {
 			f.releasesOf = v.key
 		}
@@ -146,10 +151,19 @@ func Explain(in Input) Result {
 	return f.worded(in)
 }
 
-// cause returns the value that is a cause of a change, if there is one. The values are parts of whole.
-func cause(values []value, whole value, change float64) (value, bool) {
+// verdict is what a value has to do with a change.
+type verdict int
+
+const (
+	isNoCause verdict = iota
+	isMove            // another value replaced it
+	isCause
+)
+
+// cause returns the value that has most of a change, and whether it is a cause. The values are parts of whole.
+func cause(values []value, whole value, change float64) (value, verdict) {
 	if len(values) == 0 {
-		return value{}, false
+		return value{}, isNoCause
 	}
 	v := values[0]
 	for _, other := range values {
@@ -159,7 +173,7 @@ func cause(values []value, whole value, change float64) (value, bool) {
 	}
 	rest := whole.without(v)
 	if v.key == "" || v.key == report.Others || v.change()/change < major || rest.before <= 0 {
-		return v, false
+		return v, isNoCause
 	}
 	others, unlisted := []value{}, rest
 	for _, other := range values {
@@ -167,7 +181,7 @@ func cause(values []value, whole value, change float64) (value, bool) {
 			continue
 		}
 		if -other.change()/v.change() >= replaced && (v.dimension != Sender || other.key == "") {
-			return v, false
+			return v, isMove
 		}
 		others, unlisted = append(others, other), unlisted.without(other)
 	}
@@ -176,7 +190,10 @@ func cause(values []value, whole value, change float64) (value, bool) {
 	usual := max(sign*rest.rate(), sign*medianRate(append(others, unlisted)))
 	beyond := sign*v.change() - usual*v.before
 	noise := math.Hypot(v.noise(), rest.noise()*v.before/rest.before)
-	return v, sign*v.rate() >= faster*usual && beyond > certain*noise
+	if sign*v.rate() < faster*usual || beyond <= certain*noise {
+		return v, isNoCause
+	}
+	return v, isCause
 }
 
 // medianRate returns the rate of change of the typical download of the earlier period.

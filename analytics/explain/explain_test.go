@@ -105,6 +105,7 @@ func TestExplain(t *testing.T) {
 		"of another package":     {two, []effect{during(release, length, .28, auto, "wren")}, "Downloads fell by #%, all of it automation. Automated downloads of wren fell by #%." + same},
 		"before a release":       {one, []effect{during(release-4, length, .28, auto)}, "Downloads fell by #%, all of it automation." + same},
 		"a peak at a release":    {one, []effect{during(release, release+3, 3, auto)}, "Downloads rose by #%, all of it automation." + same},
+		"back from a holiday":    {one, []effect{during(45, release, .2, people)}, "Downloads rose by #%, all of it by people."},
 		"a popular release":      {one, []effect{during(release, length, 1.5)}, "Downloads rose by 50% when 2.4.0 came out on 24 Nov. Downloads by people rose by #%."},
 		"a new mirror":           {one, []effect{during(56, length, 3000, "Mirror")}, "Downloads rose by #%, all of it automation. Automated downloads from Mirror rose from # to #." + same},
 		"a mirror takes over":    {one, []effect{during(56, length, .5), during(56, length, 1000, "Mirror")}, "Downloads fell by #%. No single cause. Downloads by people fell by 50%."},

@@ -86,6 +86,11 @@ func (d *data) stepOf(v value) (day int, ok bool) {
 	if height <= certain*noise || explained < major*sign*v.change() || max(jump(day-week), jump(day+week)) > height/2 {
 		return 0, false
 	}
+	for i := day - 3*week; i < day; i++ {
+		if jump(i) < -height/2 {
+			return 0, false // the return from a holiday or a peak
+		}
+	}
 	// A peak of a few days is over before the first week is.
 	if sign*(v.sum(days{day + 4, day + week})-v.sum(days{day + 4 - week, day})) < height/week {
 		return 0, false
