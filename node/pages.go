@@ -174,11 +174,15 @@ func (n *Node) newBase(regions *uptime.Service) (base *http.ServeMux, front func
 // baseServes reports whether the handler of the base domain takes precedence over the owner who is served at the
 // gateway's address.
 func baseServes(base *http.ServeMux, r *http.Request) bool {
-	if strings.HasPrefix(r.URL.Path, "/assets/") {
-		return page.IsAsset(r.URL.Path)
+	// Asking the mux for every path would cost more than a redirect.
+	switch path := r.URL.Path; {
+	case strings.HasPrefix(path, "/assets/"):
+		return page.IsAsset(path)
+	case strings.Contains(path, "-badge/"), path == "/status", path == probe.Path, path == "/readyz":
+		_, pattern := base.Handler(r)
+		return pattern != ""
 	}
-	_, pattern := base.Handler(r)
-	return pattern != "" && r.URL.Path != "/"
+	return false
 }
 
 // newFront returns the public pages at the root of owners' hosts.

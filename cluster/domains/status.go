@@ -81,8 +81,12 @@ func (v *Verifier) Status(view *catalog.View, d *catalog.Domain) Status {
 		until := seen.FailingSince.Add(v.opts.Grace)
 		s.ServesUntil = &until
 	}
-	if s.Serves && d.Name == view.Address().Host() {
+	if d.State == catalog.Asserted && d.Name == view.Address().Host() {
 		s.Records, s.Summary = []Record{}, "The gateway serves this domain. It is its address, which `tallygate setup` checks."
+		if seen.Target.Missed() {
+			s.Summary = "This is the gateway's address, but its DNS records don't lead here: " + seen.Target.Text + "."
+			s.Todo = "An operator sees the right record with `tallygate setup`, or under Gateway’s address in the account menu."
+		}
 		return s
 	}
 	s.Records = v.requiredRecords(d, seen)

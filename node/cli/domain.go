@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/certificates"
+	"github.com/tallygate/tallygate/routing/address"
 )
 
 type domainAddCommand struct {
@@ -146,6 +147,9 @@ func printDomain(out io.Writer, s *domains.Status) error {
 	}
 	for _, remark := range remarks {
 		fmt.Fprintln(out, remark)
+	}
+	if only := address.ReachOf(s.Target).Only(); only != "" && len(s.Records) > 0 {
+		fmt.Fprintln(out, s.Target, "works", only, "until you set the gateway's address with `tallygate setup`.")
 	}
 	fmt.Fprintln(out, "\nCertificate:", s.Certificate.Text)
 	if s.CheckedAt != nil {

@@ -94,7 +94,10 @@ func (o *Operations) reachSteps(ctx context.Context) (domain, https figures.Step
 		}
 		// A step shows its first check that failed, or else its last one.
 		if c.Name == "name" || c.Name == "port-80" || step.Done {
-			step.Done, step.Detail, step.Todo = c.State == address.Done, c.Title+": "+c.Text, c.Todo
+			step.Done, step.Detail, step.Todo = c.State == address.Done, c.Text, c.Todo
+			if step == &https {
+				step.Detail = c.Title + ": " + c.Text
+			}
 		}
 	}
 	return domain, https

@@ -77,9 +77,9 @@ func (w *world) visit(from, url string) {
 func TestChecksSayWhatToChange(t *testing.T) {
 	behindRouter := func(w *world) { w.servers = map[string]*httptest.Server{here + ":80": w.other} }
 	for title, tt := range map[string]struct {
-		change        func(*world)
-		states, text  string
-		mustNotBeSent bool // no order, which would use up the issuer's limit
+		change       func(*world)
+		states, text string
+		noOrder      bool // one would use up the issuer's limit
 	}{
 		"no record":       {func(w *world) { w.dns = nil }, "waiting", "Waiting for the record", true},
 		"another server":  {func(w *world) { w.dns[name] = []string{"198.51.100.1"} }, "failed", "change the record to " + here, true},
@@ -119,7 +119,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 			for _, c := range status.Checks {
 				states, texts = append(states, string(c.State)), append(texts, c.Text, c.Todo)
 			}
-			if strings.Join(states, " ") != tt.states || !strings.Contains(strings.Join(texts, " "), tt.text) || w.ordered == tt.mustNotBeSent {
+			if strings.Join(states, " ") != tt.states || !strings.Contains(strings.Join(texts, " "), tt.text) || w.ordered == tt.noOrder {
 				t.Errorf("got %v, ordered: %v, %q; want %s with %q", states, w.ordered, texts, tt.states, tt.text)
 			}
 			if !slices.Equal(status.Records, []Record{{"A", "get", here}}) || status.Done != (title == "issued") {

@@ -66,7 +66,7 @@ func (s *handler) isClaimed(host string) bool {
 			return true
 		}
 	}
-	return host == s.Gateway.BaseDomain || strings.HasSuffix(host, "."+s.Gateway.BaseDomain)
+	return host == s.Gateway.Base() || strings.HasSuffix(host, "."+s.Gateway.Base())
 }
 
 func withoutScheme(u string) string {

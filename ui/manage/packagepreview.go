@@ -25,6 +25,7 @@ type packagePreview struct {
 	Unserved []string // domains that still need DNS records
 	Base     string   // host that domains must point to
 	Target   string   // default host of the owner
+	Wildcard bool     // Target is below the gateway's address, whose own record doesn't cover it
 	Leaves   string   // default host, if the change stops serving the package there
 
 	Tried  string // tested URL; may be empty
@@ -63,6 +64,7 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 	bare := *p
 	bare.Domains = nil
 	o.Base, o.Target = s.Gateway.Base(), s.Gateway.HostName(&bare)
+	o.Wildcard = s.Catalog().Address().Has(o.Base)
 	if base != nil && len(base.Domains) == 0 && len(p.Domains) > 0 && len(o.Commands) > 0 && p.Type != catalog.NPM {
 		o.Leaves = s.Gateway.HostName(base)
 	}
