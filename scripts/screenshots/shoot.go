@@ -79,7 +79,7 @@ func takeAll(ctx context.Context, n *node, work string, ids map[string]string) e
 	if err != nil {
 		return err
 	}
-	if err := chromedp.Do(tab, chromedp.Navigate(strings.TrimSpace(link)), browser.Press("form button.button-main"), browser.Visible("nav.nav")); err != nil {
+	if err := chromedp.Do(tab, chromedp.Navigate(strings.TrimSpace(link)), browser.Press("form button.button-main"), browser.Until(`!location.pathname.startsWith("/sign-in")`)); err != nil {
 		return err
 	}
 	shared, err := createShare(tab, ids["rocket"])
