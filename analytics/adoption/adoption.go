@@ -157,6 +157,24 @@ func Lines(downloads []report.Row) (lines []string, of func(version string) stri
 	return lines, of
 }
 
+// Notable returns downloaded versions in the order in which a chart should show them: the n highest, and then the
+// others as given. Very rare ones may be typing errors, so they don't count as the highest.
+func Notable(downloads []report.Row, n int) (list []string) {
+	for _, d := range downloads {
+		if Major(d.Key) != "" && d.Count*200 >= downloads[0].Count {
+			list = append(list, d.Key)
+		}
+	}
+	slices.SortFunc(list, func(a, b string) int { return releases.Compare(b, a) })
+	list = list[:min(len(list), n)]
+	for _, d := range downloads {
+		if !slices.Contains(list, d.Key) {
+			list = append(list, d.Key)
+		}
+	}
+	return list
+}
+
 // Concern is why a version shouldn't be used any more. Higher ones are graver.
 type Concern int
 

@@ -76,3 +76,10 @@ func TestUsersShowTheirGravestVersion(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestChartsShowTheNewestVersions(t *testing.T) {
+	downloads := []report.Row{{Key: "1.7", Count: 4000}, {Key: "latest", Count: 900}, {Key: "1.9", Count: 300}, {Key: "1.10", Count: 200}, {Key: "99.0", Count: 1}}
+	if got, want := fmt.Sprint(Notable(downloads, 2)), "[1.10 1.9 1.7 latest 99.0]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

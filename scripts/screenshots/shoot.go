@@ -30,14 +30,15 @@ type page struct{ name, path, do string }
 func operatorPages(ids map[string]string) []page {
 	const release = "https://github.com/acme/rocket/releases/download/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz"
 	const statement = "SELECT time::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE time::DATE > current_date - 28\nGROUP BY day ORDER BY day"
+	const withoutSteps = `document.getElementById("steps")?.remove()` // as after the setup, which needs a public domain
 	return []page{
-		{"overview", "/?owner=acme", ""},
-		{"overview-chart", "/?owner=acme&view=chart", ""},
+		{"overview", "/?owner=acme", withoutSteps},
+		{"overview-chart", "/?owner=acme&view=chart", withoutSteps},
 		{"overview-filter", "/?country=DE&client!=containerd&period=90d", `document.querySelector(".toolbar-filter details").open = true`},
 		{"package", "/packages/acme/docker/rocket", ""},
 		{"package-settings", "/packages/acme/file/rocket-cli?tab=settings", ""},
 		{"package-access", "/packages/access?package=" + ids["rocket"], ""},
-		{"releases", "/releases?period=1y&package=" + ids["acme-rocket"], ""},
+		{"releases", "/releases?package=" + ids["acme-rocket"], ""},
 		{"search", "/search?q=" + url.QueryEscape("pip install --index-url http://localhost/simple/ acme-rocket"), ""},
 		{"setup", "/setup", ""},
 		{"events", "/events", ""},
@@ -57,6 +58,7 @@ func operatorPages(ids map[string]string) []page {
 		{"organization", "/organizations/acme", ""},
 		{"users", "/users", ""},
 		{"audit", "/audit", ""},
+		{"history", "/history?package=" + ids["rocket"], ""},
 		{"account", "/account", ""},
 		{"sql", "/sql", fmt.Sprintf(`document.getElementById("query").value = %q; document.querySelector("[data-run]").click()`, statement)},
 		{"cluster", "/cluster", ""},

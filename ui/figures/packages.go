@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/adoption"
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -97,10 +98,22 @@ func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Pack
 			st.extra = append(st.extra, [2]string{key, v.Get(key)})
 		}
 	}
+	ctx, cancel := context.WithTimeout(r.Context(), 10*s.opts.Budget) // loaded later, the chart would link to the statistics
+	defer cancel()
+	chosen := false
+	for i := range maxLines {
+		chosen = chosen || v.Has(lineParameter(i))
+	}
+	if rows, err := s.opts.Reports.Top(ctx, st.additive().query(), st.split.By, longList); err == nil && !chosen {
+		st.split.Values = [maxLines]*string{}
+		for _, version := range adoption.Notable(rows, firstLines-1) {
+			st.split.addFirst(version)
+		}
+	}
 	b.state, b.InReleases, b.Bar = st, true, st.toolbar(s)
 	b.Bar.Filterable, b.Bar.Senders = nil, nil
-	s.loadPanels(r.Context(), func(ctx context.Context) { b.Series = s.series(ctx, st) })
-	b.Series.Splits = nil
+	b.Series = s.series(ctx, st)
+	b.Series.Splits, b.Series.Refresh = nil, false
 	return b
 }
 

@@ -47,7 +47,7 @@ func (s *handler) history(w http.ResponseWriter, r *http.Request, user *catalog.
 	var about history.Subject
 	switch p, d, person := view.Package(v.Get("package")), view.Domain(v.Get("domain")), view.UserByName(v.Get("person")); {
 	case p != nil && view.MaySee(user, p):
-		owner, here, about = p.Owner, "packages", history.Package(view, p.ID)
+		owner, here, about = p.Owner, "overview", history.Package(view, p.ID)
 		data.Name, data.Back, data.Lead = p.Name, page.Link{Label: p.Name, Href: display.PackagePath(p)}, "Changes of the package, and of access to it."
 	case d != nil && (user.Operator || view.Role(user.ID, d.Owner) != ""):
 		owner, here, about = d.Owner, "domains", history.Domain(d.Name)
