@@ -280,11 +280,17 @@ func TestExpiringCertificatesAreReportedWhereverTheyAreFrom(t *testing.T) {
 	if failing := tc.store.Failing(); len(failing) > 0 {
 		t.Errorf("%q are reported 28 days before they expire", failing)
 	}
+	if troubled, valid := tc.store.Troubled(); len(troubled) > 0 || valid == 0 {
+		t.Errorf("got %+v and %d valid ones, want only valid ones", troubled, valid)
+	}
 	tc.now = tc.now.Add(26 * 24 * time.Hour)
 	issuer.refuse = func(order) (*acme.Problem, string) {
 		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: 403}, ""
 	}
 	tm.scanAndWait()
+	if got, _ := tc.store.Troubled(); len(got) != 2 || got[0].Domain != "issued.acme.org" || got[0].Problem == "" || got[1].Domain != "uploaded.acme.org" || got[1].Kind != "own" {
+		t.Errorf("got %+v, want the one that can't be renewed and the uploaded one", got)
+	}
 	want := []string{"file.example.org", "issued.acme.org", "uploaded.acme.org"}
 	if failing := tc.store.Failing(); !slices.Equal(failing, want) {
 		t.Errorf("%q are reported, want %q", failing, want)
