@@ -397,30 +397,30 @@ func TestScripts(t *testing.T) {
 	})
 	t.Run("dragging in the chart selects a period", func(t *testing.T) {
 		b := &tab{t, b.ctx}
-		b.show(s, "/?country=DE&view=chart", fake.Operator, 1280, "light")
+		b.show(s, "/packages/acme/docker/server?country=DE", fake.Operator, 1280, "light")
 		b.until(`document.querySelector(".u-over") !== null`)
-		box := eval[[]float64](b, `(() => {
-			const over = document.querySelector(".u-over").getBoundingClientRect();
-			return [over.left, over.top, over.width];
-		})()`)
 		mouse := func(action input.DispatchMouseEventType, share float64) {
+			box := eval[[]float64](b, `(() => {
+				const over = document.querySelector(".u-over").getBoundingClientRect();
+				return [over.left, over.top, over.width];
+			})()`)
 			if err := chromedp.Do(b.ctx, chromedp.MouseEvent(action, box[0]+box[2]*share, box[1]+50, chromedp.ButtonLeft, chromedp.ClickCount(1))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		mouse(chromedp.MouseMoved, 0.5)
-		mouse(chromedp.MousePressed, 0.5)
+		mouse(chromedp.MouseMoved, 0.55)
+		mouse(chromedp.MousePressed, 0.55)
 		mouse(chromedp.MouseMoved, 0.6)
 		mouse(chromedp.MouseMoved, 0.7)
 		mouse(chromedp.MouseReleased, 0.7)
 		b.until(`location.search.includes("from=2026-11-1") && location.search.includes("country=DE")`)
 		b.until(`document.querySelector(".custom > summary.chosen") !== null`)
 
-		b.show(s, "/?country=DE&view=chart", fake.Operator, 1280, "light") // a click opens one day
+		b.show(s, "/packages/acme/docker/server?country=DE", fake.Operator, 1280, "light") // a click opens one day
 		b.until(`document.querySelector(".u-over.opens") !== null`)
-		mouse(chromedp.MouseMoved, 0.5)
-		mouse(chromedp.MousePressed, 0.5)
-		mouse(chromedp.MouseReleased, 0.5)
+		mouse(chromedp.MouseMoved, 0.55)
+		mouse(chromedp.MousePressed, 0.55)
+		mouse(chromedp.MouseReleased, 0.55)
 		b.until(`location.search.includes("country=DE") && /from=(2026-11-1.)&to=\1/.test(location.search)`)
 	})
 	t.Run("the chart is saved as a slide", func(t *testing.T) {
