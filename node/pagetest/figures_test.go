@@ -43,7 +43,7 @@ func TestOverviewWithChart(t *testing.T) {
 	if got := len(d.all(".spark")); got != 6 {
 		t.Errorf("%d sparklines, want 6", got)
 	}
-	if got, want := d.texts("h2")[1:9], []string{"Downloads per day", "Countries", "Packages", "Versions", "Clients", "Platforms", "Companies", "Domains"}; !slices.Equal(got, want) {
+	if got, want := d.texts("h2")[2:10], []string{"Downloads per day", "Countries", "Packages", "Versions", "Clients", "Platforms", "Companies", "Domains"}; !slices.Equal(got, want) {
 		t.Errorf("panels %q, want %q", got, want)
 	}
 	if got := len(d.within("#latest").within("tbody").all("tr")); got != 25 {
