@@ -152,7 +152,7 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		Releases: downloaded,
 		Counters: counters.New(counters.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
 		Reports:  env.reports, Notifications: newNotifications(tb, env.catalog),
-		Domains: domainsWithoutDNS{domains.New(domains.Options{Base: base})},
+		Domains: domainsWithoutDNS{domains.New(domains.Options{View: env.catalog.View, Base: base})},
 		Check:   publish.Checker{Table: routes}.Check, BaseDomain: base, Version: "test", Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 	}
 	if shared == nil {
