@@ -40,6 +40,10 @@ func (c *Cluster) openKeys() (startKind, error) {
 		if len(c.opts.Join) > 0 {
 			return restart, &Refusal{fmt.Sprintf("joining a cluster requires its key; copy the file %s from the data directory of any member to %s. To create a new cluster instead, start without --join", keyFileName, c.keyPath())}
 		}
+		if hasLog && keys.WasMember(c.opts.Dir) {
+			return restart, &Refusal{fmt.Sprintf("%s is missing, and the secrets of the catalog can't be read without it. Copy it from another member or a copy of this directory, or run `tallygate restore`. "+
+				"To start with a new key and lose all stored passwords, certificates and second factors, delete %s", c.keyPath(), filepath.Join(c.opts.Dir, "keys"))}
+		}
 		return firstNode, c.newKeys()
 	}
 	c.ring, err = keys.OpenKeyring(c.opts.Dir, c.opts.NodeID, given, c.opts.Logger)
@@ -65,6 +69,10 @@ func (c *Cluster) openKeys() (startKind, error) {
 	}
 	if given != nil && !hasLog {
 		return newNode, nil // it lost its data directory, but not the key file elsewhere: see awaitContact
+	}
+	if hasLog {
+		return restart, &Refusal{fmt.Sprintf("the files in %s are missing or can't be read. Put them back from a copy of the data directory, or run `tallygate restore`. Keep %s: the secrets of the catalog need it",
+			filepath.Join(c.opts.Dir, "keys"), c.keyPath())}
 	}
 	return restart, &Refusal{fmt.Sprintf("the key file %s exists, but this node has not joined a cluster yet; set --join to a member, or delete the file to create a new cluster", c.keyPath())}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -78,4 +79,27 @@ func TestFirstStartThatWasKilledWithinRaftsBootstrapCanBeRepeated(t *testing.T) 
 		t.Fatal(err)
 	}
 	eventually(t, "a cluster", holds(start(t, opts).Known))
+}
+
+// Kubernetes does this to a volume each time it mounts one.
+func TestNodeStartsAfterItsFilesBecameWritableForTheGroup(t *testing.T) {
+	n := start(t, testOptions(t, "n1"))
+	stopAll(n)
+	if out, err := exec.Command("chmod", "-R", "ug+rw", n.opts.Dir).CombinedOutput(); err != nil {
+		t.Fatal(err, string(out))
+	}
+	if n = n.restart(nil); n.ring.Certificate() == nil || n.ring.Authority() == nil {
+		t.Error("the node ignores its certificate or the key of the authority")
+	}
+}
+
+func TestNoNewKeyReplacesOneThatSecretsNeed(t *testing.T) {
+	opts := testOptions(t, "n1")
+	stopAll(start(t, opts))
+	if err := os.Remove(filepath.Join(opts.Dir, keyFileName)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tryStart(t, opts); err == nil || !strings.Contains(err.Error(), "secrets of the catalog") {
+		t.Errorf("got %v, want a refusal that names the secrets", err)
+	}
 }

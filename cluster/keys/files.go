@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"os"
 	"path/filepath"
 
 	"github.com/tallygate/tallygate/cluster/durable"
@@ -170,6 +171,20 @@ func (f keyringFiles) signers(k, other *Key, log *slog.Logger) []*Authority {
 		signers = append(signers, a)
 	}
 	return signers
+}
+
+// restrict makes the files private again. Kubernetes lets the group write each file of a volume that it mounts, and
+// copies lose modes. The two keys stay as they are if everybody could read them: the operator must learn of that.
+func (f keyringFiles) restrict(log *slog.Logger) {
+	for _, name := range []string{fileKey, formerFileKey, fileNodeKey, fileCertificate, fileAuthorities, fileSigners} {
+		info, err := os.Stat(f.path(name))
+		if err != nil || info.Mode()&tooOpen == 0 || info.Mode()&0o007 != 0 && (name == fileKey || name == fileNodeKey) {
+			continue
+		}
+		if err := os.Chmod(f.path(name), 0o600); err != nil {
+			log.Warn("cannot make a key file private", "err", err)
+		}
+	}
 }
 
 // pem reads the blocks of a file. A missing file has none.

@@ -248,6 +248,8 @@ func (g Generation) String() string { return fmt.Sprintf("generation %d", g.Numb
 // LogValue omits the secret.
 func (g Generation) LogValue() slog.Value { return slog.StringValue(g.String()) }
 
+const tooOpen = 0o027
+
 // readSecretFile reads a file with a key. It rejects files that other users can read or the group
 // can write. The group may read, because containers mount secrets that way.
 func readSecretFile(path string, limit int64) ([]byte, error) {
@@ -262,7 +264,7 @@ func readSecretFile(path string, limit int64) ([]byte, error) {
 		return nil, err
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a file", path)
-	case info.Mode().Perm()&0o027 != 0:
+	case info.Mode()&tooOpen != 0:
 		return nil, fmt.Errorf("%w: %s has mode %04o; run: chmod 600 %s", ErrFileMode, path, info.Mode().Perm(), path)
 	}
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))

@@ -67,10 +67,17 @@ func OpenKeyring(dir, nodeID string, key *Key, logger *slog.Logger) (*Keyring, e
 		log:    logger.With("component", "keys"),
 		now:    time.Now,
 	}
+	r.files.restrict(r.log)
 	if err := r.load(key); err != nil {
 		return nil, fmt.Errorf("open the keyring in %s: %w", dir, err)
 	}
 	return r, nil
+}
+
+// WasMember reports whether the node with the data directory has ever had a certificate of a cluster.
+func WasMember(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, fileCertificate))
+	return err == nil
 }
 
 // Key returns the cluster key.
