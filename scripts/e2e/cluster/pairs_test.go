@@ -55,7 +55,7 @@ var actions = []action{
 		c.start(m) //nolint:errcheck // heal starts it again
 	}, (*chaos).recoverVoters},
 	{"new address", false, func(c *chaos, m *member) {
-		m.Stop()
+		c.stop(m)
 		c.dns.Lock()
 		c.moves++
 		c.wan.Move(m.host, byte(20+c.moves))
@@ -189,6 +189,15 @@ func startChaos(t *testing.T, seed uint64) *chaos {
 	return c
 }
 
+// stop stops a node. One that is being removed may be exiting with an error by itself.
+func (c *chaos) stop(m *member) {
+	if c.away[m] {
+		m.Kill()
+	} else {
+		m.Stop()
+	}
+}
+
 // upgrade restarts a node with the current version.
 func (c *chaos) upgrade(m *member) {
 	m.Stop()
@@ -200,7 +209,7 @@ func (c *chaos) upgrade(m *member) {
 // without harming it, so that the current version starts again.
 func (c *chaos) stepBack(m *member) {
 	c.lose(m)
-	m.Stop()
+	c.stop(m)
 	m.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = c.lastRelease })
 	c.t.Logf("%s with the last release: %v", m.name, c.start(m))
 	m.Kill()
@@ -455,7 +464,7 @@ func (c *chaos) restore(m *member) {
 		}
 		others = append(others, other)
 		if other.Running() {
-			other.Stop()
+			c.stop(other)
 		}
 		other.Kill()
 	}
