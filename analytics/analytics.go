@@ -113,6 +113,8 @@ type Analytics struct {
 	sql     peers.Statements
 	exports peers.Exports
 
+	unusedStore bool // the node has a database from before --no-analytics
+
 	self     string
 	peers    peers.Peers    // nil: no other nodes
 	catchUp  *peers.CatchUp // nil: no store, or no other nodes
@@ -175,6 +177,8 @@ func Open(o Options) (_ *Analytics, err error) {
 		a.shareSalts(&o)
 	}
 	if !o.Store {
+		_, err := os.Stat(filepath.Join(storeDir, store.DatabaseFile))
+		a.unusedStore = err == nil
 		a.manager = peers.NewManager(managed)
 		a.reports, a.sql = report.New(nil), sql.New(sql.Options{})
 		a.exports = exports.New(exports.Options{})

@@ -29,17 +29,18 @@ type LastCopy struct {
 func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 	unopened := a.spool.Unopened()
 	_, newest := a.spool.Shared()
-	events, stored := int64(0), false
-	if a.store != nil {
-		s, err := a.store.Status(ctx)
-		events, stored = s.Events, err != nil || s.Events > 0
+	events, stored := a.stored(ctx)
+	copied := a.copyElsewhere
+	if a.catchUp != nil {
+		positions, _ := a.store.Positions(ctx) // none if it can't be read
+		copied = func() bool { return a.catchUp.CopiedElsewhere(ctx, positions) }
 	}
 	for {
 		only := LastCopy{Unopened: unopened}
 		if shared, _ := a.spool.Shared(); shared < newest {
 			only.Batches = newest - shared
 		}
-		if stored && (a.catchUp == nil || !a.catchUp.CopiedElsewhere(ctx)) {
+		if stored && !copied() {
 			only.Stored, only.Events = true, events
 		}
 		if only == (LastCopy{}) || unopened || !a.readElsewhere() || !pause(ctx) {
@@ -48,17 +49,44 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 	}
 }
 
-// Unshared reports whether events recorded here may be on no other node.
-func (a *Analytics) Unshared() bool {
-	shared, newest := a.spool.Shared()
-	return shared < newest || a.spool.Unopened()
+// stored returns the number of stored events, and whether there may be any.
+func (a *Analytics) stored(ctx context.Context) (events int64, some bool) {
+	if a.store == nil {
+		return 0, a.unusedStore
+	}
+	s, err := a.store.Status(ctx)
+	return s.Events, err != nil || s.Events > 0
 }
 
-// AwaitShared returns when other nodes have stored every event recorded here, when no other
-// node can, or when ctx ends.
-func (a *Analytics) AwaitShared(ctx context.Context) {
+// Unshared reports whether this node may have events that no other node has. [Analytics.LastCopy] finds out.
+func (a *Analytics) Unshared() bool {
+	if shared, newest := a.spool.Shared(); shared < newest || a.spool.Unopened() {
+		return true
+	}
+	if a.store == nil {
+		return false // no node would copy a store that isn't open
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	positions, err := a.store.Positions(ctx)
+	return err != nil || len(positions) > 0
+}
+
+// HandOver is called before the node leaves. It returns when other nodes have stored the events recorded until now, when
+// no other node can, or when ctx ends. Until resume is called, no event is acknowledged, because nobody would read it.
+func (a *Analytics) HandOver(ctx context.Context) (resume func()) {
+	a.awaitShared(ctx) // most of them, while new ones are still accepted
+	resume = a.recorder.Refuse()
+	if a.recorder.Flush(ctx) == nil {
+		a.awaitShared(ctx)
+	}
+	return resume
+}
+
+func (a *Analytics) awaitShared(ctx context.Context) {
+	_, newest := a.spool.Shared()
 	for a.readElsewhere() {
-		if shared, newest := a.spool.Shared(); shared == newest || !pause(ctx) {
+		if shared, _ := a.spool.Shared(); shared >= newest || !pause(ctx) {
 			return
 		}
 	}

@@ -2,12 +2,15 @@ package analytics
 
 import (
 	"context"
+	"errors"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // While a is down, b finds no store with more events, and calls its own complete.
@@ -36,7 +39,7 @@ func TestStoreThatWasCalledCompleteIsNoCopyUntilItHasTheEvents(t *testing.T) {
 		t.Error("b calls its store complete while it copies another")
 	}
 	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true }) // gossip is late
-	if a.catchUp.CopiedElsewhere(t.Context()) {
+	if a.catchUp.CopiedElsewhere(t.Context(), nil) {
 		t.Error("a may leave before b has its events")
 	}
 	close(release)
@@ -60,5 +63,76 @@ func TestSpoolThatCannotBeOpenedIsNotEmpty(t *testing.T) {
 	g = c.start("g", false, func(o *Options) { o.Dir, o.Cluster.NATSListen = g.options.Dir, taken.Addr().String() })
 	if only := g.LastCopy(t.Context()); !only.Unopened || !g.Unshared() {
 		t.Errorf("LastCopy is %+v and Unshared %v, so the node may leave with its event", only, g.Unshared())
+	}
+}
+
+func (n *node) hasTheLastCopy() bool {
+	positions, err := n.store.Positions(context.Background())
+	return err == nil && !n.catchUp.CopiedElsewhere(context.Background(), positions)
+}
+
+func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
+	c := newCluster(t, "a")
+	a, b, g := c.start("a", true), c.start("b", true), c.start("g", false)
+	g.mustPut("/first")
+	c.settled(a, b, g)
+	until(t, "b to have a copy", func() bool { return !a.hasTheLastCopy() })
+	b.stop()
+	g.mustPut("/only-on-a")
+	c.settled(a, g)
+	g.stop()
+	c.start("b", true, func(o *Options) { o.Dir = b.options.Dir })
+	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true })
+	if !a.hasTheLastCopy() || !a.Unshared() {
+		t.Error("a may leave or be replaced, although only it has an event")
+	}
+}
+
+func TestShorterRetentionOfAnotherNodeDeletesNothingHere(t *testing.T) {
+	c := newCluster(t, "a")
+	a, b, g := c.start("a", true), c.start("b", true, func(o *Options) { o.Retention = 400 * 24 * time.Hour }), c.start("g", false)
+	old := time.Now().AddDate(0, 0, -500)
+	if err := g.recorder.Store(t.Context(), []*event.Event{{ID: event.NewID(old), Time: old, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Path: "/old", Countable: true}}); err != nil {
+		t.Fatal(err)
+	}
+	g.mustPut("/new")
+	c.settled(a, b, g)
+	until(t, "b to have a copy", func() bool { return !a.hasTheLastCopy() })
+	later := time.Now().Add(48 * time.Hour)
+	for rolled := true; rolled; {
+		rolled, _ = b.store.Roll(t.Context(), later)
+	}
+	if days, err := b.store.Expire(t.Context(), later); err != nil || days != 1 {
+		t.Fatal(days, err)
+	}
+	if !a.hasTheLastCopy() {
+		t.Error("a may leave, although only it has the old event")
+	}
+	a.stop()
+	g.mustPut("/while-a-is-down")
+	c.settled(b, g)
+	g.stop()
+	c.updatePeer("g", func(p *peers.Peer) { p.Left = true })
+	a = c.start("a", true, func(o *Options) { o.Dir = a.options.Dir })
+	until(t, "a to decide about a copy", func() bool { s := a.catchUp.Status(); return s.Problem != "" || !s.Copied.IsZero() })
+	if problem := a.catchUp.Status().Problem; a.paths()["/old"] != 1 || !strings.Contains(problem, "shorter --retention") {
+		t.Errorf("a has %v and the problem %q; want its old event, and the retention as the cause", a.paths(), problem)
+	}
+}
+
+func TestLeavingNodeAcknowledgesNoEventThatNobodyWouldRead(t *testing.T) {
+	c := newCluster(t, "a")
+	a, g := c.start("a", true), c.start("g", false)
+	g.mustPut("/before")
+	resume := g.HandOver(t.Context())
+	late := []*event.Event{{Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Path: "/late"}}
+	if err := g.recorder.Store(t.Context(), late); !errors.Is(err, event.ErrUnavailable) {
+		t.Errorf("got %v, want %v", err, event.ErrUnavailable)
+	}
+	resume() // the cluster refused
+	g.mustPut("/after")
+	c.settled(a, g)
+	if paths := a.paths(); len(paths) != 2 || paths["/late"] != 0 {
+		t.Errorf("stored %v, want the two acknowledged events", paths)
 	}
 }

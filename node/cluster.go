@@ -229,6 +229,9 @@ func describe(name string, only analytics.LastCopy, storing []cluster.Member) (l
 	remedy = "first start another node that stores events, and wait until `tallygate members` shows its events as complete"
 	if len(storing) > 0 {
 		remedy = "wait until " + storing[0].Name + " has copied them"
+		if only.Events > 0 {
+			remedy += " (it can't if its --retention is shorter)"
+		}
 	}
 	return "node " + name + " has " + strings.Join(parts, " and "), remedy
 }
@@ -260,8 +263,11 @@ func (n *Node) leave(ctx context.Context, force bool) (lost string, err error) {
 	}
 	waiting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	n.analytics.AwaitShared(waiting)
-	return n.cluster.Leave(ctx, force)
+	resume := n.analytics.HandOver(waiting)
+	if lost, err = n.cluster.Leave(ctx, force); err != nil {
+		resume()
+	}
+	return lost, err
 }
 
 // handOverPause is the pause between two attempts to hand over this node's events.

@@ -207,17 +207,24 @@ func (c *CatchUp) announce() {
 	}
 }
 
-// CopiedElsewhere reports whether another node has a complete store, with all that is here and can't be read from a
-// stream. It asks that node, which may have called its store complete while this one was down.
-func (c *CatchUp) CopiedElsewhere(ctx context.Context) bool {
-	ours, unreadable := c.Coverage(ctx)
+// CopiedElsewhere reports whether another node has a complete store, has stored the streams up to some positions, and
+// keeps rows as long as this one. It asks that node, which may have called its store complete while this one was down.
+// What is only in a stream doesn't count: its node may be lost.
+func (c *CatchUp) CopiedElsewhere(ctx context.Context, upTo []store.Position) bool {
 	return slices.ContainsFunc(Nearest(c.opts.Peers.Nodes(), c.opts.Self), func(p Peer) bool {
-		if !p.Complete || unreadable != nil {
-			return p.Complete && ctx.Err() == nil
+		if !p.Complete {
+			return false
 		}
 		theirs, err := c.coverageOf(ctx, p.ID)
+		if err != nil || slices.ContainsFunc(upTo, func(at store.Position) bool { return position(theirs, at.Node, "") < at.Sequence }) {
+			return false
+		}
+		ours, err := c.ownCoverage(ctx, theirs)
+		if err != nil {
+			return errors.Is(err, store.ErrUnavailable) // nothing can be copied from here anyway
+		}
 		result, _ := c.compare(theirs, ours, c.opts.Manager.Streams())
-		return err == nil && result == nothingLacking
+		return result == nothingLacking && !ours.outlasts(theirs)
 	})
 }
 
@@ -230,11 +237,27 @@ func (c *CatchUp) coverageOf(ctx context.Context, node string) (Coverage, error)
 // Coverage returns which events this node's store has.
 func (c *CatchUp) Coverage(ctx context.Context) (Coverage, error) {
 	positions, err := c.opts.Store.Positions(ctx)
-	return Coverage{positions, c.opts.Gaps.List(), c.opts.Store.Partial()}, err
+	return Coverage{Positions: positions, Gaps: c.opts.Gaps.List(), Partial: c.opts.Store.Partial(), ExpiredUntil: c.expiredUntil()}, err
+}
+
+func (c *CatchUp) expiredUntil() time.Time {
+	if expired, _ := c.opts.Store.ExpiredPeriods(); len(expired) > 0 {
+		return expired[len(expired)-1].To
+	}
+	return time.Time{}
+}
+
+// ownCoverage is Coverage with KeptSince, which costs a query. That is only needed if the other store has deleted rows.
+func (c *CatchUp) ownCoverage(ctx context.Context, other Coverage) (Coverage, error) {
+	ours, err := c.Coverage(ctx)
+	if err == nil && other.ExpiredUntil.After(ours.ExpiredUntil) {
+		ours.KeptSince, err = c.opts.Store.KeptSince(ctx, time.Now())
+	}
+	return ours, err
 }
 
 func (c *CatchUp) compareWith(ctx context.Context, theirs Coverage, open []ingest.Status) (comparison, string, error) {
-	ours, err := c.Coverage(ctx)
+	ours, err := c.ownCoverage(ctx, theirs)
 	if err != nil {
 		return 0, "", err
 	}
@@ -301,7 +324,7 @@ func (c *CatchUp) copyFrom(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	theirs := Coverage{Positions: positions, Gaps: head.Gaps}
+	theirs := Coverage{Positions: positions, Gaps: head.Gaps} // its retention was compared before
 	// Stop the readers first, so that positions no longer change. They will report their new
 	// positions to the owners of the streams afterwards.
 	resume, err := c.opts.Manager.Pause(ctx)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
@@ -23,6 +24,15 @@ type Coverage struct {
 	Positions []store.Position `json:"positions"`
 	Gaps      []ingest.Gap     `json:"gaps"`
 	Partial   bool             `json:"partial,omitempty"` // files of old events are missing, so it can't be copied
+
+	// Nodes may differ in their retention.
+	KeptSince    time.Time `json:"-"`                      // only of this node's store; see [store.Store.KeptSince]
+	ExpiredUntil time.Time `json:"expired_until,omitzero"` // the end of the last day whose rows were deleted
+}
+
+// outlasts reports whether a store keeps rows of a time for which another one has deleted them.
+func (c Coverage) outlasts(other Coverage) bool {
+	return !c.KeptSince.IsZero() && c.KeptSince.Before(other.ExpiredUntil)
 }
 
 // comparison is the result of [compare].
@@ -62,6 +72,9 @@ func compare(ours, theirs Coverage, streams map[string]ingest.Status, gone func(
 	}
 	if theirs.Partial {
 		return neitherHasAll, lacking + "; files of old events are missing there"
+	}
+	if ours.outlasts(theirs) {
+		return neitherHasAll, lacking + "; events before " + theirs.ExpiredUntil.Format(time.DateOnly) + " were deleted there, by a shorter --retention"
 	}
 	for _, p := range ours.Positions {
 		if position(theirs, p.Node, p.Incarnation) >= p.Sequence {

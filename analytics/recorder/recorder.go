@@ -106,6 +106,7 @@ type Recorder struct {
 	since    time.Time    // when they began to wait for a batch
 	calls    []*call      // that are in no batch yet
 	closed   bool
+	refusing int // calls of Refuse that weren't resumed
 	stats    Stats
 	lastDrop time.Time
 }
@@ -219,6 +220,10 @@ func (r *Recorder) submit(encoded []byte, events int) *call {
 	r.stats.Waiting += events
 	if r.closed {
 		c.done <- errors.New("the recorder is closed")
+		return c
+	}
+	if r.refusing > 0 && events > 0 {
+		c.done <- errors.New("the node is leaving its cluster")
 		return c
 	}
 	if r.calls = append(r.calls, c); len(r.calls) == 1 || r.stats.Waiting >= r.opts.MaxBatch {
@@ -463,6 +468,17 @@ func (r *Recorder) stepRecovered(ctx context.Context) {
 		}
 	}()
 	r.step(ctx)
+}
+
+// Refuse makes [Recorder.Store] fail until resume is called.
+func (r *Recorder) Refuse() (resume func()) {
+	add := func(n int) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.refusing += n
+	}
+	add(1)
+	return func() { add(-1) }
 }
 
 // Close rejects all further events. Call Flush first.

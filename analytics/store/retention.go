@@ -83,6 +83,22 @@ func (s *Store) ExpiredPeriods() (list []Period, ok bool) {
 	return list, true
 }
 
+// KeptSince returns the first day that has rows and is within the retention at now, or the zero time.
+func (s *Store) KeptSince(ctx context.Context, now time.Time) (time.Time, error) {
+	db := s.instance()
+	if db == nil {
+		return time.Time{}, ErrUnavailable
+	}
+	var limit time.Time
+	if s.opts.Retention > 0 {
+		limit = now.Add(-s.opts.Retention).UTC() // its own day is left out, because clocks differ
+	}
+	var first sql.NullTime
+	err := db.QueryRowContext(ctx, `SELECT min(day) FROM (SELECT day FROM rolled_days WHERE NOT expired UNION ALL SELECT day FROM unrolled_days)
+		WHERE day > $1`, limit).Scan(&first)
+	return first.Time, err
+}
+
 // expiring returns the days that may expire.
 func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int64, error) {
 	// Days that were rolled up while the clock was ahead would never be old enough.
