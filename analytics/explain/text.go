@@ -111,7 +111,9 @@ func (f finding) worded(in Input) Result {
 	default:
 		r.Headline, r.Details = plain(total+"."), plain("No single cause.")
 	}
-	if f.Dimension != "" {
+	if f.Dimension == Package && f.Sender == People {
+		r.Details = slices.Concat(plain(all), name, plain(" by people"), did)
+	} else if f.Dimension != "" {
 		r.Details = slices.Concat(plain(who), name, did)
 	}
 
