@@ -46,7 +46,8 @@ func moveImages(s *site) *doc {
 	v := s.page("/packages/registry", http.StatusOK).fields(".move-form")
 	v.Set("to", "quay.io/inc")
 	d := s.submit("/packages/registry", v, http.StatusOK)
-	d.want("1 image isn’t ready", "It stays on Docker Hub", "The new registry has no tag 4.2. It has 4.1.", "3 images are ready", "quay.io/inc/alarm", "all 2 tags")
+	d.want("1 image isn’t ready", "It stays on Docker Hub", "The new registry has no tag 4.2. It has 4.1.", "3 images are ready", "quay.io/inc/alarm", "all 2 tags",
+		"crane copy docker.io/acme/license:4.2 quay.io/inc/license:4.2")
 	v = d.fields("#move")
 	v.Set("do", "ask")
 	d = s.submit("/packages/registry", v, http.StatusOK)
@@ -111,9 +112,9 @@ func TestHistories(t *testing.T) {
 		return slices.DeleteFunc(s.page(path, http.StatusOK).within(".audit").texts("summary"), func(text string) bool { return strings.HasPrefix(text, "Created package orbit/") })
 	}
 	for path, want := range map[string][]string{
-		s.page("/packages/orbit/file/site", http.StatusOK).link("History"):     {"Changed permission of acme for orbit/site level", "Created permission of acme for orbit/site", "Changed package orbit/site website"},
+		s.page("/packages/orbit/file/site", http.StatusOK).link("History"):     {"Changed permission of acme for orbit/site (level)", "Created permission of acme for orbit/site", "Changed package orbit/site (website)"},
 		s.page("/domains", http.StatusOK).link("History of get.orbit.example"): {"Created 25 packages", "Created domain get.orbit.example"},
-		s.page("/organizations/orbit", http.StatusOK).link("History of kim"):   {"Changed package orbit/site website", "Created invitation for alex@example.org", "Created membership of kim"},
+		s.page("/organizations/orbit", http.StatusOK).link("History of kim"):   {"Changed package orbit/site (website)", "Created invitation for alex@example.org", "Created membership of kim"},
 	} {
 		if got := rows(path); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", path, got, want)

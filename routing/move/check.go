@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -54,7 +54,7 @@ type Verdict struct {
 	Obstacle Obstacle // empty: the image is ready
 	Tags     []string // those that are in the way
 	Has      []string // tags at the new registry, if it lacks others
-	Err      error
+	Err      error    // of the registry that couldn't be asked: for [NoTags], the old one
 
 	Found      int64    // pulled tags that the new registry has
 	Uncompared int64    // those whose digest at one of the registries is unknown
@@ -130,8 +130,8 @@ func ask[T any](ctx context.Context, c *check, image *catalog.Image, request fun
 	return result, err
 }
 
-func (c *check) digest(ctx context.Context, image *catalog.Image, as, reference string) (string, error) {
-	return ask(ctx, c, image, func(ctx context.Context) (string, error) { return c.registries.AskDigest(ctx, image, as, reference) })
+func (c *check) digest(ctx context.Context, image *catalog.Image, as, tag string) (string, error) {
+	return ask(ctx, c, image, func(ctx context.Context) (string, error) { return c.registries.AskDigest(ctx, image, as, tag) })
 }
 
 func (c *check) tags(ctx context.Context, image *catalog.Image, as string) ([]string, error) {
@@ -155,6 +155,10 @@ func obstacleOf(err error) Obstacle {
 	}
 	return Unreachable
 }
+
+// reference matches tags and digests. Imported events can have any text as their version, which must not
+// reach a command.
+var reference = regexp.MustCompile(`^(\w[\w.-]{0,127}|sha(256|512):[0-9a-f]{64,128})$`)
 
 // image checks one image, and fills in the rest of its verdict.
 func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle {
@@ -190,7 +194,7 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 		return listed
 	}
 
-	pulled = slices.DeleteFunc(slices.Clone(pulled), func(tag string) bool { return v.Package.Withdrawal(tag) != nil })
+	pulled = slices.DeleteFunc(slices.Clone(pulled), func(tag string) bool { return !reference.MatchString(tag) || v.Package.Withdrawal(tag) != nil })
 	type answers struct {
 		old, next       string
 		oldErr, nextErr error
@@ -216,7 +220,7 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 				v.Digests = append(v.Digests, pulled[i])
 			}
 		case obstacle == NoImage:
-			missing = append(missing, pulled[i])
+			missing, v.Err = append(missing, pulled[i]), cmp.Or(v.Err, a.oldErr)
 		case a.old == "" || a.next == "":
 			v.Found++
 			v.Uncompared++
@@ -239,15 +243,22 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 	return ""
 }
 
-// CopyCommand returns commands that copy what the new registry lacks, with all platforms and the same digests.
+// CopyCommand returns commands that copy what is in the way, with all platforms and the same digests. They
+// replace no other tags, which may be newer at the new registry.
 func (v *Verdict) CopyCommand() string {
 	from, to := Location(v.Package.Image), Location(v.Moved.Image)
-	if v.Obstacle == "" {
-		var lines []string
-		for _, digest := range v.Digests {
-			lines = append(lines, fmt.Sprintf("crane copy %s@%s %s@%[2]s", from, digest, to))
-		}
-		return strings.Join(lines, "\n")
+	switch {
+	case v.Obstacle == "":
+		return copyEach(from+"@", to+"@", v.Digests)
+	case len(v.Tags) > 0:
+		return copyEach(from+":", to+":", v.Tags)
 	}
-	return "crane copy --all-tags " + from + " " + to
+	return "crane copy --all-tags --no-clobber " + from + " " + to
+}
+
+func copyEach(from, to string, references []string) string {
+	if len(references) == 1 {
+		return "crane copy " + from + references[0] + " " + to + references[0]
+	}
+	return "for r in " + strings.Join(references, " ") + "; do crane copy " + from + "$r " + to + "$r; done"
 }

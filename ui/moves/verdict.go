@@ -53,6 +53,9 @@ func describe(v move.Verdict) row {
 		if len(v.Has) > 0 && len(v.Has) <= named {
 			r.Text += " It has " + some(v.Has, "and") + "."
 		}
+		if v.Err != nil {
+			r.Text += " " + old + " can’t be asked which of the pulled tags it has."
+		}
 		copyIt("")
 	case move.OtherContent:
 		r.Text = next + " has another digest for " + some(v.Tags, "and") + " than " + old + ", so clients would get something else."
