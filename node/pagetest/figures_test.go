@@ -406,6 +406,9 @@ func TestPanelsCanBeFetchedSeparately(t *testing.T) {
 			t.Errorf("%s returned a full page", path)
 		}
 	}
+	if got := s.page("/panel/top/client?view=chart", http.StatusOK).link("curl"); got != "/?client=curl&view=chart" {
+		t.Errorf("a late panel leaves the chart: %s", got)
+	}
 	d := s.page("/panel/top/client?limit=3", http.StatusOK)
 	if got := len(d.all("li")); got != 3 {
 		t.Errorf("%d rows, want 3", got)

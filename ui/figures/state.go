@@ -369,6 +369,9 @@ func (s *handler) panelState(ctx context.Context, v url.Values, user *catalog.Us
 		}
 	}
 	st := s.readState(ctx, v, user, pkg)
+	if pkg == nil && v.Get("view") == "chart" { // the links of a late panel stay in that view
+		st = st.listed(listing{Chart: true})
+	}
 	s.chooseLines(ctx, &st, wait)
 	return st, nil
 }
