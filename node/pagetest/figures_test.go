@@ -457,7 +457,7 @@ func TestNewPackagesShowInstructionsFirst(t *testing.T) {
 		"/packages/acme/npm/@acme/sdk": "add the script below",
 	} {
 		d := s.page(path, http.StatusOK)
-		if got := d.texts("h2")[0]; got != "Install" {
+		if got := slices.DeleteFunc(d.texts("h2"), func(h string) bool { return h == "Needs attention" })[0]; got != "Install" {
 			t.Errorf("first heading of %s: %q", path, got)
 		}
 		if got := d.text(".teach-line"); !strings.Contains(got, want) {
@@ -668,7 +668,7 @@ func TestCompaniesCanBeSorted(t *testing.T) {
 
 func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	const view = "period=7d&tz=Europe%2FBerlin&country=DE"
+	const view = "owner=acme&period=7d&tz=Europe%2FBerlin&country=DE"
 	// follow returns the URL of the link with the given text.
 	follow := func(path, text string) string {
 		t.Helper()
@@ -683,7 +683,7 @@ func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
 	for _, links := range [][]string{
 		{"Events", "Companies", "Overview"},
 		{"Domains", "People", "SQL", "Cluster", "Overview"},
-		{"acme/server", "Overview"},
+		{"server", "Overview"},
 	} {
 		at := "/?" + view
 		for _, text := range links {

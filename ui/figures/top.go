@@ -97,7 +97,8 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	}
 	rows := list.Rows
 	p.Changed = list.Compared
-	if d.Key == report.ByCountry && limit > briefList && len(rows) >= minMapped {
+	chosen := slices.ContainsFunc(st.filters, func(f report.Filter) bool { return f.Dimension == d.Key }) // a click on the map keeps it
+	if d.Key == report.ByCountry && limit > briefList && (len(rows) >= minMapped || chosen) {
 		p.World = s.newWorld(st, rows)
 	}
 	if len(rows) == 1 && rows[0].Key == "" {
