@@ -61,8 +61,9 @@ func (n *Node) asksForAddress() bool {
 // keeps running if it can't.
 type laterListener struct {
 	*server.Server
-	mu     sync.Mutex // held while it binds
+	mu     sync.Mutex // held while it binds, and guards err
 	opened chan struct{}
+	err    error // of the last attempt to bind
 }
 
 // newLaterListeners returns the listeners that no flag replaces, by port.
@@ -89,11 +90,10 @@ func (l *laterListener) open() error {
 		return nil
 	default:
 	}
-	err := l.Bind()
-	if err == nil {
+	if l.err = l.Bind(); l.err == nil {
 		close(l.opened)
 	}
-	return err
+	return l.err
 }
 
 // Serve serves the listener once it is open.
@@ -134,11 +134,27 @@ func (n *Node) listenAt(port int) error {
 	case portText(have) == strconv.Itoa(port):
 		return nil
 	case have == "":
-		return fmt.Errorf("this node has no HTTPS listener; start it with %s :443, or let a proxy serve HTTPS and pass requests to %s", flag, n.GatewayAddress())
+		return fmt.Errorf("this node has no HTTPS listener; start it with %s :443, or let a proxy serve HTTPS and pass requests to port %s with their Host header", flag, portText(n.GatewayAddress()))
 	default:
-		return fmt.Errorf("this node listens on %s instead; forward port %d there in your router or proxy, or start the node with %s :%[2]d", have, port, flag)
+		return fmt.Errorf("this node listens on %s instead; forward port %d there in your router, or in a proxy that keeps the Host header, or start the node with %s :%[2]d", have, port, flag)
 	}
-	err := later.open()
+	return n.portError(port, later.open())
+}
+
+// httpsError returns why the node couldn't open port 443 for the gateway's address, or nil. It doesn't try again,
+// because it could take the port from a proxy that restarts.
+func (n *Node) httpsError() error {
+	if !n.up.Load() || n.later[443] == nil || n.cluster.View().Address().Host() == "" {
+		return nil
+	}
+	l := n.later[443]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return n.portError(443, l.err)
+}
+
+// portError returns an error from opening a port with its remedy. err may be nil.
+func (n *Node) portError(port int, err error) error {
 	switch {
 	case errors.Is(err, syscall.EACCES):
 		program, _ := os.Executable()
@@ -149,9 +165,17 @@ func (n *Node) listenAt(port int) error {
 	return err
 }
 
+// httpsAddress returns the address of the gateway's HTTPS listener, also if it opened later, or "".
+func (n *Node) httpsAddress() string {
+	if l := n.later[443]; l != nil && l.Listening() {
+		return l.Address()
+	}
+	return n.GatewayTLSAddress()
+}
+
 // servesHTTPS reports whether the gateway has an HTTPS listener.
 func (n *Node) servesHTTPS() bool {
-	return n.settings.GatewayTLS != nil || n.up.Load() && n.later[443] != nil && n.later[443].Listening()
+	return n.settings.GatewayTLS != nil || n.up.Load() && n.httpsAddress() != ""
 }
 
 // gateways returns the listeners for clients.

@@ -11,11 +11,14 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
+	"net/mail"
 	"net/url"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/emersion/go-smtp"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
@@ -33,14 +36,15 @@ packages:
 pixels: [{name: docs}]
 `
 
-// startWithoutAddress starts a node with the default base domain and an HTTPS listener.
-func startWithoutAddress(t *testing.T) *testNode {
+// startWithoutAddress starts a node with the default base domain and an HTTPS listener. mail may be nil.
+func startWithoutAddress(t *testing.T, mail *config.Mail) *testNode {
 	settings := testSettings(t)
+	settings.Mail = mail
 	settings.BaseDomain, settings.GatewayTLS, settings.AllowPrivate = catalog.LocalBase, &config.GatewayTLS{Listen: "127.0.0.1:0"}, true
 	return startWith(t, settings)
 }
 
-func mustCall(t *testing.T, n *testNode, method, path, body string) string {
+func call(t *testing.T, n *testNode, method, path, body string) pageResponse {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, "http://node"+path, strings.NewReader(body))
 	if err != nil {
@@ -48,7 +52,12 @@ func mustCall(t *testing.T, n *testNode, method, path, body string) string {
 	}
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := n.local.Do(req)
-	got := readResponse(t, resp, err)
+	return readResponse(t, resp, err)
+}
+
+func mustCall(t *testing.T, n *testNode, method, path, body string) string {
+	t.Helper()
+	got := call(t, n, method, path, body)
 	if got.StatusCode >= http.StatusMultipleChoices {
 		t.Fatalf("%s %s: %s %s", method, path, got.Status, got.text)
 	}
@@ -69,13 +78,12 @@ func readResponse(t *testing.T, resp *http.Response, err error) pageResponse {
 }
 
 // linksForOthers returns every page that links lead to, and all that is made for other people, by its name.
-func linksForOthers(t *testing.T, n *testNode, b *browser) map[string]string {
+func linksForOthers(t *testing.T, n *testNode, b *browser, mails mailbox) map[string]string {
 	texts := map[string]string{}
 	links := regexp.MustCompile(`\s(?:href|hx-get)="(/[^"]*)"`)
 	for queue := []string{"/", "/pixels?owner=acme", "/badge?package=p-file", "/collections/edit?owner=acme"}; len(queue) > 0; queue = queue[1:] {
 		path, _, _ := strings.Cut(queue[0], "?")
-		// The pages of the cluster tell operators where its nodes listen.
-		if _, seen := texts[path]; seen || strings.Contains(path, "/cluster") || strings.HasPrefix(path, "/assets/") {
+		if _, seen := texts[path]; seen || strings.HasPrefix(path, "/assets/") {
 			continue
 		}
 		got := b.ask(n, http.MethodGet, queue[0], nil)
@@ -85,7 +93,7 @@ func linksForOthers(t *testing.T, n *testNode, b *browser) map[string]string {
 			queue = append(queue, html.UnescapeString(m[1]))
 		}
 	}
-	if len(texts) < 30 {
+	if len(texts) < 30 || texts["/cluster"] == "" {
 		t.Fatalf("found only %d pages", len(texts))
 	}
 	texts["shared link"] = b.ask(n, http.MethodPost, "/shares", url.Values{"owner": {"acme"}, "package": {"p-file"}}).text
@@ -94,7 +102,6 @@ func linksForOthers(t *testing.T, n *testNode, b *browser) map[string]string {
 	texts["pixels"] = mustCall(t, n, http.MethodGet, "/v1/pixels", "")
 	texts["API"] = mustCall(t, n, http.MethodGet, "/v2/packages/acme/p-file/domains", "")
 
-	// Mails and chat messages have the same text and links.
 	messages := make(chan []byte, 10)
 	chat := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -109,16 +116,59 @@ func linksForOthers(t *testing.T, n *testNode, b *browser) map[string]string {
 	mustCall(t, n, http.MethodPost, "/v1/users/operator/notifications/"+made.ID+"/test", "")
 	texts["message"] = string(<-messages)
 	mustCall(t, n, http.MethodDelete, "/v1/users/operator/notifications/"+made.ID, "")
+
+	subscription = mustCall(t, n, http.MethodPost, "/v1/users/operator/notifications", `{"owner": "acme", "channel": "email", "address": "kim@example.org"}`)
+	if err := json.Unmarshal([]byte(subscription), &made); err != nil {
+		t.Fatal(err)
+	}
+	texts["confirmation"] = <-mails
+	link := regexp.MustCompile(`/notifications/confirm\?secret=(\S+)`).FindStringSubmatch(texts["confirmation"])
+	if link == nil {
+		t.Fatalf("no link in %s", texts["confirmation"])
+	}
+	b.ask(n, http.MethodPost, link[0], url.Values{"secret": {link[1]}})
+	mustCall(t, n, http.MethodPost, "/v1/users/operator/notifications/"+made.ID+"/test", "")
+	if texts["mail"] = <-mails; !strings.Contains(texts["mail"], "List-Unsubscribe") {
+		t.Fatalf("not a notification: %s", texts["mail"])
+	}
+	mustCall(t, n, http.MethodDelete, "/v1/users/operator/notifications/"+made.ID, "")
 	return texts
 }
 
+// mailbox is a mail server's session. It receives each message with its header, decoded.
+type mailbox chan string
+
+func (mailbox) Mail(string, *smtp.MailOptions) error { return nil }
+func (mailbox) Rcpt(string, *smtp.RcptOptions) error { return nil }
+func (mailbox) Reset()                               {}
+func (mailbox) Logout() error                        { return nil }
+
+func (b mailbox) Data(r io.Reader) error {
+	text, err := io.ReadAll(r)
+	b <- strings.NewReplacer("=\r\n", "", "=3D", "=").Replace(string(text))
+	return err
+}
+
+func startMailbox(t *testing.T) (mailbox, *config.Mail) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	box := make(mailbox, 10)
+	server := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return box, nil }))
+	go server.Serve(listener) //nolint:errcheck // returns when closed
+	t.Cleanup(func() { _ = server.Close() })
+	return box, &config.Mail{Host: "127.0.0.1", Port: listener.Addr().(*net.TCPAddr).Port, From: &mail.Address{Address: "downloads@example.org"}}
+}
+
 func TestNoLinkIsLocalOnceTheAddressIsSet(t *testing.T) {
-	n, b := startWithoutAddress(t), &browser{t: t}
+	mails, server := startMailbox(t)
+	n, b := startWithoutAddress(t, server), &browser{t: t}
 	mustCall(t, n, http.MethodPost, "/v1/apply?name=c.yaml", addressCatalog)
 	mustCall(t, n, http.MethodPost, "/v1/users", `{"name": "kim"}`)
 	b.followLink(n)
-	before := linksForOthers(t, n, b)
-	for _, name := range []string{"/badge", "/pixels", "shared link", "invitation", "message"} {
+	before := linksForOthers(t, n, b, mails)
+	for _, name := range []string{"/badge", "/pixels", "shared link", "invitation", "message", "confirmation", "mail"} {
 		if !strings.Contains(before[name], "machine until") || !strings.Contains(before[name], "/setup") {
 			t.Errorf("%s doesn't say that its links are local: %.500s", name, before[name])
 		}
@@ -130,8 +180,12 @@ func TestNoLinkIsLocalOnceTheAddressIsSet(t *testing.T) {
 	}
 
 	mustCall(t, n, http.MethodPut, "/v1/address", `{"name": "get.acme.org"}`)
+	listeners := regexp.MustCompile(`[^/]127\.0\.0\.1:\d+`) // operators see where nodes listen, but never in a URL
 	local := regexp.MustCompile(`.{0,60}(localhost|127\.0\.0\.1|\[::1\]|//(10|192\.168|172\.(1[6-9]|2\d|3[01]))\.|machine until).{0,60}`)
-	for name, text := range linksForOthers(t, n, b) {
+	for name, text := range linksForOthers(t, n, b, mails) {
+		if strings.Contains(name, "/cluster") {
+			text = listeners.ReplaceAllString(text, "")
+		}
 		if found := local.FindString(text); found != "" {
 			t.Errorf("%s: %s", name, found)
 		}
@@ -141,8 +195,34 @@ func TestNoLinkIsLocalOnceTheAddressIsSet(t *testing.T) {
 	}
 }
 
+func TestTheAddressHidesNoRoute(t *testing.T) {
+	n := startWithoutAddress(t, nil)
+	file := func(domain, path string) string {
+		return `{owner: acme, organizations: [{name: acme}], packages: [{name: tool, type: file, domains: [` + domain +
+			`], routes: [{incoming_path: "` + path + `", outgoing_url: "https://origin.example/"}]}]}`
+	}
+	refused := func(method, path, body, want string) {
+		t.Helper()
+		if got := call(t, n, method, path, body); got.StatusCode < http.StatusBadRequest || !strings.Contains(got.text, want) {
+			t.Fatalf("%s: got %s without %q: %s", body, got.Status, want, got.text)
+		}
+	}
+	const apply = "/v1/apply?name=c.yaml"
+	mustCall(t, n, http.MethodPost, apply, file("", "/status"))
+	refused(http.MethodPut, "/v1/address", `{"name": "get.acme.org"}`, "hide the route /status of acme/tool")
+	mustCall(t, n, http.MethodPost, apply, file("static.acme.org", "/admin/tool.tgz"))
+	refused(http.MethodPut, "/v1/address", `{"name": "static.acme.org"}`, "hide the route /admin/tool.tgz")
+	refused(http.MethodPut, "/v1/address", `{"name": "acme.org"}`, "take static.acme.org from acme")
+	mustCall(t, n, http.MethodPut, "/v1/address", `{"name": "get.acme.org"}`)
+	refused(http.MethodPost, apply, file("get.acme.org", "/admin/tool.tgz"), "choose another path")
+	mustCall(t, n, http.MethodPost, apply, file("get.acme.org", "/{name}"))
+	if got := mustCall(t, n, http.MethodGet, "/v1/explain?url=get.acme.org/admin", ""); !strings.Contains(got, "uses this path itself") {
+		t.Errorf("explanation: %s", got)
+	}
+}
+
 func TestAWrongAddressLocksNobodyOut(t *testing.T) {
-	n := startWithoutAddress(t)
+	n := startWithoutAddress(t, nil)
 	second := startJoined(t, n, "n2", func(c *config.Config) { c.BaseDomain = catalog.LocalBase })
 	cert, key := certtest.New(t, time.Now().Add(time.Hour), "get.acme.org")
 	upload, _ := json.Marshal(map[string]string{"domain": "get.acme.org", "certificate": string(cert), "key": string(key)})
@@ -151,7 +231,9 @@ func TestAWrongAddressLocksNobodyOut(t *testing.T) {
 	client := &http.Client{Jar: jar, Transport: &http.Transport{
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			at := map[string]string{"get.acme.org:80": n.GatewayAddress(), "get.acme.org:443": n.GatewayTLSAddress(), n.AdminAddress(): n.AdminAddress()}
+			at := map[string]string{
+				"get.acme.org:80": n.GatewayAddress(), "acme.docker.get.acme.org:80": n.GatewayAddress(), "get.acme.org:443": n.GatewayTLSAddress(), n.AdminAddress(): n.AdminAddress(),
+			}
 			return new(net.Dialer).DialContext(ctx, network, at[address])
 		},
 	}}
@@ -194,8 +276,11 @@ func TestAWrongAddressLocksNobodyOut(t *testing.T) {
 	if got := open(public+"/metrics", nil, ""); got.StatusCode != http.StatusUnauthorized {
 		t.Errorf("metrics without a token: %s", got.Status)
 	}
-	if got := open("https://get.acme.org/v2/", nil, ""); !strings.HasPrefix(got.Header.Get("Content-Security-Policy"), "sandbox") {
-		t.Errorf("what owners serve can run scripts beside the admin pages: %v", got.Header)
+	open(public+"/readyz", nil, `"checks": []`)
+	for _, address := range []string{"https://get.acme.org/v2/", "http://acme.docker.get.acme.org/v2/"} {
+		if got := open(address, nil, ""); !strings.HasPrefix(got.Header.Get("Content-Security-Policy"), "sandbox") {
+			t.Errorf("%s can run scripts beside the admin pages: %v", address, got.Header)
+		}
 	}
 	if err := second.publisher.Wait(t.Context(), n.cluster.View().Version()); err != nil {
 		t.Fatal(err)

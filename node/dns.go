@@ -146,6 +146,7 @@ func (n *Node) newDomains() *domains.Verifier {
 	return domains.New(domains.Options{
 		View: n.cluster.View, Propose: n.cluster.Propose, ProposeAs: n.cluster.ProposeAs, Shown: n.publisher.Wait,
 		Resolver: domains.NewResolver(n.settings.Domains.Resolvers), Base: n.settings.BaseDomain, Members: n.gatewayAddresses,
+		Answers:     func(ctx context.Context, name string) bool { return n.address.Answers(ctx, name) },
 		Certificate: n.certificateOf, Grace: n.settings.Domains.Grace,
 		Logger: n.component("domains"), Registerer: n.registry,
 	})

@@ -78,7 +78,7 @@ func (n *Node) Status() admin.Status {
 	recording := n.analytics.Status(ctx)
 	s := admin.Status{
 		Name: n.settings.Name, ID: n.id, Region: n.settings.Region, Version: version.Version,
-		Started: n.started, Gateway: n.GatewayAddress(), GatewayTLS: n.GatewayTLSAddress(), Admin: n.AdminAddress(),
+		Started: n.started, Gateway: n.GatewayAddress(), GatewayTLS: n.httpsAddress(), Admin: n.AdminAddress(),
 		Ready: true, Checks: n.Ready(),
 		Raft: admin.Raft{State: string(n.cluster.Role()), Term: raft.Term, AppliedIndex: raft.AppliedIndex, CommitIndex: raft.CommitIndex},
 		Catalog: admin.Catalog{

@@ -63,6 +63,10 @@ func (n *Node) observed(recording *analytics.Status) (o problems.Observed) {
 		cause, remedy, _ := strings.Cut(err.Error(), ". ")
 		add(problems.DutyHangs, cause, remedy)
 	}
+	if err := n.httpsError(); err != nil {
+		cause, remedy, _ := strings.Cut(err.Error(), "; ")
+		add(problems.HTTPSClosed, cause, remedy)
+	}
 	add(problems.SignInFails, n.access.ProviderProblem(), "")
 	for _, problem := range n.proxies.Problems() {
 		cause, remedy, _ := strings.Cut(problem, ". ")

@@ -78,8 +78,11 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.stack.Push("latest versions", n.latest.Close)
 	n.publisher = publish.New(table.Options{
 		BaseDomain: n.settings.BaseDomain,
-		Latest:     func(m *table.Match) (string, error) { return n.latest.Resolve(context.Background(), m) },
-		Located:    n.hasNetworkDatabase,
+		Reserved: func(a *catalog.Address, path string) bool {
+			return address.Reserved(n.settings.SignIn.AdminURL, a, path)
+		},
+		Latest:  func(m *table.Match) (string, error) { return n.latest.Resolve(context.Background(), m) },
+		Located: n.hasNetworkDatabase,
 		Problem: func(packageID, scheme, host string) string {
 			return n.origins.Problem(packageID, origin.At(scheme, container.RegistryHost(host)))
 		},
@@ -129,11 +132,11 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	}
 	n.issuer = n.newIssuer()
 	n.domains = n.newDomains()
+	n.address = n.newAddress()
 	close(n.issuing)
 
 	// The listeners. Those for operators get their handlers below, when the API exists.
 	var atAddress http.Handler
-	n.address = n.newAddress()
 	gateway = n.address.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { atAddress.ServeHTTP(w, r) }), gateway)
 	plain := server.Options{
 		Name: "gateway", Network: "tcp", Address: n.settings.GatewayListen,

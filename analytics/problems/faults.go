@@ -22,6 +22,7 @@ type Fault struct {
 // Kinds of faults. They are also those of the problems.
 const (
 	NotReady         = "not-ready"
+	HTTPSClosed      = "https-closed"
 	CertificateFile  = "certificate-file"
 	DutyHangs        = "duty-hangs"
 	SignInFails      = "sign-in-fails"
@@ -54,6 +55,7 @@ const seeLog = "See the node’s log."
 
 var faultTexts = map[string]faultText{
 	NotReady:        {check: Downloads, critical: true, title: "Downloads can’t be served by NODES", effect: "They fail for clients that are still sent there."},
+	HTTPSClosed:     {check: Downloads, critical: true, title: "Port 443 can’t be opened on NODES", effect: "Downloads over HTTPS fail there, unless a proxy serves them."},
 	CertificateFile: {check: Certificates, critical: true, title: "The certificate file of NODES must be replaced", effect: "Downloads over HTTPS fail once it has expired.", remedy: "Replace the file of --gateway-tls-cert."},
 	DutyHangs:       {check: Changes, title: "A task of the leader hangs on NODES", remedy: "Restart the node."},
 	SignInFails:     {check: Changes, title: "Sign-in with the identity provider fails on NODES", remedy: "Check the provider and the node’s settings for it."},

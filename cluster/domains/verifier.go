@@ -37,6 +37,10 @@ type Options struct {
 	Base     string              // the node's base domain, in canonical form; see [catalog.Address.Base]
 	Members  func() []netip.Addr // addresses of the cluster's nodes; if nil, only those of Base
 
+	// Answers reports whether the cluster answers at the gateway's address or a former one, wherever that points.
+	// It may be nil.
+	Answers func(ctx context.Context, name string) bool
+
 	// Certificate returns the certificate of a name. It may be nil.
 	Certificate func(name string) Certificate
 
@@ -211,6 +215,9 @@ func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
 	target := v.records().target(looking, d.Name)
 	if _, err := netip.ParseAddr(d.Name); err == nil && d.State == catalog.Asserted {
 		target = finding(catalog.RecordRight, "") // an operator's IP address has no records
+	}
+	if target.Outcome == catalog.RecordWrong && v.opts.View().Address().Has(d.Name) && v.opts.Answers != nil && v.opts.Answers(looking, d.Name) {
+		target = finding(catalog.RecordRight, "") // behind a CDN or proxy
 	}
 	if ctx.Err() != nil {
 		return

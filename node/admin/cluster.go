@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/welcome"
+	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/ui/figures"
 )
@@ -254,6 +255,9 @@ func (a *API) readyz(w http.ResponseWriter, r *http.Request) {
 		if !c.OK {
 			code = http.StatusServiceUnavailable
 		}
+	}
+	if address.Arrived(r) {
+		checks = []Check{} // their messages have paths, addresses and errors, and anybody can ask there
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)

@@ -17,7 +17,7 @@ import (
 type setupCommand struct {
 	remote
 	output
-	Name        string        `arg:"" optional:"" help:"Domain at which people reach the gateway, such as get.example.org. Without it, the command asks, or checks the one that is set."`
+	Name        string        `arg:"" optional:"" help:"Domain at which people reach the gateway, such as get.example.org. The admin pages are then public at /admin. Without it, the command asks, or checks the one that is set."`
 	IP          string        `name:"ip" env:"-" help:"Public IP address for the DNS record, if the node doesn't know it." placeholder:"ADDR"`
 	LetsEncrypt *bool         `name:"lets-encrypt" env:"-" negatable:"" help:"Get certificates from Let's Encrypt, and accept its terms. Default: the command asks."`
 	Wait        time.Duration `env:"-" default:"15m" help:"How long to wait until all checks pass. 0s: check once." placeholder:"DURATION"`

@@ -33,7 +33,7 @@ func (r Checker) isGatewayPort(port string) bool {
 
 // Check returns errors for the routes of a command. view is the catalog before it.
 func (r Checker) Check(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
-	return slices.Concat(Unroutable(view, cmd), repeated(view, cmd), mistyped(view, cmd), r.loops(view, cmd), releases.Check(cmd))
+	return slices.Concat(Unroutable(view, cmd), repeated(view, cmd), mistyped(view, cmd), r.loops(view, cmd), r.reserved(view, cmd), releases.Check(cmd))
 }
 
 // place identifies a route of a package.
@@ -120,6 +120,33 @@ func repeated(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) 
 			}
 			errs = append(errs, routeError(catalog.CodeDuplicate, op, p, fmt.Sprintf("routes[%d].incoming_path", i),
 				"another route of this package has the path %s and %s; change that route, or choose another path", r.IncomingPath, does))
+		}
+	}
+	return errs
+}
+
+// reserved returns errors for new routes with a path that the gateway uses at its address.
+func (r Checker) reserved(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) {
+	if r.Table == nil || r.Table().Address().Host() == "" {
+		return nil
+	}
+	routed := r.Table()
+	for op := range cmd.Ops {
+		p := cmd.Ops[op].Package
+		if p == nil {
+			continue
+		}
+		stored, moved := storedRoutes(view, p), changesHost(view.Package(p.ID), p)
+		for i := range p.Routes {
+			route := &p.Routes[i]
+			path, _, _ := strings.Cut(route.IncomingPath, "?")
+			hides := func(d catalog.PackageDomain) bool {
+				return (route.Domain == "" || route.Domain == d.Name) && routed.Reserves(d.Name, path)
+			}
+			if at := slices.IndexFunc(p.Domains, hides); at >= 0 && (moved || !stored(route)) {
+				errs = append(errs, routeError(catalog.CodeTextInvalid, op, p, fmt.Sprintf("routes[%d].incoming_path", i),
+					"the gateway uses %s at its address, %s; choose another path or domain", path, p.Domains[at].Name))
+			}
 		}
 	}
 	return errs

@@ -2,11 +2,15 @@ package address
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"net/netip"
 	"slices"
 	"strings"
@@ -91,6 +95,23 @@ func TestChecksSayWhatToChange(t *testing.T) {
 		"behind a CDN": {func(w *world) {
 			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]*httptest.Server{"198.51.100.1:80": w.plain, "198.51.100.1:443": w.secure}
 		}, "done done done waiting", "", false},
+		"behind a CDN that needs the name": {func(w *world) {
+			cdn := httptest.NewUnstartedServer(w.secure.Config.Handler)
+			cdn.Config.ErrorLog = log.New(io.Discard, "", 0)
+			cdn.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+				return nil, map[string]error{"": errors.New("no name")}[hello.ServerName]
+			}}
+			cdn.StartTLS()
+			t.Cleanup(cdn.Close)
+			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]*httptest.Server{"198.51.100.1:443": cdn}
+		}, "done waiting done waiting", "", false},
+		"proxy that hides HTTPS": {func(w *world) {
+			proxy := httptest.NewTLSServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+				r.Out.URL.Scheme, r.Out.URL.Host = "http", w.plain.Listener.Addr().String()
+			}})
+			t.Cleanup(proxy.Close)
+			w.servers[here+":443"] = proxy
+		}, "done done failed waiting", "X-Forwarded-Proto", false},
 		"ports that can't be opened": {func(w *world) {
 			w.servers, w.opts.Listen = nil, func(port int) error { return fmt.Errorf("another program uses port %d; stop it", port) }
 		}, "done failed failed", "Another program uses port 443. Stop it.", true},
@@ -122,10 +143,45 @@ func TestChecksSayWhatToChange(t *testing.T) {
 			if strings.Join(states, " ") != tt.states || !strings.Contains(strings.Join(texts, " "), tt.text) || w.ordered == tt.noOrder {
 				t.Errorf("got %v, ordered: %v, %q; want %s with %q", states, w.ordered, texts, tt.states, tt.text)
 			}
+			if answers := w.Answers(t.Context(), name); !answers && strings.Contains(title, "CDN") || answers && title == "another server" {
+				t.Errorf("answers: %v", answers)
+			}
 			if !slices.Equal(status.Records, []Record{{"A", "get", here}}) || status.Done != (title == "issued") {
 				t.Errorf("got the records %v, done: %v", status.Records, status.Done)
 			}
 		})
+	}
+}
+
+func TestRedirectsToHTTPSEnd(t *testing.T) {
+	w := newWorld(t)
+	if err := w.Set(t.Context(), operator, Answer{Name: name}); err != nil {
+		t.Fatal(err)
+	}
+	h := w.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "admin ", r.URL.RequestURI()) }), nil)
+	for _, tt := range []struct {
+		method, path string
+		hidden       bool // a proxy passes all requests on over HTTP, and adds no header
+		want         string
+	}{
+		{"GET", "/admin", false, "admin /admin"},
+		{"GET", "/admin/a%2Fb?from=1&to=2", false, "admin /admin/a%2Fb?from=1&to=2"},
+		{"GET", "/admin/", true, "X-Forwarded-Proto."},
+		{"POST", "/admin/v1/sql", false, "need HTTPS."},
+	} {
+		got, at := httptest.NewRecorder(), "http://"+name+tt.path
+		for i := 0; i < 3 && at != ""; i++ {
+			r := httptest.NewRequest(tt.method, at, nil)
+			if tt.hidden {
+				r.TLS = nil
+			}
+			got = httptest.NewRecorder()
+			h.ServeHTTP(got, r)
+			at = got.Header().Get("Location")
+		}
+		if at != "" || !strings.Contains(got.Body.String()+" ", tt.want+" ") {
+			t.Errorf("%+v: got %s", tt, got.Body)
+		}
 	}
 }
 

@@ -180,6 +180,10 @@ type checker struct {
 	*Service
 	name string
 	want []netip.Addr // where the name must point
+
+	// anonymous makes handshakes without the name first. A node then answers before it has a certificate, and
+	// orders none.
+	anonymous bool
 }
 
 // reply is what a port of an IP address has answered.
@@ -187,6 +191,7 @@ type reply struct {
 	ip        netip.Addr
 	connected bool
 	ours      bool                // a node of this cluster answered
+	insecure  bool                // it took the request for one over HTTP
 	chain     []*x509.Certificate // over HTTPS
 }
 
@@ -198,14 +203,8 @@ func (c *checker) run(ctx context.Context) []Check {
 	if len(ips) == 0 {
 		return []Check{c.unresolved(found)}
 	}
-	ips = ips[:min(len(ips), maxProbed)]
-	plain, secure := make([]reply, len(ips)), make([]reply, len(ips))
-	var probing sync.WaitGroup
-	for i, ip := range ips {
-		probing.Go(func() { plain[i] = c.probe(ctx, ip, false) })
-		probing.Go(func() { secure[i] = c.probe(ctx, ip, true) })
-	}
-	probing.Wait()
+	c.anonymous = c.opts.Certificate(c.name).State == "none" && c.opts.Listen(portOf(true)) == nil
+	plain, secure := c.probeAll(ctx, ips)
 	name := c.resolved(plain, secure)
 	if name.State != Done {
 		return []Check{name}
@@ -217,8 +216,40 @@ func (c *checker) run(ctx context.Context) []Check {
 	return append(checks, c.certificate(ctx, secure))
 }
 
+// Answers reports whether this cluster answers at its address or a former one, perhaps through a CDN.
+func (s *Service) Answers(ctx context.Context, name string) bool {
+	ips, _ := s.opts.Lookup(ctx, name)
+	c := &checker{Service: s, name: name, anonymous: s.opts.Certificate(name).State == "none"}
+	plain, secure := c.probeAll(ctx, ips)
+	return slices.ContainsFunc(append(plain, secure...), func(r reply) bool { return r.ours && Public(r.ip) })
+}
+
+// probeAll asks both ports of the first IP addresses.
+func (c *checker) probeAll(ctx context.Context, ips []netip.Addr) (plain, secure []reply) {
+	ips = ips[:min(len(ips), maxProbed)]
+	plain, secure = make([]reply, len(ips)), make([]reply, len(ips))
+	var probing sync.WaitGroup
+	for i, ip := range ips {
+		probing.Go(func() { plain[i] = c.probe(ctx, ip, false) })
+		probing.Go(func() { secure[i] = c.probe(ctx, ip, true) })
+	}
+	probing.Wait()
+	return plain, secure
+}
+
 // probe asks a port of an IP address whether it belongs to this cluster.
 func (c *checker) probe(ctx context.Context, ip netip.Addr, secure bool) reply {
+	if secure && c.anonymous {
+		// CDNs and some proxies answer only if the handshake has the name.
+		if out := c.ask(ctx, ip, true, ""); out.ours || !out.connected {
+			return out
+		}
+	}
+	return c.ask(ctx, ip, secure, c.name)
+}
+
+// ask sends one request of a probe.
+func (c *checker) ask(ctx context.Context, ip netip.Addr, secure bool, serverName string) reply {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	out := reply{ip: ip}
@@ -229,12 +260,7 @@ func (c *checker) probe(ctx context.Context, ip netip.Addr, secure bool) reply {
 	defer conn.Close()
 	out.connected = true
 	if secure {
-		// The certificate has a check of its own. Without a name, a node answers before it has one, and orders none.
-		config := &tls.Config{InsecureSkipVerify: true}
-		if c.opts.Certificate(c.name).State != "none" || c.opts.Listen(portOf(true)) != nil {
-			config.ServerName = c.name
-		}
-		client := tls.Client(conn, config)
+		client := tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true}) // the certificate has a check of its own
 		if client.HandshakeContext(ctx) != nil {
 			return out
 		}
@@ -251,6 +277,7 @@ func (c *checker) probe(ctx context.Context, ip netip.Addr, secure bool) reply {
 	}
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64)) // a part isn't the mark
+	out.insecure = resp.Header.Get(insecureHeader) != ""
 	// Proxies in front of the gateway often redirect all of HTTP to HTTPS.
 	out.ours = string(body) == c.mark() || !secure && resp.Header.Get("Location") == "https://"+c.name+probePath && c.probe(ctx, ip, true).ours
 	return out
@@ -313,8 +340,12 @@ func (c *checker) resolved(plain, secure []reply) Check {
 func (c *checker) port(replies []reply, secure bool) Check {
 	port, scheme := portOf(secure), [...]string{"http", "https"}[index(secure)]
 	check := Check{Name: fmt.Sprint("port-", port), Title: fmt.Sprint("Port ", port), State: Done}
-	if slices.ContainsFunc(replies, func(r reply) bool { return r.ours }) {
+	if i := slices.IndexFunc(replies, func(r reply) bool { return r.ours }); i >= 0 {
 		check.Text = "This gateway answers."
+		if secure && replies[i].insecure {
+			check.State, check.Todo = Failed, proxyRemedy
+			check.Text = "Downloads work through a proxy, but the admin pages don’t: the gateway can’t tell that clients use HTTPS."
+		}
 		return check
 	}
 	if c.wasVisited(c.name, secure) {

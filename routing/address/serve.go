@@ -6,14 +6,19 @@ import (
 	"encoding/hex"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/source"
 )
 
 // probePath is where nodes answer with the mark of their cluster, to tell them from other servers.
 const probePath = "/.well-known/tallygate"
+
+// insecureHeader is in the answer at probePath if the admin pages would refuse the request for lack of HTTPS.
+const insecureHeader = "Tallygate-Insecure"
 
 // mark identifies the cluster without revealing its ID.
 func (s *Service) mark() string {
@@ -36,6 +41,15 @@ func isAdmin(path string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
+// servesAdmin reports whether a node with this --admin-url has the admin pages at the address.
+func servesAdmin(flag string, a *catalog.Address) bool { return AdminURL(flag, a) == AdminURL("", a) }
+
+// Reserved reports whether a path belongs to the gateway at its address, so that no route gets it. flag is the value
+// of --admin-url.
+func Reserved(flag string, a *catalog.Address, path string) bool {
+	return path == "/status" || path == "/healthz" || path == "/readyz" || isAdmin(path) && servesAdmin(flag, a)
+}
+
 // Handler serves the admin pages at the address and at former ones, and passes other requests to gateway.
 // admin gets paths that begin with [AdminPath].
 func (s *Service) Handler(admin, gateway http.Handler) http.Handler {
@@ -46,26 +60,52 @@ func (s *Service) Handler(admin, gateway http.Handler) http.Handler {
 			return
 		}
 		client := s.opts.Sources.Resolve(r)
-		switch {
-		case !a.Has(client.Host):
-			gateway.ServeHTTP(w, r)
-		case r.URL.Path == probePath:
+		switch own := a.Has(client.Host); {
+		case own && r.URL.Path == probePath:
 			w.Header().Set("Cache-Control", "no-store")
+			if !client.Secure && servesAdmin(s.opts.AdminURL, a) {
+				w.Header().Set(insecureHeader, "1")
+			}
 			_, _ = io.WriteString(w, s.mark()) // fails only if the client has gone
-		case !isAdmin(r.URL.Path) || AdminURL(s.opts.AdminURL, a) != AdminURL("", a):
-			// What origins send through the gateway must not run scripts at the origin of the admin pages.
-			// The gateway's own pages replace this policy.
-			w.Header().Set("Content-Security-Policy", "sandbox allow-downloads")
-			gateway.ServeHTTP(w, r)
-		case client.Secure:
-			admin.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), arrivedKey{}, true)))
-		case source.Forwarded(r) && !s.opts.Sources.Trusted(source.Peer(r.RemoteAddr)):
-			// The proxy may have received it over HTTPS, and a redirect would never end.
-			http.Error(w, "The admin pages need HTTPS. If a proxy serves it, start the node with the proxy's address in --trusted-proxies.", http.StatusForbidden)
+		case own && isAdmin(r.URL.Path) && servesAdmin(s.opts.AdminURL, a):
+			overHTTPS(w, r, client, admin)
 		default:
-			http.Redirect(w, r, "https://"+client.Host+r.URL.RequestURI(), http.StatusFound)
+			// What origins send through the gateway must not run scripts: at the address they would have the
+			// session, and at hosts beside it they could set its cookies. The gateway's own pages replace this policy.
+			w.Header()["Content-Security-Policy"] = sandbox
+			gateway.ServeHTTP(w, r)
 		}
 	})
+}
+
+// sandbox is a shared header value; nothing changes it.
+var sandbox = []string{"sandbox allow-downloads"}
+
+// redirected ends the query of a redirect to HTTPS. A proxy that doesn't report the scheme can look like a
+// browser, so only the request's return shows a loop.
+const redirected = "from=http"
+
+// proxyRemedy says how the gateway learns that a proxy serves HTTPS.
+const proxyRemedy = "Start the node with the proxy’s address in --trusted-proxies, and let the proxy send X-Forwarded-Proto. At a CDN, you can also turn on HTTPS to the origin."
+
+// overHTTPS passes a request to the admin pages if the client uses HTTPS, and otherwise sends the client there.
+func overHTTPS(w http.ResponseWriter, r *http.Request, client source.Client, admin http.Handler) {
+	target := url.URL{Scheme: "https", Host: client.Host, Path: r.URL.Path, RawPath: r.URL.RawPath}
+	query, again := strings.CutSuffix("&"+r.URL.RawQuery, "&"+redirected)
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead // clients would repeat others as GET
+	switch {
+	case client.Secure && (!again || !reads):
+		admin.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), arrivedKey{}, true)))
+		return
+	case client.Secure:
+		target.RawQuery = strings.TrimPrefix(query, "&")
+	case again || !reads:
+		http.Error(w, "The admin pages and the API need HTTPS. If you use it, a proxy hides that from the gateway. "+proxyRemedy, http.StatusForbidden)
+		return
+	default:
+		target.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&"+redirected, "&")
+	}
+	http.Redirect(w, r, target.String(), http.StatusFound)
 }
 
 // Watch notes the first requests from outside. Those of certificate issuers count too, so it goes before their

@@ -2,6 +2,7 @@ package address
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -30,6 +31,9 @@ func (s *Service) Set(ctx context.Context, actor catalog.Actor, in Answer) error
 		return s.opts.Propose(ctx, catalog.NewCommand(time.Now(), actor, append([]catalog.Op{{Address: a}}, ops...)...))
 	}
 	moves := s.moves(ctx, view, a.Name)
+	if lost := s.lost(view, a, moves); lost != "" {
+		return catalog.Refusal{{Code: catalog.CodeTextInvalid, Field: "name", Message: lost}}
+	}
 	result, err := propose(moves...)
 	if err == nil && len(result.Errors) > 0 && len(moves) > 0 {
 		result, err = propose() // packages that can't move stay at their hosts, which are still served
@@ -38,6 +42,37 @@ func (s *Service) Set(ctx context.Context, actor catalog.Actor, in Answer) error
 		return catalog.Refusal(result.Errors)
 	}
 	return err
+}
+
+// lost describes what would no longer be served with a new address, or returns "".
+func (s *Service) lost(view *catalog.View, a *catalog.Address, moves []catalog.Op) string {
+	if a.Name == "" || view.Address().Has(a.Name) {
+		return ""
+	}
+	if d := view.ServingDomain("static." + a.Name); d != nil && a.Base(s.opts.BaseDomain) == a.Name {
+		return fmt.Sprintf("would take %s from %s, to serve tracking pixels there; use another name, such as get.%s", d.Name, d.Owner, a.Name)
+	}
+	var packages []*catalog.Package
+	for _, op := range moves {
+		if op.Package != nil {
+			packages = append(packages, op.Package)
+		}
+	}
+	if d := view.ServingDomain(a.Name); d != nil {
+		for p := range view.Packages() {
+			if p.Owner == d.Owner && slices.Contains(p.DomainNames(), a.Name) {
+				packages = append(packages, p)
+			}
+		}
+	}
+	for _, p := range packages {
+		for _, r := range p.Routes {
+			if path, _, _ := strings.Cut(r.IncomingPath, "?"); (r.Domain == "" || r.Domain == a.Name) && Reserved(s.opts.AdminURL, a, path) {
+				return fmt.Sprintf("would hide the route %s of %s/%s, because the gateway uses that path at its address; change the route, or keep the package on a domain of its own and use another name", r.IncomingPath, p.Owner, p.Name)
+			}
+		}
+	}
+	return ""
 }
 
 // addressOf checks an answer. before may be nil.

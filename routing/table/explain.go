@@ -82,6 +82,10 @@ func (e *explainer) explain(t *Table) {
 		e.path = "/"
 	}
 	e.out.Host = strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
+	if t.Reserves(e.out.Host, e.path) {
+		e.out.Summary = "At its address, the gateway uses this path itself. Routes don't apply to it."
+		return
+	}
 	e.host = t.Host(e.out.Host)
 	if e.host == nil {
 		e.fail(t.unservedReason(e.out.Host))

@@ -38,6 +38,9 @@ type Options struct {
 	// dot. If empty, these hosts don't exist. The catalog's address replaces [catalog.LocalBase].
 	BaseDomain string
 
+	// Reserved reports whether a path belongs to the gateway at its address. It may be nil.
+	Reserved func(a *catalog.Address, path string) bool
+
 	// Latest replaces "latest" in a match by the newest version, for explanations. It returns the
 	// version, or "" and the reason why it is unknown, if the match asks for it. It may wait for
 	// the origin. Nil: never.
@@ -223,6 +226,11 @@ func (t *Table) Address() *catalog.Address {
 		return nil
 	}
 	return t.address
+}
+
+// Reserves reports whether the gateway itself serves a path on a host, before any route.
+func (t *Table) Reserves(host, path string) bool {
+	return t.address.Has(host) && t.opts.Reserved != nil && t.opts.Reserved(t.address, path)
 }
 
 // ownHost parses the name of one of the cluster's own hosts. ok is false for other names.

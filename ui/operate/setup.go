@@ -24,6 +24,8 @@ type setupPage struct {
 	AskTerms bool   // no flag names an issuer
 	Seen     string // identifies the checks that the browser has
 	Packages bool   // the catalog has some
+
+	OpensAdmin bool // no flag keeps the admin pages elsewhere
 }
 
 func (s *handler) setupPage(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
@@ -46,6 +48,7 @@ func (s *handler) setupPage(w http.ResponseWriter, r *http.Request, user *catalo
 		return nil
 	}
 	data.Ask = data.Name == "" || r.URL.Query().Has("change") || no.At("name")
+	data.OpensAdmin = s.Origin == ""
 	data.AskTerms = !data.Issues || data.LetsEncrypt
 	visited, _ := address.Parse(source.Host(r.Host))
 	data.Typed = cmp.Or(no.Typed("name", "name"), data.Name, visited)

@@ -55,7 +55,7 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 		if rest, ok := strings.CutPrefix(line, "sudo "); ok {
 			return append(argv, "sh", "-c", rest)
 		}
-		return append(argv, "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "sh", "-c", "echo | "+line)
+		return append(argv, "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "sh", "-c", "exec "+line+" <<END\n\nEND")
 	}
 	output := func(p *harness.Process, pattern string) (match []string) {
 		harness.WaitFor(t, pattern, func() error {
@@ -68,6 +68,7 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 		return match
 	}
 
+	var node *harness.Process
 	counted := false
 	for line := range strings.Lines(block) {
 		line, _, _ = strings.Cut(line, "#")
@@ -75,7 +76,8 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 		begun, said := time.Now(), ""
 		switch {
 		case strings.HasSuffix(line, " run"):
-			output(server.Start(t, line, nil, shell(line)...), "Tallygate is running")
+			node = server.Start(t, line, nil, shell(line)...)
+			output(node, "Tallygate is running")
 		case strings.Contains(line, " setup "):
 			setup := server.Start(t, line, nil, shell(line)...)
 			record := output(setup, `(?s)VALUE\n +(\S+) +(\S+) +(\S+)\n.*Waiting for the record`)
@@ -108,6 +110,17 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 	if page, err := visitor.Try(nil, shell("curl -fL http://get.acme.org/admin")...); !strings.Contains(page, "Sign in") {
 		t.Errorf("admin pages: %s, %v", page, err)
 	}
+
+	// A new binary may not open the ports.
+	node.Stop()
+	harness.Command(t, "install", harness.Binary(), home+"/bin/tallygate")
+	server.Start(t, "new binary", nil, shell("bin/tallygate run")...)
+	harness.WaitFor(t, "the closed port to be a problem", func() error {
+		if said, err := server.Try(nil, shell("bin/tallygate status")...); !regexp.MustCompile(`problem +Port 443 .*setcap`).MatchString(said) {
+			return fmt.Errorf("got %s, %w", said, err)
+		}
+		return nil
+	})
 }
 
 func must(t *testing.T, err error) {

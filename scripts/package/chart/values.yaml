@@ -6,7 +6,7 @@ replicas: 1
 clusterKeySecret: "" # secret with the field cluster.key
 
 region: local
-settings: {} # flags of `tallygate run`, such as base-domain: get.example.org
+settings: {} # flags of `tallygate run`, such as gateway-tls-listen: ":8443", which adds port 443 to the service
 settingsSecret: "" # environment variables, such as TALLYGATE_ADMIN_TOKEN
 
 service: {type: LoadBalancer, annotations: {}}
