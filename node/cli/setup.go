@@ -108,7 +108,7 @@ func (c *setupCommand) follow(ctx context.Context, out io.Writer, s *address.Sta
 	for _, text := range s.Overrides {
 		fmt.Fprintln(out, text)
 	}
-	if !s.Done && len(s.Records) > 0 {
+	if s.LacksRecords() {
 		fmt.Fprintf(out, "\nWhere you manage the domain %s, add:\n\n", s.Zone)
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "  TYPE\tNAME\tVALUE")

@@ -146,7 +146,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 			if answers := w.Answers(t.Context(), name); !answers && strings.Contains(title, "CDN") || answers && title == "another server" {
 				t.Errorf("answers: %v", answers)
 			}
-			if !slices.Equal(status.Records, []Record{{"A", "get", here}}) || status.Done != (title == "issued") {
+			if !slices.Equal(status.Records, []Record{{"A", "get", here}}) || status.Done != (title == "issued") || status.LacksRecords() != (len(states) == 1) {
 				t.Errorf("got the records %v, done: %v", status.Records, status.Done)
 			}
 		})

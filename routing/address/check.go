@@ -36,6 +36,11 @@ type Status struct {
 	Done   bool    `json:"done"`
 }
 
+// LacksRecords reports whether Records should be added. Those of a name that works may be others, as behind a CDN.
+func (s Status) LacksRecords() bool {
+	return len(s.Records) > 0 && slices.ContainsFunc(s.Checks, func(c Check) bool { return (c.Name == "name" || c.Name == "hosts") && c.State != Done })
+}
+
 // Record is a DNS record to create.
 type Record struct {
 	Type  string `json:"type"`
