@@ -32,6 +32,9 @@ func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serve
 		case under == "", under == staticLabel:
 			return "", true, true
 		case nested && (rest == dockerLabel || rest == gatewayLabel) && label != "*":
+			if renamed := view.CurrentName(label); renamed != "" && !view.HasOwner(label) {
+				label = renamed // its former hosts are still served
+			}
 			return label, false, view.HasOwner(label)
 		}
 		// An owner may have had a domain here before the base domain changed.
@@ -71,11 +74,11 @@ func (n Names) under(host string) (labels string, ok bool) {
 		if host == base {
 			return "", true
 		}
-		if labels, ok := strings.CutSuffix(host, "."+base); ok {
-			return labels, true
+		if before, below := strings.CutSuffix(host, "."+base); below && (!ok || len(before) < len(labels)) {
+			labels, ok = before, true // the longest base, because one may be below another
 		}
 	}
-	return "", false
+	return labels, ok
 }
 
 // Canonical returns the canonical form of a certificate's name. It is like [catalog.CanonicalDomain],
