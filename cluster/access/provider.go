@@ -78,7 +78,9 @@ func (p *Provider) endpoints(ctx context.Context) (*oidc.Provider, *oauth2.Confi
 		return nil, nil, err
 	}
 	d := p.discovered.Load()
-	return d.provider, d.config, nil
+	config := *d.config
+	config.RedirectURL = p.opts.RedirectURL() // follows the gateway's address
+	return d.provider, &config, nil
 }
 
 // discover reads the provider's endpoints (OpenID Connect Discovery 1.0, section 4), unless they are known.
@@ -113,7 +115,7 @@ func (p *Provider) discover(ctx context.Context) error {
 	p.problem.Store(nil)
 	p.discovered.Store(&discovery{found, &oauth2.Config{
 		ClientID: p.opts.ClientID, ClientSecret: p.opts.ClientSecret, Endpoint: endpoint,
-		RedirectURL: p.opts.RedirectURL(), Scopes: []string{oidc.ScopeOpenID, "email", "profile"},
+		Scopes: []string{oidc.ScopeOpenID, "email", "profile"},
 	}})
 	return nil
 }
