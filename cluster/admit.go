@@ -28,7 +28,12 @@ func (c *Cluster) handleJoin(ctx context.Context, in rpc.JoinRequest) (rpc.JoinA
 	offset := in.Clock.Sub(c.now()) // measured here, because forwarding the request takes time
 	offset = distance(offset, c.clocks(ctx))
 	if c.Leader() == "" {
-		c.contactReturning(in)
+		if node := c.returning(in); node != nil {
+			c.contactReturning(in)
+			if out, ok := c.certifyStranded(in, node); ok {
+				return out, nil
+			}
+		}
 	}
 	var out rpc.JoinAnswer
 	err := c.askLeader(ctx, func() (err error) {
@@ -43,15 +48,31 @@ func (c *Cluster) handleJoin(ctx context.Context, in rpc.JoinRequest) (rpc.JoinA
 	return out, err
 }
 
+// returning returns the member that a request is from, or nil if it is from another node.
+func (c *Cluster) returning(in rpc.JoinRequest) *catalog.Node {
+	node := c.View().NodeByID(in.NodeID)
+	key, err := keys.RequestKey(in.CSR)
+	if err != nil || node == nil || node.State != catalog.NodeMember || !key.Equal(ed25519.PublicKey(node.PublicKey)) {
+		return nil
+	}
+	return node
+}
+
+// certifyStranded issues a certificate without a leader. A voter that has missed a forced rotation has the new key from
+// its operator, but a certificate of the old authority, and its vote may be needed to elect one.
+func (c *Cluster) certifyStranded(in rpc.JoinRequest, node *catalog.Node) (rpc.JoinAnswer, bool) {
+	key := c.ring.Key()
+	if !in.Stranded || !node.Voter || in.KeyGeneration != key.Newest() {
+		return rpc.JoinAnswer{}, false
+	}
+	cert, err := c.certify(node, in.CSR) // only voters can
+	return rpc.JoinAnswer{ClusterID: key.ClusterID, Certificate: cert, Authorities: c.ring.Authorities(), OnlyCertificate: true}, err == nil
+}
+
 // contactReturning contacts the gossip of a member that asks to be admitted while there is no leader
 // to do it. After a restart of all nodes at new addresses, this is how voters find each
 // other, and only then can they elect one.
 func (c *Cluster) contactReturning(in rpc.JoinRequest) {
-	node := c.View().NodeByID(in.NodeID)
-	key, err := keys.RequestKey(in.CSR)
-	if err != nil || node == nil || node.State != catalog.NodeMember || !key.Equal(ed25519.PublicKey(node.PublicKey)) {
-		return
-	}
 	if m, ok := c.gossip.Member(in.NodeID); ok && m.State.Present() {
 		return
 	}

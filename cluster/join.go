@@ -244,9 +244,16 @@ func (c *Cluster) join(ctx context.Context, seed string) error {
 		Version: c.opts.Version, Formats: rpc.Formats{Min: 1, Max: catalog.Format}, Clock: time.Now(), Voter: voter, Started: c.started,
 		GossipAddress: c.gossip.Address().String(), ClusterAddress: c.address,
 		CatalogVersion: c.View().Version(), Unshared: c.opts.Unshared != nil && c.opts.Unshared(),
+		Stranded: c.stranded(),
 	})
 	if err != nil {
 		return err
+	}
+	if answer.OnlyCertificate {
+		if err := c.ring.SetAuthorities(answer.Authorities); err != nil {
+			return err
+		}
+		return cmp.Or(c.ring.SetCertificate(answer.Certificate), ErrNoLeader)
 	}
 	if err := c.applyJoinAnswer(answer); err != nil {
 		return fmt.Errorf("process the response of %s: %w", seed, err)
@@ -265,6 +272,11 @@ func (c *Cluster) join(ctx context.Context, seed string) error {
 	}
 	c.log.Info("joined", "seed", seed, "members", len(answer.Members)+1, "catalog_version", answer.CatalogVersion)
 	return nil
+}
+
+// stranded reports whether this node is a voter that only a new certificate lets take part in an election.
+func (c *Cluster) stranded() bool {
+	return c.ring.Identity().Voter && c.ring.RenewAt().IsZero()
 }
 
 // applyJoinAnswer stores what the leader sent to this node.

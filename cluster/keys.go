@@ -42,7 +42,7 @@ func (c *Cluster) openKeys() (startKind, error) {
 		}
 		if hasLog && keys.WasMember(c.opts.Dir) {
 			return restart, &Refusal{fmt.Sprintf("%s is missing, and the secrets of the catalog can't be read without it. Copy it from another member or a copy of this directory, or run `tallygate restore`. "+
-				"To start with a new key and lose all stored passwords, certificates and second factors, delete %s", c.keyPath(), filepath.Join(c.opts.Dir, "keys"))}
+				"If there is neither, the secrets are lost: delete %s to start this node once more, run `tallygate export`, and apply that to a node with an empty --data-dir", c.keyPath(), filepath.Join(c.opts.Dir, "keys"))}
 		}
 		return firstNode, c.newKeys()
 	}

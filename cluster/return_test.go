@@ -370,3 +370,19 @@ func TestOutdatedCatalogDoesNotDeleteANewKey(t *testing.T) {
 		}
 	}
 }
+
+func TestVoterThatMissedARotationHelpsToElectALeader(t *testing.T) {
+	nodes := newCluster(t, "eu", "us", "ap")
+	awaitStable(t, nodes, 3)
+	nodes[2].stop()
+	eventually(t, "the voter to be reported as missing", holds(func() bool {
+		return len(nodes[0].unresponsive(func(*catalog.Node) bool { return true })) > 0
+	}))
+	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
+		t.Fatal(err)
+	}
+	nodes[1].stop()
+	eventually(t, "the leader to be lost", holds(func() bool { return nodes[0].Leader() == "" }))
+	returned := nodes[2].restart(func(o *Options) { o.KeyFile = filepath.Join(nodes[0].opts.Dir, keyFileName) })
+	awaitLeader(t, []*node{nodes[0], returned}).write("with-two-of-three")
+}

@@ -237,6 +237,10 @@ type JoinRequest struct {
 	// Unshared is true if the node has events that no other node has. If another node has taken its
 	// name, it hands them over before it stops. Older versions don't send it.
 	Unshared bool `json:"unshared,omitempty"`
+
+	// Stranded is true if the node is a voter whose certificate is from a replaced authority. It accepts an answer with
+	// OnlyCertificate.
+	Stranded bool `json:"stranded,omitempty"`
 }
 
 // Formats is a range of catalog command formats, including both ends.
@@ -251,6 +255,9 @@ type JoinAnswer struct {
 	ClusterID   string   `json:"cluster_id"`
 	Certificate []byte   `json:"certificate"` // the node's, DER
 	Authorities [][]byte `json:"authorities"` // trusted ones, DER
+
+	// OnlyCertificate is true if there is no leader to admit the node. It has to ask again.
+	OnlyCertificate bool `json:"only_certificate,omitempty"`
 
 	// SealedKey is the current cluster key, encrypted with the generation that the node has. It is
 	// empty if the node has the current one.
