@@ -112,10 +112,9 @@ func (a *Analytics) readElsewhere() bool {
 }
 
 // HasAllOf reports whether this node's store is complete and has every event that another node is
-// known to have recorded. If the other node has been unreachable since this process started, it may
-// have recorded more.
+// known to have recorded. It may have recorded more while it was unreachable.
 func (a *Analytics) HasAllOf(node string) bool {
-	if a.catchUp == nil || a.catchUp.Lacks() != "" {
+	if a.catchUp == nil || a.catchUp.Lacks() != "" || a.catchUp.KeptLonger(node) {
 		return false
 	}
 	for _, s := range a.manager.Streams() {

@@ -108,6 +108,20 @@ func TestShorterRetentionOfAnotherNodeDeletesNothingHere(t *testing.T) {
 	if !a.hasTheLastCopy() {
 		t.Error("a may leave, although only it has the old event")
 	}
+	until(t, "b to object to the removal of a", func() bool { return !b.HasAllOf("a") })
+	until(t, "a to be complete", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.peers["a"].Complete })
+	former := c.start("former", false) // only stores have the events of a node that has left
+	former.mustPut("/of-a-former-node")
+	c.settled(a, b, former)
+	former.stop()
+	c.updatePeer("former", func(p *peers.Peer) { p.Left = true })
+	c.updatePeer("a", func(p *peers.Peer) { p.Region = "far" })
+	n := c.start("new", true)
+	until(t, "the new node to have a copy", func() bool { return !n.catchUp.Status().Copied.IsZero() })
+	if n.paths()["/old"] != 1 {
+		t.Error("a new node without a retention copied the store that lacks the old event")
+	}
+	n.stop()
 	a.stop()
 	g.mustPut("/while-a-is-down")
 	c.settled(b, g)

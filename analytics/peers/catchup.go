@@ -52,6 +52,7 @@ type CatchUp struct {
 	mu      sync.Mutex // guards the fields below
 	status  CatchUpStatus
 	unknown map[string]time.Time // nodes that only others have events of, by the time when that was first seen
+	longer  map[string]bool      // see KeptLonger
 
 	copies chan struct{} // capacity 1; held while another node copies this store
 	queued bool          // used by Serve: waiting for the copy of another node, which was logged
@@ -64,7 +65,7 @@ const codeCopying = "copying"
 func NewCatchUp(o CatchUpOptions) *CatchUp {
 	c := &CatchUp{
 		opts: o, log: o.Logger.With("component", "catch-up"),
-		unknown: map[string]time.Time{}, copies: make(chan struct{}, 1),
+		unknown: map[string]time.Time{}, longer: map[string]bool{}, copies: make(chan struct{}, 1),
 	}
 	if positions, err := o.Store.Positions(context.Background()); err == nil && len(positions) == 0 {
 		c.setLacks("events recorded before this node started storing events")
@@ -140,13 +141,10 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	complete, unsure := false, slices.ContainsFunc(nodes, func(p Peer) bool {
 		return p.ID != c.opts.Self && !p.gone() && !p.Alive && (p.Analytics || p.NATSAddress == "")
 	})
-	for _, p := range Nearest(nodes, c.opts.Self) {
-		theirs, err := c.coverageOf(ctx, p.ID)
-		if err != nil {
-			unsure = true
-			c.log.Debug("cannot get the read positions of an analytics node", "peer", p.ID, "err", err)
-			continue
-		}
+	others, all := c.survey(ctx, nodes)
+	unsure = unsure || !all
+	for _, p := range others {
+		theirs := p.Coverage
 		result, reason, err := c.compareWith(ctx, theirs, c.opts.Manager.Streams())
 		if errors.Is(err, store.ErrUnavailable) {
 			return // the store reports the error
@@ -167,6 +165,9 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 			lacks = reason
 			c.setLacks(lacks)
 			c.announce() // the copy may take hours
+			if c.prefers(others, theirs) {
+				continue
+			}
 			if !c.queued {
 				c.log.Info("events are missing that are no longer in any stream; copying the database of another node", "peer", p.ID, "detail", reason)
 			}
@@ -199,6 +200,43 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		}
 		s.Problem = problem
 	})
+}
+
+// otherStore is the store of another node.
+type otherStore struct {
+	Peer
+	Coverage
+}
+
+// survey asks the other analytics nodes what they have, nearest first. all is false if one didn't answer.
+func (c *CatchUp) survey(ctx context.Context, nodes []Peer) (list []otherStore, all bool) {
+	all = true
+	for _, p := range Nearest(nodes, c.opts.Self) {
+		theirs, err := c.coverageOf(ctx, p.ID)
+		if err != nil {
+			all = false
+			c.log.Debug("cannot get the read positions of an analytics node", "peer", p.ID, "err", err)
+			continue
+		}
+		list = append(list, otherStore{p, theirs})
+		c.mu.Lock()
+		c.longer[p.ID] = p.Complete && theirs.keepsLonger(Coverage{ExpiredUntil: c.expiredUntil()})
+		c.mu.Unlock()
+	}
+	return list, all
+}
+
+// prefers reports whether a complete store has old rows that a candidate for a copy has deleted, and this node would keep.
+func (c *CatchUp) prefers(others []otherStore, candidate Coverage) bool {
+	return c.opts.Store.Keeps(candidate.ExpiredUntil.Add(-expiryLag), time.Now()) &&
+		slices.ContainsFunc(others, func(o otherStore) bool { return o.Complete && o.keepsLonger(candidate) })
+}
+
+// KeptLonger reports whether a node had old rows that this store has deleted, when it last answered.
+func (c *CatchUp) KeptLonger(node string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.longer[node]
 }
 
 func (c *CatchUp) announce() {

@@ -30,6 +30,14 @@ type Coverage struct {
 	ExpiredUntil time.Time `json:"expired_until,omitzero"` // the end of the last day whose rows were deleted
 }
 
+// expiryLag is by how much stores with the same retention may differ in what they have deleted.
+const expiryLag = 3 * 24 * time.Hour
+
+// keepsLonger reports whether another store has deleted days that this one hasn't.
+func (c Coverage) keepsLonger(other Coverage) bool {
+	return c.ExpiredUntil.Add(expiryLag).Before(other.ExpiredUntil)
+}
+
 // outlasts reports whether a store keeps rows of a time for which another one has deleted them.
 func (c Coverage) outlasts(other Coverage) bool {
 	return !c.KeptSince.IsZero() && c.KeptSince.Before(other.ExpiredUntil)

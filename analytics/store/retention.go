@@ -83,6 +83,11 @@ func (s *Store) ExpiredPeriods() (list []Period, ok bool) {
 	return list, true
 }
 
+// Keeps reports whether a time is within the retention at now.
+func (s *Store) Keeps(t, now time.Time) bool {
+	return s.opts.Retention <= 0 || now.Sub(t) < s.opts.Retention
+}
+
 // KeptSince returns the first day that has rows and is within the retention at now, or the zero time.
 func (s *Store) KeptSince(ctx context.Context, now time.Time) (time.Time, error) {
 	db := s.instance()

@@ -535,8 +535,10 @@ func FuzzErrands(f *testing.F) {
 func TestProviderReturnsToTheCurrentAddress(t *testing.T) {
 	p := newIdentityProvider(t)
 	at := "https://old.example.org/admin/sign-in/openid/return"
-	c := NewControl(Options{Provider: NewProvider(ProviderOptions{Issuer: p.Server.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret,
-		RedirectURL: func() string { return at }, Client: &http.Client{Transport: p.Client.Transport}})})
+	c := NewControl(Options{Provider: NewProvider(ProviderOptions{
+		Issuer: p.Server.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret,
+		RedirectURL: func() string { return at }, Client: &http.Client{Transport: p.Client.Transport},
+	})})
 	for range 2 {
 		target, _, err := c.BeginProvider(t.Context(), "/")
 		if err != nil {
