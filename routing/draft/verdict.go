@@ -42,12 +42,12 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc, withdrawal
 	if p != nil && p.Image != nil {
 		what = "This pull"
 		if stop := withdrawal(p, sample); stop != nil {
-			e.Fails, e.Summary = true, p.Name+" "+stop.Version+" was withdrawn: "+stop.Reason
+			e.Fails, e.Failure = true, p.Name+" "+stop.Version+" was withdrawn: "+stop.Reason
 		}
 	}
 	v := Verdict{Outcome: Works, Title: what + " works.", Detail: "The gateway answers it without an origin."}
 	if e.Fails {
-		return Verdict{Outcome: Fails, Title: what + " fails.", Detail: e.Summary}
+		return Verdict{Outcome: Fails, Title: what + " fails.", Detail: e.Failure}
 	} else if p == nil {
 		return v
 	}
@@ -90,7 +90,7 @@ func requested(e table.Explanation) (p *catalog.Package, sample string) {
 	case e.Package == nil:
 		return nil, ""
 	case e.Location != "": // with "latest" replaced, and at the origin that is used now
-		route := catalog.Route{IncomingPath: "/file", OutgoingURL: &e.Location}
+		route := catalog.Route{ID: "file", IncomingPath: "/file", OutgoingURL: &e.Location}
 		return &catalog.Package{Owner: e.Package.Owner, Name: e.Package.Name, Type: catalog.File, Routes: []catalog.Route{route}}, route.IncomingPath
 	case e.Package.Image != nil || e.Package.Index != nil:
 		return e.Package, reference

@@ -29,6 +29,7 @@ type Explanation struct {
 	Package    *catalog.Package    `json:"-"`
 	Collection *catalog.Collection `json:"-"`
 	Fails      bool                `json:"-"` // the response is an error, whatever the origins say
+	Failure    string              `json:"-"` // why; unlike Summary, it names no route of another package
 }
 
 // Candidate is a rule that matches a request, or nearly does.
@@ -65,7 +66,9 @@ func (t *Table) Explain(method, rawURL string, client *catalog.Place) Explanatio
 }
 
 // fail sets the summary of a request whose response is an error.
-func (e *explainer) fail(summary string) { e.out.Summary, e.out.Fails = summary, true }
+func (e *explainer) fail(summary string) {
+	e.out.Summary, e.out.Failure, e.out.Fails = summary, summary, true
+}
 
 func (e *explainer) explain(t *Table) {
 	full := e.out.URL
@@ -333,7 +336,8 @@ func (e *explainer) choose(r *Rule, m *Match) {
 		if m != nil {
 			var err error
 			if location, _, err = m.Expand(i); err != nil {
-				e.fail(e.out.Summary + " But the request can't be redirected (" + err.Error() + "), so the response is 404.")
+				reason := "request can't be redirected (" + err.Error() + "), so the response is 404."
+				e.out.Summary, e.out.Failure, e.out.Fails = e.out.Summary+" But the "+reason, "The "+reason, true
 				return
 			}
 			if n == 0 {
