@@ -82,8 +82,11 @@ func TestMoveImagesAndUndo(t *testing.T) {
 	}
 	undo := d.fields(".undo")
 	changed := *s.opts.Store.View().Package("backup")
-	changed.Website = "https://acme.example"
-	s.opts.Store.Must(catalog.Op{Package: &changed})
+	changed.Image = new(image("backup"))
+	changed.Image.Repository = "inc/backups"
+	described := *s.opts.Store.View().Package("alarm")
+	described.Website = "https://acme.example"
+	s.opts.Store.Must(catalog.Op{Package: &changed}, catalog.Op{Package: &described})
 	s.page(s.page("/packages/registry", http.StatusOK).link("3 images to quay.io"), http.StatusOK).want("It skips 1 image that was changed since.")
 
 	now = now.AddDate(0, 0, 31)
@@ -92,7 +95,7 @@ func TestMoveImagesAndUndo(t *testing.T) {
 	for range 2 {
 		s.submit("/packages/moved", undo, http.StatusSeeOther).want("2 images are back on Docker Hub. 1 image was changed after the move, and skipped.")
 	}
-	if !reflect.DeepEqual(image("alarm"), before) || image("backup").Registry != "quay.io" {
+	if !reflect.DeepEqual(image("alarm"), before) || image("backup").Registry != "quay.io" || s.opts.Store.View().Package("alarm").Website == "" {
 		t.Errorf("after undoing: %+v and %+v", image("alarm"), image("backup"))
 	}
 	s.page("/audit", http.StatusOK).want("Moved 3 images to quay.io", "Moved 2 images back to Docker Hub")

@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// Errors of [Handler.AskDigest] and [Handler.AskTags]. The text of any other one says why the registry can't be asked.
+// Errors of [Handler.AskDigest] and the like. The text of any other one says why the registry can't be asked.
 var (
 	ErrMissing    = errors.New("the registry doesn't have it")
 	ErrDenied     = errors.New("the registry refuses access")
@@ -20,19 +21,55 @@ var (
 	ErrNoPassword = errors.New("no password is stored for the registry")
 )
 
-// AskDigest asks the first registry of an image for the digest of a tag, or whether it has a digest. The
-// result is empty if the registry doesn't tell it. The request is anonymous, or has the stored credential
+// Head is what a registry tells about a manifest without sending it.
+type Head struct {
+	Digest string // empty: it isn't told
+	Single bool   // it is known to be no index
+}
+
+// AskDigest asks the first registry of an image for the digest of a tag, or whether it has a digest.
+// The request is anonymous, or has the stored credential
 // of the owner as. It bypasses the cache, and uses HEAD, which registries don't count as a pull.
-func (h *Handler) AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (string, error) {
-	if !validTag.MatchString(reference) && !validDigest(reference) {
-		return "", ErrMissing
-	}
-	resp, err := h.lookUp(ctx, image, as, http.MethodHead, target{kind: manifest, name: image.Repository, reference: reference})
+func (h *Handler) AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (Head, error) {
+	resp, err := h.lookUpManifest(ctx, image, as, http.MethodHead, reference)
 	if err != nil {
-		return "", err
+		return Head{}, err
 	}
 	defer discard(resp)
-	return digestOf(resp), nil
+	kind := resp.Header.Get("Content-Type")
+	return Head{digestOf(resp), strings.Contains(kind, ".manifest.v")}, nil
+}
+
+// AskPlatforms is like [Handler.AskDigest], but reads an index, and returns the digests of its images. It leaves
+// out attestations, which pulls don't need.
+func (h *Handler) AskPlatforms(ctx context.Context, image *catalog.Image, as, reference string) (digests []string, err error) {
+	resp, err := h.lookUpManifest(ctx, image, as, http.MethodGet, reference)
+	if err != nil {
+		return nil, err
+	}
+	defer discard(resp)
+	var index struct {
+		Manifests []struct {
+			Digest   string
+			Platform struct{ OS string }
+		}
+	}
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxManifest)).Decode(&index); err != nil {
+		return nil, errors.New("it sent an invalid manifest")
+	}
+	for _, m := range index.Manifests {
+		if m.Platform.OS != "unknown" {
+			digests = append(digests, m.Digest)
+		}
+	}
+	return digests, nil
+}
+
+func (h *Handler) lookUpManifest(ctx context.Context, image *catalog.Image, as, method, reference string) (*http.Response, error) {
+	if !validTag.MatchString(reference) && !validDigest(reference) {
+		return nil, ErrMissing
+	}
+	return h.lookUp(ctx, image, as, method, target{kind: manifest, name: image.Repository, reference: reference})
 }
 
 // AskTags is like [Handler.AskDigest], but returns the first page of the image's tags.

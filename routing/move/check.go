@@ -16,7 +16,8 @@ import (
 
 // Registries asks the registries of images. See [container.Handler], also for the errors.
 type Registries interface {
-	AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (string, error)
+	AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (container.Head, error)
+	AskPlatforms(ctx context.Context, image *catalog.Image, as, reference string) ([]string, error)
 	AskTags(ctx context.Context, image *catalog.Image, as string) ([]string, error)
 }
 
@@ -25,8 +26,9 @@ const (
 	// MaxTags is the number of pulled tags from which an image isn't checked.
 	MaxTags = 2000
 
-	maxRequests = 8 // at once, of all checks of a node
-	maxImages   = 4 // at once, of one check; few, so that a check that runs out of time has finished some
+	maxIndexes  = 100 // of one image, whose platforms are checked; each takes several requests
+	maxRequests = 8   // at once, of all checks of a node
+	maxImages   = 4   // at once, of one check; few, so that a check that runs out of time has finished some
 	requestTime = 10 * time.Second
 )
 
@@ -38,6 +40,7 @@ const (
 	NoImage      Obstacle = "no image"
 	NoTags       Obstacle = "no tags"       // see [Verdict.Tags]
 	OtherContent Obstacle = "other content" // Tags have another digest at the new registry
+	NoPlatforms  Obstacle = "no platforms"  // the new registry has the index of Tags, but not all images in it
 	NotPublic    Obstacle = "not public"    // the image is public today, and private or missing there
 	NoPassword   Obstacle = "no password"   // the image is private, and no stored password opens it there
 	Limited      Obstacle = "limited"       // the new registry's rate limit is reached
@@ -72,10 +75,10 @@ func NewChecker(registries Registries) *Checker {
 	return &Checker{registries, make(chan struct{}, maxRequests)}
 }
 
-// Check finds out which images are ready: the new registry has each tag that was pulled, with the same digest.
+// Check finds out which images are ready: the new registry has each tag that was pulled, with the same digest and platforms.
 // Tags that the old registry no longer has don't matter. If the old one can't be asked, which is a reason to
-// move, digests aren't compared. pulled has the tags and digests by package ID. When ctx ends, the remaining
-// images are [OutOfTime].
+// move, digests aren't compared. pulled has the tags and digests by package ID, most pulls first. When ctx ends,
+// the remaining images are [OutOfTime].
 func (c *Checker) Check(ctx context.Context, plan Plan, images []*catalog.Package, pulled map[string][]string) []Verdict {
 	run := &check{Checker: c}
 	verdicts := make([]Verdict, len(images))
@@ -130,8 +133,31 @@ func ask[T any](ctx context.Context, c *check, image *catalog.Image, request fun
 	return result, err
 }
 
-func (c *check) digest(ctx context.Context, image *catalog.Image, as, tag string) (string, error) {
-	return ask(ctx, c, image, func(ctx context.Context) (string, error) { return c.registries.AskDigest(ctx, image, as, tag) })
+func (c *check) digest(ctx context.Context, image *catalog.Image, as, tag string) (container.Head, error) {
+	return ask(ctx, c, image, func(ctx context.Context) (container.Head, error) { return c.registries.AskDigest(ctx, image, as, tag) })
+}
+
+// lacksPlatform reports whether an index at the new registry lists an image that is missing there. Images that the
+// old registry lacks too don't matter.
+func (c *check) lacksPlatform(ctx context.Context, v *Verdict, oldAs, nextAs, index string) (bool, error) {
+	old, next := v.Package.Image, v.Moved.Image
+	platforms, err := ask(ctx, c, next, func(ctx context.Context) ([]string, error) {
+		return c.registries.AskPlatforms(ctx, next, nextAs, index)
+	})
+	if err != nil {
+		return false, err
+	}
+	for _, digest := range platforms {
+		switch _, err := c.digest(ctx, next, nextAs, digest); {
+		case errors.Is(err, container.ErrMissing):
+			if _, err := c.digest(ctx, old, oldAs, digest); !errors.Is(err, container.ErrMissing) {
+				return true, ctx.Err()
+			}
+		case err != nil:
+			return false, err
+		}
+	}
+	return false, nil
 }
 
 func (c *check) tags(ctx context.Context, image *catalog.Image, as string) ([]string, error) {
@@ -196,8 +222,10 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 
 	pulled = slices.DeleteFunc(slices.Clone(pulled), func(tag string) bool { return !reference.MatchString(tag) || v.Package.Withdrawal(tag) != nil })
 	type answers struct {
-		old, next       string
+		old, next       container.Head
+		lacksPlatform   func() (bool, error) // nil: it is no index, or isn't checked
 		oldErr, nextErr error
+		incomplete      bool
 	}
 	all := make([]answers, len(pulled))
 	each(len(pulled), maxRequests, func(i int) {
@@ -206,7 +234,23 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 			a.old, a.oldErr = c.digest(ctx, old, oldAs, pulled[i])
 		}
 	})
-	var missing, other []string
+	indexes := map[string]func() (bool, error){} // by digest, because tags share them
+	for i, a := range all {
+		if a.nextErr != nil || a.next.Single {
+			continue
+		}
+		index := cmp.Or(a.next.Digest, pulled[i])
+		if indexes[index] == nil && len(indexes) < maxIndexes {
+			indexes[index] = sync.OnceValues(func() (bool, error) { return c.lacksPlatform(ctx, v, oldAs, nextAs, index) })
+		}
+		all[i].lacksPlatform = indexes[index]
+	}
+	each(len(all), maxRequests, func(i int) {
+		if a := &all[i]; a.lacksPlatform != nil {
+			a.incomplete, a.nextErr = a.lacksPlatform()
+		}
+	})
+	var missing, other, incomplete []string
 	for i, a := range all {
 		switch obstacle := obstacleOf(a.nextErr); {
 		case obstacle != "" && obstacle != NoImage:
@@ -216,22 +260,24 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 			return OutOfTime
 		case obstacle == NoImage && errors.Is(a.oldErr, container.ErrMissing):
 		case strings.Contains(pulled[i], ":"):
-			if obstacle == NoImage {
+			if obstacle == NoImage || a.incomplete {
 				v.Digests = append(v.Digests, pulled[i])
 			}
 		case obstacle == NoImage:
 			missing, v.Err = append(missing, pulled[i]), cmp.Or(v.Err, a.oldErr)
-		case a.old == "" || a.next == "":
+		case a.incomplete && (a.old.Digest == a.next.Digest || a.old.Digest == "" || a.next.Digest == ""):
+			incomplete = append(incomplete, pulled[i])
+		case a.old.Digest == "" || a.next.Digest == "":
 			v.Found++
 			v.Uncompared++
-		case a.old != a.next:
+		case a.old.Digest != a.next.Digest:
 			other = append(other, pulled[i])
 		default:
 			v.Found++
 		}
 	}
 	switch {
-	case v.Found == 0 && len(other) == 0 && len(has) == 0:
+	case v.Found == 0 && len(other)+len(incomplete) == 0 && len(has) == 0:
 		return cmp.Or(listed, NoImage)
 	case len(missing) > 0:
 		v.Tags, v.Has = missing, has
@@ -239,6 +285,9 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 	case len(other) > 0:
 		v.Tags = other
 		return OtherContent
+	case len(incomplete) > 0:
+		v.Tags = incomplete
+		return NoPlatforms
 	}
 	return ""
 }

@@ -23,6 +23,7 @@ import (
 func digest(content string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(content))) }
 
 // registry serves images, which have the content of each tag. The tag "!" makes one private, and "429" limits it.
+// Content such as "a+b" is an index of the images a and b, and of an attestation.
 type registry struct {
 	host            string
 	images          map[string]map[string]string
@@ -46,6 +47,12 @@ func (g *registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.asked.Add(1)
 	name, tag, manifest := strings.Cut(strings.TrimSuffix(strings.TrimPrefix(r.URL.Path, "/v2/"), "/tags/list"), "/manifests/")
 	tags := g.images[name]
+	content := tags[tag]
+	for _, other := range tags {
+		if digest(other) == tag {
+			content = other
+		}
+	}
 	_, password, _ := r.BasicAuth()
 	switch {
 	case password != "right" && (tags["!"] != "" || name == "" && g.images["acme/secret"] != nil):
@@ -54,11 +61,17 @@ func (g *registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case name == "":
 	case tags["429"] != "":
 		w.WriteHeader(http.StatusTooManyRequests)
-	case tags == nil, manifest && tags[tag] == "":
+	case tags == nil, manifest && content == "":
 		w.WriteHeader(http.StatusNotFound)
+	case strings.Contains(content, "+"):
+		a, b, _ := strings.Cut(content, "+")
+		w.Header().Set("Content-Type", "application/vnd.oci.image.index.v1+json")
+		w.Header().Set("Docker-Content-Digest", digest(content))
+		_, _ = fmt.Fprintf(w, `{"manifests":[{"digest":%q},{"digest":%q},{"digest":%q,"platform":{"os":"unknown"}}]}`, digest(a), digest(b), digest("attestation"))
 	case manifest:
 		g.pulled.CompareAndSwap(false, r.Method != http.MethodHead)
-		w.Header().Set("Docker-Content-Digest", digest(tags[tag]))
+		w.Header().Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+		w.Header().Set("Docker-Content-Digest", digest(content))
 	default:
 		_ = json.NewEncoder(w).Encode(map[string]any{"tags": slices.Sorted(maps.Keys(tags))})
 	}
@@ -103,6 +116,9 @@ func TestOnlyImagesWithAllPulledTagsAreReady(t *testing.T) {
 		"digest missing":         {tags{"1": "a", pinned: "pinned"}, tags{"1": "a"}, "", "", []string{pinned}},
 		"tag missing":            {tags{"1": "a", "2": "b"}, tags{"1": "a"}, "", move.NoTags, []string{"2"}},
 		"another digest":         {tags{"1": "a", "2": "b"}, tags{"1": "a", "2": "x"}, "", move.OtherContent, []string{"2"}},
+		"all platforms":          {tags{"1": "a+b", "x": "a", "y": "b"}, tags{"1": "a+b", "x": "a", "y": "b"}, "", "", nil},
+		"platform missing":       {tags{"1": "a+b", "2": "a+b", "x": "a", "y": "b"}, tags{"1": "a+b", "2": "a+b", "x": "a"}, "", move.NoPlatforms, []string{"1", "2"}},
+		"platform never pushed":  {tags{"1": "a+b", "x": "a"}, tags{"1": "a+b", "x": "a"}, "", "", nil},
 		"image missing":          {tags{"1": "a"}, nil, "", move.NoImage, nil},
 		"unused image missing":   {tags{"3": "c"}, nil, "", move.NoImage, nil},
 		"rate limit":             {tags{"1": "a"}, tags{"429": "y"}, "", move.Limited, nil},

@@ -38,10 +38,12 @@ type Moved struct {
 
 // Recent returns the moves of an owner's images that the audit log has of the last [UndoTime], newest first.
 func Recent(view *catalog.View, owner string, now time.Time) (moves []*Move) {
-	next := map[string]*catalog.AuditEntry{} // the following change, by package ID
+	next := map[string]*catalog.AuditEntry{} // the following change of the image, by package ID
 	for e := range view.Audit(catalog.AuditQuery{Owner: owner, Kind: catalog.KindPackage, From: now.Add(-UndoTime)}) {
 		later := next[e.ID]
-		next[e.ID] = e
+		if changesImage(e) {
+			next[e.ID] = e
+		}
 		if !strings.HasPrefix(e.Actor.RequestID, Request) {
 			continue
 		}
@@ -65,6 +67,13 @@ func Recent(view *catalog.View, owner string, now time.Time) (moves []*Move) {
 		slices.Reverse(m.Images)
 	}
 	return moves
+}
+
+// changesImage reports whether an entry may have changed an image or its owner, unlike one about a note or a withdrawal.
+func changesImage(e *catalog.AuditEntry) bool {
+	return slices.ContainsFunc([]string{`"image":`, `"owner":`, `"omitted_bytes":`}, func(field string) bool {
+		return strings.Contains(e.Before, field) || strings.Contains(e.After, field)
+	})
 }
 
 // imageIn returns the image in a value of an entry, or nil.

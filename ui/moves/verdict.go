@@ -60,6 +60,9 @@ func describe(v move.Verdict) row {
 	case move.OtherContent:
 		r.Text = next + " has another digest for " + some(v.Tags, "and") + " than " + old + ", so clients would get something else."
 		copyIt("This replaces these tags at " + next + ". If you want the difference, change the registry under Edit instead. ")
+	case move.NoPlatforms:
+		r.Text = next + " lacks the images of some platforms of " + some(v.Tags, "and") + ", so pulls for these would fail."
+		copyIt("")
 	case move.NotPublic:
 		r.Text = next + " refuses access. The image is private there, or missing."
 		copyIt("Clients pull it without a password, so make it public at " + next + ". If it is missing, copy it first. ")

@@ -18,11 +18,16 @@ type Images struct {
 }
 
 // AskDigest implements move.Registries.
-func (f *Images) AskDigest(_ context.Context, image *catalog.Image, _, reference string) (string, error) {
+func (f *Images) AskDigest(_ context.Context, image *catalog.Image, _, reference string) (container.Head, error) {
 	if digest := f.Digests[move.Location(image)][reference]; digest != "" {
-		return digest, nil
+		return container.Head{Digest: digest, Single: true}, nil
 	}
-	return "", container.ErrMissing
+	return container.Head{}, container.ErrMissing
+}
+
+// AskPlatforms implements move.Registries. No image has an index.
+func (f *Images) AskPlatforms(context.Context, *catalog.Image, string, string) ([]string, error) {
+	return nil, nil
 }
 
 // AskTags implements move.Registries.
