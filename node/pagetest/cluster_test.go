@@ -82,6 +82,8 @@ func TestActionsSolveProblems(t *testing.T) {
 		t.Errorf("got the credential %+v", cr)
 	}
 	s.submit("/drain?node=gw-fra-1&node=gw-iad-1&node=gw-sin-1", nil, http.StatusConflict).mustSay("No other node would take new clients")
+	s.submit("/drain?node=gw-fra-1&node=gw-iad-1", nil, http.StatusConflict) // the gateway of gw-sin-1 is down
+	s.submit("/drain?node=gone", nil, http.StatusNotFound)
 	s.page(drain, http.StatusOK).mustSay("Drain gw-iad-1?")
 	s.submit(drain, nil, http.StatusSeeOther)
 	if d := s.page("/panel/problems", http.StatusOK); d.says("refuses the stored password") || !d.says("It is drained") {

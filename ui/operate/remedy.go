@@ -26,7 +26,7 @@ func (s *handler) toDrain(r *http.Request) (d drainPage) {
 		switch {
 		case slices.Contains(names, m.Name) && m.State.Present():
 			d.Nodes, d.IDs = append(d.Nodes, m.Name), append(d.IDs, m.ID)
-		case m.State == cluster.StateAlive:
+		case m.State == cluster.StateAlive && m.Probe.Err == nil:
 			d.Others = append(d.Others, m.Name)
 		}
 	}
@@ -44,7 +44,10 @@ func (s *handler) drainPage(w http.ResponseWriter, r *http.Request, user *catalo
 
 func (s *handler) drainNodes(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	d := s.toDrain(r)
-	if len(d.Others) == 0 {
+	switch {
+	case len(d.Nodes) == 0:
+		return "", errNoNode
+	case len(d.Others) == 0:
 		return "", &page.Refused{Status: http.StatusConflict, Message: "Nothing was drained."}
 	}
 	for i, id := range d.IDs {
