@@ -311,6 +311,24 @@ func (p period) compared(with comparison) (q period, name string, ok bool) {
 	return q, name, true
 }
 
+// byDate gives daily counts of the same dates a year before the positions of the period's days, which differ
+// after 29 February. It returns other counts unchanged.
+func (p period) byDate(earlier period, counts []int64) []int64 {
+	if p.Step != report.Day || !monthsAfter(earlier.From, 12).Equal(p.From) || earlier.From.Day() != 1 {
+		return counts
+	}
+	starts := earlier.buckets()
+	var placed []int64
+	for _, day := range p.buckets() {
+		n, then := int64(report.Unknown), report.StartOfDay(day.Year()-1, day.Month(), day.Day(), p.Zone)
+		if i := bucketOf(starts, then); then.Day() == day.Day() && then.Before(earlier.To) {
+			n = counts[i]
+		}
+		placed = append(placed, n)
+	}
+	return placed
+}
+
 // daysBefore returns the same time of day n days before.
 func daysBefore(t time.Time, n int) time.Time {
 	if t.Equal(report.DaysAfter(t, 0)) {

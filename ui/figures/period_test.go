@@ -2,6 +2,7 @@ package figures
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -190,4 +191,18 @@ func FuzzPeriod(f *testing.F) {
 			t.Fatalf("%v became %v: %v", p, again, notices)
 		}
 	})
+}
+
+func TestDaysAreComparedByDateAroundLeapDays(t *testing.T) {
+	for year, want := range map[int][]int64{2028: {228, report.Unknown, 301}, 2029: {227, 228, 301}} {
+		p, _ := parsePeriod(url.Values{"period": {"this-year"}, "step": {"day"}}, time.Date(year, 3, 2, 9, 0, 0, 0, time.UTC))
+		earlier, _, _ := p.compared(withLastYear)
+		var dates []int64
+		for _, day := range earlier.buckets() {
+			dates = append(dates, int64(100*int(day.Month())+day.Day()))
+		}
+		if got := p.byDate(earlier, dates); len(got) != p.days() || !slices.Equal(got[len(got)-3:], want) {
+			t.Errorf("%d: got %v, want it to end with %v", year, got, want)
+		}
+	}
 }

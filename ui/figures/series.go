@@ -162,7 +162,7 @@ func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *se
 			before[i] = report.Unknown
 		}
 	}
-	if sum(before) > 0 {
+	if before = st.period.byDate(earlier, before); sum(before) > 0 {
 		lines = append(lines, line{Slot: greySlot, Label: "Before", Counts: before[:min(len(before), len(counts))]})
 	}
 	return lines, err
