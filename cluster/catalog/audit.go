@@ -197,6 +197,9 @@ func (v *View) auditLabel(o object) string {
 		if o.Email != "" {
 			return o.Email
 		}
+		if p := v.Package(o.PackageID); p != nil {
+			return p.label()
+		}
 	case *Share:
 		if p := v.Package(o.PackageID); p != nil {
 			return p.label()
@@ -377,7 +380,11 @@ func (v *View) Audit(q AuditQuery) iter.Seq[*AuditEntry] {
 		named := q.Before > 0 // an owner may have got one of the names after the entry, which is then about someone else
 		for e := range v.AuditBefore(q.Before) {
 			if q.Owner != "" {
-				if !slices.Contains(owners, e.Owner) || named && e.Version < taken()[e.Owner].version {
+				owner := e.Owner
+				if !slices.Contains(owners, owner) {
+					owner = e.transferredFrom()
+				}
+				if !slices.Contains(owners, owner) || named && e.Version < taken()[owner].version {
 					continue
 				}
 				named = named || (e.Kind == KindOrganization || e.Kind == KindUser) && (e.Before == "" || strings.Contains(e.Before, `"name"`))
@@ -387,6 +394,15 @@ func (v *View) Audit(q AuditQuery) iter.Seq[*AuditEntry] {
 			}
 		}
 	}
+}
+
+// transferredFrom returns the owner from whom an entry took a package, or "".
+func (e *AuditEntry) transferredFrom() string {
+	var was struct{ Owner string }
+	if e.Kind == KindPackage && e.After != "" && strings.Contains(e.Before, `"owner":`) {
+		_ = json.Unmarshal([]byte(e.Before), &was) // written by auditJSON
+	}
+	return was.Owner
 }
 
 // PublicCounts begins the names of secrets with public download counts.
