@@ -155,6 +155,12 @@ func TestCheckOrigins(t *testing.T) {
 				t.Errorf("%s (private addresses allowed: %v): got %q %+v, want %q", tt.name, private, got, found, want)
 			}
 		}
+		for path, want := range map[string]Outcome{"/install.sh": Works, "/gone": Fails} {
+			e := table.Explanation{URL: "https://get.acme.test" + path, Package: script, Location: files.URL + path}
+			if got := Judge(t.Context(), e, o.Check, nil); private && got.Outcome != want {
+				t.Errorf("verdict on %s: got %+v, want %q", path, got, want)
+			}
+		}
 		if err := index.Close(); err != nil {
 			t.Error(err)
 		}
