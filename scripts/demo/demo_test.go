@@ -72,7 +72,7 @@ func TestOriginContentIsReproducible(t *testing.T) {
 	if digests[0] != digests[1] || digests[0] != digests[2] || digests[0] != digests[3] {
 		t.Errorf("got digests %q, want equal ones", digests)
 	}
-	for _, path := range []string{"/releases/1.0/hello-linux.tgz", "/packages/demo_hello-1.0-py3-none-any.whl", "/simple/demo-hello/"} {
+	for _, path := range []string{"/releases/1.0/hello-linux.tgz", "/packages/demo_hello-1.0-py3-none-any.whl", "/packages/demo_hello-1.9-py3-none-any.whl", "/simple/demo-hello/"} {
 		status, a := get(t, "http://"+first.Addr+path)
 		_, b := get(t, "http://"+second.Addr+path)
 		if status != http.StatusOK || !bytes.Equal(a, b) {

@@ -35,17 +35,15 @@ func startOrigin(addr string, fixed bool, until time.Time) (*origin, error) {
 	if err != nil {
 		return nil, fmt.Errorf("serve the demo's files: %w", err)
 	}
-	python, err := newPythonProject()
-	if err != nil {
+	mux := http.NewServeMux()
+	if err := registerPython(mux, cmp.Or(until, released)); err != nil {
 		listener.Close()
 		return nil, err
 	}
-	mux := http.NewServeMux()
 	mux.Handle("/v2/", registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	mux.HandleFunc("GET /demo/hello/releases/download/{version}/{file}", serveRelease)
 	mux.HandleFunc("GET /releases/{version}/{file}", serveRelease) // in the catalogs of older demos
 	registerReleases(mux, cmp.Or(until, released))
-	python.register(mux)
 
 	o := &origin{
 		Addr:   listener.Addr().String(),

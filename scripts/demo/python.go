@@ -5,23 +5,21 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/scripts/sample"
 )
 
-// pythonProject is a Python project with one wheel, in a simple index (PEP 503).
-type pythonProject struct {
-	file  string
-	wheel []byte
-}
-
-// newPythonProject builds the wheel (PEP 427).
-func newPythonProject() (*pythonProject, error) {
-	const info = "demo_hello-1.0.dist-info/"
+// wheelOf builds the wheel (PEP 427) of a version of the Python project.
+func wheelOf(version string) ([]byte, error) {
+	info := "demo_hello-" + version + ".dist-info/"
 	files := []struct{ name, content string }{
-		{"demo_hello/__init__.py", "\"\"\"Says hello.\"\"\"\n\n__version__ = \"1.0\"\n\n\ndef hello():\n    return \"hello\"\n"},
-		{info + "METADATA", "Metadata-Version: 2.1\nName: demo-hello\nVersion: 1.0\nSummary: Says hello\nRequires-Python: >=3.7\n"},
+		{"demo_hello/__init__.py", "\"\"\"Says hello.\"\"\"\n\n__version__ = \"" + version + "\"\n\n\ndef hello():\n    return \"hello\"\n"},
+		{info + "METADATA", "Metadata-Version: 2.1\nName: demo-hello\nVersion: " + version + "\nSummary: Says hello\nRequires-Python: >=3.7\n"},
 		{info + "WHEEL", "Wheel-Version: 1.0\nGenerator: tallygate-demo\nRoot-Is-Purelib: true\nTag: py3-none-any\n"},
 	}
 	var record strings.Builder
@@ -44,21 +42,42 @@ func newPythonProject() (*pythonProject, error) {
 		}
 	}
 	err := z.Close()
-	return &pythonProject{file: "demo_hello-1.0-py3-none-any.whl", wheel: b.Bytes()}, err
+	return b.Bytes(), err
 }
 
-func (p *pythonProject) register(mux *http.ServeMux) {
-	page := func(body string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "text/html; charset=utf-8")
-			fmt.Fprintf(w, "<!DOCTYPE html>\n<html><head><title>Simple index</title></head><body>\n%s\n</body></html>\n", body)
+// registerPython serves a simple index (PEP 503 and 691) with the releases of a year that ends at a time.
+func registerPython(mux *http.ServeMux, end time.Time) error {
+	var links strings.Builder
+	var files []map[string]any
+	for _, r := range sample.Releases(end) {
+		wheel, err := wheelOf(r.Version)
+		if err != nil {
+			return err
 		}
+		name, sum := "demo_hello-"+r.Version+"-py3-none-any.whl", fmt.Sprintf("%x", sha256.Sum256(wheel))
+		fmt.Fprintf(&links, `<a href="../../packages/%s#sha256=%s" data-requires-python="&gt;=3.7">%[1]s</a>`, name, sum)
+		files = append(files, map[string]any{
+			"filename": name, "url": "../../packages/" + name, "hashes": map[string]string{"sha256": sum},
+			"requires-python": ">=3.7", "size": len(wheel), "upload-time": r.Published,
+		})
+		mux.HandleFunc("GET /packages/"+name, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/octet-stream")
+			http.ServeContent(w, r, name, released, bytes.NewReader(wheel))
+		})
 	}
-	mux.HandleFunc("GET /simple/{$}", page(`<a href="demo-hello/">demo-hello</a>`))
-	mux.HandleFunc("GET /simple/demo-hello/{$}", page(fmt.Sprintf(
-		`<a href="../../packages/%s#sha256=%x" data-requires-python="&gt;=3.7">%s</a>`, p.file, sha256.Sum256(p.wheel), p.file)))
-	mux.HandleFunc("GET /packages/"+p.file, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/octet-stream")
-		http.ServeContent(w, r, p.file, released, bytes.NewReader(p.wheel))
+	page := func(w http.ResponseWriter, body string) {
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		fmt.Fprintf(w, "<!DOCTYPE html>\n<html><head><title>Simple index</title></head><body>\n%s\n</body></html>\n", body)
+	}
+	mux.HandleFunc("GET /simple/{$}", func(w http.ResponseWriter, _ *http.Request) { page(w, `<a href="demo-hello/">demo-hello</a>`) })
+	mux.HandleFunc("GET /simple/demo-hello/{$}", func(w http.ResponseWriter, r *http.Request) {
+		const asJSON = "application/vnd.pypi.simple.v1+json" // only this form has dates and sizes
+		if !strings.Contains(r.Header.Get("Accept"), asJSON) {
+			page(w, links.String())
+			return
+		}
+		w.Header().Set("Content-Type", asJSON)
+		_ = json.NewEncoder(w).Encode(map[string]any{"meta": map[string]string{"api-version": "1.0"}, "name": "demo-hello", "files": files}) // fails if the client is gone
 	})
+	return nil
 }
