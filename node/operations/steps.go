@@ -243,7 +243,7 @@ func (o *Operations) networksStep(ctx context.Context) figures.Step {
 func (o *Operations) packageStep() figures.Step {
 	s := figures.Step{Name: "package", Title: "First package", Done: o.someOwner() != "", Detail: "The catalog has packages."}
 	if !s.Done {
-		s.Detail, s.Todo = "The catalog has no packages.", "Create one on the Packages page, or with `tallygate apply`."
+		s.Detail, s.Todo = "The catalog has no packages.", "Create one on the Overview page, or with `tallygate apply`."
 	}
 	return s
 }

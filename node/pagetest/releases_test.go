@@ -43,12 +43,15 @@ func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	for path, want := range map[string][]string{
 		agentPage:                        {"4.3.0-rc.1 pre-release", "4.2.1 latest", "4.2.0 withdrawn", "4.1.9 vulnerable", "3.8.0 unknown"},
-		"/packages/acme/python/acme-cli": {"5.0b1 pre-release unknown", "4.2.1 latest unknown"},
-		"/packages/acme/docker/server":   {"4.2.1 unknown", "4.2.0 unknown"},
+		"/packages/acme/python/acme-cli": {"5.0b1 pre-release", "4.2.1 latest"},
+		"/packages/acme/docker/server":   {"4.2.1", "4.2.0"},
 	} {
 		d := s.page(s.page(path, http.StatusOK).link("Releases"), http.StatusOK)
 		if got := d.within(".releases").within("tbody").texts("th"); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+		if got := d.says("It is unknown whether these versions are vulnerable"); got != (path != agentPage) {
+			t.Errorf("%s: says that all are unknown: %v", path, got)
 		}
 	}
 	s.page(agentReleases, http.StatusOK).mustSay("agent-4.2.1-linux-amd64.tar.gz 18 MB", "3 files, 55 MB", "31%", "Withdrawn: Contains a stolen token", "GHSA-1: A crafted file can run code Fixed in 4.2.0.", "reaches the owner acme")
@@ -232,7 +235,7 @@ func withRepository(w *fake.World) {
 func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	d := s.page(s.page(s.page("/", http.StatusOK).within(".board").link("agent"), http.StatusOK).within(".page-tabs").link("Releases"), http.StatusOK)
-	d.within(".spread").mustSay("of downloads get 4.2, 8 weeks after its release.", "Downloads per week by minor version")
+	d.within(".spread").mustSay("of downloads get 4.2, 8 weeks after its release.", "Share of downloads per week by minor version")
 	old := d.within("#old")
 	old.mustSay("Who still uses old versions", "CERN4.1.9 vulnerable")
 	if old.says("4.2.1") {
@@ -247,7 +250,7 @@ func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 			t.Errorf("%s: %s", link, answer.Status)
 		}
 	}
-	if d = s.page(d.link("Last 28 days"), http.StatusOK); !d.says("Downloads per day by minor version") || len(d.all(".releases")) != 1 {
+	if d = s.page(d.link("Last 28 days"), http.StatusOK); !d.says("Share of downloads per day by minor version") || len(d.all(".releases")) != 1 {
 		t.Errorf("another period: %s", d.text("main"))
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
@@ -30,10 +29,9 @@ type page struct{ name, path, do string }
 func operatorPages(ids map[string]string) []page {
 	const release = "https://github.com/acme/rocket/releases/download/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz"
 	const statement = "SELECT time::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE time::DATE > current_date - 28\nGROUP BY day ORDER BY day"
-	const withoutSteps = `document.getElementById("steps")?.remove()` // as after the setup, which needs a public domain
 	return []page{
-		{"overview", "/?owner=acme", withoutSteps},
-		{"overview-chart", "/?owner=acme&view=chart", withoutSteps},
+		{"overview", "/?owner=acme", ""},
+		{"overview-chart", "/?owner=acme&view=chart", ""},
 		{"overview-filter", "/?country=DE&client!=containerd&period=90d", `document.querySelector(".toolbar-filter details").open = true`},
 		{"package", "/packages/acme/docker/rocket", ""},
 		{"package-settings", "/packages/acme/file/rocket-cli?tab=settings", ""},
@@ -124,14 +122,14 @@ func (n *node) capture(tab context.Context, pages []page) error {
 	return nil
 }
 
-// settled is true when all panels are loaded and the chart is drawn.
-const settled = `document.readyState === "complete" && !document.querySelector(".busy, .wait, .htmx-request, [data-cancel]:not([hidden])") &&
+// settled is true when the totals are ready, all panels are loaded and the chart is drawn.
+const settled = `document.readyState === "complete" && !document.querySelector(".busy, .wait, #backlog .notice, .htmx-request, [data-cancel]:not([hidden])") &&
 	(!document.querySelector("[data-chart]") || document.querySelector("[data-chart].drawn") !== null) &&
 	[...document.querySelectorAll(".world use")].every((country) => country.getBBox().width > 0) &&
 	(!document.getElementById("live-state") || document.getElementById("live-state").textContent !== "Connecting…")`
 
 func (p page) capture(tab context.Context, width, height int64, scheme, file string) error {
-	tab, cancel := context.WithTimeout(tab, time.Minute)
+	tab, cancel := context.WithTimeout(tab, browser.Patience)
 	defer cancel()
 	if _, err := chromedp.Call(tab, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
 		{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},

@@ -222,6 +222,6 @@ func (s *handler) stepsPanel(w http.ResponseWriter, r *http.Request, _ *catalog.
 
 func (s *handler) fetchNetworks(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
 	s.opts.Setup.FetchNetworks(r.Context())
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	http.Redirect(w, r, "/#steps", http.StatusSeeOther)
 	return nil
 }

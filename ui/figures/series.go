@@ -27,6 +27,7 @@ type series struct {
 
 	// If it is divided by a dimension:
 	By       dimension
+	Shares   bool        // the lines are shares of the total
 	Units    []page.Link // counts or shares
 	Versions []page.Link // how versions are combined; none: the lines aren't versions
 	Others   []page.Link // add a line
@@ -35,6 +36,9 @@ type series struct {
 // Heading returns the heading of the chart.
 func (p *series) Heading() string {
 	heading := p.Measure.Label + " per " + p.Step
+	if p.Shares {
+		heading = "Share of " + strings.ToLower(heading)
+	}
 	if p.By.Key != "" {
 		heading += " by " + strings.ToLower(p.By.One)
 	}
@@ -49,7 +53,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	if st.split.By != "" && st.measure.Key == report.UniqueSources {
 		p.Hint, st = "Unique sources can’t be divided, so the chart shows downloads.", st.additive()
 	}
-	p.Measure = st.measure
+	p.Measure, p.Shares = st.measure, st.split.Shares && st.split.By != ""
 	var lines []line
 	var all []int64
 	var change explain.Result

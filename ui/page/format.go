@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -35,6 +36,7 @@ var funcs = template.FuncMap{
 	"pkgName":  display.PackageName,
 	"plural":   display.Plural,
 	"reach":    func(text string) string { return address.ReachIn(text).Only() },
+	"prose":    prose,
 	"lower":    strings.ToLower,
 	"json":     jsonText,
 	"inc":      func(i int) int { return i + 1 },
@@ -47,6 +49,13 @@ var funcs = template.FuncMap{
 	"num64":    func(n uint64) string { return display.Number(int64(min(n, math.MaxInt64))) },
 	"join":     func(s []string) string { return display.Enumerate(s, "and") },
 }
+
+// prose returns a sentence that is also printed in terminals as HTML: what is between backticks becomes code.
+func prose(text string) template.HTML {
+	return template.HTML(quoted.ReplaceAllString(template.HTMLEscapeString(text), "<code>$1</code>")) //nolint:gosec // it is escaped
+}
+
+var quoted = regexp.MustCompile("`([^`]+)`")
 
 // clock returns the time of day of an event in UTC, stamp the full time.
 func clock(t time.Time) string { return t.UTC().Format("15:04:05") }

@@ -144,7 +144,7 @@ type listPage struct {
 	Total            int64  // downloads of all versions
 	Counted          bool   // the downloads could be read
 	Dated            bool   // a row has a date
-	Unknown          bool   // a row is marked so
+	Known, Unknown   bool   // whether it is vulnerable, for some row
 }
 
 type row struct {
@@ -215,6 +215,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		}
 		row.Security = s.Sources.Lists.Security(p, release.Version)
 		row.Unknown = row.Security.Verdict == releases.Unknown
+		data.Known = data.Known || !row.Unknown
 		data.Rows, data.Dated, data.Unknown = append(data.Rows, row), data.Dated || row.Day != "", data.Unknown || row.Unknown
 	}
 	if data.Dated {

@@ -59,7 +59,7 @@ func SampleSteps() []figures.Step {
 		{Name: "domain", Title: "Domain", Done: true, Detail: "get.acme.example points to this gateway."},
 		{Name: "https", Title: "HTTPS", Done: true, Detail: "get.acme.example has a valid certificate."},
 		{Name: "networks", Title: "Network databases", Detail: "Without them, the country and company of a download stay unknown forever, because addresses aren’t stored. gw-fra-1 has no country.mmdb or asn.mmdb.", Todo: "Download them on the Overview page, or with `tallygate geo update`."},
-		{Name: "package", Title: "First package", Detail: "The catalog has no packages.", Todo: "Create one on the Packages page, or with `tallygate apply`."},
+		{Name: "package", Title: "First package", Detail: "The catalog has no packages.", Todo: "Create one on the Overview page, or with `tallygate apply`."},
 		{Name: "download", Title: "First download", Detail: "No downloads have been counted.", Todo: "Run the install command that a package’s page shows."},
 	}
 }
