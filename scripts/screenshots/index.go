@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/scripts/sample"
 )
 
-// index is the listener of the Python project's origin.
+// index is the listener of the origin of the Python project and the files. It answers every path.
 const index = "127.0.0.1:18470"
 
 // serveIndex serves the releases of the Python project (PEP 691), for the page of releases and the search.

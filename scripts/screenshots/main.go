@@ -104,7 +104,7 @@ packages:
     type: file
     short_description: A tarball for each version and platform
     domains: [localhost]
-    routes: [{incoming_path: "/dl/{version}/{platform}.tgz", outgoing_url: "https://files.example/{version}/rocket-{platform}.tgz"}]
+    routes: [{incoming_path: "/dl/{version}/{platform}.tgz", outgoing_url: "http://` + index + `/files/{version}/rocket-{platform}.tgz"}]
   - {name: acme-rocket, type: python, short_description: "A Python project with one wheel", domains: [localhost], repository_url: "http://` + index + `/simple/", plain_http: true}
   - {name: telemetry, type: event, short_description: "Events that rockets send home", domains: [localhost], incoming_path: /events}
 pixels: [{name: readme, id: demo-pixel, package: rocket-cli}]

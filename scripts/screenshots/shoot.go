@@ -20,7 +20,7 @@ var variants = []struct {
 	name          string
 	width, height int64
 	scheme        string
-}{{"light", 1280, 1100, "light"}, {"dark", 1280, 800, "dark"}, {"narrow", 390, 900, "light"}}
+}{{"light", 1280, 1012, "light"}, {"dark", 1280, 800, "dark"}, {"narrow", 390, 900, "light"}}
 
 // page is a page to take screenshots of. do is a script to run first.
 type page struct{ name, path, do string }
