@@ -103,7 +103,7 @@ func (m *member) signIn(t *testing.T) []*http.Cookie {
 // checkSession requests a page that requires signing in. Like a browser, it keeps new cookies: the
 // secret of a session changes from time to time.
 func (m *member) checkSession(session []*http.Cookie) error {
-	req, err := http.NewRequest(http.MethodGet, "http://"+m.host.Address+":8090/packages", nil)
+	req, err := http.NewRequest(http.MethodGet, "http://"+m.host.Address+":8090/account", nil)
 	if err != nil {
 		return err
 	}
