@@ -50,3 +50,13 @@ func TestHostsOfAFormerAddressKeepHTTPS(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressKeepsItsUploadedCertificateWithoutTheDomain(t *testing.T) {
+	tc := newTestCluster(t)
+	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{[]byte("x")}, Format: catalog.Format}})
+	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+	serial := tc.upload(t, "get.acme.org", "get.acme.org")
+	tc.put(t, catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "get.acme.org"}})
+	tc.domain(t, "acme", "get.acme.org", catalog.Lost)
+	expectSerial(t, tc.otherStore, "get.acme.org", serial)
+}

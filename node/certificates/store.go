@@ -306,6 +306,7 @@ func covering(host string) []string {
 // operator, who is responsible for it.
 func (s *Store) mayServe(view *catalog.View, f facts, name string) bool {
 	switch {
+	case view.Address().Has(name): // the admin pages need it, whoever has the domain
 	case f.claim != "":
 		d := view.ServingDomain(name)
 		return d != nil && d.ID == f.claim
