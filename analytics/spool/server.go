@@ -334,11 +334,16 @@ func (s *Spool) checkSpace(needed int64) error {
 	return nil
 }
 
-// startError returns a reason why the server can't start that isn't damaged files: a full disk, an
+// startError returns a reason why the server can't start that isn't damaged files: a disk that takes no file, an
 // address that it can't listen on, or files of another user. If it returns nil, the files must be
 // damaged.
 func (s *Spool) startError() error {
 	if err := s.checkSpace(s.opts.MinFree); err != nil {
+		return err
+	}
+	// Free space doesn't mean that files can be written: there are inodes, quotas and read-only mounts.
+	probe := filepath.Join(s.opts.Dir, "probe")
+	if err := errors.Join(os.MkdirAll(probe, 0o700), os.WriteFile(filepath.Join(probe, "file"), make([]byte, 64<<10), 0o600), os.RemoveAll(probe)); err != nil {
 		return err
 	}
 	if s.opts.Listen != "" {
