@@ -18,6 +18,8 @@ type LastCopy struct {
 	Batches uint64 `json:"batches,omitempty"`
 	// Unopened is true if the spool has files, but couldn't be opened, so Batches is unknown.
 	Unopened bool `json:"unopened,omitempty"`
+	// Unused is true if the node has a database from before --no-analytics, which can't be compared with others.
+	Unused bool `json:"unused,omitempty"`
 	// Stored is true if no other live node has a complete copy of the events in the node's
 	// store. Events is their number, or zero if the store can't be read.
 	Stored bool  `json:"stored,omitempty"`
@@ -36,14 +38,14 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 		copied = func() bool { return a.catchUp.CopiedElsewhere(ctx, positions) }
 	}
 	for {
-		only := LastCopy{Unopened: unopened}
+		only := LastCopy{Unopened: unopened, Unused: a.unusedStore}
 		if shared, _ := a.spool.Shared(); shared < newest {
 			only.Batches = newest - shared
 		}
 		if stored && !copied() {
 			only.Stored, only.Events = true, events
 		}
-		if only == (LastCopy{}) || unopened || !a.readElsewhere() || !pause(ctx) {
+		if only == (LastCopy{}) || unopened || only.Unused || !a.readElsewhere() || !pause(ctx) {
 			return only
 		}
 	}
@@ -52,7 +54,7 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 // stored returns the number of stored events, and whether there may be any.
 func (a *Analytics) stored(ctx context.Context) (events int64, some bool) {
 	if a.store == nil {
-		return 0, a.unusedStore
+		return 0, false
 	}
 	s, err := a.store.Status(ctx)
 	return s.Events, err != nil || s.Events > 0

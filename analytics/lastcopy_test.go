@@ -97,7 +97,9 @@ func TestShorterRetentionOfAnotherNodeDeletesNothingHere(t *testing.T) {
 	}
 	g.mustPut("/new")
 	c.settled(a, b, g)
-	until(t, "b to have a copy", func() bool { return !a.hasTheLastCopy() })
+	if _, err := a.store.Roll(t.Context(), time.Now()); err != nil || !a.hasTheLastCopy() {
+		t.Errorf("a may leave, although b will delete the old event tomorrow: %v", err)
+	}
 	later := time.Now().Add(48 * time.Hour)
 	for rolled := true; rolled; {
 		rolled, _ = b.store.Roll(t.Context(), later)
@@ -148,5 +150,16 @@ func TestLeavingNodeAcknowledgesNoEventThatNobodyWouldRead(t *testing.T) {
 	c.settled(a, g)
 	if paths := a.paths(); len(paths) != 2 || paths["/late"] != 0 {
 		t.Errorf("stored %v, want the two acknowledged events", paths)
+	}
+}
+
+func TestDatabaseFromBeforeNoAnalyticsMayBeTheLastCopy(t *testing.T) {
+	c := newCluster(t, "a")
+	a := c.start("a", true)
+	a.mustPut("/old")
+	c.settled(a)
+	a.stop()
+	if only := c.start("a", false, func(o *Options) { o.Dir = a.options.Dir }).LastCopy(t.Context()); !only.Unused {
+		t.Errorf("got %+v, want the unused database", only)
 	}
 }

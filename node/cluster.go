@@ -216,6 +216,10 @@ func describe(name string, only analytics.LastCopy, storing []cluster.Member) (l
 		return "node " + name + " can't open its spool, which may have events that no other node has stored",
 			"correct the cause that `tallygate status` shows there"
 	}
+	if only.Unused {
+		return "node " + name + " has a database from before --no-analytics, which may have events that no other node has",
+			"start it with analytics until another node has copied them"
+	}
 	var parts []string
 	switch {
 	case only.Events > 0:

@@ -220,19 +220,19 @@ func (c *CatchUp) survey(ctx context.Context, nodes []Peer) (list []otherStore, 
 		}
 		list = append(list, otherStore{p, theirs})
 		c.mu.Lock()
-		c.longer[p.ID] = p.Complete && theirs.keepsLonger(Coverage{ExpiredUntil: c.expiredUntil()})
+		c.longer[p.ID] = theirs.keepsLonger(Coverage{DeletesUntil: c.opts.Store.DeletesUntil(time.Now())})
 		c.mu.Unlock()
 	}
 	return list, all
 }
 
-// prefers reports whether a complete store has old rows that a candidate for a copy has deleted, and this node would keep.
+// prefers reports whether both this store and a complete one keep rows longer than a candidate for a copy.
 func (c *CatchUp) prefers(others []otherStore, candidate Coverage) bool {
-	return c.opts.Store.Keeps(candidate.ExpiredUntil.Add(-expiryLag), time.Now()) &&
+	return Coverage{DeletesUntil: c.opts.Store.DeletesUntil(time.Now())}.keepsLonger(candidate) &&
 		slices.ContainsFunc(others, func(o otherStore) bool { return o.Complete && o.keepsLonger(candidate) })
 }
 
-// KeptLonger reports whether a node had old rows that this store has deleted, when it last answered.
+// KeptLonger reports whether a node kept rows longer than this store, when it last answered.
 func (c *CatchUp) KeptLonger(node string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -275,20 +275,13 @@ func (c *CatchUp) coverageOf(ctx context.Context, node string) (Coverage, error)
 // Coverage returns which events this node's store has.
 func (c *CatchUp) Coverage(ctx context.Context) (Coverage, error) {
 	positions, err := c.opts.Store.Positions(ctx)
-	return Coverage{Positions: positions, Gaps: c.opts.Gaps.List(), Partial: c.opts.Store.Partial(), ExpiredUntil: c.expiredUntil()}, err
+	return Coverage{Positions: positions, Gaps: c.opts.Gaps.List(), Partial: c.opts.Store.Partial(), DeletesUntil: c.opts.Store.DeletesUntil(time.Now())}, err
 }
 
-func (c *CatchUp) expiredUntil() time.Time {
-	if expired, _ := c.opts.Store.ExpiredPeriods(); len(expired) > 0 {
-		return expired[len(expired)-1].To
-	}
-	return time.Time{}
-}
-
-// ownCoverage is Coverage with KeptSince, which costs a query. That is only needed if the other store has deleted rows.
+// ownCoverage is Coverage with KeptSince, which costs a query. That is only needed if the other store deletes more.
 func (c *CatchUp) ownCoverage(ctx context.Context, other Coverage) (Coverage, error) {
 	ours, err := c.Coverage(ctx)
-	if err == nil && other.ExpiredUntil.After(ours.ExpiredUntil) {
+	if err == nil && other.DeletesUntil.After(ours.DeletesUntil) {
 		ours.KeptSince, err = c.opts.Store.KeptSince(ctx, time.Now())
 	}
 	return ours, err

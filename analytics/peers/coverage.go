@@ -27,20 +27,20 @@ type Coverage struct {
 
 	// Nodes may differ in their retention.
 	KeptSince    time.Time `json:"-"`                      // only of this node's store; see [store.Store.KeptSince]
-	ExpiredUntil time.Time `json:"expired_until,omitzero"` // the end of the last day whose rows were deleted
+	DeletesUntil time.Time `json:"deletes_until,omitzero"` // see [store.Store.DeletesUntil]
 }
 
-// expiryLag is by how much stores with the same retention may differ in what they have deleted.
+// expiryLag is by how much stores with the same retention may differ in what they delete.
 const expiryLag = 3 * 24 * time.Hour
 
-// keepsLonger reports whether another store has deleted days that this one hasn't.
+// keepsLonger reports whether another store deletes days that this one keeps.
 func (c Coverage) keepsLonger(other Coverage) bool {
-	return c.ExpiredUntil.Add(expiryLag).Before(other.ExpiredUntil)
+	return c.DeletesUntil.Add(expiryLag).Before(other.DeletesUntil)
 }
 
-// outlasts reports whether a store keeps rows of a time for which another one has deleted them.
+// outlasts reports whether a store keeps rows of a time for which another one deletes them.
 func (c Coverage) outlasts(other Coverage) bool {
-	return !c.KeptSince.IsZero() && c.KeptSince.Before(other.ExpiredUntil)
+	return !c.KeptSince.IsZero() && c.KeptSince.Before(other.DeletesUntil)
 }
 
 // comparison is the result of [compare].
@@ -82,14 +82,14 @@ func compare(ours, theirs Coverage, streams map[string]ingest.Status, gone func(
 		return neitherHasAll, lacking + "; files of old events are missing there"
 	}
 	if ours.outlasts(theirs) {
-		return neitherHasAll, lacking + "; events before " + theirs.ExpiredUntil.Format(time.DateOnly) + " were deleted there, by a shorter --retention"
+		return neitherHasAll, lacking + "; events before " + theirs.DeletesUntil.Format(time.DateOnly) + " are deleted there, by a shorter --retention"
 	}
 	for _, p := range ours.Positions {
 		if position(theirs, p.Node, p.Incarnation) >= p.Sequence {
 			continue
 		}
 		s, open := streams[p.Node]
-		if !open || s.Segments == nil {
+		if !open || s.Segments == nil || s.Error != "" {
 			return notYetKnown, "" // or the node is away: its stream may have what they lack
 		}
 		// They would read on at the first message that they lack, if it is there.

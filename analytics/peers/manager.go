@@ -275,6 +275,7 @@ func (m *Manager) PresentStreams(ctx context.Context) []ingest.Status {
 			info, err := m.streamInfo(ctx, list[i].Node)
 			if err != nil {
 				m.log.Debug("cannot get the oldest message of a stream", "peer", list[i].Node, "err", err)
+				list[i].Segments = nil // its node may be lost
 				return
 			}
 			list[i].First = info.State.FirstSeq

@@ -97,6 +97,7 @@ func TestCopiesMustContainAllLocalEvents(t *testing.T) {
 		"the stream lost its end":                          {Coverage{Positions: all(position("a", "1", 100))}, Coverage{Positions: all(position("a", "1", 101))}, streams(open(1, "1", "2")), "", helps},
 		"the stream lost an incarnation":                   {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("a", "1", 50))}, streams(open(1, "2")), "", helps},
 		"only we have the end that the stream lost":        {Coverage{Positions: all(position("a", "1", 101))}, Coverage{Positions: all(position("a", "0", 5), position("a", "1", 100))}, streams(open(1, "1", "2")), "", neitherHasAll},
+		"only we have events of a stream that is away":     {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("d", "1", 5))}, streams(ingest.Status{First: 1, Segments: open(1, "1").Segments, Error: "no servers"}), "d", notYetKnown},
 		"different gaps":                                   {Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 5, 10)}, Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 15, 20)}, streams(open(20, "1")), "", neitherHasAll},
 		"they lack events of a removed node":               {Coverage{Positions: all(position("d", "1", 5), position("a", "1", 30)), Gaps: gap("a", 5, 10)}, Coverage{Positions: all(position("a", "1", 30))}, streams(open(20, "1")), "d", notYetKnown},
 	}

@@ -83,9 +83,15 @@ func (s *Store) ExpiredPeriods() (list []Period, ok bool) {
 	return list, true
 }
 
-// Keeps reports whether a time is within the retention at now.
-func (s *Store) Keeps(t, now time.Time) bool {
-	return s.opts.Retention <= 0 || now.Sub(t) < s.opts.Retention
+// DeletesUntil returns the end of the days whose rows were deleted, or will be soon. It is zero if there are none.
+func (s *Store) DeletesUntil(now time.Time) (end time.Time) {
+	if s.opts.Retention > 0 {
+		end = now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)
+	}
+	if list, _ := s.ExpiredPeriods(); len(list) > 0 && list[len(list)-1].To.After(end) {
+		return list[len(list)-1].To
+	}
+	return end
 }
 
 // KeptSince returns the first day that has rows and is within the retention at now, or the zero time.
