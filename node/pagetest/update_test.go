@@ -81,7 +81,7 @@ func TestLateStatisticsReplaceThoseOfThePreviousPeriod(t *testing.T) {
 	b := openTab(t)
 	s := open(t, func(o *fake.World) { o.Figures.Budget, o.Figures.Reports = time.Millisecond, slowReports{o.Reports} })
 	const loaded = `document.querySelector("#main [hx-trigger^=load]") === null && document.querySelector("#summary").innerText`
-	b.show(s, "/?from=2026-10-01&to=2026-10-31", fake.Operator, 1280, "light")
+	b.show(s, "/?view=chart&from=2026-10-01&to=2026-10-31", fake.Operator, 1280, "light")
 	b.until(loaded + `.includes("Downloads")`)
 	b.until(`document.querySelector("#series .chart.drawn") !== null`)
 	eval[chromedp.Void](b, `window.blank = false;
