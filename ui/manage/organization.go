@@ -28,7 +28,7 @@ type organizationPage struct {
 	Members      []personRow
 	Count        int64 // of them
 	Invitations  []*catalog.Invitation
-	Guests       []guest // people with access to single packages
+	Guests       []guest        // people with access to single packages
 	Grantable    []catalog.Role // roles that the user can give to new members
 	OtherMembers []string       // other members, who could become the owner
 	ByHand       []page.ByHand
