@@ -277,8 +277,8 @@ func (v *Versions) listed(ctx context.Context, p *catalog.Package, r *catalog.Ro
 		return Name, current
 	case name == "" || strings.Contains(name, anyValue):
 		found = known.Latest(func(r *releases.Release) bool { return name == "" || len(r.Names()) > 0 })
-	default:
-		found = known.LatestWith(in)
+	case known.Latest(func(r *releases.Release) bool { return r.File(in(known.Version(r.Tag))) != nil }) != nil:
+		found = known.LatestWith(in) // otherwise, it would lead a checksum to a release that is known to lack it
 	}
 	if found == nil {
 		return "", false
