@@ -118,7 +118,7 @@ func (s *Service) SendsMail() bool { return s.opts.Mail != nil }
 // LinkProblem returns why the links in messages don't work everywhere, with the remedy, or "".
 func (s *Service) LinkProblem() string {
 	base := s.opts.BaseURL()
-	remedy := " until an operator sets its address at " + base + "/setup"
+	remedy := " until an operator sets its address at " + base + "/setup, or with --admin-url"
 	switch address.ReachIn(base) {
 	case address.OwnMachine:
 		return "Links in this message only work on the gateway’s own machine" + remedy
