@@ -360,6 +360,9 @@ func (s *Store) holder(view *catalog.View, name string) (owner, claim string, er
 	if d := view.ServingDomain(name); d != nil {
 		return d.Owner, d.ID, nil
 	}
+	if s.opts.Names.isAdmin(view, name) {
+		return "", "", nil // anyone can claim it
+	}
 	var owners []string
 	for d := range view.Claims(name) {
 		owners, claim = append(owners, d.Owner), d.ID

@@ -24,7 +24,7 @@ const (
 // to the gateway itself. serves is true if the name is served, so that a certificate may be
 // ordered.
 func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serves bool) {
-	if n.Admin != "" && host == n.Admin || view.Address().Has(host) {
+	if n.isAdmin(view, host) {
 		return "", true, true
 	}
 	if under, ok := n.In(view).under(host); ok {
@@ -32,9 +32,7 @@ func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serve
 		case under == "", under == staticLabel:
 			return "", true, true
 		case nested && (rest == dockerLabel || rest == gatewayLabel) && label != "*":
-			if renamed := view.CurrentName(label); renamed != "" && !view.HasOwner(label) {
-				label = renamed // its former hosts are still served
-			}
+			label = currentName(view, label) // its former hosts are still served
 			return label, false, view.HasOwner(label)
 		}
 		// An owner may have had a domain here before the base domain changed.
@@ -46,6 +44,19 @@ func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serve
 		return d.Owner, false, true
 	}
 	return "", false, false
+}
+
+// isAdmin reports whether the admin pages are served at a host.
+func (n Names) isAdmin(view *catalog.View, host string) bool {
+	return n.Admin != "" && host == n.Admin || view.Address().Has(host)
+}
+
+// currentName returns the name that an owner has after all renames.
+func currentName(view *catalog.View, owner string) string {
+	if renamed := view.CurrentName(owner); renamed != "" && !view.HasOwner(owner) {
+		return renamed
+	}
+	return owner
 }
 
 // In returns the names with the gateway's address, if that is the base domain.

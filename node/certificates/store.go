@@ -306,13 +306,13 @@ func covering(host string) []string {
 // operator, who is responsible for it.
 func (s *Store) mayServe(view *catalog.View, f facts, name string) bool {
 	switch {
-	case view.Address().Has(name): // the admin pages need it, whoever has the domain
+	case s.opts.Names.isAdmin(view, name): // the admin pages need it, whoever has the domain
 	case f.claim != "":
 		d := view.ServingDomain(name)
 		return d != nil && d.ID == f.claim
 	case f.owner != "":
 		now, _, serves := s.opts.Names.Owner(view, name)
-		return serves && now == f.owner
+		return serves && now == currentName(view, f.owner)
 	}
 	return true
 }
