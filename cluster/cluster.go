@@ -66,8 +66,10 @@ type Cluster struct {
 	contradicts atomic.Bool // the raft state differs from the served view; the next write repairs that
 	diverged    atomic.Bool // whether that has happened since the start
 
-	lostDisk atomic.Bool // see suspectLostDisk
-	otherKey atomic.Bool // members have sent gossip that this node's key can't decrypt
+	lostDisk  atomic.Bool   // see suspectLostDisk
+	otherKey  atomic.Bool   // members have sent gossip that this node's key can't decrypt
+	nameTaken atomic.Bool   // gossip of a node was rejected because of its name; see findLeader
+	ledAt     atomic.Uint64 // the catalog's version when this node last began to lead, with its log applied
 
 	raft   raftMember
 	duties []consensus.Duty
@@ -77,6 +79,7 @@ type Cluster struct {
 	wrapping  sync.Mutex             // guards against encrypting the data keys concurrently
 	forced    atomic.Int64           // generation of a rotation that ignores absent members
 	departing sync.Mutex             // removes one node at a time
+	outgoing  outgoingNode           // gets no vote
 	leaving   atomic.Bool            // this node has asked to leave the cluster
 	accepted  atomic.Bool            // the leader accepted this node's certificate just before it asked to leave
 	replaced  atomic.Pointer[string] // ID of the only voter while it is leaving, otherwise nil
@@ -164,6 +167,9 @@ func Open(opts Options) (_ *Cluster, err error) {
 		return nil, err
 	}
 	hasLog := consensus.Exists(opts.Dir)
+	if kind == firstNode && !hasLog && c.Known() {
+		kind = restart // it has lost files; a new log would replace its catalog by an empty one
+	}
 	if kind == firstNode || kind == restart && hasLog {
 		if err := c.raft.reopen(); err != nil {
 			return nil, err

@@ -96,7 +96,8 @@ func (c *Cluster) refuse(m membership.Meta) error {
 		}
 		return nil
 	}
-	if n := view.NodeByName(m.Name); n != nil && n.ID != m.ID {
+	if n := view.NodeByName(m.Name); n != nil && !c.votes(m.ID) { // or else this catalog is outdated
+		c.nameTaken.Store(true)
 		return fmt.Errorf("node %s has the name %q, which belongs to node %s", m.ID, m.Name, n.ID)
 	}
 	return nil

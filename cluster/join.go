@@ -151,7 +151,7 @@ func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *Refusal)
 	if first < 0 {
 		return false, nil
 	}
-	if c.Alone() && c.View().Count(catalog.KindPackage) > 0 {
+	if c.Alone() && (c.View().Count(catalog.KindPackage) > 0 || len(restoredFrom(c.opts.Dir)) > 0) {
 		return true, nil
 	}
 	others := !slices.Equal(c.Voters(), []string{c.opts.NodeID}) // without other voters, this node has the latest key
@@ -180,10 +180,9 @@ func (c *Cluster) recheckIfRefused(err error) error {
 
 // caughtUp reports whether a view is known to contain the changes that this node missed while it was away.
 func (c *Cluster) caughtUp(view *catalog.View) bool {
-	if _, needed := c.joined.latest(); needed > 0 {
-		return view.Version() >= needed
-	}
-	return c.leads()
+	_, needed := c.joined.latest()
+	needed = max(needed, c.ledAt.Load())
+	return needed > 0 && view.Version() >= needed
 }
 
 func (c *Cluster) recheck() {

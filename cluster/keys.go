@@ -60,6 +60,8 @@ func (c *Cluster) openKeys() (startKind, error) {
 	switch {
 	case c.ring.Certificate() != nil:
 		return restart, nil
+	case len(c.opts.Join) > 0 && hasLog && c.ring.Authority() != nil:
+		return restart, c.signSelf() // a voter whose certificate is damaged
 	case len(c.opts.Join) > 0 && hasLog:
 		return restart, &Refusal{fmt.Sprintf("%s contains the catalog of a separate cluster, which would be lost by joining another; start with an empty --data-dir, or without --join", c.opts.Dir)}
 	case len(c.opts.Join) > 0:
@@ -67,8 +69,8 @@ func (c *Cluster) openKeys() (startKind, error) {
 	case c.ring.Authority() != nil:
 		return firstNode, nil // the first start was interrupted
 	}
-	if given != nil && !hasLog {
-		return newNode, nil // it lost its data directory, but not the key file elsewhere: see awaitContact
+	if (given != nil || keys.WasMember(c.opts.Dir)) && !hasLog {
+		return newNode, nil // its certificate is damaged, or it lost all but the key file elsewhere: see awaitContact
 	}
 	if hasLog {
 		return restart, &Refusal{fmt.Sprintf("the files in %s are missing or can't be read. Put them back from a copy of the data directory, or run `tallygate restore`. Keep %s: the secrets of the catalog need it",
@@ -310,6 +312,9 @@ func (c *Cluster) renew(ctx context.Context) error {
 		err = c.client.Call(ctx, rpc.Peer{ID: id}, pathCertificate, certificateRequest{csr}, &out)
 	}
 	if err != nil {
+		if c.ring.RenewAt().IsZero() {
+			c.recheck() // the others may no longer trust the certificate's authority
+		}
 		return err
 	}
 	if !old.Equal(c.ring.Certificate()) {
@@ -365,8 +370,10 @@ func (c *Cluster) ClientTLS(node string) *tls.Config {
 // dataKeys is a duty of the leader. It keeps a data key in the catalog, encrypted with the current
 // cluster key.
 func (c *Cluster) dataKeys(ctx context.Context, term uint64) error {
+	c.ledAt.Store(c.View().Version())
+	c.wake()
 	for {
-		if err := c.rewrap(ctx, term); err != nil && ctx.Err() == nil {
+		if err := c.rewrap(ctx, term); err != nil && ctx.Err() == nil && !errors.Is(err, errOtherGeneration) {
 			c.log.Warn("cannot encrypt the data keys with the new cluster key", "err", err)
 		}
 		if !sleep(ctx, 5*time.Second) {
@@ -375,14 +382,29 @@ func (c *Cluster) dataKeys(ctx context.Context, term uint64) error {
 	}
 }
 
+// errOtherGeneration is returned while this node doesn't use the key that the catalog says. Other nodes
+// may lack its generation, or delete it.
+var errOtherGeneration = errors.New("the leader doesn't use the cluster's key yet")
+
+// generationInUse returns the generation of the key that all nodes are to send with.
+func generationInUse(cl *catalog.Cluster) int {
+	if r := cl.Rotation; r != nil && r.Stage == catalog.RotationUse {
+		return r.Generation
+	}
+	return cl.KeyGeneration
+}
+
 // rewrap creates a data key if the cluster has none yet, and encrypts all data keys with the
 // current cluster key.
 func (c *Cluster) rewrap(ctx context.Context, term uint64) error {
 	c.wrapping.Lock()
 	defer c.wrapping.Unlock()
 	view := c.View()
+	if cl := view.Cluster(); cl == nil || generationInUse(cl) != c.ring.Key().Generation() {
+		return errOtherGeneration
+	}
 	ops, err := c.sealer.Rewrap(view)
-	if view.Cluster() != nil && view.Count(catalog.KindDataKey) == 0 {
+	if view.Count(catalog.KindDataKey) == 0 {
 		ops = append(ops, catalog.Op{DataKey: c.sealer.NewDataKey(), IfVersion: new(uint64)})
 	}
 	if len(ops) == 0 {

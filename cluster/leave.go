@@ -147,6 +147,8 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, departTimeout)
 	defer cancel()
+	c.outgoing.set(n.ID)
+	defer c.outgoing.set("")
 	if err := c.removeVoter(ctx, group, n); err != nil {
 		return out, err
 	}

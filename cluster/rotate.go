@@ -236,22 +236,12 @@ func (c *Cluster) followRotation(view *catalog.View) error {
 	switch {
 	case key.Newest() > newest && !c.caughtUp(view):
 		// The key is from a rotation that this node has missed. If the current catalog doesn't have it
-		// either, the rotation was lost in a recovery, and the key is deleted below.
+		// either, the rotation was lost in a recovery, and the key is deleted.
 		return nil
-	case r == nil && !key.Holds(cl.KeyGeneration):
-		return fmt.Errorf("the cluster uses key generation %d, but this node only has up to %d; copy the current cluster.key from another member and restart", cl.KeyGeneration, key.Newest())
-	case r == nil && len(key.Generations) > 1:
-		only, err := key.Only(cl.KeyGeneration)
-		if err != nil || c.ring.NeedsRenewal(time.Now()) {
-			return err // the certificate of the old authority is still in use
-		}
-		if err := c.setKey(only); err != nil {
-			return err
-		}
-		c.log.Info("old cluster key deleted", "generation", cl.KeyGeneration)
-		return c.ring.SetAuthorities(cl.Authorities)
+	case !key.Holds(cl.KeyGeneration) && (r == nil || c.caughtUp(view)):
+		return c.useOwnKey(cl.KeyGeneration)
 	case r == nil:
-		return nil
+		return c.settleKey(view)
 	}
 	if !key.Holds(r.Generation) {
 		next, err := key.OpenNext(r.Sealed)
@@ -262,25 +252,78 @@ func (c *Cluster) followRotation(view *catalog.View) error {
 			return err
 		}
 		c.log.Info("received the next cluster key", "generation", r.Generation)
-		key = next
 	}
-	if !slices.EqualFunc(c.ring.Authorities(), cl.Authorities, bytes.Equal) {
-		if err := c.ring.SetAuthorities(cl.Authorities); err != nil {
-			return err
-		}
+	if err := c.trustAuthorities(cl); err != nil {
+		return err
 	}
-	if r.Stage == catalog.RotationUse && key.Generation() != r.Generation {
-		using, err := key.Using(r.Generation)
-		if err != nil {
+	if r.Stage == catalog.RotationUse {
+		if err := c.useGeneration(r.Generation); err != nil {
 			return err
 		}
-		if err := c.setKey(using); err != nil {
-			return err
-		}
-		poke(c.renewNow) // to get a certificate of the new authority
 	}
 	c.reportKey()
 	return nil
+}
+
+// settleKey makes this node use the cluster's generation while there is no rotation. It deletes the others
+// when neither its certificate nor a secret needs them.
+func (c *Cluster) settleKey(view *catalog.View) error {
+	cl := view.Cluster()
+	if err := errors.Join(c.useGeneration(cl.KeyGeneration), c.trustAuthorities(cl)); err != nil {
+		return err
+	}
+	key := c.ring.Key()
+	if len(key.Generations) == 1 || c.ring.NeedsRenewal(time.Now()) {
+		return nil
+	}
+	for dk := range view.DataKeys() {
+		if dk.KeyGeneration != cl.KeyGeneration && key.Holds(dk.KeyGeneration) {
+			return nil // the leader will encrypt it again
+		}
+	}
+	only, err := key.Only(cl.KeyGeneration)
+	if err != nil {
+		return err
+	}
+	if err := c.setKey(only); err != nil {
+		return err
+	}
+	c.log.Info("old cluster key deleted", "generation", cl.KeyGeneration)
+	return nil
+}
+
+// useOwnKey returns to the key in the data directory if that has the cluster's generation. The operator's
+// file is then from a rotation that was lost in a recovery.
+func (c *Cluster) useOwnKey(generation int) error {
+	own, err := keys.ReadKey(c.ownKeyPath())
+	if err != nil || !own.Holds(generation) {
+		return fmt.Errorf("the cluster uses key generation %d, which this node doesn't have; copy a cluster.key with that generation from another member to %s, and restart", generation, c.ownKeyPath())
+	}
+	c.log.Warn("the cluster doesn't use the key file; using the key in the data directory. Replace the file by a copy of that", "file", c.keyPath(), "used", c.ownKeyPath())
+	defer c.wake()
+	return c.setKey(own)
+}
+
+// useGeneration makes this node send with a generation of its key.
+func (c *Cluster) useGeneration(generation int) error {
+	key := c.ring.Key()
+	if key.Generation() == generation {
+		return nil
+	}
+	using, err := key.Using(generation)
+	if err != nil {
+		return err
+	}
+	defer poke(c.renewNow) // to get a certificate of that generation's authority
+	return c.setKey(using)
+}
+
+// trustAuthorities makes this node trust the authorities in the catalog, also if its file of them was damaged.
+func (c *Cluster) trustAuthorities(cl *catalog.Cluster) error {
+	if slices.EqualFunc(c.ring.Authorities(), cl.Authorities, bytes.Equal) {
+		return nil
+	}
+	return c.ring.SetAuthorities(cl.Authorities)
 }
 
 // setKey replaces the cluster key on this node.

@@ -153,7 +153,9 @@ func (c *Cluster) handlePromotion(ctx context.Context, in voterRequest) (voterAn
 	if err := c.fromVoter(ctx); err != nil {
 		return voterAnswer{}, err
 	}
-	if group := c.raft.group(); group != nil && c.ring.Identity().Voter && c.ring.Authority() != nil {
+	// Voters with an older catalog would reject a certificate from before this node last lost its vote.
+	id := c.ring.Identity()
+	if group := c.raft.group(); group != nil && id.Voter && c.checkVote(id) == nil && c.ring.Authority() != nil {
 		return progressOf(group), nil
 	}
 	if len(in.Certificate) == 0 {
@@ -326,6 +328,36 @@ func (a clusterAdapter) Progress(ctx context.Context, id string) (index, bytes u
 	return out.Index, out.Bytes, err
 }
 
+// guardedGroup is the group that the manager changes. Its steps are planned before they are taken, and a
+// node may leave in between.
+type guardedGroup struct {
+	*consensus.Consensus
+	c *Cluster
+}
+
+// AddVoter refuses a node that has left or is leaving. As the second of two voters, it would cost the
+// group its majority for good.
+func (g guardedGroup) AddVoter(ctx context.Context, id, address string) error {
+	g.c.outgoing.mu.Lock()
+	defer g.c.outgoing.mu.Unlock()
+	if id == g.c.outgoing.id || !g.c.isMember(id) {
+		return errLeft
+	}
+	return g.Consensus.AddVoter(ctx, id, address)
+}
+
+// outgoingNode is the node that the leader is taking out of the cluster.
+type outgoingNode struct {
+	mu sync.Mutex // guards id; held while a node gets a vote
+	id string     // empty if there is none
+}
+
+func (o *outgoingNode) set(id string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.id = id
+}
+
 // votes reports whether a node may belong to the consensus group. While the catalog is older than this
 // node's admission, the voters that the leader named count too: all others may be gone.
 func (c *Cluster) votes(id string) bool {
@@ -365,6 +397,6 @@ func (c *Cluster) openDuties() error {
 func (c *Cluster) newManager() (*voters.Manager, error) {
 	return voters.NewManager(voters.Options{
 		Planner: voters.Planner{Self: c.opts.NodeID, Grace: c.opts.Grace, Settle: c.opts.settle, Stable: c.opts.stable},
-		Cluster: clusterAdapter{c}, Group: func() voters.Group { return c.raft.group() }, Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+		Cluster: clusterAdapter{c}, Group: func() voters.Group { return guardedGroup{c.raft.group(), c} }, Logger: c.opts.Logger, Registerer: c.opts.Registerer,
 	})
 }

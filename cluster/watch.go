@@ -100,7 +100,7 @@ func (w *watch) check() {
 // findLeader looks for a leader that announced itself before this node knew it as a voter. If none of the
 // known voters runs, no peer can provide the catalog that lists it, but an admission names the current ones.
 func (c *Cluster) findLeader() {
-	claimed, voterRuns := false, false
+	claimed, voterRuns := c.nameTaken.Swap(false), false // the leader may be a node that this catalog rejects
 	for _, m := range c.nearest() {
 		voterRuns = voterRuns || c.votes(m.ID)
 		if m.State == membership.StateAlive && m.Extra[factLeads] > 0 {
@@ -153,7 +153,7 @@ func (c *Cluster) allowed(nodeID string, key ed25519.PublicKey) error {
 		return nil
 	case n.State == catalog.NodeRemoved:
 		return errRemoved
-	case n.State == catalog.NodeLeft:
+	case n.State == catalog.NodeLeft && !c.votes(nodeID): // or else it has returned, and this catalog is outdated
 		return errLeft
 	case !key.Equal(ed25519.PublicKey(n.PublicKey)):
 		return errOtherKey

@@ -152,6 +152,7 @@ func (f *files) logState() (LogState, error) {
 		return s, fmt.Errorf("list raft snapshots in %s: %w", f.snapshots.dir, err)
 	}
 	var from uint64
+	var unseated []string // since the last change of the group
 	if len(snapshots) > 0 {
 		from, s.LastIndex, s.LastTerm = snapshots[0].Index, snapshots[0].Index, snapshots[0].Term
 		groups = append(groups, snapshots[0].Configuration)
@@ -167,7 +168,9 @@ func (f *files) logState() (LogState, error) {
 		}
 		s.LastIndex, s.LastTerm = l.Index, l.Term
 		if l.Type == raft.LogConfiguration {
-			groups = append(groups, raft.DecodeConfiguration(l.Data))
+			groups, unseated = append(groups, raft.DecodeConfiguration(l.Data)), nil
+		} else if l.Type == raft.LogCommand {
+			unseated = append(unseated, unseatedBy(l.Data)...)
 		}
 	}
 	if len(groups) == 0 {
@@ -175,12 +178,16 @@ func (f *files) logState() (LogState, error) {
 	}
 	s.Servers = servers(groups[len(groups)-1])
 	// The last change of the group may not be committed, so the previous one may still apply. raft
-	// allows only one uncommitted change.
-	for _, g := range groups[max(0, len(groups)-2):] {
-		for _, server := range servers(g) {
-			if server.Voter && !slices.Contains(s.Voters, server.ID) {
-				s.Voters = append(s.Voters, server.ID)
-			}
+	// allows only one uncommitted change. But the leader takes a node's vote in the catalog only after
+	// its removal from the group is committed.
+	for _, server := range servers(groups[max(0, len(groups)-2)]) {
+		if server.Voter && !slices.Contains(unseated, server.ID) {
+			s.Voters = append(s.Voters, server.ID)
+		}
+	}
+	for _, server := range s.Servers {
+		if server.Voter && !slices.Contains(s.Voters, server.ID) {
+			s.Voters = append(s.Voters, server.ID)
 		}
 	}
 	slices.Sort(s.Voters)
@@ -190,6 +197,20 @@ func (f *files) logState() (LogState, error) {
 	}
 	s.Epoch = Epoch(max(term, s.LastTerm))
 	return s, nil
+}
+
+// unseatedBy returns the IDs of the nodes that an encoded command stores without a vote.
+func unseatedBy(command []byte) (ids []string) {
+	cmd, err := catalog.DecodeCommand(command)
+	if err != nil {
+		return nil // reported when the log is applied
+	}
+	for _, op := range cmd.Ops {
+		if op.Node != nil && !op.Node.Voter {
+			ids = append(ids, op.Node.ID)
+		}
+	}
+	return ids
 }
 
 // check returns an error if the recovery could fork history.

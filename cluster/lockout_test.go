@@ -1,0 +1,240 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// newEdge starts a node that never votes.
+func newEdge(t *testing.T, seed *node) *node {
+	opts := joinOptions(t, seed, "edge", "eu")
+	opts.NeverVote = true
+	return start(t, opts)
+}
+
+// While the edge node is off, the only voter becomes one that its catalog rejects.
+func TestOutdatedCatalogRejectsNoCurrentVoter(t *testing.T) {
+	t.Parallel()
+	for name, lostData := range map[string]bool{"it has joined again": false, "it has the name of another node": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			first := start(t, testOptions(t, "n1"))
+			second, edge := start(t, joinOptions(t, first, "n2", "eu")), newEdge(t, first)
+			awaitStable(t, []*node{first, second, edge}, 1)
+			opts := second.opts
+			if lostData {
+				edge.stop()
+				opts = withoutData(t, second)
+			}
+			if _, err := second.Leave(testContext(t), false); err != nil {
+				t.Fatal(err)
+			}
+			second.stop()
+			eventually(t, "the edge node to learn that", holds(func() bool { return lostData || !edge.isMember(second.ID()) }))
+			edge.stop()
+
+			second = start(t, opts)
+			awaitStable(t, []*node{first, second}, 1)
+			if _, err := first.Leave(testContext(t), false); err != nil {
+				t.Fatal(err)
+			}
+			first.stop()
+			edge = edge.restart(func(o *Options) { o.Join = []string{second.GossipAddress()} })
+			awaitStable(t, []*node{second, edge}, 1)
+		})
+	}
+}
+
+func TestDamagedCertificatesAreReplaced(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{"node.crt", "authorities.crt"} {
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			nodes := newCluster(t, "eu", "us")
+			awaitStable(t, nodes, 1)
+			stopAll(nodes...)
+			for i, n := range nodes {
+				if err := os.Truncate(filepath.Join(n.opts.Dir, "keys", file), 100); err != nil {
+					t.Fatal(err)
+				}
+				nodes[i] = n.restart(func(o *Options) { o.Join = []string{nodes[1-i].GossipAddress()} })
+			}
+			nodes[1].write("acme")
+		})
+	}
+}
+
+func TestNodeWithACatalogCreatesNoEmptyLog(t *testing.T) {
+	t.Parallel()
+	n := start(t, testOptions(t, "n1"))
+	n.write("acme")
+	n.stop()
+	if err := errors.Join(os.RemoveAll(filepath.Join(n.opts.Dir, "raft")), os.Remove(filepath.Join(n.opts.Dir, "keys", "node.crt"))); err != nil {
+		t.Fatal(err)
+	}
+	if n = n.restart(nil); n.Role() != RoleReplica || n.View().Organization("acme") == nil {
+		t.Errorf("the node is a %s with %v; want its catalog and no log", n.Role(), n.View().Organization("acme"))
+	}
+}
+
+func TestRestoredClusterWithoutPackagesContinuesBesideTheOldOne(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, "eu", "us")
+	awaitStable(t, nodes, 1)
+	var file bytes.Buffer
+	if _, err := nodes[0].Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); err != nil {
+		t.Fatal(err)
+	}
+	nodes[0].stop()
+	if _, err := Restore(RestoreOptions{Dir: nodes[0].opts.Dir, NodeID: nodes[0].ID(), Backup: &file, Replace: true}); err != nil {
+		t.Fatal(err)
+	}
+	restored := nodes[0].restart(func(o *Options) { o.Join = []string{nodes[1].GossipAddress()} })
+	if err := restored.requestAdmission(testContext(t)); err != nil {
+		t.Errorf("the restored node stops: %v", awaitFailure(t, restored))
+	}
+}
+
+// expectSecrets waits until a node can decrypt the data keys of its catalog.
+func expectSecrets(t *testing.T, n *node) {
+	t.Helper()
+	eventually(t, "readable secrets", func() error {
+		_, err := n.sealer.DataKeys(n.View())
+		return err
+	})
+}
+
+// The others have written the new key to the file that all nodes share.
+func TestRecoveredVoterThatMissedARotationReadsItsSecrets(t *testing.T) {
+	t.Parallel()
+	nodes := newReplaceable(t, 0)
+	away := nodes[2]
+	away.stop()
+	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) && !nodes[1].ring.Key().Holds(1) }))
+	stopAll(nodes...)
+	if err := Recover(RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}); err != nil {
+		t.Fatal(err)
+	}
+	back := away.restart(nil)
+	expectSecrets(t, back)
+	awaitStable(t, []*node{back, newEdge(t, back)}, 1)
+}
+
+// A recovery has lost a rotation that the leader's key has already followed.
+func TestSecretsAreNotEncryptedWithAKeyThatIsDeleted(t *testing.T) {
+	t.Parallel()
+	opts := testOptions(t, "n1")
+	c, err := Open(opts) // without the watch, which deletes the key
+	if err != nil {
+		t.Fatal(err)
+	}
+	next, _, err := c.ring.Key().Rotate()
+	if err != nil {
+		t.Fatal(err)
+	}
+	next.Use = next.Newest()
+	_, term := c.raft.group().Leader()
+	if err := errors.Join(c.setKey(next), c.rewrap(testContext(t), term)); !errors.Is(err, errOtherGeneration) {
+		t.Fatal(err)
+	}
+	for dk := range c.View().DataKeys() {
+		if dk.KeyGeneration != 1 {
+			t.Errorf("a data key is encrypted with generation %d, which the cluster doesn't use", dk.KeyGeneration)
+		}
+	}
+	if err := c.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	n := start(t, opts)
+	eventually(t, "the key to be deleted", holds(func() bool { return !n.ring.Key().Holds(2) }))
+	expectSecrets(t, n)
+}
+
+// The voter that remains was killed, so its log still has the group from before the last change.
+func TestRecoverySparesAFormerVoter(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, "eu", "us", "ap")
+	awaitStable(t, nodes, 3)
+	former := nodes[2]
+	nodes[2] = start(t, joinOptions(t, nodes[0], "n4", "ap"))
+	awaitStable(t, append(nodes, former), 3)
+	former.stop()
+	former = former.restart(func(o *Options) { o.NeverVote = true })
+	eventually(t, "the voter to be replaced", holds(func() bool { return former.Role() == RoleReplica && former.ring.Authority() == nil }))
+	awaitStable(t, append(nodes, former), 3)
+	one := nodes[0]
+	if err := one.raft.group().Close(); err != nil { // without a snapshot
+		t.Fatal(err)
+	}
+	stopAll(nodes...)
+	if err := Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n2", "n4"}}); err != nil {
+		t.Fatal(err)
+	}
+	awaitStable(t, []*node{one.restart(nil), former}, 1)
+}
+
+// The leader has decided to give a node a vote, and the node leaves before it does.
+func TestNodeThatLeavesGetsNoVote(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, "eu", "us")
+	awaitStable(t, nodes, 1)
+	if _, err := nodes[1].Leave(testContext(t), false); err != nil {
+		t.Fatal(err)
+	}
+	nodes[1].stop()
+	if err := (guardedGroup{nodes[0].raft.group(), nodes[0].Cluster}).AddVoter(testContext(t), nodes[1].ID(), nodes[1].ClusterAddress()); err == nil {
+		t.Error("the node got a vote")
+	}
+	nodes[0].write("acme")
+}
+
+// A forced rotation has ended while the node still had a certificate of the old authority.
+func TestFailedRenewalLeadsToANewAdmission(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, "eu", "us")
+	awaitStable(t, nodes, 1)
+	nodes[1].stop()
+	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) }))
+	c, err := Open(nodes[1].opts) // without its services, it doesn't ask for admission at its start
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(t.Context()) //nolint:errcheck // the test is over
+	if err := c.renew(testContext(t)); err == nil || len(c.joinAgain) == 0 {
+		t.Errorf("got %v and %d requests for admission; want an error and one", err, len(c.joinAgain))
+	}
+}
+
+// The node was off when it lost its vote, so it still runs raft with its old certificate.
+func TestFormerVoterIsPromotedWithANewCertificate(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, "eu", "us", "ap")
+	awaitStable(t, nodes, 3)
+	former := nodes[2]
+	cert, authority := former.ring.Certificate().Raw, former.ring.Authority()
+	former.stop()
+	former = former.restart(func(o *Options) { o.NeverVote = true })
+	awaitStable(t, []*node{nodes[0], nodes[1], former}, 1)
+	former.stop()
+	c, err := Open(former.opts) // without its services, the leader doesn't notice it
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(t.Context()) //nolint:errcheck // the test is over
+	if err := errors.Join(c.ring.SetCertificate(cert), c.ring.SetAuthority(authority), c.raft.open(true)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a certificate that all voters accept", func() error {
+		_, _, err := clusterAdapter{awaitLeader(t, nodes[:2]).Cluster}.Progress(testContext(t), c.ID())
+		return errors.Join(err, c.checkVote(c.ring.Identity()))
+	})
+}
