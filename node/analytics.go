@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/node/transfer"
 	"github.com/tallygate/tallygate/routing/client"
 )
@@ -253,12 +254,8 @@ func (n *Node) duties() ([]cluster.Duty, error) {
 	}
 	return []cluster.Duty{{Name: "exports", Run: func(ctx context.Context, _ uint64) error {
 		// A node may become the leader before its own start is complete.
-		for n.joined.Load() == nil {
-			select {
-			case <-time.After(50 * time.Millisecond):
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+		if err := loop.Until(ctx, 50*time.Millisecond, func() bool { return n.joined.Load() != nil }); err != nil {
+			return err
 		}
 		defer n.exportErr.Store(nil) // the next leader reports its own
 		return export.Run(ctx)

@@ -2,11 +2,7 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -109,23 +105,12 @@ func (c collected) Save(waiting []container.FirstPull) error {
 	if len(waiting) == 0 {
 		return durable.Remove(c.file)
 	}
-	data, err := json.Marshal(waiting)
-	if err != nil {
-		return err
-	}
-	return durable.WriteFile(c.file, data)
+	return durable.WriteJSON(c.file, waiting)
 }
 
 // Load implements [container.Packages].
 func (c collected) Load() (waiting []container.FirstPull, err error) {
-	data, err := os.ReadFile(c.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := json.Unmarshal(data, &waiting); err != nil {
+	if err := durable.ReadJSON(c.file, &waiting); err != nil {
 		return nil, fmt.Errorf("read %s: %w", c.file, err)
 	}
 	return waiting, nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/domains"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/nameserver"
 )
@@ -66,12 +67,9 @@ func (n *Node) answersDNS() bool {
 	if n.settings.ACME.DNSHook != "" {
 		return true
 	}
-	for _, m := range n.cluster.Roster() {
-		if m.DNS && (m.State == cluster.StateAlive || m.State == cluster.StateDraining) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.cluster.Roster(), func(m cluster.Member) bool {
+		return m.DNS && (m.State == cluster.StateAlive || m.State == cluster.StateDraining)
+	})
 }
 
 // pathText is the path at which a node returns the TXT records that its name server publishes.
@@ -122,9 +120,7 @@ func (n *Node) answered(ctx context.Context, name, value string) {
 		if len(silent) == 0 {
 			return
 		}
-		select {
-		case <-time.After(answeredPause):
-		case <-ctx.Done():
+		if loop.Sleep(ctx, answeredPause) != nil {
 			n.component("dns").Warn("DNS challenge record not visible on the name servers yet; continuing with the issuer", "name", name, "nodes", silent)
 			return
 		}

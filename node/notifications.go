@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/ui/figures"
 )
@@ -46,14 +47,7 @@ func (n *Node) sendNotifications(ctx context.Context, term uint64) error {
 
 // awaitStart returns once this node has started. It may become the leader earlier.
 func (n *Node) awaitStart(ctx context.Context) error {
-	for !n.up.Load() {
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
+	return loop.Until(ctx, 50*time.Millisecond, n.up.Load)
 }
 
 // failingDomains returns the problems with an owner's domains and their certificates, or with those of a package.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/filecheck"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -55,16 +56,9 @@ func (fileChecks) String() string { return "file checks" }
 
 // Serve copies the results until ctx ends.
 func (f fileChecks) Serve(ctx context.Context) error {
-	ticker := time.NewTicker(fileChecksInterval)
-	defer ticker.Stop()
 	_, client := f.cluster.RPC()
 	heard := time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-ticker.C:
-		}
+	for range loop.Every(ctx, fileChecksInterval) {
 		leader, known := f.cluster.Leader(), f.origins.FileChecks()
 		if leader == f.id {
 			heard = time.Now()
@@ -86,6 +80,7 @@ func (f fileChecks) Serve(ctx context.Context) error {
 			f.origins.SetFileChecks(origin.FileChecks{})
 		}
 	}
+	return ctx.Err()
 }
 
 // originReports adds origins that refuse files to the failures found in events.

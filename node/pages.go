@@ -6,9 +6,11 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/geo"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/operations"
@@ -201,12 +203,7 @@ func (n *Node) newFront(badges *serve.Badges) func(*table.Host) http.Handler {
 
 // hasNetworkDatabase reports whether this node can look up addresses.
 func (n *Node) hasNetworkDatabase() bool {
-	for _, d := range n.analytics.Networks().Status() {
-		if d.Type != "" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.analytics.Networks().Status(), func(d geo.Database) bool { return d.Type != "" })
 }
 
 // recording returns how this node records downloads, for the front pages.

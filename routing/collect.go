@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/netip"
@@ -152,9 +153,7 @@ func (c *collector) addObject(o *collect.Object) {
 	if !o.Time.IsZero() {
 		e.Time = o.Time
 	}
-	if o.Referrer == "" {
-		o.Referrer = o.Headers.Get("Referer")
-	}
+	o.Referrer = cmp.Or(o.Referrer, o.Headers.Get("Referer"))
 	if o.Referrer != "" {
 		e.Referer = variables.Referer(o.Referrer)
 	}
@@ -163,9 +162,7 @@ func (c *collector) addObject(o *collect.Object) {
 			e.Domain = variables.Cut(o.Domain, 253)
 		}
 	}
-	if o.UserAgent == "" {
-		o.UserAgent = o.Headers.Get("User-Agent")
-	}
+	o.UserAgent = cmp.Or(o.UserAgent, o.Headers.Get("User-Agent"))
 	if o.UserAgent != "" {
 		e.UserAgent = variables.Cut(o.UserAgent, maxUserAgent)
 		c.rq.setClient(e)

@@ -5,6 +5,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -150,15 +151,11 @@ func New(opts Options) (*Gateway, error) {
 	case opts.Recorder == nil:
 		return nil, errors.New("routing: Options.Recorder is missing")
 	}
-	if opts.StoreTimeout == 0 {
-		opts.StoreTimeout = 10 * time.Second
-	}
+	opts.StoreTimeout = cmp.Or(opts.StoreTimeout, 10*time.Second)
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	m, err := newMetrics(opts.Registerer)
 	if err != nil {
 		return nil, err

@@ -71,10 +71,7 @@ func (g *Gateway) servesFront(rq *request) bool {
 func (g *Gateway) part(rq *request, serve func(v *clientRequest, w http.ResponseWriter)) {
 	w := &statusWriter{ResponseWriter: rq.w}
 	defer func() {
-		rq.status = w.status
-		if rq.status == 0 {
-			rq.status = http.StatusOK
-		}
+		rq.status = cmp.Or(w.status, http.StatusOK)
 	}()
 	v := rq.clientRequest
 	serve(&v, w)
@@ -98,17 +95,13 @@ func (w *statusWriter) WriteHeader(status int) {
 }
 
 func (w *statusWriter) Write(b []byte) (int, error) {
-	if w.status == 0 {
-		w.status = http.StatusOK
-	}
+	w.status = cmp.Or(w.status, http.StatusOK)
 	return w.ResponseWriter.Write(b)
 }
 
 // Flush implements [http.Flusher], which handlers use for streaming.
 func (w *statusWriter) Flush() {
-	if w.status == 0 {
-		w.status = http.StatusOK
-	}
+	w.status = cmp.Or(w.status, http.StatusOK)
 	_ = http.NewResponseController(w.ResponseWriter).Flush() // errors are the client's hanging up
 }
 

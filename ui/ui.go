@@ -52,9 +52,7 @@ type Options struct {
 // New returns the handler of the admin pages. It answers unknown paths with an error page, so
 // the API needs its own routes before it. It panics if a built-in template is invalid.
 func New(opts Options) http.Handler {
-	if opts.Figures.Budget == 0 {
-		opts.Figures.Budget = time.Second
-	}
+	opts.Figures.Budget = cmp.Or(opts.Figures.Budget, time.Second)
 	opts.Operate.AuditTabs = manage.AuditTabs
 	s := page.New(opts.Options, header, cmp.Or(opts.Templates, templates()))
 	opts.Figures.Links = func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks {

@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -108,9 +109,7 @@ func (a *Archive) Serve(ctx context.Context) error {
 			a.log.Warn("cannot copy events to the bucket; retrying", "err", err)
 			pause = archiveRetry
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if loop.Sleep(ctx, pause) != nil {
 			return ctx.Err()
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -108,9 +109,7 @@ func NewExport(o ExportOptions) (*Export, error) {
 
 // Run exports until ctx ends. The leader does this.
 func (e *Export) Run(ctx context.Context) error {
-	tick := time.NewTicker(time.Minute)
-	defer tick.Stop()
-	for {
+	for range loop.NowAndEvery(ctx, time.Minute) {
 		err := e.Once(ctx)
 		if e.opts.OnResult != nil && ctx.Err() == nil {
 			e.opts.OnResult(err)
@@ -119,12 +118,8 @@ func (e *Export) Run(ctx context.Context) error {
 			e.metrics.failures.Inc()
 			e.log.Warn("scheduled export failed; retrying", "err", err)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
 	}
+	return ctx.Err()
 }
 
 // listDir is the folder of the lists of days.

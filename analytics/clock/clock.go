@@ -5,16 +5,14 @@ package clock
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 const (
@@ -78,11 +76,7 @@ func Open(o Options) *Guard {
 	g := &Guard{opts: o, log: o.Logger.With("component", "clock"), start: time.Now()}
 	g.state.Time = o.Last
 	if o.File != "" {
-		text, err := os.ReadFile(o.File)
-		if err == nil {
-			err = json.Unmarshal(text, &g.state)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.ReadJSON(o.File, &g.state); err != nil {
 			g.log.Warn("cannot read when this node last ran", "err", err)
 		}
 	}
@@ -94,9 +88,7 @@ func Open(o Options) *Guard {
 
 // Serve compares the clock with those of other nodes, and counts the running time, until ctx ends.
 func (g *Guard) Serve(ctx context.Context) error {
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
-	for {
+	for range loop.NowAndEvery(ctx, checkInterval) {
 		if g.opts.Ahead != nil {
 			off, known := g.opts.Ahead(ctx)
 			g.mu.Lock()
@@ -108,12 +100,8 @@ func (g *Guard) Serve(ctx context.Context) error {
 			g.mu.Unlock()
 		}
 		_, _ = g.Time(time.Now()) // it logs the error
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
 	}
+	return ctx.Err()
 }
 
 // Time returns the time by which data may be deleted: now or, if that is earlier, the other nodes' time. If it
@@ -182,11 +170,7 @@ func (g *Guard) save() {
 	if g.opts.File == "" {
 		return
 	}
-	text, err := json.Marshal(g.state)
-	if err == nil {
-		err = durable.WriteFile(g.opts.File, text)
-	}
-	if err != nil {
+	if err := durable.WriteJSON(g.opts.File, g.state); err != nil {
 		g.log.Warn("cannot save when this node last ran; retrying", "err", err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/webapi"
 )
@@ -89,7 +90,7 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 		return ctx.Err()
 	}
 	// A cluster that starts may change its leader a few times.
-	if err := sleep(ctx, 5*r.opts.Pace); err != nil {
+	if err := loop.Sleep(ctx, 5*r.opts.Pace); err != nil {
 		return err
 	}
 	r.begin()
@@ -100,7 +101,7 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 		}
 		if s, h := r.due(); h != nil {
 			r.read(ctx, term, s, h)
-		} else if err := sleep(ctx, time.Until(next)); err != nil {
+		} else if err := loop.Sleep(ctx, time.Until(next)); err != nil {
 			return err
 		}
 	}
@@ -114,15 +115,6 @@ func (r *Reader) begin() {
 		if h, err := r.history(c.Key); err == nil {
 			r.after[c.Key] = h.Until
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 
@@ -253,7 +245,7 @@ func (r *Reader) former(s Source, assets map[int64]int64) *History {
 
 // wait waits until the next request to a channel may be sent.
 func (r *Reader) wait(ctx context.Context, key string) error {
-	err := sleep(ctx, time.Until(r.last[key].Add(r.opts.Pace)))
+	err := loop.Sleep(ctx, time.Until(r.last[key].Add(r.opts.Pace)))
 	r.last[key] = time.Now()
 	return err
 }

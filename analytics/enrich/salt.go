@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 const (
@@ -231,10 +232,7 @@ func (s *Salts) load(t time.Time) error {
 	}
 	s.salt, s.shared, s.since = salt, shared, t
 	s.key.Store(newKey(salt, until))
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	loop.Wake(s.changed)
 	return s.cleanUp(t)
 }
 

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"sync"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // outbox is a file between an export and its reader. A slow reader would otherwise keep the export's
@@ -38,10 +40,7 @@ func (o *outbox) update(n int, ended bool) {
 	o.mu.Lock()
 	o.written, o.ended = o.written+int64(n), o.ended || ended
 	o.mu.Unlock()
-	select {
-	case o.changed <- struct{}{}:
-	default:
-	}
+	loop.Wake(o.changed)
 }
 
 // send copies to w what is written, until that has ended.

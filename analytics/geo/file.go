@@ -1,6 +1,7 @@
 package geo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -42,10 +43,7 @@ type fileState struct {
 // load reads the file if it has changed since the last attempt. It reads it into memory instead of
 // mapping it, because overwriting a mapped file in place ends the process with SIGBUS.
 func (f *file) load() (changed bool, err error) {
-	before := f.state.Load()
-	if before == nil {
-		before = &fileState{}
-	}
+	before := cmp.Or(f.state.Load(), &fileState{})
 	now := &fileState{db: before.db}
 	switch now.info, now.err = os.Stat(f.path); {
 	case now.err != nil && before.info == nil && (before.err != nil || errors.Is(now.err, os.ErrNotExist)):

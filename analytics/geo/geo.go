@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -43,9 +44,7 @@ type Result struct {
 
 // add fills unknown fields from another result.
 func (r *Result) add(o *Result) {
-	if r.Country == "" {
-		r.Country = o.Country
-	}
+	r.Country = cmp.Or(r.Country, o.Country)
 	if r.State == "" && r.City == "" && r.Latitude == 0 && r.Longitude == 0 && r.Country == o.Country {
 		r.State, r.City, r.Latitude, r.Longitude = o.State, o.City, o.Latitude, o.Longitude
 	}
@@ -219,16 +218,10 @@ func (d *Databases) Credits() []Credit {
 // Serve reads files that change, until ctx ends. If a new file can't be read, the previous version
 // stays in use.
 func (d *Databases) Serve(ctx context.Context) error {
-	ticker := time.NewTicker(checkEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			d.check()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	for range loop.Every(ctx, checkEvery) {
+		d.check()
 	}
+	return ctx.Err()
 }
 
 func (d *Databases) check() {

@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/oschwald/maxminddb-golang/v2"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Origin is where a database is downloaded from, and the file where it is stored.
@@ -133,8 +135,7 @@ func (o Origin) request(ctx context.Context, method, address string, since time.
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		var wrapped *url.Error
-		if errors.As(err, &wrapped) {
+		if wrapped, ok := errors.AsType[*url.Error](err); ok {
 			err = wrapped.Err
 		}
 		return nil, fmt.Errorf("fetch %s from %s: %w", filepath.Base(o.File), req.URL.Host, err)
@@ -301,10 +302,7 @@ func (u *Updater) Fetch() {
 		return // in progress
 	}
 	u.state = Download{File: filepath.Base(u.origins[0].File), Total: -1}
-	select {
-	case u.asked <- struct{}{}:
-	default:
-	}
+	loop.Wake(u.asked)
 }
 
 // State returns the state of the latest download.

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/durable"
 )
 
 // The state of an import is ID.json, its log ID.ndjson.
@@ -29,7 +31,7 @@ func readKey(path string) ([]byte, error) {
 	}
 	key = make([]byte, 32)
 	rand.Read(key) //nolint:errcheck // crypto/rand.Read never fails since Go 1.24
-	return key, writeFile(path, key, true)
+	return key, durable.Replace(path, key, true)
 }
 
 // saved is the content of a state file.
@@ -39,13 +41,13 @@ type saved struct {
 }
 
 // save writes the state, then new log entries. A crash in between loses some of these. If
-// durable is set, the state survives a power failure.
-func (m *Manager) save(i *Import, log []Log, durable bool) error {
+// sync is set, the state survives a power failure.
+func (m *Manager) save(i *Import, log []Log, sync bool) error {
 	data, err := json.Marshal(saved{i, i.tags})
 	if err != nil {
 		return err
 	}
-	if err := writeFile(m.statePath(i.ID), data, durable); err != nil {
+	if err := durable.Replace(m.statePath(i.ID), data, sync); err != nil {
 		return err
 	}
 	if len(log) == 0 {
@@ -67,25 +69,6 @@ func (m *Manager) save(i *Import, log []Log, durable bool) error {
 	return errors.Join(err, f.Close())
 }
 
-// writeFile replaces a file as a whole.
-func writeFile(path string, data []byte, durable bool) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err == nil && durable {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
-}
-
 // load reads all states.
 func (m *Manager) load() error {
 	entries, err := os.ReadDir(m.opts.Dir)
@@ -93,7 +76,7 @@ func (m *Manager) load() error {
 		return err
 	}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ".new-") {
+		if strings.HasPrefix(e.Name(), ".") && !e.IsDir() {
 			_ = os.Remove(filepath.Join(m.opts.Dir, e.Name())) // of a write that was cut short; harmless
 			continue
 		}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -81,7 +82,7 @@ func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, s
 		if len(batch) > 0 && answer == nil {
 			offer = r.opts.Writer.mailbox
 			if full {
-				signal(r.opts.Writer.urgent)
+				loop.Wake(r.opts.Writer.urgent)
 			}
 		}
 		select {
@@ -174,7 +175,7 @@ func (r *Reader) committed(part []received, rows []store.Row) {
 		s.Events += int64(len(rows))
 		s.Unreadable += int64(unreadable)
 	})
-	signal(r.stored)
+	loop.Wake(r.stored)
 	if feed := r.opts.Feed; feed != nil && feed.subscribed.Load() > 0 {
 		feed.send(rows)
 	}
@@ -352,20 +353,10 @@ func split(group []*writeRequest, rows []store.Row) {
 
 // pause waits for a time, or until wake receives something. It returns false if ctx has ended.
 func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-wake:
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
-}
-
-// signal sends to a channel of capacity 1, unless it is full.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

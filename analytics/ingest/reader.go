@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -140,7 +141,7 @@ const (
 )
 
 // Wake tries immediately to reach a stream that couldn't be reached before.
-func (r *Reader) Wake() { signal(r.wake) }
+func (r *Reader) Wake() { loop.Wake(r.wake) }
 
 // Serve reads until ctx ends. After an error, it pauses and continues.
 func (r *Reader) Serve(ctx context.Context) error {

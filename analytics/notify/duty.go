@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 const (
@@ -71,9 +72,7 @@ func (s *Service) Run(ctx context.Context, term uint64) error {
 	for {
 		announced = s.announce(ctx, term, announced)
 		s.round(ctx, term, seen)
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if loop.Sleep(ctx, interval) != nil {
 			return ctx.Err()
 		}
 	}

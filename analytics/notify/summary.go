@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -95,9 +96,7 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 		return failed(err)
 	}
 	for _, row := range rows {
-		if row.Label == "" {
-			row.Label = "unknown"
-		}
+		row.Label = cmp.Or(row.Label, "unknown")
 		sum.Top = append(sum.Top, Count{row.Label, row.Count})
 	}
 	count := counted(sum.Count, sum.Measure)

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -38,9 +39,7 @@ func body(c Channel, m Message, details, unsubscribe string) any {
 	case Teams: // a flow that posts the adaptive card of a webhook request
 		block := func(text string, more map[string]any) map[string]any {
 			b := map[string]any{"type": "TextBlock", "text": text, "wrap": true}
-			for k, v := range more {
-				b[k] = v
-			}
+			maps.Copy(b, more)
 			return b
 		}
 		open := func(title, to string) map[string]any {

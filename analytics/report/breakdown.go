@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -62,9 +63,7 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 			case ByPackage:
 				part.Label = q.names.Package(part.Key, part.Label)
 			}
-			if part.Label == "" {
-				part.Label = part.Key
-			}
+			part.Label = cmp.Or(part.Label, part.Key)
 			all += part.Downloads + part.Views + part.Events
 			list = append(list, part)
 			return err

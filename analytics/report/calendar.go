@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -39,9 +40,7 @@ const (
 
 func newBuckets(q Query, step Bucket) (*buckets, error) {
 	b := &buckets{step: step, zone: q.Zone, to: q.To}
-	if b.zone == nil {
-		b.zone = time.UTC
-	}
+	b.zone = cmp.Or(b.zone, time.UTC)
 	switch step {
 	case Hour, Day, Week, Month:
 	default:

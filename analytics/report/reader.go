@@ -122,8 +122,7 @@ var ErrMemory = errors.New("this needs more memory than the node has for analyti
 
 // MemoryError returns err, marked as [ErrMemory] if DuckDB ran out of memory.
 func MemoryError(err error) error {
-	var fault *duckdb.Error
-	if errors.As(err, &fault) && fault.Type == duckdb.ErrorTypeOutOfMemory {
+	if fault, ok := errors.AsType[*duckdb.Error](err); ok && fault.Type == duckdb.ErrorTypeOutOfMemory {
 		return fmt.Errorf("%w (%w)", ErrMemory, err)
 	}
 	return err

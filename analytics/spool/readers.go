@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/tallygate/tallygate/cluster/durable"
 )
 
 // A reader is an analytics node. [Spool.AddReader] and [Spool.RemoveReader] maintain the list of
@@ -281,15 +283,8 @@ func (s *Spool) readersPath() string {
 // loadReaders loads the readers known before the last stop, so that messages are kept for those
 // that are down.
 func (s *Spool) loadReaders() {
-	text, err := os.ReadFile(s.readersPath())
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
 	readers := map[string]*reader{}
-	if err == nil {
-		err = json.Unmarshal(text, &readers)
-	}
-	if err != nil {
+	if err := durable.ReadJSON(s.readersPath(), &readers); err != nil {
 		s.log.Error("cannot read the positions of analytics nodes; keeping all events until they report them again", "err", err)
 		return
 	}
@@ -310,12 +305,8 @@ func (s *Spool) saveReaders() {
 	s.unsaved, s.saved = false, time.Now()
 	text, err := json.Marshal(s.readers)
 	s.mu.Unlock()
-	tmp := s.readersPath() + ".new"
 	if err == nil {
-		err = os.WriteFile(tmp, text, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(tmp, s.readersPath())
+		err = durable.Replace(s.readersPath(), text, false)
 	}
 	if err != nil {
 		s.log.Warn("cannot save the positions of analytics nodes", "err", err)

@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -229,9 +230,7 @@ func (s *Spool) listen(opts *server.Options) error {
 	if err != nil {
 		return fmt.Errorf("listen at %q: %w", s.opts.Listen, err)
 	}
-	if opts.Port == 0 {
-		opts.Port = server.RANDOM_PORT
-	}
+	opts.Port = cmp.Or(opts.Port, server.RANDOM_PORT)
 	opts.Host, opts.DontListen = host, false
 	opts.TLSConfig, opts.TLSVerify, opts.TLSHandshakeFirst = s.opts.TLS, true, true
 	opts.TLSTimeout = 5

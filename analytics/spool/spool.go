@@ -30,6 +30,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -261,7 +262,7 @@ func (s *Spool) Append(ctx context.Context, batchID string, payload []byte) (uin
 		// Only half of MinFree, because Serve may be freeing space.
 		if err := s.checkSpace(s.opts.MinFree / 2); err != nil {
 			s.block(err)
-			signal(s.check)
+			loop.Wake(s.check)
 			return 0, err
 		}
 	}
@@ -288,7 +289,7 @@ func (s *Spool) Append(ctx context.Context, batchID string, payload []byte) (uin
 			s.silent.Store(true)
 			s.block(fmt.Errorf("%w: writing to it timed out", ErrBroken))
 		}
-		signal(s.check)
+		loop.Wake(s.check)
 		return 0, fmt.Errorf("publish batch: %w", err)
 	}
 	s.last.Store(ack.Sequence)
@@ -345,13 +346,6 @@ func (s *Spool) Close(context.Context) error {
 	s.stop()
 	s.saveReaders()
 	return s.lock.Close()
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 type metrics struct {

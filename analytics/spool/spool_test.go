@@ -20,6 +20,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/thejerf/suture/v4"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 func open(t *testing.T, o Options) *Spool {
@@ -280,7 +282,7 @@ func TestPublishingContinuesWhileTheCheckPanicsOrStalls(t *testing.T) {
 	stalled, gate := make(chan struct{}), make(chan struct{})
 	steps <- func() { panic("test") }
 	steps <- func() { close(stalled); <-gate }
-	signal(s.check)
+	loop.Wake(s.check)
 	<-stalled // after the restart
 	mustPublish(t, s, "meanwhile")
 	close(gate)

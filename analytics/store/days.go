@@ -138,12 +138,7 @@ func (l dayRanges) contains(us int64) bool {
 
 // covers reports whether all of [lo, hi] is in days of the list.
 func (l dayRanges) covers(lo, hi int64) bool {
-	for _, r := range l {
-		if r.first*microDay <= lo && hi < r.end*microDay {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l, func(r dayRange) bool { return r.first*microDay <= lo && hi < r.end*microDay })
 }
 
 // within returns the ranges that overlap [lo, hi).

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -42,14 +43,7 @@ func (s *Store) Serve(ctx context.Context) error {
 	failures := 0 // to open the database
 	reread, recounted := false, false
 	var checked *sql.DB // a copy of another node's database must be checked, too
-	tick := time.NewTicker(maintainInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	for range loop.Every(ctx, maintainInterval) {
 		if err := s.opts.Fault("maintain"); err != nil {
 			return err
 		}
@@ -97,6 +91,7 @@ func (s *Store) Serve(ctx context.Context) error {
 		}
 		s.catchUp(ctx)
 	}
+	return ctx.Err()
 }
 
 // catchUp rolls up all days and months that are due, with checkpoints in between.
@@ -282,14 +277,7 @@ func (s *Store) renewScratch() {
 // watchDisk stops queries, exports and copies if the disk is nearly full and they use a large
 // part of it.
 func (s *Store) watchDisk(ctx context.Context) {
-	tick := time.NewTicker(maintainInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for range loop.Every(ctx, maintainInterval) {
 		var disk syscall.Statfs_t
 		if err := syscall.Statfs(s.opts.Dir, &disk); err != nil || int64(disk.Bavail)*int64(disk.Bsize) >= 2*s.opts.MinFree {
 			continue

@@ -28,6 +28,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/clock"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 var (
@@ -267,16 +268,8 @@ func (s *Store) shut(ctx context.Context, db *sql.DB) error {
 		}
 		s.writer = nil
 	}
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for db.Stats().InUse > 0 {
-		select {
-		case <-tick.C:
-			continue
-		case <-ctx.Done():
-			errs = append(errs, fmt.Errorf("queries still running (%d): %w", db.Stats().InUse, ctx.Err()))
-		}
-		break
+	if err := loop.Until(ctx, 5*time.Millisecond, func() bool { return db.Stats().InUse == 0 }); err != nil {
+		errs = append(errs, fmt.Errorf("queries still running (%d): %w", db.Stats().InUse, err))
 	}
 	return errors.Join(append(errs, db.Close())...)
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -242,10 +243,7 @@ func sealedFields(object any) (sealed []byte, name string, ok bool) {
 	case *catalog.Secret:
 		return o.Sealed, "secret " + o.Name, true
 	case *catalog.Credential:
-		owner := o.Owner
-		if owner == "" {
-			owner = "the operator"
-		}
+		owner := cmp.Or(o.Owner, "the operator")
 		return o.Sealed, fmt.Sprintf("credential of %s for %s at %s", owner, o.Username, o.Registry), true
 	case *catalog.Login:
 		if o.Factor != nil {

@@ -1,8 +1,10 @@
 package catalog
 
 import (
+	"cmp"
 	"iter"
 	"net/mail"
+	"slices"
 	"strings"
 	"time"
 )
@@ -282,9 +284,7 @@ func (l *Login) cascade(tx *transaction, after object) {
 
 func (l *Login) check(c *checker, before object) {
 	b, _ := before.(*Login)
-	if b == nil {
-		b = &Login{}
-	}
+	b = cmp.Or(b, &Login{})
 	if c.tx.User(l.ID) == nil {
 		c.fail("id", CodeUserNotFound, "no user has the ID %s", quoted(l.ID))
 	}
@@ -346,13 +346,7 @@ func (s *Session) Confirmed() bool { return !s.UpdatedAt.Equal(s.RotatedAt) }
 
 // hashes returns the hashes with which a session can be found.
 func (s *Session) hashes() []string {
-	var found []string
-	for _, h := range []string{s.Hash, s.Previous} {
-		if h != "" {
-			found = append(found, h)
-		}
-	}
-	return found
+	return slices.DeleteFunc([]string{s.Hash, s.Previous}, func(h string) bool { return h == "" })
 }
 
 // Login returns the login of a user, by the user's ID, or nil.

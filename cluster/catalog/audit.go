@@ -71,9 +71,7 @@ func (t auditTrail) append(entries []*AuditEntry) auditTrail {
 	if len(entries) == 0 {
 		return t
 	}
-	if t.first == 0 {
-		t.first = 1
-	}
+	t.first = cmp.Or(t.first, 1)
 	t.chunks = slices.Clone(t.chunks)
 	shared := true // the previous trail uses the last chunk too
 	for _, e := range entries {

@@ -70,12 +70,7 @@ func (c *checker) textLike(field, s string, limit int, lines bool) bool {
 }
 
 func isPrintableASCII(s string) bool {
-	for i := range len(s) {
-		if s[i] < ' ' || s[i] > '~' {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
 // Cleaned removes the characters from a text that the catalog rejects.

@@ -164,13 +164,7 @@ func MergeChanges(changes []Change) []Change {
 
 // remaining removes objects that were created and deleted again. It reuses the slice.
 func remaining(changes []Change) []Change {
-	kept := changes[:0]
-	for _, ch := range changes {
-		if ch.Before != nil || ch.After != nil {
-			kept = append(kept, ch)
-		}
-	}
-	return kept
+	return slices.DeleteFunc(changes, func(ch Change) bool { return ch.Before == nil && ch.After == nil })
 }
 
 // Error describes a problem with one field of one object, and how to fix it.
@@ -334,8 +328,7 @@ func DecodeCommand(b []byte) (*Command, error) {
 	if format, ok := commandFormat(b); ok && format > Format {
 		return nil, fmt.Errorf("%w: format %d, but this version reads up to %d", ErrCommandFormat, format, Format)
 	}
-	var unknown *cbor.UnknownFieldError
-	if errors.As(err, &unknown) {
+	if _, ok := errors.AsType[*cbor.UnknownFieldError](err); ok {
 		// The version that wrote it also applies it. Rejecting it here would cause a difference.
 		return nil, fmt.Errorf("%w: it has an unknown field of a newer version", ErrCommandFormat)
 	}

@@ -179,9 +179,7 @@ func (p *Package) releaseKeys() (keys []string) {
 
 // checkReleases checks the fields about releases. before may be nil.
 func (p *Package) checkReleases(c *checker, before *Package) {
-	if before == nil {
-		before = new(Package)
-	}
+	before = cmp.Or(before, new(Package))
 	p.Confirmed = before.Confirmed
 	p.Withdrawn = c.withdrawals(p.Withdrawn, before)
 	p.Advisories = c.advisories(p.Advisories, before.Advisories)

@@ -149,10 +149,7 @@ type Consensus struct {
 }
 
 func loggerOrDiscard(logger *slog.Logger) *slog.Logger {
-	if logger == nil {
-		return slog.New(slog.DiscardHandler)
-	}
-	return logger
+	return cmp.Or(logger, slog.New(slog.DiscardHandler))
 }
 
 // Open starts the group's member in opts.Dir. A first start creates a cluster of one, or waits to

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Duty is a task that only the leader performs. It must not be copied after it was passed to
@@ -147,7 +149,7 @@ func (c *Consensus) awaitApplied(ctx context.Context) bool {
 			return ctx.Err() == nil
 		}
 		c.log.Debug("leader duties waiting", "err", err)
-		sleep(ctx, pause)
+		_ = loop.Sleep(ctx, pause)
 	}
 	return false
 }
@@ -176,7 +178,7 @@ func (c *Consensus) runDuty(ctx context.Context, term uint64, d *Duty) {
 		}
 		c.metrics.restarts.WithLabelValues(d.Name).Inc()
 		c.log.Error("leader duty failed; restarting it", "duty", d.Name, "term", term, "pause", pause, "err", err)
-		sleep(ctx, pause)
+		_ = loop.Sleep(ctx, pause)
 		pause = min(2*pause, dutyMaxPause)
 	}
 }
@@ -189,14 +191,6 @@ func runRecovered(ctx context.Context, term uint64, d *Duty) (err error) {
 		}
 	}()
 	return d.Run(ctx, term)
-}
-
-// sleep returns after d, or when ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // ProposeAs is like Propose for leader duties: the command takes effect only if this node

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Applied is a command that changed the catalog.
@@ -109,10 +110,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			applied = append(applied, Applied{Version: view.Version(), Digest: view.Digest(), Term: l.Term, Command: l.Data})
 		}
 		if f.bytes.Add(int64(len(l.Data))) >= f.limit.Load() {
-			select {
-			case f.full <- struct{}{}:
-			default: // already triggered
-			}
+			loop.Wake(f.full)
 		}
 	}
 	if len(applied) == 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Server is a member of the consensus group.
@@ -138,7 +139,7 @@ func (c *Consensus) responds(ctx context.Context, s Server) bool {
 		if err == nil {
 			return true
 		}
-		sleep(ctx, 100*time.Millisecond)
+		_ = loop.Sleep(ctx, 100*time.Millisecond)
 	}
 	return false
 }

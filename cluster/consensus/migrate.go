@@ -30,8 +30,7 @@ func (f *files) migrateLog(logger *slog.Logger) error {
 		return os.RemoveAll(copied)
 	}
 	log, err := raftwal.Open(old, raftwal.WithLogger(NewLogger(logger)))
-	var errno syscall.Errno
-	if errors.As(err, &errno) && errno != syscall.ENOENT {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok && errno != syscall.ENOENT {
 		return fmt.Errorf("migrate the raft log: %w", err) // the disk fails
 	}
 	if err != nil {

@@ -218,12 +218,7 @@ func (r Recovery) check(s LogState) error {
 	if !slices.ContainsFunc(s.Servers, func(server Server) bool { return server.ID == r.NodeID && server.Voter }) {
 		return fmt.Errorf("%w: its log may not have all changes committed by the voters (%s); recover from one of them instead; %s", ErrNotVoter, strings.Join(s.Voters, ", "), noVoterLeft)
 	}
-	var left []string
-	for _, id := range s.Voters {
-		if id != r.NodeID && !slices.Contains(r.Lost, id) {
-			left = append(left, id)
-		}
-	}
+	left := slices.DeleteFunc(slices.Clone(s.Voters), func(id string) bool { return id == r.NodeID || slices.Contains(r.Lost, id) })
 	if len(left) > 0 {
 		return fmt.Errorf("%w: the cluster may continue when %s returns; list it as lost only if it never returns, or returns with an empty data directory",
 			ErrVoterLeft, strings.Join(left, ", "))

@@ -1,6 +1,7 @@
 package domains
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -22,10 +23,7 @@ const challengePrefix = "_tallygate-challenge-"
 
 // ProofName returns the name of the TXT record that proves a claim.
 func ProofName(d *catalog.Domain) string {
-	owner := d.ClaimedAs
-	if owner == "" {
-		owner = d.Owner
-	}
+	owner := cmp.Or(d.ClaimedAs, d.Owner)
 	if len(challengePrefix)+len(owner) > 63 { // a label, RFC 1035 section 2.3.4
 		sum := sha256.Sum256([]byte(owner))
 		owner = hex.EncodeToString(sum[:16])
@@ -338,12 +336,10 @@ func (r *Resolver) exchange(ctx context.Context, q *dns.Msg, server string) (*dn
 }
 
 func cause(err error) string {
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return "timeout"
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err.Error()
 	}
 	return err.Error()

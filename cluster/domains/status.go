@@ -1,6 +1,7 @@
 package domains
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -67,10 +68,7 @@ func (v *Verifier) Status(view *catalog.View, d *catalog.Domain) Status {
 	if v.opts.Certificate != nil {
 		s.Certificate = v.opts.Certificate(d.Name)
 	}
-	seen := view.DomainCheck(d.ID)
-	if seen == nil {
-		seen = new(catalog.DomainCheck)
-	}
+	seen := cmp.Or(view.DomainCheck(d.ID), new(catalog.DomainCheck))
 	if !seen.At.IsZero() {
 		s.CheckedAt = &seen.At
 	}

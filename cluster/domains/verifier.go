@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -101,10 +102,7 @@ func (v *Verifier) Committed(changes []catalog.Change) {
 	}) {
 		return
 	}
-	select {
-	case v.wake <- struct{}{}:
-	default:
-	}
+	loop.Wake(v.wake)
 }
 
 // Run performs the checks while this node is the leader. It returns when the context has ended and all
@@ -333,9 +331,7 @@ func (v *Verifier) Check(ctx context.Context, id string) error {
 // awaitCheck waits until this node has the result of a check that is newer than a version, or of any
 // check if the version is zero.
 func (v *Verifier) awaitCheck(ctx context.Context, id string, after uint64) error {
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
-	for {
+	for range loop.NowAndEvery(ctx, 20*time.Millisecond) {
 		view := v.opts.View()
 		last := view.DomainCheck(id)
 		switch {
@@ -344,12 +340,8 @@ func (v *Verifier) awaitCheck(ctx context.Context, id string, after uint64) erro
 		case last != nil && last.Version > after && !last.Next.IsZero():
 			return nil
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
 	}
+	return context.Cause(ctx)
 }
 
 // Intervals between checks of a domain. They double with every consecutive check that finds a

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -55,9 +56,7 @@ func OpenKeyring(dir, nodeID string, key *Key, logger *slog.Logger) (*Keyring, e
 	if !ValidNodeID(nodeID) {
 		return nil, fmt.Errorf("open the keyring: %w: invalid node ID %q", ErrIdentity, nodeID)
 	}
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	if err := os.MkdirAll(filepath.Join(dir, "keys"), 0o700); err != nil {
 		return nil, fmt.Errorf("open the keyring: %w", err)
 	}

@@ -4,6 +4,7 @@ package loglimit
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 )
@@ -82,11 +83,7 @@ func (l *Logger) allow(name string) (omitted int, ok bool) {
 // makeRoom reports whether another kind can be kept, and forgets old ones for it.
 func (l *Logger) makeRoom(now time.Time) bool {
 	if len(l.kinds) >= MaxKinds {
-		for name, k := range l.kinds {
-			if now.Sub(k.since) >= Interval {
-				delete(l.kinds, name)
-			}
-		}
+		maps.DeleteFunc(l.kinds, func(_ string, k *kind) bool { return now.Sub(k.since) >= Interval })
 	}
 	return len(l.kinds) < MaxKinds
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // SetMeta changes the metadata that this node announces, except the catalog's version and digest,
@@ -25,10 +27,7 @@ func (m *Membership) SetMeta(change func(*Meta)) error {
 	}
 	m.meta, m.encoded = next, encoded
 	if m.urgent {
-		select {
-		case m.metaChanged <- struct{}{}:
-		default:
-		}
+		loop.Wake(m.metaChanged)
 	}
 	return nil
 }
@@ -46,7 +45,7 @@ func (m *Membership) announce() {
 			return
 		case <-m.metaChanged:
 			wait.Stop()
-			if gap := time.Until(last.Add(metaGap)); gap > 0 && !m.sleep(gap) {
+			if gap := time.Until(last.Add(metaGap)); gap > 0 && loop.Sleep(m.ctx, gap) != nil {
 				return
 			}
 		case <-wait.C:
@@ -83,18 +82,6 @@ func (m *Membership) refreshHead() Head {
 		m.logs.Warn("meta", "cannot announce the catalog version", "err", err)
 	}
 	return h
-}
-
-// sleep returns false if Close was called before d had passed.
-func (m *Membership) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-m.ctx.Done():
-		return false
-	}
 }
 
 var errHead = errors.New("invalid catalog state announced")

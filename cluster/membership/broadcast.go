@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Errors of broadcasts.
@@ -213,10 +215,7 @@ func (b *mailbox[T]) put(item T) bool {
 }
 
 func (b *mailbox[T]) wake() {
-	select {
-	case b.woken <- struct{}{}:
-	default:
-	}
+	loop.Wake(b.woken)
 }
 
 // takeAll empties the mailbox.

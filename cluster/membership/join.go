@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Errors of Join, for each seed.
@@ -237,7 +239,7 @@ func (m *Membership) keepSeed(addr string, err error) {
 // rejoin keeps trying to reach dead members. memberlist stops gossiping to them after a while, so
 // the two halves of a partition would never find each other again.
 func (m *Membership) rejoin() {
-	for m.sleep(m.rejoinInterval()) {
+	for loop.Sleep(m.ctx, m.rejoinInterval()) == nil {
 		m.mu.Lock()
 		idle := m.leaving
 		m.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 const (
@@ -85,10 +86,7 @@ func (d *disk) store(view *catalog.View, deltas []*Delta) {
 	if d.stale || deltas == nil || d.size >= d.limit {
 		d.stale, d.pending = true, nil
 	}
-	select {
-	case d.changed <- struct{}{}:
-	default: // one signal is sufficient for all changes
-	}
+	loop.Wake(d.changed)
 }
 
 // run is the writer. It has no timer while the files are up to date.

@@ -13,6 +13,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // ErrDiverged is returned by [Replica.Commit] if the consensus group's catalog has another digest
@@ -94,9 +96,7 @@ func Open(opts Options) (*Replica, error) {
 	if opts.OnCommit == nil {
 		opts.OnCommit = func(*catalog.View, []catalog.Change) {}
 	}
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	r := &Replica{
 		opts:   opts,
 		logger: opts.Logger.With("component", "replication"),
@@ -217,7 +217,7 @@ func (r *Replica) Commit(view *catalog.View, changes []catalog.Change, deltas []
 	}
 	r.store = catalog.StoreAt(view)
 	r.setView(view, changes)
-	r.poke()
+	loop.Wake(r.wake)
 	return nil
 }
 
@@ -251,18 +251,11 @@ func (r *Replica) setView(view *catalog.View, changes []catalog.Change) {
 // Lead makes the node gossip changes, because it is the leader in the term.
 func (r *Replica) Lead(term uint64) {
 	r.term.Store(term)
-	r.poke()
+	loop.Wake(r.wake)
 }
 
 // Follow stops gossiping changes, because this node is no longer the leader.
 func (r *Replica) Follow() { r.Lead(0) }
-
-func (r *Replica) poke() {
-	select {
-	case r.wake <- struct{}{}:
-	default: // one signal is sufficient for all changes
-	}
-}
 
 // Serve gossips, applies and fetches changes until ctx ends, and returns its error.
 func (r *Replica) Serve(ctx context.Context) error {

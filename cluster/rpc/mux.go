@@ -14,6 +14,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -32,6 +33,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/loglimit"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Limits of the cluster port. A handshake takes about a millisecond and a few tens of kilobytes,
@@ -124,9 +126,7 @@ func NewMux(opts MuxOptions) *Mux {
 }
 
 func componentLogger(l *slog.Logger) *slog.Logger {
-	if l == nil {
-		l = slog.New(slog.DiscardHandler)
-	}
+	l = cmp.Or(l, slog.New(slog.DiscardHandler))
 	return l.With("component", "rpc")
 }
 
@@ -154,9 +154,7 @@ func (m *Mux) Serve(ctx context.Context, ln net.Listener) error {
 		default: // possibly temporary, such as too many open files
 			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 			m.quiet.Warn("accept", "cannot accept connections on the cluster port; retrying", "err", withoutAddresses(err))
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if loop.Sleep(ctx, pause) != nil {
 			}
 		}
 	}
@@ -402,8 +400,7 @@ func (m *Mux) countRejected(outcome string, err error, attrs ...any) {
 
 // withoutAddresses removes the addresses from a network error, for logs.
 func withoutAddresses(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Err != nil {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Err != nil {
 		if op.Op == "remote error" || op.Op == "local error" {
 			return errors.New(op.Op + ": " + op.Err.Error())
 		}

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -48,12 +49,8 @@ var (
 // configuration. The peer must have a voter's certificate for exactly that node ID. logger may be
 // nil.
 func NewRaftTransport(mux *Mux, client *Client, self, advertise string, logger hclog.Logger) *RaftTransport {
-	if logger == nil {
-		logger = hclog.NewNullLogger()
-	}
-	if advertise == "" {
-		advertise = self
-	}
+	logger = cmp.Or(logger, hclog.NewNullLogger())
+	advertise = cmp.Or(advertise, self)
 	stream := &raftStream{
 		connListener: mux.raftListener(),
 		mux:          mux,

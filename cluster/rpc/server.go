@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -167,16 +168,12 @@ type status struct {
 }
 
 func (s *status) WriteHeader(code int) {
-	if s.code == 0 {
-		s.code = code
-	}
+	s.code = cmp.Or(s.code, code)
 	s.ResponseWriter.WriteHeader(code)
 }
 
 func (s *status) Write(b []byte) (int, error) {
-	if s.code == 0 {
-		s.code = http.StatusOK
-	}
+	s.code = cmp.Or(s.code, http.StatusOK)
 	return s.ResponseWriter.Write(b)
 }
 

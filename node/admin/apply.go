@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/catalog/manifest"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/routing/container"
@@ -108,7 +109,7 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 			return applied, err
 		}
 		// This node's catalog was behind, so plan again.
-		if err := o.await(ctx, behind); err != nil {
+		if err := loop.Until(ctx, 5*time.Millisecond, func() bool { return o.Catalog.View().Version() >= behind }); err != nil {
 			return nil, err
 		}
 	}
@@ -183,18 +184,6 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 
 func onlyMismatches(errs []*catalog.Error) bool {
 	return !slices.ContainsFunc(errs, func(e *catalog.Error) bool { return e.Code != catalog.CodeVersionMismatch })
-}
-
-// await waits until this node has a version of the catalog.
-func (o *ApplyOptions) await(ctx context.Context, version uint64) error {
-	for o.Catalog.View().Version() < version {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
 }
 
 // ProgressHeader shows the progress of long operations, as DONE/TOTAL, in 102 responses (RFC

@@ -239,9 +239,7 @@ func (a *API) mountTokens() {
 }
 
 func (a *API) newToken(c *api.Call, in *Token) (*Token, error) {
-	if in.User == "" {
-		in.User = access.OperatorName
-	}
+	in.User = cmp.Or(in.User, access.OperatorName)
 	e := &api.Error{Status: http.StatusUnprocessableEntity, Title: "invalid token request"}
 	wrong := func(field, message string) {
 		e.Errors = append(e.Errors, api.FieldError{Field: field, Message: message})

@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // etag returns the ETag for a version of an object.
@@ -213,20 +214,11 @@ func metaOf(view *catalog.View, op *catalog.Op) *catalog.Meta {
 // await waits until this node has another version of an object than the rejected one, because the leader
 // has it first.
 func (a *API) await(ctx context.Context, rejected *catalog.Op) error {
-	deadline := time.NewTimer(2 * time.Second)
-	defer deadline.Stop()
-	for {
-		if meta := metaOf(a.opts.Catalog.View(), rejected); meta == nil || rejected.IfVersion == nil || meta.Version != *rejected.IfVersion {
-			return nil
-		}
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-deadline.C:
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	deadline := time.Now().Add(2 * time.Second)
+	return loop.Until(ctx, 5*time.Millisecond, func() bool {
+		meta := metaOf(a.opts.Catalog.View(), rejected)
+		return meta == nil || rejected.IfVersion == nil || meta.Version != *rejected.IfVersion || time.Now().After(deadline)
+	})
 }
 
 // keepBody keeps a copy of the body while the operation reads it.

@@ -166,8 +166,7 @@ var replaceErrors = sync.OnceFunc(func() {
 func newError(status int, message string, errs []error) *Error {
 	e := &Error{Status: status, Message: message}
 	for _, err := range errs {
-		var own *Error
-		if errors.As(err, &own) {
+		if own, ok := errors.AsType[*Error](err); ok {
 			return own
 		}
 		f := FieldError{Code: "invalid-request", Message: err.Error()}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"iter"
 	"net/http"
 
@@ -87,9 +88,7 @@ func createSecret[O, T, B any](a *API, r resource[O, T], op operation, prefix st
 // update mounts an operation that changes an object. See [resource.edit] for edit.
 func update[O, T, B any](a *API, r resource[O, T], op operation, edit func(c *Call, o *O, b *B) ([]catalog.Op, error)) {
 	op.conditional = true
-	if op.method == "" {
-		op.method = http.MethodPut
-	}
+	op.method = cmp.Or(op.method, http.MethodPut)
 	register(a, op, func(c *Call, in *struct{ Body B }) (*output[T], error) {
 		o, err := r.edit(c, func(o *O) ([]catalog.Op, error) { return edit(c, o, &in.Body) })
 		if err != nil {

@@ -47,8 +47,7 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 	answer, err := c.send(ctx, "POST", "/v1/apply", query, bytes.NewReader(data), header...)
 	done()
 	if err != nil {
-		var refused *api.Error
-		if errors.As(err, &refused) && len(refused.Errors) > 0 {
+		if refused, ok := errors.AsType[*api.Error](err); ok && len(refused.Errors) > 0 {
 			return errors.Join(err, errors.New("nothing was applied"))
 		}
 		return err

@@ -235,8 +235,7 @@ func flatten(err error) []string {
 		}
 		return lines
 	}
-	var refused *api.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*api.Error](err); ok {
 		return refusalLines(refused)
 	}
 	return strings.Split(err.Error(), "\n")

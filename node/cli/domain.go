@@ -133,10 +133,7 @@ func printDomain(out io.Writer, s *domains.Status) error {
 	fmt.Fprintln(w, "TYPE\tNAME\tVALUE\tFOUND")
 	var remarks []string
 	for _, r := range s.Records {
-		found := string(r.Outcome)
-		if found == "" {
-			found = "-"
-		}
+		found := cmp.Or(string(r.Outcome), "-")
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Type, r.Name, r.Value, found)
 		if r.Note != "" {
 			remarks = append(remarks, r.Type+": "+r.Note+".")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -399,9 +400,7 @@ func parseTarget(kind string, words []string, needItem, mayItem bool) (target, e
 			}
 			expected = strings.TrimSpace(expected + " " + item)
 		}
-		if expected == "" {
-			expected = "no arguments"
-		}
+		expected = cmp.Or(expected, "no arguments")
 		return target{}, usage("%s takes %s, but got %s", k.names[0], expected, count(len(words), "argument"))
 	}
 	t.path, t.one = k.at(words), len(words) > len(k.within)

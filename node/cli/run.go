@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,9 +104,7 @@ func (c *profileCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 	defer profile.Body.Close()
-	if c.File == "" {
-		c.File = c.Kind + ".pprof"
-	}
+	c.File = cmp.Or(c.File, c.Kind+".pprof")
 	file, err := createOutput(env, c.File, os.O_TRUNC)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/address"
 )
 
@@ -75,9 +77,7 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 		}
 	}
 	if in != (address.Answer{}) {
-		if in.Name == "" {
-			in.Name = s.Name
-		}
+		in.Name = cmp.Or(in.Name, s.Name)
 		if err := set(in); err != nil {
 			return err
 		}
@@ -138,9 +138,7 @@ func (c *setupCommand) follow(ctx context.Context, out io.Writer, s *address.Sta
 		case !time.Now().Before(end):
 			return errors.New("the address is stored, but not all checks pass yet; run `tallygate setup` to check again")
 		}
-		select {
-		case <-time.After(setupPause):
-		case <-ctx.Done():
+		if loop.Sleep(ctx, setupPause) != nil {
 			end = time.Time{}
 			continue
 		}

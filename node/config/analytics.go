@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"os"
@@ -41,9 +42,7 @@ func (v *validator) export(c *Config) Export {
 	default:
 		v.wrong("export-format", e.Format, "must be parquet, csv or ndjson")
 	}
-	if e.Days == 0 {
-		e.Days = 7
-	}
+	e.Days = cmp.Or(e.Days, 7)
 	if e.Days < 1 || e.Days > 400 {
 		v.wrong("export-days", strconv.Itoa(e.Days), "must be a number of days from 1 to 400")
 	}
@@ -112,9 +111,7 @@ func (v *validator) geo(dataDir, country, countryURL, asn, asnURL string) Geo {
 // is opened.
 func (v *validator) database(field, path, usual, from string) geo.Origin {
 	optional := path == "" || from != ""
-	if path == "" {
-		path = usual
-	}
+	path = cmp.Or(path, usual)
 	info, err := os.Stat(path)
 	switch {
 	case optional && errors.Is(err, os.ErrNotExist):

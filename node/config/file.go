@@ -39,8 +39,7 @@ func (f *File) Locate(err error) {
 		}
 		return
 	}
-	var field *FieldError
-	if errors.As(err, &field) {
+	if field, ok := errors.AsType[*FieldError](err); ok {
 		field.Position = f.used[field.Field]
 	}
 }

@@ -113,8 +113,7 @@ func (v *validator) pair(cert, certFile, key, keyFile string) {
 	}
 	if _, err := server.CheckFiles(certFile, keyFile, time.Now()); err != nil {
 		field, value, message := cert, certFile, err.Error()
-		var wrong *server.FileError
-		if errors.As(err, &wrong) {
+		if wrong, ok := errors.AsType[*server.FileError](err); ok {
 			message = wrong.Message
 			if wrong.Key {
 				field, value = key, keyFile

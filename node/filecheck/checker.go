@@ -24,6 +24,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/helm"
@@ -143,9 +144,7 @@ func (c *Checker) Run(ctx context.Context, _ uint64) error {
 				next = f.next
 			}
 		}
-		select {
-		case <-time.After(max(pace, time.Until(next))):
-		case <-ctx.Done():
+		if loop.Sleep(ctx, max(pace, time.Until(next))) != nil {
 			return ctx.Err()
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	_ "embed"
 	"fmt"
+	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -68,10 +69,7 @@ func newPlan(gateways []Gateway, regions Regions, here string) *plan {
 		// No gateway seems to accept clients. Return all of them, because a response without an
 		// address would certainly fail.
 	}
-	var names []string
-	for region := range reached {
-		names = append(names, region)
-	}
+	names := slices.Collect(maps.Keys(reached))
 	if len(names) == 0 {
 		return p
 	}

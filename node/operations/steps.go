@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -116,9 +117,7 @@ func (o *Operations) domainStep(ctx context.Context) (s figures.Step, host strin
 			s.Done, s.Detail = true, d.Name+" points to this gateway."
 			return s, d.Name
 		}
-		if open == nil {
-			open = d
-		}
+		open = cmp.Or(open, d)
 	}
 	local := base == "localhost" || strings.HasSuffix(base, ".localhost")
 	found := catalog.DomainFinding{Text: base + " only works on this machine"}

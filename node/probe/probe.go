@@ -3,6 +3,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Path answers probes on the base domain of every gateway.
@@ -78,9 +81,7 @@ type Prober struct {
 
 // New returns a prober without results.
 func New(opts Options) *Prober {
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	p := &Prober{opts: opts, client: &http.Client{
 		// Use new connections like new clients, to notice if a listener no longer accepts them.
 		Transport:     &http.Transport{DisableKeepAlives: true, DialContext: opts.dial},
@@ -113,9 +114,7 @@ func (p *Prober) String() string { return "gateway probes" }
 
 // Serve probes all gateways repeatedly until ctx ends.
 func (p *Prober) Serve(ctx context.Context) error {
-	next := time.NewTicker(interval)
-	defer next.Stop()
-	for {
+	for range loop.NowAndEvery(ctx, interval) {
 		p.round(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -123,12 +122,8 @@ func (p *Prober) Serve(ctx context.Context) error {
 		if p.opts.OnRound != nil {
 			p.opts.OnRound(time.Now(), p.Gateways())
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-next.C:
-		}
 	}
+	return ctx.Err()
 }
 
 type answer struct {
@@ -208,10 +203,7 @@ func (p *Prober) check(ctx context.Context, t Target) error {
 	if p.ask(ctx, t) == nil {
 		return nil
 	}
-	select {
-	case <-time.After(again):
-	case <-ctx.Done():
-	}
+	_ = loop.Sleep(ctx, again)
 	return p.ask(ctx, t)
 }
 

@@ -1,7 +1,9 @@
 package publish
 
 import (
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 
@@ -46,11 +48,7 @@ func (f *Failover) Commit(view *catalog.View, changes []catalog.Change) {
 	if !changed {
 		return
 	}
-	hosts := make([]string, 0, len(f.users))
-	for host := range f.users {
-		hosts = append(hosts, host)
-	}
-	f.watch(hosts)
+	f.watch(slices.Collect(maps.Keys(f.users)))
 }
 
 // count adds or removes a package's origins. It returns false if the package has none to check.

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -69,10 +70,7 @@ func (p *Publisher) Offer(view *catalog.View, changes []catalog.Change) {
 		p.pending = append(p.pending, offer{view, changes})
 	}
 	p.mu.Unlock()
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	loop.Wake(p.wake)
 }
 
 // Wait returns when the published table includes the catalog's version, so that a confirmed

@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // SetDraining makes every response close its connection (RFC 9112, section 9.6; for HTTP/2 a
@@ -72,11 +74,7 @@ func (s *Server) awaitPending(ctx context.Context, l net.Listener) {
 	defer cancel()
 	pause := handshakeTime
 	for quiet := 0; quiet < settled; pause = time.Millisecond {
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if loop.Sleep(ctx, pause) != nil {
 			return
 		}
 		if quiet++; unaccepted(l) > 0 || s.open.fresh.Load() > 0 {
@@ -108,11 +106,9 @@ func (c *connections) wait(ctx context.Context, limit time.Duration) {
 	}
 	none := c.none
 	c.mu.Unlock()
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
 	select {
 	case <-none:
-	case <-timer.C:
+	case <-time.After(limit):
 	case <-ctx.Done():
 	}
 }

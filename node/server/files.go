@@ -238,8 +238,7 @@ func unreadable(err error) string {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Sprintf("can't be read by user %d, which runs this process; change the file's owner with chown, or allow its group to read it with chmod g+r", os.Geteuid())
 	}
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}
 	return fmt.Sprintf("can't be read: %v; use a PEM file", err)

@@ -26,6 +26,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -120,9 +121,7 @@ func New(opts Options) *Server {
 	if opts.HeaderTime == 0 {
 		opts.HeaderTime = headerTime
 	}
-	if opts.BodyTime == 0 {
-		opts.BodyTime = bodyTime
-	}
+	opts.BodyTime = cmp.Or(opts.BodyTime, bodyTime)
 	return &Server{opts: opts, address: opts.Address, open: connections{limit: opts.ConnLimit}}
 }
 

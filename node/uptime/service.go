@@ -2,11 +2,14 @@ package uptime
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/probe"
 	"github.com/tallygate/tallygate/ui/operate"
@@ -102,18 +105,13 @@ func (s *Service) Service(ctx context.Context) *operate.Service {
 	s.mu.Lock()
 	fresh := s.fresh
 	s.mu.Unlock()
-	select {
-	case s.wanted <- struct{}{}:
-	default: // a new state was already requested
-	}
+	loop.Wake(s.wanted)
 	if state := s.state.Load(); state != nil && time.Since(state.At) < serviceAge {
 		return state
 	}
-	patience := time.NewTimer(servicePatience)
-	defer patience.Stop()
 	select {
 	case <-fresh:
-	case <-patience.C:
+	case <-time.After(servicePatience):
 	case <-ctx.Done():
 	}
 	return s.state.Load()
@@ -178,10 +176,7 @@ func (s *Service) ask(ctx context.Context) {
 
 func (s *Service) present() *operate.Service {
 	now := time.Now()
-	all := [][]Record{s.opts.Log.Since("")}
-	for _, records := range s.seen {
-		all = append(all, records)
-	}
+	all := slices.AppendSeq([][]Record{s.opts.Log.Since("")}, maps.Values(s.seen))
 	others, own := s.regions(s.opts.Gateways())
 	out := &operate.Service{At: now}
 	for _, region := range Merge(now, all...) {

@@ -17,6 +17,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/durable"
 )
 
 // Days is the number of days that are kept and shown.
@@ -62,11 +64,7 @@ func Open(dir string, logger *slog.Logger) (*Log, error) {
 	}
 	for _, file := range files {
 		var day []Record
-		data, err := os.ReadFile(file)
-		if err == nil {
-			err = json.Unmarshal(data, &day)
-		}
-		if err != nil {
+		if err := durable.ReadJSON(file, &day); err != nil {
 			logger.Warn("cannot read the uptime of a day; it is shown as a gap", "err", err)
 			continue
 		}
@@ -122,13 +120,9 @@ func (l *Log) Save() {
 
 // save writes a day atomically. l.mu is held. The file isn't synced, because losing a minute only causes a gap.
 func (l *Log) save(day string) {
-	path := l.path(day)
 	data, err := json.Marshal(l.since(day, day))
 	if err == nil {
-		err = os.WriteFile(path+".new", data, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
+		err = durable.Replace(l.path(day), data, false)
 	}
 	if err != nil {
 		l.logger.Warn("cannot save uptime", "err", err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/webapi"
@@ -42,10 +43,8 @@ func (b *Builder) Run(ctx context.Context) error {
 	b.debs = origin.NewCache(origin.CacheOptions[string, Deb]{Limit: 4096, Timeout: time.Hour, Pause: 10 * time.Minute, Now: func() time.Time { return time.Now().Round(0) }})
 	defer b.debs.Close()
 	for {
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := loop.Sleep(ctx, time.Second); err != nil {
+			return err
 		}
 		view := b.store.View()
 		b.waiting = false

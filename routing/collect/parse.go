@@ -2,6 +2,7 @@ package collect
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -176,9 +177,7 @@ func (p *parser) topLevelObject() *Fault {
 		if rest.Decode(&object) != nil {
 			return f
 		}
-		if p.invalid == nil {
-			p.invalid = f
-		}
+		p.invalid = cmp.Or(p.invalid, f)
 		p.pos = start + int(rest.InputOffset())
 		p.read++
 		return nil

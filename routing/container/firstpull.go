@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -113,10 +114,7 @@ func (f *firstPulls) add(pulled FirstPull) {
 		f.metrics.firstPulls.WithLabelValues("limited").Inc()
 	}
 	f.queues[pulled.Owner], f.waiting[pulled], f.added = append(queue, pulled), true, true
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
+	loop.Wake(f.wake)
 }
 
 func (f *firstPulls) limit(owner string) *rate.Limiter {
@@ -227,15 +225,9 @@ func (f *firstPulls) create(ctx context.Context, pulled FirstPull) (decided bool
 // keepSaved saves the queues when they have changed, and when ctx ends. Removals can wait: a first
 // pull whose package exists is skipped.
 func (f *firstPulls) keepSaved(ctx context.Context) {
-	tick := time.NewTicker(firstPullGap)
-	defer tick.Stop()
-	for last := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			f.save(true)
-			return
-		case <-tick.C:
-		}
+	defer f.save(true)
+	last := time.Now()
+	for range loop.Every(ctx, firstPullGap) {
 		if f.save(time.Since(last) >= saveRemovalsAfter) {
 			last = time.Now()
 		}

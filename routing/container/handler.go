@@ -43,6 +43,7 @@
 package container
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -121,14 +122,8 @@ type Handler struct {
 
 // New returns a handler.
 func New(opts Options) *Handler {
-	logger := opts.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
-	sources := opts.Sources
-	if sources == nil {
-		sources = source.New(nil)
-	}
+	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
+	sources := cmp.Or(opts.Sources, source.New(nil))
 	m := newMetrics(opts.Registerer)
 	pauses := newPauses(opts.Origins.Transport())
 	logger = logger.With("component", "container")

@@ -174,12 +174,7 @@ func cutLink(s string) (target, params, rest string, ok bool) {
 
 // plain reports whether a part of a URL is valid between the brackets of a link.
 func plain(part string) bool {
-	for i := range len(part) {
-		if c := part[i]; c <= ' ' || c >= 0x7f || c == '<' || c == '>' || c == '"' {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(part, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '<' || r == '>' || r == '"' })
 }
 
 // maxForwarded is the length of the longest header value, in bytes, that is forwarded. Those of

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/distribution/reference"
@@ -57,12 +58,7 @@ func IsAPI(escaped string) bool {
 	if !ok || rest == "" || rest[0] == '_' {
 		return escaped == "/v2" || ok
 	}
-	for _, part := range []string{"/manifests/", "/blobs/", "/tags/list", "/referrers/"} {
-		if strings.Contains(rest, part) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]string{"/manifests/", "/blobs/", "/tags/list", "/referrers/"}, func(part string) bool { return strings.Contains(rest, part) })
 }
 
 // maxPath is the length of the longest accepted path, in bytes. A valid name (255 bytes) and
@@ -185,10 +181,5 @@ func validDigest(digest string) bool {
 }
 
 func lowerHex(s string) bool {
-	for i := range len(s) {
-		if c := s[i]; (c < '0' || c > '9') && (c < 'a' || c > 'f') {
-			return false
-		}
-	}
-	return true
+	return strings.Trim(s, "0123456789abcdef") == ""
 }

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"hash/maphash"
@@ -229,9 +230,7 @@ func (m *metadataCache) add(ep endpoint, digest, tag, contentType string, body [
 			// BuildKit lists attestations together with the images, with an unknown platform.
 			companion: known.companion || child.Platform.OS == "unknown" && child.Platform.Arch == "unknown",
 		}
-		if next.tag == "" {
-			next.tag = known.tag
-		}
+		next.tag = cmp.Or(next.tag, known.tag)
 		if next != known {
 			m.cache.Add(key, next)
 		}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 	"strconv"
@@ -281,9 +282,7 @@ func (e *refusal) write(w http.ResponseWriter, r *http.Request) {
 		body = []byte(`{"errors":[{"code":"UNKNOWN","message":""}]}`) // two strings always encode
 	}
 	header := w.Header()
-	for name, values := range e.header {
-		header[name] = values
-	}
+	maps.Copy(header, e.header)
 	header.Set("Content-Type", "application/json; charset=utf-8")
 	header.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(e.status)

@@ -16,6 +16,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -130,17 +131,11 @@ func sleep(req *http.Request, wait time.Duration) error {
 	if wait <= 0 {
 		return nil
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-req.Context().Done():
-		if req.Body != nil {
-			_ = req.Body.Close()
-		}
-		return req.Context().Err()
+	err := loop.Sleep(req.Context(), wait)
+	if err != nil && req.Body != nil {
+		_ = req.Body.Close()
 	}
+	return err
 }
 
 // busy returns the response to a request during a pause.

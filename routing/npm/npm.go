@@ -26,6 +26,7 @@
 package npm
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 	"time"
@@ -103,9 +104,7 @@ func Read(r *http.Request, byID bool, now time.Time) (*Install, *collect.Fault) 
 			in.node = v.Value
 		}
 	}
-	if in.Version == "" {
-		in.Version = objects[0].Version
-	}
+	in.Version = cmp.Or(in.Version, objects[0].Version)
 	if in.Package == "" && !byID {
 		return nil, &collect.Fault{Status: http.StatusBadRequest, Reason: parentName + " names no package"}
 	}

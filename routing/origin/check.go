@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // Limits for health checks.
@@ -37,10 +39,7 @@ func (p *Pool) Watch(hosts []string) {
 	}
 	p.watched.keys.Store(&keys)
 	p.watched.hosts.Store(&list)
-	select {
-	case p.watched.changed <- struct{}{}:
-	default: // an earlier change is still pending, and includes this one
-	}
+	loop.Wake(p.watched.changed)
 }
 
 // has reports whether an origin is watched.

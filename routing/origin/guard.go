@@ -1,11 +1,13 @@
 package origin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,10 +18,7 @@ import (
 func (p *Pool) checkHost(ctx context.Context, host string) error {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	resolver := p.opts.Resolver
-	if resolver == nil {
-		resolver = net.DefaultResolver
-	}
+	resolver := cmp.Or(p.opts.Resolver, net.DefaultResolver)
 	if _, err := netip.ParseAddr(host); err != nil && numeric(host) {
 		return fmt.Errorf("%w: %q can be read as one", ErrPrivateAddress, host)
 	}
@@ -109,12 +108,7 @@ func Public(addr netip.Addr) bool {
 		}
 		refused = refused6
 	}
-	for _, p := range refused {
-		if p.Contains(addr) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(refused, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
 // checkAddress is a [net.Dialer]'s ControlContext. It checks the address to which the socket

@@ -12,6 +12,7 @@
 package origin
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -93,10 +94,7 @@ func New(opts Options) *Pool {
 	setDefault(&opts.HeaderTimeout, 20*time.Second)
 	setDefault(&opts.IdleTimeout, 30*time.Second)
 	setDefault(&opts.CheckInterval, 10*time.Second)
-	logger := opts.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	p := &Pool{opts: opts, logger: logger.With("component", "origin")}
 	p.metrics = newMetrics(opts.Registerer, &p.health)
 	p.watched.changed = make(chan struct{}, 1)

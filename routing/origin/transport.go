@@ -109,8 +109,7 @@ func timedOut(ctx context.Context, err error) error {
 	if errors.Is(context.Cause(ctx), ErrTimeout) {
 		return ErrTimeout
 	}
-	var ne net.Error
-	if errors.As(err, &ne) && ne.Timeout() && ctx.Err() == nil {
+	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() && ctx.Err() == nil {
 		return fmt.Errorf("%w: %w", ErrTimeout, err)
 	}
 	return err

@@ -6,6 +6,7 @@
 package paste
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -68,9 +69,7 @@ func Read(text string) (*Found, error) {
 		if found != nil {
 			return found, nil
 		}
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 	}
 	if image, err := imageref.Parse(text); err == nil {
 		return fromImage(image), nil
@@ -114,9 +113,7 @@ func fromReference(text string) (*Found, error) {
 const PyPI = "https://pypi.org/simple/"
 
 func fromProject(name, index string) *Found {
-	if index == "" {
-		index = PyPI
-	}
+	index = cmp.Or(index, PyPI)
 	if !strings.HasSuffix(index, "/") {
 		index += "/"
 	}

@@ -96,19 +96,14 @@ type projects interface {
 
 // New returns a handler. Close ends its fetches.
 func New(opts Options) *Handler {
-	if opts.Transport == nil {
-		opts.Transport = http.DefaultTransport
-	}
+	opts.Transport = cmp.Or(opts.Transport, http.DefaultTransport)
 	if opts.TTL <= 0 {
 		opts.TTL = time.Minute
 	}
 	if opts.CacheBytes <= 0 {
 		opts.CacheBytes = 64 << 20
 	}
-	logger := opts.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	h := &Handler{
 		opts:    opts,
 		logger:  logger,

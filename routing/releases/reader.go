@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/routing/webapi"
 )
 
@@ -97,10 +98,8 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 	r.lead(term)
 	defer r.lead(0)
 	for pause := minPause; ; {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := loop.Sleep(ctx, pause); err != nil {
+			return err
 		}
 		began := time.Now()
 		watches := r.update(ctx)

@@ -9,6 +9,7 @@ package source
 import (
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -47,12 +48,7 @@ func (s *Resolver) Trusted(addr netip.Addr) bool {
 		return false
 	}
 	addr = addr.Unmap().WithZone("")
-	for _, p := range s.trusted {
-		if p.Contains(addr) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.trusted, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
 // Client is the original client's data of a request.
@@ -132,12 +128,7 @@ func OptedOut(h http.Header) bool {
 }
 
 func is1(values []string) bool {
-	for _, v := range values {
-		if v == "1" || strings.TrimSpace(v) == "1" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(values, func(v string) bool { return strings.TrimSpace(v) == "1" })
 }
 
 // maxHost is the longest host name in bytes, RFC 1035 section 2.3.4.

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -81,9 +82,7 @@ func (e *explainer) explain(t *Table) {
 		return
 	}
 	e.path, e.query = u.EscapedPath(), u.RawQuery
-	if e.path == "" {
-		e.path = "/"
-	}
+	e.path = cmp.Or(e.path, "/")
 	e.out.Host = strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
 	if t.Reserves(e.out.Host, e.path) {
 		e.out.Summary = "At its address, the gateway uses this path itself. Routes don't apply to it."

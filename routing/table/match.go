@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -40,10 +41,7 @@ type Match struct {
 // an error instead of the response of a less specific catch-all.
 func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
 	m.Rule, m.Vars, m.Extra, m.mirrors = nil, m.Vars[:0], m.Extra[:0], m.mirrors[:0]
-	m.rawPath = escapedPath
-	if m.rawPath == "" {
-		m.rawPath = "/"
-	}
+	m.rawPath = cmp.Or(escapedPath, "/")
 	if m.subject.Reset(escapedPath, rawQuery) {
 		m.search.reset(&m.subject)
 		if r := m.search.find(h.patterns); r != nil {

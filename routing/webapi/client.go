@@ -67,8 +67,7 @@ func refusalOf(resp *http.Response) *RefusedError {
 // isTooMuch reports whether a request may work for a smaller part: the service needed too long, or the response
 // was cut at maxAnswer.
 func isTooMuch(err error) bool {
-	var refused *RefusedError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		return refused.Status >= http.StatusInternalServerError
 	}
 	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, origin.ErrTimeout)

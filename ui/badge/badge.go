@@ -11,6 +11,7 @@
 package badge
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -76,9 +77,7 @@ func (b Badge) SVG() []byte {
 		left: valid(b.LeftLink), right: valid(b.RightLink), logo: valid(b.Logo), suffix: b.IDSuffix,
 		color: svgColor(valid(b.Color)), labelColor: svgColor(valid(b.LabelColor)),
 	}
-	if d.color == "" {
-		d.color = defaultColor
-	}
+	d.color = cmp.Or(d.color, defaultColor)
 	if d.logo != "" {
 		d.logoWidth = logoSize
 		if d.label != "" {

@@ -1,6 +1,9 @@
 package badge
 
-import "unicode/utf8"
+import (
+	"cmp"
+	"unicode/utf8"
+)
 
 // Text is drawn ten times as large and scaled down, because browsers place letters on whole
 // pixels.
@@ -238,10 +241,7 @@ func (d *drawing) forTheBadge() {
 		messageX += d.logoWidth + gutter
 		right += d.logoWidth + gutter
 	}
-	labelColor := d.labelColor
-	if labelColor == "" {
-		labelColor = defaultLabelColor
-	}
+	labelColor := cmp.Or(d.labelColor, defaultLabelColor)
 
 	d.frame(left+right, bigHeight, func() {
 		d.out.tag("g").str("shape-rendering", "crispEdges").open()

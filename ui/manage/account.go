@@ -74,9 +74,7 @@ func (s *handler) code(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if message == "" {
-		message = "That code is wrong or has been used. Wait for the next one."
-	}
+	message = cmp.Or(message, "That code is wrong or has been used. Wait for the next one.")
 	return s.Render(w, r, status, "sign-in-code.gohtml", codePage{Layout: s.Layout(r, nil, "Two-step sign-in", ""), Next: next, Message: message})
 }
 

@@ -89,9 +89,7 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 	}
 	data.Path = "/domains"
 	owner := page.ChosenOwner(cat, user, v.Get("owner"))
-	if data.New.Owner == "" {
-		data.New.Owner = owner
-	}
+	data.New.Owner = cmp.Or(data.New.Owner, owner)
 	if owner == v.Get("owner") {
 		data.Owner = owner
 	}

@@ -75,9 +75,7 @@ func (g Gateway) HostName(p *catalog.Package) string {
 
 // ImageHost returns the host of a collection's images.
 func (g Gateway) ImageHost(owner, domain string) string {
-	if domain == "" {
-		domain = owner + ".docker." + g.Base()
-	}
+	domain = cmp.Or(domain, owner+".docker."+g.Base())
 	return g.WithPort(domain)
 }
 

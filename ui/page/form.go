@@ -128,9 +128,7 @@ type SecretPage struct {
 // ShowSecret shows a new secret, which can't be shown again.
 func (s *Site) ShowSecret(w http.ResponseWriter, r *http.Request, page SecretPage) {
 	user, _ := s.Access.Authenticate(s.Session(r))
-	if page.Back == "" {
-		page.Back = "/account"
-	}
+	page.Back = cmp.Or(page.Back, "/account")
 	page.Layout = s.Layout(r, user, page.Title2, "account")
 	page.Path = page.Back
 	if err := s.RenderSecret(w, r, http.StatusOK, "once.gohtml", page); err != nil {

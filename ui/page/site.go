@@ -3,6 +3,7 @@
 package page
 
 import (
+	"cmp"
 	"compress/gzip"
 	"context"
 	"html/template"
@@ -92,9 +93,7 @@ type Site struct {
 // the menus of a signed-in user.
 func New(opts Options, header func(*catalog.View, *http.Request, *catalog.User) Header, templates *template.Template) *Site {
 	s := &Site{Options: opts, header: header, templates: templates}
-	if s.Logger == nil {
-		s.Logger = slog.Default()
-	}
+	s.Logger = cmp.Or(s.Logger, slog.Default())
 	s.Logger = s.Logger.With("component", "ui")
 	if s.Now == nil {
 		s.Now = time.Now

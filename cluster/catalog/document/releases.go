@@ -61,9 +61,7 @@ func (e entry) installer(k *Package) {
 
 // keepReleases completes a desired package with what people have decided on pages. current may be nil.
 func keepReleases(k *Package, current, desired *catalog.Package) {
-	if current == nil {
-		current = new(catalog.Package)
-	}
+	current = cmp.Or(current, new(catalog.Package))
 	switch {
 	case k.Installer != nil && current.Installer != nil:
 		desired.Installer = new(*k.Installer)

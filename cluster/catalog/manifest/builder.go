@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -57,10 +58,7 @@ type fieldPosition struct {
 
 // position returns the position of a field's key.
 func (u *rule) position(field, key string) fieldPosition {
-	n := u.m.Get(key)
-	if n == nil {
-		n = u.m.Node
-	}
+	n := cmp.Or(u.m.Get(key), u.m.Node)
 	return fieldPosition{field, u.m.Path + "." + key, n.Line, n.Column}
 }
 
@@ -113,12 +111,8 @@ func (b *builder) group(u *rule, id string, kind catalog.PackageType, split stri
 // named sets the name of the package: that of the first rule with one, or else the one derived from
 // the first rule.
 func (g *group) named(name, derived string) {
-	if g.derived == "" {
-		g.derived = derived
-	}
-	if g.pkg.Name == "" {
-		g.pkg.Name = name
-	}
+	g.derived = cmp.Or(g.derived, derived)
+	g.pkg.Name = cmp.Or(g.pkg.Name, name)
 }
 
 // on adds a domain to the package.

@@ -9,6 +9,7 @@
 package manifest
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -33,9 +34,7 @@ type Options struct {
 // Keys that a rule's type doesn't have are ignored, as gateways do, unless they look like
 // typos.
 func Parse(name string, data []byte, opts Options) (*document.Document, []*document.Problem) {
-	if opts.Owner == "" {
-		opts.Owner = DefaultOwner
-	}
+	opts.Owner = cmp.Or(opts.Owner, DefaultOwner)
 	r := &syntax.Reader{File: name}
 	b := newBuilder(&document.Document{Name: name}, r, opts.Owner)
 	found, mistaken := false, false
@@ -98,10 +97,7 @@ func (b *builder) rule(m *syntax.Mapping) {
 		return
 	}
 	u := &rule{m: m, keys: []string{"type"}}
-	u.owner = u.text("owner")
-	if u.owner == "" {
-		u.owner = b.owner
-	}
+	u.owner = cmp.Or(u.text("owner"), b.owner)
 	read(b, u)
 	for _, key := range m.Unread() {
 		if near := syntax.Nearest(key, u.keys); near != "" && !m.Has(near) {

@@ -96,10 +96,7 @@ type failure struct {
 
 // NewManager returns an error if the metrics can't be registered.
 func NewManager(opts Options) (*Manager, error) {
-	logger := opts.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	opts.Planner.Grace = cmp.Or(opts.Planner.Grace, DefaultGrace)
 	m := &Manager{opts: opts, log: logger.With("component", "voters"), now: time.Now}
 	var err error

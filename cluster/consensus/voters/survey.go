@@ -183,12 +183,7 @@ func (s *survey) stable() bool {
 	if s.now.Sub(s.changed) < s.planner.Stable {
 		return false
 	}
-	for _, v := range s.voters {
-		if !v.alive() || s.now.Sub(v.member.Since) < s.planner.Stable {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.voters, func(v *node) bool { return !v.alive() || s.now.Sub(v.member.Since) < s.planner.Stable })
 }
 
 // cost rates a set of voters. Fields are compared in order; less is better.
@@ -259,12 +254,7 @@ func (s *survey) worst(set []*node) *node {
 
 // best returns the member to make a voter next, or nil if none is ready.
 func (s *survey) best() *node {
-	var candidates []*node
-	for _, n := range s.outside {
-		if s.ready(n) {
-			candidates = append(candidates, n)
-		}
-	}
+	candidates := slices.DeleteFunc(slices.Clone(s.outside), func(n *node) bool { return !s.ready(n) })
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -279,12 +269,7 @@ func (s *survey) best() *node {
 
 // successor returns the voter that should become the leader next, or nil.
 func (s *survey) successor(voters []*node) *node {
-	var alive []*node
-	for _, v := range voters {
-		if v.alive() && s.removalReason(v) == none {
-			alive = append(alive, v)
-		}
-	}
+	alive := slices.DeleteFunc(slices.Clone(voters), func(v *node) bool { return !v.alive() || s.removalReason(v) != none })
 	if len(alive) == 0 {
 		return nil
 	}

@@ -10,6 +10,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -78,9 +79,7 @@ func New(o Options) (*Badges, error) {
 	case o.Reports == nil:
 		return nil, errors.New("badges: Options.Reports is missing")
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Logger = o.Logger.With("component", "badges")
 	if o.Now == nil {
 		o.Now = time.Now

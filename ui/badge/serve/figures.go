@@ -3,15 +3,13 @@ package serve
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/durable"
 )
 
 const (
@@ -150,11 +148,9 @@ func (f *figures) awaitFirst(ctx context.Context, fig *figure) {
 	if f.first.Add(1) > maxFirst {
 		return
 	}
-	patience := time.NewTimer(f.firstWait)
-	defer patience.Stop()
 	select {
 	case <-fig.tried:
-	case <-patience.C:
+	case <-time.After(f.firstWait):
 	case <-ctx.Done():
 	}
 }
@@ -241,14 +237,8 @@ func (f *figures) load() {
 	if f.file == "" {
 		return
 	}
-	data, err := os.ReadFile(f.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
-	saved := savedFigures{}
-	if err == nil {
-		err = json.Unmarshal(data, &saved)
-	}
+	saved := savedFigures{Format: fileFormat}
+	err := durable.ReadJSON(f.file, &saved)
 	if err == nil && saved.Format != fileFormat {
 		err = fmt.Errorf("format %d is not %d", saved.Format, fileFormat)
 	}
@@ -284,29 +274,10 @@ func (f *figures) save() {
 	})
 	data, err := json.Marshal(saved)
 	if err == nil {
-		err = replaceFile(f.file, data)
+		err = durable.Replace(f.file, data, false) // after a power failure, badges may show "unknown" for a moment
 	}
 	if err != nil {
 		f.dirty.Store(true)
 		f.logger.Warn("cannot save badge counts", "err", err)
 	}
-}
-
-// replaceFile replaces a file atomically. It doesn't flush it to disk: after a power failure,
-// badges may show "unknown" for a moment.
-func replaceFile(path string, data []byte) (err error) {
-	temporary, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(temporary.Name()))
-		}
-	}()
-	_, err = temporary.Write(data)
-	if err = errors.Join(err, temporary.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temporary.Name(), path)
 }

@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
@@ -51,9 +52,7 @@ func (r *Reader) nameInvisible(text []byte) {
 		r.Problems = slices.DeleteFunc(r.Problems, here)
 		found, _ := utf8.DecodeRune(line[at:])
 		name, fix := invisibleNames[found], "remove it"
-		if name == "" {
-			name = "invisible character"
-		}
+		name = cmp.Or(name, "invisible character")
 		if unicode.IsSpace(found) || unicode.Is(unicode.Zs, found) {
 			fix = "replace it with a normal space"
 		}

@@ -151,8 +151,7 @@ func (s *jsonStream) advance(pass func(byte) bool, until int) {
 
 // stopped returns the offset of the byte that caused an error.
 func (s *jsonStream) stopped(err error) int {
-	var syntax *json.SyntaxError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		// The offset is that of the byte, or of the next one.
 		at := min(int(syntax.Offset), len(s.data)-1)
 		if at > 0 && !strings.Contains(err.Error(), "'"+string(s.data[at])+"'") {

@@ -39,8 +39,7 @@ func (r *Reader) Read(data []byte, visit func(Entry)) {
 	data, err := text.Decode(data, "")
 	if err != nil {
 		p := &Problem{Message: err.Error()}
-		var wrong *text.Error
-		if errors.As(err, &wrong) {
+		if wrong, ok := errors.AsType[*text.Error](err); ok {
 			p = &Problem{Line: wrong.Line, Column: wrong.Column, Message: text.Undecodable, Fix: text.SaveAsUTF8}
 		}
 		r.Add(p)
