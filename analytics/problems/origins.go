@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -321,10 +322,7 @@ func (v viewer) outageProblem(o outage, all []outage, c *nodeFacts, failed *fail
 		p.Severity, p.Effect = Warning, verb(o.nodes, "It is", "They are")+" drained, so new clients use other nodes."
 		p.Action = onNodes(o.nodes, "Repair the connection to the origin, then stop draining.")
 	case p.Critical():
-		var query [][2]string
-		for _, name := range active {
-			query = append(query, [2]string{"node", name})
-		}
+		query := slicesx.Map(active, func(name string) [2]string { return [2]string{"node", name} })
 		p.Action = Action{Text: "Run `tallygate drain` on " + some(active) + ".", Label: verb(active, "Drain this node", "Drain these nodes"), Path: display.URL("/drain", query), Obvious: true}
 	default:
 		p.Action = onNodes(o.nodes, "Check DNS and the network of "+some(o.nodes)+".")
@@ -346,10 +344,7 @@ func (v viewer) failureProblem(failed failures) Problem {
 			p.Severity, p.Effect, remedy = Warning, "Downloads of "+what+" go to the next origin.", "Check the origin, or replace it."
 		}
 	case isMissing(f):
-		var paths []string
-		for _, f := range failed {
-			paths = append(paths, f.Path)
-		}
+		paths := slicesx.Map(failed, func(f report.Failure) string { return f.Path })
 		p.Kind, p.Title, p.Cause = "missing-files", f.Path+" has been missing at "+f.Origin+" since "+since, "The origin answers with status "+status+"."
 		label, remedy = "Correct the route", "Upload the file again, or change the outgoing URL of its route."
 		if len(paths) > 1 {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Conditions for counted rows of events_all. Package event decides whether a request may count,
@@ -210,11 +212,7 @@ func (s *Statement) filterOn(f Filter, column func()) {
 }
 
 func toAny(values []string) []any {
-	list := make([]any, len(values))
-	for i, v := range values {
-		list[i] = v
-	}
-	return list
+	return slicesx.Map(values, func(v string) any { return v })
 }
 
 // CeilMicro rounds t up to a microsecond, the precision of stored times.

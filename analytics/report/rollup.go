@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Rollups are totals of full days (UTC), computed from the rows of the view events with the
@@ -204,10 +206,7 @@ func RollupStatements(first, end int64) []Statement {
 			" GROUP BY GROUPING SETS (" + strings.Join(sets, ", ") + ")) ORDER BY day, owner, package_id, key",
 		[]any{first * microDay, end * microDay},
 	}}
-	var chosen []string
-	for _, d := range chosenDimensions {
-		chosen = append(chosen, "'"+string(d)+"'")
-	}
+	chosen := slicesx.Map(chosenDimensions, func(d Dimension) string { return "'" + string(d) + "'" })
 	for _, text := range []string{
 		"CREATE TEMP TABLE rare AS SELECT rowid AS rare_row FROM rolling WHERE key IS NOT NULL AND dimension IN (" + strings.Join(chosen, ", ") + ")" +
 			" QUALIFY row_number() OVER (PARTITION BY dimension, " + group + " ORDER BY downloads + views + events DESC, key) > " + strconv.Itoa(maxKeys),

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Segment is the range of a stream's sequences that belongs to one incarnation: from First to the
@@ -29,11 +31,7 @@ const segmentsKey = "tallygate-segments"
 const maxSegments = 2000
 
 func formatSegments(segments []Segment) string {
-	entries := make([]string, len(segments))
-	for i, seg := range segments {
-		entries[i] = fmt.Sprintf("%s:%d", seg.Incarnation, seg.First)
-	}
-	return strings.Join(entries, ",")
+	return slicesx.Join(segments, ",", func(seg Segment) string { return fmt.Sprintf("%s:%d", seg.Incarnation, seg.First) })
 }
 
 // Segments reads the segments of a stream from its metadata. It returns an error if another program

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // MaxQuery is the maximum length of a statement in bytes.
@@ -417,11 +419,7 @@ var patterns = set(`~~ !~~ ~~* !~~* ~~~ like_escape ilike_escape not_like_escape
 var tableFunctions = set(`unnest range generate_series`)
 
 func set(words string) map[string]bool {
-	m := map[string]bool{}
-	for _, w := range strings.Fields(words) {
-		m[w] = true
-	}
-	return m
+	return slicesx.Set(strings.Fields(words))
 }
 
 // The number of bytes of a line that a message shows before and after an error.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -382,11 +383,7 @@ func describe(rows *sql.Rows) ([]Column, error) {
 	if err != nil {
 		return nil, err
 	}
-	columns := make([]Column, len(types))
-	for i, t := range types {
-		columns[i] = Column{Name: t.Name(), Type: t.DatabaseTypeName()}
-	}
-	return columns, nil
+	return slicesx.Map(types, func(t *sql.ColumnType) Column { return Column{Name: t.Name(), Type: t.DatabaseTypeName()} }), nil
 }
 
 // parquet lets DuckDB write the result to a temporary file and copies that. The statement was

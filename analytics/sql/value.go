@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/duckdb/duckdb-go/v2"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // appendJSON writes a value of a column with the given type as JSON. Numbers of any size are
@@ -190,10 +192,7 @@ func appendMap[K comparable](b []byte, m map[K]any) []byte {
 		keys = append(keys, k)
 	}
 	slices.SortFunc(keys, func(a, b any) int { return strings.Compare(cell(a, ""), cell(b, "")) })
-	values := make([]any, len(keys))
-	for i, k := range keys {
-		values[i] = m[k.(K)]
-	}
+	values := slicesx.Map(keys, func(k any) any { return m[k.(K)] })
 	return appendPairs(b, keys, values)
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Imports can set $unique_id to send events again after a failure, or to correct them. Of several
@@ -158,10 +160,9 @@ func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*R
 	if err != nil || len(days) == 0 {
 		return nil, err
 	}
-	within := make([]string, len(days))
-	for i, d := range days {
-		within[i] = "e.time >= " + timestamp(d.first*microDay) + " AND e.time < " + timestamp(d.end*microDay)
-	}
+	within := slicesx.Map(days, func(d dayRange) string {
+		return "e.time >= " + timestamp(d.first*microDay) + " AND e.time < " + timestamp(d.end*microDay)
+	})
 	const create = `CREATE OR REPLACE TEMP TABLE wanted_unique (owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR, unique_id VARCHAR)`
 	if _, err := tx.ExecContext(ctx, create); err != nil {
 		return nil, err

@@ -11,6 +11,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // checker collects the errors of one object in a command.
@@ -293,20 +295,12 @@ var (
 type Refusal []*Error
 
 func (r Refusal) Error() string {
-	lines := make([]string, len(r))
-	for i, e := range r {
-		lines[i] = e.Error()
-	}
-	return strings.Join(lines, "\n")
+	return slicesx.Join(r, "\n", (*Error).Error)
 }
 
 // Unwrap allows errors.As to find the individual errors.
 func (r Refusal) Unwrap() []error {
-	errs := make([]error, len(r))
-	for i, e := range r {
-		errs[i] = e
-	}
-	return errs
+	return slicesx.Map(r, func(e *Error) error { return e })
 }
 
 // Err returns nil if the command was applied, and otherwise a [Refusal].

@@ -3,6 +3,8 @@ package catalog
 import (
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Pixel is a tracking pixel: an image whose requests are counted as page views.
@@ -37,11 +39,7 @@ func (p *Pixel) id() string    { return p.ID }
 func (p *Pixel) label() string { return p.Owner + "/" + p.Name }
 
 func (p *Pixel) attached() []string {
-	keys := make([]string, len(p.Domains))
-	for i, name := range p.Domains {
-		keys[i] = join(p.Owner, name)
-	}
-	return keys
+	return slicesx.Map(p.Domains, func(name string) string { return join(p.Owner, name) })
 }
 
 func (p *Pixel) check(c *checker, _ object) {

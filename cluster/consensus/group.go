@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/loop"
 )
@@ -29,11 +30,9 @@ func (c *Consensus) Servers() []Server {
 }
 
 func servers(conf raft.Configuration) []Server {
-	list := make([]Server, len(conf.Servers))
-	for i, s := range conf.Servers {
-		list[i] = Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter}
-	}
-	return list
+	return slicesx.Map(conf.Servers, func(s raft.Server) Server {
+		return Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter}
+	})
 }
 
 // AddNonvoter adds a node that gets the log and has no vote, or changes the address of a member.

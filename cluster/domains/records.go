@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 const challengePrefix = "_tallygate-challenge-"
@@ -347,9 +348,5 @@ func cause(err error) string {
 
 // joined returns the reasons in one line.
 func joined(why []error) error {
-	texts := make([]string, len(why))
-	for i, err := range why {
-		texts[i] = err.Error()
-	}
-	return errors.New(strings.Join(texts, "; "))
+	return errors.New(slicesx.Join(why, "; ", error.Error))
 }

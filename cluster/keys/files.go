@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/durable"
 )
 
@@ -230,10 +231,7 @@ func (f keyringFiles) writeCertificate(s *state) error {
 }
 
 func (f keyringFiles) writeAuthorities(s *state) error {
-	ders := make([][]byte, len(s.authorities))
-	for i, a := range s.authorities {
-		ders[i] = a.Raw
-	}
+	ders := slicesx.Map(s.authorities, func(a *x509.Certificate) []byte { return a.Raw })
 	return durable.WriteFile(f.path(fileAuthorities), encodePEM(pemCertificate, ders...))
 }
 
@@ -241,10 +239,7 @@ func (f keyringFiles) writeSigners(s *state) error {
 	if len(s.signers) == 0 {
 		return durable.Remove(f.path(fileSigners))
 	}
-	blocks := make([][]byte, len(s.signers))
-	for i, a := range s.signers {
-		blocks[i] = a.Seal(s.key)
-	}
+	blocks := slicesx.Map(s.signers, func(a *Authority) []byte { return a.Seal(s.key) })
 	return durable.WriteFile(f.path(fileSigners), encodePEM(pemSealed, blocks...))
 }
 

@@ -13,6 +13,8 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Key is the cluster key, which only the nodes of a cluster have. A Key is immutable; methods
@@ -141,10 +143,7 @@ func (k *Key) generation(number int) *Generation {
 }
 
 func (k *Key) noGeneration(number int) error {
-	numbers := make([]int, len(k.Generations))
-	for i, g := range k.Generations {
-		numbers[i] = g.Number
-	}
+	numbers := slicesx.Map(k.Generations, func(g Generation) int { return g.Number })
 	return fmt.Errorf("%w: generation %d of the cluster key (this node has %v); copy the current key file from another node", ErrNoKey, number, numbers)
 }
 

@@ -17,6 +17,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Keyring holds a node's key material, in memory and on disk.
@@ -103,11 +105,7 @@ func (r *Keyring) Certificate() *x509.Certificate { return r.state.Load().leaf }
 
 // Authorities returns the certificates of the trusted authorities in DER.
 func (r *Keyring) Authorities() [][]byte {
-	var ders [][]byte
-	for _, c := range r.state.Load().authorities {
-		ders = append(ders, c.Raw)
-	}
-	return ders
+	return slicesx.Map(r.state.Load().authorities, func(c *x509.Certificate) []byte { return c.Raw })
 }
 
 // Authority returns the authority of the key's generation in use, or nil if the node doesn't have

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/loop"
 )
 
@@ -125,11 +126,7 @@ func Resolve(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 	if err != nil {
 		return nil, err
 	}
-	addrs := make([]netip.AddrPort, len(ips))
-	for i, ip := range ips {
-		addrs[i] = netip.AddrPortFrom(ip.Unmap(), uint16(port))
-	}
-	return addrs, nil
+	return slicesx.Map(ips, func(ip netip.Addr) netip.AddrPort { return netip.AddrPortFrom(ip.Unmap(), uint16(port)) }), nil
 }
 
 // Contact syncs once with the node at an address, which may not know any member yet.

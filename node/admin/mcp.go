@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -238,14 +239,7 @@ func (a *API) reportParameters() schema {
 func (a *API) tables() string {
 	var out strings.Builder
 	for _, v := range a.opts.SQL.Schema() {
-		out.WriteString("\n" + v.Name + "(")
-		for i, c := range v.Columns {
-			if i > 0 {
-				out.WriteString(", ")
-			}
-			out.WriteString(c.Name)
-		}
-		out.WriteString(")")
+		fmt.Fprintf(&out, "\n%s(%s)", v.Name, slicesx.Join(v.Columns, ", ", func(c sql.Column) string { return c.Name }))
 	}
 	return out.String()
 }

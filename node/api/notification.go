@@ -112,11 +112,7 @@ func (c *Call) subscription(b *NewNotification) (*notify.Subscription, error) {
 	if subjects != 1 {
 		return nil, invalid(invalidNotification, "owner", "set either owner, package_id or segment_id")
 	}
-	if org := c.view.Organization(b.Owner); org != nil {
-		sub.OwnerID = org.ID
-	} else if u := c.view.UserByName(b.Owner); u != nil {
-		sub.OwnerID = u.ID
-	}
+	sub.OwnerID = c.view.OwnerID(b.Owner)
 	if len(sub.Kinds) == 0 {
 		sub.Kinds = slices.DeleteFunc(sub.PossibleKinds(c.view), func(k notify.Kind) bool { return !k.Preselected() })
 	}

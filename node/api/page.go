@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/source"
 )
@@ -71,15 +72,7 @@ func pageOf[T any](all iter.Seq[T], key func(T) string, p Paging) (page []T, nex
 
 // listed returns a page as a response.
 func listed[S, T any](c *Call, page []S, next string, show func(S) T) *output[listOf[T]] {
-	return &output[listOf[T]]{Body: listOf[T]{Results: showAll(page, show), Links: c.links(next)}}
-}
-
-func showAll[S, T any](page []S, show func(S) T) []T {
-	shown := make([]T, len(page))
-	for i, item := range page {
-		shown[i] = show(item)
-	}
-	return shown
+	return &output[listOf[T]]{Body: listOf[T]{Results: slicesx.Map(page, show), Links: c.links(next)}}
 }
 
 // only returns the items that keep reports true for.

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/variables"
 )
@@ -141,11 +142,8 @@ func known(field string, d report.Dimension) error {
 	if d.Known() {
 		return nil
 	}
-	var list strings.Builder
-	for _, d := range report.Dimensions() {
-		list.WriteString(string(d) + ", ")
-	}
-	return invalidParameter(field, "contains an unknown dimension: "+strconv.Quote(string(d))+"; valid ones are "+list.String()+"and variable:NAME")
+	list := strings.Join(slicesx.Strings(report.Dimensions()), ", ")
+	return invalidParameter(field, "contains an unknown dimension: "+strconv.Quote(string(d))+"; valid ones are "+list+", and variable:NAME")
 }
 
 // packageID returns the ID of an owner's package, by ID or unique name, if the caller may see it. field is

@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Reports provides statistics. *report.Reader implements it.
@@ -131,7 +132,7 @@ func (a *API) reports() {
 			return out, err
 		}
 		if out.Coverage, err = coverage(ctx, a.opts.Reports, q, in.By); err == nil && in.Compare && len(out.Results) > 0 {
-			same := report.Filter{Dimension: in.By, Values: showAll(out.Results, func(row report.Row) string { return row.Key })}
+			same := report.Filter{Dimension: in.By, Values: slicesx.Map(out.Results, func(row report.Row) string { return row.Key })}
 			out.Previous, err = a.opts.Reports.Top(ctx, previous(q, a.opts.Now()).Where(same), in.By, in.Limit)
 		}
 		return out, err
@@ -266,10 +267,7 @@ func segmentQuery(c *Call, query string) (string, error) {
 	}
 	filters, named := false, false
 	var ignored []string
-	known := []string{}
-	for _, d := range report.Dimensions() {
-		known = append(known, string(d))
-	}
+	known := slicesx.Strings(report.Dimensions())
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		d := strings.TrimSuffix(name, "!")
 		switch {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // resource has the common parts of the operations on objects of one kind. O is their type in the catalog,
@@ -50,7 +51,7 @@ func array[O, T any](a *API, r resource[O, T], op operation, all func(c *Call) i
 	op.method = http.MethodGet
 	register(a, op, func(c *Call, in *Paging) (*output[[]T], error) {
 		page, next := pageOf(all(c), r.sortKey(), *in)
-		return &output[[]T]{Link: c.linkHeader(next), Body: showAll(page, func(o *O) T { return r.show(c, o) })}, nil
+		return &output[[]T]{Link: c.linkHeader(next), Body: slicesx.Map(page, func(o *O) T { return r.show(c, o) })}, nil
 	})
 }
 

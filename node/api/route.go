@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -36,11 +37,11 @@ type Mirror struct {
 }
 
 func showMirrors(list []catalog.Mirror) []Mirror {
-	return showAll(list, func(m catalog.Mirror) Mirror { return Mirror(m) })
+	return slicesx.Map(list, func(m catalog.Mirror) Mirror { return Mirror(m) })
 }
 
 func mirrorsOf(list []Mirror) []catalog.Mirror {
-	return showAll(list, func(m Mirror) catalog.Mirror { return catalog.Mirror(m) })
+	return slicesx.Map(list, func(m Mirror) catalog.Mirror { return catalog.Mirror(m) })
 }
 
 // RouteLinks lead to a route.
@@ -72,7 +73,7 @@ func (a *API) routes() {
 	register(a, operation{method: http.MethodGet, subject: ofPackage, path: path, id: "getPackageRoutes", summary: "List the routes of a file or event package", tag: tag},
 		func(c *Call, in *Paging) (*output[[]Route], error) {
 			page, next := pageOf(slices.Values(c.pkg.Routes), func(r catalog.Route) string { return r.ID }, *in)
-			return &output[[]Route]{ETag: etag(&c.pkg.Meta), Link: c.linkHeader(next), Body: showAll(page, func(r catalog.Route) Route { return c.showRoute(c.pkg, &r) })}, nil
+			return &output[[]Route]{ETag: etag(&c.pkg.Meta), Link: c.linkHeader(next), Body: slicesx.Map(page, func(r catalog.Route) Route { return c.showRoute(c.pkg, &r) })}, nil
 		})
 	register(a, operation{
 		method: http.MethodPost, subject: ofPackage, path: path, id: "createPackageRoute", summary: "Add a route to a file or event package", tag: tag,

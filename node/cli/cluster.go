@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/admin"
@@ -290,11 +291,7 @@ type recoverCommand struct {
 func (c *recoverCommand) Run(env *environment) error {
 	s, err := datadir.Recover(c.DataDir, c.Lost, c.Join)
 	if s != nil {
-		var others []string
-		for _, id := range s.Voters {
-			others = append(others, s.NodeName(id))
-		}
-		fmt.Fprintf(env.stderr, "the log ends at index %d, term %d; voters: %s\n", s.LastIndex, s.LastTerm, strings.Join(others, ", "))
+		fmt.Fprintf(env.stderr, "the log ends at index %d, term %d; voters: %s\n", s.LastIndex, s.LastTerm, slicesx.Join(s.Voters, ", ", s.NodeName))
 	}
 	if err != nil {
 		return err

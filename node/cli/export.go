@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/static"
 	"github.com/tallygate/tallygate/routing/table"
@@ -102,11 +103,7 @@ func (c *exportCommand) readFile() (*catalog.View, error) {
 		NewID: catalog.NewID, Now: time.Now().UTC(), Actor: catalog.Actor{Kind: "node", Operator: true},
 	})
 	if len(problems) > 0 {
-		list := make([]error, len(problems))
-		for i, p := range problems {
-			list[i] = p
-		}
-		return nil, errors.Join(list...)
+		return nil, errors.Join(slicesx.Map(problems, func(p *document.Problem) error { return p })...)
 	}
 	for _, cmd := range plan.Commands(0, catalog.NewID) {
 		result, _ := store.Apply(cmd)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -36,15 +37,8 @@ func (c *notificationsListCommand) Run(ctx context.Context, env *environment) er
 		if !n.Confirmed && n.Problem == "" {
 			problem = "not confirmed by the recipient"
 		}
-		return []any{n.ID, cmp.Or(n.About, "(no longer available)"), n.Channel, n.Recipient, joinWords(n.Kinds), problem}
+		return []any{n.ID, cmp.Or(n.About, "(no longer available)"), n.Channel, n.Recipient, strings.Join(slicesx.Strings(n.Kinds), ","), problem}
 	})
-}
-
-func joinWords[T ~string](words []T) (text string) {
-	for _, w := range words {
-		text += "," + string(w)
-	}
-	return strings.TrimPrefix(text, ",")
 }
 
 type notificationsCreateCommand struct {

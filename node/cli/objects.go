@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 type getCommand struct {
@@ -163,9 +165,7 @@ func (c *updateCommand) Run(ctx context.Context, env *environment) error {
 	if p, ok := merged["package"].(map[string]any); ok {
 		merged["package_id"] = p["id"] // updates of a pixel expect package_id
 	}
-	for name, value := range fields {
-		merged[name] = value
-	}
+	maps.Copy(merged, fields)
 	value, _, err := c.object(ctx, http.MethodPut, t.path, nil, merged, tag)
 	if err != nil {
 		return err
@@ -283,11 +283,7 @@ func (o output) print(w io.Writer, k *objectKind, value any) error {
 	}
 	titles := strings.ToUpper(strings.NewReplacer("_", " ", ".", " ").Replace(strings.Join(k.columns, ",")))
 	return list(o, w, items, titles, func(item any) []any {
-		cells := make([]any, len(k.columns))
-		for i, c := range k.columns {
-			cells[i] = cell(item, c)
-		}
-		return cells
+		return slicesx.Map(k.columns, func(c string) any { return cell(item, c) })
 	})
 }
 
@@ -354,11 +350,7 @@ var objectKinds = []objectKind{
 
 // kindNames returns the names of all kinds, for messages and shell completion.
 func kindNames() []string {
-	list := make([]string, len(objectKinds))
-	for i, k := range objectKinds {
-		list[i] = k.names[0]
-	}
-	return list
+	return slicesx.Map(objectKinds, func(k objectKind) string { return k.names[0] })
 }
 
 // packageWord returns the index of the argument that names a package, or -1.

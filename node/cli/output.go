@@ -18,6 +18,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/node/admin"
 )
 
@@ -73,13 +74,7 @@ func list[T any](o output, w io.Writer, items []T, titles string, cells func(T) 
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, strings.ReplaceAll(titles, ",", "\t"))
 	for _, item := range items {
-		for i, cell := range cells(item) {
-			if i > 0 {
-				fmt.Fprint(t, "\t")
-			}
-			fmt.Fprint(t, cell)
-		}
-		fmt.Fprintln(t)
+		fmt.Fprintln(t, slicesx.Join(cells(item), "\t", func(cell any) string { return fmt.Sprint(cell) }))
 	}
 	return t.Flush()
 }

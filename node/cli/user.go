@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/routing/address"
@@ -204,7 +205,7 @@ func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
 		return t.Local().Format(time.DateTime)
 	}
 	return list(c.output, env.stdout, answer.Tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES", func(t admin.KnownToken) []any {
-		return []any{t.ID, t.Name, t.User, joinWords(t.Scopes), when(t.LastUsed), when(t.ExpiresAt)}
+		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt)}
 	})
 }
 

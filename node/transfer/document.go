@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 const (
@@ -57,7 +58,7 @@ func Document(api *huma.OpenAPI) {
 		{"/v2/companies/{owner}/{domain}/events", "exportCompanyEvents", "Export the events of one company", nil},
 		{"/v2/packages/{owner}/company-rollup", "exportCompanyRollup", "Export companies with their counts", []*huma.Param{packages}},
 		{"/v2/packages/{owner}/aggregates", "exportAggregates", "Export counts by period and breakdown", []*huma.Param{
-			packages, queryParam("rollup", "One or more periods", names(exports.Rollups())), queryParam("breakdown", "One or more breakdowns. Default: all", names(exports.Breakdowns())),
+			packages, queryParam("rollup", "One or more periods", slicesx.Strings(exports.Rollups())), queryParam("breakdown", "One or more breakdowns. Default: all", slicesx.Strings(exports.Breakdowns())),
 		}},
 	} {
 		op := d.add(http.MethodGet, e.path, e.id, exportsTag, e.summary, http.StatusOK, nil, append(e.more, period...)...)
@@ -111,11 +112,4 @@ func queryParam(name, doc string, values []string) *huma.Param {
 		s.Enum = append(s.Enum, v)
 	}
 	return &huma.Param{Name: name, In: "query", Description: doc, Schema: s}
-}
-
-func names[T ~string](values []T) (list []string) {
-	for _, v := range values {
-		list = append(list, string(v))
-	}
-	return list
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/geo"
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/variables"
@@ -93,10 +94,7 @@ func isHeader(fields []string) bool {
 func newRows(l *lines, table *imports.Rows) *rows {
 	r := &rows{lines: l, table: table, column: findColumns(table.Header), ignored: map[int]ignored{}}
 	_, r.zone = columnZone(table.Header[r.column["time"]])
-	known := map[int]bool{}
-	for _, i := range r.column {
-		known[i] = true
-	}
+	known := slicesx.Set(slices.Collect(maps.Values(r.column)))
 	for i := range table.Header {
 		if !known[i] {
 			r.unknown = append(r.unknown, i)

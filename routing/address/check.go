@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Status is the address, and what is left to do until people reach the gateway there.
@@ -446,11 +447,7 @@ func hasIPv6() bool {
 }
 
 func list(ips []netip.Addr) string {
-	texts := make([]string, len(ips))
-	for i, ip := range ips {
-		texts[i] = ip.String()
-	}
-	return strings.Join(texts, " and ")
+	return slicesx.Join(ips, " and ", netip.Addr.String)
 }
 
 // sentence returns a part of an error, which begins with an ASCII letter, as a sentence.

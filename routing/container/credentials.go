@@ -15,6 +15,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/source"
 )
@@ -133,10 +134,7 @@ func (h *Handler) requestToken(ctx context.Context, q loginRequest, d authRequir
 	if d.service != "" {
 		form.Set("service", d.service)
 	}
-	var scopes []string
-	for _, repository := range q.repositories {
-		scopes = append(scopes, "repository:"+repository+":pull")
-	}
+	scopes := slicesx.Map(q.repositories, func(repository string) string { return "repository:" + repository + ":pull" })
 	realm.Fragment = ""
 	var req *http.Request
 	if q.credentials.refresh == "" {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/source"
 )
 
@@ -236,11 +237,7 @@ func (h *Handler) writeGrant(w http.ResponseWriter, r *http.Request, g grant, re
 	}
 	if r.Method == http.MethodPost {
 		answer.TokenType = "Bearer"
-		scopes := make([]string, len(req.names))
-		for i, name := range req.names {
-			scopes[i] = "repository:" + name + ":pull"
-		}
-		answer.Scope = strings.Join(scopes, " ")
+		answer.Scope = slicesx.Join(req.names, " ", func(name string) string { return "repository:" + name + ":pull" })
 	}
 	body, err := json.Marshal(&answer)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/container"
 )
 
@@ -51,10 +52,7 @@ func Places(view *catalog.View, owner string) []Place {
 			delete(counts, registry)
 		}
 	}
-	var places []Place
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		places = append(places, Place{name, counts[name]})
-	}
+	places := slicesx.Map(slices.Sorted(maps.Keys(counts)), func(name string) Place { return Place{name, counts[name]} })
 	slices.SortStableFunc(places, func(a, b Place) int { return cmp.Compare(b.Images, a.Images) })
 	return places
 }

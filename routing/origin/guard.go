@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // checkHost returns an error unless all addresses of a host are public. The proxy connects to
@@ -82,11 +84,7 @@ var (
 )
 
 func prefixes(cidrs ...string) []netip.Prefix {
-	list := make([]netip.Prefix, len(cidrs))
-	for i, cidr := range cidrs {
-		list[i] = netip.MustParsePrefix(cidr)
-	}
-	return list
+	return slicesx.Map(cidrs, netip.MustParsePrefix)
 }
 
 // Public reports whether addr is a public address: not private, loopback, link-local, unique-local,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // commands returns the words of each command in a text. Shell variables become template variables:
@@ -28,10 +29,7 @@ func commands(text string) [][]string {
 	}
 	syntax.Walk(file, func(n syntax.Node) bool {
 		if call, ok := n.(*syntax.CallExpr); ok && len(call.Args) > 0 {
-			words := make([]string, len(call.Args))
-			for i, w := range call.Args {
-				words[i] = wordOf(w.Parts)
-			}
+			words := slicesx.Map(call.Args, func(w *syntax.Word) string { return wordOf(w.Parts) })
 			found = append(found, bare(words))
 		}
 		return true

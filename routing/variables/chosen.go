@@ -4,6 +4,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -28,11 +29,7 @@ var feeds = setOf("latest stable beta alpha nightly canary releases versions upd
 var compressed = setOf("gz xz zst bz2 br")
 
 func setOf(words string) map[string]bool {
-	set := map[string]bool{}
-	for word := range strings.FieldsSeq(words) {
-		set[word] = true
-	}
-	return set
+	return slicesx.Set(strings.Fields(words))
 }
 
 // IsArtifact reports whether a path that the client chose, as with /* or {file}, is likely that of a

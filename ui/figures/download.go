@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // fileLinks are the URLs of a panel's data as files; empty: none.
@@ -83,10 +84,7 @@ func (s *handler) mountDownloads(mux *http.ServeMux) {
 
 // addNames adds a column of names for each column of codes: country_name for country.
 func (t *table) addNames() {
-	names := make([]string, len(t.columns))
-	for i, c := range t.columns {
-		names[i] = c.Name
-	}
+	names := slicesx.Map(t.columns, func(c exports.TableColumn) string { return c.Name })
 	for _, i := range display.CodeColumns(names) {
 		t.columns = append(t.columns, columns("VARCHAR", names[i]+"_name")...)
 		for j, row := range t.rows {

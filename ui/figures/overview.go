@@ -54,8 +54,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 	v := r.URL.Query()
 	if owners := page.OwnersInUse(s.Catalog(), user); !user.Operator && !v.Has("owner") && len(owners) > 1 {
 		v.Set("owner", ranking.Busiest(ctx, s.opts.Reports, s.Catalog(), owners, s.Now()))
-		http.Redirect(w, r, "/?"+v.Encode(), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, "/?"+v.Encode())
 	}
 	l := readListing(v)
 	st := s.readState(ctx, v, user, nil).listed(l)
@@ -101,8 +100,7 @@ func (s *handler) packages(w http.ResponseWriter, r *http.Request, _ *catalog.Us
 	v := r.URL.Query()
 	pairs, _ := Kept(r.URL)
 	pairs = append(pairs, [][2]string{{"owner", v.Get("owner")}, {"q", strings.TrimSpace(v.Get("q") + " " + v.Get("type"))}, {"deleted", v.Get("deleted")}}...)
-	http.Redirect(w, r, display.URL("/", slices.DeleteFunc(pairs, func(p [2]string) bool { return p[1] == "" })), http.StatusSeeOther)
-	return nil
+	return page.SeeOther(w, r, display.URL("/", slices.DeleteFunc(pairs, func(p [2]string) bool { return p[1] == "" })))
 }
 
 // hasPackages reports whether the page's owner has packages, and whether others share some with them.
@@ -222,6 +220,5 @@ func (s *handler) stepsPanel(w http.ResponseWriter, r *http.Request, _ *catalog.
 
 func (s *handler) fetchNetworks(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
 	s.opts.Setup.FetchNetworks(r.Context())
-	http.Redirect(w, r, "/#steps", http.StatusSeeOther)
-	return nil
+	return page.SeeOther(w, r, "/#steps")
 }

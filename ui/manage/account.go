@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -50,8 +51,7 @@ type codePage struct {
 func (s *handler) codePage(w http.ResponseWriter, r *http.Request) error {
 	next := page.LocalPath(r.FormValue("next"))
 	if _, ok := s.Access.Pending(page.CookieValue(r, s.CookieName(r, page.PendingCookie))); !ok {
-		http.Redirect(w, r, page.SignInURL(next), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, page.SignInURL(next))
 	}
 	return s.Render(w, r, http.StatusOK, "sign-in-code.gohtml", codePage{Layout: s.Layout(r, nil, "Two-step sign-in", ""), Next: next})
 }
@@ -67,8 +67,7 @@ func (s *handler) code(w http.ResponseWriter, r *http.Request) error {
 		return s.StartSession(w, r, opened, next)
 	}
 	if errors.Is(err, access.ErrUnknownSecret) {
-		http.Redirect(w, r, page.SignInURL(next), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, page.SignInURL(next))
 	}
 	status, message, err := refusal(w, err)
 	if err != nil {
@@ -96,8 +95,7 @@ func (s *handler) toProvider(w http.ResponseWriter, r *http.Request) error {
 	}
 	if !strings.EqualFold(back.Host, r.Host) && r.FormValue("moved") == "" {
 		start := back.ResolveReference(&url.URL{Path: "../openid", RawQuery: url.Values{"moved": {"1"}, "next": {next}}.Encode()})
-		http.Redirect(w, r, start.String(), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, start.String())
 	}
 	target, kept, err := s.Access.BeginProvider(r.Context(), next)
 	if err != nil {
@@ -109,8 +107,7 @@ func (s *handler) toProvider(w http.ResponseWriter, r *http.Request) error {
 	}
 	s.limitSignIns(w, r)
 	s.SetCookie(w, r, providerCookie(to.Query()), kept, s.Now().Add(access.PendingSignInLifetime))
-	http.Redirect(w, r, target, http.StatusSeeOther)
-	return nil
+	return page.SeeOther(w, r, target)
 }
 
 // A browser's cookies for sign-ins at the provider must fit in the 8 kB that proxies allow for a header.
@@ -145,8 +142,7 @@ func (s *handler) fromProvider(w http.ResponseWriter, r *http.Request) error {
 	cookie := providerCookie(r.URL.Query())
 	kept := page.CookieValue(r, s.CookieName(r, cookie))
 	if _, signedIn := s.User(r); signedIn && kept == "" { // the browser's Back button led to the provider's form
-		http.Redirect(w, r, "/", http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, "/")
 	}
 	s.ClearCookie(w, r, cookie)
 	opened, next, err := s.Access.FinishProvider(r.Context(), s.visit(r), kept, r.URL.Query())
@@ -204,8 +200,7 @@ func (s *handler) acceptInvitation(w http.ResponseWriter, r *http.Request) error
 	var err error
 	if _, ok := s.User(r); ok {
 		if err = s.Access.Accept(r.Context(), s.CookieSession(r), data.Secret); err == nil {
-			http.Redirect(w, r, next, http.StatusSeeOther)
-			return nil
+			return page.SeeOther(w, r, next)
 		}
 	} else {
 		var opened access.Opened
@@ -235,11 +230,7 @@ func fieldText(e *access.FieldError) string {
 	if e.Field == "" {
 		return e.Message
 	}
-	text := fieldNames[e.Field] + " " + e.Message
-	if !strings.HasSuffix(text, ".") {
-		text += "."
-	}
-	return text
+	return strings.TrimSuffix(fieldNames[e.Field]+" "+e.Message, ".") + "."
 }
 
 type accountPage struct {
@@ -309,14 +300,8 @@ func (s *handler) account(w http.ResponseWriter, r *http.Request, user *catalog.
 		data.Sessions = append(data.Sessions, sessionRow{one, browserName(one.UserAgent), methods[one.Method], one.ID == a.Session.ID})
 	}
 	for _, t := range a.Tokens {
-		row := tokenRow{Token: t, Expired: !t.ExpiresAt.IsZero() && !s.Now().Before(t.ExpiresAt)}
-		for i, scope := range t.Scopes {
-			if i > 0 {
-				row.Rights += ", "
-			}
-			row.Rights += string(scope)
-		}
-		data.Tokens = append(data.Tokens, row)
+		expired := !t.ExpiresAt.IsZero() && !s.Now().Before(t.ExpiresAt)
+		data.Tokens = append(data.Tokens, tokenRow{t, strings.Join(slicesx.Strings(t.Scopes), ", "), expired})
 	}
 	data.Lives = []page.Choice{{Value: "30", Text: "30 days"}, {Value: "90", Text: "90 days"}, {Value: "365", Text: "1 year"}, {Value: "0", Text: "No expiration"}}
 	return s.RenderSecret(w, r, page.StatusOf(no), "account.gohtml", data)
@@ -330,32 +315,18 @@ var methods = map[catalog.SignInMethod]string{
 // browserName returns a readable name for a User-Agent, so that people can tell their sessions
 // apart.
 func browserName(agent string) string {
-	name, system := "", ""
-	for _, b := range []struct{ token, name string }{
-		{"Edg/", "Edge"}, {"OPR/", "Opera"}, {"Firefox/", "Firefox"}, {"Chrome/", "Chrome"}, {"Safari/", "Safari"}, {"curl/", "curl"},
-	} {
-		if strings.Contains(agent, b.token) {
-			name = b.name
-			break
+	first := func(tokens [][2]string) string {
+		if i := slices.IndexFunc(tokens, func(t [2]string) bool { return strings.Contains(agent, t[0]) }); i >= 0 {
+			return tokens[i][1]
 		}
+		return ""
 	}
-	for _, b := range []struct{ token, name string }{
-		{"Android", "Android"}, {"iPhone", "iPhone"}, {"iPad", "iPad"}, {"Windows", "Windows"}, {"Mac OS", "macOS"}, {"Linux", "Linux"},
-	} {
-		if strings.Contains(agent, b.token) {
-			system = b.name
-			break
-		}
+	name := first([][2]string{{"Edg/", "Edge"}, {"OPR/", "Opera"}, {"Firefox/", "Firefox"}, {"Chrome/", "Chrome"}, {"Safari/", "Safari"}, {"curl/", "curl"}})
+	system := first([][2]string{{"Android", "Android"}, {"iPhone", "iPhone"}, {"iPad", "iPad"}, {"Windows", "Windows"}, {"Mac OS", "macOS"}, {"Linux", "Linux"}})
+	if system == "" {
+		return cmp.Or(name, "Unknown browser")
 	}
-	switch {
-	case name == "" && system == "":
-		return "Unknown browser"
-	case system == "":
-		return name
-	case name == "":
-		return "Browser on " + system
-	}
-	return name + " on " + system
+	return cmp.Or(name, "Browser") + " on " + system
 }
 
 // picture returns a text as a QR code (ISO/IEC 18004), drawn as one path.
@@ -449,10 +420,7 @@ func (s *handler) endSession(w http.ResponseWriter, r *http.Request, _ *catalog.
 
 func (s *handler) newToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	name := strings.TrimSpace(r.PostFormValue("token_name"))
-	var scopes []catalog.Scope
-	for _, scope := range r.PostForm["scope"] {
-		scopes = append(scopes, catalog.Scope(scope))
-	}
+	scopes := slicesx.Map(r.PostForm["scope"], func(scope string) catalog.Scope { return catalog.Scope(scope) })
 	days, err := strconv.Atoi(r.PostFormValue("days"))
 	if err != nil || days < 0 || days > 3650 {
 		return "", accountRefused(w, "tokens", &access.FieldError{Field: "expires", Message: "is not one of the choices"})

@@ -51,9 +51,9 @@ const previewPath = "/badge/preview"
 
 func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	v := r.URL.Query()
-	p := s.Catalog().Package(v.Get("package"))
-	if p == nil || !s.Catalog().MaySee(user, p) {
-		return page.ErrNotFound
+	p, err := page.VisiblePackage(s.Catalog(), user, v.Get("package"))
+	if err != nil {
+		return err
 	}
 	page := badgePage{
 		Layout:  s.Layout(r, user, "Badge for "+display.PackageName(p), "overview"),

@@ -216,8 +216,7 @@ func (s *handler) saveCollection(w http.ResponseWriter, r *http.Request, user *c
 	c := f.collectionOf(base)
 	err := s.change(r, catalog.Op{Collection: c, IfVersion: &f.Version})
 	if err == nil {
-		http.Redirect(w, r, "/collections?done=saved", http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, "/collections?done=saved")
 	}
 	refused := s.readRefusal(err)
 	data.Mistakes = refused.Mistakes
@@ -246,8 +245,7 @@ func (s *handler) deleteCollection(w http.ResponseWriter, r *http.Request, user 
 	version, _ := strconv.ParseUint(r.PostFormValue("version"), 10, 64)
 	err := s.change(r, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindCollection, ID: c.ID}, IfVersion: &version})
 	if err == nil {
-		http.Redirect(w, r, "/collections?done=deleted", http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, "/collections?done=deleted")
 	}
 	refused := s.readRefusal(err)
 	page := collectionEditPage{Mistakes: refused.Mistakes}

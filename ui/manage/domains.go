@@ -189,8 +189,7 @@ func (s *handler) addDomain(w http.ResponseWriter, r *http.Request, user *catalo
 		if added := s.Catalog().Domain(d.ID); added != nil && added.State.Serves() { // an operator's needs no verification
 			done = "served"
 		}
-		http.Redirect(w, r, domainHref(done, d.ID), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, domainHref(done, d.ID))
 	}
 	refused := s.readRefusal(err)
 	typed.Mistakes = refused.Mistakes
@@ -259,8 +258,7 @@ func (s *handler) deleteDomain(w http.ResponseWriter, r *http.Request, user *cat
 
 func (s *handler) domainChanged(w http.ResponseWriter, r *http.Request, user *catalog.User, d *catalog.Domain, done string, err error) error {
 	if err == nil {
-		http.Redirect(w, r, domainHref(done, d.ID), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, domainHref(done, d.ID))
 	}
 	refused := s.readRefusal(err)
 	text := "Someone else has changed it. Check the current version, then try again."

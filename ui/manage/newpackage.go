@@ -246,13 +246,11 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 		if f.Version == 0 && s.serves(user, f, p) {
 			q = append(q, [2]string{"try", f.Sample})
 		}
-		http.Redirect(w, r, display.URL(display.PackagePath(p), q), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, display.URL(display.PackagePath(p), q))
 	}
 	if now := s.Catalog().PackageByName(p.Owner, p.Type, p.Name); f.Version == 0 && now != nil && len(differences(packageFacts(now), packageFacts(p))) == 0 {
 		// The same form was sent twice.
-		http.Redirect(w, r, display.PackagePath(now), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, display.PackagePath(now))
 	}
 	refused := s.readRefusal(err)
 	data.Mistakes = refused.Mistakes
@@ -344,8 +342,7 @@ func (s *handler) deletePackage(w http.ResponseWriter, r *http.Request, user *ca
 	version, _ := strconv.ParseUint(r.PostFormValue("version"), 10, 64)
 	err = s.change(r, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}, IfVersion: &version})
 	if err == nil {
-		http.Redirect(w, r, display.URL("/", [][2]string{{"owner", p.Owner}, {"deleted", display.PackageName(p)}}), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, display.URL("/", [][2]string{{"owner", p.Owner}, {"deleted", display.PackageName(p)}}))
 	}
 	refused := s.readRefusal(err)
 	data.Mistakes = refused.Mistakes

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -152,12 +153,7 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 	}
 	for _, sub := range s.opts.Notify.Of(user.ID) {
 		row := subscriptionRow{Subscription: sub, About: s.opts.Notify.About(sub), To: channelNames[sub.Channel]}
-		for i, kind := range sub.Kinds {
-			if i > 0 {
-				row.What += ", "
-			}
-			row.What += kindNames[kind]
-		}
+		row.What = slicesx.Join(sub.Kinds, ", ", func(kind notify.Kind) string { return kindNames[kind] })
 		data.Rows = append(data.Rows, row)
 	}
 	return s.RenderSecret(w, r, page.StatusOf(no), "notifications.gohtml", data)
@@ -166,17 +162,12 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 // subscription returns a new subscription to what a form or URL names.
 func (s *handler) subscription(user *catalog.User, about string) *notify.Subscription {
 	sub := &notify.Subscription{UserID: user.ID}
-	cat := s.Catalog()
 	if id, ok := strings.CutPrefix(about, "package:"); ok {
 		sub.PackageID = id
 	} else if id, ok := strings.CutPrefix(about, "segment:"); ok {
 		sub.SegmentID = id
 	} else if owner, ok := strings.CutPrefix(about, "owner:"); ok {
-		if org := cat.Organization(owner); org != nil {
-			sub.OwnerID = org.ID
-		} else if u := cat.UserByName(owner); u != nil {
-			sub.OwnerID = u.ID
-		}
+		sub.OwnerID = s.Catalog().OwnerID(owner)
 	}
 	return sub
 }

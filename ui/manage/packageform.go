@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // packageForm has the values of the package form.
@@ -251,11 +252,7 @@ func (f *packageForm) routes() []catalog.Route {
 
 // mirrorLines returns mirrors as the form has them, one per line.
 func mirrorLines(mirrors []catalog.Mirror) string {
-	lines := make([]string, len(mirrors))
-	for i, m := range mirrors {
-		lines[i] = m.String()
-	}
-	return strings.Join(lines, "\n")
+	return slicesx.Join(mirrors, "\n", catalog.Mirror.String)
 }
 
 func readMirrors(text string) (mirrors []catalog.Mirror) {

@@ -181,8 +181,7 @@ func (s *handler) deletePixel(w http.ResponseWriter, r *http.Request, user *cata
 func (s *handler) changePixel(w http.ResponseWriter, r *http.Request, user *catalog.User, f *pixelForm, done string, op catalog.Op) error {
 	err := s.change(r, op)
 	if err == nil {
-		http.Redirect(w, r, "/pixels?"+url.Values{"owner": {f.Owner}, "done": {done}}.Encode(), http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, "/pixels?"+url.Values{"owner": {f.Owner}, "done": {done}}.Encode())
 	}
 	refused := s.readRefusal(err)
 	f.Mistakes = refused.Mistakes

@@ -28,8 +28,7 @@ func (s *handler) newSignInPage(r *http.Request, next string) signInPage {
 func (s *handler) signInPage(w http.ResponseWriter, r *http.Request) error {
 	next := page.LocalPath(r.FormValue("next"))
 	if _, ok := s.User(r); ok {
-		http.Redirect(w, r, next, http.StatusSeeOther)
-		return nil
+		return page.SeeOther(w, r, next)
 	}
 	return s.Render(w, r, http.StatusOK, "sign-in.gohtml", s.newSignInPage(r, next))
 }
@@ -176,8 +175,7 @@ func (s *handler) signOut(w http.ResponseWriter, r *http.Request) error {
 			return page.Unavailable(err)
 		}
 	}
-	http.Redirect(w, r, "/sign-in", http.StatusSeeOther)
-	return nil
+	return page.SeeOther(w, r, "/sign-in")
 }
 
 // setTheme saves the color scheme for browsers without JavaScript.
@@ -195,6 +193,5 @@ func (s *handler) setTheme(w http.ResponseWriter, r *http.Request) error {
 		Secure:   s.UsesTLS(r),
 		SameSite: http.SameSiteLaxMode,
 	})
-	http.Redirect(w, r, page.LocalPath(r.PostFormValue("next")), http.StatusSeeOther)
-	return nil
+	return page.SeeOther(w, r, page.LocalPath(r.PostFormValue("next")))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/move"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
@@ -170,10 +171,9 @@ func (s *handler) submit(w http.ResponseWriter, r *http.Request, user *catalog.U
 	if do == "move" {
 		images, limit = data.Chosen, moveTime
 	}
-	ops := make([]catalog.Op, len(images))
-	for i, p := range images {
-		ops[i] = catalog.Op{Package: data.plan.Moved(p), IfVersion: &p.Version}
-	}
+	ops := slicesx.Map(images, func(p *catalog.Package) catalog.Op {
+		return catalog.Op{Package: data.plan.Moved(p), IfVersion: &p.Version}
+	})
 	id, _ := s.Access.Session(s.Session(r))
 	if refusal, ok := errors.AsType[catalog.Refusal](s.editor.Refused(id, ops...)); ok { // such as plain HTTP, before any request uses it
 		data.Wrong = page.Sentence(display.Capital(refusal[0].Field), refusal[0].Message)
@@ -200,12 +200,10 @@ func (s *handler) submit(w http.ResponseWriter, r *http.Request, user *catalog.U
 	s.SetCookie(w, r, page.VersionCookie, strconv.FormatUint(view.Version(), 10), s.Now().Add(time.Minute))
 	for e := range view.Audit(catalog.AuditQuery{ID: images[0].ID}) {
 		if e.Actor.RequestID == request {
-			http.Redirect(w, r, "/packages/moved?"+movedQuery(data.Owner, e.Version), http.StatusSeeOther)
-			return nil
+			return page.SeeOther(w, r, "/packages/moved?"+movedQuery(data.Owner, e.Version))
 		}
 	}
-	http.Redirect(w, r, path+"?owner="+url.QueryEscape(data.Owner), http.StatusSeeOther)
-	return nil
+	return page.SeeOther(w, r, path+"?owner="+url.QueryEscape(data.Owner))
 }
 
 // edit applies operations as the signed-in user, all or none.
@@ -234,10 +232,7 @@ func (s *handler) pulled(ctx context.Context, owner string, ids []string, from t
 func (s *handler) check(ctx context.Context, data *movePage, images []*catalog.Package, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	ids := make([]string, len(images))
-	for i, p := range images {
-		ids[i] = p.ID
-	}
+	ids := slicesx.Map(images, func(p *catalog.Package) string { return p.ID })
 	pulled, err := s.pulled(ctx, data.Owner, ids, s.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -pulledDays))
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/history"
 	"github.com/tallygate/tallygate/routing/move"
 	"github.com/tallygate/tallygate/ui/page"
@@ -267,11 +268,7 @@ func auditValues(view *catalog.View, kind catalog.Kind, object string) map[strin
 		case json.Unmarshal(raw, &list) == nil:
 			text = strings.Join(list, ", ")
 		case json.Unmarshal(raw, &objects) == nil:
-			lines := make([]string, len(objects))
-			for i, object := range objects {
-				lines[i] = string(object)
-			}
-			text = strings.Join(lines, "\n")
+			text = slicesx.Join(objects, "\n", func(object json.RawMessage) string { return string(object) })
 		default:
 			text = cmp.Or(display.YesOrNo[string(raw)], string(raw))
 		}

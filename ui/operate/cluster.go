@@ -229,8 +229,7 @@ func (s *handler) drainNode(w http.ResponseWriter, r *http.Request, user *catalo
 	if err := s.opts.Cluster.Drain(r.Context(), node.ID, on); err != nil {
 		return s.refuseNode(w, r, user, err, "")
 	}
-	http.Redirect(w, r, problems.NodePath(node.Name)+"?done="+result, http.StatusSeeOther)
-	return nil
+	return page.SeeOther(w, r, problems.NodePath(node.Name)+"?done="+result)
 }
 
 func (s *handler) removeNode(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
@@ -246,8 +245,7 @@ func (s *handler) removeNode(w http.ResponseWriter, r *http.Request, user *catal
 	if err := s.opts.Cluster.Remove(r.Context(), node.ID, r.PostFormValue("force") == "yes"); err != nil {
 		return s.refuseNode(w, r, user, err, typed)
 	}
-	http.Redirect(w, r, "/cluster", http.StatusSeeOther)
-	return nil
+	return page.SeeOther(w, r, "/cluster")
 }
 
 // refuseNode shows a node's page with the reason why a change was refused.

@@ -143,3 +143,9 @@ func StatusOf(no *Refused) int {
 	}
 	return http.StatusOK
 }
+
+// SeeOther redirects the browser to a page. It returns nil, for the handler to return.
+func SeeOther(w http.ResponseWriter, r *http.Request, url string) error {
+	http.Redirect(w, r, url, http.StatusSeeOther)
+	return nil
+}

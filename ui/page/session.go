@@ -186,8 +186,7 @@ func (s *Site) StartSession(w http.ResponseWriter, r *http.Request, opened acces
 		if next != "/" {
 			target += "?next=" + url.QueryEscape(next)
 		}
-		http.Redirect(w, r, target, http.StatusSeeOther)
-		return nil
+		return SeeOther(w, r, target)
 	}
 	if before := s.CookieSession(r); before != "" && before != opened.Secret {
 		if err := s.Access.SignOut(r.Context(), before); err != nil {
@@ -206,8 +205,7 @@ func (s *Site) StartSession(w http.ResponseWriter, r *http.Request, opened acces
 			next = "/setup"
 		}
 	}
-	http.Redirect(w, r, next, http.StatusSeeOther)
-	return nil
+	return SeeOther(w, r, next)
 }
 
 // AskToSignIn redirects to the sign-in page, which leads back afterwards. htmx needs the

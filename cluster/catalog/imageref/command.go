@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // tools contains programs with subcommands that pull images.
@@ -30,11 +32,7 @@ var (
 )
 
 func words(list string) map[string]bool {
-	set := map[string]bool{}
-	for _, w := range strings.Fields(list) {
-		set[w] = true
-	}
-	return set
+	return slicesx.Set(strings.Fields(list))
 }
 
 // Pulled returns the image reference in a command that pulls, runs or copies an image, or "" for
