@@ -21,7 +21,7 @@ import (
 // newAddress returns the service for the name at which people reach the gateway.
 func (n *Node) newAddress() *address.Service {
 	return address.New(address.Options{
-		View: n.cluster.View, Served: func() *catalog.Address { return n.publisher.Table().Address() }, Propose: n.cluster.Propose,
+		View: n.cluster.View, Served: n.servedAddress, Propose: n.cluster.Propose,
 		BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Public: n.settings.DNS.Public,
 		Members: n.publicAddresses, Sources: source.New(n.settings.Proxies), Lookup: n.domains.Lookup, Listen: n.listenAt,
 		Certificate: n.certificateOf, Issues: n.issuer.Issues, Order: n.issuer.Order, Authorities: n.settings.OriginCAs,

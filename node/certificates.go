@@ -17,7 +17,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/server"
-	"github.com/tallygate/tallygate/routing"
 )
 
 // newCertificates returns the store of certificates for the HTTPS listeners.
@@ -176,17 +175,6 @@ func (n *Node) plainGateway(gateway http.Handler) http.Handler {
 		gateway = n.certs.Redirects(func() string { return portText(n.GatewayTLSAddress()) }, gateway)
 	}
 	return n.address.Watch(n.issuer.Challenges(gateway))
-}
-
-// quickGateway returns the handler for redirects and events on the HTTP listener.
-// It is nil if requests are traced, or redirected to HTTPS first.
-func (n *Node) quickGateway(gateway *routing.Gateway, traced bool) server.Quick {
-	if tls := n.settings.GatewayTLS; traced || tls != nil && tls.Redirect {
-		return nil
-	}
-	return func(w http.ResponseWriter, r *http.Request) bool {
-		return !strings.HasPrefix(r.URL.Path, certificates.ChallengePath) && n.address.Passes(r) && gateway.ServeQuick(w, r)
-	}
 }
 
 func portText(address string) string {

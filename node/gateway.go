@@ -4,12 +4,14 @@ import (
 	"context"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/credhelper"
 	"github.com/tallygate/tallygate/node/server"
@@ -228,3 +230,17 @@ func (v vault) Seal(plain []byte) ([]byte, error) {
 func (v vault) Open(sealed []byte) ([]byte, error) {
 	return v.sealer.Open(v.view(), clientTokenName, sealed)
 }
+
+// quickGateway returns the handler for redirects and events on the HTTP listener.
+// It is nil if requests are traced, or redirected to HTTPS first.
+func (n *Node) quickGateway(gateway *routing.Gateway, traced bool) server.Quick {
+	if tls := n.settings.GatewayTLS; traced || tls != nil && tls.Redirect {
+		return nil
+	}
+	return func(w http.ResponseWriter, r *http.Request) bool {
+		return !strings.HasPrefix(r.URL.Path, certificates.ChallengePath) && n.address.Passes(r) && gateway.ServeQuick(w, r)
+	}
+}
+
+// servedAddress returns the address in the routing table, which may be older than that in the catalog.
+func (n *Node) servedAddress() *catalog.Address { return n.publisher.Table().Address() }

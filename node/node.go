@@ -125,7 +125,6 @@ func New(settings *config.Settings, logger *slog.Logger, opts ...Option) (*Node,
 	n := &Node{
 		settings: settings,
 		registry: prometheus.NewRegistry(),
-		hook:     func(string) {},
 		ready:    func(*Node) {},
 		quit:     make(chan struct{}),
 		issuing:  make(chan struct{}),

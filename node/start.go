@@ -251,6 +251,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 }
 
 func (n *Node) hookAt(prefix string) func(string) {
+	if n.hook == nil {
+		return nil
+	}
 	return func(point string) { n.hook(prefix + point) }
 }
 

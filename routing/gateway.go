@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -170,100 +169,6 @@ func New(opts Options) (*Gateway, error) {
 	}, nil
 }
 
-// currentHost returns the name under the base domain that a host under a former one stands for,
-// or the host itself.
-func (g *Gateway) currentHost(t *table.Table, host string) string {
-	for _, bases := range [...][]string{g.opts.FormerBases, t.FormerBases()} {
-		for _, former := range bases {
-			under, ok := strings.CutSuffix(host, former)
-			if ok && (under == "" && !t.Address().Has(host) || under == "static." || strings.HasSuffix(under, ".docker.") || strings.HasSuffix(under, ".gateway.")) {
-				return under + t.BaseDomain()
-			}
-		}
-	}
-	return host
-}
-
-// ServeHTTP serves a request. The status for a malformed request is never 5xx.
-func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	rq := g.begin(w, r)
-	// Deferred, because a handler aborts a response that has started with a panic.
-	defer g.served(rq)
-	g.find(rq)(g, rq)
-}
-
-// ServeQuick serves a request if it is for a redirect or brings events, and reports whether it
-// did. If not, it has no effect. It waits for nothing but the storage of the events.
-func (g *Gateway) ServeQuick(w http.ResponseWriter, r *http.Request) (served bool) {
-	rq := g.begin(w, r)
-	defer func() {
-		if served {
-			g.served(rq)
-		} else {
-			g.release(rq)
-		}
-	}()
-	serve := g.find(rq)
-	if !rq.redirects && !rq.collects {
-		return false
-	}
-	served = true
-	serve(g, rq)
-	return true
-}
-
-func (g *Gateway) begin(w http.ResponseWriter, r *http.Request) *request {
-	g.metrics.inFlight.Add(1)
-	rq := g.requests.Get().(*request)
-	rq.gateway, rq.w, rq.r, rq.now = g, w, r, g.opts.Now()
-	return rq
-}
-
-// maxKeptParams is the number of query parameters up to which their memory is reused.
-const maxKeptParams = 256
-
-// served updates the metrics after a request, and releases it.
-func (g *Gateway) served(rq *request) {
-	g.metrics.count(rq.kind, rq.status)
-	if !rq.tracked {
-		g.metrics.untracked.Inc()
-	}
-	if rq.tracked && g.opts.Proxies != nil {
-		g.opts.Proxies.See(rq.r, rq.client.Addr)
-	}
-	if rq.status == http.StatusNotFound && rq.tracked && g.opts.Unmatched != nil {
-		g.opts.Unmatched.Add(rq.client.Host, rq.path, rq.now)
-	}
-	if rq.tracked && g.logger.Enabled(rq.r.Context(), slog.LevelDebug) {
-		g.log(rq)
-	}
-	g.release(rq)
-}
-
-// release makes the memory of a request available for the next one.
-func (g *Gateway) release(rq *request) {
-	g.metrics.inFlight.Add(-1)
-	rq.clientRequest, rq.place = clientRequest{}, place{}
-	if cap(rq.match.Extra) > maxKeptParams {
-		// Don't keep the memory for a very long query.
-		rq.match = table.Match{}
-	}
-	g.requests.Put(rq)
-}
-
-// log writes a line about one request, for debugging rules, unless the client asks not to be
-// tracked. It contains neither the client's address nor the query, which may contain private
-// data.
-func (g *Gateway) log(rq *request) {
-	g.logger.LogAttrs(rq.r.Context(), slog.LevelDebug, "request served",
-		slog.String("kind", rq.kind.String()),
-		slog.String("method", rq.r.Method),
-		slog.String("host", rq.client.Host),
-		slog.String("path", rq.path),
-		slog.Int("status", rq.status),
-		slog.Duration("elapsed", g.opts.Now().Sub(rq.now)))
-}
-
 // ErrUnavailable is returned by [Recorder.Store] if events can't be stored now, because the spool
 // is full or broken.
 var ErrUnavailable = event.ErrUnavailable
@@ -346,11 +251,3 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 }
 
 var classes = [6]string{"other", "1xx", "2xx", "3xx", "4xx", "5xx"}
-
-func (m *metrics) count(k kind, status int) {
-	class := status / 100
-	if class < 1 || class > 5 {
-		class = 0
-	}
-	m.requests[k][class].Inc()
-}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -14,19 +13,6 @@ import (
 	"github.com/tallygate/tallygate/routing/template"
 	"github.com/tallygate/tallygate/routing/variables"
 )
-
-// images serves a request with Options.Containers.
-func (g *Gateway) images(rq *request) {
-	rq.kind = kindImage
-	if g.opts.Containers == nil || strings.HasPrefix(rq.path, "/v2/_catalog") {
-		// Listing all repositories is not allowed.
-		g.notFound(rq)
-		return
-	}
-	g.part(rq, func(v *clientRequest, w http.ResponseWriter) {
-		g.opts.Containers.ServeHTTP(w, v.r, rq.host, v.record)
-	})
-}
 
 // index serves a request with Options.Python.
 func (g *Gateway) index(rq *request) {
@@ -64,45 +50,6 @@ func (g *Gateway) servesFront(rq *request) bool {
 	rq.kind = kindBase
 	g.part(rq, func(v *clientRequest, w http.ResponseWriter) { front.ServeHTTP(w, v.r) })
 	return true
-}
-
-// part calls serve and stores the status. serve gets a copy of the visit, because the request is
-// reused and a part may still call its record function.
-func (g *Gateway) part(rq *request, serve func(v *clientRequest, w http.ResponseWriter)) {
-	w := &statusWriter{ResponseWriter: rq.w}
-	defer func() {
-		rq.status = cmp.Or(w.status, http.StatusOK)
-	}()
-	v := rq.clientRequest
-	serve(&v, w)
-}
-
-// statusWriter stores the status of a response. [http.ResponseController] uses Unwrap to get the
-// original writer.
-type statusWriter struct {
-	http.ResponseWriter
-	status int
-}
-
-func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-func (w *statusWriter) WriteHeader(status int) {
-	// 1xx are not final.
-	if w.status == 0 && (status >= 200 || status == http.StatusSwitchingProtocols) {
-		w.status = status
-	}
-	w.ResponseWriter.WriteHeader(status)
-}
-
-func (w *statusWriter) Write(b []byte) (int, error) {
-	w.status = cmp.Or(w.status, http.StatusOK)
-	return w.ResponseWriter.Write(b)
-}
-
-// Flush implements [http.Flusher], which handlers use for streaming.
-func (w *statusWriter) Flush() {
-	w.status = cmp.Or(w.status, http.StatusOK)
-	_ = http.NewResponseController(w.ResponseWriter).Flush() // errors are the client's hanging up
 }
 
 // params calls f with each parameter of a raw query, decoded, in order.

@@ -1,6 +1,8 @@
 package routing
 
 import (
+	"cmp"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"regexp"
@@ -51,6 +53,41 @@ type request struct {
 	download event.Event
 
 	notice []byte // the body of a redirect
+}
+
+// ServeHTTP serves a request. The status for a malformed request is never 5xx.
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	rq := g.begin(w, r)
+	// Deferred, because a handler aborts a response that has started with a panic.
+	defer g.served(rq)
+	g.find(rq)(g, rq)
+}
+
+// ServeQuick serves a request if it is for a redirect or brings events, and reports whether it
+// did. If not, it has no effect. It waits for nothing but the storage of the events.
+func (g *Gateway) ServeQuick(w http.ResponseWriter, r *http.Request) (served bool) {
+	rq := g.begin(w, r)
+	defer func() {
+		if served {
+			g.served(rq)
+		} else {
+			g.release(rq)
+		}
+	}()
+	serve := g.find(rq)
+	if !rq.redirects && !rq.collects {
+		return false
+	}
+	served = true
+	serve(g, rq)
+	return true
+}
+
+func (g *Gateway) begin(w http.ResponseWriter, r *http.Request) *request {
+	g.metrics.inFlight.Add(1)
+	rq := g.requests.Get().(*request)
+	rq.gateway, rq.w, rq.r, rq.now = g, w, r, g.opts.Now()
+	return rq
 }
 
 // read sets the data of the client's request.
@@ -144,11 +181,13 @@ func (g *Gateway) find(rq *request) server {
 	host := t.Host(rq.client.Host)
 	rq.table, rq.host = t, host
 	own := rq.client.Host != "" && rq.client.Host == t.BaseDomain() || t.Address().Has(rq.client.Host)
-	if _, ok := npm.Match(rq.path); ok && (own || g.acceptsInstalls(rq, host)) {
-		if own {
-			rq.host = nil // for the packages of all owners
+	if own || g.acceptsInstalls(rq, host) {
+		if _, ok := npm.Match(rq.path); ok {
+			if own {
+				rq.host = nil // for the packages of all owners
+			}
+			return (*Gateway).install
 		}
-		return (*Gateway).install
 	}
 	if own && (host == nil || g.opts.BaseServes != nil && g.opts.BaseServes(rq.r)) {
 		return (*Gateway).servesBase
@@ -281,4 +320,123 @@ func isRegistry(path string) bool {
 // isTokenServer reports whether a path is the token server for a host's images.
 func isTokenServer(path string, host *table.Host) bool {
 	return (path == container.TokenPath || path == container.ReservedTokenPath) && host.HasPrivateImages()
+}
+
+// currentHost returns the name under the base domain that a host under a former one stands for,
+// or the host itself.
+func (g *Gateway) currentHost(t *table.Table, host string) string {
+	for _, bases := range [...][]string{g.opts.FormerBases, t.FormerBases()} {
+		for _, former := range bases {
+			under, ok := strings.CutSuffix(host, former)
+			if ok && (under == "" && !t.Address().Has(host) || under == "static." || strings.HasSuffix(under, ".docker.") || strings.HasSuffix(under, ".gateway.")) {
+				return under + t.BaseDomain()
+			}
+		}
+	}
+	return host
+}
+
+// images serves a request with Options.Containers.
+func (g *Gateway) images(rq *request) {
+	rq.kind = kindImage
+	if g.opts.Containers == nil || strings.HasPrefix(rq.path, "/v2/_catalog") {
+		// Listing all repositories is not allowed.
+		g.notFound(rq)
+		return
+	}
+	g.part(rq, func(v *clientRequest, w http.ResponseWriter) {
+		g.opts.Containers.ServeHTTP(w, v.r, rq.host, v.record)
+	})
+}
+
+// part calls serve and stores the status. serve gets a copy of the visit, because the request is
+// reused and a part may still call its record function.
+func (g *Gateway) part(rq *request, serve func(v *clientRequest, w http.ResponseWriter)) {
+	w := &statusWriter{ResponseWriter: rq.w}
+	defer func() {
+		rq.status = cmp.Or(w.status, http.StatusOK)
+	}()
+	v := rq.clientRequest
+	serve(&v, w)
+}
+
+// statusWriter stores the status of a response. [http.ResponseController] uses Unwrap to get the
+// original writer.
+type statusWriter struct {
+	http.ResponseWriter
+	status int
+}
+
+func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *statusWriter) WriteHeader(status int) {
+	// 1xx are not final.
+	if w.status == 0 && (status >= 200 || status == http.StatusSwitchingProtocols) {
+		w.status = status
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *statusWriter) Write(b []byte) (int, error) {
+	w.status = cmp.Or(w.status, http.StatusOK)
+	return w.ResponseWriter.Write(b)
+}
+
+// Flush implements [http.Flusher], which handlers use for streaming.
+func (w *statusWriter) Flush() {
+	w.status = cmp.Or(w.status, http.StatusOK)
+	_ = http.NewResponseController(w.ResponseWriter).Flush() // errors are the client's hanging up
+}
+
+// served updates the metrics after a request, and releases it.
+func (g *Gateway) served(rq *request) {
+	g.metrics.count(rq.kind, rq.status)
+	if !rq.tracked {
+		g.metrics.untracked.Inc()
+	}
+	if rq.tracked && g.opts.Proxies != nil {
+		g.opts.Proxies.See(rq.r, rq.client.Addr)
+	}
+	if rq.status == http.StatusNotFound && rq.tracked && g.opts.Unmatched != nil {
+		g.opts.Unmatched.Add(rq.client.Host, rq.path, rq.now)
+	}
+	if rq.tracked && g.logger.Enabled(rq.r.Context(), slog.LevelDebug) {
+		g.log(rq)
+	}
+	g.release(rq)
+}
+
+func (m *metrics) count(k kind, status int) {
+	class := status / 100
+	if class < 1 || class > 5 {
+		class = 0
+	}
+	m.requests[k][class].Inc()
+}
+
+// maxKeptParams is the number of query parameters up to which their memory is reused.
+const maxKeptParams = 256
+
+// release makes the memory of a request available for the next one.
+func (g *Gateway) release(rq *request) {
+	g.metrics.inFlight.Add(-1)
+	rq.clientRequest, rq.place = clientRequest{}, place{}
+	if cap(rq.match.Extra) > maxKeptParams {
+		// Don't keep the memory for a very long query.
+		rq.match = table.Match{}
+	}
+	g.requests.Put(rq)
+}
+
+// log writes a line about one request, for debugging rules, unless the client asks not to be
+// tracked. It contains neither the client's address nor the query, which may contain private
+// data.
+func (g *Gateway) log(rq *request) {
+	g.logger.LogAttrs(rq.r.Context(), slog.LevelDebug, "request served",
+		slog.String("kind", rq.kind.String()),
+		slog.String("method", rq.r.Method),
+		slog.String("host", rq.client.Host),
+		slog.String("path", rq.path),
+		slog.Int("status", rq.status),
+		slog.Duration("elapsed", g.opts.Now().Sub(rq.now)))
 }

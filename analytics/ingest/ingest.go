@@ -100,11 +100,11 @@ func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, s
 				p.add(m.message)
 			}
 		case offer <- p:
-			r.opts.Fault("write")
+			r.opts.reach("write")
 			answer, writing = p.answer, batch
 			batch, size, p = nil, 0, newWriteRequest(ctx)
 		case o := <-answer:
-			r.opts.Fault("wrote")
+			r.opts.reach("wrote")
 			if o.err == nil {
 				r.committed(writing, o.rows)
 			} else if err := r.commit(ctx, writing); err != nil {
@@ -359,4 +359,11 @@ func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
+}
+
+// reach passes the name of a step to [Options.Fault], if that is set.
+func (o *Options) reach(step string) {
+	if o.Fault != nil {
+		o.Fault(step)
+	}
 }

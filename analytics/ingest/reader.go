@@ -109,9 +109,6 @@ func New(o Options) *Reader {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}
-	if o.Fault == nil {
-		o.Fault = func(string) {}
-	}
 	return &Reader{
 		opts:   o,
 		log:    o.Logger.With("component", "ingest", "stream", o.Stream),
@@ -204,13 +201,13 @@ func (r *Reader) commit(ctx context.Context, batch []received) error {
 	failures, size := 0, len(batch)
 	for len(batch) > 0 {
 		part := batch[:min(size, len(batch))]
-		r.opts.Fault("write")
+		r.opts.reach("write")
 		messages := make([]store.Message, len(part))
 		for i := range part {
 			messages[i] = part[i].message
 		}
 		result, err := r.opts.Store.Write(ctx, messages)
-		r.opts.Fault("wrote")
+		r.opts.reach("wrote")
 		if err == nil {
 			if failures > 0 {
 				r.log.Info("storing events again")

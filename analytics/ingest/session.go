@@ -28,7 +28,7 @@ const (
 // client library's self-recovering consumer can't be used: if a stream has lost its tail, it
 // would wait for a sequence that doesn't exist yet while new events with lower ones arrive.
 func (r *Reader) session(ctx context.Context) error {
-	r.opts.Fault("session")
+	r.opts.reach("session")
 	conn, err := r.opts.Connect()
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)

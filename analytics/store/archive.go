@@ -352,7 +352,7 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, p part, c chunk) 
 	if err := s.markDeletable(f); err != nil {
 		return f, err
 	}
-	if err := s.opts.Fault("archiving"); err != nil {
+	if err := s.reach("archiving"); err != nil {
 		return f, err
 	}
 	where := p.where(c)
@@ -378,7 +378,7 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, p part, c chunk) 
 			return f, err
 		}
 	}
-	return f, s.opts.Fault("archive written")
+	return f, s.reach("archive written")
 }
 
 // commitArchive records new files, and removes the old ones and the rows in the table. It returns
@@ -439,7 +439,7 @@ func (s *Store) commitArchive(ctx context.Context, p part, epoch int, old, writt
 		if err := s.makeViews(ctx, tx, next); err != nil {
 			return err
 		}
-		return s.opts.Fault("archive recorded")
+		return s.reach("archive recorded")
 	})
 	if err != nil {
 		return false, err
@@ -453,5 +453,5 @@ func (s *Store) commitArchive(ctx context.Context, p part, epoch int, old, writt
 	s.metrics.archivedRows.Add(float64(moved))
 	s.metrics.archiveWait.Observe(time.Since(start).Seconds())
 	s.log.Debug("deleted archived rows from the table", "rows", moved, "elapsed", time.Since(start))
-	return true, s.opts.Fault("archive committed")
+	return true, s.reach("archive committed")
 }

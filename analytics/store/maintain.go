@@ -44,7 +44,7 @@ func (s *Store) Serve(ctx context.Context) error {
 	reread, recounted := false, false
 	var checked *sql.DB // a copy of another node's database must be checked, too
 	for range loop.Every(ctx, maintainInterval) {
-		if err := s.opts.Fault("maintain"); err != nil {
+		if err := s.reach("maintain"); err != nil {
 			return err
 		}
 		if err := lostErr(); err != nil {

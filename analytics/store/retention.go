@@ -53,7 +53,7 @@ func (s *Store) Expire(ctx context.Context, now time.Time) (days int, err error)
 	s.dirty = false
 	s.epoch++ // a move that is under way has rows that are gone now
 	s.log.Info("events beyond the retention removed", "days", len(list))
-	return len(list), s.opts.Fault("expired")
+	return len(list), s.reach("expired")
 }
 
 // Expired reports whether events with this time are older than the retention, so that new ones are
@@ -168,7 +168,7 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 		if err := run(ctx, tx, statements...); err != nil {
 			return err
 		}
-		return s.opts.Fault("expiring")
+		return s.reach("expiring")
 	})
 	if err != nil {
 		return err

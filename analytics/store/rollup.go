@@ -75,7 +75,7 @@ func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (r
 	if err != nil {
 		err = fmt.Errorf("roll up %s: %w", b, err)
 	} else {
-		err = s.opts.Fault("rolling")
+		err = s.reach("rolling")
 	}
 
 	if err := s.mu.LockContext(ctx); err != nil {
@@ -105,7 +105,7 @@ func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (r
 		return true, nil  // rolled back; it is tried again
 	}
 	postpone(b.days)
-	if err := s.opts.Fault("rolled"); err != nil {
+	if err := s.reach("rolled"); err != nil {
 		return false, err
 	}
 	if err := runUnlessLost(func() error { return run(ctx, conn, "COMMIT") }); err != nil {

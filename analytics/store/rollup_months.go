@@ -28,7 +28,7 @@ func (s *Store) RollMonth(ctx context.Context, now time.Time) (rolled bool, err 
 	if err := mergeMonth(ctx, conn, month); err != nil {
 		return false, fmt.Errorf("roll up month %s: %w", monthName(month), err)
 	}
-	if err := s.opts.Fault("rolling month"); err != nil {
+	if err := s.reach("rolling month"); err != nil {
 		return false, err
 	}
 	if err := s.mu.LockContext(ctx); err != nil {
@@ -45,7 +45,7 @@ func (s *Store) RollMonth(ctx context.Context, now time.Time) (rolled bool, err 
 		return false, fmt.Errorf("roll up month %s: %w", monthName(month), err)
 	}
 	s.days.months[month] = true
-	return true, s.opts.Fault("rolled month")
+	return true, s.reach("rolled month")
 }
 
 // beginMonth chooses a month and begins its transaction while no write is under way.

@@ -143,9 +143,6 @@ func Open(o Options) (*Store, error) {
 	if o.Clock == nil {
 		o.Clock = clock.Open(clock.Options{Logger: o.Logger}).Time
 	}
-	if o.Fault == nil {
-		o.Fault = func(string) error { return nil }
-	}
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("open store: %w", err)

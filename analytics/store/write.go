@@ -88,7 +88,7 @@ func (s *Store) write(ctx context.Context, messages []Message, again bool) (Resu
 	}
 	err := s.transact(ctx, func(tx *sql.Tx) error { return w.run(ctx, tx) })
 	if err == nil {
-		err = s.opts.Fault("committed")
+		err = s.reach("committed")
 	}
 	if err != nil {
 		s.metrics.failures.Inc()
@@ -194,7 +194,7 @@ func (w *write) collect(messages []Message) {
 
 // run does the steps of a write. Those that most writes don't need are in other files.
 func (w *write) run(ctx context.Context, tx *sql.Tx) error {
-	if err := w.store.opts.Fault("begun"); err != nil {
+	if err := w.store.reach("begun"); err != nil {
 		return err
 	}
 	touched := map[pullKey]*span{}
@@ -233,7 +233,7 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 	if err := w.storePositions(ctx, tx); err != nil {
 		return fmt.Errorf("store positions: %w", err)
 	}
-	return w.store.opts.Fault("written")
+	return w.store.reach("written")
 }
 
 // hasExpiredDays reports whether a new row isn't later than the last day that --retention has deleted.
@@ -512,4 +512,12 @@ func (s semaphore) LockContext(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// reach passes the name of a step to [Options.Fault], if that is set.
+func (s *Store) reach(step string) error {
+	if s.opts.Fault == nil {
+		return nil
+	}
+	return s.opts.Fault(step)
 }

@@ -1,158 +1,20 @@
-// Package container serves image pulls: everything under /v2/ of a host, according to the OCI
-// distribution specification.
-//
-// The response to a pull depends on the responses of the image's registry, never on the
-// client's User-Agent:
-//
-//   - If a registry requires an anonymous token, the gateway requests it. The client sees no
-//     authentication: manifests are passed on, and for a blob it gets the registry's own
-//     redirect to its storage, unchanged.
-//   - If a registry is known to require no authentication, the client is redirected to it for
-//     manifests and blobs, unless the image is always proxied.
-//   - If a registry requires credentials, the response is 401. If the image allows private
-//     pulls, the 401 names the gateway's own token server, [TokenPath], which forwards the
-//     client's credentials to the registry's.
-//
-// For images that don't allow private pulls, credentials are never sent to a registry. Public
-// manifests are cached, so that many pulls cause one request to the registry; content that
-// required credentials is never cached. Each served request is reported separately; analytics
-// decides which of them belong to one pull.
-//
-// # What is recorded
-//
-// A response that contains a manifest or a blob, or redirects to it (2xx, 304, 3xx), is
-// recorded. So is a request for a manifest that fails because of the registry, as an event that
-// doesn't count. Other errors (404, wrong credentials and so on) are not recorded, because
-// clients cause them. Only a GET of a manifest is countable.
-//
-// # Files
-//
-// A pull of a cached manifest passes these, in this order:
-//
-//   - handler: the endpoints of the API, and errors
-//   - path: the repository and the reference
-//   - pull: redirect, cached manifest or proxy
-//   - failover: the registries of an image, and which one is next
-//   - withdrawn: tags of withdrawn versions
-//   - anonymous: what a registry requires, and its anonymous tokens
-//   - manifests: the cache
-//   - record: the event, with the tag and platform of a digest
-//
-// Requests to registries are in shared (manifests for the cache), proxy (for one client), fetch,
-// transport and response; credentials in tokenserver, credentials, stored and header.
 package container
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
 	"strings"
-	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/distribution/reference"
 
-	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/metric"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
-
-// Origins sends requests to registries, and provides their health.
-type Origins interface {
-	// Transport returns a transport that doesn't follow redirects and limits every wait.
-	Transport() http.RoundTripper
-
-	// Up reports whether to send requests to an origin, named as by [origin.At].
-	Up(origin string) bool
-}
-
-// Options are what a [Handler] needs.
-type Options struct {
-	Origins    Origins
-	Logger     *slog.Logger          // nil disables logging
-	Registerer prometheus.Registerer // nil: metrics are kept but not registered
-
-	// Sources determines the scheme and host with which a client sent its request, for clients
-	// with credentials. If nil, no proxy is trusted.
-	Sources *source.Resolver
-
-	// Locate returns where a client is, for images with mirrors. Nil: mirrors aren't used.
-	Locate func(*http.Request) catalog.Place
-
-	// Packages creates packages for images of collections. If nil, none are created.
-	Packages Packages
-
-	// Vault provides the cluster's stored credentials. It may be nil.
-	Vault Vault
-
-	// PlainCredentials allows clients' credentials to be sent over HTTP to registries that use
-	// it (plain_http). It is for tests only, because anyone on the network can read them.
-	PlainCredentials bool
-}
-
-// Handler serves the registry API of every host. It is safe for concurrent use.
-type Handler struct {
-	pauses      *pauses // sends all requests to registries
-	origins     Origins
-	logger      *slog.Logger
-	metrics     *metrics
-	anonymous   *anonymousAuth
-	metadata    *metadataCache
-	tagRequests *tagRequests
-	manifests   *manifests
-	buffers     *buffers
-
-	firstPulls *firstPulls
-	locate     func(*http.Request) catalog.Place
-	mirrored   *origin.Cache[string, bool] // by URL, whether an open mirror has it
-
-	versionDigests *origin.Cache[manifestKey, string] // of withdrawn versions and those before them
-
-	vault       Vault
-	vaultTokens *origin.Cache[vaultKey, string] // Authorization headers; empty if the registry requires none
-	problems    *origin.Cache[problemKey, struct{}]
-	logins      *logins
-
-	sources          *source.Resolver
-	plainCredentials bool
-}
-
-// New returns a handler.
-func New(opts Options) *Handler {
-	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
-	sources := cmp.Or(opts.Sources, source.New(nil))
-	m := newMetrics(opts.Registerer)
-	pauses := newPauses(opts.Origins.Transport())
-	logger = logger.With("component", "container")
-	return &Handler{
-		pauses:      pauses,
-		origins:     opts.Origins,
-		logger:      logger,
-		metrics:     m,
-		anonymous:   newAnonymousAuth(pauses.as(0), m),
-		metadata:    newMetadataCache(),
-		tagRequests: newTagRequests(),
-		manifests:   newManifests(),
-		buffers:     newBuffers(),
-
-		firstPulls: newFirstPulls(opts.Packages, logger, m),
-		locate:     opts.Locate,
-		mirrored:   newCache[string, bool](maxHas, probeTimeout),
-
-		versionDigests: newCache[manifestKey, string](maxTagged, wholeTimeout),
-
-		vault:       opts.Vault,
-		vaultTokens: newCache[vaultKey, string](maxTokens, storedTimeout),
-		problems:    newCache[problemKey, struct{}](maxProblems, 0),
-		logins:      newLogins(),
-
-		sources:          sources,
-		plainCredentials: opts.PlainCredentials,
-	}
-}
 
 // images are the methods of [table.Host] that a request uses.
 type images interface {
@@ -214,6 +76,32 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, rec
 	e.write(w, r)
 }
 
+// answer serves one endpoint.
+func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host images, record table.RecordFunc) error {
+	if t.kind == apiBase {
+		// Clients check here, and some only here, whether they have to log in. On hosts with
+		// private images they do; without credentials, they then get an anonymous token. On
+		// other hosts, clients see no authentication.
+		if host.HasPrivateImages() {
+			if p, ok := bearerOf(r); !ok || p.kind == tokenRefresh {
+				return refuse(http.StatusUnauthorized, codeUnauthorized, "authentication required")
+			}
+		}
+		header := w.Header()
+		header.Set("Content-Type", "application/json; charset=utf-8")
+		header.Set("Content-Length", "2")
+		h.metrics.answers.WithLabelValues(t.kind.String(), "ok").Inc()
+		w.WriteHeader(http.StatusOK)
+		if r.Method == http.MethodGet {
+			_, _ = w.Write([]byte("{}"))
+		}
+		return nil
+	}
+	return h.pull(w, r, t, host.Image(t.name), record)
+}
+
+func readOnly(method string) bool { return method == http.MethodGet || method == http.MethodHead }
+
 // loggerFor returns the logger for a request. It discards everything if the client asks not to
 // be tracked.
 func (h *Handler) loggerFor(r *http.Request) *slog.Logger {
@@ -241,80 +129,176 @@ func refusalFor(err error) *refusal {
 	return unreachable(err)
 }
 
-// answer serves one endpoint.
-func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host images, record table.RecordFunc) error {
-	if t.kind == apiBase {
-		// Clients check here, and some only here, whether they have to log in. On hosts with
-		// private images they do; without credentials, they then get an anonymous token. On
-		// other hosts, clients see no authentication.
-		if host.HasPrivateImages() {
-			if p, ok := bearerOf(r); !ok || p.kind == tokenRefresh {
-				return refuse(http.StatusUnauthorized, codeUnauthorized, "authentication required")
-			}
+// kind is an endpoint of the registry API.
+type kind uint8
+
+// The read endpoints of the distribution specification.
+const (
+	apiBase   kind = iota + 1 // end-1: /v2/
+	manifest                  // end-3
+	blob                      // end-2
+	tags                      // end-8
+	referrers                 // end-12
+)
+
+// String returns the kind as a label of metrics.
+func (k kind) String() string {
+	return [...]string{"other", "base", "manifest", "blob", "tags", "referrers"}[k]
+}
+
+// target is a parsed path under /v2/.
+type target struct {
+	kind      kind
+	name      string // the repository, as the client calls it
+	reference string // of manifests: a tag or a digest; of blobs and referrers: a digest
+}
+
+// byDigest reports whether the reference is a digest. A tag has no colon.
+func (t target) byDigest() bool { return strings.IndexByte(t.reference, ':') >= 0 }
+
+// rest returns the path after the repository, for a request to a registry. Tags and digests need no
+// escaping.
+func (t target) rest() string {
+	switch t.kind {
+	case manifest:
+		return "manifests/" + t.reference
+	case blob:
+		return "blobs/" + t.reference
+	case referrers:
+		return "referrers/" + t.reference
+	default:
+		return "tags/list"
+	}
+}
+
+// IsAPI reports whether an escaped path under /v2/ has the form of a request to a registry.
+func IsAPI(escaped string) bool {
+	rest, ok := strings.CutPrefix(escaped, "/v2/")
+	if !ok || rest == "" || rest[0] == '_' {
+		return escaped == "/v2" || ok
+	}
+	return slices.ContainsFunc([]string{"/manifests/", "/blobs/", "/tags/list", "/referrers/"}, func(part string) bool { return strings.Contains(rest, part) })
+}
+
+// maxPath is the length of the longest accepted path, in bytes. A valid name (255 bytes) and
+// reference fit even if every byte is escaped.
+const maxPath = 2048
+
+// parsePath splits an escaped path. Names and references are checked with the grammar of
+// package reference, so that they can't change the meaning of a URL: no "..", no empty segment,
+// no escaped slash.
+func parsePath(escaped string) (target, error) {
+	if escaped == "/v2" || escaped == "/v2/" {
+		return target{kind: apiBase}, nil
+	}
+	rest, ok := strings.CutPrefix(escaped, "/v2/")
+	if !ok {
+		return target{}, refuse(http.StatusNotFound, codeUnsupported, "the registry API has no such path")
+	}
+	if len(rest) > maxPath {
+		return target{}, refuse(http.StatusBadRequest, codeNameInvalid, "repository name or reference is too long")
+	}
+	if strings.IndexByte(rest, '%') >= 0 {
+		// Some clients escape the colon of a digest. An escaped slash would
+		// make one segment two.
+		if strings.Contains(strings.ToLower(rest), "%2f") {
+			return target{}, refuse(http.StatusBadRequest, codeNameInvalid, "the repository name must not contain an escaped slash")
 		}
-		header := w.Header()
-		header.Set("Content-Type", "application/json; charset=utf-8")
-		header.Set("Content-Length", "2")
-		h.metrics.answers.WithLabelValues(t.kind.String(), "ok").Inc()
-		w.WriteHeader(http.StatusOK)
-		if r.Method == http.MethodGet {
-			_, _ = w.Write([]byte("{}"))
+		decoded, err := url.PathUnescape(rest)
+		if err != nil {
+			return target{}, refuse(http.StatusBadRequest, codeNameInvalid, "invalid escape sequence in the path")
 		}
-		return nil
+		rest = decoded
 	}
-	return h.pull(w, r, t, host.Image(t.name), record)
+	if rest == "_catalog" {
+		return target{}, refuse(http.StatusNotFound, codeUnsupported, "this registry does not list its repositories")
+	}
+
+	t, ok := splitPath(rest)
+	if !ok {
+		return target{}, refuse(http.StatusNotFound, codeUnsupported, "the registry API has no such path")
+	}
+	if !validName(t.name) {
+		return target{}, refuse(http.StatusBadRequest, codeNameInvalid, "invalid repository name")
+	}
+	switch {
+	case t.kind == tags:
+	case t.kind == manifest && !t.byDigest():
+		if !validTag.MatchString(t.reference) {
+			return target{}, refuse(http.StatusNotFound, codeManifestUnknown, "invalid tag")
+		}
+	case !validDigest(t.reference):
+		return target{}, refuse(http.StatusBadRequest, codeDigestInvalid, "invalid digest")
+	}
+	return t, nil
 }
 
-func readOnly(method string) bool { return method == http.MethodGet || method == http.MethodHead }
-
-type metrics struct {
-	answers       *prometheus.CounterVec
-	tokens        *prometheus.CounterVec
-	firstPulls    *prometheus.CounterVec
-	logins        *prometheus.CounterVec
-	gatewayLogins *prometheus.CounterVec
-	stored        *prometheus.CounterVec
-	streamed      prometheus.Counter
-	cut           prometheus.Counter
+// splitPath parses a path from its end, because a repository can have segments named "manifests" or
+// "blobs".
+func splitPath(path string) (target, bool) {
+	if name, ok := strings.CutSuffix(path, "/tags/list"); ok {
+		return target{kind: tags, name: name}, true
+	}
+	head, ref, ok := cutLast(path)
+	if !ok {
+		return target{}, false
+	}
+	name, word, ok := cutLast(head)
+	if !ok {
+		return target{}, false
+	}
+	t := target{name: name, reference: ref}
+	switch word {
+	case "manifests":
+		t.kind = manifest
+	case "blobs":
+		t.kind = blob
+	case "referrers":
+		t.kind = referrers
+	default:
+		return target{}, false
+	}
+	return t, true
 }
 
-func newMetrics(reg prometheus.Registerer) *metrics {
-	set := metric.NewSet("container")
-	m := &metrics{
-		answers:       set.CounterVec("answers_total", "Registry API responses (/v2/), by kind of request and result.", "kind", "outcome"),
-		tokens:        set.CounterVec("token_requests_total", "Anonymous tokens requested from token servers of registries.", "outcome"),
-		firstPulls:    set.CounterVec("first_pulls_total", "First pulls of images in collections, by result of creating their package.", "outcome"),
-		logins:        set.CounterVec("logins_total", "Client credentials forwarded to token servers of registries.", "outcome"),
-		gatewayLogins: set.CounterVec("guest_logins_total", "Logins with gateway tokens, for images served with stored credentials.", "outcome"),
-		stored:        set.CounterVec("stored_logins_total", "Stored credentials sent to token servers of registries.", "outcome"),
-		streamed:      set.Counter("streamed_bytes_total", "Bytes of blobs streamed through the gateway because the registry did not redirect."),
-		cut:           set.Counter("cut_streams_total", "Streamed blobs interrupted by the registry or the client."),
+func cutLast(path string) (before, after string, ok bool) {
+	i := strings.LastIndexByte(path, '/')
+	if i < 0 {
+		return "", path, false
 	}
-	set.MustRegister(reg)
-	return m
+	return path[:i], path[i+1:], true
 }
 
-// newCache returns a cache for a number of values, each of which is fetched within timeout.
-func newCache[K comparable, V any](values int64, timeout time.Duration) *origin.Cache[K, V] {
-	return origin.NewCache(origin.CacheOptions[K, V]{Limit: values, Timeout: timeout})
+// validName checks a repository's name: path components of lower-case letters and digits, separated by
+// one dot, one or two underscores or any number of dashes.
+func validName(name string) bool {
+	return len(name) <= reference.RepositoryNameTotalLengthMax && nameGrammar.MatchString(name)
 }
 
-// must returns v. It is for caches, which fail only if their size isn't positive.
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
+var (
+	nameGrammar   = regexp.MustCompile(`^[a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*$`)
+	validTag      = regexp.MustCompile("^(?:" + reference.TagRegexp.String() + ")$")
+	digestGrammar = regexp.MustCompile("^(?:" + reference.DigestRegexp.String() + ")$")
+)
+
+// maxDigest is the length of the longest accepted digest, in bytes: the hex of SHA-512 and a long
+// name of the algorithm.
+const maxDigest = 256
+
+// validDigest accepts any algorithm of the grammar, because a registry may support more, but
+// checks the length for known ones. The image specification requires lower case for the
+// algorithm's name, which the grammar of references doesn't.
+func validDigest(digest string) bool {
+	algorithm, encoded, _ := strings.Cut(digest, ":")
+	switch algorithm {
+	case "sha256":
+		return len(encoded) == 64 && lowerHex(encoded)
+	case "sha512":
+		return len(encoded) == 128 && lowerHex(encoded)
 	}
-	return v
+	return len(digest) <= maxDigest && algorithm == strings.ToLower(algorithm) && digestGrammar.MatchString(digest)
 }
 
-// getOrCreate returns the value of a key, and creates it if it is missing.
-func getOrCreate[K comparable, V any](c *lru.Cache[K, V], key K, create func() V) V {
-	if value, ok := c.Get(key); ok {
-		return value
-	}
-	value := create()
-	if other, there, _ := c.PeekOrAdd(key, value); there {
-		return other
-	}
-	return value
+func lowerHex(s string) bool {
+	return strings.Trim(s, "0123456789abcdef") == ""
 }

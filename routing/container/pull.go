@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -68,7 +69,10 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		p.addMirrors()
 		p.prefer()
 	}
-	err := p.avoidWithdrawn()
+	var err error
+	if pkg := p.withdrawals(); pkg != nil {
+		err = p.avoidWithdrawn(pkg)
+	}
 	if err == nil {
 		err = p.serve()
 	}
@@ -286,4 +290,12 @@ func (p *pull) write(b []byte) error {
 	}
 	_, err := p.w.Write(b)
 	return err
+}
+
+// withdrawals returns the package if versions of it are withdrawn, and else nil.
+func (p *pull) withdrawals() *catalog.Package {
+	if pkg := p.rule.Package; pkg != nil && pkg.HasWithdrawals() {
+		return pkg
+	}
+	return nil
 }

@@ -1,5 +1,10 @@
 package table
 
+import (
+	"hash/maphash"
+	"math/bits"
+)
+
 // pages is a persistent hash table from 64-bit hashes to values. It uses extendible hashing
 // (Fagin, Nievergelt, Pippenger and Strong, 1979), in which an update copies one page and the
 // directory, or nothing if they were created in the same step.
@@ -255,3 +260,10 @@ func (t *pages[V]) all(f func(hash uint64, val V) bool) bool {
 	}
 	return true
 }
+
+// seed is random, so that nobody can choose texts with colliding hashes.
+var seed = maphash.MakeSeed()
+
+func hashOf(s string) uint64 { return maphash.String(seed, s) }
+
+func mix(h, x uint64) uint64 { return (bits.RotateLeft64(h, 23) ^ x) * 0x9e3779b97f4a7c15 }

@@ -10,6 +10,62 @@ import (
 	"github.com/tallygate/tallygate/routing/template"
 )
 
+// Host returns a host by its normalized name (lower case, no port, no trailing dot), or nil if
+// it isn't served. The hosts of an owner's former name are those of the present one.
+func (t *Table) Host(name string) *Host {
+	if h := t.served(name); h != nil {
+		return h
+	}
+	owner, _, ok := t.ownHost(name)
+	if !ok || owner == "" {
+		return nil
+	}
+	if owner = t.src.CurrentName(owner); owner == "" {
+		return nil
+	}
+	_, rest, _ := strings.Cut(name, ".")
+	return t.served(owner + "." + rest)
+}
+
+func (t *Table) served(name string) *Host {
+	slot := t.hosts.get(nonZero(hashOf(name)))
+	if !slot.patterns.ready() {
+		return nil
+	}
+	for h := slot.host; h != nil; h = h.other {
+		if h.serves && h.is(name) {
+			return h
+		}
+	}
+	return nil
+}
+
+// Address returns the names at which people reach the gateway, or nil. Its other fields may be outdated. t may be nil.
+func (t *Table) Address() *catalog.Address {
+	if t == nil {
+		return nil
+	}
+	return t.address
+}
+
+// BaseDomain returns the suffix of the cluster's own hosts.
+func (t *Table) BaseDomain() string { return t.base }
+
+// FormerBases returns the base domains that the gateway's address has replaced.
+func (t *Table) FormerBases() []string { return t.former }
+
+// ready always returns true. Calling it early loads the data for a search into the CPU's cache
+// while the request is prepared.
+func (f finder) ready() bool {
+	switch {
+	case f.rule != nil:
+		return f.rule.ready()
+	case f.bucket != nil:
+		return f.bucket.count|f.bucket.inside[0].count|f.bucket.inside[3].count != 0
+	}
+	return true
+}
+
 // HostKind is the kind of a host name.
 type HostKind uint8
 

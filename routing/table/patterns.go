@@ -1,7 +1,6 @@
 package table
 
 import (
-	"hash/maphash"
 	"math/bits"
 	"slices"
 
@@ -30,13 +29,6 @@ const (
 	// maxSegment is how many of a path's segments tuples look at.
 	maxSegment = 64
 )
-
-// seed is random, so that nobody can choose texts with colliding hashes.
-var seed = maphash.MakeSeed()
-
-func hashOf(s string) uint64 { return maphash.String(seed, s) }
-
-func mix(h, x uint64) uint64 { return (bits.RotateLeft64(h, 23) ^ x) * 0x9e3779b97f4a7c15 }
 
 // finder is a persistent set of rules: nothing, one rule, or a bucket.
 type finder struct {
@@ -173,18 +165,6 @@ func literalOf(r *patternRule, segments []template.Segment, skip int) (tuple, ui
 	}
 	c := choices[skip]
 	return c.tuple, nonZero(mix(c.initialHash(), c.key))
-}
-
-// ready always returns true. Calling it early loads the data for a search into the CPU's cache
-// while the request is prepared.
-func (f finder) ready() bool {
-	switch {
-	case f.rule != nil:
-		return f.rule.ready()
-	case f.bucket != nil:
-		return f.bucket.count|f.bucket.inside[0].count|f.bucket.inside[3].count != 0
-	}
-	return true
 }
 
 // insert adds a rule.

@@ -132,36 +132,6 @@ func (t *Table) Update(src View, changes []catalog.Change) *Table {
 	return c.t
 }
 
-// Host returns a host by its normalized name (lower case, no port, no trailing dot), or nil if
-// it isn't served. The hosts of an owner's former name are those of the present one.
-func (t *Table) Host(name string) *Host {
-	if h := t.served(name); h != nil {
-		return h
-	}
-	owner, _, ok := t.ownHost(name)
-	if !ok || owner == "" {
-		return nil
-	}
-	if owner = t.src.CurrentName(owner); owner == "" {
-		return nil
-	}
-	_, rest, _ := strings.Cut(name, ".")
-	return t.served(owner + "." + rest)
-}
-
-func (t *Table) served(name string) *Host {
-	slot := t.hosts.get(nonZero(hashOf(name)))
-	if !slot.patterns.ready() {
-		return nil
-	}
-	for h := slot.host; h != nil; h = h.other {
-		if h.serves && h.is(name) {
-			return h
-		}
-	}
-	return nil
-}
-
 // claimed returns an owner's host, whether it is served or not, or nil.
 func (t *Table) claimed(name, owner string) *Host {
 	h := t.hosts.get(nonZero(hashOf(name))).host
@@ -213,20 +183,6 @@ func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
 
 // PackageByID returns a package by ID, or nil.
 func (t *Table) PackageByID(id string) *catalog.Package { return t.src.Package(id) }
-
-// BaseDomain returns the suffix of the cluster's own hosts.
-func (t *Table) BaseDomain() string { return t.base }
-
-// FormerBases returns the base domains that the gateway's address has replaced.
-func (t *Table) FormerBases() []string { return t.former }
-
-// Address returns the names at which people reach the gateway, or nil. Its other fields may be outdated. t may be nil.
-func (t *Table) Address() *catalog.Address {
-	if t == nil {
-		return nil
-	}
-	return t.address
-}
 
 // Reserves reports whether the gateway itself serves a path on a host, before any route.
 func (t *Table) Reserves(host, path string) bool {
