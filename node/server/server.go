@@ -43,7 +43,6 @@ import (
 	"time"
 
 	"github.com/thejerf/suture/v4"
-
 )
 
 // Options configure a Server.

@@ -1,4 +1,4 @@
-// Package badge draws badges for READMEs as SVG. For the same text, colors, logo and links, the
+// Package badge draws badges for READMEs as SVG. For the same text, colors and logo, the
 // output is identical to that of npm badge-maker 6.0.0, so that badges of Tallygate and
 // shields.io look alike next to each other. Golden files check this. Only letters that are newer
 // than Unicode 15 may differ in case.
@@ -53,14 +53,6 @@ type Badge struct {
 
 	Logo string // URL of an image, usually of a [Logo]; empty: none
 
-	// LeftLink and RightLink are the links of the two sides, for SVG that is embedded in a page.
-	// LeftLink alone applies to the whole badge.
-	LeftLink, RightLink string
-
-	// IDSuffix makes the ids of several badges on one page unique. It may contain letters,
-	// digits, - and _.
-	IDSuffix string
-
 	Style Style // empty or unknown: flat
 }
 
@@ -73,8 +65,7 @@ const (
 // SVG draws the badge.
 func (b Badge) SVG() []byte {
 	d := drawing{
-		label: trim(b.Label), message: trim(b.Message),
-		left: valid(b.LeftLink), right: valid(b.RightLink), logo: valid(b.Logo), suffix: b.IDSuffix,
+		label: trim(b.Label), message: trim(b.Message), logo: valid(b.Logo),
 		color: svgColor(valid(b.Color)), labelColor: svgColor(valid(b.LabelColor)),
 	}
 	d.color = cmp.Or(d.color, defaultColor)
@@ -102,23 +93,14 @@ const logoSize = 14 // pixels
 
 // drawing is the state of drawing a badge. Lengths are in pixels.
 type drawing struct {
-	label, message string
-	color          string
-	labelColor     string // empty: default
-	left, right    string // links
-	logo           string
-	suffix         string
-
+	label, message         string
+	color                  string
+	labelColor             string // empty: default
+	logo                   string
 	logoWidth, logoPadding float64
 
 	out svg
 }
-
-// bothLinks reports whether both sides have their own link.
-func (d *drawing) bothLinks() bool { return d.left != "" && d.right != "" }
-
-// wholeLink reports whether one link spans the badge.
-func (d *drawing) wholeLink() bool { return d.left != "" && d.right == "" }
 
 // title returns the text for screen readers.
 func (d *drawing) title() string {
@@ -128,30 +110,14 @@ func (d *drawing) title() string {
 	return d.label + ": " + d.message
 }
 
-// frame draws the root element around the body. A badge with two links isn't one image for
-// screen readers, but two links with their own text.
+// frame draws the root element around the body.
 func (d *drawing) frame(width, height float64, body func()) {
 	title := d.title()
 	d.out.tag("svg").str("xmlns", "http://www.w3.org/2000/svg").num("width", width).num("height", height)
-	if d.bothLinks() {
-		d.out.open()
-	} else {
-		d.out.str("role", "img").str("aria-label", title).open()
-		d.out.tag("title").open().text(title).end("title")
-	}
-	if d.wholeLink() {
-		d.link(d.left, body)
-	} else {
-		body()
-	}
-	d.out.end("svg")
-}
-
-// link draws a link.
-func (d *drawing) link(to string, body func()) {
-	d.out.tag("a").str("target", "_blank").str("href", to).open()
+	d.out.str("role", "img").str("aria-label", title).open()
+	d.out.tag("title").open().text(title).end("title")
 	body()
-	d.out.end("a")
+	d.out.end("svg")
 }
 
 // image draws the logo, if any, vertically centered.
@@ -162,9 +128,6 @@ func (d *drawing) image(x, height float64) {
 	d.out.tag("image").num("x", x).num("y", 0.5*(height-logoSize)).
 		num("width", d.logoWidth).num("height", logoSize).str("href", d.logo).empty()
 }
-
-// clickable draws the invisible area of a link.
-const clickable = "rgba(0,0,0,0)"
 
 // trim removes white space around a text.
 func trim(s string) string { return strings.TrimFunc(valid(s), isSpace) }

@@ -34,7 +34,7 @@ func TestUnknownStylesAreFlat(t *testing.T) {
 func TestInvalidUTF8ProducesValidXML(t *testing.T) {
 	const broken = "a\xffb\xc3"
 	for _, s := range Styles() {
-		b := Badge{Label: broken, Message: broken, Logo: broken, LeftLink: broken, RightLink: broken, Color: broken, Style: s}
+		b := Badge{Label: broken, Message: broken, Logo: broken, Color: broken, Style: s}
 		wellFormed(t, b.SVG())
 	}
 }
@@ -76,19 +76,19 @@ func controls(r rune) bool {
 }
 
 func FuzzSVG(f *testing.F) {
-	f.Add("label", "message", "red", "#abc", "logo", "https://a.test", "https://b.test", uint8(0))
-	f.Add("", "", "", "", "", "", "", uint8(4))
-	f.Add("<a>&\"'", "]]>", "rgb(1,2,3)", "hsl(1,2%,3%)", "\"/><script>", "javascript:1", "'", uint8(3))
-	f.Add("ß", "\U00010428", "", " gold", "", "", "", uint8(4))
-	f.Fuzz(func(t *testing.T, label, message, color, labelColor, logo, left, right string, style uint8) {
-		for _, s := range []string{label, message, color, labelColor, logo, left, right} {
+	f.Add("label", "message", "red", "#abc", "logo", uint8(0))
+	f.Add("", "", "", "", "", uint8(4))
+	f.Add("<a>&\"'", "]]>", "rgb(1,2,3)", "hsl(1,2%,3%)", "\"/><script>", uint8(3))
+	f.Add("ß", "\U00010428", "", " gold", "", uint8(4))
+	f.Fuzz(func(t *testing.T, label, message, color, labelColor, logo string, style uint8) {
+		for _, s := range []string{label, message, color, labelColor, logo} {
 			if strings.ContainsFunc(s, controls) {
 				t.Skip("XML can't represent the text")
 			}
 		}
 		wellFormed(t, Badge{
 			Label: label, Message: message, Color: color, LabelColor: labelColor,
-			Logo: logo, LeftLink: left, RightLink: right, Style: Styles()[int(style)%len(Styles())],
+			Logo: logo, Style: Styles()[int(style)%len(Styles())],
 		}.SVG())
 	})
 }

@@ -26,8 +26,7 @@ func TestBadgesMatchBadgeMaker(t *testing.T) {
 	for n := 1; lines.Scan(); n++ {
 		var c struct {
 			Badge struct {
-				Label, Message, Style, Color, LabelColor, IDSuffix string
-				Links                                              []string
+				Label, Message, Style, Color, LabelColor string
 			}
 			Logo *struct{ Name, Color string }
 			SVG  string
@@ -35,11 +34,9 @@ func TestBadgesMatchBadgeMaker(t *testing.T) {
 		if err := json.Unmarshal(lines.Bytes(), &c); err != nil {
 			t.Fatalf("line %d: %v", n, err)
 		}
-		links := append(c.Badge.Links, "", "")
 		b := Badge{
 			Label: c.Badge.Label, Message: c.Badge.Message, Style: Style(c.Badge.Style),
 			Color: c.Badge.Color, LabelColor: c.Badge.LabelColor,
-			LeftLink: links[0], RightLink: links[1], IDSuffix: c.Badge.IDSuffix,
 		}
 		if c.Logo != nil {
 			logo, ok := FindLogo(c.Logo.Name)

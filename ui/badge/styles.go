@@ -39,7 +39,6 @@ type flatSide struct {
 	margin    float64 // space left of the text, without padding
 	width     float64
 	color     string // background color
-	link      string
 }
 
 // flat draws badges in the styles flat, flat-square and plastic.
@@ -64,10 +63,7 @@ func (d *drawing) flat(style Style) {
 func (d *drawing) flatSides() (left, right flatSide) {
 	logo := d.logoWidth + d.logoPadding
 	left = flatSide{text: d.label, margin: logo + 1, color: d.labelColor}
-	right = flatSide{text: d.message, color: d.color, link: d.right}
-	if !d.wholeLink() {
-		left.link = d.left
-	}
+	right = flatSide{text: d.message, color: d.color}
 	// An empty label with a color still has its own side.
 	labelled := d.label != "" || d.labelColor != ""
 	switch {
@@ -106,12 +102,9 @@ func (d *drawing) flatSides() (left, right flatSide) {
 // flatDefinitions draws the elements that others refer to: the blur of shadows, the gradient and
 // the rounded outline.
 func (d *drawing) flatDefinitions(style Style, look flatLook, width float64) {
-	blur := func() {
-		d.out.tag("filter").str("id", "blur").open()
-		d.out.tag("feGaussianBlur").str("stdDeviation", "16").empty().end("filter")
-	}
-	blur()
-	d.out.tag("linearGradient").join("id", "s", d.suffix).str("x2", "0").str("y2", "100%").open()
+	d.out.tag("filter").str("id", "blur").open()
+	d.out.tag("feGaussianBlur").str("stdDeviation", "16").empty().end("filter")
+	d.out.tag("linearGradient").str("id", "s").str("x2", "0").str("y2", "100%").open()
 	if style == Plastic {
 		d.stop("0", "#fff", ".7")
 		d.stop(".1", "#aaa", ".1")
@@ -122,7 +115,7 @@ func (d *drawing) flatDefinitions(style Style, look flatLook, width float64) {
 		d.stop("1", "", ".1")
 	}
 	d.out.end("linearGradient")
-	d.out.tag("clipPath").join("id", "r", d.suffix).open()
+	d.out.tag("clipPath").str("id", "r").open()
 	d.out.tag("rect").num("width", width).num("height", look.height).num("rx", look.roundness).empty()
 	d.out.end("clipPath")
 }
@@ -139,7 +132,7 @@ func (d *drawing) stop(offset, color, opacity string) {
 func (d *drawing) flatBackground(look flatLook, left, right flatSide) {
 	d.out.tag("g")
 	if look.gradient {
-		d.out.join("clip-path", "url(#r", d.suffix, ")").open()
+		d.out.str("clip-path", "url(#r)").open()
 	} else {
 		d.out.str("shape-rendering", "crispEdges").open()
 	}
@@ -148,31 +141,16 @@ func (d *drawing) flatBackground(look flatLook, left, right flatSide) {
 		str("fill", right.color).empty()
 	if look.gradient {
 		d.out.tag("rect").num("width", left.width+right.width).num("height", look.height).
-			join("fill", "url(#s", d.suffix, ")").empty()
+			str("fill", "url(#s)").empty()
 	}
 	d.out.end("g")
 }
 
-// flatText draws the text of one side with its link, if any.
+// flatText draws the text of one side.
 func (d *drawing) flatText(look flatLook, side flatSide) {
-	switch {
-	case side.text == "":
-	case side.link == "":
-		d.flatLetters(look, side)
-	default:
-		d.link(side.link, func() {
-			x := 0.0
-			if side.margin > 1 {
-				x = side.margin + 1
-			}
-			d.out.tag("rect").num("width", side.width).num("x", x).num("height", look.height).
-				str("fill", clickable).empty()
-			d.flatLetters(look, side)
-		})
+	if side.text == "" {
+		return
 	}
-}
-
-func (d *drawing) flatLetters(look flatLook, side flatSide) {
 	x := textScale * (side.margin + 0.5*side.textWidth + flatPadding)
 	length := textScale * side.textWidth
 	text, shadow := textColors(side.color)
@@ -258,26 +236,9 @@ func (d *drawing) forTheBadge() {
 			str("text-rendering", "geometricPrecision").str("font-size", "100").open()
 		d.image(bigLogoMargin, bigHeight)
 		if d.label != "" {
-			letters := func() { d.bigLetters(d.label, labelX, labelWidth, labelColor, false) }
-			if d.left == "" || d.wholeLink() {
-				letters()
-			} else {
-				d.link(d.left, func() {
-					d.out.tag("rect").num("width", left).num("height", bigHeight).str("fill", clickable).empty()
-					letters()
-				})
-			}
+			d.bigLetters(d.label, labelX, labelWidth, labelColor, false)
 		}
-		letters := func() { d.bigLetters(d.message, messageX, messageWidth, d.color, true) }
-		if d.right == "" {
-			letters()
-		} else {
-			d.link(d.right, func() {
-				d.out.tag("rect").num("width", right).num("height", bigHeight).num("x", left).
-					str("fill", clickable).empty()
-				letters()
-			})
-		}
+		d.bigLetters(d.message, messageX, messageWidth, d.color, true)
 		d.out.end("g")
 	})
 }
@@ -327,14 +288,12 @@ func (d *drawing) social() {
 	}
 
 	d.frame(width, socialHeight, func() {
-		d.out.tag("style").open().
-			text("a:hover #llink").text(d.suffix).text("{fill:url(#b").text(d.suffix).
-			text(");stroke:#ccc}a:hover #rlink").text(d.suffix).text("{fill:#4183c4}").end("style")
-		d.out.tag("linearGradient").join("id", "a", d.suffix).str("x2", "0").str("y2", "100%").open()
+		d.out.tag("style").open().text("a:hover #llink{fill:url(#b);stroke:#ccc}a:hover #rlink{fill:#4183c4}").end("style")
+		d.out.tag("linearGradient").str("id", "a").str("x2", "0").str("y2", "100%").open()
 		d.stop("0", "#fcfcfc", "0")
 		d.stop("1", "", ".1")
 		d.out.end("linearGradient")
-		d.out.tag("linearGradient").join("id", "b", d.suffix).str("x2", "0").str("y2", "100%").open()
+		d.out.tag("linearGradient").str("id", "b").str("x2", "0").str("y2", "100%").open()
 		d.stop("0", "#ccc", ".1")
 		d.stop("1", "", ".1")
 		d.out.end("linearGradient")
@@ -348,11 +307,8 @@ func (d *drawing) social() {
 		d.out.end("g")
 		d.image(socialLabelPadding, socialHeight)
 
-		hidden := "true" // the root element has a title
-		if d.bothLinks() {
-			hidden = "false"
-		}
-		d.out.tag("g").str("aria-hidden", hidden).str("fill", "#333").str("text-anchor", "middle").
+		// The root element has a title.
+		d.out.tag("g").str("aria-hidden", "true").str("fill", "#333").str("text-anchor", "middle").
 			str("font-family", socialFonts).str("text-rendering", "geometricPrecision").
 			str("font-weight", "700").str("font-size", "110px").str("line-height", "14px").open()
 		d.socialLabel(textScale*(logo+labelWidth/2+socialLabelPadding), textScale*labelWidth, left)
@@ -369,49 +325,24 @@ func (d *drawing) socialBubble(x, width float64) {
 		str("rx", "2").str("fill", "#fafafa").empty()
 	d.out.tag("rect").num("x", x).str("y", "7.5").str("width", ".5").str("height", "5").
 		str("stroke", "#fafafa").empty()
-	d.out.tag("path").join("d", "M", number(x+0.5), " 6.5 l-3 3v1 l3 3").str("fill", "#fafafa").empty()
+	d.out.tag("path").str("d", "M"+number(x+0.5)+" 6.5 l-3 3v1 l3 3").str("fill", "#fafafa").empty()
 }
 
 // socialLabel draws the text of the label, centered at x.
 func (d *drawing) socialLabel(x, length, width float64) {
-	button := func() {
-		d.out.tag("rect").join("id", "llink", d.suffix).str("stroke", "#d5d5d5").join("fill", "url(#a", d.suffix, ")").
-			str("x", ".5").str("y", ".5").num("width", width).num("height", socialInner).str("rx", "2").empty()
-	}
-	letters := func() {
-		d.socialShadow(d.label, x, length)
-		d.out.tag("text").num("x", x).num("y", socialTextY).str("transform", textTransform).
-			num("textLength", length).open().text(d.label).end("text")
-	}
-	if d.left == "" || d.wholeLink() {
-		button()
-		letters()
-		return
-	}
-	// The button covers the text to receive hover events.
-	d.link(d.left, func() {
-		letters()
-		button()
-	})
+	d.out.tag("rect").str("id", "llink").str("stroke", "#d5d5d5").str("fill", "url(#a)").
+		str("x", ".5").str("y", ".5").num("width", width).num("height", socialInner).str("rx", "2").empty()
+	d.socialShadow(d.label, x, length)
+	d.out.tag("text").num("x", x).num("y", socialTextY).str("transform", textTransform).
+		num("textLength", length).open().text(d.label).end("text")
 }
 
 // socialMessage draws the text of the message.
 func (d *drawing) socialMessage(left, width, length float64) {
 	x := textScale * (left + width/2)
-	letters := func() {
-		d.socialShadow(d.message, x, length)
-		d.out.tag("text").join("id", "rlink", d.suffix).num("x", x).num("y", socialTextY).
-			str("transform", textTransform).num("textLength", length).open().text(d.message).end("text")
-	}
-	if d.right == "" {
-		letters()
-		return
-	}
-	d.link(d.right, func() {
-		d.out.tag("rect").num("width", width+1).num("x", left).num("height", socialInner+1).
-			str("fill", clickable).empty()
-		letters()
-	})
+	d.socialShadow(d.message, x, length)
+	d.out.tag("text").str("id", "rlink").num("x", x).num("y", socialTextY).
+		str("transform", textTransform).num("textLength", length).open().text(d.message).end("text")
 }
 
 func (d *drawing) socialShadow(text string, x, length float64) {

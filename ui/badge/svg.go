@@ -30,16 +30,6 @@ func (s *svg) str(name, value string) *svg {
 	return s
 }
 
-// join writes an attribute with concatenated strings as its value.
-func (s *svg) join(name string, values ...string) *svg {
-	s.attribute(name)
-	for _, v := range values {
-		s.b = appendEscaped(s.b, v)
-	}
-	s.b = append(s.b, '"')
-	return s
-}
-
 // num writes a numeric attribute with as few digits as possible.
 func (s *svg) num(name string, value float64) *svg {
 	s.attribute(name)

@@ -45,12 +45,10 @@ for (const style of styles) {
   add({ label: "", message: "", style });
   add({ label: "", message: "", labelColor: "blue", style });
 
-  for (const links of [[], [""], ["https://a.test/"], ["https://a.test/?q=1&r='\"<>"], ["", "https://b.test/"], ["https://a.test/", "https://b.test/"], ["https://a.test/", ""], ["", ""]]) {
-    for (const [label, message] of [["build", "passing"], ["", "alone"], ["label", ""], ["", ""]]) {
-      add({ label, message, links, style });
-      add({ label, message, links, style, color: "#fff", labelColor: "gold" });
-      add({ label, message, links, style, idSuffix: "-7_x" }, { name: "github" });
-    }
+  for (const [label, message] of [["build", "passing"], ["", "alone"], ["label", ""], ["", ""]]) {
+    add({ label, message, style });
+    add({ label, message, style, color: "#fff", labelColor: "gold" });
+    add({ label, message, style }, { name: "github" });
   }
   for (const { name, color, fill } of logos) {
     add({ label: "made by", message: "us", style }, { name, color, fill });
@@ -94,8 +92,6 @@ for (let i = 0; i < 600; i++) {
   const badge = { label: random(4) ? text() : pick(labels), message: random(4) ? text() : pick(messages), style: pick(styles) };
   if (random(2)) badge.color = pick(colors);
   if (random(3) === 0) badge.labelColor = pick(colors);
-  if (random(4) === 0) badge.links = [pick(["", "https://a.test/" + text()]), pick(["", "https://b.test/"])];
-  if (random(5) === 0) badge.idSuffix = pick(["a", "-1", "_"]);
   add(badge, random(4) ? undefined : pick(logos));
 }
 
