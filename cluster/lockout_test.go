@@ -238,3 +238,24 @@ func TestFormerVoterIsPromotedWithANewCertificate(t *testing.T) {
 		return errors.Join(err, c.checkVote(c.ring.Identity()))
 	})
 }
+
+// Otherwise it would serve without being a member: nobody would read its events, or wait for it in a rotation.
+func TestNodeWhoseAdmissionWasLostInARecoveryJoinsAgain(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, "eu", "us", "ap")
+	awaitStable(t, nodes, 3)
+	one := nodes[2]
+	one.stop()
+	edge := newEdge(t, nodes[0])
+	if err := edge.Joined(testContext(t)); err != nil {
+		t.Fatal(err)
+	}
+	awaitStable(t, []*node{nodes[0], nodes[1], edge}, 2)
+	stopAll(nodes...)
+	if err := Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2"}}); err != nil {
+		t.Fatal(err)
+	}
+	back := one.restart(nil)
+	eventually(t, "contact", func() error { return back.gossip.Contact(testContext(t), edge.gossip.Address()) })
+	awaitStable(t, []*node{back, edge}, 1)
+}

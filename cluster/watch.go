@@ -85,6 +85,9 @@ func (w *watch) check() {
 			c.gossip.Forget(n.ID)
 		}
 	}
+	if view.NodeByID(c.opts.NodeID) == nil && c.caughtUp(view) {
+		c.recheck() // its admission was lost in a recovery
+	}
 	if err := c.followRotation(view); err != nil {
 		c.log.Warn("cluster key rotation is waiting for this node", "err", err)
 	}
