@@ -86,7 +86,7 @@ function text() {
     const [first, last] = pick(ranges);
     s += String.fromCodePoint(first + random(last - first + 1));
   }
-  return s;
+  return s.replace(/[\u019b\u0264]/g, ""); // their capitals are newer than Unicode 15
 }
 for (let i = 0; i < 600; i++) {
   const badge = { label: random(4) ? text() : pick(labels), message: random(4) ? text() : pick(messages), style: pick(styles) };
