@@ -125,13 +125,6 @@ func (n *Node) newConnLimit() *server.ConnLimit {
 	return connections
 }
 
-// sealer encrypts data that only nodes of this cluster may read, in the catalog and in clients' tokens. Data
-// can only be opened under the name with which it was sealed.
-type sealer interface {
-	Seal(view *catalog.View, name string, plain []byte) (sealed []byte, err error)
-	Open(view *catalog.View, name string, sealed []byte) (plain []byte, err error)
-}
-
 // clientTokenName is the name under which the tokens of image clients are sealed.
 const clientTokenName = "container-token"
 
@@ -139,7 +132,7 @@ const clientTokenName = "container-token"
 type vault struct {
 	view   func() *catalog.View
 	access *access.Control
-	sealer sealer
+	sealer access.Sealer
 	fault  func(credential string, err error) // called if a stored password can't be decrypted
 
 	helpers []credentialHelper

@@ -27,10 +27,15 @@ func (rq *clientRequest) text(status int, message string) {
 
 // plain responds with exactly a text.
 func (rq *clientRequest) plain(status int, text string) {
+	rq.w.Header()["Cache-Control"] = noStore
+	rq.send(status, plainText, text)
+}
+
+// send responds with a body.
+func (rq *clientRequest) send(status int, contentType []string, text string) {
 	h := rq.w.Header()
-	h["Content-Type"] = plainText
+	h["Content-Type"] = contentType
 	h["X-Content-Type-Options"] = noSniff
-	h["Cache-Control"] = noStore
 	h["Content-Length"] = []string{strconv.Itoa(len(text))}
 	rq.reply(status)
 	if rq.r.Method != http.MethodHead {
@@ -111,15 +116,8 @@ func (g *Gateway) unknownHost(rq *request) {
 
 // registryError responds with 404 in the format of registries.
 func (rq *clientRequest) registryError(body string) {
-	h := rq.w.Header()
-	h["Content-Type"] = []string{"application/json"}
-	h["Docker-Distribution-Api-Version"] = []string{"registry/2.0"}
-	h["X-Content-Type-Options"] = noSniff
-	h["Content-Length"] = []string{strconv.Itoa(len(body))}
-	rq.reply(http.StatusNotFound)
-	if rq.r.Method != http.MethodHead {
-		_, _ = rq.w.Write([]byte(body)) // fails only if the client has disconnected
-	}
+	rq.w.Header()["Docker-Distribution-Api-Version"] = []string{"registry/2.0"}
+	rq.send(http.StatusNotFound, []string{"application/json"}, body)
 }
 
 // A browser only lets a page read a response from another origin if every response on the way

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
@@ -135,7 +135,7 @@ func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 	for i, list := range [][]table.Var{m.Vars, m.Extra} {
 		for _, v := range list {
 			name := v.Name
-			switch letters(name) {
+			switch text.Letters(name) {
 			case "os":
 				name = variables.Platform
 			case "localversion", "currentversion", "installedversion", "appversion": // as Velopack, Tauri and Sparkle call it
@@ -159,7 +159,7 @@ func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 // written differently there: Electron removes spaces, and Sparkle keeps them. Feeds are read by
 // libraries. If one sends a single unrelated name, it is its own.
 func agentVersion(e *event.Event, rule *table.Rule) string {
-	name, owner := letters(rule.Package.Name), letters(rule.Package.Owner)
+	name, owner := text.Letters(rule.Package.Name), text.Letters(rule.Package.Owner)
 	first, before := "", ""
 	single := strings.Count(e.UserAgent, "/") == 1
 	for i, part := range strings.Split(e.UserAgent, "/") {
@@ -170,20 +170,10 @@ func agentVersion(e *event.Event, rule *table.Rule) string {
 		case i == 1 && e.ClientClass == "" && before != "mozilla" && (rule.Route.OutgoingURL == nil || !single || related(before, name) || related(before, owner)):
 			first = version // of an unknown program, not of one like curl
 		}
-		before += letters(part)
+		before += text.Letters(part)
 	}
 	return first
 }
 
 // related reports whether one of two names begins with the other.
 func related(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
-
-// letters returns the letters and digits of a name in lower case.
-func letters(name string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsDigit(r) {
-			return unicode.ToLower(r)
-		}
-		return -1
-	}, name)
-}

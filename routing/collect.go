@@ -147,9 +147,7 @@ func (c *collector) addObject(o *collect.Object) {
 	}
 	e := c.event()
 	e.UniqueID = o.UniqueID
-	if o.Type != "" {
-		e.Type = o.Type
-	}
+	e.Type = cmp.Or(o.Type, e.Type)
 	if !o.Time.IsZero() {
 		e.Time = o.Time
 	}

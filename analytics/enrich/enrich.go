@@ -130,12 +130,8 @@ func addLookup(e *event.Event, r *geo.Result) {
 		e.Country, e.State, e.City = r.Country, r.State, r.City
 		e.Latitude, e.Longitude = r.Latitude, r.Longitude
 	}
-	if r.ASN != 0 {
-		e.ASN = r.ASN
-	}
-	if r.Organization != "" {
-		e.NetworkOwner = r.Organization
-	}
+	e.ASN = cmp.Or(r.ASN, e.ASN)
+	e.NetworkOwner = cmp.Or(r.Organization, e.NetworkOwner)
 	if kind, company, domain, confidence := r.Network(); kind != "" {
 		e.NetworkType, e.Company, e.CompanyDomain, e.Confidence = kind, company, domain, confidence
 	}

@@ -244,16 +244,7 @@ func (x *export) each(ctx context.Context, s *statement, f func(*sql.Rows) error
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}
-	defer rows.Close()
-	for rows.Next() {
-		if err := f(rows); err != nil {
-			return err
-		}
-	}
-	if err := rows.Err(); err != nil {
-		return fmt.Errorf("export: %w", err)
-	}
-	return nil
+	return report.Each(rows, f)
 }
 
 // exec runs a statement that writes a file.

@@ -234,10 +234,7 @@ func (m *Manager) List(owner string, states []Status, after string, limit int) [
 }
 
 func newestFirst(a, b Import) int {
-	if c := b.CreatedAt.Compare(a.CreatedAt); c != 0 {
-		return c
-	}
-	return strings.Compare(b.ID, a.ID)
+	return cmp.Or(b.CreatedAt.Compare(a.CreatedAt), strings.Compare(b.ID, a.ID))
 }
 
 // Abort ends an import, or returns ErrNotFound if the owner has none with this ID. Events that

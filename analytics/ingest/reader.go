@@ -248,8 +248,7 @@ func isStoreError(err error) bool {
 	if errors.Is(err, store.ErrUnavailable) || errors.Is(err, errInterrupted) {
 		return true
 	}
-	var de *duckdb.Error
-	if errors.As(err, &de) && (de.Type == duckdb.ErrorTypeIO || de.Type == duckdb.ErrorTypeTransaction || de.Type == duckdb.ErrorTypeOutOfMemory) {
+	if de, ok := errors.AsType[*duckdb.Error](err); ok && (de.Type == duckdb.ErrorTypeIO || de.Type == duckdb.ErrorTypeTransaction || de.Type == duckdb.ErrorTypeOutOfMemory) {
 		return true
 	}
 	text := err.Error()

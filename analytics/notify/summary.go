@@ -39,8 +39,7 @@ func weekOf(t time.Time) time.Time {
 
 // monthOf returns the first day of a time's month, in UTC.
 func monthOf(t time.Time) time.Time {
-	t = t.UTC()
-	return time.Date(t.Year(), t.Month(), 1, 0, 0, 0, 0, time.UTC)
+	return report.Month.Start(t.UTC())
 }
 
 // period is the time of a summary, from its first day until to, with the period before.

@@ -93,16 +93,7 @@ func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Di
 // dailyCells adds a table with the columns dimension, key, sender, bucket and n.
 func (p *plan) dailyCells(s *Statement, b *buckets, by []Dimension, m measure) {
 	p.parts(s,
-		func() {
-			for i, from := range p.filter.rollups(by) {
-				if i > 0 {
-					s.Add(" UNION ALL ")
-				}
-				s.Add("SELECT " + from.dimension + " AS dimension, key, sender, (day - DATE '1970-01-01')::BIGINT AS bucket, " + m.rolled + " AS n")
-				p.rolledRows(s, from.table)
-				s.Add(" AND " + m.rolled + " > 0")
-			}
-		},
+		func() { p.rolledLists(s, by, "sender, (day - DATE '1970-01-01')::BIGINT AS bucket, "+m.rolled+" AS n") },
 		func(q Query) {
 			names, keys, sets := groupings(by)
 			s.Add("SELECT " + names + " AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, sender, bucket, " + m.figure + " AS n FROM (SELECT ")

@@ -157,14 +157,9 @@ func (q *Query) owned(s *Statement, subject string) {
 // where adds the conditions of a query, except those of the measure.
 func (s *Statement) where(q Query) {
 	s.Add(" WHERE true")
-	equal := func(column, value string) {
-		if value != "" {
-			s.Add(" AND "+column+" = ?", value)
-		}
-	}
 	q.owned(s, RowSubject)
-	equal("package_id", q.PackageID)
-	equal("pixel_id", q.PixelID)
+	s.equal("package_id", q.PackageID)
+	s.equal("pixel_id", q.PixelID)
 	s.Between(q.From, q.To)
 	if !q.Bots {
 		s.Add(" AND NOT bot")
@@ -231,5 +226,12 @@ func (s *Statement) Between(from, to time.Time) {
 	}
 	if !to.IsZero() {
 		s.Add(" AND time < make_timestamp(?::BIGINT)", CeilMicro(to))
+	}
+}
+
+// equal adds the condition that a column has a value, unless that is empty.
+func (s *Statement) equal(column, value string) {
+	if value != "" {
+		s.Add(" AND "+column+" = ?", value)
 	}
 }

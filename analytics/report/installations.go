@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"slices"
@@ -64,10 +65,7 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 			found.Versions = append(found.Versions, InstalledVersion{Version: version, Count: n, Counts: make([]int64, len(found.Points))})
 		}
 		slices.SortFunc(found.Versions, func(a, b InstalledVersion) int {
-			if a.Count != b.Count {
-				return int(b.Count - a.Count)
-			}
-			return strings.Compare(a.Version, b.Version)
+			return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Version, b.Version))
 		})
 		found.Versions = found.Versions[:min(len(found.Versions), maxVersions)]
 		if b == nil {

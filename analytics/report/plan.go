@@ -215,13 +215,8 @@ func (p *plan) rolledRows(s *Statement, table string) {
 // column key, or are omitted if key is empty, and to the sender, which every rollup contains.
 func (p *plan) addFilters(s *Statement, key string) {
 	p.filter.owned(s, RowSubject)
-	for _, c := range []struct{ column, value string }{
-		{"package_id", p.filter.PackageID}, {"pixel_id", p.filter.PixelID},
-	} {
-		if c.value != "" {
-			s.Add(" AND "+c.column+" = ?", c.value)
-		}
-	}
+	s.equal("package_id", p.filter.PackageID)
+	s.equal("pixel_id", p.filter.PixelID)
 	if !p.filter.Bots {
 		s.Add(" AND NOT bot")
 	}
@@ -273,19 +268,24 @@ func (p *plan) parts(s *Statement, rolled func(), rest func(Query)) {
 // each runs a statement and calls f for each row.
 func (p *plan) each(ctx context.Context, s *Statement, f func(*sql.Rows) error) error {
 	rows, err := p.db.QueryContext(ctx, s.Text, s.Args...)
+	if err == nil {
+		err = Each(rows, f)
+	}
 	if err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
+	return nil
+}
+
+// Each calls f for each of the rows until it fails, and closes them.
+func Each(rows *sql.Rows, f func(*sql.Rows) error) error {
 	defer rows.Close()
 	for rows.Next() {
 		if err := f(rows); err != nil {
-			return fmt.Errorf("report: %w", err)
+			return err
 		}
 	}
-	if err := rows.Err(); err != nil {
-		return fmt.Errorf("report: %w", err)
-	}
-	return nil
+	return rows.Err()
 }
 
 // rolledBy returns the kind of rollups that can answer the query by a dimension. Each rollup has

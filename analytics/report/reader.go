@@ -75,11 +75,9 @@ func (r *Reader) newest(ctx context.Context, q Query, limit int, read func(p *pl
 	}
 	for _, window := range latestWindows {
 		q.From = from
-		last := window == 0
-		if start := to.Add(-window); !last && start.After(from) {
-			q.From = start
-		} else {
-			last = true
+		last := window == 0 || !to.Add(-window).After(from)
+		if !last {
+			q.From = to.Add(-window)
 		}
 		found := 0
 		err := r.planned(ctx, q, singleEvents, func(p *plan) (err error) {

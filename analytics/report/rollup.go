@@ -139,21 +139,13 @@ func RollupTables() string {
 
 // rollupTables are the names of the tables with counts.
 func rollupTables() []string {
-	tables := []string{"rollup_hours", "rollup_owner_hours", "rollup_owners"}
-	for _, d := range rolledDimensions {
-		tables = append(tables, rollupTable(d))
-	}
-	return tables
+	return append([]string{"rollup_hours", "rollup_owner_hours", "rollup_owners"}, slicesx.Map(rolledDimensions, rollupTable)...)
 }
 
 // AddSender upgrades the tables of version 7 of the schema. Who made the requests of
 // days that are rolled up stays unknown.
 func AddSender() string {
-	var b strings.Builder
-	for _, table := range rollupTables() {
-		b.WriteString("ALTER TABLE " + table + " ADD COLUMN sender VARCHAR;\n")
-	}
-	return b.String()
+	return slicesx.Join(rollupTables(), "", func(table string) string { return "ALTER TABLE " + table + " ADD COLUMN sender VARCHAR;\n" })
 }
 
 // RerollEvents upgrades from version 8 of the schema, which counted events of event packages

@@ -60,16 +60,7 @@ func (p *plan) lists(s *Statement, by []Dimension, sources bool) {
 		figures = measure.figure + " AS n, " + uniqueSources + " AS origins"
 	}
 	p.parts(s,
-		func() {
-			for i, from := range p.filter.rollups(by) {
-				if i > 0 {
-					s.Add(" UNION ALL ")
-				}
-				s.Add("SELECT " + from.dimension + " AS dimension, key, label, labelled, " + measure.rolled + " AS n, NULL::BIGINT AS origins")
-				p.rolledRows(s, from.table)
-				s.Add(" AND " + measure.rolled + " > 0")
-			}
-		},
+		func() { p.rolledLists(s, by, "label, labelled, "+measure.rolled+" AS n, NULL::BIGINT AS origins") },
 		func(q Query) {
 			labels := "NULL AS label, NULL::TIMESTAMP AS labelled"
 			if slices.Contains(by, ByPackage) {
@@ -203,4 +194,16 @@ func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
 		*list = append(*list, row)
 		return err
 	})
+}
+
+// rolledLists adds the rollups of several dimensions that have counts, with dimension, key and further columns.
+func (p *plan) rolledLists(s *Statement, by []Dimension, columns string) {
+	for i, from := range p.filter.rollups(by) {
+		if i > 0 {
+			s.Add(" UNION ALL ")
+		}
+		s.Add("SELECT " + from.dimension + " AS dimension, key, " + columns)
+		p.rolledRows(s, from.table)
+		s.Add(" AND " + measures[p.filter.Measure].rolled + " > 0")
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/google/uuid"
@@ -216,12 +217,7 @@ func (e *tableEncoder) Row(values []any) error {
 
 // oneLine replaces line breaks and control characters, which a terminal would interpret.
 func oneLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r < 0x20 || r >= 0x7f && r < 0xa0 {
-			return '\uFFFD'
-		}
-		return r
-	}, s)
+	return text.ReplaceFunc(s, unicode.IsControl, '\uFFFD')
 }
 
 func (e *tableEncoder) flushFirst() error {

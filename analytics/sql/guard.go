@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
@@ -63,18 +64,15 @@ func newGuard(ctx context.Context, conn *sql.Conn, views []View) (*guard, error)
 		g.views[v.Name] = true
 	}
 	rows, err := conn.QueryContext(ctx, `SELECT table_name FROM duckdb_tables() UNION ALL SELECT view_name FROM duckdb_views()`)
+	if err == nil {
+		err = report.Each(rows, func(rows *sql.Rows) error {
+			var name string
+			err := rows.Scan(&name)
+			g.taken[strings.ToLower(name)] = true
+			return err
+		})
+	}
 	if err != nil {
-		return nil, fmt.Errorf("read catalog: %w", err)
-	}
-	defer rows.Close()
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return nil, fmt.Errorf("read catalog: %w", err)
-		}
-		g.taken[strings.ToLower(name)] = true
-	}
-	if err := rows.Err(); err != nil {
 		return nil, fmt.Errorf("read catalog: %w", err)
 	}
 	return g, nil

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/duckdb/duckdb-go/v2"
+
+	"github.com/tallygate/tallygate/analytics/report"
 )
 
 // connect opens a database file. All DuckDB connections are opened here. So they have the same
@@ -87,13 +89,7 @@ func each(ctx context.Context, db database, query string, f func(*sql.Rows) erro
 	if err != nil {
 		return err
 	}
-	defer rows.Close()
-	for rows.Next() {
-		if err := f(rows); err != nil {
-			return err
-		}
-	}
-	return rows.Err()
+	return report.Each(rows, f)
 }
 
 // column returns the values of a query with a single column.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
@@ -49,15 +50,7 @@ func (o order) compareInStreams(p order) int {
 	if c := strings.Compare(o.node, p.node); c != 0 {
 		return c
 	}
-	for i := range o.incarnation {
-		if c := cmp.Compare(o.incarnation[i], p.incarnation[i]); c != 0 {
-			return c
-		}
-	}
-	if c := cmp.Compare(o.sequence, p.sequence); c != 0 {
-		return c
-	}
-	return cmp.Compare(o.position, p.position)
+	return cmp.Or(bytes.Compare(o.incarnation[:], p.incarnation[:]), cmp.Compare(o.sequence, p.sequence), cmp.Compare(o.position, p.position))
 }
 
 // pullKey is an image and a source.

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // checker collects the errors of one object in a command.
@@ -77,12 +78,7 @@ func isPrintableASCII(s string) bool {
 
 // Cleaned removes the characters from a text that the catalog rejects.
 func Cleaned(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.Is(deceptive, r) || r == utf8.RuneError {
-			return -1
-		}
-		return r
-	}, s)
+	return text.ReplaceFunc(s, func(r rune) bool { return unicode.IsControl(r) || unicode.Is(deceptive, r) || r == utf8.RuneError }, -1)
 }
 
 // deceptive contains characters that make text look like different text: those that change the
@@ -150,17 +146,7 @@ func validTime(t time.Time) bool {
 
 // printable returns a name in a form that is safe in an error message.
 func printable(s string) string {
-	const most = 200
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most], "") + "…"
-	}
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return '\uFFFD'
-		}
-		return r
-	}, s)
+	return text.ReplaceFunc(text.Clip(strings.ToValidUTF8(s, "\uFFFD"), 200), unicode.IsControl, '\uFFFD')
 }
 
 // quoted returns s in quotes for a message.

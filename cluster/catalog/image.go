@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"strings"
 	"unique"
 
@@ -57,10 +58,7 @@ func (p *PrivatePulls) checked(c *checker, prefix string) {
 
 // PublicName returns the repository in the address that clients use.
 func (i *Image) PublicName() string {
-	if i.Name != "" {
-		return i.Name
-	}
-	return i.Repository
+	return cmp.Or(i.Name, i.Repository)
 }
 
 // Registries returns all registries: the general ones in their order, then those of mirrors.

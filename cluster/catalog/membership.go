@@ -258,9 +258,6 @@ func (v *View) MembershipOf(organizationID, userID string) *Membership {
 	return get[Membership](v, byOwner, join(organizationID, userID))
 }
 
-// Memberships returns all memberships, ordered by organization and user.
-func (v *View) Memberships() iter.Seq[*Membership] { return list[Membership](v, byOwner, "") }
-
 // MembershipsOf returns the memberships in an organization, ordered by the user's ID.
 func (v *View) MembershipsOf(organizationID string) iter.Seq[*Membership] {
 	return list[Membership](v, byOwner, join(organizationID, ""))

@@ -167,16 +167,10 @@ func (c *checker) keepsAddresses(before, after *Package) bool {
 	return false
 }
 
-// Permission returns the permission with an ID, or nil.
-func (v *View) Permission(id string) *Permission { return get[Permission](v, byID, id) }
-
 // PermissionOf returns the permission of a user for a package, by their IDs, or nil.
 func (v *View) PermissionOf(packageID, userID string) *Permission {
 	return get[Permission](v, byPackage, join(packageID, userID))
 }
-
-// Permissions returns all permissions, ordered by package and user.
-func (v *View) Permissions() iter.Seq[*Permission] { return list[Permission](v, byPackage, "") }
 
 // PermissionsOf returns the permissions for a package, ordered by the user's ID.
 func (v *View) PermissionsOf(packageID string) iter.Seq[*Permission] {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 const challengePrefix = "_tallygate-challenge-"
@@ -58,7 +59,7 @@ func (r *records) proof(ctx context.Context, d *catalog.Domain) catalog.DomainFi
 	case slices.Contains(values, d.Code) && d.Code != "":
 		return finding(catalog.RecordRight, "")
 	case len(values) > 0:
-		return finding(catalog.RecordWrong, "the TXT record %s contains %q instead of the code; copy the code exactly", name, clip(values[0]))
+		return finding(catalog.RecordWrong, "the TXT record %s contains %q instead of the code; copy the code exactly", name, text.Clip(values[0], 80))
 	}
 	// Many DNS providers append the zone to the entered name.
 	if zone, err := publicsuffix.EffectiveTLDPlusOne(d.Name); err == nil {
@@ -110,9 +111,9 @@ func (r *records) target(ctx context.Context, name string) catalog.DomainFinding
 	case own.failure != "": // an unknown address may be the gateway's
 		return finding(catalog.RecordUnknown, "%s", own.failure)
 	case len(others) < len(there.addresses):
-		return finding(catalog.RecordRight, "%s also points to %s, which is not this gateway; remove that address", name, list(others))
+		return finding(catalog.RecordRight, "%s also points to %s, which is not this gateway; remove that address", name, text.Some(others, 4))
 	}
-	return finding(catalog.RecordWrong, "%s points to %s%s, which is not this gateway", name, list(others), there.way())
+	return finding(catalog.RecordWrong, "%s points to %s%s, which is not this gateway", name, text.Some(others, 4), there.way())
 }
 
 // way returns the aliases as the end of a sentence, or "".
@@ -180,23 +181,6 @@ func finding(outcome catalog.DomainOutcome, format string, args ...any) catalog.
 		text = strings.ToValidUTF8(text[:catalog.MaxDescriptionBytes-3], "") + "…"
 	}
 	return catalog.DomainFinding{Outcome: outcome, Text: text}
-}
-
-// clip limits the length of text from foreign DNS records. Callers quote it.
-func clip(s string) string {
-	const limit = 80
-	if len(s) > limit {
-		return strings.ToValidUTF8(s[:limit], "") + "…"
-	}
-	return s
-}
-
-func list(names []string) string {
-	const limit = 4
-	if len(names) > limit {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-	}
-	return strings.Join(names, ", ")
 }
 
 // Limits of DNS queries.

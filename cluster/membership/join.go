@@ -91,7 +91,7 @@ func (m *Membership) joinSeed(ctx context.Context, seed string) (netip.AddrPort,
 			errs = append(errs, ErrOwnAddress)
 			continue
 		}
-		if err = m.contact(ctx, at); err == nil {
+		if err = m.Contact(ctx, at); err == nil {
 			return at, nil
 		}
 		errs = append(errs, err)
@@ -129,11 +129,8 @@ func Resolve(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 	return slicesx.Map(ips, func(ip netip.Addr) netip.AddrPort { return netip.AddrPortFrom(ip.Unmap(), uint16(port)) }), nil
 }
 
-// Contact syncs once with the node at an address, which may not know any member yet.
-func (m *Membership) Contact(ctx context.Context, at netip.AddrPort) error { return m.contact(ctx, at) }
-
-// contact makes memberlist sync its state with the node at an address.
-func (m *Membership) contact(ctx context.Context, at netip.AddrPort) error {
+// Contact makes memberlist sync its state with the node at an address, which may not know any member yet.
+func (m *Membership) Contact(ctx context.Context, at netip.AddrPort) error {
 	done := make(chan error, 1)
 	if !m.spawn(func() {
 		_, err := m.list.Join([]string{at.String()})
@@ -178,7 +175,7 @@ func (m *Membership) syncAgain(ctx context.Context, met map[netip.AddrPort]bool)
 	m.syncs = append(m.syncs, now.Add(followUp), now.Add(3*followUp))
 	m.mu.Unlock()
 	for _, at := range peers {
-		if !met[at] && m.contact(ctx, at) == nil {
+		if !met[at] && m.Contact(ctx, at) == nil {
 			return
 		}
 		if ctx.Err() != nil {
@@ -186,7 +183,7 @@ func (m *Membership) syncAgain(ctx context.Context, met map[netip.AddrPort]bool)
 		}
 	}
 	for at := range met {
-		m.contact(ctx, at) //nolint:errcheck // state syncs make up for it
+		m.Contact(ctx, at) //nolint:errcheck // state syncs make up for it
 		return
 	}
 }
@@ -267,7 +264,7 @@ func (m *Membership) rejoinRound(now time.Time) {
 	if m.moved.Swap(false) || sync {
 		m.spawn(func() {
 			for _, at := range m.presentPeers() {
-				if m.contact(m.ctx, at) == nil && !m.moved.Load() {
+				if m.Contact(m.ctx, at) == nil && !m.moved.Load() {
 					return
 				}
 			}
@@ -341,13 +338,13 @@ func (m *Membership) retryPeer(p deadPeer) {
 			return
 		}
 	}
-	if m.contact(m.ctx, p.addr) != nil {
+	if m.Contact(m.ctx, p.addr) != nil {
 		return
 	}
 	ok = true
 	// In the first state sync, each learns that the other considered it dead, and refutes that. In
 	// the second, each learns that the other did.
-	m.contact(m.ctx, p.addr) //nolint:errcheck // retried while the peer is dead
+	m.Contact(m.ctx, p.addr) //nolint:errcheck // retried while the peer is dead
 	m.mu.Lock()
 	m.syncs = append(m.syncs, time.Now().Add(followUp))
 	m.mu.Unlock()

@@ -434,9 +434,7 @@ func (o Options) withDefaults() Options {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Logger = o.Logger.With("component", "membership")
 	o.Meta.ID = o.NodeID
-	if o.Name != "" {
-		o.Meta.Name = o.Name
-	}
+	o.Meta.Name = cmp.Or(o.Name, o.Meta.Name)
 	if o.Head == nil {
 		o.Head = o.Meta.Head
 	}

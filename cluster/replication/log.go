@@ -1,6 +1,9 @@
 package replication
 
-import "sync"
+import (
+	"cmp"
+	"sync"
+)
 
 // The default limits of a [Log]: a node that is further behind needs a snapshot.
 const (
@@ -21,13 +24,7 @@ type Log struct {
 
 // NewLog returns an empty log. Zero means the default.
 func NewLog(maxCount, maxBytes int) *Log {
-	if maxCount <= 0 {
-		maxCount = DefaultLogCount
-	}
-	if maxBytes <= 0 {
-		maxBytes = DefaultLogBytes
-	}
-	return &Log{maxCount: maxCount, maxBytes: maxBytes}
+	return &Log{maxCount: cmp.Or(maxCount, DefaultLogCount), maxBytes: cmp.Or(maxBytes, DefaultLogBytes)}
 }
 
 // add appends a delta. If versions are missing before it, the log starts again with it.

@@ -11,12 +11,12 @@ import (
 	"net/http"
 	"runtime/debug"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
@@ -313,10 +313,7 @@ func clip(s string) string {
 	if !utf8.ValidString(s) {
 		s = strconv.QuoteToASCII(s)
 	}
-	if len(s) > maxMessage {
-		return strings.ToValidUTF8(s[:maxMessage], "") + "…"
-	}
-	return s
+	return text.Clip(s, maxMessage)
 }
 
 // headerSafe removes characters from a code that could end its header field.

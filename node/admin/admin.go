@@ -53,7 +53,7 @@ type Options struct {
 	Sealer Sealer // of stored passwords
 	Apt    *apt.Repositories
 
-	Certificates Certificates // of the cluster; if nil, none can be uploaded
+	Certificates *certificates.Store // of the cluster; if nil, none can be uploaded
 
 	// Served asks every node which certificate clients get for a domain.
 	Served func(ctx context.Context, domain, serial string) []certificates.Served
@@ -285,21 +285,12 @@ func (a *API) identify(r *http.Request) access.Identity {
 		id, _ := a.opts.Access.Session(secret)
 		return id
 	}
-	if secret, ok := bearer(r.Header.Get("Authorization")); ok {
+	if secret, ok := collect.Bearer(r.Header); ok {
 		id, _ := a.opts.Access.Token(secret)
 		return id
 	}
 	id, _ := a.opts.Access.Session(a.opts.Session(r))
 	return id
-}
-
-// bearer returns the token from an Authorization header (RFC 6750, section 2.1).
-func bearer(header string) (string, bool) {
-	scheme, token, ok := strings.Cut(header, " ")
-	if !ok || !strings.EqualFold(scheme, "Bearer") {
-		return "", false
-	}
-	return strings.TrimSpace(token), true
 }
 
 // Limit limits the API requests of one address per second; zero: unlimited. Pages aren't counted,

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"errors"
 	"net/http"
 
@@ -10,14 +9,6 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/certificates"
 )
-
-// Certificates manages the catalog's certificates. See [certificates.Store].
-type Certificates interface {
-	Put(domain string, certPEM, keyPEM []byte) (catalog.Op, certificates.Info, error)
-	Delete(domain string) (catalog.Op, bool)
-	List() []certificates.Info
-	Renew(ctx context.Context, domain string, revoke bool) (certificates.Info, error)
-}
 
 // Renewal is a request to replace an issued certificate.
 type Renewal struct {

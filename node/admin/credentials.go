@@ -114,9 +114,5 @@ func (a *API) changeAptKeys(c *api.Call, in *apt.KeyChange) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	result, err := a.opts.Catalog.Propose(c.Context(), catalog.NewCommand(time.Now(), c.Actor(), op))
-	if len(result.Errors) > 0 {
-		return "", api.Rejected(result.Errors)
-	}
-	return spare, err
+	return spare, a.propose(c, op)
 }

@@ -87,16 +87,12 @@ func (a *API) mountUsers() {
 		if name != access.OperatorName && a.opts.Catalog.View().UserByName(name) == nil {
 			return nil, &api.Error{Status: http.StatusUnprocessableEntity, Title: "user not found", Errors: []api.FieldError{{Field: "user", Message: "no user is named " + name}}}
 		}
-		return a.signInLink(c, name)
+		secret, expires, err := a.opts.Access.NewSignInLink(c.Context(), c.Actor(), name)
+		if err != nil {
+			return nil, userError(err)
+		}
+		return a.link(name, secret, expires), nil
 	})
-}
-
-func (a *API) signInLink(c *api.Call, user string) (*SignInLink, error) {
-	secret, expires, err := a.opts.Access.NewSignInLink(c.Context(), c.Actor(), user)
-	if err != nil {
-		return nil, userError(err)
-	}
-	return a.link(user, secret, expires), nil
 }
 
 // link returns a sign-in link. Operators also get it for the admin listener, to correct a wrong address.

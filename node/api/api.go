@@ -20,6 +20,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -52,7 +53,7 @@ type Options struct {
 	Domains Domains
 
 	// Notifications has the subscriptions of users. Nil: there are no such operations.
-	Notifications Notifications
+	Notifications *notify.Service
 
 	// Origins returns origins that are checked or failing. Nil: their state is unknown.
 	Origins func() []origin.Health

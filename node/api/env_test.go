@@ -180,7 +180,7 @@ func (webhooks) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // newNotifications returns the notification service with one subscription of ann.
-func newNotifications(tb testing.TB, in access.Catalog) Notifications {
+func newNotifications(tb testing.TB, in access.Catalog) *notify.Service {
 	tb.Helper()
 	sub, err := json.Marshal(notify.Subscription{ID: "notification", UserID: "user-ann", OwnerID: "org-acme", Channel: notify.Webhook, Address: "https://hook.example/s3cret", Kinds: []notify.Kind{notify.OriginFailure, notify.DomainFailure, notify.WeeklySummary}, Confirmed: true})
 	if err != nil {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -10,17 +9,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
-
-// Notifications has the subscriptions of users. See [notify.Service].
-type Notifications interface {
-	Of(userID string) []*notify.Subscription
-	Get(userID, id string) (*notify.Subscription, error)
-	About(sub *notify.Subscription) string
-	Subscribe(ctx context.Context, sub *notify.Subscription) error
-	LinkProblem() string
-	Test(ctx context.Context, userID, id string) error
-	Unsubscribe(ctx context.Context, userID, id string) error
-}
 
 // Notification is a user's subscription to messages.
 type Notification struct {

@@ -92,10 +92,8 @@ func (a *API) routes() {
 	register(a, operation{method: http.MethodGet, subject: ofPackage, path: path + "/{route_id}", id: "getPackageRoute", summary: "Get a route", tag: tag},
 		func(c *Call, _ *none) (*output[Route], error) { return c.routeOf(c.pkg, c.PathValue("route_id")) })
 	route := resource[catalog.Package, Route]{find: packages.find, put: packages.put, show: func(c *Call, p *catalog.Package) (shown Route) {
-		for i := range p.Routes {
-			if p.Routes[i].ID == c.PathValue("route_id") {
-				shown = c.showRoute(p, &p.Routes[i])
-			}
+		if out, err := c.routeOf(p, c.PathValue("route_id")); err == nil {
+			shown = out.Body
 		}
 		return shown
 	}}

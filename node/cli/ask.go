@@ -176,10 +176,7 @@ type explainCommand struct {
 }
 
 func (c *explainCommand) Run(ctx context.Context, env *environment) error {
-	query := url.Values{"url": {c.URL}, "method": {c.Method}}
-	if c.Client != "" {
-		query.Set("client", c.Client)
-	}
+	query := url.Values{"url": {c.URL}, "method": {c.Method}, "client": {c.Client}}
 	if c.Output == "table" {
 		query.Set("format", "text")
 	}

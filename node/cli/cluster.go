@@ -236,28 +236,14 @@ func (c *restoreCommand) Run(env *environment) error {
 	if err != nil {
 		return err
 	}
-	var f io.ReadSeeker
-	if c.File == "-" {
-		data, err := io.ReadAll(env.stdin)
-		if err != nil {
-			return err
-		}
-		f = bytes.NewReader(data)
-	} else {
-		file, err := os.Open(c.File)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		f = file
+	data, err := readInput(c.File, env.stdin)
+	if err != nil {
+		return err
 	}
-	o := cluster.RestoreOptions{Backup: f, Passphrase: secret, OldKeyFile: c.OldKeyFile, Replace: c.Replace}
+	o := cluster.RestoreOptions{Backup: bytes.NewReader(data), Passphrase: secret, OldKeyFile: c.OldKeyFile, Replace: c.Replace}
 	made, hasSalt, err := datadir.Restore(c.DataDir, o)
 	if errors.Is(err, keys.ErrPassphrase) && former != secret {
-		if _, err := f.Seek(0, io.SeekStart); err != nil {
-			return err
-		}
-		o.Passphrase = former
+		o.Backup, o.Passphrase = bytes.NewReader(data), former
 		made, hasSalt, err = datadir.Restore(c.DataDir, o)
 	}
 	switch {

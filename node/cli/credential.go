@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/node/admin"
 )
 
@@ -50,15 +51,8 @@ func (c *credentialListCommand) Run(ctx context.Context, env *environment) error
 		return err
 	}
 	return list(c.output, env.stdout, answer.Credentials, "ID,OWNER,REGISTRY,USERNAME,SERVES PRIVATE,UPDATED", func(cr admin.Credential) []any {
-		return []any{cr.ID, cmp.Or(cr.Owner, "(operator)"), cr.Registry, cr.Username, yesNo(cr.ServePrivate), cr.UpdatedAt.Format("2006-01-02")}
+		return []any{cr.ID, cmp.Or(cr.Owner, "(operator)"), cr.Registry, cr.Username, text.YesNo(cr.ServePrivate), cr.UpdatedAt.Format("2006-01-02")}
 	})
-}
-
-func yesNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
 }
 
 type credentialDeleteCommand struct {

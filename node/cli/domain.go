@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog/text"
@@ -98,12 +97,8 @@ func (c *domainRemoveCommand) Run(ctx context.Context, _ *environment) error {
 
 // domains returns all claims of a domain by an owner. An empty name or owner matches all.
 func (c *remote) domains(ctx context.Context, name, owner string) (all []domains.Status, err error) {
-	query := url.Values{"per_page": {"1000"}}
-	for key, value := range map[string]string{"name": name, "owner": owner} {
-		if value != "" {
-			query.Set(key, value)
-		}
-	}
+	query := url.Values{"per_page": {"1000"}, "name": {name}, "owner": {owner}}
+
 	for {
 		var page struct{ Results []domains.Status }
 		if err := c.ask(ctx, "GET", "/v1/domains", query, nil, &page); err != nil {
@@ -129,21 +124,16 @@ func printDomain(out io.Writer, s *domains.Status) error {
 		fmt.Fprintln(out, s.Todo)
 	}
 	fmt.Fprintln(out)
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "TYPE\tNAME\tVALUE\tFOUND")
-	var remarks []string
-	for _, r := range s.Records {
-		found := cmp.Or(string(r.Outcome), "-")
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Type, r.Name, r.Value, found)
-		if r.Note != "" {
-			remarks = append(remarks, r.Type+": "+r.Note+".")
-		}
-	}
-	if err := w.Flush(); err != nil {
+	err := list(output{"table"}, out, s.Records, "TYPE,NAME,VALUE,FOUND", func(r domains.Record) []any {
+		return []any{r.Type, r.Name, r.Value, cmp.Or(string(r.Outcome), "-")}
+	})
+	if err != nil {
 		return err
 	}
-	for _, remark := range remarks {
-		fmt.Fprintln(out, remark)
+	for _, r := range s.Records {
+		if r.Note != "" {
+			fmt.Fprintln(out, r.Type+": "+r.Note+".")
+		}
 	}
 	if only := address.ReachOf(s.Target).Only(); only != "" && len(s.Records) > 0 {
 		fmt.Fprintln(out, s.Target, "works", only, "until you set the gateway's address with `tallygate setup`.")
@@ -156,7 +146,7 @@ func printDomain(out io.Writer, s *domains.Status) error {
 		}
 		fmt.Fprintln(out, ".")
 	}
-	_, err := fmt.Fprintln(out)
+	_, err = fmt.Fprintln(out)
 	return err
 }
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -63,7 +63,7 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 		fmt.Fprintf(w, "domain\t%s\t%s\t%s\t%s\n", d.Name, d.State, d.Owner, d.Summary)
 	}
 	for _, o := range h.Origins {
-		fmt.Fprintf(w, "origin\t%s\t%s\t%s\t%s\n", o.Origin, o.State, some(o.Owners), originWords(&o))
+		fmt.Fprintf(w, "origin\t%s\t%s\t%s\t%s\n", o.Origin, o.State, text.Some(o.Owners, 3), originWords(&o))
 	}
 	return w.Flush()
 }
@@ -80,13 +80,4 @@ func originWords(o *api.OriginHealth) string {
 		words += ": " + o.Error
 	}
 	return words
-}
-
-// some returns the first few names and the number of others.
-func some(names []string) string {
-	const most = 3
-	if len(names) <= most {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }

@@ -9,12 +9,12 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 type getCommand struct {
@@ -206,12 +206,7 @@ func (c *remote) object(ctx context.Context, method, path string, query url.Valu
 func readFields(words []string, file string, stdin io.Reader) (rest []string, fields map[string]any, err error) {
 	fields = map[string]any{}
 	if file != "" {
-		var data []byte
-		if file == "-" {
-			data, err = io.ReadAll(stdin)
-		} else {
-			data, err = os.ReadFile(file)
-		}
+		data, err := readInput(file, stdin)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -297,12 +292,7 @@ func cell(item any, column string) string {
 	case nil:
 		return "-"
 	case string:
-		return strings.Map(func(r rune) rune {
-			if slices.Contains([]rune{'\t', '\n', '\r', 0x1b}, r) {
-				return ' '
-			}
-			return r
-		}, v)
+		return text.ReplaceFunc(v, func(r rune) bool { return strings.ContainsRune("\t\n\r\x1b", r) }, ' ')
 	case float64:
 		return fmt.Sprintf("%.0f", v)
 	case map[string]any: // an actor; requests through the socket have only a kind

@@ -186,3 +186,11 @@ func afterAWhile(env *environment, what string) func() {
 		<-ended
 	}
 }
+
+// readInput returns the content of a file, or of standard input for "-".
+func readInput(name string, stdin io.Reader) ([]byte, error) {
+	if name == "-" {
+		return io.ReadAll(stdin)
+	}
+	return os.ReadFile(name)
+}

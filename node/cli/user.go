@@ -108,7 +108,7 @@ func (c *userListCommand) Run(ctx context.Context, env *environment) error {
 		if u.Disabled {
 			state = "disabled"
 		}
-		return []any{u.Name, u.Email, yesNo(u.Operator), cmp.Or(strings.Join(ways, ", "), "link"), u.Sessions, state}
+		return []any{u.Name, u.Email, text.YesNo(u.Operator), cmp.Or(strings.Join(ways, ", "), "link"), u.Sessions, state}
 	})
 }
 

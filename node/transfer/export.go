@@ -82,7 +82,7 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 			return err
 		}
 		query := r.URL.Query()
-		q := exports.Query{Owner: ownerName(view, owner), CountedOnly: query.Get("counted") == "true", NoBots: query.Get("bots") == "false"}
+		q := exports.Query{Owner: owner, CountedOnly: query.Get("counted") == "true", NoBots: query.Get("bots") == "false"}
 		if err := cmp.Or(format(r, &q), selection(view, r, &q), period(r, &q)); err != nil {
 			return err
 		}
@@ -109,17 +109,6 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 
 func invalidQuery(message string) error {
 	return refuse(http.StatusBadRequest, "invalid-package-query", message)
-}
-
-// ownerName returns the owner's name as the catalog and events spell it.
-func ownerName(view *catalog.View, name string) string {
-	if org := view.Organization(name); org != nil {
-		return org.Name
-	}
-	if user := view.UserByName(name); user != nil {
-		return user.Name
-	}
-	return name
 }
 
 // format sets the format from the parameter format, or else from the Accept header.

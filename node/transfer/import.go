@@ -86,7 +86,6 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 	if r.PathValue("id") != "" && !to.known() {
 		return notFound("the owner has no package or tracking pixel with this ID")
 	}
-	owner = ownerName(view, owner)
 	q := imports.Request{Owner: owner, Former: view.NamesOf(owner)[1:], Target: to.name(), Key: strings.TrimSpace(r.Header.Get(KeyHeader))}
 	if len(q.Key) > maxKey {
 		return refuse(http.StatusUnprocessableEntity, "invalid-key", KeyHeader+" is longer than 255 bytes")
@@ -267,8 +266,7 @@ func (h *Handler) stateError(w http.ResponseWriter, r *http.Request, err error) 
 
 // ownerNames returns the names of the owner in a request, the current one first.
 func (h *Handler) ownerNames(r *http.Request) []string {
-	view := h.opts.View()
-	return view.NamesOf(ownerName(view, r.PathValue("owner")))
+	return h.opts.View().NamesOf(r.PathValue("owner"))
 }
 
 // find returns the import in a request, if the caller has the scope and role. It may have begun before

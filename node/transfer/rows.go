@@ -55,27 +55,17 @@ var columns = map[string][]string{
 	"mtc_quota_exceeded": nil, // false in all exports; ignored without a warning
 }
 
-// sameName returns the letters and digits of a column's name in lower case.
-func sameName(name string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsDigit(r) {
-			return unicode.ToLower(r)
-		}
-		return -1
-	}, name)
-}
-
 // findColumns returns where each known column is.
 func findColumns(header []string) map[string]int {
 	at := map[string]int{}
 	for i, name := range slices.Backward(header) {
 		name, _ = columnZone(name)
-		at[sameName(name)] = i
+		at[text.Letters(name)] = i
 	}
 	found := map[string]int{}
 	for name, others := range columns {
 		for _, other := range append([]string{name}, others...) {
-			if i, ok := at[sameName(other)]; ok {
+			if i, ok := at[text.Letters(other)]; ok {
 				found[name] = i
 				break
 			}

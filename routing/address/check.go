@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // Status is the address, and what is left to do until people reach the gateway there.
@@ -361,7 +362,7 @@ func (c *checker) port(replies []reply, secure bool) Check {
 	check.State = Failed
 	if err := c.opts.Listen(port); err != nil {
 		check.Text, check.Todo, _ = strings.Cut(err.Error(), "; ")
-		check.Text, check.Todo = sentence(check.Text), sentence(check.Todo)
+		check.Text, check.Todo = text.Sentence(check.Text), text.Sentence(check.Todo)
 		return check
 	}
 	ip := replies[0].ip
@@ -448,12 +449,4 @@ func hasIPv6() bool {
 
 func list(ips []netip.Addr) string {
 	return slicesx.Join(ips, " and ", netip.Addr.String)
-}
-
-// sentence returns a part of an error, which begins with an ASCII letter, as a sentence.
-func sentence(text string) string {
-	if text == "" {
-		return ""
-	}
-	return strings.ToUpper(text[:1]) + text[1:] + "."
 }

@@ -138,7 +138,7 @@ func Allowed(access *catalog.EventAccess, h http.Header) (allowed, byToken bool)
 	if access == nil || len(access.TokenHashes) == 0 {
 		return access == nil || !access.Restricted, false
 	}
-	token, ok := bearer(h)
+	token, ok := Bearer(h)
 	if !ok {
 		return !access.Restricted, false
 	}
@@ -152,8 +152,8 @@ func Allowed(access *catalog.EventAccess, h http.Header) (allowed, byToken bool)
 	return match == 1 || !access.Restricted, match == 1
 }
 
-// bearer returns the token of an Authorization header (RFC 6750 section 2.1).
-func bearer(h http.Header) (string, bool) {
+// Bearer returns the token of an Authorization header (RFC 6750 section 2.1).
+func Bearer(h http.Header) (string, bool) {
 	scheme, token, ok := strings.Cut(strings.TrimSpace(h.Get("Authorization")), " ")
 	if !ok || !strings.EqualFold(scheme, "Bearer") {
 		return "", false

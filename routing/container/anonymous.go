@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -219,10 +220,7 @@ type tokenAnswer struct {
 }
 
 func (a *tokenAnswer) value() string {
-	if a.Token != "" {
-		return a.Token
-	}
-	return a.AccessToken
+	return cmp.Or(a.Token, a.AccessToken)
 }
 
 func (a *tokenAnswer) lifetime() time.Duration {
@@ -249,8 +247,5 @@ func readToken(body io.Reader) (tokenAnswer, error) {
 
 // validToken reports whether a token can be sent as Bearer credentials (RFC 6750 section 2.1).
 func validToken(value string) bool {
-	if value == "" {
-		return false
-	}
-	return !strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || r >= 0x7f })
+	return value != "" && !strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || r >= 0x7f })
 }

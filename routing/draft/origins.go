@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/table"
@@ -193,16 +194,12 @@ func words(a *answer) string {
 	return body.Errors[0].Message
 }
 
-func sentence(text, otherwise string) string {
-	if text == "" {
-		return otherwise
-	}
-	text = strings.ToUpper(text[:1]) + text[1:]
-	return strings.TrimSuffix(text, ".") + "."
+func sentence(s, otherwise string) string {
+	return cmp.Or(text.Sentence(s), otherwise)
 }
 
 func (o *Origins) project(ctx context.Context, host *table.Host, p *catalog.Package) Finding {
-	f := Finding{Origin: hostOf(p.Index.RepositoryURL), Asked: p.Index.Project}
+	f := Finding{Origin: origin.HostOf(p.Index.RepositoryURL), Asked: p.Index.Project}
 	a := ask(ctx, o.Python, host, http.MethodGet, "/simple/"+p.Index.Project+"/",
 		http.Header{"Accept": {"application/vnd.pypi.simple.v1+json"}, "User-Agent": {agent}})
 	switch a.status {
@@ -310,12 +307,4 @@ func (o *Origins) status(ctx context.Context, method, address string) (int, erro
 		}
 	}
 	return 0, origin.ErrBadRedirect
-}
-
-func hostOf(address string) string {
-	u, err := url.Parse(address)
-	if err != nil {
-		return ""
-	}
-	return u.Host
 }

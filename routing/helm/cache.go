@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/origin"
@@ -93,7 +92,7 @@ func (c *Indexes) get(ctx context.Context, at string, maxAge, waitAgain time.Dur
 	e, err := c.cache.Refresh(ctx, at, known, 0, wait, func(ctx context.Context) (fetched, time.Duration, error) {
 		f, err := c.fetch(ctx, at, known.Value)
 		if err != nil {
-			c.logger.Warn("cannot read the index of a Helm repository", "origin", hostOf(at), "err", err)
+			c.logger.Warn("cannot read the index of a Helm repository", "origin", origin.HostOf(at), "err", err) // the path comes from clients
 		}
 		return f, TTL, err
 	})
@@ -123,13 +122,4 @@ func (c *Indexes) fetch(ctx context.Context, at string, known fetched) (fetched,
 		return known, err
 	}
 	return fetched{parse(data, resp.Request.URL.Scheme+"://"+resp.Request.URL.Host), origin.ValidatorsOf(resp)}, nil
-}
-
-// hostOf returns the host of a URL. The rest comes from clients and isn't logged.
-func hostOf(at string) string {
-	u, err := url.Parse(at)
-	if err != nil {
-		return ""
-	}
-	return u.Host
 }

@@ -2,11 +2,13 @@ package install
 
 import (
 	"cmp"
-	_ "embed" // for the scripts
+	_ "embed"
 	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf16"
+
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // Shell is the language of a script.
@@ -78,13 +80,8 @@ func (sh Shell) quote(text string) string {
 }
 
 // printable replaces what could start a new line or control a terminal with spaces.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text)
+func printable(s string) string {
+	return text.ReplaceFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }, ' ')
 }
 
 // Answer tells a script what to install, or why it can't.

@@ -129,3 +129,12 @@ func port(u *url.URL) string {
 	}
 	return "443"
 }
+
+// HostOf returns the host of a URL with its port, or "" if the URL is invalid.
+func HostOf(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return u.Host
+}

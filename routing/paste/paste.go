@@ -95,9 +95,7 @@ func address(text string) (*url.URL, bool) {
 func fromImage(i imageref.Image) *Found {
 	p := &catalog.Package{Type: catalog.Docker, Name: i.Repository, Image: &catalog.Image{Registry: i.Registry, Repository: i.Repository}}
 	found := &Found{Package: p, Sample: i.Tag}
-	if i.Digest != "" {
-		found.Sample = i.Digest
-	}
+	found.Sample = cmp.Or(i.Digest, found.Sample)
 	return found
 }
 

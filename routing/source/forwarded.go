@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -29,9 +30,7 @@ func (s *Resolver) forwarded(values []string, host string, client Client) (strin
 	var hops int
 	client.Addr, hops = s.firstUntrusted(client.Addr, addrs)
 	e := elements[max(len(elements)-hops, 0)]
-	if e.Host != "" {
-		host = e.Host
-	}
+	host = cmp.Or(e.Host, host)
 	if e.Proto != "" {
 		client.Secure = strings.EqualFold(e.Proto, "https")
 	}

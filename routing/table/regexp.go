@@ -46,8 +46,7 @@ func parseRegexp(src string) (*regexpRule, error) {
 	}
 	tree, err := syntax.Parse(src, syntax.Perl)
 	if err != nil {
-		var e *syntax.Error
-		if errors.As(err, &e) && (e.Code == syntax.ErrInvalidPerlOp || e.Code == syntax.ErrInvalidEscape) {
+		if e, ok := errors.AsType[*syntax.Error](err); ok && (e.Code == syntax.ErrInvalidPerlOp || e.Code == syntax.ErrInvalidEscape) {
 			return nil, fmt.Errorf("%w (RE2 has no lookaround or backreferences)", err)
 		}
 		return nil, err

@@ -62,7 +62,7 @@ func (t *Incoming) match(s *Subject, c *Captures, strict bool) bool {
 
 // matchPath matches the path. Unless shape is set, it finds the longest match.
 func (t *Incoming) matchPath(s *Subject, c *Captures, strict, shape bool) bool {
-	c.reset(int(t.names))
+	c.Reset(int(t.names))
 	m := matcher{
 		t: t, c: c, parts: t.path(), text: s.path, enc: s.enc,
 		strict: strict, shape: shape && t.ambig == byShape, frozen: int(t.frozen), path: true, budget: maxSteps,
@@ -393,7 +393,8 @@ const (
 	fromQueryTail
 )
 
-func (c *Captures) reset(n int) {
+// Reset removes all values and makes room for n variables.
+func (c *Captures) Reset(n int) {
 	if cap(c.vars) < n {
 		c.vars = make([]capture, n, max(n, 8))
 	}
@@ -419,9 +420,6 @@ func (c *Captures) Set(s *Subject, i, from, to int) {
 func (c *Captures) Replace(i int, text string) {
 	c.vars[i] = capture{text: text, from: fromQuery, set: true}
 }
-
-// Reset removes all values and makes room for n variables.
-func (c *Captures) Reset(n int) { c.reset(n) }
 
 // IsSet reports whether variable i has a value. After the match of a template, all have one.
 func (c *Captures) IsSet(i int) bool { return c.vars[i].set }

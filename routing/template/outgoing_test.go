@@ -164,7 +164,7 @@ func TestHostileTemplatesTakeFewSteps(t *testing.T) {
 		var c Captures
 		s.Reset("/"+long, "")
 		m := matcher{t: in, c: &c, parts: in.path(), text: s.path, frozen: int(in.frozen), path: true, budget: maxSteps}
-		c.reset(in.Variables())
+		c.Reset(in.Variables())
 		if m.run() {
 			t.Errorf("%s matches a path of dashes", tmpl)
 		}

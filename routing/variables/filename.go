@@ -56,9 +56,7 @@ func (s *Set) ReadFileName(e *event.Event, escapedPath string) {
 	if p.platform != "" && p.platform != e.Platform {
 		e.Platform, e.Arch = p.platform, ""
 	}
-	if p.arch != "" {
-		e.Arch = p.arch
-	}
+	e.Arch = cmp.Or(p.arch, e.Arch)
 }
 
 // ReadFlatpakRef sets the architecture of a download and the variable [PackageName] from a reference such as

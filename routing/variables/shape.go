@@ -149,9 +149,7 @@ func (s *Set) ReadShape(e *event.Event, escapedPath string) {
 	if platform != "" && platform != e.Platform {
 		e.Platform, e.Arch = platform, ""
 	}
-	if arch != "" {
-		e.Arch = arch
-	}
+	e.Arch = cmp.Or(arch, e.Arch)
 }
 
 // CompareVersions compares the numbers with which two versions start, like [strings.Compare]: 1.9 is before

@@ -154,9 +154,7 @@ func SetPlatform(e *event.Event, name string) {
 		// The artifact is for another system than the client's, so its architecture is unknown.
 		e.Platform, e.Arch = platform, ""
 	}
-	if arch != "" {
-		e.Arch = arch
-	}
+	e.Arch = cmp.Or(arch, e.Arch)
 }
 
 // Cut truncates s to at most n bytes between characters, and replaces invalid UTF-8, which columns

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/mazznoer/csscolorparser"
+
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // shieldsColors are the color names of shields.io, with aliases.
@@ -99,12 +101,7 @@ func parseColor(c string) (rgb, bool) {
 		r, g, b, _ := color.RGBA255()
 		return rgb{float64(r), float64(g), float64(b)}, err == nil
 	}
-	c = strings.Map(func(r rune) rune {
-		if isSpace(r) {
-			return ' '
-		}
-		return r
-	}, c)
+	c = text.ReplaceFunc(c, isSpace, ' ')
 	if m := hslWithCommas.FindStringSubmatch(c); m != nil {
 		v, ok := numbers(m[1], m[3], m[4])
 		hue := math.Floor(v[0]*degrees[m[2]]*1e5+0.5) / 1e5

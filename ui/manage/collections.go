@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -233,7 +234,7 @@ func (s *handler) saveCollection(w http.ResponseWriter, r *http.Request, user *c
 }
 
 func collectionFacts(c *catalog.Collection) []fact {
-	return []fact{{"Owner", c.Owner}, {"Pattern", c.Pattern}, {"Registry", c.Registry}, {"Domain", c.Domain}, {"Always proxied", yesNo(c.AlwaysProxy)}}
+	return []fact{{"Owner", c.Owner}, {"Pattern", c.Pattern}, {"Registry", c.Registry}, {"Domain", c.Domain}, {"Always proxied", text.YesNo(c.AlwaysProxy)}}
 }
 
 func (s *handler) deleteCollection(w http.ResponseWriter, r *http.Request, user *catalog.User) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // packageForm has the values of the package form.
@@ -297,17 +298,10 @@ func packageFacts(p *catalog.Package) []fact {
 	add("Registry", append([]string{image.Registry}, image.FailoverRegistries...)...)
 	add("Repository", image.Repository)
 	add("Pulled as", image.PublicName())
-	add("Always proxied", yesNo(image.AlwaysProxy))
+	add("Always proxied", text.YesNo(image.AlwaysProxy))
 	add("Package index", append([]string{index.RepositoryURL}, index.FailoverIndexes...)...)
 	add("Mirrors", mirrorLines(image.Mirrors)+mirrorLines(index.Mirrors))
-	add("Requires a token", yesNo(events.Restricted))
+	add("Requires a token", text.YesNo(events.Restricted))
 	add("Tokens", strconv.Itoa(len(events.TokenHashes)))
 	return facts
-}
-
-func yesNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
 }

@@ -326,17 +326,9 @@ func CommandID(i int) string { return "command-" + strconv.Itoa(i+1) }
 
 // readableFirst puts regular expressions last, because they don't show what path to request.
 func readableFirst(routes []catalog.Route) []catalog.Route {
-	sorted := slices.Clone(routes)
-	slices.SortStableFunc(sorted, func(a, b catalog.Route) int {
-		last := func(r catalog.Route) int {
-			if r.Kind == catalog.RegexpRoute {
-				return 1
-			}
-			return 0
-		}
-		return last(a) - last(b)
-	})
-	return sorted
+	isRegexp := func(r catalog.Route) bool { return r.Kind == catalog.RegexpRoute }
+	regexps := slices.DeleteFunc(slices.Clone(routes), func(r catalog.Route) bool { return !isRegexp(r) })
+	return append(slices.DeleteFunc(slices.Clone(routes), isRegexp), regexps...)
 }
 
 // routeBase returns the scheme and host of a route: its own domain, or that of the package.

@@ -8,11 +8,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
 
 // MaxForm is the size limit of most forms in bytes.
@@ -62,11 +61,9 @@ var predicates = []string{"is ", "must ", "has ", "can't ", "still ", "lies ", "
 func Sentence(subject, message string) string {
 	follows := slices.ContainsFunc(predicates, func(begin string) bool { return strings.HasPrefix(message, begin) })
 	if subject != "" && follows {
-		message = subject + " " + message
-	} else if first, size := utf8.DecodeRuneInString(message); size > 0 {
-		message = string(unicode.ToUpper(first)) + message[size:]
+		return subject + " " + strings.TrimSuffix(message, ".") + "."
 	}
-	return strings.TrimSuffix(message, ".") + "."
+	return cmp.Or(text.Sentence(message), ".")
 }
 
 // FormPage shows a page with forms, and the reason why one was refused, if no isn't nil.

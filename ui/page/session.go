@@ -153,12 +153,16 @@ func (s *Site) Session(r *http.Request) string {
 // SetCookie sets a cookie that scripts can't read. Its lifetime is also relative, because the
 // browser's clock may be wrong.
 func (s *Site) SetCookie(w http.ResponseWriter, r *http.Request, name, value string, expires time.Time) {
+	s.sendCookie(w, r, name, value, expires, max(int(expires.Sub(s.Now()).Seconds()), 1))
+}
+
+func (s *Site) sendCookie(w http.ResponseWriter, r *http.Request, name, value string, expires time.Time, maxAge int) {
 	http.SetCookie(w, &http.Cookie{
 		Name:     s.CookieName(r, name),
 		Value:    value,
 		Path:     s.Prefix + "/",
 		Expires:  expires,
-		MaxAge:   max(int(expires.Sub(s.Now()).Seconds()), 1),
+		MaxAge:   maxAge,
 		HttpOnly: true,
 		Secure:   s.UsesTLS(r),
 		SameSite: http.SameSiteLaxMode,
@@ -167,14 +171,7 @@ func (s *Site) SetCookie(w http.ResponseWriter, r *http.Request, name, value str
 
 // ClearCookie deletes a cookie.
 func (s *Site) ClearCookie(w http.ResponseWriter, r *http.Request, name string) {
-	http.SetCookie(w, &http.Cookie{
-		Name:     s.CookieName(r, name),
-		Path:     s.Prefix + "/",
-		MaxAge:   -1,
-		HttpOnly: true,
-		Secure:   s.UsesTLS(r),
-		SameSite: http.SameSiteLaxMode,
-	})
+	s.sendCookie(w, r, name, "", time.Time{}, -1)
 }
 
 // StartSession sets the cookies of a new session. It ends the browser's previous session, which may

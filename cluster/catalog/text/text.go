@@ -256,11 +256,3 @@ func plain(text []byte) int {
 	}
 	return n
 }
-
-// Count returns a number with its noun, for messages: "1 event", "2000 events".
-func Count[N int | int64 | uint64](n N, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}

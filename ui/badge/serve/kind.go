@@ -90,8 +90,7 @@ func (k kind) count(ctx context.Context, reports Reports, packageID string, now 
 
 // month returns the beginning of the calendar month, in UTC.
 func month(t time.Time) time.Time {
-	t = t.UTC()
-	return time.Date(t.Year(), t.Month(), 1, 0, 0, 0, 0, time.UTC)
+	return report.Month.Start(t.UTC())
 }
 
 // short formats a number with at most four characters, like shields.io: 999, 1.2k, 12k, 3M.
