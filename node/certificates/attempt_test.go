@@ -91,15 +91,13 @@ func TestFailedValidationsPerHour(t *testing.T) {
 	tc := newTestCluster(t)
 	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
 	issuer := newFakeACME(t, tc)
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
-	}
+	issuer.refuse = unauthorized
 	type try struct {
 		at    time.Time
 		types int
 	}
 	var tries []try
-	for end := tc.now.Add(24 * time.Hour); tc.now.Before(end); tc.now = tc.now.Add(30 * time.Second) {
+	for end := tc.now.Add(8 * time.Hour); tc.now.Before(end); tc.now = tc.now.Add(time.Minute) {
 		tm := tc.lead(t, issuer)
 		o, _ := tm.begin(tc.catalog.View(), "get.acme.org", func() state { s, _ := tm.i.failure(tc.catalog.View(), "get.acme.org"); return s }())
 		tm.scanAndWait()
@@ -118,7 +116,7 @@ func TestFailedValidationsPerHour(t *testing.T) {
 		}
 	}
 	if len(tries) < 6 {
-		t.Errorf("only %d attempts in a day", len(tries))
+		t.Errorf("only %d attempts in eight hours", len(tries))
 	}
 }
 
@@ -127,9 +125,7 @@ func TestDomainThatIsAddedAgainKeepsItsValidations(t *testing.T) {
 	const name = "get.acme.org"
 	tc := newTestCluster(t)
 	issuer := newFakeACME(t, tc)
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
-	}
+	issuer.refuse = unauthorized
 	var failed []time.Time
 	remove := func(d *catalog.Domain, tm *term) {
 		tc.put(t, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindDomain, ID: d.ID}})
@@ -195,9 +191,7 @@ func TestFailureOfAWrongClockDelaysNothing(t *testing.T) {
 	tc := newTestCluster(t)
 	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
 	issuer := newFakeACME(t, tc)
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
-	}
+	issuer.refuse = unauthorized
 	tc.now = tc.now.Add(365 * 24 * time.Hour)
 	tc.lead(t, issuer).scanAndWait()
 	tc.now = tc.now.Add(-365 * 24 * time.Hour)
@@ -216,9 +210,7 @@ func TestLeadersWithDifferentClocksDontRepeatOrders(t *testing.T) {
 	tc := newTestCluster(t)
 	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
 	issuer := newFakeACME(t, tc)
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
-	}
+	issuer.refuse = unauthorized
 	for range 180 {
 		tc.lead(t, issuer).scanAndWait()
 		tc.now = tc.now.Add(time.Hour + 10*time.Second)
@@ -234,9 +226,7 @@ func TestFailingNamesDontHoldUpOthers(t *testing.T) {
 	tc := newTestCluster(t)
 	issuer := newFakeACME(t, tc)
 	tm := tc.lead(t, issuer)
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
-	}
+	issuer.refuse = unauthorized
 	for n := range 20 {
 		tc.domain(t, "acme", fmt.Sprintf("broken-%d.acme.org", n), catalog.Verified)
 	}
@@ -320,9 +310,7 @@ func TestFailureOfAWrongClockBlocksNoHost(t *testing.T) {
 		tc.store.opts.Names.Admin = "admin.example.org"
 		tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: "rockets"}})
 		issuer, right := newFakeACME(t, tc), tc.now
-		issuer.refuse = func(order) (*acme.Problem, string) {
-			return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
-		}
+		issuer.refuse = unauthorized
 		tm := tc.lead(t, issuer)
 		tc.now = right.AddDate(1, 0, 0)
 		tm.i.store.choose(t.Context(), host)

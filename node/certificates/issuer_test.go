@@ -140,6 +140,11 @@ type order struct {
 	Replaces bool
 }
 
+// unauthorized refuses every order, like a failed validation.
+func unauthorized(order) (p *acme.Problem, retryAfter string) {
+	return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
+}
+
 // fakeACME is an ACME issuer in memory, which validates no names.
 type fakeACME struct {
 	host string

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -214,9 +213,7 @@ func TestHostsGetTheirOwnCertificatesBeforeTheWildcardExpires(t *testing.T) {
 func TestFailedWildcardsAreReported(t *testing.T) {
 	tc := newTestCluster(t)
 	issuer := newFakeACME(t, tc)
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
-	}
+	issuer.refuse = unauthorized
 	tm := tc.lead(t, issuer)
 	tm.useDNS()
 	tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: "rockets"}})
@@ -234,9 +231,7 @@ func TestUploadedCertificateEndsTheReportOfAFailure(t *testing.T) {
 	const name = "get.acme.org"
 	tc := newTestCluster(t)
 	issuer := newFakeACME(t, tc)
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: http.StatusForbidden}, ""
-	}
+	issuer.refuse = unauthorized
 	tc.domain(t, "acme", name, catalog.Verified)
 	tm := tc.lead(t, issuer)
 	tm.scanAndWait()
@@ -284,9 +279,7 @@ func TestExpiringCertificatesAreReportedWhereverTheyAreFrom(t *testing.T) {
 		t.Errorf("got %+v and %d valid ones, want only valid ones", troubled, valid)
 	}
 	tc.now = tc.now.Add(26 * 24 * time.Hour)
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: 403}, ""
-	}
+	issuer.refuse = unauthorized
 	tm.scanAndWait()
 	if got, _ := tc.store.Troubled(); len(got) != 2 || got[0].Domain != "issued.acme.org" || got[0].Problem == "" || got[1].Domain != "uploaded.acme.org" || got[1].Kind != "own" {
 		t.Errorf("got %+v, want the one that can't be renewed and the uploaded one", got)
