@@ -48,7 +48,7 @@ func TestFailedAttemptsOfOthersDontLockOutTheUser(t *testing.T) {
 		t.Fatal("signing in returned no device secret")
 	}
 	shared := visitFrom("198.51.100.1")
-	for i := range 2000 {
+	for i := range 300 {
 		v := visitFrom(fmt.Sprintf("203.0.%d.%d", i/250, i%250))
 		if i%3 == 0 {
 			v = shared

@@ -263,6 +263,8 @@ func (p identityProvider) respond(path string, status int, body string) {
 // The responses are those that the providers document.
 func TestProviderErrorsNameTheCauseAndTheRemedy(t *testing.T) {
 	const discovery, token = "/.well-known/openid-configuration", "/oauth/token"
+	p := newIdentityProvider(t) // one for all, because creating its key takes long
+	handler := p.Server.Config.Handler
 	for name, test := range map[string]struct {
 		path     string
 		status   int
@@ -303,7 +305,8 @@ func TestProviderErrorsNameTheCauseAndTheRemedy(t *testing.T) {
 		"wrong path": {discovery, 404, `{"error":"Realm does not exist"}`, "isn’t available", "Realm does not exist", "check --oidc-issuer"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tc, p := newTestCluster(t), newIdentityProvider(t)
+			tc := newTestCluster(t)
+			p.T, p.Server.Config.Handler = t, handler
 			var log strings.Builder
 			c := tc.node(func(o *Options) {
 				p.options(o)

@@ -1,0 +1,271 @@
+package access
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+func (tc *testCluster) put(c *Control, ops ...catalog.Op) {
+	tc.t.Helper()
+	if err := c.propose(tc.t.Context(), c.Command(nodeActor, ops...)); err != nil {
+		tc.t.Fatal(err)
+	}
+}
+
+// mustRejectField fails the test unless err is a [*FieldError] for a field, whose message contains a text.
+func mustRejectField(t *testing.T, err error, field, message string) {
+	t.Helper()
+	if e, ok := errors.AsType[*FieldError](err); !ok || e.Field != field || !strings.Contains(e.Message, message) {
+		t.Errorf("got %v, want %q …%s…", err, field, message)
+	}
+}
+
+func TestInvitationToOnePackage(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	kim, owner := tc.user(c, "kim"), tc.user(c, "lou")
+	session := tc.signIn(c, "kim").Secret
+	tc.put(c, catalog.Op{Organization: &catalog.Organization{ID: "acme", Name: "acme"}},
+		catalog.Op{Membership: &catalog.Membership{ID: "m", OrganizationID: "acme", UserID: owner.ID, Role: catalog.RoleOwner}},
+		catalog.Op{Package: &catalog.Package{ID: "tool", Owner: "acme", Name: "tool", Type: catalog.File}},
+		catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Authorities: [][]byte{{1}}, Format: catalog.Format}})
+	var secrets []string
+	for range 2 {
+		secret, hash := NewSecret(invitationPrefix)
+		tc.put(c, catalog.Op{Invitation: &catalog.Invitation{
+			ID: catalog.NewID(), PackageID: "tool", Role: catalog.RoleAdmin, Email: "kim@example.org", Hash: hash, ExpiresAt: tc.clock.at.Add(time.Hour),
+		}})
+		secrets = append(secrets, secret)
+	}
+	p := tc.store.View().Package("tool")
+	if got, err := c.Invitation(secrets[0]); err != nil || got != (Invited{"acme", p, catalog.RoleAdmin, "kim@example.org"}) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if err := c.Accept(t.Context(), session, secrets[0]); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Invitation(secrets[0]); !errors.Is(err, ErrUnknownSecret) {
+		t.Errorf("used invitation: got %v, want %v", err, ErrUnknownSecret)
+	}
+	mustRejectField(t, c.Accept(t.Context(), session, secrets[1]), "", "already have access to tool")
+
+	view := tc.store.View()
+	for name, tt := range map[string]struct {
+		id               Identity
+		role, forPackage catalog.Role
+		givesAway        bool
+	}{
+		"invited user": {Identity{User: kim}, "", catalog.RoleAdmin, false},
+		"owner":        {Identity{User: owner}, catalog.RoleOwner, catalog.RoleOwner, true},
+		"socket":       {Local, catalog.RoleOwner, catalog.RoleOwner, true},
+		"anonymous":    {Identity{}, "", "", false},
+	} {
+		role, forPackage, givesAway := tt.id.Role(view, "acme"), tt.id.PackageRole(view, p), tt.id.MayGiveAway(view, p)
+		if role != tt.role || forPackage != tt.forPackage || givesAway != tt.givesAway {
+			t.Errorf("%s: got %q, %q, %t; want %+v", name, role, forPackage, givesAway, tt)
+		}
+	}
+}
+
+func TestOrganizationsOfAUser(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	kim := tc.user(c, "kim")
+	for id, m := range []struct {
+		name string
+		role catalog.Role
+	}{{"zeta", catalog.RoleOwner}, {"beta", catalog.RoleMember}, {"acme", catalog.RoleAdmin}} {
+		id := string(rune('a' + id))
+		tc.put(c, catalog.Op{Organization: &catalog.Organization{ID: id, Name: m.name}},
+			catalog.Op{Membership: &catalog.Membership{ID: id, OrganizationID: id, UserID: kim.ID, Role: m.role}})
+	}
+	if got, want := Organizations(tc.store.View(), kim, catalog.RoleAdmin), []string{"acme", "zeta"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOtherOperatorsCountIfTheyCanSignIn(t *testing.T) {
+	cluster := []catalog.Scope{catalog.ScopeCluster}
+	for name, tt := range map[string]struct {
+		login  catalog.Login
+		scopes []catalog.Scope
+		life   time.Duration // of the token
+		counts bool
+	}{
+		"identity provider":   {login: catalog.Login{Identity: &catalog.Identity{Issuer: "i", Subject: "s"}}, counts: true},
+		"lasting token":       {scopes: cluster, counts: true},
+		"token that expires":  {scopes: cluster, life: time.Hour},
+		"token that can read": {scopes: []catalog.Scope{catalog.ScopeRead}},
+		"disabled":            {login: catalog.Login{Password: "hash", Disabled: true}},
+	} {
+		tc := newTestCluster(t)
+		c := tc.node()
+		kim := tc.operator(c, "kim")
+		tt.login.ID = "lou"
+		token := &catalog.Token{ID: "t", UserID: "lou", Name: "ci", Hash: Hash("t"), Scopes: tt.scopes}
+		if tt.life > 0 {
+			token.ExpiresAt = tc.clock.at.Add(tt.life)
+		}
+		tc.put(c, catalog.Op{User: &catalog.User{ID: "lou", Name: "lou", Operator: true}}, catalog.Op{Login: &tt.login}, catalog.Op{Token: token})
+		if LocksOut(tc.store.View(), kim.Actor(""), remove(catalog.KindUser, kim.User.ID)) == tt.counts {
+			t.Errorf("%s: counts: want %t", name, tt.counts)
+		}
+	}
+}
+
+// Long responses check the session again by its ID.
+func TestSessionIsAliveUntilItEnds(t *testing.T) {
+	for name, end := range map[string]func(*testCluster, *Control, string) error{
+		"sign-out": func(tc *testCluster, c *Control, secret string) error {
+			return errors.Join(c.SignOut(t.Context(), secret), c.SignOut(t.Context(), secret))
+		},
+		"idle": func(tc *testCluster, _ *Control, _ string) error {
+			tc.clock.at = tc.clock.at.Add(SessionIdle)
+			return nil
+		},
+		"disabled": func(tc *testCluster, c *Control, _ string) error { return tc.disable(c, "kim", true) },
+	} {
+		tc := newTestCluster(t)
+		c := tc.node()
+		kim := tc.user(c, "kim")
+		secret := tc.signIn(c, "kim").Secret
+		id, _ := c.Session(secret)
+		if want := (catalog.Actor{Kind: "user", ID: kim.ID, Name: "kim", RequestID: "r", SessionID: id.Session.ID}); id.Actor("r") != want {
+			t.Errorf("got actor %+v, want %+v", id.Actor("r"), want)
+		}
+		if user, ok := c.Alive(id.Session.ID); !ok || user != kim || !c.May(secret, catalog.ScopeWrite) {
+			t.Errorf("%s: got %v, %t before the end", name, user, ok)
+		}
+		if err := end(tc, c, secret); err != nil {
+			t.Fatal(err)
+		}
+		if _, ok := c.Alive(id.Session.ID); ok || c.May(secret, catalog.ScopeRead) {
+			t.Errorf("%s: the session is still valid", name)
+		}
+	}
+}
+
+func TestNodeWaitsForAVersionThatTheBrowserHasSeen(t *testing.T) {
+	tc := newTestCluster(t)
+	delayed := &delayedCatalog{local: tc.store, copied: tc.store.View()}
+	other := tc.node(func(o *Options) { o.Catalog, o.Refresh = delayed, delayed.refresh })
+	tc.user(tc.node(), "kim")
+	for version := range uint64(2) {
+		if other.Await(version); delayed.View().Version() != version {
+			t.Errorf("got version %d after waiting for %d", delayed.View().Version(), version)
+		}
+	}
+}
+
+func TestSignInDeletesExpiredLinks(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	for range 2 {
+		if _, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim"); err != nil {
+			t.Fatal(err)
+		}
+		tc.clock.at = tc.clock.at.Add(LinkLifetime / 2)
+	}
+	if tc.signIn(c, "kim"); tc.store.View().Count(catalog.KindSignInLink) != 1 {
+		t.Errorf("%d links are left, want the valid one", tc.store.View().Count(catalog.KindSignInLink))
+	}
+}
+
+func TestSecondFactorIsSetUpOnceAndWithACorrectCode(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	session := tc.signIn(c, "kim").Secret
+	confirm := func(code string) error { _, err := c.ConfirmFactor(t.Context(), session, code); return err }
+	mustRejectField(t, confirm("123456"), "", "No authenticator app")
+	mustRejectField(t, c.BeginFactor(t.Context(), home, session, "wrong password"), "current", "not your current password")
+	if err := c.BeginFactor(t.Context(), home, session, testPassword); err != nil {
+		t.Fatal(err)
+	}
+	mustRejectField(t, confirm("wrong"), "code", "is incorrect")
+	secret, _ := tc.factor(c, session)
+	mustRejectField(t, c.BeginFactor(t.Context(), home, session, testPassword), "", "already enabled")
+	mustRejectField(t, confirm(tc.code(secret)), "", "No authenticator app")
+}
+
+func TestUserWithoutAPasswordRemovesTheSecondFactorWithACode(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	link, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	session, _, err := c.Redeem(t.Context(), link, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	secret, _ := tc.factor(c, session)
+	tc.clock.at = tc.clock.at.Add(freshLink)
+	mustRejectField(t, c.RemoveFactor(t.Context(), home, session, "", "wrong"), "code", "is incorrect")
+	if err := c.RemoveFactor(t.Context(), home, session, "", tc.code(secret)); err != nil {
+		t.Fatal(err)
+	}
+	if a, err := c.Account(session); err != nil || a.Factor || !slices.Contains(a.Scopes, catalog.ScopeCluster) {
+		t.Errorf("got %+v, %v; want an operator without a second factor", a, err)
+	}
+}
+
+func TestConcurrentChangesOfAnAccount(t *testing.T) {
+	tc := newTestCluster(t)
+	c, slow := tc.node(), &interleaved{local: tc.store}
+	late := tc.node(func(o *Options) { o.Catalog = slow })
+	tc.user(c, "kim")
+	session, other := tc.signIn(c, "kim").Secret, tc.signIn(c, "kim").Secret
+
+	slow.before = func() { tc.factor(c, other) }
+	mustRejectField(t, late.BeginFactor(t.Context(), home, other, testPassword), "", "changed at the same time")
+	if _, err := c.Account(session); !errors.Is(err, ErrNoSession) {
+		t.Errorf("another session after the change: got %v, want %v", err, ErrNoSession)
+	}
+
+	// A session that ends by itself must not keep the operator from changing the password.
+	slow.before = func() { _ = c.SignOut(t.Context(), other) }
+	const next = "another long password"
+	if err := late.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Password: new(next)}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.SignIn(t.Context(), home, "kim", next); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestKnownBrowserEntersCodesWhileOthersGuess(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	first := tc.signIn(c, "kim")
+	secret, _ := tc.factor(c, first.Secret)
+	tc.clock.at = tc.clock.at.Add(codePeriod)
+	pending := tc.pending(c, "kim")
+	for range codePace.free {
+		_, _ = c.SecondFactor(t.Context(), home, pending, "000000")
+	}
+	_, err := c.SecondFactor(t.Context(), home, pending, tc.code(secret))
+	mustWait(t, err)
+	known := home
+	known.Device = first.Device
+	if _, err := c.SecondFactor(t.Context(), known, pending, tc.code(secret)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestInvalidAddressesAreRefused(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	const address = `"kim lee"@example.org`
+	_, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "lou", Email: address})
+	mustRejectField(t, err, "email", "without quotes")
+	mustRejectField(t, c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new(address)}), "email", "without quotes")
+}
