@@ -381,8 +381,8 @@ func (v *validator) socket(field, dir string) {
 }
 
 func (v *validator) sync(field, value string) string {
-	if d, err := time.ParseDuration(value); value != "always" && (err != nil || d < time.Millisecond) {
-		v.wrong(field, value, "must be always or an interval of at least 1ms, such as 500ms or 2m")
+	if d, err := time.ParseDuration(value); value != "always" && (err != nil || d < time.Second) {
+		v.wrong(field, value, "must be always or an interval of at least 1s, such as 10s or 2m")
 	}
 	return value
 }

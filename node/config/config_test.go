@@ -1,44 +1,297 @@
 package config
 
 import (
-	"errors"
+	"fmt"
+	"log/slog"
+	"net/mail"
 	"os"
 	"path/filepath"
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/tallygate/tallygate/node/certificates/certtest"
 )
 
-// valid returns a configuration with the defaults of `tallygate run`.
-func valid() Config {
-	return Config{
-		DataDir: "data", Name: "n1", Region: "eu", GatewayListen: ":8080", AdminListen: "127.0.0.1:8090",
-		GossipListen: ":7946", ClusterListen: ":7947", NATSListen: ":7948", Voter: "auto",
-		BaseDomain: "gateway.localhost", ManifestOwner: "default", Analytics: true, SpoolSync: "2m",
-		SpoolMaxBytes: "10GB", AnalyticsMemory: "1GB", LogLevel: "info", LogFormat: "text",
-	}
-}
-
-func TestDefaultsAreValid(t *testing.T) {
-	c := valid()
-	s, err := c.Validate()
+func noError(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.SpoolMaxBytes != 10_000_000_000 || s.AnalyticsMemory != 1_000_000_000 {
-		t.Errorf("got sizes %d, %d; want 10 GB, 1 GB", s.SpoolMaxBytes, s.AnalyticsMemory)
+}
+
+// file returns the path of a new file, which can be run.
+func file(t *testing.T, name, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	noError(t, os.WriteFile(path, []byte(text), 0o700)) //nolint:gosec // see above
+	return path
+}
+
+// newValidate returns a function that checks flags as `tallygate run` does. It expands $NAME to the path of a file, or to
+// the flags that others depend on. It returns the messages of errors and warnings in lines.
+func newValidate(t *testing.T) func(flags string) (s *Settings, errs, warnings string) {
+	names := map[string]string{
+		"secret": file(t, "secret", "\uFEFFs3cret\r\n"), "other": file(t, "other", "r3fresh\n"), "quoted": file(t, "quoted", `"pa55word"`+"\r\n"),
+		"helper":  file(t, "docker-credential-ecr-login", "#!/bin/sh\n"),
+		"account": file(t, "account", "# from the issuer's page\n\nhttps://ca.example/dir pa55word c2VjcmV0LWtleQ==\n"),
+		"partial": file(t, "partial", "https://ca.example/dir pa55word"), "garbled": file(t, "garbled", "\nhttps://ca.example/dir pa55word not/base64url"),
+	}
+	names["cert"], names["key"] = certtest.Files(t, time.Now().Add(time.Hour), "get.acme.org")
+	names["expired"], names["expiredKey"] = certtest.Files(t, time.Now().Add(-time.Hour), "get.acme.org")
+	names["oidc"] = "--oidc-issuer=https://id.example.org --oidc-client-id=tallygate --oidc-client-secret-file=" + names["secret"]
+	names["smtp"] = "--smtp-url=smtp://mail.example.org --smtp-from=a@example.org"
+	names["oauth"] = names["smtp"] + " --smtp-url=smtp://a%40b.org@mail.example.org --smtp-oauth-token-url=https://id.example.org/token --smtp-oauth-client-id=app --smtp-oauth-client-secret-file=" + names["secret"]
+	names["https"], names["acme"], names["nats"] = "--gateway-tls-listen=:8443", "--acme-directory=https://ca.example/dir", "--nats-url=tls://nats.example.org"
+	t.Setenv("PATH", filepath.Dir(names["helper"]))
+	for _, name := range []string{"SSL_CERT_FILE", "HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "TALLYGATE_ADMIN_TOKEN"} {
+		t.Setenv(name, "")
+	}
+	var c Config
+	parser := kong.Must(&c, kong.KindMapper(reflect.Slice, Lists()))
+	return func(flags string) (s *Settings, errs, warnings string) {
+		t.Helper()
+		args := []string{"--name=n1"}
+		for arg := range strings.SplitSeq(" "+os.Expand(flags, func(name string) string { return names[name] }), " --") {
+			if name, value, _ := strings.Cut(strings.TrimLeft(arg, " "), "="); name != strings.ToLower(name) {
+				t.Setenv(name, value)
+				defer t.Setenv(name, "")
+			} else if name != "" {
+				args = append(args, "--"+arg)
+			}
+		}
+		_, err := parser.Parse(args)
+		noError(t, err)
+		if s, err = c.Validate(); err != nil {
+			errs = err.Error()
+		}
+		for _, w := range s.Warnings {
+			warnings += w.Error() + "\n"
+		}
+		if strings.Contains(errs+warnings, "pa55word") {
+			t.Errorf("%s: a message contains the secret: %s%s", flags, errs, warnings)
+		}
+		return s, errs, warnings
 	}
 }
 
-func TestSizes(t *testing.T) {
-	for text, want := range map[string]int64{
-		"512Mi": 512 << 20, "512MiB": 512 << 20, "1Gi": 1 << 30, "512M": 512e6, "512 MB": 512e6, "1.5G": 1.5e9, "128e6": 128e6, "134217728": 128 << 20, "131072Ki": 128 << 20,
+// That each flag has an effect is tested on running nodes, in package node.
+func TestValidFlags(t *testing.T) {
+	validate := newValidate(t)
+	const day = 24 * time.Hour
+	from := &mail.Address{Address: "a@example.org"}
+	for _, tt := range []struct {
+		flags, field string // of the settings
+		want         any    // a string is compared with the field as text
+	}{
+		{"", "AnalyticsMemory", analyticsShare(MachineMemory())},
+		{"", "SpoolMaxBytes", spoolShare(diskSize("."))},
+		{"", "Retention", 400 * day},
+		{"", "LogLevel", slog.LevelInfo},
+		{"", "Cluster", Cluster{GossipListen: ":7946", Listen: ":7947", NATSListen: ":7948"}},
+		{"", "Domains", Domains{Grace: 3 * day}},
+		{"", "Geo.ASN.File", "data/geo/asn.mmdb"},
+		{"", "Geo.Country.File", "data/geo/country.mmdb"},
+		{"", "OriginCAs", "<nil>"},
+		{"", "DNS.Listen", ""},
+		{"--geo-asn=/nonexistent --geo-asn-url=https://example.org/asn", "Geo.ASN.File", "/nonexistent"},
+		{"--organizations-per-user=7", "OrganizationsPerUser", 7},
+		{"--organizations-per-user=0 --events-per-source=0 --api-per-source=0 --max-connections=16", "MaxConnections", 16},
+		{"--data-dir=/" + strings.Repeat("d", 95), "Name", "n1"},
+		{"--TALLYGATE_ADMIN_TOKEN=0123456789abcdef\n", "AdminToken", "0123456789abcdef"},
+		{"--base-domain=Müller.example, old.example,older.example", "BaseDomain", "xn--mller-kva.example"},
+		{"--base-domain=new.example, old.example,older.example", "FormerBases", "[old.example older.example]"},
+		{"--admin-listen=0.0.0.0:8090 --admin-insecure", "AdminListen", "0.0.0.0:8090"},
+		{"--admin-listen=localhost:65535", "AdminListen", "localhost:65535"},
+		{"--trusted-proxies=192.0.2.7, 2001:db8::1/32,", "Proxies", "[192.0.2.7/32 2001:db8::/32]"},
+		{"--credential-helper=ghcr.io=ecr-login,acme@GHCR.io=ecr-login", "Helpers", "[{ ghcr.io HELPER} {acme ghcr.io HELPER}]"},
+		{"--credential-helper=acme@registry.example:5000=$helper", "Helpers", "[{acme registry.example:5000 HELPER}]"},
+
+		{"--analytics-memory=64Mi", "AnalyticsMemory", "67108864"},
+		{"--analytics-memory=512MiB", "AnalyticsMemory", "536870912"},
+		{"--analytics-memory=1Gi", "AnalyticsMemory", "1073741824"},
+		{"--analytics-memory=512 MB", "AnalyticsMemory", "512000000"},
+		{"--analytics-memory=1.5G", "AnalyticsMemory", "1500000000"},
+		{"--analytics-memory=128e6", "AnalyticsMemory", "128000000"},
+		{"--spool-max-bytes=16384Ki", "SpoolMaxBytes", "16777216"},
+		{"--spool-sync=always", "SpoolSync", "always"},
+		{"--spool-sync=1s", "SpoolSync", "1s"},
+		{"--retention=", "Retention", 400 * day},
+		{"--retention=30", "Retention", 30 * day},
+		{"--retention=0d", "Retention", "0s"},
+		{"--archive-url=http://127.0.0.1:7070/b/p?region=x", "ArchiveURL", "http://127.0.0.1:7070/b/p?region=x"},
+		{"--export-to=/srv/x", "Export", Export{To: "/srv/x", Format: "parquet", Days: 7, Delay: 2 * time.Hour}},
+		{"--export-to=/srv/x --export-format= --export-days=0 --export-delay=", "Export", Export{To: "/srv/x", Format: "parquet", Days: 7, Delay: 2 * time.Hour}},
+		{"--export-to=https://s3.test/b --export-format=csv --export-days=400 --export-delay=0s", "Export", Export{To: "https://s3.test/b", Format: "csv", Days: 400}},
+		{"--export-to=/srv/x --export-days=1 --export-delay=168h", "Export.Delay", 7 * day},
+		{"$nats --nats-cert=$cert --nats-key=$key --nats-replicas=5", "NATS.Replicas", 5},
+
+		{"--join=a.example.org,192.0.2.7:7947,2001:db8::1,[2001:db8::1]:1 --cluster-key-file=$secret", "Cluster.Join", "[a.example.org:7946 192.0.2.7:7947 [2001:db8::1]:7946 [2001:db8::1]:1]"},
+		{"--advertise=[2001:db8::1]", "Cluster.Advertise", "2001:db8::1"},
+		{"--voter=never", "Cluster.NeverVote", true},
+		{"--gossip-listen=127.0.0.1:7947 --cluster-listen=127.0.0.2:7947", "Cluster.Listen", "127.0.0.2:7947"},
+		{"--dns-listen=:53 --dns-ttl=1h --dns-limit=0 --dns-regions=us=40:-100.5 --dns-countries=tr=us", "DNS.Regions", "{map[us:{40 -100.5}] map[TR:us]}"},
+		{"--dns-listen=:53 --dns-ttl=1s --public-address=::ffff:192.0.2.7,[2001:db8::7]", "DNS.Public", "[192.0.2.7 2001:db8::7]"},
+		{"--dns-resolver=192.0.2.53,[2001:db8::53]:5353 --domain-grace=0s", "Domains.Resolvers", "[192.0.2.53:53 [2001:db8::53]:5353]"},
+
+		{"", "LaterPorts", "[80 443]"},
+		{"$https", "LaterPorts", "[80]"},
+		{"--gateway-listen=:80", "LaterPorts", "[443]"},
+		{"--gateway-listen=:8081", "LaterPorts", "[]"},
+		{"--gateway-tls-listen=off", "LaterPorts", "[]"},
+		{"--trusted-proxies=10.0.0.1", "LaterPorts", "[]"},
+		{"--proxy-protocol=10.0.0.1", "LaterPorts", "[]"},
+		{"", "GatewayTLS", "<nil>"},
+		{"--gateway-tls-listen=", "GatewayTLS", "<nil>"},
+		{"$https --https-redirect --hsts=1h", "GatewayTLS", &GatewayTLS{Listen: ":8443", Redirect: true, HSTS: time.Hour}},
+		{"$https --gateway-tls-cert=$cert --gateway-tls-key=$key --http3", "GatewayTLS.HTTP3", true},
+		{"", "AdminTLS", "<nil>"},
+		{"--admin-tls-listen=:8443 --admin-url=https://gate.example.org", "AdminTLS", &AdminTLS{Listen: ":8443"}},
+		{"--admin-tls-listen=:8443 --admin-tls-cert=$cert --admin-tls-key=$key", "AdminTLS.Listen", ":8443"},
+		{"", "ACME", ACME{LetsEncrypt: letsEncrypt}},
+		{"--acme-directory=off", "ACME", ACME{}},
+		{"$acme,letsencrypt --acme-email=a@example.org", "ACME", ACME{Directories: []string{"https://ca.example/dir", letsEncrypt}, Email: "a@example.org"}},
+		{"$acme --acme-credentials=$account", "ACME.Bindings", map[string]Binding{"https://ca.example/dir": {"pa55word", "c2VjcmV0LWtleQ"}}},
+
+		{"--admin-url=https://gate.example.org/", "SignIn", SignIn{AdminURL: "https://gate.example.org", Origin: "https://gate.example.org"}},
+		{"--admin-url=HTTPS://Gate.example:443/Tools/gate/", "SignIn", SignIn{AdminURL: "https://Gate.example:443/Tools/gate", Origin: "https://gate.example", Prefix: "/Tools/gate"}},
+		{"--admin-url=http://Gate.example.org:443", "SignIn.Origin", "http://gate.example.org:443"},
+		{"--admin-url=https://Müller.example:8443", "SignIn.Origin", "https://xn--mller-kva.example:8443"},
+		{"--admin-url=http://[2001:DB8::1]:80", "SignIn.Origin", "http://[2001:db8::1]"},
+		{"$oidc --oidc-trust-email", "SignIn.OIDC", &OIDC{"https://id.example.org", "tallygate", "s3cret", true}},
+		{"$oidc --oidc-issuer=http://[::1]", "SignIn.OIDC", &OIDC{"http://[::1]", "tallygate", "s3cret", false}},
+		{"$oidc --oidc-issuer=http://127.0.0.1:8081/us/.well-known/openid-configuration", "SignIn.OIDC.Issuer", "http://127.0.0.1:8081/us"},
+
+		{"$smtp", "Mail", &Mail{Host: "mail.example.org", Port: 25, From: from}},
+		{"$smtp --smtp-url=smtp://m.test:587", "Mail.Port", 587},
+		{"$smtp --smtp-url=smtp://kim@m.test/ --smtp-password-file=$secret", "Mail", &Mail{Host: "m.test", Port: 587, Username: "kim", Password: "s3cret", From: from}},
+		{"$smtp --smtp-url=smtps://kim@m.test --smtp-password-file=$secret", "Mail", &Mail{Host: "m.test", Port: 465, TLS: true, Username: "kim", Password: "s3cret", From: from}},
+		{"$smtp --smtp-url=smtps://[::1]:65535", "Mail", &Mail{Host: "::1", Port: 65535, TLS: true, From: from}},
+		{`$smtp --smtp-url=smtp://CORP\kim@m.test --smtp-password-file=$secret`, "Mail.Username", `CORP\kim`},
+		{"$smtp --smtp-from=Acme, Inc. <dl@example.org>", "Mail.From", `"Acme, Inc." <dl@example.org>`},
+		{`$smtp --smtp-from="Acme, Inc." <dl@example.org>`, "Mail.From", `"Acme, Inc." <dl@example.org>`},
+		{"$smtp --smtp-from=[Acme] Downloads <dl@example.org>", "Mail.From", `"[Acme] Downloads" <dl@example.org>`},
+		{"$oauth --smtp-oauth-refresh-token-file=$other", "Mail", &Mail{
+			Host: "mail.example.org", Port: 587, Username: "a@b.org", From: from,
+			TokenURL: "https://id.example.org/token", ClientID: "app", ClientSecret: "s3cret", RefreshToken: "r3fresh",
+		}},
+		{"--SSL_CERT_FILE=$cert --HTTPS_PROXY=proxy:3128 --HTTP_PROXY=http://kim:a%23b@proxy:3128", "Name", "n1"},
 	} {
-		c := valid()
-		c.AnalyticsMemory = text
-		if s, err := c.Validate(); err != nil || s.AnalyticsMemory != want {
-			t.Errorf("%s: got %+v, %v; want %d", text, s, err, want)
+		s, errs, warnings := validate(tt.flags)
+		if errs+warnings != "" {
+			t.Errorf("%s: %s%s", tt.flags, errs, warnings)
+			continue
 		}
+		field := reflect.ValueOf(s)
+		for name := range strings.SplitSeq(tt.field, ".") {
+			field = reflect.Indirect(field).FieldByName(name)
+		}
+		got := field.Interface()
+		if _, text := tt.want.(string); text {
+			got = strings.ReplaceAll(fmt.Sprint(got), filepath.Join(os.Getenv("PATH"), "docker-credential-ecr-login"), "HELPER")
+		}
+		if !reflect.DeepEqual(got, tt.want) {
+			t.Errorf("%s: %s is %+v, want %+v", tt.flags, tt.field, got, tt.want)
+		}
+	}
+}
+
+func TestInvalidFlags(t *testing.T) {
+	validate := newValidate(t)
+	// Each case has flags, of which the last gets the only error. After an arrow, another flag or a part of the message follows.
+	for _, cases := range [][]string{
+		{"--gateway-listen=8080", "--gateway-listen=:65536", "--gateway-listen=example.org:80", "--gossip-listen=7946", "--max-connections=15", "--max-connections=-1"},
+		{"--admin-listen=0.0.0.0:8090", "--admin-listen=:8090 → --admin-listen \":8090\": is not a loopback address"},
+		{"--cluster-listen=127.0.0.1:7946", "--nats-listen=:7946", "--nats-listen=:7947", "--dns-listen=:7946"},
+		{"--base-domain=https://get.acme.org/ → use get.acme.org", "--base-domain=gw.example.net,gw example", "--base-domain=get acme"},
+		{"--trusted-proxies=10.0.0.0/99", "--proxy-protocol=x", "--events-per-source=-1", "--api-per-source=-1", "--organizations-per-user=-1"},
+		{"--name=a/b", "--name=" + strings.Repeat("n", 64), "--region=eu\nus", "--data-dir= ", "--data-dir=/" + strings.Repeat("d", 96), "--log-level=loud", "--log-format=xml"},
+		{"--manifest=/nonexistent", "--github-token-file=/nonexistent", "--TALLYGATE_ADMIN_TOKEN=0123456789abcde → at least 16 characters"},
+		{"--spool-max-bytes=big", "--spool-max-bytes=16383Ki", "--spool-max-bytes=2Pi", "--analytics-memory=63Mi", "--spool-sync=5", "--spool-sync=500ms"},
+		{"--retention=-1d", "--retention=1h", "--retention=d", "--retention=36501d", "--retention=1.5d"},
+		{"--geo-country=/nonexistent", "--geo-asn=/", "--geo-country-url=country.mmdb?key=pa55word"},
+		{"--archive-url=s3://b/p", "--archive-url=https://s3.test", "--archive-url=https://u:pa55word@s3.test/b", "--archive-url=b"},
+		{"--archive-credentials=$secret", "--archive-url=https://s3.test/b --archive-credentials=/ → is a directory"},
+		{"--export-to=exports", "--export-to=https://s3.test/", "--export-credentials=$secret", "--export-to=/x --export-credentials=/nonexistent"},
+		{"--export-to=/x --export-format=xml", "--export-to=/x --export-days=401", "--export-to=/x --export-days=-1"},
+		{"--export-to=/x --export-delay=soon", "--export-to=/x --export-delay=-1s", "--export-to=/x --export-delay=169h"},
+		{"--nats-url=nats://one.test,nats://kim:x/pa55word@two.test", "--nats-creds=$secret", "$nats --nats-creds=/nonexistent", "--nats-replicas=6"},
+		{"--nats-key=$key --nats-cert=$cert → requires --nats-url", "$nats --nats-cert=$cert → --nats-key: is required", "$nats --nats-key=$key → --nats-cert: is required"},
+		{"$nats --nats-cert=$cert --nats-key=/nonexistent", "$nats --nats-key=$expiredKey --nats-cert=$cert → does not match"},
+		{"--advertise=192.0.2.7:7946 → use 192.0.2.7", "--advertise=0.0.0.0", "--voter=yes", "--cluster-key-file=$secret --join=http://a/", "--cluster-key-file=$secret --join=a:0"},
+		{"--join=192.0.2.7 → --cluster-key-file: is required", "--join=a --cluster-key-file=/nonexistent → copy cluster.key", "--join=a --cluster-key-file=/"},
+		{"--credential-helper=ghcr.io", "--credential-helper==ecr-login", "--credential-helper=@ghcr.io=ecr-login", "--credential-helper=https://ghcr.io=ecr-login"},
+		{"--credential-helper=ghcr.io/acme=ecr-login", "--credential-helper=ghcr.io=gcloud → docker-credential-gcloud can't be run"},
+		{"--credential-helper=acme@ghcr.io=ecr-login,acme@ghcr.io=$helper → second helper"},
+
+		{"--public-address=192.0.2.7:53", "--public-address=0.0.0.0", "--public-address=" + strings.Repeat("192.0.2.7,", 100), "--dns-caa=https://letsencrypt.org/"},
+		{"--dns-regions=eu=Europe", "--dns-regions=eu=91:0", "--dns-regions=eu=0:181", "--dns-regions=eu=NaN:0", "--dns-regions=eu", "--dns-countries=EU=eu", "--dns-countries=DE="},
+		{"--dns-listen=53", "--dns-listen=:53 --dns-ttl=61m", "--dns-listen=:53 --dns-ttl=999ms", "--dns-listen=:53 --dns-limit=-1"},
+		{"--dns-resolver=ns.example.org", "--dns-resolver=192.0.2.53:0", "--domain-grace=-1s"},
+
+		{"--https-redirect", "--hsts=1h", "--http3", "--gateway-tls-cert=$cert", "--gateway-tls-key=$key", "--gateway-tls-listen=8443", "$https --hsts=-1s"},
+		{"$https --gateway-tls-cert=$cert → --gateway-tls-key: is required", "$https --gateway-tls-key=$key → --gateway-tls-cert: is required"},
+		{"$https --gateway-tls-cert=$cert --gateway-tls-key=$expiredKey", "$https --gateway-tls-cert=$cert --gateway-tls-key=/nonexistent"},
+		{"$https --gateway-tls-key=$expiredKey --gateway-tls-cert=$expired", "--origin-ca=$key", "--origin-ca=/nonexistent"},
+		{"--admin-tls-listen=:8443", "--admin-tls-cert=$cert", "--admin-tls-listen=:8443 --admin-tls-cert=$cert → --admin-tls-key: is required"},
+		{"--acme-directory=letsencrypt," + letsEncrypt + " → given twice", "--acme-directory=http://ca.example/dir", "--acme-directory=ca.example"},
+		{"--acme-email=me", "--acme-email=Me <me@example.org>", "--acme-dns-hook=/nonexistent", "--acme-credentials=/nonexistent"},
+		{"$acme --acme-credentials=$partial → partial:1", "$acme --acme-credentials=$garbled → garbled:2", "--acme-credentials=$account → not in --acme-directory"},
+
+		{"--admin-url=gate.example.org", "--admin-url=https://example.org/gate/..", "--admin-url=https://example.org/ga%74e", "--admin-url=ftp://gate.example.org"},
+		{"--admin-url=https://kim@gate.example.org", "--admin-url=https://gate.example.org?x", "--admin-url=https://kim:x#pa55word@gate.example.org"},
+		{"$oidc --oidc-issuer=http://id.example.org", "$oidc --oidc-issuer=id.example.org", "$oidc --oidc-issuer=https://id.example.org?x=y", "$oidc --oidc-client-id="},
+		{"$oidc --oidc-client-secret-file=", "$oidc --oidc-client-secret-file=/nonexistent", "$oidc --oidc-client-secret-file=" + os.DevNull},
+		{"--oidc-client-id=x", "--oidc-client-secret-file=x", "--oidc-trust-email"},
+
+		{"--smtp-from=a@example.org", "$smtp --smtp-from=", "$smtp --smtp-from=a@example.org, B <b@example.org>", "$smtp --smtp-from=Acme\r\nBcc: <dl@example.org>"},
+		{"$smtp --smtp-url=https://m.test", "$smtp --smtp-url=smtp://m.test:65536", "$smtp --smtp-ca=/nonexistent", "$smtp --smtp-password-file=x"},
+		{"$smtp --smtp-url=smtp://kim:pa55word@m.test", "$smtp --smtp-url=smtp://kim:12/pa55word@m.test", "$smtp --smtp-url=kim:pa55word@m.test:587"},
+		{"$smtp --smtp-url=smtp://kim@m.test → --smtp-password-file: is required", "$smtp --smtp-oauth-refresh-token-file=x", "$oauth --smtp-password-file=$secret"},
+		{"$oauth --smtp-url=smtp://m.test", "$oauth --smtp-oauth-token-url=http://id.example.org/token", "$oauth --smtp-oauth-client-secret-file=", "$oauth --smtp-oauth-client-id="},
+	} {
+		for _, text := range cases {
+			flags, want, explained := strings.Cut(text, " → ")
+			if !explained {
+				want, _, _ = strings.Cut(flags[strings.LastIndex(flags, "--"):], "=")
+			}
+			if _, got, _ := validate(flags); !strings.Contains(got, want) || !explained && !strings.HasPrefix(got, want) || strings.Contains(got, "\n") {
+				t.Errorf("%s: got %q, want one error with %q", flags, got, want)
+			}
+		}
+	}
+	if _, got, _ := validate("--gateway-listen=nope --log-level=loud --trusted-proxies=x,10.0.0.0/8,y"); strings.Count(got, "\n") != 3 {
+		t.Errorf("got %q, want all four errors", got)
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	validate := newValidate(t)
+	for flags, want := range map[string]string{
+		"$smtp --smtp-url=smtps://m.test:587":           "use smtp:// instead",
+		"$smtp --smtp-url=smtp://m.test:465":            "use smtps:// instead",
+		"--github-token-file=$quoted":                   "is in quotes",
+		`--TALLYGATE_ADMIN_TOKEN="pa55word01234567"`:    "is in quotes",
+		"--SSL_CERT_FILE=$key":                          "contains no certificate",
+		"--SSL_CERT_FILE=/nonexistent":                  "can't be read",
+		"--HTTPS_PROXY=http://kim:1#pa55word@proxy:312": "HTTPS_PROXY must be a URL",
+	} {
+		s, errs, got := validate(flags)
+		if errs != "" || !strings.Contains(got, want) || len(s.Warnings) != 1 {
+			t.Errorf("%s: got %s%s, want one warning with %q", flags, errs, got, want)
+		}
+		if want == "is in quotes" && !Quoted(s.AdminToken+s.GitHubToken) {
+			t.Errorf("%s: the quotes were removed", flags)
+		}
+	}
+}
+
+func TestMemberNeedsNoKeyFileToJoinAgain(t *testing.T) {
+	if _, errs, _ := newValidate(t)("--join=a --data-dir=" + filepath.Dir(file(t, "cluster.key", "key"))); errs != "" {
+		t.Error(errs)
 	}
 }
 
@@ -53,169 +306,15 @@ func TestDefaultLimits(t *testing.T) {
 			t.Errorf("%d bytes of disk: got %d for the spool, want %d", disk, got, want)
 		}
 	}
-	c := valid()
-	c.SpoolMaxBytes, c.AnalyticsMemory = "auto", "auto"
-	s, err := c.Validate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s.AnalyticsMemory != analyticsShare(MachineMemory()) || s.SpoolMaxBytes != spoolShare(diskSize(".")) || diskSize(".") == 0 {
-		t.Errorf("auto: got %d of memory, %d of disk", s.AnalyticsMemory, s.SpoolMaxBytes)
-	}
-}
-
-func TestSpaceAroundAdminTokenIsRemoved(t *testing.T) {
-	t.Setenv("TALLYGATE_ADMIN_TOKEN", "correct-horse-battery\n")
-	c := valid()
-	if s, err := c.Validate(); err != nil || s.AdminToken != "correct-horse-battery" {
-		t.Errorf("got token %q, %v", s.AdminToken, err)
-	}
-}
-
-func TestAdminListenerIsOnLoopback(t *testing.T) {
-	c := valid()
-	c.AdminListen = "0.0.0.0:8090"
-	if _, err := c.Validate(); err == nil {
-		t.Error("no error for a listener that is open to the network")
-	}
-	c.AdminInsecure = true
-	if _, err := c.Validate(); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestInvalidFields(t *testing.T) {
-	tests := map[string]struct {
-		set   func(*Config)
-		field string
-	}{
-		"listener without a port":              {func(c *Config) { c.GatewayListen = "8080" }, "gateway-listen"},
-		"port out of range":                    {func(c *Config) { c.GatewayListen = ":99999" }, "gateway-listen"},
-		"listener on another host":             {func(c *Config) { c.AdminListen = "example.org:80" }, "admin-listen"},
-		"admin listener open to the network":   {func(c *Config) { c.AdminListen = "0.0.0.0:8090" }, "admin-listen"},
-		"admin listener on all addresses":      {func(c *Config) { c.AdminListen = ":8090" }, "admin-listen"},
-		"URL as base domain":                   {func(c *Config) { c.BaseDomain = "https://get.acme.org/" }, "base-domain"},
-		"invalid former base domain":           {func(c *Config) { c.BaseDomain = "gw.example.net,gw example" }, "base-domain"},
-		"base domain with a space":             {func(c *Config) { c.BaseDomain = "get acme" }, "base-domain"},
-		"invalid network of a proxy":           {func(c *Config) { c.Proxies = []string{"10.0.0.0/99"} }, "trusted-proxies"},
-		"size without digits":                  {func(c *Config) { c.SpoolMaxBytes = "big" }, "spool-max-bytes"},
-		"spool too small for its segments":     {func(c *Config) { c.SpoolMaxBytes = "1kB" }, "spool-max-bytes"},
-		"sync interval without unit":           {func(c *Config) { c.SpoolSync = "5" }, "spool-sync"},
-		"unknown log level":                    {func(c *Config) { c.LogLevel = "loud" }, "log-level"},
-		"too few connections":                  {func(c *Config) { c.MaxConnections = 3 }, "max-connections"},
-		"negative event limit":                 {func(c *Config) { c.EventsPerSource = -1 }, "events-per-source"},
-		"unknown log format":                   {func(c *Config) { c.LogFormat = "xml" }, "log-format"},
-		"missing network database":             {func(c *Config) { c.GeoCountry = "/nonexistent/c.mmdb" }, "geo-country"},
-		"directory as network database":        {func(c *Config) { c.GeoASN = "/" }, "geo-asn"},
-		"invalid URL of a network database":    {func(c *Config) { c.GeoCountryURL = "country.mmdb" }, "geo-country-url"},
-		"missing manifest":                     {func(c *Config) { c.Manifest = "/nonexistent/m.json" }, "manifest"},
-		"node name with a slash":               {func(c *Config) { c.Name = "a/b" }, "name"},
-		"empty data directory":                 {func(c *Config) { c.DataDir = " " }, "data-dir"},
-		"data directory too long for a socket": {func(c *Config) { c.DataDir = "/" + strings.Repeat("d", 100) }, "data-dir"},
-		"gossip listener without a port":       {func(c *Config) { c.GossipListen = "7946" }, "gossip-listen"},
-		"two listeners on one port":            {func(c *Config) { c.ClusterListen = "127.0.0.1:7946" }, "cluster-listen"},
-		"advertised address with a port":       {func(c *Config) { c.Advertise = "192.0.2.7:7946" }, "advertise"},
-		"unspecified advertised address":       {func(c *Config) { c.Advertise = "0.0.0.0" }, "advertise"},
-		"URL as join address":                  {func(c *Config) { c.Join, c.ClusterKeyFile = []string{"http://a/"}, "config_test.go" }, "join"},
-		"join without the cluster's key":       {func(c *Config) { c.Join = []string{"192.0.2.7"} }, "cluster-key-file"},
-		"unknown value for voter":              {func(c *Config) { c.Voter = "yes" }, "voter"},
-		"region with a newline":                {func(c *Config) { c.Region = "eu\nus" }, "region"},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			c := valid()
-			tt.set(&c)
-			_, err := c.Validate()
-			var f *FieldError
-			if !errors.As(err, &f) || f.Field != tt.field {
-				t.Errorf("got %v, want an error for %s", err, tt.field)
-			}
-		})
-	}
-}
-
-func TestAllInvalidFieldsAreReported(t *testing.T) {
-	c := valid()
-	c.GatewayListen, c.LogLevel, c.Proxies = "nope", "loud", []string{"x", "10.0.0.0/8", "y"}
-	_, err := c.Validate()
-	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok || len(joined.Unwrap()) != 4 {
-		t.Errorf("got %v, want 4 errors", err)
-	}
-}
-
-func TestTrustedProxies(t *testing.T) {
-	c := valid()
-	c.Proxies = []string{"192.0.2.7", "2001:db8::/32"}
-	s, err := c.Validate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, p := range s.Proxies {
-		got = append(got, p.String())
-	}
-	if want := []string{"192.0.2.7/32", "2001:db8::/32"}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+	if diskSize("not/created/yet") == 0 {
+		t.Error("the disk of a new directory has no size")
 	}
 }
 
 func TestSuggest(t *testing.T) {
-	words := []string{"region", "name", "gateway-listen"}
-	if got := Suggest("regoin", words); !strings.Contains(got, `"region"`) {
-		t.Errorf("got %q", got)
-	}
-	if got := Suggest("xyzzy-plugh", words); got != "" {
-		t.Errorf("got %q, want nothing", got)
-	}
-}
-
-func TestJoinAddresses(t *testing.T) {
-	c := valid()
-	c.ClusterKeyFile = "config_test.go" // any existing file, because only the node reads it
-	c.Join = []string{"node1.example.org", "192.0.2.7:7947", "2001:db8::1", "[2001:db8::1]:1"}
-	s, err := c.Validate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := []string{"node1.example.org:7946", "192.0.2.7:7947", "[2001:db8::1]:7946", "[2001:db8::1]:1"}
-	if !slices.Equal(s.Cluster.Join, want) {
-		t.Errorf("got %q, want %q", s.Cluster.Join, want)
-	}
-}
-
-func TestCredentialHelpers(t *testing.T) {
-	dir := t.TempDir()
-	program := filepath.Join(dir, "docker-credential-ecr-login")
-	if err := os.WriteFile(program, []byte("#!/bin/sh\n"), 0o700); err != nil { //nolint:gosec // it has to run
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", dir)
-	for _, tt := range []struct {
-		texts []string
-		want  CredentialHelper
-		err   string
-	}{
-		{[]string{"ghcr.io=ecr-login"}, CredentialHelper{"", "ghcr.io", program}, ""},
-		{[]string{"acme@Registry.example:5000=" + program}, CredentialHelper{"acme", "registry.example:5000", program}, ""},
-		{[]string{"ghcr.io"}, CredentialHelper{}, "[OWNER@]REGISTRY=NAME"},
-		{[]string{"=ecr-login"}, CredentialHelper{}, "[OWNER@]REGISTRY=NAME"},
-		{[]string{"@ghcr.io=ecr-login"}, CredentialHelper{}, "[OWNER@]REGISTRY=NAME"},
-		{[]string{"https://ghcr.io=ecr-login"}, CredentialHelper{}, "[OWNER@]REGISTRY=NAME"},
-		{[]string{"ghcr.io/acme=ecr-login"}, CredentialHelper{}, "[OWNER@]REGISTRY=NAME"},
-		{[]string{"ghcr.io=gcloud"}, CredentialHelper{}, "docker-credential-gcloud can't be run"},
-		{[]string{"acme@ghcr.io=ecr-login", "acme@ghcr.io=" + program}, CredentialHelper{}, "second helper"},
-	} {
-		t.Run(strings.Join(tt.texts, ","), func(t *testing.T) {
-			c := valid()
-			c.CredentialHelper = tt.texts
-			s, err := c.Validate()
-			switch {
-			case tt.err == "" && (err != nil || !slices.Equal(s.Helpers, []CredentialHelper{tt.want})):
-				t.Errorf("got %+v, %v", s.Helpers, err)
-			case tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)):
-				t.Errorf("got %v, want %q", err, tt.err)
-			}
-		})
+	for word, want := range map[string]string{"regoin": ` (did you mean "region"?)`, "xyzzy-plugh": ""} {
+		if got := Suggest(word, []string{"region", "name", "gateway-listen"}); got != want {
+			t.Errorf("%s: got %q, want %q", word, got, want)
+		}
 	}
 }
