@@ -137,7 +137,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 			return refuse(http.StatusServiceUnavailable, "unavailable", "the node is stopping or can't store events; send the same request again, to any node")
 		}
 		writeJSON(w, http.StatusServiceUnavailable, importOf(state))
-	case errors.Is(err, imports.ErrBody):
+	case errors.Is(err, imports.ErrBody), errors.Is(err, context.Canceled): // the idle timeout cancels the request
 		if state.ID == "" { // it had not started
 			return refuse(http.StatusBadRequest, "incomplete-body", imports.ErrBody.Error()+", or shorter than what was already imported with its key; send all of it again")
 		}

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -8,8 +9,10 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // The command can't tell from the bytes whether these logs end within a line or a row.
@@ -45,5 +48,55 @@ func TestBodiesThatBrokeOffStayBroken(t *testing.T) {
 		if _, err := io.ReadAll(body); !errors.Is(err, iotest.ErrTimeout) {
 			t.Errorf("got error %v, want the first one", err)
 		}
+	}
+}
+
+func TestKeysAndListsOfImports(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "left-pad", Type: catalog.File}})
+	const path, line = "/v2/packages/acme/rocket/import", `{"$time":"2026-10-05T08:30:00Z","$unique_id":"u"}` + "\n"
+	longest := strings.Repeat("k", maxKey)
+	first, second := env.importBody(path, line, map[string]string{KeyHeader: longest}), env.importBody(path, line, nil)
+	if got := env.query("SELECT count(*) FROM events"); got != "1" || first.Size != int64(len(line)) || first.Target != "package p-file" {
+		t.Errorf("%s events with the same ID are stored after %+v", got, first)
+	}
+	for _, tt := range []struct {
+		method, path, key, body string
+		status                  int
+		want, not               string
+	}{
+		{"POST", path, longest + "k", line, 422, "longer than 255", ""},
+		{"POST", path, longest, strings.Replace(line, "08", "09", 1), 422, "--key", ""},
+		{"POST", "/v2/packages/acme/left-pad/import", "", line, 404, "no package", ""}, // two have the name
+		{"GET", "/v2/imports/acme?per_page=1", "", "", 200, second.ID, first.ID},
+		{"GET", "/v2/imports/acme?status=done&after=" + second.ID, "", "", 200, first.ID, second.ID},
+		{"GET", "/v2/imports/acme?per_page=0", "", "", 422, "per_page", ""},
+		{"GET", "/v2/imports/acme?status=done,lost", "", "", 422, "status must be", ""},
+		{"GET", "/v2/imports/acme?after=1", "", "", 422, "after must be", ""},
+	} {
+		status, _, got := env.ask(tt.method, tt.path, "ada", map[string]string{KeyHeader: tt.key}, strings.NewReader(tt.body))
+		if status != tt.status || !strings.Contains(got, tt.want) || status == http.StatusOK && strings.Contains(got, tt.not) {
+			t.Errorf("%s %s: got %d %s, want %d with %q", tt.method, tt.path, status, got, tt.status, tt.want)
+		}
+	}
+}
+
+func TestImportWaitsForReportsOnlyOnRequest(t *testing.T) {
+	env := newTestEnv(t)
+	env.handler.opts.Reported = func(_ context.Context, progress func(done, total uint64)) bool { progress(1, 2); return true }
+	for query, want := range map[string]bool{"": false, "?progress=true": true} {
+		if i := env.importBody("/v2/packages/acme/rocket/import"+query, `{"$time":"2026-10-05"}`, nil); i.Reported != want {
+			t.Errorf("%q: got %+v", query, i)
+		}
+	}
+}
+
+func TestImportOfASilentClientEnds(t *testing.T) {
+	env := newTestEnv(t)
+	env.handler.opts.IdleTimeout = time.Millisecond
+	body, silent := io.Pipe()
+	defer silent.Close()
+	if status, _, text := env.ask("POST", "/v2/acme/import", "ada", nil, body); status != http.StatusBadRequest {
+		t.Errorf("got %d %s, want 400", status, text)
 	}
 }

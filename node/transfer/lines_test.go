@@ -19,12 +19,9 @@ func gzipped(t *testing.T, text string) string {
 	t.Helper()
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
-	if _, err := io.WriteString(z, text); err != nil {
-		t.Fatal(err)
-	}
-	if err := z.Close(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := io.WriteString(z, text)
+	noError(t, err)
+	noError(t, z.Close())
 	return b.String()
 }
 
@@ -37,9 +34,7 @@ func zipArchive(t *testing.T, names ...string) string {
 			t.Fatal(err)
 		}
 	}
-	if err := z.Close(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, z.Close())
 	return b.String()
 }
 
@@ -51,13 +46,9 @@ func TestFormatDetection(t *testing.T) {
 		table  = "id,time,package,origin_city\nx,2026-11-02 09:30:00,rocket,Köln\n"
 	)
 	utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(table)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	latin, err := charmap.Windows1252.NewEncoder().String(table)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for name, tt := range map[string]struct {
 		body, media string
 		failed      int64
@@ -198,8 +189,9 @@ func TestDoNotTrackIsRespected(t *testing.T) {
 	for _, value := range []string{`"0"`, `false`, `null`, `"1"`, `true`, `"TRUE"`, `1`, `"unknown"`} {
 		fmt.Fprintf(&text, `{"$time":"2026-11-02T09:30:00Z","$headers":{"DNT":%s}}`+"\n", value)
 	}
-	if i := env.importBody("/v2/packages/acme/rocket/import", text.String(), nil); i.Imported != 3 || len(i.Warnings) != 4 || len(i.Errors) != 1 {
-		t.Errorf("got import %+v, want 3 imported, 4 warnings, 1 error", i)
+	text.WriteString(`{"$time":"2026-11-02T09:30:00Z","$headers":{"Sec-GPC":"1"}}`)
+	if i := env.importBody("/v2/packages/acme/rocket/import", text.String(), nil); i.Imported != 3 || len(i.Warnings) != 5 || len(i.Errors) != 1 {
+		t.Errorf("got import %+v, want 3 imported, 5 warnings, 1 error", i)
 	}
 }
 

@@ -2,7 +2,7 @@ package transfer
 
 import (
 	"bytes"
-	"compress/gzip"
+	"cmp"
 	"context"
 	"encoding/csv"
 	"encoding/json"
@@ -10,18 +10,21 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"go.uber.org/goleak"
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -38,10 +41,18 @@ type testEnv struct {
 	catalog *catalog.Store
 	store   *store.Store
 	imports *imports.Manager
+	handler *Handler
 	server  *httptest.Server
 
 	mu       sync.Mutex
 	sequence uint64
+}
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 var nodeActor = catalog.Actor{Kind: "node", Operator: true}
@@ -50,24 +61,19 @@ func newTestEnv(t *testing.T) *testEnv {
 	t.Helper()
 	env := &testEnv{t: t, catalog: catalog.NewStore()}
 	var err error
-	if env.store, err = store.Open(store.Options{Dir: t.TempDir(), Threads: 1, Retention: 400 * 24 * time.Hour}); err != nil {
-		t.Fatal(err)
-	}
+	env.store, err = store.Open(store.Options{Dir: t.TempDir(), Threads: 1, Retention: 400 * 24 * time.Hour})
+	noError(t, err)
 	t.Cleanup(func() { _ = env.store.Close(context.Background()) })
 	env.imports, err = imports.Open(imports.Options{Dir: t.TempDir(), Store: env.put})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	salts, err := enrich.OpenSalts(t.TempDir(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := New(Options{
+	noError(t, err)
+	env.handler = New(Options{
 		View: env.catalog.View, Imports: env.imports, Expired: env.store.Expired, Enricher: enrich.New(salts, nil), Clients: client.New(),
-		Exports: exports.New(exports.Options{Store: env.store, Dir: env.store.ExportDir()}), Node: "n1", Region: "test", IdleTimeout: time.Minute,
+		Exports: exports.New(exports.Options{Store: env.store, Dir: env.store.ExportDir()}), Node: "n1", Region: "test", IdleTimeout: time.Hour,
 	})
 	rest := http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusTeapot) })
-	env.server = httptest.NewServer(h.Wrap(rest, func(r *http.Request) access.Identity {
+	env.server = httptest.NewServer(env.handler.Wrap(rest, func(r *http.Request) access.Identity {
 		return env.identify(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
 	}))
 	t.Cleanup(env.server.Close)
@@ -79,7 +85,7 @@ func newTestEnv(t *testing.T) *testEnv {
 		catalog.Op{Membership: &catalog.Membership{ID: "m0", OrganizationID: "o1", UserID: "u-op", Role: catalog.RoleOwner}},
 		catalog.Op{Membership: &catalog.Membership{ID: "m1", OrganizationID: "o1", UserID: "u-admin", Role: catalog.RoleAdmin}},
 		catalog.Op{Membership: &catalog.Membership{ID: "m2", OrganizationID: "o1", UserID: "u-member", Role: catalog.RoleMember}},
-		catalog.Op{Package: &catalog.Package{ID: "p-file", Owner: "acme", Name: "rocket", Type: catalog.File, Routes: []catalog.Route{{ID: "r1", IncomingPath: "/dl/{version}.tgz", OutgoingURL: ptr("https://origin.example/{version}.tgz")}}}},
+		catalog.Op{Package: &catalog.Package{ID: "p-file", Owner: "acme", Name: "rocket", Type: catalog.File, Routes: []catalog.Route{{ID: "r1", IncomingPath: "/dl/{version}.tgz", OutgoingURL: new("https://origin.example/{version}.tgz")}}}},
 		catalog.Op{Package: &catalog.Package{ID: "p-npm", Owner: "acme", Name: "left-pad", Type: catalog.NPM}},
 		catalog.Op{Package: &catalog.Package{ID: "p-other", Owner: "other", Name: "theirs", Type: catalog.NPM}},
 		catalog.Op{Pixel: &catalog.Pixel{ID: "11111111-1111-4111-8111-111111111111", Owner: "acme", Name: "docs", PackageID: "p-npm"}},
@@ -87,14 +93,10 @@ func newTestEnv(t *testing.T) *testEnv {
 	return env
 }
 
-func ptr(s string) *string { return &s }
-
 func (env *testEnv) apply(ops ...catalog.Op) {
 	env.t.Helper()
 	result, _ := env.catalog.Apply(catalog.NewCommand(time.Now(), nodeActor, ops...))
-	if err := result.Err(); err != nil {
-		env.t.Fatal(err)
-	}
+	noError(env.t, result.Err())
 }
 
 // identify returns the identity for a token of the form USER or USER/SCOPE,SCOPE.
@@ -125,9 +127,7 @@ func (env *testEnv) put(ctx context.Context, events []*event.Event) error {
 func (env *testEnv) ask(method, path, token string, header map[string]string, body io.Reader) (int, http.Header, string) {
 	env.t.Helper()
 	req, err := http.NewRequestWithContext(env.t.Context(), method, env.server.URL+path, body)
-	if err != nil {
-		env.t.Fatal(err)
-	}
+	noError(env.t, err)
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -135,14 +135,10 @@ func (env *testEnv) ask(method, path, token string, header map[string]string, bo
 		req.Header.Set(name, value)
 	}
 	resp, err := env.server.Client().Do(req)
-	if err != nil {
-		env.t.Fatal(err)
-	}
+	noError(env.t, err)
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
-	if err != nil {
-		env.t.Fatal(err)
-	}
+	noError(env.t, err)
 	return resp.StatusCode, resp.Header, string(data)
 }
 
@@ -154,26 +150,48 @@ func (env *testEnv) importBody(path, text string, header map[string]string) Impo
 		env.t.Fatalf("status %d: %s", status, answer)
 	}
 	var i Import
-	if err := json.Unmarshal([]byte(answer), &i); err != nil {
-		env.t.Fatal(err)
-	}
+	noError(env.t, json.Unmarshal([]byte(answer), &i))
 	return i
+}
+
+func (env *testEnv) awaitRunning(count int) {
+	env.t.Helper()
+	for end := time.Now().Add(2 * time.Minute); len(env.imports.List("acme", []imports.Status{imports.Importing}, "", 100)) != count; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			env.t.Fatalf("timed out waiting for %d imports", count)
+		}
+	}
+}
+
+// decode returns the only event of a body, without storing it.
+func (env *testEnv) decode(body string) *event.Event {
+	env.t.Helper()
+	in, err := env.handler.upload(http.Header{}, strings.NewReader(body), "acme", artifact{})
+	noError(env.t, err)
+	var events []*event.Event
+	for record, _, err := in.Next(); err == nil; record, _, err = in.Next() {
+		if e, why := in.Decode(record); e != nil {
+			events = append(events, e)
+		} else if why != imports.Skip {
+			env.t.Errorf("%s: %+v", record, why)
+		}
+	}
+	if len(events) != 1 {
+		env.t.Fatalf("%s: got %d events", body, len(events))
+	}
+	return events[0]
 }
 
 // query returns the result of a query as text.
 func (env *testEnv) query(sql string) string {
 	env.t.Helper()
 	rows, err := env.store.QueryContext(env.t.Context(), sql)
-	if err != nil {
-		env.t.Fatal(err)
-	}
+	noError(env.t, err)
 	defer rows.Close()
 	var out []string
 	for rows.Next() {
 		var s string
-		if err := rows.Scan(&s); err != nil {
-			env.t.Fatal(err)
-		}
+		noError(env.t, rows.Scan(&s))
 		out = append(out, s)
 	}
 	return strings.Join(out, "\n")
@@ -186,8 +204,8 @@ func TestImportedEvent(t *testing.T) {
 	if i.Status != imports.Done || i.Total != 1 || i.Imported != 1 || i.Failed != 0 || i.Owner != "acme" {
 		t.Errorf("import %+v", i)
 	}
-	got := env.query(`SELECT concat_ws('|', time, type, owner, package_id, package, package_type, version, domain, referer, page, client, platform, variables, counted, node, origin_id IS NOT NULL, endpoint_id IS NOT NULL, status IS NULL) FROM events`)
-	const want = "2026-11-01 10:00:00|package-install|acme|p-npm|left-pad|npm|1.2|dl.acme.com|https://acme.com/x|https://acme.com/x|npm|macos|{n.a=1, node_version=20.11.1, os=darwin, plan=pro}|true|n1|true|true|true"
+	got := env.query(`SELECT concat_ws('|', time, type, owner, package_id, package, package_type, version, domain, referer, page, client, platform, variables, counted, node, region, origin_id IS NOT NULL, endpoint_id IS NOT NULL, status IS NULL) FROM events`)
+	const want = "2026-11-01 10:00:00|package-install|acme|p-npm|left-pad|npm|1.2|dl.acme.com|https://acme.com/x|https://acme.com/x|npm|macos|{n.a=1, node_version=20.11.1, os=darwin, plan=pro}|true|n1|test|true|true|true"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -303,13 +321,7 @@ func TestEventsOlderThanRetentionFail(t *testing.T) {
 
 func TestCompressedBody(t *testing.T) {
 	env := newTestEnv(t)
-	var b bytes.Buffer
-	z := gzip.NewWriter(&b)
-	for i := range 1000 {
-		fmt.Fprintf(z, `{"$time":"2026-11-01T10:00:00Z","i":%d}`+"\n", i)
-	}
-	_ = z.Close()
-	i := env.importBody("/v2/tracking-pixels/acme/docs/import", b.String(), map[string]string{"Content-Encoding": "gzip"})
+	i := env.importBody("/v2/tracking-pixels/acme/docs/import", gzipped(t, strings.Repeat(`{"$time":"2026-11-01T10:00:00Z"}`+"\n", 1000)), map[string]string{"Content-Encoding": "gzip"})
 	if i.Imported != 1000 {
 		t.Errorf("got import %+v, want 1000 events", i)
 	}
@@ -395,27 +407,13 @@ func TestActiveImportsAreLimited(t *testing.T) {
 		r, pipe := io.Pipe()
 		writers = append(writers, pipe)
 		running.Go(func() {
-			req, err := http.NewRequestWithContext(t.Context(), "POST", env.server.URL+"/v2/packages/acme/p-npm/import", r)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			req.Header.Set("Authorization", "Bearer ada")
-			resp, err := env.server.Client().Do(req)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			resp.Body.Close()
-			if resp.StatusCode != 200 {
-				t.Errorf("status %d", resp.StatusCode)
+			if status, _, body := env.ask("POST", "/v2/packages/acme/p-npm/import", "ada", nil, r); status != http.StatusOK {
+				t.Errorf("status %d: %s", status, body)
 			}
 		})
 		fmt.Fprintf(pipe, `{"$time":"2026-11-01","i":%d}`+"\n", i)
 	}
-	for len(env.imports.List("acme", []imports.Status{imports.Importing}, "", 100)) < 15 {
-		time.Sleep(time.Millisecond)
-	}
+	env.awaitRunning(15)
 	status, _, body := env.ask("POST", "/v2/packages/acme/p-npm/import", "ada", nil, strings.NewReader(`{}`))
 	if status != http.StatusUnprocessableEntity || !strings.Contains(body, "too many active imports") {
 		t.Errorf("import above the limit: got %d %s, want 422", status, body)
@@ -425,9 +423,7 @@ func TestActiveImportsAreLimited(t *testing.T) {
 	if status, _, _ := env.ask("POST", "/v2/imports/acme/"+id+"/abort", "ada", nil, nil); status != http.StatusNoContent {
 		t.Errorf("abort: got status %d, want 204", status)
 	}
-	for len(env.imports.List("acme", []imports.Status{imports.Importing}, "", 100)) != 14 {
-		time.Sleep(time.Millisecond)
-	}
+	env.awaitRunning(14)
 	_, _, list := env.ask("GET", "/v2/imports/acme?status=aborted&per_page=5", "bob", nil, nil)
 	if !strings.Contains(list, id) || strings.Count(list, `"id"`) != 1 {
 		t.Errorf("got list %s, want only the aborted import", list)
@@ -480,9 +476,8 @@ func TestTablesOfSpreadsheets(t *testing.T) {
 	const head, row = "id,type,package,time,version", "x-1,binary-download,p-file,2026-10-01 08:00:00,1.0"
 	text := head + "\n" + row + "\n"
 	utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(text, ",", "\t"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	env := newTestEnv(t)
 	for name, body := range map[string]string{
 		"semicolons":          strings.ReplaceAll(text, ",", ";"),
 		"tabs in UTF-16":      utf16,
@@ -491,15 +486,9 @@ func TestTablesOfSpreadsheets(t *testing.T) {
 		"empty rows":          "\n" + text + ",,,,\n",
 		"CR line endings":     strings.ReplaceAll(text, "\n", "\r"),
 	} {
-		t.Run(name, func(t *testing.T) {
-			env := newTestEnv(t)
-			if i := env.importBody("/v2/acme/import", body, map[string]string{"Content-Type": "text/csv"}); i.Imported != 1 || i.Failed != 0 {
-				t.Errorf("got import %+v, want 1 imported", i)
-			}
-			if got := env.query(`SELECT concat_ws('|', time, type, package, version) FROM events`); got != "2026-10-01 08:00:00|binary-download|rocket|1.0" {
-				t.Errorf("got row %s", got)
-			}
-		})
+		if e := env.decode(body); fmt.Sprint(e.UniqueID, " ", e.Time.UTC(), " ", e.Type, " ", e.Package, " ", e.Version) != "export:x-1 2026-10-01 08:00:00 +0000 UTC binary-download rocket 1.0" {
+			t.Errorf("%s: got %+v", name, e)
+		}
 	}
 }
 
@@ -517,15 +506,10 @@ func TestOwnExportsCanBeImported(t *testing.T) {
 		"page":   "\uFEFFtime (Europe/Berlin),id,package,type,version,platform,variables,country,country_name\n" + `2026-10-01 10:00:00.5,` + id + `,rocket,binary-download,"=""1.10""",linux,"{""plan"":""=pro""}",DE,Germany` + "\n",
 		"SQL":    "[\n" + `{"id":"` + id + `","time":"2026-10-01T08:00:00.5","type":"binary-download","package":"rocket","version":"1.10","platform":"linux","variables":{"plan":"=pro"},"country":"DE","asn":null}` + "\n]\n",
 	} {
-		t.Run(name, func(t *testing.T) {
-			env := newTestEnv(t)
-			if i := env.importBody("/v2/acme/import", body, nil); i.Imported != 1 || i.Failed != 0 {
-				t.Fatalf("got import %+v of %s", i, body)
-			}
-			if got := env.query(`SELECT concat_ws('|', id, time, package, version, platform, variables['plan'], country) FROM events`); got != id+"|2026-10-01 08:00:00.5|rocket|1.10|linux|=pro|DE" {
-				t.Errorf("got %s", got)
-			}
-		})
+		e := from.decode(body)
+		if got := fmt.Sprintf("%s|%s|%s|%s|%s|%v|%s", uuid.UUID(e.ID), e.Time.UTC().Format(time.RFC3339Nano), e.Package, e.Version, e.Platform, e.Variables, e.Country); got != id+"|2026-10-01T08:00:00.5Z|rocket|1.10|linux|[{plan =pro}]|DE" {
+			t.Errorf("%s: got %s", name, got)
+		}
 	}
 }
 
@@ -544,6 +528,8 @@ func TestExportQueries(t *testing.T) {
 		{"packages/acme/events", 400, `"code":"invalid-package-query"`, 0},
 		{"packages/acme/events?start_date=2026-11-02&end_date=2026-11-01", 400, "start_date must not be after end_date", 0},
 		{"packages/acme/events?start_date=2000-01-01&end_date=2026-11-01", 400, `"code":"range-too-long"`, 0},
+		{"packages/acme/events?start_date=2016-10-25&end_date=2026-11-01", 200, "p-file", 2},
+		{"packages/acme/events?start_date=2016-10-24&end_date=2026-11-01", 400, "at most 3660 days", 0},
 		{"packages/acme/events?start_date=yesterday&end_date=2026-11-01", 400, "start_date is not a date", 0},
 		{"packages/acme/events?format=xml&" + dates, 400, "format", 0},
 		{"packages/acme/events?" + dates, 200, "p-npm", 3},
@@ -611,7 +597,7 @@ func TestRepeatedImportCountsOnceAfterARename(t *testing.T) {
 	env := newTestEnv(t)
 	const events = `{"$time":"2026-10-05T08:30:00Z","$package":"rocket"}` + "\n" + `{"$time":"2026-10-06T08:30:00Z","$package":"rocket"}` + "\n"
 	key := map[string]string{KeyHeader: "october"}
-	env.importBody("/v2/acme/import", events, key)
+	before := env.importBody("/v2/acme/import", events, key)
 	renamed := *env.catalog.View().Organization("acme")
 	renamed.Name = "zenith"
 	env.apply(catalog.Op{Organization: &renamed})
@@ -619,12 +605,17 @@ func TestRepeatedImportCountsOnceAfterARename(t *testing.T) {
 	if got := env.query("SELECT count(*) FROM events"); got != "2" {
 		t.Errorf("%s events are stored, want 2", got)
 	}
+	for _, path := range []string{"", "/" + before.ID} {
+		if _, _, text := env.ask("GET", "/v2/imports/zenith"+path, "bob", nil, nil); !strings.Contains(text, before.ID) {
+			t.Errorf("%q: the earlier import is missing in %s", path, text)
+		}
+	}
 }
 
 func TestImportsOfADeletedOrganizationAreHiddenFromOthersWithItsName(t *testing.T) {
 	env := newTestEnv(t)
 	env.apply(catalog.Op{Membership: &catalog.Membership{ID: "m4", OrganizationID: "o2", UserID: "u-admin", Role: catalog.RoleOwner}})
-	old := env.importBody("/v2/other/import", `{"$time":"2026-10-05T08:30:00Z","$package":"theirs"}`+"\n", nil)
+	old := env.importBody("/v2/other/import", `{"$time":"2026-10-05T08:30:00Z","$package":"theirs"}`+"\n", map[string]string{KeyHeader: "october"})
 	env.apply(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-other"}})
 	env.apply(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindOrganization, ID: "o2"}})
 	env.apply(
@@ -634,6 +625,75 @@ func TestImportsOfADeletedOrganizationAreHiddenFromOthersWithItsName(t *testing.
 	for path, want := range map[string]int{"": http.StatusOK, "/" + old.ID: http.StatusNotFound, "/" + old.ID + "/log": http.StatusNotFound} {
 		if status, _, text := env.ask("GET", "/v2/imports/other"+path, "bob", nil, nil); status != want || strings.Contains(text, old.ID) {
 			t.Errorf("%q: status %d, %s; want %d and no old import", path, status, text, want)
+		}
+	}
+	status, _, text := env.ask("POST", "/v2/other/import", "bob", map[string]string{KeyHeader: "october"}, strings.NewReader("{}\n"))
+	if status != http.StatusOK || strings.Contains(text, old.ID) {
+		t.Errorf("import with the key of the old one: status %d, %s", status, text)
+	}
+}
+
+// exportsFunc implements [Exports].
+type exportsFunc func(exports.Query) error
+
+func (f exportsFunc) Write(_ context.Context, _ io.Writer, q exports.Query) (exports.Result, error) {
+	return exports.Result{}, f(q)
+}
+
+func TestExportsSelectWhatWasAskedFor(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(catalog.Op{Permission: &catalog.Permission{ID: "shared", OrganizationID: "o1", PackageID: "p-npm", UserID: "u-stranger", Level: catalog.RoleMember}})
+	var got exports.Query
+	var failure error
+	env.handler.opts.Exports = exportsFunc(func(q exports.Query) error { got = q; return failure })
+	const dates = "start_date=2026-11-01&end_date=2026-11-02"
+	for _, tt := range []struct {
+		user, path, accept string
+		want               exports.Query
+	}{
+		{"bob", "packages/acme/events?counted=true&", "application/x-ndjson", exports.Query{Scope: exports.Packages, Format: exports.NDJSON, CountedOnly: true}},
+		{"bob", "packages/acme/events?bots=false&", "application/vnd.apache.parquet", exports.Query{Scope: exports.Packages, Format: exports.Parquet, NoBots: true}},
+		{"bob", "packages/acme/events?query=p-file&", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-file"}}},
+		{"eve", "packages/acme/events?", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-npm"}}},
+		{"eve", "packages/acme/events?query=rocket&", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{}}},
+		{"eve", "packages/acme/company-rollup?", "", exports.Query{Kind: exports.Companies, Packages: true, PackageIDs: []string{"p-npm"}}},
+		{"bob", "packages/acme/docs/events?", "", exports.Query{PixelID: "11111111-1111-4111-8111-111111111111"}},
+		{"bob", "tracking-pixels/acme/events?", "", exports.Query{Scope: exports.Pixels}},
+		{"bob", "companies/acme/widgets.com/events?", "", exports.Query{Company: "widgets.com"}},
+		{"eve", "packages/acme/aggregates?breakdown=by-total&", "", exports.Query{
+			Kind: exports.Aggregates, Scope: exports.Packages, Format: exports.NDJSON, Packages: true, PackageIDs: []string{"p-npm"},
+			Rollups: []exports.Rollup{exports.Daily}, Breakdowns: []exports.Breakdown{"by-total"},
+		}},
+	} {
+		want := tt.want
+		want.Owner, want.Kind, want.Format = "acme", cmp.Or(want.Kind, exports.Events), cmp.Or(want.Format, exports.CSV)
+		want.From, want.To = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), time.Date(2026, 11, 3, 0, 0, 0, 0, time.UTC)
+		if status, _, _ := env.ask("GET", "/v2/"+tt.path+dates, tt.user, map[string]string{"Accept": tt.accept}, nil); status != http.StatusOK || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s by %s: got status %d for %+v, want %+v", tt.path, tt.user, status, got, want)
+		}
+	}
+	for err, want := range map[error]string{exports.ErrBusy: "503 30", exports.ErrDisabled: "503 30", store.ErrUnavailable: "503 30", report.ErrMemory: "503 ", exports.ErrQuery: "400 ", io.ErrClosedPipe: "500 "} {
+		failure = err
+		if status, header, _ := env.ask("GET", "/v2/packages/acme/events?"+dates, "bob", nil, nil); fmt.Sprint(status, " ", header.Get("Retry-After")) != want {
+			t.Errorf("%v: got status %d and %v, want %s", err, status, header, want)
+		}
+	}
+}
+
+func TestColumnsOfARow(t *testing.T) {
+	env := newTestEnv(t)
+	const head = "id,time,package,origin_id,endpoint_id,state,city,lat,lon,connection_type,company,company_domain,confidence\n"
+	for row, want := range map[string]string{
+		"a,b,BY,Passau,-90,180,business,Widgets,widgets.com,0.9": "BY Passau -90 180 business Widgets|Widgets|widgets.com|0.9",
+		"a,b,,,1,181,isp,Cable,cable.com,0.9":                    "  0 0 isp Cable|||",
+		"a,b,,,,,hosting,Cloud,cloud.com,0.9":                    "  0 0 hosting Cloud|||",
+	} {
+		e := env.decode(head + "r1,2026-11-02 09:30:00,rocket," + row + "\n")
+		if got := fmt.Sprintf("%s %s %v %v %s %s|%s|%s|%s", e.State, e.City, e.Latitude, e.Longitude, e.NetworkType, e.NetworkOwner, e.Company, e.CompanyDomain, e.Confidence); got != want {
+			t.Errorf("%s: got %q, want %q", row, got, want)
+		}
+		if e.SourceID != pseudonym("a") || e.EndpointID != pseudonym("b") || e.SourceID == e.EndpointID {
+			t.Errorf("%s: got the pseudonyms %x and %x", row, e.SourceID, e.EndpointID)
 		}
 	}
 }
