@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/netip"
 	"testing"
-	"time"
 
 	"github.com/pires/go-proxyproto"
 )
@@ -16,38 +15,30 @@ import (
 func TestProxyProtocolIsTrustedFromBalancersOnly(t *testing.T) {
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.RemoteAddr) })
 	v2, err := proxyproto.HeaderProxyFromAddrs(2, &net.TCPAddr{IP: net.ParseIP("2001:db8::7"), Port: 4711}, &net.TCPAddr{IP: net.ParseIP("2001:db8::1"), Port: 443}).Format()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	const v1 = "PROXY TCP4 203.0.113.7 192.0.2.1 4711 443\r\n"
 	unspec := "\r\n\r\n\x00\r\nQUIT\n\x21\x00\x00"
+	here, elsewhere := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
 	tests := map[string]struct {
 		balancers []netip.Prefix
 		header    string
 		want      string // the client's address; "self": the connection's own; "": rejected
 	}{
-		"version 1":                       {[]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, v1, "203.0.113.7:4711"},
-		"version 2":                       {[]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, string(v2), "[2001:db8::7]:4711"},
-		"version 1, unknown client":       {[]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, "PROXY UNKNOWN\r\n", "self"},
-		"version 2, unknown client":       {[]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, unspec + "\x00", "self"},
-		"version 2, with an extension":    {[]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, unspec + "\x04\x04\x00\x01\x00", "self"},
-		"no header from a balancer":       {[]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, "", ""},
-		"header from another address":     {[]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, v1, ""},
-		"no header from another address":  {[]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, "", "self"},
+		"version 1":                       {here, v1, "203.0.113.7:4711"},
+		"version 2":                       {here, string(v2), "[2001:db8::7]:4711"},
+		"version 1, unknown client":       {here, "PROXY UNKNOWN\r\n", "self"},
+		"version 2, unknown client":       {here, unspec + "\x00", "self"},
+		"version 2, with an extension":    {here, unspec + "\x04\x04\x00\x01\x00", "self"},
+		"no header from a balancer":       {here, "", ""},
+		"header from another address":     {elsewhere, v1, ""},
+		"no header from another address":  {elsewhere, "", "self"},
 		"header, no balancers configured": {nil, v1, ""},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := start(t, Options{Name: "gateway", Handler: handler, Balancers: tt.balancers})
-			conn, err := net.Dial("tcp", s.Address())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
-			conn.SetDeadline(time.Now().Add(30 * time.Second))
-			if _, err := io.WriteString(conn, tt.header+"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"); err != nil {
-				t.Fatal(err)
-			}
+			conn := dial(t, s)
+			write(t, conn, tt.header+"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
 			got := ""
 			if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err == nil && resp.StatusCode == http.StatusOK {
 				body, _ := io.ReadAll(resp.Body)

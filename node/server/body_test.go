@@ -4,10 +4,10 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,20 +24,11 @@ func TestBodyTimeout(t *testing.T) {
 		for _, method := range []string{"GET", "POST"} {
 			t.Run(method+", "+name, func(t *testing.T) {
 				s := start(t, Options{Name: "gateway", Handler: handler, BodyTime: 50 * time.Millisecond})
-				conn, err := net.Dial("tcp", s.Address())
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer conn.Close()
-				conn.SetDeadline(time.Now().Add(30 * time.Second))
+				conn := dial(t, s)
 				fmt.Fprintf(conn, "%s / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nd", method)
 				r := bufio.NewReader(conn)
-				resp, err := http.ReadResponse(r, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if body, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusRequestTimeout || strings.Contains(string(body), "false") {
-					t.Errorf("status %d, %v: %s", resp.StatusCode, err, body)
+				if resp, body := read(t, r); resp.StatusCode != http.StatusRequestTimeout || strings.Contains(body, "false") {
+					t.Errorf("status %d: %s", resp.StatusCode, body)
 				}
 				if _, err := r.ReadByte(); os.IsTimeout(err) || err == nil {
 					t.Errorf("the connection is still open: %v", err)
@@ -82,8 +73,10 @@ func (d *deadlines) SetWriteDeadline(t time.Time) error {
 func TestAnswerEndsIfClientStopsReading(t *testing.T) {
 	for _, version := range []string{"HTTP/1.1", "HTTP/2.0"} {
 		t.Run(version, func(t *testing.T) {
-			ended := make(chan error, 1)
+			ended, begun := make(chan error, 1), make(chan struct{})
 			s := httptest.NewUnstartedServer(abortStalled(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.(*answer).ResponseWriter.(http.Flusher).Flush() // the header, without the limit
+				<-begun
 				part := make([]byte, 1<<20)
 				for {
 					_, err := w.Write(part)
@@ -100,46 +93,31 @@ func TestAnswerEndsIfClientStopsReading(t *testing.T) {
 			s.StartTLS()
 			defer s.Close()
 			resp, err := s.Client().Get(s.URL)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			defer resp.Body.Close()
-			select {
-			case err := <-ended:
-				if resp.Proto != version || version == "HTTP/1.1" && !os.IsTimeout(err) {
-					t.Errorf("%s: %v", resp.Proto, err)
-				}
-			case <-time.After(20 * time.Second):
-				t.Error("the handler is still writing after 20 seconds")
-				s.CloseClientConnections()
+			close(begun)
+			if err := <-ended; resp.Proto != version || version == "HTTP/1.1" && !os.IsTimeout(err) {
+				t.Errorf("%s: %v", resp.Proto, err)
 			}
 		})
 	}
 }
 
-// The limit applies to each write, not to the time between writes.
-func TestSlowHandlerIsNotInterrupted(t *testing.T) {
-	s := httptest.NewUnstartedServer(abortStalled(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		for range 3 {
-			if _, err := w.Write([]byte("x")); err != nil {
-				t.Error(err)
-			}
-			if err := http.NewResponseController(w).Flush(); err != nil {
-				t.Error(err)
-			}
-			time.Sleep(60 * time.Millisecond)
+// The limit applies to each part, not to a whole answer or the time between writes.
+func TestWriteDeadlineIsOnlySetWhileAPartIsWritten(t *testing.T) {
+	w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
+	AbortStalled(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if n, err := w.Write(make([]byte, 2*answerPart+1)); n != 2*answerPart+1 || err != nil {
+			t.Errorf("wrote %d bytes, %v", n, err)
 		}
-	}), 30*time.Millisecond))
-	s.EnableHTTP2 = true
-	s.StartTLS()
-	defer s.Close()
-	resp, err := s.Client().Get(s.URL)
-	if err != nil {
-		t.Fatal(err)
+		noError(t, http.NewResponseController(w).Flush())
+	})).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
+	var set []bool
+	for _, deadline := range w.written {
+		set = append(set, deadline.After(time.Now()))
 	}
-	defer resp.Body.Close()
-	if got, err := io.ReadAll(resp.Body); err != nil || string(got) != "xxx" {
-		t.Errorf("got %q, %v; want xxx", got, err)
+	if want := []bool{true, true, true, false, true, false}; !slices.Equal(set, want) || w.Body.Len() != 2*answerPart+1 || !w.Flushed {
+		t.Errorf("got deadlines %v for %d bytes, want %v", set, w.Body.Len(), want)
 	}
 }
 

@@ -2,41 +2,11 @@ package server
 
 import (
 	"bufio"
-	"io"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 )
-
-// ask sends a request on a connection that stays open.
-func ask(t *testing.T, conn net.Conn) *http.Response {
-	t.Helper()
-	_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
-	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp
-}
-
-// dial opens a connection with a deadline of 30 seconds.
-func dial(t *testing.T, s *Server) net.Conn {
-	t.Helper()
-	conn, err := net.Dial("tcp", s.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	return conn
-}
 
 func TestConnectionsAboveTheLimitAreRejected(t *testing.T) {
 	limit := NewConnLimit(20)
@@ -61,12 +31,11 @@ func TestConnectionsAboveTheLimitAreRejected(t *testing.T) {
 		dial(t, s)
 		wait(t, func() bool { return limit.Open() > before })
 	}
-	resp := ask(t, dial(t, s))
-	body, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") != "1" || !strings.Contains(string(body), "too many connections") {
-		t.Errorf("connection above the limit: got %d %v %q, %v; want 503 with Retry-After", resp.StatusCode, resp.Header, body, err)
+	resp, body := read(t, bufio.NewReader(dial(t, s)))
+	if resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") != "1" || !strings.Contains(body, "too many connections") {
+		t.Errorf("connection above the limit: got %d %v %q; want 503 with Retry-After", resp.StatusCode, resp.Header, body)
 	}
-	if limit.Refused() == 0 {
+	if limit.Refused() != 1 {
 		t.Error("no refused connection was counted")
 	}
 	if resp := ask(t, kept[0]); resp.StatusCode != http.StatusOK || !resp.Close {
@@ -78,14 +47,5 @@ func TestConnectionsAboveTheLimitAreRejected(t *testing.T) {
 	wait(t, func() bool { return limit.Open() < 10 })
 	if resp := ask(t, dial(t, s)); resp.StatusCode != http.StatusOK {
 		t.Errorf("after connections were closed: got status %d, want 200", resp.StatusCode)
-	}
-}
-
-func wait(t *testing.T, condition func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("timed out after 30 seconds")
-		}
 	}
 }

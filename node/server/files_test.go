@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func TestCheckFiles(t *testing.T) {
 	expiredCert, expiredKey := a.issue(t, "get.acme.org", func(c *x509.Certificate) {
 		c.NotBefore, c.NotAfter = time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour)
 	})
-	futureCert, futureKey := a.issue(t, "get.acme.org", func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Minute) })
+	futureCert, futureKey := a.issue(t, "get.acme.org", func(c *x509.Certificate) { c.NotBefore = time.Now().Add(30 * time.Minute) })
 	namelessCert, namelessKey := a.issue(t, "", func(c *x509.Certificate) { c.DNSNames = nil })
 
 	tests := map[string]struct {
@@ -31,9 +32,9 @@ func TestCheckFiles(t *testing.T) {
 		message   string // "": the files are valid
 	}{
 		"certificate and key":                {certPEM, keyPEM, false, ""},
-		"chain":                              {join(certPEM, authorityPEM), keyPEM, false, ""},
-		"both in one file":                   {join(keyPEM, certPEM), join(keyPEM, certPEM), false, ""},
-		"text around the certificate":        {join([]byte("subject=get.acme.org\n"), certPEM), keyPEM, false, ""},
+		"chain":                              {slices.Concat(certPEM, authorityPEM), keyPEM, false, ""},
+		"both in one file":                   {slices.Concat(keyPEM, certPEM), slices.Concat(keyPEM, certPEM), false, ""},
+		"text around the certificate":        {slices.Concat([]byte("subject=get.acme.org\n"), certPEM), keyPEM, false, ""},
 		"missing certificate file":           {nil, keyPEM, false, "doesn't exist; check the path"},
 		"missing key file":                   {certPEM, nil, true, "doesn't exist; check the path"},
 		"key instead of certificate":         {keyPEM, keyPEM, false, "contains no PEM certificate; use a PEM file with the server's certificate"},
@@ -41,7 +42,7 @@ func TestCheckFiles(t *testing.T) {
 		"truncated certificate":              {truncated(certPEM), keyPEM, false, "contains an invalid certificate"},
 		"truncated key":                      {certPEM, truncated(keyPEM), true, "doesn't belong to the certificate in"},
 		"key of another certificate":         {certPEM, otherKey, true, "use the certificate and key that were created together"},
-		"chain in the wrong order":           {join(otherCert, certPEM), keyPEM, false, "put the server's certificate first"},
+		"chain in the wrong order":           {slices.Concat(otherCert, certPEM), keyPEM, false, "put the server's certificate first"},
 		"encrypted key":                      {certPEM, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte{1}}), true, "decrypt it with: openssl pkey"},
 		"encrypted key in the legacy format": {certPEM, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}, Bytes: []byte{1}}), true, "decrypt it with: openssl pkey"},
 		"expired certificate":                {expiredCert, expiredKey, false, "expired on"},
@@ -55,9 +56,7 @@ func TestCheckFiles(t *testing.T) {
 				if data == nil {
 					continue
 				}
-				if err := os.WriteFile(path, data, 0o600); err != nil {
-					t.Fatal(err)
-				}
+				noError(t, os.WriteFile(path, data, 0o600))
 			}
 			_, err := CheckFiles(d.cert, d.key, time.Now())
 			if tt.message == "" {
@@ -98,17 +97,17 @@ func TestCheckPairReadsTheWholeChain(t *testing.T) {
 		cert, key []byte
 		err       string // empty: both certificates are read
 	}{
-		"plain PEM":                        {join(leaf, issuer), key, ""},
-		"joined without a line break":      {join(bytes.TrimSpace(leaf), issuer), key, ""},
-		"with byte order marks":            {join(bom, leaf, bom, issuer), join(bom, key), ""},
-		"in UTF-16":                        {utf16(join(leaf, issuer)), utf16(key), ""},
-		"with CR line endings":             {bytes.ReplaceAll(join(leaf, issuer), []byte("\n"), []byte("\r")), key, ""},
-		"indented, as in a YAML file":      {bytes.ReplaceAll(join(leaf, issuer), []byte("\n"), []byte("\n    ")), key, ""},
-		"key after EC parameters":          {join(leaf, issuer), join(parameters, key), ""},
-		"key after another key":            {join(leaf, issuer), join(otherKey, key), ""},
-		"truncated second certificate":     {join(leaf, issuer[:len(issuer)-30]), key, "contains a damaged PEM block"},
-		"second in OpenSSL's trust format": {join(leaf, bytes.ReplaceAll(issuer, []byte("CERTIFICATE"), []byte("TRUSTED CERTIFICATE"))), key, "openssl x509"},
-		"key without its first line":       {join(leaf, issuer), key[30:], "contains no PEM private key"},
+		"plain PEM":                        {slices.Concat(leaf, issuer), key, ""},
+		"joined without a line break":      {slices.Concat(bytes.TrimSpace(leaf), issuer), key, ""},
+		"with byte order marks":            {slices.Concat(bom, leaf, bom, issuer), slices.Concat(bom, key), ""},
+		"in UTF-16":                        {utf16(slices.Concat(leaf, issuer)), utf16(key), ""},
+		"with CR line endings":             {bytes.ReplaceAll(slices.Concat(leaf, issuer), []byte("\n"), []byte("\r")), key, ""},
+		"indented, as in a YAML file":      {bytes.ReplaceAll(slices.Concat(leaf, issuer), []byte("\n"), []byte("\n    ")), key, ""},
+		"key after EC parameters":          {slices.Concat(leaf, issuer), slices.Concat(parameters, key), ""},
+		"key after another key":            {slices.Concat(leaf, issuer), slices.Concat(otherKey, key), ""},
+		"truncated second certificate":     {slices.Concat(leaf, issuer[:len(issuer)-30]), key, "contains a damaged PEM block"},
+		"second in OpenSSL's trust format": {slices.Concat(leaf, bytes.ReplaceAll(issuer, []byte("CERTIFICATE"), []byte("TRUSTED CERTIFICATE"))), key, "openssl x509"},
+		"key without its first line":       {slices.Concat(leaf, issuer), key[30:], "contains no PEM private key"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			pair, err := CheckPair("c", "k", tt.cert, tt.key, time.Now())
@@ -118,14 +117,12 @@ func TestCheckPairReadsTheWholeChain(t *testing.T) {
 				}
 				return
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			if len(pair.Certificate) != 2 || !bytes.Equal(pair.Certificate[1], a.root.Raw) {
 				t.Errorf("got %d certificates, want the leaf and its issuer", len(pair.Certificate))
 			}
 			certPEM, keyPEM, err := EncodePair(pair)
-			if err != nil || !bytes.Equal(certPEM, join(leaf, issuer)) {
+			if err != nil || !bytes.Equal(certPEM, slices.Concat(leaf, issuer)) {
 				t.Errorf("EncodePair returned %s, %v", certPEM, err)
 			}
 			if _, err := tls.X509KeyPair(certPEM, keyPEM); err != nil {
@@ -142,22 +139,13 @@ func TestMissingIssuer(t *testing.T) {
 	for _, tt := range []struct {
 		cert []byte
 		want string
-	}{{leaf, "test authority"}, {join(leaf, issuer), ""}} {
+	}{{leaf, "test authority"}, {slices.Concat(leaf, issuer), ""}} {
 		pair, err := CheckPair("c", "k", tt.cert, key, time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		if got := MissingIssuer(pair); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("got %q, want %q", got, tt.want)
 		}
 	}
-}
-
-func join(parts ...[]byte) (all []byte) {
-	for _, p := range parts {
-		all = append(all, p...)
-	}
-	return all
 }
 
 // truncated returns a PEM block with only the first half of its content.
@@ -190,9 +178,7 @@ func TestWorldReadableKeyIsLogged(t *testing.T) {
 		d := newPairDir(t)
 		certPEM, keyPEM := a.issue(t, "get.acme.org", nil)
 		d.write(t, certPEM, keyPEM)
-		if err := os.Chmod(d.key, mode); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.Chmod(d.key, mode))
 		var log logBuffer
 		if _, err := OpenFiles(FilesOptions{Certificate: d.cert, Key: d.key, Logger: slog.New(slog.NewTextHandler(&log, nil))}); err != nil {
 			t.Fatal(err)

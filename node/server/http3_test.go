@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -20,14 +19,8 @@ import (
 // startHTTP3 starts a server with HTTP/3 and returns the TLS configuration for its clients.
 func startHTTP3(t *testing.T, opts Options) (*Server, *tls.Config) {
 	t.Helper()
-	a, dir := newAuthority(t), newPairDir(t)
-	certPEM, keyPEM := a.issue(t, "get.acme.org", nil)
-	dir.write(t, certPEM, keyPEM)
-	files, err := OpenFiles(FilesOptions{Certificate: dir.cert, Key: dir.key, Logger: quiet()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	opts.Name, opts.Certificates, opts.HTTP3 = "gateway-tls", files, true
+	a := newFiles(t)
+	opts.Name, opts.Certificates, opts.HTTP3 = "gateway-tls", a.files, true
 	if opts.Handler == nil {
 		opts.Handler = hello()
 	}
@@ -44,10 +37,8 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 	overUDP := &http3.Transport{TLSClientConfig: config.Clone()}
 	defer overUDP.Close()
 	for want, transport := range map[string]http.RoundTripper{"HTTP/1.1 get.acme.org": overTCP, "HTTP/3.0 get.acme.org": overUDP} {
-		resp, err := (&http.Client{Transport: transport, Timeout: 30 * time.Second}).Get("https://" + s.Address() + "/")
-		if err != nil {
-			t.Fatal(err)
-		}
+		resp, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + s.Address() + "/")
+		noError(t, err)
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if string(body) != want {
@@ -57,11 +48,7 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 			t.Errorf("Alt-Svc: %s", v)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	if err := s.Drain(ctx); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, s.Drain(t.Context()))
 	packets, err := net.ListenPacket("udp", s.Address())
 	if err != nil {
 		t.Fatalf("the port is still in use: %v", err)
@@ -71,9 +58,7 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 
 func dialUDP(t *testing.T, s *Server, config *tls.Config) (*quic.Conn, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	conn, err := quic.DialAddr(ctx, s.Address(), http3.ConfigureTLSConfig(config), nil)
+	conn, err := quic.DialAddr(t.Context(), s.Address(), http3.ConfigureTLSConfig(config), &quic.Config{HandshakeIdleTimeout: patience})
 	if err == nil {
 		t.Cleanup(func() { _ = conn.CloseWithError(0, "") })
 	}
@@ -86,17 +71,11 @@ func Test0RTTIsNotAccepted(t *testing.T) {
 	config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	transport := &http3.Transport{TLSClientConfig: config.Clone()}
 	defer transport.Close()
-	resp, err := (&http.Client{Transport: transport, Timeout: 30 * time.Second}).Get("https://" + s.Address() + "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	resp, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + s.Address() + "/")
+	noError(t, err)
 	resp.Body.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	conn, err := quic.DialAddrEarly(ctx, s.Address(), http3.ConfigureTLSConfig(config), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn, err := quic.DialAddrEarly(t.Context(), s.Address(), http3.ConfigureTLSConfig(config), &quic.Config{HandshakeIdleTimeout: patience})
+	noError(t, err)
 	defer conn.CloseWithError(0, "") //nolint:errcheck // of the test
 	<-conn.HandshakeComplete()
 	if state := conn.ConnectionState(); !state.TLS.DidResume || state.Used0RTT {
@@ -110,9 +89,7 @@ func TestConnectionLimitIncludesHTTP3(t *testing.T) {
 	var open []*quic.Conn
 	for range 16 {
 		conn, err := dialUDP(t, s, config)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		open = append(open, conn)
 	}
 	if _, err := dialUDP(t, s, config); err == nil {
@@ -133,17 +110,13 @@ func TestConnectionLimitIncludesHTTP3(t *testing.T) {
 func TestHTTP3HeaderTimeout(t *testing.T) {
 	s, config := startHTTP3(t, Options{HeaderTime: 50 * time.Millisecond})
 	conn, err := dialUDP(t, s, config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	stream, err := conn.OpenStream()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if _, err := stream.Write([]byte{0x01, 0x40, 0x64, 0x00}); err != nil { // HEADERS frame of 100 bytes, first byte only
 		t.Fatal(err)
 	}
-	_ = stream.SetReadDeadline(time.Now().Add(30 * time.Second))
+	_ = stream.SetReadDeadline(time.Now().Add(patience))
 	if _, err := io.ReadAll(stream); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v, want a reset stream", err)
 	}

@@ -35,10 +35,7 @@ func TestErrorsDoNotNameTheClient(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := start(t, Options{Name: "gateway", Handler: handler})
-			conn, err := net.Dial("tcp", s.Address())
-			if err != nil {
-				t.Fatal(err)
-			}
+			conn := dial(t, s)
 			fmt.Fprint(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nbegun")
 			if err := conn.(*net.TCPConn).SetLinger(0); err != nil { // a reset
 				t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -88,7 +89,7 @@ func exchange(t failer, address string, parts ...[]byte) (answers []string) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
 	for _, part := range parts {
@@ -96,7 +97,7 @@ func exchange(t failer, address string, parts ...[]byte) (answers []string) {
 			break // the server closed the connection
 		}
 		if len(parts) > 1 {
-			time.Sleep(2 * time.Millisecond) // so that the server usually reads the parts separately
+			time.Sleep(2 * time.Millisecond) // so that the server usually reads the parts separately; the answers must not depend on it
 		}
 	}
 	if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
@@ -172,16 +173,9 @@ func TestQuickAnswersMatchNetHTTP(t *testing.T) {
 		}
 	}
 	// Like net/http, answers to HEAD have no Content-Length.
-	head := []byte(strings.Replace(get, "GET", "HEAD", 1))
 	for _, s := range []*Server{quick, plain} {
-		conn, err := net.Dial("tcp", s.Address())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		if _, err := conn.Write(head); err != nil {
-			t.Fatal(err)
-		}
+		conn := dial(t, s)
+		write(t, conn, strings.Replace(get, "GET", "HEAD", 1))
 		resp, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodHead})
 		if err != nil || resp.StatusCode != http.StatusFound || resp.Header["Content-Length"] != nil {
 			t.Errorf("HEAD: %+v, %v", resp, err)
@@ -304,30 +298,54 @@ func TestPanicInQuickIsHandledAsInHandler(t *testing.T) {
 	conn := dial(t, s)
 	in := bufio.NewReader(conn)
 	for range 2 {
-		if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
-			t.Fatal(err)
-		}
-		if resp, err := http.ReadResponse(in, nil); err != nil || resp.StatusCode != http.StatusInternalServerError {
-			t.Fatal(resp, err)
+		write(t, conn, request)
+		if resp, _ := read(t, in); resp.StatusCode != http.StatusInternalServerError {
+			t.Fatal(resp)
 		}
 	}
 }
 
-func TestHeaderTimeoutAfterQuickAnswer(t *testing.T) {
-	s := start(t, Options{
-		Name: "gateway", Handler: http.HandlerFunc(mirror), HeaderTime: 50 * time.Millisecond,
-		Quick: func(w http.ResponseWriter, r *http.Request) bool { mirror(w, r); return true },
-	})
-	conn := dial(t, s)
-	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: a\r\n\r\nGET / HT"); err != nil {
-		t.Fatal(err)
+func TestDeadlinesAfterQuickAnswers(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	noError(t, err)
+	defer l.Close()
+	dial(t, &Server{address: l.Addr().String()})
+	conn, err := l.Accept()
+	noError(t, err)
+	defer conn.Close()
+	c := &quickConn{anonymousConn: anonymousConn{conn.(*net.TCPConn)}, server: New(Options{HeaderTime: time.Millisecond})}
+	c.state.Store(quickBusy)
+	c.answer.out.WriteString("an answer")
+	if err := c.send(time.Now().Add(-2 * idleTime)); !os.IsTimeout(err) {
+		t.Errorf("an answer after the idle time: got %v, want a timeout", err)
 	}
-	in := bufio.NewReader(conn)
-	if resp, err := http.ReadResponse(in, nil); err != nil || resp.StatusCode != http.StatusFound {
-		t.Fatal(resp, err)
+	noError(t, c.SetReadDeadline(time.Now().Add(time.Hour)))
+	noError(t, c.handOver())
+	if _, err := c.Write([]byte("x")); err != nil {
+		t.Errorf("a download breaks off after the idle time: %v", err)
 	}
-	if _, err := io.ReadAll(in); err != nil {
+	if _, err := c.Read(make([]byte, 1)); !os.IsTimeout(err) {
+		t.Errorf("the rest of a header: got %v, want a timeout", err)
+	}
+}
+
+func TestSilentClientsAreDisconnected(t *testing.T) {
+	s := start(t, Options{Name: "gateway", Handler: hello(), HeaderTime: time.Millisecond, Quick: func(http.ResponseWriter, *http.Request) bool { return true }})
+	if _, err := io.ReadAll(dial(t, s)); err != nil {
 		t.Errorf("the connection stays open: %v", err)
+	}
+}
+
+func TestQuickAnswerHasNoLineBreaksInValues(t *testing.T) {
+	var a quickAnswer
+	for _, second := range []int64{1, 2} {
+		a.begin(false)
+		a.Header().Set(fmt.Sprint("X-", second), "a\r\nSet-Cookie: b")
+		a.write(time.Unix(second, 0), false)
+		want := fmt.Sprintf("HTTP/1.1 200 OK\r\nDate: Thu, 01 Jan 1970 00:00:0%d GMT\r\nContent-Length: 0\r\nX-%[1]d: a  Set-Cookie: b\r\n\r\n", second)
+		if got := string(a.out.Next(1000)); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 
@@ -350,9 +368,7 @@ func TestRequestOnClosingConnectionGetsNo400(t *testing.T) {
 	conn := dial(t, s)
 	ask(t, conn)
 	waitForState(t, s, quickIdle).state.Store(quickEnded) // as endIdle does just before it closes the connection
-	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	write(t, conn, request)
 	if b, err := io.ReadAll(conn); err != nil || len(b) > 0 {
 		t.Errorf("got %q, %v; want a closed connection", b, err)
 	}
@@ -367,14 +383,10 @@ func TestDrainClosesConnectionAfterCurrentAnswer(t *testing.T) {
 		return true
 	}})
 	conn := dial(t, s)
-	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	write(t, conn, request)
 	<-begun
-	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second) // net/http waits 5 seconds for a first request
-	defer cancel()
 	drained := make(chan error)
-	go func() { drained <- s.Drain(ctx) }()
+	go func() { drained <- s.Drain(t.Context()) }()
 	wait(t, func() bool { // idle connections are closed before the listener
 		other, err := net.Dial("tcp", s.Address())
 		if err == nil {
@@ -383,12 +395,10 @@ func TestDrainClosesConnectionAfterCurrentAnswer(t *testing.T) {
 		return err != nil
 	})
 	answer <- true
-	if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || resp.StatusCode != http.StatusFound {
-		t.Error(resp, err)
+	if resp, _ := read(t, bufio.NewReader(conn)); resp.StatusCode != http.StatusFound {
+		t.Error(resp)
 	}
-	if err := <-drained; err != nil {
-		t.Error(err)
-	}
+	noError(t, <-drained)
 }
 
 func TestDrainWaitsForConnectionsUnknownToNetHTTP(t *testing.T) {
@@ -399,18 +409,14 @@ func TestDrainWaitsForConnectionsUnknownToNetHTTP(t *testing.T) {
 		return true
 	}})
 	conn := dial(t, s)
-	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	write(t, conn, request)
 	<-begun
 	s.mu.Lock()
 	known := s.http
 	s.http = []*http.Server{{}} // without connections: net/http forgets one without a request after 5 seconds
 	s.mu.Unlock()
 	defer known[0].Close()
-	if err := waitForState(t, s, quickBusy).Close(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, waitForState(t, s, quickBusy).Close())
 	drained := make(chan error)
 	go func() { drained <- s.Drain(t.Context()) }()
 	wait(t, func() bool {
@@ -419,8 +425,8 @@ func TestDrainWaitsForConnectionsUnknownToNetHTTP(t *testing.T) {
 		return s.open.none != nil
 	})
 	answer <- true
-	if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || resp.StatusCode != http.StatusOK {
-		t.Error(resp, err)
+	if resp, _ := read(t, bufio.NewReader(conn)); resp.StatusCode != http.StatusOK {
+		t.Error(resp)
 	}
 	if err := <-drained; err != nil {
 		t.Error(err)
@@ -430,26 +436,16 @@ func TestDrainWaitsForConnectionsUnknownToNetHTTP(t *testing.T) {
 func TestIdleConnectionsReleaseBuffers(t *testing.T) {
 	s, _, _ := startMirror(t)
 	conn := dial(t, s)
-	const get, n = "GET / HTTP/1.1\r\nHost: a\r\n\r\n", 100
-	if _, err := io.WriteString(conn, strings.Repeat(get, n)); err != nil {
-		t.Fatal(err)
-	}
+	const get, n = request, 100
+	write(t, conn, strings.Repeat(get, n))
 	in := bufio.NewReader(conn)
 	for range n {
-		resp, err := http.ReadResponse(in, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-			t.Fatal(err)
-		}
+		read(t, in)
 	}
 	if kept := waitForState(t, s, quickIdle).answer.out.Cap(); kept > 8<<10 {
 		t.Errorf("an idle connection keeps a buffer of %d bytes", kept)
 	}
-	if _, err := io.WriteString(conn, get+"GET /slow HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	write(t, conn, get+"GET /slow HTTP/1.1\r\nHost: a\r\n\r\n")
 	if c := waitForState(t, s, quickOver); c.answer.out.Cap() > 0 || c.answer.header != nil {
 		t.Error("the buffer for quick answers is kept after net/http took over the connection")
 	}
@@ -462,17 +458,11 @@ func TestSlowRequestIsAnsweredWhenDrainBegins(t *testing.T) {
 		return !isSlow(r)
 	}})
 	conn := dial(t, s)
-	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: a\r\n\r\nGET /slow HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	write(t, conn, "GET / HTTP/1.1\r\nHost: a\r\n\r\nGET /slow HTTP/1.1\r\nHost: a\r\n\r\n")
 	in := bufio.NewReader(conn)
 	for _, last := range []bool{false, true} {
-		resp, err := http.ReadResponse(in, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.Close != last {
-			t.Errorf("got close %v, %v; want %v", resp.Close, err, last)
+		if resp, _ := read(t, in); resp.Close != last {
+			t.Errorf("got close %v, want %v", resp.Close, last)
 		}
 	}
 }
@@ -487,13 +477,11 @@ func TestPipelinedAnswersAreFlushed(t *testing.T) {
 	}})
 	conn := dial(t, s)
 	const n = 100
-	if _, err := io.WriteString(conn, strings.Repeat("GET / HTTP/1.1\r\nHost: a\r\n\r\n", n)); err != nil {
-		t.Fatal(err)
-	}
+	write(t, conn, strings.Repeat("GET / HTTP/1.1\r\nHost: a\r\n\r\n", n))
 	in := bufio.NewReader(conn)
 	for range n {
-		if resp, err := http.ReadResponse(in, nil); err != nil || resp.Header.Get("Location") != location[0] {
-			t.Fatal(resp, err)
+		if resp, _ := read(t, in); resp.Header.Get("Location") != location[0] {
+			t.Fatal(resp)
 		}
 	}
 	if waitForState(t, s, quickIdle); held > 8<<10 {

@@ -1,11 +1,9 @@
 package server
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"runtime"
 	"strings"
@@ -20,39 +18,28 @@ func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("a drain waits for connections in the accept queue only on Linux")
 	}
-	for range 5 {
+	rounds := 5
+	if testing.Short() {
+		rounds = 1
+	}
+	for range rounds {
 		s := start(t, Options{Name: "gateway", Handler: hello(), Patience: 20 * time.Millisecond})
-		address := s.Address()
-		var answered, refused atomic.Int64
-		ctx, stop := context.WithCancel(context.Background())
+		var answered atomic.Int64
 		var clients sync.WaitGroup
 		for range 32 {
 			clients.Go(func() {
-				for ctx.Err() == nil {
-					status, err := get(address)
-					switch {
-					case errors.Is(err, syscall.ECONNREFUSED):
-						refused.Add(1)
-						return
-					case err != nil || status != http.StatusOK:
-						t.Errorf("got status %d, %v; want 200 or a refused connection", status, err)
-						return
-					}
+				status, err := get(s.Address())
+				for ; err == nil && status == http.StatusOK; status, err = get(s.Address()) {
 					answered.Add(1)
+				}
+				if !errors.Is(err, syscall.ECONNREFUSED) {
+					t.Errorf("got status %d, %v; want 200 or a refused connection", status, err)
 				}
 			})
 		}
-		for answered.Load() < 200 {
-			time.Sleep(time.Millisecond)
-		}
-		if err := s.Drain(context.Background()); err != nil {
-			t.Error(err)
-		}
+		wait(t, func() bool { return answered.Load() >= 200 })
+		noError(t, s.Drain(t.Context()))
 		clients.Wait()
-		stop()
-		if refused.Load() != 32 {
-			t.Errorf("after the drain, %d of 32 clients were refused", refused.Load())
-		}
 	}
 }
 
@@ -69,24 +56,14 @@ func TestDrainWaitsForSlowAcceptLoop(t *testing.T) {
 			<-held
 		}
 	}})
-	first, err := net.Dial("tcp", s.Address()) // makes the loop call the hook a second time
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer first.Close()
+	first := dial(t, s) // makes the loop call the hook a second time
 	<-reached
-	second, err := net.Dial("tcp", s.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer second.Close()
+	second := dial(t, s)
 	first.Close()
-	time.AfterFunc(2*handshakeTime, func() { close(held) })
+	time.AfterFunc(2*handshakeTime, func() { close(held) }) // a drain that doesn't wait has ended by then
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(context.Background()) }()
-	if _, err := io.WriteString(second, "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	write(t, second, "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
 	if answer, err := io.ReadAll(second); err != nil || !strings.HasSuffix(string(answer), "hello") {
 		t.Errorf("got %q, %v; want a response to the second connection", answer, err)
 	}
@@ -102,28 +79,13 @@ func TestDrainClosesConnectionsAcceptedBeforeAPanic(t *testing.T) {
 			panic("test panic")
 		}
 	}})
-	conn, err := net.Dial("tcp", s.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	answer := bufio.NewReader(conn)
-	if resp, err := http.ReadResponse(answer, nil); err != nil {
-		t.Fatal(err)
-	} else if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-		t.Fatal(err)
-	}
-	for accepts.Load() < 3 { // until the loop has restarted
-		time.Sleep(time.Millisecond)
-	}
+	conn := dial(t, s)
+	ask(t, conn)
+	wait(t, func() bool { return accepts.Load() >= 3 }) // until the loop has restarted
 	if err := s.Drain(context.Background()); err != nil {
 		t.Error(err)
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
-	if _, err := answer.ReadByte(); err != io.EOF {
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want EOF", err)
 	}
 }

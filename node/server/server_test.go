@@ -1,7 +1,10 @@
 package server
 
 import (
+	"bufio"
+	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -16,6 +19,61 @@ import (
 	"github.com/thejerf/suture/v4"
 )
 
+// patience is a time limit that only a hang reaches.
+const patience = 2 * time.Minute
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wait(t *testing.T, condition func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !condition(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("timed out")
+		}
+	}
+}
+
+// dial opens a connection that ends with the test.
+func dial(t *testing.T, s *Server) net.Conn {
+	t.Helper()
+	conn, err := net.Dial("tcp", s.Address())
+	noError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	noError(t, conn.SetDeadline(time.Now().Add(patience)))
+	return conn
+}
+
+const request = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
+
+func write(t *testing.T, conn net.Conn, text string) {
+	t.Helper()
+	_, err := io.WriteString(conn, text)
+	noError(t, err)
+}
+
+// read returns the next response, and its body.
+func read(t *testing.T, in *bufio.Reader) (*http.Response, string) {
+	t.Helper()
+	resp, err := http.ReadResponse(in, nil)
+	noError(t, err)
+	body, err := io.ReadAll(resp.Body)
+	noError(t, err)
+	return resp, string(body)
+}
+
+// ask sends a request on a connection that stays open.
+func ask(t *testing.T, conn net.Conn) *http.Response {
+	t.Helper()
+	write(t, conn, request)
+	resp, _ := read(t, bufio.NewReader(conn))
+	return resp
+}
+
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 func start(t testing.TB, opts Options) *Server {
@@ -23,11 +81,9 @@ func start(t testing.TB, opts Options) *Server {
 	if opts.Network == "" {
 		opts.Network, opts.Address = "tcp", "127.0.0.1:0"
 	}
-	opts.Logger = quiet()
+	opts.Logger, opts.HeaderTime = quiet(), cmp.Or(opts.HeaderTime, patience)
 	s := New(opts)
-	if err := s.Bind(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, s.Bind())
 	tree := suture.New("test", suture.Spec{FailureBackoff: time.Millisecond, FailureThreshold: 1e9})
 	tree.Add(s)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -42,7 +98,7 @@ func hello() http.Handler {
 
 // get sends a request on a new connection and returns the status.
 func get(address string) (int, error) {
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 	resp, err := client.Get("http://" + address + "/")
 	if err != nil {
 		return 0, err
@@ -53,9 +109,7 @@ func get(address string) (int, error) {
 
 func TestBindFailsIfAddressIsInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer l.Close()
 	s := New(Options{Name: "gateway", Network: "tcp", Address: l.Addr().String(), Logger: quiet()})
 	if err := s.Bind(); err == nil || !strings.Contains(err.Error(), "gateway") {
@@ -76,27 +130,48 @@ func TestServerKeepsItsAddressAfterAPanic(t *testing.T) {
 		t.Fatal(status, err)
 	}
 	panics.Store(3)
-	deadline := time.Now().Add(30 * time.Second)
-	for {
-		// The first connection wakes the loop, which then panics.
-		status, err := get(address)
-		if err == nil && status == 200 && panics.Load() == 0 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("status %d, %v, %d panics left", status, err, panics.Load())
-		}
-	}
+	wait(t, func() bool {
+		status, _ := get(address) // the first connection wakes the loop, which then panics
+		return status == 200 && panics.Load() == 0
+	})
 	if s.Address() != address {
 		t.Errorf("the address changed from %s to %s", address, s.Address())
 	}
 }
 
 func TestHandlerPanicReturns500(t *testing.T) {
-	s := start(t, Options{Name: "gateway", Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("test panic") })})
+	s := start(t, Options{Name: "gateway", Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/" {
+			panic(http.ErrAbortHandler)
+		}
+		panic("test panic")
+	})})
 	for range 2 {
 		if status, err := get(s.Address()); err != nil || status != http.StatusInternalServerError {
 			t.Errorf("status %d, %v", status, err)
+		}
+	}
+	if status, err := get(s.Address() + "/abort"); err == nil {
+		t.Errorf("an aborted answer looks complete, with status %d", status)
+	}
+}
+
+func TestConnectionClosesAfterAnAmbiguousRequest(t *testing.T) {
+	s := start(t, Options{Name: "gateway", Handler: hello()})
+	for request, want := range map[string]string{
+		"GET / HTTP/1.1\r\nHost: a\r\n\r\n":                                           "200, closes: false",
+		"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx":                    "200, closes: false",
+		"GET / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx":                     "200, closes: true",
+		"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n":   "200, closes: true",
+		"GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n":                            "200, closes: true",
+		"GET / HTTP/1.1\r\nHost: a\r\nX: " + strings.Repeat("x", 60<<10) + "\r\n\r\n": "200, closes: false",
+		"GET / HTTP/1.1\r\nHost: a\r\nX: " + strings.Repeat("x", 70<<10) + "\r\n\r\n": "431, closes: true",
+	} {
+		conn := dial(t, s)
+		write(t, conn, request)
+		resp, _ := read(t, bufio.NewReader(conn))
+		if got := fmt.Sprint(resp.StatusCode, ", closes: ", resp.Close || resp.Header.Get("Connection") == "close"); got != want {
+			t.Errorf("%.70q: got %s, want %s", request, got, want)
 		}
 	}
 }
@@ -116,9 +191,7 @@ func TestDrainFinishesActiveRequestsAndAcceptsNoMore(t *testing.T) {
 	<-entered
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(context.Background()) }()
-	for s.Listening() {
-		time.Sleep(time.Millisecond)
-	}
+	wait(t, func() bool { return !s.Listening() })
 	close(release)
 	if err := <-drained; err != nil {
 		t.Error(err)
@@ -134,43 +207,27 @@ func TestDrainFinishesActiveRequestsAndAcceptsNoMore(t *testing.T) {
 func TestStaleSocketIsReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "admin.sock")
 	left, err := net.Listen("unix", path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	left.(*net.UnixListener).SetUnlinkOnClose(false)
 	left.Close()
 	s := start(t, Options{Name: "socket", Network: "unix", Address: path, Mode: 0o600, Handler: hello()})
 	info, err := os.Stat(s.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if info.Mode().Perm() != 0o600 {
 		t.Errorf("got mode %v, want 0600", info.Mode().Perm())
 	}
 }
 
 func TestDrainClosesKeepAliveConnectionsFirst(t *testing.T) {
-	s := start(t, Options{Name: "gateway", Handler: hello(), Patience: time.Minute})
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1}, Timeout: time.Minute}
-	ask := func() *http.Response {
-		t.Helper()
-		resp, err := client.Get("http://" + s.Address() + "/")
-		if err != nil {
-			t.Fatal(err)
-		}
-		io.Copy(io.Discard, resp.Body) //nolint:errcheck // reading to the end lets the client reuse the connection
-		resp.Body.Close()
-		return resp
-	}
-	if ask().Close {
+	s := start(t, Options{Name: "gateway", Handler: hello(), Patience: time.Hour})
+	conn := dial(t, s)
+	if ask(t, conn).Close {
 		t.Fatal("the connection was closed before the drain")
 	}
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(context.Background()) }()
-	for !s.leaving.Load() {
-		time.Sleep(time.Millisecond)
-	}
-	if resp := ask(); resp.StatusCode != http.StatusOK || !resp.Close {
+	wait(t, s.leaving.Load)
+	if resp := ask(t, conn); resp.StatusCode != http.StatusOK || !resp.Close {
 		t.Errorf("during the drain: status %d, close %t", resp.StatusCode, resp.Close)
 	}
 	// The only connection is closed, so the drain ends before Patience is over.

@@ -11,7 +11,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"math/big"
@@ -43,9 +42,7 @@ func newAuthority(t *testing.T) *authority {
 	}
 	a.signer = newKey(t)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, a.signer.Public(), a.signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if a.root, err = x509.ParseCertificate(der); err != nil {
 		t.Fatal(err)
 	}
@@ -56,9 +53,7 @@ func newAuthority(t *testing.T) *authority {
 func newKey(t *testing.T) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	return key
 }
 
@@ -66,9 +61,7 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 func (a *authority) issue(t *testing.T, name string, change func(*x509.Certificate)) (certPEM, keyPEM []byte) {
 	t.Helper()
 	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	template := &x509.Certificate{
 		SerialNumber: serial, DNSNames: []string{name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
@@ -79,13 +72,9 @@ func (a *authority) issue(t *testing.T, name string, change func(*x509.Certifica
 	}
 	key := newKey(t)
 	der, err := x509.CreateCertificate(rand.Reader, template, a.root, key.Public(), a.signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
 }
@@ -102,12 +91,8 @@ func (d pairDir) write(t *testing.T, certPEM, keyPEM []byte) {
 	t.Helper()
 	for path, data := range map[string][]byte{d.cert: certPEM, d.key: keyPEM} {
 		// Rename into place, as ACME clients do.
-		if err := os.WriteFile(path+".new", data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Rename(path+".new", path); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.WriteFile(path+".new", data, 0o600))
+		noError(t, os.Rename(path+".new", path))
 	}
 }
 
@@ -157,24 +142,38 @@ type tlsServer struct {
 	metrics *prometheus.Registry
 }
 
-func startTLS(t *testing.T, name string, handler http.Handler) *tlsServer {
+// newFiles returns the files of a server that isn't running yet.
+func newFiles(t *testing.T) *tlsServer {
 	t.Helper()
 	s := &tlsServer{
 		authority: newAuthority(t), pairDir: newPairDir(t), clock: &clock{now: time.Now()},
 		log: &logBuffer{}, metrics: prometheus.NewRegistry(),
 	}
-	certPEM, keyPEM := s.issue(t, name, nil)
-	s.write(t, certPEM, keyPEM)
+	s.renew(t, nil)
 	files, err := OpenFiles(FilesOptions{
 		Certificate: s.cert, Key: s.key, Registerer: s.metrics,
 		Logger: slog.New(slog.NewTextHandler(s.log, nil)), now: s.clock.Now,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	s.files = files
-	s.server = start(t, Options{Name: "gateway-tls", Handler: handler, Certificates: files})
 	return s
+}
+
+func startTLS(t *testing.T, handler http.Handler) *tlsServer {
+	t.Helper()
+	s := newFiles(t)
+	s.server = start(t, Options{Name: "gateway-tls", Handler: handler, Certificates: s.files})
+	return s
+}
+
+// renew writes a new certificate and its key, and returns its serial number. change may be nil.
+func (s *tlsServer) renew(t *testing.T, change func(*x509.Certificate)) string {
+	t.Helper()
+	certPEM, keyPEM := s.issue(t, "get.acme.org", change)
+	s.write(t, certPEM, keyPEM)
+	chain, _, err := ReadPEM(certPEM)
+	noError(t, err)
+	return chain[0].SerialNumber.String()
 }
 
 // handshake makes a TLS connection and returns its state. change may be nil.
@@ -184,66 +183,23 @@ func (s *tlsServer) handshake(t *testing.T, change func(*tls.Config)) (tls.Conne
 	if change != nil {
 		change(config)
 	}
-	dialer := &tls.Dialer{Config: config}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	conn, err := dialer.DialContext(ctx, "tcp", s.server.Address())
+	conn, err := tls.Dial("tcp", s.server.Address(), config)
 	if err != nil {
 		return tls.ConnectionState{}, err
 	}
 	defer conn.Close()
-	return conn.(*tls.Conn).ConnectionState(), nil
+	return conn.ConnectionState(), nil
 }
 
-func (s *tlsServer) serial(t *testing.T) *big.Int {
+func (s *tlsServer) serial(t *testing.T) string {
 	t.Helper()
 	state, err := s.handshake(t, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return state.PeerCertificates[0].SerialNumber
-}
-
-func serialOf(t *testing.T, certPEM []byte) *big.Int {
-	t.Helper()
-	block, _ := pem.Decode(certPEM)
-	c, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c.SerialNumber
-}
-
-func TestHandlersSeeTheTLSState(t *testing.T) {
-	s := startTLS(t, "get.acme.org", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, r.Proto, " ", r.TLS != nil && r.TLS.HandshakeComplete, " ", r.TLS.ServerName)
-	}))
-	for proto, protocols := range map[string][]string{"HTTP/2.0": {"h2", "http/1.1"}, "HTTP/1.1": {"http/1.1"}} {
-		t.Run(proto, func(t *testing.T) {
-			transport := &http.Transport{
-				TLSClientConfig:   &tls.Config{RootCAs: s.pool, ServerName: "get.acme.org", NextProtos: protocols},
-				ForceAttemptHTTP2: proto == "HTTP/2.0",
-			}
-			defer transport.CloseIdleConnections()
-			client := &http.Client{Transport: transport, Timeout: 10 * time.Second}
-			resp, err := client.Get("https://" + s.server.Address() + "/")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer resp.Body.Close()
-			body, err := io.ReadAll(resp.Body)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got, want := string(body), proto+" true get.acme.org"; got != want {
-				t.Errorf("got %q, want %q", got, want)
-			}
-		})
-	}
+	noError(t, err)
+	return state.PeerCertificates[0].SerialNumber.String()
 }
 
 func TestHandshakes(t *testing.T) {
-	s := startTLS(t, "get.acme.org", hello())
+	s := startTLS(t, hello())
 	tests := map[string]struct {
 		change  func(*tls.Config)
 		version uint16
@@ -270,9 +226,7 @@ func TestHandshakes(t *testing.T) {
 				}
 				return
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			if state.Version != tt.version || state.NegotiatedProtocol != tt.alpn {
 				t.Errorf("got %s, %q", tls.VersionName(state.Version), state.NegotiatedProtocol)
 			}
@@ -284,7 +238,7 @@ func TestHandshakes(t *testing.T) {
 }
 
 func TestPlainHTTPOnTheTLSPortGets400(t *testing.T) {
-	s := startTLS(t, "get.acme.org", hello())
+	s := startTLS(t, hello())
 	status, err := get(s.server.Address())
 	if err != nil || status != http.StatusBadRequest {
 		t.Errorf("status %d, %v", status, err)
@@ -292,17 +246,17 @@ func TestPlainHTTPOnTheTLSPortGets400(t *testing.T) {
 }
 
 func TestChangedCertificateIsReloaded(t *testing.T) {
-	s := startTLS(t, "get.acme.org", hello())
-	first := s.serial(t)
-	certPEM, keyPEM := s.issue(t, "get.acme.org", nil)
-	s.write(t, certPEM, keyPEM)
-	if got := s.serial(t); got.Cmp(first) != 0 {
+	s := startTLS(t, hello())
+	open := tls.Client(dial(t, s.server), &tls.Config{RootCAs: s.pool, ServerName: "get.acme.org"})
+	ask(t, open)
+	first, second := s.serial(t), s.renew(t, nil)
+	if s.serial(t) != first {
 		t.Error("the files were checked again before lookInterval had passed")
 	}
-	s.clock.pass(lookInterval)
-	if got := s.serial(t); got.Cmp(serialOf(t, certPEM)) != 0 {
+	if s.clock.pass(lookInterval); s.serial(t) != second {
 		t.Error("the new certificate is not used")
 	}
+	ask(t, open)
 	if n := metricValue(t, s.metrics, "tallygate_server_certificate_reloads_total"); n != 1 {
 		t.Errorf("%v reloads", n)
 	}
@@ -310,15 +264,21 @@ func TestChangedCertificateIsReloaded(t *testing.T) {
 	if got := metricValue(t, s.metrics, "tallygate_server_certificate_expiry_timestamp_seconds"); got != want {
 		t.Errorf("expiry %v, want %v", got, want)
 	}
+	future := s.renew(t, func(c *x509.Certificate) { c.NotBefore = s.clock.Now().Add(time.Minute) })
+	if s.clock.pass(lookInterval); s.serial(t) != second {
+		t.Error("a certificate is used before it is valid")
+	}
+	s.clock.pass(time.Minute)
+	if got, _ := s.files.GetCertificate(nil); got.Leaf.SerialNumber.String() != future {
+		t.Error("the certificate is not used once it is valid")
+	}
 }
 
 // metricValue returns the value of a counter or gauge without labels.
 func metricValue(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, f := range families {
 		if f.GetName() == name {
 			m := f.GetMetric()[0]
@@ -327,25 +287,6 @@ func metricValue(t *testing.T, registry *prometheus.Registry, name string) float
 	}
 	t.Fatalf("no metric %s", name)
 	return 0
-}
-
-func TestOpenConnectionsSurviveReload(t *testing.T) {
-	s := startTLS(t, "get.acme.org", hello())
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.pool, ServerName: "get.acme.org"}, ForceAttemptHTTP2: true}
-	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, Timeout: 10 * time.Second}
-	for range 2 {
-		resp, err := client.Get("https://" + s.server.Address() + "/")
-		if err != nil {
-			t.Fatal(err)
-		}
-		io.Copy(io.Discard, resp.Body)
-		resp.Body.Close()
-		certPEM, keyPEM := s.issue(t, "get.acme.org", nil)
-		s.write(t, certPEM, keyPEM)
-		s.clock.pass(lookInterval)
-		s.serial(t)
-	}
 }
 
 func TestInvalidFilesKeepTheOldCertificate(t *testing.T) {
@@ -363,60 +304,36 @@ func TestInvalidFilesKeepTheOldCertificate(t *testing.T) {
 			s.write(t, certPEM, keyPEM)
 		}, "doesn't belong to the certificate"},
 		"expired": {func(t *testing.T, s *tlsServer) {
-			certPEM, keyPEM := s.issue(t, "get.acme.org", func(c *x509.Certificate) {
-				c.NotBefore, c.NotAfter = time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour)
-			})
-			s.write(t, certPEM, keyPEM)
+			s.renew(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
 		}, "expired on"},
 		"deleted": {func(t *testing.T, s *tlsServer) {
-			if err := errors.Join(os.Remove(s.cert), os.Remove(s.key)); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, errors.Join(os.Remove(s.cert), os.Remove(s.key)))
 		}, "doesn't exist"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			s := startTLS(t, "get.acme.org", hello())
+			s := startTLS(t, hello())
 			first := s.serial(t)
 			tt.change(t, s)
 			for range 3 {
 				s.clock.pass(lookInterval)
-				if got := s.serial(t); got.Cmp(first) != 0 {
+				if s.serial(t) != first {
 					t.Fatal("the certificate changed")
 				}
 			}
 			if got := strings.Count(s.log.String(), tt.message); got != 1 {
 				t.Errorf("%q was logged %d times, want once:\n%s", tt.message, got, s.log)
 			}
-			certPEM, keyPEM := s.issue(t, "get.acme.org", nil)
-			s.write(t, certPEM, keyPEM)
-			s.clock.pass(lookInterval)
-			if got := s.serial(t); got.Cmp(serialOf(t, certPEM)) != 0 {
+			corrected := s.renew(t, nil)
+			if s.clock.pass(lookInterval); s.serial(t) != corrected {
 				t.Error("the corrected certificate is not used")
 			}
 		})
 	}
 }
 
-func TestFutureCertificateIsUsedOnceValid(t *testing.T) {
-	s := startTLS(t, "get.acme.org", hello())
-	first := s.serial(t)
-	certPEM, keyPEM := s.issue(t, "get.acme.org", func(c *x509.Certificate) {
-		c.NotBefore = s.clock.Now().Add(5 * time.Second)
-	})
-	s.write(t, certPEM, keyPEM)
-	s.clock.pass(2 * time.Second)
-	if s.serial(t).Cmp(first) != 0 {
-		t.Fatal("the certificate is used before it is valid")
-	}
-	s.clock.pass(10 * time.Second)
-	if got, _ := s.files.GetCertificate(nil); got.Leaf.SerialNumber.Cmp(serialOf(t, certPEM)) != 0 {
-		t.Error("the certificate is not used once it is valid")
-	}
-}
-
 func TestHandshakesSucceedDuringRenewal(t *testing.T) {
-	s := startTLS(t, "get.acme.org", hello())
+	s := startTLS(t, hello())
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for range 4 {
@@ -436,8 +353,7 @@ func TestHandshakesSucceedDuringRenewal(t *testing.T) {
 		})
 	}
 	for range 20 {
-		certPEM, keyPEM := s.issue(t, "get.acme.org", nil)
-		s.write(t, certPEM, keyPEM) // not atomic: handshakes may see a new certificate with the old key
+		s.renew(t, nil) // not atomic: handshakes may see a new certificate with the old key
 	}
 	close(stop)
 	wg.Wait()
@@ -445,7 +361,10 @@ func TestHandshakesSucceedDuringRenewal(t *testing.T) {
 
 func TestDrainOverHTTP2FinishesActiveRequests(t *testing.T) {
 	entered, release := make(chan struct{}), make(chan struct{})
-	s := startTLS(t, "get.acme.org", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	s := startTLS(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor != 2 || r.TLS.ServerName != "get.acme.org" {
+			t.Errorf("the handler sees %s for %q", r.Proto, r.TLS.ServerName)
+		}
 		close(entered)
 		<-release
 		io.WriteString(w, "done")
@@ -454,7 +373,7 @@ func TestDrainOverHTTP2FinishesActiveRequests(t *testing.T) {
 	defer transport.CloseIdleConnections()
 	answered := make(chan error, 1)
 	go func() {
-		resp, err := (&http.Client{Transport: transport, Timeout: 10 * time.Second}).Get("https://" + s.server.Address() + "/")
+		resp, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + s.server.Address() + "/")
 		if err == nil {
 			_, err = io.Copy(io.Discard, resp.Body)
 			resp.Body.Close()
@@ -464,9 +383,7 @@ func TestDrainOverHTTP2FinishesActiveRequests(t *testing.T) {
 	<-entered
 	drained := make(chan error, 1)
 	go func() { drained <- s.server.Drain(context.Background()) }()
-	for s.server.Listening() {
-		time.Sleep(time.Millisecond)
-	}
+	wait(t, func() bool { return !s.server.Listening() })
 	close(release)
 	if err := <-answered; err != nil {
 		t.Error(err)
