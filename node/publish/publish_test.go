@@ -15,6 +15,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
+var operator = catalog.Actor{Kind: "local", Operator: true}
+
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 // fixture is a catalog with one organization, to which tests add packages.
@@ -34,7 +36,7 @@ func (f *fixture) apply(id string, ops ...catalog.Op) []catalog.Change {
 	f.t.Helper()
 	result, changes := f.store.Apply(&catalog.Command{
 		Format: catalog.Format, ID: id, Time: time.Unix(1, 0).UTC(),
-		Actor: catalog.Actor{Kind: "local", Operator: true}, Ops: ops,
+		Actor: operator, Ops: ops,
 	})
 	if len(result.Errors) > 0 {
 		f.t.Fatalf("the catalog rejected the command: %v", result.Errors)
@@ -49,6 +51,14 @@ func (f *fixture) add(name string) []catalog.Change {
 		ID: name, Owner: "acme", Name: name, Type: catalog.File,
 		Routes: []catalog.Route{{ID: "r-" + name, Kind: catalog.TemplateRoute, IncomingPath: "/" + name, CreatedAt: time.Unix(1, 0).UTC()}},
 	}})
+}
+
+// await waits until the publisher serves the catalog.
+func (f *fixture) await(p *Publisher) {
+	f.t.Helper()
+	if err := p.Wait(f.t.Context(), f.store.View().Version()); err != nil {
+		f.t.Fatal(err)
+	}
 }
 
 // serves reports whether a table has a rule for the package's path.
@@ -77,11 +87,11 @@ func TestWaitReturnsOnceTheChangeIsServed(t *testing.T) {
 	startPublisher(t, p)
 	for _, name := range []string{"one", "two", "three"} {
 		changes := f.add(name)
-		view := f.store.View()
-		p.Offer(view, changes)
-		if err := p.Wait(t.Context(), view.Version()); err != nil {
-			t.Fatal(err)
+		if name == "two" {
+			changes = nil // as after a snapshot
 		}
+		p.Offer(f.store.View(), changes)
+		f.await(p)
 		if !serves(p.Table(), name) {
 			t.Errorf("%s is not served", name)
 		}
@@ -100,9 +110,7 @@ func TestTableIsKeptAndRebuiltAfterAPanic(t *testing.T) {
 	f.add("before")
 	p.Offer(f.store.View(), nil)
 	startPublisher(t, p)
-	if err := p.Wait(t.Context(), f.store.View().Version()); err != nil {
-		t.Fatal(err)
-	}
+	f.await(p)
 	panics.Store(3)
 	for _, name := range []string{"a", "b", "c"} {
 		changes := f.add(name)
@@ -111,9 +119,7 @@ func TestTableIsKeptAndRebuiltAfterAPanic(t *testing.T) {
 			t.Fatal("the last table is no longer used")
 		}
 	}
-	if err := p.Wait(t.Context(), f.store.View().Version()); err != nil {
-		t.Fatal(err)
-	}
+	f.await(p)
 	for _, name := range []string{"before", "a", "b", "c"} {
 		if !serves(p.Table(), name) {
 			t.Errorf("%s is not served", name)
@@ -139,13 +145,16 @@ func TestTableIsKeptWhileThePublisherStalls(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- p.Serve(ctx) }()
-		if err := p.Wait(t.Context(), f.store.View().Version()); err != nil {
-			t.Fatal(err)
-		}
+		f.await(p)
 		stalled.Store(true)
 		changes := f.add("late")
 		p.Offer(f.store.View(), changes)
 
+		synctest.Wait()
+		for _, name := range []string{"later", "last"} {
+			changes := f.add(name)
+			p.Offer(f.store.View(), changes)
+		}
 		short, stop := context.WithTimeout(t.Context(), time.Second)
 		defer stop()
 		if err := p.Wait(short, f.store.View().Version()); !errors.Is(err, context.DeadlineExceeded) {
@@ -156,11 +165,9 @@ func TestTableIsKeptWhileThePublisherStalls(t *testing.T) {
 		}
 		stalled.Store(false)
 		close(stall)
-		if err := p.Wait(t.Context(), f.store.View().Version()); err != nil {
-			t.Fatal(err)
-		}
-		if !serves(p.Table(), "late") {
-			t.Error("the change offered during the stall is not served")
+		f.await(p)
+		if !serves(p.Table(), "late") || !serves(p.Table(), "later") || !serves(p.Table(), "last") {
+			t.Error("a change offered during the stall is not served")
 		}
 		cancel()
 		<-ended
