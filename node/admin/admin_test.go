@@ -9,6 +9,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -20,9 +24,18 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/publish"
+	"github.com/tallygate/tallygate/routing/static"
 	"github.com/tallygate/tallygate/routing/table"
 )
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 // local is a catalog without consensus.
 type local struct{ store *catalog.Store }
@@ -64,6 +77,7 @@ func newFixture(t *testing.T) *fixture {
 			}
 			return ""
 		},
+		Certificates: certificates.NewStore(certificates.Options{View: c.View}), Cluster: &fakeCluster{view: c.View}, Sealer: reverser{},
 		Gatherer: prometheus.NewRegistry(),
 		BaseURL:  func() string { return "http://admin.test" },
 	})
@@ -82,12 +96,40 @@ func (f *fixture) do(h http.Handler, method, target, body string, headers ...str
 	return w
 }
 
+// expect sends a request to the socket. It fails unless the response has the status, and all that is wanted.
+func (f *fixture) expect(method, target, body string, status int, wanted ...string) string {
+	f.t.Helper()
+	w := f.do(f.api.Local(), method, target, body)
+	if w.Code != status || slices.ContainsFunc(wanted, func(want string) bool { return !strings.Contains(w.Body.String(), want) }) {
+		f.t.Errorf("%s %s %.200s: got %d %s, want %d with %q", method, target, body, w.Code, w.Body, status, wanted)
+	}
+	return w.Body.String()
+}
+
+func (f *fixture) apply(file string, status int, wanted ...string) string {
+	f.t.Helper()
+	return f.expect("POST", "/v1/apply?name=c.yaml", file, status, wanted...)
+}
+
+// as sends a request with a token.
+func (f *fixture) as(token, method, target, body string) *httptest.ResponseRecorder {
+	f.t.Helper()
+	return f.do(f.api.Remote(), method, target, body, "Authorization", "Bearer "+token)
+}
+
+// tokenOf creates a user, and returns a token with all scopes.
+func (f *fixture) tokenOf(user string) string {
+	f.t.Helper()
+	f.expect("POST", "/v1/users", `{"name":"`+user+`"}`, 201)
+	var made Token
+	noError(f.t, json.Unmarshal([]byte(f.expect("POST", "/v1/tokens", `{"name":"all","user":"`+user+`"}`, 200)), &made))
+	return made.Secret
+}
+
 func (f *fixture) token(scopes ...catalog.Scope) string {
 	f.t.Helper()
 	secret, err := f.access.NewToken(f.t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, "test", scopes, time.Time{})
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	noError(f.t, err)
 	return secret
 }
 
@@ -98,40 +140,55 @@ packages:
 pixels: [{owner: acme, name: docs, id: px}]
 `
 
-func TestOperationsRequireTheirScope(t *testing.T) {
+func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 	f := newFixture(t)
-	operations := []struct {
-		method, target, body string
-		scope                catalog.Scope
-	}{
-		{"POST", "/v1/apply?name=c.yaml&dry_run=true", goodFile, catalog.ScopeWrite},
-		{"POST", "/v1/commands", `{"ops":[{"organization":{"id":"scoped","name":"scoped"}}]}`, catalog.ScopeWrite},
-		{"GET", "/v1/export", "", catalog.ScopeRead},
-		{"GET", "/v1/status", "", catalog.ScopeRead},
-		{"GET", "/v1/explain?url=http://x.test/", "", catalog.ScopeRead},
-		{"GET", "/v1/pixels", "", catalog.ScopeRead},
-		{"GET", "/debug/pprof/heap", "", catalog.ScopeCluster},
-		{"POST", "/v1/sign-in-links", "{}", catalog.ScopeCluster},
-		{"POST", "/v1/tokens", `{"name":"ci"}`, catalog.ScopeCluster},
+	operations := map[catalog.Scope][]string{
+		catalog.ScopeRead: {
+			"GET /v1/export", "GET /v1/status", "GET /v1/explain", "GET /v1/pixels", "GET /v1/users", "GET /v1/tokens", "GET /v1/credentials", "GET /v1/certificates",
+			"GET /v1/cluster", "GET /v1/address",
+		},
+		catalog.ScopeWrite: {
+			"POST /v1/apply", "POST /v1/commands", "POST /v1/credentials", "DELETE /v1/credentials/{id}", "POST /v1/apt-keys",
+			"POST /v1/certificates", "POST /v1/certificates/{domain}/renew", "DELETE /v1/certificates/{domain}",
+		},
+		catalog.ScopeSQL: {"POST /v1/sql"},
+		catalog.ScopeCluster: {
+			"GET /debug/pprof/{name}", "POST /v1/sign-in-links", "POST /v1/tokens", "DELETE /v1/tokens/{id}", "PUT /v1/address",
+			"POST /v1/users", "PATCH /v1/users/{name}", "POST /v1/users/{name}/reset",
+			"POST /v1/cluster/drain", "POST /v1/cluster/leave", "POST /v1/cluster/remove", "POST /v1/cluster/key/rotate", "POST /v1/cluster/backup",
+		},
 	}
-	tokens := map[catalog.Scope]string{}
-	for _, s := range AllScopes {
-		tokens[s] = f.token(s)
-	}
-	for _, op := range operations {
-		if w := f.do(f.api.Local(), op.method, op.target, op.body); w.Code != 200 {
-			t.Errorf("%s %s on the socket: %d %s", op.method, op.target, w.Code, w.Body)
-		}
-		if w := f.do(f.api.Remote(), op.method, op.target, op.body); w.Code != 401 || w.Header().Get("WWW-Authenticate") == "" {
-			t.Errorf("%s %s without a token: got status %d, want 401", op.method, op.target, w.Code)
-		}
-		for scope, token := range tokens {
-			want := http.StatusForbidden
-			if scope == op.scope {
-				want = http.StatusOK
+	forMembers := []string{"POST /v1/apply", "GET /v1/export", "POST /v1/sql"}
+	member := f.tokenOf("kim")
+	for scope, patterns := range operations {
+		with, without := f.token(scope), f.token(slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool { return s == scope })...)
+		for _, pattern := range patterns {
+			method, path, _ := strings.Cut(pattern, " ")
+			if w := f.do(f.api.Remote(), method, path, ""); w.Code != 401 || w.Header().Get("WWW-Authenticate") == "" {
+				t.Errorf("%s without a token: got status %d, want 401", pattern, w.Code)
 			}
-			if w := f.do(f.api.Remote(), op.method, op.target, op.body, "Authorization", "Bearer "+token); w.Code != want {
-				t.Errorf("%s %s with the scope %s: got status %d, want %d", op.method, op.target, scope, w.Code, want)
+			if w := f.as(without, method, path, ""); w.Code != 403 {
+				t.Errorf("%s without the scope %s: got status %d, want 403", pattern, scope, w.Code)
+			}
+			if w := f.as(member, method, path, ""); (w.Code == 403) == slices.Contains(forMembers, pattern) {
+				t.Errorf("%s by a user who is no operator: got status %d", pattern, w.Code)
+			}
+			if pattern == "GET /v1/address" {
+				continue // needs a node
+			}
+			if w := f.as(with, method, path, ""); w.Code == 401 || w.Code >= 500 || w.Code == 403 {
+				t.Errorf("%s with the scope %s: got %d %s", pattern, scope, w.Code, w.Body)
+			}
+		}
+	}
+	files, err := filepath.Glob("*.go")
+	noError(t, err)
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		noError(t, err)
+		for _, m := range regexp.MustCompile(`handle(?:\(a, |Stream\()"([^"]+)"`).FindAllStringSubmatch(string(source), -1) {
+			if !strings.Contains(fmt.Sprintf("%q", operations), `"`+m[1]+`"`) {
+				t.Errorf("%s is missing in this test", m[1])
 			}
 		}
 	}
@@ -140,13 +197,9 @@ func TestOperationsRequireTheirScope(t *testing.T) {
 func TestSessionsAreRejectedFromOtherSites(t *testing.T) {
 	f := newFixture(t)
 	link, _, err := f.access.NewSignInLink(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	session, _, err := f.access.Redeem(t.Context(), link, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	cookie := "session=" + session
 	if w := f.do(f.api.Remote(), "POST", "/v1/apply?name=c.yaml", goodFile, "Cookie", cookie, "Sec-Fetch-Site", "same-origin"); w.Code != 200 {
 		t.Errorf("same-origin request: %d %s", w.Code, w.Body)
@@ -193,9 +246,7 @@ packages:
 		t.Fatalf("got %d %s, want 422 application/problem+json", w.Code, w.Header().Get("Content-Type"))
 	}
 	var p api.Error
-	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, json.Unmarshal(w.Body.Bytes(), &p))
 	lines := map[int]bool{}
 	for _, e := range p.Errors {
 		if e.File != "wrong.yaml" || e.Message == "" {
@@ -209,15 +260,11 @@ packages:
 }
 
 func TestUnservableRouteIsRejected(t *testing.T) {
-	f := newFixture(t)
-	w := f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", `
+	newFixture(t).apply(`
 organizations: [{name: acme}]
 packages:
   - {owner: acme, name: a, type: file, routes: [{incoming_path: "/a/{v}/{+v}", outgoing_url: "https://origin.example/{v}"}]}
-`)
-	if w.Code != http.StatusUnprocessableEntity || !strings.Contains(w.Body.String(), `"line":4`) || !strings.Contains(w.Body.String(), "routes[0].incoming_path") {
-		t.Errorf("got status %d: %s", w.Code, w.Body)
-	}
+`, 422, `"line":4`, "routes[0].incoming_path")
 }
 
 func TestInvalidRequests(t *testing.T) {
@@ -239,33 +286,30 @@ func TestInvalidRequests(t *testing.T) {
 		"token with a past expiry":        {"POST", "/v1/tokens", `{"name":"x","expires_at":"2001-01-01T00:00:00Z"}`, 422, "must be in the future"},
 		"unknown field":                   {"POST", "/v1/tokens", `{"nam":"x"}`, 400, "nam"},
 		"sign-in link for a missing user": {"POST", "/v1/sign-in-links", `{"user":"nobody"}`, 422, "nobody"},
+		"token of a missing user":         {"POST", "/v1/tokens", `{"name":"x","user":"nobody"}`, 422, "no user is named nobody"},
+		"revoke a missing token":          {"DELETE", "/v1/tokens/x", "", 404, "no token has the ID x"},
+		"export in an unknown format":     {"GET", "/v1/export?format=toml", "", 400, "not a format"},
+		"explain for an invalid client":   {"GET", "/v1/explain?url=x.test&client=%21", "", 400, "client is invalid"},
+		"delete a missing certificate":    {"DELETE", "/v1/certificates/x.test", "", 404, "no certificate was uploaded"},
+		"invalid certificate":             {"POST", "/v1/certificates", `{"domain":"x.test"}`, 422, "invalid certificate"},
+		"renewal without an issuer":       {"POST", "/v1/certificates/x.test/renew", `{"revoke":true}`, 422, "set --acme-directory"},
 		"pixels of a missing owner":       {"GET", "/v1/pixels?owner=nobody", "", 404, "nobody"},
 	}
 	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			w := f.do(f.api.Local(), tt.method, tt.target, tt.body)
-			if w.Code != tt.status || !strings.Contains(w.Body.String(), tt.want) {
-				t.Errorf("got %d %s, want %d with %q", w.Code, w.Body, tt.status, tt.want)
-			}
-		})
+		t.Run(name, func(*testing.T) { f.expect(tt.method, tt.target, tt.body, tt.status, tt.want) })
 	}
 }
 
 func TestApplyExplainExportPixels(t *testing.T) {
 	f := newFixture(t)
-	if w := f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", goodFile); w.Code != 200 {
-		t.Fatal(w.Body)
-	}
-	w := f.do(f.api.Local(), "GET", "/v1/explain?format=text&url=http://acme.gateway.base.test/dl/1.2.tgz", "")
-	for _, want := range []string{"https://origin.example/1.2.tgz", "✓ template", "version = 1.2"} {
-		if !strings.Contains(w.Body.String(), want) {
-			t.Errorf("the explanation doesn't contain %q:\n%s", want, w.Body)
-		}
-	}
-	if w := f.do(f.api.Local(), "GET", "/v1/export", ""); !strings.Contains(w.Body.String(), "/dl/{version}.tgz") {
-		t.Errorf("the export doesn't contain the route:\n%s", w.Body)
-	}
-	w = f.do(f.api.Local(), "GET", "/v1/pixels?owner=acme", "")
+	f.expect("POST", "/v1/apply?name=c.yaml&dry_run=true", goodFile, 200, "+ package acme/file/rocket")
+	f.expect("GET", "/v1/pixels?owner=acme", "", 404)
+	f.apply(goodFile, 200)
+	f.apply(`{owner: orbit, organizations: [{name: orbit}], pixels: [{name: own, id: py, domains: [px.orbit.test]}]}`, 200) // it prunes nothing
+	f.expect("GET", "/v1/explain?format=text&url=http://acme.gateway.base.test/dl/1.2.tgz", "", 200, "https://origin.example/1.2.tgz", "✓ template", "version = 1.2")
+	f.expect("GET", "/v1/export", "", 200, "/dl/{version}.tgz")
+	f.expect("GET", "/v1/pixels", "", 200, "https://px.orbit.test/a.png?x-pxid=py")
+	w := f.do(f.api.Local(), "GET", "/v1/pixels?owner=acme", "")
 	var list struct{ Pixels []Pixel }
 	if err := json.Unmarshal(w.Body.Bytes(), &list); err != nil || len(list.Pixels) != 1 {
 		t.Fatalf("got %v, %s; want one pixel", err, w.Body)
@@ -277,36 +321,20 @@ func TestApplyExplainExportPixels(t *testing.T) {
 
 func TestOverlappingRoutesCauseWarnings(t *testing.T) {
 	f := newFixture(t)
-	w := f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", `
-organizations: [{name: acme}]
-packages:
-  - {owner: acme, name: general, type: file, routes: [{incoming_path: "/dl/{file}"}]}
-  - {owner: acme, name: special, type: file, routes: [{incoming_path: "/dl/rocket-{version}.tgz"}]}
-`)
-	for _, want := range []string{"warning", "/dl/{file}", "/dl/rocket-{version}.tgz", "general", "special"} {
-		if !strings.Contains(w.Body.String(), want) {
-			t.Errorf("the response doesn't contain %q:\n%s", want, w.Body)
-		}
-	}
-}
-
-func TestExportWarnsAboutRoutesWithTheSamePath(t *testing.T) {
-	f := newFixture(t)
-	for _, file := range []string{`
-organizations: [{name: acme}]
-packages: [{owner: acme, name: rocket, type: file, routes: [{incoming_path: "/dl/{file}"}]}]
-`, `
+	f.apply(`{organizations: [{name: acme}], packages: [{owner: acme, name: rocket, type: file, routes: [{incoming_path: "/dl/{file}"}]}]}`, 200)
+	f.apply(`
 packages:
   - {owner: acme, name: orbit, type: file, routes: [{incoming_path: "/dl/{file}"}]}
   - {owner: acme, name: special, type: file, routes: [{incoming_path: "/dl/rocket-{version}.tgz"}]}
-`} {
-		if w := f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", file); w.Code != 200 {
-			t.Fatal(w.Body)
-		}
-	}
+`, 200, "warning", "/dl/{file}", "/dl/rocket-{version}.tgz", "acme/rocket", "acme/special")
 	got := f.do(f.api.Local(), "GET", "/v1/export", "").Header()["Warning"]
 	if len(got) != 1 || !strings.Contains(got[0], "template of acme/rocket serves it") {
-		t.Errorf("got warnings %q, want one about rocket and orbit", got)
+		t.Errorf("export: got warnings %q, want one about rocket and orbit", got)
+	}
+	for _, format := range static.Formats {
+		if w := f.as(f.tokenOf(format), "GET", "/v1/export?format="+format, ""); w.Code != 200 || strings.Contains(fmt.Sprint(w.Header(), w.Body), "acme") {
+			t.Errorf("export as %s by a stranger: got %d %s", format, w.Code, w.Body)
+		}
 	}
 }
 
@@ -351,6 +379,7 @@ func TestRateLimitPerAddress(t *testing.T) {
 		{"same client, other path", "203.0.113.1:1", "/v1/status", "", true},
 		{"X-Forwarded-For without a trusted proxy", "203.0.113.2:1", "/v2/search", "203.0.113.3", true},
 		{"client behind a trusted proxy", "10.0.0.1:1", "/v2/search", "203.0.113.4", true},
+		{"another client behind it", "10.0.0.1:1", "/v2/search", "127.0.0.1", false},
 		{"health check", "10.0.0.1:1", "/healthz", "203.0.113.5", false},
 		{"static file", "203.0.113.6:1", "/static/app.js", "", false},
 		{"client on this machine", "127.0.0.1:1", "/v2/search", "", false},
@@ -378,9 +407,7 @@ func TestManyErrorsAreCounted(t *testing.T) {
 			fmt.Fprintf(&file, "  - "+tt.entry+"\n", i)
 		}
 		var p api.Error
-		if err := json.Unmarshal(f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", file.String()).Body.Bytes(), &p); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, json.Unmarshal(f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", file.String()).Body.Bytes(), &p))
 		if p.Title != fmt.Sprint(tt.count, " errors in the file") || len(p.Errors) != 21 {
 			t.Fatalf("%s: got %q with %d lines, want %d errors in 21 lines", name, p.Title, len(p.Errors), tt.count)
 		}
@@ -398,6 +425,10 @@ func TestLargeFilesAreRefused(t *testing.T) {
 	if w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "512 MiB; split it") {
 		t.Errorf("got %d %s, want 413 with limit and remedy", w.Code, w.Body)
 	}
+	f := newFixture(t)
+	if w := f.as(f.tokenOf("kim"), "POST", "/v1/apply", strings.Repeat("#", maxOwnersBytes+1)); w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "ask an operator") {
+		t.Errorf("by a user who is no operator: got %d %s, want 413", w.Code, w.Body)
+	}
 	const limit = 2 << 20
 	for _, size := range []int{0, limit, limit + 1} { // unknown to the reader
 		data, err := ReadFile(strings.NewReader(strings.Repeat("x", size)), -1, limit)
@@ -412,5 +443,20 @@ func TestNoTokenChangesAptKeys(t *testing.T) {
 	w := f.do(f.api.Remote(), "POST", "/v1/apt-keys", `{"owner":"acme"}`, "Authorization", "Bearer "+f.token(catalog.ScopeWrite))
 	if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "a person must do this") {
 		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+}
+
+func TestRedirectsStayBelowThePrefix(t *testing.T) {
+	h := Below("/gate", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Hx-Redirect", r.URL.Path)
+		http.Redirect(w, r, r.FormValue("to"), http.StatusSeeOther)
+	}))
+	for target, want := range map[string]string{
+		"/gate": "/gate/ ", "/gate/a?to=/b": "/gate/b /gate/a", "/gateway?to=/b": "/gate/b /gate/gateway", "/a?to=https://id.example/": "https://id.example/ /gate/a",
+	} {
+		w := httptest.NewRecorder()
+		if h.ServeHTTP(w, httptest.NewRequest("GET", target, nil)); w.Header().Get("Location")+" "+w.Header().Get("Hx-Redirect") != want {
+			t.Errorf("%s: got %v, want %s", target, w.Header(), want)
+		}
 	}
 }

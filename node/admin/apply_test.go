@@ -4,9 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
 )
@@ -31,24 +34,16 @@ func (l *laggingCatalog) Propose(ctx context.Context, cmd *catalog.Command) (cat
 
 func TestApplyIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	leader := local{catalog.NewStore()}
-	apply := func(c interface {
-		View() *catalog.View
-		Propose(context.Context, *catalog.Command) (catalog.Result, error)
-	}, website string,
-	) error {
+	apply := func(c access.Catalog, website string) error {
 		_, err := Apply(t.Context(), ApplyOptions{
 			Catalog: c, BaseDomain: "base.test", Name: "c.yaml", Actor: catalog.Actor{Kind: "local", Operator: true},
 			Data: []byte(`{organizations: [{name: acme}], packages: [{owner: acme, name: p, type: npm, website: "` + website + `"}]}`),
 		})
 		return err
 	}
-	if err := apply(leader, "https://one.example"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, apply(leader, "https://one.example"))
 	old := leader.View()
-	if err := apply(leader, "https://two.example"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, apply(leader, "https://two.example"))
 	if err := apply(&laggingCatalog{leader: leader, old: old, reads: 3}, "https://three.example"); err != nil {
 		t.Errorf("apply on a node that is behind: %v", err)
 	}
@@ -113,5 +108,57 @@ func TestCommandsAreAtomicAndIdempotent(t *testing.T) {
 	}
 	if v := f.api.opts.Catalog.View(); v.Version() != 3 || v.Pixel("y") != nil {
 		t.Errorf("got version %d, want 3 without a part of a rejected command", v.Version())
+	}
+}
+
+// contested is a catalog that rejects commands as outdated, except for the first ones.
+type contested struct {
+	local
+	accepts int
+	sizes   []int // of all commands
+}
+
+func (c *contested) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
+	if c.sizes = append(c.sizes, len(cmd.Ops)); len(c.sizes) <= c.accepts {
+		return c.local.Propose(ctx, cmd)
+	}
+	other := catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: fmt.Sprint("other-", len(c.sizes))}}
+	result, err := c.local.Propose(ctx, catalog.NewCommand(cmd.Time, cmd.Actor, other))
+	result.Errors = []*catalog.Error{{Code: catalog.CodeVersionMismatch}}
+	return result, err
+}
+
+func TestApplyGivesUpIfOthersKeepChangingTheCatalog(t *testing.T) {
+	for _, tt := range []struct {
+		pixels, accepts int
+		want            []int
+	}{
+		{1, 0, slices.Repeat([]int{2}, 1+maxReplans)},
+		{maxApplyOps, 1, []int{maxApplyOps, 1}}, // a part is applied, so the user has to know
+	} {
+		var file strings.Builder
+		file.WriteString("owner: acme\norganizations: [{name: acme}]\npixels:\n")
+		for i := range tt.pixels {
+			fmt.Fprintf(&file, "  - {name: p%d}\n", i)
+		}
+		c := &contested{local: local{catalog.NewStore()}, accepts: tt.accepts}
+		_, err := Apply(t.Context(), ApplyOptions{Catalog: c, BaseDomain: "base.test", Actor: catalog.Actor{Kind: "local", Operator: true}, Data: []byte(file.String())})
+		if err == nil || !slices.Equal(c.sizes, tt.want) {
+			t.Errorf("got %v after commands of %d operations, want an error after %d", err, c.sizes, tt.want)
+		}
+	}
+}
+
+func TestApplyLeavesAnOperator(t *testing.T) {
+	f := newFixture(t)
+	if w := f.as(f.token(AllScopes...), "POST", "/v1/apply", "users: [{name: operator, operator: false}]"); w.Code != 422 || !strings.Contains(w.Body.String(), "no operator would be left") {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+}
+
+func TestNoTokenApproves(t *testing.T) {
+	f := newFixture(t)
+	if w := f.as(f.token(AllScopes...), "POST", "/v1/commands", `{"ops":[{"approve":{}}]}`); w.Code != 403 || !strings.Contains(w.Body.String(), "a person must do this") {
+		t.Errorf("got %d %s", w.Code, w.Body)
 	}
 }

@@ -13,31 +13,14 @@ packages:
   - {owner: acme, name: own, type: file, incoming_path: "/{version}", outgoing_url: "https://acme.gateway.base.test/{version}"}
 `
 	f := newFixture(t)
-	apply := func(data string) (int, string) {
-		w := f.do(f.api.Local(), "POST", "/v1/apply?name=catalog.yaml", data)
-		return w.Code, w.Body.String()
-	}
-	code, body := apply(strings.Replace(packages, "%s", "dl.acme.test", 1) + "  - {owner: acme, name: x, type: dokcer}\n")
-	for _, want := range []string{
+	f.apply(strings.Replace(packages, "%s", "dl.acme.test", 1)+"  - {owner: acme, name: x, type: dokcer}\n", 422,
 		`"line":3`, "get.acme.test/dl/x → dl.acme.test/x → get.acme.test/dl/x",
 		`"line":4`, "dl.acme.test/x → get.acme.test/dl/x → dl.acme.test/x",
-		`"line":5`, "acme.gateway.base.test/x → acme.gateway.base.test/x", "outgoing_url", "dokcer",
-	} {
-		if code != 422 || !strings.Contains(body, want) {
-			t.Errorf("got %d %s, want 422 with %s", code, body, want)
-		}
-	}
+		`"line":5`, "acme.gateway.base.test/x → acme.gateway.base.test/x", "outgoing_url", "dokcer")
 	valid := strings.Replace(packages[:strings.Index(packages, "  - {owner: acme, name: own")], "%s", "origin.example", 1)
-	if code, body := apply(valid); code != 200 {
-		t.Errorf("without a loop: %d %s", code, body)
-	}
-	if code, body := apply(strings.Replace(valid, "origin.example", "dl.acme.test", 1)); code != 422 || !strings.Contains(body, "dl.acme.test/x → get.acme.test/dl/x") {
-		t.Errorf("change that causes a loop: %d %s", code, body)
-	}
-	w := f.do(f.api.Local(), "POST", "/v1/commands", `{"ops":[{"package":{"id":"p","owner":"acme","type":"file","name":"p","routes":[{"id":"r","incoming_path":"/{v}","outgoing_url":"https://acme.gateway.base.test/{v}"}]}}]}`)
-	if w.Code != 422 || !strings.Contains(w.Body.String(), "redirects back") {
-		t.Errorf("command: %d %s", w.Code, w.Body)
-	}
+	f.apply(valid, 200)
+	f.apply(strings.Replace(valid, "origin.example", "dl.acme.test", 1), 422, "dl.acme.test/x → get.acme.test/dl/x")
+	f.expect("POST", "/v1/commands", `{"ops":[{"package":{"id":"p","owner":"acme","type":"file","name":"p","routes":[{"id":"r","incoming_path":"/{v}","outgoing_url":"https://acme.gateway.base.test/{v}"}]}}]}`, 422, "redirects back")
 }
 
 func TestDeletionThatCausesALoopIsAWarning(t *testing.T) {

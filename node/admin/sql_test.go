@@ -32,18 +32,11 @@ func (brokenStore) Disposable(ctx context.Context) (context.Context, func()) { r
 func TestSQLWithADamagedStore(t *testing.T) {
 	f := newFixture(t)
 	f.api.opts.SQL = sql.New(sql.Options{Store: brokenStore{}})
-	answer := f.do(f.api.Local(), "POST", "/v1/sql", `{"query":"from events"}`)
-	if answer.Code != http.StatusServiceUnavailable || !strings.Contains(answer.Body.String(), "damaged") {
-		t.Errorf("status %d: %s", answer.Code, answer.Body)
-	}
+	f.expect("POST", "/v1/sql", `{"query":"from events"}`, http.StatusServiceUnavailable, "damaged")
 }
 
 func TestSQLThatIsTooLargeToRead(t *testing.T) {
-	f := newFixture(t)
-	answer := f.do(f.api.Local(), "POST", "/v1/sql", `{"query":"`+strings.Repeat("(", 5<<20)+`"}`)
-	if answer.Code != http.StatusBadRequest || !strings.Contains(answer.Body.String(), "longer than 65536 bytes; shorten it") {
-		t.Errorf("status %d: %s", answer.Code, answer.Body)
-	}
+	newFixture(t).expect("POST", "/v1/sql", `{"query":"`+strings.Repeat("(", 1<<20)+`"}`, http.StatusBadRequest, "longer than 65536 bytes; shorten it")
 }
 
 // scopeEcho returns the scope of a query instead of running it.
@@ -71,9 +64,7 @@ func TestSQLScope(t *testing.T) {
 		t.Fatal(err, result.Errors)
 	}
 	secret, err := f.access.NewToken(t.Context(), catalog.Actor{Kind: "node", Operator: true}, "kim", "test", []catalog.Scope{catalog.ScopeSQL}, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	ask := func(token, owner string) string {
 		w := f.do(f.api.Remote(), "POST", "/v1/sql", fmt.Sprintf(`{"query":"from events","owner":%q}`, owner), "Authorization", "Bearer "+token)
 		if w.Code != http.StatusOK {
@@ -99,9 +90,7 @@ func TestSQLScope(t *testing.T) {
 func TestTruncatedSQLResultHasATrailer(t *testing.T) {
 	f := newFixture(t)
 	rows, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 64 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	t.Cleanup(func() { rows.Close(context.Background()) }) //nolint:errcheck // the test is over
 	f.api.opts.SQL = sql.New(sql.Options{Store: rows, Dir: rows.ExportDir(), MaxRows: 3})
 	tests := map[string]struct{ query, want string }{

@@ -3,6 +3,7 @@ package admin
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,8 +32,8 @@ func TestUsers(t *testing.T) {
 	}{
 		{"name in use", "POST", "/v1/users", `{"name":"kim"}`, 422, "another user already has this name"},
 		{"invalid name", "POST", "/v1/users", `{"name":"Kim Doe"}`, 422, "invalid-user-name"},
-		{"e-mail address in use", "POST", "/v1/users", `{"name":"lou","email":"kim@example.org"}`, 422, `"field": "email"`},
-		{"short password", "POST", "/v1/users", `{"name":"lou","password":"short"}`, 422, `"field": "password"`},
+		{"e-mail address in use", "POST", "/v1/users", `{"name":"lou","email":"kim@example.org"}`, 422, `"field":"email"`},
+		{"short password", "POST", "/v1/users", `{"name":"lou","password":"short"}`, 422, `"field":"password"`},
 		{"unknown field", "POST", "/v1/users", `{"name":"lou","admin":true}`, 400, "admin"},
 		{"update missing user", "PATCH", "/v1/users/lou", `{"disabled":true}`, 404, "user not found"},
 		{"update with an invalid field", "PATCH", "/v1/users/kim", `{"disabled":true,"password":"short"}`, 422, "too short"},
@@ -40,46 +41,15 @@ func TestUsers(t *testing.T) {
 		{"reset", "POST", "/v1/users/kim/reset", ``, 200, "/sign-in/link?secret="},
 		{"reset missing user", "POST", "/v1/users/lou/reset", ``, 404, "user not found"},
 	} {
-		answer := f.do(local, test.method, test.path, test.body)
-		body := answer.Body.String()
-		if answer.Code == http.StatusUnprocessableEntity || answer.Code == http.StatusOK {
-			var v any
-			if err := json.Unmarshal([]byte(body), &v); err == nil {
-				pretty, _ := json.MarshalIndent(v, "", "  ")
-				body = string(pretty)
-			}
-		}
-		if answer.Code != test.status || !strings.Contains(body, test.want) {
-			t.Errorf("%s: got %d %s, want %d with %q", test.name, answer.Code, body, test.status, test.want)
-		}
+		t.Run(test.name, func(*testing.T) { f.expect(test.method, test.path, test.body, test.status, test.want) })
 	}
-	list := f.do(local, "GET", "/v1/users", "")
-	if !strings.Contains(list.Body.String(), `"disabled": false`) {
-		t.Errorf("a part of the rejected update was applied: %s", list.Body)
-	}
-}
-
-func TestUserOperationsRequireTheScopeCluster(t *testing.T) {
-	f := newFixture(t)
-	token := f.token(catalog.ScopeRead, catalog.ScopeWrite)
-	for _, test := range []struct{ method, path string }{
-		{"POST", "/v1/users"}, {"PATCH", "/v1/users/operator"}, {"POST", "/v1/users/operator/reset"},
-	} {
-		if answer := f.do(f.api.Remote(), test.method, test.path, `{}`, "Authorization", "Bearer "+token); answer.Code != http.StatusForbidden {
-			t.Errorf("%s %s without the scope: got status %d, want 403", test.method, test.path, answer.Code)
-		}
-		if answer := f.do(f.api.Remote(), test.method, test.path, `{}`); answer.Code != http.StatusUnauthorized {
-			t.Errorf("%s %s without a token: got status %d, want 401", test.method, test.path, answer.Code)
-		}
-	}
+	f.expect("GET", "/v1/users", "", 200, `"disabled": false`) // no part of the rejected update was applied
 }
 
 func TestSessionByTokenHasItsScopes(t *testing.T) {
 	f := newFixture(t)
 	session, _, err := f.access.RedeemToken(t.Context(), f.token(catalog.ScopeRead), "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	cookie := "session=" + session
 	if answer := f.do(f.api.Remote(), "GET", "/v1/users", "", "Cookie", cookie); answer.Code != http.StatusOK {
 		t.Errorf("read: got status %d, want 200", answer.Code)
@@ -93,10 +63,41 @@ func TestTokenOfDisabledOperatorIsRejected(t *testing.T) {
 	f := newFixture(t)
 	token := f.token(AllScopes...)
 	yes := true
-	if err := f.access.ChangeLogin(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, access.LoginChange{Disabled: &yes}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, f.access.ChangeLogin(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, access.LoginChange{Disabled: &yes}))
 	if answer := f.do(f.api.Remote(), "GET", "/v1/status", "", "Authorization", "Bearer "+token); answer.Code != http.StatusUnauthorized {
 		t.Errorf("got status %d, want 401", answer.Code)
 	}
+}
+
+func TestDisablingAUserNamesOrganizationsWithoutAnOwner(t *testing.T) {
+	f := newFixture(t)
+	f.apply(`{users: [{name: kim}, {name: lou}], organizations: [{name: alone}, {name: both}, {name: guest}]}`, 200)
+	for _, member := range []string{"alone kim owner", "both kim owner", "both lou owner", "guest lou owner", "guest kim admin"} {
+		words := strings.Fields(member)
+		f.expect("POST", "/v2/organizations/"+words[0]+"/members", `{"username":"`+words[1]+`","role":"`+words[2]+`"}`, 201)
+	}
+	for _, step := range [][]string{{"kim", "alone"}, {"lou", "both", "guest"}} {
+		var user KnownUser
+		noError(t, json.Unmarshal([]byte(f.expect("PATCH", "/v1/users/"+step[0], `{"disabled":true}`, 200)), &user))
+		if slices.Sort(user.OnlyOwnerOf); !user.Disabled || !slices.Equal(user.OnlyOwnerOf, step[1:]) {
+			t.Errorf("got %+v, want the only owner of %s", user, step[1:])
+		}
+	}
+	f.expect("POST", "/v1/sign-in-links", `{"user":"kim"}`, 409)
+}
+
+func TestOnlyOperatorsGetLinksToTheListener(t *testing.T) {
+	f := newFixture(t)
+	f.api.opts.ListenerURL = func() string { return "http://listener.test" }
+	f.apply(`users: [{name: kim}]`, 200)
+	f.expect("POST", "/v1/sign-in-links", `{}`, 200, "http://admin.test/sign-in/link?secret=", "http://listener.test/sign-in/link?secret=")
+	if got := f.expect("POST", "/v1/sign-in-links", `{"user":"kim"}`, 200, `"user": "kim"`); strings.Contains(got, "listener") {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestTokenExpires(t *testing.T) {
+	f := newFixture(t)
+	f.expect("POST", "/v1/tokens", `{"name":"ci","scopes":["sql"],"expires_at":"2101-01-01T00:00:00Z"}`, 200)
+	f.expect("GET", "/v1/tokens", "", 200, `"name": "ci"`, `"user": "operator"`, `"sql"`, `"expires_at": "2101-01-01T00:00:00Z"`)
 }

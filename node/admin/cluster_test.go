@@ -1,0 +1,97 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// fakeCluster fails with the arguments that it gets.
+type fakeCluster struct {
+	view     func() *catalog.View
+	draining bool
+}
+
+func refusal(args ...any) error { return &cluster.Refusal{Reason: fmt.Sprint(args)} }
+
+func (c *fakeCluster) View() *catalog.View { return c.view() }
+func (c *fakeCluster) SetDraining(on bool) { c.draining = on }
+func (*fakeCluster) Leaderless() error     { return errors.New("no quorum") }
+
+func (*fakeCluster) Members(context.Context) []cluster.Member {
+	return []cluster.Member{{Name: "a", CatalogVersion: 77}, {Name: "b", Role: cluster.RoleLeader}, {Name: "c"}}
+}
+
+func (*fakeCluster) Remove(_ context.Context, node string, force bool) (*catalog.Node, string, error) {
+	return nil, "", refusal("remove", node, force)
+}
+
+func (*fakeCluster) RotateKey(_ context.Context, force bool) error { return refusal("rotate", force) }
+
+func (*fakeCluster) Leave(_ context.Context, force bool) (string, error) {
+	return "", refusal("leave", force)
+}
+
+func (*fakeCluster) Backup(_ context.Context, w io.Writer, o cluster.BackupOptions) (backup.Header, error) {
+	if o.Passphrase == "" && !o.NoPassphrase {
+		return backup.Header{}, backup.ErrNoPassphrase
+	}
+	fmt.Fprint(w, "begun with ", o.Passphrase)
+	return backup.Header{}, errors.New("disk failed")
+}
+
+func TestOperationsOnTheCluster(t *testing.T) {
+	f := newFixture(t)
+	f.expect("GET", "/v1/cluster", "", 200, `"leader": "b"`, `"problem": "no quorum"`, "\n  \"catalog_version\": 77")
+	for body, force := range map[string]string{`{}`: "false]", `{"force":true}`: "true]"} {
+		f.expect("POST", "/v1/cluster/leave", body, 409, "[leave "+force)
+		f.expect("POST", "/v1/cluster/key/rotate", body, 409, "[rotate "+force)
+		f.expect("POST", "/v1/cluster/remove", body, 409, "[remove  "+force)
+	}
+	for body, want := range map[string]bool{`{}`: true, `{"off":true}`: false} {
+		if f.expect("POST", "/v1/cluster/drain", body, 200, fmt.Sprint(want)); f.api.opts.Cluster.(*fakeCluster).draining != want {
+			t.Errorf("%s: draining is %t", body, !want)
+		}
+	}
+	f.expect("POST", "/v1/cluster/backup", `{}`, 422, "passphrase")
+	f.expect("POST", "/v1/cluster/backup", `{"passphrase":"hush"}`, 200, "begun with hush")
+	trailer := f.do(f.api.Local(), "POST", "/v1/cluster/backup", `{"no_passphrase":true}`).Result().Trailer.Get(BackupFailed)
+	if trailer != base64.StdEncoding.EncodeToString([]byte("disk failed")) {
+		t.Errorf("an incomplete backup has the trailer %q", trailer)
+	}
+}
+
+// reverser is a [Sealer] whose results tests can read.
+type reverser struct{}
+
+func (reverser) Seal(_ *catalog.View, _ string, plain []byte) ([]byte, error) {
+	slices.Reverse(plain)
+	return plain, nil
+}
+
+func TestCredentials(t *testing.T) {
+	f := newFixture(t)
+	f.apply(goodFile, 200)
+	const path, start = "/v1/credentials", `{"owner":"acme","registry":"ghcr.io","username":"kim",`
+	f.expect("POST", path, start+`"password":""}`, 422, "must not be empty")
+	f.expect("POST", path, start+`"password":"`+strings.Repeat("x", maxPassword+1)+`"}`, 422, "longer than")
+	f.expect("POST", path, start+`"password":"x","id":"c"}`, 422, "must not be set")
+	f.expect("POST", path, start+`"password":"`+strings.Repeat("x", maxPassword)+`"}`, 200)
+	first := f.api.opts.Catalog.View().CredentialFor("acme", "ghcr.io")
+	f.expect("POST", path, start+`"password":"drawer","token_host":"tokens.example","serve_private":true}`, 200, first.ID)
+	list := f.expect("GET", path, "", 200, `"username": "kim"`, `"token_host": "tokens.example"`, `"serve_private": true`)
+	if sealed := string(f.api.opts.Catalog.View().Credential(first.ID).Sealed); sealed != "reward" || strings.Contains(list, "drawer") {
+		t.Errorf("the catalog has %q, and the list is %s", sealed, list)
+	}
+	f.expect("DELETE", path+"/"+first.ID, "", 204)
+	f.expect("GET", path, "", 200, "[]")
+}
