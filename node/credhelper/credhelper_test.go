@@ -41,6 +41,7 @@ func TestPasswordIsCached(t *testing.T) {
 	get := func(refused, want string) {
 		t.Helper()
 		user, password, err := h.Get(t.Context(), refused)
+		h.ran = time.Now().Add(time.Hour) // however slow the machine is
 		if err != nil || user != "AWS" || password != want {
 			t.Errorf("got %q, %q, %v; want %q", user, password, err, want)
 		}
@@ -48,11 +49,12 @@ func TestPasswordIsCached(t *testing.T) {
 	get("", "password-1")
 	get("", "password-1")
 	get("password-1", "password-1") // too early to run the program again
-	h.ran = h.ran.Add(-runsEvery)
+	h.ran = time.Now().Add(-runsEvery)
 	get("", "password-1")
+	h.ran = time.Now().Add(-runsEvery)
 	get("password-1", "password-2")
 	get("password-1", "password-2") // another client was refused with the old password
-	h.ran = h.ran.Add(-usedFor)
+	h.ran = time.Now().Add(-usedFor)
 	get("", "password-3")
 	if runs := h.runs(t); runs != 3 {
 		t.Errorf("the program ran %d times, want 3", runs)
@@ -82,6 +84,7 @@ func TestErrorsDontContainTheOutput(t *testing.T) {
 			}
 			for range 3 {
 				_, _, err := h.Get(ctx, "")
+				h.ran = time.Now().Add(time.Hour) // however slow the machine is
 				if err == nil || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "hush") {
 					t.Fatalf("got %v, want %q", err, tt.want)
 				}
@@ -106,7 +109,7 @@ func TestPasswordIsKeptWhileTheProgramFails(t *testing.T) {
 	if err := os.WriteFile(broken, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h.ran = h.ran.Add(-usedFor)
+	h.ran = time.Now().Add(-usedFor)
 	if _, password, err := h.Get(t.Context(), ""); err != nil || password != "password-1" || h.Problem() == nil {
 		t.Errorf("got %q, %v; problem %+v", password, err, h.Problem())
 	}
@@ -116,7 +119,7 @@ func TestPasswordIsKeptWhileTheProgramFails(t *testing.T) {
 	if err := os.Remove(broken); err != nil {
 		t.Fatal(err)
 	}
-	h.ran = h.ran.Add(-usedFor)
+	h.ran = time.Now().Add(-usedFor)
 	if _, _, err := h.Get(t.Context(), ""); err != nil || h.Problem() != nil {
 		t.Errorf("after the program works again: %v, %+v", err, h.Problem())
 	}

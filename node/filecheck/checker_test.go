@@ -256,3 +256,22 @@ func TestUnreachableOrigin(t *testing.T) {
 	tc.after(5 * time.Hour)
 	tc.recorded() // without any reachable origin, this node's network may be the problem
 }
+
+func TestOriginsThatLimitOrDontAnswerAreAskedLessOften(t *testing.T) {
+	tc := newTestChecker(t, "/dl/*", "/*")
+	tc.redirects = []report.Redirect{{PackageID: "p", Path: "/dl/a", Domain: domain}, {PackageID: "p", Path: "/dl/b", Domain: domain}}
+	paths := map[string]bool{}
+	tc.answer = func(w http.ResponseWriter, r *http.Request) {
+		paths[r.URL.Path] = true
+		w.WriteHeader(http.StatusTooManyRequests)
+	}
+	if tc.after(checkInterval - time.Minute); len(paths) != 1 {
+		t.Errorf("requested %v within an hour after a 429", paths)
+	}
+	for failures := 1; failures < 20; failures++ {
+		tc.recordNoResponse("silent.example", tc.now)
+		if got, want := tc.hosts["silent.example"].next.Sub(tc.now), time.Duration(min(5*failures, 60))*time.Minute; got != want {
+			t.Errorf("after %d failures: got a pause of %s, want %s", failures, got, want)
+		}
+	}
+}

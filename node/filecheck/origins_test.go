@@ -1,6 +1,8 @@
 package filecheck
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -316,4 +318,48 @@ func TestRefusalsSurviveAChangeOfTheLeader(t *testing.T) {
 	o.answer = respond(200, "")
 	o.after(time.Minute)
 	o.serves("p", true)
+}
+
+func TestLongestPauses(t *testing.T) {
+	for want, answer := range map[time.Duration]http.HandlerFunc{
+		originInterval: respond(503, ""), longestPause: respond(429, ""), longestWait: respond(429, "", "Retry-After", "86400"),
+	} {
+		o := newTestOrigins(t)
+		o.answer = answer
+		s := o.source("p", "/a")
+		o.update([]*source{s}, o.now)
+		var pause time.Duration
+		for range 12 {
+			o.answered(o.request(t.Context(), s)(), o.now)
+			pause, o.now = s.next.Sub(o.now), s.next
+		}
+		if pause != want {
+			t.Errorf("got a pause of %s, want %s", pause, want)
+		}
+		// After it has served for a while, the pauses begin again.
+		o.answer = respond(200, "")
+		o.after(stable + 2*originInterval)
+		if s.pause != 0 {
+			t.Errorf("the pause of %s is kept", s.pause)
+		}
+	}
+}
+
+func TestRunPublishesRefusals(t *testing.T) {
+	tc := newTestChecker(t, "/dl/*", "/*")
+	tc.answer = respond(429, "")
+	tc.redirects = []report.Redirect{{PackageID: "p", Path: "/dl/a", Domain: domain}}
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- tc.Run(ctx, 0) }()
+	for end := time.Now().Add(2 * time.Minute); len(tc.opts.Origins.FileChecks().Refusals) == 0; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Error("no refusal was published")
+			break
+		}
+	}
+	cancel()
+	if err := <-ended; !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
 }

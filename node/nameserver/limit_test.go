@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
@@ -80,11 +81,15 @@ func flood(t *testing.T, s *Server, from string, cookie string) (full, truncated
 }
 
 func TestResponsesPerNetworkAreLimited(t *testing.T) {
+	synctest.Test(t, testResponsesPerNetworkAreLimited)
+}
+
+func testResponsesPerNetworkAreLimited(t *testing.T) {
 	s := newServer(t, 10, testGateways(), testRegions())
-	begun := time.Now()
 	full, truncated, dropped := flood(t, s, "198.51.100.7", "")
-	if most := 11 + int(10*time.Since(begun).Seconds()); full < 10 || full > most {
-		t.Errorf("got %d full responses, want 10 to %d", full, most)
+	time.Sleep(300 * time.Millisecond)
+	if later, _, _ := flood(t, s, "198.51.100.200", ""); full != 10 || later != 3 {
+		t.Errorf("got %d full responses, and later %d in the same network; want 10 and 3", full, later)
 	}
 	// Each limited query is randomly dropped or truncated, so both must occur in 2,000 queries.
 	if truncated == 0 || dropped == 0 {
@@ -103,7 +108,7 @@ func TestResponsesPerNetworkAreLimited(t *testing.T) {
 	if full, _, _ := flood(t, s, "198.51.100.7", known); full != 2000 {
 		t.Errorf("got %d responses with a valid cookie, want 2000", full)
 	}
-	if full, _, _ := flood(t, s, "198.51.100.7", client+strings.Repeat("00", 16)); full > 100 {
-		t.Errorf("got %d responses with an invalid cookie, want at most 100", full)
+	if full, _, _ := flood(t, s, "198.51.100.7", client+strings.Repeat("00", 16)); full > 0 {
+		t.Errorf("got %d responses with an invalid cookie, want none", full)
 	}
 }

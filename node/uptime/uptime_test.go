@@ -1,11 +1,17 @@
 package uptime
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/node/probe"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -48,6 +54,9 @@ func TestLogIsSaved(t *testing.T) {
 	for second := range 180 {
 		l.Note(at("16 23:58:00").Add(time.Duration(second)*time.Second), []Look{{Region: "eu", Up: second != 30}})
 	}
+	if saved := open(t, dir).Since(""); len(saved) != 1 {
+		t.Errorf("after a crash: got records %v, want the previous day", saved)
+	}
 	l.Save()
 	if err := os.WriteFile(filepath.Join(dir, "2026-12-01.json"), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
@@ -64,6 +73,9 @@ func TestLogIsSaved(t *testing.T) {
 		t.Errorf("got records %v since today, want one", records)
 	}
 
+	if l.Note(at("17 00:00:00").AddDate(0, 0, Days-1), nil); len(l.Since("2026-12-17")) != 1 {
+		t.Error("a day that is shown was deleted")
+	}
 	l.Note(at("17 00:00:00").AddDate(0, 0, Days+1), nil)
 	if files, _ := filepath.Glob(filepath.Join(dir, "2026-12-16.json")); len(files)+len(l.Since("")) > 0 {
 		t.Errorf("after %d days, files %v and records %v still exist", Days+1, files, l.Since(""))
@@ -98,4 +110,59 @@ func TestMerge(t *testing.T) {
 	if regions := Merge(now); len(regions) != 0 {
 		t.Errorf("without records: got regions %v, want none", regions)
 	}
+}
+
+func TestRenewReplacesTheLastDays(t *testing.T) {
+	day := func(ago int, region string) Record {
+		return Record{Day: time.Now().UTC().AddDate(0, 0, -ago).Format(layout), Region: region}
+	}
+	before, told := []Record{day(Days+2, "expired"), day(2, "kept"), day(1, "replaced")}, []Record{day(1, "new")}
+	if got := Renew(before, told, told[0].Day); !slices.Equal(got, []Record{before[1], told[0]}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestStateOfRegions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		up := func(hour int) probe.Gateway {
+			return probe.Gateway{Up: true, Since: at("17 00:00:00").Add(time.Duration(hour) * time.Hour)}
+		}
+		down := func(hour int) probe.Gateway { return probe.Gateway{Since: up(hour).Since} }
+		var members []cluster.Member // none is alive, so none is asked
+		gateways := map[string]probe.Gateway{}
+		for region, all := range map[string][]probe.Gateway{
+			"all up": {up(2), up(1), up(3)}, "all down": {down(2), down(3), down(1)}, "one up": {down(1), up(2), down(3)}, "own": {up(4), down(5)},
+		} {
+			for i, g := range all {
+				id := fmt.Sprint(region, i)
+				members, gateways[id] = append(members, cluster.Member{ID: id, Region: region, Self: id == "own0"}), g
+			}
+		}
+		s := &Service{
+			opts:   Options{Log: open(t, t.TempDir()), Members: func() []cluster.Member { return members }, Gateways: func() map[string]probe.Gateway { return gateways }},
+			wanted: make(chan struct{}, 1), fresh: make(chan struct{}),
+		}
+		s.Note(time.Now(), gateways)
+		if state := s.Service(t.Context()); state != nil {
+			t.Errorf("while the actor stalls: got %+v", state)
+		}
+		go s.Serve(t.Context()) //nolint:errcheck // ends with the test
+		var got []string
+		first := s.Service(t.Context())
+		for _, r := range first.Regions {
+			got = append(got, fmt.Sprint(r.Name, ": ", r.Up, " since ", r.Since.Hour(), ", minutes down ", r.Days[Days-1].Down))
+		}
+		want := []string{"all down: false since 3, minutes down 1", "all up: true since 1, minutes down 0", "one up: true since 2, minutes down 0", "own: true since 4, minutes down 1"}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		// Visitors don't make the node ask more often, and none gets an old state.
+		s.Service(t.Context())
+		if time.Sleep(servicePause - time.Second); s.state.Load() != first {
+			t.Error("the state was renewed within the pause")
+		}
+		if time.Sleep(2 * serviceAge); !s.Service(t.Context()).At.Equal(time.Now()) {
+			t.Error("a visitor got an old state")
+		}
+	})
 }
