@@ -15,6 +15,7 @@ TOOLS         := $(CURDIR)/.tools
 GOLANGCI_LINT := v2.15.0
 GOTESTSUM     := v1.13.0
 GOVULNCHECK   := v1.9.0
+GREMLINS      := v0.6.0
 BENCHSTAT     := v0.0.0-20260908200009-22c9c6c9d4da
 CRANE         := v0.22.1
 PEBBLE        := v2.10.1
@@ -166,6 +167,10 @@ geo: setup-build ## Fetch free network data (countries, networks) into DATA/geo,
 race: $(NODE_MODULES) setup-test ## Unit tests under the race detector
 	go test -race -timeout 25m $$(go list ./... | grep -v /scripts/)
 
+.PHONY: mutants
+mutants: setup-test $(TOOLS)/gremlins ## Small faults that no test catches, in the lines that differ from BASE (main). PACKAGE=routing/template takes a whole package
+	scripts/mutants.sh $(TOOLS)/gremlins $(BASE) $(PACKAGE)
+
 .PHONY: fuzz
 fuzz: setup-build ## Every fuzz target for FUZZTIME each (60s)
 	scripts/fuzz.sh $(FUZZTIME)
@@ -222,6 +227,8 @@ $(TOOLS)/golangci-lint: | setup-build
 	GOBIN=$(TOOLS) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT)
 $(TOOLS)/gotestsum: | setup-build
 	GOBIN=$(TOOLS) go install gotest.tools/gotestsum@$(GOTESTSUM)
+$(TOOLS)/gremlins: | setup-build
+	GOBIN=$(TOOLS) go install github.com/go-gremlins/gremlins/cmd/gremlins@$(GREMLINS)
 $(TOOLS)/conformance: | setup-build
 	GOBIN=$(TOOLS) go install github.com/opencontainers/distribution-spec/conformance@$(CONFORMANCE)
 $(TOOLS)/pebble: | setup-build
