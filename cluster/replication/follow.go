@@ -288,6 +288,9 @@ func apply(store *catalog.Store, view *catalog.View, d *Delta) (*catalog.View, [
 func (f *follower) plan() {
 	version, heard := f.replica.View().Version(), f.replica.heard.Load()
 	urgent := version == 0 || f.mismatch // only a snapshot helps
+	if f.replica.voting.Load() {
+		f.backoff, f.failures = 0, 0 // raft has brought what the fetches didn't
+	}
 	if f.replica.opts.Fetch == nil || f.replica.voting.Load() || f.stalled || heard <= version && !urgent {
 		f.next.stop()
 		return
