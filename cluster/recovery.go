@@ -31,8 +31,17 @@ type BackupOptions struct {
 	Attachments map[string][]byte
 }
 
-// Backup writes a backup of the catalog as this node has it.
-func (c *Cluster) Backup(_ context.Context, w io.Writer, o BackupOptions) (backup.Header, error) {
+// backupWait is how long a backup waits for the leader's newest changes.
+const backupWait = 10 * time.Second
+
+// Backup writes a backup of the catalog with all acknowledged changes or, if no leader responds, as
+// this node has it.
+func (c *Cluster) Backup(ctx context.Context, w io.Writer, o BackupOptions) (backup.Header, error) {
+	ctx, cancel := context.WithTimeout(ctx, backupWait)
+	defer cancel()
+	if err := c.Refresh(ctx); err != nil {
+		c.log.Warn("cannot get the leader's newest changes; the backup has the catalog of this node", "version", c.View().Version(), "err", err)
+	}
 	return backup.Write(w, c.View(), c.sealer, backup.Options{
 		Passphrase: o.Passphrase, NoPassphrase: o.NoPassphrase, Attachments: o.Attachments, Now: time.Now(), Build: c.opts.Version,
 	})
