@@ -116,8 +116,9 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	q := st.query()
 	if longer := st.untilNow(); !longer.period.To.Equal(q.To) {
 		q.From = st.period.Step.Start(q.To.Add(-1))
-		if young, _ := s.beganAfter(ctx, q); young { // the panels show errors
-			st.period, st.young = longer.period, true
+		// Without an answer in time, today may have all events. The panels show other errors.
+		if young, err := s.beganAfter(ctx, q); young || err != nil && ctx.Err() != nil {
+			st.period, st.young = longer.period, young
 		}
 	}
 	if st.period.Key != allTime {
