@@ -98,13 +98,13 @@ test e2e e2e-full chaos soak conformance: export TALLYGATE_E2E_BINARY := $(CURDI
 # GNU ld takes twice as long as mold for a test binary with DuckDB, and -w omits the tables for
 # debuggers. `make check` vets. The slowest packages begin first, and more of them at once than
 # there are processors, because end-to-end tests mostly wait. The time limit is for a very busy
-# machine. Tests with helm or Caddy, which take minutes to build, are listed as skipped; e2e-full runs them.
+# machine. Long tests, and those with helm or Caddy, which take minutes to build, are listed as skipped; e2e-full runs them.
 .PHONY: test
 test: setup-test build $(NODE_MODULES) $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Unit and end-to-end tests, with the real binary and real clients
-	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./node/pagetest ./scripts/e2e/... ./...
+	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./node/pagetest ./scripts/e2e/... ./...
 
 .PHONY: e2e
-e2e: setup-test build $(NODE_MODULES) $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Only the end-to-end tests
+e2e: setup-test build $(NODE_MODULES) $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Only the end-to-end tests, also the long ones
 	go test -count=1 -timeout 60m -v ./scripts/e2e/...
 
 .PHONY: screenshots
@@ -112,7 +112,8 @@ screenshots: build setup-pictures ## Pictures of every page for docs/screenshots
 	go run ./scripts/screenshots
 
 .PHONY: e2e-full
-e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/versitygw $(TOOLS)/mailpit ## The end-to-end tests with every container client, helm, Caddy, an S3 server and mail servers; as root. MATRIX=FILE writes what was run
+e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/versitygw $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, an S3 server and mail servers; as root. MATRIX=FILE writes what was run
+	go test -count=1 -timeout 60m $$(go list ./... | grep -v /scripts/e2e)
 	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
 	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full
 	VERSITYGW=$(TOOLS)/versitygw go test -count=1 -v ./analytics/bucket

@@ -13,6 +13,7 @@ import (
 )
 
 func TestAptInstallsAndUpgrades(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "apt-get", "dpkg-deb", "curl")
 	g := harness.StartGitea(t, "127.0.0.1")
 	mirror := httptest.NewServer(g)

@@ -11,6 +11,7 @@ import (
 
 // A registry with a certificate of a private CA is only accepted if --origin-ca has this CA.
 func TestRegistryWithAPrivateCA(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "docker-registry")
 	authority, other := harness.NewAuthority(t), harness.NewAuthority(t)
 	cert, key := authority.Issue("localhost")

@@ -68,6 +68,7 @@ func await[T any](t *testing.T, ctx context.Context, what, expression string, ri
 }
 
 func TestNewDownloadsAppearOnThePage(t *testing.T) {
+	t.Parallel()
 	ctx := openTab(t)
 	origin := startOrigin(t)
 	n := harness.StartNode(t)
@@ -100,6 +101,7 @@ func TestNewDownloadsAppearOnThePage(t *testing.T) {
 }
 
 func TestPixelRecordsThePage(t *testing.T) {
+	t.Parallel()
 	ctx := openTab(t)
 	n := harness.StartNode(t)
 	n.Apply(`

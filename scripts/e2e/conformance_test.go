@@ -21,6 +21,7 @@ import (
 // gateway than at the registry itself. It runs the pull and content discovery workflows for a
 // renamed image.
 func TestConformanceSuite(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "docker-registry")
 	suite, err := harness.LookPath("conformance")
 	if err != nil {

@@ -38,6 +38,7 @@ document.title = "done"
 </script>`
 
 func TestCrossOriginRequests(t *testing.T) {
+	t.Parallel()
 	ctx := openTab(t)
 	index := harness.StartPackageIndex(t, "rocket", "1.0").Config.Handler
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -185,6 +185,7 @@ func (h *packageHistory) checkBadges() {
 // TestCountsSurviveRenamesTransfersAndDeletion pulls an image for the first time, then renames,
 // transfers, shares, deletes and recreates its package. After each step, all reports must agree.
 func TestCountsSurviveRenamesTransfersAndDeletion(t *testing.T) {
+	t.Parallel()
 	images := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	t.Cleanup(images.Close)
 	address := strings.TrimPrefix(images.URL, "http://")

@@ -17,6 +17,7 @@ import (
 // TestCredentialHelperReplacesAnExpiredPassword uses a registry like Amazon's, which uses basic
 // authentication and responds with 403 once the password has expired.
 func TestCredentialHelperReplacesAnExpiredPassword(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	program, current := filepath.Join(dir, "docker-credential-test"), filepath.Join(dir, "password")
 	write := func(path, text string, mode os.FileMode) {

@@ -168,6 +168,7 @@ func TestDownloadsContinueOnAReadOnlyDisk(t *testing.T) {
 // A disk with few writes per second delays changes and events, but not downloads. Nothing
 // acknowledged is lost.
 func TestDownloadsContinueOnASlowDisk(t *testing.T) {
+	harness.Long(t, "waits for a slow disk")
 	disk := harness.NewDisk(t)
 	n := harness.StartNodeWith(t, harness.NodeOptions{Dir: disk.Dir})
 	n.Apply(filesCatalog("https://origin.example"))

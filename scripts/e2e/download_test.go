@@ -46,6 +46,7 @@ func startOrigin(t *testing.T) *httptest.Server {
 }
 
 func TestCurlDownloadIsRedirectedAndRecorded(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "curl")
 	origin := startOrigin(t)
 	n := harness.StartNode(t)
@@ -72,6 +73,7 @@ func TestCurlDownloadIsRedirectedAndRecorded(t *testing.T) {
 }
 
 func TestStatusAndLocation(t *testing.T) {
+	t.Parallel()
 	origin := startOrigin(t)
 	n := harness.StartNode(t)
 	n.Apply(filesCatalog(origin.URL))
@@ -102,6 +104,7 @@ func TestStatusAndLocation(t *testing.T) {
 }
 
 func TestRestartKeepsCatalogAndEvents(t *testing.T) {
+	t.Parallel()
 	origin := startOrigin(t)
 	for _, end := range []struct {
 		name string
@@ -131,6 +134,7 @@ func TestRestartKeepsCatalogAndEvents(t *testing.T) {
 }
 
 func TestInvalidCatalogFileIsRejectedWithAllErrors(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	n.Apply("organizations: [{name: acme}]")
 	before := n.Catalog()
@@ -164,6 +168,7 @@ packages:
 }
 
 func TestDryRunPrintsChangesWithoutApplyingThem(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	text := filesCatalog("https://origin.example")
 	plan, err := n.TryWithInput(text, "apply", "-f", "-", "--dry-run")

@@ -43,6 +43,7 @@ func post(client *http.Client, gateway, host, path, body string) (ids []string, 
 }
 
 func TestAcknowledgedEventsSurviveAKill(t *testing.T) {
+	t.Parallel()
 	const events, connections = 10_000, 16
 	n := harness.StartNode(t)
 	n.Apply(filesCatalog("https://origin.example"))

@@ -32,6 +32,7 @@ func (o *failingOrigin) start(t *testing.T) {
 func (o *failingOrigin) stop() { _ = o.server.Close() }
 
 func TestDownloadsFailOverToTheNextOriginAndBack(t *testing.T) {
+	t.Parallel()
 	first, second := &failingOrigin{address: harness.FreeAddress(t)}, &failingOrigin{address: harness.FreeAddress(t)}
 	first.start(t)
 	second.start(t)

@@ -48,6 +48,7 @@ func newProfile(t *testing.T, ctx context.Context) context.Context {
 // TestFiguresCanBeFilteredExportedAndShared filters figures, exports them and shares them by a
 // link.
 func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	n.Apply(filesCatalog("https://origin.example"))
 	var past strings.Builder
@@ -129,6 +130,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 // TestMembersCannotChangeAnything opens the pages of an organization as a member, who can only
 // read.
 func TestMembersCannotChangeAnything(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	n.Apply(filesCatalog("https://origin.example"))
 	n.Run("user", "create", "kim")
@@ -137,7 +139,8 @@ func TestMembersCannotChangeAnything(t *testing.T) {
 	signIn(t, ctx, n, "kim")
 	for _, path := range []string{"/", "/packages/acme/file/rocket", "/segments?owner=acme", "/organizations/acme"} {
 		steps(t, ctx, chromedp.Navigate("http://"+n.Admin+path), browser.Visible("h1"))
-		awaitText(t, ctx, "main", "acme")
+		awaitText(t, ctx, "body", "acme")
+		steps(t, ctx, browser.Until(`!document.querySelector("[aria-busy=true]")`))
 		// Members can leave the organization.
 		for _, element := range evaluate[[]string](t, ctx, `[...document.querySelectorAll("main form[method=post]:not([action$='/members/remove']), main a[href^='/packages/new'], main a[href^='/packages/edit']")].map((e) => e.outerHTML.slice(0, 200))`) {
 			t.Errorf("%s offers a change: %s", path, element)

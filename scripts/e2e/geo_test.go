@@ -14,6 +14,7 @@ import (
 )
 
 func TestCountryIsRecordedButNotTheAddress(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t, "--trusted-proxies", "127.0.0.1", "--geo-country", harness.CountryDatabase(t, map[string]string{"203.0.113.0/24": "DE"}), "--log-level", "debug")
 	n.Apply(filesCatalog("https://origin.example"))
 	const address = "203.0.113.77"

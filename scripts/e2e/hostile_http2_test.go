@@ -18,6 +18,8 @@ import (
 // TestHTTP2Floods sends frames that are cheap for the client and expensive for the server. The node
 // must close the connection or handle them at low cost, and keep serving other clients.
 func TestHTTP2Floods(t *testing.T) {
+	t.Parallel()
+	harness.Long(t, "sends floods")
 	authority := harness.NewAuthority(t)
 	cert, key := authority.Issue("get.acme.test")
 	n := harness.StartNode(t, "--gateway-tls-listen", "127.0.0.1:0", "--gateway-tls-cert", cert, "--gateway-tls-key", key)

@@ -107,6 +107,7 @@ func sendRaw(t *testing.T, address, request string) string {
 // TestHostileRequests sends invalid requests, and valid ones that proxies interpret differently.
 // The node must send exactly one response and close the connection.
 func TestHostileRequests(t *testing.T) {
+	t.Parallel()
 	registry := startRecordingRegistry(t)
 	const token = "hostile-0123456789abcdef"
 	n := harness.StartNodeWith(t, harness.NodeOptions{Env: []string{"TALLYGATE_ADMIN_TOKEN=" + token}})

@@ -40,6 +40,7 @@ func imageName(n *harness.Node, suffix string) string {
 }
 
 func TestPullsFollowAChangedRegistry(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "crane")
 	crane, err := harness.LookPath("crane")
 	if err != nil {
@@ -61,6 +62,7 @@ func TestPullsFollowAChangedRegistry(t *testing.T) {
 }
 
 func TestSkopeoCopyCountsOnce(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "skopeo")
 	n, _, digest := startNodeWithImage(t)
 	dir := t.TempDir()
@@ -78,6 +80,7 @@ func TestSkopeoCopyCountsOnce(t *testing.T) {
 }
 
 func TestCranePullCountsOnce(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "crane")
 	crane, err := harness.LookPath("crane")
 	if err != nil {
@@ -113,6 +116,7 @@ func assertOnePull(t *testing.T, n *harness.Node, digest, client string) {
 }
 
 func TestDoNotTrackPullIsServedButNotRecorded(t *testing.T) {
+	t.Parallel()
 	n, _, digest := startNodeWithImage(t)
 	for _, header := range []string{"DNT", "Sec-GPC"} {
 		resp := n.Get("GET", "localhost", "/v2/acme/rocket-skates/manifests/1.2", header, "1",

@@ -21,6 +21,7 @@ const importToken = "tgt_a-token-of-the-import-tests"
 // An import interrupted by killing the node is repeated and counts once, with the command and with
 // a client that sends no idempotency key.
 func TestInterruptedImportCountsOnce(t *testing.T) {
+	t.Parallel()
 	const lines = 100_000
 	n := harness.StartNodeWith(t, harness.NodeOptions{Env: []string{"TALLYGATE_ADMIN_TOKEN=" + importToken}})
 	n.Apply(filesCatalog("https://origin.example"))
@@ -103,6 +104,7 @@ func TestInterruptedImportCountsOnce(t *testing.T) {
 
 // Clients written for the hosted service can export events.
 func TestEventExportIsCompatibleWithTheHostedService(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNodeWith(t, harness.NodeOptions{Env: []string{"TALLYGATE_ADMIN_TOKEN=" + importToken}})
 	n.Apply(filesCatalog("https://origin.example"))
 	const downloads = 25

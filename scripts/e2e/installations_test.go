@@ -22,6 +22,7 @@ type installationsReport struct {
 // TestUpdateChecksCountAsInstallationsNotDownloads changes the node's clock to span two months, as
 // pseudonyms change every month.
 func TestUpdateChecksCountAsInstallationsNotDownloads(t *testing.T) {
+	t.Parallel()
 	const installations = 100
 	n := harness.StartNode(t, "--trusted-proxies", "127.0.0.1")
 	n.Apply(`

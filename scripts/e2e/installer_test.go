@@ -64,6 +64,7 @@ packages:
 }
 
 func TestOneLineInstalls(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "curl")
 	g := startGitea(t)
 	g.release("1.1")
@@ -113,6 +114,7 @@ func TestOneLineInstalls(t *testing.T) {
 }
 
 func TestReleaseAppearsWhileClientsInstall(t *testing.T) {
+	t.Parallel()
 	const clients, atOnce = 1000, 20
 	g := startGitea(t)
 	g.release("1.2")

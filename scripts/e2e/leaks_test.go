@@ -15,6 +15,7 @@ import (
 // Passwords and tokens must not appear in events, logs, API responses or command output. The data
 // directory may have them only encrypted or hashed.
 func TestSecretsAreNotExposed(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "docker-registry")
 	g := newPrivateGateway(t)
 	g.apply(t)

@@ -17,6 +17,7 @@ import (
 // TestMailServers sends notifications through real mail servers: Mailpit, which requires STARTTLS and a
 // password, and Postfix, which requires a full host name and passes messages on to another Mailpit.
 func TestMailServers(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "mailpit")
 	dir := t.TempDir()
 	users, password := filepath.Join(dir, "users"), filepath.Join(dir, "password")

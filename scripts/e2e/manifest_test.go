@@ -31,6 +31,7 @@ func manifestWithAllTypes(origin string) string {
 }
 
 func TestManifestImportIsIdempotent(t *testing.T) {
+	t.Parallel()
 	origin := startOrigin(t)
 	file := filepath.Join(t.TempDir(), "manifest.json")
 	if err := os.WriteFile(file, []byte(manifestWithAllTypes(origin.URL)), 0o600); err != nil {
@@ -124,6 +125,7 @@ func checkManifestRules(t *testing.T, n *harness.Node, origin string) {
 }
 
 func TestManifestErrorsNameTheRuleAndField(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	for name, tt := range map[string]struct {
 		rule string

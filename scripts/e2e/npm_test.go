@@ -15,6 +15,7 @@ import (
 // TestNpmInstallWithScarfIsCounted runs npm with the real @scarf/scarf. Its install script reports
 // to localhost if SCARF_LOCAL_PORT is set.
 func TestNpmInstallWithScarfIsCounted(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "npm", "node")
 	n := harness.StartNode(t)
 	n.Apply(`
@@ -71,6 +72,7 @@ packages: [{owner: acme, name: rocket-skates, type: npm}]
 // TestNpmInstallWithOurScriptIsCounted adds the install script from the package's page to a
 // package.json. Only an install as a dependency counts, and not with DO_NOT_TRACK.
 func TestNpmInstallWithOurScriptIsCounted(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "npm", "node")
 	n := harness.StartNode(t)
 	n.Apply(`

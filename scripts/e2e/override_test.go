@@ -9,6 +9,7 @@ import (
 )
 
 func TestVariableOverridesApplyToNewEvents(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	catalog := func(overrides string) string {
 		return `
@@ -65,6 +66,7 @@ pixels:
 }
 
 func TestUnknownVariableOverrideIsRejected(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	_, err := n.TryWithInput("organizations: [{name: acme, variable_overrides: {build: colour}}]", "apply", "-f", "-")
 	if err == nil {

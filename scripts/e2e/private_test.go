@@ -181,6 +181,7 @@ func basicAuth(user, password string) string {
 }
 
 func TestPrivateImagesRequireValidCredentials(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "docker-registry")
 	g := newPrivateGateway(t)
 	g.apply(t)
@@ -210,6 +211,7 @@ func TestPrivateImagesRequireValidCredentials(t *testing.T) {
 }
 
 func TestGatewayTokensPullWithStoredCredentials(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "docker-registry")
 	g := newPrivateGateway(t)
 	g.apply(t)
@@ -285,6 +287,7 @@ func TestGatewayTokensPullWithStoredCredentials(t *testing.T) {
 // A token from one node is valid on every node. If its gateway token is deleted on one node, all
 // nodes reject it.
 func TestClientTokensAreValidOnEveryNode(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "docker-registry")
 	g := newPrivateGateway(t)
 	g.apply(t)
@@ -350,6 +353,7 @@ func clusterListeners(t *testing.T) []string {
 }
 
 func TestChangedTokenServerMustBeConfirmed(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "docker-registry")
 	g := newPrivateGateway(t)
 	g.apply(t)

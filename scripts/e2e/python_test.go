@@ -11,6 +11,7 @@ import (
 )
 
 func TestPipInstallCountsOnce(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "python3", "pip3")
 	index := harness.StartPackageIndex(t, "rocket", "1.0", "1.1")
 	empty := harness.StartPackageIndex(t, "nothing")

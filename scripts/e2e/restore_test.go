@@ -16,6 +16,7 @@ import (
 // TestRestoreKeepsCredentialsAndCertificates restores a backup to a new cluster, without the data
 // directory of the old one.
 func TestRestoreKeepsCredentialsAndCertificates(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "docker-registry")
 	g := newPrivateGateway(t)
 	g.apply(t)
@@ -103,6 +104,7 @@ func TestRestoreKeepsCredentialsAndCertificates(t *testing.T) {
 // A client counts as one visitor before and after a restore, although the backup doesn't have the
 // salts.
 func TestRestoreKeepsVisitorIDs(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	n.Apply(`
 organizations: [{name: acme}]

@@ -13,6 +13,7 @@ import (
 // TestAutomatedDownloadsAreRecognized runs clients with and without the environment of GitHub
 // Actions. The sender may be unknown for clients that don't report it.
 func TestAutomatedDownloadsAreRecognized(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t)
 	n.Apply(strings.ReplaceAll(filesCatalog(startOrigin(t).URL), "get.acme.test", "localhost"))
 	_, port, _ := strings.Cut(n.Gateway, ":")

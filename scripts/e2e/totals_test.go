@@ -152,6 +152,7 @@ const anyNumber = -1
 // TestAllTotalsAgree downloads with many clients at the same time. It checks which requests count
 // and why others don't, and that all reports have the same totals.
 func TestAllTotalsAgree(t *testing.T) {
+	t.Parallel()
 	s := startAllTypesNode(t)
 	file := "http://" + s.host + "/dl/1.0/rocket.tgz"
 	_, port, _ := strings.Cut(s.host, ":")

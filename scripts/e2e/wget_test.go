@@ -14,6 +14,7 @@ import (
 )
 
 func TestWgetDownloadIsSavedAndRecorded(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "wget")
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Disposition", `attachment; filename="rocket-skates.tgz"`)
@@ -35,7 +36,7 @@ func TestWgetDownloadIsSavedAndRecorded(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			before := n.Count("select count(*) from events where counted")
 			dir := t.TempDir()
-			cmd := exec.Command("wget", append(tt.args, "--no-config", "--no-proxy", "--quiet", "--tries=1", "--timeout=20", "http://localhost:"+port+"/dl/1.2/linux.tgz")...)
+			cmd := exec.Command("wget", append(tt.args, "--no-config", "--no-proxy", "--quiet", "--tries=1", "http://localhost:"+port+"/dl/1.2/linux.tgz")...)
 			cmd.Dir = dir
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("wget: %v\n%s", err, out)

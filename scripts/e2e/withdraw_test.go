@@ -13,6 +13,7 @@ import (
 )
 
 func TestClientsLearnWhyAVersionWasWithdrawn(t *testing.T) {
+	t.Parallel()
 	const reason = `Has a "stolen" $token {x}`
 	forge := startGitea(t)
 	forge.release("1.1")

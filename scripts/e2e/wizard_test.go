@@ -17,6 +17,7 @@ import (
 // paste the command from the README, check the origin, create the package and run the command on
 // its page. The download must appear on the page.
 func TestEachTypeCanBeCreatedServedAndCounted(t *testing.T) {
+	t.Parallel()
 	if !*long {
 		t.Skip("creates six packages in a browser; run with -long")
 	}
@@ -116,6 +117,7 @@ func TestEachTypeCanBeCreatedServedAndCounted(t *testing.T) {
 // TestFirstPackageFromAPastedURL pastes the URL of a release on an empty node. This creates an
 // organization and a package, whose page has a working command.
 func TestFirstPackageFromAPastedURL(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "curl")
 	ctx := openTab(t)
 	n := harness.StartNode(t)

@@ -58,6 +58,7 @@ func TestOwnerHostGetsACertificateOverTLS(t *testing.T) {
 }
 
 func TestCertificateIsIssuedAfterTheLeaderIsKilled(t *testing.T) {
+	harness.Long(t, "waits for an election")
 	c := startCluster(t, defaultValidity, true, false)
 	leader := c.leader()
 	other := (leader + 1) % 3
@@ -102,6 +103,7 @@ func TestCertificateIsIssuedAfterTheLeaderIsKilled(t *testing.T) {
 }
 
 func TestShortLivedCertificatesAreRenewedUnderLoad(t *testing.T) {
+	harness.Long(t, "waits for certificates to age")
 	const validity = 36
 	c := newCluster(t, validity, true, false)
 	c.issuer.addProxy().noRenewalInfo = true

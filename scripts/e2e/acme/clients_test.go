@@ -16,6 +16,7 @@ import (
 // TestClientsDownloadOverHTTPS runs clients with the issuer's root certificate in the system's
 // trust store and no TLS options.
 func TestClientsDownloadOverHTTPS(t *testing.T) {
+	harness.Long(t, "needs container clients")
 	harness.Needs(t, "skopeo", "podman", "curl", "python3", "pip3", "unshare")
 	if os.Geteuid() != 0 {
 		t.Skip("only root can replace the trust store and the hosts file")

@@ -89,6 +89,7 @@ func renewalID(t *testing.T, cert *x509.Certificate) string {
 }
 
 func TestRateLimitAppliesToOneNameOnly(t *testing.T) {
+	harness.Long(t, "waits for a pause to end")
 	c := newCluster(t, defaultValidity, true, false)
 	proxy := c.issuer.addProxy()
 	c.start()

@@ -13,6 +13,7 @@ import (
 )
 
 func TestAptWorksWhenTheLeaderIsKilled(t *testing.T) {
+	harness.Long(t, "runs apt against a cluster")
 	harness.Needs(t, "apt-get", "dpkg-deb", "curl")
 	c := startCluster(t, fiveNodes[:3])
 	c.awaitMembers(3, 3)

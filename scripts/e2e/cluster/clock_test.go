@@ -17,6 +17,7 @@ import (
 // an hour ahead or behind, also over new connections. Once the clock is corrected, no effect
 // remains.
 func TestClusterWorksWhileOneClockIsWrong(t *testing.T) {
+	harness.Long(t, "starts many nodes")
 	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}})
 	c.awaitMembers(3, 3)
 	ctx := context.Background()

@@ -46,6 +46,7 @@ func (c *testCluster) awaitWrites(when string) {
 
 // After 40 days, all certificates for connections between nodes have expired.
 func TestClusterRestartsAfterFortyDays(t *testing.T) {
+	harness.Long(t, "starts many nodes")
 	c := startFourNodes(t)
 	for _, m := range c.nodes {
 		m.Stop()

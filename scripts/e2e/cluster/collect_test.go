@@ -18,6 +18,7 @@ import (
 // TestAcknowledgedEventsSurviveKilledGateways sends events to all nodes while they are killed in
 // turn. Each acknowledged event must be stored exactly once on every node.
 func TestAcknowledgedEventsSurviveKilledGateways(t *testing.T) {
+	harness.Long(t, "starts many nodes")
 	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}})
 	c.awaitMembers(3, 3)
 	ctx := context.Background()

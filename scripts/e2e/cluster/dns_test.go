@@ -23,6 +23,7 @@ func (m *member) dig(args ...string) (string, error) {
 // TestDNSReturnsTheNearestHealthyRegion queries the name servers of three regions for clients all
 // over the world, while regions fail and return.
 func TestDNSReturnsTheNearestHealthyRegion(t *testing.T) {
+	harness.Long(t, "waits for several failures to be detected")
 	harness.Needs(t, "dig")
 	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}},
 		"--dns-listen", ":53", "--base-domain", "gw.example.org", "--dns-regions", "eu=DE,us=US,ap=SG", "--geo-country", harness.CountryDatabase(t, networks), "--no-analytics")

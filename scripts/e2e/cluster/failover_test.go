@@ -3,9 +3,12 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 func TestNoWriteIsLostWhenTheLeaderIsKilled(t *testing.T) {
+	harness.Long(t, "waits for several elections")
 	c := startCluster(t, fiveNodes)
 	c.awaitMembers(5, 5)
 	c.nodes[0].createOrganization(t)

@@ -126,6 +126,9 @@ func (h *history) check(t *testing.T, final map[string]string) {
 		}
 		byKey[op.key] = append(byKey[op.key], porcupine.Operation{ClientId: op.writer, Input: op, Output: op.version, Call: op.call, Return: answer})
 	}
+	if t.Failed() {
+		return // the search below may never end for such a history
+	}
 	for key, ops := range byKey {
 		ops = append(ops, porcupine.Operation{ClientId: 1000, Input: operation{key: key, value: final[key], writer: -1}, Output: uint64(0), Call: end, Return: end + 1})
 		if !porcupine.CheckOperations(register, ops) {

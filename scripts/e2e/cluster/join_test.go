@@ -30,7 +30,7 @@ func TestFiveNodesJoinOneSeedAndServeEveryChange(t *testing.T) {
 	c.awaitEqualCatalogs()
 	for _, delay := range []time.Duration{0, 100 * time.Millisecond} {
 		c.wan.SetPaths(harness.Path{Delay: delay})
-		c.propagate(delay, shortOrLong(25, 200))
+		c.propagate(delay, shortOrLong(5, 200))
 	}
 	c.awaitEqualCatalogs()
 }

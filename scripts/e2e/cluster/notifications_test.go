@@ -59,6 +59,7 @@ func (h *webhook) await(t *testing.T, domain string, n int) (ids []string) {
 }
 
 func TestNoNotificationIsLostWhenLeadersAreKilled(t *testing.T) {
+	harness.Long(t, "waits for several elections")
 	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"eu2", "eu"}, {"eu3", "eu"}}, "--allow-private-origins")
 	c.awaitMembers(3, 3)
 	c.nodes[0].createOrganization(t)

@@ -62,6 +62,7 @@ func (wr *writer) end(t *testing.T) {
 }
 
 func TestDrainLeaveAndKeyRotationUnderLoad(t *testing.T) {
+	harness.Long(t, "starts many nodes")
 	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}, {"ap2", "ap"}}
 	c := newCluster(t, specs)
 	for i, spec := range specs[:3] {
@@ -180,6 +181,7 @@ func keyOf(t *testing.T, m *member) string {
 }
 
 func TestRecoverFromALostQuorum(t *testing.T) {
+	harness.Long(t, "starts many nodes")
 	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}})
 	c.awaitMembers(3, 3)
 	ctx := context.Background()

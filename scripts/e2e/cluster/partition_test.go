@@ -10,6 +10,7 @@ import (
 )
 
 func TestIsolatedRegionKeepsServingAndReconnects(t *testing.T) {
+	harness.Long(t, "waits for a partition to be detected")
 	c := startCluster(t, fiveNodes)
 	c.awaitMembers(5, 5)
 	ctx := context.Background()
@@ -31,7 +32,7 @@ func TestIsolatedRegionKeepsServingAndReconnects(t *testing.T) {
 	start := time.Now()
 	// The others accept writes, and the isolated region serves its last catalog.
 	changes := 0
-	for time.Since(start) < time.Duration(shortOrLong(8, 60))*time.Second {
+	for changes < shortOrLong(20, 600) {
 		attempt, cancel := context.WithTimeout(ctx, harness.Patience)
 		if _, err := c.nodes[changes%4].write(attempt, fmt.Sprint("new", changes%10), fmt.Sprint("v", changes)); err != nil {
 			t.Errorf("write outside of the isolated region: %v", err)
@@ -41,8 +42,11 @@ func TestIsolatedRegionKeepsServingAndReconnects(t *testing.T) {
 		if got, err := isolated.location(ctx, "steady"); err != nil || got != "http://origin.acme.test/before/1" {
 			t.Fatalf("the isolated region redirects to %q, %v", got, err)
 		}
-		time.Sleep(100 * time.Millisecond) // limits the rate
 	}
+	all := c.nodes
+	c.nodes = all[:4]
+	c.awaitDead(isolated.name)
+	c.nodes = all
 	if got, err := isolated.location(ctx, "new0"); err != nil || got != "" {
 		t.Errorf("the isolated region received a change: %q, %v", got, err)
 	}

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 // capture is the recorded traffic between regions.
@@ -87,6 +89,7 @@ func (c *capture) streams() map[flow][]byte {
 // and returns, and the catalog changes. Then it sends the same packets again, from the same
 // addresses.
 func TestReplayedTrafficChangesNothing(t *testing.T) {
+	harness.Long(t, "records and replays a cluster's traffic")
 	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}})
 	c.awaitMembers(3, 3)
 	c.nodes[0].createOrganization(t)

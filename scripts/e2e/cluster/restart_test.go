@@ -4,9 +4,12 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 func TestRollingRestartUnderLoad(t *testing.T) {
+	harness.Long(t, "starts many nodes")
 	c := startCluster(t, fiveNodes)
 	c.awaitMembers(5, 5)
 	ctx := context.Background()

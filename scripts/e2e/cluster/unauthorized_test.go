@@ -153,7 +153,7 @@ func callWithKeysOf(dir, address, protocol, path string) ([]byte, error) {
 		defer conn.Close()
 		// In TLS 1.3, a client sees a rejected certificate only when it reads. Raft doesn't respond
 		// to an incomplete request, so a timeout means that the connection was accepted.
-		if err := conn.SetReadDeadline(time.Now().Add(3 * time.Second)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(harness.Patience)); err != nil {
 			return nil, err
 		}
 		_, err = conn.Read(make([]byte, 1))

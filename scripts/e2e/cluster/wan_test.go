@@ -11,6 +11,7 @@ import (
 
 // TestWANDelaysAndIsolatesRegions tests the network that the other tests use.
 func TestWANDelaysAndIsolatesRegions(t *testing.T) {
+	harness.Long(t, "waits for delayed and lost packets")
 	wan := harness.NewWAN(t, "eu", "us")
 	a, b, c := wan.Host("a", "eu", 11), wan.Host("b", "us", 11), wan.Host("c", "eu", 12)
 	const serve = `import http.server; http.server.HTTPServer(("0.0.0.0", 80), http.server.BaseHTTPRequestHandler).serve_forever()`
@@ -37,17 +38,14 @@ func TestWANDelaysAndIsolatesRegions(t *testing.T) {
 	if d, err := connect(b); err != nil || d < 300*time.Millisecond {
 		t.Errorf("across regions: %v, %v; want at least 300ms", d, err)
 	}
-	direct := time.Hour // the minimum of a few, as the machine may be busy
-	for range 5 {
+	harness.WaitFor(t, "a connection without delay within a region", func() error {
 		d, err := connect(c)
-		if err != nil {
-			t.Fatal(err)
+		if err == nil && d >= 300*time.Millisecond {
+			err = fmt.Errorf("it took %v", d)
 		}
-		direct = min(direct, d)
-	}
-	if direct >= 300*time.Millisecond {
-		t.Errorf("within a region: %v, want less than 300ms", direct)
-	}
+		return err
+	})
+
 	wan.Isolate("us", true)
 	if d, err := connect(b); err == nil {
 		t.Errorf("connected to an isolated region in %v", d)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -28,11 +29,12 @@ func TestEveryNodeRefusesAWithdrawnVersion(t *testing.T) {
 		return err
 	}
 	awaitGone := func(m *member, version, after string, since time.Time) {
-		for deadline := time.Now().Add(harness.Patience); m.Get("GET", "get.acme.test", "/rocket/"+version).StatusCode != http.StatusGone; time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s still serves version %s", m.name, version)
+		harness.WaitFor(t, m.name+" to refuse version "+version, func() error {
+			if got := m.Get("GET", "get.acme.test", "/rocket/"+version).StatusCode; got != http.StatusGone {
+				return fmt.Errorf("status %d", got)
 			}
-		}
+			return nil
+		})
 		t.Logf("%s refuses it %v after %s", m.name, time.Since(since).Round(time.Millisecond), after)
 	}
 

@@ -101,6 +101,7 @@ func startCompose(t *testing.T) (nodes []*container, key string) {
 }
 
 func TestComposeNodesReturnWithoutTheirVolumes(t *testing.T) {
+	harness.Long(t, "waits for three nodes to be declared dead")
 	nodes, key := startCompose(t)
 	for i, c := range nodes {
 		other := nodes[(i+1)%len(nodes)]

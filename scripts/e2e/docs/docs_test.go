@@ -214,6 +214,7 @@ func TestDocumentedCommandsWork(t *testing.T) {
 				try(t, "session", file, commands)
 				return
 			}
+			harness.Long(t, "adds, moves and removes many nodes")
 			for title, section := range sections(string(text), commands) {
 				t.Run(title, func(t *testing.T) { try(t, "service", file, section+"check_service") })
 			}

@@ -71,6 +71,14 @@ func Needs(t *testing.T, commands ...string) {
 	}
 }
 
+// Long skips the test in `make test`. The reason completes "it ...".
+func Long(t *testing.T, reason string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs in make e2e-full: it " + reason)
+	}
+}
+
 // LookPath returns the path of a program in the project's .tools directory, in PATH, or in
 // /usr/sbin, which only root has in PATH.
 func LookPath(name string) (string, error) {
