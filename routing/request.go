@@ -219,8 +219,7 @@ func (g *Gateway) find(rq *request) server {
 
 // findOwn returns what serves a request on an owner's gateway host or custom domain.
 func (g *Gateway) findOwn(rq *request, host *table.Host) server {
-	if isRegistry(rq.path) && host.HasImages() && (container.IsAPI(rq.path) || !host.Match(rq.path, rq.query, &rq.match)) ||
-		isTokenServer(rq.path, host) && !host.HasRoute(rq.path) {
+	if host.ServesImages(rq.path, rq.query, &rq.match) || isTokenServer(rq.path, host) && !host.HasRoute(rq.path) {
 		return (*Gateway).images
 	}
 	if rq.path == pixel.Path && host.HasPixels() && namesPixel(rq.query) {

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/distribution/reference"
@@ -169,15 +168,6 @@ func (t target) rest() string {
 	default:
 		return "tags/list"
 	}
-}
-
-// IsAPI reports whether an escaped path under /v2/ has the form of a request to a registry.
-func IsAPI(escaped string) bool {
-	rest, ok := strings.CutPrefix(escaped, "/v2/")
-	if !ok || rest == "" || rest[0] == '_' {
-		return escaped == "/v2" || ok
-	}
-	return slices.ContainsFunc([]string{"/manifests/", "/blobs/", "/tags/list", "/referrers/"}, func(part string) bool { return strings.Contains(rest, part) })
 }
 
 // maxPath is the length of the longest accepted path, in bytes. A valid name (255 bytes) and

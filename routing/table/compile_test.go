@@ -28,6 +28,11 @@ func TestInvalidRoutes(t *testing.T) {
 		{"a catch-all without a star", catalog.File, kind(catalog.CatchAllRoute, route("/a", "https://o.test/")), []string{`end with "/*"`}},
 		{"a catch-all with a variable", catalog.File, kind(catalog.CatchAllRoute, route("/a/*", "https://o.test/{v}")), []string{"can't contain variables"}},
 		{"a catch-all to an unsupported scheme", catalog.File, kind(catalog.CatchAllRoute, route("/a/*", "ftp://o.test/")), []string{"must start with http"}},
+		{"a catch-all with two stars", catalog.File, kind(catalog.CatchAllRoute, route("/*/a/*")), []string{`another "*"`}},
+		{"a catch-all with a malformed escape", catalog.File, kind(catalog.CatchAllRoute, route("/%zz/*")), []string{"hex digits"}},
+		{"a catch-all to a fragment", catalog.File, kind(catalog.CatchAllRoute, route("/*", "https://o.test/#")), []string{"fragment"}},
+		{"a catch-all to a star in the middle", catalog.File, kind(catalog.CatchAllRoute, route("/*", "https://o.test/*/a")), []string{"at its end"}},
+		{"regular expression too complex", catalog.File, kind(catalog.RegexpRoute, route("/"+strings.Repeat("a{999}", 30))), []string{"too complex"}},
 		{"an unknown kind", catalog.File, kind("glob", route("/a")), []string{`"glob"`}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -128,18 +133,13 @@ func TestImagePatterns(t *testing.T) {
 		{"acme/app", []string{"acme/app"}, []string{"acme/app2"}},
 		{`acme/\*`, []string{"acme/*"}, []string{"acme/a"}},
 	} {
-		p, err := parseImagePattern(tt.pattern)
-		if err != nil {
-			t.Errorf("%s: %v", tt.pattern, err)
-			continue
-		}
 		for _, name := range tt.match {
-			if !p.match(name) {
+			if !PatternTakes(tt.pattern, name) {
 				t.Errorf("%s does not match %q", tt.pattern, name)
 			}
 		}
 		for _, name := range tt.noMatch {
-			if p.match(name) {
+			if PatternTakes(tt.pattern, name) {
 				t.Errorf("%s matches %q", tt.pattern, name)
 			}
 		}

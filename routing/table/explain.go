@@ -164,7 +164,8 @@ func (t *Table) unservedReason(name string) string {
 
 // ownHost explains an owner's gateway host or custom domain.
 func (e *explainer) ownHost() {
-	if (e.path == "/v2" || strings.HasPrefix(e.path, "/v2/")) && e.host.HasImages() {
+	m := new(Match)
+	if e.host.ServesImages(e.path, e.query, m) {
 		e.images(false)
 		return
 	}
@@ -172,7 +173,6 @@ func (e *explainer) ownHost() {
 		e.out.Summary = "This is a tracking pixel, which is served before any route."
 		return
 	}
-	m := new(Match)
 	e.host.Match(e.path, e.query, m)
 	wins := m.Rule
 	if e.host.ServesIndex(e.path, wins) {

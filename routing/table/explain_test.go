@@ -1,6 +1,7 @@
 package table
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -245,23 +246,6 @@ func TestConflictsOnUnverifiedDomain(t *testing.T) {
 	}
 }
 
-// BenchmarkConflicts finds the conflicts of one package on a host with 10,000 rules.
-func BenchmarkConflicts(b *testing.B) {
-	tab, err := Build(bigSource(10_000, 10_000), Options{BaseDomain: "base.test"})
-	if err != nil {
-		b.Fatal(err)
-	}
-	for i := range 5 {
-		in, _ := bigRoute(20_000 + i)
-		b.Run(strings.ReplaceAll(in, "/", "|"), func(b *testing.B) {
-			p := bigPackage(20_000+i, "owner0", bigHost(0))
-			for b.Loop() {
-				tab.Conflicts(p)
-			}
-		})
-	}
-}
-
 func TestExplainMirrors(t *testing.T) {
 	image := &catalog.Package{ID: "i", Owner: "acme", Name: "i", Type: catalog.Docker, Image: &catalog.Image{
 		Repository: "acme/app", Registry: "r.test", Mirrors: []catalog.Mirror{{For: []string{"AS64500"}, Origin: "r.cn"}},
@@ -302,6 +286,98 @@ func TestExplainMirrors(t *testing.T) {
 	down["https o.test"] = "is down"
 	if got := tab.Explain("GET", file, &catalog.Place{Country: "CN"}).Location; got != "https://o.cn/1" {
 		t.Errorf("all origins down: got location %s, want https://o.cn/1", got)
+	}
+}
+
+func TestExplainWhatTheGatewayAnswersItself(t *testing.T) {
+	check := kind(catalog.CheckRoute, route("/check/{version}"))
+	p := file("rocket", routes(route("/{version}/{file}", "https://o.test/{version}/{file}"), route("/r/{v}", "https://o.test/{v}"), route("/seen/{version}"), check), "dl.test")
+	p.Installer, p.Apt, p.Withdrawn = new(catalog.Installer), true, []catalog.Withdrawal{{Version: "1.1", Reason: "Broken."}}
+	plain := image("app", "dl.test")
+	plain.Image.PlainHTTP = true
+	src := newFakeSource().addDomain("acme", "dl.test").add(p).add(plain)
+	src.address = &catalog.Address{Name: "dl.test"}
+	src.orgs["acme"] = &catalog.Organization{Name: "acme", VariableOverrides: map[string]string{"v": "version"}}
+	tab := mustBuild(t, src)
+	tab.opts.Reserved = func(_ *catalog.Address, path string) bool { return path == "/admin/x" }
+	tab.opts.Problem = func(id, scheme, host string) string {
+		return map[string]string{"app http r.test": "is down"}[id+" "+scheme+" "+host]
+	}
+	tab.opts.Latest = func(m *Match) (string, error) {
+		switch m.Vars[len(m.Vars)-1].Value {
+		case "new":
+			m.SetVariable("version", "1.2")
+			return "1.2", nil
+		case "literal":
+			return "latest", nil
+		case "unknown":
+			return "", errors.New("timeout")
+		}
+		return "", nil
+	}
+	for url, want := range map[string]string{ // the end of the summary, the package, the selected rule, the location
+		"dl.test":                    "the front page of dl.test.",
+		"dl.test/admin/x":            "uses this path itself. Routes don't apply to it.",
+		"dl.test/install.sh":         "This is the install script of rocket. rocket",
+		"dl.test/install/rocket.ps1": "This is the install script of rocket. rocket",
+		"dl.test/install/other.sh":   "matches. rocket /{version}/{file} https://o.test/install/other.sh",
+		"dl.test/apt/key.asc":        "This path belongs to the apt repository.",
+		"dl.test/1.1/a":              "410 Gone, because rocket 1.1 was withdrawn: Broken. rocket /{version}/{file} https://o.test/1.1/a fails",
+		"dl.test/r/1.1":              "withdrawn: Broken. rocket /r/{v} https://o.test/1.1 fails",
+		"dl.test/1.2/1.1":            "matches. rocket /{version}/{file} https://o.test/1.2/1.1",
+		"dl.test/seen/1.1":           "instead of 1). rocket /seen/{version}",
+		"dl.test/check/1.1":          "instead of 1). rocket /check/{version}",
+		"dl.test/latest/new":         "The latest version is 1.2. rocket /{version}/{file} https://o.test/1.2/new",
+		"dl.test/latest/literal":     "isn't replaced by a version. rocket /{version}/{file} https://o.test/latest/literal",
+		"dl.test/latest/unknown":     "is unknown (timeout). rocket /{version}/{file} https://o.test/latest/unknown",
+		"dl.test/v2/app/manifests/1": "r.test is down. app app",
+		"dl.test/v2/":                "which the gateway answers itself.",
+		"dl.test/v2/rocket.tgz":      "matches. rocket /{version}/{file} https://o.test/v2/rocket.tgz",
+		"dl.test/v2/a/manifests/1":   "NAME_UNKNOWN. fails",
+		"static.base.test/":          "only serves tracking pixels, at /a.png?x-pxid=ID.",
+	} {
+		e := tab.Explain("GET", url, nil)
+		got := e.Summary
+		if e.Package != nil {
+			got += " " + e.Package.Name
+		}
+		for _, c := range e.Candidates {
+			if c.Wins {
+				got += " " + c.Pattern
+			}
+		}
+		if got = strings.TrimSpace(got + " " + e.Location); e.Fails {
+			got += " fails"
+		}
+		if !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %s, want %s", url, got, want)
+		}
+	}
+	if src.orgs["acme"].HideFrontPage = true; !tab.Explain("GET", "dl.test", nil).Fails {
+		t.Error("a hidden front page is explained as if it were served")
+	}
+}
+
+func TestConflictsBetweenPackages(t *testing.T) {
+	p := file("p", routes(route("/f/{v}"), route("/f/{w}"), route("/g/1")))
+	src := newFakeSource().add(p).add(file("q", routes(route("/g/{v}"))))
+	if got := mustBuild(t, src).ConflictsWithOthers(p); len(got) != 1 || got[0].Other.Pattern != "/g/{v}" {
+		t.Errorf("got the conflicts %+v, want only that with the other package", got)
+	}
+	if got := mustBuild(t, src).ExportWarnings(nil); got != nil {
+		t.Errorf("got %q, although no age decides between packages", got)
+	}
+	tab := mustBuild(t, src.add(file("r", routes(route("/g/{w}")))))
+	for owner, want := range map[string]int{"acme": 1, "bolt": 0} {
+		if got := tab.ExportWarnings([]string{owner}); len(got) != want {
+			t.Errorf("%s: got %q, want %d warnings", owner, got, want)
+		}
+	}
+	for i := range maxTies {
+		src.add(file(fmt.Sprint(i), routes(route("/g/{w}"))))
+	}
+	if got := mustBuild(t, src).ExportWarnings(nil); len(got) != maxTies+1 || !strings.Contains(got[maxTies], "were not checked") {
+		t.Errorf("got %q, want %d warnings and a note about the rest", got, maxTies)
 	}
 }
 

@@ -222,6 +222,24 @@ func (h *Host) HasRoute(path string) bool {
 // HasImages reports whether the host serves images.
 func (h *Host) HasImages() bool { return h.has(ImageRule) || h.has(CollectionRule) }
 
+// ServesImages reports whether the host's registry responds to a request. Routes get the paths under /v2/ that
+// don't have the form of the OCI distribution API, such as /v2/rocket.tgz. It overwrites m.
+func (h *Host) ServesImages(escapedPath, query string, m *Match) bool {
+	rest, ok := strings.CutPrefix(escapedPath, "/v2/")
+	if !ok && escapedPath != "/v2" || !h.HasImages() {
+		return false
+	}
+	if !ok || rest == "" || rest[0] == '_' {
+		return true
+	}
+	for _, part := range []string{"/manifests/", "/blobs/", "/tags/list", "/referrers/"} {
+		if strings.Contains(rest, part) {
+			return true
+		}
+	}
+	return !h.Match(escapedPath, query, m)
+}
+
 // Name returns the host's name.
 func (h *Host) Name() string { return h.name }
 

@@ -1,7 +1,9 @@
 package table
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -230,5 +232,90 @@ func TestHostsOfAFormerName(t *testing.T) {
 		if h := tab.Host(name); h != nil {
 			t.Errorf("%s: got the host of %s, want none", name, h.Owner())
 		}
+	}
+}
+
+func TestWhatComesBeforeARoute(t *testing.T) {
+	for _, tt := range []struct{ route, path, want string }{
+		{"/*", "/v2", "images"},
+		{"/*", "/v2/", "images"},
+		{"/*", "/v2/_token", "images"},
+		{"/*", "/v2/a/manifests/1", "images"},
+		{"/*", "/v2/a/blobs/x", "images"},
+		{"/*", "/v2/a/tags/list", "images"},
+		{"/*", "/v2/a/referrers/x", "images"},
+		{"/a", "/v2/rocket.tgz", "images"},
+		{"/*", "/v2/rocket.tgz", "route"},
+		{"/*", "/v2/docs/tags", "route"},
+		{"/*", "/v2x", "route"},
+		{"/*", "/a/manifests/1", "route"},
+		{"/a", "/install.sh", "installer"},
+		{"/a", "/install/p.ps1", "installer"},
+		{"/{version}/{file}", "/install/p.sh", "installer"},
+		{"/{file}", "/install.sh", "route"},
+		{"/install/{file}", "/install/p.sh", "route"},
+		{"/*", "/install/p.sh", "route"},
+		{"/a", "/install/.sh", ""},
+		{"/a", "/installp.sh", ""},
+		{"/a", "/install/p", ""},
+		{"/{version}/{file}", "/apt/key", "apt"},
+		{"/apt/{file}", "/apt/key", "route"},
+		{"/*", "/apt/key", "route"},
+		{"/a", "/aptitude", ""},
+		{"/{a}/{b}", "/simple/rocket", "index"},
+		{"/simple/{b}", "/simple/rocket", "route"},
+		{"/token", "/token", "exact route"},
+		{"/t{oken}", "/token", "route"},
+		{"/docs/*", "/docs/", "route"},
+	} {
+		p := file("p", routes(kind(catalog.RouteKind("").For(tt.route), route(tt.route))), "dl.test")
+		p.Installer, p.Apt = new(catalog.Installer), true
+		python := file("py", nil, "dl.test")
+		python.Type, python.Index = catalog.Python, &catalog.PythonProject{Project: "rocket"}
+		tab := mustBuild(t, newFakeSource().addDomain("acme", "dl.test").add(p).add(python).add(image("app", "dl.test")))
+		h, m, got := tab.Host("dl.test"), new(Match), ""
+		switch matched := h.Match(tt.path, "", m); {
+		case h.ServesImages(tt.path, "", new(Match)):
+			got = "images"
+		case h.ServesIndex(tt.path, m.Rule):
+			got = "index"
+		case tab.Installer(h, tt.path, m.Rule) == p:
+			got = "installer"
+		case tab.Apt(h, tt.path, m.Rule) != nil:
+			got = "apt"
+		case h.HasRoute(tt.path):
+			got = "exact route"
+		case matched:
+			got = "route"
+		}
+		if got != tt.want {
+			t.Errorf("%s beside %s: got %q, want %q", tt.path, tt.route, got, tt.want)
+		}
+		if hides := tab.RouteHidesInstaller("dl.test", tt.path); got != "images" && got != "index" && hides != strings.HasSuffix(got, "route") {
+			t.Errorf("RouteHidesInstaller(%s) = %v beside %s", tt.path, hides, tt.route)
+		}
+	}
+}
+
+func TestHostsFollowTheAddress(t *testing.T) {
+	src := newFakeSource().add(file("p", routes(route("/a")))).add(file("q", routes(route("/a")), "unverified.test"))
+	tab, err := Build(src, Options{BaseDomain: catalog.LocalBase, Reserved: func(_ *catalog.Address, path string) bool { return path == "/admin" }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	src.address = &catalog.Address{Name: "new.test", Former: []string{"old.test"}}
+	tab = tab.Update(src, []catalog.Change{})
+	if tab.Address() != src.address || tab.BaseDomain() != "new.test" || !slices.Equal(tab.FormerBases(), []string{"old.test", catalog.LocalBase}) {
+		t.Errorf("got the base domain %s after %q", tab.BaseDomain(), tab.FormerBases())
+	}
+	var names []string
+	for _, h := range tab.Hosts() {
+		names = append(names, h.Name()+h.Domain())
+	}
+	if !slices.IsSorted(names) || !slices.Contains(names, "acme.gateway.new.test") || strings.Contains(fmt.Sprint(names), "unverified") {
+		t.Errorf("got the hosts %q", names)
+	}
+	if !tab.Reserves("new.test", "/admin") || !tab.Reserves("old.test", "/admin") || tab.Reserves("new.test", "/a") || tab.Reserves("acme.gateway.new.test", "/admin") {
+		t.Error("want /admin to be reserved, and only at the gateway's addresses")
 	}
 }

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,12 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/template"
 )
+
+// TestMain makes up for the fifth of its draws that rapid takes with -short: these are cheap.
+func TestMain(m *testing.M) {
+	flag.Set("rapid.checks", "500") // the command line is parsed later
+	m.Run()
+}
 
 // Templates and paths are made of few words, so that they often match.
 var (

@@ -153,7 +153,7 @@ type walker struct {
 func (w *walker) follow(host *Host, target string) (hops []hop, ends bool) {
 	for len(hops) < maxRedirects {
 		path, query, _ := strings.Cut(target, "?")
-		if !host.Match(path, query, &w.m) || host.answersBefore(path, w.m.Rule) {
+		if !host.Match(path, query, &w.m) || host.answersBefore(path, query, w.m.Rule) {
 			return hops, hops != nil
 		}
 		r := w.m.Rule
@@ -194,8 +194,8 @@ func (w *walker) hostOf(at string) *Host {
 
 // answersBefore reports whether the path is served by images, pixels or a package index, which take
 // precedence over the rule.
-func (h *Host) answersBefore(path string, r *Rule) bool {
-	return strings.HasPrefix(path, "/v2/") && h.HasImages() || path == "/a.png" && h.HasPixels() ||
+func (h *Host) answersBefore(path, query string, r *Rule) bool {
+	return h.ServesImages(path, query, new(Match)) || path == "/a.png" && h.HasPixels() ||
 		strings.HasPrefix(path, "/simple/") && h.HasPython() && (r.Kind == CatchAllRule || !r.BelowSimple())
 }
 

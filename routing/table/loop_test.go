@@ -51,12 +51,15 @@ func TestLoop(t *testing.T) {
 			routes(kind(catalog.CatchAllRoute, route("/*", a+"/dl/*")), route("/files/{v}", "https://origin.test/{v}")), "a.test/dl/x → b.test/x → a.test/dl/x",
 		},
 		{"regular expression", routes(kind(catalog.RegexpRoute, route("^/old/(?<v>[0-9.]+)$", a+"/old/{v}"))), nil, "a.test/old/1 → a.test/old/1"},
+		{"regular expression with a choice", routes(kind(catalog.RegexpRoute, route("^/(old|former)/(?<v>[0-9]{2})$", a+"/old/{v}"))), nil, "a.test/old/11 → a.test/old/11"},
+		{"to the registry", routes(route("/v2/{+v}", a+"/v2/app/manifests/1")), nil, ""},
+		{"to itself beside the registry", routes(route("/v2/{v}", a+"/v2/{v}")), nil, "a.test/v2/x → a.test/v2/x"},
 		{"regular expression to another path", routes(kind(catalog.RegexpRoute, route("^/old/(?<v>[0-9.]+)$", a+"/new/{v}"))), nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, domain := range []string{"served", "pending"} {
 				p := file("p", tt.routes, "a.test")
-				src := newFakeSource().add(p).add(file("q", tt.others, "b.test"))
+				src := newFakeSource().add(p).add(file("q", tt.others, "b.test")).add(image("app", "a.test"))
 				if domain == "served" {
 					src.addDomain("acme", "a.test").addDomain("acme", "b.test")
 				}

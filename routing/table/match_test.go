@@ -1,6 +1,7 @@
 package table
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -89,7 +90,7 @@ func TestRequestLocations(t *testing.T) {
 		{
 			"then age", routes(
 				catalog.Route{ID: "a", IncomingPath: "/f/{v}", CreatedAt: day(9)},
-				catalog.Route{ID: "b", IncomingPath: "/f/{w}", OutgoingURL: ptr("https://o.test/old"), CreatedAt: day(8)}),
+				catalog.Route{ID: "b", IncomingPath: "/f/{w}", OutgoingURL: new("https://o.test/old"), CreatedAt: day(8)}),
 			"/f/1", "https://o.test/old",
 		},
 		{
@@ -177,8 +178,6 @@ func TestRequestLocations(t *testing.T) {
 	}
 }
 
-func ptr[T any](v T) *T { return &v }
-
 func TestEventPathTakesPrecedenceOverShorterPrefix(t *testing.T) {
 	events := &catalog.Package{ID: "e", Owner: "acme", Name: "telemetry", Type: catalog.Event, Routes: routes(catalog.Route{IncomingPath: "/events/{channel}"})}
 	tab := mustBuild(t, newFakeSource().add(events).add(file("p", routes(route("/{version}/{file}", "https://o.test/{version}/{file}")))))
@@ -186,6 +185,58 @@ func TestEventPathTakesPrecedenceOverShorterPrefix(t *testing.T) {
 		m := new(Match)
 		if !tab.Host(ownerHost).Match(path, "", m) || m.Rule.Package.Name != want {
 			t.Errorf("%s: got %+v, want a route of %s", path, m.Rule, want)
+		}
+	}
+}
+
+func TestFileOfARequest(t *testing.T) {
+	for _, tt := range []struct {
+		incoming, outgoing, url string
+		want                    File
+	}{
+		{"/dl/{file}", "/files/{file}", "/dl/a.zip", File{"/dl/a.zip", true}},
+		{"/dl/{version}", "/files/{version}.zip", "/dl/1.2", File{"/dl/1.2", false}},
+		{"/dl/a.{ext}", "/a.{ext}", "/dl/a.zip", File{"/dl/a.zip", false}},
+		{"/dl/*", "/*", "/dl/a.zip", File{"/dl/a.zip", true}},
+		{"^/dl/(?<file>.+)$", "/{file}", "/dl/a.zip", File{"/dl/a.zip", true}},
+		{"^/dl/(?<version>.+)$", "/{version}", "/dl/1.2", File{"/dl/1.2", false}},
+		{`^/dl/(?<file>.+)\.zip$`, "/{file}", "/dl/a.zip", File{"/dl/a.zip", false}},
+		{"^/dl/(app|x(?<file>.+))$", "/x", "/dl/app", File{"/dl/app", true}},
+		{"^/dl/(app|tool)$", "/x", "/dl/app", File{"/dl/app", false}},
+		{"/get?v={version}", "/files/a-{version}.zip?x=1", "/get?v=1.2", File{"/files/a-1.2.zip", false}},
+		{"/get?f={file}", "/files/{file}", "/get?f=a.zip", File{"/files/a.zip", true}},
+		{"/get?f={file}", "/files/{file}.zip", "/get?f=a.tar", File{"/files/a.tar.zip", false}},
+		{"/get?f={file}", "/files/{file}", "/get?f=1234", File{"/files/1234", false}},
+		{"/get?f={file}", "/get.php?file={file}&x=1", "/get?f=a.zip", File{"a.zip", true}},
+		{"/get?f={file}", "/{file}/download", "/get?f=a.zip", File{"a.zip", true}},
+		{"/get?f={file}", "/{file}/app.deb", "/get?f=a.zip", File{"/a.zip/app.deb", true}},
+	} {
+		r := kind(catalog.RouteKind("").For(tt.incoming), route(tt.incoming, "https://o.test"+tt.outgoing))
+		if tt.incoming[0] == '^' {
+			r.Kind = catalog.RegexpRoute
+		}
+		path, query, _ := strings.Cut(tt.url, "?")
+		location, m := get(t, mustBuild(t, newFakeSource().add(file("p", routes(r)))), ownerHost, path, query)
+		if got := m.File(path, location); got != tt.want {
+			t.Errorf("%s through %s to %s: got %v, want %v", tt.url, tt.incoming, tt.outgoing, got, tt.want)
+		}
+	}
+}
+
+func TestMirrorsComeFirstForTheirClients(t *testing.T) {
+	tab := mustBuild(t, newFakeSource().add(file("p", routes(mirrored(kind(catalog.CatchAllRoute, route("/dl/*", "https://o.test/files/*", "https://f.test/*")), "https://o.cn/*")))))
+	for country, want := range map[string]string{"CN": "[o.cn o.test f.test]", "DE": "[o.test f.test]"} {
+		_, m := get(t, tab, ownerHost, "/dl/a", "")
+		m.Prefer(catalog.Place{Country: country})
+		var hosts []string
+		for i := range m.Origins() {
+			location, host, _ := m.Location(i)
+			if hosts = append(hosts, host); m.PathOf(location) != "/dl/a" {
+				t.Errorf("PathOf(%s) = %s, want /dl/a", location, m.PathOf(location))
+			}
+		}
+		if other := "https://o.test/other"; fmt.Sprint(hosts) != want || !m.HasMirrors() || m.PathOf(other) != other {
+			t.Errorf("%s: got %v, want %s; PathOf(%s) = %s", country, hosts, want, other, m.PathOf(other))
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 // fakeSource is a catalog without validation.
 type fakeSource struct {
+	address     *catalog.Address
 	orgs        map[string]*catalog.Organization
 	packages    map[string]*catalog.Package
 	domains     map[string]*catalog.Domain
@@ -33,7 +34,7 @@ func newFakeSource() *fakeSource {
 }
 
 func (f *fakeSource) clone() *fakeSource {
-	return &fakeSource{maps.Clone(f.orgs), maps.Clone(f.packages), maps.Clone(f.domains), maps.Clone(f.collections), maps.Clone(f.pixels), f.former}
+	return &fakeSource{f.address, maps.Clone(f.orgs), maps.Clone(f.packages), maps.Clone(f.domains), maps.Clone(f.collections), maps.Clone(f.pixels), f.former}
 }
 
 func sorted[V any](m map[string]V) iter.Seq[V] {
@@ -62,10 +63,21 @@ func (f *fakeSource) Package(id string) *catalog.Package             { return f.
 func (f *fakeSource) Packages() iter.Seq[*catalog.Package]           { return sorted(f.packages) }
 func (f *fakeSource) Collections() iter.Seq[*catalog.Collection]     { return sorted(f.collections) }
 func (f *fakeSource) Domains() iter.Seq[*catalog.Domain]             { return sorted(f.domains) }
-func (*fakeSource) AptPackages(...string) []*catalog.Package         { return nil }
-func (*fakeSource) Installer(_, _, _ string) *catalog.Package        { return nil }
 
-func (f *fakeSource) Address() *catalog.Address        { return nil }
+func (f *fakeSource) AptPackages(at ...string) []*catalog.Package {
+	return slices.Collect(filter(f.PackagesOf(at[0]), func(p *catalog.Package) bool { return p.Apt && slices.Contains(p.DomainNames(), at[1]) }))
+}
+
+func (f *fakeSource) Installer(owner, domain, name string) *catalog.Package {
+	for p := range f.PackagesOf(owner) {
+		if p.Installer != nil && slices.Contains(p.DomainNames(), domain) && (name == "" || name == p.Name) {
+			return p
+		}
+	}
+	return nil
+}
+
+func (f *fakeSource) Address() *catalog.Address        { return f.address }
 func (f *fakeSource) Pixel(id string) *catalog.Pixel   { return f.pixels[id] }
 func (f *fakeSource) Pixels() iter.Seq[*catalog.Pixel] { return sorted(f.pixels) }
 
@@ -104,6 +116,13 @@ func file(id string, routes []catalog.Route, domains ...string) *catalog.Package
 			p.Routes[i].ID = fmt.Sprintf("%s-%d", id, i)
 		}
 	}
+	return p
+}
+
+// image returns a package of acme that serves acme/NAME of r.test as name.
+func image(name string, domains ...string) *catalog.Package {
+	p := file(name, nil, domains...)
+	p.Type, p.Image = catalog.Docker, &catalog.Image{Name: name, Repository: "acme/" + name, Registry: "r.test"}
 	return p
 }
 
