@@ -163,7 +163,7 @@ func (a *registryRequest) usable(resp *http.Response, ep endpoint, key manifestK
 			return badAnswer("%w", err)
 		}
 		return &redirectError{resp.StatusCode, location}
-	case resp.StatusCode == http.StatusNotFound:
+	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusGone:
 		a.handler.manifests.kept.Remove(key)
 	}
 	if resp.StatusCode != http.StatusOK {
