@@ -53,7 +53,7 @@ func TestReadChecksBodyLength(t *testing.T) {
 func TestLargeBodiesWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBuffers()
-		body := strings.Repeat("x", maxManifest)
+		body := strings.Repeat("x", smallBody+1) // without a length, it may become as large as its limit
 		var releases []func()
 		for range bigBudget / maxManifest {
 			_, release, err := b.read(t.Context(), strings.NewReader(body), -1, maxManifest)

@@ -2,12 +2,11 @@ package container
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
-	"net/http/httptest"
-	"regexp"
+	"reflect"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,279 +14,198 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// manifestRequests counts the requests for manifests since the last call, by method.
-func (b *backend) manifestRequests() (gets, heads int) {
-	for _, r := range b.takeRequests() {
-		switch {
-		case !strings.Contains(r.URL.Path, "/manifests/"):
-		case r.Method == http.MethodGet:
-			gets++
-		default:
-			heads++
-		}
-	}
-	return gets, heads
-}
+const getTag, headTag = "GET manifests/1", "HEAD manifests/1"
 
-// age makes all cached manifests older.
-func (m *manifests) age(by time.Duration) {
-	for key := range m.kept.All {
-		m.kept.Update(key, func(e *origin.Entry[*cachedManifest]) { e.Checked, e.Until = e.Checked.Add(-by), e.Until.Add(-by) })
-	}
-}
-
-// doLocal calls the handler without a network connection, for an untracked client.
-func (g *gateway) doLocal(h images, path string, header ...string) *httptest.ResponseRecorder {
-	r := httptest.NewRequest(http.MethodGet, path, nil)
-	for i := 0; i < len(header); i += 2 {
-		r.Header.Add(header[i], header[i+1])
-	}
-	w := httptest.NewRecorder()
-	g.serve(w, r, h, untracked)
-	return w
-}
-
-// withQuota returns 429 once more than quota manifests were requested by GET. It counts
-// the requests in gets.
-func withQuota(quota int64, gets *atomic.Int64) func(*backend, http.Handler) http.Handler {
-	return func(_ *backend, next http.Handler) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/manifests/") && gets.Add(1) > quota {
-				w.Header().Set("Retry-After", "3600")
-				w.WriteHeader(http.StatusTooManyRequests)
-				return
-			}
-			next.ServeHTTP(w, r)
-		})
-	}
-}
-
-func TestTenThousandPullsStayWithinQuota(t *testing.T) {
-	var gets atomic.Int64
-	b := newBackend(t, withQuota(100, &gets), withTokens)
-	h := make(fakeHost)
-	const repositories = 20
-	digests := make(map[string]string)
-	for i := range repositories {
-		repository := fmt.Sprintf("acme/app-%d", i)
-		idx := index(t)
-		b.pushDirect(t, repository+":1", idx)
-		digests[repository] = childOf(t, idx)
-		h[repository] = rule(catalog.Image{Registry: b.host(), Repository: repository, PlainHTTP: true})
-	}
-	g := newGateway(t, h)
-	for i := range 10_000 {
-		repository := fmt.Sprintf("acme/app-%d", i%repositories)
-		if i%1000 == 999 {
-			g.manifests.age(tagTTL) // tags are resolved again, by HEAD
-		}
-		for _, reference := range []string{"1", digests[repository]} {
-			if w := g.doLocal(h, "/v2/"+repository+"/manifests/"+reference); w.Code != http.StatusOK {
-				t.Fatalf("pull %d of %s: got %d %s, want 200", i, reference, w.Code, w.Body)
-			}
-		}
-	}
-	if n := gets.Load(); n != 2*repositories {
-		t.Errorf("%d manifests were fetched, want %d", n, 2*repositories)
-	}
-	if n := b.tokens.Load(); n != repositories {
-		t.Errorf("got %d token requests, want %d", n, repositories)
-	}
-}
-
-func TestConcurrentPullsShareOneFetch(t *testing.T) {
-	b := newBackend(t, withTokens)
-	idx := index(t)
-	b.pushDirect(t, "acme/app:1", idx)
-	h := host(b.image("acme/app"))
-	g := newGateway(t, h)
-	_ = b.takeRequests()
-	var wg sync.WaitGroup
-	var failed atomic.Int64
-	for range 5000 {
-		wg.Go(func() {
-			for _, reference := range []string{"1", childOf(t, idx)} {
-				if w := g.doLocal(h, "/v2/acme/app/manifests/"+reference); w.Code != http.StatusOK {
-					failed.Add(1)
+func TestManyPullsShareOneFetchAndOneToken(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t", "expires_in": 3600}`, "as t /manifests/1": "200 a"}
+		var pulls sync.WaitGroup
+		for range 100 {
+			pulls.Go(func() {
+				if w := s.ask(getTag); w.Body.String() != "a" {
+					s.t.Errorf("got %d %s", w.Code, w.Body)
 				}
-			}
-		})
-	}
-	wg.Wait()
-	gets, heads := b.manifestRequests()
-	if failed.Load() > 0 || gets != 2 || heads != 0 || b.tokens.Load() != 1 {
-		t.Errorf("%d pulls failed; got %d GETs, %d HEADs and %d tokens, want 2, 0 and 1", failed.Load(), gets, heads, b.tokens.Load())
-	}
+			})
+		}
+		if pulls.Wait(); len(s.events) != 100 {
+			s.t.Errorf("got %d events, want 100", len(s.events))
+		}
+		s.expect("GET manifests/"+sum("a"), "200 a after [GET]")
+		s.answers["/token"] = "500"
+		for range 100 { // registries don't count HEAD
+			time.Sleep(tagTTL)
+			s.expect(getTag, "200 a after [HEAD]")
+		}
+	})
+}
+
+// Clients send many different Accept headers, which must not use up a registry's quota.
+func TestAcceptVariantsShareOneFetch(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.answers["/manifests/1"] = "200 a"
+		s.expect(getTag+"|Accept: a/b, c/d", "200 a after [GET]")
+		s.expect(getTag+"|Accept: c/d,a/b", "200 a after []")
+		if s.expect(getTag+"|Accept: e/f", "200 a after [HEAD]"); s.header.Get("Accept") != "e/f" {
+			s.t.Errorf("the registry got the header %v", s.header)
+		}
+	})
+}
+
+// One request to the registry serves all waiting clients, so headers of a single client must not affect it.
+func TestClientHeadersDoNotReachSharedFetch(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.answers["r.test"] = "200 a"
+		s.pkg.Image.AlwaysProxy = true
+		s.expect("GET manifests/"+sum("a")+"|Via: 1.1 forged, 1.1 tallygate (comment)|Accept: a/b|User-Agent: x|If-None-Match: y|Cookie: z", "200 a")
+		want := http.Header{"Accept": {anyManifest}, "Accept-Encoding": {"identity"}, "User-Agent": {userAgent}, "Via": {"1.1 tallygate, 1.1 tallygate"}}
+		if !reflect.DeepEqual(s.header, want) {
+			s.t.Errorf("the registry got the header %v, want %v", s.header, want)
+		}
+	})
+}
+
+func TestUntrackedRequestsAreNotLogged(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		var log strings.Builder
+		s.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		s.expect("GET /v2/secret/manifests/1|Dnt: 1", "404")
+		if s.expect("GET /v2/other/manifests/1", "404"); strings.Contains(log.String(), "secret") || !strings.Contains(log.String(), "other") {
+			s.t.Errorf("got the log %q, want only the tracked request", &log)
+		}
+	})
 }
 
 func TestMovedTagIsNoticedAfterTTL(t *testing.T) {
-	b := newBackend(t, withTokens)
-	first, second := image(t), image(t)
-	b.pushDirect(t, "acme/app:1", first)
-	g := newGateway(t, host(b.image("acme/app")))
-	get := func(method, want string) {
-		t.Helper()
-		resp := g.do(t, method, "/v2/acme/app/manifests/1")
-		_ = text(t, resp)
-		if got := resp.Header.Get("Docker-Content-Digest"); resp.StatusCode != http.StatusOK || got != want {
-			t.Errorf("%s: got %s with digest %s, want %s", method, resp.Status, got, want)
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.answers["/manifests/1"] = "200 first"
+		s.expect(headTag, "200 after [HEAD]")
+		s.expect(getTag, "200 first after [GET]")
+		s.expect(headTag, "200 after []")
+		s.answers["/manifests/1"] = "200 second"
+		time.Sleep(14 * time.Second)
+		s.expect(getTag, "200 first after []")
+		time.Sleep(time.Second)
+		if w := s.expect(headTag, "200 after [HEAD]"); w.Header().Get("Docker-Content-Digest") != sum("second") {
+			s.t.Errorf("got the header %v", w.Header())
 		}
-	}
-	count := func(what string, gets, heads int) {
-		t.Helper()
-		if g, h := b.manifestRequests(); g != gets || h != heads {
-			t.Errorf("%s: got %d GETs and %d HEADs, want %d and %d", what, g, h, gets, heads)
+		s.expect(getTag, "200 second after [GET]")
+		s.answers["/manifests/1"] = "200 first"
+		time.Sleep(tagTTL)
+		s.expect(getTag, "200 first after [HEAD]")
+		s.expect(getTag, "200 first after []")
+
+		// Some registries don't support HEAD, or tell no digest in its response.
+		for _, answer := range []string{"405", "200 first|Docker-Content-Digest: "} {
+			s.answers["HEAD /manifests/1"] = answer
+			time.Sleep(tagTTL)
+			s.expect(getTag, "200 first after [HEAD GET]")
 		}
-	}
-	_ = b.takeRequests()
-	get("HEAD", digest(t, first))
-	count("first HEAD", 0, 1)
-	get("GET", digest(t, first))
-	count("first GET", 1, 0)
-	get("GET", digest(t, first))
-	get("HEAD", digest(t, first))
-	count("from the cache", 0, 0)
-	g.manifests.age(tagTTL)
-	get("GET", digest(t, first))
-	get("GET", digest(t, first))
-	count("after the TTL", 0, 1)
-	b.pushDirect(t, "acme/app:1", second)
-	_ = b.takeRequests()
-	g.manifests.age(tagTTL)
-	get("HEAD", digest(t, second))
-	count("HEAD of a moved tag", 0, 1)
-	get("GET", digest(t, second))
-	count("GET of a moved tag", 1, 0)
-	b.pushDirect(t, "acme/app:1", first)
-	_ = b.takeRequests()
-	g.manifests.age(tagTTL)
-	get("GET", digest(t, first))
-	count("tag moved back to a cached manifest", 0, 1)
+	})
 }
 
 func TestCachedManifestsWhileRegistryIsDown(t *testing.T) {
-	img := image(t)
-	b, g := newImageGateway(t, img)
-	_ = g.pull(t, "acme/app:1")
-	_ = text(t, g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+digest(t, img)))
-	g.manifests.age(2 * publicTTL)
-	b.Close()
-	warning := regexp.MustCompile(`^299 - "[^"]+"$`) // the form that the OCI distribution specification requires
-	for _, reference := range []string{"1", digest(t, img)} {
-		for _, method := range []string{http.MethodGet, http.MethodHead} {
-			resp := g.do(t, method, "/v2/acme/app/manifests/"+reference,
-				"Accept", "application/vnd.docker.distribution.manifest.v2+json")
-			body := text(t, resp)
-			// The cache has the tag only for the Accept header of the pull.
-			if reference == "1" {
-				if resp.StatusCode != http.StatusBadGateway {
-					t.Errorf("%s of a tag with another Accept: got %s, want 502", method, resp.Status)
-				}
-				continue
-			}
-			if resp.StatusCode != http.StatusOK || !warning.MatchString(resp.Header.Get("Warning")) || method == http.MethodGet && body == "" {
-				t.Errorf("%s %s: got %s %v, want 200 with a warning", method, reference, resp.Status, resp.Header)
-			}
-		}
+	for failure, status := range map[string]string{"refuse": "502", "hang": "504", "503": "503", "429": "429"} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			byDigest := "manifests/" + sum("a")
+			s.answers["/manifests/1"] = "200 a"
+			s.expect(getTag, "200 a")
+			time.Sleep(59 * time.Minute)
+			s.expect("GET "+byDigest, "200 a after []")
+			time.Sleep(22 * time.Hour)
+			s.answers = map[string]string{"r.test": failure}
+			s.expect(getTag, "200 stale a")
+			s.expect(headTag, "200 stale")
+			s.expect(getTag+"|Accept: other/type", status)
+			time.Sleep(61 * time.Minute)
+			s.expect(getTag, status)
+			s.expect("GET "+byDigest, "200 stale a") // its content can't have changed
+		})
 	}
-	if got, err := crane.Digest(g.host()+"/acme/app:1", crane.Insecure); err != nil || got != digest(t, img) {
-		t.Errorf("crane: got digest %s, error %v", got, err)
-	}
-	g.manifests.age(staleTagLimit)
-	if _, err := crane.Digest(g.host()+"/acme/app:1", crane.Insecure); err == nil {
-		t.Error("a tag older than staleTagLimit was served")
+}
+
+func TestCacheForgetsWhatWasDeletedOrMadePrivate(t *testing.T) {
+	for answer, want := range map[string][2]string{"404": {"404", "200"}, "410": {"404", "200"}, "401": {"401", "502"}, "403": {"403", "502"}} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.answers["/manifests/1"] = "200 a"
+			s.expect(getTag, "200 a")
+			time.Sleep(tagTTL)
+			s.answers["/manifests/1"] = answer
+			s.expect(getTag, want[0])
+			s.answers = map[string]string{"r.test": "refuse"}
+			s.expect(getTag, "502")
+			s.expect("GET manifests/"+sum("a"), want[1])
+			s.answers = map[string]string{"/manifests/1": "200 a"}
+			s.expect(getTag, "200 a")
+			s.expect(getTag, "200 a after []")
+		})
 	}
 }
 
 func TestRegistryFailuresAreRecorded(t *testing.T) {
-	status := http.StatusServiceUnavailable
-	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
-	defer registry.Close()
-	for _, test := range []struct {
-		name, method string
-		status       int
-		private      bool
-		want         int // status of the event; 0: none
+	for _, tt := range []struct {
+		request, answer string
+		private         bool
+		want            int // status of the event; 0: none
 	}{
-		{"unavailable", http.MethodGet, 503, false, 502},
-		{"unavailable, HEAD as containerd sends it", http.MethodHead, 503, false, 502},
-		{"access denied", http.MethodGet, 403, false, 403},
-		{"access denied to a client that must log in", http.MethodGet, 403, true, 0},
-		{"unknown version", http.MethodGet, 404, false, 0},
+		{getTag, "503", false, 503},
+		{headTag, "500", false, 502}, // as containerd sends it
+		{getTag, "429", false, 429},
+		{getTag, "403", false, 403},
+		{getTag, "403", true, 0}, // the client must log in
+		{getTag, "404", false, 0},
+		{"GET blobs/" + someSHA256, "503", false, 0},
 	} {
-		status = test.status
-		g := newGateway(t, host(catalog.Image{Registry: hostPort(registry), Repository: "acme/app", PlainHTTP: true, PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: test.private}}))
-		resp := g.do(t, test.method, "/v2/acme/app/manifests/1")
-		resp.Body.Close()
-		got := g.takeEvents()
-		if test.want == 0 {
-			if len(got) != 0 {
-				t.Errorf("%s: got events %+v, want none", test.name, got)
+		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: tt.private}}, func(s *script) {
+			s.answers["r.test"] = tt.answer
+			s.ask(tt.request)
+			var want []event.Event
+			if tt.want != 0 {
+				want = []event.Event{{Type: event.ManifestFetch, Reference: "1", Status: tt.want, OriginHost: "r.test", Uncounted: event.Failed}}
 			}
-			continue
-		}
-		if len(got) != 1 || got[0].Uncounted != event.Failed || got[0].Status != resp.StatusCode || got[0].OriginHost != hostPort(registry) || got[0].Reference != "1" {
-			t.Errorf("%s: got status %d and events %+v, want one failed event", test.name, resp.StatusCode, got)
-		}
+			if !reflect.DeepEqual(s.events, want) {
+				s.t.Errorf("%+v: got the events %+v", tt, s.events)
+			}
+		})
 	}
 }
 
 func TestRetryAfterIsRespected(t *testing.T) {
-	var gets atomic.Int64
-	b := newBackend(t, withQuota(1, &gets), withTokens)
-	one, two := image(t), image(t)
-	b.pushDirect(t, "acme/app:1", one)
-	b.pushDirect(t, "acme/app:2", two)
-	g := newGateway(t, host(b.image("acme/app")))
-	get := func(reference string) *http.Response {
-		resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+reference)
-		_ = text(t, resp)
-		return resp
-	}
-	_ = get("1")
-	for range 5 {
-		resp := get("2")
-		if after := resp.Header.Get("Retry-After"); resp.StatusCode != http.StatusTooManyRequests || after != "3600" {
-			t.Errorf("got %s, Retry-After %q; want 429 and 3600", resp.Status, after)
-		}
-	}
-	if n := gets.Load(); n != 2 {
-		t.Errorf("got %d GETs, want 2", n)
-	}
-	g.manifests.age(tagTTL)
-	if resp := get("1"); resp.StatusCode != http.StatusOK || resp.Header.Get("Warning") != "" {
-		t.Errorf("cached manifest: got %s %v, want 200 without a warning", resp.Status, resp.Header)
-	}
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.answers = map[string]string{"/manifests/1": "200 a", "/manifests/2": "429|Retry-After: 3600"}
+		s.expect(getTag, "200 a")
+		s.expect("GET manifests/2", "429 3600 after [GET]")
+		time.Sleep(time.Minute)
+		s.expect("GET manifests/2", "429 3540 after []")
+		s.expect(getTag, "200 a after [HEAD]")
+		time.Sleep(59 * time.Minute)
+		s.expect("GET manifests/2", "429 3600 after [GET]")
+	})
 }
 
-func TestCacheIsNotServedOnceRepositoryIsPrivate(t *testing.T) {
-	img := image(t)
-	b, g := newImageGateway(t, img)
-	status := func(reference string) int {
-		resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+reference)
-		_ = text(t, resp)
-		return resp.StatusCode
-	}
-	if status("1") != http.StatusOK || status(digest(t, img)) != http.StatusOK {
-		t.Fatal("pull of the public repository failed")
-	}
-	b.lifetime = -time.Second // new tokens are already expired
-	b.valid.Clear()
-	g.manifests.age(tagTTL)
-	if got := status("1"); got != http.StatusUnauthorized {
-		t.Errorf("by tag: got status %d, want 401", got)
-	}
-	if got := status(digest(t, img)); got != http.StatusUnauthorized {
-		t.Errorf("by digest: got status %d, want 401", got)
-	}
-	b.Close()
-	for _, reference := range []string{"1", digest(t, img)} {
-		if got := status(reference); got != http.StatusUnauthorized && got != http.StatusBadGateway {
-			t.Errorf("%s while the registry is down: got status %d, want 401 or 502", reference, got)
-		}
+func TestLargeManifestsAreNotCached(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		largest := "200 " + strings.Repeat("x", maxKept)
+		s.answers = map[string]string{"/manifests/1": largest, "/manifests/2": largest + "x"}
+		s.expect(getTag, largest+" after [GET]")
+		s.expect(getTag, largest+" after []")
+		s.expect("GET manifests/2", largest+"x after [GET GET]")
+		s.expect("GET manifests/2", largest+"x after [GET]")
+	})
+}
+
+func TestQuotaOfAStoredCredentialServesOnlyThePublicManifest(t *testing.T) {
+	for answer, want := range map[string]string{"200 a": "200 a", "200 private": "429", "500 a": "429", "refuse": "429"} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			vault := newMemoryVault(s.t)
+			vault.store("acme", "r.test", Credential{ID: "c", Username: "bot", Password: "right"})
+			s.vault, s.answers = vault, map[string]string{
+				"r.test": withToken, "/token": `200 {"token": "anybody"}`, "as " + basicHeader("bot", "right") + " /token": `200 {"token": "bot"}`,
+				"HEAD /manifests/1": "200 a", "GET /manifests/1": "429", "as bot /manifests/" + sum("a"): answer,
+			}
+			s.expect(getTag, want)
+		})
 	}
 }
 
@@ -329,38 +247,13 @@ func TestManifestNotModified(t *testing.T) {
 	}
 }
 
-func TestLargeManifestsAreNotCached(t *testing.T) {
-	body := `{"schemaVersion":2,"x":"` + strings.Repeat("x", 2*maxKept) + `"}`
-	var gets atomic.Int64
-	b := newBackend(t, func(_ *backend, next http.Handler) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if strings.Contains(r.URL.Path, "/manifests/") {
-				gets.Add(1)
-				w.Header().Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
-				_, _ = w.Write([]byte(body))
-				return
-			}
-			next.ServeHTTP(w, r)
-		})
-	}, withTokens)
-	g := newGateway(t, host(b.image("acme/app")))
-	for range 3 {
-		resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1")
-		if text(t, resp) != body {
-			t.Errorf("got %s with another body", resp.Status)
-		}
-	}
-	if _, cached := g.manifests.kept.Size(); gets.Load() != 4 || cached != 0 {
-		t.Errorf("got %d GETs and %d cached manifests, want 4 and none", gets.Load(), cached)
-	}
-}
-
 func TestManifestCacheSizeIsLimited(t *testing.T) {
 	m := newManifests()
+	body := make([]byte, maxKept)
 	for i := range 1000 {
 		key := manifestKey{endpoint: endpoint{"https", "a", "x"}, reference: fmt.Sprintf("sha256:%d", i)}
-		m.keep(key, &cachedManifest{digest: key.reference, body: make([]byte, maxKept)})
-		m.keep(key, &cachedManifest{digest: key.reference, body: make([]byte, maxKept)}) // replaces it
+		m.keep(key, &cachedManifest{digest: key.reference, body: body})
+		m.keep(key, &cachedManifest{digest: key.reference, body: body}) // replaces it
 		m.confirm(key.endpoint, key.reference)
 	}
 	if bytes, n := m.kept.Size(); bytes > maxKeptBytes || bytes != int64(n)*(maxKept+keptOverhead) || n < 200 {
@@ -372,7 +265,7 @@ func TestNormalAccept(t *testing.T) {
 	if normalAccept("b/c, A/B;q=0.5,b/c") != normalAccept("a/b;q=0.5 , b/c") {
 		t.Error("types in another order give another key")
 	}
-	if long := normalAccept(strings.Repeat("a/b,c/d", 1000) + ",x"); len(long) > 1<<10 {
+	if long := normalAccept(strings.Repeat("a/b", 1000) + ",x"); len(long) > 1<<10 {
 		t.Errorf("got a key of %d bytes, want at most 1024", len(long))
 	}
 	if normalAccept("") == normalAccept("*/*") {

@@ -168,13 +168,13 @@ func (s *tokenServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	s.anonymous.Add(1)
-	_ = json.NewEncoder(w).Encode(map[string]any{"token": s.token(granted...), "expires_in": 60})
+	_ = json.NewEncoder(w).Encode(map[string]any{"token": s.token(granted...), "expires_in": 3600})
 }
 
 func (s *tokenServer) token(granted ...tokenAccess) string {
 	now := time.Now()
 	return s.sign(map[string]any{
-		"iss": "tokens", "sub": "", "aud": "test", "exp": now.Add(time.Minute).Unix(), "nbf": now.Add(-time.Minute).Unix(),
+		"iss": "tokens", "sub": "", "aud": "test", "exp": now.Add(time.Hour).Unix(), "nbf": now.Add(-time.Minute).Unix(),
 		"iat": now.Unix(), "jti": strconv.FormatInt(now.UnixNano(), 36), "access": append([]tokenAccess{}, granted...),
 	})
 }

@@ -2,9 +2,8 @@ package container
 
 import (
 	"net/http"
-	"net/http/httptest"
-	"strings"
 	"testing"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
@@ -12,80 +11,51 @@ import (
 )
 
 func TestFailoverToAnotherRegistry(t *testing.T) {
-	idx := index(t)
-	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusServiceUnavailable)
-	}))
-	defer broken.Close()
-	unreachable := httptest.NewServer(nil)
-	unreachable.Close()
-	unpaid := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusPaymentRequired)
-	}))
-	defer unpaid.Close()
-	rateLimited := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/v2/" {
-			w.Header().Set("Retry-After", "60")
-			w.WriteHeader(http.StatusTooManyRequests)
-		}
-	}))
-	defer rateLimited.Close()
-	for name, first := range map[string]string{
-		"service unavailable": hostPort(broken), "connection refused": hostPort(unreachable),
-		"payment required": hostPort(unpaid), "rate limit": hostPort(rateLimited),
-	} {
-		t.Run(name, func(t *testing.T) {
-			b := newBackend(t, withTokens)
-			b.pushDirect(t, "acme/app:1", idx)
-			g := newGateway(t, host(catalog.Image{
-				Registry: first, FailoverRegistries: []string{b.host()}, Repository: "acme/app", PlainHTTP: true,
-			}))
-			if got, want := g.pull(t, "acme/app:1"), childOf(t, idx); got != want {
-				t.Errorf("pulled %s, want %s", got, want)
+	for failure, status := range map[string]string{"503": "503", "refuse": "502", "hang": "504", "402": "402", "429|Retry-After: 60": "429"} {
+		scripted(t, catalog.Image{FailoverRegistries: []string{"lacking.test", "copy.test"}}, func(s *script) {
+			s.answers = map[string]string{"r.test": failure, "copy.test/v2/acme/app/manifests/1": "200 a", "copy.test/v2/acme/app/blobs/" + sum("b"): "200 b"}
+			s.expect(getTag, "200 a")
+			s.expect("GET blobs/"+sum("b"), "200 b")
+			if len(s.events) != 2 || s.events[0].OriginHost != "copy.test" || s.events[1].OriginHost != "copy.test" {
+				s.t.Errorf("%s: got the events %+v, want two at copy.test", failure, s.events)
 			}
-			for _, e := range g.takeEvents() {
-				if e.OriginHost != b.host() {
-					t.Errorf("got event %+v, want origin host %s", e, b.host())
-				}
-			}
-			// The first registry may have what the failover lacks.
-			for _, path := range []string{"/v2/acme/app/manifests/other", "/v2/acme/app/blobs/sha256:" + strings.Repeat("0", 64)} {
-				if resp := g.do(t, http.MethodGet, path); resp.StatusCode == http.StatusNotFound {
-					t.Errorf("%s: got %s, want the first registry's failure", path, resp.Status)
-				}
-			}
+			// The first registry may have what the others lack.
+			s.expect("GET manifests/other", status)
+			s.expect("GET blobs/"+someSHA256, status)
 		})
 	}
 }
 
-func TestLayersComeFromTheFailoverThatHasThem(t *testing.T) {
-	unreachable := httptest.NewServer(nil)
-	unreachable.Close()
-	lacking, complete := newBackend(t, withTokens), newBackend(t, withTokens)
-	idx := index(t)
-	complete.pushDirect(t, "acme/app:1", idx)
-	g := newGateway(t, host(catalog.Image{
-		Registry: hostPort(unreachable), FailoverRegistries: []string{lacking.host(), complete.host()}, Repository: "acme/app", PlainHTTP: true,
-	}))
-	if got, want := g.pull(t, "acme/app:1"), childOf(t, idx); got != want {
-		t.Errorf("pulled %s, want %s", got, want)
-	}
+func TestNotFoundDoesNotFailOver(t *testing.T) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"copy.test"}}, func(s *script) {
+		s.answers["copy.test"] = "200 a"
+		s.expect(getTag, `404 {"errors":[{"code":"MANIFEST_UNKNOWN" after [GET]`)
+	})
 }
 
-func TestNotFoundDoesNotFailOver(t *testing.T) {
-	first, second := newBackend(t, withTokens), newBackend(t, withTokens)
-	first.pushDirect(t, "acme/app:1", image(t))
-	second.pushDirect(t, "acme/app:2", image(t))
-	g := newGateway(t, host(catalog.Image{
-		Registry: first.host(), FailoverRegistries: []string{second.host()}, Repository: "acme/app", PlainHTTP: true,
-	}))
-	resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/2")
-	if body := text(t, resp); resp.StatusCode != http.StatusNotFound || !strings.Contains(body, codeManifestUnknown) {
-		t.Errorf("got %s %s, want 404 and %s", resp.Status, body, codeManifestUnknown)
-	}
-	if n := len(second.takeRequests()); n != 0 {
-		t.Errorf("second registry got %d requests, want none", n)
-	}
+func TestRegistriesThatAreDownAreSkippedUnlessAllAre(t *testing.T) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"copy.test"}}, func(s *script) {
+		s.answers = map[string]string{"r.test": "200 a", "copy.test": "200 a", "copy.test/v2/acme/app/manifests/2": "404"}
+		s.down["r.test"] = true
+		s.expect(getTag, "302 https://copy.test/v2/acme/app/manifests/1")
+		s.expect("GET manifests/2", "502")
+		s.down["copy.test"] = true
+		s.expect("GET manifests/2", "302 https://r.test/")
+	})
+}
+
+func TestClientsAreOnlyRedirectedToAMirrorThatHasTheImage(t *testing.T) {
+	image := catalog.Image{Registry: "docker.io", Repository: "alpine", Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "m.test"}}}
+	scripted(t, image, func(s *script) {
+		s.answers = map[string]string{"/v2/": "200", dockerHub.host: "200 a", "m.test/v2/library/alpine/manifests/1": "200 a", "m.test/v2/alpine/manifests/2": "200 b"}
+		s.expect(getTag, "302 https://m.test/v2/library/alpine/manifests/1") // a mirror that pulls through
+		s.expect("GET manifests/2", "302 https://m.test/v2/alpine/manifests/2")
+		s.expect("GET manifests/3", "302 https://"+dockerHub.host+"/v2/library/alpine/manifests/3")
+		s.answers["m.test/v2/alpine/manifests/3"] = "200 c"
+		s.expect("GET manifests/3", "302 https://"+dockerHub.host+" after []")
+		time.Sleep(hasTagTTL)
+		s.expect("GET manifests/3", "302 https://m.test/")
+	})
 }
 
 func TestClientsPullFromTheirMirror(t *testing.T) {
@@ -116,24 +86,5 @@ func TestClientsPullFromTheirMirror(t *testing.T) {
 	}
 	if digest, _ := fresh.Digest(); digestAt("2", "CN") != digest.String() {
 		t.Error("a tag missing from the mirror was not pulled from the main registry")
-	}
-}
-
-func TestImagesMissingFromMirror(t *testing.T) {
-	general, mirror := newBackend(t), newBackend(t)
-	old, fresh := index(t), index(t)
-	mirror.pushDirect(t, "acme/app:1", old)
-	general.pushDirect(t, "acme/app:2", fresh)
-	g := newGateway(t, host(catalog.Image{
-		Registry: general.host(), Repository: "acme/app", PlainHTTP: true,
-		Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: mirror.host()}},
-	}))
-	g.locate = func(*http.Request) catalog.Place { return catalog.Place{Country: "CN"} }
-	for range 2 {
-		for tag, want := range map[string]v1.ImageIndex{"1": old, "2": fresh} {
-			if got := g.pull(t, "acme/app:"+tag); got != childOf(t, want) {
-				t.Errorf("tag %s: pulled %s, want %s", tag, got, childOf(t, want))
-			}
-		}
 	}
 }

@@ -102,9 +102,7 @@ func TestFirstPullCreatesPackage(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- g.Serve(ctx) }()
-			for len(packages.names()) == 0 {
-				time.Sleep(time.Millisecond)
-			}
+			waitUntil(t, "a package is created", func() bool { return len(packages.names()) > 0 })
 			cancel()
 			if err := <-done; !errors.Is(err, context.Canceled) {
 				t.Error(err)

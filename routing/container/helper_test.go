@@ -1,7 +1,9 @@
 package container
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -116,18 +118,21 @@ func newGateway(t testing.TB, h images, opts ...func(*origin.Options)) *gateway 
 	g.Config.ErrorLog = log.New(io.Discard, "", 0)
 	t.Cleanup(func() {
 		g.Server.Close()
-		pool.CloseIdle()
-		// All connections to registries must be closed, even after errors.
-		deadline := time.Now().Add(30 * time.Second)
-		for connections(t, metrics) > 0 {
-			if time.Now().After(deadline) {
-				t.Errorf("%v connections to registries are still open", connections(t, metrics))
-				return
-			}
-			time.Sleep(time.Millisecond)
-		}
+		waitUntil(t, "all connections to registries are closed", func() bool {
+			pool.CloseIdle()
+			return connections(t, metrics) == 0
+		})
 	})
 	return g
+}
+
+func waitUntil(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("gave up waiting until " + what)
+		}
+	}
 }
 
 // newImageGateway starts a registry that requires tokens, with what as acme/app:1, and a gateway that
@@ -256,7 +261,7 @@ type backend struct {
 // newBackend starts a registry behind middleware, of which the last is called first.
 func newBackend(t testing.TB, wrap ...func(b *backend, next http.Handler) http.Handler) *backend {
 	t.Helper()
-	b := &backend{lifetime: time.Minute}
+	b := &backend{lifetime: time.Hour}
 	b.open = withNextLink(inprocess.New(inprocess.Logger(log.New(io.Discard, "", 0)), inprocess.WithReferrersSupport(true)))
 	handler := b.open
 	for _, w := range wrap {
@@ -331,13 +336,13 @@ func (b *backend) serveToken(w http.ResponseWriter, r *http.Request) {
 	value := rawToken()
 	b.valid.Store(value, time.Now().Add(b.lifetime))
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = io.WriteString(w, `{"token":"`+value+`","expires_in":60}`)
+	_, _ = io.WriteString(w, `{"token":"`+value+`","expires_in":3600}`)
 }
 
 var tokenCount atomic.Int64
 
 func rawToken() string {
-	return "token-" + strings.Repeat("x", 20) + string(rune('a'+tokenCount.Add(1)%26)) + time.Now().Format("150405.000000000")
+	return fmt.Sprint("token-", tokenCount.Add(1))
 }
 
 // withCDN redirects requests for blobs to a signed URL at cdn.
@@ -379,9 +384,14 @@ func push(t testing.TB, to string, what remote.Taggable, opts ...remote.Option) 
 // pushDirect pushes an image or index, bypassing the registry's middleware.
 func (b *backend) pushDirect(t testing.TB, repository string, what remote.Taggable) {
 	t.Helper()
-	open := httptest.NewServer(b.open)
-	defer open.Close()
-	push(t, hostPort(open)+"/"+repository, what)
+	push(t, "registry.test/"+repository, what, remote.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
+		w, served := httptest.NewRecorder(), r.Clone(r.Context())
+		served.Body = cmp.Or(r.Body, io.ReadCloser(http.NoBody))
+		b.open.ServeHTTP(w, served)
+		resp := w.Result()
+		resp.Request = r
+		return resp, nil
+	})))
 }
 
 // image returns a small random image.

@@ -2,6 +2,7 @@ package container
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,11 +27,6 @@ func shortTimeouts(o *origin.Options) {
 // the header.
 func shortIdleTimeout(o *origin.Options) {
 	o.HeaderTimeout, o.IdleTimeout = time.Minute, 100*time.Millisecond
-}
-
-// longTimeouts is for tests of other limits, which must not time out on slow machines.
-func longTimeouts(o *origin.Options) {
-	o.HeaderTimeout, o.IdleTimeout = time.Minute, time.Minute
 }
 
 // newScriptedRegistry starts a registry that calls respond for each request for a
@@ -121,7 +116,7 @@ func TestHostileRegistries(t *testing.T) {
 		code     string
 		header   map[string]string
 		body     string                // where status is 200
-		timeouts func(*origin.Options) // nil: longTimeouts
+		timeouts func(*origin.Options) // nil: long ones
 	}{
 		{name: "no response", timeouts: shortTimeouts, respond: sendThenHang(""), status: 504, code: codeUnavailable},
 		{name: "hangs in the header", timeouts: shortTimeouts, respond: sendThenHang("HTTP/1.1 200 OK\r\nContent-"), status: 504, code: codeUnavailable},
@@ -173,6 +168,10 @@ func TestHostileRegistries(t *testing.T) {
 		{name: "endless error body", respond: sendForever("HTTP/1.1 404 Not Found\r\nTransfer-Encoding: chunked\r\n\r\n", chunk), status: 404, code: codeManifestUnknown},
 		{name: "invalid error code", respond: send(response("HTTP/1.1 404 Not Found\r\n", `{"errors":[{"code":"<b>","message":"`+strings.Repeat("a", 4096)+`"}]}`)), status: 404, code: codeManifestUnknown},
 		{name: "another error code", respond: send(response("HTTP/1.1 404 Not Found\r\n", `{"errors":[{"code":"NAME_UNKNOWN","message":"no such thing"}]}`)), status: 404, code: codeNameUnknown},
+		{name: "deleted image", path: "/tags/list", respond: send(response("HTTP/1.1 410 Gone\r\n", "")), status: 404, code: codeNameUnknown},
+		{name: "manifest doesn't match a SHA-512", path: "/manifests/sha512:" + strings.Repeat("0", 128), respond: send(response(okHeader, goodManifest)), status: 502, code: codeUnavailable},
+		{name: "blob redirect without Location", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 307 Temporary Redirect\r\n", "")), status: 502, code: codeUnavailable},
+		{name: "encoded blob", path: "/blobs/" + someSHA256, respond: send(response(okHeader+"Content-Encoding: br\r\n", "x")), status: 200, body: "x", header: map[string]string{"Content-Encoding": "br"}},
 		{name: "forbidden", respond: send(response("HTTP/1.1 403 Forbidden\r\n", "")), status: 403, code: codeDenied},
 		{name: "HEAD not supported", method: "HEAD", respond: send(response("HTTP/1.1 405 Method Not Allowed\r\n", "")), status: 405},
 		{name: "malformed challenge", respond: send(response("HTTP/1.1 401 Unauthorized\r\nWww-Authenticate: Bearer realm=\"\r\n", "")), status: 401, code: codeUnauthorized},
@@ -187,16 +186,10 @@ func TestHostileRegistries(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.timeouts == nil {
-				tt.timeouts = longTimeouts
+				tt.timeouts = func(*origin.Options) {}
 			}
 			g := newGateway(t, host(catalog.Image{Name: "app", Registry: newScriptedRegistry(t, tt.respond), Repository: "acme/app", PlainHTTP: true}), tt.timeouts)
-			path, method := tt.path, tt.method
-			if path == "" {
-				path = "/manifests/1"
-			}
-			if method == "" {
-				method = http.MethodGet
-			}
+			path, method := cmp.Or(tt.path, "/manifests/1"), cmp.Or(tt.method, http.MethodGet)
 			resp := g.do(t, method, "/v2/app"+path)
 			body := text(t, resp)
 			if resp.StatusCode != tt.status {
@@ -237,7 +230,7 @@ func TestTruncatedBlobsAbortTheConnection(t *testing.T) {
 		"hangs between chunks":        sendThenHang("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nsome\r\n"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := newGateway(t, host(catalog.Image{Registry: newScriptedRegistry(t, respond), Repository: "acme/app", PlainHTTP: true}), shortTimeouts)
+			g := newGateway(t, host(catalog.Image{Registry: newScriptedRegistry(t, respond), Repository: "acme/app", PlainHTTP: true}), shortIdleTimeout)
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.URL+"/v2/acme/app/blobs/"+someSHA256, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -254,30 +247,19 @@ func TestTruncatedBlobsAbortTheConnection(t *testing.T) {
 	}
 }
 
-func TestHungRegistryIsTriedOnce(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = listener.Close() }()
-	var connections atomic.Int64
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
+func TestServersThatHangAreWaitedForOnce(t *testing.T) {
+	for _, tt := range []struct {
+		hangs, request string
+		limit          time.Duration
+	}{{"/v2/", getTag, probeTimeout}, {"/token", getTag, tokenTimeout}, {"/manifests/1", getTag, wholeTimeout}, {"/tags/list", "GET tags/list", wholeTimeout}} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.answers = map[string]string{"/v2/": withToken, "/token": `200 {"token": "t"}`}
+			s.answers[tt.hangs] = "hang"
+			began := time.Now()
+			if s.expect(tt.request, `504 {"errors":[{"code":"UNAVAILABLE"`); time.Since(began).Round(time.Second) != tt.limit {
+				s.t.Errorf("%s hangs: the client waited %s, want %s", tt.hangs, time.Since(began), tt.limit)
 			}
-			connections.Add(1)
-			defer func() { _ = conn.Close() }()
-		}
-	}()
-	g := newGateway(t, host(catalog.Image{Registry: listener.Addr().String(), Repository: "acme/app", PlainHTTP: true}), shortTimeouts)
-	resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1")
-	if body := text(t, resp); resp.StatusCode != http.StatusGatewayTimeout || !strings.Contains(body, codeUnavailable) {
-		t.Errorf("got %s %s, want 504 and %s", resp.Status, body, codeUnavailable)
-	}
-	if n := connections.Load(); n != 1 {
-		t.Errorf("got %d connections, want 1", n)
+		})
 	}
 }
 
@@ -291,25 +273,6 @@ func TestPrivateAddressesAreRefused(t *testing.T) {
 	}
 	if n := len(b.takeRequests()); n != 0 {
 		t.Errorf("registry got %d requests, want none", n)
-	}
-}
-
-func TestHungTokenServerTimesOut(t *testing.T) {
-	release := make(chan struct{})
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/token" {
-			<-release
-			return
-		}
-		w.Header().Set("Www-Authenticate", `Bearer realm="http://`+r.Host+`/token"`)
-		w.WriteHeader(http.StatusUnauthorized)
-	}))
-	defer server.Close()
-	defer close(release)
-	g := newGateway(t, host(catalog.Image{Registry: hostPort(server), Repository: "acme/app", PlainHTTP: true}), shortTimeouts)
-	resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1")
-	if body := text(t, resp); resp.StatusCode != http.StatusGatewayTimeout {
-		t.Errorf("got %s %s, want 504", resp.Status, body)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -80,12 +81,13 @@ func TestWrongPasswordsAreRarelyResent(t *testing.T) {
 		if b.failed != 1 {
 			t.Errorf("registry rejected %d of 50 simultaneous logins, want 1", b.failed)
 		}
-		for range 3600 {
-			b.login(aliceAddress, "alice", "wrong")
-			time.Sleep(time.Second)
-		}
-		if b.failed > 10 {
-			t.Errorf("registry rejected %d logins in an hour, want at most 10", b.failed)
+		for i, minutes := range []time.Duration{1, 2, 4, 8, 15, 15} {
+			for after, later := range []time.Duration{minutes*time.Minute - time.Second, time.Second} {
+				time.Sleep(later)
+				if b.login(aliceAddress, "alice", "wrong"); b.failed != 1+i+after {
+					t.Fatalf("around the end of a pause of %d minutes: the registry has rejected %d logins, want %d", minutes, b.failed, 1+i+after)
+				}
+			}
 		}
 		for _, address := range []string{aliceAddress, bobAddress} {
 			if w := b.login(address, "alice", "right"); w.Code != http.StatusOK {
@@ -188,4 +190,72 @@ func TestRejectedStoredPasswordIsRarelyResent(t *testing.T) {
 			t.Errorf("new stored password: got status %d, want 200", got)
 		}
 	})
+}
+
+func TestOutageOfALoginIsNoWrongPassword(t *testing.T) {
+	const unchecked, basic = `401 {"errors":[{"code":"UNAUTHORIZED","message":"cannot check`, `401|Www-Authenticate: Basic realm="x"`
+	for _, tt := range []struct{ challenge, answer, want string }{
+		{withToken, "503", unchecked},
+		{withToken, "refuse", unchecked},
+		{withToken, "hang", unchecked},
+		{withToken, "200 <html>", unchecked},
+		{withToken, "302|Location: https://other.test/", unchecked}, // it would get the password
+		{withToken, "429|Retry-After: 7", "429 7"},
+		{basic, "503", unchecked},
+		{basic, "refuse", unchecked},
+		{"refuse", "", unchecked},
+		{"401|Www-Authenticate: Negotiate", "", unchecked},
+	} {
+		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+			login := func(password int, answer, want string) {
+				authorization := basicHeader("alice", fmt.Sprint(password))
+				s.answers = map[string]string{"r.test": tt.challenge, "other.test": "200", "as " + authorization + " /token": answer, "as " + authorization + " /v2/": answer}
+				s.expect("GET /token?scope=repository:app:pull|Authorization: "+authorization, want)
+			}
+			for password := range maxFailures + 1 {
+				login(password, tt.answer, tt.want)
+			}
+			if time.Sleep(7 * time.Second); tt.answer != "" {
+				login(maxFailures, `200 {"token": "t"}`, `200 {"token":`)
+			}
+		})
+	}
+}
+
+func TestFailuresOfAStoredCredentialAreNotTheClients(t *testing.T) {
+	for answer, want := range map[string]string{"503": "502", "401": "403", `200 {"token": "refused"}`: "403"} {
+		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}, func(s *script) {
+			vault := newMemoryVault(s.t)
+			vault.addToken(gatewayToken, "acme")
+			vault.store("acme", "r.test", Credential{ID: "c", Username: "bot", Password: "x", ServePrivate: true})
+			s.vault, s.answers = vault, map[string]string{"r.test": withToken, "/token": answer}
+			s.expect(getTag+"|Authorization: "+basicHeader("x", gatewayToken), want)
+			if list := s.Problems(); (len(list) == 1 && list[0].RefusesPassword()) != (answer == "401") {
+				s.t.Errorf("%s: got the problems %+v", answer, list)
+			}
+			if time.Sleep(problemTTL); s.Problems() != nil {
+				s.t.Errorf("%s: a problem is listed an hour later", answer)
+			}
+		})
+	}
+}
+
+func TestPasswordsOnlyReachTrustedTokenServers(t *testing.T) {
+	for _, tt := range []struct {
+		registry, tokenHost, realm string
+		want                       bool
+	}{
+		{"r.test", "", "https://R.test:443/token", true},
+		{"r.test", "", "http://r.test/token", false},
+		{"r.test", "", "https://user@r.test/token", false},
+		{"r.test", "auth.test:443", "https://auth.test/token", true},
+		{"r.test", "auth.test", "https://r.test/token", false},
+		{"r.test", "", "https://auth.docker.io/token", false},
+		{"docker.io", "", "https://auth.docker.io/token", true},
+	} {
+		realm, _ := url.Parse(tt.realm)
+		if got := new(Handler).mayReceive(realm, loginRequest{at: resolve(tt.registry, "a", false), credentialPolicy: credentialPolicy{true, tt.tokenHost}}); got != tt.want {
+			t.Errorf("%+v: got %v", tt, got)
+		}
+	}
 }

@@ -338,7 +338,7 @@ func TestStoredCredentialRaisesQuotaOfPublicImages(t *testing.T) {
 	var tags []string
 	for tag := range strings.FieldsSeq("a b c d e f g h") {
 		tags = append(tags, tag)
-		v.pushDirect(t, "acme/open:"+tag, index(t))
+		v.pushDirect(t, "acme/open:"+tag, image(t))
 	}
 	v.pushDirect(t, "acme/secret:1", image(t))
 	g := newGateway(t, host(

@@ -85,6 +85,9 @@ func TestServeHTTPWithCompiledTable(t *testing.T) {
 }
 
 func TestSkopeoCopiesThroughTheGateway(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs in make e2e-full: needs a container client")
+	}
 	skopeo, err := exec.LookPath("skopeo")
 	if err != nil {
 		t.Skip("skopeo is not installed (apt-get install skopeo)")

@@ -41,7 +41,7 @@ func TestDigestPullIsRecordedWithRequestedTag(t *testing.T) {
 				if resp := g.do(t, http.MethodHead, "/v2/acme/app/manifests/"+tag, "User-Agent", agent, "Accept", anyManifest); resp.StatusCode != want {
 					t.Fatalf("HEAD of %s: got %s, want %d", tag, resp.Status, want)
 				}
-				g.waitForIntents(t)
+				waitUntil(t, "all tags are resolved", func() bool { return len(g.tagRequests.slots) == 0 })
 			}
 			head("1.2", "docker/1")
 			head("latest", "docker/2")
@@ -63,16 +63,6 @@ func TestDigestPullIsRecordedWithRequestedTag(t *testing.T) {
 				t.Errorf("digest without a tag: got version %q, want 2.0 or none", got)
 			}
 		})
-	}
-}
-
-// waitForIntents waits until all tags are resolved.
-func (g *gateway) waitForIntents(t *testing.T) {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); len(g.tagRequests.slots) > 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("a tag is still being resolved")
-		}
 	}
 }
 

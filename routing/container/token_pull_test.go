@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -52,26 +51,6 @@ func TestExpiredTokenIsReplacedOnce(t *testing.T) {
 	b.lifetime = -time.Second // new tokens are already expired
 	if status := get(); status != http.StatusUnauthorized || b.tokens.Load() != 3 {
 		t.Errorf("new token rejected: got status %d and %d token requests, want 401 and 3", status, b.tokens.Load())
-	}
-}
-
-func TestManyPullsShareOneToken(t *testing.T) {
-	b, g := newImageGateway(t, image(t))
-	var wg sync.WaitGroup
-	for range 100 {
-		wg.Go(func() {
-			resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1")
-			if body := text(t, resp); resp.StatusCode != http.StatusOK {
-				t.Errorf("got %s %s, want 200", resp.Status, body)
-			}
-		})
-	}
-	wg.Wait()
-	if n := b.tokens.Load(); n != 1 {
-		t.Errorf("got %d token requests, want 1", n)
-	}
-	if n := len(countable(g.takeEvents())); n != 100 {
-		t.Errorf("got %d countable events, want 100", n)
 	}
 }
 

@@ -128,3 +128,20 @@ func TestOnlyClientsWithAccessLearnOfAWithdrawal(t *testing.T) {
 		}
 	}
 }
+
+func TestWithdrawnImageStaysStoppedWhileTheRegistryIsDown(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Reason: "stolen token", Previous: "1.1"}}
+		s.answers = map[string]string{"/manifests/latest": "200 bad", "/manifests/1.2": "503", "/manifests/1.1": "200 good"}
+		s.expect("GET manifests/latest", "503") // it can't be told yet
+		s.answers["/manifests/1.2"] = "200 bad"
+		s.expect("GET manifests/latest", "200 good")
+		for _, answers := range []map[string]string{{"/manifests/latest": "200 bad", "/manifests/1.1": "200 good"}, {"r.test": "refuse"}} {
+			time.Sleep(time.Hour)
+			s.answers = answers // the withdrawn tag is deleted, and then the registry goes down
+			if w := s.expect("GET manifests/latest", "200"); w.Body.String() != "good" {
+				s.t.Errorf("got the manifest %q", w.Body)
+			}
+		}
+	})
+}
