@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -23,7 +25,9 @@ import (
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/collect"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/unmatched"
 )
 
 const ownHost = "Host: acme.gateway." + base
@@ -74,8 +78,8 @@ func TestUntrackedRequestsAreServedAndNotRecorded(t *testing.T) {
 				} else if a, b := read(t, res), read(t, tracked); a != b {
 					t.Errorf("got body %q, want %q as for tracked requests", a, b)
 				}
-				if a, b := headerText(got), headerText(want); a != b {
-					t.Errorf("got headers\n%s\nwant those of tracked requests\n%s", a, b)
+				if !reflect.DeepEqual(got, want) {
+					t.Errorf("got headers %v, want those of tracked requests: %v", got, want)
 				}
 				if events := g.recorder.take(); len(events) != 0 {
 					t.Errorf("got events %s, want none", describeAll(events))
@@ -99,19 +103,13 @@ func TestUntrackedRequestsAreServedAndNotRecorded(t *testing.T) {
 	})
 }
 
-func headerText(h http.Header) string {
-	var b bytes.Buffer
-	_ = h.Write(&b)
-	return b.String()
-}
-
 func read(t *testing.T, res *http.Response) string {
 	t.Helper()
-	var b bytes.Buffer
-	if _, err := b.ReadFrom(res.Body); err != nil {
+	body, err := io.ReadAll(res.Body)
+	if err != nil {
 		t.Fatal(err)
 	}
-	return b.String()
+	return string(body)
 }
 
 // If the spool is full, redirects continue without events, and collection returns 503.
@@ -193,11 +191,12 @@ func TestFailover(t *testing.T) {
 		down   []string
 		origin string
 	}{
-		"all up":               {nil, "one.example"},
-		"primary down":         {[]string{"one.example"}, "two.example"},
-		"first two down":       {[]string{"one.example", "two.example"}, "three.example:8443"},
-		"all down":             {[]string{"one.example", "two.example", "three.example:8443"}, "one.example"},
-		"failover origin down": {[]string{"two.example"}, "one.example"},
+		"primary lacks the file": {[]string{"file-1 one.example"}, "two.example"},
+		"all up":                 {nil, "one.example"},
+		"primary down":           {[]string{"one.example"}, "two.example"},
+		"first two down":         {[]string{"one.example", "two.example"}, "three.example:8443"},
+		"all down":               {[]string{"one.example", "two.example", "three.example:8443"}, "one.example"},
+		"failover origin down":   {[]string{"two.example"}, "one.example"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -316,6 +315,10 @@ func TestEventRateLimit(t *testing.T) {
 	if n := len(g.recorder.take()); n != 1000 {
 		t.Errorf("got %d events, want the 1000 of two bodies", n)
 	}
+	g = newTestGateway(t, func(o *routing.Options) { o.RateLimiter = collect.NewRateLimiter(1, collect.DefaultLimits().Objects) })
+	if send(t, g, "POST", "/collect/app", full+"{}", ownHost); send(t, g, "POST", "/collect/app", full, ownHost).StatusCode != 429 || len(g.recorder.take()) != 501 {
+		t.Error("a body that exceeds the rest of the limit was stored")
+	}
 	if res := send(t, g, "POST", "/closed", full, ownHost, "Authorization: Bearer "+validToken); res.StatusCode != 200 {
 		t.Errorf("with a token: got status %d, want 200", res.StatusCode)
 	}
@@ -364,42 +367,50 @@ func TestLogHasNoAddressesOrSecrets(t *testing.T) {
 			t.Errorf("log contains %s:\n%s", secret, text)
 		}
 	}
-	for _, fakeHandler := range []string{`"component":"routing"`, `"kind":"file"`, `"path":"/plain"`, `"status":302`, `"elapsed"`} {
-		if !strings.Contains(text, fakeHandler) {
-			t.Errorf("log does not contain %s:\n%s", fakeHandler, text)
+	for _, part := range []string{`"component":"routing"`, `"kind":"file"`, `"path":"/plain"`, `"status":302`, `"elapsed"`} {
+		if !strings.Contains(text, part) {
+			t.Errorf("log does not contain %s:\n%s", part, text)
 		}
 	}
 }
 
 func TestMetrics(t *testing.T) {
-	g := newTestGateway(t)
-	send(t, g, "GET", "/plain", "", ownHost)
-	send(t, g, "GET", "/plain", "", ownHost, "DNT: 1")
+	var misses unmatched.Counter
+	g := newTestGateway(t, func(o *routing.Options) { o.Unmatched = &misses })
+	many := ""
+	for i := range 130 {
+		many += fmt.Sprint("&v", i, "=1")
+	}
+	send(t, g, "GET", "/plain?"+many[1:], "", ownHost)
+	send(t, g, "GET", "/private", "", "Host: nobody.example", "DNT: 1")
 	send(t, g, "GET", "/nope", "", ownHost)
 	send(t, g, "GET", "/", "", "Host: nobody.example")
 	send(t, g, "GET", "/a.png?x-pxid=nope", "", "Host: static."+base)
 	send(t, g, "POST", "/package-event/install/nope", "{}", ownHost)
 	send(t, g, "GET", "/v2/a/manifests/b", "", "Host: acme.docker."+base)
 	want := map[string]float64{
-		"requests_total file 3xx":         2,
+		"requests_total file 3xx":         1,
 		"requests_total none 4xx":         1,
-		"requests_total unknown-host 4xx": 1,
+		"requests_total unknown-host 4xx": 2,
 		"requests_total pixel 2xx":        1,
 		"requests_total npm-install 4xx":  1,
 		"requests_total image 4xx":        1,
 		"unmatched_total none":            1,
-		"unmatched_total unknown-host":    1,
+		"unmatched_total unknown-host":    2,
 		"unmatched_total pixel":           1,
 		"unmatched_total npm-install":     1,
 		"untracked_requests_total":        1,
 		"in_flight_requests":              0,
-		"dropped_variables_total":         0,
+		"dropped_variables_total":         2,
 	}
 	got := gather(t, g.registry)
 	for name, v := range want {
 		if got[name] != v {
 			t.Errorf("metric %s: got %v, want %v", name, got[name], v)
 		}
+	}
+	if top := misses.Top(9); len(top) != 3 || top[0] != (unmatched.Row{Host: "acme.gateway." + base, Path: "/nope", Count: 1, Last: now}) {
+		t.Errorf("got %v, want the three tracked requests that got 404", top)
 	}
 }
 
@@ -504,6 +515,36 @@ func TestFormerBaseDomainsAreServed(t *testing.T) {
 	}
 }
 
+func TestAddressServesItsOwnerAndTheGatewaysPages(t *testing.T) {
+	rules := tableOf(t, append(testCatalog(), catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "go.acme.com"}}))
+	g := newTestGateway(t, func(o *routing.Options) {
+		o.Table = func() *table.Table { return rules }
+		o.Base = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "page") })
+		o.BaseServes = func(r *http.Request) bool { return r.URL.Path == "/status" }
+	})
+	g.expect(t, map[string]string{"/status": "200 page", "/x": "302 https://other.example/x"})
+	if res := send(t, g, "GET", "/status", "", "Host: dl.acme.com"); res.StatusCode != http.StatusFound {
+		t.Errorf("/status on another domain: got %s", res.Status)
+	}
+	res := send(t, g, "POST", "/package-event/install", `{"dependencyInfo":{"parent":{"name":"roller-skates"}}}`, "Host: go.acme.com")
+	if res.StatusCode != http.StatusOK {
+		t.Errorf("an install event of another owner: got %s", res.Status)
+	}
+}
+
+func TestProxyThatHidesClientsIsReported(t *testing.T) {
+	proxies := source.NewProxies(source.New(nil), slog.New(slog.DiscardHandler))
+	g := newTestGateway(t, func(o *routing.Options) { o.Proxies = proxies })
+	for _, client := range []string{"203.0.113.1", "203.0.113.2"} {
+		r := httptest.NewRequest("GET", "http://go.acme.com/", nil)
+		r.RemoteAddr, r.Header["X-Forwarded-For"] = "172.18.0.3:99", []string{client}
+		g.ServeHTTP(httptest.NewRecorder(), r)
+	}
+	if got := proxies.Problems(); len(got) != 1 {
+		t.Errorf("got the problems %q, want one", got)
+	}
+}
+
 func TestRequiredOptions(t *testing.T) {
 	rules := tableOf(t, testCatalog())
 	r := &recorder{}
@@ -541,14 +582,9 @@ func TestRequiredOptions(t *testing.T) {
 func TestRedirectsDoNotWaitForStore(t *testing.T) {
 	g := newTestGateway(t)
 	g.recorder.stuck = true // Store blocks
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		send(t, g, "GET", "/plain", "", ownHost)
-		send(t, g, "GET", "/a.png?x-pxid=px-1", "", "Host: static."+base)
-		send(t, g, "GET", "/v2/", "", "Host: acme.docker."+base)
-	}()
-	<-done
+	send(t, g, "GET", "/plain", "", ownHost)
+	send(t, g, "GET", "/a.png?x-pxid=px-1", "", "Host: static."+base)
+	send(t, g, "GET", "/v2/", "", "Host: acme.docker."+base)
 	if g.recorder.recorded != 3 {
 		t.Errorf("got %d events, want 3", g.recorder.recorded)
 	}

@@ -2,24 +2,23 @@ package routing_test
 
 import (
 	"fmt"
-	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
+	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/client"
-	"github.com/tallygate/tallygate/routing/latest"
-	"github.com/tallygate/tallygate/routing/table"
 )
 
-func TestUpdateChecks(t *testing.T) {
+func TestUpdateChecks(t *testing.T) { synctest.Test(t, testUpdateChecks) }
+
+func testUpdateChecks(t *testing.T) {
 	rateLimited := false
-	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	lookups := withLatest(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/acme/rocket/releases/latest":
 			if rateLimited {
@@ -31,27 +30,14 @@ func TestUpdateChecks(t *testing.T) {
 		default:
 			http.NotFound(w, r)
 		}
-	}))
-	defer origin.Close()
-	ops := testCatalog()
-	for _, op := range ops {
-		if op.Package != nil && op.Package.ID == "file-2" {
-			op.Package.Name, op.Package.Website = "rocket", "https://acme.org"
-			op.Package.Routes = []catalog.Route{
-				{ID: "r1", IncomingPath: "/dl/{version}/{platform}.tgz", OutgoingURL: new(origin.URL + "/acme/rocket/releases/download/v{version}/{platform}.tgz")},
-				{ID: "r2", Kind: catalog.CheckRoute, IncomingPath: "/check"},
-				{ID: "r3", Kind: catalog.CheckRoute, IncomingPath: "/check/{channel}/{version}"},
-				{ID: "r4", Kind: catalog.CheckRoute, IncomingPath: "/set", LatestVersion: "2.0"},
-				{ID: "r5", Kind: catalog.CheckRoute, IncomingPath: "/appcast.xml", OutgoingURL: new("https://acme.org/appcast.xml")},
-			}
-		}
-	}
-	versions := latest.New(http.DefaultTransport, filepath.Join(t.TempDir(), "latest.json"), slog.New(slog.DiscardHandler))
-	defer versions.Close(t.Context())
-	rules := tableOf(t, ops)
-	g := newTestGateway(t, func(o *routing.Options) {
-		o.Table, o.Latest, o.Clients = func() *table.Table { return rules }, versions, client.New()
 	})
+	g := newTestGateway(t, lookups, func(o *routing.Options) { o.Clients = client.New() }, withRocket(t, catalog.Package{Website: "https://acme.org", Routes: []catalog.Route{
+		{IncomingPath: "/dl/{version}/{platform}.tgz", OutgoingURL: new("https://git.test/acme/rocket/releases/download/v{version}/{platform}.tgz")},
+		{Kind: catalog.CheckRoute, IncomingPath: "/check"},
+		{Kind: catalog.CheckRoute, IncomingPath: "/check/{channel}/{version}"},
+		{Kind: catalog.CheckRoute, IncomingPath: "/set", LatestVersion: "2.0"},
+		{Kind: catalog.CheckRoute, IncomingPath: "/appcast.xml", OutgoingURL: new("https://acme.org/appcast.xml")},
+	}}))
 	const found = `200 {"version":"1.2","url":"http://go.acme.com/dl/1.2/linux.tgz"}`
 	for _, tt := range []struct{ request, headers, response, event string }{
 		{"GET /check?version=1.1&platform=linux&id=7", "", found, "/check 1.1 linux [{platform linux} {version 1.1}] update-check"},
@@ -69,21 +55,14 @@ func TestUpdateChecks(t *testing.T) {
 		{"GET /appcast.xml", "User-Agent: Velopack/0.0.1053", "302 https://acme.org/appcast.xml", "/appcast.xml   [] update-check"},
 		{"HEAD /check?version=1.1", "", "200 ", "/check 1.1  [{version 1.1}] head"},
 		{"GET /check", "Accept: text/html|Sec-Fetch-Mode: navigate", `200 {"version":"1.2","url":"https://acme.org"}`, "/check   [] visit"},
+		{"OPTIONS /check", "Access-Control-Request-Method: GET", "204 ", ""},
+		{"GET /set?release=1.1", "", `200 {"version":"2.0","url":"https://acme.org"}`, "/set 1.1  [{release 1.1}] update-check"},
 		{"POST /check", "", "405 This address takes GET, HEAD, OPTIONS only.", ""},
 		{"GET /check?version=1.1&platform=linux", "DNT: 1", found, ""},
 	} {
 		rateLimited = tt.request != "GET /check?version=1.1&platform=linux&id=7" // only the first lookup succeeds
-		method, path, _ := strings.Cut(tt.request, " ")
-		headers := []string{"Host: go.acme.com"}
-		if tt.headers != "" {
-			headers = append(headers, strings.Split(tt.headers, "|")...)
-		}
-		resp := send(t, g, method, path, "", headers...)
-		body, _ := io.ReadAll(resp.Body)
-		if location := resp.Header.Get("Location"); location != "" {
-			body = []byte(location)
-		}
-		if got := fmt.Sprint(resp.StatusCode, " ", strings.TrimSpace(string(body))); got != tt.response {
+		got := g.ask(t, strings.TrimSuffix(tt.request+"|"+tt.headers, "|"))
+		if synctest.Wait(); strings.TrimSuffix(got, "\n") != tt.response {
 			t.Errorf("%s: got %s, want %s", tt.request, got, tt.response)
 		}
 		event := ""
@@ -97,4 +76,69 @@ func TestUpdateChecks(t *testing.T) {
 			t.Errorf("%s: got event %s, want %s", tt.request, event, tt.event)
 		}
 	}
+}
+
+func TestUpdateChecksTellOfVulnerabilities(t *testing.T) {
+	const newest = `200 {"version":"1.3","url":"http://go.acme.com/dl/1.3"`
+	newTestGateway(t, withRocket(t, catalog.Package{
+		Advisories: []catalog.Advisory{{ID: "ACME-1", Affected: ">= 1.0, < 1.2", URL: "https://acme.test/1"}},
+		Routes: []catalog.Route{
+			{IncomingPath: "/check", Kind: catalog.CheckRoute, LatestVersion: "1.3"},
+			{IncomingPath: "/unknown", Kind: catalog.CheckRoute},
+			{IncomingPath: "/dl/{version}", OutgoingURL: new("https://files.test/{version}")},
+		},
+	})).expect(t, map[string]string{
+		"/check?version=1.1":            newest + `,"security":true,"advisory":"ACME-1","advisory_url":"https://acme.test/1","fixed":"1.2"}`,
+		"/check|User-Agent: rocket/1.0": newest + `,"security":true,`,
+		"/check?version=1.2":            newest + `,"security":false}`,
+		"/check?version=devel":          newest + "}",
+		"/check":                        newest + "}",
+		"/unknown?version=1.1":          `200 {"version":"1.1","security":true,`,
+		"/unknown?version=1.2":          "503 The newest version is unknown at the moment. Try again later.\n => update-check package=rocket version=1.2 503 {version:1.2}",
+	})
+}
+
+func TestLatestRedirectsToNewestVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const download = "https://git.test/acme/rocket/releases/download/"
+		g := newTestGateway(t, withLatest(t, func(w http.ResponseWriter, r *http.Request) {
+			path, _ := url.QueryUnescape(r.URL.EscapedPath()) // a "+" is a space, as at Amazon S3
+			switch {
+			case path == "/acme/rocket/releases/download/vlatest/refused.tgz", r.URL.Host == "down.test":
+				w.WriteHeader(http.StatusTooManyRequests)
+			case path == "/acme/rocket/releases/latest":
+				http.Redirect(w, r, "/acme/rocket/releases/tag/v1.3.0%2B7", http.StatusFound)
+			case path != "/acme/rocket/releases/download/v1.3.0+7/linux.tgz":
+				http.NotFound(w, r)
+			}
+		}), withRoutes(t,
+			catalog.Route{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new(download + "v{version}/{file}")},
+			catalog.Route{IncomingPath: "/dl/latest/README", OutgoingURL: new("https://git.test/readme")},
+			catalog.Route{Kind: catalog.RegexpRoute, IncomingPath: "/rx/(?<release>[^/]+)/(?<f>.+)", OutgoingURL: new(download + "v{release}/{f}")},
+			catalog.Route{IncomingPath: "/by/{name}", OutgoingURL: new("https://git.test/by/{name}")},
+			catalog.Route{IncomingPath: "/down/{version}", OutgoingURL: new("https://down.test/a/r/releases/download/{version}/x")},
+			catalog.Route{IncomingPath: "/plain/{version}", OutgoingURL: new("https://down.test/{version}/x")},
+			catalog.Route{IncomingPath: "/second/{version}", OutgoingURL: new("https://files.test/{version}"), FailoverOrigins: []string{download + "v{version}/linux.tgz"}},
+		))
+		for _, tt := range []struct{ path, response, version string }{
+			{"/dl/latest/linux.tgz?a=b", "302 " + download + "v1.3.0%2B7/linux.tgz?a=b", "1.3.0+7"},
+			{"/dl/1.2/linux.tgz", "302 " + download + "v1.2/linux.tgz", "1.2"},
+			{"/dl/latest/missing.tgz", "302 " + download + "vlatest/missing.tgz", "latest"},
+			{"/rx/latest/linux.tgz", "302 " + download + "v1.3.0%2B7/linux.tgz", "1.3.0+7"},
+			{"/dl/latest/refused.tgz", "302 " + download + "v1.3.0%2B7/refused.tgz", "1.3.0+7"}, // uses the version found for other files
+			{"/dl/latest/README", "302 https://git.test/readme", ""},
+			{"/by/latest", "302 https://git.test/by/latest", ""},
+			{"/down/latest", "503 The latest version is unknown", ""},
+			{"/plain/latest", "302 https://down.test/latest/x", "latest"},
+			{"/second/latest", "302 https://files.test/1.3.0%2B7", "1.3.0+7"},
+		} {
+			got, events := g.ask(t, tt.path), g.recorder.take()
+			if !strings.HasPrefix(got, tt.response) || (len(events) == 1 && events[0].Version == tt.version) != (got[0] == '3') {
+				t.Errorf("%s: got %s and events %s, want %s and version %q", tt.path, got, describeAll(events), tt.response, tt.version)
+			}
+		}
+		if g.ServeQuick(httptest.NewRecorder(), httptest.NewRequest("GET", "http://go.acme.com/dl/latest/linux.tgz", nil)) {
+			t.Error("a request that may wait for a host took the short cut")
+		}
+	})
 }

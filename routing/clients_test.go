@@ -7,9 +7,6 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/client"
-	"github.com/tallygate/tallygate/routing/table"
 )
 
 // clientRequests has the requests of one check for updates and one installation by each client, written down
@@ -245,7 +242,7 @@ aria2/1.37.0
 `
 
 func TestClientsCountOncePerInstallation(t *testing.T) {
-	rules := fileRoutes(t,
+	rules := withRoutes(t,
 		catalog.Route{IncomingPath: "/*", Kind: catalog.CatchAllRoute, OutgoingURL: new("https://origin.example/*")},
 		catalog.Route{IncomingPath: "/get?name={name}&v={version}", OutgoingURL: new("https://origin.example/{name}-{version}.tgz")},
 		catalog.Route{IncomingPath: "/download?file={file}", OutgoingURL: new("https://origin.example/{file}")},
@@ -253,10 +250,7 @@ func TestClientsCountOncePerInstallation(t *testing.T) {
 		catalog.Route{IncomingPath: "/rocket.tgz?from={from}", OutgoingURL: new("https://origin.example/rocket.tgz?from={from}")},
 	)
 	now, agent := time.Now(), ""
-	g := newTestGateway(t, func(o *routing.Options) {
-		o.Table = func() *table.Table { return rules }
-		o.Enricher, o.Clients, o.Now = origin{}, client.New(), func() time.Time { return now }
-	})
+	g := newTestGateway(t, rules, oneMachine(&now))
 	for line := range strings.SplitSeq(strings.TrimSpace(clientRequests), "\n") {
 		request, ok := strings.CutPrefix(line, "\t")
 		if !ok {
@@ -266,12 +260,8 @@ func TestClientsCountOncePerInstallation(t *testing.T) {
 			continue
 		}
 		request, want, _ := strings.Cut(request, " => ")
-		method, parts := "GET", strings.Split(request, " | ")
-		if parts[0], ok = strings.CutPrefix(parts[0], "HEAD "); ok {
-			method = "HEAD"
-		}
 		now = now.Add(time.Second)
-		send(t, g, method, parts[0], "", append(parts[1:], "Host: get.acme.com", "User-Agent: "+agent)...)
+		g.ask(t, strings.ReplaceAll(request, " | ", "|")+"|User-Agent: "+agent)
 		e, got := g.recorder.take()[0], ""
 		if e.Uncounted == "" {
 			got = cmp.Or(e.Version, "-") + " " + cmp.Or(e.Platform, "-") + " " + cmp.Or(e.Arch, "-")

@@ -40,6 +40,9 @@ func TestPanicsInRecordingDoNotFailRequests(t *testing.T) {
 				if res := send(t, g, http.MethodGet, tt.target, "", tt.host); res.StatusCode != tt.status {
 					t.Errorf("got status %d, want %d", res.StatusCode, tt.status)
 				}
+				if n := gather(t, g.registry)["lost_events_total"]; n != 1 {
+					t.Errorf("got %v lost events, want 1", n)
+				}
 			})
 		}
 	}

@@ -1,12 +1,17 @@
 package routing_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/latest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -31,7 +37,6 @@ var (
 // testCatalog returns operations that add an organization with packages of each type, on its own
 // hosts and on custom domains.
 func testCatalog() []catalog.Op {
-	url := func(s string) *string { return &s }
 	sum := sha256.Sum256([]byte(validToken))
 	route := func(id string, kind catalog.RouteKind, in string, out *string) catalog.Route {
 		return catalog.Route{ID: id, Kind: kind, IncomingPath: in, OutgoingURL: out}
@@ -52,18 +57,18 @@ func testCatalog() []catalog.Op {
 		{Domain: &catalog.Domain{ID: "d-2", Name: "go.acme.com", Owner: "acme", State: catalog.Asserted}},
 		{Domain: &catalog.Domain{ID: "d-3", Name: "px.acme.com", Owner: "acme", State: catalog.Asserted}},
 		{Package: &catalog.Package{ID: "file-1", Owner: "acme", Name: "skates", Type: catalog.File, Routes: []catalog.Route{
-			route("r1", catalog.TemplateRoute, "/files/{version}/skates-{platform}.tar.gz", url("https://origin.example/{platform}/skates-{version}.tar.gz")),
-			route("r2", catalog.TemplateRoute, "/plain", url("https://origin.example/plain.txt")),
-			with(route("r3", catalog.TemplateRoute, "/moved/{+path}", url("https://origin.example/new/{+path}")), 301),
-			with(route("r4", catalog.TemplateRoute, "/safe/{file}", url("https://one.example/{file}")), 0, "https://two.example/{file}", "https://three.example:8443/{file}"),
-			with(route("r4b", catalog.TemplateRoute, "/by-http/{file}", url("http://one.example/{file}")), 0, "https://two.example/{file}"),
+			route("r1", catalog.TemplateRoute, "/files/{version}/skates-{platform}.tar.gz", new("https://origin.example/{platform}/skates-{version}.tar.gz")),
+			route("r2", catalog.TemplateRoute, "/plain", new("https://origin.example/plain.txt")),
+			with(route("r3", catalog.TemplateRoute, "/moved/{+path}", new("https://origin.example/new/{+path}")), 301),
+			with(route("r4", catalog.TemplateRoute, "/safe/{file}", new("https://one.example/{file}")), 0, "https://two.example/{file}", "https://three.example:8443/{file}"),
+			with(route("r4b", catalog.TemplateRoute, "/by-http/{file}", new("http://one.example/{file}")), 0, "https://two.example/{file}"),
 			route("r5", catalog.TemplateRoute, "/ping/{version}", nil),
-			route("r6", catalog.RegexpRoute, `/rx/(?<release>[0-9.]+)/(?<os>[a-z]+)`, url("https://origin.example/{os}/{release}")),
-			route("r8", catalog.TemplateRoute, "/rpm/{version}/{file}", url("https://origin.example/{version}/{file}")),
-			route("r7", catalog.TemplateRoute, "/q?file={file}", url("https://origin.example/by/{file}?fixed=1")),
+			route("r6", catalog.RegexpRoute, `/rx/(?<release>[0-9.]+)/(?<os>[a-z]+)`, new("https://origin.example/{os}/{release}")),
+			route("r8", catalog.TemplateRoute, "/rpm/{version}/{file}", new("https://origin.example/{version}/{file}")),
+			route("r7", catalog.TemplateRoute, "/q?file={file}", new("https://origin.example/by/{file}?fixed=1")),
 		}}},
 		{Package: &catalog.Package{ID: "file-2", Owner: "acme", Name: "site", Type: catalog.File, Domains: on("go.acme.com"), Routes: []catalog.Route{
-			route("r1", catalog.CatchAllRoute, "/*", url("https://other.example/*")),
+			route("r1", catalog.CatchAllRoute, "/*", new("https://other.example/*")),
 		}}},
 		{Package: &catalog.Package{ID: "ev-1", Owner: "acme", Name: "telemetry", Type: catalog.Event, Events: &catalog.EventAccess{}, Routes: []catalog.Route{
 			route("r1", catalog.TemplateRoute, "/collect/{app}", nil),
@@ -85,8 +90,8 @@ func testCatalog() []catalog.Op {
 			Index: &catalog.PythonProject{Project: "pyskates", RepositoryURL: "https://pypi.example/simple/"},
 		}},
 		{Package: &catalog.Package{ID: "file-3", Owner: "acme", Name: "downloads", Type: catalog.File, Domains: on("dl.acme.com"), Routes: []catalog.Route{
-			route("r1", catalog.TemplateRoute, "/simple/pyskates/extra.txt", url("https://origin.example/extra.txt")),
-			route("r2", catalog.CatchAllRoute, "/*", url("https://origin.example/all/*")),
+			route("r1", catalog.TemplateRoute, "/simple/pyskates/extra.txt", new("https://origin.example/extra.txt")),
+			route("r2", catalog.CatchAllRoute, "/*", new("https://origin.example/all/*")),
 		}}},
 		{Package: &catalog.Package{
 			ID: "py-2", Owner: "acme", Name: "onlypy", Type: catalog.Python,
@@ -236,4 +241,70 @@ func newTestGateway(tb testing.TB, change ...func(*routing.Options)) *testGatewa
 		tb.Fatal(err)
 	}
 	return w
+}
+
+// withRocket returns an option for the test catalog with the package p as acme/rocket on go.acme.com.
+func withRocket(t *testing.T, p catalog.Package) func(*routing.Options) {
+	rules := tableOf(t, rocketCatalog(p))
+	return func(o *routing.Options) { o.Table = func() *table.Table { return rules } }
+}
+
+func rocketCatalog(p catalog.Package) []catalog.Op {
+	ops := testCatalog()
+	site := &ops[slices.IndexFunc(ops, func(op catalog.Op) bool { return op.Package != nil && op.Package.Name == "site" })]
+	p.ID, p.Owner, p.Name, p.Type, p.Domains = site.Package.ID, "acme", "rocket", catalog.File, site.Package.Domains
+	for i := range p.Routes {
+		r := &p.Routes[i]
+		r.ID, r.Kind = fmt.Sprint("r", i), r.Kind.For(r.IncomingPath)
+	}
+	site.Package = &p
+	return ops
+}
+
+// withRoutes is [withRocket] for a package that only has routes.
+func withRoutes(t *testing.T, routes ...catalog.Route) func(*routing.Options) {
+	return withRocket(t, catalog.Package{Routes: routes})
+}
+
+// hosts is a transport that responds with a function. It opens no connections, so it works in a bubble, in which
+// the gateway's waits don't depend on the machine.
+type hosts func(http.ResponseWriter, *http.Request)
+
+func (h hosts) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	h(w, r)
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
+}
+
+// withLatest returns an option to look up the latest versions at some hosts.
+func withLatest(t *testing.T, h hosts) func(*routing.Options) {
+	versions := latest.New(h, filepath.Join(t.TempDir(), "latest.json"), slog.New(slog.DiscardHandler))
+	t.Cleanup(func() { versions.Close(context.Background()) })
+	return func(o *routing.Options) { o.Latest = versions }
+}
+
+// ask sends "[METHOD ]TARGET[|HEADER]..." to go.acme.com, and returns the status and the location, or else the body.
+func (g *testGateway) ask(t *testing.T, request string) string {
+	t.Helper()
+	method, headers := "GET", strings.Split(request, "|")
+	if request[0] != '/' {
+		method, headers[0], _ = strings.Cut(headers[0], " ")
+	}
+	resp := send(t, g, method, headers[0], "", append(headers[1:], "Host: go.acme.com")...)
+	return fmt.Sprint(resp.StatusCode, " ", cmp.Or(resp.Header.Get("Location"), read(t, resp)))
+}
+
+// expect compares the beginnings of responses, as [testGateway.ask] returns them. Events follow after " => ";
+// errors have none by default.
+func (g *testGateway) expect(t *testing.T, responses map[string]string) {
+	t.Helper()
+	for request, want := range responses {
+		got, events := g.ask(t, request), describeAll(g.recorder.take())
+		want, wantEvents, compared := strings.Cut(want, " => ")
+		if !strings.HasPrefix(got, want) || (compared || want[0] >= '4') && events != wantEvents {
+			t.Errorf("%s: got %.200q and the events %q, want %q and %q", request, got, events, want, wantEvents)
+		}
+	}
 }

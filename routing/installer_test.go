@@ -1,123 +1,79 @@
 package routing_test
 
 import (
+	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/latest"
+	"github.com/tallygate/tallygate/routing/apt"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/webapi"
 )
 
-// expectResponses changes the package at go.acme.com, and compares the beginnings of responses: the status, and the
-// location or the body.
-func expectResponses(t *testing.T, change func(*catalog.Package), responses map[string]string) {
-	t.Helper()
-	ops := testCatalog()
-	for _, op := range ops {
-		if op.Package != nil && op.Package.ID == "file-2" {
-			op.Package.Name = "rocket"
-			change(op.Package)
-			for i := range op.Package.Routes {
-				r := &op.Package.Routes[i]
-				r.ID, r.Kind = fmt.Sprint("r", i), r.Kind.For(r.IncomingPath)
-			}
-		}
-	}
-	versions := latest.New(http.DefaultTransport, filepath.Join(t.TempDir(), "latest.json"), slog.New(slog.DiscardHandler))
-	defer versions.Close(t.Context())
-	rules := tableOf(t, ops)
-	g := newTestGateway(t, func(o *routing.Options) { o.Table, o.Latest = func() *table.Table { return rules }, versions })
-	for request, want := range responses {
-		headers := strings.Split(request, "|")
-		resp := send(t, g, "GET", headers[0], "", append(headers[1:], "Host: go.acme.com")...)
-		got := resp.Header.Get("Location")
-		if got == "" {
-			body, _ := io.ReadAll(resp.Body)
-			got = string(body)
-		}
-		if got = fmt.Sprint(resp.StatusCode, " ", got); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: got %.200q, want %q", request, got, want)
-		}
-		if events := g.recorder.take(); resp.StatusCode == http.StatusGone && len(events) > 0 {
-			t.Errorf("%s: a refusal is recorded: %s", request, describeAll(events))
-		}
-	}
-}
+func TestWithdrawnFilesAreGone(t *testing.T) { synctest.Test(t, testWithdrawnFilesAreGone) }
 
-func TestWithdrawnFilesAreGone(t *testing.T) {
-	files := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+func testWithdrawnFilesAreGone(t *testing.T) {
+	lookups := withLatest(t, func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/latest/") {
 			w.WriteHeader(http.StatusNotFound)
 		}
 		fmt.Fprint(w, "1.4.2") // also as latest.txt
-	}))
-	defer files.Close()
+	})
 	const (
 		github = "https://github.test/acme/rocket/releases/download/"
 		gone   = "410 # rocket 1.4.2 was withdrawn: It's $(bad)\n"
 	)
-	expectResponses(t, func(p *catalog.Package) {
-		p.Withdrawn = []catalog.Withdrawal{{Version: "1.4.2", Reason: "It's $(bad)", Previous: "1.4.1"}}
-		p.Routes = []catalog.Route{
-			{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new(files.URL + "/{version}/{file}")},
+	others := func(o *routing.Options) {
+		o.Part = func(w http.ResponseWriter, _ *http.Request, at string) int {
+			w.WriteHeader(http.StatusPartialContent)
+			fmt.Fprint(w, "part of ", at)
+			return http.StatusPartialContent
+		}
+	}
+	newTestGateway(t, lookups, others, withRocket(t, catalog.Package{
+		Withdrawn: []catalog.Withdrawal{{Version: "1.4.2", Reason: "It's $(bad)", Previous: "1.4.1"}},
+		Routes: []catalog.Route{
+			{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new("https://files.test/{version}/{file}")},
 			{IncomingPath: "/named/{file}", OutgoingURL: new("https://files.test/{file}")},
 			{IncomingPath: "/stable.tgz", OutgoingURL: new(github + "v1.4.2/linux.tgz")},
 			{IncomingPath: "/github/*", OutgoingURL: new(github + "*")},
 			{IncomingPath: "/site/*", OutgoingURL: new("https://acme.test/*")},
 			{IncomingPath: "/check", Kind: catalog.CheckRoute, LatestVersion: "1.4.2"},
-		}
-	}, map[string]string{
-		"/dl/1.4.2/linux.tgz":                     gone,
-		"/dl/v1.4.2/linux.tgz.sha256":             gone,
-		"/dl/1%2E4.2/linux.tgz":                   gone,
-		"/dl/1.4.2/linux.tgz|Range: bytes=9-":     gone,
-		"/dl/1.4.2/linux.tgz|Accept: text/html":   "410 rocket 1.4.2 was withdrawn",
-		"/dl/1.4.2/setup.sh":                      `410 { printf '%s\n' 'rocket 1.4.2 was withdrawn: It'\''s $(bad)' >&2; exit 1; }`,
-		"/named/rocket-1.4.2-linux-amd64.tgz":     gone,
-		"/site/pool/rocket_1.4.2-1_amd64.deb":     gone,
-		"/site/rocket-1.4.2-1.el9.x86_64.rpm":     gone,
-		"/site/rocket-1.4.2-r0.apk":               gone,
-		"/site/1.4.2/rocket-cuda12.1.tgz":         gone,
-		"/stable.tgz":                             gone,
-		"/github/v1.4.2/linux.tgz":                gone,
-		"/site/files/rocket-1.4.2.tar.gz":         gone,
-		"/site/docs/1.4.2/index.html":             "302 ",
-		"/dl/1.4.20/linux.tgz":                    "302 ",
-		"/dl/1.4.2-rc.1/linux.tgz":                "302 ",
-		"/dl/latest/linux.tgz":                    "302 " + files.URL + "/1.4.1/linux.tgz",
-		"/check?version=1.4.2":                    `200 {"version":"1.4.1","withdrawn":"It's $(bad)"}`,
-		"/check?version=1.4.2|Accept: text/plain": "200 1.4.1\n",
-		"/check?version=1.4.2+5":                  `200 {"version":"1.4.1","withdrawn":`,
-		"/check?version=1.4.1":                    `200 {"version":"1.4.1"}`,
-	})
-}
-
-func TestUpdateChecksTellOfVulnerabilities(t *testing.T) {
-	empty := httptest.NewServer(http.NotFoundHandler())
-	defer empty.Close()
-	expectResponses(t, func(p *catalog.Package) {
-		p.Advisories = []catalog.Advisory{{ID: "ACME-1", Affected: ">= 1.0, < 1.2", URL: "https://acme.test/1"}}
-		p.Routes = []catalog.Route{
-			{IncomingPath: "/check", Kind: catalog.CheckRoute, LatestVersion: "1.3"},
-			{IncomingPath: "/unknown", Kind: catalog.CheckRoute},
-			{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new(empty.URL + "/{version}/{file}")},
-		}
-	}, map[string]string{
-		"/check?version=1.1":            `200 {"version":"1.3","security":true,"advisory":"ACME-1","advisory_url":"https://acme.test/1","fixed":"1.2"}`,
-		"/check|User-Agent: rocket/1.0": `200 {"version":"1.3","security":true,`,
-		"/check?version=1.2":            `200 {"version":"1.3","security":false}`,
-		"/check?version=devel":          `200 {"version":"1.3"}`,
-		"/check":                        `200 {"version":"1.3"}`,
-		"/unknown?version=1.1":          `200 {"version":"1.1","security":true,`,
-		"/unknown?version=1.2":          "503 ",
+		},
+	})).expect(t, map[string]string{
+		"/named/r-1.4.2-py3-none-any.whl|Range: bytes=-99": gone,
+		"/named/r-1.4.1-py3-none-any.whl|Range: bytes=-99": "206 part of https://files.test/r-1.4.1-py3-none-any.whl => binary-download package=rocket version=1.4.1 origin=files.test 206 {file:r-1.4.1-py3-none-any.whl} {package_name:r}",
+		"/named/r-1.4.1-py3-none-any.whl":                  "302 ",
+		"/named/r-1.4.1.zip|Range: bytes=-99":              "302 ",
+		"/dl/1.4.2/linux.tgz":                              gone,
+		"/dl/v1.4.2/linux.tgz.sha256":                      gone,
+		"/dl/1%2E4.2/linux.tgz":                            gone,
+		"/dl/1.4.2/linux.tgz|Range: bytes=9-":              gone,
+		"/dl/1.4.2/linux.tgz|Accept: text/html":            "410 rocket 1.4.2 was withdrawn",
+		"/dl/1.4.2/setup.sh":                               `410 { printf '%s\n' 'rocket 1.4.2 was withdrawn: It'\''s $(bad)' >&2; exit 1; }`,
+		"/named/rocket-1.4.2-linux-amd64.tgz":              gone,
+		"/site/pool/rocket_1.4.2-1_amd64.deb":              gone,
+		"/site/rocket-1.4.2-1.el9.x86_64.rpm":              gone,
+		"/site/rocket-1.4.2-r0.apk":                        gone,
+		"/site/1.4.2/rocket-cuda12.1.tgz":                  gone,
+		"/stable.tgz":                                      gone,
+		"/github/v1.4.2/linux.tgz":                         gone,
+		"/site/files/rocket-1.4.2.tar.gz":                  gone,
+		"/site/docs/1.4.2/index.html":                      "302 ",
+		"/dl/1.4.20/linux.tgz":                             "302 ",
+		"/dl/1.4.2-rc.1/linux.tgz":                         "302 ",
+		"/dl/latest/linux.tgz":                             "302 https://files.test/1.4.1/linux.tgz",
+		"/check?version=1.4.2":                             `200 {"version":"1.4.1","withdrawn":"It's $(bad)"}`,
+		"/check?version=1.4.2|Accept: text/plain":          "200 1.4.1\n",
+		"/check?version=1.4.2+5":                           `200 {"version":"1.4.1","withdrawn":`,
+		"/check?version=1.4.1":                             `200 {"version":"1.4.1"}`,
 	})
 }
 
@@ -133,8 +89,82 @@ func TestRoutesTakePrecedenceOverInstallers(t *testing.T) {
 		"/install/{file}":   {"/install.sh": script, "/install/rocket.sh": route},
 		"/*":                {"/install.sh": route, "/install/rocket.sh": route},
 	} {
-		expectResponses(t, func(p *catalog.Package) {
-			p.Installer, p.Routes = new(catalog.Installer), []catalog.Route{{IncomingPath: incoming, OutgoingURL: new("https://files.test/x")}}
-		}, responses)
+		p := catalog.Package{Installer: new(catalog.Installer), Routes: []catalog.Route{{IncomingPath: incoming, OutgoingURL: new("https://files.test/x")}}}
+		newTestGateway(t, withRocket(t, p)).expect(t, responses)
+	}
+}
+
+type unsealed struct{}
+
+func (unsealed) Seal(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+func (unsealed) Open(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+
+func TestReleasedFilesAreInstalled(t *testing.T) { synctest.Test(t, testReleasedFilesAreInstalled) }
+
+func testReleasedFilesAreInstalled(t *testing.T) {
+	const project, name, question = "https://git.test/acme/rocket", "rocket-linux-amd64.tgz", "/install.sh?system=Linux/x86_64"
+	sum := func(digit string) string { return strings.Repeat(digit, 64) }
+	c := catalog.NewStore()
+	store := &webapi.Store{View: c.View, Sealer: unsealed{}, Actor: catalog.Actor{Kind: "node"}}
+	store.ProposeAs = func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
+		result, _ := c.Apply(cmd)
+		return result, nil
+	}
+	c.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, rocketCatalog(catalog.Package{
+		Installer: &catalog.Installer{Program: "rkt"}, Apt: true, Withdrawn: []catalog.Withdrawal{{Version: "1.4", Reason: "Broken"}},
+		Routes: []catalog.Route{
+			{IncomingPath: "/dl/{version}/{file}.tgz", OutgoingURL: new(project + "/releases/download/v{version}/{file}.tgz"), FailoverOrigins: []string{"https://copy.test/{version}/{file}"}},
+			{IncomingPath: "/newest", OutgoingURL: new(project + "/releases/latest/download/" + name)},
+		},
+	})...))
+	list := &releases.List{Marked: "v1.4", Releases: []releases.Release{
+		{Tag: "v1.4", Files: []releases.File{{Name: name, SHA256: sum("4")}}},
+		{Tag: "v1.3", Files: []releases.File{{Name: name}, {Name: "r.deb", SHA256: sum("d")}, {Name: "old.deb", SHA256: sum("e"), Gone: true}}},
+		{Tag: "v1.2", Files: []releases.File{{Name: name, SHA256: sum("2"), Replaced: now}}},
+		{Tag: "v1.1", Files: []releases.File{{Name: name}}},
+	}}
+	leaderWorks := false
+	lists := releases.NewLists(store, func(ctx context.Context, q releases.Question) (time.Duration, error) {
+		time.Sleep(5 * time.Second)
+		if !leaderWorks {
+			return 0, releases.ErrNotLeader
+		}
+		if q.Tag == "v1.3" {
+			list.Release(q.Tag).File(q.File).SHA256 = sum("3")
+		}
+		return time.Minute, store.Save(ctx, 1, catalog.ReleaseLists+project, list)
+	})
+	defer lists.Close(t.Context())
+	rules, _ := table.Build(c.View(), table.Options{BaseDomain: base})
+	g := newTestGateway(t, func(o *routing.Options) {
+		o.Table, o.Releases, o.Apt = func() *table.Table { return rules }, lists, apt.New(store)
+	})
+	g.expect(t, map[string]string{question: "200 # error=The releases of rocket can't be read", "/apt/stable/InRelease": "503 This apt repository isn't ready"})
+
+	leaderWorks = true
+	time.Sleep(time.Hour)
+	const download = "/install.sh?file=" + name + "&system=linux%2Famd64%2Fgnu&version="
+	g.expect(t, map[string]string{question: "200 # version=1.3\n# file=" + name + "\n# url=http://go.acme.com" + download + "1.3\n# sha256=" + sum("3") + "\n => "})
+	store.Save(t.Context(), 1, catalog.AptIndexes+"org-1/go.acme.com", &apt.Index{Date: now, InRelease: map[string]string{apt.Stable: "signed"}})
+	g.origins["git.test"] = true
+	g.expect(t, map[string]string{
+		download + "1.3":                         "302 https://copy.test/1.3/rocket-linux-amd64 => binary-download package=rocket version=1.3 platform=linux arch=amd64 origin=copy.test counted 302",
+		download + "1.4":                         "410 { printf '%s\\n' 'rocket 1.4 was withdrawn: Broken'",
+		download + "1.2":                         "410 { printf '%s\\n' '" + name + " was replaced",
+		question + "&file=other.tgz":             "410 { printf '%s\\n' 'The installer uses another file",
+		question + "&version=1.1":                "200 # error=the checksum of the file isn't known yet",
+		"POST /install.sh":                       "405 ",
+		"/newest":                                "302 " + project + "/releases/download/v1.3/" + name,
+		"/apt/stable/InRelease":                  "200 signed => ",
+		"/apt/acme.sources":                      "200 Types: deb\nURIs: http://go.acme.com/apt/\n",
+		"/apt/stable/Release":                    "404 ",
+		"POST /apt/stable/InRelease":             "405 ",
+		"/apt/pool/" + sum("d") + "/r_arm64.deb": "302 " + project + "/releases/download/v1.3/r.deb => binary-download package=rocket version=1.3 platform=linux arch=arm64 origin=git.test counted 302",
+		"/apt/pool/" + sum("4") + "/r_all.deb":   "410 rocket 1.4 was withdrawn",
+		"/apt/pool/" + sum("2") + "/r_all.deb":   "410 This file was replaced or deleted",
+		"/apt/pool/" + sum("e") + "/r_all.deb":   "410 This file was replaced or deleted",
+	})
+	if script := g.ask(t, "/install.sh"); !strings.Contains(script, "'rkt'") || !strings.Contains(script, "'http://go.acme.com/install.sh'") {
+		t.Errorf("the script lacks its program or its address:\n%s", script)
 	}
 }

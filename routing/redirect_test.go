@@ -22,33 +22,28 @@ import (
 func TestServeQuick(t *testing.T) {
 	noTable := func(o *routing.Options) { o.Table = func() *table.Table { return nil } }
 	for name, tt := range map[string]struct {
-		method, host, target string
-		change               func(*routing.Options)
-		status               int // 0: not served
+		host, target string
+		change       []func(*routing.Options)
+		status       int // 0: not served
 	}{
-		"file":                          {method: "GET", host: "acme.gateway." + base, target: "/files/1/skates-linux.tar.gz", status: http.StatusFound},
-		"file, HEAD":                    {method: "HEAD", host: "acme.gateway." + base, target: "/plain", status: http.StatusFound},
-		"catch-all":                     {method: "GET", host: "go.acme.com", target: "/x", status: http.StatusFound},
-		"path with parent folders":      {method: "GET", host: "acme.gateway." + base, target: "/moved/../../x", status: http.StatusNotFound},
-		"route without an outgoing URL": {method: "GET", host: "acme.gateway." + base, target: "/ping/1", status: http.StatusOK},
-		"events":                        {method: "GET", host: "acme.gateway." + base, target: "/collect/app", status: http.StatusOK},
-		"image":                         {method: "GET", host: "acme.docker." + base, target: "/v2/acme/app/manifests/latest"},
-		"package index":                 {method: "GET", host: "acme.gateway." + base, target: "/simple/onlypy/"},
-		"pixel":                         {method: "GET", host: "static." + base, target: "/a.png?x-pxid=px-1"},
-		"npm install":                   {method: "GET", host: "localhost", target: "/package-event/install/npm-1"},
-		"base domain":                   {method: "GET", host: base, target: "/"},
-		"unknown path":                  {method: "GET", host: "acme.gateway." + base, target: "/nope"},
-		"unknown host":                  {method: "GET", host: "example.net", target: "/plain"},
-		"catalog not loaded":            {method: "GET", host: "acme.gateway." + base, target: "/plain", change: noTable},
+		"file":                          {host: "acme.gateway." + base, target: "/files/1/skates-linux.tar.gz", status: http.StatusFound},
+		"catch-all":                     {host: "go.acme.com", target: "/x", status: http.StatusFound},
+		"path with parent folders":      {host: "acme.gateway." + base, target: "/moved/../../x", status: http.StatusNotFound},
+		"route without an outgoing URL": {host: "acme.gateway." + base, target: "/ping/1", status: http.StatusOK},
+		"events":                        {host: "acme.gateway." + base, target: "/collect/app", status: http.StatusOK},
+		"image":                         {host: "acme.docker." + base, target: "/v2/acme/app/manifests/latest"},
+		"package index":                 {host: "acme.gateway." + base, target: "/simple/onlypy/"},
+		"pixel":                         {host: "static." + base, target: "/a.png?x-pxid=px-1"},
+		"npm install":                   {host: "localhost", target: "/package-event/install/npm-1"},
+		"base domain":                   {host: base, target: "/"},
+		"unknown path":                  {host: "acme.gateway." + base, target: "/nope"},
+		"unknown host":                  {host: "example.net", target: "/plain"},
+		"catalog not loaded":            {host: "acme.gateway." + base, target: "/plain", change: []func(*routing.Options){noTable}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			change := tt.change
-			if change == nil {
-				change = func(*routing.Options) {}
-			}
-			g := newTestGateway(t, change)
+			g := newTestGateway(t, tt.change...)
 			before := gather(t, g.registry)
-			r := httptest.NewRequest(tt.method, tt.target, nil)
+			r := httptest.NewRequest("GET", tt.target, nil)
 			r.Host = tt.host
 			w := httptest.NewRecorder()
 			switch served := g.ServeQuick(w, r); {
@@ -131,24 +126,12 @@ func TestClientsAreSentToTheirMirror(t *testing.T) {
 	}
 }
 
-// fileRoutes returns a table with a package for files on get.acme.com.
-func fileRoutes(t *testing.T, routes ...catalog.Route) *table.Table {
-	for i := range routes {
-		routes[i].ID = string(rune('a' + i))
-	}
-	return tableOf(t, []catalog.Op{
-		{Organization: &catalog.Organization{ID: "org", Name: "acme"}},
-		{Domain: &catalog.Domain{ID: "d", Owner: "acme", Name: "get.acme.com", State: catalog.Asserted}},
-		{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "rocket", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "get.acme.com"}}, Routes: routes}},
-	})
-}
-
 func TestHTTPSClientsGetHTTPS(t *testing.T) {
-	rules := fileRoutes(t,
+	rules := withRoutes(t,
 		catalog.Route{IncomingPath: "/a", OutgoingURL: new("http://old.example/a"), FailoverOrigins: []string{"https://new.example/a"}},
 		catalog.Route{IncomingPath: "/b", OutgoingURL: new("http://old.example/b")},
 	)
-	g := newTestGateway(t, func(o *routing.Options) { o.Table = func() *table.Table { return rules } })
+	g := newTestGateway(t, rules)
 	for _, tt := range []struct{ target, proto, down, want string }{
 		{"/a", "https", "", "https://new.example/a"},
 		{"/a", "http", "", "http://old.example/a"},
@@ -158,7 +141,7 @@ func TestHTTPSClientsGetHTTPS(t *testing.T) {
 		clear(g.origins)
 		g.origins[tt.down] = true
 		r := httptest.NewRequest("GET", tt.target, nil)
-		r.Host, r.RemoteAddr = "get.acme.com", "10.0.0.1:4711"
+		r.Host, r.RemoteAddr = "go.acme.com", "10.0.0.1:4711"
 		r.Header.Set("X-Forwarded-For", "203.0.113.9")
 		r.Header.Set("X-Forwarded-Proto", tt.proto)
 		w := httptest.NewRecorder()
@@ -170,14 +153,14 @@ func TestHTTPSClientsGetHTTPS(t *testing.T) {
 }
 
 func TestLastRouteOfSeveralRedirectsCounts(t *testing.T) {
-	rules := fileRoutes(t,
-		catalog.Route{IncomingPath: "/install", OutgoingURL: new("https://get.acme.com/dl/1.2")},
-		catalog.Route{IncomingPath: "/old", OutgoingURL: new("https://get.acme.com:8443/1.2")}, // another server on this host
+	rules := withRoutes(t,
+		catalog.Route{IncomingPath: "/install", OutgoingURL: new("https://go.acme.com/dl/1.2")},
+		catalog.Route{IncomingPath: "/old", OutgoingURL: new("https://go.acme.com:8443/1.2")}, // another server on this host
 		catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new("https://origin.example/{version}")},
 	)
-	g := newTestGateway(t, func(o *routing.Options) { o.Table = func() *table.Table { return rules } })
+	g := newTestGateway(t, rules)
 	for target, counts := range map[string]bool{"/install": false, "/old": true, "/dl/1.2": true} {
-		resp := send(t, g, "GET", target, "", "Host: get.acme.com:443")
+		resp := send(t, g, "GET", target, "", "Host: go.acme.com:443")
 		if e := g.recorder.take()[0]; e.Countable != counts {
 			t.Errorf("%s: got countable %v, uncounted %q; want %v", target, e.Countable, e.Uncounted, counts)
 		}
@@ -188,9 +171,8 @@ func TestLastRouteOfSeveralRedirectsCounts(t *testing.T) {
 }
 
 func TestLinksOfPythonPagesLeadThroughTheGateway(t *testing.T) {
-	rules := fileRoutes(t, catalog.Route{IncomingPath: "/whl/*", Kind: catalog.CatchAllRoute, OutgoingURL: new("https://origin.example/files/*")})
-	g := newTestGateway(t, func(o *routing.Options) {
-		o.Table = func() *table.Table { return rules }
+	rules := withRoutes(t, catalog.Route{IncomingPath: "/whl/*", Kind: catalog.CatchAllRoute, OutgoingURL: new("https://origin.example/files/*")})
+	g := newTestGateway(t, rules, func(o *routing.Options) {
 		o.Links = func(_ *http.Request, at string, change func(string) string) ([]byte, error) {
 			if at != "https://origin.example/files/stable.html" {
 				return nil, http.ErrMissingFile
@@ -199,17 +181,18 @@ func TestLinksOfPythonPagesLeadThroughTheGateway(t *testing.T) {
 		}
 	})
 	const accept = "Accept: application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html; q=0.1, text/html; q=0.01"
-	resp := send(t, g, "GET", "/whl/stable.html", "", "Host: get.acme.com", accept)
+	resp := send(t, g, "GET", "/whl/stable.html", "", "Host: go.acme.com", accept)
 	body, _ := io.ReadAll(resp.Body)
 	if want := "/whl/cu118/rocket-1.0-py3-none-any.whl#sha256=1 https://other.example/x.whl"; resp.StatusCode != http.StatusOK || string(body) != want {
 		t.Errorf("got %s %q, want 200 and %q", resp.Status, body, want)
 	}
-	if resp := send(t, g, "GET", "/whl/nothing/", "", "Host: get.acme.com", accept); resp.Header.Get("Location") != "https://origin.example/files/nothing/" {
+	if resp := send(t, g, "GET", "/whl/nothing/", "", "Host: go.acme.com", accept); resp.Header.Get("Location") != "https://origin.example/files/nothing/" {
 		t.Errorf("without a page: got %s to %q, want a redirect to the origin", resp.Status, resp.Header.Get("Location"))
 	}
-	if resp := send(t, g, "GET", "/whl/stable.html", "", "Host: get.acme.com", "Accept: text/html"); resp.StatusCode != http.StatusFound {
+	if resp := send(t, g, "GET", "/whl/stable.html", "", "Host: go.acme.com", "Accept: text/html"); resp.StatusCode != http.StatusFound {
 		t.Errorf("a browser: got %s, want a redirect", resp.Status)
 	}
+	g.expect(t, map[string]string{"/whl/stable.html|Via: 1.1 tallygate|" + accept: "302 "}) // it may be this gateway
 	for _, e := range g.recorder.take() {
 		if e.Countable {
 			t.Errorf("got a download of %s, want none", e.Path)
@@ -225,13 +208,17 @@ func (origin) Enrich(e *event.Event, _ routing.Source) {
 	e.EndpointID, e.SourceID = [16]byte{1}, [16]byte(sum[:])
 }
 
+// oneMachine returns an option for real clients at one address, whose clock a test moves.
+func oneMachine(now *time.Time) func(*routing.Options) {
+	return func(o *routing.Options) {
+		o.Enricher, o.Clients, o.Now = origin{}, client.New(), func() time.Time { return *now }
+	}
+}
+
 func TestOneInstallationIsOneDownload(t *testing.T) {
-	rules := fileRoutes(t, catalog.Route{IncomingPath: "/{file}", OutgoingURL: new("https://origin.example/{file}")})
+	rules := withRoutes(t, catalog.Route{IncomingPath: "/{file}", OutgoingURL: new("https://origin.example/{file}")})
 	now := time.Now()
-	g := newTestGateway(t, func(o *routing.Options) {
-		o.Table = func() *table.Table { return rules }
-		o.Enricher, o.Clients, o.Now = origin{}, client.New(), func() time.Time { return now }
-	})
+	g := newTestGateway(t, rules, oneMachine(&now))
 	for _, tt := range []struct {
 		name  string
 		after time.Duration
@@ -239,14 +226,15 @@ func TestOneInstallationIsOneDownload(t *testing.T) {
 		lines []string
 	}{
 		{"npm reads the archive", 0, true, []string{"User-Agent: npm/11.0 node/v20"}},
-		{"npm unpacks it", time.Second, false, []string{"User-Agent: npm/11.0 node/v20"}},
-		{"another installation", time.Hour, true, []string{"User-Agent: npm/11.0 node/v20"}},
+		{"npm unpacks it", 59 * time.Second, false, []string{"User-Agent: npm/11.0 node/v20"}},
+		{"another installation", time.Minute, true, []string{"User-Agent: npm/11.0 node/v20"}},
 		{"Homebrew asks where the file is", time.Hour, true, []string{"HEAD", "User-Agent: Homebrew/4.4 (Macintosh; arm64 Mac OS X 15) curl/8.7"}},
 		{"Homebrew downloads it here", time.Second, false, []string{"User-Agent: Homebrew/4.4 (Macintosh; arm64 Mac OS X 15) curl/8.7"}},
 		{"curl", 0, true, []string{"User-Agent: curl/8.5"}},
 		{"curl again", 0, true, []string{"User-Agent: curl/8.5"}},
 		{"changed parts", 3 * time.Hour, true, []string{"User-Agent: rocket/1.1", "Range: bytes=100-200, 500-600"}},
-		{"more changed parts", time.Second, false, []string{"User-Agent: rocket/1.1", "Range: bytes=900-1000, 1200-1300"}},
+		{"more changed parts", 59 * time.Minute, false, []string{"User-Agent: rocket/1.1", "Range: bytes=900-1000, 1200-1300"}},
+		{"the next update", time.Hour, true, []string{"User-Agent: rocket/1.1", "Range: bytes=100-200, 500-600"}},
 		{"the rest of a download", 3 * time.Hour, false, []string{"User-Agent: rocket/1.1", "Range: bytes=100-"}},
 	} {
 		now = now.Add(tt.after)
@@ -254,7 +242,7 @@ func TestOneInstallationIsOneDownload(t *testing.T) {
 		if tt.lines[0] == "HEAD" {
 			method, tt.lines = "HEAD", tt.lines[1:]
 		}
-		send(t, g, method, "/rocket-1.2.0.tgz", "", append(tt.lines, "Host: get.acme.com")...)
+		send(t, g, method, "/rocket-1.2.0.tgz", "", append(tt.lines, "Host: go.acme.com")...)
 		if e := g.recorder.take()[0]; e.Countable != tt.want {
 			t.Errorf("%s: got countable %v, uncounted %q; want %v", tt.name, e.Countable, e.Uncounted, tt.want)
 		}
@@ -262,23 +250,23 @@ func TestOneInstallationIsOneDownload(t *testing.T) {
 }
 
 func TestOneUpdateIsOneDownload(t *testing.T) {
-	rules := fileRoutes(t, catalog.Route{IncomingPath: "/{file}", OutgoingURL: new("https://origin.example/{file}")})
+	rules := withRoutes(t, catalog.Route{IncomingPath: "/{file}", OutgoingURL: new("https://origin.example/{file}")})
 	for files, want := range map[string]string{
 		"Rocket-1.1.0-delta.nupkg Rocket-1.2.0-delta.nupkg Rocket-1.10.0-delta.nupkg":     "1.10.0",
 		"Rocket-1.1.0-delta.nupkg Rocket-1.2.0-delta.nupkg Rocket-1.2.0-full.nupkg":       "1.2.0",
 		"Rocket1.2-1.1.delta Rocket-1.2.dmg":                                              "1.2",
 		"Rocket1.2-1.1.delta Rocket1.2-1.1.delta":                                         "1.2 1.2", // two machines
+		"Rocket1.2-1.1.delta Rocket-1.2.dmg Rocket-1.2.dmg":                               "1.2 1.2",
+		"Rocket1.2-1.1.delta  Rocket-1.2.dmg":                                             "1.2 1.2", // the second space is a pause
 		"Rocket1.2-1.1.delta Skates-1.2.dmg":                                              "1.2 1.2",
 		"delta-0.16.5-x86_64-apple-darwin.tar.gz delta-0.18.0-x86_64-apple-darwin.tar.gz": "0.16.5 0.18.0", // a program of this name
 	} {
 		now := time.Now()
-		g := newTestGateway(t, func(o *routing.Options) {
-			o.Table = func() *table.Table { return rules }
-			o.Enricher, o.Clients, o.Now = origin{}, client.New(), func() time.Time { return now }
-		})
-		for file := range strings.FieldsSeq(files) {
-			now = now.Add(time.Second)
-			send(t, g, "GET", "/"+file, "", "Host: get.acme.com", "User-Agent: Rocket/1.0 Sparkle/2.6.4")
+		g := newTestGateway(t, rules, oneMachine(&now))
+		for file := range strings.SplitSeq(files, " ") {
+			if now = now.Add(9 * time.Minute); file != "" {
+				g.ask(t, "/"+file+"|User-Agent: Rocket/1.0 Sparkle/2.6.4")
+			}
 		}
 		kept := map[string]*event.Event{} // as the store does
 		for _, e := range g.recorder.take() {

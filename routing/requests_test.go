@@ -274,6 +274,10 @@ func TestRequests(t *testing.T) {
 			method: "POST", target: "/collect/cli", headers: []string{own, "Content-Type: application/x-www-form-urlencoded"}, body: `[{"a":1},{"a":2}]`,
 			want: want{status: 200, body: `"stored":2`, events: "event package=telemetry counted 200 {a:1} {app:cli}\nevent package=telemetry counted 200 {a:2} {app:cli}"},
 		},
+		"the headers of an object describe its client": {
+			method: "POST", target: "/collect/cli", headers: []string{own}, body: `{"$headers":{"User-Agent":"pip/24","Referer":"https://r/"}}`,
+			want: want{status: 200, events: "event package=telemetry page=https://r/ referer=https://r/ client=pip counted 200 {app:cli} {ci:true} {python:3.12}"},
+		},
 		"an empty POST is one event": {
 			method: "POST", target: "/collect/cli?a=1", headers: []string{own},
 			want: want{status: 200, body: `"stored":1`, events: "event package=telemetry counted 200 {a:1} {app:cli}"},
@@ -533,15 +537,12 @@ func check(t *testing.T, res *http.Response, status int, location, headers, body
 			t.Errorf("got header %s: %q, want %q", name, got, strings.TrimSpace(value))
 		}
 	}
-	var b strings.Builder
-	if _, err := bufio.NewReader(res.Body).WriteTo(&b); err != nil {
-		t.Fatal(err)
+	got := read(t, res)
+	if !strings.Contains(got, body) {
+		t.Errorf("got body %s, want %s", got, body)
 	}
-	if !strings.Contains(b.String(), body) {
-		t.Errorf("got body %s, want %s", b.String(), body)
+	if strings.Contains(got, "<") {
+		t.Errorf("got HTML in the body: %s", got)
 	}
-	if strings.Contains(b.String(), "<") {
-		t.Errorf("got HTML in the body: %s", b.String())
-	}
-	return b.String()
+	return got
 }

@@ -1,20 +1,22 @@
 package address
 
 import (
+	"bufio"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -32,17 +34,46 @@ var operator = catalog.Actor{Kind: "local", Operator: true}
 // world is a service with a made-up network.
 type world struct {
 	*Service
+	t       *testing.T
 	store   *catalog.Store
 	dns     map[string][]string
-	servers map[string]*httptest.Server // by IP address and port
+	servers map[string]server // by IP address and port
 	cert    domains.Certificate
 	ordered bool
 
-	plain, secure, other *httptest.Server
+	plain, secure server // of the node
+}
+
+// server answers one request on each connection.
+type server struct {
+	http.Handler
+	tls *tls.Config // nil: plain HTTP
+}
+
+func (s server) serve(conn net.Conn) {
+	defer conn.Close()
+	var state *tls.ConnectionState
+	if s.tls != nil {
+		conn, state = tls.Server(conn, s.tls), new(tls.ConnectionState)
+	}
+	if r, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
+		w := httptest.NewRecorder()
+		r.TLS, r.RemoteAddr = state, here+":50000"
+		s.ServeHTTP(w, r)
+		w.Result().Write(conn)
+	}
+}
+
+func selfSigned() tls.Certificate {
+	public, private, _ := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{DNSNames: []string{name}, NotAfter: time.Date(2100, 3, 4, 0, 0, 0, 0, time.UTC)}
+	der, _ := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	leaf, _ := x509.ParseCertificate(der)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private, Leaf: leaf}
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{store: catalog.NewStore(), dns: map[string][]string{}, cert: domains.Certificate{State: "none"}}
+	w := &world{t: t, store: catalog.NewStore(), dns: map[string][]string{}, cert: domains.Certificate{State: "none"}}
 	w.Service = New(Options{
 		View: w.store.View, Served: func() *catalog.Address { return w.store.View().Address() },
 		Propose: func(_ context.Context, cmd *catalog.Command) (catalog.Result, error) {
@@ -58,18 +89,51 @@ func newWorld(t *testing.T) *world {
 		},
 		Listen: func(int) error { return nil }, Issues: func() bool { return true },
 		Certificate: func(string) domains.Certificate { return w.cert }, Order: func(context.Context, string) { w.ordered = true },
-		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if s := w.servers[address]; s != nil {
-				return new(net.Dialer).DialContext(ctx, network, s.Listener.Addr().String())
+		Authorities: x509.NewCertPool(),
+		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
+			s, ok := w.servers[address]
+			if !ok {
+				return nil, errors.New("timeout")
 			}
-			return nil, errors.New("timeout")
+			client, conn := net.Pipe()
+			go s.serve(conn)
+			return client, nil
 		},
 	})
-	node := w.Handler(nil, http.NotFoundHandler())
-	w.plain, w.secure, w.other = httptest.NewServer(node), httptest.NewTLSServer(node), httptest.NewServer(http.NotFoundHandler())
-	t.Cleanup(func() { w.plain.Close(); w.secure.Close(); w.other.Close() })
-	w.servers = map[string]*httptest.Server{here + ":80": w.plain, here + ":443": w.secure}
+	node := w.Watch(w.Handler(nil, http.NotFoundHandler()))
+	w.plain, w.secure = server{node, nil}, server{node, &tls.Config{Certificates: []tls.Certificate{selfSigned()}, SessionTicketsDisabled: true}}
+	w.servers = map[string]server{here + ":80": w.plain, here + ":443": w.secure}
+	w.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Organization: &catalog.Organization{ID: "b", Name: "beta"}})
 	return w
+}
+
+func (w *world) apply(ops ...catalog.Op) {
+	w.t.Helper()
+	if result, _ := w.store.Apply(catalog.NewCommand(time.Now(), operator, ops...)); result.Err() != nil {
+		w.t.Fatal(result.Err())
+	}
+}
+
+func (w *world) set(in Answer) {
+	w.t.Helper()
+	if err := w.Set(w.t.Context(), operator, in); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// file returns the operation for a package with one route, which is called like its owner.
+func file(owner, path string, domains ...string) catalog.Op {
+	p := &catalog.Package{ID: owner, Owner: owner, Name: owner, Type: catalog.File, Routes: []catalog.Route{
+		{ID: "r", Kind: catalog.TemplateRoute, IncomingPath: path, OutgoingURL: new("https://origin.example/dl")},
+	}}
+	for _, d := range domains {
+		p.Domains = append(p.Domains, catalog.PackageDomain{ID: d, Name: d})
+	}
+	return catalog.Op{Package: p}
+}
+
+func domain(owner, name string) catalog.Op {
+	return catalog.Op{Domain: &catalog.Domain{ID: name, Owner: owner, Name: name, State: catalog.Asserted}}
 }
 
 func (w *world) visit(from, url string) {
@@ -79,7 +143,7 @@ func (w *world) visit(from, url string) {
 }
 
 func TestChecksSayWhatToChange(t *testing.T) {
-	behindRouter := func(w *world) { w.servers = map[string]*httptest.Server{here + ":80": w.other} }
+	behindRouter := func(w *world) { w.servers = map[string]server{here + ":80": {Handler: http.NotFoundHandler()}} }
 	for title, tt := range map[string]struct {
 		change       func(*world)
 		states, text string
@@ -93,25 +157,34 @@ func TestChecksSayWhatToChange(t *testing.T) {
 		"issued":          {func(w *world) { w.cert.State = "valid" }, "done done done done", "", true},
 		"refused":         {func(w *world) { w.cert.Failed = true }, "done done done failed", "firewall", false},
 		"behind a CDN": {func(w *world) {
-			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]*httptest.Server{"198.51.100.1:80": w.plain, "198.51.100.1:443": w.secure}
+			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]server{"198.51.100.1:80": w.plain, "198.51.100.1:443": w.secure}
 		}, "done done done waiting", "", false},
 		"behind a CDN that needs the name": {func(w *world) {
-			cdn := httptest.NewUnstartedServer(w.secure.Config.Handler)
-			cdn.Config.ErrorLog = log.New(io.Discard, "", 0)
-			cdn.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			w.secure.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 				return nil, map[string]error{"": errors.New("no name")}[hello.ServerName]
-			}}
-			cdn.StartTLS()
-			t.Cleanup(cdn.Close)
-			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]*httptest.Server{"198.51.100.1:443": cdn}
+			}
+			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]server{"198.51.100.1:443": w.secure}
 		}, "done waiting done waiting", "", false},
 		"proxy that hides HTTPS": {func(w *world) {
-			proxy := httptest.NewTLSServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-				r.Out.URL.Scheme, r.Out.URL.Host = "http", w.plain.Listener.Addr().String()
-			}})
-			t.Cleanup(proxy.Close)
-			w.servers[here+":443"] = proxy
+			w.servers[here+":443"] = server{http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+				r.TLS = nil
+				w.plain.ServeHTTP(out, r)
+			}), w.secure.tls}
 		}, "done done failed waiting", "X-Forwarded-Proto", false},
+		"proxy that redirects to HTTPS": {func(w *world) {
+			w.servers[here+":80"] = server{Handler: http.RedirectHandler("https://"+name+probePath, http.StatusFound)}
+		}, "done done done waiting", "", false},
+		"certificate of a proxy": {func(w *world) { w.opts.Authorities.AddCert(w.secure.tls.Certificates[0].Leaf) }, "done done done done", "Valid until 4 March 2100", true},
+		"no issuer":              {func(w *world) { w.opts.Issues = func() bool { return false } }, "done done done failed", "accept the terms", true},
+		"nothing is ordered by a handshake": {func(w *world) {
+			w.secure.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+				w.cert.Failed = w.cert.Failed || hello.ServerName != ""
+				return nil, nil
+			}
+		}, "done done done waiting", "", false},
+		"server that hangs": {func(w *world) {
+			w.servers[here+":80"] = server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-w.t.Context().Done() })}
+		}, "done waiting done waiting", "another server answers", false},
 		"ports that can't be opened": {func(w *world) {
 			w.servers, w.opts.Listen = nil, func(port int) error { return fmt.Errorf("another program uses port %d; stop it", port) }
 		}, "done failed failed", "Another program uses port 443. Stop it.", true},
@@ -125,11 +198,9 @@ func TestChecksSayWhatToChange(t *testing.T) {
 			w.visit("198.51.100.9", "https://"+name+"/")
 		}, "done waiting done waiting", "A request from outside has arrived", false},
 	} {
-		t.Run(title, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
-			if err := w.Set(t.Context(), operator, Answer{Name: "https://Get.Acme.org/", IP: here}); err != nil {
-				t.Fatal(err)
-			}
+			w.set(Answer{Name: "https://Get.Acme.org/", IP: here})
 			w.dns[name] = []string{here}
 			tt.change(w)
 			status, err := w.Status(t.Context())
@@ -141,13 +212,13 @@ func TestChecksSayWhatToChange(t *testing.T) {
 				states, texts = append(states, string(c.State)), append(texts, c.Text, c.Todo)
 			}
 			if strings.Join(states, " ") != tt.states || !strings.Contains(strings.Join(texts, " "), tt.text) || w.ordered == tt.noOrder {
-				t.Errorf("got %v, ordered: %v, %q; want %s with %q", states, w.ordered, texts, tt.states, tt.text)
+				t.Errorf("%s: got %v, ordered: %v, %q; want %s with %q", title, states, w.ordered, texts, tt.states, tt.text)
 			}
 			if answers := w.Answers(t.Context(), name); !answers && strings.Contains(title, "CDN") || answers && title == "another server" {
-				t.Errorf("answers: %v", answers)
+				t.Errorf("%s: answers: %v", title, answers)
 			}
-			if !slices.Equal(status.Records, []Record{{"A", "get", here}}) || status.Done != (title == "issued") || status.LacksRecords() != (len(states) == 1) {
-				t.Errorf("got the records %v, done: %v", status.Records, status.Done)
+			if !slices.Equal(status.Records, []Record{{"A", "get", here}}) || status.Done != (tt.states == "done done done done") || status.LacksRecords() != (len(states) == 1) {
+				t.Errorf("%s: got the records %v, done: %v", title, status.Records, status.Done)
 			}
 		})
 	}
@@ -155,9 +226,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 
 func TestRedirectsToHTTPSEnd(t *testing.T) {
 	w := newWorld(t)
-	if err := w.Set(t.Context(), operator, Answer{Name: name}); err != nil {
-		t.Fatal(err)
-	}
+	w.set(Answer{Name: name})
 	h := w.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "admin ", r.URL.RequestURI()) }), nil)
 	for _, tt := range []struct {
 		method, path string
@@ -187,44 +256,148 @@ func TestRedirectsToHTTPSEnd(t *testing.T) {
 
 func TestWrongAnswersAreRefused(t *testing.T) {
 	w := newWorld(t)
+	w.apply(domain("beta", "beta.test"), domain("acme", "cr.acme.org"), domain("acme", "static.acme.org"), file("acme", "/admin/{file}", "cr.acme.org"), file("beta", "/status?v={v}", "beta.test"))
 	for want, in := range map[string]Answer{
-		"is missing":           {},
-		"is an IP address":     {Name: "http://203.0.113.7:8080"},
-		"has a port or a path": {Name: name + "/admin"},
-		"only on this machine": {Name: "gate.localhost"},
-		"only in this network": {Name: "nas.local"},
-		"not a complete name":  {Name: "get"},
-		"not a domain name":    {Name: "get acme.org"},
-		"from the internet":    {Name: name, IP: "192.168.1.5"},
+		"is missing":                           {},
+		"is an IP address":                     {Name: "http://203.0.113.7:8080"},
+		"has a port or a path":                 {Name: name + "/admin"},
+		"only on this machine":                 {Name: "gate.localhost"},
+		"only in this network":                 {Name: "nas.local"},
+		"not a complete name":                  {Name: "get"},
+		"not a domain name":                    {Name: "get acme.org"},
+		"only used on its":                     {Name: name, Local: true},
+		"without a port":                       {Name: name, IP: here + ":80"},
+		"hosting provider":                     {Name: name, IP: "100.64.0.1"},
+		"hide the route /admin/{file} of acme": {Name: "cr.acme.org"},
+		"hide the route /status?v={v} of beta": {Name: "beta.test"},
+		"would take static.acme.org from acme": {Name: "acme.org"},
+		"from the internet":                    {Name: name, IP: "192.168.1.5"},
 	} {
 		if err := w.Set(t.Context(), operator, in); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %q", in, err, want)
 		}
 	}
+	w.apply(file("beta", "/readyz"))
+	if err := w.Set(t.Context(), operator, Answer{Name: name}); err == nil {
+		t.Error("a route that would move to the address and be hidden there was accepted")
+	}
+	if err := w.Set(t.Context(), catalog.Actor{Kind: "user", ID: "u"}, Answer{Local: true}); err == nil || w.store.View().Address() != nil {
+		t.Errorf("a user got %v, and the address is %+v", err, w.store.View().Address())
+	}
 }
 
 func TestPackagesFollowTheAddress(t *testing.T) {
 	w := newWorld(t)
-	result, _ := w.store.Apply(catalog.NewCommand(time.Now(), operator,
-		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
-		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "rocket", Type: catalog.File, Routes: []catalog.Route{
-			{ID: "r", Kind: catalog.TemplateRoute, IncomingPath: "/dl", OutgoingURL: new("https://origin.example/dl")},
-		}}}))
-	if err := result.Err(); err != nil {
-		t.Fatal(err)
-	}
+	w.apply(file("acme", "/dl"), catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "acme", Name: "x"}},
+		catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "a/*", Registry: "ghcr.io"}},
+		catalog.Op{Package: &catalog.Package{ID: "n", Owner: "beta", Name: "sdk", Type: catalog.NPM}})
 	w.dns[name] = []string{here}
 	for _, want := range [][]string{
 		{"get.amce.org"},      // it only worked on this machine
 		{name},                // a name without a record goes
 		{"dl.acme.org", name}, // one that people may use stays
 	} {
-		if err := w.Set(t.Context(), operator, Answer{Name: want[0]}); err != nil {
-			t.Fatal(err)
-		}
+		w.set(Answer{Name: want[0]})
 		view := w.store.View()
-		if got := view.Package("p").DomainNames(); !slices.Equal(got, want) || view.Count(catalog.KindDomain) != len(want) || view.ServingDomain(want[0]) == nil {
+		if got := view.Package("acme").DomainNames(); !slices.Equal(got, want) || view.Count(catalog.KindDomain) != len(want) || view.ServingDomain(want[0]) == nil {
 			t.Errorf("got %v and %d domains, want %v", got, view.Count(catalog.KindDomain), want)
+		}
+		if x, c := view.Pixel("x"), view.Collection("c"); !slices.Equal(x.Domains, want) || c.Domain != want[len(want)-1] {
+			t.Errorf("the pixel is at %v and the collection at %s, want %v", x.Domains, c.Domain, want)
+		}
+	}
+}
+
+func TestPackagesStayUnlessTheyAreOneOwnersOnThisMachine(t *testing.T) {
+	for title, prepare := range map[string]func(*world){
+		"two owners":    func(w *world) { w.apply(file("beta", "/dl")) },
+		"a base domain": func(w *world) { w.opts.BaseDomain = "gate.test" },
+		"a taken name":  func(w *world) { w.apply(domain("beta", name)) },
+	} {
+		w := newWorld(t)
+		w.apply(file("acme", "/dl"))
+		prepare(w)
+		if w.set(Answer{Name: name}); w.store.View().Package("acme").Domains != nil || w.store.View().Address().Host() != name {
+			t.Errorf("%s: the package has moved, or the address wasn't set", title)
+		}
+	}
+}
+
+func TestStatusFollowsAnswersAndFlags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		expect := func(want string) {
+			t.Helper()
+			s, err := w.Status(t.Context())
+			got := fmt.Sprint(s.AdminURL, " ", s.LetsEncrypt, " ", s.Records, " ", len(s.Overrides))
+			for _, c := range s.Checks {
+				got += " " + string(c.State)
+			}
+			if got != want || err != nil {
+				t.Errorf("got %q, %v; want %q", got, err, want)
+			}
+		}
+		expect(" false [] 0")
+		w.dns[name], w.servers = []string{here}, nil
+		w.set(Answer{Name: name, LetsEncrypt: new(true)})
+		expect("https://get.acme.org/admin true [] 0 waiting")
+		w.visit("198.51.100.9", "http://"+name+"/")
+		expect("https://get.acme.org/admin true [] 0 waiting") // callers share a result
+		time.Sleep(statusAge)
+		expect("https://get.acme.org/admin true [] 0 done done waiting waiting")
+
+		w.apply(file("acme", "/dl"), file("beta", "/dl"))
+		w.dns["acme.org"] = []string{here}
+		w.set(Answer{Name: name, IP: "[::ffff:" + here + "]"})
+		w.set(Answer{Name: "acme.org"})
+		const records = "https://acme.org/admin true [{A @ 203.0.113.7} {A * 203.0.113.7}] 0 done waiting waiting waiting "
+		expect(records + "waiting")
+		w.dns["acme.gateway.acme.org"], w.dns["beta.gateway.acme.org"] = []string{here}, []string{here}
+		time.Sleep(statusAge)
+		expect(records + "done")
+
+		w.opts.AdminURL, w.opts.BaseDomain, w.opts.Public = "https://admin.test", "gate.test", []netip.Addr{netip.MustParseAddr("2001:db8::7")}
+		w.set(Answer{Name: "acme.org", LetsEncrypt: new(false)})
+		expect("https://admin.test false [{AAAA @ 2001:db8::7}] 2 failed")
+	})
+}
+
+func TestOnlyTheAddressHasAdminPagesAndNothingElseRunsScripts(t *testing.T) {
+	w := newWorld(t)
+	h := w.Handler(
+		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "admin ", Arrived(r)) }),
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, "gateway ", w.Header().Get("Content-Security-Policy"))
+		}),
+	)
+	expect := func(url, want string, passes bool) {
+		t.Helper()
+		got, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "https://"+url, nil)
+		if h.ServeHTTP(got, r); got.Body.String() != want || w.Passes(r) != passes {
+			t.Errorf("%s: got %q, want %q; passes: %v", url, got.Body, want, w.Passes(r))
+		}
+	}
+	const sandboxed = "gateway sandbox allow-downloads"
+	expect(name+"/admin", "gateway ", true)
+	w.set(Answer{Name: "old.acme.org"})
+	w.set(Answer{Name: name})
+	expect(name+"/admin/", "admin true", false)
+	expect("old.acme.org/admin", "admin true", false)
+	expect(name+"/administrator", sandboxed, true)
+	expect("other.acme.org/admin", sandboxed, false)
+	expect("other.acme.org"+probePath, sandboxed, false)
+	w.opts.AdminURL = "https://admin.test"
+	expect(name+"/admin/", sandboxed, false)
+}
+
+func TestReachOfLinksAndCommands(t *testing.T) {
+	for text, want := range map[string]Reach{
+		"curl https://get.acme.org/x": Everyone, "http://203.0.113.7:8080/": Everyone, "localhost is only a word": Everyone,
+		"http://10.0.0.2/ https://get.acme.org/": OwnNetwork, "docker pull 'nas.local:5000/a'": OwnNetwork,
+		"docker pull acme.docker.localhost/a": OwnMachine, "http://[::1]:80/ http://10.0.0.2/": OwnMachine, "http://0.0.0.0/": OwnMachine,
+	} {
+		if got := ReachIn(text); got != want {
+			t.Errorf("%s: got %d, want %d", text, got, want)
 		}
 	}
 }

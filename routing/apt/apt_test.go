@@ -3,6 +3,7 @@ package apt
 import (
 	"archive/tar"
 	"bytes"
+	"compress/gzip"
 	"context"
 	"crypto"
 	"crypto/rand"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,19 +23,27 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp"
 	"github.com/ProtonMail/go-crypto/openpgp/clearsign"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
+	"github.com/klauspost/compress/zstd"
+	"github.com/ulikunitz/xz"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/webapi"
 )
 
-func debWith(control string) []byte {
+func debWith(control string) []byte { return debOf("", tarWith(control)) }
+
+func debOf(suffix string, archive []byte) []byte {
+	return fmt.Appendf(nil, "!<arch>\n%-58s`\n2.0\n%-58s`\n%s", "debian-binary", "control.tar"+suffix, archive)
+}
+
+func tarWith(control string) []byte {
 	var archive bytes.Buffer
 	files := tar.NewWriter(&archive)
 	files.WriteHeader(&tar.Header{Name: "./control", Size: int64(len(control))})
 	files.Write([]byte(control))
 	files.Close()
-	return fmt.Appendf(nil, "!<arch>\n%-58s`\n2.0\n%-58s`\n%s", "debian-binary", "control.tar", archive.Bytes())
+	return archive.Bytes()
 }
 
 func TestControlFilesDescribeOnlyTheirOwnFile(t *testing.T) {
@@ -59,6 +69,25 @@ func TestControlFilesDescribeOnlyTheirOwnFile(t *testing.T) {
 	}
 }
 
+func TestLargeFilesWithEachCompressionAreRead(t *testing.T) {
+	var archive bytes.Buffer
+	for suffix, compressor := range map[string]func() (io.WriteCloser, error){
+		".gz/": func() (io.WriteCloser, error) { return gzip.NewWriter(&archive), nil },
+		".xz":  func() (io.WriteCloser, error) { return xz.WriterConfig{DictCap: 4096}.NewWriter(&archive) },
+		".zst": func() (io.WriteCloser, error) { return zstd.NewWriter(&archive) },
+	} {
+		archive.Reset()
+		w, _ := compressor()
+		w.Write(tarWith("Package: Rocket\nVersion: 1\nArchitecture: arm64"))
+		w.Close()
+		var h head
+		size, _ := io.Copy(&h, io.MultiReader(bytes.NewReader(debOf(suffix, archive.Bytes())), bytes.NewReader(make([]byte, maxHead))))
+		if d := h.deb("sum"); !strings.Contains(d.Stanza, fmt.Sprintf("/rocket_arm64.deb\nSize: %d\n", size)) || len(h.data) != maxHead {
+			t.Errorf("%s: got %+v, and %d bytes are kept", suffix, d, len(h.data))
+		}
+	}
+}
+
 type plain struct{}
 
 func (plain) Seal(_ *catalog.View, _ string, b []byte) ([]byte, error) { return b, nil }
@@ -70,7 +99,9 @@ type world struct {
 	t       *testing.T
 	catalog *catalog.Store
 	list    releases.List
-	files   sync.Map // by digest; a download of others hangs
+	stop    func()       // the leader
+	files   sync.Map     // content or error by digest; a download of others hangs
+	skew    atomic.Int64 // of the host's clock
 }
 
 func newWorld(t *testing.T) *world {
@@ -96,22 +127,29 @@ func (w *world) apply(ops ...catalog.Op) {
 	}
 }
 
-// RoundTrip answers with the right time.
-func (*world) RoundTrip(*http.Request) (*http.Response, error) {
-	return &http.Response{Header: http.Header{"Date": {time.Now().UTC().Format(http.TimeFormat)}}, Body: http.NoBody}, nil
+// RoundTrip answers with the host's time.
+func (w *world) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{Header: http.Header{"Date": {time.Now().Add(time.Duration(w.skew.Load())).UTC().Format(http.TimeFormat)}}, Body: http.NoBody}, nil
 }
 
-func (w *world) lead() {
-	time.Sleep(30 * 365 * 24 * time.Hour) // the clock of a bubble starts before the keys' creation
-	op, _, err := w.ChangeKeys(KeyChange{Owner: "acme"})
+func (w *world) newKeys() {
+	op, _, err := w.ChangeKeys(KeyChange{Owner: "acme", Force: true})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	w.apply(op)
+}
+
+func (w *world) run() {
+	var ctx context.Context
+	ctx, w.stop = context.WithCancel(w.t.Context())
 	lists := releases.NewLists(w.store, func(context.Context, releases.Question) (time.Duration, error) { return time.Hour, nil })
 	b := &Builder{Repositories: w.Repositories, Lists: lists, Hosts: w}
 	b.Download = func(ctx context.Context, _ releases.Project, _ *releases.Release, f *releases.File, to io.Writer) (string, error) {
 		if content, ok := w.files.Load(f.SHA256); ok {
+			if err, ok := content.(error); ok {
+				return "", err
+			}
 			_, err := to.Write(content.([]byte))
 			return f.SHA256, err
 		}
@@ -127,7 +165,25 @@ func (w *world) lead() {
 		}
 		return ctx.Err()
 	}
-	go b.Run(w.t.Context())
+	go b.Run(ctx)
+}
+
+// pause lets much time pass without a leader, whose rounds would be thousands.
+func (w *world) pause(d time.Duration) {
+	w.stop()
+	time.Sleep(d)
+	w.run()
+}
+
+// leading runs a test in a bubble, with a leader.
+func leading(t *testing.T, test func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		time.Sleep(30 * 365 * 24 * time.Hour) // the clock of a bubble starts before the keys' creation
+		w.newKeys()
+		w.run()
+		test(t, w)
+	})
 }
 
 func (w *world) file(name, version, description string) releases.File {
@@ -161,9 +217,7 @@ func (w *world) expect(want string) *Index {
 }
 
 func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.lead()
+	leading(t, func(t *testing.T, w *world) {
 		for _, v := range strings.Fields("1 2 3 4 5 10 11-rc1") {
 			w.release(v, w.file("a.deb", v, "a"), w.file("b.deb", v, "the same for another distribution"))
 		}
@@ -189,7 +243,7 @@ func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
 		replaced.Replaced, w.list.Releases = time.Now(), w.list.Releases[:7]
 		w.list.Releases[4].Files = []releases.File{replaced}
 		w.expect("4 3 2 1 11-rc1")
-		time.Sleep(25 * time.Hour)
+		w.pause(25 * time.Hour)
 		w.apply(catalog.Op{Approve: &catalog.Approval{PackageID: "p", Version: "5", File: "a.deb", SHA256: replaced.SHA256}})
 		if _, kept := w.expect("5 4 3 2 1 11-rc1").File(byHash, ""); kept {
 			t.Error("a list is kept for more than a day")
@@ -198,9 +252,7 @@ func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
 }
 
 func TestNoFileTakesThePlaceOfAnother(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.lead()
+	leading(t, func(t *testing.T, w *world) {
 		w.release("1", w.file("a.deb", "1", "a"))
 		w.release("2", w.file("a.deb", "2", "a"), w.file("b.deb", "2", "for another distribution"))
 		listed := w.expect("2 1").packages(Stable)
@@ -219,10 +271,113 @@ func TestNoFileTakesThePlaceOfAnother(t *testing.T) {
 	})
 }
 
+func TestClientsGetSignedListsOfEachSuite(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.release("1", w.file("a.deb", "1", "a"), releases.File{Name: "a.rpm"})
+		w.release("2-rc1", w.file("a.deb", "2~rc1", "a"))
+		x := w.expect("1 2~rc1")
+		for suite, want := range map[string][3]string{Stable: {"1", "acme.sources", "stable/"}, Next: {"2~rc1", "next/any.sources", "stable/ next/"}} {
+			sources, _ := x.File(want[1], "https://get.test/apt")
+			fields, keys, _ := strings.Cut(sources, "Signed-By:\n ")
+			trusted, _ := openpgp.ReadArmoredKeyRing(strings.NewReader(strings.NewReplacer("\n .\n ", "\n\n", "\n ", "\n").Replace(keys)))
+			if fields != "Types: deb\nURIs: https://get.test/apt\nSuites: "+want[2]+"\n" || len(trusted) != 2 || strings.Contains(keys, "\n \n") {
+				t.Errorf("%s: got %s", want[1], sources)
+			}
+			list, _ := x.File(suite+"/Packages", "")
+			if byHash, _ := x.File(suite+"/by-hash/SHA256/"+digest(list), ""); byHash != list || strings.Count(list, "Package:") != 1 || !strings.Contains(list, "Version: "+want[0]+"\n") {
+				t.Errorf("%s: got %q, and %q by its hash", suite, list, byHash)
+			}
+			signed, _ := x.File(suite+"/InRelease", "")
+			block, _ := clearsign.Decode([]byte(signed))
+			text := fmt.Sprintf("Suite: %s\nCodename: %[1]s\nDate: %s\nAcquire-By-Hash: yes\nSHA256:\n %s %d Packages", suite, x.Date.Format(time.RFC1123), digest(list), len(list))
+			if _, err := block.VerifySignature(trusted, nil); err != nil || strings.TrimSpace(string(block.Plaintext)) != text {
+				t.Errorf("%s: got %v for %s", suite, err, signed)
+			}
+		}
+		if _, ok := x.File("stable/a.sources", ""); ok {
+			t.Error("a suite has a .sources file")
+		}
+		w.pause(time.Hour)
+		if w.expect("1 2~rc1") != x {
+			t.Error("the next leader has signed the same index again")
+		}
+		if w.newKeys(); w.expect("1 2~rc1").Keys == x.Keys {
+			t.Error("new clients don't get the new spare key")
+		}
+	})
+}
+
+func TestDateFollowsTheSlowerClockAndNeverGoesBack(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		var versions string
+		var last time.Time
+		for i, step := range []struct{ skew, age time.Duration }{{-5 * time.Hour, 6 * time.Hour}, {5 * time.Hour, time.Hour}, {-5 * time.Hour, time.Hour}} {
+			w.skew.Store(int64(step.skew))
+			versions = strings.TrimSpace(fmt.Sprint(i, " ", versions))
+			w.release(fmt.Sprint(i), w.file("a.deb", fmt.Sprint(i), "a"))
+			date := w.expect(versions).Date
+			if time.Since(date).Truncate(time.Minute) != step.age || !date.After(last) {
+				t.Errorf("the host's clock is off by %s: got %s after %s, want an age of %s", step.skew, date, last, step.age)
+			}
+			last = date
+		}
+	})
+}
+
+func TestFilesOfANewReleaseAppearTogether(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.release("1", w.file("a.deb", "1", "a"))
+		w.release("2", w.file("a.deb", "2", "a"))
+		w.release("nightly", w.file("a.deb", "9", "a"))
+		r := &w.list.Releases[1]
+		r.Uploading = true
+		w.expect("1")
+
+		broken := w.file("b.deb", "2.1", "b")
+		content, _ := w.files.Swap(broken.SHA256, errors.New("the host is down"))
+		r.Uploading, r.Files = false, append(r.Files, broken)
+		if e := w.expect("1").Entries; e[0].Omitted != "its release waits for b.deb" || e[1].Omitted != "it can't be read: the host is down" {
+			t.Errorf("got %+v", e)
+		}
+		w.files.Store(broken.SHA256, content)
+		time.Sleep(9 * time.Minute)
+		w.expect("1")
+		time.Sleep(2 * time.Minute)
+		w.expect("2 2.1 1")
+
+		// What clients have seen stays, and isn't read again.
+		w.files.Clear()
+		w.files.Store("invalid", []byte("<html>"))
+		w.files.Store("fails", errors.New("the host is down"))
+		r.Files = append(r.Files, releases.File{Name: "c.deb", SHA256: "invalid"}, releases.File{Name: "d.deb", SHA256: "fails"}, releases.File{Name: "e.deb", SHA256: "hangs"})
+		w.pause(time.Minute)
+		if e := w.expect("2 2.1 1").Entries; e[2].Omitted != "it is not a Debian package" {
+			t.Errorf("got %+v", e)
+		}
+	})
+}
+
+func TestOnlyUnusedIndexesAreDeletedAfter90Days(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.release("1", w.file("a.deb", "1", "a"))
+		w.expect("1")
+		w.pause(100 * 24 * time.Hour)
+		w.files.Clear() // so that it can't be made again
+		w.expect("1")
+		w.newKeys()
+		w.expect("1")
+		p := *w.catalog.View().Package("p")
+		p.Apt = false
+		w.apply(catalog.Op{Package: &p})
+		w.pause(89 * 24 * time.Hour)
+		w.expect("1")
+		w.pause(2 * 24 * time.Hour)
+		w.expect("")
+	})
+}
+
 func TestLargeIndexLosesItsOldestVersions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.lead()
+	leading(t, func(t *testing.T, w *world) {
 		for _, v := range strings.Fields("1 2 3 4 5") {
 			var files []releases.File
 			for i := range 6 { // 6 times 17 kB after compression, of which only the first is listed
@@ -270,15 +425,22 @@ func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 		"public":            {Key: own.Public, Force: true},
 		"a passphrase":      {Key: key(ed, "secret"), Force: true},
 		"it expires":        {Key: key(packet.Config{Algorithm: ed.Algorithm, KeyLifetimeSecs: 1e8}, ""), Force: true},
+		"two keys":          {Key: own.Public + own.Public, Force: true},
+		"weak":              {Key: key(packet.Config{RSABits: 1024}, ""), Force: true},
+		"ECDSA":             {Key: key(packet.Config{Algorithm: packet.PubKeyAlgoECDSA, Curve: packet.CurveNistP256}, ""), Force: true},
 		"version 6":         {Key: key(packet.Config{Algorithm: packet.PubKeyAlgoEd25519, V6Keys: true}, ""), Force: true},
 	} {
 		if _, _, err := change(c); !errors.As(err, new(releases.Refusal)) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
+	stale, _, _ := w.ChangeKeys(KeyChange{Owner: "acme", Key: spare})
 	replaced, _, err := change(KeyChange{Key: spare})
 	if err != nil || strings.Contains(own.Private, spare) {
 		t.Fatalf("the spare key was refused or stored: %v", err)
+	}
+	if result, _ := w.catalog.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, stale)); result.Err() == nil {
+		t.Error("of two changes at once, the second has replaced the spare key of the first")
 	}
 	trusted, _ := openpgp.ReadArmoredKeyRing(strings.NewReader(own.Public))
 	if slices.ContainsFunc(trusted, func(e *openpgp.Entity) bool { return e.PrivateKey != nil }) {

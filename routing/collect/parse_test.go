@@ -189,17 +189,6 @@ func TestLongValuesAreTruncated(t *testing.T) {
 	}
 }
 
-func BenchmarkParse(b *testing.B) {
-	body := []byte(`{"event":"install","$version":"1.10.2","os":"linux","arch":"amd64","duration_ms":128,"ci":false,"tool":{"name":"rocket","channel":"stable"}}`)
-	b.SetBytes(int64(len(body)))
-	b.ReportAllocs()
-	for b.Loop() {
-		if objects, fault := Parse(body, nil, DefaultLimits(), now); fault != nil || len(objects) != 1 {
-			b.Fatal(fault)
-		}
-	}
-}
-
 func TestHeadersAsListOfNamesAndValues(t *testing.T) {
 	objects, fault := Parse([]byte(`{"$headers":[{"name":"Accept-Language","value":"de"},{"value":"1","name":"dnt"},{"name":"","value":"x"},{}]}`), nil, DefaultLimits(), now)
 	if fault != nil {
@@ -207,6 +196,12 @@ func TestHeadersAsListOfNamesAndValues(t *testing.T) {
 	}
 	if h := objects[0].Headers; len(h) != 2 || h.Get("Accept-Language") != "de" || h.Get("Dnt") != "1" {
 		t.Errorf("got headers %v", h)
+	}
+	limits, two := DefaultLimits(), []byte(`{"$headers":[{"name":"a","value":"1"},{"name":"b","value":"2"}]}`)
+	for limits.Headers = range 3 {
+		if _, fault := Parse(two, nil, limits, now); (fault == nil) != (limits.Headers == 2) {
+			t.Errorf("two headers at a limit of %d: got fault %v", limits.Headers, fault)
+		}
 	}
 }
 

@@ -3,18 +3,11 @@ package draft
 import (
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/registry"
-	"github.com/google/go-containerregistry/pkg/v1/random"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/container"
@@ -22,8 +15,6 @@ import (
 	"github.com/tallygate/tallygate/routing/python"
 	"github.com/tallygate/tallygate/routing/table"
 )
-
-func ptr(s string) *string { return &s }
 
 func file(routes ...catalog.Route) *catalog.Package {
 	for i := range routes {
@@ -34,20 +25,19 @@ func file(routes ...catalog.Route) *catalog.Package {
 
 func TestExplainDraft(t *testing.T) {
 	store := catalog.NewStore()
-	existing := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: ptr("https://old.example/{version}")})
+	existing := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new("https://old.example/{version}")})
 	existing.ID, existing.Name = "old", "old"
-	if err := func() error {
-		r, _ := store.Apply(catalog.NewCommand(time.Now(), operator, catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: existing}))
-		return r.Err()
-	}(); err != nil {
-		t.Fatal(err)
+	claim := &catalog.Domain{ID: "claim", Owner: "acme", Name: "get.acme.test", State: catalog.Pending}
+	if r, _ := store.Apply(catalog.NewCommand(time.Now(), operator,
+		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: existing}, catalog.Op{Domain: claim})); r.Err() != nil {
+		t.Fatal(r.Err())
 	}
 	view := store.View()
 	routed, err := table.Build(view, table.Options{BaseDomain: "gateway.test"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	edited := file(catalog.Route{IncomingPath: "/dl/{version}/x", OutgoingURL: ptr("https://new.example/{version}")})
+	edited := file(catalog.Route{IncomingPath: "/dl/{version}/x", OutgoingURL: new("https://new.example/{version}")})
 	edited.Domains = []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}
 	e, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", nil, catalog.Op{Package: edited})
 	if err != nil || e.Location != "https://new.example/1.2" {
@@ -55,6 +45,11 @@ func TestExplainDraft(t *testing.T) {
 	}
 	if got := routed.Explain(http.MethodGet, "https://get.acme.test/dl/1.2/x", nil); got.Location != "" || store.View().Package("rocket") != nil {
 		t.Errorf("the draft changed the current table or the catalog: %+v", got)
+	}
+	founded := catalog.Op{Organization: &catalog.Organization{ID: "n", Name: "new"}}
+	images := catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "new", Pattern: "*", Domain: "cr.new.test", Registry: "ghcr.io"}}
+	if e, err := Explain(view, routed, http.MethodGet, "https://cr.new.test/v2/app/manifests/1", nil, founded, images); err != nil || e.Collection == nil {
+		t.Errorf("a collection of a new organization: got %+v, %v", e, err)
 	}
 	edited.Routes[0].IncomingPath = "no path"
 	var refusal catalog.Refusal
@@ -64,20 +59,17 @@ func TestExplainDraft(t *testing.T) {
 }
 
 func TestCheckOrigins(t *testing.T) {
-	images := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	images := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/v2/", "/v2/acme/rocket/manifests/1.2", "/v2/acme/rocket/tags/list":
+			w.Header().Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+			fmt.Fprint(w, "{}")
+		default:
+			http.NotFound(w, r)
+		}
+	}))
 	defer images.Close()
 	at := strings.TrimPrefix(images.URL, "http://")
-	ref, err := name.ParseReference(at+"/acme/rocket:1.2", name.Insecure)
-	if err != nil {
-		t.Fatal(err)
-	}
-	image, err := random.Image(64, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := remote.Write(ref, image); err != nil {
-		t.Fatal(err)
-	}
 	files := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/moved/1.2":
@@ -100,20 +92,20 @@ func TestCheckOrigins(t *testing.T) {
 	project := func(name string) *catalog.Package {
 		return &catalog.Package{ID: "p", Owner: "acme", Name: name, Type: catalog.Python, Index: &catalog.PythonProject{Project: name, RepositoryURL: files.URL + "/simple/", PlainHTTP: true}}
 	}
-	versioned := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: ptr(files.URL + "/moved/{version}"), FailoverOrigins: []string{files.URL + "/gone/{version}"}})
-	script := file(catalog.Route{IncomingPath: "/install.sh", OutgoingURL: ptr(files.URL + "/install.sh")})
+	versioned := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new(files.URL + "/moved/{version}"), FailoverOrigins: []string{files.URL + "/gone/{version}"}})
+	script := file(catalog.Route{IncomingPath: "/install.sh", OutgoingURL: new(files.URL + "/install.sh")})
 	mirrors := func(origins ...string) (list []catalog.Mirror) {
 		for _, o := range origins {
 			list = append(list, catalog.Mirror{For: []string{"CN"}, Origin: o})
 		}
 		return list
 	}
-	mirroredFile := file(catalog.Route{IncomingPath: "/a", OutgoingURL: ptr(files.URL + "/gone"), Mirrors: mirrors(files.URL+"/install.sh", files.URL+"/gone")})
+	mirroredFile := file(catalog.Route{IncomingPath: "/a", OutgoingURL: new(files.URL + "/gone"), Mirrors: mirrors(files.URL+"/install.sh", files.URL+"/gone")})
 	mirroredImage, mirroredProject := docker("acme/rocket"), project("rocket")
 	mirroredImage.Image.Mirrors = mirrors(at, at+"/acme/other", at+"/acme/rocket")
 	mirroredProject.Index.Mirrors = mirrors(files.URL+"/other/", files.URL+"/simple/")
 	for _, private := range []bool{true, false} {
-		pool := origin.New(origin.Options{AllowPrivate: private})
+		pool := origin.New(origin.Options{AllowPrivate: private, HeaderTimeout: time.Minute})
 		index := python.New(python.Options{Transport: pool.Transport(), Origins: pool})
 		o := &Origins{Images: container.New(container.Options{Origins: pool}), Python: index, Transport: pool.Transport()}
 		for _, tt := range []struct {
@@ -153,12 +145,6 @@ func TestCheckOrigins(t *testing.T) {
 			}
 			if want := tt.want; private && got != want || !private && strings.Contains(got, "+") {
 				t.Errorf("%s (private addresses allowed: %v): got %q %+v, want %q", tt.name, private, got, found, want)
-			}
-		}
-		for path, want := range map[string]Outcome{"/install.sh": Works, "/gone": Fails} {
-			e := table.Explanation{URL: "https://get.acme.test" + path, Package: script, Location: files.URL + path}
-			if got := Judge(t.Context(), e, o.Check, nil); private && got.Outcome != want {
-				t.Errorf("verdict on %s: got %+v, want %q", path, got, want)
 			}
 		}
 		if err := index.Close(); err != nil {

@@ -22,28 +22,32 @@ func TestSetCountable(t *testing.T) {
 		want    string
 		counts  *bool
 	}{
-		"a download":                    {event: file, request: get, want: ""},
-		"an imported download":          {event: file, request: nil, want: ""},
-		"an imported crate":             {event: Event{Type: BinaryDownload, Client: "cargo"}, want: ""},
-		"an imported index of crates":   {event: Event{Type: BinaryDownload, Client: "cargo", Path: "/config.json"}, want: Index},
-		"a pull":                        {event: Event{Type: ManifestFetch}, request: get, want: ""},
-		"a verifier of signatures":      {event: Event{Type: ManifestFetch, Client: "cosign"}, request: get, want: Inspection},
-		"an update watcher":             {event: Event{Type: ManifestFetch, Client: "Tag-Watcher"}, request: get, want: Inspection},
-		"a file for an update watcher":  {event: Event{Type: BinaryDownload, Client: "Renovate"}, request: get, want: ""},
-		"a layer":                       {event: Event{Type: BlobFetch}, request: get, want: Blob},
-		"an imported file check":        {event: Event{Type: FileCheck}, request: nil, want: Check},
-		"an imported layer":             {event: Event{Type: BlobFetch}, request: nil, want: Blob},
-		"an index page":                 {event: Event{Type: IndexFetch}, request: get, want: Index},
-		"HEAD":                          {event: file, request: request("HEAD"), want: Head},
-		"HEAD of an index page":         {event: Event{Type: IndexFetch}, request: request("HEAD"), want: Index},
-		"a redirected POST":             {event: file, request: request("POST"), want: Method},
-		"a collected event":             {event: Event{Type: Custom}, request: request("POST"), want: ""},
-		"an installation":               {event: Event{Type: PackageInstall}, request: request("POST"), want: ""},
-		"a bot":                         {event: Event{Type: BinaryDownload, Bot: true}, request: get, want: Bot},
-		"the whole file as a range":     {event: file, request: request("GET", "Range", "bytes=0-"), want: ""},
-		"the first part":                {event: file, request: request("GET", "Range", "bytes=0-1048575"), want: ""},
-		"a later part":                  {event: file, request: request("GET", "Range", "bytes=1048576-2097151"), want: Range},
-		"the rest of a broken download": {event: file, request: request("GET", "Range", "bytes=500-"), want: Range},
+		"a download":                                 {event: file, request: get, want: ""},
+		"an imported download":                       {event: file, request: nil, want: ""},
+		"an imported crate":                          {event: Event{Type: BinaryDownload, Client: "cargo"}, want: ""},
+		"an imported index of crates":                {event: Event{Type: BinaryDownload, Client: "cargo", Path: "/config.json"}, want: Index},
+		"a pull":                                     {event: Event{Type: ManifestFetch}, request: get, want: ""},
+		"a verifier of signatures":                   {event: Event{Type: ManifestFetch, Client: "cosign"}, request: get, want: Inspection},
+		"an update watcher":                          {event: Event{Type: ManifestFetch, Client: "Tag-Watcher"}, request: get, want: Inspection},
+		"a file for an update watcher":               {event: Event{Type: BinaryDownload, Client: "Renovate"}, request: get, want: ""},
+		"a failed download":                          {event: Event{Type: BinaryDownload, Uncounted: Failed}, request: get, counts: &yes, want: Failed},
+		"an update check":                            {event: Event{Type: UpdateCheck}, request: get, want: Update},
+		"an update check opened in a browser":        {event: Event{Type: UpdateCheck}, request: request("GET", "Sec-Fetch-Mode", "navigate"), want: Visit},
+		"an appcast":                                 {event: Event{Type: BinaryDownload, Path: "/feed.json", UserAgent: "Rocket/1 Sparkle/2"}, want: Index},
+		"a layer":                                    {event: Event{Type: BlobFetch}, request: get, want: Blob},
+		"an imported file check":                     {event: Event{Type: FileCheck}, request: nil, want: Check},
+		"an imported layer":                          {event: Event{Type: BlobFetch}, request: nil, want: Blob},
+		"an index page":                              {event: Event{Type: IndexFetch}, request: get, want: Index},
+		"HEAD":                                       {event: file, request: request("HEAD"), want: Head},
+		"HEAD of an index page":                      {event: Event{Type: IndexFetch}, request: request("HEAD"), want: Index},
+		"a redirected POST":                          {event: file, request: request("POST"), want: Method},
+		"a collected event":                          {event: Event{Type: Custom}, request: request("POST"), want: ""},
+		"an installation":                            {event: Event{Type: PackageInstall}, request: request("POST"), want: ""},
+		"a bot":                                      {event: Event{Type: BinaryDownload, Bot: true}, request: get, want: Bot},
+		"the whole file as a range":                  {event: file, request: request("GET", "Range", "bytes=0-"), want: ""},
+		"the first part":                             {event: file, request: request("GET", "Range", "bytes=0-1048575"), want: ""},
+		"a later part":                               {event: file, request: request("GET", "Range", "bytes=1048576-2097151"), want: Range},
+		"the rest of a broken download":              {event: file, request: request("GET", "Range", "bytes=500-"), want: Range},
 		"the end, where archives have their index":   {event: file, request: request("GET", "Range", "bytes=-65536"), want: Range},
 		"the first byte only":                        {event: file, request: request("GET", "Range", "bytes=0-0"), want: Range},
 		"the beginning of a wheel, for its metadata": {event: file, request: request("GET", "Range", "bytes=0-16383"), want: Range},
@@ -80,7 +84,7 @@ func TestFileAndImageReasons(t *testing.T) {
 	for reason, paths := range map[string]string{
 		"": `/dl/1.2/linux.tgz /rocket /rocket-1.2.0.tar.gz /rocket_1.2.0_amd64.deb /rpm/rocket-1.2.0-1.x86_64.rpm /charts/rocket-1.2.0.tgz
 			/acme.asc /acme-archive-keyring.gpg /data/countries.db /Packages/rocket.exe /PackagesManager.dmg /install.sh /Release-notes.pdf
-			/checksummer-1.0.zip /release/1.2 /
+			/checksummer-1.0.zip /Microsoft.VisualStudio.Services.VSIXPackage /release/1.2 /
 			/acme.example/rocket/@v/v1.2.0.zip /data/rocket.files /files/packages.json.zip
 			/sha256sum-1.0.tar.gz /rocket.pem /cosign.pub /key.asc /rocket.bundle /data/index.json /data-sources.jar /rocket-1.2.0-all.jar /rocket-pandoc.jar
 			/dists/stable/pool/main/rocket_1.2.0-1_amd64.deb /dists/1.2/linux.tgz /dists/install.sh /dists/1.2/rocket-linux-amd64 /by-hash/ab12/rocket.zip
@@ -94,9 +98,9 @@ func TestFileAndImageReasons(t *testing.T) {
 			/gems/quick/Marshal.4.8/rocket-1.2.0.gemspec.rz /composer/p2/acme/rocket~dev.json /nuget/v3/index.json /nuget/v3-flatcontainer/rocket/index.json
 			/cran/src/contrib/PACKAGES.gz /cran/src/contrib/PACKAGES.rds /freebsd/packagesite.pkg /void/x86_64-repodata /conda/noarch/repodata_shards.msgpack.zst
 			/dists/stable/main/dep11/icons-64x64.tar.gz /dists/stable/main/Contents-amd64.gz /dists/stable/main/binary-amd64/Packages.diff/T-2026-01-01-0200.15.gz
-			/repodata/appdata-icons.tar.gz /v1/providers/acme/rocket/1.2.0/download/linux/amd64 /v1/providers/acme/linux/versions`,
+			/nuget/Packages(Id=1) /nuget/FindPackagesById() /repodata/appdata-icons.tar.gz /v1/providers/acme/rocket/1.2.0/download/linux/amd64 /v1/providers/acme/linux/versions`,
 		Companion: `/rocket-1.2.tgz.asc /rocket-1.2.tgz.sig /rocket-1.2.0.tgz.prov /rocket-1.2.tgz.sha256 /rocket.sha512 /SHA256SUMS /SHA256SUMS.txt /rocket_1.2_checksums.txt
-			/sha256sum.txt /rocket-1.2.spdx.json /rocket-1.2.intoto.jsonl /favicon.ico /robots.txt /.well-known/security.txt /a%2Bb-1.0.tgz%2Easc
+			/sha256sum.txt /Microsoft.VisualStudio.Code.Manifest /rocket-1.2.spdx.json /rocket-1.2.intoto.jsonl /favicon.ico /robots.txt /.well-known/security.txt /a%2Bb-1.0.tgz%2Easc
 			/SHA256SUMS.asc /SHA256SUMS.gpg /SHASUMS256.txt /rocket.tgz.SHA256 /rocket.tgz.sha256.txt /rocket.tar.xz.DIGESTS /rocket.tgz.b2sum /sha256.sum
 			/checksums.txt.pem /rocket.tgz.cosign.bundle /sbom.json /rocket-1.2.0.pom /rocket-1.2.0.module /rocket.nuspec /rocket.iso.meta4
 			/rocket.tgz.cert /rocket-linux-amd64.pem /sha256.txt /checksums.json /checksums-linux.txt /SHA512SUMS-1.2 /B3SUMS /hashes.yml /rocket.zip.json
@@ -121,10 +125,31 @@ func TestFileAndImageReasons(t *testing.T) {
 	}
 }
 
-func BenchmarkSetCountable(b *testing.B) {
-	e := Event{Type: BinaryDownload, Path: "/dl/1.2/linux-amd64.tgz"}
-	b.ReportAllocs()
-	for b.Loop() {
-		e.SetCountable(nil, nil)
+func TestClientsDecideAboutAmbiguousFiles(t *testing.T) {
+	for _, tt := range []struct{ client, path, want string }{
+		{"apt", "/anything", Index},
+		{"apt", "/rocket.deb", ""},
+		{"cargo", "/ro/ck/rocket", Index},
+		{"cargo", "/rocket/1.2.0", ""},
+		{"cargo", "/rocket/1.2.0/download", ""},
+		{"p2", "/plugins/rocket.jar", Companion},
+		{"p2", "/features/rocket.jar", ""},
+		{"Maven", "/plugins/rocket.jar", ""},
+		{"winget", "/manifests/r/rocket/ab12", Index},
+		{"winget", "/rocket/ab12", ""},
+		{"Scoop", "/rocket.json", Index},
+		{"Scoop", "/rocket", ""},
+	} {
+		if got := FileReason(tt.path, tt.client); got != tt.want {
+			t.Errorf("%s for %s: got %q, want %q", tt.path, tt.client, got, tt.want)
+		}
+	}
+}
+
+func TestKnownType(t *testing.T) {
+	for name, want := range map[string]string{" Pull": ManifestFetch, "Manifest_Fetch": ManifestFetch, "pixel fetch": PixelFetch, "Sign Up": "Sign Up"} {
+		if got := KnownType(name); got != want {
+			t.Errorf("KnownType(%q) = %q, want %q", name, got, want)
+		}
 	}
 }

@@ -228,25 +228,3 @@ func BenchmarkAppendBatch256(b *testing.B) {
 	b.ReportMetric(float64(len(dst))/256, "bytes/event")
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/256, "ns/event")
 }
-
-func BenchmarkDecodeBatch256(b *testing.B) {
-	events := make([]*Event, 256)
-	for i := range events {
-		events[i] = typical()
-	}
-	batch := AppendBatch(nil, events)
-	b.ReportAllocs()
-	for b.Loop() {
-		if _, err := DecodeBatch(batch); err != nil {
-			b.Fatal(err)
-		}
-	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/256, "ns/event")
-}
-
-func BenchmarkNewID(b *testing.B) {
-	now := time.Now()
-	for b.Loop() {
-		NewID(now)
-	}
-}

@@ -3,7 +3,6 @@ package event
 import (
 	"bytes"
 	"errors"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/klauspost/compress/s2"
@@ -54,27 +53,4 @@ func FuzzAppendUnpacked(f *testing.F) {
 			t.Fatalf("batch of %d bytes has %d after a round trip, %v", len(batch), len(again), err)
 		}
 	})
-}
-
-func BenchmarkPackBatch256(b *testing.B) {
-	events := make([]*Event, 256)
-	for i := range events {
-		e := typical()
-		for j := range e.SourceID { // random like hashes
-			e.SourceID[j], e.EndpointID[j] = byte(rand.IntN(256)), byte(rand.IntN(256))
-		}
-		events[i] = e
-	}
-	batch := AppendBatch(nil, events)
-	var packed, unpacked []byte
-	b.ReportAllocs()
-	for b.Loop() {
-		packed = AppendPacked(packed[:0], batch)
-		var err error
-		if unpacked, err = AppendUnpacked(unpacked[:0], packed); err != nil {
-			b.Fatal(err)
-		}
-	}
-	b.ReportMetric(float64(len(packed))/256, "bytes/event")
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/256, "ns/event")
 }

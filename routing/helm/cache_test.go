@@ -2,136 +2,120 @@ package helm
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// repository is an origin whose response a test can change.
+const at = "https://o.test/index.yaml"
+
+// repository is a transport whose response a test can change.
 type repository struct {
-	*httptest.Server
-	status  atomic.Int64
-	body    atomic.Value // string
-	fetches atomic.Int64
-	block   atomic.Pointer[chan struct{}] // responses wait until it is closed, if not nil
+	status          int // 0: it hangs
+	body            string
+	fetches, bodies int
 }
 
-func newRepository(t *testing.T) (*repository, *Indexes, *time.Time) {
-	r := new(repository)
-	r.status.Store(http.StatusOK)
-	r.body.Store(index)
-	r.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		r.fetches.Add(1)
-		if release := r.block.Load(); release != nil {
-			<-*release
+func (r *repository) RoundTrip(req *http.Request) (*http.Response, error) {
+	w, status, body := httptest.NewRecorder(), r.status, r.body
+	r.fetches++
+	w.Header().Set("Etag", `"`+strconv.Itoa(len(body))+`"`)
+	switch status {
+	case 0:
+		time.Sleep(15 * time.Second)
+		return nil, errors.New("timeout")
+	case http.StatusOK:
+		if http.ServeContent(w, req, "", time.Time{}, strings.NewReader(body)); w.Code == http.StatusOK {
+			r.bodies++
 		}
-		body := r.body.Load().(string)
-		w.Header().Set("Etag", `"`+body[:min(len(body), 20)]+`"`)
-		if status := int(r.status.Load()); status != http.StatusOK {
-			w.WriteHeader(status)
-			return
-		}
-		http.ServeContent(w, req, "", time.Time{}, strings.NewReader(body))
-	}))
-	t.Cleanup(r.Close)
-	now := time.Now()
-	c := New(http.DefaultTransport, slog.New(slog.DiscardHandler))
-	c.now = func() time.Time { return now }
-	return r, c, &now
+	default:
+		w.WriteHeader(status)
+	}
+	resp := w.Result()
+	resp.Request = req
+	return resp, nil
+}
+
+// withRepository runs a test in a bubble.
+func withRepository(t *testing.T, test func(*testing.T, *repository, *Indexes)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &repository{status: http.StatusOK, body: index}
+		test(t, r, New(r, slog.New(slog.DiscardHandler)))
+	})
 }
 
 func TestIndexIsCachedAndServedWhileOriginIsDown(t *testing.T) {
-	r, c, now := newRepository(t)
-	for _, step := range []struct {
-		name    string
-		later   time.Duration
-		status  int
-		fetches int64 // so far
-	}{
-		{"first request", 0, http.StatusOK, 1},
-		{"within the TTL", TTL - time.Second, http.StatusOK, 1},
-		{"after the TTL, unchanged", 2 * time.Second, http.StatusOK, 2},
-		{"origin down", TTL, http.StatusBadGateway, 3},
-		{"during the pause", time.Second, http.StatusBadGateway, 3},
-		{"after the pause", retryAfter, http.StatusOK, 4},
-	} {
-		*now = now.Add(step.later)
-		r.status.Store(int64(step.status))
-		x, err := c.Get(t.Context(), r.URL+"/index.yaml")
-		if err != nil || x.Body == nil || r.fetches.Load() != step.fetches {
-			t.Errorf("%s: got error %v after %d fetches, want %d fetches", step.name, err, r.fetches.Load(), step.fetches)
+	withRepository(t, func(t *testing.T, r *repository, c *Indexes) {
+		for _, step := range []struct {
+			name   string
+			later  time.Duration
+			status int
+			want   string // fetches and bodies so far, time waited, result
+		}{
+			{"the first fetch hangs", 0, 0, "1 0 10s error"},
+			{"only the first client waits", time.Minute, 0, "2 0 0s error"},
+			{"refused", time.Minute, http.StatusForbidden, "3 0 0s error"},
+			{"fetched for later clients", time.Minute, http.StatusOK, "4 1 0s"},
+			{"within the TTL", TTL - time.Second, http.StatusOK, "4 1 0s index"},
+			{"after the TTL, unchanged", time.Second, http.StatusOK, "5 1 0s index"},
+			{"origin down", TTL, http.StatusBadGateway, "6 1 0s index"},
+			{"during the pause", retryAfter - time.Second, http.StatusOK, "6 1 0s index"},
+			{"origin hangs", time.Second, 0, "7 1 2s index"},
+			{"deleted", time.Minute, http.StatusNotFound, "8 1 0s none"},
+		} {
+			time.Sleep(step.later)
+			r.status = step.status
+			began, result := time.Now(), "index"
+			if x, err := c.Get(t.Context(), at); err != nil {
+				result = "error"
+			} else if x.Body == nil {
+				result = "none"
+			}
+			synctest.Wait()
+			if got := fmt.Sprint(r.fetches, r.bodies, time.Since(began), " ", result); !strings.HasPrefix(got, step.want) {
+				t.Errorf("%s: got %s, want %s", step.name, got, step.want)
+			}
 		}
-	}
+	})
 }
 
-func TestUnknownChartRefreshesTheIndex(t *testing.T) {
-	r, c, now := newRepository(t)
-	at := r.URL + "/index.yaml"
-	const link = "git.example/new-1.tgz"
-	if chart, err := c.Chart(t.Context(), at, link); chart != "" || err != nil {
-		t.Fatalf("got chart %q, %v; want none", chart, err)
-	}
-	r.body.Store("entries:\n  new:\n  - urls:\n    - https://" + link + "\n")
-	*now = now.Add(doubtAfter)
-	if chart, err := c.Chart(t.Context(), at, link); chart != "https://"+link || err != nil {
-		t.Errorf("got chart %q, %v; want https://%s", chart, err, link)
-	}
-}
-
-func TestUnreadableIndexes(t *testing.T) {
-	r, c, _ := newRepository(t)
-	r.status.Store(http.StatusForbidden)
-	if x, err := c.Get(t.Context(), r.URL+"/index.yaml"); err == nil {
-		t.Errorf("status 403: got %v, want an error", x)
-	}
-	r.status.Store(http.StatusNotFound)
-	if x, err := c.Get(t.Context(), r.URL+"/missing/index.yaml"); err != nil || x.Body != nil {
-		t.Errorf("status 404: got %v, %v; want an index without a body", x, err)
-	}
-	r.status.Store(http.StatusOK)
-	r.body.Store(index + strings.Repeat("#", origin.MaxBody))
-	if x, err := c.Get(t.Context(), r.URL+"/large/index.yaml"); err == nil {
-		t.Errorf("index too large: got %v, want an error", x)
-	}
-}
-
-func TestOnlyFirstRequestWaitsForFailingOrigin(t *testing.T) {
-	r, c, now := newRepository(t)
-	r.status.Store(http.StatusForbidden)
-	at := r.URL + "/index.yaml"
-	_, refused := c.Get(t.Context(), at)
-	if refused == nil {
-		t.Fatal("status 403: got no error")
-	}
-	*now = now.Add(retryAfter)
-	release := make(chan struct{})
-	r.block.Store(&release)
-	_, err := c.Get(t.Context(), at)
-	r.status.Store(http.StatusOK)
-	close(release)
-	if !errors.Is(err, refused) {
-		t.Errorf("during the second fetch: got error %v, want %v", err, refused)
-	}
-	if chart, err := c.Chart(t.Context(), at, "old.example/rocket-1.1.0.tgz"); chart == "" || err != nil {
-		t.Errorf("chart after the fetch: got %q, %v", chart, err)
-	}
+func TestChartsWaitForANewIndex(t *testing.T) {
+	withRepository(t, func(t *testing.T, r *repository, c *Indexes) {
+		const link = "git.example/new-1.tgz"
+		for i, step := range []struct {
+			later      time.Duration
+			status     int
+			body, want string
+		}{
+			{0, http.StatusForbidden, "", "origin answered 403"},
+			{retryAfter, http.StatusOK, index, "<nil>"},
+			{doubtAfter - time.Second, http.StatusOK, "entries:\n  new:\n  - urls:\n    - https://" + link + "\n", "<nil>"},
+			{time.Second, http.StatusOK, "entries:\n  new:\n  - urls:\n    - https://" + link + "\n", "https://" + link + "<nil>"},
+		} {
+			time.Sleep(step.later)
+			r.status, r.body = step.status, step.body
+			if chart, err := c.Chart(t.Context(), at, link); fmt.Sprint(chart, err) != step.want {
+				t.Errorf("step %d: got %q, %v; want %s", i, chart, err, step.want)
+			}
+		}
+	})
 }
 
 func TestCacheSizeIsLimited(t *testing.T) {
-	r, c, _ := newRepository(t)
-	r.body.Store(index + strings.Repeat("#", maxCachedBytes/8))
-	for _, name := range strings.Split("abcdefgh", "") {
-		if _, err := c.Get(t.Context(), r.URL+"/"+name+"/index.yaml"); err != nil {
-			t.Fatal(err)
+	withRepository(t, func(t *testing.T, r *repository, c *Indexes) {
+		r.body = index + strings.Repeat("#", maxCachedBytes/8)
+		for i, name := range strings.Split("aaaabcd", "") { // an index that is fetched again counts once
+			_, err := c.Get(t.Context(), "https://o.test/"+name+"/index.yaml")
+			if bytes, indexes := c.cache.Size(); err != nil || bytes > maxCachedBytes || indexes != min(max(i-2, 1), 3) {
+				t.Errorf("step %d: got %v, and %d bytes in %d indexes", i, err, bytes, indexes)
+			}
+			time.Sleep(TTL)
 		}
-	}
-	if bytes, indexes := c.cache.Size(); bytes > maxCachedBytes || indexes != 3 {
-		t.Errorf("cache has %d bytes in %d indexes, want 3", bytes, indexes)
-	}
+	})
 }

@@ -29,6 +29,9 @@ const (
 
 var shells = []string{"dash", "busybox ash", "bash", "zsh", "pwsh"}
 
+// inAllShells are the tests that also run in the other POSIX shells with -short.
+var inAllShells = []string{"TestPrintedCommandsWork", "TestHostileTextsAreOnlyPrinted"}
+
 // fixture is a user's machine with one shell, and a gateway with one file.
 type fixture struct {
 	*testing.T
@@ -65,8 +68,12 @@ func must(t *testing.T, err error) {
 // inShells runs test in each shell, with a plain program on offer.
 func inShells(t *testing.T, shells []string, test func(*fixture)) {
 	t.Parallel()
+	all := !testing.Short() || slices.Contains(inAllShells, t.Name())
 	for _, shell := range shells {
 		t.Run(shell, func(t *testing.T) {
+			if !all && shell != "dash" && shell != "pwsh" {
+				t.Skip("runs in make e2e-full: dash runs the same script")
+			}
 			t.Parallel()
 			f := &fixture{T: t, shell: strings.Fields(shell), home: filepath.Join(t.TempDir(), "Ann O'Neil [1]")}
 			f.shell[0] = need(t, f.shell[0])
@@ -448,7 +455,8 @@ func TestScriptsFromHTTPSRefuseHTTP(t *testing.T) {
 	})
 }
 
-// A process for each byte would take too long, so dash evaluates every cut in one process, and all shells get a sample.
+// A process for each byte would take too long, so all shells get a sample. Without -short, dash evaluates every cut in one
+// process.
 func TestCutScriptsRunNothing(t *testing.T) {
 	const trace = "PS4='ran '; set -x\n"
 	inShells(t, shells, func(f *fixture) {
@@ -471,7 +479,7 @@ func TestCutScriptsRunNothing(t *testing.T) {
 						$tree = [Management.Automation.Language.Parser]::ParseInput($text.Substring(0, $n), [ref]$null, [ref]$errors)
 						if (-not $errors -and $tree.EndBlock.Statements) { "ran $tree" }
 					};`, bytes.ReplaceAll(script, []byte("'"), []byte("''")), strings.Join(cuts, ","))
-			} else if f.isDash() && i == 0 {
+			} else if f.isDash() && i == 0 && !testing.Short() {
 				fmt.Fprintf(&test, `text='%s'
 					while [ ${#text} -gt %d ]; do text=${text%%?}; command eval "$text"; { set +x; } 2>/dev/null; done 2>&1 | grep '^ran '
 					`, strings.ReplaceAll(trace+string(script), "'", `'\''`), len(trace))

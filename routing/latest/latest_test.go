@@ -1,6 +1,7 @@
 package latest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -12,39 +13,43 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/webapi"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// host is a server with releases. Below /acme/rocket it responds like GitHub and Gitea, below
+const site = "https://host.test"
+
+// host is a transport with releases. Below /acme/rocket it responds like GitHub and Gitea, below
 // /lab/rocket like GitLab.
 type host struct {
-	*httptest.Server
-	transport http.RoundTripper
-
 	mu       sync.Mutex
 	latest   string   // tag of the release that is marked as the latest
 	tags     []string // in the feed, newest first; GitLab publishes v9 in the future
 	files    []string // paths
 	text     string   // latest.txt
 	refuses  bool     // all requests get 429
+	hangs    bool
 	requests int
 }
 
-func newHost(t *testing.T) *host {
-	h := new(host)
-	h.Server = httptest.NewServer(h)
-	t.Cleanup(h.Close)
-	pool := origin.New(origin.Options{AllowPrivate: true})
-	t.Cleanup(pool.CloseIdle)
-	h.transport = pool.Transport()
-	return h
+func (h *host) RoundTrip(r *http.Request) (*http.Response, error) {
+	if h.hangs {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r)
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
 }
 
 func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -75,14 +80,14 @@ func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if !strings.Contains(base, "/-/") {
 			base += "/tag"
 		}
-		fmt.Fprintf(w, `<feed><link type="text/html" rel="alternate" href="%s/releases"/>`, h.URL)
+		fmt.Fprintf(w, `<feed><link type="text/html" rel="alternate" href="%s/releases"/>`, site)
 		for _, tag := range h.tags[:min(10, len(h.tags))] {
 			published := time.Now().Add(-time.Hour)
 			if strings.HasPrefix(tag, "v9") {
 				published = time.Now().Add(time.Hour)
 			}
 			fmt.Fprintf(w, `<entry><link rel="alternate" href="%s%s/%s"/><content>&lt;a href=&quot;x&quot;&gt;</content><published>%s</published></entry>`,
-				h.URL, base, tag, published.Format(time.RFC3339))
+				site, base, tag, published.Format(time.RFC3339))
 		}
 	case (r.URL.Path == "/files/latest.txt" || r.URL.Path == "/pub/rocket/archive/latest.txt") && h.text != "":
 		fmt.Fprint(w, h.text)
@@ -94,16 +99,25 @@ func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// set changes the host when all lookups have ended.
 func (h *host) set(change func()) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	synctest.Wait()
 	change()
 }
 
+// versions returns the Versions of a node. They need a bubble, in which their waits don't depend on the machine.
 func versions(t *testing.T, h *host, path string) *Versions {
-	v := New(h.transport, path, slog.New(slog.DiscardHandler))
+	v := New(h, path, slog.New(slog.DiscardHandler))
 	t.Cleanup(func() { _ = v.Close(context.Background()) })
 	return v
+}
+
+// withHost runs a test in a bubble.
+func withHost(t *testing.T, test func(*testing.T, *host, *Versions)) {
+	synctest.Test(t, func(t *testing.T) {
+		h := new(host)
+		test(t, h, versions(t, h, filepath.Join(t.TempDir(), "latest.json")))
+	})
 }
 
 func TestFindNewestVersion(t *testing.T) {
@@ -139,6 +153,9 @@ func TestFindNewestVersion(t *testing.T) {
 		{name: "backport published last", file: cli, latest: "cli-1.9.5", tags: []string{"cli-1.9.5", "py-1.4", "cli-2.1.0"}, files: cliFiles, want: "2.1.0"},
 		{name: "one product with a prefix", file: cli, latest: "cli-1.9.5", tags: []string{"cli-2.1.0", "cli-1.9.5"}, files: cliFiles, want: "1.9.5"},
 		{name: "product that left the feed", file: cli, latest: "py-1.4", tags: append(slices.Repeat([]string{"py-1.4"}, 25), "cli-2.1.0"), files: cliFiles, want: "2.1.0"},
+		{name: "GitLab without a feed", file: gitlab, latest: "v2.0-rc1", files: []string{gitlabFile("2.0-rc1")}},
+		{name: "file four releases ago", file: github, latest: "v6", tags: strings.Fields("v6 v5 v4 v3 v2 v1"), files: []string{githubFile("2")}, want: "2"},
+		{name: "file five releases ago", file: github, latest: "v6", tags: strings.Fields("v6 v5 v4 v3 v2 v1"), files: []string{githubFile("1")}},
 		{name: "release called latest", file: github, latest: "v1.3.0", files: []string{githubFile("latest"), githubFile("1.3.0")}, want: Name},
 		{name: "release without the file", file: github, latest: "v1.3.0"},
 		{name: "GitLab", file: gitlab, latest: "v1.3.0", files: []string{gitlabFile("1.3.0")}, want: "1.3.0"},
@@ -156,117 +173,223 @@ func TestFindNewestVersion(t *testing.T) {
 		{name: "text file without a version", file: plain, text: "<html>", files: []string{"/files/vlatest/rocket.tgz"}},
 		{name: "no text file", file: plain, files: []string{"/files/vlatest/rocket.tgz"}},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			h := newHost(t)
+		withHost(t, func(t *testing.T, h *host, v *Versions) {
 			h.latest, h.tags, h.files, h.text = tt.latest, tt.tags, tt.files, tt.text
-			v := versions(t, h, filepath.Join(t.TempDir(), "latest.json"))
-			if got, err := v.find(t.Context(), file(h.URL+tt.file)); got != tt.want || err != nil {
-				t.Errorf("got %q, %v; want %q", got, err, tt.want)
+			if got, err := v.find(t.Context(), file(site+tt.file)); got != tt.want || err != nil {
+				t.Errorf("%s: got %q, %v; want %q", tt.name, got, err, tt.want)
 			}
 		})
 	}
 }
 
 func TestProductsOfOneRepositoryHaveTheirOwnVersions(t *testing.T) {
-	h := newHost(t)
-	h.latest, h.tags = "py-1.4", []string{"py-1.4", "cli-2.1", "cli-1.4"}
-	for _, tag := range h.tags {
-		h.files = append(h.files, "/acme/rocket/releases/download/"+tag+"/x")
-	}
-	v := versions(t, h, filepath.Join(t.TempDir(), "latest.json"))
-	for product, want := range map[string]string{"py": "1.4", "cli": "2.1"} {
-		if got, err := v.find(t.Context(), file(h.URL+"/acme/rocket/releases/download/"+product+"-~VERSION~/x")); got != want || err != nil {
-			t.Errorf("%s: got %q, %v; want %q", product, got, err, want)
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		h.latest, h.tags = "py-1.4", []string{"py-1.4", "cli-2.1", "cli-1.4"}
+		for _, tag := range h.tags {
+			h.files = append(h.files, "/acme/rocket/releases/download/"+tag+"/x")
 		}
-	}
+		for product, want := range map[string]string{"py": "1.4", "cli": "2.1"} {
+			if got, err := v.find(t.Context(), file(site+"/acme/rocket/releases/download/"+product+"-~VERSION~/x")); got != want || err != nil {
+				t.Errorf("%s: got %q, %v; want %q", product, got, err, want)
+			}
+		}
+	})
 }
 
 func TestVersionIsKeptWhileHostRefusesRequests(t *testing.T) {
-	h := newHost(t)
-	h.latest, h.files = "1.2", []string{"/acme/rocket/releases/download/1.2/x", "/acme/rocket/releases/download/1.3/x", "/acme/rocket/releases/download/1.4/x"}
-	path := filepath.Join(t.TempDir(), "latest.json")
-	f := file(h.URL + "/acme/rocket/releases/download/~VERSION~/x")
-	find := func(v *Versions, want string) {
-		t.Helper()
-		if got, _ := v.find(t.Context(), f); got != want {
-			t.Errorf("got %q, want %q", got, want)
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		h.latest, h.files = "1.2", []string{"/acme/rocket/releases/download/1.2/x", "/acme/rocket/releases/download/1.3/x", "/acme/rocket/releases/download/1.4/x"}
+		f := file(site + "/acme/rocket/releases/download/~VERSION~/x")
+		find := func(v *Versions, want string) {
+			t.Helper()
+			if got, _ := v.find(t.Context(), f); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
 		}
-	}
-	now := time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
-	v := versions(t, h, path)
-	v.now = func() time.Time { return now }
-	find(v, "1.2")
+		find(v, "1.2")
 
-	before := h.requests
-	h.set(func() { h.latest = "1.3" })
-	find(v, "1.2")
-	if h.requests != before {
-		t.Errorf("got %d requests for a version that was just looked up, want none", h.requests-before)
-	}
-	now = now.Add(5 * time.Minute)
-	find(v, "1.3")
+		before := h.requests
+		h.set(func() { h.latest = "1.3" })
+		find(v, "1.2")
+		if h.requests != before {
+			t.Errorf("got %d requests for a version that was just looked up, want none", h.requests-before)
+		}
+		time.Sleep(5 * time.Minute)
+		find(v, "1.3")
 
-	h.set(func() { h.refuses = true })
-	now = now.Add(time.Hour)
-	find(v, "1.3")
-	before = h.requests
-	find(v, "1.3")
-	if h.requests != before {
-		t.Error("a host that refused was asked again immediately")
-	}
-	h.set(func() { h.refuses, h.latest = false, "1.4" })
-	now = now.Add(time.Hour)
-	find(v, "1.4")
+		h.set(func() { h.refuses = true })
+		time.Sleep(time.Hour)
+		find(v, "1.3")
+		before = h.requests
+		find(v, "1.3")
+		if h.requests != before {
+			t.Error("a host that refused was asked again immediately")
+		}
+		h.set(func() { h.refuses, h.latest = false, "1.4" })
+		time.Sleep(time.Hour)
+		find(v, "1.4")
 
-	_ = v.Close(t.Context())
-	h.set(func() { h.refuses = true })
-	find(versions(t, h, path), "1.4")
+		_ = v.Close(t.Context())
+		h.set(func() { h.refuses = true })
+		find(versions(t, h, v.path), "1.4")
+	})
 }
 
 // The version found for one platform is returned for another whose lookup is refused.
 func TestUpdateChecksShareNewestVersion(t *testing.T) {
-	h := newHost(t)
-	h.latest, h.files = "1.2", []string{"/acme/rocket/releases/download/1.2/linux", "/acme/rocket/releases/download/1.3/macos"}
-	url := h.URL + "/acme/rocket/releases/download/{version}/{platform}"
-	p := &catalog.Package{Routes: []catalog.Route{{IncomingPath: "/dl/{version}/{platform}", OutgoingURL: &url}}}
-	v := versions(t, h, filepath.Join(t.TempDir(), "latest.json"))
-	now := time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
-	v.now = func() time.Time { return now }
-	check := func(platform, version, path string) {
-		t.Helper()
-		if got, at, err := v.Newest(t.Context(), p, "", nil, map[string]string{"platform": platform}); got != version || at != path || err != nil {
-			t.Errorf("%s: got %q at %q, %v; want %q at %q", platform, got, at, err, version, path)
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		h.latest, h.files = "1.2", []string{"/acme/rocket/releases/download/1.2/linux", "/acme/rocket/releases/download/1.3/macos"}
+		url := site + "/acme/rocket/releases/download/{version}/{platform}"
+		p := &catalog.Package{Routes: []catalog.Route{{IncomingPath: "/dl/{version}/{platform}", OutgoingURL: &url}}}
+		check := func(platform, version, path string) {
+			t.Helper()
+			if got, at, err := v.Newest(t.Context(), p, "", nil, map[string]string{"platform": platform}); got != version || at != path || err != nil {
+				t.Errorf("%s: got %q at %q, %v; want %q at %q", platform, got, at, err, version, path)
+			}
 		}
-	}
-	check("linux", "1.2", "/dl/1.2/linux")
-	h.set(func() { h.latest = "1.3" })
-	now = now.Add(5 * time.Minute)
-	check("macos", "1.3", "/dl/1.3/macos")
-	check("", "1.3", "")
-	h.set(func() { h.refuses = true })
-	now = now.Add(5 * time.Minute)
-	check("linux", "1.3", "/dl/1.3/linux")
+		check("linux", "1.2", "/dl/1.2/linux")
+		h.set(func() { h.latest = "1.3" })
+		time.Sleep(5 * time.Minute)
+		check("macos", "1.3", "/dl/1.3/macos")
+		check("", "1.3", "")
+		h.set(func() { h.refuses = true })
+		time.Sleep(5 * time.Minute)
+		check("linux", "1.3", "/dl/1.3/linux")
+	})
 }
 
-func TestLinksOfUpdateChecksKeepLettersOfAllAlphabets(t *testing.T) {
-	url := "https://files.acme.test/{version}/{edition}"
-	p := &catalog.Package{Routes: []catalog.Route{{IncomingPath: "/dl/{version}/{edition}.tgz", OutgoingURL: &url}}}
-	v := versions(t, newHost(t), filepath.Join(t.TempDir(), "latest.json"))
-	if _, path, err := v.Newest(t.Context(), p, "2.0", nil, map[string]string{"edition": "café Łódź"}); path != "/dl/2.0/caf%C3%A9%20%C5%81%C3%B3d%C5%BA.tgz" || err != nil {
-		t.Errorf("got %q, %v", path, err)
+func TestUpdateChecksFindTheVersionAndItsLink(t *testing.T) {
+	const download = site + "/acme/rocket/releases/download/"
+	route := func(incoming, outgoing string, failover ...string) []catalog.Route {
+		return []catalog.Route{{IncomingPath: "/no-origin/{version}"}, {IncomingPath: incoming, OutgoingURL: &outgoing, FailoverOrigins: failover}}
+	}
+	usual := route("/dl/{version}/{os}", download+"{version}/{os}?from={os}")
+	for name, tt := range map[string]struct {
+		p               catalog.Package
+		known, os, want string
+	}{
+		"usual":            {catalog.Package{Routes: usual}, "", "linux", "1.2 /dl/1.2/linux"},
+		"no such file":     {catalog.Package{Routes: usual}, "", "plan9", "1.2 "},
+		"no value":         {catalog.Package{Routes: usual}, "", "", "1.2 "},
+		"known":            {catalog.Package{Routes: usual}, "2.0", "café Łódź", "2.0 /dl/2.0/caf%C3%A9%20%C5%81%C3%B3d%C5%BA"},
+		"known, no route":  {catalog.Package{}, "2.0", "linux", "2.0 "},
+		"no route":         {catalog.Package{}, "", "linux", " "},
+		"another variable": {catalog.Package{Routes: route("/{tag}/{os}", download+"{tag}/{os}")}, "", "linux", "1.2 /1.2/linux"},
+		"failover origin":  {catalog.Package{Routes: route("/{version}/{os}", site+"/missing/{version}", download+"{version}/{os}")}, "", "linux", "1.2 /1.2/linux"},
+		"own domain": {
+			catalog.Package{Routes: []catalog.Route{{Domain: "get.test", IncomingPath: "/{version}", OutgoingURL: new(download + "{version}/linux")}}},
+			"", "", "1.2 //get.test/1.2",
+		},
+		"withdrawn":         {catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "1.2", Previous: "1.1"}}}, "", "linux", "1.1 /dl/1.1/linux"},
+		"known, withdrawn":  {catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "2.0", Previous: "1.9"}}}, "2.0", "linux", "1.9 /dl/1.9/linux"},
+		"all are withdrawn": {catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "1.2"}}}, "", "linux", " "},
+	} {
+		withHost(t, func(t *testing.T, h *host, v *Versions) {
+			h.latest, h.files = "1.2", []string{"/acme/rocket/releases/download/1.2/linux"}
+			version, path, err := v.Newest(t.Context(), &tt.p, tt.known, map[string]string{"tag": "version"}, map[string]string{"os": tt.os})
+			if got := version + " " + path; got != tt.want || (err != nil) != (version == "") || tt.known != "" && h.requests > 0 {
+				t.Errorf("%s: got %q, %v after %d requests; want %q", name, got, err, h.requests, tt.want)
+			}
+		})
+	}
+}
+
+func TestClientsWaitBrieflyForAHostThatHangs(t *testing.T) {
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		h.text, h.files = "1.2", []string{"/files/1.2/x"}
+		for i, step := range []struct {
+			later time.Duration
+			hangs bool
+			want  string
+		}{
+			{0, true, " after 5s"},
+			{time.Hour, false, "1.2 after 0s"},
+			{3 * time.Minute, true, "1.2 after 0s"},
+			{time.Hour, true, "1.2 after 2s"},
+			{2 * time.Minute, true, "1.2 after 0s"}, // the last lookup has failed
+		} {
+			time.Sleep(step.later)
+			h.set(func() { h.hangs = step.hangs })
+			began := time.Now()
+			version, _ := v.find(t.Context(), site+"/files/~VERSION~/x")
+			if got := fmt.Sprint(version, " after ", time.Since(began)); got != step.want {
+				t.Errorf("step %d: got %q, want %q", i, got, step.want)
+			}
+		}
+	})
+}
+
+type unsealed struct{}
+
+func (unsealed) Seal(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+func (unsealed) Open(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+
+func TestListOfTheLeaderComesFirst(t *testing.T) {
+	const project = site + "/acme/rocket"
+	c := catalog.NewStore()
+	store := &webapi.Store{View: c.View, Sealer: unsealed{}, Actor: catalog.Actor{Kind: "node"}}
+	store.ProposeAs = func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
+		result, _ := c.Apply(cmd)
+		return result, nil
+	}
+	if err := store.Save(t.Context(), 1, catalog.ReleaseLists+project, &releases.List{Marked: "1.3", Releases: []releases.Release{
+		{Tag: "1.3"},
+		{Tag: "1.2", Files: []releases.File{{Name: "linux"}}},
+		{Tag: "1.1", Files: []releases.File{{Name: "linux"}, {Name: "linux.sha256"}, {Name: "mac"}}},
+		{Tag: "latest", Files: []releases.File{{Name: "nightly"}}},
+	}}); err != nil {
+		t.Fatal(err)
+	}
+	for name, tt := range map[string]struct {
+		route, file, atHost, withdrawn string
+		outdated                       bool
+		want                           string
+	}{
+		"up to date":                    {project, "linux", "1.4", "", false, "1.2"},
+		"an older file":                 {project, "mac", "1.4", "", false, "1.1"},
+		"a checksum follows its file":   {project, "linux.sha256", "1.4", "", false, "1.2"},
+		"any file":                      {project, anyValue, "1.4", "", false, "1.2"},
+		"a release called latest":       {project, "nightly", "1.4", "", false, Name},
+		"withdrawn":                     {project, "linux", "1.4", "1.2", false, "1.1"},
+		"a file that isn't listed":      {project, "new", "1.4", "", false, "1.4"},
+		"a project that clients choose": {site + "/acme/{name}", "linux", "1.4", "", false, "1.4"},
+		"outdated":                      {project, "linux", "1.4", "", true, "1.4"},
+		"outdated, but not behind":      {project, "linux", "1.0", "", true, "1.2"},
+		"outdated, the new withdrawn":   {project, "linux", "1.4", "1.4", true, "1.2"},
+		"outdated, and the host hangs":  {project, "linux", "", "", true, "1.2"},
+	} {
+		withHost(t, func(t *testing.T, h *host, v *Versions) {
+			h.latest, h.hangs, h.files = tt.atHost, tt.atHost == "", []string{"/acme/rocket/releases/download/" + tt.atHost + "/" + tt.file}
+			v.Lists = releases.NewLists(store, func(context.Context, releases.Question) (time.Duration, error) {
+				return time.Minute, map[bool]error{true: releases.ErrNotLeader}[tt.outdated]
+			})
+			defer v.Lists.Close(t.Context())
+			p := &catalog.Package{Withdrawn: []catalog.Withdrawal{{Version: cmp.Or(tt.withdrawn, "0.1")}}}
+			r, began := &catalog.Route{OutgoingURL: new(tt.route + "/releases/download/{version}/{file}")}, time.Now()
+			got, err := v.newestOf(t.Context(), p, r, file(project+"/releases/download/~VERSION~/"+tt.file))
+			if got != tt.want || err != nil || time.Since(began) > time.Second {
+				t.Errorf("%s: got %q, %v after %s; want %q", name, got, err, time.Since(began), tt.want)
+			}
+		})
 	}
 }
 
 func TestLookupsOfUnknownFilesAreLimited(t *testing.T) {
-	h := newHost(t)
-	v := versions(t, h, filepath.Join(t.TempDir(), "latest.json"))
-	v.now = func() time.Time { return time.Unix(0, 0) } // the limit doesn't recover
-	for i := range 2 * newFilesAtOnce {
-		_, _ = v.find(context.Background(), file(fmt.Sprintf("%s/files/~VERSION~/%d", h.URL, i)))
-	}
-	if h.requests != newFilesAtOnce {
-		t.Errorf("got %d requests, want %d", h.requests, newFilesAtOnce)
-	}
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		for i := range 2 * newFilesAtOnce {
+			_, _ = v.find(context.Background(), file(fmt.Sprintf("%s/files/~VERSION~/%d", site, i)))
+		}
+		if h.requests != newFilesAtOnce {
+			t.Errorf("got %d requests, want %d", h.requests, newFilesAtOnce)
+		}
+		if _, err := v.find(t.Context(), "https://other.test/~VERSION~"); err != nil {
+			t.Errorf("at another host: %v", err)
+		}
+		time.Sleep(time.Second)
+		if _, err := v.find(t.Context(), site+"/~VERSION~"); err != nil {
+			t.Errorf("a second later: %v", err)
+		}
+	})
 }
 
 func TestHasReleases(t *testing.T) {
@@ -285,39 +408,37 @@ func TestHasReleases(t *testing.T) {
 }
 
 func TestFilesOfOneProjectHaveOneVersion(t *testing.T) {
-	const archive, checksum = "/acme/rocket/releases/download/v~VERSION~/linux.tgz", "/acme/rocket/releases/download/v~VERSION~/linux.tgz.sha256"
-	h := newHost(t)
-	h.latest, h.tags = "v1.2", []string{"v1.2"}
-	h.files = []string{file(archive).at("1.2"), file(checksum).at("1.2")}
-	v := versions(t, h, filepath.Join(t.TempDir(), "latest.json"))
-	now := time.Now()
-	v.now = func() time.Time { return now }
-	check := func(when, want string, paths ...string) {
-		t.Helper()
-		for _, path := range paths {
-			if got, err := v.find(t.Context(), file(h.URL+path)); got != want || err != nil {
-				t.Errorf("%s: %s is of %q, %v; want %q", when, path, got, err, want)
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		const archive, checksum = "/acme/rocket/releases/download/v~VERSION~/linux.tgz", "/acme/rocket/releases/download/v~VERSION~/linux.tgz.sha256"
+		h.latest, h.tags = "v1.2", []string{"v1.2"}
+		h.files = []string{file(archive).at("1.2"), file(checksum).at("1.2")}
+		check := func(when, want string, paths ...string) {
+			t.Helper()
+			for _, path := range paths {
+				if got, err := v.find(t.Context(), file(site+path)); got != want || err != nil {
+					t.Errorf("%s: %s is of %q, %v; want %q", when, path, got, err, want)
+				}
 			}
 		}
-	}
-	check("at first", "1.2", archive)
-	h.set(func() {
-		h.latest, h.tags = "v1.3", []string{"v1.3", "v1.2"}
-		h.files = append(h.files, file(archive).at("1.3"))
+		check("at first", "1.2", archive)
+		h.set(func() {
+			h.latest, h.tags = "v1.3", []string{"v1.3", "v1.2"}
+			h.files = append(h.files, file(archive).at("1.3"))
+		})
+		check("just after a release", "1.2", checksum, archive)
+		time.Sleep(maxAge)
+		check("while the checksum is being uploaded", "1.2", archive, checksum)
+		h.set(func() { h.files = append(h.files, file(checksum).at("1.3")) })
+		time.Sleep(maxAge)
+		check("after that", "1.3", checksum, archive)
+		h.set(func() {
+			h.latest, h.tags = "v1.4", []string{"v1.4", "v1.3", "v1.2"}
+			h.files = append(h.files, file(archive).at("1.4"))
+		})
+		time.Sleep(maxAge)
+		check("without a checksum", "1.3", archive)
+		time.Sleep(uploadTime)
+		check("an hour later", "1.4", archive)
+		check("an hour later", "1.3", checksum)
 	})
-	check("just after a release", "1.2", checksum, archive)
-	now = now.Add(maxAge)
-	check("while the checksum is being uploaded", "1.2", archive, checksum)
-	h.set(func() { h.files = append(h.files, file(checksum).at("1.3")) })
-	now = now.Add(maxAge)
-	check("after that", "1.3", checksum, archive)
-	h.set(func() {
-		h.latest, h.tags = "v1.4", []string{"v1.4", "v1.3", "v1.2"}
-		h.files = append(h.files, file(archive).at("1.4"))
-	})
-	now = now.Add(maxAge)
-	check("without a checksum", "1.3", archive)
-	now = now.Add(uploadTime)
-	check("an hour later", "1.4", archive)
-	check("an hour later", "1.3", checksum)
 }

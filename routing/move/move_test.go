@@ -1,8 +1,10 @@
 package move_test
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -12,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -121,6 +124,7 @@ func TestOnlyImagesWithAllPulledTagsAreReady(t *testing.T) {
 		"platform never pushed":  {tags{"1": "a+b", "x": "a"}, tags{"1": "a+b", "x": "a"}, "", "", nil},
 		"image missing":          {tags{"1": "a"}, nil, "", move.NoImage, nil},
 		"unused image missing":   {tags{"3": "c"}, nil, "", move.NoImage, nil},
+		"becomes public":         {tags{"!": "y", "1": "a"}, tags{"1": "a"}, "right", "", nil},
 		"rate limit":             {tags{"1": "a"}, tags{"429": "y"}, "", move.Limited, nil},
 		"public becomes private": {tags{"1": "a"}, tags{"!": "y", "1": "a"}, "right", move.NotPublic, nil},
 		"private":                {tags{"!": "y", "1": "a"}, tags{"!": "y", "1": "a"}, "right", "", nil},
@@ -139,7 +143,7 @@ func TestOnlyImagesWithAllPulledTagsAreReady(t *testing.T) {
 			old, next := serve(c.old), serve(c.next)
 			image := catalog.Image{Repository: "acme/app", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
 			v := check(t, c.password, old.host, next.host, image, "0.9", "1", "2", pinned, "../no tag")
-			if v.Obstacle != c.want || !slices.Equal(append(v.Tags, v.Digests...), c.detail) || v.Uncompared > 0 || old.pulled.Load() || next.pulled.Load() {
+			if v.Obstacle != c.want || (v.Has != nil) != (c.want == move.NoTags) || !slices.Equal(append(v.Tags, v.Digests...), c.detail) || v.Uncompared > 0 || old.pulled.Load() || next.pulled.Load() {
 				t.Errorf("got %+v, want %q %v and no pull", v, c.want, c.detail)
 			}
 		})
@@ -165,6 +169,9 @@ func TestPlans(t *testing.T) {
 		" GHCR.io ":              {Registry: "ghcr.io", Repository: "acme/tools/app"},
 		"https://ghcr.io/a/b/":   {Registry: "ghcr.io", Repository: "a/b/tools/app", Name: "acme/tools/app"},
 		"new:5000/acme":          {Registry: "new:5000", Repository: "acme/tools/app", PlainHTTP: true},
+		"https://new:5000":       {Registry: "new:5000", Repository: "acme/tools/app"},
+		"http://localhost":       {Registry: "localhost", Repository: "acme/tools/app", PlainHTTP: true},
+		"old:5000/b":             {Registry: "old:5000", Repository: "b/tools/app", Name: "acme/tools/app", PlainHTTP: true, PrivatePulls: image.PrivatePulls},
 		"old:5000":               nil,
 		"old:5000/acme":          nil,
 		"acme":                   nil,
@@ -175,6 +182,90 @@ func TestPlans(t *testing.T) {
 		plan, err := move.NewPlan("old:5000/acme", to)
 		if got := plan.Moved(&catalog.Package{Image: &image}).Image; (err != nil) != (want == nil) || err == nil && !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: got %+v, %v, want %+v", to, got, err, want)
+		}
+	}
+}
+
+// registries answers each request with the function's error, or else has the tag "1" as a single image.
+type registries func(ctx context.Context, image *catalog.Image, as, reference string) error
+
+func (r registries) AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (container.Head, error) {
+	if err := r(ctx, image, as, reference); err != nil {
+		return container.Head{}, err
+	}
+	return container.Head{Digest: digest(reference), Single: reference != "index"}, nil
+}
+
+func (r registries) AskPlatforms(ctx context.Context, image *catalog.Image, as, _ string) ([]string, error) {
+	return []string{"linux"}, r(ctx, image, as, "platforms")
+}
+
+func (r registries) AskTags(ctx context.Context, image *catalog.Image, as string) ([]string, error) {
+	if err := r(ctx, image, as, "tags"); err != nil {
+		return nil, err
+	}
+	return []string{"1"}, nil
+}
+
+func TestImagesThatCannotBeCheckedAreNotReady(t *testing.T) {
+	down, hangs := errors.New("down"), errors.New("hangs")
+	for name, tt := range map[string]struct {
+		image  catalog.Image
+		to     string
+		pulled int
+		fails  map[string]error // by registry and what is asked
+		want   move.Obstacle
+		err    error
+	}{
+		"new registry is down":  {fails: map[string]error{"new.test tags": down}, want: move.Unreachable, err: down},
+		"fails for a tag":       {fails: map[string]error{"new.test index": down}, want: move.Unreachable, err: down},
+		"fails for an index":    {fails: map[string]error{"new.test platforms": down}, want: move.Unreachable, err: down},
+		"fails for a platform":  {fails: map[string]error{"new.test linux": down}, want: move.Unreachable, err: down},
+		"lists no tags":         {fails: map[string]error{"new.test tags": container.ErrDenied}},
+		"new registry hangs":    {fails: map[string]error{"new.test index": hangs}, want: move.OutOfTime, err: context.DeadlineExceeded},
+		"old registry hangs":    {fails: map[string]error{"old.test index": hangs}, want: move.OutOfTime},
+		"old down":              {fails: map[string]error{"old.test index": down}},
+		"old down, tag missing": {fails: map[string]error{"old.test index": down, "new.test index": container.ErrMissing}, want: move.NoTags, err: down},
+		"old down, no platform": {fails: map[string]error{"old.test index": down, "new.test linux": container.ErrMissing}, want: move.NoPlatforms},
+		"stored, no password":   {image: catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}, fails: map[string]error{"new.test tags acme": container.ErrNoPassword}, want: move.NoPassword},
+		"most tags":             {pulled: move.MaxTags - 2},
+		"too many tags":         {pulled: move.MaxTags - 1, want: move.TooManyTags},
+		"failover":              {image: catalog.Image{FailoverRegistries: []string{"copy.test"}}},
+		"failover, renamed":     {image: catalog.Image{FailoverRegistries: []string{"copy.test"}}, to: "/other", want: move.Copies},
+		"to the failover":       {image: catalog.Image{FailoverRegistries: []string{"new.test"}}, to: "/other"},
+		"failover, without TLS": {image: catalog.Image{FailoverRegistries: []string{"copy.test"}, PlainHTTP: true}, want: move.Copies},
+		"mirror, renamed":       {image: catalog.Image{Mirrors: []catalog.Mirror{{Origin: "copy.test"}}}, to: "/other", want: move.Copies},
+		"mirror with its name":  {image: catalog.Image{Mirrors: []catalog.Mirror{{Origin: "copy.test/acme/app"}}}, to: "/other"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			checker := move.NewChecker(registries(func(ctx context.Context, image *catalog.Image, as, reference string) error {
+				err := tt.fails[strings.TrimSpace(image.Registry+" "+reference+" "+as)]
+				if errors.Is(err, hangs) {
+					<-ctx.Done()
+					return ctx.Err()
+				}
+				return err
+			}))
+			tt.image.Registry, tt.image.Repository = "old.test", "acme/app"
+			pulled, began := map[string][]string{"p": append(slices.Repeat([]string{"1"}, tt.pulled), "index")}, time.Now()
+			v := checker.Check(t.Context(), move.Plan{From: "old.test/acme", To: "new.test" + tt.to}, []*catalog.Package{{ID: "p", Owner: "acme", Image: &tt.image}}, pulled)[0]
+			if v.Obstacle != tt.want || !errors.Is(v.Err, tt.err) || time.Since(began) > 10*time.Second {
+				t.Errorf("%s: got %q, %v after %s; want %q, %v", name, v.Obstacle, v.Err, time.Since(began), tt.want, tt.err)
+			}
+		})
+	}
+}
+
+func TestCopyCommands(t *testing.T) {
+	for want, v := range map[string]move.Verdict{
+		"crane copy --all-tags --no-clobber old/a new/b":      {Obstacle: move.NoImage},
+		"crane copy old/a:1 new/b:1":                          {Obstacle: move.NoTags, Tags: []string{"1"}, Digests: []string{"sha256:0"}},
+		"for r in 1 2; do crane copy old/a:$r new/b:$r; done": {Obstacle: move.OtherContent, Tags: []string{"1", "2"}},
+		"crane copy old/a@sha256:0 new/b@sha256:0":            {Digests: []string{"sha256:0"}},
+	} {
+		v.Package, v.Moved = &catalog.Package{Image: &catalog.Image{Registry: "old", Repository: "a"}}, &catalog.Package{Image: &catalog.Image{Registry: "new", Repository: "b"}}
+		if got := v.CopyCommand(); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }

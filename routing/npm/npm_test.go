@@ -102,6 +102,16 @@ func TestRead(t *testing.T) {
 	}
 }
 
+func TestVersionOfTheParentComesFirst(t *testing.T) {
+	for body, want := range map[string]string{`{"$version":"3"}`: "3", `{"$version":"3","dependencyInfo":{"parent":{"version":"1"}}}`: "1"} {
+		in, _ := Read(post(body), true, time.Now())
+		e := &event.Event{Client: "curl", Platform: "macos", Arch: "arm64"}
+		if in.Fill(e); e.Version != want || e.Client != "curl" || e.Platform != "macos" || e.Arch != "arm64" {
+			t.Errorf("%s: got %+v, want version %s and the client of the request", body, e, want)
+		}
+	}
+}
+
 func post(body string) *http.Request {
 	return httptest.NewRequest(http.MethodPost, Path, strings.NewReader(body))
 }

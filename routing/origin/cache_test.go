@@ -3,7 +3,9 @@ package origin
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -116,4 +118,29 @@ func TestCacheEvictsWhatWasUsedLongestAgo(t *testing.T) {
 	check(99, "huge")
 	c.Remove("huge")
 	check(0)
+}
+
+func TestExpiredValuesAreLoadedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCache(CacheOptions[string, int]{Limit: 10})
+		c.Put("key", 1, time.Minute)
+		for _, want := range []int{1, 2} {
+			time.Sleep(30 * time.Second)
+			_, valid := c.Get("key")
+			value, _ := c.Load(t.Context(), "key", func(context.Context) (int, time.Duration, error) { return 2, time.Minute, nil })
+			if value != want || valid != (want == 1) {
+				t.Errorf("got %d, valid: %v; want %d", value, valid, want)
+			}
+		}
+	})
+}
+
+func TestViaCountsOnlyGateways(t *testing.T) {
+	for got, want := range map[string]int{
+		Via(nil): 1, Via(http.Header{"Via": {"1.1 proxy, " + via, via}}): 3, Via(http.Header{"Via": {strings.Repeat(via, 9)}}): MaxGateways + 1,
+	} {
+		if got+", " != strings.Repeat(via+", ", want) {
+			t.Errorf("got %q, want %d gateways", got, want)
+		}
+	}
 }

@@ -1,11 +1,14 @@
 package origin
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -60,12 +63,16 @@ func TestHangingHostDelaysOnlyItself(t *testing.T) {
 
 // Hosts that send a part of a body and then hang must not use up the memory for reading.
 func TestHangingBodiesBlockNoOtherHost(t *testing.T) {
+	content := strings.Repeat("x", MaxBody+1)
 	f := NewFetcher(roundTripFunc(func(req *http.Request) (*http.Response, error) {
 		size := MaxBody
 		if req.URL.Path == "/small" {
 			size = smallBody - 1
 		}
-		return &http.Response{StatusCode: http.StatusOK, Request: req, Body: io.NopCloser(strings.NewReader(strings.Repeat("x", size)))}, nil
+		if req.URL.Path == "/huge" {
+			size++
+		}
+		return &http.Response{StatusCode: http.StatusOK, Request: req, Body: io.NopCloser(strings.NewReader(content[:size]))}, nil
 	}), 16)
 	var open []io.Closer
 	read := func(at string) error { // leaves the body open
@@ -83,6 +90,7 @@ func TestHangingBodiesBlockNoOtherHost(t *testing.T) {
 		at   string
 		want error
 	}{
+		{"https://a.example/huge", ErrTooLarge},
 		{"https://a.example/large", nil},
 		{"https://a.example/large", ErrBusy}, // the host's share
 		{"https://b.example/large", nil},
@@ -123,6 +131,35 @@ func TestFetcherFollowsOnlySafeRedirects(t *testing.T) {
 		}
 		if !errors.Is(err, want) || strings.Contains(fmt.Sprint(err), "secret") {
 			t.Errorf("%s: got error %v, want %v without the URL", at, err, want)
+		}
+	}
+}
+
+func TestBodiesAreDecompressedAndNeverCut(t *testing.T) {
+	var zipped bytes.Buffer
+	z := gzip.NewWriter(&zipped)
+	z.Write([]byte("index"))
+	z.Close()
+	for _, tt := range []struct{ encoding, body, want string }{
+		{"identity", "index", "index"}, {"GZIP", zipped.String(), "index"}, {"gzip", zipped.String()[:zipped.Len()-1], ""}, {"gzip", "index", ""}, {"br", "index", ""},
+	} {
+		f := NewFetcher(roundTripFunc(func(*http.Request) (*http.Response, error) {
+			return &http.Response{Header: http.Header{"Content-Encoding": {tt.encoding}}, Body: io.NopCloser(strings.NewReader(tt.body))}, nil
+		}), 1)
+		resp, _ := f.Do(t.Context(), http.MethodGet, "https://a.example/", Via(nil), http.Header{})
+		if got, err := f.Read(resp); string(got) != tt.want || (err != nil) != (tt.want == "") {
+			t.Errorf("%s %q: got %q, %v", tt.encoding, tt.body, got, err)
+		}
+	}
+}
+
+func TestValidatorsMakeRequestsConditional(t *testing.T) {
+	for etag, want := range map[string]http.Header{
+		"a":                       {"Accept-Encoding": {"gzip"}, "If-None-Match": {"a"}, "If-Modified-Since": {"b"}},
+		strings.Repeat("a", 1024): {"Accept-Encoding": {"gzip"}},
+	} {
+		if got := ValidatorsOf(&http.Response{Header: http.Header{"Etag": {etag}, "Last-Modified": {"b"}}}).Header(); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 }

@@ -35,10 +35,14 @@ func TestHostsAreLeftAloneUntilRetryAfter(t *testing.T) {
 		get("busy.example", 503, 1)
 		get("busy.example", 503, 0)
 		get("other.example", 200, 1)
-		time.Sleep(90 * time.Second)
+		time.Sleep(89 * time.Second)
+		get("busy.example", 503, 0)
+		time.Sleep(time.Second)
 		status, after = http.StatusTooManyRequests, "86400"
 		get("busy.example", 429, 1)
-		time.Sleep(longestPause)
+		time.Sleep(59 * time.Minute)
+		get("busy.example", 429, 0)
+		time.Sleep(time.Minute)
 		status, after = http.StatusOK, "5"
 		get("busy.example", 200, 1)
 		get("busy.example", 200, 1)

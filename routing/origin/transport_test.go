@@ -101,10 +101,8 @@ func TestIdleTimeoutStartsWithRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The timeout starts with the first Read, so it must not have expired.
-	select {
-	case <-resp.Body.(*body).ctx.Done():
+	if resp.Body.(*body).ctx.Err() != nil {
 		t.Error("the body timed out before it was read")
-	default:
 	}
 	_ = resp.Body.Close()
 }
@@ -145,8 +143,17 @@ func TestTransportDoesNotFollowRedirects(t *testing.T) {
 	}
 }
 
+func TestTransportCanBeWrapped(t *testing.T) {
+	around := func(http.RoundTripper) http.RoundTripper {
+		return roundTripFunc(func(*http.Request) (*http.Response, error) { return nil, errOriginDown })
+	}
+	if _, err := get(t, New(Options{Around: around}), "ftp://a.example/"); !errors.Is(err, errOriginDown) {
+		t.Errorf("got %v, want the wrapper's error", err)
+	}
+}
+
 func TestTransportRefusesOtherSchemes(t *testing.T) {
-	for _, url := range []string{"file:///etc/passwd", "ftp://example.com/", "gopher://example.com/"} {
+	for _, url := range []string{"file:///none", "ftp://a.example/", "gopher://a.example/"} {
 		if _, err := get(t, New(Options{}), url); !errors.Is(err, ErrScheme) {
 			t.Errorf("%s: got error %v, want ErrScheme", url, err)
 		}

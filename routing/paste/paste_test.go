@@ -31,32 +31,41 @@ func TestReadCommandsAndURLs(t *testing.T) {
 	const release = "https://github.com/acme/rocket/releases/download/v1.2.0/rocket-1.2.0-linux-amd64.tar.gz"
 	const published = "file rocket /dl/{version}/{platform}.tar.gz https://github.com/acme/rocket/releases/download/v{version}/rocket-{version}-{platform}.tar.gz ~/dl/1.2.0/linux-amd64.tar.gz"
 	for text, want := range map[string]string{
-		"docker pull acme/rocket":                                    "docker acme/rocket docker.io acme/rocket",
-		"$ sudo docker pull ghcr.io/acme/rocket:1.2":                 "docker acme/rocket ghcr.io acme/rocket ~1.2",
-		"docker run --rm -it -p 80:80 -e A=b ghcr.io/acme/rocket sh": "docker acme/rocket ghcr.io acme/rocket",
-		"docker run \\\n  --name x \\\n  quay.io/acme/rocket:latest": "docker acme/rocket quay.io acme/rocket ~latest",
-		"podman pull docker://quay.io/acme/rocket":                   "docker acme/rocket quay.io acme/rocket",
-		"FROM ghcr.io/acme/rocket:1 AS build":                        "docker acme/rocket ghcr.io acme/rocket ~1",
-		"image: ghcr.io/acme/rocket:1":                               "docker acme/rocket ghcr.io acme/rocket ~1",
-		"ghcr.io/acme/rocket":                                        "docker acme/rocket ghcr.io acme/rocket",
-		"https://hub.docker.com/r/acme/rocket":                       "docker acme/rocket docker.io acme/rocket",
-		"https://github.com/Acme/rocket/pkgs/container/rocket":       "docker acme/rocket ghcr.io acme/rocket",
-		"helm install r oci://ghcr.io/acme/charts/app --version 1.2": "docker acme/charts/app ghcr.io acme/charts/app ~1.2",
-		"helm repo add acme https://charts.acme.org/stable/":         "file stable /stable/* https://charts.acme.org/stable/* ~/stable/index.yaml",
-		"https://github.com/Acme/Rocket":                             "file rocket /rocket/{version}/{file} https://github.com/Acme/Rocket/releases/download/{version}/{file}",
-		"https://github.com/acme/rocket/releases/tag/v1":             "file rocket /rocket/{version}/{file} https://github.com/acme/rocket/releases/download/{version}/{file}",
-		"pip install rocket":                                         "python rocket rocket https://pypi.org/simple/",
-		"python3 -m pip install -U 'Rocket_Skates[fast]>=1.2'":       "python Rocket_Skates rocket-skates https://pypi.org/simple/",
-		"pip install --extra-index-url https://py.acme.org/x rocket": "python rocket rocket https://py.acme.org/x/",
-		"uv pip install rocket==1.0":                                 "python rocket rocket https://pypi.org/simple/",
-		"uv add rocket":                                              "python rocket rocket https://pypi.org/simple/",
-		"https://pypi.org/project/rocket/":                           "python rocket rocket https://pypi.org/simple/",
-		"npm install --save-dev @acme/sdk@^1.2":                      "npm @acme/sdk",
-		"yarn global add rocket":                                     "npm rocket",
-		"npx rocket@latest":                                          "npm rocket",
-		"https://www.npmjs.com/package/@acme/sdk":                    "npm @acme/sdk",
-		"cabal install acme-hs-1.2":                                  "hackage acme-hs",
-		"https://hackage.haskell.org/package/acme-hs":                "hackage acme-hs",
+		"docker pull acme/rocket":                                                     "docker acme/rocket docker.io acme/rocket",
+		"$ sudo docker pull ghcr.io/acme/rocket:1.2":                                  "docker acme/rocket ghcr.io acme/rocket ~1.2",
+		"docker run --rm -it -p 80:80 -e A=b ghcr.io/acme/rocket sh":                  "docker acme/rocket ghcr.io acme/rocket",
+		"docker run \\\n  --name x \\\n  quay.io/acme/rocket:latest":                  "docker acme/rocket quay.io acme/rocket ~latest",
+		"podman pull docker://quay.io/acme/rocket":                                    "docker acme/rocket quay.io acme/rocket",
+		"FROM ghcr.io/acme/rocket:1 AS build":                                         "docker acme/rocket ghcr.io acme/rocket ~1",
+		"image: ghcr.io/acme/rocket:1":                                                "docker acme/rocket ghcr.io acme/rocket ~1",
+		"ghcr.io/acme/rocket":                                                         "docker acme/rocket ghcr.io acme/rocket",
+		"https://hub.docker.com/r/acme/rocket":                                        "docker acme/rocket docker.io acme/rocket",
+		"https://github.com/Acme/rocket/pkgs/container/rocket":                        "docker acme/rocket ghcr.io acme/rocket",
+		"helm install r oci://ghcr.io/acme/charts/app --version 1.2":                  "docker acme/charts/app ghcr.io acme/charts/app ~1.2",
+		"helm repo add acme https://charts.acme.org/stable/":                          "file stable /stable/* https://charts.acme.org/stable/* ~/stable/index.yaml",
+		"https://github.com/Acme/Rocket":                                              "file rocket /rocket/{version}/{file} https://github.com/Acme/Rocket/releases/download/{version}/{file}",
+		"https://github.com/acme/rocket/releases/tag/v1":                              "file rocket /rocket/{version}/{file} https://github.com/acme/rocket/releases/download/{version}/{file}",
+		"pip install rocket":                                                          "python rocket rocket https://pypi.org/simple/",
+		"python3 -m pip install -U 'Rocket_Skates[fast]>=1.2'":                        "python Rocket_Skates rocket-skates https://pypi.org/simple/",
+		"pip install --extra-index-url https://py.acme.org/x rocket":                  "python rocket rocket https://py.acme.org/x/",
+		"uv pip install rocket==1.0":                                                  "python rocket rocket https://pypi.org/simple/",
+		"uv add rocket":                                                               "python rocket rocket https://pypi.org/simple/",
+		"https://pypi.org/project/rocket/":                                            "python rocket rocket https://pypi.org/simple/",
+		"npm install --save-dev @acme/sdk@^1.2":                                       "npm @acme/sdk",
+		"yarn global add rocket":                                                      "npm rocket",
+		"npx rocket@latest":                                                           "npm rocket",
+		"https://www.npmjs.com/package/@acme/sdk":                                     "npm @acme/sdk",
+		"cabal install acme-hs-1.2":                                                   "hackage acme-hs",
+		"https://hackage.haskell.org/package/acme-hs":                                 "hackage acme-hs",
+		"pip install --index-url=https://py.acme.org/ rocket":                         "python rocket rocket https://py.acme.org/",
+		"pip list; npm test; helm list; docker ps; uvx rocket":                        "python rocket rocket https://pypi.org/simple/",
+		"FROM --platform linux/arm64 ghcr.io/a/b:1@sha256:" + strings.Repeat("0", 64): "docker a/b ghcr.io a/b ~sha256:" + strings.Repeat("0", 64),
+		"helm pull app --repo http://charts.test":                                     "file charts /charts/* http://charts.test/* ~/charts/index.yaml",
+		"curl -x https://proxy.test dl.acme.org/linuxbrew_apple.sh":                   "file linuxbrew_apple /linuxbrew_apple.sh https://dl.acme.org/linuxbrew_apple.sh ~/linuxbrew_apple.sh",
+		"https://dl.acme.org/py3.9-x/v1.2/r.zip":                                      "file r /dl/{version}/r.zip https://dl.acme.org/py3.9-x/v{version}/r.zip ~/dl/1.2/r.zip",
+		"wget https://dl.acme.org/$CHANNEL/r-1.2.zip":                                 "file r /dl/{version}/r.zip/{channel} https://dl.acme.org/{channel}/r-{version}.zip",
+		"https://github.com/acme/rocket.git":                                          "file rocket /rocket/{version}/{file} https://github.com/acme/rocket/releases/download/{version}/{file}",
+		"https://github.com/acme/rocket/releases/latest/download/r.zip":               "file rocket /r.zip https://github.com/acme/rocket/releases/latest/download/r.zip ~/r.zip",
 		release:                published,
 		"curl -fLO " + release: published,
 		"wget -q -O x " + release + " && tar xf x":                    published,
@@ -82,11 +91,61 @@ func TestReadErrors(t *testing.T) {
 		"https://github.com/acme":             "That is a web page",
 		"helm install rocket acme/rocket":     "helm repo add",
 		"pip install -r requirements.txt":     "names no project",
+		"pip install ./local":                 "not the name of a project",
+		"npm install":                         "names no package",
+		"FROM Not:An:Image x":                 "not the name of an image",
 		"Get It Here!":                        "Choose a type",
 		strings.Repeat("x", MaxText+1):        "too long",
 	} {
 		if _, err := Read(text); !errors.Is(err, ErrUnread) || !strings.Contains(err.Error(), part) {
 			t.Errorf("%.60q: %v, want …%s…", text, err, part)
+		}
+	}
+}
+
+func TestRequestsOfAText(t *testing.T) {
+	for text, want := range map[string]string{
+		"rocket": "", "acme/rocket": "", "./dl/x": "", "curl https://a.test/" + strings.Repeat("x", MaxText): "",
+		"https://ann:secret@a.test/a%2Fb?x=1&y=2#top":  "https://a.test/a%2Fb?x=1&y=2",
+		"curl -L localhost:8080/x | sh":                "https://localhost:8080/x",
+		"cr.test/acme/rocket":                          "https://cr.test/acme/rocket https://cr.test/v2/acme/rocket/manifests/latest",
+		"docker pull cr.test/rocket:1":                 "https://cr.test/v2/rocket/manifests/1 https://cr.test/rocket:1",
+		"pip install -i https://u:p@py.test/s Rock_et": "https://py.test/s/rock-et/ https://py.test/s",
+	} {
+		if urls, _ := Requests(text); strings.Join(urls, " ") != want {
+			t.Errorf("%.60s: got %q, want %s", text, urls, want)
+		}
+	}
+}
+
+func TestPackagesThatLeadToWhatWasPasted(t *testing.T) {
+	const file = "https://dl.test/rocket/1.2/r.zip"
+	image := func(registry, repository string) catalog.Package {
+		return catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: registry, Repository: repository}}
+	}
+	route := func(outgoing string) catalog.Package {
+		return catalog.Package{Type: catalog.File, Routes: []catalog.Route{{}, {OutgoingURL: &outgoing}}}
+	}
+	project := catalog.Package{Type: catalog.Python, Index: &catalog.PythonProject{Project: "rock-et"}}
+	for i, tt := range []struct {
+		text string
+		p    catalog.Package
+		want bool
+	}{
+		{"docker pull redis", image("registry-1.docker.io", "library/redis"), true},
+		{"docker pull redis", image("ghcr.io", "redis"), false},
+		{"pip install Rock_et", project, true},
+		{"pip install other", project, false},
+		{"npm i rock-et", project, false},
+		{"npm i sdk", catalog.Package{Type: catalog.NPM, Name: "sdk"}, true},
+		{"npm i sdk", catalog.Package{Type: catalog.NPM, Name: "ui"}, false},
+		{file, route("https://dl.test/rocket/{version}/r.zip"), true},
+		{file, route("https://dl.test/*"), true},
+		{file, route("https://dl.test/other/*"), false},
+		{file, route("https://{host}/rocket"), false},
+	} {
+		if found, _ := Read(tt.text); found.IsOriginOf(&tt.p, tt.text) != tt.want {
+			t.Errorf("row %d, %s: want %v", i, tt.text, tt.want)
 		}
 	}
 }

@@ -126,7 +126,7 @@ func pip(t *testing.T, args ...string) string {
 
 func TestPipInstallsThroughTheGateway(t *testing.T) {
 	if testing.Short() {
-		t.Skip("skipping pip in short mode")
+		t.Skip("runs in make e2e-full: pip takes seconds to start")
 	}
 	origin := staticIndex(t, "1.0", "1.1+local.2")
 	checkInstalled := func(t *testing.T, dir, version string) {

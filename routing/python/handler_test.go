@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/url"
+	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
@@ -428,7 +428,10 @@ func TestSmallPartsOfFilesAreTransferred(t *testing.T) {
 			http.ServeContent(w, r, "x.bin", time.Time{}, strings.NewReader(content))
 		},
 	}})
-	for ranges, want := range map[string]string{"bytes=-5": "56789", "bytes=3-6": "3456", "bytes=100-": "", "bytes=0-2000000": "", "bytes=1-2,5-6": ""} {
+	for ranges, want := range map[string]string{
+		"bytes=-5": "56789", "bytes=3-6": "3456", "bytes=100-": "", "bytes=0-2000000": "", "bytes=1-2,5-6": "", "bytes=6000000-6000001": "",
+		"bytes=10-1048585": content[:maxPart], "bytes=10-1048586": "",
+	} {
 		var n recorder
 		resp := do(h, hostWith(skatesProject()), &n, "GET", "/simple/rocket-skates/"+wheelName, "Range: "+ranges)
 		if want == "" {
@@ -438,7 +441,7 @@ func TestSmallPartsOfFilesAreTransferred(t *testing.T) {
 			continue
 		}
 		if got := read(t, resp); resp.StatusCode != http.StatusPartialContent || got != want || resp.Header.Get("Content-Range") == "" {
-			t.Errorf("%s: got status %d, %q and header %v, want 206 and %q", ranges, resp.StatusCode, got, resp.Header, want)
+			t.Errorf("%s: got status %d, %.20q and header %v, want 206 and %.20q", ranges, resp.StatusCode, got, resp.Header, want)
 		}
 		if e := n.all(); len(e) != 1 || e[0].Countable {
 			t.Errorf("%s: got events %+v, want one that doesn't count", ranges, e)
@@ -447,13 +450,24 @@ func TestSmallPartsOfFilesAreTransferred(t *testing.T) {
 }
 
 func TestChangeLinks(t *testing.T) {
-	base, err := url.Parse("https://origin.example/whl/cu118/rocket/")
-	if err != nil {
-		t.Fatal(err)
-	}
 	const page = `<!doctype html><!-- a --><A HREF="rocket-1.0.whl#sha256=1" data-requires-python="&gt;=3.9">rocket &amp; co</A><a href=../x.whl>x</a><a name="b">b</a>`
 	want := `<!doctype html><!-- a --><a href="[https://origin.example/whl/cu118/rocket/rocket-1.0.whl#sha256=1]" data-requires-python="&gt;=3.9">rocket &amp; co</A><a href="[https://origin.example/whl/cu118/x.whl]">x</a><a name="b">b</a>`
-	if got := string(changeLinks([]byte(page), *base, func(link string) string { return "[" + link + "]" })); got != want {
-		t.Errorf("got  %s\nwant %s", got, want)
+	h := newHandler(t, Options{Transport: origins{
+		"origin.example": serveText("text/html", page),
+		"based.example":  serveText("text/html", `<base href="/b/"><link href=s><a href="%zz"><a href=" x.whl">`),
+		"file.example":   serveText("application/zip", page),
+		"missing.example": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/html")
+			w.WriteHeader(http.StatusNotFound)
+		},
+	}})
+	for host, want := range map[string]string{
+		"origin": want, "file": "", "missing": "", "down": "",
+		"based": `<base href="https://based.example/b/"><link href=s><a href="%zz"><a href="[https://based.example/b/x.whl]">`,
+	} {
+		got, err := h.Links(httptest.NewRequest("GET", "/", nil), "https://"+host+".example/whl/cu118/rocket/", func(link string) string { return "[" + link + "]" })
+		if string(got) != want || (err == nil) == (want == "") {
+			t.Errorf("%s: got %s, %v\nwant %s", host, got, err, want)
+		}
 	}
 }

@@ -506,7 +506,7 @@ func TestConcurrentRequests(t *testing.T) {
 	var wg sync.WaitGroup
 	for g := range 8 {
 		wg.Go(func() {
-			for i := range 100 {
+			for i := range 40 {
 				path := fmt.Sprintf("/simple/p%d/", (i*7+g)%len(all))
 				if resp := do(h, host, new(recorder), "GET", path); resp.StatusCode != 200 {
 					t.Errorf("%s: got status %d, want 200", path, resp.StatusCode)

@@ -1,8 +1,10 @@
 package python
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -51,5 +53,14 @@ func TestWithdrawnFilesAreYankedAndGone(t *testing.T) {
 	}
 	if files, err := h.Files(t.Context(), rule.Package); err != nil || len(files) < 2 || files[0].Version != "1.0" {
 		t.Errorf("got files %v, %v", files, err)
+	}
+}
+
+func TestFilesOfTheCatalogOutliveTheIndex(t *testing.T) {
+	project := skatesProject()
+	project.Files = []catalog.PythonFile{{FileName: "rocket_skates-2.0.tar.gz", Version: "2.0", URL: "https://files.example/2", Domain: "other.example", UploadTime: "2026-11-02T03:04:05Z"}}
+	files, err := newHandler(t, Options{Transport: origins{}}).Files(t.Context(), hostWith(project).rules[project.Project].Package)
+	if want := []File{{"rocket_skates-2.0.tar.gz", "2.0", 0, time.Date(2026, 11, 2, 3, 4, 5, 0, time.UTC)}}; err == nil || !slices.Equal(files, want) {
+		t.Errorf("got %v, %v; want %v and an error", files, err, want)
 	}
 }

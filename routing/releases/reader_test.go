@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -33,6 +34,8 @@ type forge struct {
 	releases []*hosted // newest first
 	private  bool
 	down     bool
+	lags     int      // newest releases that the API doesn't list yet
+	tokens   []string // hosts that got one
 
 	advisories string
 	ids        int64
@@ -110,6 +113,7 @@ func (f *forge) serveAPI(w http.ResponseWriter, req *http.Request) {
 	type object = map[string]any
 	f.api++
 	if req.Header.Get("Authorization") != "" {
+		f.tokens = append(f.tokens, req.URL.Host)
 		w.WriteHeader(http.StatusUnauthorized) // all tokens have expired
 		return
 	}
@@ -133,7 +137,7 @@ func (f *forge) serveAPI(w http.ResponseWriter, req *http.Request) {
 	}
 	size, _ := strconv.Atoi(req.FormValue("per_page") + req.FormValue("limit"))
 	page, _ := strconv.Atoi(req.FormValue("page"))
-	first := min(max(page-1, 0)*size, len(f.releases))
+	first := min(f.lags+max(page-1, 0)*size, len(f.releases))
 	if first+size < len(f.releases) {
 		next, q := *req.URL, req.URL.Query()
 		q.Set("page", strconv.Itoa(max(page, 1)+1))
@@ -218,6 +222,17 @@ func (l *leader) apply(op catalog.Op) {
 	}
 }
 
+// edit changes the first package.
+func (l *leader) edit(change func(*catalog.Package)) {
+	p := *l.known(0).Package
+	change(&p)
+	l.apply(catalog.Op{Package: &p})
+}
+
+func (l *leader) withdraw(version string) {
+	l.edit(func(p *catalog.Package) { p.Withdrawn = []catalog.Withdrawal{{Version: version, Reason: "Broken"}} })
+}
+
 func (l *leader) known(i int) Known { return l.lists.Of(l.catalog.View().Package(strconv.Itoa(i)))[0] }
 
 // after lets time pass. Then a node asks for the first package, and the leader does a round.
@@ -268,9 +283,7 @@ func TestLatestIsOneVersionForAllFiles(t *testing.T) {
 			l.upload(r, "mac.tgz", "")
 			l.expect("after a late upload", l.after(time.Hour), "1.4", all...)
 
-			p := *k.Package
-			p.Withdrawn = []catalog.Withdrawal{{Version: "1.4", Reason: "Broken"}}
-			l.apply(catalog.Op{Package: &p})
+			l.withdraw("1.4")
 			l.expect("withdrawn", l.known(0), "1.3", all...)
 			l.releases = l.releases[2:]
 			l.expect("deleted", l.after(interval), "1.2", all...)
@@ -359,7 +372,7 @@ func TestReplacedFilesAreHeldBackUntilConfirmed(t *testing.T) {
 				t.Helper()
 				l.Answer(t.Context(), Question{Project: l.known(0).Project, Tag: "v1.2", File: name})
 				k := l.known(0)
-				_, _, err := k.Installable("", install.System{OS: "linux", Arch: "amd64", Libc: "gnu"})
+				_, _, err := k.Installable("", linux)
 				if f := k.Release("1.2").File(name); f.SHA256 != digest(content) || (err != nil) != held || (len(k.Unconfirmed()) == 1) != held || len(k.Unconfirmed()) > 1 {
 					t.Errorf("%s: got %+v, %v and %d unconfirmed files", when, f, err, len(k.Unconfirmed()))
 				}
@@ -481,9 +494,8 @@ func TestVersionsAreWithdrawnWhateverTheirTag(t *testing.T) {
 	l := newLeader(t, "https://github.com/acme/rocket/releases/download/v{version}-stable/{file}")
 	l.release("v1.1-stable", "rocket-linux-amd64")
 	l.release("v1.2-stable", "rocket-linux-amd64")
-	p := *l.after(day).Package
-	p.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Reason: "Broken"}}
-	l.apply(catalog.Op{Package: &p})
+	l.after(day)
+	l.withdraw("1.2")
 	if _, _, err := l.known(0).Installable("1.2", linux); err == nil || l.installs() != "v1.1-stable/rocket-linux-amd64" {
 		t.Errorf("got %v for the withdrawn version, and %s as the latest", err, l.installs())
 	}
@@ -526,6 +538,9 @@ func TestFileThatCannotBeHashedIsRarelyRequested(t *testing.T) {
 	if l.files != 1 {
 		t.Errorf("got %d requests, want 1", l.files)
 	}
+	if l.after(day / 4); l.files != 2 {
+		t.Errorf("six hours later: got %d requests, want 2", l.files)
+	}
 }
 
 func TestInstallerFindsItsProduct(t *testing.T) {
@@ -544,9 +559,9 @@ func TestInstallerFindsItsProduct(t *testing.T) {
 		for _, tag := range tt.releases {
 			l.release(tag, file, "rocket-agent-linux-amd64.tgz")
 		}
-		p := *l.after(day).Package
-		p.Installer = &catalog.Installer{Program: tt.program}
-		if l.apply(catalog.Op{Package: &p}); l.installs() != tt.want {
+		l.after(day)
+		l.edit(func(p *catalog.Package) { p.Installer = &catalog.Installer{Program: tt.program} })
+		if l.installs() != tt.want {
 			t.Errorf("%s: got %s, want %s", name, l.installs(), tt.want)
 		}
 	}
@@ -557,9 +572,8 @@ func TestHostsLatestLinkAvoidsAWithdrawnVersion(t *testing.T) {
 	l := newLeader(t, link)
 	l.release("v1.0", "latest.yml")
 	l.release("v1.1", "latest.yml", "rocket-linux-amd64")
-	p := *l.after(day).Package
-	p.Withdrawn = []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}}
-	l.apply(catalog.Op{Package: &p})
+	l.after(day)
+	l.withdraw("1.1")
 	if got := l.lists.Instead(l.known(0).Package, link); got != "https://github.com/acme/rocket/releases/download/v1.0/latest.yml" {
 		t.Errorf("got %s", got)
 	}
@@ -580,5 +594,155 @@ func TestMovingTagsAreNotWatched(t *testing.T) {
 		if got := (&Release{Tag: tag}).watches("rocket.tgz"); got != want {
 			t.Errorf("%s: got %v, want %v", tag, got, want)
 		}
+	}
+}
+
+func TestReleaseThatTheAPIListsLateIsNotMissed(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.1", "x")
+	l.after(day)
+	l.release("v1.2", "x")
+	l.lags = 1
+	l.now = l.now.Add(2 * time.Hour)
+	question := Question{Project: l.known(0).Project}
+	if _, err := l.Answer(t.Context(), question); err == nil {
+		t.Error("the list is called up to date without the latest release")
+	}
+	l.lags = 0
+	l.expect("within a minute of the failure", l.after(59*time.Second), "1.1", "x")
+	l.expect("after that", l.after(time.Second), "1.2", "x")
+	l.now = l.now.Add(time.Minute)
+	if valid, err := l.Answer(t.Context(), question); valid != interval-time.Minute || err != nil {
+		t.Errorf("a minute after a check: got %s, %v; want the rest of the interval", valid, err)
+	}
+
+	l.release("v2.0-rc.1", "x").pre = true
+	l.lags = 1
+	l.after(interval)
+	l.lags = 0
+	if l.after(interval).Release("2.0-rc.1") == nil {
+		t.Error("a release that only the feed had wasn't read again")
+	}
+}
+
+func TestProjectsThatNobodyAsksForAreCheckedDaily(t *testing.T) {
+	l := newLeader(t, routes["GitHub"], routes["Gitea"])
+	l.release("v1.1", "x", "y")
+	l.after(day)
+	l.release("v1.2", "x", "y")
+	l.after(day - time.Minute)
+	l.expect("within a day", l.known(1), "1.1", "x")
+	r := l.release("v1.3", "x")
+	l.after(time.Minute)
+	l.expect("after a day", l.known(1), "1.2", "x")
+	l.upload(r, "y", "")
+	l.after(uploadTime / 2)
+	l.expect("half an hour after an incomplete release", l.known(1), "1.3", "x")
+}
+
+func TestFailedDailyReadingIsRepeatedAfterAnHour(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.1", "x")
+	l.advisories = "cut"
+	l.after(day)
+	l.advisories = ""
+	if l.after(59*time.Minute).List.AdvisoriesRead || !l.after(time.Minute).List.AdvisoriesRead {
+		t.Error("want the advisories after an hour, and not before")
+	}
+	l.advisories = `{"ghsa_id":"GHSA-1"}`
+	if len(l.after(-3*day).List.Advisories) != 1 {
+		t.Error("advisories aren't read after the clock was set back")
+	}
+}
+
+func TestPublicCountsKeepTheListUpToDate(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	old := l.release("v1.1", "x")
+	l.release("v1.2", "x", "y")
+	k := l.after(day)
+	l.upload(old, "y", "")
+	l.now = l.now.Add(time.Hour)
+	if all, err := l.All(t.Context(), l.client(k.Project), k.Project); len(all) != 2 || err != nil || l.known(0).Release("1.1").File("y") == nil {
+		t.Errorf("got %+v, %v and the list %+v", all, err, l.known(0).List)
+	}
+	before := l.api
+	if l.after(day); l.api != before+1 {
+		t.Errorf("got %d requests a day later, want only that for advisories", l.api-before)
+	}
+}
+
+func TestTokenIsOnlySentToGitHub(t *testing.T) {
+	l := newLeader(t, routes["GitHub"], routes["Gitea"], routes["GitLab"])
+	l.opts.Store.Token = "expired"
+	l.release("v1.2", "x")
+	if l.after(day); !slices.Equal(slices.Compact(l.tokens), []string{"api.github.com"}) {
+		t.Errorf("the token was sent to %v", l.tokens)
+	}
+}
+
+func TestListOutlivesItsRoutesFor90Days(t *testing.T) {
+	l := newLeader(t, routes["GitHub"], routes["Gitea"])
+	l.now = time.Now() // which the store gives its secrets
+	l.release("v1.2", "x")
+	project := l.after(0).Project
+	for _, step := range []struct {
+		later time.Duration
+		kept  bool
+	}{{89 * day, true}, {2 * day, false}} {
+		l.edit(func(p *catalog.Package) {
+			p.Routes, p.ShortDescription = []catalog.Route{{ID: "r", IncomingPath: "/x"}}, step.later.String()
+		})
+		l.now = l.now.Add(step.later)
+		if watches := l.update(t.Context()); len(watches) != 1 || (l.lists.List(project) != nil) != step.kept || l.known(1).List == nil {
+			t.Errorf("%s later: %d projects are watched, and the lists are %v and %v", step.later, len(watches), l.lists.List(project), l.known(1).List)
+		}
+	}
+}
+
+func TestDownloadsMustBeTheListedFile(t *testing.T) {
+	for _, tt := range []struct {
+		host, sent string
+		want       error
+	}{{"GitHub", "v1.2x", nil}, {"GitHub", "v6.6x", errOtherFile}, {"Gitea", "v1.2x", nil}, {"Gitea", "v1.2", errOtherFile}} {
+		l := newLeader(t, routes[tt.host])
+		r := l.release("v1.2", "x")
+		k := l.after(day)
+		r.files[0].content = tt.sent
+		var copied strings.Builder
+		sum, err := l.Download(t.Context(), k.Project, k.Release("1.2"), k.Release("1.2").File("x"), &copied)
+		listed := l.known(0).Release("1.2").File("x").SHA256
+		if !errors.Is(err, tt.want) || copied.String() != tt.sent || (listed == digest(tt.sent)) != (err == nil) || err == nil && sum != listed {
+			t.Errorf("%s sends %s: got %q, %v; the list has %q", tt.host, tt.sent, sum, err, listed)
+		}
+	}
+}
+
+func TestReaderWorksOnlyWhileItsNodeLeads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(t, routes["GitHub"])
+		l.release("v1.2", "x")
+		ctx, stop := context.WithCancel(t.Context())
+		go l.Run(ctx, 2)
+		time.Sleep(minPause)
+		synctest.Wait()
+		k := l.known(0)
+		l.expect("after the first round", k, "1.2", "x")
+		stop()
+		synctest.Wait()
+		_, ofDownload := l.Download(t.Context(), k.Project, nil, nil, nil)
+		if _, err := l.Answer(t.Context(), Question{Project: k.Project}); !errors.Is(err, ErrNotLeader) || !errors.Is(ofDownload, ErrNotLeader) {
+			t.Errorf("after its term: got %v and %v", err, ofDownload)
+		}
+	})
+}
+
+func TestMirrorWithoutAdvisoriesHidesNoVerdict(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.edit(func(p *catalog.Package) {
+		p.Routes = append(p.Routes[:1:1], catalog.Route{ID: "m", IncomingPath: "/m/{version}/{file}", OutgoingURL: new(routes["GitLab"])})
+	})
+	l.release("v1.2", "x")
+	if got := l.lists.Security(l.after(day).Package, "1.2"); got.Verdict != NotAffected {
+		t.Errorf("got %+v", got)
 	}
 }

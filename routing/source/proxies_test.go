@@ -3,6 +3,7 @@ package source
 import (
 	"bytes"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"strings"
@@ -33,6 +34,11 @@ func TestProxiesThatHideClientsAreFound(t *testing.T) {
 			trusted:  "172.18.0.0/24",
 			requests: []request{{"172.18.0.3:99", []string{"X-Forwarded-For", "203.0.113.1, 100.64.7.7"}}, {"172.18.0.4:99", []string{"X-Forwarded-For", "203.0.113.2, 100.64.7.7"}}},
 			want:     setting + "172.18.0.0/24,100.64.7.7",
+		},
+		"a second proxy in front of a trusted address": {
+			trusted:  "172.18.0.3/32",
+			requests: []request{{"172.18.0.3:99", []string{"X-Forwarded-For", "203.0.113.1, 10.0.0.7"}}, {"172.18.0.3:99", []string{"X-Forwarded-For", "203.0.113.2, 10.0.0.7"}}},
+			want:     setting + "172.18.0.3,10.0.0.7",
 		},
 		"a trusted proxy that sends only X-Real-IP": {
 			trusted:  "172.18.0.3/32",
@@ -69,7 +75,7 @@ func TestProxiesThatHideClientsAreFound(t *testing.T) {
 					for i := 0; i < len(rq.header); i += 2 {
 						r.Header.Add(rq.header[i], rq.header[i+1])
 					}
-					p.See(r, s.Resolve(r).Addr)
+					p.Handler(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
 				}
 			}
 			got := strings.Join(p.Problems(), "\n")

@@ -269,3 +269,19 @@ func FuzzHost(f *testing.F) {
 		}
 	})
 }
+
+func TestNetwork(t *testing.T) {
+	for addr, want := range map[string]string{"192.0.2.7": "192.0.2.7/32", "::ffff:192.0.2.7": "192.0.2.7/32", "2001:db8:1:2:3::4%eth0": "2001:db8:1:2::/64"} {
+		if got := Network(netip.MustParseAddr(addr)).String(); got != want {
+			t.Errorf("Network(%s) = %s, want %s", addr, got, want)
+		}
+	}
+}
+
+func TestForwarded(t *testing.T) {
+	for name := range strings.FieldsSeq("X-Forwarded-For X-Forwarded-Proto X-Forwarded-Host X-Real-Ip Forwarded Via Accept") {
+		if got := Forwarded(&http.Request{Header: http.Header{name: {"x"}}}); got != (name != "Accept") {
+			t.Errorf("with %s: got %v", name, got)
+		}
+	}
+}

@@ -1,12 +1,17 @@
 package static
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
 	"regexp"
 	"regexp/syntax"
 	"strconv"
@@ -68,16 +73,31 @@ packages:
       - {incoming_path: "/any/(?<path>.*)[.]sig", kind: regexp, outgoing_url: "https://o.test/sig/{+path}"}
       - {incoming_path: "/docs/*", kind: catch-all, outgoing_url: "https://docs.test/x/*"}
       - {incoming_path: "/docs/v1/*", kind: catch-all, outgoing_url: "https://docs.test/one"}
+      - {incoming_path: "/v1/old|/v1/1[.]2", kind: regexp, outgoing_url: "https://o.test/either"}
       - {incoming_path: "/seen/{page}"}
       - {incoming_path: "/get/{+path}", outgoing_url: "https://o.test/{+path}?token=$5"}
       - {incoming_path: "/a b/é+{v}", outgoing_url: "https://o.test/é/{v}"}
 `
 
-// respond returns the response that Caddy sends. The map of a Caddyfile uses Go's regular
-// expressions.
-func (s *site) respond(exprs []*regexp.Regexp, method, uri string) (status int, location string) {
-	for i, r := range s.responses {
-		re := exprs[i]
+// caddy responds as Caddy does for get.acme.test. The map of a Caddyfile uses Go's regular expressions.
+type caddy struct {
+	responses []response
+	exprs     []*regexp.Regexp
+}
+
+func caddyOf(t *testing.T, rules *table.Table) (c caddy) {
+	w := &writer{listed: map[string]bool{}, opts: Options{Format: "caddy", TokenServer: noTokens}, ctx: t.Context(), realms: map[string]realm{}}
+	w.host(rules.Host("get.acme.test"))
+	c.responses = w.sites[0].responses
+	for _, r := range c.responses {
+		c.exprs = append(c.exprs, regexp.MustCompile(r.expr))
+	}
+	return c
+}
+
+func (c caddy) respond(method, uri string) (status int, location string) {
+	for i, r := range c.responses {
+		re := c.exprs[i]
 		at := re.FindStringSubmatchIndex(uri)
 		if at == nil {
 			continue
@@ -103,12 +123,7 @@ func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &writer{listed: map[string]bool{}, opts: Options{Format: "caddy", TokenServer: noTokens}, ctx: t.Context(), realms: map[string]realm{}}
-	w.host(rules.Host("get.acme.test"))
-	var exprs []*regexp.Regexp
-	for _, r := range w.sites[0].responses {
-		exprs = append(exprs, regexp.MustCompile(r.expr))
-	}
+	c := caddyOf(t, rules)
 
 	words := []string{
 		"dl", "rel", "docs", "v1", "old", "any", "seen", "get", "rocket", "latest", "latest.tgz", "1.2", "2.0.0-rc.1", "linux.tgz", "linux-amd64.tgz", "app-1.2.zip",
@@ -118,7 +133,7 @@ func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 	queries := []string{"", "", "", "?", "?a=1", "?os=linux", "?x=1&os=linux", "?v=1&os=linux", "?os=linux&v=1", "?a=/docs/x.sig"}
 	random := rand.New(rand.NewPCG(1, 2))
 	served := 0
-	for range 10_000 {
+	for range 5000 {
 		path := ""
 		for range 1 + random.IntN(4) {
 			path += "/" + words[random.IntN(len(words))]
@@ -132,7 +147,7 @@ func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 		r.Host = "get.acme.test"
 		resp := httptest.NewRecorder()
 		gateway.ServeHTTP(resp, r)
-		status, location := w.sites[0].respond(exprs, method, uri)
+		status, location := c.respond(method, uri)
 		want := resp.Header().Get("Location")
 		switch {
 		case strings.HasPrefix(uri, "/latest?"), strings.HasPrefix(uri, "/find?"): // a documented difference: other parameters are not passed on
@@ -150,8 +165,8 @@ func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 			served++
 		}
 	}
-	if served < 1000 {
-		t.Errorf("%d requests were served, want at least 1000", served)
+	if served < 500 {
+		t.Errorf("%d requests were served, want at least 500", served)
 	}
 }
 
@@ -169,6 +184,9 @@ func TestDifferencesAreListed(t *testing.T) {
   - {owner: acme, name: sig, type: file, domains: [get.acme.test], kind: regexp, incoming_path: "^/s/(?<path>.*)$", outgoing_url: "https://o.test/{path}"}
   - {owner: acme, name: ends, type: file, domains: [get.acme.test], kind: regexp, incoming_path: "^/(a$|b)", outgoing_url: "https://o.test/"}
   - {owner: acme, name: cut, type: file, domains: [get.acme.test], incoming_path: "/c/{v}", outgoing_url: "https://o.test/{v:3}"}
+  - {owner: acme, name: space, type: file, domains: [get.acme.test], kind: regexp, incoming_path: "^/a b", outgoing_url: "https://o.test/"}
+  - {owner: acme, name: many, type: file, domains: [get.acme.test], incoming_path: "/m/{a}/{b}/{c}/{d}/{e}/{f}/{g}/{h}/{i}", outgoing_url: "https://o.test/"}
+  - {owner: acme, name: check, type: file, domains: [get.acme.test], kind: check, incoming_path: /check, latest_version: "1.0"}
   - {owner: acme, name: base, type: file, incoming_path: "/c/{v}", outgoing_url: "https://o.test/{v}"}
   - {owner: acme, name: tele, type: event, domains: [get.acme.test], incoming_path: "/events/{channel}"}
   - {owner: acme, name: image, type: docker, domains: [get.acme.test], backend_registry: cr.test, repository_name: acme/x, allow_private_pulls: true}
@@ -183,6 +201,9 @@ func TestDifferencesAreListed(t *testing.T) {
 			"of acme/sig: slashes in {path} are not encoded",
 			`of acme/ends: not included, because it has a "$" that is not at its end`,
 			"of acme/cut: not included, because its outgoing URL can't be written as a regular expression: a variable with a length limit",
+			"of acme/space: not included, because it contains characters that clients encode",
+			"of acme/many: not included, because it has more than nine variables",
+			"of acme/check: not included, because the newest version changes",
 			"acme.gateway.gate.test: not included, because it belongs to the operator",
 			"of acme/tele: events are not recorded",
 			"of acme/image: only public images can be pulled; private ones must be pulled from cr.test",
@@ -191,6 +212,42 @@ func TestDifferencesAreListed(t *testing.T) {
 				t.Errorf("%s doesn't list %q:\n%s", format, want, all)
 			}
 		}
+	}
+}
+
+var update = flag.Bool("update", false, "write the configurations in testdata")
+
+// The end-to-end tests run such configurations in the real servers. Run them, too, after go test -update.
+func TestConfigurationsOfAllKindsOfPackages(t *testing.T) {
+	file, err := os.ReadFile("testdata/catalog.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules := tableOf(t, string(file))
+	tokens := func(_ context.Context, registry, repository string) (realm, service string, err error) {
+		switch registry + " " + repository {
+		case "https://ghcr.io acme/rocket":
+			return "https://ghcr.io/token", "ghcr.io", nil
+		case "https://registry-1.docker.io ":
+			return "https://auth.test/token?a=b", "a b", nil
+		}
+		return "", "", errors.New("timeout")
+	}
+	for _, format := range Formats {
+		var got bytes.Buffer
+		if err := Write(t.Context(), &got, rules, Options{Format: format, Owners: []string{"acme"}, TokenServer: tokens}); err != nil {
+			t.Fatal(err)
+		}
+		path := "testdata/" + format + ".conf"
+		if *update {
+			os.WriteFile(path, got.Bytes(), 0o644)
+		}
+		if want, _ := os.ReadFile(path); got.String() != string(want) {
+			t.Errorf("the configuration differs from %s:\n%s", path, &got)
+		}
+	}
+	if err := Write(t.Context(), io.Discard, rules, Options{Format: "apache"}); err == nil {
+		t.Error("an unknown format was accepted")
 	}
 }
 

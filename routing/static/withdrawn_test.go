@@ -2,7 +2,6 @@ package static
 
 import (
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -11,11 +10,8 @@ func TestWithdrawnVersionsAreGone(t *testing.T) {
 	rules := tableOf(t, routes+`      - {incoming_path: /fixed.zip, outgoing_url: "https://github.com/acme/cli/releases/download/v1.4.2/cli.zip"}
     withdrawn: [{version: 1.4.2, reason: 'a "b" $c {d} \ <e>'}]
 `)
-	w := &writer{listed: map[string]bool{}, opts: Options{Format: "caddy", TokenServer: noTokens}, ctx: t.Context(), realms: map[string]realm{}}
-	w.host(rules.Host("get.acme.test"))
-	var exprs []*regexp.Regexp
-	for _, r := range w.sites[0].responses {
-		exprs = append(exprs, regexp.MustCompile(r.expr))
+	c := caddyOf(t, rules)
+	for _, r := range c.responses {
 		if r.code == gone && strings.ContainsAny(r.text, `"${}\<>`) {
 			t.Errorf("unsafe text %s", r.text)
 		}
@@ -26,7 +22,7 @@ func TestWithdrawnVersionsAreGone(t *testing.T) {
 		"/dl/1.4.20/linux.tgz": false, "/dl/1.4.2-rc.1/linux.tgz": false, "/dl/1x4y2/linux.tgz": false, "/get/cli-11.4.2.tgz": false,
 		"/get/cli-1.4.2.1.tgz": false, "/rocket-1.4.2-rc.1-linux.zip": false,
 	} {
-		if status, _ := w.sites[0].respond(exprs, http.MethodGet, uri); (status == http.StatusGone) != want || status == http.StatusNotFound {
+		if status, _ := c.respond(http.MethodGet, uri); (status == http.StatusGone) != want || status == http.StatusNotFound {
 			t.Errorf("%s: got %d", uri, status)
 		}
 	}

@@ -4,11 +4,10 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 )
 
-// FuzzMatch matches any URL with any template. The search must be short, and the values found must
-// expand to the URL.
+// FuzzMatch matches any URL with any template. The values found must expand to the URL. The fuzzer reports a
+// search that takes too long as a hang.
 func FuzzMatch(f *testing.F) {
 	for _, s := range [][2]string{
 		{"/f/{v}/app-{v}.zip", "/f/1.0/app-1.0.zip"},
@@ -24,11 +23,7 @@ func FuzzMatch(f *testing.F) {
 		if err != nil || u == "" || u[0] != '/' {
 			return
 		}
-		start := time.Now()
 		values, ok := matchURL(in, u)
-		if d := time.Since(start); d > 5*time.Second {
-			t.Fatalf("%s on %s took %v, want at most 5s", tmpl, u, d)
-		}
 		if !ok {
 			return
 		}

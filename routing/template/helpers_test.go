@@ -1,9 +1,16 @@
 package template
 
 import (
+	"flag"
 	"strings"
 	"testing"
 )
+
+// TestMain makes up for the fifth of its draws that rapid takes with -short: these are cheap.
+func TestMain(m *testing.M) {
+	flag.Set("rapid.checks", "500") // the command line is parsed later
+	m.Run()
+}
 
 func mustIncoming(t testing.TB, s string) *Incoming {
 	t.Helper()

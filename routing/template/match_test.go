@@ -20,6 +20,8 @@ func TestMatch(t *testing.T) {
 		{"two variables in a segment: the first takes the longest", "/r-{p}-{v}.tar.gz", "/r-linux-x64-1.0.tar.gz", values{"p": "linux-x64", "v": "1.0"}},
 		{"a repeated variable must be equal", "/{v}/r-{v}.zip", "/1.0/r-1.0.zip", values{"v": "1.0"}},
 		{"a repeated variable that differs", "/{v}/r-{v}.zip", "/1.0/r-1.1.zip", nil},
+		{"a repeated variable in the query that differs", "/{v}?v={v}", "/1?v=2", nil},
+		{"a path that is too long", "/{v}", "/" + strings.Repeat("a", MaxPath), nil},
 		{"a repeated variable may require a shorter value", "/{a}-{a}-x", "/1-1-x", values{"a": "1"}},
 		{"{+v} crosses segments", "/f/{+v}", "/f/a/b/c", values{"v": "a/b/c"}},
 		{"{+v} before a suffix", "/f/{+v}/x.zip", "/f/a/x.zip/x.zip", values{"v": "a/x.zip"}},

@@ -14,6 +14,9 @@ func TestInvalidOutgoingTemplates(t *testing.T) {
 		"ftp://o.test/{v}":          "must start with http",
 		"javascript:alert({v})":     "must start with http",
 		"//o.test/{v}":              "must start with http",
+		"https://o.test/{v:0}":      "length limit",
+		"https://o.test/{v:10000}":  "length limit",
+		"https://o.test/{v:1x}":     "length limit",
 		"https://{v}/":              "host",
 		"https://o.test{v}":         "part of the host",
 		"https://o.test{+v}":        "part of the host",
@@ -170,32 +173,6 @@ func TestHostileTemplatesTakeFewSteps(t *testing.T) {
 		}
 		if used := maxSteps - m.budget; used > 20*len(long) {
 			t.Errorf("%s took %d steps for %d characters, want at most 20 per character", tmpl, used, len(long))
-		}
-	}
-}
-
-func BenchmarkMatch(b *testing.B) {
-	in := mustIncoming(b, "/files/{version}/{platform}/rocket-skates-{platform}-{version}.tar.gz")
-	var s Subject
-	var c Captures
-	b.ReportAllocs()
-	for b.Loop() {
-		s.Reset("/files/1.0.2/linux-x64/rocket-skates-linux-x64-1.0.2.tar.gz", "")
-		if !in.Match(&s, &c) {
-			b.Fatal("no match")
-		}
-	}
-}
-
-func BenchmarkParse(b *testing.B) {
-	b.ReportAllocs()
-	for b.Loop() {
-		in, err := ParseIncoming("/files/{version}/{platform}/rocket-skates-{platform}-{version}.tar.gz")
-		if err != nil {
-			b.Fatal(err)
-		}
-		if _, err := ParseOutgoing("https://origin.example/rocket-skates/{version}/{platform}.tar.gz", in.Names()); err != nil {
-			b.Fatal(err)
 		}
 	}
 }

@@ -99,19 +99,3 @@ func TestMatchByShapeDoesNotAllocate(t *testing.T) {
 		}
 	}
 }
-
-func BenchmarkReleaseFile(b *testing.B) {
-	in := mustIncoming(b, "/rocket_{version}_{platform}_{arch}.tar.gz")
-	for name, path := range map[string]string{"one": "/rocket_1.2.0_linux_arm64.tar.gz", "several": "/rocket_1.2.0_Linux_x86_64.tar.gz"} {
-		b.Run(name, func(b *testing.B) {
-			var s Subject
-			var c Captures
-			b.ReportAllocs()
-			for b.Loop() {
-				if !s.Reset(path, "") || !in.Match(&s, &c) {
-					b.Fatal("no match")
-				}
-			}
-		})
-	}
-}

@@ -1,6 +1,7 @@
 package variables
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,6 +45,13 @@ func TestReadFileName(t *testing.T) {
 		"/dl/rocket.jar":                                           {},
 		"/nuget/acme.rocket.2/1.2.0/acme.rocket.1.2.0-beta.nupkg":  {"acme.rocket", "1.2.0-beta", "", ""},
 		"/nuget/acme.rocket.nupkg":                                 {},
+		"/FreeBSD:14:amd64/latest/All/rocket-1.2.0_1.pkg":          {"rocket", "1.2.0_1", "freebsd", "amd64"},
+		"/FreeBSD:14:aarch64/All/Hashed/rocket-1.2~ab.pkg":         {"rocket", "1.2", "freebsd", "arm64"},
+		"/macos/rocket-1.2.0.pkg":                                  {},
+		"/Rocket_1_2_0_0/Rocket.exe.manifest":                      {"Rocket", "1.2.0.0", "windows", ""},
+		"/Rocket_1_2/Rocket.exe.manifest":                          {},
+		"/rocket--1.2.0.all.bottle.tar.gz":                         {"rocket", "1.2.0", "", ""},
+		"/rocket-latest-1-any.pkg.tar.zst":                         {},
 		"/Rocket-1.2.0-full.nupkg":                                 {},
 		"/rocket_1.2.0%ff_amd64.deb":                               {},
 		"/" + strings.Repeat("a", 255) + "_1_amd64.deb":            {},
@@ -67,19 +75,11 @@ func FuzzReadFileName(f *testing.F) {
 	})
 }
 
-func BenchmarkReadFileName(b *testing.B) {
-	for name, path := range map[string]string{
-		"package": "/deb/pool/main/r/rocket_1.2.0-1_amd64.deb",
-		"other":   "/dl/1.2/linux-amd64.tar.gz",
-	} {
-		b.Run(name, func(b *testing.B) {
-			b.ReportAllocs()
-			var e event.Event
-			for b.Loop() {
-				s := In(e.Variables)
-				s.ReadFileName(&e, path)
-				e.Variables = s.List()
-			}
-		})
+func TestReadFlatpakRef(t *testing.T) {
+	var s Set
+	var e event.Event
+	s.ReadFlatpakRef(&e, "app/org.acme.Rocket/aarch64/stable")
+	if want := []event.Variable{{Name: PackageName, Value: "org.acme.Rocket"}}; !slices.Equal(s.list, want) || e.Platform != "linux" || e.Arch != "arm64" {
+		t.Errorf("got %v on %s/%s, want %v on linux/arm64", s.list, e.Platform, e.Arch, want)
 	}
 }

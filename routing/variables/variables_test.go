@@ -215,3 +215,31 @@ func FuzzNormalizePlatform(f *testing.F) {
 		}
 	})
 }
+
+func TestShape(t *testing.T) {
+	for name, ratings := range map[string]map[int]string{
+		Version:  {2: "1.2 v1.2.0-rc.1", 1: "20260101 1.2-3.4", 0: "latest", -1: "1.2-linux 1.2-amd64"},
+		Platform: {2: "linux linux-x86_64", 1: "amd64 linux-1", 0: "rocket 1-linux"},
+		"arch":   {2: "amd64 x86_64 all", 1: "arm-7 x86_64-musl arm64-musl", 0: "rocket musl-amd64 amd64-rocket"},
+		"ext":    {1: "tar.gz", 0: "gz"},
+		"name":   {0: "rocket 1.2", -1: "rocket-linux"},
+	} {
+		if HasShape(name) != (ratings[2] != "") {
+			t.Errorf("HasShape(%s) = %v", name, HasShape(name))
+		}
+		for want, values := range ratings {
+			for value := range strings.FieldsSeq(values) {
+				if got := Shape(name, value); got != want {
+					t.Errorf("Shape(%s, %s) = %d, want %d", name, value, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestRefererHasNoClickIDsAndIsCut(t *testing.T) {
+	const page = "https://a.test/?p="
+	if got := Referer("https://a.test/?gclid=1&p=" + strings.Repeat("x", maxReferer)); got != page+strings.Repeat("x", maxReferer-len(page)) {
+		t.Errorf("got %d bytes: %.50s", len(got), got)
+	}
+}

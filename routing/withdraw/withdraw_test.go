@@ -3,12 +3,16 @@ package withdraw
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/python"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/webapi"
 )
 
 func TestPlans(t *testing.T) {
@@ -26,15 +30,18 @@ func TestPlans(t *testing.T) {
 		{image, "1.4.2", "v1.4.2-alpine", "[1.4.2 v1.4.2-alpine], 30 downloads, map[]; Tags such as latest"},
 		{image, "1.4.20", "", "[1.4.20 distroless-1.4.20], 0 downloads"},
 		{image, "1.4.1", "", "1.4.1 after 1.4.0: [1.4.1], 0 downloads"},
-		{image, "1.4", "", `Version "1.4" is unknown. The nearest are 1.4.2-rc.1, 1.4.1, 1.4.0, 1.3.`},
+		{image, "1.4", "", `Version "1.4" is unknown. The nearest are 1.4.1.9, 1.4.1, 1.4.0, 1.3.`},
 		{image, "latest", "", `Version "latest" is unknown.`},
 		{image, "1.4.2", "host", "1.4.2 after 1.3: [], 30 downloads"},
 		{image, "1.4.2", "analytics", "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], -1 downloads"},
 		{image, "1.4.2", "host analytics", "No version of this package is known. The releases can't be read"},
+		{image, "9", "analytics", "The recorded downloads can't be read"},
 		{project, "1.4.2.0", "", "1.4.2.0 after 1.4: [r-1.4.2.whl r-1.4.2+cpu.whl], 30 downloads"},
 		{files, "1.5", "analytics", "1.5 after : [], -1 downloads"},
 		{files, "1.5", "", "1.5 after 1.4.2: [], 0 downloads"},
-		{files, "1.4.3", "", "The nearest are 1.5, 1.4.2, 1.3."},
+		{files, "1.4.3", "", "The nearest are 1.5, 1.4.2, 1.4.1.9."},
+		{files, " 0.5 ", "", "0.5 after : [], 0 downloads"},
+		{&catalog.Package{Type: catalog.Event}, "1.3", "", "1.3 after 0.5: [], 5 downloads, map[]; All downloads"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			hangs := func(ctx context.Context, source string) bool {
@@ -62,9 +69,12 @@ func TestPlans(t *testing.T) {
 					}
 					return list, nil
 				},
-				Downloads: func(ctx context.Context, _ *catalog.Package, _ int) (map[string]int64, error) {
+				Downloads: func(ctx context.Context, _ *catalog.Package, days int) (map[string]int64, error) {
 					if hangs(ctx, "analytics") {
 						return nil, ctx.Err()
+					}
+					if days == 365 { // 1.4.1.9 is a typing error
+						return map[string]int64{"1.4.2": 2000, "1.3": 500, "1.4.1.9": 2, "0.5": 10}, nil
 					}
 					return map[string]int64{"1.4.2": 20, "v1.4.2": 10, "1.3": 5, "latest": 7, "": 1}, nil
 				},
@@ -94,4 +104,47 @@ func TestRoutesThatContinueAreNamed(t *testing.T) {
 			t.Errorf("%s: got %q", route[0], list)
 		}
 	}
+}
+
+type unsealed struct{}
+
+func (unsealed) Seal(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+func (unsealed) Open(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+
+func TestReleasesOfAllHostsAreMerged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, now := catalog.NewStore(), time.Now().UTC()
+		store := &webapi.Store{View: c.View, Sealer: unsealed{}, Actor: catalog.Actor{Kind: "node"}}
+		store.ProposeAs = func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
+			result, _ := c.Apply(cmd)
+			return result, nil
+		}
+		store.Save(t.Context(), 1, catalog.ReleaseLists+"https://a.test/o/r", &releases.List{Releases: []releases.Release{
+			{Tag: "v1.9", Pre: true},
+			{Tag: "v1.10", Published: now, Files: []releases.File{{Name: "a", Size: 1, SHA256: "same"}, {Name: "b", SHA256: "new", Replaced: now}, {Name: "c", Gone: true}}},
+			{Tag: "v1.8"},
+		}})
+		store.Save(t.Context(), 1, catalog.ReleaseLists+"https://b.test/o/r", &releases.List{Releases: []releases.Release{
+			{Tag: "v1.10", Published: now.Add(time.Hour), Files: []releases.File{{Name: "a", Size: 1}}},
+		}})
+		s := &Sources{Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil }}
+		s.Lists = releases.NewLists(store, func(_ context.Context, q releases.Question) (time.Duration, error) {
+			if q.Project == "https://a.test/o/r" || !q.Urgent {
+				return 0, releases.ErrNotLeader
+			}
+			return time.Minute, nil
+		})
+		defer s.Lists.Close(t.Context())
+		p := &catalog.Package{Type: catalog.File, Routes: []catalog.Route{{
+			OutgoingURL: new("https://a.test/o/r/releases/download/v{version}/{file}"), FailoverOrigins: []string{"https://b.test/o/r/releases/download/v{version}/{file}"},
+		}}}
+		want := []Release{{Version: "1.10", Published: now, Files: []File{{Name: "a", Size: 1}, {Name: "b", Unconfirmed: "new"}}}, {Version: "1.9", Pre: true}, {Version: "1.8"}}
+		if got, err := s.Releases(t.Context(), p); !reflect.DeepEqual(got, want) || err == nil {
+			t.Errorf("got %+v, %v; want %+v and the error of the first host", got, err, want)
+		}
+		plan, err := s.Plan(t.Context(), p, "1.10")
+		if err != nil || !reflect.DeepEqual(plan.Withdrawal("Broken"), catalog.Withdrawal{Version: "1.10", Reason: "Broken", Previous: "1.8"}) || len(plan.Files) != 2 {
+			t.Errorf("got %+v, %v", plan, err)
+		}
+	})
 }

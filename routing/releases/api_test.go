@@ -1,0 +1,109 @@
+package releases
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/webapi"
+)
+
+// pages is a transport with a body for each URL, without its query. A number as the body is a status.
+type pages map[string]string
+
+func (p pages) RoundTrip(req *http.Request) (*http.Response, error) {
+	w, status := httptest.NewRecorder(), http.StatusOK
+	at, _, _ := strings.Cut(req.URL.String(), "?")
+	body, ok := p[at]
+	if fmt.Sscan(body, &status); !ok {
+		status = http.StatusNotFound
+	}
+	w.WriteHeader(status)
+	w.WriteString(body)
+	return w.Result(), nil
+}
+
+func (p pages) client() *webapi.Client {
+	return &webapi.Client{Transport: p, Now: time.Now, Wait: func(context.Context) error { return nil }}
+}
+
+var noon = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
+
+func TestReleasesOfEachKindOfHost(t *testing.T) {
+	hub := `[{"tag_name": "v2", "draft": true}, {"tag_name": "v1", "published_at": "2026-12-01T13:00:00+01:00", "prerelease": true, "assets": [
+		{"id": 1, "name": "a", "state": "uploaded", "size": 5, "digest": "sha256:` + digest("a") + `", "download_count": 7, "created_at": "2026-12-01T12:00:00Z"},
+		{"id": 2, "name": "b", "digest": "sha256:short"}, {"id": 3, "name": "c", "state": "open"}]}]`
+	ofHub := []Release{{Tag: "v2", draft: true}, {Tag: "v1", Published: noon, Pre: true, Files: []File{
+		{Name: "a", ID: 1, Size: 5, SHA256: digest("a"), Downloads: 7, Uploaded: noon}, {Name: "b", ID: 2},
+	}}}
+	lab := `[{"tag_name": "v2", "upcoming_release": true}, {"tag_name": "v1", "released_at": "2026-12-01T12:00:00Z", "assets": {"links": [
+		{"id": 1, "name": "Linux", "url": "https://f.test/1", "direct_asset_url": "https://lab.test/a/b/r/-/releases/v1/downloads/bin/a"},
+		{"id": 2, "name": "Mac", "url": "https://f.test/b.zip"}, {"id": 3, "name": "c.exe", "url": "https://f.test/download"},
+		{"id": 4, "name": "Linux, 64 bits", "url": "http://f.test/d"}, {"id": 5, "name": "e", "url": "ftp://f.test/e.zip"}]}}]`
+	ofLab := []Release{{Tag: "v2", draft: true}, {Tag: "v1", Published: noon, Files: []File{
+		{Name: "bin/a", ID: 1},
+		{Name: "b.zip", ID: 2, URL: "https://f.test/b.zip"},
+		{Name: "c.exe", ID: 3, URL: "https://f.test/download"},
+		{Name: "d", ID: 4, URL: "http://f.test/d"},
+	}}}
+	for project, tt := range map[Project]struct {
+		host pages
+		want []Release
+	}{
+		"https://github.com/a/r":     {pages{"https://api.github.com/repos/a/r/releases": hub}, ofHub},
+		"https://tea.test/git/a/r":   {pages{"https://tea.test/git/api/v1/repos/a/r/releases": hub}, ofHub},
+		"https://ghe.test/a/r":       {pages{"https://ghe.test/api/v3/repos/a/r/releases": hub}, ofHub},
+		"https://sign-in.test/a/r":   {pages{"https://sign-in.test/api/v1/repos/a/r/releases": "<html>", "https://sign-in.test/api/v3/repos/a/r/releases": hub}, ofHub},
+		"https://lab.test/a/b/r/-":   {pages{"https://lab.test/api/v4/projects/a%2Fb%2Fr/releases": lab}, ofLab},
+		"https://without-api.test/r": {},
+	} {
+		got, whole, err := readReleases(t.Context(), tt.host.client(), project, nil)
+		if found := tt.want != nil; !reflect.DeepEqual(got, tt.want) || whole != found || (err == nil) != found {
+			t.Errorf("%s: got %+v, %v, %v; want %+v", project, got, whole, err, tt.want)
+		}
+	}
+	cut := pages{"https://api.github.com/repos/a/r/releases": "[{}" + strings.Repeat(",{}", 999) + "]"}
+	if _, whole, err := readReleases(t.Context(), cut.client(), gitHub+"a/r", nil); whole || err != nil {
+		t.Errorf("a list that ends at GitHub's limit: got %v, %v; want that there may be more", whole, err)
+	}
+}
+
+func TestAdvisoriesAreCompleteOnlyIfAllWereRead(t *testing.T) {
+	const at = "https://api.github.com/repos/a/r/security-advisories"
+	got, complete, err := readAdvisories(t.Context(), pages{at: `[{"ghsa_id": "A", "html_url": "javascript:x"},
+		{"ghsa_id": "B", "html_url": "https://b.test", "summary": "Two\n lines", "severity": "high", "published_at": "2026-12-01T12:00:00Z",
+		"vulnerabilities": [{"package": {"name": "r"}, "vulnerable_version_range": "<  2", "patched_versions": "2"}]}]`}.client(), gitHub+"a/r")
+	want := []Advisory{
+		{Advisory: catalog.Advisory{ID: "A"}},
+		{catalog.Advisory{ID: "B", URL: "https://b.test", Summary: "Two lines", Severity: "high", Published: noon, Affected: "< 2", Fixed: "2"}, "r"},
+	}
+	if !reflect.DeepEqual(got, want) || !complete || err != nil {
+		t.Errorf("got %+v, %v, %v; want %+v", got, complete, err, want)
+	}
+	for body, want := range map[string]string{
+		"404": "0 false <nil>", "403": "0 false status 403",
+		"[{}" + strings.Repeat(",{}", 999) + "]": "1000 true <nil>", "[{}" + strings.Repeat(",{}", 1000) + "]": "1000 false <nil>",
+	} {
+		if got, complete, err := readAdvisories(t.Context(), pages{at: body}.client(), gitHub+"a/r"); fmt.Sprint(len(got), complete, err) != want {
+			t.Errorf("got %d %v %v, want %s", len(got), complete, err, want)
+		}
+	}
+}
+
+func TestOutageIsNotAProjectWithoutReleases(t *testing.T) {
+	const p = Project("https://tea.test/a/r")
+	for status, want := range map[string]string{"404": "false false", "403": "true false", "429": "true true", "500": "true true"} {
+		host := pages{p.Page() + "/latest": status, p.Page() + ".atom": status}
+		_, ofLatest := p.Marked(t.Context(), host)
+		_, _, ofFeed := p.Feed(t.Context(), host, noon)
+		if got := fmt.Sprint(ofLatest != nil, ofFeed != nil); got != want {
+			t.Errorf("%s: got %v and %v, want errors: %s", status, ofLatest, ofFeed, want)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package releases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+func TestNodesAskTheLeaderRarely(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		asked, state := 0, ""
+		lists := NewLists(nil, func(ctx context.Context, _ Question) (time.Duration, error) {
+			switch asked++; state {
+			case "hangs":
+				<-ctx.Done()
+				return 0, errors.New("timeout")
+			case "fails":
+				return 0, ErrNotLeader
+			}
+			return time.Minute, nil
+		})
+		defer lists.Close(t.Context())
+		for i, step := range []struct {
+			later       time.Duration
+			state, want string // questions, time waited, success
+		}{
+			{0, "", "1 0s true"},
+			{59 * time.Second, "", "1 0s true"},
+			{20 * time.Second, "hangs", "2 0s true"}, // the old answer is used while the next is on its way
+			{time.Second, "hangs", "2 5s false"},
+			{24 * time.Second, "hangs", "2 0s false"}, // the question has timed out
+			{20 * time.Second, "fails", "3 0s false"},
+			{19 * time.Second, "", "3 0s false"},
+			{time.Hour, "", "4 0s true"},
+		} {
+			state = step.state
+			time.Sleep(step.later)
+			synctest.Wait()
+			began := time.Now()
+			err := lists.Ask(t.Context(), Question{Project: "p"}, 5*time.Second)
+			synctest.Wait()
+			if got := fmt.Sprint(asked, time.Since(began), err == nil); got != step.want {
+				t.Errorf("step %d: got %s (%v), want %s", i, got, err, step.want)
+			}
+		}
+	})
+}
+
+func TestInstallableVersions(t *testing.T) {
+	const name, page = "rocket-linux-amd64.tgz", "https://github.com/acme/rocket/releases"
+	files := []File{{Name: name}}
+	k := Known{&catalog.Package{Name: "rocket"}, Product{Project: gitHub + "acme/rocket", Before: "v"}, &List{Marked: "v1.6", Releases: []Release{
+		{Tag: "v1.7", Files: files}, // its maintainers don't call it the latest
+		{Tag: "v1.6", Files: []File{{Name: name, Gone: true}}},
+		{Tag: "v1.5", Files: []File{{Name: name}, {Name: "any-1.5"}, {Name: "gnu-1.5"}}},
+		{Tag: "v1.4", Files: files, Gone: true},
+		{Tag: "v1.3", Files: []File{{Name: name, Replaced: noon}}},
+		{Tag: "v1.2", Trimmed: true},
+	}}}
+	k.Package.Withdrawn = []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}, {Version: "1.5", UndoneAt: noon}}
+	for _, tt := range []struct {
+		version string
+		files   map[string]string
+		want    string
+	}{
+		{"", nil, "v1.5/" + name},
+		{"latest", nil, "v1.5/" + name},
+		{"v1.7", nil, "v1.7/" + name},
+		{"1.6", nil, "rocket 1.6 has no file for linux/amd64/gnu. See " + page},
+		{"1.4", nil, "rocket has no such version. See " + page},
+		{"1.3", nil, name + " was replaced after its release"},
+		{"1.2", nil, "rocket 1.2 is too old for this installer"},
+		{"1.1", nil, "rocket 1.1 was withdrawn: Broken"},
+		{"", map[string]string{"linux/amd64": "any-{version}"}, "v1.5/any-1.5"},
+		{"", map[string]string{"linux/amd64": "any-{version}", "linux/amd64/gnu": "gnu-{version}"}, "v1.5/gnu-1.5"},
+		{"", map[string]string{"linux/amd64": "missing"}, "No release of rocket has a file for linux/amd64/gnu"},
+	} {
+		k.Package.Installer = &catalog.Installer{Files: tt.files}
+		r, f, err := k.Installable(tt.version, linux)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = r.Tag + "/" + f.Name
+		}
+		if !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%q with %v: got %q, want %q", tt.version, tt.files, got, tt.want)
+		}
+	}
+	if list := k.Unconfirmed(); list != nil {
+		t.Errorf("got %v to confirm without a digest", list)
+	}
+	for version, want := range map[string]bool{"v1.1": true, "1.5": false, "1.6": false} {
+		if w := WithdrawalOf(k.Package, catalog.SameVersion, version); (w != nil) != want {
+			t.Errorf("%s: got the withdrawal %v", version, w)
+		}
+	}
+}
+
+func TestURLsOfFiles(t *testing.T) {
+	r := &Release{Tag: "cli/v1#"}
+	for got, want := range map[string]string{
+		Project("https://h.test/a/r").URL(r, &File{Name: "a b"}):                      "https://h.test/a/r/releases/download/cli/v1%23/a%20b",
+		Project("https://h.test/a/r/-").URL(r, &File{Name: "bin/a b"}):                "https://h.test/a/r/-/releases/cli%2Fv1%23/downloads/bin/a%20b",
+		Project("https://h.test/a/r/-").URL(r, &File{Name: "a", URL: "https://f/a?"}): "https://f/a?",
+	} {
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestTrimmingKeepsWhatInstallersNeed(t *testing.T) {
+	l := &List{Marked: "v1.2"}
+	for tag := range strings.FieldsSeq("v3.0-rc.1 v2.4 v2.3 v2.2 v2.1 v2.0 v1.2 v1.1 sdk@1.0") {
+		l.Releases = append(l.Releases, Release{Tag: tag, Files: make([]File, 1), Gone: tag == "v2.4"})
+	}
+	l.Release("v1.1").Files[0].Replaced = noon
+	l.trim(7)
+	var trimmed []string
+	for _, r := range l.Releases {
+		if r.Trimmed && r.Files == nil {
+			trimmed = append(trimmed, r.Tag)
+		}
+	}
+	if want := []string{"v2.4", "v2.0"}; !slices.Equal(trimmed, want) {
+		t.Errorf("got %v without files, want %v", trimmed, want)
+	}
+}
+
+func TestSystemsAndRangesOfPackagesAreChecked(t *testing.T) {
+	files := NormalSystems(map[string]string{"macos/aarch64": "a", "linux/x86_64": "b", "linux/amd64": "c", "linux/aarch64/musl": "d", "toaster": "e"})
+	if want := map[string]string{"darwin/arm64": "a", "linux/x86_64": "b", "linux/amd64": "c", "linux/arm64/musl": "d", "toaster": "e"}; !maps.Equal(files, want) {
+		t.Errorf("got %v, want %v", files, want)
+	}
+	advisories := []catalog.Advisory{{}, {Affected: "None"}, {Affected: "all"}, {Affected: "1.0 - 1.2 || 2.0"}, {Affected: "< 1 || soon"}}
+	var got []string
+	for _, err := range Check(&catalog.Command{Ops: []catalog.Op{
+		{}, {Package: &catalog.Package{Advisories: advisories}}, {Package: &catalog.Package{Installer: &catalog.Installer{Files: files}}},
+	}}) {
+		got = append(got, fmt.Sprintf("%d %s %s", err.Op, err.Field, err.Message))
+	}
+	want := []string{`1 advisories[4].affected "< 1 || soon" is not a range`, `2 installer.files "linux/x86_64" is another name of linux/amd64`, "2 installer.files "}
+	if !slices.EqualFunc(got, want, strings.HasPrefix) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,76 @@
+package template
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestRegexpsFindTheValuesOfTheTemplate(t *testing.T) {
+	for source, urls := range map[string]string{
+		"/f/{v}.zip":               "/f/1.zip /f/1xzip /f/1/2.zip /f/.zip",
+		"/f/{+p}/x":                "/f/a/b/x /f/a?b/x",
+		"/a+b/%C3%A9@{v}":          "/a+b/%C3%A9@1 /a%2bb/%c3%a9%401 /aab/%C3%A9@1",
+		"/r-{version}-{os}-{arch}": "/r-1.2-rc.1-linux-x86-64 /r-v1-darwin-arm64 /r-a-b-c",
+		"/get?v={v}&c=a%20b&beta":  "/get?v=1&c=a+b&beta /get?beta=&x=1&c=a%20b&v=1&y /get?xv=1&c=a+b&beta /get?v=1&c=a+b",
+	} {
+		in := mustIncoming(t, source)
+		list, _, err := in.Regexps(false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for url := range strings.FieldsSeq(urls) {
+			got := map[string]string{}
+			for _, re := range list {
+				if groups := regexp.MustCompile(re.Expr + "$").FindStringSubmatch(url); groups != nil {
+					for i, v := range re.Groups {
+						got[in.Name(v)] = groups[i+1]
+					}
+					break
+				}
+			}
+			if want, _ := matchURL(in, url); !maps.Equal(got, want) {
+				t.Errorf("%s at %s: got %v from %v, want %v", source, url, got, list, want)
+			}
+		}
+	}
+}
+
+func TestLimitsOfRegexps(t *testing.T) {
+	if list, exact, _ := mustIncoming(t, "/{a}/{b}/{b}").Regexps(true); !exact || fmt.Sprint(list) != `[{^/([^/?]+)/([^/?]+)/\2 [0 1]}]` {
+		t.Errorf("a repeated variable: got %v, exact %v", list, exact)
+	}
+	if _, exact, _ := mustIncoming(t, "/{version}-{os}").Regexps(true); exact {
+		t.Error("values that are divided by their shapes are said to be exact")
+	}
+	if _, _, err := mustIncoming(t, "/{?a,b,c,d}").Regexps(true); !errors.Is(err, ErrNoRegexp) {
+		t.Errorf("four parameters: got %v", err)
+	}
+}
+
+func TestReplacement(t *testing.T) {
+	for source, want := range map[string]string{
+		"/$/{a}{/b}":   "/%24/$0/$1  false false",
+		"/{?a,b}#{a}":  "/?a=$0&b=$1 #$0 true false",
+		"/x{;a}?c{&b}": "/x;a=$0?c&b=$1  true false",
+		"/{a:2}":       "/$0  false true",
+	} {
+		out, err := ParseOutgoing("https://o.test"+source, []string{"a", "b"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		url, fragment, query, err := out.Replacement(func(v int) string { return fmt.Sprint("$", v) })
+		if got := fmt.Sprint(url+" "+fragment+" ", query, errors.Is(err, ErrNoRegexp)); got != "https://o.test"+want {
+			t.Errorf("%s: got %s, want %s", source, got, want)
+		}
+	}
+}
+
+func TestEscapePath(t *testing.T) {
+	if got, want := EscapePath("/a b/%2F%/é+@?"), "/a%20b/%2F%25/%C3%A9+@%3F"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
