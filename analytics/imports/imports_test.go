@@ -1,334 +1,290 @@
 package imports
 
 import (
-	"bufio"
 	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
 	"time"
 
-	"go.uber.org/goleak"
+	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// summarizer warns about each body.
+type summarizer struct{ lineDecoder }
 
-// fakeStore keeps one event for each unique id, like the real store.
-type fakeStore struct {
-	mu    sync.Mutex
-	byID  map[string]string // package by unique id
-	calls int
-	fail  func(call int) error
-	block chan struct{} // if set, calls wait until it is closed
-}
-
-func newFakeStore() *fakeStore { return &fakeStore{byID: map[string]string{}} }
-
-func (s *fakeStore) store(ctx context.Context, events []*event.Event) error {
-	if s.block != nil {
-		select {
-		case <-s.block:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.calls++
-	for _, e := range events {
-		s.byID[e.UniqueID] = e.Package
-	}
-	if s.fail != nil {
-		return s.fail(s.calls)
-	}
-	return nil
-}
-
-func (s *fakeStore) count() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.byID)
-}
-
-// lineDecoder decodes each line as the name of a package. It skips "head" and rejects "missing" and
-// lines that begin with "bad".
-type lineDecoder struct{}
-
-func (lineDecoder) Decode(line []byte) (*event.Event, *Log) {
-	switch s := string(line); {
-	case s == "head":
-		return nil, Skip
-	case s == "missing":
-		return nil, &Log{Type: ArtifactNotFound, Class: Warning, Message: "no such package"}
-	case strings.HasPrefix(s, "bad"):
-		return nil, &Log{Type: FailedToDecode, Class: Failure, Message: "is bad"}
-	case strings.HasPrefix(s, "unique "):
-		return &event.Event{UniqueID: s, Package: s}, nil
-	default:
-		return &event.Event{Package: s}, nil
-	}
-}
-
-func manager(t testing.TB, dir string, o Options) *Manager {
-	t.Helper()
-	o.Dir = dir
-	m, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
-
-func body(n int) string {
-	var b strings.Builder
-	for i := range n {
-		fmt.Fprintf(&b, "line %d\n", i+1)
-	}
-	return b.String()
-}
-
-func lines(s string) Records { return NewLines(strings.NewReader(s)) }
-
-// tableRows reads a table whose first column is called head.
-func tableRows(r io.Reader) *Rows {
-	return NewRows(bufio.NewReaderSize(r, Buffer), func(fields []string) bool { return fields[0] == "head" })
-}
-
-var acme = Request{Owner: "acme", Target: "package p"}
+func (summarizer) Summary() []Log { return []Log{{Type: Ignored, Class: Warning, Message: "a column"}} }
 
 func TestImportsCountLines(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store, MaxEvents: 2})
-	state, err := m.Run(t.Context(), acme, lines("a\n\n  b  \r\nbad\nunique x\nmissing\nunique x\nc"), lineDecoder{})
-	if err != nil {
-		t.Fatal(err)
+	reg := prometheus.NewRegistry()
+	n := newNode(t, Options{MaxEvents: 2, Registerer: reg, Now: func() time.Time { return time.Unix(1e9, 0) }})
+	n.decoder = summarizer{}
+	const text = "a\n\n  b  \r\nbad\nunique x\nmissing\nunique x\nhead\nc\n\n"
+	i := n.send(keyed("k"), text, nil, 4)
+	got := fmt.Sprint(i.Owner, i.Target, i.Status, i.CreatedAt.Unix(), i.Total, i.Imported, i.Failed, i.Missing, i.Lines, i.Size)
+	if want := fmt.Sprint("acme", "package p", Done, int64(1e9), 7, 5, 2, 1, 10, len(text)); got != want {
+		t.Errorf("got the state %s, want %s", got, want)
 	}
-	if state.Status != Done || state.Total != 7 || state.Imported != 5 || state.Failed != 2 || state.Lines != 8 {
-		t.Errorf("state %+v", state)
+	if want := (map[string]string{i.Series + ":1": "a", i.Series + ":3": "b", "unique x": "unique x", i.Series + ":9": "c"}); !maps.Equal(n.byID, want) {
+		t.Errorf("stored %v, want %v", n.byID, want)
 	}
-	want := map[string]string{state.ID + ":1": "a", state.ID + ":3": "b", "unique x": "unique x", state.ID + ":8": "c"}
-	for id, name := range want {
-		if s.byID[id] != name {
-			t.Errorf("%s = %q, want %q", id, s.byID[id], name)
-		}
+	const bad, missing, column = "4 error: is bad", "6 warning: no such package", "0 warning: a column"
+	n.expectLog(i, bad, missing, column, "10 info: 5 events imported, 2 failed")
+	if got := summary(slices.Concat(i.Errors, i.Warnings)); !slices.Equal(got, []string{bad, column, missing}) {
+		t.Errorf("got the samples %q", got)
 	}
-	if len(s.byID) != len(want) {
-		t.Errorf("stored %v", s.byID)
+	if again := n.send(keyed("k"), text, nil, 4); len(again.Warnings) != 3 || !strings.Contains(again.Warnings[2].Message, "already imported on 2001-09-09") {
+		t.Errorf("got the warnings %v for the same file", again.Warnings)
 	}
-	if len(state.Errors) != 1 || state.Errors[0].Line != 4 || len(state.Warnings) != 1 || state.Warnings[0].Line != 6 {
-		t.Errorf("samples %v, %v", state.Errors, state.Warnings)
-	}
-	got, err := m.Get("acme", state.ID)
-	if err != nil || got.Status != Done {
+	i.Spans = nil
+	if got, err := n.Get("acme", i.ID); err != nil || !reflect.DeepEqual(got, i) {
 		t.Errorf("Get: %+v, %v", got, err)
 	}
-	if _, err := m.Get("other", state.ID); !errors.Is(err, ErrNotFound) {
-		t.Errorf("Get as another owner: %v", err)
+	_, err := n.Get("other", i.ID)
+	for _, err := range []error{err, n.Log("other", i.ID, io.Discard), n.Abort("other", i.ID)} {
+		if !errors.Is(err, ErrNotFound) || len(n.List("other", nil, "", 10)) > 0 {
+			t.Errorf("another owner got the error %v", err)
+		}
 	}
-	var log bytes.Buffer
-	if err := m.Log("acme", state.ID, &log); err != nil || strings.Count(log.String(), "\n") != 3 {
-		t.Errorf("log %s, %v", log.String(), err)
+	families, _ := reg.Gather()
+	metrics := map[string]float64{}
+	for _, f := range families {
+		metrics[strings.TrimPrefix(f.GetName(), "tallygate_imports_")] = f.GetMetric()[0].GetCounter().GetValue() + f.GetMetric()[0].GetGauge().GetValue()
+	}
+	if want := (map[string]float64{"events_total": 5, "failed_lines_total": 2, "total": 1, "running": 0, "refused_total": 0, "retries_total": 0}); !maps.Equal(metrics, want) {
+		t.Errorf("got the metrics %v, want %v", metrics, want)
+	}
+}
+
+func TestBatchesAreLimited(t *testing.T) {
+	for _, tt := range []struct {
+		Options
+		line string
+		want []int
+	}{
+		{Options{}, "a\n", []int{256, 44}},
+		{Options{}, strings.Repeat("a", 1<<10) + "\n", []int{128, 128, 44}},
+		{Options{MaxEvents: 200}, "a\n", []int{200, 100}},
+	} {
+		n := newNode(t, tt.Options)
+		if n.send(acme, strings.Repeat(tt.line, 300), nil, 300); !slices.Equal(n.batches, tt.want) {
+			t.Errorf("got the batches %v, want %v", n.batches, tt.want)
+		}
+	}
+}
+
+func TestLogsAndSamplesAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{})
+		i := n.send(acme, strings.Repeat("bad\nmissing\n", 6000), nil, 0)
+		log := summary(n.logOf(i))
+		want := []string{"10000 warning: no such package", "10001 warning: the log is full; further errors are only counted", "12000 info: 0 events imported, 12000 failed"}
+		if len(log) != 10_002 || !slices.Equal(log[9999:], want) || len(i.Errors) != 10 || len(i.Warnings) != 10 {
+			t.Errorf("%d entries that end with %q, %d errors, %d warnings", len(log), log[len(log)-3:], len(i.Errors), len(i.Warnings))
+		}
+	})
+}
+
+func TestRunningImportsShowTheirProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{MaxEvents: 1})
+		u := n.start(acme, "a\n")
+		for _, pause := range []time.Duration{9 * time.Second, 2 * time.Second, time.Second} {
+			time.Sleep(pause)
+			fmt.Fprintln(u, "b")
+		}
+		synctest.Wait()
+		if list := n.List("acme", []Status{Importing}, "", 10); len(list) != 1 || list[0].Imported != 4 {
+			t.Errorf("got the list %+v", list)
+		}
+		n.expectLog(u.finish(), "3 info: 3 events imported, 0 failed", "4 info: 4 events imported, 0 failed")
+	})
+}
+
+func TestImportsWaitForAFullSpool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, room := newNode(t, Options{}), time.Now().Add(20*time.Second)
+		n.stored = func() error {
+			if time.Now().Before(room) {
+				return errReset
+			}
+			return nil
+		}
+		if n.send(acme, "a\n", nil, 1); time.Since(room) > time.Second {
+			t.Errorf("the batch was stored %v after there was room", time.Since(room))
+		}
+		begun := time.Now()
+		room = begun.Add(time.Hour)
+		n.expectLog(n.send(acme, "b\n", event.ErrUnavailable, 2), "1 error: events can't be stored right now"+again)
+		if time.Since(begun) != 30*time.Second {
+			t.Errorf("the import gave up after %v", time.Since(begun))
+		}
+	})
+}
+
+// Otherwise its lines would count twice after a crash.
+func TestNothingIsStoredThatTheStateDoesNotName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{})
+		u := n.start(acme, "a\n")
+		os.RemoveAll(n.options.Dir)
+		u.Close()
+		u.wait(event.ErrUnavailable)
+		n.send(acme, "b\n", fs.ErrNotExist, 0)
+	})
+}
+
+func TestOtherFormatsCreateNoImport(t *testing.T) {
+	n, format := newNode(t, Options{}), FormatError("a spreadsheet")
+	if n.run(acme, NewLines(iotest.ErrReader(format)), format, 0); len(n.List("acme", nil, "", 1)) > 0 {
+		t.Error("an import was created")
 	}
 }
 
 func TestEmptyBodiesAreImported(t *testing.T) {
-	m := manager(t, t.TempDir(), Options{Store: newFakeStore().store})
+	n := newNode(t, Options{})
 	for _, text := range []string{"", "\n\n", " "} {
-		if state, err := m.Run(t.Context(), acme, lines(text), lineDecoder{}); err != nil || state.Status != Done || state.Total != 0 {
-			t.Errorf("%q: %+v, %v", text, state, err)
+		if state := n.send(acme, text, nil, 0); state.Status != Done || state.Total != 0 {
+			t.Errorf("%q: %+v", text, state)
 		}
 	}
 }
 
-// blockingReader returns the bytes of first, then waits until open is closed.
-type blockingReader struct {
-	first io.Reader
-	open  chan struct{}
+// peer is another node. If it has an error, it stands for two, of which one doesn't respond.
+type peer struct {
+	*node
+	err error
 }
 
-func (g *blockingReader) Read(b []byte) (int, error) {
-	if n, err := g.first.Read(b); n > 0 || err == nil {
-		return n, nil
-	}
-	<-g.open
-	return 0, io.EOF
+func (p peer) Running(_ context.Context, before time.Time) int { return p.node.Running(before) }
+
+func (p peer) Matching(_ context.Context, q Request, first []byte) ([]Match, error) {
+	return p.node.Matching(q, first), p.err
 }
 
 func TestConcurrentImportsAreLimited(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store})
-	open := make(chan struct{})
-	var running sync.WaitGroup
-	for i := range 15 {
-		running.Go(func() {
-			_, err := m.Run(t.Context(), acme, NewLines(&blockingReader{strings.NewReader("x" + strconv.Itoa(i) + "\n"), open}), lineDecoder{})
-			if err != nil {
-				t.Error(err)
-			}
+	for name, here := range map[string]int{"on one node": 15, "on two nodes": 5} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n, other := newNode(t, Options{}), newNode(t, Options{})
+				n.Join(peer{node: other})
+				var running []*upload
+				for i := range 15 {
+					at := n
+					if i >= here {
+						at = other
+					}
+					running = append(running, at.start(keyed(strconv.Itoa(i)), "x\n"))
+					time.Sleep(time.Second)
+				}
+				n.send(keyed("last"), "y", ErrTooMany, 0)
+				running[0].finish()
+				n.send(keyed("last"), "y", nil, 2)
+				for _, u := range running[1:] {
+					u.finish()
+				}
+			})
 		})
 	}
-	waitFor(t, func() bool { return len(m.List("acme", []Status{Importing}, "", 100)) == 15 })
-	if _, err := m.Run(t.Context(), acme, lines("y"), lineDecoder{}); !errors.Is(err, ErrTooMany) || err.Error() != "too many active imports" {
-		t.Errorf("16th import: %v", err)
-	}
-	close(open)
-	running.Wait()
-	if _, err := m.Run(t.Context(), acme, lines("y"), lineDecoder{}); err != nil {
-		t.Errorf("after the others ended: %v", err)
-	}
 }
 
-func waitFor(t *testing.T, done func() bool) {
-	t.Helper()
-	for !done() {
-		if t.Context().Err() != nil {
-			t.Fatal("condition not reached")
-		}
-		runtime.Gosched()
-		time.Sleep(time.Millisecond)
-	}
+// The node that doesn't respond may have stored some of the lines.
+func TestOnlyFinishedImportsAreAnsweredWhileANodeIsAway(t *testing.T) {
+	n, other := newNode(t, Options{}), newNode(t, Options{})
+	other.send(keyed("finished"), "a\n", nil, 1)
+	other.send(keyed("interrupted"), "b\n", ErrBody, 2)
+	n.Join(peer{other, ErrAway})
+	n.send(keyed("finished"), "a\n", nil, 0)
+	n.send(keyed("interrupted"), "b\nc\n", ErrAway, 0)
+	n.send(acme, "d\n", ErrAway, 0)
+	n.Join(peer{node: other})
+	n.send(keyed("interrupted"), "b\nc\n", nil, 1)
 }
 
-func TestAbort(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store, MaxEvents: 1})
-	open := make(chan struct{})
-	q := acme
-	q.Interrupt = sync.OnceFunc(func() { close(open) })
-	ended := make(chan Import)
-	go func() {
-		state, err := m.Run(t.Context(), q, NewLines(&blockingReader{strings.NewReader(body(5)), open}), lineDecoder{})
-		if !errors.Is(err, ErrAborted) {
-			t.Errorf("error %v", err)
+func TestAbortEndsOneImport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{})
+		u, other, id := n.start(keyed("k"), body(5)), n.start(keyed("other"), "a\n"), IDOf("acme", acme.Target, "k")
+		if err := n.Abort("acme", id); err != nil {
+			t.Fatal(err)
 		}
-		ended <- state
-	}()
-	waitFor(t, func() bool { return s.count() == 5 })
-	id := m.List("acme", nil, "", 1)[0].ID
-	if err := m.Abort("other", id); !errors.Is(err, ErrNotFound) {
-		t.Errorf("Abort as another owner: %v", err)
-	}
-	if err := m.Abort("acme", id); err != nil {
-		t.Fatal(err)
-	}
-	if state := <-ended; state.Status != Aborted || state.Imported != 5 {
-		t.Errorf("state %+v", state)
-	}
-	if err := m.Abort("acme", id); err != nil {
-		t.Errorf("second Abort: %v", err)
-	}
+		state := u.wait(ErrAborted)
+		n.expectLog(state, "5 error: the import was aborted")
+		if err := n.Abort("acme", id); err != nil || state.Status != Aborted || state.Imported != 5 {
+			t.Errorf("state %+v; second Abort: %v", state, err)
+		}
+		other.finish()
+	})
 }
 
 // Stop doesn't wait for clients that are still sending or haven't sent anything yet.
 func TestStopEndsAllImports(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store, MaxEvents: 1})
-	ended := make(chan Import)
-	for _, text := range []string{body(5), ""} {
-		open := make(chan struct{})
-		q := acme
-		q.Owner, q.Interrupt = "owner of "+text, sync.OnceFunc(func() { close(open) })
-		go func() {
-			state, err := m.Run(t.Context(), q, NewLines(&blockingReader{strings.NewReader(text), open}), lineDecoder{})
-			if !errors.Is(err, ErrStopped) {
-				t.Errorf("error %v", err)
-			}
-			ended <- state
-		}()
-	}
-	waitFor(t, func() bool { return s.count() == 5 && m.Running(time.Now()) == 2 })
-	m.Stop()
-	imported := (<-ended).Imported + (<-ended).Imported
-	if imported != 5 {
-		t.Errorf("%d events imported, want 5", imported)
-	}
-	if _, err := m.Run(t.Context(), acme, lines("x"), lineDecoder{}); !errors.Is(err, ErrStopped) {
-		t.Errorf("Run after Stop: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{})
+		sending, silent := n.start(acme, body(5)), n.start(acme, "")
+		n.Stop()
+		n.expectLog(sending.wait(ErrStopped), "5 error: "+stopped)
+		silent.wait(ErrStopped)
+		n.send(acme, "x", ErrStopped, 5)
+	})
 }
 
 // A body that is sent again after an interruption counts once.
 func TestRepeatedUploadsCountOnce(t *testing.T) {
-	const n = 1000
-	for _, key := range []string{"", "a key"} {
-		for _, failure := range []string{"the node crashes", "the node crashes between storing and recording progress", "the client disconnects", "the spool is full"} {
-			t.Run(failure+", key "+strconv.Quote(key), func(t *testing.T) {
-				dir, s := t.TempDir(), newFakeStore()
-				q := acme
-				q.Key = key
-				now := time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
-				clock := func() time.Time { now = now.Add(400 * time.Millisecond); return now }
-				o := Options{Store: s.store, MaxEvents: 10, Now: clock, Patience: time.Nanosecond}
-				m := manager(t, dir, o)
-				switch failure {
-				case "the client disconnects":
-					if _, err := m.Run(t.Context(), q, NewLines(io.MultiReader(strings.NewReader(body(n)[:5000]), errReader{})), lineDecoder{}); !errors.Is(err, ErrBody) {
-						t.Fatalf("error %v", err)
-					}
-				case "the spool is full":
-					s.fail = func(call int) error {
-						if call > 40 {
-							return event.ErrUnavailable
-						}
-						return nil
-					}
-					if _, err := m.Run(t.Context(), q, lines(body(n)), lineDecoder{}); !errors.Is(err, event.ErrUnavailable) {
-						t.Fatalf("error %v", err)
-					}
-					s.fail = nil
-				default:
-					func() {
-						defer func() { _ = recover() }() // simulates a crash
-						s.fail = func(call int) error {
-							if call == 40 {
-								panic("test")
-							}
-							return nil
-						}
-						_, _ = m.Run(t.Context(), q, lines(body(n)), lineDecoder{})
-					}()
-					s.fail = nil
+	const total = 1000
+	for name, tt := range map[string]struct {
+		interrupt func(n *node, q Request)
+		batches   int // of the second upload
+	}{
+		// Stored lines may be lost: see TestImportsAreCompleteAfterAPowerFailure.
+		"the node crashes":       {func(n *node, q Request) { n.crash(q, body(total), 40) }, 100},
+		"the client disconnects": {func(n *node, q Request) { n.send(q, body(400)+"line 4", ErrBody, 400) }, 60},
+		"the spool is full": {func(n *node, q Request) {
+			n.stored = func() error {
+				if len(n.batches) > 40 {
+					return event.ErrUnavailable
 				}
-				partial := s.count()
-				if partial == 0 || partial >= n {
-					t.Fatalf("%d events stored before the interruption", partial)
-				}
-				m = manager(t, dir, o)
-				if list := m.List("acme", []Status{Aborted}, "", 10); len(list) != 1 || len(list[0].Errors) == 0 {
+				return nil
+			}
+			n.send(q, body(total), event.ErrUnavailable, 410)
+			n.stored = nil
+		}, 60},
+	} {
+		for _, q := range []Request{acme, keyed("a key")} {
+			t.Run(name+", key "+q.Key, func(t *testing.T) {
+				n := newNode(t, Options{MaxEvents: 10, Patience: time.Nanosecond})
+				tt.interrupt(n, q)
+				n.restart()
+				list := n.List("acme", []Status{Aborted}, "", 10)
+				if len(list) != 1 || len(list[0].Errors) != 1 || !strings.HasSuffix(list[0].Errors[0].Message, again) || !slices.Contains(n.logOf(list[0]), list[0].Errors[0]) {
 					t.Fatalf("imports %+v", list)
 				}
-				if failure != "the client disconnects" { // the owner is renamed in between
-					q.Owner, q.Former = "beta", []string{"acme"}
+				q.Owner, q.Former, n.batches = "beta", []string{"acme"}, nil // the owner is renamed in between
+				i := n.send(q, body(total), nil, total)
+				if i.ID != list[0].ID || !i.CreatedAt.Equal(list[0].CreatedAt) || i.Logged != len(n.logOf(i)) || i.Owner != "beta" || i.Status != Done || i.Imported != total || i.Total != total {
+					t.Errorf("state %+v", i)
 				}
-				calls := s.calls
-				state, err := m.Run(t.Context(), q, lines(body(n)), lineDecoder{})
-				if err != nil || state.Owner != q.Owner || state.Status != Done || state.Imported != n || state.Total != n {
-					t.Fatalf("state %+v, %v", state, err)
+				if q.Key != "" {
+					n.send(q, body(total), nil, total)
 				}
-				if s.count() != n {
-					t.Errorf("%d events, want %d", s.count(), n)
-				}
-				if key == "" {
-					return
-				}
-				// After a crash, the stored lines may be lost: see TestImportsAreCompleteAfterAPowerFailure.
-				if again := s.calls - calls; again > 70 && !strings.HasPrefix(failure, "the node crashes") {
-					t.Errorf("%d more batches: stored lines were imported again", again)
-				}
-				calls = s.calls
-				if state, err = m.Run(t.Context(), q, lines(body(n)), lineDecoder{}); err != nil || state.Status != Done || s.calls != calls {
-					t.Errorf("third upload: %+v, %v, %d batches", state, err, s.calls-calls)
+				if len(n.batches) != tt.batches {
+					t.Errorf("%d more batches, want %d", len(n.batches), tt.batches)
 				}
 			})
 		}
@@ -352,89 +308,20 @@ func (e callbackDecoder) Decode(line []byte) (*event.Event, *Log) {
 // When an import ends, the line after the last stored one may already have been read, and a
 // truncated row already has a number.
 func TestContinuedImportsIncludeTheInterruptedLine(t *testing.T) {
-	q := acme
-	q.Key = "a key"
-	t.Run("canceled", func(t *testing.T) {
-		s := newFakeStore()
-		m := manager(t, t.TempDir(), Options{Store: s.store})
-		ctx, cancel := context.WithCancel(t.Context())
-		if state, err := m.Run(ctx, q, lines(body(10)), callbackDecoder{at: "line 4", end: cancel}); !errors.Is(err, context.Canceled) || state.Lines != 4 {
-			t.Fatalf("%+v, %v", state, err)
-		}
-		if state, err := m.Run(t.Context(), q, lines(body(10)), lineDecoder{}); err != nil || state.Imported != 10 || len(state.Errors) != 0 || s.count() != 10 {
-			t.Errorf("%+v, %v, %d events", state, err, s.count())
-		}
-	})
-	t.Run("truncated row", func(t *testing.T) {
-		s := newFakeStore()
-		m := manager(t, t.TempDir(), Options{Store: s.store})
-		const text = "head\none\n\"two\n\"\nthree\n"
-		if state, err := m.Run(t.Context(), q, tableRows(io.MultiReader(strings.NewReader(text[:13]), errReader{})), lineDecoder{}); !errors.Is(err, ErrBody) || state.Lines != 2 {
-			t.Fatalf("%+v, %v", state, err)
-		}
-		if state, err := m.Run(t.Context(), q, tableRows(strings.NewReader(text)), lineDecoder{}); err != nil || s.count() != 3 {
-			t.Errorf("%+v, %v, %d events", state, err, s.count())
-		}
-	})
-}
-
-func TestContinuedTablesKeepTheirHeader(t *testing.T) {
-	s, q := newFakeStore(), acme
-	q.Key = "a key"
-	m := manager(t, t.TempDir(), Options{Store: s.store, MaxEvents: 10, Patience: time.Nanosecond})
-	text := "\n\nhead\n" + body(100)
-	s.fail = func(call int) error {
-		if call > 5 {
-			return event.ErrUnavailable
-		}
-		return nil
+	n := newNode(t, Options{})
+	ctx, cancel := context.WithCancel(t.Context())
+	state, err := n.Run(ctx, keyed("canceled"), lines(body(10)), callbackDecoder{at: "line 4", end: cancel})
+	if !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
 	}
-	if _, err := m.Run(t.Context(), q, tableRows(strings.NewReader(text)), lineDecoder{}); !errors.Is(err, event.ErrUnavailable) {
-		t.Fatalf("error %v", err)
+	n.expectLog(state, "4 error: the client disconnected"+again)
+	if state := n.send(keyed("canceled"), body(10), nil, 10); state.Imported != 10 || len(state.Errors) != 0 {
+		t.Errorf("state %+v", state)
 	}
-	s.fail = nil
-	if state, err := m.Run(t.Context(), q, tableRows(strings.NewReader(text)), lineDecoder{}); err != nil || state.Imported != 100 || state.Failed != 0 {
-		t.Errorf("state %+v, %v", state, err)
-	}
-}
-
-type errReader struct{}
-
-func (errReader) Read([]byte) (int, error) { return 0, errors.New("read tcp 203.0.113.7:443: reset") }
-
-func TestUploadsWithoutAKeyAreSeparateImports(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store})
-	for range 2 {
-		if _, err := m.Run(t.Context(), acme, lines(body(10)), lineDecoder{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if s.count() != 20 {
-		t.Errorf("%d events", s.count())
-	}
-}
-
-func TestKeysIdentifyOneRunningImport(t *testing.T) {
-	m := manager(t, t.TempDir(), Options{Store: newFakeStore().store})
-	q := acme
-	q.Key = "k"
-	open := make(chan struct{})
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_, _ = m.Run(t.Context(), q, NewLines(&blockingReader{strings.NewReader("x\n"), open}), lineDecoder{})
-	}()
-	waitFor(t, func() bool { return len(m.List("acme", nil, "", 10)) == 1 })
-	if _, err := m.Run(t.Context(), q, lines("x"), lineDecoder{}); !errors.Is(err, ErrRunning) {
-		t.Errorf("error %v", err)
-	}
-	close(open)
-	<-ended
-	other := q
-	other.Owner = "other"
-	if other.idOf(other.Owner, other.Key) == q.idOf(q.Owner, q.Key) {
-		t.Error("the same key of two owners identifies the same import")
+	const text = "\n\nhead\none\n\"two\n\"\nthree\n"
+	n.run(keyed("table"), tableRows(broken(text[:15])), ErrBody, 11)
+	if state := n.run(keyed("table"), tableRows(strings.NewReader(text)), nil, 13); state.Imported != 3 || state.Failed != 0 {
+		t.Errorf("state %+v", state)
 	}
 }
 
@@ -453,28 +340,14 @@ func TestGrownLogsImportOnlyNewLines(t *testing.T) {
 		"no new lines":        {"a\nb", "a\nb\n", "k1", 0, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, dir := newFakeStore(), t.TempDir()
-			m := manager(t, dir, Options{Store: s.store})
-			run := func(key, text, continues string) Import {
-				t.Helper()
-				q := acme
-				q.Key, q.Size = key, func() int64 { return int64(len(text)) }
-				if continues != "" {
-					q.Continues = strings.Split(continues, ",")
-				}
-				state, err := m.Run(t.Context(), q, lines(text), lineDecoder{})
-				if err != nil || state.Size != int64(len(text)) {
-					t.Fatal(state, err)
-				}
-				return state
-			}
-			run("k0", "a\n", "")
-			s.byID = map[string]string{}
-			run("k1", tt.first, "")
-			m = manager(t, dir, Options{Store: s.store}) // after a restart
+			n := newNode(t, Options{})
+			n.send(keyed("k0"), "a\n", nil, 1)
+			clear(n.byID)
+			n.send(keyed("k1"), tt.first, nil, len(strings.Fields(strings.TrimSuffix(tt.first, "bad"))))
+			n.restart()
 			for range 2 {
-				if state := run("grown", tt.then, tt.continues); state.Imported != tt.imported || s.count() != tt.total {
-					t.Errorf("%+v, %d events stored", state, s.count())
+				if state := n.send(keyed("grown", strings.Split(tt.continues, ",")...), tt.then, nil, tt.total); state.Imported != tt.imported {
+					t.Errorf("%d events imported, want %d", state.Imported, tt.imported)
 				}
 			}
 		})
@@ -493,35 +366,22 @@ func TestRepeatedImportsIncludeLinesOfNewPackages(t *testing.T) {
 		"a file with a truncated last line": {"a\nlate x\nbad\nb\nlate yy\nc\n", "grown", "k" + CutLine, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, dir := newFakeStore(), t.TempDir()
-			run := func(text, key, continues, artifacts string, decode Decoder) Import {
-				t.Helper()
-				q := acme
-				q.Key, q.Artifacts = key, artifacts
-				if continues != "" {
-					q.Continues = []string{continues}
-				}
-				state, err := manager(t, dir, Options{Store: s.store}).Run(t.Context(), q, lines(text), decode)
-				if err != nil || state.Status != Done {
-					t.Fatal(state, err)
-				}
-				return state
-			}
-			first := "a\nlate x\nbad\nb\nlate y\n"
+			n, q, first := newNode(t, Options{}), keyed("k"), "a\nlate x\nbad\nb\nlate y\n"
 			if strings.HasSuffix(tt.continues, CutLine) {
 				first = strings.TrimSuffix(first, "\n")
 			}
-			if state := run(first, "k", "", "a", decoderWithoutLate{}); state.Imported != 2 || state.Failed != 3 {
-				t.Fatalf("%+v", state)
-			}
-			calls := s.calls
-			if state := run(first, "k", "", "a", lineDecoder{}); state.Imported != 2 || s.calls != calls {
-				t.Errorf("imported again although there is no new package: %+v", state)
-			}
+			q.Artifacts, n.decoder = "a", decoderWithoutLate{}
+			n.send(q, first, nil, 2)
+			n.decoder = lineDecoder{}
+			n.restart()
+			n.send(q, first, nil, 2) // the list of packages is the same
+			q = keyed(tt.key, strings.Fields(tt.continues)...)
+			q.Artifacts = "a late"
 			for range 2 {
-				if state := run(tt.then, tt.key, tt.continues, "a late", lineDecoder{}); state.Failed != 1 || state.Imported != int64(tt.total) || s.count() != tt.total {
-					t.Errorf("%+v, %d events stored, want %d", state, s.count(), tt.total)
+				if state := n.send(q, tt.then, nil, tt.total); state.Failed != 1 || state.Imported != int64(tt.total) {
+					t.Errorf("state %+v", state)
 				}
+				n.restart()
 			}
 		})
 	}
@@ -539,164 +399,104 @@ func (w decoderWithoutLate) Decode(line []byte) (*event.Event, *Log) {
 
 // Input from strangers can use only the memory of one line, and an endless line is rejected early.
 func TestOversizedBodiesAreBounded(t *testing.T) {
-	zip := func(write func(w io.Writer)) io.Reader {
-		r, w := io.Pipe()
-		go func() {
-			z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed)
-			write(z)
-			_ = z.Close()
-			_ = w.Close()
-		}()
-		z, err := gzip.NewReader(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return z
-	}
-	fill := func(w io.Writer, text string, times int) {
-		b := bytes.Repeat([]byte(text), 64<<10/len(text))
-		for range times {
-			if _, err := w.Write(b); err != nil {
-				return
-			}
-		}
-	}
-	tests := map[string]struct {
-		body    func(w io.Writer)
-		aborted bool
-		failed  int64
+	endless := strings.Repeat("a", 65<<20)
+	const long = " is longer than 262144 bytes; put each event on a line of its own"
+	for name, tt := range map[string]struct {
+		start, text string // a table if it starts with "head"
+		events      int
+		problem     string
 	}{
-		"a line of 40 MB":                                 {func(w io.Writer) { fill(w, "a", 640); fill(w, "\n", 1) }, false, 1},
-		"100 MB without a line break":                     {func(w io.Writer) { fill(w, " ", 1600) }, true, 0},
-		"10 MB of line breaks":                            {func(w io.Writer) { fill(w, "\n", 160) }, false, 0},
-		"100 MB of brackets":                              {func(w io.Writer) { fill(w, "[", 1600) }, true, 0},
-		"a million invalid lines":                         {func(w io.Writer) { fill(w, "bad\n", 64) }, false, 64 * 16 << 10},
-		"an unclosed quote":                               {nil, false, 0},
-		"a row of 40 MB":                                  {nil, false, 1},
-		"a truncated gzip stream":                         {nil, true, 0},
-		"a quote that isn't closed within the size limit": {nil, false, 0},
-	}
-	for name, tt := range tests {
+		"the longest line":                    {"", endless[:MaxRecord-1], 2, ""},
+		"a longer line":                       {"", endless[:MaxRecord], 1, "1 error: the line" + long},
+		"a line of 40 MB":                     {"", endless[:40<<20], 1, "1 error: the line" + long},
+		"an endless line":                     {"", endless, 0, "1 error: the line" + long},
+		"many line breaks":                    {"", strings.Repeat("\n", 1<<20), 1, ""},
+		"the longest row":                     {"head\n", endless[:MaxRecord], 2, ""},
+		"a row of 40 MB":                      {"head\n", endless[:40<<20], 1, "2 error: the row" + long},
+		"an endless row":                      {"head\n", endless, 0, "2 error: the line" + long},
+		"a quote that isn't closed in a row's size": {"head\n\"", strings.Repeat(endless[:1<<10]+"\n", 300), 301, ""},
+		"another encoding":                    {"", "caf\xe9", 1, "1 error: " + text.Undecodable + "; " + text.SaveAsUTF8},
+	} {
 		t.Run(name, func(t *testing.T) {
-			m := manager(t, t.TempDir(), Options{Store: newFakeStore().store})
-			var records Records
-			switch name {
-			case "an unclosed quote":
-				records = tableRows(strings.NewReader("head\n\"a\nb\nc\n"))
-			case "a row of 40 MB":
-				records = tableRows(zip(func(w io.Writer) { fill(w, "head\n", 1); fill(w, "a", 640); fill(w, "\nb\n", 1) }))
-			case "a truncated gzip stream":
-				var b bytes.Buffer
-				z := gzip.NewWriter(&b)
-				_, _ = io.WriteString(z, body(100_000))
-				_ = z.Close()
-				z2, err := gzip.NewReader(bytes.NewReader(b.Bytes()[:b.Len()/2]))
-				if err != nil {
-					t.Fatal(err)
-				}
-				records = NewLines(z2)
-			case "a quote that isn't closed within the size limit":
-				records = tableRows(zip(func(w io.Writer) { _, _ = io.WriteString(w, "head\n\""); fill(w, "abc\n", 5) }))
-			default:
-				records = NewLines(zip(tt.body))
+			n := newNode(t, Options{})
+			r := io.MultiReader(strings.NewReader(tt.start), strings.NewReader(tt.text), strings.NewReader("\nlast\n"))
+			records := Records(NewLines(r))
+			if tt.start != "" {
+				records = tableRows(r)
+			}
+			var want error
+			if tt.events == 0 {
+				want = errEndless
 			}
 			var before, after runtime.MemStats
-			runtime.GC()
 			runtime.ReadMemStats(&before)
-			state, err := m.Run(t.Context(), acme, records, lineDecoder{})
-			runtime.GC()
+			state := n.run(acme, records, want, tt.events)
 			runtime.ReadMemStats(&after)
-			if (err != nil) != tt.aborted || state.Failed != tt.failed && !tt.aborted {
-				t.Errorf("state %+v, %v", state, err)
+			if got := strings.Join(summary(state.Errors), "; "); got != tt.problem {
+				t.Errorf("got the errors %q, want %q", got, tt.problem)
 			}
-			if state.Status == Importing || len(state.Errors) > maxSamples {
-				t.Errorf("state %+v", state)
-			}
-			if grown := int64(after.HeapAlloc) - int64(before.HeapAlloc); grown > 16<<20 {
-				t.Errorf("the heap grew by %d MiB", grown>>20)
-			}
-			if info, err := os.Stat(m.logPath(state.ID)); err == nil && info.Size() > 4<<20 {
-				t.Errorf("the log has %d bytes", info.Size())
-			}
-			// Read the rest, or the goroutine that writes the body would never end.
-			switch r := records.(type) {
-			case *Lines:
-				_, _ = io.Copy(io.Discard, r.r)
-			case *Rows:
-				_, _ = io.Copy(io.Discard, r.r)
+			if used := after.TotalAlloc - before.TotalAlloc; used > 16<<20 {
+				t.Errorf("%d MiB were allocated", used>>20)
 			}
 		})
 	}
 }
 
-func TestListsHavePages(t *testing.T) {
-	now := time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
-	m := manager(t, t.TempDir(), Options{Store: newFakeStore().store, Keep: 7, Now: func() time.Time { now = now.Add(time.Second); return now }})
-	for i := range 10 {
-		if _, err := m.Run(t.Context(), acme, lines(strconv.Itoa(i)), lineDecoder{}); err != nil {
-			t.Fatal(err)
+func TestListsHaveTheNewestImportsInPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{Keep: 7})
+		running := n.start(keyed("oldest"), "a\n")
+		n.send(Request{Owner: "beta", Target: acme.Target}, "b\n", nil, 1) // the imports of others don't push these out
+		n.send(Request{Owner: "acme"}, "c\n", ErrBody, 2)
+		var want, got []string
+		for i := range 10 {
+			time.Sleep(time.Second)
+			want = slices.Insert(want, 0, n.send(acme, "d\n", nil, 3+i).ID)
 		}
-	}
-	var seen []string
-	after := ""
-	for {
-		page := m.List("acme", []Status{Done}, after, 3)
-		if len(page) == 0 {
-			break
+		for page := n.List("acme", []Status{Done}, "", 3); len(page) > 0; page = n.List("acme", []Status{Done}, got[len(got)-1], 3) {
+			for _, i := range page {
+				got = append(got, i.ID)
+			}
+			if len(page) > 3 || len(got) > 7 {
+				t.Fatalf("a page has %d imports, and all have %d", len(page), len(got))
+			}
 		}
-		for _, i := range page {
-			seen = append(seen, i.ID)
+		if !slices.Equal(got, want[:7]) || len(n.List("acme", nil, "", 20)) != 9 || len(n.List("beta", nil, "", 20)) != 1 {
+			t.Errorf("got %v, want %v and three others", got, want[:7])
 		}
-		after = page[len(page)-1].ID
-	}
-	if len(seen) != 7 {
-		t.Errorf("%d imports listed, want 7", len(seen))
-	}
-	files, err := filepath.Glob(filepath.Join(m.opts.Dir, "*.json"))
-	if err != nil || len(files) != 7 {
-		t.Errorf("%d files", len(files))
-	}
-	if list := m.List("acme", []Status{Aborted}, "", 3); len(list) != 0 {
-		t.Errorf("aborted %v", list)
-	}
+		if files, _ := filepath.Glob(filepath.Join(n.options.Dir, want[7]+"*")); len(files) > 0 {
+			t.Errorf("a forgotten import has the files %v", files)
+		}
+		running.finish()
+	})
 }
 
 func TestDamagedStateFilesAreSetAside(t *testing.T) {
-	dir := t.TempDir()
-	m := manager(t, dir, Options{Store: newFakeStore().store})
-	state, err := m.Run(t.Context(), acme, lines("a"), lineDecoder{})
-	if err != nil {
+	n := newNode(t, Options{})
+	path, unfinished := n.statePath(n.send(acme, "a", nil, 1).ID), filepath.Join(n.options.Dir, ".new-1")
+	if err := errors.Join(os.WriteFile(path, []byte("{"), 0o600), os.WriteFile(unfinished, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(m.statePath(state.ID), []byte("{"), 0o600); err != nil {
-		t.Fatal(err)
+	n.restart()
+	if _, err := os.Stat(path + ".damaged"); err != nil || len(n.List("acme", nil, "", 1)) > 0 {
+		t.Errorf("the state is listed, or lost: %v", err)
 	}
-	m = manager(t, dir, Options{Store: newFakeStore().store})
-	if _, err := m.Get("acme", state.ID); !errors.Is(err, ErrNotFound) {
-		t.Errorf("error %v", err)
-	}
-	if _, err := os.Stat(m.statePath(state.ID) + ".damaged"); err != nil {
-		t.Error(err)
+	if _, err := os.Stat(unfinished); err == nil {
+		t.Error("an unfinished file stays")
 	}
 }
 
-// The state and log files contain no text from a body, and no client address.
+// The state and log files contain no text from a body, no client address, and not the key of the marks.
 func TestStateAndLogContainNoInput(t *testing.T) {
-	dir := t.TempDir()
-	m := manager(t, dir, Options{Store: newFakeStore().store})
-	_, _ = m.Run(t.Context(), acme, NewLines(io.MultiReader(strings.NewReader("bad 203.0.113.7\n203.0.113.8\n"), errReader{})), lineDecoder{})
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
+	n := newNode(t, Options{})
+	id := n.send(acme, "bad 203.0.113.7\n203.0.113.8\n", ErrBody, 1).ID
+	for _, path := range []string{n.statePath(id), n.logPath(id)} {
+		if data, err := os.ReadFile(path); err != nil || bytes.Contains(data, []byte("203.0.113")) || bytes.Contains(data, []byte("tag_key")) {
+			t.Errorf("%s: %s, %v", path, data, err)
+		}
 	}
-	for _, e := range entries {
-		data, err := os.ReadFile(filepath.Join(dir, e.Name()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if bytes.Contains(data, []byte("203.0.113")) {
-			t.Errorf("%s: %s", e.Name(), data)
-		}
+	if bytes.Equal(n.key, newNode(t, Options{}).key) {
+		t.Error("two nodes have the same key")
 	}
 }
 

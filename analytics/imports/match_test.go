@@ -6,611 +6,359 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// logOf returns a log whose first line is the same for all hosts.
-func logOf(host string, lines int) string {
-	var b strings.Builder
-	b.WriteString("started\n")
-	for i := 2; i <= lines; i++ {
-		fmt.Fprintf(&b, "%s %d\n", host, i)
-	}
-	return b.String()
-}
-
-// broken returns a body that breaks off.
-func broken(text string) Records {
-	return NewLines(io.MultiReader(strings.NewReader(text), errReader{}))
-}
-
-// hashed returns a key of the kind that tallygate import computes, or none for an empty name.
-func hashed(name string) string {
-	if name == "" {
-		return ""
-	}
-	return ContentKey + name
-}
-
-func allHashed(names []string) (keys []string) {
-	for _, name := range names {
-		keys = append(keys, hashed(name))
-	}
-	return keys
-}
-
 // A body without a key is recognized by all of its first lines, and not only by the first one.
 func TestInterruptedImportsAreRecognizedByTheirLines(t *testing.T) {
 	for name, tt := range map[string]struct {
 		sent   int // lines of amber's log before the interruption
-		then   Records
+		then   string
+		want   error
 		events int // after the second body
 		all    int // after amber's whole log of 1,500 lines
 	}{
-		"the same log":                        {400, lines(logOf("amber", 1500)), 1500, 3000}, // a finished import can be repeated
-		"the same log after 1,000 lines":      {1200, lines(logOf("amber", 1500)), 1500, 3000},
-		"the same log, interrupted earlier":   {400, broken(logOf("amber", 20)), 400, 1500},
-		"another log":                         {400, lines(logOf("birch", 100)), 500, 1600},
-		"another log, interrupted":            {400, broken(logOf("birch", 100)), 400, 1500}, // it breaks off before it is told apart
-		"another log, after one line":         {1, lines(logOf("birch", 100)), 100, 1600},
-		"a log that differs in its last line": {400, lines(logOf("amber", 399) + "birch\n"), 800, 1900},
-		"a log that is only the beginning":    {400, lines(logOf("amber", 30)), 430, 1530},
+		"the same log":                        {400, logOf("amber", 1500), nil, 1500, 3000}, // a finished import can be repeated
+		"the same log after 1,000 lines":      {1200, logOf("amber", 1500), nil, 1500, 3000},
+		"the same log, interrupted earlier":   {400, logOf("amber", 20), ErrBody, 400, 1500},
+		"another log":                         {400, logOf("birch", 100), nil, 500, 1600},
+		"another log, interrupted":            {400, logOf("birch", 100), ErrBody, 400, 1500}, // it breaks off before it is told apart
+		"another log, after one line":         {1, logOf("birch", 100), nil, 100, 1600},
+		"a log that differs in its last line": {400, logOf("amber", 399) + "birch\n", nil, 800, 1900},
+		"a log that is only the beginning":    {400, logOf("amber", 30), nil, 430, 1530},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, dir := newFakeStore(), t.TempDir()
-			if _, err := manager(t, dir, Options{Store: s.store}).Run(t.Context(), acme, broken(logOf("amber", tt.sent)), lineDecoder{}); !errors.Is(err, ErrBody) {
-				t.Fatal(err)
-			}
-			m := manager(t, dir, Options{Store: s.store})
-			if state, err := m.Run(t.Context(), acme, tt.then, lineDecoder{}); err != nil && !errors.Is(err, ErrBody) || s.count() != tt.events {
-				t.Errorf("%+v, %v; %d events, want %d", state, err, s.count(), tt.events)
-			}
-			state, err := m.Run(t.Context(), acme, lines(logOf("amber", 1500)), lineDecoder{})
-			if err != nil || state.Imported != 1500 || state.Total != 1500 || s.count() != tt.all {
-				t.Errorf("%+v, %v; %d events, want %d", state, err, s.count(), tt.all)
+			n := newNode(t, Options{})
+			n.send(acme, logOf("amber", tt.sent), ErrBody, tt.sent)
+			n.restart()
+			n.send(acme, tt.then, tt.want, tt.events)
+			if state := n.send(acme, logOf("amber", 1500), nil, tt.all); state.Imported != 1500 || state.Total != 1500 {
+				t.Errorf("state %+v", state)
 			}
 		})
 	}
+}
+
+// step is an upload, with the arguments of [node.send].
+type step struct {
+	q      Request
+	text   string
+	want   error
+	events int
+}
+
+func TestSequencesOfUploads(t *testing.T) {
+	amber, birch := func(n int) string { return logOf("amber", n) }, func(n int) string { return logOf("birch", n) }
+	nightly := keyed("nightly")
+	for name, steps := range map[string][]step{
+		"uploads without a key are separate imports": {{acme, amber(10), nil, 10}, {acme, amber(10), nil, 20}},
+		"other owners and targets have their own keys": {
+			{nightly, amber(10), nil, 10},
+			{Request{Owner: "beta", Target: acme.Target, Key: "nightly"}, amber(10), nil, 20},
+			{Request{Owner: "acme", Key: "nightly"}, amber(10), nil, 30},
+		},
+		"other owners and targets continue no import": {
+			{acme, amber(10), ErrBody, 10},
+			{Request{Owner: "beta", Target: acme.Target}, amber(10), nil, 20},
+			{Request{Owner: "acme"}, amber(10), nil, 30},
+		},
+		"a key belongs to one body": {
+			{nightly, "a\nb\n", nil, 2},
+			{nightly, "a\nb\n", nil, 2},
+			{nightly, "c\nd\n", ErrOtherBody, 2},
+			{nightly, "a\n", ErrOtherBody, 2},
+			{nightly, "a\nb\nc\n", ErrOtherBody, 2},
+			{nightly, "a\nb\n\n", ErrOtherBody, 2},
+		},
+		"the key of an interrupted import belongs to one body": {
+			{nightly, "", nil, 0},
+			{nightly, amber(50), ErrBody, 50},
+			{nightly, "star", ErrBody, 50},
+			{nightly, "", errShorter, 50},
+			{nightly, amber(30), errShorter, 50},
+			{nightly, birch(100), ErrOtherBody, 50},
+			{nightly, amber(100), nil, 100},
+		},
+		"a log that breaks within a common beginning replaces nothing": {
+			{keyed("amber"), amber(200), ErrBody, 200},
+			{keyed("birch"), amber(1), ErrBody, 201},
+			{keyed("birch"), birch(300), nil, 500},
+			{keyed("amber"), amber(250), nil, 550},
+		},
+		"nothing continues a finished import without a key": {
+			{hashed("a"), amber(1200), ErrBody, 1200}, {acme, amber(1300), nil, 1300}, {hashed("a"), amber(1500), nil, 1600},
+		},
+		"another log without a key":      {{hashed("a"), amber(1), ErrBody, 1}, {acme, birch(50), nil, 50}, {hashed("a"), amber(100), nil, 149}},
+		"other empty lines":              {{hashed("a"), "a\nb\nc\n", ErrBody, 3}, {hashed("b"), "a\n\nb\nc\nd\n", nil, 7}},
+		"a retry after nothing was read": {{hashed("a"), "", ErrBody, 0}, {hashed("a"), amber(100), nil, 100}},
+		"a common first line counts once, because it may be the same event": {
+			{hashed("first"), amber(1), ErrBody, 1},
+			{hashed("second"), birch(100), nil, 100},
+			{hashed("grown", "second"), birch(101), nil, 101},
+			{hashed("first"), amber(80), nil, 180},
+		},
+		"another log after two interruptions": {
+			{hashed("first"), amber(50), ErrBody, 50},
+			{hashed("first"), amber(1), ErrBody, 50},
+			{hashed("second"), birch(100), nil, 150},
+			{hashed("grown", "second"), birch(101), nil, 151},
+			{hashed("first"), amber(80), nil, 181},
+		},
+		"a log with empty lines that grows": {
+			{hashed("first"), "\n\n" + amber(60), ErrBody, 60},
+			{hashed("second"), "\n\n" + amber(100), nil, 100},
+			{hashed("grown", "second"), "\n\n" + amber(101), nil, 101},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, restart := range []bool{false, true} {
+				n := newNode(t, Options{})
+				for i, s := range steps {
+					t.Logf("step %d, restarts: %t", i+1, restart)
+					if n.send(s.q, s.text, s.want, s.events); restart {
+						n.restart()
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestBodiesWithoutAKeyContinueImportsForAWeek(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{})
+		for i, host := range []string{"amber", "birch", "cedar"} {
+			n.send(acme, logOf(host, 10), ErrBody, 10*(i+1))
+		}
+		time.Sleep(7*24*time.Hour - time.Second)
+		n.send(acme, logOf("amber", 10), nil, 30)
+		time.Sleep(2 * time.Second)
+		n.send(acme, logOf("birch", 10), nil, 40)
+		n.send(hashed("file"), logOf("cedar", 10), nil, 40)
+	})
 }
 
 // A node that crashes while it stores the first lines still tells two logs apart.
 func TestLogsAreRecognizedAfterACrash(t *testing.T) {
-	s, dir := newFakeStore(), t.TempDir()
-	func() {
-		defer func() { _ = recover() }() // simulates a crash
-		s.fail = func(int) error { panic("test") }
-		_, _ = manager(t, dir, Options{Store: s.store}).Run(t.Context(), acme, lines(logOf("amber", 300)), lineDecoder{})
-	}()
-	s.fail = nil
-	stored := s.count()
-	m := manager(t, dir, Options{Store: s.store})
-	for _, tt := range []struct {
-		host   string
-		events int
-	}{{"birch", stored + 100}, {"amber", 100 + 300}} {
-		body := logOf(tt.host, map[string]int{"birch": 100, "amber": 300}[tt.host])
-		if state, err := m.Run(t.Context(), acme, lines(body), lineDecoder{}); err != nil || s.count() != tt.events {
-			t.Errorf("%s: %+v, %v; %d events, want %d", tt.host, state, err, s.count(), tt.events)
-		}
-	}
+	n := newNode(t, Options{})
+	n.crash(acme, logOf("amber", 300), 1)
+	n.send(acme, logOf("birch", 100), nil, 256+100)
+	n.send(acme, logOf("amber", 300), nil, 300+100)
 }
 
-// A client may repeat a body before the node has noticed that it disconnected, or twice at once.
+// A client may repeat a body while the node still stores what it has read.
 func TestRepeatedBodiesWaitForTheInterruptedImport(t *testing.T) {
-	for _, key := range []string{"", "a key"} {
-		t.Run("key "+key, func(t *testing.T) {
-			s := newFakeStore()
-			s.block = make(chan struct{})
-			m := manager(t, t.TempDir(), Options{Store: s.store})
-			q := acme
-			q.Key = key
-			results := make(chan error)
-			run := func(body Records) {
-				_, err := m.Run(t.Context(), q, body, lineDecoder{})
-				results <- err
-			}
-			go run(broken(logOf("amber", 200)))
-			waitFor(t, func() bool { // it stores what it has read
-				m.mu.Lock()
-				defer m.mu.Unlock()
-				for _, r := range m.running {
-					return r.body.interrupted()
-				}
-				return false
-			})
-			go run(lines(logOf("amber", 1200)))
-			waitFor(t, func() bool { return m.Running(time.Now()) == 2 })
-			close(s.block)
-			if one, other := <-results, <-results; !errors.Is(errors.Join(one, other), ErrBody) || one != nil && other != nil || s.count() != 1200 {
-				t.Errorf("%v, %v; %d events, want 1200", one, other, s.count())
-			}
+	for _, q := range []Request{acme, keyed("a key"), hashed("file")} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNode(t, Options{})
+			n.stored = func() error { time.Sleep(20 * time.Second); return nil }
+			first := n.start(q, logOf("amber", 200))
+			first.CloseWithError(errReset)
+			synctest.Wait()
+			n.send(q, logOf("amber", 1200), nil, 1200)
+			first.wait(ErrBody)
 		})
 	}
 }
 
-func TestABodyIsContinuedOnlyOnceAtATime(t *testing.T) { synctest.Test(t, continueTwice) }
-
-func continueTwice(t *testing.T) {
-	s, now := newFakeStore(), time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
-	m := manager(t, t.TempDir(), Options{Store: s.store, Now: func() time.Time { return now }})
-	for name, wait := range map[string]time.Duration{"of an interrupted import": 0, "whose client sends nothing": time.Minute} {
-		if wait == 0 {
-			if _, err := m.Run(t.Context(), acme, broken(logOf(name, 50)), lineDecoder{}); !errors.Is(err, ErrBody) {
-				t.Fatal(err)
-			}
-		}
-		open, ended := make(chan struct{}), make(chan error)
-		go func() {
-			_, err := m.Run(t.Context(), acme, NewLines(&blockingReader{strings.NewReader(logOf(name, 100)), open}), lineDecoder{})
-			ended <- err
-		}()
-		waitFor(t, func() bool {
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			for id := range m.running {
-				return m.imports[id].end() >= 50
-			}
-			return false
+func TestABodyIsImportedOnlyOnceAtATime(t *testing.T) {
+	for name, tt := range map[string]struct {
+		before        step // with 50 lines, if it has events
+		first, second Request
+		wait          time.Duration
+	}{
+		"without a key":         {step{}, acme, acme, 10 * time.Second},
+		"after an interruption": {step{q: acme, want: ErrBody, events: 50}, acme, acme, 10 * time.Second},
+		"with the same key":     {step{}, keyed("k"), keyed("k"), 0},
+		"a log that grows":      {step{q: keyed("monday"), events: 50}, keyed("tuesday", "monday"), keyed("wednesday", "monday"), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNode(t, Options{})
+				if tt.before.events > 0 {
+					n.send(tt.before.q, logOf("amber", 50), tt.before.want, 50)
+				}
+				first, begun := n.start(tt.first, logOf("amber", 100)), time.Now()
+				refused := n.send(tt.second, logOf("amber", 100), ErrRunning, tt.before.events)
+				n.send(acme, logOf("birch", 100), nil, tt.before.events+100)
+				if state := first.finish(); refused.ID != state.ID || time.Since(begun) != tt.wait || n.count() != 200 {
+					t.Errorf("refused after %v because of %q, want %v and %q; %d events", time.Since(begun), refused.ID, tt.wait, state.ID, n.count())
+				}
+			})
 		})
-		m.mu.Lock()
-		now = now.Add(wait)
-		m.mu.Unlock()
-		if _, err := m.Run(t.Context(), acme, lines(logOf(name, 100)), lineDecoder{}); !errors.Is(err, ErrRunning) {
-			t.Errorf("second body %s: %v", name, err)
-		}
-		if _, err := m.Run(t.Context(), acme, lines(logOf("other than "+name, 100)), lineDecoder{}); err != nil {
-			t.Errorf("another body: %v", err)
-		}
-		close(open)
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	}
-	if s.count() != 400 {
-		t.Errorf("%d events, want 400", s.count())
 	}
 }
 
 // The key of a file is a hash of its content, so a log that has grown has another one.
 func TestInterruptedLogsThatHaveGrownCountOnce(t *testing.T) {
-	s, dir := newFakeStore(), t.TempDir()
-	m := manager(t, dir, Options{Store: s.store})
-	run := func(key string, body Records, events int, continues ...string) {
-		t.Helper()
-		q := acme
-		q.Key, q.Continues = hashed(key), allHashed(continues)
-		state, err := m.Run(t.Context(), q, body, lineDecoder{})
-		if err != nil && !errors.Is(err, ErrBody) || s.count() != events {
-			t.Errorf("%s: %+v, %v; %d events, want %d", key, state, err, s.count(), events)
-		}
-	}
-	run("monday", broken(logOf("amber", 1200)), 1200)
-	run("another log", lines(logOf("birch", 100)), 1300)
-	run("tuesday", broken(logOf("amber", 1300)), 1400)
-	m = manager(t, dir, Options{Store: s.store})
-	run("wednesday", lines(logOf("amber", 1500)), 1600)
-	run("thursday", lines(logOf("amber", 1600)), 1700, "wednesday")
-	run("another file that begins like it", lines(logOf("amber", 1100)+"cedar\n"), 2801)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{})
+		n.send(hashed("monday"), logOf("amber", 1200), ErrBody, 1200)
+		n.send(hashed("another log"), logOf("birch", 100), nil, 1300)
+		n.send(hashed("tuesday"), logOf("amber", 1300), ErrBody, 1400)
+		n.restart()
+		n.send(hashed("wednesday"), logOf("amber", 1500), nil, 1600)
+		n.send(hashed("thursday", "wednesday"), logOf("amber", 1600), nil, 1700)
+		n.send(hashed("another file that begins like it"), logOf("amber", 1100)+"cedar\n", nil, 2801)
 
-	// The next import begins before the first one has ended.
-	r, w := io.Pipe()
-	ended := make(chan error)
-	go func() {
-		q := acme
-		q.Key = hashed("first hour")
-		_, err := m.Run(t.Context(), q, NewLines(r), lineDecoder{})
-		ended <- err
-	}()
-	if _, err := io.WriteString(w, logOf("dogwood", 1100)); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, func() bool { return s.count() == 2801+1024 })
-	q := acme
-	q.Key = hashed("another server")
-	if _, err := m.Run(t.Context(), q, lines(logOf("dogwood", 1024)+"elm\n"), lineDecoder{}); !errors.Is(err, ErrRunning) {
-		t.Errorf("got error %v, want ErrRunning", err)
-	}
-	w.Close()
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
-	run("second hour", lines(logOf("dogwood", 1200)), 2801+1200, "first hour")
-}
-
-// Logs of several servers may begin with the same lines.
-func TestAnInterruptedImportSharesOnlyTheLinesThatItMayHaveStored(t *testing.T) {
-	for name, tt := range map[string]struct {
-		first  []Records // interrupted
-		then   string
-		events int // after the second body
-		all    int // after the first one was sent again; 0: it is not
-	}{
-		"another log":                           {[]Records{broken(logOf("amber", 1))}, logOf("birch", 100), 100, 180},
-		"another log, after two interruptions":  {[]Records{broken(logOf("amber", 50)), broken(logOf("amber", 1))}, logOf("birch", 100), 150, 181},
-		"a log that has grown":                  {[]Records{broken(logOf("amber", 60))}, logOf("amber", 100), 100, 0},
-		"a log that has grown, and empty lines": {[]Records{broken("\n\n" + logOf("amber", 60))}, "\n\n" + logOf("amber", 100), 100, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newFakeStore()
-			m := manager(t, t.TempDir(), Options{Store: s.store})
-			run := func(key string, body Records, events int, continues ...string) {
-				t.Helper()
-				q := acme
-				q.Key, q.Continues = hashed(key), allHashed(continues)
-				state, err := m.Run(t.Context(), q, body, lineDecoder{})
-				if err != nil && !errors.Is(err, ErrBody) || events > 0 && s.count() != events {
-					t.Errorf("%s: %+v, %v; %d events, want %d", key, state, err, s.count(), events)
-				}
-			}
-			for _, body := range tt.first {
-				run("first", body, 0)
-			}
-			run("second", lines(tt.then), tt.events)
-			run("second, which has grown", lines(tt.then+"later\n"), tt.events+1, "second")
-			if tt.all > 0 { // the first line counts once, because it may be the same event
-				run("first", lines(logOf("amber", 80)), tt.all)
-			}
-		})
-	}
+		// The next import begins before the first one has ended.
+		first := n.start(hashed("first hour"), logOf("dogwood", 1100))
+		n.send(hashed("another server"), logOf("dogwood", 1024)+"elm\n", ErrRunning, 2801+1024)
+		first.finish()
+		n.send(hashed("second hour", "first hour"), logOf("dogwood", 1200), nil, 2801+1200)
+	})
 }
 
 // A client whose connection was cut sends the body again before the node can notice. Another client may
 // send the same lines at the same time.
-func TestRepeatedBodiesWaitUntilTheFirstOneStalls(t *testing.T) {
-	for name, sending := range map[string]bool{"cut": false, "still sending": true} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			synctest.Test(t, func(t *testing.T) {
-				s := newFakeStore()
-				m := manager(t, dir, Options{Store: s.store, MaxEvents: 1})
-				r, w := io.Pipe()
-				ended, stop := make(chan error), make(chan struct{})
-				go func() {
-					_, err := m.Run(t.Context(), acme, NewLines(r), lineDecoder{})
-					ended <- err
-				}()
-				if _, err := io.WriteString(w, logOf("amber", 50)); err != nil {
-					t.Fatal(err)
-				}
-				go func() {
-					defer w.CloseWithError(errors.New("connection timed out"))
-					for i := 0; sending; i++ {
-						select {
-						case <-time.After(time.Second):
-							_, _ = fmt.Fprintf(w, "later %d\n", i)
-						case <-stop:
-							return
-						}
-					}
-					<-stop
-				}()
-				synctest.Wait()
-				_, err := m.Run(t.Context(), acme, lines(logOf("amber", 100)), lineDecoder{})
-				if sending && (err != nil || s.count() < 150) || !sending && (!errors.Is(err, ErrRunning) || s.count() != 50) {
-					t.Errorf("%v; %d events", err, s.count())
-				}
-				close(stop)
-				if err := <-ended; !errors.Is(err, ErrBody) {
-					t.Error(err)
-				}
-				if sending {
-					return
-				}
-				if _, err := m.Run(t.Context(), acme, lines(logOf("amber", 100)), lineDecoder{}); err != nil || s.count() != 100 {
-					t.Errorf("sent again: %v; %d events", err, s.count())
-				}
-			})
-		})
-	}
+func TestRepeatedBodiesWaitUntilTheFirstOneEndsOrDiffers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, Options{MaxEvents: 1})
+		cut := n.start(acme, logOf("amber", 50))
+		time.AfterFunc(9*time.Second, func() { cut.CloseWithError(errReset) })
+		n.send(acme, logOf("amber", 100), nil, 100)
+		cut.wait(ErrBody)
+
+		sending := n.start(acme, logOf("birch", 50))
+		time.AfterFunc(9*time.Second, func() { fmt.Fprintln(sending, "later") })
+		n.send(acme, logOf("birch", 100), nil, 100+51+100)
+		sending.finish()
+	})
 }
 
 // The first line of both logs was once imported alone, just after a rotation.
 func TestLogsWithTheSameFirstLineAreTwoLogs(t *testing.T) {
-	for name, first := range map[string]string{"heading": "bad\n", "event": "first\n", "event of a missing package": "missing\n"} {
-		t.Run(name, func(t *testing.T) {
-			s := newFakeStore()
-			m := manager(t, t.TempDir(), Options{Store: s.store})
-			for _, step := range []struct {
-				key, continues string
-				body           Records
-			}{
-				{"first line", "", lines(first)},
-				{"web1", "first line", broken(first + "a\nb\n")},
-				{"web2", "first line", lines(first + "c\nd\n")},
-				{"web1, grown", "first line", lines(first + "a\nb\ne\n")},
-				{"web2, grown", "web2", lines(first + "c\nd\nf\n")},
-				{"web2, as it was on another day", "web2", lines(first + "c\nd\ng\n")},
-			} {
-				q := acme
-				q.Key, q.Artifacts = hashed(step.key), step.key // packages have changed each time
-				q.Continues = []string{hashed(step.continues)}
-				if _, err := m.Run(t.Context(), q, step.body, lineDecoder{}); err != nil && !errors.Is(err, ErrBody) {
-					t.Fatal(err)
-				}
-			}
-			want := 7
-			if name == "event" {
-				want++
-			}
-			if s.count() != want {
-				t.Errorf("%d events, want %d: %v", s.count(), want, s.byID)
-			}
-		})
+	for first, events := range map[string]int{"bad\n": 0, "event\n": 1, "missing\n": 0} {
+		n := newNode(t, Options{})
+		for _, s := range []step{
+			{hashed("first line"), "", nil, 0},
+			{hashed("web1", "first line"), "a\nb\n", ErrBody, 2},
+			{hashed("web2", "first line"), "c\nd\n", nil, 4},
+			{hashed("web1, grown", "first line"), "a\nb\ne\n", nil, 5},
+			{hashed("web2, grown", "web2"), "c\nd\nf\n", nil, 6},
+			{hashed("web2, as it was on another day", "web2"), "c\nd\ng\n", nil, 7},
+		} {
+			s.q.Artifacts = s.q.Key // packages have changed each time
+			n.send(s.q, first+s.text, s.want, events+s.events)
+		}
 	}
 }
 
 // Servers that were cloned have logs with the same beginning, which may already be imported.
 func TestLogsThatContinueTheSameImportAreTwoLogs(t *testing.T) {
 	for _, imported := range []int{1, 100, 1500} {
-		t.Run(fmt.Sprint(imported, " lines"), func(t *testing.T) {
-			s := newFakeStore()
-			m := manager(t, t.TempDir(), Options{Store: s.store})
-			january := logOf("january", imported)
-			for _, step := range []struct {
-				key, continues string
-				body           Records
-				more           int // events beyond those of january
-			}{
-				{"january", "", lines(january), 0},
-				{"amber", "january", broken(january + logOf("amber", 200)), 200},
-				{"birch", "january", broken(january + "started\n"), 200}, // it may be amber's
-				{"birch", "january", lines(january + logOf("birch", 300)), 500},
-				{"amber", "january", broken(january + logOf("amber", 250)), 550},
-				{"amber, grown", "january", lines(january + logOf("amber", 1100)), 1400},
-				{"cedar", "january", broken(january + logOf("cedar", 1200)), 2600},
-				{"cedar, grown", "january", lines(january + logOf("cedar", 1300)), 2700},
-				{"birch, grown", "birch", lines(january + logOf("birch", 310)), 2710},
-			} {
-				q := acme
-				q.Key, q.Continues = hashed(step.key), allHashed(strings.Fields(step.continues))
-				if _, err := m.Run(t.Context(), q, step.body, lineDecoder{}); err != nil && !errors.Is(err, ErrBody) || s.count() != imported+step.more {
-					t.Fatalf("%s: %v; %d events, want %d", step.key, err, s.count(), imported+step.more)
-				}
-			}
-		})
-	}
-}
-
-func TestALogIsExtendedOnceAtATime(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store})
-	run := func(key string, body Records) error {
-		q := acme
-		q.Key, q.Continues = key, []string{"monday"}
-		_, err := m.Run(t.Context(), q, body, lineDecoder{})
-		return err
-	}
-	if err := run("monday", lines(logOf("amber", 10))); err != nil {
-		t.Fatal(err)
-	}
-	open, ended := make(chan struct{}), make(chan error)
-	go func() {
-		ended <- run("tuesday", NewLines(&blockingReader{strings.NewReader(logOf("amber", 20)), open}))
-	}()
-	waitFor(t, func() bool { return len(m.List(acme.Owner, []Status{Importing}, "", 1)) == 1 })
-	if err := run("wednesday", lines(logOf("amber", 30))); !errors.Is(err, ErrRunning) {
-		t.Errorf("got error %v, want ErrRunning", err)
-	}
-	close(open)
-	if err := <-ended; err != nil || s.count() != 20 {
-		t.Errorf("%v; %d events, want 20", err, s.count())
-	}
-}
-
-func TestALogThatBreaksWithinACommonBeginningReplacesNothing(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store})
-	for _, step := range []struct {
-		key  string
-		body Records
-	}{{"amber", broken(logOf("amber", 200))}, {"birch", broken("started\n")}, {"birch", lines(logOf("birch", 300))}, {"amber", lines(logOf("amber", 250))}} {
-		q := acme
-		q.Key = step.key
-		if _, err := m.Run(t.Context(), q, step.body, lineDecoder{}); err != nil && !errors.Is(err, ErrBody) {
-			t.Fatal(err)
-		}
-	}
-	if s.count() != 550 {
-		t.Errorf("%d events, want 550", s.count())
-	}
-}
-
-func TestAKeyBelongsToOneBody(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store})
-	for _, step := range []struct {
-		body string
-		want error
-	}{{"a\nb\n", nil}, {"a\nb\n", nil}, {"c\nd\n", ErrOtherBody}, {"a\nb\nc\n", ErrOtherBody}} {
-		q := acme
-		q.Key, q.Size = "nightly", func() int64 { return int64(len(step.body)) }
-		if _, err := m.Run(t.Context(), q, lines(step.body), lineDecoder{}); !errors.Is(err, step.want) || s.count() != 2 {
-			t.Errorf("%q: %v and %d events, want %v and 2", step.body, err, s.count(), step.want)
+		n := newNode(t, Options{})
+		for _, s := range []step{
+			{hashed("january"), "", nil, 0},
+			{hashed("amber", "january"), logOf("amber", 200), ErrBody, 200},
+			{hashed("birch", "january"), "started\n", ErrBody, 200}, // it may be amber's
+			{hashed("birch", "january"), logOf("birch", 300), nil, 500},
+			{hashed("amber", "january"), logOf("amber", 250), ErrBody, 550},
+			{hashed("amber, grown", "january"), logOf("amber", 1100), nil, 1400},
+			{hashed("cedar", "january"), logOf("cedar", 1200), ErrBody, 2600},
+			{hashed("cedar, grown", "january"), logOf("cedar", 1300), nil, 2700},
+			{hashed("birch, grown", "birch"), logOf("birch", 310), nil, 2710},
+		} {
+			n.send(s.q, logOf("january", imported)+s.text, s.want, imported+s.events)
 		}
 	}
 }
 
 func TestOthersWhoGetANameImportTheSameFileAgain(t *testing.T) {
-	s, now := newFakeStore(), time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
-	m := manager(t, t.TempDir(), Options{Store: s.store, Now: func() time.Time { return now }})
-	q := acme
-	q.Key = "file"
-	for i, want := range []int{5, 10, 10} {
-		if _, err := m.Run(t.Context(), q, lines(logOf("amber", 5)), lineDecoder{}); err != nil || s.count() != want {
-			t.Errorf("import %d: %v; %d events, want %d", i+1, err, s.count(), want)
-		}
-		if now = now.Add(time.Hour); i == 0 {
-			q.Since = map[string]time.Time{q.Owner: now}
-		}
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n, q := newNode(t, Options{}), hashed("file")
+		n.send(q, logOf("amber", 5), nil, 5)
+		n.send(acme, logOf("birch", 5), ErrBody, 10)
+		time.Sleep(time.Hour)
+		q.Since = map[string]time.Time{q.Owner: time.Now()}
+		n.send(q, logOf("amber", 5), nil, 15)
+		n.send(q, logOf("amber", 5), nil, 15)
+		q.Key = ""
+		n.send(q, logOf("birch", 5), nil, 20)
+	})
 }
 
-func TestImportsOfOthersDoNotPushOutALog(t *testing.T) {
-	s, now := newFakeStore(), time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
-	m := manager(t, t.TempDir(), Options{Store: s.store, Keep: 2, Now: func() time.Time { now = now.Add(time.Second); return now }})
-	for _, q := range []Request{{Owner: "acme", Key: "log"}, {Owner: "beta"}, {Owner: "beta"}, {Owner: "beta"}, {Owner: "acme", Key: "log"}} {
-		if _, err := m.Run(t.Context(), q, lines("line\n"), lineDecoder{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if kept := len(m.List("beta", nil, "", 10)); s.count() != 4 || kept != 2 {
-		t.Errorf("%d events and %d imports of beta, want 4 and 2", s.count(), kept)
-	}
-}
-
-func TestNoEventIsReplacedByAnotherLine(t *testing.T) {
-	type step struct {
-		key, continues string
-		body           Records
-		forget         string // key of an import whose state is lost before
-	}
-	january := logOf("january", 100)
-	for name, tt := range map[string]struct {
-		steps  []step
-		events int
-	}{
-		"a piece without a key": {[]step{
-			{key: "a", body: broken(logOf("amber", 1200))}, {body: lines(logOf("amber", 1300))}, {key: "a", body: lines(logOf("amber", 1500))},
-		}, 1600}, // nothing continues a finished import without a key
-		"another log without a key": {[]step{
-			{key: "a", body: broken("started\n")}, {body: lines(logOf("birch", 50))}, {key: "a", body: lines(logOf("amber", 100))},
-		}, 149},
-		"other empty lines": {[]step{
-			{key: "a", body: broken("a\nb\nc\n")}, {key: "b", body: lines("a\n\nb\nc\nd\n")},
-		}, 7},
-		"a retry after nothing was read": {[]step{{key: "a", body: broken("")}, {key: "a", body: lines(logOf("amber", 100))}}, 100},
-		"a continuation that no node knows any more": {[]step{
-			{key: "j", body: lines(january)},
-			{key: "a", continues: "j", body: lines(january + logOf("amber", 300))},
-			{key: "b", continues: "j", body: lines(january + logOf("birch", 300)), forget: "a"},
-		}, 700},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newFakeStore()
-			m := manager(t, t.TempDir(), Options{Store: s.store})
-			for _, step := range tt.steps {
-				q := acme
-				q.Key, q.Continues = hashed(step.key), allHashed(strings.Fields(step.continues))
-				delete(m.imports, q.idOf(q.Owner, hashed(step.forget)))
-				if _, err := m.Run(t.Context(), q, step.body, lineDecoder{}); err != nil && !errors.Is(err, ErrBody) {
-					t.Fatal(err)
-				}
-			}
-			if s.count() != tt.events {
-				t.Errorf("%d events, want %d", s.count(), tt.events)
-			}
-		})
-	}
+func TestAForgottenImportIsReplacedByNoOtherLog(t *testing.T) {
+	n, january := newNode(t, Options{}), logOf("january", 100)
+	n.send(hashed("j"), january, nil, 100)
+	delete(n.imports, n.send(hashed("a", "j"), january+logOf("amber", 300), nil, 400).ID)
+	n.send(hashed("b", "j"), january+logOf("birch", 300), nil, 700)
+	delete(n.imports, n.send(keyed("nightly"), logOf("cedar", 100), nil, 800).ID)
+	n.send(keyed("nightly"), logOf("dogwood", 100), nil, 900)
 }
 
 // This node doesn't know that another one has finished the interrupted import.
 func TestOutdatedStateLetsNoLogReplaceAnother(t *testing.T) {
-	s, dir, other := newFakeStore(), t.TempDir(), t.TempDir()
-	if _, err := manager(t, dir, Options{Store: s.store}).Run(t.Context(), acme, broken("started\n"), lineDecoder{}); !errors.Is(err, ErrBody) {
+	n, outdated := newNode(t, Options{}), withoutSync(t)
+	n.send(acme, "started\n", ErrBody, 1)
+	if err := os.CopyFS(outdated, os.DirFS(n.options.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.CopyFS(other, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
-	for at, host := range map[string]string{other: "amber", dir: "birch"} {
-		if _, err := manager(t, at, Options{Store: s.store}).Run(t.Context(), acme, lines(logOf(host, 100)), lineDecoder{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if s.count() != 199 {
-		t.Errorf("%d events, want 199", s.count())
-	}
-}
-
-func TestAnInterruptedImportRefusesAnotherBodyWithItsKey(t *testing.T) {
-	s := newFakeStore()
-	m := manager(t, t.TempDir(), Options{Store: s.store})
-	q := acme
-	q.Key = "nightly"
-	for _, step := range []struct {
-		body Records
-		want error
-	}{
-		{lines(""), nil},
-		{broken(logOf("amber", 50)), ErrBody},
-		{broken("star"), ErrBody},
-		{lines(""), ErrBody},
-		{lines(logOf("amber", 30)), ErrBody},
-		{lines(logOf("birch", 100)), ErrOtherBody},
-		{lines(logOf("amber", 100)), nil},
-	} {
-		if _, err := m.Run(t.Context(), q, step.body, lineDecoder{}); !errors.Is(err, step.want) {
-			t.Errorf("got error %v, want %v", err, step.want)
-		}
-	}
-	if s.count() != 100 {
-		t.Errorf("%d events, want 100", s.count())
-	}
+	n.send(acme, logOf("amber", 100), nil, 100)
+	n.options.Dir = outdated
+	n.restart()
+	n.send(acme, logOf("birch", 100), nil, 199)
 }
 
 func TestBodiesThatDifferAfterTheHeadAreRefused(t *testing.T) {
 	amber := logOf("amber", 3000)
 	other := strings.Replace(amber, "amber 2000\n", "birch 2000\n", 1)
 	for name, tt := range map[string]struct {
-		first     Records
-		key, then string // of both bodies
-		want      error
+		key, then   string
+		first, want error
 	}{
-		"without a key":                  {broken(amber), "", other, ErrDiverged},
-		"shorter, without a key":         {broken(amber), "", logOf("amber", 2000), ErrDiverged},
-		"with the key of another":        {broken(amber), "nightly", other, ErrOtherBody},
-		"with the key of one that ended": {lines(amber), "nightly", other, ErrOtherBody},
+		"without a key":                  {"", other, ErrBody, ErrDiverged},
+		"shorter, without a key":         {"", logOf("amber", 2000), ErrBody, ErrDiverged},
+		"with the key of another":        {"nightly", other, ErrBody, ErrOtherBody},
+		"with the key of one that ended": {"nightly", other, nil, ErrOtherBody},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, q := newFakeStore(), acme
-			q.Key = tt.key
-			m := manager(t, t.TempDir(), Options{Store: s.store})
-			first, _ := m.Run(t.Context(), q, tt.first, lineDecoder{})
-			calls := s.calls
-			if _, err := m.Run(t.Context(), q, lines(tt.then), lineDecoder{}); !errors.Is(err, tt.want) || s.calls != calls {
-				t.Errorf("got error %v and %d batches, want %v and none", err, s.calls-calls, tt.want)
+			n, q := newNode(t, Options{}), keyed(tt.key)
+			first := n.send(q, amber, tt.first, 3000)
+			clear(n.byID)
+			if refused := n.send(q, tt.then, tt.want, 0); (refused.ID == first.ID) != (tt.key == "") {
+				t.Errorf("refused because of the import %q", refused.ID)
 			}
-			if state, err := m.Run(t.Context(), q, lines(amber), lineDecoder{}); err != nil || state.ID != first.ID || s.count() != 3000 {
-				t.Errorf("first body again: %v and %d events, want 3000 of the same import", err, s.count())
+			if state := n.send(q, amber, nil, 0); state.ID != first.ID {
+				t.Error("the first body is another import now")
 			}
 		})
 	}
 }
 
+func TestContinuedImportsKeepTheirProblems(t *testing.T) {
+	n := newNode(t, Options{})
+	n.send(acme, "a\nbad\nmissing\n", ErrBody, 1)
+	i := n.send(acme, "a\nbad\nmissing\nbad\n", nil, 1)
+	if got := summary(slices.Concat(i.Errors, i.Warnings)); i.Failed != 3 || !slices.Equal(got, []string{"2 error: is bad", "4 error: is bad", "3 warning: no such package"}) {
+		t.Errorf("%d lines failed: %q", i.Failed, got)
+	}
+}
+
 // The rows of a table mean something else under another header.
 func TestTablesWithAnotherHeaderAreOtherBodies(t *testing.T) {
-	q := acme
-	q.Key = "nightly"
-	m := manager(t, t.TempDir(), Options{Store: newFakeStore().store})
-	for header, want := range []error{nil, ErrOtherBody} {
-		if _, err := m.Run(t.Context(), q, tableRows(strings.NewReader(fmt.Sprintf("head,%d\na\nb\n", header))), lineDecoder{}); !errors.Is(err, want) {
-			t.Errorf("got error %v, want %v", err, want)
-		}
-	}
+	n := newNode(t, Options{})
+	n.run(keyed("nightly"), tableRows(strings.NewReader("head,x\na\nb\n")), nil, 2)
+	n.run(keyed("nightly"), tableRows(strings.NewReader("head,y\na\nb\n")), ErrOtherBody, 2)
 }
 
 // The package of the stored events may have been deleted and created again.
 func TestInterruptedImportsAreReadAgainIfPackagesHaveChanged(t *testing.T) {
-	s, q := newFakeStore(), Request{Owner: "acme", Artifacts: "old"}
-	m := manager(t, t.TempDir(), Options{Store: s.store})
-	if _, err := m.Run(t.Context(), q, broken(logOf("amber", 6000)), lineDecoder{}); !errors.Is(err, ErrBody) {
-		t.Fatal(err)
-	}
-	clear(s.byID)
-	q.Artifacts = "new"
-	state, err := m.Run(t.Context(), q, lines(logOf("amber", 6100)), lineDecoder{})
-	if err != nil || state.Imported != 6100 || s.count() != 6100 {
-		t.Errorf("%+v, %v; %d events, want 6100", state, err, s.count())
+	n := newNode(t, Options{})
+	n.send(Request{Owner: "acme", Artifacts: "old"}, logOf("amber", 6000), ErrBody, 6000)
+	clear(n.byID)
+	if state := n.send(Request{Owner: "acme", Artifacts: "new"}, logOf("amber", 6100), nil, 6100); state.Imported != 6100 {
+		t.Errorf("%d events imported", state.Imported)
 	}
 }
 
 func TestStatesHave16BitsForEachLine(t *testing.T) {
 	for _, n := range []int{1, 2, 5, 9, 2000} {
-		m := manager(t, t.TempDir(), Options{Store: newFakeStore().store, MaxEvents: 3})
-		state, _ := m.Run(t.Context(), acme, broken(logOf("amber", n)), lineDecoder{})
+		state := newNode(t, Options{MaxEvents: 3}).send(acme, logOf("amber", n), ErrBody, n)
 		size := tagSize
 		for _, s := range state.Spans {
 			size += len(s.Mark)
@@ -621,67 +369,81 @@ func TestStatesHave16BitsForEachLine(t *testing.T) {
 	}
 }
 
-// The states in testdata/2710faf9 were written by that release, for the bodies and keys that the cases name. Its
-// events are in events.json. Releases before it wrote the same without tags.
+// upgraded returns a node with the states and events that the release 2710faf9 wrote.
+func upgraded(t *testing.T) *node {
+	n := newNode(t, Options{Now: func() time.Time { return time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC) }})
+	n.options.Dir = withoutSync(t)
+	data, err := os.ReadFile("testdata/2710faf9/events.json")
+	var ranges map[string][2]int // the first and last line of each series
+	if err := errors.Join(err, json.Unmarshal(data, &ranges), os.CopyFS(n.options.Dir, os.DirFS("testdata/2710faf9"))); err != nil {
+		t.Fatal(err)
+	}
+	for series, span := range ranges {
+		for line := span[0]; line <= span[1]; line++ {
+			n.byID[fmt.Sprint(series, ":", line)] = ""
+		}
+	}
+	delete(n.byID, IDOf(acme.Owner, acme.Target, "fir")+":2") // its package was missing
+	n.restart()
+	return n
+}
+
+// The cases name the bodies and keys of the states in testdata. Releases before that one wrote the same without tags.
 func TestImportsOfReleasedVersionsAreContinued(t *testing.T) {
 	for name, tt := range map[string]struct {
-		key, continues, body string
+		q Request
+		body string
 		withoutTags          bool
 		added                int
 		want                 error
 	}{
-		"without a key":                {body: logOf("amber", 500), added: 200},
-		"without a key, or tags":       {body: "first\n" + logOf("gum", 50), withoutTags: true, added: 10},
-		"another log":                  {body: logOf("hazel", 500), added: 500},
-		"interrupted":                  {key: hashed("birch"), body: logOf("birch", 1300), added: 100},
-		"interrupted, without tags":    {key: hashed("birch"), body: logOf("birch", 1300), withoutTags: true, added: 100},
-		"interrupted, and grown":       {key: hashed("new"), body: logOf("birch", 1400), added: 200},
-		"finished":                     {key: hashed("cedar"), body: logOf("cedar", 30)},
-		"interrupted extension":        {key: hashed("cedar, grown"), body: logOf("cedar", 70), added: 10},
-		"interrupted extension, grown": {key: hashed("new"), continues: "cedar", body: logOf("cedar", 80), added: 20},
-		"extension of another log":     {key: hashed("new"), continues: "cedar", body: logOf("cedar", 30) + "x\n", added: 1},
-		"own key":                      {key: "dogwood", body: logOf("dogwood", 50), added: 10},
-		"own key, other body":          {key: "dogwood", body: logOf("hazel", 50), want: ErrOtherBody},
-		"own key, finished":            {key: "elm", body: logOf("elm", 10)},
-		"own key, longer body":         {key: "elm", body: logOf("elm", 11), want: ErrOtherBody},
-		"missing package":              {key: "fir", body: "a\nlate\nb\n", added: 1},
+		"without a key":                {q: acme, body: logOf("amber", 500), added: 200},
+		"without a key, or tags":       {q: acme, body: "first\n" + logOf("gum", 50), withoutTags: true, added: 10},
+		"another log":                  {q: acme, body: logOf("hazel", 500), added: 500},
+		"interrupted":                  {q: hashed("birch"), body: logOf("birch", 1300), added: 100},
+		"interrupted, without tags":    {q: hashed("birch"), body: logOf("birch", 1300), withoutTags: true, added: 100},
+		"interrupted, and grown":       {q: hashed("new"), body: logOf("birch", 1400), added: 200},
+		"finished":                     {q: hashed("cedar"), body: logOf("cedar", 30)},
+		"interrupted extension":        {q: hashed("cedar, grown"), body: logOf("cedar", 70), added: 10},
+		"interrupted extension, grown": {q: hashed("new", "cedar"), body: logOf("cedar", 80), added: 20},
+		"extension of another log":     {q: hashed("new", "cedar"), body: logOf("cedar", 30) + "x\n", added: 1},
+		"own key":                      {q: keyed("dogwood"), body: logOf("dogwood", 50), added: 10},
+		"own key, other body":          {q: keyed("dogwood"), body: logOf("hazel", 50), want: ErrOtherBody},
+		"own key, finished":            {q: keyed("elm"), body: logOf("elm", 10)},
+		"own key, longer body":         {q: keyed("elm"), body: logOf("elm", 11), want: ErrOtherBody},
+		"missing package":              {q: keyed("fir"), body: "a\nlate\nb\n", added: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, dir := newFakeStore(), t.TempDir()
-			data, err := os.ReadFile("testdata/2710faf9/events.json")
-			var ranges map[string][2]int // the first and last line of each series
-			if err := errors.Join(err, json.Unmarshal(data, &ranges), os.CopyFS(dir, os.DirFS("testdata/2710faf9"))); err != nil {
-				t.Fatal(err)
-			}
-			for series, span := range ranges {
-				for line := span[0]; line <= span[1]; line++ {
-					s.byID[fmt.Sprint(series, ":", line)] = ""
-				}
-			}
-			delete(s.byID, IDOf(acme.Owner, acme.Target, "fir")+":2") // its package was missing
-			m := manager(t, dir, Options{Store: s.store, Now: func() time.Time { return time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC) }})
-			for _, i := range m.imports {
+			n := upgraded(t)
+			for _, i := range n.imports {
 				if tt.withoutTags {
 					i.tags = nil
 				}
 			}
-			q, before := acme, s.count()
-			q.Key, q.Continues, q.Artifacts = tt.key, allHashed(strings.Fields(tt.continues)), "new"
-			if _, err := m.Run(t.Context(), q, lines(tt.body), lineDecoder{}); !errors.Is(err, tt.want) || s.count()-before != tt.added {
-				t.Errorf("got error %v and %d more events, want %v and %d", err, s.count()-before, tt.want, tt.added)
-			}
+			tt.q.Artifacts = "new"
+			n.run(tt.q, lines(tt.body), tt.want, n.count()+tt.added)
 		})
 	}
 }
 
+func TestTagsOfReleasedVersionsExpire(t *testing.T) {
+	n := upgraded(t)
+	id := IDOf(acme.Owner, acme.Target, hashed("birch").Key)
+	expiry := n.imports[id].UpdatedAt.Add(resendWindow)
+	for _, now := range []time.Time{expiry.Add(-time.Second), expiry} {
+		n.options.Now = func() time.Time { return now }
+		n.restart()
+		if data, err := os.ReadFile(n.statePath(id)); err != nil || strings.Contains(string(data), `"tags"`) != now.Before(expiry) {
+			t.Errorf("%v before the tags expire: %.200s, %v", expiry.Sub(now), data, err)
+		}
+	}
+}
+
 func TestTablesOfTheFirstReleaseAreImportedAgain(t *testing.T) {
-	s, q := newFakeStore(), acme
-	q.Key = "export"
-	m := manager(t, t.TempDir(), Options{Store: s.store})
-	id := IDOf(q.Owner, q.Target, q.Key)
-	m.imports[id] = &Import{ID: id, Owner: q.Owner, Target: q.Target, Status: Done, Lines: 2, Tag: tagOf(m.key, []byte("head"))}
-	if state, err := m.Run(t.Context(), q, tableRows(strings.NewReader("head\nunique a\n")), lineDecoder{}); err != nil || state.ID != id || s.count() != 1 {
-		t.Errorf("%+v, %v; %d events, want 1", state, err, s.count())
+	n, id := newNode(t, Options{}), IDOf(acme.Owner, acme.Target, "export")
+	n.imports[id] = &Import{ID: id, Owner: acme.Owner, Target: acme.Target, Status: Done, Lines: 2, Tag: tagOf(n.key, []byte("head"))}
+	if state := n.run(keyed("export"), tableRows(strings.NewReader("head\nunique a\n")), nil, 1); state.ID != id {
+		t.Error("the table is another import")
 	}
 }
 
@@ -692,43 +454,18 @@ func (f onRead) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 // While a body is compared with an interrupted import, another one finishes that import.
 func TestOnlyOneOfTwoBodiesContinuesAnImport(t *testing.T) {
-	for name, keys := range map[string][3]string{
-		"without a key": {}, "same key": {"k", "k", "k"}, "grown": {hashed("first"), hashed("slow"), hashed("quick")},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s, text := newFakeStore(), logOf("amber", 100)
-			m := manager(t, t.TempDir(), Options{Store: s.store})
-			run := func(key string, body Records) error {
-				q := acme
-				q.Key = key
-				_, err := m.Run(t.Context(), q, body, lineDecoder{})
-				return err
-			}
-			first := run(keys[0], broken(logOf("amber", 50)))
-			var quick error
-			meanwhile := onRead(func() { quick = run(keys[2], lines(text)) })
-			slow := run(keys[1], NewLines(io.MultiReader(strings.NewReader(text[:40]), meanwhile, strings.NewReader(text[40:]))))
-			if !errors.Is(first, ErrBody) || quick != nil || !errors.Is(slow, ErrRunning) || s.count() != 100 {
-				t.Errorf("got errors %v, %v and %v, and %d events; want ErrBody, none, ErrRunning and 100", first, quick, slow, s.count())
-			}
-		})
+	for _, q := range [][3]Request{{acme, acme, acme}, {keyed("k"), keyed("k"), keyed("k")}, {hashed("first"), hashed("slow"), hashed("quick")}} {
+		n, text := newNode(t, Options{}), logOf("amber", 100)
+		n.send(q[0], logOf("amber", 50), ErrBody, 50)
+		meanwhile := onRead(func() { n.send(q[2], text, nil, 100) })
+		n.run(q[1], NewLines(io.MultiReader(strings.NewReader(text[:40]), meanwhile, strings.NewReader(text[40:]))), ErrRunning, 100)
 	}
 }
 
 // Without marks, nothing shows that the body which took over has the same lines after the first 1,000.
 func TestAnEarlierImportThatWasTakenOverReplacesNothing(t *testing.T) {
-	s, dir := newFakeStore(), t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("testdata/2710faf9")); err != nil {
-		t.Fatal(err)
-	}
-	m, q := manager(t, dir, Options{Store: s.store, Now: func() time.Time { return time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC) }}), acme
-	q.Key = hashed("clone")
-	if _, err := m.Run(t.Context(), q, lines(logOf("birch", 1100)+"clone\n"), lineDecoder{}); err != nil {
-		t.Fatal(err)
-	}
-	calls := s.calls
-	q.Key = hashed("birch")
-	if _, err := m.Run(t.Context(), q, lines(logOf("birch", 1300)), lineDecoder{}); !errors.Is(err, ErrDiverged) || s.calls != calls {
-		t.Errorf("got error %v and %d batches, want ErrDiverged and none", err, s.calls-calls)
-	}
+	n := upgraded(t)
+	n.send(hashed("clone"), logOf("birch", 1100)+"clone\n", nil, n.count())
+	clear(n.byID)
+	n.send(hashed("birch"), logOf("birch", 1300), ErrDiverged, 0)
 }

@@ -133,8 +133,6 @@ func (w *world) lines(t *rapid.T) string {
 
 const hashKey = "hash" // stands for the key that tallygate import computes
 
-var errCrash = errors.New("the node crashed")
-
 // send imports a text through any node. Unless calm is set, something may fail. It checks that no event is replaced
 // by another, that all lines are stored after a success, and that a refusal has one of the documented causes.
 func (w *world) send(t *rapid.T, key, text string, calm bool) (err error) {
@@ -155,7 +153,7 @@ func (w *world) send(t *rapid.T, key, text string, calm bool) (err error) {
 	w.failure = func() error { return nil }
 	switch fault {
 	case "client":
-		body = io.MultiReader(strings.NewReader(text[:len(text)-rapid.IntRange(0, len(text)).Draw(t, "unsent")]), errReader{})
+		body = broken(text[:len(text)-rapid.IntRange(0, len(text)).Draw(t, "unsent")])
 	case "store", "crash":
 		left := rapid.IntRange(0, 5).Draw(t, "batches")
 		w.failure = func() error {
@@ -204,16 +202,6 @@ func (w *world) send(t *rapid.T, key, text string, calm bool) (err error) {
 
 func refused(err error) bool {
 	return errors.Is(err, ErrDiverged) || errors.Is(err, ErrOtherBody) || errors.Is(err, errShorter)
-}
-
-// withoutSync returns a directory in memory if there is one, because states are saved thousands of times.
-func withoutSync(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "imports")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
 }
 
 // Whatever is sent, with whatever key, and whatever the nodes know: no line is lost. See [world.send].

@@ -52,6 +52,7 @@ func TestRowsReadCommonTableFormats(t *testing.T) {
 		"spaces around fields":       {"head , b\n 1 , \"2,3\" \n", "2 1|2,3"},
 		"a separator line for Excel": {"sep=;\nhead;b\n1;2\n", "3 1|2"},
 		"a title above the header":   {"Downloads,\n\nhead,b\n1,2\n", "4 1|2"},
+		"a header in the tenth line": {strings.Repeat("title\n", 9) + "head|b\n1|2\n", "11 1|2"},
 		"empty rows":                 {"head\n\n1\n  \n2\n\n", "3 1; 5 2"},
 		"no line break at the end":   {"head,b\n1,2", "2 1|2"},
 		"a truncated row":            {"head,b\n1,2\n3", "2 1|2; 3 3!"},
@@ -63,8 +64,8 @@ func TestRowsReadCommonTableFormats(t *testing.T) {
 			}
 		}
 	}
-	in := bufio.NewReaderSize(strings.NewReader("a,b\n1,2\n"), Buffer)
-	if rows := NewRows(in, func(fields []string) bool { return slices.Contains(fields, "c") }); rows != nil || in.Buffered() != 8 {
+	in := bufio.NewReaderSize(strings.NewReader(strings.Repeat("a,b\n", 10)+"c\n"), Buffer)
+	if rows := NewRows(in, func(fields []string) bool { return slices.Contains(fields, "c") }); rows != nil || in.Buffered() != 42 {
 		t.Errorf("%v, %d bytes left", rows, in.Buffered())
 	}
 }
@@ -98,4 +99,13 @@ func TestRowsReadWhatEncodingCSVWrites(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestLongArraysAreRecognized(t *testing.T) {
+	long := strings.Repeat("1,", MaxRecord)
+	for text, want := range map[string]bool{" [" + long: true, "{" + long: false, "[1]\n" + long: false, "[1]": false} {
+		if got := StartsWithLongArray(bufio.NewReaderSize(strings.NewReader(text), Buffer)); got != want {
+			t.Errorf("%.10q: got %t", text, got)
+		}
+	}
 }

@@ -2,36 +2,19 @@ package imports
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"strings"
+	"maps"
 	"testing"
-
-	"github.com/tallygate/tallygate/routing/event"
 )
 
-// The power fails at the 30th batch. The state is on the disk, but only ten batches of the spool are.
+// The power fails at the 30th batch. The state is on the disk, but of the spool only 999 lines are.
 func TestImportsAreCompleteAfterAPowerFailure(t *testing.T) {
-	const n = 10_000
-	for _, key := range []string{"", "mine", hashed("file")} {
-		dir, s, calls := withoutSync(t), newFakeStore(), 0
-		m := manager(t, dir, Options{Store: func(ctx context.Context, events []*event.Event) error {
-			if calls++; calls == 30 {
-				panic(errCrash)
-			} else if calls > 10 {
-				return nil
-			}
-			return s.store(ctx, events)
-		}})
-		q := acme
-		q.Key = key
-		func() {
-			defer func() { _ = recover() }()
-			_, _ = m.Run(t.Context(), q, lines(body(n)), lineDecoder{})
-		}()
-		state, err := manager(t, dir, Options{Store: s.store}).Run(t.Context(), q, lines(body(n)), lineDecoder{})
-		if err != nil || state.Imported != n || s.count() != n {
-			t.Errorf("key %q: %v; %d events imported and %d stored, want %d", key, err, state.Imported, s.count(), n)
+	for _, q := range []Request{acme, keyed("mine"), hashed("file")} {
+		n := newNode(t, Options{})
+		n.crash(q, body(10_000), 30)
+		maps.DeleteFunc(n.byID, func(_, line string) bool { return len(line) > len("line 999") })
+		if state := n.send(q, body(10_000), nil, 10_000); state.Imported != 10_000 {
+			t.Errorf("key %q: %d events imported", q.Key, state.Imported)
 		}
 	}
 }
@@ -39,32 +22,20 @@ func TestImportsAreCompleteAfterAPowerFailure(t *testing.T) {
 // Each line is stored once, so none replaces a correction with the same unique ID.
 func TestOnlyMissingLinesAreStoredAgain(t *testing.T) {
 	for _, batch := range []int{1, 3, 256} {
-		stored := map[string]int{}
-		m := manager(t, withoutSync(t), Options{MaxEvents: batch, Store: func(_ context.Context, events []*event.Event) error {
-			for _, e := range events {
-				stored[e.Package]++
-			}
-			return nil
-		}})
-		log := ""
-		for step, more := range []string{"a\nbad\n\nlate 1\n" + body(20) + "late 2\nb\n", "c\n", "d\nlate 3\n", "e\n", "f\n"} {
+		n, log := newNode(t, Options{MaxEvents: batch}), ""
+		n.decoder = decoderWithoutLate{}
+		var state Import
+		for i, more := range []string{"a\nbad\n\nlate 1\n" + body(20) + "late 2\nb\n", "c\n", "d\nlate 3\n", "e\n", "f\n", "g\n"} {
 			log += more
-			q := Request{Owner: "acme", Key: hashed(fmt.Sprint(step)), Continues: []string{hashed(fmt.Sprint(step - 1))}, Artifacts: fmt.Sprint(step)}
-			decoder := Decoder(decoderWithoutLate{})
-			if step >= 3 {
-				decoder = lineDecoder{}
+			q := hashed(fmt.Sprint(i), fmt.Sprint(i-1))
+			if q.Artifacts = q.Key; i == 3 {
+				n.decoder = lineDecoder{}
 			}
-			if _, err := m.Run(t.Context(), q, lines(log), decoder); err != nil {
-				t.Fatal(err)
-			}
+			clear(n.byID)
+			state = n.send(q, log, nil, []int{22, 1, 1, 4, 1, 1}[i])
 		}
-		for line := range strings.SplitSeq(log, "\n") {
-			if line != "" && line != "bad" && stored[line] != 1 {
-				t.Errorf("batches of %d: %q was stored %d times", batch, line, stored[line])
-			}
-		}
-		if list := m.List("acme", nil, "", 1); len(list[0].Spans) > 0 {
-			t.Errorf("a list has spans: %v", list[0].Spans)
+		if len(state.Spans) != 2 || len(n.List("acme", nil, "", 1)[0].Spans) > 0 {
+			t.Errorf("got the spans %v, want one for the old lines and one for the new one, and none in a list", state.Spans)
 		}
 	}
 }
