@@ -6,8 +6,10 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/maxmind/mmdbwriter"
@@ -56,7 +58,10 @@ func write(t testing.TB, path string, data []byte) string {
 	return path
 }
 
-var inside = netip.MustParseAddr("198.51.100.7")
+var (
+	inside = netip.MustParseAddr("198.51.100.7")
+	dutch = object{"country_code": text("NL")}
+)
 
 func TestLookupReadsKnownFormats(t *testing.T) {
 	tests := map[string]struct {
@@ -113,6 +118,15 @@ func TestLookupReadsKnownFormats(t *testing.T) {
 			object{"country_code": text("EU"), "asn": text("64503")},
 			Result{ASN: 64503},
 		},
+		"ipinfo asn": {
+			object{"asn": text("as7"), "name": text("Seven"), "domain": text("seven.example"), "type": text("ISP")},
+			Result{ASN: 7, Organization: "Seven", Domain: "seven.example", UserType: "isp"},
+		},
+		"only a type": {object{"user_type": text("hosting"), "autonomous_system_number": mmdbtype.Uint64(1<<32 + 1)}, Result{UserType: "hosting"}},
+		"long and blank names": {
+			object{"country_code": text("NL"), "city": text("x" + strings.Repeat("é", 100)), "region": text(" "), "state1": text("Utrecht"), "lat": text("-90.5"), "lng": text("180")},
+			Result{Country: "NL", City: "x" + strings.Repeat("é", 99), State: "Utrecht", Longitude: 180},
+		},
 		"invalid coordinates": {
 			object{"country_code": text("NL"), "latitude": text("north"), "longitude": mmdbtype.Float64(1000)},
 			Result{Country: "NL"},
@@ -138,7 +152,7 @@ func TestLookupReadsKnownFormats(t *testing.T) {
 
 func TestUnusableFilesAreReportedUntilReplaced(t *testing.T) {
 	dir := t.TempDir()
-	good := build(t, "x", time.Now(), object{"country_code": text("NL")})
+	good := build(t, "x", time.Now(), dutch)
 	tests := map[string]struct {
 		data []byte
 		want string
@@ -169,17 +183,25 @@ func TestUnusableFilesAreReportedUntilReplaced(t *testing.T) {
 }
 
 func TestMissingFilesAreLoadedLater(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "country.mmdb")
-	d := Open(Options{Country: path})
-	d.check()
-	if got := d.Lookup(inside); got != (Result{}) || len(d.Status()) != 0 || len(d.Credits()) != 0 {
-		t.Errorf("without a file: %+v, %+v", got, d.Status())
-	}
-	write(t, path, build(t, "x", time.Now(), object{"country_code": text("NL")}))
-	d.check()
-	if got := d.Lookup(inside); got.Country != "NL" || len(d.Status()) != 1 {
-		t.Errorf("with a file: %+v, %+v", got, d.Status())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "country.mmdb")
+		d := Open(Options{Country: path, ASN: path})
+		go d.Serve(t.Context())
+		time.Sleep(time.Minute)
+		if got := d.Lookup(inside); got != (Result{}) || len(d.Status()) != 0 || len(d.Credits()) != 0 || !slices.Equal(d.Missing(), []string{path}) {
+			t.Errorf("without a file: %+v, %+v, missing %q", got, d.Status(), d.Missing())
+		}
+		write(t, path, build(t, "x", time.Now(), dutch))
+		time.Sleep(4 * time.Second)
+		if got := d.Lookup(inside); got.Country != "NL" || len(d.Status()) != 1 || len(d.Missing()) != 0 {
+			t.Errorf("with a file: %+v, %+v", got, d.Status())
+		}
+		for days, want := range map[int]bool{59: false, 60: true} {
+			if got := d.files[0].status(time.Now().AddDate(0, 0, days)); got.Stale != want {
+				t.Errorf("after %d days: %+v", days, got)
+			}
+		}
+	})
 }
 
 func TestChangedFilesAreReloadedUnlessBroken(t *testing.T) {
@@ -215,26 +237,55 @@ func TestChangedFilesAreReloadedUnlessBroken(t *testing.T) {
 	}
 }
 
-func TestASNFileHasPriorityForNetworks(t *testing.T) {
-	dir := t.TempDir()
-	place := write(t, filepath.Join(dir, "a"), build(t, "a", time.Now(), object{"country_code": text("NL"), "asn": text("AS1"), "as_name": text("One")}))
-	network := write(t, filepath.Join(dir, "b"), build(t, "b", time.Now(), object{"country_code": text("DE"), "asn": text("AS2"), "as_name": text("Two")}))
-	if err := os.WriteFile(place+".credit", []byte("By A\nhttps://a.example/\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	d := Open(Options{Country: place, ASN: network})
-	if got, want := d.Lookup(inside), (Result{Country: "NL", ASN: 2, Organization: "Two"}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-	if c := d.Credits(); len(c) != 1 || c[0] != (Credit{"By A", "https://a.example/"}) {
-		t.Errorf("credits %+v", c)
+func TestTwoFilesAreCombined(t *testing.T) {
+	both := object{"country_code": text("DE"), "city": text("Bremen"), "asn": text("AS2"), "as_name": text("Two")}
+	for name, tt := range map[string]struct {
+		place, network object
+		want           Result
+	}{
+		"each has priority for its subject": {
+			object{"country_code": text("NL"), "asn": text("AS1"), "as_name": text("One"), "as_domain": text("one.example")}, both,
+			Result{Country: "NL", ASN: 2, Organization: "Two"},
+		},
+		"a city in the same country":  {object{"country_code": text("DE")}, both, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
+		"a network only in the first": {both, dutch, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
+		"a country only in the second": {object{"asn": text("AS1")}, dutch, Result{Country: "NL", ASN: 1}},
+	} {
+		dir := t.TempDir()
+		place := write(t, filepath.Join(dir, "a"), build(t, "DBIP-Country", time.Now(), tt.place))
+		d := Open(Options{Country: place, ASN: write(t, filepath.Join(dir, "b"), build(t, "DBIP-ASN", time.Now(), tt.network))})
+		if got := d.Lookup(inside); got != tt.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)
+		}
+		vendor := Credit{"IP Geolocation by DB-IP", "https://db-ip.com/"}
+		for link, want := range map[string][]Credit{"https://a.example/": {{"By A", "https://a.example/"}, vendor}, "javascript:alert(1)": {vendor}} {
+			if write(t, place+".credit", []byte("By A\n"+link+"\n")); !slices.Equal(d.Credits(), want) {
+				t.Errorf("got the credits %+v, want %+v", d.Credits(), want)
+			}
+		}
 	}
 }
 
-func TestRepeatedLookupsDoNotAllocate(t *testing.T) {
-	path := write(t, filepath.Join(t.TempDir(), "x"), build(t, "x", time.Now(), object{"country_code": text("NL")}))
-	d := Open(Options{Country: path})
-	if n := testing.AllocsPerRun(100, func() { d.Lookup(inside) }); n != 0 {
+// There are more records than places in the cache.
+func TestEachNetworkHasItsOwnRecord(t *testing.T) {
+	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "x", IPVersion: 4})
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := func(n int) [4]byte { return [4]byte{11, byte(n >> 8), byte(n), 0} }
+	for n := range 5000 {
+		ip := address(n)
+		tree.Insert(&net.IPNet{IP: ip[:], Mask: net.CIDRMask(24, 32)}, object{"autonomous_system_number": mmdbtype.Uint32(n + 1)})
+	}
+	var b bytes.Buffer
+	tree.WriteTo(&b)
+	d := Open(Options{ASN: write(t, filepath.Join(t.TempDir(), "x"), b.Bytes())})
+	for n := range 5000 {
+		if got := d.Lookup(netip.AddrFrom16(netip.AddrFrom4(address(n)).As16())); got.ASN != uint32(n+1) {
+			t.Fatalf("network %d: %+v", n+1, got)
+		}
+	}
+	if n := testing.AllocsPerRun(100, func() { d.Lookup(netip.AddrFrom4(address(1))) }); n != 0 {
 		t.Errorf("%v allocations, want 0", n)
 	}
 }
@@ -257,25 +308,4 @@ func FuzzParse(f *testing.F) {
 			_, _ = db.lookup(a)
 		}
 	})
-}
-
-func BenchmarkLookup(b *testing.B) {
-	path := os.Getenv("GEO_COUNTRY")
-	if path == "" {
-		path = write(b, filepath.Join(b.TempDir(), "x"), build(b, "x", time.Now(), object{"country_code": text("NL")}))
-	}
-	asn := os.Getenv("GEO_ASN")
-	d := Open(Options{Country: path, ASN: asn})
-	addrs := make([]netip.Addr, 1<<12)
-	x := uint32(1)
-	for i := range addrs {
-		x = x*1664525 + 1013904223
-		addrs[i] = netip.AddrFrom4([4]byte{byte(x >> 24), byte(x >> 16), byte(x >> 8), 1})
-	}
-	b.ReportAllocs()
-	i := 0
-	for b.Loop() {
-		d.Lookup(addrs[i&(len(addrs)-1)])
-		i++
-	}
 }

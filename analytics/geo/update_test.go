@@ -6,82 +6,99 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
+	"testing/fstest"
+	"testing/synctest"
 	"time"
-
-	"github.com/maxmind/mmdbwriter/mmdbtype"
 )
 
-func gzipped(t *testing.T, data []byte) []byte {
-	t.Helper()
+func gzipped(data []byte) []byte {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
-	if _, err := z.Write(data); err != nil {
-		t.Fatal(err)
-	}
-	if err := z.Close(); err != nil {
-		t.Fatal(err)
-	}
+	z.Write(data)
+	z.Close()
 	return b.Bytes()
 }
 
-func tarred(t *testing.T, name string, data []byte) []byte {
-	t.Helper()
+func tarred(name string, data []byte) []byte {
 	var b bytes.Buffer
 	a := tar.NewWriter(&b)
-	for _, entry := range []struct {
-		name string
-		data []byte
-	}{{"GeoLite2/LICENSE.txt", []byte("text")}, {name, data}} {
-		if err := a.WriteHeader(&tar.Header{Name: entry.name, Mode: 0o644, Size: int64(len(entry.data))}); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := a.Write(entry.data); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := a.Close(); err != nil {
-		t.Fatal(err)
-	}
+	a.AddFS(fstest.MapFS{"GeoLite2/COPYRIGHT.txt": {Data: []byte("text")}, name: {Data: data}})
+	a.Close()
 	return b.Bytes()
 }
 
-// origin serves content by path, with the given modification time, and returns its URL. It sends the
-// whole content for each GET request.
-func origin(t *testing.T, content map[string][]byte, modified time.Time) string {
+// internet serves content by path, on all hosts but down.test. It ignores If-Modified-Since.
+type internet struct {
+	content  map[string][]byte
+	modified time.Time
+
+	mu       sync.Mutex
+	requests []string
+}
+
+const site = "https://geo.test"
+
+func serve(t *testing.T, content map[string][]byte, modified time.Time) *internet {
+	i := &internet{content: content, modified: modified}
+	http.DefaultClient.Transport = i
+	t.Cleanup(func() { http.DefaultClient.Transport = nil })
+	return i
+}
+
+func (i *internet) RoundTrip(r *http.Request) (*http.Response, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if r.URL.Host == "down.test" {
+		return nil, errors.New("connection refused")
+	}
+	i.requests = append(i.requests, r.Method+" "+r.URL.Path)
+	w := httptest.NewRecorder()
+	if data, ok := i.content[r.URL.Path]; ok {
+		http.ServeContent(w, &http.Request{Method: r.Method}, "", i.modified, bytes.NewReader(data))
+	} else {
+		http.NotFound(w, r)
+	}
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
+}
+
+func (i *internet) publish(path string, data []byte) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.content[path], i.modified = data, time.Now()
+}
+
+// expect lets time pass in a bubble of synctest, and compares the requests since the last call.
+func (i *internet) expect(t *testing.T, after time.Duration, want ...string) {
 	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		data, ok := content[r.URL.Path]
-		if !ok {
-			http.NotFound(w, r)
-			return
-		}
-		if r.Method == http.MethodGet {
-			r.Header.Del("If-Modified-Since")
-		}
-		http.ServeContent(w, r, "", modified, bytes.NewReader(data))
-	}))
-	t.Cleanup(server.Close)
-	return server.URL
+	time.Sleep(after)
+	synctest.Wait()
+	if !slices.Equal(i.requests, want) {
+		t.Errorf("got the requests %q, want %q", i.requests, want)
+	}
+	i.requests = nil
 }
 
 func TestUpdateUnpacksArchives(t *testing.T) {
 	built := time.Now().Add(-time.Hour).Truncate(time.Second)
 	data := build(t, "GeoLite2-Country", built, object{"country": object{"iso_code": text("DE")}})
-	url := origin(t, map[string][]byte{
-		"/plain": data, "/gz": gzipped(t, data), "/tar.gz": gzipped(t, tarred(t, "GeoLite2/GeoLite2-Country.mmdb", data)),
+	serve(t, map[string][]byte{
+		"/plain": data, "/gz": gzipped(data), "/tar.gz": gzipped(tarred("GeoLite2/GeoLite2-Country.mmdb", data)),
 		"/of-2026-10": data,
 	}, built)
 	for _, path := range []string{"/plain", "/gz", "/tar.gz", "/of-" + Month} {
 		t.Run(path, func(t *testing.T) {
-			o := Origin{URL: url + path, File: filepath.Join(t.TempDir(), "geo", "country.mmdb")}
+			o := Origin{URL: site + path, File: filepath.Join(t.TempDir(), "geo", "country.mmdb")}
 			now := time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC) // November's file is missing, so October's is used
 			d, changed, err := o.Update(t.Context(), now)
 			if err != nil || !changed || !d.Built.Equal(built) || d.Type != "GeoLite2-Country" || d.Credit == nil {
@@ -89,6 +106,9 @@ func TestUpdateUnpacksArchives(t *testing.T) {
 			}
 			if got, err := os.ReadFile(o.File); err != nil || !bytes.Equal(got, data) {
 				t.Errorf("the file has %d bytes, %v", len(got), err)
+			}
+			if info, err := os.Stat(o.File); err != nil || info.Mode() != 0o644 || !info.ModTime().Equal(built) {
+				t.Errorf("got the file %v, %v", info, err)
 			}
 			if _, changed, err = o.Update(t.Context(), now); err != nil || changed {
 				t.Errorf("fetched again: %v, %v", changed, err)
@@ -102,8 +122,9 @@ func TestUpdateUnpacksArchives(t *testing.T) {
 
 func TestUpdateReplacesDamagedFiles(t *testing.T) {
 	made := time.Now().Add(-time.Hour)
-	data := build(t, "x", made, object{"country_code": text("NL")})
-	o := Origin{URL: origin(t, map[string][]byte{"/x": data}, made) + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}
+	data := build(t, "x", made, dutch)
+	serve(t, map[string][]byte{"/x": data}, made)
+	o := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}
 	write(t, o.File, data[:len(data)/2])
 	if _, changed, err := o.Update(t.Context(), time.Now()); err != nil || !changed {
 		t.Errorf("changed %v, %v", changed, err)
@@ -111,16 +132,16 @@ func TestUpdateReplacesDamagedFiles(t *testing.T) {
 }
 
 func TestFailedUpdatesKeepTheFileAndHideSecrets(t *testing.T) {
-	good := build(t, "x", time.Now(), object{"country_code": text("NL")})
+	good := build(t, "x", time.Now(), dutch)
 	flipped := bytes.Clone(good)
 	copy(flipped, bytes.Repeat([]byte{0xff}, 24)) // invalidates the first nodes of the tree
-	url := origin(t, map[string][]byte{
-		"/page": []byte("<html>log in first</html>"), "/half": good[:len(good)/2], "/truncated.gz": gzipped(t, good)[:100],
-		"/damaged": flipped, "/none.tar": tarred(t, "README", nil),
+	serve(t, map[string][]byte{
+		"/page": []byte("<html>log in first</html>"), "/half": good[:len(good)/2], "/truncated.gz": gzipped(good)[:100],
+		"/damaged": flipped, "/none.tar": tarred("README", nil),
 	}, time.Time{})
-	for _, address := range []string{url + "/page", url + "/half", url + "/truncated.gz", url + "/damaged", url + "/none.tar", url + "/missing", "http://127.0.0.1:1/x", "no address"} {
+	for _, address := range []string{site + "/page", site + "/half", site + "/truncated.gz", site + "/damaged", site + "/none.tar", site + "/missing", "https://down.test/x", "no address"} {
 		t.Run(address, func(t *testing.T) {
-			o := Origin{URL: strings.Replace(address, "http://", "http://user:hidden-word@", 1) + "?license_key=hidden-word", File: filepath.Join(t.TempDir(), "country.mmdb")}
+			o := Origin{URL: strings.Replace(address, "https://", "https://user:hidden-word@", 1) + "?license_key=hidden-word", File: filepath.Join(t.TempDir(), "country.mmdb")}
 			if err := os.WriteFile(o.File, good, 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -139,74 +160,66 @@ func TestFailedUpdatesKeepTheFileAndHideSecrets(t *testing.T) {
 }
 
 func TestCreditIsDerivedFromTheURL(t *testing.T) {
-	url := origin(t, map[string][]byte{"/dbip-country.mmdb": build(t, "country", time.Now(), object{"country_code": text("NL")})}, time.Time{})
-	o := Origin{URL: url + "/dbip-country.mmdb", File: filepath.Join(t.TempDir(), "country.mmdb")}
-	d, _, err := o.Update(t.Context(), time.Now())
-	if err != nil || d.Credit == nil || d.Credit.URL != "https://db-ip.com/" {
+	data, file := build(t, "country", time.Now(), dutch), filepath.Join(t.TempDir(), "country.mmdb")
+	serve(t, map[string][]byte{"/dbip-country.mmdb": data, "/own.mmdb": data}, time.Time{})
+	if d, _, err := (Origin{site + "/dbip-country.mmdb", file}).Update(t.Context(), time.Now()); err != nil || d.Credit == nil || d.Credit.URL != "https://db-ip.com/" {
 		t.Errorf("%+v, %v", d, err)
 	}
-}
-
-func TestUpdaterFetchesMissingDatabases(t *testing.T) {
-	url := origin(t, map[string][]byte{"/x": build(t, "x", time.Now(), object{"country_code": text("NL")})}, time.Time{})
-	path := filepath.Join(t.TempDir(), "country.mmdb")
-	d := Open(Options{Country: path})
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- NewUpdater(nil, d, Origin{File: path}, Origin{URL: url + "/x", File: path}).Serve(ctx) }()
-	for deadline := time.Now().Add(30 * time.Second); d.Lookup(inside).Country != "NL"; time.Sleep(10 * time.Millisecond) {
-		if d.check(); time.Now().After(deadline) {
-			t.Fatal("the new file isn't used")
-		}
-	}
-	cancel()
-	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Error(err)
+	if d, _, err := (Origin{site + "/own.mmdb", file}).Update(t.Context(), time.Now()); err != nil || d.Credit != nil {
+		t.Errorf("from another provider: %+v, %v", d, err)
 	}
 }
 
-func TestFetchRepeatsFailedDownloads(t *testing.T) {
-	country := build(t, "x", time.Now(), object{"country_code": text("NL")})
-	asn := build(t, "x", time.Now(), object{"autonomous_system_number": mmdbtype.Uint32(64500)})
-	var up atomic.Bool
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Path == "/asn":
-			_, _ = w.Write(asn)
-		case up.Load():
-			_, _ = w.Write(country)
-		default:
-			http.Error(w, "maintenance", http.StatusServiceUnavailable)
+func TestUpdaterChecksDailyAndHourlyAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web, path := serve(t, map[string][]byte{}, time.Now()), filepath.Join(t.TempDir(), "country.mmdb")
+		d := Open(Options{Country: path})
+		u := NewUpdater(nil, d, Origin{File: path}, Origin{URL: site + "/x", File: path})
+		ctx, stop := context.WithCancel(t.Context())
+		go u.Serve(ctx)
+		if web.expect(t, 0, "GET /x"); !errors.Is(u.State().Err, ErrStatus) || u.State().File != "" {
+			t.Errorf("after a failure: %+v", u.State())
 		}
-	}))
-	defer server.Close()
-	dir := t.TempDir()
-	from := [2]Origin{{URL: server.URL + "/country", File: filepath.Join(dir, "country.mmdb")}, {URL: server.URL + "/asn", File: filepath.Join(dir, "asn.mmdb")}}
-	d := Open(Options{Country: from[0].File, ASN: from[1].File})
-	u := NewUpdater(nil, d, from[0], from[1])
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- u.Serve(ctx) }()
-	wait := func(what string, ok func() bool) {
-		t.Helper()
-		for deadline := time.Now().Add(30 * time.Second); !ok(); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s: %+v, missing %q", what, u.State(), d.Missing())
-			}
+		u.Fetch()
+		web.expect(t, 0, "GET /x", "GET /x")
+		web.publish("/x", build(t, "x", time.Now(), dutch))
+		web.expect(t, time.Hour-time.Second)
+		if web.expect(t, time.Second, "GET /x"); d.Lookup(inside).Country != "NL" || u.State() != (Download{}) {
+			t.Errorf("after a success: %+v, %+v", d.Lookup(inside), u.State())
 		}
-	}
-	wait("the failed download isn't reported", func() bool { return u.State().Err != nil })
-	if got := u.State(); got.File != "" || !strings.Contains(got.Err.Error(), "country.mmdb") || !slices.Equal(d.Missing(), []string{from[0].File}) {
-		t.Errorf("after one of two failed: %+v, missing %q", got, d.Missing())
-	}
-	up.Store(true)
-	u.Fetch()
-	wait("not fetched", func() bool { return u.State() == Download{} && len(d.Missing()) == 0 })
-	if found := d.Lookup(inside); found.Country != "NL" || found.ASN != 64500 {
-		t.Errorf("%+v", found)
-	}
-	cancel()
-	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
+		web.expect(t, 24*time.Hour-time.Second)
+		web.expect(t, time.Second, "HEAD /x")
+
+		stop()
+		synctest.Wait()
+		go u.Serve(t.Context()) // a node that restarts repeatedly sends no requests
+		web.publish("/x", build(t, "x", time.Now(), object{"country_code": text("DE")}))
+		web.expect(t, 10*time.Minute-time.Second)
+		if web.expect(t, time.Second, "HEAD /x", "GET /x"); d.Lookup(inside).Country != "DE" {
+			t.Errorf("after an update: %+v", d.Lookup(inside))
+		}
+	})
+}
+
+func TestFreeDatabasesAreOnlyFetchedOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const country, asn = "/free/dbip-country-lite-2000-01.mmdb.gz", "/free/dbip-asn-lite-2000-01.mmdb.gz"
+		web := serve(t, map[string][]byte{asn: build(t, "x", time.Now(), object{"asn": text("64500")})}, time.Now())
+		from := [2]Origin{{File: filepath.Join(t.TempDir(), "country.mmdb")}, {File: filepath.Join(t.TempDir(), "asn.mmdb")}}
+		d := Open(Options{Country: from[0].File, ASN: from[1].File})
+		u := NewUpdater(nil, d, from[0], from[1])
+		go u.Serve(t.Context())
+		web.expect(t, 48*time.Hour)
+		u.Fetch()
+		web.expect(t, 0, "GET "+country, "GET /free/dbip-country-lite-1999-12.mmdb.gz", "GET "+asn)
+		web.expect(t, 48*time.Hour)
+		if got := u.State(); got.File != "" || !strings.Contains(fmt.Sprint(got.Err), "country.mmdb") || !slices.Equal(d.Missing(), []string{from[0].File}) {
+			t.Errorf("after one of two failed: %+v, missing %q", got, d.Missing())
+		}
+		web.publish(country, build(t, "x", time.Now(), dutch))
+		u.Fetch()
+		if web.expect(t, 0, "GET "+country); d.Lookup(inside) != (Result{Country: "NL", ASN: 64500}) || u.State() != (Download{}) {
+			t.Errorf("%+v, %+v", d.Lookup(inside), u.State())
+		}
+	})
 }
