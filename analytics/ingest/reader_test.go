@@ -4,13 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
+	"github.com/nats-io/nats.go"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -20,6 +24,7 @@ type fakeStore struct {
 	stored []uint64
 	aside  []uint64
 	writes int
+	offsets map[[16]byte]uint64 // nil: not kept
 	fail   func(write int, messages []store.Message) error
 }
 
@@ -33,6 +38,9 @@ func (s *fakeStore) Write(_ context.Context, messages []store.Message) (store.Re
 	var result store.Result
 	for _, m := range messages {
 		s.stored = append(s.stored, m.Sequence)
+		if s.offsets != nil {
+			s.offsets[m.Incarnation] = m.Sequence
+		}
 		if m.Unreadable != nil {
 			s.aside = append(s.aside, m.Sequence)
 		}
@@ -43,7 +51,9 @@ func (s *fakeStore) Write(_ context.Context, messages []store.Message) (store.Re
 	return result, nil
 }
 
-func (s *fakeStore) Offsets(context.Context, string) (map[[16]byte]uint64, error) { return nil, nil }
+func (s *fakeStore) Offsets(context.Context, string) (map[[16]byte]uint64, error) {
+	return maps.Clone(s.offsets), nil
+}
 
 func batchOf(n int) []received {
 	var batch []received
@@ -176,17 +186,102 @@ func TestFeedDropsEventsForSlowSubscribers(t *testing.T) {
 	}
 }
 
-// While a query takes the memory, only the small write that sets a message aside would succeed.
-func TestLackOfMemorySetsNothingAside(t *testing.T) {
+// While the disk or memory is short, only the small write that sets a message aside would succeed.
+func TestFailuresOfTheStoreSetNothingAside(t *testing.T) {
+	for err, failures := range map[error]int{
+		&duckdb.Error{Type: duckdb.ErrorTypeOutOfMemory}: 20, &duckdb.Error{Type: duckdb.ErrorTypeIO}: 20, &duckdb.Error{Type: duckdb.ErrorTypeTransaction}: 20,
+		errors.New("No space left on device"): 20, store.ErrUnavailable: 20, errInterrupted: 20,
+		errors.New("it may pass"): maxMessageTries - 1,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &fakeStore{fail: func(write int, messages []store.Message) error {
+				if write <= failures && messages[0].Unreadable == nil {
+					return fmt.Errorf("count pulls: %w", err)
+				}
+				return nil
+			}}
+			if failed := New(Options{Store: s}).commit(t.Context(), batchOf(3)); failed != nil || !slices.Equal(s.stored, upTo(3)) || len(s.aside) > 0 {
+				t.Errorf("%#v: %v; stored %v, set aside %v", err, failed, s.stored, s.aside)
+			}
+		})
+	}
+}
+
+func TestOneFailingStreamDoesNotStopTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &fakeStore{fail: func(write int, messages []store.Message) error {
-			if write <= 4*maxMessageTries && messages[0].Unreadable == nil {
-				return fmt.Errorf("count pulls: %w", &duckdb.Error{Type: duckdb.ErrorTypeOutOfMemory, Msg: "failed to allocate"})
+		s := &fakeStore{fail: func(_ int, messages []store.Message) error {
+			if slices.ContainsFunc(messages, func(m store.Message) bool { return m.Sequence == 3 }) {
+				return errors.New("no such value")
 			}
 			return nil
 		}}
-		if err := New(Options{Store: s}).commit(t.Context(), batchOf(3)); err != nil || !slices.Equal(s.stored, upTo(3)) || len(s.aside) > 0 {
-			t.Errorf("%v; stored %v, set aside %v", err, s.stored, s.aside)
+		w := NewWriter(s, nil)
+		go w.Serve(t.Context())
+		results := make(chan error, 5)
+		write := func(ctx context.Context, sequences ...uint64) {
+			for _, sequence := range sequences {
+				go func() { _, err := w.Write(ctx, []store.Message{{Sequence: sequence}}); results <- err }()
+				synctest.Wait()
+			}
+		}
+		expect := func(after time.Duration, writes, stored int) {
+			t.Helper()
+			time.Sleep(after)
+			if synctest.Wait(); s.writes != writes || len(s.stored) != stored {
+				t.Errorf("%d writes stored %v, want %d and %d messages", s.writes, s.stored, writes, stored)
+			}
+		}
+		write(t.Context(), 1, 2)
+		expect(groupWait, 1, 2)
+		write(t.Context(), 3, 4)
+		expect(writeInterval-1, 1, 2)
+		expect(groupWait+1, 4, 3)
+
+		// The store may have been replaced since a reader was stopped.
+		time.Sleep(writeInterval)
+		stopped, stop := context.WithCancel(t.Context())
+		write(stopped, 5)
+		stop()
+		expect(time.Second, 4, 3)
+		failed := 0
+		for range 5 {
+			if <-results != nil {
+				failed++
+			}
+		}
+		if failed != 2 {
+			t.Errorf("%d writes failed, want the third and the fifth", failed)
 		}
 	})
+}
+
+func TestPausesBetweenConnectionsAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts atomic.Int32
+		r := New(Options{Connect: func() (*nats.Conn, error) { attempts.Add(1); return nil, errors.New("refused") }})
+		go r.Serve(t.Context())
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		before := attempts.Load()
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		r.Wake()
+		if synctest.Wait(); attempts.Load() != before+5 || r.Status().Error != "connect: refused" {
+			t.Errorf("%d attempts, want four in a minute and one at once; %+v", attempts.Load()-before, r.Status())
+		}
+	})
+}
+
+func TestTheFeedHasTheFieldsOfReports(t *testing.T) {
+	e := &event.Event{
+		ID: [16]byte{1}, Time: time.Unix(1, 0), Type: "t", Owner: "o", PackageID: "id", Package: "p", Pixel: "x", Version: "v\xff", Platform: "linux",
+		Client: "curl", Country: "DE", Domain: "d", Path: "/", Status: 302, Bot: true,
+	}
+	want := report.Latest{
+		ID: event.FormatID(e.ID), Time: e.Time.UTC(), Type: "t", Owner: "o", PackageID: "id", Package: "p", Pixel: "x", Version: "v\uFFFD", Platform: "linux",
+		Client: "curl", Country: "DE", Domain: "d", Path: "/", Status: 302, Bot: true,
+	}
+	if got := toLatest(&store.Row{Event: e}); got != want {
+		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
 }

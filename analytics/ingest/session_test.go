@@ -1,11 +1,19 @@
 package ingest
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
+	"github.com/nats-io/nats.go"
 
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // segments returns segments for pairs of an incarnation and its first sequence.
@@ -50,6 +58,78 @@ func TestReadingContinuesAfterTheLastStoredMessage(t *testing.T) {
 			if got := locate(test.segments, test.first, ids); got != test.want {
 				t.Errorf("got %+v, want %+v", got, test.want)
 			}
+			if unread := Unread(test.segments, test.first, 12, ids); unread != 13-test.want.next {
+				t.Errorf("%d of 12 messages are unread", unread)
+			}
 		})
+	}
+}
+
+func TestReadersReportGapsAndPositions(t *testing.T) {
+	ctx := t.Context()
+	stream, err := spool.Open(spool.Options{Dir: t.TempDir(), Node: "n1", MinFree: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close(ctx)
+	connect := func() (*nats.Conn, error) { return stream.Connect("test") }
+	conn, err := connect()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	// publish appends some batches, and deletes some of all messages.
+	batches := 0
+	publish := func(n int, payload []byte, deleted ...int) {
+		t.Helper()
+		for range n {
+			batches++
+			_, failed := stream.Append(ctx, fmt.Sprint(batches), payload)
+			err = errors.Join(err, failed)
+		}
+		for _, sequence := range deleted {
+			_, failed := conn.Request("$JS.API.STREAM.MSG.DELETE."+spool.StreamName("n1"), fmt.Appendf(nil, `{"seq":%d}`, sequence), time.Minute)
+			err = errors.Join(err, failed)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := &fakeStore{offsets: map[[16]byte]uint64{}}
+	var feed Feed
+	events, _ := feed.Subscribe()
+	// read runs a new reader until the stream's owner knows that it has everything.
+	read := func() (gaps []Gap, status Status) {
+		t.Helper()
+		refusal := errors.New("the disk is full") // nothing may be skipped without a record
+		w := NewWriter(s, nil)
+		r := New(Options{Node: "n1", Stream: spool.StreamName("n1"), Connect: connect, Reader: "r", Writer: w, Feed: &feed, Gap: func(g Gap) (err error) {
+			if err, refusal = refusal, nil; err == nil && !slices.Contains(gaps, g) {
+				gaps = append(gaps, g)
+			}
+			return err
+		}})
+		ctx, stop := context.WithTimeout(ctx, 2*time.Minute)
+		var running sync.WaitGroup
+		running.Go(func() { w.Serve(ctx) })
+		running.Go(func() { r.Serve(ctx) })
+		for stream.Pending() > 0 && pause(ctx, 5*time.Millisecond, nil) {
+		}
+		stop()
+		running.Wait()
+		return gaps, r.Status()
+	}
+	batch := event.AppendPacked(nil, event.AppendBatch(nil, []*event.Event{{Path: "/a"}}))
+	publish(3, batch, 1)
+	publish(1, []byte("damaged"))
+	if gaps, st := read(); !slices.Equal(gaps, []Gap{{"n1", 1, 2, true}}) || st.Events != 2 || st.Unreadable != 1 || st.Lost != 0 || len(events) != 2 {
+		t.Errorf("gaps %v, status %+v, %d events in the feed", gaps, st, len(events))
+	}
+	publish(5, batch, 2, 3, 4, 5, 7, 8)
+	if gaps, st := read(); !slices.Equal(gaps, []Gap{{"n1", 5, 6, false}, {"n1", 7, 9, false}}) || st.Events != 2 || st.Lost != 3 || st.Sequence != 9 {
+		t.Errorf("after a restart: gaps %v, status %+v", gaps, st)
+	}
+	if !slices.Equal(s.stored, []uint64{2, 3, 4, 6, 9}) || !slices.Equal(s.aside, []uint64{4}) || stream.Pending() > 0 {
+		t.Errorf("stored %v, set aside %v, %d pending", s.stored, s.aside, stream.Pending())
 	}
 }
