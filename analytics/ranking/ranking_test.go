@@ -1,0 +1,122 @@
+package ranking
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+var (
+	now = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC) // Wednesday
+
+	cli     = &catalog.Package{ID: "cli", Owner: "acme", Name: "Rocket", Type: catalog.File, Withdrawn: []catalog.Withdrawal{{Version: "3.0"}}}
+	signups = &catalog.Package{ID: "signups", Owner: "acme", Name: "signups", Type: catalog.Event}
+	shared  = &catalog.Package{ID: "shared", Owner: "orbit", Name: "moon", Type: catalog.Docker}
+	unused  = &catalog.Package{ID: "unused", Owner: "acme", Name: "unused", Type: catalog.File}
+)
+
+// reader returns a reader for the last seven days of acme.
+func reader(t *testing.T) Reader {
+	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close(context.Background()) })
+	var events []*event.Event
+	add := func(p *catalog.Package, ago, n int, version, sender string) {
+		for range n {
+			events = append(events, &event.Event{
+				Time: now.AddDate(0, 0, -ago), Type: event.BinaryDownload, Owner: p.Owner, PackageID: p.ID, PackageType: string(p.Type), Version: version, Sender: sender, Countable: true,
+			})
+		}
+	}
+	add(cli, 30, 2, "1.9", "")
+	add(cli, 10, 3, "1.10", "")
+	add(cli, 1, 1, "9.9", event.Person) // a typing error
+	add(cli, 1, 2, "3.0", "")
+	add(cli, 1, 2, "4.0-alpine", "")
+	add(signups, 1, 2, "1.0", event.Person)
+	add(shared, 10, 20, "latest", "")
+	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Sequence: 1, Events: events}}); err != nil {
+		t.Fatal(err)
+	}
+	return Reader{
+		Reports: report.New(s), Now: now, Query: report.Query{Owner: "acme", From: now.AddDate(0, 0, -7), To: now, Measure: report.Downloads},
+		Earlier: func(_ context.Context, q report.Query) (report.Query, bool, error) {
+			q.From, q.To = q.From.AddDate(0, 0, -7), q.From
+			return q, true, nil
+		},
+	}
+}
+
+func TestRows(t *testing.T) {
+	r, packages := reader(t), slices.Values([]*catalog.Package{cli, signups, shared, unused})
+	rows, compared, err := r.Count(t.Context(), packages)
+	if err = errors.Join(err, r.Describe(t.Context(), slices.Collect(maps.Values(rows)))); err != nil || !compared {
+		t.Fatal(compared, err)
+	}
+	got := map[string]string{}
+	for id, row := range rows {
+		got[id] = fmt.Sprintf("%d after %d, %d by people, %v, %q since %s", row.Count, row.Before, row.People, row.Weeks, row.Version, row.Released.Format(time.DateOnly))
+	}
+	if want := map[string]string{
+		"cli":     `5 after 3, 1 by people, [0 0 0 0 0 0 0 0 0 2 0 3 0], "1.10" since 2026-11-15`,
+		"signups": `2 after 0, 2 by people, [], "1.0" since 0001-01-01`,
+		"shared":  `0 after 20, 0 by people, [0 0 0 0 0 0 0 0 0 0 0 20 0], "" since 0001-01-01`,
+	}; !maps.Equal(got, want) {
+		t.Errorf("got  %q\nwant %q", got, want)
+	}
+
+	broken := errors.New("broken")
+	for earlier, want := range map[error]error{nil: nil, report.ErrExpired: nil, broken: broken} {
+		r.Earlier = func(_ context.Context, q report.Query) (report.Query, bool, error) { return q, false, earlier }
+		if rows, compared, err := r.Count(t.Context(), packages); !errors.Is(err, want) || compared || err == nil && len(rows) != 2 {
+			t.Errorf("without an earlier period (%v): %d rows, compared: %v, %v", earlier, len(rows), compared, err)
+		}
+	}
+}
+
+func TestBusiest(t *testing.T) {
+	objects, reports := catalog.NewStore(), reader(t).Reports
+	for _, owner := range []string{"acme", "orbit", "new", "empty"} {
+		ops := []catalog.Op{{Organization: &catalog.Organization{ID: owner, Name: owner}}}
+		if owner != "empty" {
+			ops = append(ops, catalog.Op{Package: &catalog.Package{ID: "p-" + owner, Owner: owner, Name: owner, Type: catalog.Event}})
+		}
+		if result, _ := objects.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, ops...)); result.Err() != nil {
+			t.Fatal(result.Err())
+		}
+	}
+	for owners, want := range map[string]string{"empty acme orbit new": "orbit", "empty new": "new", "empty": "empty"} {
+		if got := Busiest(t.Context(), reports, objects.View(), strings.Fields(owners), now); got != want {
+			t.Errorf("of %s: %s, want %s", owners, got, want)
+		}
+	}
+}
+
+func TestSort(t *testing.T) {
+	for by, want := range map[string]string{"": "cli shared signups", "change": "signups cli shared", "name": "shared cli signups", "-name": "signups cli shared"} {
+		rows := []*Row{{Package: signups, Count: 3}, {Package: cli, Count: 9, Before: 8}, {Package: shared, Count: 5, Before: 50}}
+		if Sort(rows, by); rows[0].Package.ID+" "+rows[1].Package.ID+" "+rows[2].Package.ID != want {
+			t.Errorf("by %q: %s and %s are first, want %s", by, rows[0].Package.ID, rows[1].Package.ID, want)
+		}
+	}
+}
+
+func TestMatcher(t *testing.T) {
+	for search, want := range map[string]bool{"": true, "ROCK": true, "acm rock": true, "me/ro": true, "file": true, "rocket orbit": false, "fil": false} {
+		if got := Matcher(search)(cli); got != want {
+			t.Errorf("%q: %v", search, got)
+		}
+	}
+}
