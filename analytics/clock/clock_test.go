@@ -74,7 +74,7 @@ func TestTimeOfOtherNodesIsUsedIfItIsEarlier(t *testing.T) {
 		}})
 		ctx, cancel := context.WithCancel(t.Context())
 		go g.Serve(ctx) //nolint:errcheck // it ends with ctx
-		for _, c := range []struct{ off, ahead time.Duration }{{year, year}, {-year, 0}, {0, 0}} {
+		for _, c := range []struct{ off, ahead time.Duration }{{year, year}, {-year, 0}, {time.Hour + 1, time.Hour + 1}, {time.Hour, 0}} {
 			off <- c.off
 			time.Sleep(2 * checkInterval)
 			now := time.Now().Add(c.ahead)
@@ -106,6 +106,21 @@ func TestNoDayEndsSoonAfterAStep(t *testing.T) {
 			if now, err := g.settledAfter(c.running, c.now); errors.Is(err, ErrDoubt) != c.doubt || !now.Equal(c.now) || g.Doubt() != nil {
 				t.Errorf("step %v, after %v at %v: %v, %v; want doubt %v", step, c.running, c.now, now, err, c.doubt)
 			}
+		}
+	}
+}
+
+func TestNodesMayBeOffForTwoDays(t *testing.T) {
+	for off, doubt := range map[time.Duration]bool{50 * time.Hour: false, 51 * time.Hour: true} {
+		file := filepath.Join(t.TempDir(), "clock.json")
+		g := Open(Options{File: file, Last: noon})
+		for _, running := range []time.Duration{0, 100 * time.Hour} {
+			if _, err := g.after(running, noon.Add(running)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := Open(Options{File: file}).Time(noon.Add(100*time.Hour + off)); (err != nil) != doubt {
+			t.Errorf("off for %v: %v", off, err)
 		}
 	}
 }
