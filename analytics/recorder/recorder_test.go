@@ -1,10 +1,13 @@
 package recorder
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -103,13 +106,13 @@ func (s *fakeSpool) paths() map[string]int {
 	return paths
 }
 
-func start(t *testing.T, r *Recorder) {
-	t.Helper()
-	super := suture.New("test", suture.Spec{EventHook: func(suture.Event) {}})
+// started returns a recorder that runs under a supervisor until the test ends.
+func started(t *testing.T, o Options) *Recorder {
+	r, super := New(o), suture.New("test", suture.Spec{EventHook: func(suture.Event) {}})
 	super.Add(r)
-	ctx, cancel := context.WithCancel(context.Background())
-	done := super.ServeBackground(ctx)
-	t.Cleanup(func() { cancel(); <-done })
+	done := super.ServeBackground(t.Context())
+	t.Cleanup(func() { <-done })
+	return r
 }
 
 func eventAt(path string) *event.Event { return &event.Event{Path: path} }
@@ -123,8 +126,7 @@ func record(r *Recorder, n int) {
 func TestRecordedEventsAreAppendedTogetherAfterADelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
-		r := New(Options{Spool: spool, Node: "n1", Region: "eu"})
-		start(t, r)
+		r := started(t, Options{Spool: spool, Node: "n1", Region: "eu"})
 		record(r, 3)
 		time.Sleep(4 * time.Millisecond)
 		synctest.Wait()
@@ -149,8 +151,7 @@ func TestRecordedEventsAreAppendedTogetherAfterADelay(t *testing.T) {
 func TestFullBatchesAreAppendedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
-		r := New(Options{Spool: spool})
-		start(t, r)
+		r := started(t, Options{Spool: spool})
 		record(r, 256+10)
 		synctest.Wait()
 		if got := spool.sizes(); !slices.Equal(got, []int{256}) {
@@ -168,8 +169,7 @@ func TestConcurrentStoreCallsShareABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		spool := &fakeSpool{before: func(int) error { <-gate; return nil }}
-		r := New(Options{Spool: spool})
-		start(t, r)
+		r := started(t, Options{Spool: spool})
 		results := make(chan error, 21)
 		store := func() { results <- r.Store(t.Context(), []*event.Event{eventAt("x")}) }
 		go store()
@@ -196,8 +196,7 @@ func TestConcurrentStoreCallsShareABatch(t *testing.T) {
 func TestStoreCallsShareMessagesOnAFastSpool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{before: func(int) error { time.Sleep(100 * time.Microsecond); return nil }}
-		r := New(Options{Spool: spool})
-		start(t, r)
+		r := started(t, Options{Spool: spool})
 		var callers sync.WaitGroup
 		for range 200 { // within 10 ms
 			callers.Go(func() {
@@ -217,8 +216,7 @@ func TestStoreCallsShareMessagesOnAFastSpool(t *testing.T) {
 func TestStoreSplitsLargeBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
-		r := New(Options{Spool: spool})
-		start(t, r)
+		r := started(t, Options{Spool: spool})
 		events := make([]*event.Event, 1000)
 		for i := range events {
 			events[i] = eventAt(fmt.Sprint(i))
@@ -229,9 +227,14 @@ func TestStoreSplitsLargeBatches(t *testing.T) {
 		if got := len(spool.paths()); got != 1000 {
 			t.Errorf("%d events stored, batches of %v", got, spool.sizes())
 		}
-		huge := eventAt(string(make([]byte, event.MaxString)))
-		if err := r.Store(t.Context(), []*event.Event{huge, huge, huge}); err != nil {
+		// Servers limit the size of messages.
+		huge, before := eventAt(strings.Repeat("x", event.MaxString)), len(spool.sizes())
+		huge.Page, huge.Referer, huge.UserAgent = huge.Path, huge.Path, huge.Path
+		if err := r.Store(t.Context(), slices.Repeat([]*event.Event{huge}, 200)); err != nil || len(spool.paths()) != 1001 {
 			t.Error(err)
+		}
+		if size := spool.sizes()[before] * len(event.AppendEvent(nil, huge)); size > 1<<20 || slices.Max(spool.sizes()) != 256 {
+			t.Errorf("a batch of %d bytes; batches of %v", size, spool.sizes())
 		}
 	})
 }
@@ -240,11 +243,10 @@ func TestFullQueueDropsRecordsWhileStoreWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		spool := &fakeSpool{before: func(int) error { <-gate; return nil }}
-		r := New(Options{Spool: spool, MaxBytes: 1000, AppendTimeout: time.Hour})
-		start(t, r)
+		r := started(t, Options{Spool: spool, MaxBytes: 1000, AppendTimeout: time.Hour})
 		record(r, 100)
 		got := r.Stats()
-		if got.Dropped == 0 || got.Waiting == 0 || got.Dropped+int64(got.Waiting) != 100 {
+		if got.Dropped == 0 || got.Waiting == 0 || got.Dropped+int64(got.Waiting) != 100 || !r.LastDrop().Equal(time.Now()) {
 			t.Fatalf("stats %+v", got)
 		}
 		begun := time.Now()
@@ -286,8 +288,7 @@ func TestRetriesKeepTheBatchID(t *testing.T) {
 			}
 			return nil
 		}}
-		r := New(Options{Spool: spool})
-		start(t, r)
+		r := started(t, Options{Spool: spool})
 		if err := r.Store(t.Context(), []*event.Event{eventAt("x")}); err != nil {
 			t.Error(err)
 		}
@@ -307,8 +308,7 @@ func TestUnwritableSpoolFailsStoreAndKeepsRecords(t *testing.T) {
 			}
 			return spool.Writable()
 		}
-		r := New(Options{Spool: spool})
-		start(t, r)
+		r := started(t, Options{Spool: spool})
 		record(r, 3)
 		if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); !errors.Is(err, event.ErrUnavailable) || !errors.Is(err, broken) {
 			t.Errorf("waiting caller: %v", err)
@@ -330,19 +330,64 @@ func TestUnwritableSpoolFailsStoreAndKeepsRecords(t *testing.T) {
 	})
 }
 
+func TestCallersGetAnErrorAfterThreeAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		spool := &fakeSpool{before: func(int) error { return errors.New("no answer") }}
+		if err := started(t, Options{Spool: spool}).Store(t.Context(), []*event.Event{eventAt("x")}); !errors.Is(err, event.ErrUnavailable) || spool.attempts != 3 {
+			t.Errorf("%v after %d attempts", err, spool.attempts)
+		}
+	})
+}
+
+// A node that leaves its cluster acknowledges nothing more, but must store what it has.
+func TestRefusalsLastUntilAllHaveEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		spool := &fakeSpool{}
+		r := started(t, Options{Spool: spool})
+		for _, resume := range []func(){r.Refuse(), r.Refuse()} {
+			r.Record(eventAt("recorded"))
+			if err := r.Store(t.Context(), []*event.Event{eventAt("refused")}); !errors.Is(err, event.ErrUnavailable) || r.Flush(t.Context()) != nil {
+				t.Errorf("got %v, or Flush failed", err)
+			}
+			resume()
+		}
+		if err := r.Store(t.Context(), []*event.Event{eventAt("stored")}); err != nil || fmt.Sprint(spool.paths()) != "map[recorded:2 stored:1]" {
+			t.Errorf("%v, stored %v", err, spool.paths())
+		}
+	})
+}
+
+// Of two imported events with the same unique ID, the one with the later ID counts, whatever their times.
+func TestImportsKeepTheirFieldsAndGetIDsOfNow(t *testing.T) {
+	e := &event.Event{Time: time.Unix(1e9, 0), Node: "imported", Region: "us"}
+	before := event.NewID(time.Now().Add(-time.Second))
+	New(Options{Node: "n1", Region: "eu"}).Record(e)
+	if e.Time.Unix() != 1e9 || e.Node != "imported" || e.Region != "us" || bytes.Compare(e.ID[:], before[:]) < 0 {
+		t.Errorf("got %+v", e)
+	}
+}
+
+func TestEventsHaveOnlyFieldsThatAllMembersKnow(t *testing.T) {
+	e := &event.Event{ID: [16]byte{1}, Time: time.Now(), Sender: event.Person, NetworkOwner: "DFN", Uncounted: event.Head}
+	whole, want := *e, *e
+	want.Restrict(1)
+	if New(Options{Format: func() int { return 1 }}).Record(e); !reflect.DeepEqual(*e, want) || reflect.DeepEqual(*e, whole) {
+		t.Errorf("got %+v, want %+v", e, want)
+	}
+}
+
 func TestPanicsInServeLoseNoEvents(t *testing.T) {
 	for _, step := range []string{"append", "appended"} {
 		t.Run("at "+step, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				spool := &fakeSpool{}
 				panics := 2
-				r := New(Options{Spool: spool, Fault: func(at string) {
+				r := started(t, Options{Spool: spool, Fault: func(at string) {
 					if at == step && panics > 0 {
 						panics--
 						panic("test")
 					}
 				}})
-				start(t, r)
 				record(r, 10)
 				if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); err != nil {
 					t.Error(err)
@@ -364,8 +409,7 @@ func TestBatchIsDroppedAfterRepeatedPanics(t *testing.T) {
 			}
 			return nil
 		}}
-		r := New(Options{Spool: spool})
-		start(t, r)
+		r := started(t, Options{Spool: spool})
 		record(r, 2)
 		if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); !errors.Is(err, event.ErrUnavailable) {
 			t.Errorf("got %v", err)
@@ -373,7 +417,7 @@ func TestBatchIsDroppedAfterRepeatedPanics(t *testing.T) {
 		if err := r.Store(t.Context(), []*event.Event{eventAt("next")}); err != nil {
 			t.Error(err)
 		}
-		if got := r.Stats(); got != (Stats{Recorded: 1, Dropped: 2}) {
+		if got := r.Stats(); got != (Stats{Recorded: 1, Dropped: 2}) || r.LastDrop().IsZero() {
 			t.Errorf("stats %+v", got)
 		}
 	})
@@ -383,8 +427,7 @@ func TestRecordDoesNotWaitForAStalledServe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		spool := &fakeSpool{}
-		r := New(Options{Spool: spool, Fault: func(string) { <-gate }})
-		start(t, r)
+		r := started(t, Options{Spool: spool, Fault: func(string) { <-gate }})
 		begun := time.Now()
 		record(r, 1000)
 		synctest.Wait()
@@ -408,7 +451,7 @@ func TestFlushStoresAllEvents(t *testing.T) {
 				spool := &fakeSpool{}
 				r := New(Options{Spool: spool})
 				if running {
-					start(t, r)
+					r = started(t, r.opts)
 				}
 				record(r, 600)
 				if err := r.Flush(t.Context()); err != nil {
@@ -493,8 +536,7 @@ func TestAcknowledgedEventsAreStoredOnce(t *testing.T) {
 				}
 				return nil
 			}
-			r := New(Options{Spool: spool, MaxBatch: 4, MaxBytes: 4000})
-			start(t, r)
+			r := started(t, Options{Spool: spool, MaxBatch: 4, MaxBytes: 4000})
 			var mu sync.Mutex
 			acked, attempted := map[string]bool{}, map[string]bool{}
 			var wg sync.WaitGroup
