@@ -24,7 +24,7 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 	}
 	t.Cleanup(func() { s.Close(context.Background()) })
 	var events []*event.Event
-	for i := range 200 {
+	for i := range 201 {
 		e := download(first.Add(time.Duration(i)*107*time.Minute), "acme", fmt.Sprintf("p%d", i%2))
 		e.Version, e.Country, e.SourceID = fmt.Sprintf("1.%d", i%3), []string{"DE", ""}[i%2], [16]byte{byte(i % 50), 1}
 		if i%5 == 0 {
@@ -32,6 +32,9 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 		}
 		if i%7 == 0 {
 			e.Type, e.PackageID, e.Package, e.PixelID, e.Pixel = event.PixelFetch, "", "", "x1", "x1"
+		}
+		if i == 200 {
+			e.Time, e.Bot = first.AddDate(0, 0, 2), true
 		}
 		events = append(events, e)
 	}
@@ -48,12 +51,18 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 		Kind: Aggregates, Format: NDJSON, Owner: "acme", Scope: Packages, From: first, To: day.AddDate(0, 1, 0),
 		Rollups: Rollups(), Breakdowns: []Breakdown{ByTotal, ByCountry, ByVersion, ByCompany},
 	}
+	part := aggregates
+	part.From, part.To, part.Rollups, part.Breakdowns = first.AddDate(0, 0, 2), first.AddDate(0, 0, 4), []Rollup{Monthly}, []Breakdown{ByTotal}
+	partBefore := write(t, x, part)
 	companies := Query{Kind: Companies, Format: NDJSON, Owner: "acme"}
 	aggregatesBefore, companiesBefore := write(t, x, aggregates), write(t, x, companies)
 	if days, err := s.Expire(t.Context(), now); err != nil || days != 10 {
 		t.Fatalf("%d days expired, %v", days, err)
 	}
 
+	if got := write(t, x, part); got != partBefore || got == "" {
+		t.Errorf("two expired days: %s, want %s", got, partBefore)
+	}
 	before, after := strings.Split(aggregatesBefore, "\n"), strings.Split(write(t, x, aggregates), "\n")
 	if len(before) != len(after) || len(before) < 50 {
 		t.Fatalf("%d lines, want %d", len(after), len(before))

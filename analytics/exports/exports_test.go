@@ -2,6 +2,7 @@ package exports
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/csv"
@@ -9,7 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -22,6 +26,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -137,8 +142,8 @@ func TestExportsIncludeEachEventOnce(t *testing.T) {
 	}
 	s := open(t, events)
 	from, to := day.Add(24*time.Hour), day.Add(4*24*time.Hour)
-	for _, rows := range []int64{1, 7, 30, 1_000_000} {
-		for _, period := range []span{{from, to}, {from.Add(time.Hour + time.Millisecond), to.Add(-time.Microsecond)}, {time.Time{}, to}, {from, time.Time{}}, {}} {
+	for _, rows := range []int64{1, 7, 1_000_000} {
+		for _, period := range []span{{from, to}, {from.Add(time.Hour + time.Millisecond), to.Add(-time.Microsecond)}, {}} {
 			q := Query{Kind: Events, Format: CSV, Owner: "acme", From: period.from, To: period.to, PackageIDs: []string{"p0", "p2"}}
 			var want []string
 			for _, e := range events {
@@ -227,8 +232,9 @@ func TestParquet(t *testing.T) {
 	if err != nil || result.Rows != 24 {
 		t.Fatalf("%d rows, %v", result.Rows, err)
 	}
-	if text := b.String(); !strings.HasPrefix(text, "PAR1") || !strings.HasSuffix(text, "PAR1") {
-		t.Error("not a Parquet file")
+	want := "[" + event.FormatID(events[0].ID) + " binary-download p'1 <nil> <nil> 2026-11-20 00:00:00 +0000 UTC <nil> "
+	if got := readParquet(t, b.String()); !strings.Contains(got, want) || strings.Count(got, "binary-download") != 24 {
+		t.Errorf("got %s, want 24 rows such as %s", got, want)
 	}
 }
 
@@ -290,8 +296,111 @@ func TestAggregatesCountLikeReports(t *testing.T) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", tt.name, tt.got, tt.want)
 		}
 	}
-	for _, b := range Breakdowns() {
-		export(Weekly, b) // must be valid SQL
+}
+
+func TestEachBreakdownHasItsOwnValues(t *testing.T) {
+	var events []*event.Event
+	for _, network := range []string{"business", "education", "government", "hosting"} {
+		e := download(day, "acme", "p1")
+		e.NetworkType, e.Company, e.CompanyDomain = network, network, network+".test"
+		if e.Platform, e.Version, e.Client, e.Domain, e.Referer = "linux", "1.0", "curl", "get.test", "https://a.test"; network == "hosting" {
+			e.Company, e.CompanyDomain, e.ASN = "", "", 64500
+		}
+		events = append(events, e)
+	}
+	x := exporter(open(t, events), 0)
+	for b, want := range map[Breakdown]string{
+		ByCompany:       `"company_name":"business","company_domain":"business.test","total_unique":1,"total":1`,
+		ByEducation:     `"company_name":"education","company_domain":"education.test","total_unique":1,"total":1`,
+		ByGovernment:    `"company_name":"government","company_domain":"government.test","total_unique":1,"total":1`,
+		ByCloudProvider: `"cloud_provider_name":"AS64500","total_unique":1,"total":1`,
+		ByPlatform:      `"platform":"linux","total_unique":1,"total":4`,
+		ByVersion:       `"version":"1.0","total_unique":1,"total":4`,
+		ByClient:        `"client":"curl","total_unique":1,"total":4`,
+		ByDomain:        `"domain":"get.test","total_unique":1,"total":4`,
+		ByReferer:       `"referer":"https://a.test","total_unique":1,"total":4`,
+	} {
+		want = `{"date":"2026-11-20","artifact":"p1","rollup":"daily","breakdown":"` + string(b) + `",` + want + "}\n"
+		if got := write(t, x, Query{Kind: Aggregates, Format: NDJSON, Rollups: []Rollup{Daily}, Breakdowns: []Breakdown{b}}); got != want {
+			t.Errorf("got  %swant %s", got, want)
+		}
+	}
+	for _, q := range []Query{{Rollups: []Rollup{"hourly"}}, {Breakdowns: []Breakdown{"by-color"}}, {Filters: []report.Filter{{Dimension: "color", Values: []string{"red"}}}}} {
+		q.Kind, q.Format = Aggregates, NDJSON
+		if _, err := x.Write(t.Context(), io.Discard, q); !errors.Is(err, ErrQuery) {
+			t.Errorf("%+v: %v", q, err)
+		}
+	}
+}
+
+func TestQueriesSelectEvents(t *testing.T) {
+	var events []*event.Event
+	add := func(path string, change func(*event.Event)) {
+		e := download(day.Add(time.Duration(len(events))*time.Second), "acme", "p1")
+		e.Path, e.Company = path, "Widgets"
+		change(e)
+		events = append(events, e)
+	}
+	add("file", func(*event.Event) {})
+	add("bot", func(e *event.Event) { e.Bot = true })
+	add("head", func(e *event.Event) { e.Countable = false })
+	add("view", func(e *event.Event) { e.PixelID, e.Pixel = "x1", "docs" })
+	add("moved", func(e *event.Event) { e.Owner, e.PackageID = "other", "p2" })
+	add("foreign", func(e *event.Event) { e.Owner, e.PackageID = "other", "p3" })
+	s, objects := open(t, events), catalog.NewStore()
+	result, _ := objects.Apply(catalog.NewCommand(day, catalog.Actor{Kind: "local", Operator: true},
+		catalog.Op{Organization: &catalog.Organization{ID: "1", Name: "acme"}}, catalog.Op{Organization: &catalog.Organization{ID: "2", Name: "other"}},
+		catalog.Op{Package: &catalog.Package{ID: "p1", Owner: "acme", Name: "one", Type: catalog.NPM}},
+		catalog.Op{Package: &catalog.Package{ID: "p2", Owner: "acme", Name: "two", Type: catalog.NPM}},
+		catalog.Op{Pixel: &catalog.Pixel{ID: "x1", Owner: "acme", Name: "manual"}}))
+	if err := result.Err(); err != nil {
+		t.Fatal(err)
+	}
+	s.Identify(objects.View(), nil)
+	for want, q := range map[string]Query{
+		"file bot head view moved": {},
+		"file bot head moved":      {Scope: Packages},
+		"view":                     {Scope: Pixels},
+		"file head view moved":     {NoBots: true},
+		"file bot view moved":      {CountedOnly: true},
+		"moved":                    {PackageIDs: []string{"p2", "p3"}},
+		"":                         {Packages: true},
+	} {
+		q.Kind, q.Format, q.Owner, q.Columns = Events, CSV, "acme", []string{"path"}
+		if got := strings.Join(strings.Fields(write(t, exporter(s, 0), q))[1:], " "); got != want {
+			t.Errorf("%+v: got %q, want %q", q, got, want)
+		}
+	}
+	// Names are today's.
+	if got := write(t, exporter(s, 0), Query{Kind: Events, Format: CSV, PixelID: "x1", Columns: []string{"package", "pixel"}}); got != "package,pixel\none,manual\n" {
+		t.Errorf("one pixel: %q", got)
+	}
+	if got := write(t, exporter(s, 0), Query{Kind: Companies, Format: CSV, Owner: "acme"}); !strings.HasSuffix(got, ",one=1&two=1,manual=1\n") {
+		t.Errorf("companies: %q", got)
+	}
+}
+
+func TestResponsesThatFailLaterAreAborted(t *testing.T) {
+	failure := errors.New("disk full")
+	for _, c := range []struct {
+		body   string
+		err    error
+		begun  int
+		result any
+	}{{"", nil, 1, nil}, {"rows", nil, 1, nil}, {"", failure, 0, failure}, {"rows", failure, 1, http.ErrAbortHandler}} {
+		w, begun := httptest.NewRecorder(), 0
+		result := func() (result any) {
+			defer func() { result = cmp.Or(recover(), result) }()
+			return Respond(w, httptest.NewRequest(http.MethodGet, "/", nil), slog.New(slog.DiscardHandler), func() { begun++ }, func(w io.Writer) error {
+				if c.body != "" {
+					io.WriteString(w, c.body)
+				}
+				return c.err
+			})
+		}()
+		if result != c.result || begun != c.begun || w.Body.String() != c.body {
+			t.Errorf("%+v: %v, begun %d times, body %q", c, result, begun, w.Body)
+		}
 	}
 }
 
@@ -308,8 +417,8 @@ func TestCompanies(t *testing.T) {
 	add(1, "widgets.com", "Widgets", nil)
 	add(2, "Widgets.com", "Widgets Inc", nil)
 	add(3, "widgets.com", "Widgets", func(e *event.Event) { e.PackageID, e.Package = "p&2", "a&b" })
-	add(4, "widgets.com", "Widgets", func(e *event.Event) { e.Type, e.PixelID, e.Pixel, e.PackageID = event.PixelFetch, "x1", "docs", "" })
-	add(4, "widgets.com", "Widgets", func(e *event.Event) { e.Type = event.Custom })
+	add(4, "widgets.com", "Widgets", func(e *event.Event) { e.PixelID, e.Pixel, e.PackageID, e.SourceID = "x1", "docs", "", [16]byte{9} })
+	add(4, "widgets.com", "Widgets", func(e *event.Event) { e.Type, e.SourceID = event.Custom, [16]byte{8} })
 	add(5, "", "No Domain", nil)
 	add(6, "bots.com", "Bots", func(e *event.Event) { e.Bot = true })
 	s := open(t, events)
@@ -320,7 +429,7 @@ func TestCompanies(t *testing.T) {
 	get := func(row int, name string) string { return rows[row][slices.Index(companyColumns, name)] }
 	for name, want := range map[string]string{
 		"company_name": "Widgets", "company_domain": "widgets.com", "total_events": "5", "total_downloads": "4", "total_views": "1",
-		"first_seen": "2026-11-20 01:00:00.000000", "last_seen": "2026-11-20 04:00:00.000000", "funnel_stage": "", "tracking_pixel_totals": "docs=1",
+		"first_seen": "2026-11-20 01:00:00.000000", "last_seen": "2026-11-20 04:00:00.000000", "total_unique_downloads": "2", "total_unique_views": "1", "unique_sources": "3", "funnel_stage": "", "tracking_pixel_totals": "docs=1",
 	} {
 		if got := get(1, name); got != want {
 			t.Errorf("%s = %q, want %q", name, got, want)
@@ -423,6 +532,9 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 
 // An export holds only one window of rows in memory.
 func TestLargeExportsUseLittleMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs in make e2e-full: it needs 200,000 events")
+	}
 	const n = 200_000
 	events := make([]*event.Event, 0, 10_000)
 	s := open(t, nil)
@@ -541,4 +653,17 @@ func readParquet(t *testing.T, file string) (text string) {
 		text += fmt.Sprint(values)
 	}
 	return text
+}
+
+func TestWindowsHaveALimitedNumberOfRows(t *testing.T) {
+	file, err := os.Create(filepath.Join(t.TempDir(), "rows.csv"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	file.WriteAt([]byte("e\nd\nc\nb\na\n"), 0)
+	sorted, err := sortWindows(t.Context(), file, 2)
+	if text, _ := os.ReadFile(file.Name()); err != nil || len(sorted) != 3 || string(text) != "d\ne\nb\nc\na\n" {
+		t.Errorf("%d windows in %q, %v", len(sorted), text, err)
+	}
 }

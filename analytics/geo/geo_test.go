@@ -60,7 +60,7 @@ func write(t testing.TB, path string, data []byte) string {
 
 var (
 	inside = netip.MustParseAddr("198.51.100.7")
-	dutch = object{"country_code": text("NL")}
+	dutch  = object{"country_code": text("NL")}
 )
 
 func TestLookupReadsKnownFormats(t *testing.T) {
@@ -244,11 +244,12 @@ func TestTwoFilesAreCombined(t *testing.T) {
 		want           Result
 	}{
 		"each has priority for its subject": {
-			object{"country_code": text("NL"), "asn": text("AS1"), "as_name": text("One"), "as_domain": text("one.example")}, both,
+			object{"country_code": text("NL"), "asn": text("AS1"), "as_name": text("One"), "as_domain": text("one.example")},
+			both,
 			Result{Country: "NL", ASN: 2, Organization: "Two"},
 		},
-		"a city in the same country":  {object{"country_code": text("DE")}, both, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
-		"a network only in the first": {both, dutch, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
+		"a city in the same country":   {object{"country_code": text("DE")}, both, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
+		"a network only in the first":  {both, dutch, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
 		"a country only in the second": {object{"asn": text("AS1")}, dutch, Result{Country: "NL", ASN: 1}},
 	} {
 		dir := t.TempDir()

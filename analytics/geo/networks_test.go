@@ -55,7 +55,7 @@ func TestNetwork(t *testing.T) {
 		"a business in the database":        {Result{ASN: 1, Organization: "Acme", Domain: "acme.example", UserType: "business"}, Business, "Acme", "acme.example", "high"},
 		"a home connection":                 {Result{ASN: 1, Organization: "Acme", UserType: "residential"}, ISP, "", "", ""},
 		"the database contradicts the list": {Result{ASN: 16509, Organization: "Acme", UserType: "business"}, Business, "Acme", "", "high"},
-		"an authority in the database": {Result{Organization: "Navy", UserType: "military"}, Government, "Navy", "", "high"},
+		"an authority in the database":      {Result{Organization: "Navy", UserType: "military"}, Government, "Navy", "", "high"},
 		"a type without a meaning":          {Result{ASN: 16509, UserType: "traveler"}, "", "", "", ""},
 	}
 	for name, tt := range tests {

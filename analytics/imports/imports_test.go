@@ -406,16 +406,16 @@ func TestOversizedBodiesAreBounded(t *testing.T) {
 		events      int
 		problem     string
 	}{
-		"the longest line":                    {"", endless[:MaxRecord-1], 2, ""},
-		"a longer line":                       {"", endless[:MaxRecord], 1, "1 error: the line" + long},
-		"a line of 40 MB":                     {"", endless[:40<<20], 1, "1 error: the line" + long},
-		"an endless line":                     {"", endless, 0, "1 error: the line" + long},
-		"many line breaks":                    {"", strings.Repeat("\n", 1<<20), 1, ""},
-		"the longest row":                     {"head\n", endless[:MaxRecord], 2, ""},
-		"a row of 40 MB":                      {"head\n", endless[:40<<20], 1, "2 error: the row" + long},
-		"an endless row":                      {"head\n", endless, 0, "2 error: the line" + long},
+		"the longest line": {"", endless[:MaxRecord-1], 2, ""},
+		"a longer line":    {"", endless[:MaxRecord], 1, "1 error: the line" + long},
+		"a line of 40 MB":  {"", endless[:40<<20], 1, "1 error: the line" + long},
+		"an endless line":  {"", endless, 0, "1 error: the line" + long},
+		"many line breaks": {"", strings.Repeat("\n", 1<<20), 1, ""},
+		"the longest row":  {"head\n", endless[:MaxRecord], 2, ""},
+		"a row of 40 MB":   {"head\n", endless[:40<<20], 1, "2 error: the row" + long},
+		"an endless row":   {"head\n", endless, 0, "2 error: the line" + long},
 		"a quote that isn't closed in a row's size": {"head\n\"", strings.Repeat(endless[:1<<10]+"\n", 300), 301, ""},
-		"another encoding":                    {"", "caf\xe9", 1, "1 error: " + text.Undecodable + "; " + text.SaveAsUTF8},
+		"another encoding":                          {"", "caf\xe9", 1, "1 error: " + text.Undecodable + "; " + text.SaveAsUTF8},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, Options{})

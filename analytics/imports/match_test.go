@@ -391,11 +391,11 @@ func upgraded(t *testing.T) *node {
 // The cases name the bodies and keys of the states in testdata. Releases before that one wrote the same without tags.
 func TestImportsOfReleasedVersionsAreContinued(t *testing.T) {
 	for name, tt := range map[string]struct {
-		q Request
-		body string
-		withoutTags          bool
-		added                int
-		want                 error
+		q           Request
+		body        string
+		withoutTags bool
+		added       int
+		want        error
 	}{
 		"without a key":                {q: acme, body: logOf("amber", 500), added: 200},
 		"without a key, or tags":       {q: acme, body: "first\n" + logOf("gum", 50), withoutTags: true, added: 10},

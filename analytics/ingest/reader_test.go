@@ -21,11 +21,11 @@ import (
 
 // fakeStore records the sequences of stored messages. If fail returns an error, the write fails.
 type fakeStore struct {
-	stored []uint64
-	aside  []uint64
-	writes int
+	stored  []uint64
+	aside   []uint64
+	writes  int
 	offsets map[[16]byte]uint64 // nil: not kept
-	fail   func(write int, messages []store.Message) error
+	fail    func(write int, messages []store.Message) error
 }
 
 func (s *fakeStore) Write(_ context.Context, messages []store.Message) (store.Result, error) {
