@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -54,13 +53,9 @@ func TestFieldsOfAgreesWithEncodingJSON(t *testing.T) {
 	p.ShortDescription, p.Routes = "a \\ \"quoted\", {braced} [text]\n\u2028 <b>", []Route{{ID: "r", IncomingPath: "/{version}", OutgoingURL: &url}}
 	for _, o := range []any{p, &Package{}, struct{}{}} {
 		b, err := json.Marshal(o)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		want := map[string]json.RawMessage{}
-		if err := json.Unmarshal(b, &want); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, json.Unmarshal(b, &want))
 		got := map[string]json.RawMessage{}
 		for _, f := range fieldsOf(b) {
 			got[f.name] = f.value
@@ -219,31 +214,6 @@ func TestAuditTrailsAreImmutable(t *testing.T) {
 	}
 }
 
-func TestSnapshotContainsTheAuditTrail(t *testing.T) {
-	s := NewStore()
-	s.Apply(command("a", everything()...))
-	mustApply(t, s, remove(KindToken, "token-1"))
-	var first, again bytes.Buffer
-	if err := s.WriteSnapshot(&first); err != nil {
-		t.Fatal(err)
-	}
-	restored := NewStore()
-	if err := restored.Restore(bytes.NewReader(first.Bytes())); err != nil {
-		t.Fatal(err)
-	}
-	if err := restored.WriteSnapshot(&again); err != nil || !bytes.Equal(first.Bytes(), again.Bytes()) {
-		t.Fatalf("the snapshot of the restored state differs: %v", err)
-	}
-	for _, s := range []*Store{s, restored} {
-		mustApply(t, s, org("globex"))
-	}
-	a, _ := json.Marshal(trail(s.View()))
-	b, _ := json.Marshal(trail(restored.View()))
-	if !bytes.Equal(a, b) {
-		t.Errorf("the trails differ after the next command:\n%s\n%s", a, b)
-	}
-}
-
 // storeWithFormat returns a catalog with the organization acme, whose members read up to a format.
 func storeWithFormat(t *testing.T, format int) (s *Store, apply func(Op) *AuditEntry) {
 	t.Helper()
@@ -288,9 +258,7 @@ func TestAuditEntriesHaveOnlyChangedRoutes(t *testing.T) {
 	}
 	letters := func(value string) (all string) {
 		var p Package
-		if err := json.Unmarshal([]byte(value), &p); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, json.Unmarshal([]byte(value), &p))
 		for _, r := range p.Routes {
 			all += r.IncomingPath[1:]
 		}
@@ -344,6 +312,100 @@ func TestSecretsRenewedByNodesHaveNoAuditEntry(t *testing.T) {
 		}
 		if got := s.View().AuditCount() - before; got != want {
 			t.Errorf("format %d: %d entries, want %d", format, got, want)
+		}
+	}
+}
+
+// The owner decides who sees an entry.
+func TestAuditEntriesNameTheObjectAndItsOwner(t *testing.T) {
+	got := map[string]string{}
+	for _, e := range trail(withEveryKind(t).View()) {
+		got[e.ID] = e.Owner + ": " + e.Label
+	}
+	for id, want := range map[string]string{
+		"org-acme": "acme: acme", "user-ann": "ann: ann", "domain-1": "acme: get.acme.dev", "pixel-1": "acme: acme/docs",
+		"col-1": "acme: acme/acme/{a, b}", "credential-1": "acme: acme@ghcr.io", "segment": "acme: acme/Germany",
+		"token-1": "robot: ci", "session-1": "robot: robot", "link-1": "robot2: robot2", "user-robot": "robot: robot",
+		"m-ann": "acme: ann", "permission": "acme: robot2 for acme/rocket", "to-acme": "acme: kit@example.org", "to-rocket": "acme: acme/rocket",
+		"share-segment": "acme: acme/Germany", "share-package": "acme: acme/rocket",
+		"secret": ": tls/key", "node": ": one", ClusterObject: ": c",
+	} {
+		if got[id] != want {
+			t.Errorf("%s: got %q, want %q", id, got[id], want)
+		}
+	}
+}
+
+func TestAutomaticChangesHaveNoAuditEntry(t *testing.T) {
+	s := withEveryKind(t)
+	before := s.View()
+	mustApply(t, s, Op{Session: before.Session("session-1")}, Op{DomainCheck: &DomainCheck{ID: "domain-1", Misses: 1}},
+		Op{Used: &TokenUse{Tokens: []string{"token-1"}, At: testTime}})
+	if added := trail(s.View())[before.AuditCount():]; len(added) > 0 {
+		t.Errorf("got %+v", added[0])
+	}
+}
+
+func TestAuditQueries(t *testing.T) {
+	s := NewStore()
+	at := func(hour int) time.Time { return testTime.Add(time.Duration(hour) * time.Hour) }
+	for i, op := range []Op{
+		org("acme"), org("beta"), put(pkg("acme", "x")),
+		putWith(pkg("acme", "x"), func(p *Package) { p.Owner = "beta" }), remove(KindPackage, "package-acme-x"),
+		{Secret: &Secret{ID: "list", Name: ReleaseLists + "x", Sealed: []byte{1}}}, {Secret: &Secret{ID: "key", Name: "key", Sealed: []byte{1}}},
+	} {
+		s.Apply(NewCommand(at(i+1), Actor{Kind: "local", Name: []string{"ann", "bob"}[i%2]}, op))
+	}
+	for q, want := range map[AuditQuery]string{
+		{}:                 "754321", // without what nodes read from origins
+		{Kind: KindSecret}: "76", {Kind: KindPackage}: "543", {ID: "org-beta"}: "2", {By: "bob"}: "42",
+		{From: at(2), To: at(4)}: "32", {Before: 3}: "21", {Before: 7}: "54321",
+		{Owner: "acme"}: "431", {Owner: "beta"}: "542", // both see the transfer
+	} {
+		got := ""
+		for e := range s.View().Audit(q) {
+			got += fmt.Sprint(e.Number)
+		}
+		if got != want {
+			t.Errorf("%+v: got entries %s, want %s", q, got, want)
+		}
+	}
+	if all := trail(s.View()); all[2].Action() != "create" || all[3].Action() != "update" || all[4].Action() != "delete" {
+		t.Error("the entries of the package aren't create, update and delete")
+	}
+}
+
+func TestAuditTrailHasALimitOfEntriesAndOfBytes(t *testing.T) {
+	for size, want := range map[int]int{0: 100_000, 1<<20 - auditEntryBytes: 64, 65 << 20: 1} {
+		e := AuditEntry{Before: strings.Repeat("x", size)}
+		var entries []*AuditEntry
+		for range want + 1 {
+			entries = append(entries, new(e))
+		}
+		if got := (auditTrail{}).append(entries); got.count != want || got.at(0).Number != 2 {
+			t.Errorf("entries of %d bytes: %d are kept, want the last %d", size, got.count, want)
+		}
+	}
+}
+
+func TestChangesOfListsAreRecognized(t *testing.T) {
+	v := withEveryKind(t).View()
+	two := []Route{{}, {}}
+	for i, tt := range []struct {
+		op   Op
+		want bool
+	}{
+		{put(pkg("acme", "rocket")), true}, // had three routes
+		{remove(KindPackage, "package-acme-rocket"), true},
+		{put(&Package{ID: "package-events", Routes: two}), true},
+		{put(&Package{ID: "package-python", Index: &PythonProject{Files: []PythonFile{{}, {}}}}), true},
+		{put(v.Package("package-events")), false},
+		{put(v.Package("package-python")), false},
+		{put(&Package{ID: "new", Routes: two}), false},
+		{org("acme"), false},
+	} {
+		if got := v.ChangesLists(command("x", tt.op)); got != tt.want {
+			t.Errorf("case %d: got %t", i, got)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"bytes"
-	"strings"
 	"testing"
 )
 
@@ -41,12 +40,10 @@ func TestNodesKeepTheirIdentity(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := NewStore()
-			for i, n := range c.before {
-				if r, _ := s.Apply(&Command{Format: Format, ID: string(rune('a' + i)), Time: testTime, Actor: byNode, Ops: []Op{{Node: n}}}); r.Err() != nil {
-					t.Fatal(r.Err())
-				}
+			for _, n := range c.before {
+				mustApply(t, s, Op{Node: n})
 			}
-			r, _ := s.Apply(&Command{Format: Format, ID: "put", Time: testTime, Actor: c.actor, Ops: []Op{{Node: c.put}}})
+			r := applyAs(t, s, c.actor, Op{Node: c.put})
 			if c.code == "" {
 				if r.Err() != nil {
 					t.Fatal(r.Err())
@@ -64,62 +61,54 @@ func TestNodesKeepTheirIdentity(t *testing.T) {
 }
 
 func TestClusterObjectIsProtected(t *testing.T) {
-	put := func(s *Store, id string, cl *Cluster) Result {
-		r, _ := s.Apply(&Command{Format: Format, ID: id, Time: testTime, Actor: Actor{Kind: "node"}, Ops: []Op{{Cluster: cl}}})
-		return r
+	s, one := NewStore(), &Cluster{ID: ClusterObject, ClusterID: "c", KeyGeneration: 1, Format: Format, Authorities: [][]byte{{1}}}
+	mustApply(t, s, Op{Cluster: one})
+	with := func(edit func(*Cluster)) Op { return Op{Cluster: edited(one, edit)} }
+	rotation := func(generation int, stage RotationStage, sealed ...byte) Op {
+		return with(func(c *Cluster) { c.Rotation = &KeyRotation{Generation: generation, Stage: stage, Sealed: sealed} })
 	}
-	s := NewStore()
-	one := &Cluster{ID: ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}}}
-	if r := put(s, "1", one); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
-	for name, change := range map[string]func(*Cluster){
-		"another cluster ID":        func(c *Cluster) { c.ClusterID = "d" },
-		"another object ID":         func(c *Cluster) { c.ID = "other" },
-		"an older key generation":   func(c *Cluster) { c.KeyGeneration = 0 },
-		"no authority":              func(c *Cluster) { c.Authorities = nil },
-		"an unknown rotation stage": func(c *Cluster) { c.Rotation = &KeyRotation{Generation: 2, Stage: "x", Sealed: []byte{1}} },
-		"a skipped key generation":  func(c *Cluster) { c.Rotation = &KeyRotation{Generation: 3, Stage: RotationTrust, Sealed: []byte{1}} },
-	} {
-		other := *one
-		change(&other)
-		if r := put(s, name, &other); r.Err() == nil {
-			t.Errorf("%s was accepted", name)
-		}
-	}
-	if r, _ := s.Apply(&Command{Format: Format, ID: "delete", Time: testTime, Actor: Actor{Kind: "node"}, Ops: []Op{{Delete: &Ref{Kind: KindCluster, ID: ClusterObject}}}}); r.Err() == nil {
-		t.Error("the cluster was deleted")
-	}
-	if s.View().Cluster().ClusterID != "c" {
-		t.Errorf("the cluster is now %+v", s.View().Cluster())
-	}
+	checkCases(t, s, Actor{Kind: "node"}, []refusalCase{
+		{"another cluster ID", with(func(c *Cluster) { c.ClusterID = "d" }), CodeClusterMismatch, "cluster_id"},
+		{"another object ID", with(func(c *Cluster) { c.ID = "other" }), CodeOperationInvalid, "id"},
+		{"an older key generation", with(func(c *Cluster) { c.KeyGeneration = 0 }), CodeClusterMismatch, "key_generation"},
+		{"an older format", with(func(c *Cluster) { c.Format-- }), CodeClusterMismatch, "format"},
+		{"no authority", with(func(c *Cluster) { c.Authorities = nil }), CodeFieldIsMissing, "authorities"},
+		{"an empty authority", with(func(c *Cluster) { c.Authorities = [][]byte{{}} }), CodeFieldIsMissing, "authorities[0]"},
+		{"an unknown rotation stage", rotation(2, "x", 1), CodeOperationInvalid, "rotation.stage"},
+		{"a skipped key generation", rotation(3, RotationTrust, 1), CodeClusterMismatch, "rotation.generation"},
+		{"a rotation without the key", rotation(2, RotationTrust), CodeFieldIsMissing, "rotation.sealed"},
+		{"the next key generation", rotation(2, RotationTrust, 1), accepted, ""},
+		{"the current key generation", rotation(1, RotationUse, 1), accepted, ""},
+		{"deleted", remove(KindCluster, ClusterObject), CodeOperationInvalid, ""},
+	})
 }
 
 func TestSecretsAreListedByPrefix(t *testing.T) {
 	s := NewStore()
-	for _, name := range []string{"a/1", "a/2", "b/1"} {
-		r, _ := s.Apply(&Command{Format: Format, ID: name, Time: testTime, Actor: Actor{Kind: "node"}, Ops: []Op{{Secret: &Secret{ID: "id " + name, Name: name, Sealed: []byte("sealed")}}}})
-		if r.Err() != nil {
-			t.Fatal(r.Err())
-		}
+	secret := func(id, name, value string) Op { return Op{Secret: &Secret{ID: id, Name: name, Sealed: []byte(value)}} }
+	mustApply(t, s, secret("1", "a/1", "one"), secret("2", "a/2", "two"), secret("3", "b/1", "three"))
+	if got := idsOf(s.View().Secrets("a/")); got != "1 2" {
+		t.Errorf("found %s, want 1 and 2", got)
 	}
-	var names []string
-	for secret := range s.View().Secrets("a/") {
-		names = append(names, secret.Name)
-	}
-	if strings.Join(names, " ") != "a/1 a/2" {
-		t.Errorf("found %v, want a/1 and a/2", names)
-	}
-	restored := restored(t, s)
-	if got := restored.View().SecretByName("b/1"); got == nil || string(got.Sealed) != "sealed" {
+	if got := restored(t, s).View().SecretByName("b/1"); got == nil || string(got.Sealed) != "three" {
 		t.Errorf("after a restore: %+v", got)
 	}
-	for id, secret := range map[string]*Secret{
-		"no name": {ID: "x", Sealed: []byte{1}}, "no value": {ID: "x", Name: "x"},
-		"too large": {ID: "x", Name: "x", Sealed: make([]byte, MaxSecretBytes+1)}, "a duplicate name": {ID: "x", Name: "a/1", Sealed: []byte{1}},
-	} {
-		if r, _ := s.Apply(&Command{Format: Format, ID: id, Time: testTime, Actor: Actor{Kind: "node"}, Ops: []Op{{Secret: secret}}}); r.Err() == nil {
-			t.Errorf("%s was accepted", id)
+	checkCases(t, s, Actor{Kind: "node"}, []refusalCase{
+		{"no name", secret("x", "", "x"), CodeFieldIsEmpty, "name"},
+		{"no value", secret("x", "x", ""), CodeFieldIsMissing, "sealed"},
+		{"a duplicate name", secret("x", "a/1", "x"), CodeDuplicate, "name"},
+		{"a new value", secret("1", "a/1", "x"), accepted, ""},
+	})
+}
+
+func TestCommandsThatGovernTheCluster(t *testing.T) {
+	for _, op := range everyKind() {
+		ref, _ := op.Target()
+		want := ref.Kind == KindCluster || ref.Kind == KindNode || ref.Kind == KindDataKey
+		for _, op := range []Op{op, {Delete: &ref}} {
+			if got := command("x", org("first"), op).Governs(); got != want {
+				t.Errorf("%s: got %t, want %t", ref.Kind, got, want)
+			}
 		}
 	}
 }

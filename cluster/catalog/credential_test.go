@@ -48,9 +48,7 @@ func TestCredentialsAreForOneOwnerAndRegistry(t *testing.T) {
 			if r, _ := s.Apply(command("before", org("acme"), Op{Credential: credential("a", "acme", "quay.io")})); r.Err() != nil {
 				t.Fatal(r.Err())
 			}
-			cmd := command("put", Op{Credential: c.put})
-			cmd.Actor = c.actor
-			r, _ := s.Apply(recoded(t, cmd))
+			r := applyAs(t, s, c.actor, Op{Credential: c.put})
 			if c.code == "" {
 				if got := s.View().CredentialFor(c.put.Owner, c.put.Registry); r.Err() != nil || got == nil || got.ID != c.put.ID || !bytes.Equal(got.Sealed, c.put.Sealed) {
 					t.Errorf("got %+v, %v; want %+v", got, r.Err(), c.put)
@@ -66,31 +64,14 @@ func TestCredentialsAreForOneOwnerAndRegistry(t *testing.T) {
 
 func TestCredentialsFollowTheirOwner(t *testing.T) {
 	s := NewStore()
-	if r, _ := s.Apply(command("a", org("acme"), Op{Credential: credential("a", "acme", "quay.io")}, Op{Credential: credential("o", "", "quay.io")})); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
-	if r, _ := s.Apply(command("delete", remove(KindOrganization, s.View().Organization("acme").ID))); r.Err() == nil {
-		t.Error("deleted an owner that has a credential")
-	}
-	renamed := *s.View().Organization("acme")
-	renamed.Name = "globex"
-	if r, _ := s.Apply(command("rename", Op{Organization: &renamed})); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
-	restored := restored(t, s)
-	v := restored.View()
-	if got := v.CredentialFor("globex", "quay.io"); got == nil || got.ID != "a" || string(got.Sealed) != "sealed a" {
+	mustApply(t, s, org("acme"), Op{Credential: credential("a", "acme", "quay.io")}, Op{Credential: credential("o", "", "quay.io")})
+	refuse(t, s, []Code{CodeOwnerInUse}, remove(KindOrganization, "org-acme"))
+	mustApply(t, s, Op{Organization: &Organization{ID: "org-acme", Name: "globex"}})
+	v := restored(t, s).View()
+	if got := v.CredentialFor("globex", "quay.io"); got == nil || got != v.Credential("a") || string(got.Sealed) != "sealed a" || got.SealedName() != "credential/a" {
 		t.Errorf("after a rename and a restore: %+v", got)
 	}
-	var all []string
-	for cr := range v.Credentials() {
-		all = append(all, cr.ID)
-	}
-	var operators []string
-	for cr := range v.CredentialsOf("") {
-		operators = append(operators, cr.ID)
-	}
-	if len(all) != 2 || len(operators) != 1 || operators[0] != "o" || v.Credential("a") == nil {
-		t.Errorf("got credentials %v, of the operator %v", all, operators)
+	if all, operators := idsOf(v.Credentials()), idsOf(v.CredentialsOf("")); all != "o a" || operators != "o" {
+		t.Errorf("got credentials %s, of the operator %s", all, operators)
 	}
 }

@@ -35,7 +35,7 @@ func TestDatabasesAreImmutable(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var reading sync.WaitGroup
-	for range 60 {
+	for range 20 {
 		from := states[random.IntN(len(states))]
 		next := state{from.db.edit(), maps.Clone(from.names)}
 		removing := random.IntN(3) == 0

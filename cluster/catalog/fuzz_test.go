@@ -9,9 +9,7 @@ import (
 func FuzzDecodeCommand(f *testing.F) {
 	for _, ops := range [][]Op{everything(), {org("acme")}, {remove(KindUser, "x")}} {
 		b, err := EncodeCommand(command("seed", ops...))
-		if err != nil {
-			f.Fatal(err)
-		}
+		noError(f, err)
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -52,9 +50,7 @@ func FuzzRestore(f *testing.F) {
 	s := NewStore()
 	s.Apply(command("a", everything()...))
 	var b bytes.Buffer
-	if err := s.WriteSnapshot(&b); err != nil {
-		f.Fatal(err)
-	}
+	noError(f, s.WriteSnapshot(&b))
 	f.Add(b.Bytes())
 	f.Add([]byte(snapshotMagic + "\x01\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -62,9 +58,7 @@ func FuzzRestore(f *testing.F) {
 		err := s.Restore(bytes.NewReader(b))
 		if err == nil {
 			var again bytes.Buffer
-			if err := s.WriteSnapshot(&again); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, s.WriteSnapshot(&again))
 			return
 		}
 		if !errors.Is(err, ErrSnapshotDamaged) && !errors.Is(err, ErrSnapshotFormat) {
@@ -81,9 +75,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add(byte(recordHeader), []byte{0xa0})
 	f.Add(byte(recordApplied), []byte{0xa0})
 	p, err := encoding.Marshal(pkg("acme", "rocket", "get.acme.dev"))
-	if err != nil {
-		f.Fatal(err)
-	}
+	noError(f, err)
 	f.Add(byte(recordObject+3), p)
 	f.Fuzz(func(_ *testing.T, number byte, body []byte) {
 		l := newLoader()
@@ -139,9 +131,7 @@ func FuzzRoute(f *testing.F) {
 			return
 		}
 		tmpl, err := parseTemplate(out)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		if head := tmpl.head(); len(head) < len("http://a") {
 			t.Fatalf("%q was accepted", out)
 		}

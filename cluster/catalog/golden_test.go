@@ -33,9 +33,7 @@ type logResult struct {
 func TestStoredLogGivesTheSameResults(t *testing.T) {
 	const path = "testdata/format-1.jsonl"
 	stored, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	s := NewStore()
 	var now bytes.Buffer
 	write := json.NewEncoder(&now)
@@ -43,9 +41,7 @@ func TestStoredLogGivesTheSameResults(t *testing.T) {
 	read.DisallowUnknownFields()
 	for read.More() {
 		var want logResult
-		if err := read.Decode(&want); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, read.Decode(&want))
 		got := logResult{Command: want.Command}
 		if want.Command == nil {
 			got.Version, got.State = s.View().Version(), stateOf(t, s.View())
@@ -54,9 +50,7 @@ func TestStoredLogGivesTheSameResults(t *testing.T) {
 			r, _ := s.Apply(recoded(t, want.Command))
 			got.Version, got.Errors = r.Version, codes(r.Errors)
 		}
-		if err := write.Encode(got); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, write.Encode(got))
 		if !*update && (got.Version != want.Version || got.State != want.State || !slices.Equal(got.Errors, want.Errors)) {
 			cmd, _ := json.Marshal(want.Command)
 			t.Fatalf("%s\ngot version %d, errors %v, state %q; want version %d, errors %v, state %q",
@@ -64,9 +58,7 @@ func TestStoredLogGivesTheSameResults(t *testing.T) {
 		}
 	}
 	if *update {
-		if err := os.WriteFile(path, now.Bytes(), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.WriteFile(path, now.Bytes(), 0o600))
 	}
 }
 
@@ -76,8 +68,6 @@ func stateOf(t *testing.T, v *View) string {
 	bare := *v
 	bare.audit = auditTrail{}
 	hash := sha256.New()
-	if err := bare.WriteSnapshot(hash); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, bare.WriteSnapshot(hash))
 	return hex.EncodeToString(hash.Sum(nil))
 }

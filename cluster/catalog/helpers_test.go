@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 )
@@ -21,13 +22,9 @@ func command(id string, ops ...Op) *Command {
 func recoded(tb testing.TB, cmd *Command) *Command {
 	tb.Helper()
 	b, err := EncodeCommand(cmd)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	cmd, err = DecodeCommand(b)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	return cmd
 }
 
@@ -80,4 +77,31 @@ func heap() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
+}
+
+// applyAs applies operations of an actor as a new command, after encoding and decoding it.
+func applyAs(t *testing.T, s *Store, actor Actor, ops ...Op) Result {
+	t.Helper()
+	cmd := command(NewID(), ops...)
+	cmd.Actor = actor
+	r, _ := s.Apply(recoded(t, cmd))
+	return r
+}
+
+// edited returns a changed copy of an object. The copy is shallow.
+func edited[T any](o *T, edit func(*T)) *T {
+	c := *o
+	edit(&c)
+	return &c
+}
+
+// hashOfDigit returns a valid hash that consists of one digit.
+func hashOfDigit(digit string) string { return strings.Repeat(digit, 64) }
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestRecreatedObjectsGetTheirOldID(t *testing.T) {
@@ -103,6 +104,9 @@ func TestImageHasAnIDBeforeItsPackageExists(t *testing.T) {
 	if got := s.View().IDs().Image("acme", "acme/rocket"); got != "own" {
 		t.Errorf("the image has ID %q, want that of its package", got)
 	}
+	if mustApply(t, s, remove(KindPackage, "own")); s.View().IDs().Image("acme", "acme/rocket") != "own" {
+		t.Error("the image doesn't keep the ID of its deleted package")
+	}
 }
 
 // Otherwise, a stranger who takes the name would get the downloads and the statistics of the
@@ -130,9 +134,7 @@ func TestFormerNamesAreReserved(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := withMembers(t)
 			mustApply(t, s, tt.before...)
-			cmd := command("x", tt.op)
-			cmd.Actor = tt.actor
-			r, _ := s.Apply(recoded(t, cmd))
+			r := applyAs(t, s, tt.actor, tt.op)
 			if tt.code == "" {
 				if r.Err() != nil || s.View().FormerName("acme") != nil {
 					t.Errorf("got %v; former name %+v", r.Err(), s.View().FormerName("acme"))
@@ -168,10 +170,7 @@ func TestReservedNamesAreLimited(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := withMembers(t)
 			apply := func(actor Actor, ops []Op) Result {
-				cmd := command(fmt.Sprint("c", s.View().Version()), ops...)
-				cmd.Actor = actor
-				r, _ := s.Apply(recoded(t, cmd))
-				return r
+				return applyAs(t, s, actor, ops...)
 			}
 			var refused []*Error
 			for i := 0; refused == nil && i < 2*MaxFormerNames; i++ {
@@ -225,5 +224,41 @@ func TestAuditLogFollowsARenamedOwner(t *testing.T) {
 	mustApply(t, s, Op{Organization: &Organization{ID: "org-acme", Name: "apex"}})
 	if n := len(slices.Collect(s.View().Audit(AuditQuery{Owner: "apex"}))); n != before+1 || before == 0 {
 		t.Errorf("%d entries after the rename, %d before", n, before)
+	}
+}
+
+// Events without a package belong to the owner who had the name at their time.
+func TestEventsBeforeANameWasTakenBelongToOthers(t *testing.T) {
+	s := withMembers(t)
+	mustApply(t, s, remove(KindOrganization, "org-acme"))
+	if ids := s.View().IDs(); ids.Unknown("acme") != "acme" || !ids.Since("acme").IsZero() {
+		t.Errorf("before anyone took the name: %q since %v", ids.Unknown("acme"), ids.Since("acme"))
+	}
+	taken := testTime.Add(time.Hour)
+	s.Apply(NewCommand(taken, operator(), user("acme")))
+	if ids := s.View().IDs(); ids.Unknown("acme") != "acme (deleted)" || !ids.Since("acme").Equal(taken) || ids.Unknown("owner") != "owner" {
+		t.Errorf("after others took the name: %q since %v", ids.Unknown("acme"), ids.Since("acme"))
+	}
+}
+
+func TestFormerNamesLeadToTheirOwner(t *testing.T) {
+	s := withMembers(t)
+	mustApply(t, s, Op{Organization: &Organization{ID: "org-acme", Name: "apex"}}, Op{User: &User{ID: "user-new", Name: "newer"}}, remove(KindUser, "user-other"))
+	for former, want := range map[string]string{"acme": "apex", "new": "newer", "other": "", "apex": ""} {
+		if got := s.View().CurrentName(former); got != want {
+			t.Errorf("%s is now %q, want %q", former, got, want)
+		}
+	}
+}
+
+func TestConversionIsFoundAfterwards(t *testing.T) {
+	s := withMembers(t)
+	mustApply(t, s, Op{Convert: &Conversion{UserID: "user-owner", NewName: "kim", OrganizationID: "o", MembershipID: "o"}})
+	v := s.View()
+	if got := v.ConvertedTo("user-owner", testTime); got == nil || got.ID != "o" {
+		t.Errorf("got %+v", got)
+	}
+	if v.ConvertedTo("user-owner", testTime.Add(1)) != nil || v.ConvertedTo("user-admin", testTime) != nil {
+		t.Error("found an earlier conversion, or an organization that was simply created")
 	}
 }

@@ -62,38 +62,6 @@ func TestSessionIsFoundByItsLastTwoHashes(t *testing.T) {
 	}
 }
 
-func TestDependentSessionsEnd(t *testing.T) {
-	t.Run("deleting a token ends its sessions", func(t *testing.T) {
-		s := withLogins(t)
-		mustApply(t, s, Op{Delete: &Ref{Kind: KindToken, ID: "t1"}})
-		if v := s.View(); v.Session("s1") != nil || v.Session("s2") == nil {
-			t.Error("the wrong sessions ended")
-		}
-	})
-	t.Run("disabling a user ends sessions and links, but keeps tokens", func(t *testing.T) {
-		s := withLogins(t)
-		l := *s.View().Login("u1")
-		l.Disabled = true
-		mustApply(t, s, Op{Login: &l})
-		if v := s.View(); v.Count(KindSession) != 0 || v.Count(KindSignInLink) != 0 || v.Count(KindToken) != 1 {
-			t.Error("sessions or links remain, or the token is gone")
-		}
-	})
-	t.Run("deleting a user deletes everything", func(t *testing.T) {
-		s := withLogins(t)
-		mustApply(t, s, Op{Delete: &Ref{Kind: KindUser, ID: "u1"}})
-		v := s.View()
-		for _, k := range []Kind{KindLogin, KindSession, KindSignInLink, KindToken} {
-			if v.Count(k) != 0 {
-				t.Errorf("%d objects of kind %s remain", v.Count(k), k)
-			}
-		}
-		if v.LoginByEmail("kim@example.org") != nil || v.SessionByHash(hashB) != nil {
-			t.Error("the login or the session is still found")
-		}
-	})
-}
-
 func TestMistakesInLogins(t *testing.T) {
 	kim := Actor{Kind: "user", ID: "u1", Name: "kim"}
 	lou := Actor{Kind: "user", ID: "u2", Name: "lou"}
@@ -126,9 +94,7 @@ func TestMistakesInLogins(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := withLogins(t)
 			before := s.View().Digest()
-			cmd := command("x", test.op)
-			cmd.Actor = test.actor
-			r, _ := s.Apply(recoded(t, cmd))
+			r := applyAs(t, s, test.actor, test.op)
 			found := false
 			for _, e := range r.Errors {
 				found = found || e.Field == test.field && e.Code == test.code
@@ -147,12 +113,19 @@ func TestUsersCanChangeTheirPasswordAndFactor(t *testing.T) {
 	s := withLogins(t)
 	l := *s.View().Login("u1")
 	l.Password, l.Factor = "$argon2id$another", nil
-	cmd := command("x", Op{Login: &l, IfVersion: ptr(l.Version)})
-	cmd.Actor = Actor{Kind: "user", ID: "u1", Name: "kim"}
-	if r, _ := s.Apply(recoded(t, cmd)); r.Err() != nil {
+	if r := applyAs(t, s, Actor{Kind: "user", ID: "u1", Name: "kim"}, Op{Login: &l, IfVersion: ptr(l.Version)}); r.Err() != nil {
 		t.Fatal(r.Err())
 	}
 	if got := s.View().Login("u1"); got.Password != l.Password || got.Factor != nil || got.Email == "" || got.Identity == nil {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestSessionIsConfirmedByAChangeAfterItsRotation(t *testing.T) {
+	s := withLogins(t)
+	rotated := s.View().Session("s1")
+	s.Apply(NewCommand(testTime.Add(time.Second), operator(), Op{Session: rotated}))
+	if rotated.Confirmed() || !s.View().Session("s1").Confirmed() {
+		t.Error("the session was confirmed at once, or isn't confirmed afterwards")
 	}
 }

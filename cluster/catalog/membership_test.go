@@ -88,9 +88,7 @@ func TestRolesDecideWhoMayChangeMembers(t *testing.T) {
 			if name == "one of two owners leaves" || name == "the organization is deleted" {
 				mustApply(t, s, remove(KindPackage, "package-acme-x"))
 			}
-			cmd := command("try", tt.ops...)
-			cmd.Actor = tt.actor
-			r, _ := s.Apply(recoded(t, cmd))
+			r := applyAs(t, s, tt.actor, tt.ops...)
 			switch {
 			case tt.code == "" && r.Err() != nil:
 				t.Fatal(r.Err())
@@ -136,15 +134,6 @@ func TestInvitationIsValidOnce(t *testing.T) {
 	}
 }
 
-func TestDeletingAnOrganizationDeletesMemberships(t *testing.T) {
-	s := withMembers(t)
-	mustApply(t, s, invitationNamed("i", RoleMember))
-	mustApply(t, s, remove(KindOrganization, "org-acme"))
-	if v := s.View(); v.Count(KindMembership)+v.Count(KindInvitation) != 0 || v.Count(KindUser) != 5 {
-		t.Errorf("%d memberships and %d users remain, want 0 and 5", v.Count(KindMembership), v.Count(KindUser))
-	}
-}
-
 func permission(name string, r Role) Op {
 	return Op{Permission: &Permission{ID: "p-" + name, PackageID: "package-ann-tool", UserID: "user-" + name, Level: r}}
 }
@@ -153,10 +142,7 @@ func TestPermissionsAreForOnePackage(t *testing.T) {
 	s := NewStore()
 	mustApply(t, s, user("ann"), user("bob"), user("cid"), put(pkg("ann", "tool")), put(pkg("ann", "else")))
 	as := func(name string, ops ...Op) Result {
-		cmd := command(name+fmt.Sprint(s.View().Version()), ops...)
-		cmd.Actor = asUser(name)
-		r, _ := s.Apply(cmd)
-		return r
+		return applyAs(t, s, asUser(name), ops...)
 	}
 	if r := as("bob", permission("bob", RoleAdmin)); r.Err() == nil {
 		t.Error("bob gave himself a permission")
@@ -192,10 +178,7 @@ func TestConvertUserToOrganization(t *testing.T) {
 	mustApply(t, s, user("ann"), user("bob"), claim("ann", "get.ann.dev", Asserted), put(pkg("ann", "tool", "get.ann.dev")), permission("bob", RoleAdmin))
 	convert := Op{Convert: &Conversion{UserID: "user-ann", NewName: "ann-smith", OrganizationID: "o", MembershipID: "m"}}
 	try := func(actor Actor, op Op) Result {
-		cmd := command(fmt.Sprint("convert", s.View().Version(), actor.ID), op)
-		cmd.Actor = actor
-		r, _ := s.Apply(recoded(t, cmd))
-		return r
+		return applyAs(t, s, actor, op)
 	}
 	if r := try(asUser("bob"), convert); r.Err() == nil {
 		t.Error("bob converted ann")

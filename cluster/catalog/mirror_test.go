@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -87,5 +88,32 @@ func TestMistakesInMirrors(t *testing.T) {
 	})
 	if cmd := NewCommand(testTime, operator(), routed(Mirror{For: cn, Origin: "https://mirror.example/"})); cmd.Format != 3 {
 		t.Errorf("got format %d, want 3, which the previous release refuses", cmd.Format)
+	}
+}
+
+func TestPlaceOfAClient(t *testing.T) {
+	addr := netip.MustParseAddr("192.0.2.7")
+	locate := func(a netip.Addr) Place { return Place{Addr: a, Country: "NO"} }
+	for client, want := range map[string]*Place{"": nil, "192.0.2.7": {Addr: addr, Country: "NO"}, "cn": {Country: "CN"}, "as 64500": {ASN: 64500}} {
+		if got, err := PlaceOf(client, locate); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %+v, %v; want %+v", client, got, err, want)
+		}
+	}
+	for client, want := range map[string]string{"China": "use CN", "USA": "use US", "asia": "is not a client"} {
+		if _, err := PlaceOf(client, nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", client, err, want)
+		}
+	}
+}
+
+// Health checks and rules know origins by their position.
+func TestOriginsAreListedWithFailoversBeforeMirrors(t *testing.T) {
+	others, mirrors := []string{"b"}, []Mirror{{Origin: "c/d"}}
+	got := fmt.Sprint(
+		(&Route{OutgoingURL: ptr("a"), FailoverOrigins: others, Mirrors: mirrors}).Origins(), new(Route).Origins(),
+		(&Image{Registry: "a", FailoverRegistries: others, Mirrors: mirrors}).Registries(),
+		(&PythonProject{RepositoryURL: "a", FailoverIndexes: others, Mirrors: mirrors}).Indexes(), new(PythonProject).Indexes())
+	if want := "[a b c/d] [] [a b c] [a b c/d] []"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

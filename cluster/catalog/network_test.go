@@ -30,42 +30,31 @@ func lastAuditEntry(v *View) (e *AuditEntry) {
 }
 
 func TestMistakesInNetworks(t *testing.T) {
-	tests := map[string]struct {
-		n     Network
-		actor Actor
-		field string
-		code  Code
-	}{
-		"added by a user":                  {Network{Number: 1, Type: ISP}, Actor{Kind: "user", ID: "u"}, "id", CodeOperatorOnly},
-		"no AS number or range":            {Network{Type: ISP}, operator(), "asn", CodeFieldIsMissing},
-		"AS number and range":              {Network{Number: 1, CIDR: "192.0.2.0/24", Type: ISP}, operator(), "cidr", CodeFieldNotForType},
-		"invalid range":                    {Network{CIDR: "192.0.2.0-9", Type: ISP}, operator(), "cidr", CodeTextInvalid},
-		"range of IPv4 and IPv6 addresses": {Network{CIDR: "::ffff:0.0.0.0/90", Type: ISP}, operator(), "cidr", CodeTextInvalid},
-		"no type":                          {Network{Number: 1}, operator(), "network_type", CodeTypeIsInvalid},
-		"company of an ISP":                {Network{Number: 1, Type: ISP, Company: "ACME"}, operator(), "company", CodeFieldNotForType},
-		"domain without a company":         {Network{Number: 1, Type: Business, Domain: "acme.org"}, operator(), "company_domain", CodeFieldNotForType},
-		"invalid domain":                   {Network{Number: 1, Type: Business, Company: "ACME", Domain: "a b"}, operator(), "company_domain", CodeDomainInvalidCharacters},
-		"unknown confidence":               {Network{Number: 1, Type: ISP, Confidence: "sure"}, operator(), "confidence", CodeOperationInvalid},
-		"duplicate AS number":              {Network{Number: 64500, Type: ISP}, operator(), "", CodeDuplicate},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			s := NewStore()
-			mustApply(t, s, Op{Network: &Network{ID: "existing", Number: 64500, Type: Hosting}})
-			tt.n.ID = "new"
-			cmd := command("x", Op{Network: &tt.n})
-			cmd.Actor = tt.actor
-			r, _ := s.Apply(cmd)
-			if len(r.Errors) != 1 || r.Errors[0].Field != tt.field || r.Errors[0].Code != tt.code {
-				t.Errorf("got %v, want %s at %q", r.Err(), tt.code, tt.field)
-			}
-		})
+	network := func(n Network) Op {
+		n.ID = "new"
+		return Op{Network: &n}
 	}
 	s := NewStore()
 	mustApply(t, s, Op{Network: &Network{ID: "existing", Number: 64500, Type: Hosting}})
-	cmd := command("x", remove(KindNetwork, "existing"))
-	cmd.Actor = Actor{Kind: "user", ID: "u"}
-	if r, _ := s.Apply(cmd); len(r.Errors) != 1 || r.Errors[0].Code != CodeOperatorOnly {
-		t.Errorf("deleted by a user: %v", r.Err())
-	}
+	checkCases(t, s, operator(), []refusalCase{
+		{"no AS number or range", network(Network{Type: ISP}), CodeFieldIsMissing, "asn"},
+		{"AS number and range", network(Network{Number: 1, CIDR: "192.0.2.0/24", Type: ISP}), CodeFieldNotForType, "cidr"},
+		{"invalid range", network(Network{CIDR: "192.0.2.0-9", Type: ISP}), CodeTextInvalid, "cidr"},
+		{"range of IPv4 and IPv6 addresses", network(Network{CIDR: "::ffff:0.0.0.0/95", Type: ISP}), CodeTextInvalid, "cidr"},
+		{"all IPv4 addresses", network(Network{CIDR: "::ffff:0.0.0.0/96", Type: ISP}), accepted, ""},
+		{"no type", network(Network{Number: 1}), CodeTypeIsInvalid, "network_type"},
+		{"company of an ISP", network(Network{Number: 1, Type: ISP, Company: "ACME"}), CodeFieldNotForType, "company"},
+		{"company of a host", network(Network{Number: 1, Type: Hosting, Company: "ACME"}), CodeFieldNotForType, "company"},
+		{"a school", network(Network{Number: 1, Type: Education, Company: "ACME", Confidence: Medium}), accepted, ""},
+		{"an agency", network(Network{Number: 1, Type: Government, Company: "ACME", Confidence: High}), accepted, ""},
+		{"domain without a company", network(Network{Number: 1, Type: Business, Domain: "acme.org"}), CodeFieldNotForType, "company_domain"},
+		{"invalid domain", network(Network{Number: 1, Type: Business, Company: "ACME", Domain: "a b"}), CodeDomainInvalidCharacters, "company_domain"},
+		{"unknown confidence", network(Network{Number: 1, Type: ISP, Confidence: "sure"}), CodeOperationInvalid, "confidence"},
+		{"duplicate AS number", network(Network{Number: 64500, Type: ISP}), CodeDuplicate, ""},
+		{"changed", Op{Network: &Network{ID: "existing", Number: 64500, Type: ISP}}, accepted, ""},
+	})
+	checkCases(t, s, Actor{Kind: "user", ID: "u"}, []refusalCase{
+		{"added by a user", network(Network{Number: 1, Type: ISP}), CodeOperatorOnly, "id"},
+		{"deleted by a user", remove(KindNetwork, "existing"), CodeOperatorOnly, "id"},
+	})
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -51,5 +52,51 @@ func TestNewFieldsNeedANewerFormat(t *testing.T) {
 	}
 	if cmd := NewCommand(testTime, operator(), put(pkg("acme", "rocket"))); cmd.Format != 1 {
 		t.Errorf("a package without notes has format %d, want 1", cmd.Format)
+	}
+}
+
+func TestFormatOfEachFeature(t *testing.T) {
+	mirrors := []Mirror{{}}
+	for want, ops := range map[int][]Op{
+		1: everything(),
+		2: {put(&Package{Notes: []Note{{}}})},
+		3: {
+			put(&Package{PublicCounts: []string{""}}), put(&Package{HiddenPublicCounts: []string{""}}),
+			put(&Package{Image: &Image{Mirrors: mirrors}}), put(&Package{Index: &PythonProject{Mirrors: mirrors}}),
+			put(&Package{Routes: []Route{{Kind: CheckRoute}}}), put(&Package{Routes: []Route{{Counts: ptr(false)}}}), put(&Package{Routes: []Route{{LatestVersion: "1"}}}),
+			{Secret: &Secret{Name: PublicCounts}}, {Secret: &Secret{Name: ReleaseLists}}, {Secret: &Secret{Name: AptIndexes}},
+		},
+		4: {put(&Package{Notes: []Note{{}}, PublicCounts: []string{""}, Index: &PythonProject{Files: []PythonFile{{UploadTime: "x"}}}})},
+		6: {
+			put(&Package{Installer: &Installer{}}), put(&Package{Apt: true}), put(&Package{Advisories: []Advisory{{}}}),
+			put(&Package{Withdrawn: []Withdrawal{{}}}), put(&Package{Confirmed: []ConfirmedFile{{}}}),
+			{Approve: &Approval{}}, {AptKeys: &AptKeys{}}, {Address: &Address{}}, remove(KindAddress, AddressObject),
+			{Permission: &Permission{OrganizationID: "x"}}, {Permission: &Permission{InvitationID: "x"}}, {Invitation: &Invitation{PackageID: "x"}},
+		},
+	} {
+		for i, op := range ops {
+			if got := FormatOf([]Op{org("before"), op, org("after")}); got != want {
+				t.Errorf("operation %d has format %d, want %d", i, got, want)
+			}
+		}
+	}
+}
+
+// A node stops at a command that needs an upgrade, but skips a damaged one.
+func TestNewerCommandIsNotReportedAsDamaged(t *testing.T) {
+	for _, tt := range []struct {
+		value any
+		want  error
+	}{
+		{map[string]any{"format": Format}, nil},
+		{map[string]any{"format": Format + 1}, ErrCommandFormat},
+		{map[string]any{"format": Format + 1, "ops": "of another type"}, ErrCommandFormat},
+		{map[string]any{"format": Format, "unknown": 1}, ErrCommandFormat},
+		{map[string]any{"format": Format, "ops": "of another type"}, ErrCommandDamaged},
+		{"text", ErrCommandDamaged},
+	} {
+		if _, err := DecodeCommand(must(encoding.Marshal(tt.value))); !errors.Is(err, tt.want) {
+			t.Errorf("%v: got %v, want %v", tt.value, err, tt.want)
+		}
 	}
 }

@@ -34,16 +34,25 @@ type refusalCase struct {
 
 func checkRefusals(t *testing.T, actor Actor, table []refusalCase) {
 	t.Helper()
-	s := withSamples(t)
+	checkCases(t, withSamples(t), actor, table)
+}
+
+// accepted is the code of a case without a mistake.
+const accepted Code = ""
+
+// checkCases applies each case to its own copy of a store.
+func checkCases(t *testing.T, s *Store, actor Actor, table []refusalCase) {
+	t.Helper()
 	for _, tc := range table {
-		t.Run(tc.name, func(t *testing.T) {
-			cmd := command("x", tc.op)
-			cmd.Actor = actor
-			r, _ := s.Apply(cmd)
-			if len(r.Errors) != 1 || r.Errors[0].Code != tc.code || r.Errors[0].Field != tc.field {
-				t.Fatalf("got %v\nwant %s in %q", describe(r.Errors), tc.code, tc.field)
-			}
-		})
+		cmd := command("x", tc.op)
+		cmd.Actor = actor
+		r, _ := StoreAt(s.View()).Apply(cmd)
+		if tc.code == accepted && len(r.Errors) == 0 {
+			continue
+		}
+		if len(r.Errors) != 1 || r.Errors[0].Code != tc.code || r.Errors[0].Field != tc.field {
+			t.Errorf("%s: got %v\nwant %q in %q", tc.name, describe(r.Errors), tc.code, tc.field)
+		}
 	}
 }
 
@@ -76,17 +85,13 @@ func TestMistakesInOwners(t *testing.T) {
 		{"another organization's name", o(func(o *Organization) { o.Name = "acme" }), CodeEntityAlreadyExists, "name"},
 		{"a user's name", o(func(o *Organization) { o.Name = "robot" }), CodeEntityAlreadyExists, "name"},
 		{"a website with another scheme", o(func(o *Organization) { o.Website = "ftp://acme.dev" }), CodeInvalidWebsiteURL, "website"},
+		{"a website with a password", o(func(o *Organization) { o.Website = "https://a:b@acme.dev" }), CodeInvalidWebsiteURL, "website"},
 		{"a website with a script", o(func(o *Organization) { o.Website = "javascript://acme.dev/%0aalert(1)" }), CodeInvalidWebsiteURL, "website"},
 		{"an invalid email address", o(func(o *Organization) { o.BillingEmail = "acme" }), CodeInvalidBillingEmail, "billing_email"},
 		{"an email address with a name", o(func(o *Organization) { o.BillingEmail = "A <a@acme.dev>" }), CodeInvalidBillingEmail, "billing_email"},
 		{"a description that is too long", o(func(o *Organization) { o.Description = strings.Repeat("x", MaxLongTextBytes+1) }), CodeFieldTooLong, "description"},
 		{"an override of an unknown variable", o(func(o *Organization) { o.VariableOverrides = map[string]string{"v": "colour"} }), CodeOverrideInvalid, "variable_overrides.v"},
-		{"too many overrides", o(func(o *Organization) {
-			o.VariableOverrides = make(map[string]string)
-			for i := range MaxOverrides + 1 {
-				o.VariableOverrides[fmt.Sprint(i)] = "page"
-			}
-		}), CodeTooMany, "variable_overrides"},
+
 		{"a user with a space", Op{User: &User{ID: "u", Name: "a b"}}, CodeInvalidUserName, "name"},
 		{"another user's name", Op{User: &User{ID: "u", Name: "robot"}}, CodeEntityAlreadyExists, "name"},
 		{"an organization's name for a user", Op{User: &User{ID: "u", Name: "acme"}}, CodeEntityAlreadyExists, "name"},
@@ -127,10 +132,7 @@ func TestSettingsReservedForOperators(t *testing.T) {
 	set := putWith(image("acme", "x"), func(p *Package) { p.Image.PlainHTTP = true })
 	mustApply(t, s, set, relay("{a,b}*/**", "ghcr.io"))
 	by := func(id string, ops ...Op) Result {
-		cmd := command(id, ops...)
-		cmd.Actor = Actor{Kind: "user", ID: "user-robot"}
-		r, _ := s.Apply(cmd)
-		return r
+		return applyAs(t, s, Actor{Kind: "user", ID: "user-robot"}, ops...)
 	}
 	proxied := relay("{a,b}*/**", "ghcr.io")
 	proxied.Collection.AlwaysProxy = true
@@ -178,10 +180,7 @@ func TestUnverifiedDomainsAreLimited(t *testing.T) {
 	s := withSamples(t)
 	user := Actor{Kind: "user", ID: "user-robot"}
 	add := func(i int, actor Actor) Result {
-		cmd := command(fmt.Sprintf("claim-%d", i), claim("acme", fmt.Sprintf("d%d.dev", i), Pending))
-		cmd.Actor = actor
-		r, _ := s.Apply(cmd)
-		return r
+		return applyAs(t, s, actor, claim("acme", fmt.Sprintf("d%d.dev", i), Pending))
 	}
 	refused := -1
 	for i := range 2 * MaxUnprovedDomains {
@@ -192,8 +191,8 @@ func TestUnverifiedDomainsAreLimited(t *testing.T) {
 			break
 		}
 	}
-	if refused < 0 {
-		t.Fatal("no domain was refused")
+	if refused != 99 { // acme had one before
+		t.Fatalf("domain %d was refused first, want 99", refused)
 	}
 	if r := add(1000, operator()); r.Err() != nil {
 		t.Errorf("added by an operator: %v", r.Err())
@@ -302,6 +301,9 @@ func TestMistakesInRoutes(t *testing.T) {
 		{"too many failovers", r("/", slices.Repeat([]string{"https://acme.dev/"}, MaxFailovers+2)...), CodeTooMany, failover},
 		{"an unknown kind", kind(r("/"), "glob"), CodeRouteKind, "routes[0].kind"},
 		{"an invalid expression", kind(r("("), RegexpRoute), CodeRegexpInvalid, in},
+		{"an empty expression", kind(r(""), RegexpRoute), CodeIncomingPathIsEmpty, in},
+		{"too many groups", kind(r(strings.Repeat("(?<v>a)", MaxVariables+1)), RegexpRoute), CodeRegexpInvalid, in},
+		{"an invalid modifier", r("/{v}", "https://acme.dev/{v:0}"), CodeOutgoingURLInvalidTemplate, out},
 		{"a lookahead", kind(r("(?=a)"), RegexpRoute), CodeRegexpInvalid, in},
 		{"an expression that compiles to too much", kind(r(`((\pL{30}){30})`), RegexpRoute), CodeRegexpInvalid, in},
 		{"an expression too long", kind(r(strings.Repeat("a", MaxRegexpBytes+1)), RegexpRoute), CodeFieldTooLong, in},
@@ -372,6 +374,7 @@ func TestMistakesInImages(t *testing.T) {
 		{"a registry with a scheme", on("https://ghcr.io"), CodeRegistryInvalidCharacters, registry},
 		{"a registry with a path", on("ghcr.io/v2"), CodeRegistryInvalidCharacters, registry},
 		{"a registry with a bad port", on("ghcr.io:0"), CodeRegistryInvalidCharacters, registry},
+		{"a name in brackets", on("[ghcr.io]:443"), CodeRegistryInvalidCharacters, registry},
 		{"a registry in capitals", on("GHCR.io"), CodeRegistryInvalidCharacters, registry},
 		{"a failover that isn't a registry", putWith(image("acme", "x"), func(p *Package) { p.Image.FailoverRegistries = []string{"a b"} }), CodeRegistryInvalidCharacters, "image.failover_registries[0]"},
 	})
@@ -569,5 +572,142 @@ func TestNamesUnderTheBaseDomainAreReserved(t *testing.T) {
 	want := []Code{CodeDomainIsReserved, CodeDomainIsReserved, CodePublicDomainIsReserved, CodePublicDomainIsReserved, CodePublicDomainIsReserved}
 	if !slices.Equal(codes(got), want) || got[2].Field != "domains[1].name" || got[2].Op != 3 {
 		t.Errorf("got errors:\n%s", describe(got))
+	}
+}
+
+func TestMistakesBesideExistingObjects(t *testing.T) {
+	s := withEveryKind(t)
+	v := s.View()
+	permission := func(edit func(*Permission)) Op { return Op{Permission: edited(v.Permission("permission"), edit)} }
+	collection := func(pattern, domain string) Op {
+		return Op{Collection: &Collection{ID: "x", Owner: "acme", Pattern: pattern, Domain: domain, Registry: "ghcr.io"}}
+	}
+	convert := func(userID, name, id string) Op {
+		return Op{Convert: &Conversion{UserID: userID, NewName: name, OrganizationID: id, MembershipID: id}}
+	}
+	hsts := func(seconds int64) Op {
+		return Op{Domain: edited(v.Domain("unused"), func(d *Domain) { d.HSTS = seconds })}
+	}
+	index := func(p PythonProject) Op {
+		p.Project = "x"
+		return put(&Package{ID: "x", Owner: "acme", Name: "x", Type: Python, Index: &p})
+	}
+	counts := func(list ...string) Op { return putWith(pkg("acme", "x"), func(p *Package) { p.PublicCounts = list }) }
+	routes := func(list ...Route) Op { return putWith(pkg("acme", "x"), func(p *Package) { p.Routes = list }) }
+	files := v.Package("package-python").Index.Files
+	const rocket = "package-acme-rocket"
+	checkCases(t, s, operator(), []refusalCase{
+		{"a permission moved to another user", permission(func(p *Permission) { p.UserID = "user-ann" }), CodeOperationInvalid, "user_id"},
+		{"a permission moved to another package", permission(func(p *Permission) { p.PackageID = "package-python" }), CodeOperationInvalid, "user_id"},
+		{"a second permission", permission(func(p *Permission) { p.ID = "x" }), CodeDuplicate, "user_id"},
+		{"a permission for no package", permission(func(p *Permission) { p.ID, p.PackageID = "x", "x" }), CodePackageNotFound, "package_id"},
+		{"a permission of no user", permission(func(p *Permission) { p.ID, p.UserID = "x", "x" }), CodeUserNotFound, "user_id"},
+		{"an unknown level", permission(func(p *Permission) { p.Level = "king" }), CodeRoleInvalid, "level"},
+		{"an invitation to two things", Op{Invitation: edited(v.Invitation("to-acme"), func(i *Invitation) { i.PackageID = rocket })}, CodeOperationInvalid, "package_id"},
+		{"an invitation to own a package", Op{Invitation: edited(v.Invitation("to-rocket"), func(i *Invitation) { i.Role = RoleOwner })}, CodeRoleInvalid, "role"},
+		{"a filter's name twice", Op{Segment: edited(v.Segment("segment"), func(g *Segment) { g.ID = "x" })}, CodeNameAlreadyExists, "name"},
+		{"a filter given away", Op{Segment: edited(v.Segment("segment"), func(g *Segment) { g.Owner = "ann" })}, CodeOperationInvalid, "owner"},
+		{"a link to another's filter", Op{Share: &Share{ID: "x", Owner: "acme", SegmentID: "robots", Hash: hashA}}, CodeNotFound, "segment_id"},
+		{"a link that leads elsewhere", Op{Share: edited(v.Share("share-package"), func(l *Share) { l.PackageID = "package-python" })}, CodeOperationInvalid, "package_id"},
+		{"the same pattern in other words", collection("acme/{b,a,b}", "get.acme.dev"), CodeCollectionConflict, "pattern"},
+		{"the same pattern on another host", collection("acme/{a, b}", ""), accepted, ""},
+		{"a collection on an unknown domain", collection("x/*", "x.dev"), CodeDomainNotClaimed, "domain"},
+		{"fifteen stars", collection("acme/"+strings.Repeat("a*", 15), ""), accepted, ""},
+		{"a pixel's domain twice", Op{Pixel: &Pixel{ID: "x", Owner: "acme", Name: "x", Domains: []string{"get.acme.dev", "get.acme.dev"}}}, CodeDuplicate, "domains[1]"},
+		{"converting no user", convert("x", "x", "x"), CodeUserNotFound, "user_id"},
+		{"converting to an invalid name", convert("user-ann", "A B", "x"), CodeInvalidUserName, "new_name"},
+		{"converting over an organization", convert("user-ann", "x", "org-acme"), CodeDuplicate, "organization_id"},
+		{"converting over a membership", convert("user-ann", "x", "m-robot"), CodeDuplicate, "organization_id"},
+		{"deleting a user with a package", remove(KindUser, "user-robot2"), CodeOwnerInUse, ""},
+		{"a check of no domain", Op{DomainCheck: &DomainCheck{ID: "x"}}, CodeNotFound, "id"},
+		{"HSTS off", hsts(-1), accepted, ""},
+		{"HSTS below off", hsts(-2), CodeTimeInvalid, "hsts"},
+		{"HSTS for two years", hsts(2 * 366 * 86400), accepted, ""},
+		{"HSTS for longer", hsts(2*366*86400 + 1), CodeTimeInvalid, "hsts"},
+		{"an approval for no package", Op{Approve: &Approval{PackageID: "x", Version: "1"}}, CodeNotFound, ""},
+		{"undoing no withdrawal", Op{Approve: &Approval{PackageID: rocket, Version: "1"}}, CodeNotFound, "version"},
+		{"confirming without a digest", Op{Approve: &Approval{PackageID: rocket, Version: "1", File: "x"}}, CodeHashInvalid, "sha256"},
+		{"only files", index(PythonProject{Files: files}), accepted, ""},
+		{"only files and a failover", index(PythonProject{Files: files, FailoverIndexes: []string{"https://a.dev/"}}), CodeRepositoryURLInvalid, "index.failover_indexes"},
+		{"only files and a mirror", index(PythonProject{Files: files, Mirrors: []Mirror{{For: []string{"CN"}, Origin: "https://a.dev/"}}}), CodeRepositoryURLInvalid, "index.mirrors"},
+		{"a mirror over http", index(PythonProject{RepositoryURL: "https://a.dev/", Mirrors: []Mirror{{For: []string{"CN"}, Origin: "http://a.dev/"}}}), CodeRepositoryURLNotHTTPS, "index.mirrors[0].origin"},
+		{"an invalid upload time", index(PythonProject{Files: []PythonFile{*edited(&files[0], func(f *PythonFile) { f.UploadTime = "today" })}}), CodeOperationInvalid, "index.files[0].upload_time"},
+		{"a count without a service", counts("acme/rocket"), CodeTextInvalid, "public_counts[0]"},
+		{"a count twice", counts("npm:a", "npm:a"), CodeDuplicate, "public_counts[1]"},
+		{"apt for an image", putWith(image("acme", "x"), func(p *Package) { p.Apt = true }), CodeNotAFilePackage, "apt"},
+		{"an index in a file package", putWith(pkg("acme", "x"), func(p *Package) { p.Index = &PythonProject{Project: "x", Files: files} }), CodeFieldNotForType, "index"},
+		{"a name that reverses text", put(&Package{ID: "x", Owner: "acme", Name: "a\u202eb", Type: File}), CodeTextInvalid, "name"},
+		{"update checks by the files", routes(Route{ID: "c", Kind: CheckRoute, IncomingPath: "/"}, Route{ID: "f", IncomingPath: "/{version}", OutgoingURL: ptr("https://a.dev/{version}")}), accepted, ""},
+		{"update checks with two answers", routes(Route{ID: "c", Kind: CheckRoute, IncomingPath: "/", LatestVersion: "1", OutgoingURL: ptr("https://a.dev/")}), CodeFieldNotForType, "routes[0].latest_version"},
+		{"other redirects", routes(Route{ID: "a", IncomingPath: "/", RedirectStatus: 301}, Route{ID: "b", IncomingPath: "/", RedirectStatus: 302}, Route{ID: "c", IncomingPath: "/", RedirectStatus: 307}), accepted, ""},
+	})
+}
+
+// The limits are numbers here, because all versions of a format must have the same ones.
+func TestLimitsAreExact(t *testing.T) {
+	text := func(n int) string { return strings.Repeat("a", n) }
+	file := func(edit func(*Package)) Op { return putWith(pkg("acme", "x"), edit) }
+	python := func(p PythonProject) Op { return file(func(f *Package) { f.Type, f.Index = Python, &p }) }
+	names := func(n int) map[string]string {
+		m := map[string]string{}
+		for i := range n {
+			m[fmt.Sprint("a/", i)] = "page"
+		}
+		return m
+	}
+	s := withSamples(t)
+	for _, tt := range []struct {
+		field string
+		limit int
+		op    func(n int) Op
+	}{
+		{"id", 255, func(n int) Op { return file(func(p *Package) { p.ID = text(n) }) }},
+		{"name", 255, func(n int) Op { return file(func(p *Package) { p.Name = text(n) }) }},
+		{"name", 63, func(n int) Op { return org(text(n)) }},
+		{"name", 253, func(n int) Op {
+			return Op{Domain: &Domain{ID: "x", Owner: "acme", State: Pending, Name: strings.Repeat("a.", 120) + text(n-240)}}
+		}},
+		{"short_description", 1024, func(n int) Op { return file(func(p *Package) { p.ShortDescription = text(n) }) }},
+		{"long_description", 65536, func(n int) Op { return file(func(p *Package) { p.LongDescription = text(n) }) }},
+		{"website", 2048, func(n int) Op { return file(func(p *Package) { p.Website = "a.dev/" + text(n-6) }) }},
+		{"sealed", 256 << 10, func(n int) Op { return Op{Secret: &Secret{ID: "x", Name: "x", Sealed: make([]byte, n)}} }},
+		{"authorities", 4, func(n int) Op { return Op{Cluster: &Cluster{Authorities: make([][]byte, n)}} }},
+		{"scopes", 5, func(n int) Op { return Op{Token: &Token{Scopes: make([]Scope, n)}} }},
+		{"factor.recovery", 16, func(n int) Op { return Op{Login: &Login{Factor: &Factor{Recovery: make([]string, n)}}} }},
+		{"variable_overrides", 200, func(n int) Op { return Op{Organization: &Organization{VariableOverrides: names(n)}} }},
+		{"domains", 100, func(n int) Op { return Op{Pixel: &Pixel{Domains: make([]string, n)}} }},
+		{"domains", 100, func(n int) Op { return file(func(p *Package) { p.Domains = make([]PackageDomain, n) }) }},
+		{"routes", 2000, func(n int) Op { return file(func(p *Package) { p.Routes = make([]Route, n) }) }},
+		{"notes", 500, func(n int) Op { return file(func(p *Package) { p.Notes = make([]Note, n) }) }},
+		{"hidden_public_counts", 50, func(n int) Op { return file(func(p *Package) { p.HiddenPublicCounts = make([]string, n) }) }},
+		{"advisories", 500, func(n int) Op { return file(func(p *Package) { p.Advisories = make([]Advisory, n) }) }},
+		{"installer.files", 50, func(n int) Op { return file(func(p *Package) { p.Installer = &Installer{Files: names(n)} }) }},
+		{"events.token_hashes", 1000, func(n int) Op {
+			return file(func(p *Package) { p.Events = &EventAccess{Restricted: true, TokenHashes: make([]string, n)} })
+		}},
+		{"image.failover_registries", 8, func(n int) Op {
+			return putWith(image("acme", "x"), func(p *Package) { p.Image.FailoverRegistries = make([]string, n) })
+		}},
+		{"image.mirrors", 16, func(n int) Op {
+			return putWith(image("acme", "x"), func(p *Package) { p.Image.Mirrors = make([]Mirror, n) })
+		}},
+		{"index.failover_indexes", 8, func(n int) Op {
+			return python(PythonProject{RepositoryURL: "https://a.dev/", FailoverIndexes: make([]string, n)})
+		}},
+		{"index.files", 10_000, func(n int) Op { return python(PythonProject{Files: make([]PythonFile, n)}) }},
+		{"withdrawn", 200, func(n int) Op {
+			var list []Withdrawal
+			for i := range n {
+				list = append(list, Withdrawal{Version: fmt.Sprint(i), Reason: "x"})
+			}
+			return withdrawing(list...)
+		}},
+	} {
+		for _, n := range []int{tt.limit, tt.limit + 1} {
+			errs := ValidateOps(s.View(), operator(), testTime, []Op{tt.op(n)})
+			if refused := slices.ContainsFunc(errs, func(e *Error) bool { return e.Field == tt.field }); refused != (n > tt.limit) {
+				t.Errorf("%s of size %d: refused=%t", tt.field, n, refused)
+			}
+		}
 	}
 }

@@ -35,9 +35,7 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 	}
 	sources := make(map[string][]byte)
 	names, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, name := range names {
 		if sources[name], err = os.ReadFile(name); err != nil {
 			t.Fatal(err)
@@ -53,14 +51,10 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 	for _, path := range releases {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
 			stored, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			lines := strings.Split(strings.TrimSpace(string(stored)), "\n")
 			format, err := strconv.Atoi(strings.TrimPrefix(lines[0], "Format = "))
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			for _, item := range present[1:] {
 				if slices.Contains(lines, item) {
 					continue
@@ -93,9 +87,7 @@ func storeRelease(t *testing.T, commit string) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		if strings.Contains(file.Name, "/") || !strings.HasSuffix(file.Name, ".go") {
 			continue
 		}
@@ -104,9 +96,7 @@ func storeRelease(t *testing.T, commit string) {
 		}
 	}
 	list := strings.Join(fieldsAndValues(t, sources), "\n") + "\n"
-	if err := os.WriteFile(filepath.Join("testdata/releases", commit+".txt"), []byte(list), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(filepath.Join("testdata/releases", commit+".txt"), []byte(list), 0o600))
 }
 
 // fieldsAndValues returns the newest format, then the encoded fields and the values of string types
@@ -120,9 +110,7 @@ func fieldsAndValues(t *testing.T, sources map[string][]byte) []string {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.TypeSpec:
@@ -132,9 +120,7 @@ func fieldsAndValues(t *testing.T, sources map[string][]byte) []string {
 							continue
 						}
 						tag, err := strconv.Unquote(f.Tag.Value)
-						if err != nil {
-							t.Fatal(err)
-						}
+						noError(t, err)
 						if field := encodedName(reflect.StructTag(tag)); field != "" {
 							list = append(list, n.Name.Name+"."+field)
 						}

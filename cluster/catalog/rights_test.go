@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -158,8 +159,8 @@ func TestAccessToOnePackageOfAnOrganization(t *testing.T) {
 		return put(&p)
 	}
 	invite := Op{Invitation: &Invitation{ID: "i", PackageID: rocket.ID, Role: RoleMember, Hash: hashOf(RoleMember), ExpiresAt: time.Now().Add(time.Hour)}}
-	accepted, joined := grant("other", RoleMember), member("other", RoleMember)
-	accepted.Permission.InvitationID, joined.Membership.InvitationID = "i", "i"
+	taken, joined := grant("other", RoleMember), member("other", RoleMember)
+	taken.Permission.InvitationID, joined.Membership.InvitationID = "i", "i"
 	if FormatOf([]Op{grant("new", RoleMember)}) != ReleasesFormat {
 		t.Error("older nodes would get a permission that they refuse")
 	}
@@ -180,9 +181,9 @@ func TestAccessToOnePackageOfAnOrganization(t *testing.T) {
 		{"new", invite, ""},
 		{"other", joined, CodeInvitationInvalid},
 		{"admin", remove(KindPermission, "p-new"), ""},
-		{"other", accepted, CodeInvitationInvalid}, // its author has lost access
+		{"other", taken, CodeInvitationInvalid}, // its author has lost access
 		{"admin", grant("new", RoleAdmin), ""},
-		{"other", accepted, ""},
+		{"other", taken, ""},
 		{"admin", grant("member", RoleAdmin), ""},
 		{"admin", remove(KindMembership, "m-member"), ""},
 		{"member", put(rocket), CodeForbidden}, // the permission ended with the membership
@@ -194,5 +195,107 @@ func TestAccessToOnePackageOfAnOrganization(t *testing.T) {
 	}
 	if v := s.View(); !v.MaySee(v.User("user-other"), rocket) || v.Role("user-other", "acme") != "" || v.Invitation("i") != nil {
 		t.Error("the invitation didn't give access to the package alone, once")
+	}
+}
+
+func TestOnlyOperatorsChangeWhatTheClusterKeeps(t *testing.T) {
+	s := withEveryKind(t)
+	mustApply(t, s, user("gone"), remove(KindUser, "user-gone"))
+	v := s.View()
+	checkCases(t, s, asUser("ann"), []refusalCase{
+		{"the cluster", Op{Cluster: v.Cluster()}, CodeOperatorOnly, "id"},
+		{"a data key", Op{DataKey: v.DataKey("key")}, CodeOperatorOnly, "id"},
+		{"a secret", Op{Secret: v.SecretByName("tls/key")}, CodeOperatorOnly, "id"},
+		{"the check of a domain", Op{DomainCheck: v.DomainCheck("unused")}, CodeOperatorOnly, "id"},
+		{"deleting that check", remove(KindDomainCheck, "unused"), CodeOperatorOnly, ""},
+		{"releasing a former name", remove(KindFormerName, "gone"), CodeOperatorOnly, ""},
+		{"the use of a token", Op{Used: &TokenUse{At: testTime}}, CodeOperatorOnly, "used"},
+		{"becoming an operator", Op{User: &User{ID: "user-ann", Name: "ann", Operator: true}}, CodeOperatorOnly, "operator"},
+		{"a sign-in link of another user", Op{SignInLink: v.SignInLink("link-1")}, CodeForbidden, ""},
+		{"an own sign-in link", Op{SignInLink: &SignInLink{ID: "x", UserID: "user-ann", Hash: hashA}}, accepted, ""},
+		{"keeping plain HTTP of an index", put(v.Package("package-python")), accepted, ""},
+		{"keeping plain HTTP of a collection", Op{Collection: v.Collection("col-1")}, accepted, ""},
+		{"widening a collection", Op{Collection: edited(v.Collection("col-1"), func(c *Collection) { c.Pattern = "**" })}, CodeOperatorOnly, "pattern"},
+	})
+}
+
+func TestMembersChangeNothingOfTheirOrganization(t *testing.T) {
+	s := withEveryKind(t)
+	for _, op := range []Op{
+		remove(KindPixel, "pixel-1"), remove(KindCollection, "col-1"), remove(KindSegment, "segment"), remove(KindShare, "share-package"),
+		remove(KindPermission, "permission"), remove(KindInvitation, "to-acme"), remove(KindInvitation, "to-rocket"),
+		put(pkg("acme", "new")), org("acme"), {Pixel: &Pixel{ID: "pixel-1", Owner: "robot", Name: "taken"}},
+	} {
+		ref, _ := op.Target()
+		if got := codes(applyAs(t, StoreAt(s.View()), asUser("robot"), op).Errors); !slices.Equal(got, []Code{CodeForbidden}) {
+			t.Errorf("%v, by a member: got %v", ref, got)
+		}
+	}
+	mustApply(t, s, member("robot", RoleAdmin), member("robot2", RoleAdmin))
+	checkCases(t, s, asUser("robot"), []refusalCase{
+		{"an admin changes the organization", org("acme"), accepted, ""},
+		{"an admin deletes a link", remove(KindShare, "share-package"), accepted, ""},
+		{"an admin gives a package away", putWith(pkg("acme", "rocket"), func(p *Package) { p.Owner = "robot" }), accepted, ""},
+		{"an admin removes another admin", remove(KindMembership, "m-robot2"), CodeForbidden, "role"},
+		{"a reader of a package adds a domain of its owner", claim("robot2", "new.dev", Pending), CodeForbidden, ""},
+	})
+}
+
+func TestGuestsKeepTheAddressesOfAPackage(t *testing.T) {
+	s := withEveryKind(t)
+	rocket := s.View().Package("package-acme-rocket")
+	route := func(edit func(*Route)) Op {
+		return put(edited(rocket, func(p *Package) { p.Routes = []Route{*edited(&p.Routes[0], edit)} }))
+	}
+	checkCases(t, s, asUser("robot2"), []refusalCase{
+		{"another origin", route(func(r *Route) { r.OutgoingURL, r.Kind = ptr("https://new.dev/"), "" }), accepted, ""},
+		{"a path on more domains", route(func(r *Route) { r.Domain = "" }), CodeForbidden, ""},
+		{"another kind of path", route(func(r *Route) { r.Kind = RegexpRoute }), CodeForbidden, ""},
+		{"another type", put(edited(rocket, func(p *Package) { p.Type = Event })), CodeForbidden, ""},
+		{"an installer", put(edited(rocket, func(p *Package) { p.Installer = new(Installer) })), CodeForbidden, ""},
+	})
+}
+
+func TestInvitationToAPackageGivesWhatItOffers(t *testing.T) {
+	s := withEveryKind(t)
+	mustApply(t, s, user("new"), user("other"))
+	take := func(name, packageID string, level Role) Op {
+		p := s.View().NewPermission("x", s.View().Package(packageID), "user-"+name, level)
+		p.InvitationID = "to-rocket"
+		return Op{Permission: p}
+	}
+	const rocket = "package-acme-rocket"
+	checkCases(t, s, asUser("new"), []refusalCase{
+		{"as offered", take("new", rocket, RoleMember), accepted, ""},
+		{"a higher level", take("new", rocket, RoleAdmin), CodeInvitationInvalid, "invitation_id"},
+		{"another package", take("new", "package-python", RoleMember), CodeInvitationInvalid, "invitation_id"},
+		{"for another user", take("other", rocket, RoleMember), CodeForbidden, "invitation_id"},
+	})
+	checkCases(t, s, asUser("robot2"), []refusalCase{{"with more access already", take("robot2", rocket, RoleMember), CodeDuplicate, "user_id"}})
+	if errs := Validate(s.View(), NewCommand(testTime.Add(time.Hour), asUser("new"), take("new", rocket, RoleMember))); len(errs) != 1 || errs[0].Code != CodeInvitationInvalid {
+		t.Errorf("after it expired: %v", errs)
+	}
+
+	mustApply(t, s, Op{User: &User{ID: "root", Name: "root", Operator: true}}, Op{Login: &Login{ID: "user-robot", Disabled: true}})
+	for by, want := range map[string]bool{"": true, "user-ann": true, "root": true, "user-robot": false, "user-new": false, "deleted": false} {
+		if v := s.View(); v.MayStillInvite(&Invitation{InvitedBy: by, Role: RoleMember}, v.Package(rocket)) != want {
+			t.Errorf("an invitation by %q: want valid=%t", by, want)
+		}
+	}
+}
+
+func TestHigherRoleOfOrganizationAndPackageCounts(t *testing.T) {
+	s := withEveryKind(t)
+	rocket := s.View().Package("package-acme-rocket")
+	mustApply(t, s, user("new"), member("robot2", RoleMember), member("robot", RoleAdmin),
+		Op{Permission: s.View().NewPermission("x", rocket, "user-robot", RoleMember)})
+	v := s.View()
+	for name, want := range map[string]Role{"ann": RoleOwner, "robot": RoleAdmin, "robot2": RoleAdmin, "new": ""} {
+		if got := v.PackageRole("user-"+name, rocket); got != want || v.MaySee(v.User("user-"+name), rocket) != (want != "") {
+			t.Errorf("%s has role %q, want %q", name, got, want)
+		}
+	}
+	if !v.MaySee(&User{ID: "root", Operator: true}, rocket) {
+		t.Error("an operator can't see the package")
 	}
 }

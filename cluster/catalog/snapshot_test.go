@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"errors"
+	"reflect"
 	"strconv"
 	"testing"
 	"testing/iotest"
@@ -14,22 +15,20 @@ import (
 func restored(t *testing.T, s *Store) *Store {
 	t.Helper()
 	other := NewStore()
-	if err := other.Restore(bytes.NewReader(snapshotOf(t, s))); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, other.Restore(bytes.NewReader(snapshotOf(t, s))))
 	return other
 }
 
 func TestSnapshotRestoresEverything(t *testing.T) {
 	s := NewStore()
-	mustApply(t, s, everything()...)
-	mustApply(t, s, put(pkg("acme", "other")))
+	mustApply(t, s, everyKind()...)
+	mustApply(t, s, Op{Secret: &Secret{ID: "large", Name: "large", Sealed: make([]byte, MaxSecretBytes)}}) // larger than the reader's buffer
 	other := restored(t, s)
 	if a, b := s.View(), other.View(); a.Version() != b.Version() || a.Digest() != b.Digest() || a.counts != b.counts {
 		t.Errorf("version %d digest %x, restored version %d digest %x", a.Version(), a.Digest(), b.Version(), b.Digest())
 	}
-	if !bytes.Equal(snapshotOf(t, s), snapshotOf(t, other)) {
-		t.Error("the snapshot of the restored state differs")
+	if !bytes.Equal(snapshotOf(t, s), snapshotOf(t, other)) || !reflect.DeepEqual(trail(s.View()), trail(other.View())) {
+		t.Error("the snapshot or the audit trail of the restored state differs")
 	}
 	r, changes := other.Apply(command("command-1", everything()...))
 	if r.Version != 1 || r.Err() != nil || changes != nil {
@@ -171,13 +170,9 @@ func TestBranchKeepsOtherObjects(t *testing.T) {
 
 	// A branch can be saved, restored and changed like any other state.
 	var b bytes.Buffer
-	if err := branch.WriteSnapshot(&b); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, branch.WriteSnapshot(&b))
 	restored := NewStore()
-	if err := restored.Restore(&b); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, restored.Restore(&b))
 	if restored.View().Digest() != branch.Digest() {
 		t.Error("the restored branch has another digest")
 	}
@@ -202,4 +197,9 @@ func TestRestoredPackagesShareTheNameOfTheirOwner(t *testing.T) {
 	if unsafe.StringData(a.Owner) != unsafe.StringData(b.Owner) {
 		t.Error("each package has its own copy of the owner's name")
 	}
+}
+
+func TestBranchKnowsWhichDomainsAreInUse(t *testing.T) {
+	branch := withEveryKind(t).View().Branch(nil, func(obj any) any { return obj })
+	refuse(t, StoreAt(branch), []Code{CodeDomainStillInUse}, remove(KindDomain, "domain-1"))
 }

@@ -42,9 +42,7 @@ func remove(k Kind, id string) Op { return Op{Delete: &Ref{Kind: k, ID: id}} }
 func mustApply(t *testing.T, s *Store, ops ...Op) []Change {
 	t.Helper()
 	r, changes := s.Apply(recoded(t, command(fmt.Sprintf("command-%d", s.View().Version()+1), ops...)))
-	if err := r.Err(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, r.Err())
 	return changes
 }
 
@@ -169,6 +167,13 @@ func TestOnlyRecentCommandIDsAreRemembered(t *testing.T) {
 	if n != RememberedCommands {
 		t.Errorf("%d IDs are remembered, want %d", n, RememberedCommands)
 	}
+	for range 2 * rememberedPerChunk {
+		mustApply(t, s, org("acme"))
+	}
+	v := s.View()
+	if _, ok := v.Applied(fmt.Sprint("command-", v.Version()-RememberedCommands+1)); !ok || len(v.remembered.chunks) > RememberedCommands/rememberedPerChunk {
+		t.Errorf("later, %d chunks are kept; the oldest ID is remembered: %t", len(v.remembered.chunks), ok)
+	}
 }
 
 func TestReplayGivesTheSameStateAndDigest(t *testing.T) {
@@ -176,9 +181,7 @@ func TestReplayGivesTheSameStateAndDigest(t *testing.T) {
 	for _, b := range log {
 		for _, replica := range []*Store{s, second} {
 			cmd, err := DecodeCommand(b)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			replica.Apply(cmd)
 		}
 	}
@@ -204,9 +207,7 @@ func storedLog(t *testing.T) [][]byte {
 	var log [][]byte
 	add := func(ops ...Op) {
 		b, err := EncodeCommand(command(fmt.Sprintf("log-%d", len(log)), ops...))
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		log = append(log, b)
 	}
 	add(everything()...)
@@ -276,9 +277,7 @@ func everything() []Op {
 func snapshotOf(t *testing.T, s *Store) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if err := s.WriteSnapshot(&b); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, s.WriteSnapshot(&b))
 	return b.Bytes()
 }
 
@@ -437,33 +436,11 @@ func TestObjectsFollowARenamedOwner(t *testing.T) {
 	}))
 }
 
-func TestDeletingAUserDeletesTokensAndSessions(t *testing.T) {
-	s := NewStore()
-	mustApply(t, s, everything()...)
-	changes := mustApply(t, s, remove(KindUser, "user-robot"))
-	v := s.View()
-	if len(changes) != 4 || v.Count(KindToken) != 0 || v.Count(KindSession) != 0 || v.Count(KindSignInLink) != 1 {
-		t.Errorf("changes: %+v", changes)
-	}
-}
-
 func TestPixelOutlivesItsPackage(t *testing.T) {
 	s := NewStore()
 	mustApply(t, s, everything()...)
 	mustApply(t, s, remove(KindPackage, "package-acme-rocket"))
 	if px := s.View().Pixel("pixel-1"); px == nil || px.PackageID != "" || px.Version != 2 {
-		t.Errorf("got %+v, want a pixel without a package", px)
-	}
-}
-
-func TestPixelStaysWithItsOwnerIfThePackageMoves(t *testing.T) {
-	s := NewStore()
-	mustApply(t, s, org("acme"), org("other"), put(pkg("acme", "rocket")),
-		Op{Pixel: &Pixel{ID: "px", Owner: "acme", Name: "docs", PackageID: "package-acme-rocket"}})
-	moved := pkg("other", "rocket")
-	moved.ID = "package-acme-rocket"
-	mustApply(t, s, put(moved))
-	if px := s.View().Pixel("px"); px.PackageID != "" {
 		t.Errorf("got %+v, want a pixel without a package", px)
 	}
 }
@@ -489,6 +466,7 @@ func TestOnlyOneClaimOfADomainIsServed(t *testing.T) {
 	mustApply(t, s, claim("other", "get.dev", Verified))
 	refuse(t, s, []Code{CodeDomainInUse}, claim("acme", "get.dev", Verified))
 	mustApply(t, s, claim("other", "get.dev", Lost), claim("acme", "get.dev", Verified))
+	mustApply(t, s, claim("acme", "get.dev", Failing)) // serves during the grace period
 	if d := s.View().ServingDomain("get.dev"); d == nil || d.Owner != "acme" {
 		t.Errorf("got %+v, want the domain of acme", d)
 	}
@@ -564,5 +542,16 @@ func TestResultErr(t *testing.T) {
 	}
 	if (Result{Version: 1}).Err() != nil {
 		t.Error("a result without errors returned an error")
+	}
+}
+
+func TestNewCommandCanBeApplied(t *testing.T) {
+	s := NewStore()
+	cmd := NewCommand(time.Now(), operator(), org("acme"))
+	if r, _ := s.Apply(recoded(t, cmd)); r.Err() != nil {
+		t.Error(r.Err())
+	}
+	if a, b := NewID(), NewID(); a >= b {
+		t.Errorf("ID %s doesn't sort before the next one, %s", a, b)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // apply applies operations and the transfers of domains that belong to them.
@@ -82,9 +83,7 @@ func (w *transferTest) moved(id string) Op {
 func TestDomainsMoveWithTheirPackages(t *testing.T) {
 	w := newTransferTest(t)
 	before := *w.store.View().Package("file")
-	if err := w.apply(kim, w.moved("file"), w.moved("python"), w.moved("image"), w.moved("all"), w.moved("home")); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, w.apply(kim, w.moved("file"), w.moved("python"), w.moved("image"), w.moved("all"), w.moved("home")))
 	v := w.store.View()
 	for _, id := range []string{"get", "cr", "px"} {
 		if d := v.Domain(id); d.Owner != "beta" || !d.State.Serves() || d.ClaimedAs != "acme" {
@@ -126,10 +125,64 @@ func TestDomainInUseByOtherPackagesIsNotMoved(t *testing.T) {
 
 func TestMovingADomainNeedsRightsForBothOwners(t *testing.T) {
 	w := newTransferTest(t)
-	if err := w.apply(operator(), Op{Delete: &Ref{Kind: KindMembership, ID: "1"}}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, w.apply(operator(), Op{Delete: &Ref{Kind: KindMembership, ID: "1"}}))
 	if err := w.apply(kim, w.moved("home")); err == nil || w.store.View().Domain("px").Owner != "acme" {
 		t.Errorf("moved by an admin of the new owner only: %v", err)
+	}
+}
+
+func TestObjectsCanSwapTheirNames(t *testing.T) {
+	w := newTransferTest(t)
+	named := func(a, b string) []Op {
+		return []Op{
+			put(&Package{ID: "a", Owner: "acme", Name: a, Type: File, Routes: []Route{{ID: "r", IncomingPath: "/"}}}),
+			put(&Package{ID: "b", Owner: "acme", Name: b, Type: File, Routes: []Route{{ID: "r", IncomingPath: "/"}}}),
+			{Pixel: &Pixel{ID: "a", Owner: "acme", Name: a}}, {Pixel: &Pixel{ID: "b", Owner: "acme", Name: b}},
+		}
+	}
+	mustApply(t, w.store, named("x", "y")...)
+	ops, from, errs := Transfers(w.store.View(), named("y", "x"))
+	r, _ := w.store.Apply(NewCommand(testTime.Add(time.Hour), kim, ops...))
+	if len(errs) > 0 || r.Err() != nil || !slices.Equal(from, []int{1, 3, 0, 1, 2, 3}) {
+		t.Fatalf("got %v, %v, and operations from %d", errs, r.Err(), from)
+	}
+	if v := w.store.View(); v.Package("b").Name != "x" || v.Pixel("b").Name != "x" || !v.Package("b").Routes[0].CreatedAt.Equal(testTime) {
+		t.Errorf("got %+v and %+v", v.Package("b"), v.Pixel("b"))
+	}
+}
+
+func TestTransferIsRefused(t *testing.T) {
+	pixel := func(owner, domain string) Op {
+		return Op{Pixel: &Pixel{ID: "x", Owner: owner, Name: "x", Domains: []string{domain}}}
+	}
+	for want, tt := range map[string]struct {
+		meanwhile Op
+		ids       []string
+	}{
+		"also serves pixel acme/x":           {pixel("acme", "px.acme.test"), []string{"home"}},
+		"also serves collection acme/acme/*": {org("unrelated"), []string{"image"}},
+		"beta has added cr.acme.test too":    {pixel("beta", "cr.acme.test"), []string{"image", "all"}},
+		"it was changed in the meantime":     {Op{Pixel: &Pixel{ID: "home", Owner: "acme", Name: "new", Domains: []string{"px.acme.test"}}}, []string{"home"}},
+	} {
+		w := newTransferTest(t)
+		var ops []Op
+		for _, id := range tt.ids {
+			ops = append(ops, w.moved(id))
+		}
+		mustApply(t, w.store, tt.meanwhile)
+		if err := w.apply(kim, ops...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+// The TXT record has the name of the owner who created it.
+func TestDomainKeepsTheNameThatItWasClaimedWith(t *testing.T) {
+	w := newTransferTest(t)
+	for _, name := range []string{"apex", "zenith"} {
+		mustApply(t, w.store, Op{Organization: &Organization{ID: "acme", Name: name}})
+	}
+	if err := w.apply(kim, w.moved("home")); err != nil || w.store.View().Domain("px").ClaimedAs != "acme" {
+		t.Errorf("got %+v, %v", w.store.View().Domain("px"), err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 )
 
 func withdrawing(list ...Withdrawal) Op {
@@ -185,5 +186,34 @@ func TestAptKeysAreSetByAdminsAndFollowTheirOwner(t *testing.T) {
 	}
 	if mustApply(t, s, Op{Delete: &Ref{Kind: KindOrganization, ID: "new"}}); s.View().SecretByName("apt/keys/member") != nil {
 		t.Error("the keys of a deleted owner are kept")
+	}
+}
+
+func TestWithdrawalAndAdvisoryKeepTheirHistory(t *testing.T) {
+	s := withMembers(t)
+	for i, w := range []Withdrawal{{Version: "2", Reason: "Broken", Previous: "1"}, {Version: "V2", Reason: " Stolen token "}} {
+		op := withdrawing(w)
+		op.Package.Advisories = []Advisory{{ID: "A", Affected: "2"}}
+		s.Apply(NewCommand(testTime.Add(time.Duration(i)*time.Hour), asUser([]string{"admin", "owner"}[i]), op))
+	}
+	p := s.View().Package("package-acme-rocket")
+	if want := []Withdrawal{{Version: "2", Reason: "Stolen token", Previous: "1", At: testTime, By: "admin"}}; !reflect.DeepEqual(p.Withdrawn, want) || p.Advisories[0].Published != testTime {
+		t.Errorf("got %+v and %+v", p.Withdrawn, p.Advisories)
+	}
+	mustApply(t, s, Op{Approve: &Approval{PackageID: p.ID, Version: "2"}})
+	if now := s.View().Package(p.ID); !p.HasWithdrawals() || now.HasWithdrawals() || now.Version != s.View().Version() {
+		t.Errorf("undoing changed the earlier view, or not the package's version: %+v", now)
+	}
+}
+
+func TestOldestConfirmationsAreForgotten(t *testing.T) {
+	s := NewStore()
+	ops := []Op{org("acme"), put(pkg("acme", "rocket"))}
+	for i := range 501 {
+		ops = append(ops, Op{Approve: &Approval{PackageID: "package-acme-rocket", Version: fmt.Sprint(i), File: "x", SHA256: hashA}})
+	}
+	mustApply(t, s, ops...)
+	if p := s.View().Package("package-acme-rocket"); p.Confirms("0", "x", hashA) || !p.Confirms("1", "x", hashA) || p.Confirms("1", "y", hashA) {
+		t.Errorf("%d files are confirmed, the first is %+v", len(p.Confirmed), p.Confirmed[0])
 	}
 }

@@ -10,9 +10,7 @@ import (
 // Applies all examples in docs/catalog.md.
 func TestDocumentedExamplesAreValid(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/catalog.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(text, -1)
 	if len(examples) < 10 {
 		t.Fatalf("found %d examples, want at least 10", len(examples))
@@ -32,9 +30,7 @@ func TestDocumentedExamplesAreValid(t *testing.T) {
 
 func TestDocumentationMentionsAllKeys(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/catalog.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, m := range regexp.MustCompile(`(?m)^[ {-]*([a-z_]+):`).FindAllStringSubmatch(fullFile, -1) {
 		if key := m[1]; !strings.Contains(string(text), key+":") && !strings.Contains(string(text), "`"+key+"`") {
 			t.Errorf("docs/catalog.md doesn't mention %q", key)

@@ -3,7 +3,6 @@ package document
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -194,70 +193,6 @@ func TestAnyCatalogCanBeAppliedToAnother(t *testing.T) {
 				again.WriteDiff(&diff, false)
 			}
 			t.Fatalf("%v\n%s", problems, diff.String())
-		}
-	})
-}
-
-// largeFile returns a file with n packages of several types.
-func largeFile(n int) []byte {
-	var b strings.Builder
-	b.WriteString("owner: acme\norganizations: [{name: acme}]\npackages:\n")
-	random := rand.New(rand.NewPCG(1, 2))
-	for i := range n {
-		switch random.IntN(3) {
-		case 0:
-			fmt.Fprintf(&b, "  - name: image-%d\n    type: docker\n    backend_registry: ghcr.io\n    domains: [img.acme.org]\n", i)
-		case 1:
-			fmt.Fprintf(&b, "  - name: file-%d\n    type: file\n    short_description: The file number %d\n    routes:\n", i, i)
-			fmt.Fprintf(&b, "      - incoming_path: /dl/%d/{version}/{platform}.tgz\n        outgoing_url: https://origin.example/%d/{version}/{platform}.tgz\n", i, i)
-		default:
-			fmt.Fprintf(&b, "  - {name: project-%d, type: python}\n", i)
-		}
-	}
-	return []byte(b.String())
-}
-
-func BenchmarkLargeFile(b *testing.B) {
-	data := largeFile(100_000)
-	store := catalog.NewStore()
-	ids := counter("id")
-	opts := PlanOptions{NewID: ids, Now: now, Actor: operator}
-	b.Run("parse", func(b *testing.B) {
-		b.SetBytes(int64(len(data)))
-		b.ReportAllocs()
-		for b.Loop() {
-			Parse("f", data)
-		}
-	})
-	doc, _ := Parse("f", data)
-	b.Run("plan", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			if _, problems := doc.Plan(store.View(), opts); len(problems) > 0 {
-				b.Fatal(problems[0])
-			}
-		}
-	})
-	plan, _ := doc.Plan(store.View(), opts)
-	for _, cmd := range plan.Commands(0, ids) {
-		if result, _ := store.Apply(cmd); result.Err() != nil {
-			b.Fatal(result.Err())
-		}
-	}
-	b.Run("plan again", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			if plan, problems := doc.Plan(store.View(), opts); len(problems) > 0 || !plan.Empty() {
-				b.Fatal("the second plan has changes")
-			}
-		}
-	})
-	b.Run("export", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			if err := Export(store.View(), new(bytes.Buffer)); err != nil {
-				b.Fatal(err)
-			}
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package text
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"strings"
@@ -143,20 +142,6 @@ func TestSecretRemovesOnlyMarksAndLineEnds(t *testing.T) {
 	}
 }
 
-func BenchmarkReader(b *testing.B) {
-	text := bytes.Repeat([]byte(`{"$uid":"a1","$city":"Köln","path":"/files/1.2/rocket.tgz"}`+"\r\n"), 100_000)
-	b.SetBytes(int64(len(text)))
-	for b.Loop() {
-		r, err := NewReader(bytes.NewReader(text), "")
-		if err != nil {
-			b.Fatal(err)
-		}
-		if _, err := io.Copy(io.Discard, r); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
 func TestIsAddress(t *testing.T) {
 	for address, want := range map[string]bool{
 		"kim@example.org":           true,
@@ -172,6 +157,30 @@ func TestIsAddress(t *testing.T) {
 	} {
 		if got := IsAddress(address); got != want {
 			t.Errorf("IsAddress(%q) = %t", address, got)
+		}
+	}
+}
+
+func TestQuotesAround(t *testing.T) {
+	for value, want := range map[string]bool{"“a”": true, "„a“": true, "«a»": true, `"a"`: false, "“a": false, "a”": false, "“": false, "": false} {
+		if got := QuotesAround(value); got != want {
+			t.Errorf("%s: got %t", value, got)
+		}
+	}
+}
+
+func TestSkipMark(t *testing.T) {
+	for _, in := range []string{"{}", "\xEF\xBB\xBF{}", "\xFF\xFE{\x00}\x00"} {
+		if got, err := io.ReadAll(SkipMark(strings.NewReader(in))); err != nil || string(got) != "{}" {
+			t.Errorf("%q: got %q, %v", in, got, err)
+		}
+	}
+}
+
+func TestCount(t *testing.T) {
+	for n, want := range []string{"0 nodes", "1 node", "2 nodes"} {
+		if got := Count(n, "node", "nodes"); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -1,0 +1,157 @@
+package document
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// twoOwners has objects of all kinds of acme and of beta.
+const twoOwners = `
+organizations: [{name: acme}, {name: beta}]
+users: [{name: kim}]
+networks: [{asn: 64500, network_type: isp}]
+packages:
+  - {owner: acme, name: a, type: npm, id: package-a}
+  - {owner: beta, name: b, type: npm, id: package-b}
+collections:
+  - {owner: acme, pattern: acme/*, backend_domain: ghcr.io, id: collection-a}
+  - {owner: beta, pattern: beta/*, backend_domain: ghcr.io, id: collection-b}
+pixels:
+  - {owner: acme, name: a, id: pixel-a}
+  - {owner: beta, name: b, id: pixel-b}
+domains:
+  - {owner: acme, name: acme.org, hsts: never}
+  - {owner: beta, name: beta.org}
+`
+
+// checkProblems plans each file, which must have one problem with the text, or none if that is empty.
+func checkProblems(t *testing.T, w *testCatalog, files map[string]string) {
+	t.Helper()
+	for file, want := range files {
+		plan, problems := w.plan(file)
+		if want == "" && plan == nil || want != "" && (plan != nil || len(problems) != 1 || !strings.Contains(problems[0], want)) {
+			t.Errorf("%s: got %q, want %q", file, problems, want)
+		}
+	}
+}
+
+// A plan shows the current values of what it changes, so it must not reach the objects of others.
+func TestFilesOfUsersReachOnlyTheirOwners(t *testing.T) {
+	w := newTestCatalog(t)
+	w.apply(twoOwners)
+	w.opts.Owner, w.opts.Owns = "acme", func(owner string) bool { return owner == "acme" }
+	const owner, id = `"beta" of which you are an admin`, "is not the id of anything that is yours"
+	checkProblems(t, w, map[string]string{
+		"organizations: [{name: acme}]\npackages: [{name: x, type: npm, id: package-a}]\npixels: [{name: x, id: pixel-a}]": "",
+
+		"organizations: [{name: beta}]":                                            owner,
+		"domains: [{owner: beta, name: beta.org}]":                                 owner,
+		"packages: [{owner: beta, name: b, type: npm}]":                            owner,
+		"collections: [{owner: beta, pattern: beta/*, backend_domain: ghcr.io}]":   owner,
+		"pixels: [{owner: beta, name: b}]":                                         owner,
+		"packages: [{name: x, type: npm, id: package-b}]":                          id,
+		"collections: [{pattern: x/*, backend_domain: ghcr.io, id: collection-b}]": id,
+		"pixels: [{name: x, id: pixel-b}]":                                         id,
+		"users: [{name: kim}]":                                                     "users are changed by operators",
+		"networks: [{asn: 64500, network_type: isp}]":                              "networks are changed by operators",
+	})
+	w.opts.Owner = "beta"
+	checkProblems(t, w, map[string]string{"pixels: [{name: b}]": owner})
+
+	w.opts.Owner = "acme"
+	doc := &Document{Pixels: []*Pixel{{Pixel: catalog.Pixel{Name: "x", PackageID: "package-b"}}}} // as in a manifest
+	if _, problems := doc.Plan(w.store.View(), w.opts); len(problems) != 1 || !strings.Contains(problems[0].Message, id) {
+		t.Errorf("a pixel of another owner's package: %v", problems)
+	}
+}
+
+func TestExportOfAnOwnerHasNothingOfOthers(t *testing.T) {
+	w := newTestCatalog(t)
+	w.apply(twoOwners)
+	var file strings.Builder
+	if err := Export(w.store.View(), &file, "acme"); err != nil || regexp.MustCompile("beta|kim|64500").MatchString(file.String()) {
+		t.Fatalf("got %v and\n%s", err, &file)
+	}
+	if diff := w.apply(file.String()); diff != "no changes, 5 unchanged\n" || w.store.View().Claim("acme", "acme.org").HSTS != -1 {
+		t.Errorf("got %s for\n%s", diff, &file)
+	}
+}
+
+func TestEntriesThatContradictEachOtherOrTheCatalog(t *testing.T) {
+	w := newTestCatalog(t)
+	w.apply(twoOwners)
+	w.opts.Owner = "acme"
+	const twice, fixed = "is already in line 1", "which can't be changed"
+	checkProblems(t, w, map[string]string{
+		"organizations: [{name: x}, {name: x}]":                                                                   twice,
+		"users: [{name: x}, {name: x}]":                                                                           twice,
+		"domains: [{name: x.org}, {name: x.org}]":                                                                 twice,
+		"pixels: [{name: x}, {name: x}]":                                                                          twice,
+		"pixels: [{name: x, id: i}, {name: z, id: i}]":                                                            twice,
+		"packages: [{name: x, type: npm, id: i}, {name: z, type: npm, id: i}]":                                    twice,
+		"networks: [{asn: 1, network_type: isp}, {asn: 1, network_type: hosting}]":                                twice,
+		"collections: [{pattern: x/*, backend_domain: a.io}, {pattern: x/*, backend_domain: b.io}]":               twice,
+		"collections: [{pattern: x/*, backend_domain: a.io, id: i}, {pattern: z/*, backend_domain: a.io, id: i}]": twice,
+
+		"packages: [{name: a, type: npm, id: i}]":                          fixed,
+		"pixels: [{name: a, id: i}]":                                       fixed,
+		"collections: [{pattern: acme/*, backend_domain: ghcr.io, id: i}]": fixed,
+
+		"packages: [{name: a, type: hackage}]\npixels: [{name: x, package: a}]":     "has several packages named",
+		"packages: [{name: a, type: hackage}]\npixels: [{name: x, package: npm/a}]": "",
+		"domains: [{name: x.org, hsts: 1ms}]":                                       "hsts",
+	})
+}
+
+func TestPlanFailsIfTheCatalogChangedMeanwhile(t *testing.T) {
+	for _, file := range []string{"organizations: [{name: acme, website: new.org}]", "owner: acme\npixels: [{name: a, id: pixel-a}]"} {
+		w := newTestCatalog(t)
+		w.apply(twoOwners)
+		w.opts.Prune = !strings.Contains(file, "website")
+		plan, _ := w.plan(file)
+		w.opts.Prune = false
+		w.apply("organizations: [{name: acme, website: other.org}]\npackages: [{owner: acme, name: a, type: npm, website: other.org}]")
+		if result, _ := w.store.Apply(plan.Commands(0, w.newID)[0]); len(result.Errors) != 1 || result.Errors[0].Code != catalog.CodeVersionMismatch {
+			t.Errorf("%s: got %v", file, result.Err())
+		}
+	}
+}
+
+// Imports name objects by the IDs of another service, which may have been reused there.
+func TestSoftIDsYieldToNames(t *testing.T) {
+	w := newTestCatalog(t)
+	w.apply(twoOwners)
+	soft := func(id, name string) *Package {
+		return &Package{Package: catalog.Package{ID: id, Owner: "acme", Name: name, Type: catalog.NPM}, SoftID: true}
+	}
+	doc := &Document{
+		Organizations: []Organization{{Organization: catalog.Organization{Name: "kim"}, IfMissing: true}},
+		Packages:      []*Package{soft("package-a", "new"), soft("other", "a")},
+	}
+	plan, problems := doc.Plan(w.store.View(), w.opts)
+	if len(problems) > 0 || len(plan.Changes) != 1 || plan.Changes[0].Action != Create || plan.Changes[0].Name != "acme/npm/new" || plan.Unchanged != 1 {
+		t.Errorf("got %+v, %v", plan, problems)
+	}
+}
+
+func TestDiffShowsAChangedOrderAndIsSafeForTerminals(t *testing.T) {
+	w := newTestCatalog(t)
+	file := func(first, second, description string) string {
+		return fmt.Sprintf("organizations: [{name: acme, description: %q}]\npackages: [{owner: acme, name: a, type: event, routes: [{incoming_path: %s}, {incoming_path: %s}]}]", description, first, second)
+	}
+	w.apply(file("/a", "/b", ""))
+	plan, _ := w.plan(file("/b", "/a", "a\n"+strings.Repeat("é", 200)))
+	var diff strings.Builder
+	noError(t, plan.WriteDiff(&diff, true))
+	checkLines(t, strings.Split(diff.String(), "\n"),
+		"\x1b[33m~ organization acme\x1b[0m",
+		"\x1b[32m+   description: \"a\\n"+strings.Repeat("é", 156)+"…\x1b[0m",
+		"\x1b[33m~ package acme/event/a\x1b[0m",
+		"\x1b[31m-   order of routes, domains or files: previous order\x1b[0m",
+		"\x1b[32m+   order of routes, domains or files: order in the file\x1b[0m",
+		"0 to create, 2 to update, 0 to delete, 0 unchanged", "")
+}
