@@ -16,9 +16,7 @@ func TestBeginStartsFromAnExistingCatalog(t *testing.T) {
 	}
 	first := store.View()
 	dir := t.TempDir()
-	if err := Begin(dir, "node-0", "node-0", first, nil); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, Begin(dir, "node-0", "node-0", first, nil))
 	if err := Begin(dir, "node-0", "node-0", first, nil); !errors.Is(err, ErrNotEmpty) {
 		t.Errorf("second call: %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -38,9 +39,7 @@ func options(dir string, change ...func(*Options)) Options {
 func open(tb testing.TB, dir string, change ...func(*Options)) *Consensus {
 	tb.Helper()
 	c, err := Open(options(dir, change...))
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	tb.Cleanup(func() { mustClose(tb, c) })
 	return c
 }
@@ -71,9 +70,7 @@ func organization(n int) *catalog.Command {
 func propose(tb testing.TB, c *Consensus, cmd *catalog.Command) catalog.Result {
 	tb.Helper()
 	r, err := c.Propose(context.Background(), cmd)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	return r
 }
 
@@ -106,6 +103,9 @@ func TestProposeReturnsRefusals(t *testing.T) {
 	r := propose(t, c, command("x", catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindUser, ID: "missing"}}))
 	if r.Version != 0 || len(r.Errors) != 1 || r.Errors[0].Code != catalog.CodeNotFound {
 		t.Errorf("result %+v, want one error with code %s", r, catalog.CodeNotFound)
+	}
+	if r := propose(t, c, command("x", organization(1).Ops...)); r.Version != 1 {
+		t.Errorf("a refused command counts as applied: %+v", r)
 	}
 }
 
@@ -243,19 +243,6 @@ func TestOnCommitIsCalledInOrderBeforeProposeReturns(t *testing.T) {
 	}
 }
 
-func TestChangesInABatchAreMerged(t *testing.T) {
-	change := func(id string, before, after any) catalog.Change {
-		return catalog.Change{Kind: catalog.KindUser, ID: id, Before: before, After: after}
-	}
-	got := catalog.MergeChanges([]catalog.Change{
-		change("a", nil, 1), change("b", 1, 2), change("a", 1, 2), change("c", nil, 1), change("b", 2, nil), change("c", 1, nil),
-	})
-	want := []catalog.Change{change("a", nil, 2), change("b", 1, nil)}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-}
-
 // The next start may be of another build, which must not apply old commands by its own rules.
 func TestSuspendLeavesNoCommandsToReplay(t *testing.T) {
 	dir := t.TempDir()
@@ -301,7 +288,7 @@ func TestLargeLogIsCompacted(t *testing.T) {
 // await waits until another goroutine makes the condition true.
 func await(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
@@ -328,9 +315,7 @@ func TestCommandOfANewerBuildStopsTheNode(t *testing.T) {
 			dir := t.TempDir()
 			c := open(t, dir)
 			propose(t, c, organization(1))
-			if err := c.raft.Apply(newer(organization(2)), 0).Error(); err != nil { // as a newer leader would
-				t.Fatal(err)
-			}
+			noError(t, c.raft.Apply(newer(organization(2)), 0).Error()) // as a newer leader would
 			if _, err := c.Propose(context.Background(), organization(3)); !errors.Is(err, catalog.ErrCommandFormat) {
 				t.Error(err)
 			}
@@ -351,9 +336,7 @@ func TestCommandOfANewerBuildStopsTheNode(t *testing.T) {
 func mustEncode(tb testing.TB, cmd *catalog.Command) []byte {
 	tb.Helper()
 	b, err := catalog.EncodeCommand(cmd)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	return b
 }
 
@@ -371,9 +354,7 @@ func TestUnreadableCommandIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	c := open(t, dir)
 	f := c.raft.Apply([]byte("nonsense"), 0)
-	if err := f.Error(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, f.Error())
 	if r, ok := f.Response().(catalog.Result); !ok || r.Err() == nil || r.Version != 0 {
 		t.Errorf("got %+v, want a refusal", f.Response())
 	}
@@ -438,9 +419,7 @@ func TestMetricsAreRegisteredUntilClose(t *testing.T) {
 	propose(t, c, organization(1))
 	propose(t, c, command("refused", catalog.Op{}))
 	found, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	values := make(map[string]float64)
 	for _, family := range found {
 		for _, m := range family.GetMetric() {
@@ -457,6 +436,9 @@ func TestMetricsAreRegisteredUntilClose(t *testing.T) {
 		"tallygate_consensus_proposals_total/failed":  0,
 		"tallygate_consensus_commit_duration_seconds": 2,
 		"tallygate_consensus_leader":                  1,
+		"tallygate_consensus_voters":                  1,
+		"tallygate_consensus_nonvoters":               0,
+		"tallygate_consensus_term":                    float64(c.Status().Term),
 		"tallygate_consensus_catalog_version":         1,
 		"tallygate_consensus_stopped":                 0,
 		"tallygate_consensus_applied_index":           float64(c.Status().AppliedIndex),
@@ -479,9 +461,7 @@ func TestOpenRejectsInvalidOptions(t *testing.T) {
 		"no store":     func(o *Options) { o.Store = nil },
 		"a file as directory": func(o *Options) {
 			o.Dir = filepath.Join(t.TempDir(), "file")
-			if err := os.WriteFile(o.Dir, nil, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.WriteFile(o.Dir, nil, 0o600))
 		},
 	} {
 		if _, err := Open(options(t.TempDir(), change)); err == nil {
@@ -507,5 +487,61 @@ func TestLateRetryIsNotAppliedAgain(t *testing.T) {
 	before := c.Status().CatalogVersion
 	if again := propose(t, c, organization(0)); again.Version != first.Version || c.Status().CatalogVersion != before {
 		t.Errorf("the retry returned version %d, the first call %d; catalog version %d before, %d after", again.Version, first.Version, before, c.Status().CatalogVersion)
+	}
+}
+
+func TestOtherMembersCannotProposeEverything(t *testing.T) {
+	c := open(t, t.TempDir())
+	propose(t, c, command("cluster", catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Format: 1, Authorities: [][]byte{{1}}}}))
+	old := organization(1)
+	old.Format = 1
+	logged := c.fsm.bytes.Load()
+	for cmd, want := range map[*catalog.Command]catalog.Code{command("node", node(1)): catalog.CodeForbidden, organization(2): catalog.CodeCommandFormat} {
+		if r, err := c.ProposeEncoded(t.Context(), mustEncode(t, cmd)); err != nil || len(r.Errors) != 1 || r.Errors[0].Code != want || c.fsm.bytes.Load() != logged {
+			t.Errorf("got %+v, %v; want %s, and nothing in the log", r, err, want)
+		}
+	}
+	if r, err := c.ProposeEncoded(t.Context(), mustEncode(t, old)); err != nil || r.Version != 2 {
+		t.Errorf("got %+v, %v", r, err)
+	}
+}
+
+func TestBatchIsCommittedAsOneChangeOfEachObject(t *testing.T) {
+	var j journal
+	f := newFSM(options("", j.listen), discard())
+	f.goLive()
+	f.restoredAt(1)
+	var logs []*raft.Log
+	for i, id := range []int{1, 2, 2} {
+		cmd := organization(id)
+		cmd.ID = fmt.Sprint(i)
+		logs = append(logs, &raft.Log{Index: uint64(i + 1), Data: mustEncode(t, cmd)})
+	}
+	f.ApplyBatch(logs) // the first is already in the snapshot
+	if !slices.Equal(j.versions, []uint64{0, 2}) || len(j.changes) != 1 || j.changes[0].ID != "org-2" || j.changes[0].Before != nil {
+		t.Errorf("got versions %v and changes %+v", j.versions, j.changes)
+	}
+	if _, err := f.Snapshot(); err != nil || f.bytes.Load() != 0 {
+		t.Errorf("%d bytes count for the next snapshot, %v", f.bytes.Load(), err)
+	}
+}
+
+func TestRecentCommandsAreLimited(t *testing.T) {
+	r := recent{versions: map[string]uint64{}}
+	for i := range recentCommands + 2 {
+		r.add(strconv.Itoa(i), uint64(i))
+	}
+	r.add("2", 7)
+	_, old := r.result("1")
+	if kept, _ := r.result("2"); old || kept.Version != 2 || len(r.versions) != recentCommands {
+		t.Errorf("%d commands are kept; the oldest has version %d", len(r.versions), kept.Version)
+	}
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -82,51 +83,68 @@ func (w *dutyTracker) runs() (n int) {
 
 func TestDutiesRunOnlyOnTheLeader(t *testing.T) {
 	members := newGroup(t, 3)
-	propose(t, members[0].Consensus, organization(1))
 	w := newDutyTracker()
 	for _, m := range members {
 		runDuties(t, m, w.on(t, m, nil))
 	}
-	await(t, "the duty on the leader", func() bool { return w.runsOn("node-0") })
-	if w.runs() != 1 {
-		t.Error("the duty runs on a follower, too")
+	awaitDuty := func(among []*member) (leader *member) {
+		t.Helper()
+		await(t, "the duty to run on the leader alone, in its term", func() bool {
+			leader = awaitLeader(t, among)
+			id, term := leader.Leader()
+			w.mu.Lock()
+			inTerm := slices.Contains(w.terms[id], term)
+			w.mu.Unlock()
+			return inTerm && w.runsOn(string(leader.id)) && w.runs() == 1
+		})
+		return leader
 	}
-
-	if err := members[0].TransferLeadership(t.Context(), "node-2"); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "the duty to move to the new leader", func() bool { return !w.runsOn("node-0") && w.runsOn("node-2") })
-	if id, term := members[2].Leader(); id != "node-2" || term != w.terms["node-2"][0] {
-		t.Errorf("%s leads in term %d, the duty runs in term %d", id, term, w.terms["node-2"][0])
-	}
-
-	disconnect(members, members[2])
-	await(t, "the duty to end on the disconnected member", func() bool { return !w.runsOn("node-2") })
-	await(t, "the duty on another member", func() bool { return w.runsOn("node-0") || w.runsOn("node-1") })
-	reconnect(members, members[2])
+	first := awaitDuty(members)
+	disconnect(members, first)
+	awaitDuty(except(members, first))
 	for _, m := range members {
 		mustClose(t, m.Consensus)
 	}
 	await(t, "the duties to end", func() bool { return w.runs() == 0 })
 }
 
-func TestFailedDutyIsRestarted(t *testing.T) {
-	members := newGroup(t, 1)
-	w := newDutyTracker()
-	runDuties(t, members[0], w.on(t, members[0], func(ctx context.Context, _ uint64) error {
-		switch w.starts.Load() {
-		case 1:
-			panic("a bug")
-		case 2:
+func TestFailedDutyIsRestartedAfterGrowingPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &Consensus{log: discard()}
+		c.metrics, _ = newMetrics(nil, c)
+		ctx, cancel := context.WithCancel(t.Context())
+		var pauses []time.Duration
+		ended := time.Now()
+		c.runDuty(ctx, 1, &Duty{Run: func(context.Context, uint64) error {
+			pauses = append(pauses, time.Since(ended))
+			defer func() { ended = time.Now() }()
+			switch len(pauses) {
+			case 1:
+				panic("a bug")
+			case 2:
+				return nil
+			case 12:
+				time.Sleep(time.Minute)
+			case 13:
+				cancel()
+			}
 			return errors.New("failed")
-		case 3:
-			return nil
-		default:
-			<-ctx.Done()
-			return ctx.Err()
+		}})
+		if got, want := fmt.Sprint(pauses), "[0s 100ms 200ms 400ms 800ms 1.6s 3.2s 6.4s 12.8s 25.6s 30s 30s 100ms]"; got != want {
+			t.Errorf("got pauses %s, want %s", got, want)
 		}
-	}))
-	await(t, "the fourth attempt", func() bool { return w.starts.Load() == 4 && w.runsOn("node-0") })
+	})
+}
+
+// It would act on an outdated catalog.
+func TestDutiesWaitUntilTheLogIsApplied(t *testing.T) {
+	c := open(t, t.TempDir())
+	noError(t, c.raft.ApplyLog(raft.Log{Extensions: []byte{99}}, 0).Error()) // of a newer build
+	ctx, cancel := context.WithTimeout(t.Context(), 2*dutyMinPause)
+	defer cancel()
+	if c.awaitApplied(ctx) {
+		t.Error("duties start on a node that can't apply the log")
+	}
 }
 
 func TestDutyCanTransferLeadership(t *testing.T) {
@@ -162,15 +180,11 @@ func TestStuckDutyDelaysOnlyItself(t *testing.T) {
 	if !duties[0].StoppingSince().IsZero() {
 		t.Error("a running duty is reported as stuck")
 	}
-	if err := members[0].TransferLeadership(t.Context(), "node-1"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, members[0].TransferLeadership(t.Context(), "node-1"))
 	await(t, "the other duty to end", func() bool { return w.runs() == 0 })
 	await(t, "the stuck duty to be reported", func() bool { return !duties[0].StoppingSince().IsZero() })
 	await(t, "the other node to lead", func() bool { return members[1].Status().State == "leader" })
-	if err := members[1].TransferLeadership(t.Context(), "node-0"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, members[1].TransferLeadership(t.Context(), "node-0"))
 	await(t, "the other duty to start again", func() bool { return w.runsOn("node-0") })
 	if starts := hung.starts.Load(); starts != 1 {
 		t.Errorf("the stuck duty was started %d times", starts)
@@ -211,9 +225,7 @@ func TestLeadershipGoesToAReachableVoter(t *testing.T) {
 	}
 	disconnect(members, members[1])
 	await(t, "the leader to report it as unreachable", func() bool { return slices.Equal(members[0].Unreachable(), []string{"node-1"}) })
-	if err := members[0].TransferLeadership(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, members[0].TransferLeadership(t.Context()))
 	await(t, "the reachable voter to lead", func() bool { id, _ := members[2].Leader(); return id == "node-2" })
 	await(t, "the old leader to become a follower", func() bool { return len(members[0].Unreachable()) == 0 })
 }
@@ -225,9 +237,7 @@ func TestLeadershipChangesAreNotMissed(t *testing.T) {
 	for range 3 {
 		leader := awaitLeader(t, members)
 		before, _ := leader.Leadership()
-		if err := leader.TransferLeadership(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, leader.TransferLeadership(t.Context()))
 		for now.Leader == "" || now.Term <= before.Term {
 			select {
 			case <-changed:

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -25,9 +28,7 @@ func newDataDir(t *testing.T, snapshots int) (dir, digest string) {
 			propose(t, c, organization(n))
 		}
 		if n/20 <= snapshots {
-			if err := c.raft.Snapshot().Error(); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, c.raft.Snapshot().Error())
 		}
 	}
 	digest = c.Status().Digest
@@ -39,9 +40,7 @@ func newDataDir(t *testing.T, snapshots int) (dir, digest string) {
 func snapshotDirs(t *testing.T, dir string) []string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	return found
 }
 
@@ -49,13 +48,9 @@ func snapshotDirs(t *testing.T, dir string) []string {
 func corrupt(t *testing.T, path string) {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	b[len(b)/2] ^= 1
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(path, b, 0o600))
 }
 
 func TestDamageErrorNamesFileAndRemedy(t *testing.T) {
@@ -66,44 +61,28 @@ func TestDamageErrorNamesFileAndRemedy(t *testing.T) {
 		file      string
 	}{
 		"state.db with other contents": {0, func(t *testing.T, dir string) {
-			if err := os.WriteFile(state(dir), bytes.Repeat([]byte("nonsense"), 4096), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.WriteFile(state(dir), bytes.Repeat([]byte("nonsense"), 4096), 0o600))
 		}, "state.db"},
 		"truncated state.db": {0, func(t *testing.T, dir string) {
-			if err := os.Truncate(state(dir), 3*4096); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.Truncate(state(dir), 3*4096))
 		}, "state.db"},
 		"state.db truncated in its first page": {0, func(t *testing.T, dir string) {
-			if err := os.Truncate(state(dir), 100); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.Truncate(state(dir), 100))
 		}, "state.db"},
 		"state.db truncated in its second page": {0, func(t *testing.T, dir string) {
-			if err := os.Truncate(state(dir), 5628); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.Truncate(state(dir), 5628))
 		}, "state.db"},
 		"state.db with zeroed pages": {0, func(t *testing.T, dir string) {
 			b, err := os.ReadFile(state(dir))
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			clear(b[2*4096:])
-			if err := os.WriteFile(state(dir), b, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.WriteFile(state(dir), b, 0o600))
 		}, "state.db"},
 		"missing state.db with a snapshot": {1, func(t *testing.T, dir string) {
-			if err := os.Remove(state(dir)); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.Remove(state(dir)))
 		}, "state.db"},
 		"empty state.db with a snapshot": {1, func(t *testing.T, dir string) {
-			if err := os.Truncate(state(dir), 0); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.Truncate(state(dir), 0))
 			if Exists(dir) {
 				t.Error("Exists is true for an empty file")
 			}
@@ -153,18 +132,14 @@ func TestPreviousSnapshotIsUsableAfterManyWrites(t *testing.T) {
 	write := func(c *Consensus, snapshots int) (digest string) {
 		conf := c.raft.ReloadableConfig()
 		conf.TrailingLogs = 1
-		if err := c.raft.ReloadConfig(conf); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, c.raft.ReloadConfig(conf))
 		for i := range snapshots + 1 {
 			for range 10 {
 				n++
 				propose(t, c, organization(n))
 			}
 			if i < snapshots {
-				if err := c.raft.Snapshot().Error(); err != nil {
-					t.Fatal(err)
-				}
+				noError(t, c.raft.Snapshot().Error())
 			}
 		}
 		digest = c.Status().Digest
@@ -189,22 +164,16 @@ func TestPreviousSnapshotIsUsableAfterManyWrites(t *testing.T) {
 func TestSnapshotFollowedByALogGapIsNotUsed(t *testing.T) {
 	dir, _ := newDataDir(t, 2)
 	files, err := openFiles(dir, discard())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	found, err := files.snapshots.List()
 	if err != nil || len(found) != 2 {
 		t.Fatal(found, err)
 	}
-	if err := files.store.DeleteRange(1, found[1].Index+5); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, files.store.DeleteRange(1, found[1].Index+5))
 	if found, err = files.snapshots.List(); err != nil || len(found) != 1 {
 		t.Errorf("got snapshots %v, %v; want one", found, err)
 	}
-	if err := files.Close(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, files.Close())
 	corrupt(t, filepath.Join(snapshotDirs(t, dir)[1], "state.bin"))
 	if _, err := Open(options(dir)); !errors.Is(err, ErrDamaged) {
 		t.Error(err)
@@ -214,12 +183,8 @@ func TestSnapshotFollowedByALogGapIsNotUsed(t *testing.T) {
 func TestMissingSnapshotsAreReportedAsDamage(t *testing.T) {
 	dir, _ := newDataDir(t, 1)
 	files, err := openFiles(dir, discard())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(files.store.DeleteRange(1, 10), files.Close(), os.RemoveAll(filepath.Join(dir, "raft", "snapshots"))); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, errors.Join(files.store.DeleteRange(1, 10), files.Close(), os.RemoveAll(filepath.Join(dir, "raft", "snapshots"))))
 	if _, err := Open(options(dir)); !errors.Is(err, ErrDamaged) {
 		t.Error(err)
 	}
@@ -228,34 +193,22 @@ func TestMissingSnapshotsAreReportedAsDamage(t *testing.T) {
 func TestNewerSnapshotFormatIsNotDamage(t *testing.T) {
 	dir, _ := newDataDir(t, 1)
 	files, err := openFiles(dir, discard())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	found, err := files.snapshots.List()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	var newer bytes.Buffer
-	if err := catalog.NewStore().WriteSnapshot(&newer); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, catalog.NewStore().WriteSnapshot(&newer))
 	newer.Bytes()[len("tgcatlog")] = 200 // the format
 	_, trans := raft.NewInmemTransport("node-1")
 	for i, meta := range found {
 		sink, err := files.snapshots.Create(meta.Version, meta.Index+uint64(i)+1, meta.Term, meta.Configuration, meta.ConfigurationIndex, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		if _, err := sink.Write(newer.Bytes()); err != nil {
 			t.Fatal(err)
 		}
-		if err := sink.Close(); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, sink.Close())
 	}
-	if err := errors.Join(files.store.DeleteRange(1, found[0].Index+1), files.Close()); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(files.store.DeleteRange(1, found[0].Index+1), files.Close()))
 	if _, err = Open(options(dir)); !errors.Is(err, catalog.ErrSnapshotFormat) || errors.Is(err, ErrDamaged) {
 		t.Error(err)
 	}
@@ -278,9 +231,7 @@ func TestOpenRefusesAnotherNodesFiles(t *testing.T) {
 
 func TestRemove(t *testing.T) {
 	dir, _ := newDataDir(t, 1)
-	if err := os.Rename(filepath.Join(dir, "raft"), removedPath(dir)); err != nil { // an earlier call was interrupted
-		t.Fatal(err)
-	}
+	noError(t, os.Rename(filepath.Join(dir, "raft"), removedPath(dir))) // an earlier call was interrupted
 	mustClose(t, open(t, dir))
 	if err := Remove(dir); err != nil || Exists(dir) {
 		t.Fatalf("log exists: %t, error: %v", Exists(dir), err)
@@ -288,4 +239,30 @@ func TestRemove(t *testing.T) {
 	if left, err := filepath.Glob(filepath.Join(dir, "raft*")); err != nil || len(left) > 0 {
 		t.Errorf("%v remain, error: %v", left, err)
 	}
+}
+
+func TestOnlyTheLatestDamagedLogIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		for range 2 {
+			noError(t, os.Mkdir(filepath.Join(dir, "raft"), 0o700))
+			path, err := SetAside(dir)
+			if found, _ := filepath.Glob(filepath.Join(dir, "*")); err != nil || !slices.Equal(found, []string{path}) {
+				t.Errorf("got %v, %v; want only %s", found, err, path)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestInterruptedBootstrapAndRemovalAreFinished(t *testing.T) {
+	dir := t.TempDir()
+	files, err := openFiles(dir, discard())
+	noError(t, err)
+	_, err = files.identify("node-1", false, 0)
+	noError(t, errors.Join(err, files.store.SetUint64([]byte("CurrentTerm"), 1), files.Close(), os.Mkdir(removedPath(dir), 0o700), FinishRemoval(dir)))
+	if _, err := os.Stat(removedPath(dir)); err == nil {
+		t.Error("the removed log is kept")
+	}
+	propose(t, open(t, dir), organization(1))
 }

@@ -2,11 +2,12 @@ package consensus
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -64,9 +65,9 @@ func groupWith(t testing.TB, lease time.Duration, n int, change ...func(i int) f
 	}
 	for i, m := range members[1:] {
 		id := raft.ServerID(fmt.Sprint("node-", i+1))
-		if err := members[0].raft.AddVoter(id, m.trans.LocalAddr(), 0, 0).Error(); err != nil {
-			t.Fatal(err)
-		}
+		await(t, "another voter", func() bool {
+			return awaitLeader(t, members).raft.AddVoter(id, m.trans.LocalAddr(), 0, 0).Error() == nil
+		})
 	}
 	return members
 }
@@ -98,54 +99,18 @@ func awaitAgreement(t testing.TB, members []*member) {
 	})
 }
 
-func TestGroupSurvivesLossOfItsLeader(t *testing.T) {
-	members := newGroup(t, 3)
-	for i := range 20 {
-		propose(t, members[0].Consensus, organization(i))
-	}
-	awaitAgreement(t, members)
-	if _, err := members[1].Propose(context.Background(), organization(99)); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("Propose on a follower: %v", err)
-	}
-	if id, _ := members[2].Leader(); id != "node-0" || members[2].Status().State != "follower" {
-		t.Errorf("the leader is %q, want node-0", id)
-	}
-
-	mustClose(t, members[0].Consensus)
-	rest := members[1:]
-	leader := awaitLeader(t, rest)
-	cmd := organization(100)
-	await(t, "the new leader to accept a command", func() bool {
-		r, err := leader.Propose(context.Background(), cmd)
-		return err == nil && r.Version == 21
-	})
-	awaitAgreement(t, rest)
-}
-
 func TestIsolatedLeaderDoesNotAcknowledge(t *testing.T) {
 	members := newGroup(t, 3)
-	propose(t, members[0].Consensus, organization(1))
-	awaitAgreement(t, members)
-	for _, m := range members[1:] {
-		m.trans.Disconnect(members[0].trans.LocalAddr())
-		members[0].trans.Disconnect(m.trans.LocalAddr())
-	}
-	lost := organization(2)
-	if _, err := members[0].Propose(context.Background(), lost); !errors.Is(err, ErrNotLeader) {
+	isolated := proposeToLeader(t, members, 1)
+	disconnect(members, isolated)
+	if _, err := isolated.Propose(t.Context(), organization(2)); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("Propose on a leader without a majority: %v", err)
 	}
-	leader := awaitLeader(t, members[1:])
-	await(t, "the others to accept a command", func() bool {
-		_, err := leader.Propose(context.Background(), organization(3))
-		return err == nil
-	})
-	for _, m := range members[1:] {
-		m.trans.Connect(members[0].trans.LocalAddr(), members[0].trans)
-		members[0].trans.Connect(m.trans.LocalAddr(), m.trans)
-	}
+	proposeToLeader(t, except(members, isolated), 3)
+	reconnect(members, isolated)
 	awaitAgreement(t, members)
-	if members[0].fsm.store.View().OrganizationByID("org-2") != nil {
-		t.Error("an uncommitted command was applied")
+	if v := isolated.store.View(); v.Version() != 2 || v.OrganizationByID("org-2") != nil {
+		t.Errorf("got version %d, want 2 without the uncommitted command", v.Version())
 	}
 }
 
@@ -161,9 +126,7 @@ func TestLaggingMemberReceivesASnapshot(t *testing.T) {
 	for i := range 50 {
 		propose(t, m.Consensus, organization(i))
 		if i == 24 || i == 49 { // the log starts at the older snapshot
-			if err := m.raft.Snapshot().Error(); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, m.raft.Snapshot().Error())
 		}
 	}
 	_, trans := raft.NewInmemTransport("address-late")
@@ -173,9 +136,7 @@ func TestLaggingMemberReceivesASnapshot(t *testing.T) {
 	late.Consensus = open(t, t.TempDir(), late.journal.listen, func(o *Options) {
 		o.NodeID, o.Transport, o.Join = "late", trans, true
 	})
-	if err := m.raft.AddVoter("late", trans.LocalAddr(), 0, 0).Error(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, m.raft.AddVoter("late", trans.LocalAddr(), 0, 0).Error())
 	awaitAgreement(t, []*member{m, late})
 	// The log is empty until the entry that added the member arrives.
 	await(t, "the log to start after the snapshot", func() bool {
@@ -217,19 +178,13 @@ func TestCloseDoesNotWaitForASnapshotTransfer(t *testing.T) {
 	})[0]
 	conf := m.raft.ReloadableConfig()
 	conf.TrailingLogs = 1
-	if err := m.raft.ReloadConfig(conf); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, m.raft.ReloadConfig(conf))
 	for i := range 2 * keptSnapshots {
 		propose(t, m.Consensus, organization(i))
-		if err := m.raft.Snapshot().Error(); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, m.raft.Snapshot().Error())
 	}
 	late := newMember(t, []*member{m}, "late")
-	if err := m.AddNonvoter(t.Context(), "late", address(late)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, m.AddNonvoter(t.Context(), "late", address(late)))
 	<-stuck.sending
 	mustClose(t, m.Consensus)
 }
@@ -238,21 +193,15 @@ func TestCommandsApplyDuringASnapshot(t *testing.T) {
 	c := open(t, t.TempDir())
 	propose(t, c, organization(1))
 	snapshot, err := c.fsm.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	// Commands are applied while the snapshot is written, and don't change it.
 	r, w := io.Pipe()
 	persisted := make(chan error, 1)
 	go func() { persisted <- snapshot.Persist(pipeSink{w}) }()
 	propose(t, c, organization(2))
 	restored := catalog.NewStore()
-	if err := restored.Restore(r); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-persisted; err != nil {
-		t.Fatal(err)
-	}
+	noError(t, restored.Restore(r))
+	noError(t, <-persisted)
 	if v := restored.View().Version(); v != 1 {
 		t.Errorf("the snapshot has version %d, want 1", v)
 	}
@@ -291,5 +240,34 @@ func TestRaftLogsThroughSlog(t *testing.T) {
 		if !strings.HasSuffix(lines[i], want[i]) {
 			t.Errorf("got %s, want %s", lines[i], want[i])
 		}
+	}
+}
+
+func except(members []*member, m *member) []*member {
+	return slices.DeleteFunc(slices.Clone(members), func(other *member) bool { return other == m })
+}
+
+func TestLevelsOfRaftsLogLines(t *testing.T) {
+	for _, tt := range []struct {
+		msg  string
+		err  error
+		want slog.Level
+	}{
+		{"failed to accept connection", net.ErrClosed, slog.LevelDebug},
+		{"failed to accept connection", io.EOF, slog.LevelWarn},
+		{"failed to get log", raft.ErrLogNotFound, slog.LevelDebug},
+		{"failed to get log", io.EOF, slog.LevelError},
+		{"failed to take snapshot", ErrClosed, slog.LevelDebug},
+		{"failed to take snapshot", io.EOF, slog.LevelError},
+		{"peer has newer term, stopping replication", nil, slog.LevelDebug},
+	} {
+		if got := logLevel(hclog.Error, tt.msg, []any{"error", tt.err}); got != tt.want {
+			t.Errorf("%s: %v has level %s, want %s", tt.msg, tt.err, got, tt.want)
+		}
+	}
+	var out bytes.Buffer
+	NewLogger(slog.New(slog.NewTextHandler(&out, nil))).Error("failed", "error", &net.OpError{Op: "read", Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}, Err: io.EOF})
+	if !strings.HasSuffix(out.String(), "err=EOF\n") {
+		t.Errorf("got %q, want the error without a stranger's address", &out)
 	}
 }

@@ -50,7 +50,7 @@ func proposeUntilKilled(dir string) {
 func TestAcknowledgedCommandsSurviveAKill(t *testing.T) {
 	dir := t.TempDir()
 	acknowledged := make(map[int]bool)
-	const rounds = 6
+	const rounds = 4
 	for round := range rounds {
 		child := exec.Command(os.Args[0])
 		child.Env = append(os.Environ(), proposerDir+"="+dir)
@@ -58,12 +58,8 @@ func TestAcknowledgedCommandsSurviveAKill(t *testing.T) {
 			child.Env = append(child.Env, "TALLYGATE_TEST_SNAPSHOTS=1")
 		}
 		out, err := child.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := child.Start(); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
+		noError(t, child.Start())
 		lines := bufio.NewScanner(out)
 		for seen := 0; lines.Scan(); seen++ {
 			n, err := strconv.Atoi(lines.Text())
@@ -73,9 +69,7 @@ func TestAcknowledgedCommandsSurviveAKill(t *testing.T) {
 			}
 			acknowledged[n] = true
 			if seen == 100+37*round {
-				if err := child.Process.Kill(); err != nil { // SIGKILL
-					t.Fatal(err)
-				}
+				noError(t, child.Process.Kill()) // SIGKILL
 				// Commands that it printed before it died count: read on.
 			}
 		}

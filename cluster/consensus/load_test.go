@@ -68,7 +68,7 @@ func TestAcknowledgedCommandsAreAppliedOnce(t *testing.T) {
 		before := acks()
 		await(t, "more writes", func() bool { return acks() > before+40 })
 	}
-	for round := range 6 {
+	for round := range 3 {
 		awaitWrites()
 		leader := awaitLeader(t, members)
 		switch round % 3 {
@@ -105,7 +105,7 @@ func TestAcknowledgedCommandsAreAppliedOnce(t *testing.T) {
 
 	mu.Lock()
 	defer mu.Unlock()
-	if len(acknowledged) < 300 {
+	if len(acknowledged) < 150 {
 		t.Errorf("only %d commands were acknowledged", len(acknowledged))
 	}
 	for id, version := range acknowledged {

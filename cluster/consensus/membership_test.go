@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -59,9 +60,7 @@ func TestServersAreAddedAndRemoved(t *testing.T) {
 	if got := leader.Servers(); !slices.Equal(got, []Server{{ID: "node-0", Address: "address-0", Voter: true}}) {
 		t.Errorf("servers: %+v", got)
 	}
-	if err := leader.AddNonvoter(ctx, "late", address(late)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, leader.AddNonvoter(ctx, "late", address(late)))
 	awaitAgreement(t, []*member{leader, late})
 	if got := leader.Servers(); len(got) != 2 || got[1] != (Server{ID: "late", Address: "address-late"}) {
 		t.Errorf("servers after AddNonvoter: %+v", got)
@@ -69,18 +68,14 @@ func TestServersAreAddedAndRemoved(t *testing.T) {
 	if err := late.AddVoter(ctx, "late", address(late)); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("AddVoter on a follower: %v", err)
 	}
-	if err := leader.AddVoter(ctx, "late", address(late)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, leader.AddVoter(ctx, "late", address(late)))
 	if late.LastContact().IsZero() || time.Since(leader.LastContact()) > time.Minute {
 		t.Error("LastContact doesn't report recent contact")
 	}
 	await(t, "the new member to learn that it is a voter", func() bool {
 		return slices.Contains(late.Servers(), Server{ID: "late", Address: "address-late", Voter: true})
 	})
-	if err := leader.RemoveServer(ctx, "late"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, leader.RemoveServer(ctx, "late"))
 	if got := leader.Servers(); len(got) != 1 {
 		t.Errorf("servers after RemoveServer: %+v", got)
 	}
@@ -108,25 +103,17 @@ func TestServersAreAddedAndRemoved(t *testing.T) {
 // A node whose backup was restored was once the only voter, and the first snapshot still says so.
 func TestReturningFounderDoesNotElectItself(t *testing.T) {
 	dir := t.TempDir()
-	if err := Begin(dir, "node-0", "address-0", catalog.NewStore().View(), nil); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, Begin(dir, "node-0", "address-0", catalog.NewStore().View(), nil))
 	_, trans := raft.NewInmemTransport("address-0")
-	founder := &member{trans: trans, dir: dir}
+	founder := &member{trans: trans, dir: dir, lease: 5 * time.Second}
 	founder.reopen(t, "node-0")
 	other := newMember(t, []*member{founder}, "node-1")
-	if err := founder.AddVoter(t.Context(), "node-1", address(other)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, founder.AddVoter(t.Context(), "node-1", address(other)))
 	propose(t, founder.Consensus, organization(1))
 	awaitAgreement(t, []*member{founder, other})
-	if err := founder.TransferLeadership(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, founder.TransferLeadership(t.Context()))
 	await(t, "the other node to lead", func() bool { return other.Status().State == "leader" })
-	if err := other.RemoveServer(t.Context(), "node-0"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, other.RemoveServer(t.Context(), "node-0"))
 	disconnect([]*member{other}, founder)
 	mustClose(t, founder.Consensus)
 
@@ -139,9 +126,7 @@ func TestReturningFounderDoesNotElectItself(t *testing.T) {
 		o.Known = other.store.View()
 		o.wrapLog = func(l raft.LogStore) raft.LogStore { log.LogStore = l; return log }
 	})
-	if err := other.AddNonvoter(t.Context(), "node-0", "address-0"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, other.AddNonvoter(t.Context(), "node-0", "address-0"))
 	await(t, "the first snapshot", func() bool { return len(back.Servers()) == 1 })
 	if got := back.raft.ReloadableConfig(); got.HeartbeatTimeout != joinTimeout || got.ElectionTimeout != joinTimeout {
 		t.Errorf("it takes part in elections: %+v", got)
@@ -167,9 +152,7 @@ func TestNewMemberIsNotReadyBeforeItCanVote(t *testing.T) {
 	late.fsm.mu.Lock() // applying takes long
 	unlock := sync.OnceFunc(late.fsm.mu.Unlock)
 	t.Cleanup(unlock)
-	if err := leader.AddNonvoter(t.Context(), "late", "address-late"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, leader.AddNonvoter(t.Context(), "late", "address-late"))
 	target := leader.Status().CommitIndex
 	await(t, "the entries", func() bool { return late.raft.AppliedIndex() >= target })
 	if index, _ := late.Progress(); index >= target {
@@ -238,13 +221,11 @@ func TestMemberCatchesUpAfterARestart(t *testing.T) {
 }
 
 func TestAppliedIndexIsNotAboveCommitIndex(t *testing.T) {
-	members := newGroup(t, 3)
+	members := steadyGroup(t, 3)
 	propose(t, members[0].Consensus, organization(1))
 	awaitAgreement(t, members)
 	last := members[2]
-	if err := last.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, last.raft.Snapshot().Error())
 	last.restart(t, nil)
 	if s := last.Status(); s.AppliedIndex == 0 || s.CommitIndex < s.AppliedIndex {
 		t.Errorf("applied index %d, commit index %d", s.AppliedIndex, s.CommitIndex)
@@ -265,9 +246,7 @@ func TestRemovedServerDoesNotDisruptTheLeader(t *testing.T) {
 	// disconnected before that, it never stands for election.
 	await(t, "the third server to learn the configuration", func() bool { return len(gone.Servers()) == 3 })
 	disconnect(members, gone)
-	if err := members[0].RemoveServer(t.Context(), "node-2"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, members[0].RemoveServer(t.Context(), "node-2"))
 	if state := gone.raft.State(); state == raft.Leader {
 		t.Fatal(state)
 	}
@@ -309,16 +288,12 @@ func TestRemovedServerDoesNotDisruptTheLeader(t *testing.T) {
 func TestOpenKnowsItsFilesWithoutMembership(t *testing.T) {
 	members := newGroup(t, 1)
 	late := newMember(t, members, "late")
-	if err := members[0].AddNonvoter(t.Context(), "late", address(late)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, members[0].AddNonvoter(t.Context(), "late", address(late)))
 	awaitAgreement(t, []*member{members[0], late})
 	disconnect(members, late)
 	mustClose(t, late.Consensus)
 	files, err := openFiles(late.dir, discard())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	last, _ := files.store.LastIndex()
 	without := raft.Configuration{Servers: []raft.Server{{ID: "node-0", Address: "address-0"}}}
 	err = files.store.StoreLog(&raft.Log{Index: last + 1, Term: 99, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(without)})
@@ -362,9 +337,7 @@ func TestOnAppliedIsCalledOnEveryMember(t *testing.T) {
 		store := catalog.NewStore()
 		for i, a := range list {
 			cmd, err := catalog.DecodeCommand(a.Command)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			store.Apply(cmd)
 			if v := store.View(); a.Version != uint64(i+1) || v.Version() != a.Version || v.Digest() != a.Digest || a.Term != term {
 				t.Errorf("command %d: got version %d and term %d, or another digest", i, a.Version, a.Term)
@@ -384,7 +357,7 @@ func TestRemovalNeedsAMajorityOfTheRemainingVoters(t *testing.T) {
 	disconnect(members, silent)
 	err := leader.RemoveServer(t.Context(), string(healthy.id))
 	var few *SilentVotersError
-	if !errors.As(err, &few) || few.Voters != 2 || !slices.Equal(few.Silent, []string{string(silent.id)}) {
+	if !errors.As(err, &few) || few.Voters != 2 || !slices.Equal(few.Silent, []string{"node-1"}) || !strings.Contains(err.Error(), "don't respond: node-1") {
 		t.Fatalf("removing %s while %s doesn't respond: %v", healthy.id, silent.id, err)
 	}
 	if err := leader.RemoveServer(t.Context(), string(silent.id)); err != nil {

@@ -16,31 +16,21 @@ import (
 func writeOldFormat(t *testing.T, dir string) (log string) {
 	t.Helper()
 	files, err := openFiles(dir, discard())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	log = filepath.Join(dir, "raft", "log")
-	if err := os.Mkdir(log, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.Mkdir(log, 0o700))
 	to, err := raftwal.Open(log, raftwal.WithSegmentSize(4096)) // small, to get several files
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	first, _ := files.store.FirstIndex()
 	last, _ := files.store.LastIndex()
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
 	for i := first; i <= last; i++ {
 		var l raft.Log
-		if err := files.store.GetLog(i, &l); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, files.store.GetLog(i, &l))
 		sum := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, l.Index), l.Term)
 		sum = append(append(append(sum, byte(l.Type)), l.Data...), l.Extensions...)
 		l.Extensions = binary.BigEndian.AppendUint32(l.Extensions, crc32.Checksum(sum, castagnoli))
-		if err := to.StoreLog(&l); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, to.StoreLog(&l))
 	}
 	bounds := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, first), last)
 	bounds = binary.BigEndian.AppendUint32(bounds, crc32.Checksum(bounds, castagnoli))
@@ -63,9 +53,7 @@ func TestOldLogFormatIsMigrated(t *testing.T) {
 					t.Fatal(err)
 				}
 				stale := &raft.Log{Index: 1000, Term: 1, Type: raft.LogCommand, Data: []byte("stale")}
-				if err := errors.Join(files.store.StoreLog(stale), files.Close()); err != nil {
-					t.Fatal(err)
-				}
+				noError(t, errors.Join(files.store.StoreLog(stale), files.Close()))
 			}
 			for range 2 {
 				c := open(t, dir)
@@ -102,9 +90,7 @@ func TestDamageInOldLogFormatIsReported(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir, _ := newDataDir(t, 0)
 			log := writeOldFormat(t, dir)
-			if err := damage(log); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, damage(log))
 			if c, err := Open(options(dir)); !errors.Is(err, ErrDamaged) {
 				t.Error(err)
 				if err == nil {

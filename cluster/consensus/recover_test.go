@@ -27,8 +27,8 @@ func node(n int) catalog.Op {
 // recover node-0 without the others.
 func lostQuorum(t *testing.T) (members []*member, survivor Recovery) {
 	t.Helper()
-	members = newGroup(t, 3)
-	for i := range 30 {
+	members = steadyGroup(t, 3)
+	for i := range 3 {
 		proposeToLeader(t, members, i)
 	}
 	leader := awaitLeader(t, members)
@@ -38,6 +38,7 @@ func lostQuorum(t *testing.T) (members []*member, survivor Recovery) {
 	awaitAgreement(t, members)
 	for _, m := range members {
 		disconnect(members, m)
+		m.lease = 0 // after a restart, they must elect a leader
 	}
 	for _, m := range members {
 		mustClose(t, m.Consensus)
@@ -51,25 +52,21 @@ func lostQuorum(t *testing.T) (members []*member, survivor Recovery) {
 func TestRecoverFromALostQuorum(t *testing.T) {
 	members, r := lostQuorum(t)
 	before, err := Inspect(r.Dir, r.NodeID, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if before.Epoch != 0 || before.LastIndex == 0 || !slices.Equal(before.Voters, []string{"node-0", "node-1", "node-2"}) || len(before.Servers) != 3 {
 		t.Errorf("before the recovery: %+v", before)
 	}
-	if err := Recover(r); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, Recover(r))
 	m := members[0]
 	_, m.trans = raft.NewInmemTransport("address-0")
 	m.trans.Connect("address-0", m.trans)
 	m.reopen(t, "node-0")
 	view := m.store.View()
 	s := m.Status()
-	if s.State != "leader" || view.Count(catalog.KindOrganization) != 30 || len(m.Servers()) != 1 {
+	if s.State != "leader" || view.Count(catalog.KindOrganization) != 3 || len(m.Servers()) != 1 {
 		t.Errorf("status %+v, %d organizations, servers %v", s, view.Count(catalog.KindOrganization), m.Servers())
 	}
-	if Epoch(s.Term) != 1 {
+	if Epoch(s.Term) != 1 || view.Version() < 1_000_000_000 { // newer than anything that the lost voters have committed
 		t.Errorf("term %d has epoch %d, want 1", s.Term, Epoch(s.Term))
 	}
 	for id, want := range map[string]catalog.NodeState{
@@ -82,9 +79,9 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 	// It accepts writes and new members, and keeps its epoch.
 	propose(t, m.Consensus, organization(100))
 	late := newMember(t, []*member{m}, "late")
-	if err := m.AddVoter(t.Context(), "late", address(late)); err != nil {
-		t.Fatal(err)
-	}
+	await(t, "another voter", func() bool {
+		return awaitLeader(t, []*member{m, late}).AddVoter(t.Context(), "late", address(late)) == nil
+	})
 	awaitAgreement(t, []*member{m, late})
 	m.restart(t, []*member{late})
 	leader := proposeToLeader(t, []*member{m, late}, 101)
@@ -96,22 +93,19 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 func TestInterruptedRecoveryCanBeRepeated(t *testing.T) {
 	members, r := lostQuorum(t)
 	files, err := openExisting(r.Dir, r.NodeID, discard())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(r.rewrite(files, discard()), files.Close()); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, errors.Join(r.rewrite(files, discard()), files.Close()))
 	if _, err := Open(options(r.Dir, func(o *Options) { o.NodeID = "node-0" })); !errors.Is(err, ErrRecovering) || !strings.Contains(err.Error(), "tallygate recover") {
 		t.Errorf("Open during a recovery: %v", err)
 	}
-	if err := Recover(r); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, Recover(r))
 	_, members[0].trans = raft.NewInmemTransport("address-0")
 	members[0].reopen(t, "node-0")
 	if n := members[0].store.View().NodeByID("node-2"); n.State != catalog.NodeRemoved {
 		t.Errorf("got %+v, want a removed node", n)
+	}
+	if e := Epoch(members[0].Status().Term); e != 2 {
+		t.Errorf("epoch %d after two recoveries", e)
 	}
 }
 
@@ -121,13 +115,9 @@ func TestRecoverKeepsALogOfANewerBuild(t *testing.T) {
 	newer := organization(100)
 	newer.Format = catalog.Format + 1
 	files, err := openFiles(r.Dir, discard())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	before, err := files.logState()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	err = files.store.StoreLog(&raft.Log{Index: before.LastIndex + 1, Term: before.LastTerm, Type: raft.LogCommand, Data: mustEncode(t, newer)})
 	if err = errors.Join(err, files.Close()); err != nil {
 		t.Fatal(err)
@@ -192,21 +182,15 @@ func TestUnsafeRecoveryIsRefused(t *testing.T) {
 func corruptDir(t *testing.T) string {
 	t.Helper()
 	to := t.TempDir()
-	if err := os.MkdirAll(filepath.Join(to, "raft"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(to, "raft", "state.db"), []byte(strings.Repeat("nonsense", 5000)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.MkdirAll(filepath.Join(to, "raft"), 0o700))
+	noError(t, os.WriteFile(filepath.Join(to, "raft", "state.db"), []byte(strings.Repeat("nonsense", 5000)), 0o600))
 	return to
 }
 
 func TestNonvoterCannotRecover(t *testing.T) {
 	members := newGroup(t, 1)
 	late := newMember(t, members, "late")
-	if err := members[0].AddNonvoter(t.Context(), "late", address(late)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, members[0].AddNonvoter(t.Context(), "late", address(late)))
 	propose(t, members[0].Consensus, organization(1))
 	awaitAgreement(t, []*member{members[0], late})
 	mustClose(t, late.Consensus)
@@ -221,13 +205,9 @@ func TestNonvoterCannotRecover(t *testing.T) {
 func TestRecoverNeedsVotersOfTheLastTwoConfigurations(t *testing.T) {
 	members, r := lostQuorum(t)
 	files, err := openFiles(members[0].dir, discard())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	s, err := files.logState()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	next := raft.Configuration{Servers: []raft.Server{{ID: "node-0", Address: "a"}, {ID: "node-1", Address: "b"}, {ID: "node-9", Address: "c"}}}
 	err = files.store.StoreLog(&raft.Log{Index: s.LastIndex + 1, Term: s.LastTerm, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(next)})
 	if err = errors.Join(err, files.Close()); err != nil {

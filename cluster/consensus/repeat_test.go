@@ -29,19 +29,13 @@ func TestNewMemberCatchesUpIfAResponseAfterItsSnapshotIsLost(t *testing.T) {
 	})
 	leader := members[0]
 	propose(t, leader.Consensus, organization(1))
-	if err := leader.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, leader.raft.Snapshot().Error())
 	last := leader.Status().LastIndex
 	propose(t, leader.Consensus, organization(2))
-	if err := leader.files.store.DeleteRange(1, last); err != nil { // as after a restore
-		t.Fatal(err)
-	}
+	noError(t, leader.files.store.DeleteRange(1, last)) // as after a restore
 
 	late := newMember(t, members, "late")
-	if err := leader.AddNonvoter(t.Context(), "late", address(late)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, leader.AddNonvoter(t.Context(), "late", address(late)))
 	await(t, "a response to be lost", trans.lost.Load)
 	propose(t, leader.Consensus, organization(3))
 	awaitAgreement(t, append(members, late))
@@ -52,16 +46,12 @@ func TestMemberKeepsEntriesAfterASnapshotFromTheLeader(t *testing.T) {
 	leader, follower := members[0], members[1]
 	propose(t, leader.Consensus, organization(1))
 	snapshot := leader.raft.Snapshot()
-	if err := snapshot.Error(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, snapshot.Error())
 	propose(t, leader.Consensus, organization(2))
 	awaitAgreement(t, members)
 
 	meta, data, err := snapshot.Open()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer data.Close()
 	request := raft.InstallSnapshotRequest{
 		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.id), Addr: []byte(address(leader))},

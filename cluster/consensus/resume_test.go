@@ -11,9 +11,7 @@ func TestOpenReusesAKnownCatalog(t *testing.T) {
 	dir := t.TempDir()
 	suspend := func(c *Consensus) *catalog.View {
 		t.Helper()
-		if err := c.Suspend(); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, c.Suspend())
 		return c.fsm.store.View()
 	}
 	c := open(t, dir)
@@ -51,6 +49,10 @@ func TestOpenReusesAKnownCatalog(t *testing.T) {
 
 	c = open(t, dir)
 	last := suspend(c)
+	c = open(t, dir, func(o *Options) { o.Known = last.Branch(nil, func(o any) any { return o }) })
+	if suspend(c).Digest() != last.Digest() {
+		t.Error("Open took another catalog of the same version")
+	}
 	c = open(t, dir, listen, func(o *Options) { o.Known = last })
 	if c.fsm.store.View() != last || len(replayed) > 0 {
 		t.Errorf("replayed versions %v, or copied the catalog", replayed)

@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -31,7 +30,7 @@ func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 			o.wrapLog = func(l raft.LogStore) raft.LogStore { disks[i].LogStore = l; return &disks[i] }
 		}
 	})
-	propose(t, awaitLeader(t, members).Consensus, organization(1))
+	proposeToLeader(t, members, 1)
 	awaitAgreement(t, members)
 
 	first := awaitLeader(t, members)
@@ -43,15 +42,7 @@ func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 		_, err := first.Propose(context.Background(), cmd)
 		waiting <- err
 	}()
-	others := slices.Delete(slices.Clone(members), at, at+1)
-	next := awaitLeader(t, others)
-	await(t, "a write by the next leader", func() bool {
-		result, err := next.Propose(t.Context(), cmd)
-		if errors.Is(err, ErrNotLeader) {
-			next = awaitLeader(t, others)
-		}
-		return err == nil && result.Err() == nil
-	})
+	proposeToLeader(t, except(members, first), 2)
 	disks[at].disk.Unlock()
 	<-waiting // it may succeed or fail: the new leader got the same command
 	awaitAgreement(t, members)

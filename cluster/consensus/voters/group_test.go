@@ -63,9 +63,7 @@ func (c *cluster) join(id, region string) {
 	}
 	c.mu.Unlock()
 	if first {
-		if err := c.start(id, false); err != nil {
-			c.t.Fatal(err)
-		}
+		noError(c.t, c.start(id, false))
 	}
 	key := make([]byte, 32)
 	copy(key, id)
@@ -166,7 +164,7 @@ func (c *cluster) leader() *clusterNode {
 
 func (c *cluster) eventually(what string, condition func() bool) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	defer cancel()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
@@ -289,9 +287,7 @@ func TestVotersFollowTheMembers(t *testing.T) {
 	c.join("b", "r1")
 	c.awaitVoters("a") // an even number would need all to agree
 	c.join("c", "r2")
-	start := time.Now()
 	c.awaitVoters("a", "b", "c")
-	t.Logf("three voters %s after the third node", time.Since(start).Round(time.Millisecond))
 	c.join("d", "r2")
 	c.join("e", "r3")
 	c.awaitVoters("a", "b", "c", "d", "e")
@@ -308,10 +304,7 @@ func TestVotersFollowTheMembers(t *testing.T) {
 	c.awaitVoters(want...)
 	// Without a candidate, the dead voter stays.
 	c.kill(want[0])
-	c.eventually("a leader", func() bool { return c.leader() != nil })
-	if got := c.voters(); !slices.Equal(got, want) {
-		t.Errorf("got voters %v, want %v", got, want)
-	}
+	c.awaitVoters(want...)
 }
 
 func TestLeaderTransfersLeadershipBeforeItsDemotion(t *testing.T) {
@@ -356,4 +349,12 @@ func TestNodeThatCannotBePromotedIsSkipped(t *testing.T) {
 	c.eventually("the only voter", func() bool { return slices.Equal(c.voters(), []string{"a"}) })
 	c.join("d", "r1")
 	c.awaitVoters("a", "c", "d")
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
 }

@@ -124,9 +124,7 @@ func runManager(t *testing.T, text string, lasts time.Duration, change func(*fak
 			change(s)
 		}
 		m, err := NewManager(Options{Planner: Planner{Self: self}, Cluster: s, Group: func() Group { return s }})
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), lasts)
 		defer cancel()
 		if err := m.Run(ctx, 7); !errors.Is(err, context.DeadlineExceeded) {
@@ -147,7 +145,9 @@ func TestManagerTakesStepsInOrder(t *testing.T) {
 		"three voters": {"*a@r1 b@r1 c@r1", time.Second, nil, []string{
 			"promote b", "add b at b:7947", "mark b", "vote b", "promote c", "add c at c:7947", "mark c", "vote c",
 		}},
-		"demotion": {"*a@r1 +b@r1", time.Second, nil, []string{"remove b", "unmark b", "demote b"}},
+		"a voter is listed in the catalog":                  {"*a@r1:u", time.Second, nil, []string{"mark a"}},
+		"an interrupted demotion is completed":              {"*a@r1 b@r1:mo", time.Second, nil, []string{"unmark b", "demote b"}},
+		"demotion":                                          {"*a@r1 +b@r1", time.Second, nil, []string{"remove b", "unmark b", "demote b"}},
 		"a dead voter is removed without a call to it":      {"*a@r1 +b@r1 +c@r1 +d@r1:x", time.Millisecond, nil, []string{"remove d", "unmark d"}},
 		"a new leader waits before it replaces dead voters": {"*a@r1 +b@r1 +c@r1:x d@r1", 9 * time.Second, nil, nil},
 		"dead voters are replaced after the grace period": {"*a@r1 +b@r1 +c@r1:x d@r1", 11 * time.Second, nil, []string{
@@ -209,13 +209,29 @@ func TestNodeIsNotPromotedBeforeTheLastEntry(t *testing.T) {
 	}
 }
 
+// The pauses are 5, 10, 20, 40, 80 and 160 s, and then 5 minutes.
 func TestFailedPromotionIsRetriedEveryFiveMinutes(t *testing.T) {
-	const lasts = 2 * time.Hour
-	s := runManager(t, "*a@r1 +b@r1 +c@r1:x d@r1", lasts, func(s *fakeCluster) {
-		s.fails["promote d"] = errors.New("disk full")
-	})
-	if least := int(lasts / maxRetry); len(s.calls) < least {
-		t.Errorf("tried %d times in %s, want at least %d", len(s.calls), lasts, least)
+	for lasts, want := range map[time.Duration]int{14 * time.Second: 1, 16 * time.Second: 2, 24 * time.Second: 2, 31 * time.Minute: 12} {
+		s := runManager(t, "*a@r1 +b@r1 +c@r1:x d@r1", lasts, func(s *fakeCluster) { s.fails["promote d"] = errors.New("disk full") })
+		if len(s.calls) != want {
+			t.Errorf("tried %d times in %s, want %d", len(s.calls), lasts, want)
+		}
+	}
+}
+
+func TestStepEndsAtItsFirstFailure(t *testing.T) {
+	for cluster, calls := range map[string][]string{
+		"*a@r1 +b@r1":               {"remove b", "unmark b"},
+		"*a@r1 +b@r1 +c@r1 +d@r1:x": {"remove d"},
+		"*a@r1 +b@r1 -c@r1":         {"mark c"},
+		"*a@r1 +b@r1 c@r1":          {"promote c"},
+	} {
+		for i, call := range calls {
+			s := runManager(t, cluster, planEvery-time.Millisecond, func(s *fakeCluster) { s.fails[call] = errors.New("no") })
+			if !slices.Equal(s.calls, calls[:i+1]) {
+				t.Errorf("%s: got calls %q, want none after %s", cluster, s.calls, call)
+			}
+		}
 	}
 }
 
@@ -261,14 +277,17 @@ func TestNodeReceivingASnapshotIsNotStalled(t *testing.T) {
 func TestStepsAreCounted(t *testing.T) {
 	reg := prometheus.NewPedanticRegistry()
 	m, err := NewManager(Options{Registerer: reg})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	m.metrics.countStep(Promote, nil)
 	m.metrics.countStep(Promote, errors.New("no"))
 	found, err := reg.Gather()
 	if err != nil || len(found) != 1 || found[0].GetName() != "tallygate_voters_steps_total" || len(found[0].GetMetric()) != 14 {
 		t.Errorf("got metrics %v, %v", found, err)
+	}
+	for _, m := range found[0].GetMetric() {
+		if promote := m.GetLabel()[0].GetValue() == string(Promote); promote != (m.GetCounter().GetValue() == 1) {
+			t.Errorf("got %v", m)
+		}
 	}
 	if _, err := NewManager(Options{Registerer: reg}); err == nil {
 		t.Error("created a second manager with the same registry")

@@ -116,6 +116,10 @@ func TestPlan(t *testing.T) {
 		"no five voters if three would be in one region":            {"*a@r1 +b@r2 +c@r3 d@r1 e@r1", long, "nothing", ""},
 		"a region with three of five voters loses two":              {"*a@r1 +b@r1 +c@r1 +d@r2 +e@r3", long, "demote c", ""},
 		"five voters in three regions, at most two in each":         {"*a@r1 +b@r2 +c@r3 d@r1 e@r2", just, "add-nonvoter d", ""},
+		"of equal voters, a draining one is demoted":                {"*a@r1 +b@r1:q +c@r1 +d@r1", long, "demote b", ""},
+		"voters are not moved while one is new":                     {"*a@r1 +b@r1:y +c@r2 d@r3", long, "nothing", ""},
+		"leadership stays if all voters are draining":               {"*a@r1:q +b@r1:q +c@r1:q", long, "nothing", ""},
+		"leadership doesn't go to a dead voter":                     {"*a@r1:q +b@r1:d +c@r1", long, "transfer c", ""},
 		"a voter is listed in the catalog":                          {"*a@r1:u", long, "mark a", ""},
 		"an interrupted demotion is completed":                      {"*a@r1 b@r1:m", long, "unmark b", "the catalog lists it"},
 		"a nonvoter that still runs raft closes it":                 {"*a@r1 b@r1:o", long, "unmark b", "runs raft"},
@@ -350,6 +354,29 @@ func TestTarget(t *testing.T) {
 	for members, want := range []int{1, 1, 1, 3, 3, 5, 5, 5, 5, 5} {
 		if got := Target(members); got != want {
 			t.Errorf("%d members: got %d voters, want %d", members, got, want)
+		}
+	}
+}
+
+func TestPlannerWaitsForItsPeriods(t *testing.T) {
+	for _, tt := range []struct {
+		cluster string // its last node has changed
+		planner Planner
+		wait    time.Duration
+	}{
+		{"*a@r1 b@r1 c@r1", Planner{}, 500 * time.Millisecond},
+		{"*a@r1 b@r1 c@r1", Planner{Settle: time.Minute}, time.Minute},
+		{"*a@r1 +b@r1 d@r1 +c@r1:x", Planner{}, 10 * time.Second},
+		{"*a@r1 +b@r1 d@r1 +c@r1:x", Planner{Grace: time.Minute}, time.Minute},
+		{"*a@r1 +b@r1 +c@r2 d@r3", Planner{}, 30 * time.Second},
+		{"*a@r1 +b@r1 +c@r2 d@r3", Planner{Stable: time.Minute}, time.Minute},
+	} {
+		self, members, servers := parseCluster(tt.cluster)
+		tt.planner.Self, members[len(members)-1].Since = self, noon
+		for after, want := range map[time.Duration]Action{tt.wait - 1: Nothing, tt.wait: AddNonvoter} {
+			if got := tt.planner.Plan(members, servers, time.Time{}, noon.Add(after)); got.Action != want {
+				t.Errorf("%s after %s: got %s, want %s", tt.cluster, after, got, want)
+			}
 		}
 	}
 }
