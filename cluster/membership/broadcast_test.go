@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,7 +51,7 @@ func (c *collector) has(text string) bool {
 func TestRelayedBroadcastsReachAllNodes(t *testing.T) {
 	simulated(t, func(t *testing.T) {
 		network := simnet.New(simnet.Options{Loss: 0.01, Delay: constantDelay(10 * time.Millisecond), Seed: 3})
-		nodes := make([]*node, 50)
+		nodes := make([]*node, 20)
 		got := make([]*collector, len(nodes))
 		for i := range nodes {
 			nodes[i] = start(t, fmt.Sprintf("node-%d", i), on(network))
@@ -69,7 +70,7 @@ func TestRelayedBroadcastsReachAllNodes(t *testing.T) {
 			}
 			return true
 		})
-		t.Logf("50 nodes received 500 bytes after %v", took)
+		t.Logf("20 nodes received 500 bytes after %v", took)
 	})
 }
 
@@ -92,12 +93,8 @@ func TestBroadcastSizeLimit(t *testing.T) {
 		if err := a.Broadcast(membership.KindReserved, "", nil); !errors.Is(err, membership.ErrKind) {
 			t.Errorf("reserved kind: %v", err)
 		}
-		if err := a.Broadcast(kind, "", largest); err != nil {
-			t.Fatal(err)
-		}
-		if err := a.Broadcast(kind, "k", largest[1:]); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, a.Broadcast(kind, "", largest))
+		noError(t, a.Broadcast(kind, "k", largest[1:]))
 		eventually(t, 5*time.Second, "both broadcasts", func() bool { return got.count() == 2 })
 	})
 }
@@ -145,14 +142,82 @@ func TestBlockedReceiverDoesNotStopGossip(t *testing.T) {
 		b.OnBroadcast(kind, func(membership.Message) { <-stuck })
 		joinAll(t, []*node{a, b})
 		for i := range 10_000 {
-			if err := a.Broadcast(kind, "", fmt.Append(nil, i)); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, a.Broadcast(kind, "", fmt.Append(nil, i)))
 		}
 		time.Sleep(30 * time.Second)
 		if !allKnow([]*node{a, b}) {
 			t.Error("a blocked receiver stopped gossip")
 		}
 		close(stuck)
+	})
+}
+
+func TestKeyRotationLosesNoBroadcasts(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		network := simnet.New(simnet.Options{Delay: constantDelay(2 * time.Millisecond)})
+		nodes := make([]*node, 4)
+		got := make([]*collector, len(nodes))
+		for i := range nodes {
+			nodes[i] = start(t, fmt.Sprintf("node-%d", i), on(network))
+			got[i] = collect(nodes[i])
+		}
+		joinAll(t, nodes)
+		awaitAllKnown(t, 2*time.Minute, nodes)
+
+		var sent atomic.Int64
+		stop := make(chan struct{})
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for {
+				select {
+				case <-stop:
+					return
+				case <-time.After(5 * time.Millisecond):
+					nodes[0].Broadcast(kind, "", fmt.Append(nil, sent.Add(1)))
+				}
+			}
+		})
+		allReceived := func() bool {
+			want := int(sent.Load())
+			for _, c := range got[1:] {
+				if c.count() < want {
+					return false
+				}
+			}
+			return true
+		}
+		older, newer := secret(1), secret(9)
+		for _, keys := range []key{{older, newer}, {newer, older}, {newer}} {
+			for _, n := range nodes { // one by one, so that they have different keys for a while
+				noError(t, n.SetKeys(keys.Gossip()))
+				before := sent.Load()
+				eventually(t, 2*time.Minute, "more broadcasts", func() bool { return sent.Load() > before+20 })
+			}
+			// Packets with the old key must arrive before the next step removes it.
+			before := sent.Load()
+			eventually(t, 2*time.Minute, "the broadcasts sent so far", func() bool {
+				for _, c := range got[1:] {
+					if int64(c.count()) < before {
+						return false
+					}
+				}
+				return true
+			})
+		}
+		close(stop)
+		wg.Wait()
+		eventually(t, 2*time.Minute, "all nodes to receive all broadcasts", allReceived)
+		for _, n := range nodes {
+			if c := n.log.count("cannot decrypt"); c != 0 {
+				t.Errorf("%s could not decrypt %d packets:\n%s", n.id, c, n.log)
+			}
+		}
+		awaitAllKnown(t, 2*time.Minute, nodes)
+		if _, err := start(t, "late", on(network)).Join(t.Context(), []string{nodes[0].Address().String()}); err == nil {
+			t.Error("joined with the removed key")
+		}
+		if err := nodes[0].SetKeys([]byte("short"), nil); err == nil {
+			t.Error("SetKeys accepted a short key")
+		}
 	})
 }

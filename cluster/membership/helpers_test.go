@@ -88,9 +88,7 @@ func (l *logBuffer) String() string {
 func start(t *testing.T, id string, change func(*membership.Options)) *node {
 	t.Helper()
 	n, err := tryStart(id, change)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	t.Cleanup(func() { n.Close() })
 	return n
 }
@@ -199,9 +197,7 @@ func addrs(nodes []*node) []netip.Addr {
 func metricValue(t *testing.T, registry *prometheus.Registry, name, label string) float64 {
 	t.Helper()
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			if f.GetName() == name && len(m.GetLabel()) == 1 && m.GetLabel()[0].GetValue() == label {
@@ -211,4 +207,12 @@ func metricValue(t *testing.T, registry *prometheus.Registry, name, label string
 	}
 	t.Fatalf("no metric %s for %s", name, label)
 	return 0
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
 }

@@ -2,10 +2,21 @@ package membership
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
+	"net/netip"
+	"slices"
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
 
 func TestMemberlistLogLinesAreParsed(t *testing.T) {
@@ -46,9 +57,7 @@ func TestMailboxLimits(t *testing.T) {
 func TestFullOutboxDropsMessages(t *testing.T) {
 	o := newOutbox("cluster", func() int { return 3 })
 	for i := range maxQueued + 10 {
-		if err := o.send(Message{1, "", fmt.Append(nil, i)}); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, o.send(Message{1, "", fmt.Append(nil, i)}))
 	}
 	if n, dropped := o.queue.NumQueued(), o.dropped.Load(); n != maxQueued || dropped != 10 {
 		t.Errorf("%d queued, %d dropped; want %d and 10", n, dropped, maxQueued)
@@ -97,5 +106,95 @@ func TestOnlyEncryptedStreamsReachMemberlist(t *testing.T) {
 			t.Errorf("%s: %x passed, want pass=%v", name, all, c.pass)
 		}
 		here.Close()
+	}
+}
+
+// Nodes of other releases decode these bytes.
+func TestEncodingOfMetadataIsStable(t *testing.T) {
+	b, err := fullMeta().encode()
+	if got := fmt.Sprintf("%x", sha256.Sum256(b)); err != nil || got != "f8a51077b260ea550afbba7932f66f0299d5a11a513fa49250271f1aa44e7748" {
+		t.Errorf("the encoding has the hash %s, %v", got, err)
+	}
+}
+
+func TestWhoIsTriedAgain(t *testing.T) {
+	now := time.Now()
+	m := &Membership{table: map[string]*record{}, seeds: map[string]*seed{}, opts: Options{Refuse: func(m Meta) error {
+		if m.ID == "removed" {
+			return errors.New("removed")
+		}
+		return nil
+	}}}
+	for i, id := range []string{"alive", "dead", "long-dead", "left", "removed", "replaced"} { // the last has the address of the first
+		m.table[id] = &record{meta: Meta{ID: id}, addr: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(1+i%5)), present: id == "alive", left: id == "left", since: now}
+	}
+	m.table["long-dead"].since = now.Add(-time.Hour)
+	m.keepSeed("own", ErrOwnAddress)
+	m.seeds["new"], m.seeds["old"] = &seed{since: now}, &seed{since: now.Add(-25 * time.Hour)}
+	m.present.Store(2)
+	for _, tt := range []struct {
+		after time.Duration
+		want  string
+	}{{0, "dead long-dead new"}, {0, ""}, {time.Second, "dead"}, {5 * time.Second, "dead long-dead"}} {
+		peers, due, _ := m.due(now.Add(tt.after))
+		for _, p := range peers {
+			due = append(due, p.id)
+		}
+		if slices.Sort(due); strings.Join(due, " ") != tt.want {
+			t.Errorf("after %s: got %q, want %q", tt.after, due, tt.want)
+		}
+	}
+}
+
+func TestAnnouncementsOfOtherNodesAreChecked(t *testing.T) {
+	m, err := New(Options{NodeID: "a", Name: "a", Key: fixedKey{}, ClusterLabel: "c", Transport: simnet.New(simnet.Options{}).Transport()})
+	noError(t, err)
+	defer m.Close()
+	d, at := delegate{m}, net.IPv4(192, 0, 2, 1)
+	announced := func(ip net.IP, meta Meta) *memberlist.Node {
+		b, err := meta.encode()
+		noError(t, err)
+		return &memberlist.Node{Name: "b", Addr: ip, Port: 1, Meta: b}
+	}
+	for want, n := range map[error]*memberlist.Node{
+		nil:          announced(at, Meta{ID: "b", Name: "b"}),
+		errOtherID:   announced(at, Meta{ID: "c", Name: "b"}),
+		errAddress:   announced(net.IPv4zero, Meta{ID: "b", Name: "b"}),
+		errNameTaken: announced(at, Meta{ID: "b", Name: "a"}),
+	} {
+		if err := d.NotifyAlive(n); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+
+	// A state sync brings the catalog version, and older metadata doesn't take it back.
+	d.NotifyJoin(announced(at, Meta{ID: "b", Name: "b"}))
+	d.MergeRemoteState(encodeSync("b", Head{Version: 5}), false)
+	d.NotifyUpdate(announced(at, Meta{ID: "b", Name: "renamed", CatalogVersion: 4}))
+	if b, _ := m.Member("b"); b.CatalogVersion != 5 || b.LastContact.IsZero() || !maps.Equal(m.names, map[string]string{"a": "a", "renamed": "b"}) {
+		t.Errorf("got %+v, and the names %v", b, m.names)
+	}
+}
+
+func TestClosedConnectionsMakeRoomForOthers(t *testing.T) {
+	set := connSet{limit: 1}
+	add := func() *trackedConn {
+		conn, _ := net.Pipe()
+		return set.add(conn)
+	}
+	first := add()
+	if add() != nil {
+		t.Error("the limit is exceeded")
+	}
+	if first.Close(); add() == nil {
+		t.Error("a closed connection still counts")
+	}
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
 	}
 }

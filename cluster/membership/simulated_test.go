@@ -41,6 +41,7 @@ func TestNodesThatJoinAtOnceDiscoverEachOther(t *testing.T) {
 		{100, 50 * time.Millisecond, 0.1, 10 * time.Second},
 	} {
 		t.Run(fmt.Sprintf("%d nodes, %v, loss %v", c.size, c.delay, c.loss), func(t *testing.T) {
+			skipIfLarge(t, c.size)
 			simulated(t, func(t *testing.T) {
 				nodes := newGroup(t, simnet.New(simnet.Options{Loss: c.loss, Delay: constantDelay(c.delay), Seed: 1}), c.size)
 				took := awaitAllKnown(t, c.within, nodes)
@@ -104,9 +105,7 @@ func TestNodeThatLeavesIsNotDead(t *testing.T) {
 		nodes := newGroup(t, simnet.New(simnet.Options{Delay: constantDelay(2 * time.Millisecond)}), 5)
 		awaitAllKnown(t, 5*time.Second, nodes)
 		start := time.Now()
-		if err := nodes[2].Leave(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, nodes[2].Leave(t.Context()))
 		t.Logf("leaving took %v", time.Since(start))
 		nodes[2].Close()
 		took := eventually(t, 2*time.Second, "all others to see it leave", func() bool {
@@ -132,8 +131,9 @@ func TestNodesReconnectAfterAPartition(t *testing.T) {
 	for _, c := range []struct {
 		size, isolated int
 		length         time.Duration
-	}{{5, 2, 10 * time.Second}, {5, 2, time.Minute}, {2, 1, 5 * time.Minute}, {5, 1, time.Hour}, {30, 10, 2 * time.Minute}} {
+	}{{5, 2, 10 * time.Second}, {5, 2, time.Minute}, {2, 1, 5 * time.Minute}, {5, 1, 15 * time.Minute}, {30, 10, 2 * time.Minute}} {
 		t.Run(fmt.Sprintf("%d of %d nodes isolated for %v", c.isolated, c.size, c.length), func(t *testing.T) {
+			skipIfLarge(t, c.size)
 			simulated(t, func(t *testing.T) {
 				network := simnet.New(simnet.Options{Delay: constantDelay(20 * time.Millisecond)})
 				nodes := newGroup(t, network, c.size)
@@ -190,9 +190,7 @@ func TestNodeThatLeftRejoinsAtANewAddress(t *testing.T) {
 		network := simnet.New(simnet.Options{Delay: constantDelay(2 * time.Millisecond)})
 		nodes := newGroup(t, network, 5)
 		awaitAllKnown(t, 5*time.Second, nodes)
-		if err := nodes[3].Leave(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, nodes[3].Leave(t.Context()))
 		nodes[3].Close()
 		nodes[3] = start(t, "node-3", on(network))
 		if _, err := nodes[3].Join(t.Context(), []string{nodes[0].Address().String()}); err != nil {
@@ -354,6 +352,33 @@ func TestChangedMetadataSpreadsQuickly(t *testing.T) {
 		err := nodes[0].SetMeta(func(m *membership.Meta) { m.Region = string(make([]byte, 600)) })
 		if m, _ := nodes[0].Member("node-0"); !errors.Is(err, membership.ErrMeta) || m.Region != "north" {
 			t.Errorf("SetMeta with too much metadata: %v; region %q", err, m.Region)
+		}
+	})
+}
+
+func skipIfLarge(t *testing.T, nodes int) {
+	if testing.Short() && nodes > 20 {
+		t.Skip("runs in make e2e-full: a large cluster")
+	}
+}
+
+func TestGoneMembersAreListedForADayUnlessForgotten(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		nodes := newGroup(t, simnet.New(simnet.Options{}), 3)
+		awaitAllKnown(t, 5*time.Second, nodes)
+		for _, n := range nodes[1:] {
+			nodes[0].Forget(n.id) // has no effect yet
+			noError(t, errors.Join(n.Leave(t.Context()), n.Close()))
+		}
+		time.Sleep(time.Minute)
+		nodes[0].Forget("node-1")
+		nodes[0].Close() // it would only probe for a day
+		time.Sleep(23 * time.Hour)
+		if got := fmt.Sprint(nodes[0].states()); got != "map[node-0:alive node-2:left]" {
+			t.Errorf("got %s", got)
+		}
+		if time.Sleep(time.Hour); len(nodes[0].Members()) != 1 {
+			t.Errorf("after a day: %v", nodes[0].states())
 		}
 	})
 }

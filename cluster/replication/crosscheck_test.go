@@ -111,9 +111,7 @@ func runMemberlist(t *testing.T, nodes int, loss float64, size, times int) (f fi
 			c.SecretKey = bytes.Repeat([]byte{7}, 32)
 			c.Logger = log.New(bytes.NewBuffer(nil), "", 0)
 			m, err := memberlist.Create(c)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			defer func() { _ = m.Shutdown() }()
 			if i > 0 {
 				if _, err := m.Join([]string{transports[0].Addr().String()}); err != nil {

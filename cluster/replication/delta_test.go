@@ -2,8 +2,11 @@ package replication
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -27,9 +30,7 @@ func TestVerifyAcceptsOnlySignaturesOfVoters(t *testing.T) {
 	h.commit(nodeOp("edge", false))
 	h.add(1, 10)
 	view := h.views[2]
-	if err := h.delta(3, "a").verify(testCluster, view); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, h.delta(3, "a").verify(testCluster, view))
 	changed := func(change func(*Delta)) *Delta {
 		d := *h.delta(3, "a")
 		change(&d)
@@ -97,9 +98,7 @@ func FuzzDecode(f *testing.F) {
 func FuzzReadSnapshot(f *testing.F) {
 	h := newHistory(f).add(2, 10)
 	var b bytes.Buffer
-	if err := WriteSnapshot(&b, h.view()); err != nil {
-		f.Fatal(err)
-	}
+	noError(f, WriteSnapshot(&b, h.view()))
 	f.Add(b.Bytes())
 	f.Add(b.Bytes()[:snapshotHead])
 	f.Fuzz(func(t *testing.T, in []byte) {
@@ -134,4 +133,30 @@ func FuzzReadRecords(f *testing.F) {
 			rest = rest[size:]
 		}
 	})
+}
+
+// Nodes of other releases decode and verify these bytes.
+func TestEncodingOfASignedDeltaIsStable(t *testing.T) {
+	d := &Delta{Version: 2, Digest: [32]byte{3}, Command: []byte("command")}
+	if got := fmt.Sprintf("%x", sha256.Sum256(d.signed(testCluster, "a", 4, signer("a")).Encode())); got != "c81a0e850a48e3123b6bbee773ea3b4d5204271038c9d6c58474a9f8fb1ef018" {
+		t.Errorf("the encoding has the hash %s", got)
+	}
+}
+
+func TestMalformedDeltasAreRefused(t *testing.T) {
+	for name, change := range map[string]func(*wire){
+		"no version":      func(w *wire) { w.Version = 0 },
+		"short digest":    func(w *wire) { w.Digest = w.Digest[1:] },
+		"long node ID":    func(w *wire) { w.Leader = strings.Repeat("a", 256) },
+		"short signature": func(w *wire) { w.Signature = []byte{1} },
+		"short hash":      func(w *wire) { w.Kind = wireHead },
+		"no command":      func(w *wire) { w.Body = nil },
+		"unknown kind":    func(w *wire) { w.Kind = 3 },
+	} {
+		w := wire{Kind: wireDelta, Version: 1, Digest: make([]byte, 32), Body: []byte{1}}
+		change(&w)
+		if _, err := DecodeDelta(must(encoding.Marshal(w))); !errors.Is(err, ErrDeltaDamaged) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
 }

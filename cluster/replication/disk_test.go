@@ -52,18 +52,12 @@ func (c *crashingFiles) crashedNow() bool {
 func (c *crashingFiles) cutPower(t *testing.T, dir string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, e := range entries {
-		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.Remove(filepath.Join(dir, e.Name())))
 	}
 	for path, content := range c.synced {
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.WriteFile(path, content, 0o600))
 	}
 }
 
@@ -146,9 +140,7 @@ func (c *crashingFile) Sync() error {
 func (h *history) commitAll(tb testing.TB, r *Replica, upTo uint64) {
 	tb.Helper()
 	for v := r.View().Version() + 1; v <= upTo; v++ {
-		if err := r.Commit(h.views[v], h.changes[v-1], []*Delta{h.all[v-1]}); err != nil {
-			tb.Fatal(err)
-		}
+		noError(tb, r.Commit(h.views[v], h.changes[v-1], []*Delta{h.all[v-1]}))
 	}
 }
 
@@ -256,12 +248,8 @@ func (h *history) newDataDir(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	d, err := openStopped(t, dir, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(h.writeSnapshot(d, 10), h.writeAll(d, 10, 20), d.close()); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, errors.Join(h.writeSnapshot(d, 10), h.writeAll(d, 10, 20), d.close()))
 	return dir
 }
 
@@ -289,9 +277,7 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 			flip(t, filepath.Join(dir, snapshotName(10)), 2)
 		}, 0, []string{logName(10), snapshotName(10)}},
 		"empty snapshot": {func(t *testing.T, dir string) {
-			if err := os.Truncate(filepath.Join(dir, snapshotName(10)), 0); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.Truncate(filepath.Join(dir, snapshotName(10)), 0))
 		}, 0, []string{logName(10), snapshotName(10)}},
 		"bit flipped in the head of the log": {func(t *testing.T, dir string) {
 			flip(t, filepath.Join(dir, logName(10)), 1000)
@@ -337,9 +323,7 @@ func truncate(t *testing.T, path string, n int64) {
 	if err == nil {
 		err = os.Truncate(path, info.Size()-n)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 }
 
 func grow(t *testing.T, path string, b []byte) {
@@ -349,31 +333,23 @@ func grow(t *testing.T, path string, b []byte) {
 		_, err = f.Write(b)
 		err = errors.Join(err, f.Close())
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 }
 
 // flip changes a bit at 1/part of the file's length.
 func flip(t *testing.T, path string, part int) {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	b[max(len(b)/part, 12)] ^= 1
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(path, b, 0o600))
 }
 
 func TestOnlyTheLatestDamagedDirectoriesAreKept(t *testing.T) {
 	h := newHistory(t).add(19, 50)
 	dir := h.newDataDir(t)
 	for _, name := range []string{"20250101", "20250102", "20250103", "20250104"} {
-		if err := os.Mkdir(filepath.Join(dir, damagedPrefix+name), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.Mkdir(filepath.Join(dir, damagedPrefix+name), 0o700))
 	}
 	flip(t, filepath.Join(dir, "replica", snapshotName(10)), 2)
 	openDir(t, dir, nil)
@@ -399,9 +375,7 @@ func TestLogsWithoutTheirSnapshotContinueEachOther(t *testing.T) {
 			t.Errorf("got version %d and %v damaged files, want %d and none", got, value(r.metrics.damaged), want)
 		}
 		h.commitAll(t, r, 30)
-		if err := r.Close(); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, r.Close())
 	}
 }
 
@@ -419,20 +393,12 @@ func TestLargeLogIsReplacedByASnapshot(t *testing.T) {
 	h := newHistory(t).add(19, 60_000)
 	dir := t.TempDir()
 	d, err := openStopped(t, dir, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.write(); err != nil { // the first snapshot sets the limit
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, d.write()) // the first snapshot sets the limit
 	d.limit = 1 << 20
-	if err := h.writeAll(d, 0, 10); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, h.writeAll(d, 0, 10))
 	wantFiles(t, dir, 0)
-	if err := errors.Join(h.writeAll(d, 10, 20), d.close()); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(h.writeAll(d, 10, 20), d.close()))
 	wantFiles(t, dir, 20)
 }
 

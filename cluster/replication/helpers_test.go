@@ -83,9 +83,7 @@ func (h *history) commit(ops ...catalog.Op) *Delta {
 		Time: time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC), Actor: catalog.Actor{Kind: "local", Operator: true},
 	}
 	encoded, err := catalog.EncodeCommand(cmd)
-	if err != nil {
-		h.tb.Fatal(err)
-	}
+	noError(h.tb, err)
 	if cmd, err = catalog.DecodeCommand(encoded); err != nil {
 		h.tb.Fatal(err)
 	}
@@ -122,9 +120,7 @@ func mustOpen(tb testing.TB, opts Options) *Replica {
 	tb.Helper()
 	opts.ClusterID = testCluster
 	r, err := Open(opts)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	tb.Cleanup(func() {
 		if err := r.Close(); err != nil {
 			tb.Error(err)
@@ -228,4 +224,12 @@ func value(c prometheus.Counter) float64 {
 func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
 }

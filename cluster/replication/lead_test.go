@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,6 +53,17 @@ func TestNewLeaderRepeatsTheLastDelta(t *testing.T) {
 		if err != nil || d.Version != 10 || d.Leader != "b" || d.Term != 9 || d.verify(testCluster, h.view()) != nil {
 			t.Errorf("got delta %+v, %v", d, err)
 		}
+		if answer, _ := NewServer(r.Log(), r.View).Deltas(t.Context(), DeltasRequest{From: 10}); len(answer.Deltas) != 1 {
+			t.Error("earlier releases can't fetch the signed delta")
+		}
+		if advance(time.Hour); !slices.Equal(gossip.keys[1:], []string{"h", "h"}) {
+			t.Errorf("broadcast %v, want the head to be repeated once", gossip.keys)
+		}
+		r.Follow()
+		h.add(1, 10).commitAll(t, r, 11)
+		if advance(time.Hour); gossip.count() != 3 {
+			t.Errorf("a former leader gossiped %v", gossip.keys[3:])
+		}
 	})
 }
 
@@ -64,6 +76,9 @@ func TestLogDropsTheOldestDeltas(t *testing.T) {
 		first, last := l.Range()
 		if last != 51 || first < 38 || first > 45 || len(l.from(first)) != int(last-first+1) || l.from(first-1) != nil {
 			t.Errorf("%s: the log has versions %d to %d", name, first, last)
+		}
+		if l.add(h.all[9]); len(l.from(10)) != 1 {
+			t.Errorf("%s: deltas from before a gap are kept", name)
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package replication
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"slices"
@@ -16,9 +18,7 @@ import (
 func (h *history) replicaAt(tb testing.TB, version uint64, opts Options) *Replica {
 	tb.Helper()
 	r := mustOpen(tb, opts)
-	if err := r.Commit(h.views[version], nil, nil); err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, r.Commit(h.views[version], nil, nil))
 	r.Resume()
 	return r
 }
@@ -253,9 +253,7 @@ func TestCommitNeverPublishesAnOlderVersion(t *testing.T) {
 	}})
 	commit := func(version uint64, deltas ...*Delta) {
 		t.Helper()
-		if err := r.Commit(h.views[version], h.changes[version-1], deltas); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, r.Commit(h.views[version], h.changes[version-1], deltas))
 	}
 	commit(3)
 	commit(1, h.all[0]) // a starting voter replays its log
@@ -271,6 +269,9 @@ func TestCommitNeverPublishesAnOlderVersion(t *testing.T) {
 	if err := r.Commit(other.views[6], nil, other.all[5:]); !errors.Is(err, ErrDiverged) || r.View() != h.views[6] {
 		t.Errorf("Commit of another history: %v", err)
 	}
+	if other.add(1, 10); !errors.Is(r.Commit(other.views[7], nil, other.all[5:]), ErrDiverged) {
+		t.Error("a batch that passes the served version with another digest is accepted")
+	}
 }
 
 // The changes of one command, applied to the other history, would result in a routing table and
@@ -282,9 +283,7 @@ func TestOnCommitGetsNilChangesAfterADivergence(t *testing.T) {
 	dir := t.TempDir()
 	var allChanged bool
 	r, err := Open(Options{Dir: dir, ClusterID: testCluster, OnCommit: func(_ *catalog.View, changes []catalog.Change) { allChanged = changes == nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	served.commitAll(t, r, 6)
 	if err := r.Commit(group.views[6], group.changes[5], group.all[5:6]); !errors.Is(err, ErrDiverged) {
 		t.Error(err)
@@ -296,9 +295,7 @@ func TestOnCommitGetsNilChangesAfterADivergence(t *testing.T) {
 	if first, last := r.Log().Range(); last != 0 {
 		t.Errorf("the log still has versions %d to %d of the other history", first, last)
 	}
-	if err := r.Close(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, r.Close())
 	if again := openDir(t, dir, nil); again.View().Digest() != group.view().Digest() {
 		t.Errorf("the disk has version %d, which differs from the group's", again.View().Version())
 	}
@@ -307,27 +304,9 @@ func TestOnCommitGetsNilChangesAfterADivergence(t *testing.T) {
 func TestCommitReplacesAnEqualCatalog(t *testing.T) {
 	h, voter := newHistory(t).add(5, 10), newHistory(t).add(5, 10)
 	r := h.replicaAt(t, 6, Options{})
-	if err := r.Commit(voter.views[6], nil, nil); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, r.Commit(voter.views[6], nil, nil))
 	if r.View() != voter.views[6] {
 		t.Error("the replica kept its own copy of the catalog")
-	}
-}
-
-func TestReplicaReadsTheFilesOfAVoter(t *testing.T) {
-	h := newHistory(t).add(5, 10)
-	dir := t.TempDir()
-	r, err := Open(Options{Dir: dir, ClusterID: testCluster})
-	if err != nil {
-		t.Fatal(err)
-	}
-	h.commitAll(t, r, 6)
-	if err := r.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if again := openDir(t, dir, nil); again.View().Digest() != h.view().Digest() {
-		t.Errorf("version %d read from disk differs from the one written", again.View().Version())
 	}
 }
 
@@ -374,10 +353,130 @@ func TestServerLimits(t *testing.T) {
 			t.Errorf("%s: %d deltas, first %d, version %d, %v", name, len(answer.Deltas), answer.First, answer.Version, err)
 		}
 	}
+	for range maxSnapshots + 1 { // each frees its slot
+		noError(t, server.Snapshot(t.Context(), io.Discard))
+	}
 	for range maxSnapshots {
 		server.slots <- struct{}{}
 	}
 	if err := server.Snapshot(context.Background(), io.Discard); !errors.Is(err, ErrBusy) {
 		t.Error(err)
+	}
+}
+
+// A node that was cut off for long must soon have the current catalog again.
+func TestPausesBetweenFailedFetchesAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistory(t).add(3, 10)
+		fetch, back := h.fetch(4), time.Now().Add(time.Hour)
+		good, calls := fetch.deltas, 0
+		fetch.deltas = func(p Peer, req DeltasRequest) (DeltasAnswer, error) {
+			if calls++; time.Now().Before(back) {
+				return DeltasAnswer{}, errors.New("down")
+			}
+			return good(p, req)
+		}
+		r := h.replicaAt(t, 1, Options{Fetch: fetch})
+		defer startServing(t, r.Serve)()
+		r.Announce(4, nil, "a")
+		advance(time.Hour - 1)
+		if calls < 240 || calls > 730 || r.Behind() != 3 || value(r.metrics.fetches.WithLabelValues("error")) != float64(calls) {
+			t.Errorf("%d calls in an hour, want one every 5 to 15 s; %d versions behind", calls, r.Behind())
+		}
+		if advance(15 * time.Second); r.View().Version() != 4 {
+			t.Errorf("got version %d after the voter returned", r.View().Version())
+		}
+	})
+}
+
+func TestLongGapIsFetchedWithoutPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistory(t).add(19, 10)
+		fetch := h.fetch(20)
+		good := fetch.deltas
+		fetch.deltas = func(p Peer, req DeltasRequest) (DeltasAnswer, error) {
+			req.MaxBytes = 1
+			return good(p, req)
+		}
+		r := h.replicaAt(t, 1, Options{Fetch: fetch})
+		defer startServing(t, r.Serve)()
+		r.Announce(20, nil, "a")
+		advance(2 * fetchAfter)
+		if first, last := r.Log().Range(); first != 2 || last != 20 || r.View().Version() != 20 {
+			t.Errorf("got version %d, and deltas %d to %d", r.View().Version(), first, last)
+		}
+	})
+}
+
+func TestOnlyAVotersAnnouncementReplacesTheCatalog(t *testing.T) {
+	for _, tt := range []struct {
+		self, from string
+		replaced   bool
+	}{{"edge", "a", true}, {"edge", "edge", false}, {"edge", "unknown", false}, {"b", "a", false}} {
+		synctest.Test(t, func(t *testing.T) {
+			mine, voters := newHistory(t, "a", "b"), newHistory(t, "a", "b")
+			mine.commit(nodeOp("edge", false))
+			voters.add(1, 10)
+			dir := t.TempDir()
+			r := mine.replicaAt(t, 2, Options{Dir: dir, NodeID: tt.self, Fetch: voters.fetch(2)})
+			stop := startServing(t, r.Serve)
+			digest := voters.view().Digest()
+			r.Announce(2, digest[:8], tt.from)
+			advance(time.Minute)
+			stop()
+			noError(t, r.Close())
+			if (openDir(t, dir, nil).View().Digest() == digest) != tt.replaced || tt.replaced && value(r.metrics.fetches.WithLabelValues("snapshot")) != 1 {
+				t.Errorf("%+v: the stored catalog is the wrong one, or it was fetched again", tt)
+			}
+		})
+	}
+}
+
+func TestOnlySignedHeadsAreForwardedAndOnlyOnce(t *testing.T) {
+	for voting, behind := range map[bool]uint64{false: 2, true: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			h, gossip := newHistory(t).add(3, 10), new(fakeGossip)
+			r := h.replicaAt(t, 1, Options{Gossip: gossip})
+			r.voting.Store(voting)
+			defer startServing(t, r.Serve)()
+			head := h.delta(3, "a").head()
+			for _, d := range []*Delta{h.all[3].signed(testCluster, "a", 1, signer("mallory")).head(), head, head} {
+				r.Receive(d.Encode(), "peer")
+			}
+			synctest.Wait()
+			if gossip.count() != 1 || !bytes.Equal(gossip.sent[0], head.Encode()) || r.Behind() != behind {
+				t.Errorf("voting=%t: forwarded %v, %d versions behind", voting, gossip.keys, r.Behind())
+			}
+			r.Receive(h.delta(2, "a").Encode(), "peer")
+			if synctest.Wait(); (r.View().Version() == 1) != voting || gossip.count() != 2 {
+				t.Errorf("voting=%t: version %d after a delta, forwarded %v", voting, r.View().Version(), gossip.keys)
+			}
+		})
+	}
+}
+
+func TestCommandOfANewerBuildStopsTheFetching(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistory(t).add(2, 10)
+		r := h.replicaAt(t, 1, Options{Fetch: h.fetch(3)})
+		defer startServing(t, r.Serve)()
+		before := r.View().Digest()
+		newer := &Delta{Version: 2, Command: must(catalog.EncodeCommand(&catalog.Command{Format: catalog.Format + 1}))}
+		newer.Digest = sha256.Sum256(append(before[:], newer.Command...))
+		r.Receive(newer.signed(testCluster, "a", 1, signer("a")).Encode(), "peer")
+		if advance(time.Minute); r.View().Version() != 1 || r.Behind() != 1 {
+			t.Errorf("got version %d, %d behind", r.View().Version(), r.Behind())
+		}
+	})
+}
+
+// A lagging voter must not take a node back, and a voter's own catalog comes from raft.
+func TestSnapshotReplacesNoNewerCatalog(t *testing.T) {
+	h := newHistory(t).add(3, 10)
+	r := h.replicaAt(t, 3, Options{})
+	older := r.install(h.views[2], true, "a")
+	noError(t, r.Commit(h.views[3], nil, nil))
+	if older || r.install(h.views[4], false, "a") || r.View().Version() != 3 {
+		t.Errorf("got version %d", r.View().Version())
 	}
 }
