@@ -23,12 +23,10 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 		t.Error("the file contains a secret in plain text")
 	}
 	b, err := backup.Read(iotest.OneByteReader(bytes.NewReader(file)), passphrase)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	was := o.store.View()
 	if b.ClusterID != o.Key.ClusterID || b.Version != was.Version() || !b.Created.Equal(now) || b.Build != "v1.2.3" ||
-		!b.Sealed || !b.Readable() || b.Count(catalog.KindPackage) != 300 {
+		!b.Sealed || !b.Readable() || b.Count(catalog.KindPackage) != 10 {
 		t.Errorf("got header %+v", b.Header)
 	}
 
@@ -36,21 +34,15 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 	ring := next.Ring(t, "first", true)
 	sealer := keys.NewSealer(ring)
 	restored, err := b.Restore(sealer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if len(restored.Lost) > 0 {
 		t.Errorf("secrets not restored: %v", restored.Lost)
 	}
 	// Check the state after a snapshot of the new cluster.
 	var snapshot bytes.Buffer
-	if err := restored.View.WriteSnapshot(&snapshot); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, restored.View.WriteSnapshot(&snapshot))
 	store := catalog.NewStore()
-	if err := store.Restore(&snapshot); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, store.Restore(&snapshot))
 	v := store.View()
 	for _, k := range []catalog.Kind{catalog.KindCluster, catalog.KindNode, catalog.KindSession, catalog.KindSignInLink} {
 		if v.Count(k) != 0 {
@@ -110,16 +102,12 @@ func TestAttachmentsNeedThePassphrase(t *testing.T) {
 			_, err := backup.Write(&file, o.store.View(), o.sealer, backup.Options{
 				Passphrase: tt.passphrase, NoPassphrase: tt.passphrase == "", Now: now, Attachments: map[string][]byte{"a": secret},
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			if bytes.Contains(file.Bytes(), secret) {
 				t.Error("the file contains the attachment in plain text")
 			}
 			b, err := backup.Read(&file, tt.passphrase)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			if got := b.Attachments["a"]; !bytes.Equal(got, tt.want) {
 				t.Errorf("attachment %q, want %q", got, tt.want)
 			}
@@ -163,10 +151,8 @@ func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 		t.Fatalf("%+v, %v", b, err)
 	}
 	r, err := b.Restore(sealer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r.View.Count(catalog.KindSecret) != 0 || r.View.Count(catalog.KindCredential) != 0 || r.View.Count(catalog.KindDataKey) != 0 || r.View.Count(catalog.KindPackage) != 300 {
+	noError(t, err)
+	if r.View.Count(catalog.KindSecret) != 0 || r.View.Count(catalog.KindCredential) != 0 || r.View.Count(catalog.KindDataKey) != 0 || r.View.Count(catalog.KindPackage) != 10 {
 		t.Error("objects that can't be decrypted were restored, or others are missing")
 	}
 	want := []string{
@@ -261,20 +247,12 @@ func TestBackupFailsIfADataKeyIsDamaged(t *testing.T) {
 func TestBackupDuringAKeyRotation(t *testing.T) {
 	o := newOldCluster(t)
 	trust, _, err := o.Key.Rotate()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	use, err := trust.Using(2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := o.ring.SetKey(use); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, o.ring.SetKey(use))
 	b, err := backup.Read(bytes.NewReader(o.file(t, passphrase)), passphrase)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if r, err := b.Restore(keys.NewSealer(keystest.New(t).Ring(t, "first", true))); err != nil || len(r.Lost) > 0 {
 		t.Errorf("secrets not restored: %v, %v", r.Lost, err)
 	}
@@ -294,17 +272,26 @@ func (f *failing) Write(b []byte) (int, error) {
 
 func TestReadAndWriteReturnFileErrors(t *testing.T) {
 	o := newOldCluster(t)
-	size := len(o.file(t, passphrase))
+	file := o.file(t, "")
+	size := len(file)
 	for _, left := range []int{0, 10, 500, size / 2, size - 40, size - 1} {
-		if _, err := backup.Write(&failing{left: left}, o.store.View(), o.sealer, backup.Options{Passphrase: passphrase, Now: now, Build: "v1.2.3"}); !errors.Is(err, errDisk) {
+		if _, err := backup.Write(&failing{left: left}, o.store.View(), o.sealer, backup.Options{NoPassphrase: true, Now: now, Build: "v1.2.3"}); !errors.Is(err, errDisk) {
 			t.Errorf("after %d bytes of %d: %v", left, size, err)
 		}
 	}
-	file := o.file(t, "")
 	for _, n := range []int{0, 5, 20, len(file) / 2, len(file) - 10, len(file)} {
 		r := io.MultiReader(bytes.NewReader(file[:n]), iotest.ErrReader(errDisk))
 		if b, err := backup.Read(r, ""); !errors.Is(err, errDisk) || b != nil {
 			t.Errorf("after %d bytes of %d: %v", n, len(file), err)
 		}
+	}
+}
+
+func TestCatalogOfSeveralPiecesIsRead(t *testing.T) {
+	o := newOldClusterOf(t, 500)
+	file := o.file(t, "")
+	b, err := backup.Read(bytes.NewReader(file), "")
+	if err != nil || len(file) < 256<<10 || b.View().Digest() != o.store.View().Digest() || !backup.Is(file) || backup.Is(file[1:]) {
+		t.Errorf("a backup of %d bytes: %v", len(file), err)
 	}
 }

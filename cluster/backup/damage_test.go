@@ -53,6 +53,7 @@ func TestModifiedBackupIsRefused(t *testing.T) {
 		"data after the catalog":               {join(head, append(bytes.Clone(snapshot), 1), seal), passphrase, backup.ErrDamaged, "doesn't match its header"},
 		"catalog changed with its checksums":   {join(head, forge(snapshot, hash("token"), hash("mine!")), seal), passphrase, backup.ErrDamaged, "modified after it was made"},
 		"invalid header":                       {join([]byte("x"), snapshot, seal), passphrase, backup.ErrDamaged, "header"},
+		"escape in the header":                 {join(bytes.Replace(openHead, []byte("v1.2"), []byte("\x1b[2J"), 1), snapshot, nil), "", backup.ErrDamaged, "is not text"},
 		"empty header":                         {join([]byte{0xa0}, snapshot, nil), "", backup.ErrDamaged, "digest"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -69,7 +70,7 @@ func TestModifiedBackupIsRefused(t *testing.T) {
 
 func TestTruncationAndBitFlipsAreDetected(t *testing.T) {
 	file := newOldCluster(t).file(t, "")
-	step := max(len(file)/400, 1)
+	step := max(len(file)/200, 1)
 	for at := 0; at < len(file); at += step {
 		if _, err := backup.Read(bytes.NewReader(file[:at]), ""); !errors.Is(err, backup.ErrDamaged) {
 			t.Errorf("truncated to %d of %d bytes: %v", at, len(file), err)

@@ -25,9 +25,7 @@ var (
 func apply(tb testing.TB, s *catalog.Store, at time.Time, ops ...catalog.Op) {
 	tb.Helper()
 	r, _ := s.Apply(catalog.NewCommand(at, catalog.Actor{Kind: "local", Operator: true}, ops...))
-	if err := r.Err(); err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, r.Err())
 }
 
 func hash(s string) string {
@@ -43,10 +41,10 @@ type oldCluster struct {
 	sealer *keys.Sealer
 }
 
-// newOldCluster returns a cluster with 300 packages.
+// newOldCluster returns a cluster with 10 packages.
 func newOldCluster(tb testing.TB) *oldCluster {
 	tb.Helper()
-	return newOldClusterOf(tb, 300)
+	return newOldClusterOf(tb, 10)
 }
 
 // newOldClusterOf returns a cluster with n packages.
@@ -84,9 +82,7 @@ func newOldClusterOf(tb testing.TB, n int) *oldCluster {
 func (o *oldCluster) seal(tb testing.TB, name, plain string) []byte {
 	tb.Helper()
 	sealed, err := o.sealer.Seal(o.store.View(), name, []byte(plain))
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	return sealed
 }
 
@@ -97,9 +93,7 @@ func (o *oldCluster) file(tb testing.TB, passphrase string) []byte {
 	_, err := backup.Write(&b, o.store.View(), o.sealer, backup.Options{
 		Passphrase: passphrase, NoPassphrase: passphrase == "", Now: now, Build: "v1.2.3",
 	})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	return b.Bytes()
 }
 
@@ -140,4 +134,12 @@ func forge(snapshot []byte, from, to string) []byte {
 	body := bytes.Replace(snapshot[:len(snapshot)-sha256.Size], []byte(from), []byte(to), 1)
 	sum := sha256.Sum256(body)
 	return append(body, sum[:]...)
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
 }

@@ -30,14 +30,10 @@ func newZones(t testing.TB, records ...string) *zones {
 	z := &zones{fail: make(map[string]int)}
 	z.set(t, records...)
 	stream, err := net.Listen("tcp", "127.0.0.1:0") // TCP first, because fewer of its ports are free
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	z.address = stream.Addr().String()
 	packets, err := net.ListenPacket("udp", z.address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, s := range []*dns.Server{{PacketConn: packets, Handler: z}, {Listener: stream, Handler: z}} {
 		ready := make(chan struct{})
 		s.NotifyStartedFunc = func() { close(ready) }
@@ -54,9 +50,7 @@ func (z *zones) set(t testing.TB, records ...string) {
 	var list []dns.RR
 	for _, text := range records {
 		rr, err := dns.NewRR(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		list = append(list, rr)
 	}
 	z.mu.Lock()
@@ -152,10 +146,11 @@ func newTestVerifier(t testing.TB, records ...string) *testVerifier {
 			return propose(ctx, cmd)
 		},
 		Shown:    func(context.Context, uint64) error { return nil },
-		Resolver: NewResolver([]string{v.zones.address}), Base: base, Grace: 72 * time.Hour,
+		Resolver: patientResolver(v.zones.address), Base: base, Grace: 72 * time.Hour,
 		Members: members,
 		Now:     func() time.Time { v.mu.Lock(); defer v.mu.Unlock(); return v.now },
 	})
+
 	v.apply(
 		catalog.Op{Organization: &catalog.Organization{ID: "o1", Name: "acme"}},
 		catalog.Op{Organization: &catalog.Organization{ID: "o2", Name: "mallory"}},
@@ -200,4 +195,17 @@ func (v *testVerifier) state(id string) catalog.DomainState { return v.store.Vie
 func (v *testVerifier) status(id string) Status {
 	view := v.store.View()
 	return v.Status(view, view.Domain(id))
+}
+
+// patientResolver returns a resolver whose timeout only a hang reaches.
+func patientResolver(servers ...string) *Resolver {
+	return &Resolver{servers: servers, timeout: time.Minute}
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
 }

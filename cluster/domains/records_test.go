@@ -1,6 +1,7 @@
 package domains
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -53,7 +54,7 @@ func TestRecordsTarget(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			r := records{resolver: NewResolver([]string{z.address}), base: base, members: members}
+			r := records{resolver: patientResolver(z.address), base: base, members: members}
 			got := r.target(t.Context(), tt.name)
 			if got.Outcome != tt.outcome || !strings.Contains(got.Text, tt.text) || tt.text == "" && got.Text != "" {
 				t.Errorf("got %+v, want %v, %q", got, tt.outcome, tt.text)
@@ -65,12 +66,11 @@ func TestRecordsTarget(t *testing.T) {
 func TestNextNameServerIsAskedAfterAFailure(t *testing.T) {
 	silent, broken, good := newZones(t), newZones(t), newZones(t, "get.acme.org. 60 IN CNAME gw.example.org.")
 	silent.fail["get.acme.org"], broken.fail["get.acme.org"] = -1, dns.RcodeServerFailure
-	r := records{resolver: NewResolver([]string{broken.address, silent.address, good.address}), base: base}
-	r.resolver.timeout = 500 * time.Millisecond
+	r := records{resolver: patientResolver(broken.address, "127.0.0.1:no-port", good.address), base: base}
 	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordRight {
 		t.Errorf("got %+v, want %v from the third server", got, catalog.RecordRight)
 	}
-	r.resolver.servers = []string{silent.address}
+	r.resolver = &Resolver{servers: []string{silent.address}, timeout: 10 * time.Millisecond}
 	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown || !strings.Contains(got.Text, "did not answer for get.acme.org (timeout)") {
 		t.Errorf("got %+v, want a timeout", got)
 	}
@@ -98,7 +98,7 @@ func TestRecordsProof(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			z := newZones(t, tt.records...)
-			r := records{resolver: NewResolver([]string{z.address}), base: base}
+			r := records{resolver: patientResolver(z.address), base: base}
 			got := r.proof(t.Context(), &catalog.Domain{Name: "get.acme.org", Owner: "acme", Code: "secret"})
 			if got.Outcome != tt.outcome || !strings.Contains(got.Text, tt.text) {
 				t.Errorf("got %+v, want %v, %q", got, tt.outcome, tt.text)
@@ -106,7 +106,7 @@ func TestRecordsProof(t *testing.T) {
 		})
 	}
 	z := newZones(t, at+`get.acme.org. 60 IN TXT ""`)
-	r := records{resolver: NewResolver([]string{z.address}), base: base}
+	r := records{resolver: patientResolver(z.address), base: base}
 	if got := r.proof(t.Context(), &catalog.Domain{Name: "get.acme.org", Owner: "acme"}); got.Outcome == catalog.RecordRight {
 		t.Error("an empty record proves a claim without a code")
 	}
@@ -123,5 +123,33 @@ func TestProofName(t *testing.T) {
 		if want := "_tallygate-challenge-acme.get.acme.org"; d.Owner != long && name != want {
 			t.Errorf("got %s, want %s", name, want)
 		}
+	}
+}
+
+func TestAddressIsNotWrongWhileTheGatewaysOwnIsUnknown(t *testing.T) {
+	v := newTestVerifier(t, "get.acme.org. 60 IN A 192.0.2.1")
+	v.zones.fail[base] = dns.RcodeServerFailure
+	if got := v.records().target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestLookup(t *testing.T) {
+	v := newTestVerifier(t, "get.acme.org. 60 IN A 192.0.2.1", "get.acme.org. 60 IN AAAA 2001:db8::1", "twice.acme.org.acme.org. 60 IN A 192.0.2.1")
+	for name, want := range map[string]string{
+		"get.acme.org":   "[192.0.2.1 2001:db8::1] {right }",
+		"twice.acme.org": "[] {wrong the record is at twice.acme.org.acme.org, because your DNS provider adds acme.org automatically}",
+		"new.acme.org":   "[] {missing new.acme.org has no records yet (the name doesn't exist)}",
+	} {
+		if got := fmt.Sprint(v.Lookup(t.Context(), name)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+// The catalog would refuse the result of the check.
+func TestFindingsFitTheCatalog(t *testing.T) {
+	if got := finding(catalog.RecordWrong, "\x00%s", strings.Repeat("é", 1000)).Text; len(got) > catalog.MaxDescriptionBytes || got != catalog.Cleaned(got) {
+		t.Errorf("got %d bytes: %q", len(got), got)
 	}
 }

@@ -3,6 +3,7 @@ package domains
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -61,9 +62,7 @@ func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
 	defer leader.Wait()
 	defer stop()
 	id := v.claim("acme", "get.acme.org")
-	if err := v.awaitCheck(t.Context(), id, 0); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, v.awaitCheck(t.Context(), id, 0))
 	if s := v.state(id); s != catalog.Pending {
 		t.Fatal(s)
 	}
@@ -89,32 +88,29 @@ func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
 }
 
 func TestPausesBetweenChecks(t *testing.T) {
-	missing, right := catalog.DomainFinding{Outcome: catalog.RecordMissing}, catalog.DomainFinding{Outcome: catalog.RecordRight}
 	now := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 	d := &catalog.Domain{ID: "d", State: catalog.Pending}
 	var last *catalog.DomainCheck
-	pause := time.Duration(0)
-	for range 20 {
-		_, seen := nextState(d, last, missing, missing, now, 72*time.Hour)
-		if next := seen.Next.Sub(now); next < pause || next > longestPause {
-			t.Fatalf("got a pause of %s after one of %s", next, pause)
-		} else {
-			pause = next
+	for _, tt := range []struct {
+		target catalog.DomainOutcome
+		pauses string
+		state  catalog.DomainState // after them
+	}{
+		{catalog.RecordMissing, "30s 1m0s 2m0s 4m0s 8m0s 16m0s 32m0s 1h4m0s 2h8m0s 4h16m0s" + strings.Repeat(" 6h0m0s", 60), catalog.Pending},
+		{catalog.RecordRight, "6h0m0s 6h0m0s", catalog.Verified},
+		{catalog.RecordUnknown, "30s 1m0s", catalog.Verified},
+		{catalog.RecordWrong, "30s 1m0s 2m0s 4m0s 8m0s 16m0s 32m0s 1h0m0s 56m30s", catalog.Failing}, // three hours in all
+		{catalog.RecordWrong, "4h16m0s", catalog.Lost},
+		{catalog.RecordRight, "6h0m0s", catalog.Verified},
+	} {
+		var got []string
+		for range strings.Fields(tt.pauses) {
+			d.State, last = nextState(d, last, catalog.DomainFinding{Outcome: catalog.RecordRight}, catalog.DomainFinding{Outcome: tt.target}, now, 3*time.Hour)
+			got, now = append(got, last.Next.Sub(now).String()), last.Next
 		}
-		now, last = seen.Next, seen
-	}
-	if pause != longestPause {
-		t.Errorf("got a last pause of %s, want %s", pause, longestPause)
-	}
-	d.State, last = catalog.Verified, nil
-	begun := now
-	for d.State != catalog.Lost {
-		var seen *catalog.DomainCheck
-		d.State, seen = nextState(d, last, right, missing, now, 100*time.Minute)
-		if d.State == catalog.Lost && now != begun.Add(100*time.Minute) {
-			t.Errorf("lost after %s, want 100 minutes", now.Sub(begun))
+		if strings.Join(got, " ") != tt.pauses || d.State != tt.state {
+			t.Errorf("%s: got %s after pauses of %s, want %s after %s", tt.target, d.State, got, tt.state, tt.pauses)
 		}
-		now, last = seen.Next, seen
 	}
 }
 
@@ -129,6 +125,7 @@ func TestUnprovedClaimExpires(t *testing.T) {
 	for _, id := range []string{idle, used, proved} {
 		v.checkAfter(id, 0)
 	}
+	v.checkAfter(idle, 29*24*time.Hour)
 	if s := v.status(idle); !strings.Contains(s.Todo, "this claim ends on 31 December 2026") {
 		t.Errorf("the status doesn't announce the expiry: %s", s.Todo)
 	}
@@ -222,5 +219,92 @@ func TestCheckOfAWrongClockDelaysNothing(t *testing.T) {
 		if got := isDue(last, now); got != want {
 			t.Errorf("clock %s ahead: the next check is due: %t, want %t", ahead, got, want)
 		}
+	}
+}
+
+func TestStatusOfAFailingDomain(t *testing.T) {
+	v := newTestVerifier(t)
+	v.opts.Certificate = func(name string) Certificate { return Certificate{State: "valid", Text: name} }
+	v.apply(catalog.Op{Domain: &catalog.Domain{ID: "d", Owner: "acme", Name: "acme.org", State: catalog.Verified, Code: "code", HSTS: 60}})
+	v.zones.set(t, v.proofOf("d"))
+	v.checkAfter("d", 0)
+	const found = "acme.org has no address"
+	got := v.status("d")
+	want := Status{
+		ID: "d", Name: "acme.org", Owner: "acme", State: catalog.Failing, Serves: true, Target: base, HSTS: 60,
+		Summary: "Served until 4 December 2026, 12:00 UTC, but " + found + ".", Todo: "Fix the records before then. They are checked again automatically.",
+		Records: []Record{
+			{Type: "ALIAS", Name: "acme.org", Value: base, Note: got.Records[0].Note, Outcome: catalog.RecordMissing, Found: found},
+			{Type: "TXT", Name: "_tallygate-challenge-acme.acme.org", Value: "code", Outcome: catalog.RecordRight},
+		},
+		CheckedAt: &v.now, NextCheckAt: new(v.now.Add(30 * time.Second)), ServesUntil: new(v.now.Add(72 * time.Hour)),
+		Certificate: Certificate{State: "valid", Text: "acme.org"},
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v\nwant %+v", got, want)
+	}
+}
+
+func TestOnlyTheGatewaysAddressMayBeBehindAProxy(t *testing.T) {
+	v := newTestVerifier(t, "*.acme.org. 60 IN A 203.0.113.7")
+	v.apply(catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "own.acme.org"}})
+	for _, tt := range []struct {
+		name    string
+		answers bool
+		want    string
+	}{
+		{"own.acme.org", false, "This is the gateway's address, but its DNS records don't lead here"},
+		{"own.acme.org", true, "It is its address"},
+		{"other.acme.org", true, "but its DNS records don't lead here"},
+		{"192.0.2.1", false, "An operator added it"},
+	} {
+		v.opts.Answers = func(context.Context, string) bool { return tt.answers }
+		v.apply(catalog.Op{Domain: &catalog.Domain{ID: tt.name, Owner: "acme", Name: tt.name, State: catalog.Asserted}})
+		if v.checkAfter(tt.name, time.Hour); !strings.Contains(v.status(tt.name).Summary, tt.want) {
+			t.Errorf("%+v: %s", tt, v.status(tt.name).Summary)
+		}
+	}
+}
+
+func TestRequestedChecksComeFirst(t *testing.T) {
+	v := newTestVerifier(t)
+	for name, after := range map[string]time.Duration{"a.org": 0, "b.org": time.Second, "c.org": time.Hour} {
+		v.apply(catalog.Op{DomainCheck: &catalog.DomainCheck{ID: v.claim("acme", name), Next: v.now.Add(after)}})
+	}
+	v.claim("acme", "new.org")
+	if ids, next := v.due(v.now); !slices.Equal(ids, []string{"acme/new.org", "acme/a.org"}) || next != v.now.Add(time.Second) {
+		t.Errorf("got %q, and the next pass at %s", ids, next)
+	}
+
+	// The leader's timer would only notice it after a minute.
+	<-v.wake
+	if v.apply(catalog.Op{DomainCheck: &catalog.DomainCheck{ID: "acme/c.org"}}); len(v.wake) != 1 {
+		t.Error("a request doesn't wake the leader")
+	}
+}
+
+func TestCheckOverwritesNoChangeThatCameMeanwhile(t *testing.T) {
+	v := newTestVerifier(t)
+	id := v.claim("acme", "get.acme.org")
+	v.zones.set(t, rightRecord, v.proofOf(id))
+	old := v.store.View()
+	v.apply(catalog.Op{Domain: &catalog.Domain{ID: id, Owner: "mallory", Name: "get.acme.org", State: catalog.Pending, Code: "other"}})
+	v.opts.View = func() *catalog.View { return old }
+	if s := v.checkAfter(id, 0); s != catalog.Pending {
+		t.Errorf("the changed claim is %s", s)
+	}
+}
+
+// Only a missing proof shows that the zone has changed hands.
+func TestFailingDomainWithItsProofIsKept(t *testing.T) {
+	v := newTestVerifier(t)
+	old, next := v.claim("acme", "get.acme.org"), v.claim("mallory", "get.acme.org")
+	v.zones.set(t, rightRecord, v.proofOf(old))
+	v.checkAfter(old, 0)
+	v.zones.set(t, v.proofOf(old))
+	v.checkAfter(old, 7*time.Hour)
+	v.zones.set(t, rightRecord, v.proofOf(old), v.proofOf(next))
+	if s := v.checkAfter(next, 0); s != catalog.Pending || v.state(old) != catalog.Failing {
+		t.Errorf("the new claim is %s, and the old one %s", s, v.state(old))
 	}
 }

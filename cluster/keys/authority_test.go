@@ -46,21 +46,13 @@ func TestSignChecksTheRequest(t *testing.T) {
 	c := keystest.New(t)
 	ring := c.Ring(t, "node-1", false)
 	good, err := ring.CSR()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	other, err := c.Ring(t, "node-2", false).CSR()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	curve, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	ecdsaRequest, err := x509.CreateCertificateRequest(rand.Reader, new(x509.CertificateRequest), curve)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	forged := bytes.Clone(good)
 	forged[len(forged)-1] ^= 1
 	known := ring.Identity()
@@ -144,9 +136,7 @@ func TestVoterCertificateContainsACatalogVersion(t *testing.T) {
 		var uris []*url.URL
 		for _, s := range []string{"tallygate://c/node/n", uri} {
 			u, err := url.Parse(s)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			uris = append(uris, u)
 		}
 		id, err := keys.PeerOf(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{{PublicKey: key, URIs: uris}}})

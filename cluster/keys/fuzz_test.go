@@ -38,14 +38,10 @@ func FuzzSealedInputs(f *testing.F) {
 	store, sealer := withDataKey(f, ring)
 	wrapped := c.Key.Wrap("purpose", []byte("plain"))
 	sealed, err := sealer.Seal(store.View(), "name", []byte("plain"))
-	if err != nil {
-		f.Fatal(err)
-	}
+	noError(f, err)
 	authority := c.Authority.Seal(c.Key)
 	csr, err := ring.CSR()
-	if err != nil {
-		f.Fatal(err)
-	}
+	noError(f, err)
 	for _, b := range [][]byte{wrapped, sealed, authority, csr, ring.Certificate().Raw, nil, {1}} {
 		f.Add(b)
 	}

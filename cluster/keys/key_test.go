@@ -15,9 +15,7 @@ import (
 func rotated(t testing.TB, k *keys.Key) (trust, use, only *keys.Key, next *keys.Authority) {
 	t.Helper()
 	trust, next, err := k.Rotate()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	newest := trust.Generations[len(trust.Generations)-1].Number
 	if use, err = trust.Using(newest); err != nil {
 		t.Fatal(err)
@@ -38,9 +36,7 @@ func TestDerivedKeysNeverChange(t *testing.T) {
 		t.Errorf("got join proof %s, want %s", got, want)
 	}
 	sealed, err := hex.DecodeString(goldenWrapped)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if plain, err := k.Unwrap("purpose", sealed); err != nil || string(plain) != "plain" {
 		t.Errorf("got %q, %v; want plain", plain, err)
 	}

@@ -19,17 +19,11 @@ import (
 func TestKeyFileRoundTrip(t *testing.T) {
 	first := keystest.New(t).Key
 	rotating, _, err := first.Rotate()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	using, err := rotating.Using(2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	only, err := using.Only(2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for name, c := range map[string]struct {
 		key *keys.Key
 		use int
@@ -41,19 +35,13 @@ func TestKeyFileRoundTrip(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "cluster.key")
-			if err := os.WriteFile(path, []byte("an older key"), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if err := c.key.Write(path); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.WriteFile(path, []byte("an older key"), 0o600))
+			noError(t, c.key.Write(path))
 			if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 				t.Errorf("mode %v, %v", info.Mode(), err)
 			}
 			got, err := keys.ReadKey(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			if got.ClusterID != c.key.ClusterID || !reflect.DeepEqual(got.Generations, c.key.Generations) || got.Generation() != c.use {
 				t.Errorf("got %+v, want %+v", got, c.key)
 			}
@@ -128,13 +116,9 @@ func TestKeyFileReadableByOthersIsRefused(t *testing.T) {
 	if _, err := keys.ReadKey(path); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "copy the file cluster.key") {
 		t.Errorf("missing file: %v", err)
 	}
-	if err := keystest.New(t).Key.Write(path); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, keystest.New(t).Key.Write(path))
 	for mode, ok := range map[os.FileMode]bool{0o600: true, 0o400: true, 0o440: true, 0o644: false, 0o660: false, 0o604: false} {
-		if err := os.Chmod(path, mode); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.Chmod(path, mode))
 		_, err := keys.ReadKey(path)
 		if ok != (err == nil) {
 			t.Errorf("mode %o: %v", mode, err)
@@ -156,6 +140,23 @@ func TestKeysAreNotPrinted(t *testing.T) {
 	} {
 		if strings.Contains(text, secret) {
 			t.Errorf("the secret was printed: %s", text)
+		}
+	}
+}
+
+// The node could not read the file at its next start.
+func TestInvalidKeysAreNotWritten(t *testing.T) {
+	one, two := keys.Generation{Number: 1, Secret: [32]byte{1}}, keys.Generation{Number: 2, Secret: [32]byte{2}}
+	for name, key := range map[string]keys.Key{
+		"invalid cluster ID":        {ClusterID: "a b", Generations: []keys.Generation{one}},
+		"no generation":             {ClusterID: "c"},
+		"wrong order":               {ClusterID: "c", Generations: []keys.Generation{two, one}},
+		"a generation twice":        {ClusterID: "c", Generations: []keys.Generation{one, one}},
+		"no secret":                 {ClusterID: "c", Generations: []keys.Generation{{Number: 1}}},
+		"missing generation in use": {ClusterID: "c", Generations: []keys.Generation{one}, Use: 2},
+	} {
+		if err := key.Write(filepath.Join(t.TempDir(), "key")); err == nil {
+			t.Errorf("%s was written", name)
 		}
 	}
 }

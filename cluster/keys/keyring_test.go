@@ -20,12 +20,8 @@ import (
 func openVoter(t testing.TB, dir string, c *keystest.Cluster) *keys.Keyring {
 	t.Helper()
 	ring := open(t, dir, c.Key)
-	if err := ring.SetAuthorities([][]byte{c.Authority.Certificate()}); err != nil {
-		t.Fatal(err)
-	}
-	if err := ring.SetAuthority(c.Authority); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, ring.SetAuthorities([][]byte{c.Authority.Certificate()}))
+	noError(t, ring.SetAuthority(c.Authority))
 	keystest.Certify(t, ring, c.Authority, true, time.Now())
 	return ring
 }
@@ -33,9 +29,7 @@ func openVoter(t testing.TB, dir string, c *keystest.Cluster) *keys.Keyring {
 func open(t testing.TB, dir string, k *keys.Key) *keys.Keyring {
 	t.Helper()
 	ring, err := keys.OpenKeyring(dir, "node-1", k, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	return ring
 }
 
@@ -49,9 +43,7 @@ func TestKeyringSurvivesARestart(t *testing.T) {
 		len(again.Authorities()) != 1 || !again.Identity().Voter {
 		t.Errorf("the keyring has changed; identity %+v", again.Identity())
 	}
-	if err := again.DropAuthority(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, again.DropAuthority())
 	if open(t, dir, c.Key).Authority() != nil {
 		t.Error("the deleted authority is back after a restart")
 	}
@@ -65,12 +57,8 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "keys")
 	ring := openVoter(t, dir, c)
 	trust, _, _, next := rotated(t, c.Key)
-	if err := ring.SetKey(trust); err != nil {
-		t.Fatal(err)
-	}
-	if err := ring.SetAuthority(next); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, ring.SetKey(trust))
+	noError(t, ring.SetAuthority(next))
 	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("the directory has mode %v", info.Mode())
 	}
@@ -79,9 +67,7 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 	for _, a := range []*keys.Authority{c.Authority, next} {
 		sealed := a.Seal(trust)
 		b, err := trust.Unwrap("authority", sealed)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		plain = append(plain, b[4:36])
 	}
 	found := map[string]bool{}
@@ -108,9 +94,7 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, name := range []string{"node.key", "node.crt", "authorities.crt", "authority.key", "cluster.key"} {
 		if !found[name] {
 			t.Errorf("%s is not among the files %v", name, found)
@@ -126,13 +110,9 @@ func TestKeyringRefusesCertificatesOfOthers(t *testing.T) {
 	ring := c.Ring(t, "node-1", false)
 	certificate := func(ring *keys.Keyring, a *keys.Authority, id keys.NodeIdentity, now time.Time) []byte {
 		csr, err := ring.CSR()
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		der, err := a.Sign(csr, id, false, now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		return der
 	}
 	own, second := ring.Identity(), c.Ring(t, "node-2", false)
@@ -157,9 +137,7 @@ func TestKeyringRefusesCertificatesOfOthers(t *testing.T) {
 		"certificate of the authority":      {c.Authority.Certificate(), keys.ErrIdentity},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if err := ring.SetCertificate(before.Raw); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, ring.SetCertificate(before.Raw))
 			err := ring.SetCertificate(x.der)
 			if !errors.Is(err, x.want) {
 				t.Errorf("got %v, want %v", err, x.want)
@@ -215,9 +193,7 @@ func TestOpenKeyringRefusesWrongFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			openVoter(t, dir, c)
-			if err := x.damage(dir); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, x.damage(dir))
 			_, err := keys.OpenKeyring(dir, x.id, x.key, nil)
 			if !errors.Is(err, x.want) || !strings.Contains(err.Error(), x.message) {
 				t.Errorf("got %v, want %v with %q", err, x.want, x.message)
@@ -231,9 +207,7 @@ func TestDamagedCertificatesDontPreventAStart(t *testing.T) {
 	for _, name := range []string{"node.crt", "authorities.crt", "authority.key"} {
 		dir := t.TempDir()
 		openVoter(t, dir, c)
-		if err := os.WriteFile(filepath.Join(dir, "keys", name), []byte("damaged"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.WriteFile(filepath.Join(dir, "keys", name), []byte("damaged"), 0o600))
 		ring := open(t, dir, c.Key)
 		if missing := map[string]bool{
 			"node.crt": ring.Certificate() == nil, "authorities.crt": len(ring.Authorities()) == 0, "authority.key": ring.Authority() == nil,
@@ -267,9 +241,7 @@ func TestNewerClusterKeyIsUsed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			if ring := open(t, dir, c.Key); x.kept != nil {
-				if err := ring.SetKey(x.kept); err != nil {
-					t.Fatal(err)
-				}
+				noError(t, ring.SetKey(x.kept))
 			}
 			ring, err := keys.OpenKeyring(dir, "node-1", x.given, nil)
 			if !errors.Is(err, x.want) {
@@ -289,20 +261,14 @@ func TestKeyFileOfEarlierVersionsIsRead(t *testing.T) {
 	dir := t.TempDir()
 	ring := openVoter(t, dir, c)
 	trust, use, only, next := rotated(t, c.Key)
-	if err := errors.Join(ring.SetAuthority(next), ring.SetKey(trust)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
 	former := filepath.Join(dir, "keys", "cluster.key")
-	if err := use.Write(former); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, use.Write(former))
 	ring = open(t, dir, nil)
 	if ring.Key().Generation() != 2 || ring.Authority() == nil {
 		t.Fatalf("generation %d, authority %v", ring.Key().Generation(), ring.Authority())
 	}
-	if err := ring.SetKey(only); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, ring.SetKey(only))
 	if _, err := os.Stat(former); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the old file was not deleted: %v", err)
 	}
@@ -351,14 +317,10 @@ func TestAuthoritiesOfAbandonedRotationsAreDeleted(t *testing.T) {
 	ring := openVoter(t, dir, c)
 	for range 3 * keys.MaxGenerations { // abandoned rotations
 		_, _, _, next := rotated(t, c.Key)
-		if err := ring.SetAuthority(next); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, ring.SetAuthority(next))
 	}
 	trust, use, only, next := rotated(t, c.Key)
-	if err := errors.Join(ring.SetAuthority(next), ring.SetKey(trust)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
 	again := open(t, dir, c.Key)
 	if again.AuthorityOf(1) == nil || again.AuthorityOf(2) == nil {
 		t.Error("an authority was lost")
@@ -366,9 +328,7 @@ func TestAuthoritiesOfAbandonedRotationsAreDeleted(t *testing.T) {
 	if n := again.Signers(); n > keys.MaxGenerations {
 		t.Errorf("%d authorities are kept, want at most %d", n, keys.MaxGenerations)
 	}
-	if err := errors.Join(again.SetKey(use), again.SetKey(only)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(again.SetKey(use), again.SetKey(only)))
 	if a := open(t, dir, nil).Authority(); a == nil || a.Pin() != next.Pin() {
 		t.Error("the new authority is lost after the rotation")
 	}
@@ -380,9 +340,7 @@ func TestVoterThatMissedARotationKeepsTheNewAuthority(t *testing.T) {
 	dir := t.TempDir()
 	ring := openVoter(t, dir, c)
 	trust, _, only, next := rotated(t, c.Key)
-	if err := errors.Join(ring.SetAuthority(next), ring.SetKey(trust)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
 	back := open(t, dir, only)
 	if a := back.AuthorityOf(2); a == nil || a.Pin() != next.Pin() || back.Authority() != a || back.AuthorityOf(1) != nil {
 		t.Error("the new authority is lost, or the old one remains")
@@ -390,9 +348,7 @@ func TestVoterThatMissedARotationKeepsTheNewAuthority(t *testing.T) {
 	if len(back.Authorities()) != 0 || !back.NeedsRenewal(time.Now()) {
 		t.Error("the voter still trusts the old authority")
 	}
-	if err := errors.Join(back.SetAuthorities([][]byte{next.Certificate()}), back.SetKey(only)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(back.SetAuthorities([][]byte{next.Certificate()}), back.SetKey(only)))
 	if open(t, dir, only).Authority() == nil {
 		t.Error("the new authority is lost after a restart")
 	}

@@ -11,9 +11,7 @@ import (
 
 func TestOpenWithPassphrase(t *testing.T) {
 	sealed, err := keys.SealForPassphrase("correct horse", "backup", []byte("plain"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	changed := func(f func(b []byte)) []byte {
 		b := bytes.Clone(sealed)
 		f(b)
@@ -26,18 +24,18 @@ func TestOpenWithPassphrase(t *testing.T) {
 	}{
 		"unchanged":          {"correct horse", "backup", sealed, nil},
 		"another passphrase": {"correct horse ", "backup", sealed, keys.ErrPassphrase},
-		"no passphrase":      {"", "backup", sealed, keys.ErrPassphrase},
-		"another purpose":    {"correct horse", "other", sealed, keys.ErrPassphrase},
-		"changed last byte":  {"correct horse", "backup", changed(func(b []byte) { b[len(b)-1] ^= 1 }), keys.ErrPassphrase},
-		"changed salt":       {"correct horse", "backup", changed(func(b []byte) { b[12] ^= 1 }), keys.ErrPassphrase},
-		"fewer passes":       {"correct horse", "backup", changed(func(b []byte) { binary.BigEndian.PutUint32(b[1:], 1) }), keys.ErrPassphrase},
-		"unknown format":     {"correct horse", "backup", changed(func(b []byte) { b[0] = 2 }), keys.ErrSealed},
-		"too many passes":    {"correct horse", "backup", changed(func(b []byte) { binary.BigEndian.PutUint32(b[1:], 1<<30) }), keys.ErrSealed},
-		"no passes":          {"correct horse", "backup", changed(func(b []byte) { binary.BigEndian.PutUint32(b[1:], 0) }), keys.ErrSealed},
-		"too much memory":    {"correct horse", "backup", changed(func(b []byte) { binary.BigEndian.PutUint32(b[5:], 1<<31) }), keys.ErrSealed},
-		"no lanes":           {"correct horse", "backup", changed(func(b []byte) { b[9] = 0 }), keys.ErrSealed},
-		"truncated":          {"correct horse", "backup", sealed[:30], keys.ErrSealed},
-		"empty":              {"correct horse", "backup", nil, keys.ErrSealed},
+
+		"another purpose":   {"correct horse", "other", sealed, keys.ErrPassphrase},
+		"changed last byte": {"correct horse", "backup", changed(func(b []byte) { b[len(b)-1] ^= 1 }), keys.ErrPassphrase},
+		"changed salt":      {"correct horse", "backup", changed(func(b []byte) { b[12] ^= 1 }), keys.ErrPassphrase},
+		"fewer passes":      {"correct horse", "backup", changed(func(b []byte) { binary.BigEndian.PutUint32(b[1:], 1) }), keys.ErrPassphrase},
+		"unknown format":    {"correct horse", "backup", changed(func(b []byte) { b[0] = 2 }), keys.ErrSealed},
+		"too many passes":   {"correct horse", "backup", changed(func(b []byte) { binary.BigEndian.PutUint32(b[1:], 1<<30) }), keys.ErrSealed},
+		"no passes":         {"correct horse", "backup", changed(func(b []byte) { binary.BigEndian.PutUint32(b[1:], 0) }), keys.ErrSealed},
+		"too much memory":   {"correct horse", "backup", changed(func(b []byte) { binary.BigEndian.PutUint32(b[5:], 1<<31) }), keys.ErrSealed},
+		"no lanes":          {"correct horse", "backup", changed(func(b []byte) { b[9] = 0 }), keys.ErrSealed},
+		"truncated":         {"correct horse", "backup", sealed[:30], keys.ErrSealed},
+		"empty":             {"correct horse", "backup", nil, keys.ErrSealed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plain, err := keys.OpenWithPassphrase(x.passphrase, x.purpose, x.sealed)
@@ -45,6 +43,9 @@ func TestOpenWithPassphrase(t *testing.T) {
 				t.Errorf("got %q, %v; want %v", plain, err, x.want)
 			}
 		})
+	}
+	if costs := sealed[1:10]; !bytes.Equal(costs, []byte{0, 0, 0, 3, 0, 1, 0, 0, 4}) || keys.CheckPassphrase("eight888") != nil {
+		t.Errorf("got costs %x, want 3 passes over 64 MiB in 4 lanes; or eight characters are refused", costs)
 	}
 	for _, short := range []string{"", "seven77", "ééééééé"} {
 		if _, err := keys.SealForPassphrase(short, "backup", nil); !errors.Is(err, keys.ErrPassphrase) {

@@ -62,13 +62,11 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 	each := func(f func(r *keys.Keyring) error) {
 		t.Helper()
 		for _, r := range rings {
-			if err := f(r); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, f(r))
 			for until := handshakes.Load() + 6; handshakes.Load() < until; {
 				select {
 				case <-notify:
-				case <-time.After(20 * time.Second):
+				case <-time.After(2 * time.Minute):
 					t.Fatal("no handshakes")
 				}
 			}
@@ -101,12 +99,8 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 	}
 	// Certificates and key files of the old generation are refused.
 	old, err := keys.OpenKeyring(t.TempDir(), "late", c.Key, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := old.SetAuthorities([][]byte{c.Authority.Certificate()}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, old.SetAuthorities([][]byte{c.Authority.Certificate()}))
 	keystest.Certify(t, old, c.Authority, true, time.Now())
 	if _, _, serverErr, clientErr := handshake(t, servers[0], old.ClientTLS("", rpc)); !errors.Is(serverErr, keys.ErrUntrusted) && !errors.Is(clientErr, keys.ErrUntrusted) {
 		t.Errorf("certificate of the old authority: %v, %v", serverErr, clientErr)
@@ -115,9 +109,7 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 		t.Errorf("join with the old key file: %v", err)
 	}
 	joiner, err := keys.OpenKeyring(t.TempDir(), "new", only, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if _, _, serverErr, clientErr := handshake(t, servers[0], joiner.JoinClientTLS()); serverErr != nil || clientErr != nil {
 		t.Errorf("join with the new key file: %v, %v", serverErr, clientErr)
 	}

@@ -16,9 +16,7 @@ import (
 func put(t testing.TB, s *catalog.Store, ops ...catalog.Op) {
 	t.Helper()
 	r, _ := s.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "node"}, ops...))
-	if err := r.Err(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, r.Err())
 }
 
 // withDataKey returns a catalog with a data key, and a sealer for it.
@@ -36,9 +34,7 @@ func TestSealedSecretsOpenOnAllNodes(t *testing.T) {
 	store, sealer := withDataKey(t, voter)
 	view := store.View()
 	sealed, err := sealer.Seal(view, "acme/registry", []byte("password"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if bytes.Contains(sealed, []byte("password")) {
 		t.Error("the secret is not encrypted")
 	}
@@ -91,9 +87,7 @@ func TestSecretsSurviveAKeyRotation(t *testing.T) {
 	ring, edge := c.Ring(t, "voter", true), c.Ring(t, "edge", false)
 	store, sealer := withDataKey(t, ring)
 	before, err := sealer.Seal(store.View(), "a", []byte("before"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	old := store.View()
 	trust, use, only, _ := rotated(t, c.Key)
 	opens := func(s *keys.Sealer, sealed []byte, want string) {
@@ -103,9 +97,7 @@ func TestSecretsSurviveAKeyRotation(t *testing.T) {
 		}
 	}
 	for _, k := range []*keys.Key{trust, use} {
-		if err := errors.Join(ring.SetKey(k), edge.SetKey(k)); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, errors.Join(ring.SetKey(k), edge.SetKey(k)))
 		opens(sealer, before, "before")
 		if k == trust {
 			if ops, err := sealer.Rewrap(store.View()); err != nil || len(ops) != 0 {
@@ -121,15 +113,11 @@ func TestSecretsSurviveAKeyRotation(t *testing.T) {
 	if ops, err := sealer.Rewrap(store.View()); err != nil || len(ops) != 0 {
 		t.Errorf("second call of Rewrap: %d operations, %v", len(ops), err)
 	}
-	if err := errors.Join(ring.SetKey(only), edge.SetKey(only)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, errors.Join(ring.SetKey(only), edge.SetKey(only)))
 	opens(sealer, before, "before")
 	opens(keys.NewSealer(edge), before, "before")
 	after, err := sealer.Seal(store.View(), "a", []byte("after"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	opens(keys.NewSealer(edge), after, "after")
 	if bytes.Equal(before[2:38], after[2:38]) {
 		t.Error("new secrets are sealed with a data key that the old cluster key can decrypt")
@@ -163,9 +151,7 @@ func TestDataKeyIsBoundToItsID(t *testing.T) {
 func TestDataKeysMoveToAnotherCluster(t *testing.T) {
 	store, sealer := withDataKey(t, keystest.New(t).Ring(t, "voter", true))
 	sealed, err := sealer.Seal(store.View(), "a", []byte("secret"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	secrets, err := sealer.DataKeys(store.View())
 	if err != nil || len(secrets) != 1 {
 		t.Fatal(secrets, err)
@@ -173,9 +159,7 @@ func TestDataKeysMoveToAnotherCluster(t *testing.T) {
 	moved, other := catalog.NewStore(), keys.NewSealer(keystest.New(t).Ring(t, "voter", true))
 	for id, secret := range secrets {
 		dk, err := other.WrapDataKey(id, secret)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		put(t, moved, catalog.Op{DataKey: dk})
 		if _, err := other.WrapDataKey(id, secret[1:]); !errors.Is(err, keys.ErrSealed) {
 			t.Error(err)

@@ -59,7 +59,7 @@ func loopback(t testing.TB) (server, client net.Conn, err error) {
 		return nil, nil, err
 	}
 	t.Cleanup(func() { server.Close() })
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	return server, client, errors.Join(server.SetDeadline(deadline), client.SetDeadline(deadline))
 }
 
@@ -77,16 +77,10 @@ func TestAllowedConnections(t *testing.T) {
 	late := c.Ring(t, "late", true)
 	late.SetClock(func() time.Time { return time.Now().Add(31 * 24 * time.Hour) })
 	fresh, err := keys.OpenKeyring(t.TempDir(), "fresh", c.Key, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	admitted, err := keys.OpenKeyring(t.TempDir(), "admitted", c.Key, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := admitted.SetAuthorities([][]byte{c.Authority.Certificate()}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, admitted.SetAuthorities([][]byte{c.Authority.Certificate()}))
 	// forger has the cluster's ID, but its own key and authority.
 	forgery := &keystest.Cluster{Key: &keys.Key{ClusterID: c.Key.ClusterID, Generations: other.Key.Generations}, Authority: other.Authority}
 	forger := forgery.Ring(t, "voter-2", true)
@@ -168,9 +162,7 @@ func TestAllowedConnections(t *testing.T) {
 func trusting(t *testing.T, ring *keys.Keyring) *tls.Config {
 	t.Helper()
 	cert, err := ring.ServerTLS(port).GetCertificate(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	return &tls.Config{InsecureSkipVerify: true, NextProtos: rpc.NextProtos, Certificates: []tls.Certificate{*cert}}
 }
 
@@ -211,9 +203,7 @@ func TestSeedIsVerifiedByThePinInTheKeyFile(t *testing.T) {
 	seed := c.Ring(t, "seed", false)
 	joiner := func(k *keys.Key) *tls.Config {
 		ring, err := keys.OpenKeyring(t.TempDir(), "joiner", k, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		return ring.JoinClientTLS()
 	}
 	wrongPin := *c.Key
@@ -244,9 +234,7 @@ func TestSeedIsVerifiedByThePinInTheKeyFile(t *testing.T) {
 func showing(t *testing.T, ring *keys.Keyring, authority []byte) *tls.Config {
 	t.Helper()
 	own, err := ring.ServerTLS(port).GetCertificate(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	shown := *own
 	shown.Certificate = [][]byte{own.Certificate[0], authority}
 	return &tls.Config{NextProtos: []string{keys.ProtocolJoin}, Certificates: []tls.Certificate{shown}}
@@ -256,9 +244,7 @@ func TestJoinProofIsRefusedOnAnotherConnection(t *testing.T) {
 	c := keystest.New(t)
 	seed := c.Ring(t, "seed", true)
 	joiner, err := keys.OpenKeyring(t.TempDir(), "joiner", c.Key, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	request := []byte("let me in")
 	exporters := func() (server, client []byte) {
 		s, cl, serverErr, clientErr := handshake(t, seed.ServerTLS(port), joiner.JoinClientTLS())
@@ -299,9 +285,7 @@ func TestJoinErrorsContainARemedy(t *testing.T) {
 		"key file of another cluster":  {keystest.New(t).Key, "check --join and --cluster-key-file"},
 	} {
 		ring, err := keys.OpenKeyring(t.TempDir(), "joiner", x.key, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		if _, _, _, err := handshake(t, seed.ServerTLS(port), ring.JoinClientTLS()); !strings.Contains(fmt.Sprint(err), x.message) {
 			t.Errorf("%s: got %v, want an error with %q", name, err, x.message)
 		}

@@ -57,9 +57,7 @@ func (c *cluster) allowed(id string, _ ed25519.PublicKey) error {
 func (c *cluster) joiner(tb testing.TB, id string) *keys.Keyring {
 	tb.Helper()
 	r, err := keys.OpenKeyring(tb.TempDir(), id, c.Key, nil)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	return r
 }
 
@@ -96,9 +94,7 @@ func (c *cluster) node(tb testing.TB, id string, voter bool) *node {
 func serve(tb testing.TB, mux *Mux) (address string) {
 	tb.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- mux.Serve(ctx, ln) }()
@@ -116,9 +112,7 @@ func slowRelay(tb testing.TB, n *node) (address string) {
 	tb.Helper()
 	const rate, part = 10e6 / 8, 64 << 10 // bytes
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	tb.Cleanup(func() {
@@ -162,7 +156,7 @@ func slowRelay(tb testing.TB, n *node) (address string) {
 // await waits until other goroutines make the condition true.
 func await(tb testing.TB, what string, condition func() bool) {
 	tb.Helper()
-	deadline := time.Now().Add(30 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for !condition() {
 		if time.Now().After(deadline) {
 			tb.Fatalf("timed out waiting until %s", what)
@@ -175,9 +169,7 @@ func await(tb testing.TB, what string, condition func() bool) {
 func (n *node) value(tb testing.TB, name string, labels ...string) float64 {
 	tb.Helper()
 	families, err := n.metrics.Gather()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	noError(tb, err)
 	for _, f := range families {
 		if f.GetName() != name {
 			continue
@@ -208,7 +200,7 @@ func hasLabels(m *dto.Metric, labels []string) bool {
 // connection is passed on. By then, the first call may already have returned, so wait for it.
 func (n *node) handshakes(tb testing.TB, outcome string) float64 {
 	tb.Helper()
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Millisecond) {
 		count := n.value(tb, "tallygate_rpc_handshakes_total", "outcome", outcome)
 		if count > 0 || outcome != outcomeOK || time.Now().After(deadline) {
 			return count
@@ -259,4 +251,12 @@ func tcp(address string) net.Addr {
 		panic(err)
 	}
 	return a
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
 }

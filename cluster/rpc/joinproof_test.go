@@ -30,9 +30,7 @@ func TestJoin(t *testing.T) {
 	client := NewClient(ClientOptions{Keyring: c.joiner(t, "n")})
 	defer client.Close()
 	got, err := client.Join(t.Context(), a.address, request)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -79,18 +77,12 @@ func TestJoinErrors(t *testing.T) {
 func sendJoin(t *testing.T, n *node, ring *keys.Keyring, prove func(exporter []byte) joinEnvelope) error {
 	t.Helper()
 	conn, err := connect(t, n, ring.JoinClientTLS())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	state := conn.ConnectionState()
 	binding, err := keys.JoinExporter(&state)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	body, err := encode(prove(binding))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	return exchange(t.Context(), conn, body, new(JoinAnswer))
 }
 
@@ -148,9 +140,7 @@ func TestJoinConnectionsAcceptNoOtherRequests(t *testing.T) {
 		"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
 	} {
 		conn, err := connect(t, a, c.joiner(t, "n").JoinClientTLS())
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		io.WriteString(conn, request)
 		got, _ := io.ReadAll(conn)
 		if strings.Contains(string(got), " 200 ") {
@@ -176,5 +166,22 @@ func TestSeedPortIsOptional(t *testing.T) {
 func TestPeerFromOutsideAHandler(t *testing.T) {
 	if PeerFrom(t.Context()).ID != "" {
 		t.Error("PeerFrom returned a peer outside a handler")
+	}
+}
+
+func TestJoinsAreLimitedOnlyWhileTheyLast(t *testing.T) {
+	c := newCluster(t)
+	seed, joiner := c.node(t, "seed", true), NewClient(ClientOptions{Keyring: c.joiner(t, "new")})
+	defer joiner.Close()
+	seed.mux.HandleJoin(JoinFunc(seed.ring, func(context.Context, JoinRequest) (JoinAnswer, error) { return JoinAnswer{}, nil }))
+	other := source(tcp("192.0.2.1:1"))
+	for range maxJoins - 1 {
+		seed.mux.joins.enter(other)
+	}
+	_, err := joiner.Join(t.Context(), seed.address, JoinRequest{})
+	noError(t, err)
+	await(t, "the last place is free again", func() bool { return seed.mux.joins.enter(other) })
+	if _, err := joiner.Join(t.Context(), seed.address, JoinRequest{}); !errors.Is(err, ErrUnreachable) || seed.handshakes(t, outcomeBusy) != 1 {
+		t.Errorf("one more than the limit: %v", err)
 	}
 }

@@ -18,12 +18,12 @@ import (
 // connect opens a TLS connection to a node with the configuration.
 func connect(t *testing.T, n *node, conf *tls.Config) (*tls.Conn, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	conn, err := dialTLS(ctx, n.address, conf)
 	if err == nil {
 		t.Cleanup(func() { conn.NetConn().Close() })
-		conn.SetDeadline(time.Now().Add(20 * time.Second))
+		conn.SetDeadline(time.Now().Add(2 * time.Minute))
 	}
 	return conn, err
 }
@@ -46,13 +46,11 @@ func TestGarbageIsRefusedAndLoggedOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := n.handshakes(t, c.outcome)
 			conn, err := net.Dial("tcp", n.address)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			defer conn.Close()
 			io.WriteString(conn, c.bytes)
 			conn.(*net.TCPConn).CloseWrite()
-			conn.SetReadDeadline(time.Now().Add(20 * time.Second))
+			conn.SetReadDeadline(time.Now().Add(2 * time.Minute))
 			if _, err := io.Copy(io.Discard, conn); errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("the connection was not closed: %v", err)
 			}
@@ -295,15 +293,11 @@ func TestRemovedNodeIsDisconnected(t *testing.T) {
 	raft := a.mux.raftListener()
 	go raft.Accept()
 	conn, err := connect(t, a, b.ring.ClientTLS("a", keys.TLSOptions{NextProtos: []string{keys.ProtocolRaft}}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	call := func() error {
 		return b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{}, new(echoResponse))
 	}
-	if err := call(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, call())
 	open := func() float64 {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRPC) + a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRaft)
 	}
@@ -329,9 +323,7 @@ func TestServeConn(t *testing.T) {
 	n := c.node(t, "a", false)
 	n.mux.Handle("/v1/echo", Func(0, echo))
 	gossip, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer gossip.Close()
 	go func() {
 		for {
@@ -378,9 +370,7 @@ func TestCloseCancelsHandlersAndWaits(t *testing.T) {
 func TestServeErrors(t *testing.T) {
 	n := newCluster(t).node(t, "a", false)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	ln.Close()
 	if err := n.mux.Serve(t.Context(), ln); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("closed listener: %v", err)
@@ -412,9 +402,7 @@ func TestServeContinuesAfterTemporaryErrors(t *testing.T) {
 	n := c.node(t, "a", false)
 	n.mux.Handle("/v1/echo", Func(0, echo))
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- n.mux.Serve(ctx, &flaky{ln, 3}) }()

@@ -44,15 +44,11 @@ func startVoter(t *testing.T, n *node, trans raft.Transport, servers []raft.Serv
 	conf.Logger = hclog.NewNullLogger()
 	store, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	if len(servers) > 0 { // otherwise, another voter adds the node
-		if err := raft.BootstrapCluster(conf, store, store, snaps, trans, raft.Configuration{Servers: servers}); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, raft.BootstrapCluster(conf, store, store, snaps, trans, raft.Configuration{Servers: servers}))
 	}
 	fsm := new(entries)
 	r, err := raft.NewRaft(conf, fsm, store, store, snaps, trans)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	t.Cleanup(func() { r.Shutdown().Error() })
 	return r, fsm
 }

@@ -31,9 +31,7 @@ func TestCall(t *testing.T) {
 	a.mux.Handle("/v1/echo", Func(0, echo))
 	for i := range 3 {
 		var got echoResponse
-		if err := b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{Text: "hello", N: i}, &got); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{Text: "hello", N: i}, &got))
 		if want := (echoResponse{Text: fmt.Sprintf("hello %d", i), From: "b"}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
@@ -113,9 +111,7 @@ func TestErrorsAreTransmitted(t *testing.T) {
 			_, err := b.client.Stream(t.Context(), a.peer(), "/v1/fails/at-first", nil)
 			check("error before the stream", err)
 			s, err := b.client.Stream(t.Context(), a.peer(), "/v1/fails/midway", nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			defer s.Close()
 			got, err := io.ReadAll(s)
 			check("error within the stream", err)
@@ -153,16 +149,12 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	}))
 	send := func(method, path string, header http.Header, body []byte) error {
 		req, err := http.NewRequestWithContext(context.WithValue(t.Context(), peerKey, a.peer()), method, "https://"+rpcHost+path, bytes.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		if header != nil {
 			req.Header = header
 		}
 		resp, err := b.client.http.RoundTrip(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		defer resp.Body.Close()
 		got, _ := io.ReadAll(resp.Body)
 		return readAnswer(resp, got, nil)
@@ -240,9 +232,7 @@ func TestHandlerGetsTheDeadlineOfTheCaller(t *testing.T) {
 	}))
 	check := func(ctx context.Context, low, high time.Duration) {
 		t.Helper()
-		if err := b.client.Call(ctx, a.peer(), "/v1/left", nil, nil); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, b.client.Call(ctx, a.peer(), "/v1/left", nil, nil))
 		if got := <-left; got <= low || got > high {
 			t.Errorf("the handler has %s left, want %s to %s", got, low, high)
 		}
@@ -255,31 +245,26 @@ func TestHandlerGetsTheDeadlineOfTheCaller(t *testing.T) {
 
 func TestCallEndsWithItsContext(t *testing.T) {
 	a, b, _ := pair(t)
-	ended := make(chan error, 1)
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan struct{}, 3)
 	a.mux.Handle("/v1/forever", Func(0, func(ctx context.Context, _ echoRequest) (echoResponse, error) {
+		cancel()
 		<-ctx.Done()
-		ended <- ctx.Err()
+		ended <- struct{}{}
 		return echoResponse{}, ctx.Err()
 	}))
-	for name, end := range map[string]func(context.Context) (context.Context, context.CancelFunc, error){
-		"deadline": func(ctx context.Context) (context.Context, context.CancelFunc, error) {
-			ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
-			return ctx, cancel, context.DeadlineExceeded
-		},
-		"cancellation": func(ctx context.Context) (context.Context, context.CancelFunc, error) {
-			ctx, cancel := context.WithCancel(ctx)
-			time.AfterFunc(50*time.Millisecond, cancel)
-			return ctx, cancel, context.Canceled
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			ctx, cancel, want := end(t.Context())
-			defer cancel()
-			if err := b.client.Call(ctx, a.peer(), "/v1/forever", nil, nil); !errors.Is(err, want) {
-				t.Errorf("got %v, want %v", err, want)
-			}
-			<-ended // or the test hangs
-		})
+	if err := b.client.Call(ctx, a.peer(), "/v1/forever", nil, nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("canceled: got %v", err)
+	}
+	<-ended // or the test hangs
+
+	short, stop := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer stop()
+	b.client.timeout = 50 * time.Millisecond
+	for name, ctx := range map[string]context.Context{"with a deadline": short, "without one": t.Context()} {
+		if err := b.client.Call(ctx, a.peer(), "/v1/forever", nil, nil); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 }
 
@@ -296,9 +281,7 @@ func TestPanicInAHandlerAffectsOnlyItsCall(t *testing.T) {
 		t.Errorf("panic before the response: %v", err)
 	}
 	s, err := b.client.Stream(t.Context(), a.peer(), "/v1/panic/midway", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer s.Close()
 	got, err := io.ReadAll(s)
 	if string(got) != "some" || CodeOf(err) != CodeInternal {
@@ -334,9 +317,7 @@ func TestStream(t *testing.T) {
 	}))
 	for _, n := range []int{0, 1, chunks} {
 		s, err := b.client.Stream(t.Context(), a.peer(), "/v1/bytes", echoRequest{N: n})
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		got, err := io.ReadAll(s)
 		if err != nil || len(got) != n*size {
 			t.Errorf("got %d of %d bytes, %v", len(got), n*size, err)
@@ -366,9 +347,7 @@ func TestFlushSendsDataImmediately(t *testing.T) {
 		return nil
 	}))
 	s, err := b.client.Stream(t.Context(), a.peer(), "/v1/live", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer s.Close()
 	for range 3 {
 		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil {
@@ -399,9 +378,7 @@ func TestAbandonedStreamLeaksNoGoroutines(t *testing.T) {
 		return ctx.Err()
 	}))
 	a.mux.Handle("/v1/echo", Func(0, echo))
-	if err := b.client.Call(t.Context(), a.peer(), "/v1/echo", nil, nil); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, b.client.Call(t.Context(), a.peer(), "/v1/echo", nil, nil))
 	connected := goleak.IgnoreCurrent()
 	for _, path := range []string{"/v1/endless", "/v1/silent"} {
 		for name, abandon := range map[string]func(io.ReadCloser, context.CancelFunc){
@@ -410,9 +387,7 @@ func TestAbandonedStreamLeaksNoGoroutines(t *testing.T) {
 		} {
 			ctx, cancel := context.WithCancel(t.Context())
 			s, err := b.client.Stream(ctx, a.peer(), path, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			abandon(s, cancel)
 			if err := <-ended; !errors.Is(err, context.Canceled) {
 				t.Errorf("%s %s: the handler's context has error %v", path, name, err)
@@ -497,9 +472,7 @@ func TestForgetEndsCalls(t *testing.T) {
 		return ctx.Err()
 	}))
 	s, err := b.client.Stream(t.Context(), a.peer(), "/v1/forever", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer s.Close()
 	<-started
 	b.client.Forget("unknown")
@@ -532,9 +505,7 @@ func TestClientReconnectsToARestartedPeer(t *testing.T) {
 func TestUnreachableNode(t *testing.T) {
 	b := newCluster(t).node(t, "b", false)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	ln.Close()
 	for range 2 {
 		err := b.client.Call(t.Context(), Peer{ID: "a", Address: ln.Addr().String()}, "/v1/echo", nil, nil)
@@ -591,9 +562,7 @@ type relay struct {
 func newRelay(t *testing.T, to string) *relay {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	r := &relay{Listener: ln, to: to, cut: make(chan struct{})}
 	r.work.Go(r.run)
 	t.Cleanup(func() {
@@ -653,9 +622,7 @@ func TestBothSidesDetectANetworkFailure(t *testing.T) {
 	}))
 	r := newRelay(t, a.address)
 	s, err := b.client.Stream(t.Context(), Peer{ID: "a", Address: r.Addr().String()}, "/v1/forever", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer s.Close()
 	<-started
 	start := time.Now()
@@ -729,9 +696,7 @@ func TestClientStopsRedialingABrokenPeer(t *testing.T) {
 	b := c.node(t, "b", false)
 	ring := c.Ring(t, "a", false)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -1,0 +1,41 @@
+package durable
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestWriteFileLeavesAPrivateFileOrNothing(t *testing.T) {
+	dir := t.TempDir()
+	path, blocked := filepath.Join(dir, "file"), filepath.Join(dir, "directory")
+	if err := errors.Join(os.WriteFile(path, []byte("older"), 0o644), WriteFile(path, []byte("new")), os.Mkdir(blocked, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	b, _ := os.ReadFile(path)
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 || string(b) != "new" {
+		t.Errorf("got %q, %v, %v", b, info, err)
+	}
+	if WriteFile(blocked, nil) == nil {
+		t.Error("replaced a directory")
+	}
+	err := errors.Join(Remove(path), Remove(path))
+	if left, _ := os.ReadDir(dir); err != nil || len(left) != 1 {
+		t.Errorf("got %v, and the entries %v; want only the directory", err, left)
+	}
+}
+
+func TestLockIsExclusiveUntilItIsClosed(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "lock")
+	for range 2 {
+		held, err := Lock(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Lock(path); err == nil {
+			t.Error("locked twice")
+		}
+		held.Close()
+	}
+}
