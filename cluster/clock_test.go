@@ -34,6 +34,7 @@ func TestClocksAreComparedWithTheMedian(t *testing.T) {
 }
 
 func TestOneWrongClockKeepsNobodyOut(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, "eu", "us")
 	opts := joinOptions(t, nodes[0], "wrong", "ap")
 	late := start(t, opts)
@@ -56,12 +57,5 @@ func TestOneWrongClockKeepsNobodyOut(t *testing.T) {
 	err := late.tryJoin(t, func(in *rpc.JoinRequest) { in.Clock = in.Clock.Add(-26 * time.Hour) })
 	if rpc.CodeOf(err) != rpc.CodeClockOff {
 		t.Errorf("a node that is as wrong as the member it joins through: got %v", err)
-	}
-}
-
-func TestOnlyNodeHasNoClockToCompareWith(t *testing.T) {
-	n := start(t, testOptions(t, "n1"))
-	if off, known := n.ClockOffset(t.Context()); known || off != 0 {
-		t.Errorf("got %v, %v", off, known)
 	}
 }

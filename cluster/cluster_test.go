@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -27,7 +28,7 @@ type node struct {
 }
 
 // waitTimeout limits all waiting in tests. It is long enough for a busy machine.
-var waitTimeout = time.Minute
+const waitTimeout = 2 * time.Minute
 
 var ports atomic.Int32
 
@@ -62,9 +63,7 @@ func testOptions(t *testing.T, name string) Options {
 func start(t *testing.T, opts Options) *node {
 	t.Helper()
 	n, err := tryStart(t, opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	return n
 }
 
@@ -226,6 +225,7 @@ func others(nodes []*node, n *node) []*node {
 }
 
 func TestFirstNodeIsReadyImmediately(t *testing.T) {
+	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	if !n.Known() || !n.Alone() || n.Leader() != n.opts.NodeID {
 		t.Errorf("got known %t, alone %t, leader %q", n.Known(), n.Alone(), n.Leader())
@@ -234,9 +234,20 @@ func TestFirstNodeIsReadyImmediately(t *testing.T) {
 	if view.Cluster() == nil || view.NodeByName("n1") == nil || !view.NodeByName("n1").Voter || view.Count(catalog.KindDataKey) != 1 {
 		t.Errorf("the catalog has node %+v and %d data keys, want a voter and one data key", view.NodeByName("n1"), view.Count(catalog.KindDataKey))
 	}
+	if off, known := n.ClockOffset(t.Context()); known || off != 0 {
+		t.Errorf("without other clocks, got an offset of %v, %t", off, known)
+	}
+	_, err := n.Leave(t.Context(), true)
+	wantError(t, err, "only node of its cluster")
+	_, _, err = n.Remove(t.Context(), "n1", true)
+	wantError(t, err, "can't remove itself")
+	noError(t, n.TransferLeadership(t.Context()))
 	n.write("acme")
 	n.stop()
-	n = n.restart(nil)
+	n = n.restart(func(o *Options) { o.Name, o.Region, o.ClusterListen = "renamed", "us", freeAddress(t) })
+	if self := n.View().NodeByID(n.ID()); self.Name != "renamed" || self.Region != "us" || n.raft.group().Servers()[0].Address != n.opts.ClusterListen {
+		t.Errorf("after a move, the catalog has %+v, and raft %+v", self, n.raft.group().Servers())
+	}
 	if n.View().Organization("acme") == nil {
 		t.Error("an organization is missing after a restart")
 	}
@@ -244,8 +255,8 @@ func TestFirstNodeIsReadyImmediately(t *testing.T) {
 }
 
 func TestAllNodesAcceptWrites(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	for i, n := range nodes {
 		n.write(fmt.Sprintf("org-%d", i))
 	}
@@ -269,5 +280,39 @@ func holds(condition func() bool) func() error {
 			return nil
 		}
 		return errors.New("not yet")
+	}
+}
+
+// threeVoters returns a stable cluster with a voter in each of three regions.
+func threeVoters(t *testing.T) []*node {
+	t.Helper()
+	nodes := newCluster(t, "eu", "us", "ap")
+	awaitStable(t, nodes, 3)
+	return nodes
+}
+
+// joinWithoutVote returns a new member that never votes.
+func joinWithoutVote(t *testing.T, seed *node, name string) *node {
+	t.Helper()
+	opts := joinOptions(t, seed, name, "eu")
+	opts.NeverVote = true
+	n := start(t, opts)
+	noError(t, n.Joined(testContext(t)))
+	return n
+}
+
+// wantError fails the test unless the error contains the text.
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want an error with %q", err, text)
+	}
+}
+
+// noError ends the test at an error.
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
 	}
 }

@@ -11,17 +11,15 @@ import (
 // While the others have a majority, a voter with a damaged log needs no help. It logs the damage,
 // sets the log aside, and becomes a voter again.
 func TestVoterRecoversFromADamagedLog(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	nodes[0].write("before")
 	leader := awaitLeader(t, nodes)
 	rest := others(nodes, leader)
 	damaged := rest[0]
 	damaged.stop()
 	log := filepath.Join(damaged.opts.Dir, "raft", "state.db")
-	if err := os.Truncate(log, 1000); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.Truncate(log, 1000))
 	leader.write("meanwhile")
 
 	back := damaged.restart(nil)
@@ -42,19 +40,16 @@ func TestVoterRecoversFromADamagedLog(t *testing.T) {
 
 // No other node has a copy of the log. The suggested remedy must keep the catalog.
 func TestSingleNodeRefusesADamagedLog(t *testing.T) {
+	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	n.write("acme")
 	n.stop()
-	if err := os.Truncate(filepath.Join(n.opts.Dir, "raft", "state.db"), 100); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.Truncate(filepath.Join(n.opts.Dir, "raft", "state.db"), 100))
 	if _, err := tryStart(t, n.opts); err == nil || !strings.Contains(err.Error(), "tallygate backup") {
 		t.Fatalf("the node started with a new log, or the error has no remedy: %v", err)
 	}
 	raft := filepath.Join(n.opts.Dir, "raft")
-	if err := os.Rename(raft, raft+".away"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.Rename(raft, raft+".away"))
 	n = start(t, n.opts)
 	if err := n.Leaderless(); err == nil || !strings.Contains(err.Error(), "tallygate restore") {
 		t.Errorf("the error doesn't suggest a restore: %v", err)

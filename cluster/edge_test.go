@@ -1,28 +1,20 @@
 package cluster
 
 import (
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // A machine without a vote may be stolen. Members can change the configuration, but these changes
 // must not let a node become a voter, add an authority or undo a removal.
 func TestMemberCannotMakeItselfAVoter(t *testing.T) {
+	t.Parallel()
 	leader := start(t, testOptions(t, "n1"))
-	opts := joinOptions(t, leader, "edge", "eu")
-	opts.NeverVote = true
-	edge := start(t, opts)
-	if err := edge.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	edge := joinWithoutVote(t, leader, "edge")
 	edge.write("acme")
 
 	self, all := *edge.View().NodeByID(edge.opts.NodeID), *edge.View().Cluster()
@@ -49,15 +41,11 @@ func TestMemberCannotMakeItselfAVoter(t *testing.T) {
 
 // The presumed leader receives proposals of others, and its responses are trusted.
 func TestOnlyVotersAreAcceptedAsLeader(t *testing.T) {
+	t.Parallel()
 	first := start(t, testOptions(t, "n1"))
 	var others []*node
 	for _, name := range []string{"edge", "n2"} {
-		opts := joinOptions(t, first, name, "eu")
-		opts.NeverVote = true
-		n := start(t, opts)
-		if err := n.Joined(testContext(t)); err != nil {
-			t.Fatal(err)
-		}
+		n := joinWithoutVote(t, first, name)
 		others = append(others, n)
 	}
 	edge, n := others[0], others[1]
@@ -87,13 +75,9 @@ func TestOnlyVotersAreAcceptedAsLeader(t *testing.T) {
 }
 
 func TestSuspectedLeaderIsFoundAgain(t *testing.T) {
+	t.Parallel()
 	first := start(t, testOptions(t, "n1"))
-	opts := joinOptions(t, first, "edge", "eu")
-	opts.NeverVote = true
-	edge := start(t, opts)
-	if err := edge.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	edge := joinWithoutVote(t, first, "edge")
 	edge.write("acme")
 	edge.leader.suspect(first.opts.NodeID)
 	eventually(t, "the leader to be known", func() error {
@@ -105,52 +89,12 @@ func TestSuspectedLeaderIsFoundAgain(t *testing.T) {
 }
 
 func TestRotationWaitsForTheLeadersOwnKey(t *testing.T) {
+	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	_, term := n.raft.group().Leader()
 	cl := *n.View().Cluster()
 	cl.Rotation = &catalog.KeyRotation{Generation: 2, Stage: catalog.RotationTrust}
 	if err := n.advanceRotation(t.Context(), term, &cl); err != nil {
 		t.Errorf("the node stopped leading: %v", err)
-	}
-}
-
-func TestRejoiningDoesNotRestoreTheVoteOfAnOldCertificate(t *testing.T) {
-	key := make([]byte, ed25519.PublicKeySize)
-	store := catalog.NewStore()
-	result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
-		catalog.Op{Node: &catalog.Node{ID: "n", Name: "n", Region: "eu", State: catalog.NodeMember, PublicKey: key, Unseated: 5}}))
-	if result.Err() != nil {
-		t.Fatal(result.Err())
-	}
-	next, refused := decideAdmission(store.View(), rpc.JoinRequest{NodeID: "n", Name: "n", Region: "us"}, key, nil)
-	if refused != nil || next == nil || next.Region != "us" || next.Unseated != 5 {
-		t.Errorf("got %+v, %v; want region us and Unseated 5", next, refused)
-	}
-}
-
-func TestRemovedNodeIsNotAdvisedToRemoveItsSuccessor(t *testing.T) {
-	key := make([]byte, ed25519.PublicKeySize)
-	store := catalog.NewStore()
-	result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
-		catalog.Op{Node: &catalog.Node{ID: "old", Name: "n", Region: "eu", State: catalog.NodeRemoved, PublicKey: key}},
-		catalog.Op{Node: &catalog.Node{ID: "new", Name: "n", Region: "eu", State: catalog.NodeMember, PublicKey: key}}))
-	if result.Err() != nil {
-		t.Fatal(result.Err())
-	}
-	for name, tt := range map[string]struct {
-		id      string
-		running bool
-		code    string
-		removes bool
-	}{
-		"old data directory":                      {"old", true, rpc.CodeRemoved, false},
-		"old data directory, successor stopped":   {"old", false, rpc.CodeRemoved, false},
-		"empty data directory":                    {"empty", true, rpc.CodeNameTaken, false},
-		"empty data directory, successor stopped": {"empty", false, rpc.CodeNameTaken, true},
-	} {
-		_, refused := decideAdmission(store.View(), rpc.JoinRequest{NodeID: tt.id, Name: "n", Region: "eu"}, key, func(string) bool { return tt.running })
-		if refused == nil || refused.Code != tt.code || strings.Contains(refused.Message, "tallygate remove") != tt.removes {
-			t.Errorf("%s: got %v, want code %s", name, refused, tt.code)
-		}
 	}
 }

@@ -17,9 +17,7 @@ import (
 func (n *node) tryJoin(t *testing.T, change func(*rpc.JoinRequest)) error {
 	t.Helper()
 	csr, err := n.ring.CSR()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	in := rpc.JoinRequest{
 		ClusterID: n.ring.Key().ClusterID, KeyGeneration: 1, NodeID: catalog.NewID(), Name: "asking", Region: "eu",
 		CSR: csr, Version: "test", Formats: rpc.Formats{Min: 1, Max: catalog.Format}, Clock: time.Now(), Voter: "auto",
@@ -30,6 +28,7 @@ func (n *node) tryJoin(t *testing.T, change func(*rpc.JoinRequest)) error {
 }
 
 func TestIncompatibleNodesAreRefused(t *testing.T) {
+	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	for name, c := range map[string]struct {
 		change func(*rpc.JoinRequest)
@@ -68,8 +67,8 @@ func TestIncompatibleNodesAreRefused(t *testing.T) {
 // The first command of a newer format raises the format of the catalog, but only if all members can
 // read it.
 func TestNewerFormatWaitsForAllMembers(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	if format := nodes[0].View().Format(); format != 1 {
 		t.Fatalf("a new cluster has format %d, want 1, which the previous release can read", format)
 	}
@@ -109,8 +108,8 @@ func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 
 // A change of routes never waits for an upgrade. After one, it raises the format for its audit entry.
 func TestAuditFormatWaitsForAllMembers(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	changes := 0
 	change := func(n *node) (stored string) {
 		changes++

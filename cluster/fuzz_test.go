@@ -42,9 +42,7 @@ func FuzzHandlers(f *testing.F) {
 		Dir: f.TempDir(), NodeID: catalog.NewID(), Name: "fuzzed", Region: "eu", Version: "test",
 		GossipListen: "127.0.0.1:0", ClusterListen: "127.0.0.1:0", Logger: slog.New(panicCounter{slog.DiscardHandler, count}),
 	})
-	if err != nil {
-		f.Fatal(err)
-	}
+	noError(f, err)
 	tree := suture.NewSimple("fuzz")
 	for _, s := range c.Services() {
 		tree.Add(s)
@@ -64,9 +62,7 @@ func FuzzHandlers(f *testing.F) {
 		replication.DeltasPath,
 	}
 	command, err := catalog.EncodeCommand(organization("fuzzed"))
-	if err != nil {
-		f.Fatal(err)
-	}
+	noError(f, err)
 	for i, seed := range []any{
 		proposals{Commands: [][]byte{command}},
 		admission{Request: rpc.JoinRequest{NodeID: "n", CSR: []byte{1}, Clock: time.Unix(1, 0)}},
@@ -78,9 +74,7 @@ func FuzzHandlers(f *testing.F) {
 		map[string]any{"from": uint64(1) << 63, "after": -1, "limit": 1 << 40},
 	} {
 		body, err := cbor.Marshal(seed)
-		if err != nil {
-			f.Fatal(err)
-		}
+		noError(f, err)
 		f.Add(uint8(i), body)
 	}
 	f.Fuzz(func(t *testing.T, path uint8, body []byte) {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,6 +30,7 @@ func awaitRefusal(t *testing.T, opts Options) string {
 }
 
 func TestJoinRefusalsContainARemedy(t *testing.T) {
+	t.Parallel()
 	seed := start(t, testOptions(t, "n1"))
 	other := start(t, testOptions(t, "m1"))
 	tests := map[string]struct {
@@ -67,9 +69,7 @@ func TestJoinRefusalsContainARemedy(t *testing.T) {
 		opts := joinOptions(t, seed, "x", "eu")
 		opts.Dir, opts.NodeID = other.opts.Dir, other.opts.NodeID
 		for _, gone := range []string{"keys", keyFileName} { // like a directory from before clusters were supported
-			if err := os.RemoveAll(filepath.Join(opts.Dir, gone)); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.RemoveAll(filepath.Join(opts.Dir, gone)))
 		}
 		if reason := awaitRefusal(t, opts); !strings.Contains(reason, "a catalog") && !strings.Contains(reason, "of a separate cluster") {
 			t.Error(reason)
@@ -89,12 +89,8 @@ func TestJoinRefusalsContainARemedy(t *testing.T) {
 	t.Run("key without --join", func(t *testing.T) {
 		opts := testOptions(t, "z")
 		key, err := keys.ReadKey(filepath.Join(seed.opts.Dir, keyFileName))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := key.Write(filepath.Join(opts.Dir, keyFileName)); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
+		noError(t, key.Write(filepath.Join(opts.Dir, keyFileName)))
 		if reason := awaitRefusal(t, opts); !strings.Contains(reason, "--join") {
 			t.Error(reason)
 		}
@@ -102,8 +98,8 @@ func TestJoinRefusalsContainARemedy(t *testing.T) {
 }
 
 func TestRemovedNodeCannotReturn(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leader := awaitLeader(t, nodes)
 	followers := others(nodes, leader)
 	kept, gone := followers[0], followers[1]
@@ -123,6 +119,9 @@ func TestRemovedNodeCannotReturn(t *testing.T) {
 	again := gone.restart(func(o *Options) { o.Join = []string{kept.ClusterAddress()} })
 	if err := awaitFailure(t, again); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "a different, empty --data-dir") {
 		t.Errorf("after a restart, the removed node stopped with: %v", err)
+	}
+	if ids := kept.Removed(); !slices.Equal(ids, []string{gone.ID()}) {
+		t.Errorf("removed nodes: %q", ids)
 	}
 	if again.View().Organization("later") != nil {
 		t.Error("the removed node received a change")
@@ -152,6 +151,7 @@ func awaitAdmission(t *testing.T, n *node) {
 }
 
 func TestStrangerAtASeedKeepsNoMemberOut(t *testing.T) {
+	t.Parallel()
 	tests := map[string]func(t *testing.T, gone *node, rest []*node) *node{
 		"it lost its disk and created a cluster": func(t *testing.T, gone *node, _ []*node) *node {
 			opts := withoutData(t, gone)
@@ -159,14 +159,13 @@ func TestStrangerAtASeedKeepsNoMemberOut(t *testing.T) {
 			return start(t, opts)
 		},
 		"it missed a rotation": func(t *testing.T, gone *node, rest []*node) *node {
-			if err := rest[0].RotateKey(testContext(t), true); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, rest[0].RotateKey(testContext(t), true))
 			return gone.restart(func(o *Options) { o.KeyFile = "" })
 		},
 	}
 	for name, stranger := range tests {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			nodes := newReplaceable(t, time.Hour)
 			nodes[0].stop()
 			at := stranger(t, nodes[0], nodes[1:])
@@ -182,11 +181,12 @@ func TestStrangerAtASeedKeepsNoMemberOut(t *testing.T) {
 
 // In a cluster of two, the other node is the only seed.
 func TestOnlyVoterContinuesBesideAStranger(t *testing.T) {
+	t.Parallel()
 	voter, other := newPair(t)
 	other.stop()
-	if err := voter.RotateKey(testContext(t), true); err != nil {
-		t.Fatal(err)
-	}
+	eventually(t, "the other node to be reported as missing", holds(voter.missesMembers))
+	wantError(t, voter.RotateKey(testContext(t), false), "would keep the old key: "+other.opts.Name)
+	noError(t, voter.RotateKey(testContext(t), true))
 	outdated := other.restart(func(o *Options) { o.KeyFile = "" })
 	var refused *Refusal
 	if err := awaitFailure(t, outdated); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "copy") {
@@ -211,8 +211,8 @@ func TestOnlyVoterContinuesBesideAStranger(t *testing.T) {
 }
 
 func TestCopyOfARunningNodeIsRefused(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leader := awaitLeader(t, nodes)
 	follower := others(nodes, leader)[0]
 	copyOf := func(n *node) Options {
@@ -241,8 +241,8 @@ func TestCopyOfARunningNodeIsRefused(t *testing.T) {
 }
 
 func TestNodeThatLeftCanRejoin(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leaver := awaitLeader(t, nodes)
 	if _, err := leaver.Leave(testContext(t), false); err != nil {
 		t.Fatal(err)
@@ -254,8 +254,8 @@ func TestNodeThatLeftCanRejoin(t *testing.T) {
 	rest := others(nodes, leaver)
 	awaitStable(t, rest, 1)
 	rest[0].write("meanwhile")
-	if n := rest[1].View().NodeByID(leaver.opts.NodeID); n.State != catalog.NodeLeft || n.Voter {
-		t.Errorf("the catalog has state %s and voter %t, want left and false", n.State, n.Voter)
+	if n := rest[1].View().NodeByID(leaver.opts.NodeID); n.State != catalog.NodeLeft || n.Voter || n.Unseated == 0 {
+		t.Errorf("the catalog has %+v, want a node that left, whose certificate has no vote any more", n)
 	}
 	awaitState := func(want State) {
 		t.Helper()
@@ -291,6 +291,7 @@ func newPair(t *testing.T) (voter, other *node) {
 // While the other node replaces the voter, there are briefly two voters. The duty that manages
 // voters must not remove one of them.
 func TestOnlyVoterOfTwoNodesLeaves(t *testing.T) {
+	t.Parallel()
 	leaver, other := newPair(t)
 	for i := range 100 { // the other node must catch up first
 		leaver.write(fmt.Sprintf("acme-%d", i))
@@ -305,6 +306,7 @@ func TestOnlyVoterOfTwoNodesLeaves(t *testing.T) {
 
 // The node that requests the removal becomes a voter first, which closes its connections.
 func TestOnlyVoterOfTwoNodesIsRemoved(t *testing.T) {
+	t.Parallel()
 	gone, other := newPair(t)
 	if _, _, err := other.Remove(testContext(t), gone.opts.NodeID, false); err != nil {
 		t.Fatal(err)
@@ -316,8 +318,8 @@ func TestOnlyVoterOfTwoNodesIsRemoved(t *testing.T) {
 
 // The first response may be lost because the cluster closes the connections of the node that left.
 func TestLeaveCanBeRepeated(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leaver, other := nodes[0], nodes[1]
 	if leaver == awaitLeader(t, nodes) {
 		leaver, other = other, leaver
@@ -334,14 +336,6 @@ func TestLeaveCanBeRepeated(t *testing.T) {
 	awaitStable(t, []*node{other, nodes[2], next}, 3)
 	if list := next.Members(testContext(t)); len(list) != 3 {
 		t.Errorf("got %d members, want 3: %+v", len(list), list)
-	}
-}
-
-func TestOnlyNodeCannotLeave(t *testing.T) {
-	n := start(t, testOptions(t, "n1"))
-	var refused *Refusal
-	if _, err := n.Leave(testContext(t), false); !errors.As(err, &refused) {
-		t.Errorf("leave: %v", err)
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 )
 
 func TestErrorsWithoutALeaderNameMissingVoters(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	last := nodes[2]
 	nodes[0].stop()
 	nodes[1].stop()
@@ -46,16 +46,14 @@ func TestErrorsWithoutALeaderNameMissingVoters(t *testing.T) {
 
 // The timeout for a cluster without a quorum must not interrupt an election.
 func TestChangesWithoutADeadlineSurviveAnElection(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leader := awaitLeader(t, nodes)
 	followers := others(nodes, leader)
 	for _, n := range followers {
 		n.Cluster.opts.patience = time.Nanosecond
 	}
-	if err := leader.raft.leave(false); err != nil { // stops without a transfer of leadership
-		t.Fatal(err)
-	}
+	noError(t, leader.raft.leave(false)) // stops without a transfer of leadership
 	for i, n := range followers {
 		if _, err := n.Propose(t.Context(), organization(fmt.Sprintf("org-%d", i))); err != nil {
 			t.Errorf("%s: %v", n.opts.Name, err)
@@ -64,6 +62,7 @@ func TestChangesWithoutADeadlineSurviveAnElection(t *testing.T) {
 }
 
 func TestNodeWithTheLastCopyOfEventsMustBeForcedToLeave(t *testing.T) {
+	t.Parallel()
 	var nodes []*node
 	for i, name := range []string{"n1", "n2"} {
 		opts := testOptions(t, name)
@@ -89,6 +88,7 @@ func TestNodeWithTheLastCopyOfEventsMustBeForcedToLeave(t *testing.T) {
 }
 
 func TestReadyExplainsWhyANodeCannotJoin(t *testing.T) {
+	t.Parallel()
 	page := httptest.NewServer(http.NotFoundHandler())
 	defer page.Close()
 	opts := joinOptions(t, start(t, testOptions(t, "n1")), "n2", "eu")
@@ -96,7 +96,7 @@ func TestReadyExplainsWhyANodeCannotJoin(t *testing.T) {
 	n := start(t, opts)
 	eventually(t, "the reason", func() error {
 		if err := n.Ready(); !errors.Is(err, ErrNotJoined) || !strings.Contains(err.Error(), "not the gossip or cluster port") {
-			return err
+			return fmt.Errorf("ready: %w", err)
 		}
 		return nil
 	})
@@ -108,6 +108,7 @@ func TestReadyExplainsWhyANodeCannotJoin(t *testing.T) {
 
 // A duty hangs while the node loses its vote, and gets it again.
 func TestStuckDutyIsReported(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	var hung, other atomic.Int64
 	opts := testOptions(t, "n1")
@@ -131,14 +132,10 @@ func TestStuckDutyIsReported(t *testing.T) {
 	if err := n.stuckDuties(later); err != nil {
 		t.Errorf("while the node leads: %v", err)
 	}
-	if err := n.raft.leave(false); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, n.raft.leave(false))
 	if err := n.stuckDuties(later); err == nil || !strings.Contains(err.Error(), "(hanging)") {
 		t.Errorf("got %v", err)
 	}
-	if err := n.raft.open(false); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, n.raft.open(false))
 	started(2)
 }

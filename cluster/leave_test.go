@@ -12,14 +12,12 @@ import (
 // Gossip needs seconds to notice a crash. Until then, another voter must not leave: the last one alone
 // couldn't elect a leader, not even after the crashed one was removed.
 func TestNoVoterLeavesWhileTheOthersHaveNoMajority(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leader := awaitLeader(t, nodes)
 	rest := others(nodes, leader)
 	crashed, leaving := rest[0], rest[1]
-	if err := crashed.mux.Close(); err != nil { // gossip still responds
-		t.Fatal(err)
-	}
+	noError(t, crashed.mux.Close()) // gossip still responds
 	var refused *Refusal
 	if _, err := leaving.Leave(testContext(t), true); !errors.As(err, &refused) || !strings.Contains(err.Error(), crashed.opts.Name+" doesn't respond") {
 		t.Errorf("%s left while %s doesn't respond: %v", leaving.opts.Name, crashed.opts.Name, err)
@@ -39,6 +37,7 @@ func TestNoVoterLeavesWhileTheOthersHaveNoMajority(t *testing.T) {
 
 // Of two nodes with each other's last copy of events, only one may leave.
 func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
+	t.Parallel()
 	var leader *node
 	opts := testOptions(t, "n1")
 	opts.WouldLose = func(context.Context, *catalog.Node) (lost, remedy string) {
@@ -58,6 +57,7 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 
 // Others refuse the certificate of a node that has left, but also one that has expired.
 func TestNodeWithAnExpiredCertificateDoesNotBelieveThatItHasLeft(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, "eu", "us", "ap")
 	opts := joinOptions(t, nodes[0], "edge", "eu")
 	opts.NeverVote = true

@@ -18,6 +18,7 @@ import (
 )
 
 func TestConcurrentWritesInThreeRegions(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, "eu", "us", "ap", "eu", "us")
 	awaitStable(t, nodes, 5)
 	var writing sync.WaitGroup
@@ -36,20 +37,14 @@ func TestConcurrentWritesInThreeRegions(t *testing.T) {
 }
 
 func TestRefreshGetsChangesOfOtherNodes(t *testing.T) {
+	t.Parallel()
 	seed := start(t, testOptions(t, "n1"))
-	opts := joinOptions(t, seed, "n2", "us")
-	opts.NeverVote = true
-	replica := start(t, opts)
-	if err := replica.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	replica := joinWithoutVote(t, seed, "n2")
 	awaitStable(t, []*node{seed, replica}, 1)
 	for i := range 5 {
 		name := fmt.Sprint("fresh-", i)
 		seed.write(name)
-		if err := replica.Refresh(testContext(t)); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, replica.Refresh(testContext(t)))
 		if replica.View().Organization(name) == nil {
 			t.Errorf("%s is missing after a refresh", name)
 		}
@@ -57,13 +52,9 @@ func TestRefreshGetsChangesOfOtherNodes(t *testing.T) {
 }
 
 func TestReplicaServesItsCatalogWithoutPeers(t *testing.T) {
+	t.Parallel()
 	seed := start(t, testOptions(t, "n1"))
-	opts := joinOptions(t, seed, "n2", "us")
-	opts.NeverVote = true
-	n := start(t, opts)
-	if err := n.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	n := joinWithoutVote(t, seed, "n2")
 	awaitStable(t, []*node{seed, n}, 1)
 	seed.write("acme")
 	awaitStable(t, []*node{seed, n}, 1)
@@ -84,8 +75,8 @@ func TestReplicaServesItsCatalogWithoutPeers(t *testing.T) {
 }
 
 func TestVoterServesItsCatalogWithoutAQuorum(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	nodes[0].write("acme")
 	awaitStable(t, nodes, 3)
 	for _, n := range nodes {
@@ -101,8 +92,8 @@ func TestVoterServesItsCatalogWithoutAQuorum(t *testing.T) {
 }
 
 func TestKeyRotationDuringWrites(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	stop := make(chan struct{})
 	var writing sync.WaitGroup
 	for i, n := range nodes {
@@ -140,9 +131,7 @@ func TestKeyRotationDuringWrites(t *testing.T) {
 	}
 	// One node joins with the new key file, and another one restarts with its own copy.
 	joined := start(t, joinOptions(t, nodes[0], "n4", "eu"))
-	if err := joined.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, joined.Joined(testContext(t)))
 	nodes[2].stop()
 	nodes[2] = nodes[2].restart(nil)
 	awaitStable(t, append(nodes, joined), 3)
@@ -150,6 +139,7 @@ func TestKeyRotationDuringWrites(t *testing.T) {
 
 // It would otherwise lead an empty cluster, or one without its salts.
 func TestNodeDoesNotStartAfterAFailedRestore(t *testing.T) {
+	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	var file bytes.Buffer
 	if _, err := n.Backup(t.Context(), &file, BackupOptions{Passphrase: "correct horse battery", Attachments: map[string][]byte{"salt": []byte("1")}}); err != nil {
@@ -171,12 +161,11 @@ func TestNodeDoesNotStartAfterAFailedRestore(t *testing.T) {
 }
 
 func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
+	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	n.write("acme")
 	sealed, err := n.Sealer().Seal(n.View(), "acme/token", []byte("hunter2"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	secret := catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
 		catalog.Op{Secret: &catalog.Secret{ID: catalog.NewID(), Name: "acme/token", Sealed: sealed}})
 	if result, err := n.Propose(testContext(t), secret); err != nil || result.Err() != nil {
@@ -192,20 +181,14 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	restore := RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: bytes.NewReader(file.Bytes()), Passphrase: phrase}
 	// An earlier restore was interrupted after it had created the keys.
 	interrupted := &Cluster{opts: Options{Dir: opts.Dir, NodeID: opts.NodeID}, log: slog.New(slog.DiscardHandler)}
-	if err := interrupted.newKeys(); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(opts.Dir, restoringFileName), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, interrupted.newKeys())
+	noError(t, os.WriteFile(filepath.Join(opts.Dir, restoringFileName), nil, 0o600))
 	var refused *Refusal
 	if _, err := Open(opts); !errors.As(err, &refused) {
 		t.Fatalf("Open after an interrupted restore: %v", err)
 	}
 	result, err := Restore(restore)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if len(result.Lost) > 0 || result.ClusterID != n.ring.Key().ClusterID {
 		t.Errorf("secrets not restored: %q; backup of cluster %s", result.Lost, result.ClusterID)
 	}
@@ -226,9 +209,7 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	}
 	m.write("later")
 	other := start(t, joinOptions(t, m, "m2", "eu"))
-	if err := other.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, other.Joined(testContext(t)))
 	if other.View().Organization("later") == nil {
 		t.Error("a node that joined the restored cluster lacks its changes")
 	}
@@ -237,19 +218,16 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 // The settings of a node that joined name a copy of the old cluster's key, and members of the old
 // cluster.
 func TestNodeThatJoinedStartsWithTheSameSettingsAfterARestore(t *testing.T) {
+	t.Parallel()
 	for name, lost := range map[string]bool{"in its data directory": false, "after the loss of its data directory": true} {
 		t.Run(name, func(t *testing.T) {
 			first := start(t, testOptions(t, "eu"))
 			first.write("acme")
 			opts := joinOptions(t, first, "us", "us")
 			opts.KeyFile = filepath.Join(t.TempDir(), "copy.key")
-			if err := first.ring.Key().Write(opts.KeyFile); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, first.ring.Key().Write(opts.KeyFile))
 			joined := start(t, opts)
-			if err := joined.Joined(testContext(t)); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, joined.Joined(testContext(t)))
 			stopAll(first)
 			if lost {
 				opts = withoutData(t, joined)
@@ -275,6 +253,7 @@ func TestNodeThatJoinedStartsWithTheSameSettingsAfterARestore(t *testing.T) {
 
 // The machine crashed while the former catalog and keys were moved.
 func TestInterruptedRestoreKeepsWhatItReplaces(t *testing.T) {
+	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	n.write("acme")
 	var file bytes.Buffer
@@ -283,9 +262,7 @@ func TestInterruptedRestoreKeepsWhatItReplaces(t *testing.T) {
 	}
 	n.stop()
 	const aside = replacedPrefix + "20260102T030405Z"
-	if err := moveAside(n.opts.Dir, aside, []string{"raft"}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, moveAside(n.opts.Dir, aside, []string{"raft"}))
 	var refused *Refusal
 	if _, err := Open(n.opts); !errors.As(err, &refused) {
 		t.Errorf("started in the middle of a restore: %v", err)
@@ -302,33 +279,28 @@ func TestInterruptedRestoreKeepsWhatItReplaces(t *testing.T) {
 }
 
 func TestDataFromBeforeClustersIsUpgraded(t *testing.T) {
+	t.Parallel()
 	opts := testOptions(t, "n1")
 	group, err := consensus.Open(consensus.Options{Dir: opts.Dir, NodeID: opts.NodeID, Store: catalog.NewStore()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if _, err := group.Propose(testContext(t), organization("acme")); err != nil {
 		t.Fatal(err)
 	}
-	if err := group.Close(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, group.Close())
 	n := start(t, opts)
 	if n.View().Organization("acme") == nil || n.View().Cluster() == nil || !n.View().NodeByName("n1").Voter {
 		t.Error("the catalog lacks the organization, the cluster or the voter")
 	}
 	other := start(t, joinOptions(t, n, "n2", "eu"))
-	if err := other.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, other.Joined(testContext(t)))
 	if other.View().Organization("acme") == nil {
 		t.Error("a node that joined lacks the catalog")
 	}
 }
 
 func TestRecoverNeedsAllLostVoters(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	nodes[0].write("acme")
 	awaitStable(t, nodes, 3)
 	one := nodes[0]
@@ -350,9 +322,7 @@ func TestRecoverNeedsAllLostVoters(t *testing.T) {
 		t.Fatalf("running voter at a new address: %v", err)
 	}
 	moved.stop()
-	if err := Recover(o); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, Recover(o))
 	back := one.restart(nil)
 	back.write("later")
 	if back.View().Organization("acme") == nil {
@@ -367,14 +337,9 @@ func TestRecoverNeedsAllLostVoters(t *testing.T) {
 // The recovered voter may have fewer changes than nodes without a vote. They must drop the
 // changes that only the lost voters had committed.
 func TestNodesFollowARecoveredVoterThatIsBehind(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
-	opts := joinOptions(t, nodes[0], "n4", "eu")
-	opts.NeverVote = true
-	replica := start(t, opts)
-	if err := replica.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	nodes := threeVoters(t)
+	replica := joinWithoutVote(t, nodes[0], "n4")
 	awaitStable(t, append(nodes, replica), 3)
 	one := nodes[2]
 	one.stop()
@@ -383,9 +348,7 @@ func TestNodesFollowARecoveredVoterThatIsBehind(t *testing.T) {
 	}
 	nodes[0].stop()
 	nodes[1].stop()
-	if err := Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.opts.NodeID, Lost: []string{"n1", "n2"}}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.opts.NodeID, Lost: []string{"n1", "n2"}}))
 	back := one.restart(nil)
 	back.write("later")
 	eventually(t, "the nonvoter to follow", func() error {

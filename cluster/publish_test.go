@@ -24,9 +24,7 @@ func TestDivergenceIsReportedUntilARestart(t *testing.T) {
 		return store.View()
 	}
 	replica, err := replication.Open(replication.Options{ClusterID: catalog.NewID()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	c := &Cluster{replica: replica}
 	own := &voterState{c: c}
 	for _, step := range []struct {
@@ -47,18 +45,11 @@ func TestDivergenceIsReportedUntilARestart(t *testing.T) {
 
 // When a voter returns, raft may need 10 s to send it the first entry.
 func TestVoterFollowsGossipWithoutRaft(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leader := awaitLeader(t, nodes)
 	voter := others(nodes, leader)[0]
-	if err := voter.raft.group().Close(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, voter.raft.group().Close())
 	leader.write("acme")
-	eventually(t, "the change to arrive", func() error {
-		if voter.View().Organization("acme") == nil {
-			return errors.New("not yet")
-		}
-		return nil
-	})
+	eventually(t, "the change to arrive", holds(func() bool { return voter.View().Organization("acme") != nil }))
 }

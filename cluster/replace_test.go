@@ -41,6 +41,7 @@ func withoutData(t *testing.T, n *node) Options {
 }
 
 func TestNodeThatLostItsDataReturns(t *testing.T) {
+	t.Parallel()
 	tests := map[string]struct {
 		lost    int
 		crashed bool
@@ -55,13 +56,12 @@ func TestNodeThatLostItsDataReturns(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			nodes := newReplaceable(t, 100*time.Millisecond)
 			nodes[0].write("acme")
 			lost := nodes[tt.lost]
 			if tt.crashed {
-				if err := lost.gossip.Close(); err != nil { // stops without leaving
-					t.Fatal(err)
-				}
+				noError(t, lost.gossip.Close()) // stops without leaving
 			}
 			lost.stop()
 			opts := withoutData(t, lost)
@@ -69,9 +69,7 @@ func TestNodeThatLostItsDataReturns(t *testing.T) {
 				tt.change(t, &opts)
 			}
 			back := start(t, opts)
-			if err := back.Joined(testContext(t)); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, back.Joined(testContext(t)))
 			nodes[tt.lost] = back
 			awaitStable(t, nodes, 3)
 			if back.View().Organization("acme") == nil {
@@ -89,6 +87,7 @@ func TestNodeThatLostItsDataReturns(t *testing.T) {
 
 // Otherwise, a second machine with the same name could replace a node during its upgrade.
 func TestNewNodeWaitsForItsPredecessor(t *testing.T) {
+	t.Parallel()
 	nodes := newReplaceable(t, time.Hour)
 	away := nodes[2]
 	away.stop()
@@ -96,7 +95,7 @@ func TestNewNodeWaitsForItsPredecessor(t *testing.T) {
 	opts.GossipListen, opts.ClusterListen = freeAddress(t), freeAddress(t)
 	next := start(t, opts)
 	eventually(t, "the new node to report why it waits", func() error {
-		if err := next.Ready(); !strings.Contains(err.Error(), "keeps trying") {
+		if err := next.Ready(); !strings.Contains(err.Error(), "away for 2h0m0s, and keeps trying") {
 			return err
 		}
 		return nil
@@ -110,6 +109,7 @@ func TestNewNodeWaitsForItsPredecessor(t *testing.T) {
 }
 
 func TestReplacedNodeReturns(t *testing.T) {
+	t.Parallel()
 	nodes := newReplaceable(t, 100*time.Millisecond)
 	old := nodes[1]
 	old.stop()
@@ -164,6 +164,7 @@ func TestReplacedNodeReturns(t *testing.T) {
 
 // The connection may break before the operator sees the result.
 func TestRepeatedRemovalSparesThePredecessor(t *testing.T) {
+	t.Parallel()
 	nodes := newReplaceable(t, 100*time.Millisecond)
 	old := nodes[1]
 	old.stop()
@@ -183,6 +184,7 @@ func TestRepeatedRemovalSparesThePredecessor(t *testing.T) {
 
 // The removal of a predecessor can take 20 seconds, and other nodes must be able to join meanwhile.
 func TestReplacementDoesNotDelayOtherNodes(t *testing.T) {
+	t.Parallel()
 	var leader *node
 	asked := false
 	opts := testOptions(t, "n1")
@@ -222,15 +224,12 @@ func TestLostNameMeansTheVoter(t *testing.T) {
 
 // The first node has no --join, so it can only return with the current key.
 func TestNodeThatLostItsDataReturnsAfterARotation(t *testing.T) {
+	t.Parallel()
 	nodes := newReplaceable(t, 100*time.Millisecond)
 	file := nodes[0].opts.KeyFile
 	former, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := nodes[2].RotateKey(testContext(t), false); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, nodes[2].RotateKey(testContext(t), false))
 	eventually(t, "the new key in the operator's file", func() error {
 		key, err := keys.ReadKey(file)
 		if err == nil && (len(key.Generations) > 1 || key.Newest() != 2) {
@@ -243,9 +242,7 @@ func TestNodeThatLostItsDataReturnsAfterARotation(t *testing.T) {
 
 	// If the file could not be written, the node says which one it needs.
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
-	if err := os.WriteFile(opts.KeyFile, former, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(opts.KeyFile, former, 0o600))
 	outdated := start(t, opts)
 	eventually(t, "the node to ask for the current key", func() error {
 		if err := outdated.Ready(); !strings.Contains(err.Error(), "a copy of the current cluster.key") || strings.Contains(err.Error(), "delete") {
@@ -261,20 +258,15 @@ func TestNodeThatLostItsDataReturnsAfterARotation(t *testing.T) {
 }
 
 func TestOutdatedKeyFileIsReplacedAtTheStart(t *testing.T) {
+	t.Parallel()
 	opts := testOptions(t, "n1")
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
 	n := start(t, opts)
 	former, err := os.ReadFile(opts.KeyFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.RotateKey(testContext(t), false); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, n.RotateKey(testContext(t), false))
 	n.stop()
-	if err := os.WriteFile(opts.KeyFile, former, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(opts.KeyFile, former, 0o600))
 	n.restart(nil)
 	if key, err := keys.ReadKey(opts.KeyFile); err != nil || key.Newest() != 2 {
 		t.Errorf("the file has %v, %v", key, err)
@@ -282,6 +274,7 @@ func TestOutdatedKeyFileIsReplacedAtTheStart(t *testing.T) {
 }
 
 func TestNodesWithoutACatalogCreateNoCluster(t *testing.T) {
+	t.Parallel()
 	first := start(t, testOptions(t, "n1"))
 	first.stop()
 	opts := withoutData(t, first)

@@ -23,18 +23,12 @@ func expireCertificates(t *testing.T, voter *node, ago time.Duration, nodes ...*
 	t.Helper()
 	for _, n := range nodes {
 		csr, err := n.ring.CSR()
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		id := n.ring.Identity()
 		der, err := voter.ring.Authority().Sign(csr, id, id.Voter, time.Now().Add(-ago))
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		path := filepath.Join(n.opts.Dir, "keys", "node.crt")
-		if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
 	}
 }
 
@@ -47,6 +41,7 @@ func stopAll(nodes ...*node) {
 const fortyDays = 40 * 24 * time.Hour
 
 func TestClusterRestartsAfterFortyDays(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, "eu", "us", "ap")
 	opts := joinOptions(t, nodes[0], "edge", "eu")
 	opts.NeverVote = true
@@ -68,8 +63,8 @@ func TestClusterRestartsAfterFortyDays(t *testing.T) {
 
 // A removed voter still has the authority's key, so it can sign a certificate for itself.
 func TestRemovedVoterCannotReturnWithItsOwnCertificate(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	gone, rest := nodes[2], nodes[:2]
 	gone.stop()
 	if _, _, err := rest[0].Remove(testContext(t), gone.opts.Name, false); err != nil {
@@ -97,20 +92,13 @@ func TestRemovedVoterCannotReturnWithItsOwnCertificate(t *testing.T) {
 }
 
 func TestVoterThatMissedARotationReturnsWithTheNewKey(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	away := nodes[2]
 	away.stop()
 	expireCertificates(t, away, fortyDays, away)
-	eventually(t, "the voter to be reported as missing", func() error {
-		if len(nodes[0].unresponsive(func(*catalog.Node) bool { return true })) == 0 {
-			return errors.New("not yet")
-		}
-		return nil
-	})
-	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
-		t.Fatal(err)
-	}
+	eventually(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
+	noError(t, nodes[0].RotateKey(testContext(t), true))
 	stopAll(nodes[:2]...)
 	expireCertificates(t, nodes[0], fortyDays, nodes[:2]...)
 	nodes[0], nodes[1] = nodes[0].restart(nil), nodes[1].restart(nil)
@@ -135,6 +123,7 @@ func TestVoterThatMissedARotationReturnsWithTheNewKey(t *testing.T) {
 
 // The settings still name another node, as operations.md advises, and that one still runs.
 func TestRestoredNodeStartsWithJoin(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, "eu", "us")
 	awaitStable(t, nodes, 1)
 	old := nodes[0]
@@ -156,9 +145,7 @@ func TestRestoredNodeStartsWithJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	restored := old.restart(func(o *Options) { o.Join = []string{nodes[1].GossipAddress()} })
-	if err := restored.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, restored.Joined(testContext(t)))
 	if err := restored.requestAdmission(testContext(t)); err != nil {
 		t.Errorf("the old cluster's node keeps the new one from running: %v", err)
 	}
@@ -172,27 +159,22 @@ func TestRestoredNodeStartsWithJoin(t *testing.T) {
 
 // A node that returns may ask twice, and become a voter before the second answer arrives.
 func TestLateJoinAnswerDoesNotTakeTheVote(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	csr, err := nodes[1].ring.CSR()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	before := *nodes[0].View().NodeByID(nodes[1].opts.NodeID)
 	before.Voter = false
 	cert, err := nodes[0].certify(&before, csr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := nodes[1].applyJoinAnswer(rpc.JoinAnswer{Certificate: cert, Authorities: nodes[0].ring.Authorities()}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, nodes[1].applyJoinAnswer(rpc.JoinAnswer{Certificate: cert, Authorities: nodes[0].ring.Authorities()}))
 	if !nodes[1].ring.Identity().Voter {
 		t.Error("the voter has a certificate without a vote")
 	}
 }
 
 func TestNodesFindEachOtherAtNewAddresses(t *testing.T) {
+	t.Parallel()
 	tests := map[string]struct {
 		back []int                           // nodes that start again
 		move func(t *testing.T, o []Options) // changes the addresses and --join
@@ -229,8 +211,8 @@ func TestNodesFindEachOtherAtNewAddresses(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			nodes := newCluster(t, "eu", "us", "ap")
-			awaitStable(t, nodes, 3)
+			t.Parallel()
+			nodes := threeVoters(t)
 			stopAll(nodes...)
 			var options []Options
 			for _, i := range tt.back {
@@ -250,6 +232,7 @@ func TestNodesFindEachOtherAtNewAddresses(t *testing.T) {
 }
 
 func TestNodeThatJoinsItselfGetsARemedy(t *testing.T) {
+	t.Parallel()
 	seed := start(t, testOptions(t, "n1"))
 	for name, join := range map[string]func(*Options){
 		"gossip port":  func(o *Options) { o.Join = []string{o.GossipListen} },
@@ -274,11 +257,9 @@ func TestNodeThatJoinsItselfGetsARemedy(t *testing.T) {
 
 // The operator started it without --join, like the first time.
 func TestNodeThatLostItsDiskIsNotReady(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
-	if err := nodes[0].gossip.Close(); err != nil { // stops without leaving
-		t.Fatal(err)
-	}
+	t.Parallel()
+	nodes := threeVoters(t)
+	noError(t, nodes[0].gossip.Close()) // stops without leaving
 	nodes[0].stop()
 	opts := nodes[0].opts
 	opts.Dir, opts.NodeID = t.TempDir(), catalog.NewID()
@@ -292,6 +273,7 @@ func TestNodeThatLostItsDiskIsNotReady(t *testing.T) {
 }
 
 func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
+	t.Parallel()
 	first := start(t, testOptions(t, "n1"))
 	second := start(t, joinOptions(t, first, "n2", "eu"))
 	opts := joinOptions(t, first, "edge", "eu")
@@ -307,9 +289,7 @@ func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
 
 	// Without its services, it is like a node that was cut off: it doesn't ask for admission by itself.
 	cutOff, err := Open(opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer cutOff.Close(t.Context()) //nolint:errcheck // checked below
 	if _, err := cutOff.gossip.Join(testContext(t), []string{second.GossipAddress()}); err != nil {
 		t.Fatal(err)
@@ -321,9 +301,7 @@ func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
 		}
 		return nil
 	})
-	if err := cutOff.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, cutOff.Close(t.Context()))
 
 	edge = edge.restart(nil)
 	awaitStable(t, []*node{second, edge}, 1)
@@ -331,6 +309,7 @@ func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
 }
 
 func TestOutdatedCatalogDoesNotDeleteANewKey(t *testing.T) {
+	t.Parallel()
 	first := start(t, testOptions(t, "n1"))
 	opts := joinOptions(t, first, "edge", "eu")
 	opts.NeverVote = true
@@ -338,17 +317,11 @@ func TestOutdatedCatalogDoesNotDeleteANewKey(t *testing.T) {
 	awaitStable(t, []*node{first, edge}, 1)
 	edge.stop()
 	next, _, err := first.ring.Key().Rotate()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	c, err := Open(opts) // without its services, the catalog doesn't change
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer c.Close(t.Context()) //nolint:errcheck // the test is over
-	if err := c.setKey(next); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, c.setKey(next))
 	version := c.View().Version()
 	for _, step := range []struct {
 		name     string
@@ -372,15 +345,11 @@ func TestOutdatedCatalogDoesNotDeleteANewKey(t *testing.T) {
 }
 
 func TestVoterThatMissedARotationHelpsToElectALeader(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	nodes[2].stop()
-	eventually(t, "the voter to be reported as missing", holds(func() bool {
-		return len(nodes[0].unresponsive(func(*catalog.Node) bool { return true })) > 0
-	}))
-	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
-		t.Fatal(err)
-	}
+	eventually(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
+	noError(t, nodes[0].RotateKey(testContext(t), true))
 	nodes[1].stop()
 	eventually(t, "the leader to be lost", holds(func() bool { return nodes[0].Leader() == "" }))
 	returned := nodes[2].restart(func(o *Options) { o.KeyFile = filepath.Join(nodes[0].opts.Dir, keyFileName) })

@@ -11,15 +11,15 @@ import (
 	"testing"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/tallygate/tallygate/cluster/keys"
 )
 
 // failFirstStart starts a new node while one of its addresses is taken.
 func failFirstStart(t *testing.T, opts Options, taken string) {
 	t.Helper()
 	l, err := net.Listen("tcp", taken)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer l.Close()
 	if _, err := tryStart(t, opts); err == nil || !strings.Contains(err.Error(), taken) {
 		t.Fatalf("got %v, want an error about %s", err, taken)
@@ -27,6 +27,7 @@ func failFirstStart(t *testing.T, opts Options, taken string) {
 }
 
 func TestFailedFirstStartCanBeRepeated(t *testing.T) {
+	t.Parallel()
 	opts := testOptions(t, "n1")
 	failFirstStart(t, opts, opts.GossipListen)
 	failFirstStart(t, opts, opts.ClusterListen)
@@ -45,6 +46,7 @@ func TestFailedFirstStartCanBeRepeated(t *testing.T) {
 }
 
 func TestBackupIsRestoredAfterAFailedFirstStart(t *testing.T) {
+	t.Parallel()
 	old := start(t, testOptions(t, "old"))
 	old.write("acme")
 	var file bytes.Buffer
@@ -67,13 +69,12 @@ func TestBackupIsRestoredAfterAFailedFirstStart(t *testing.T) {
 }
 
 func TestFirstStartThatWasKilledWithinRaftsBootstrapCanBeRepeated(t *testing.T) {
+	t.Parallel()
 	opts := testOptions(t, "n1")
 	failFirstStart(t, opts, opts.GossipListen)
 	os.MkdirAll(filepath.Join(opts.Dir, "raft"), 0o700)
 	s, err := raftboltdb.NewBoltStore(filepath.Join(opts.Dir, "raft", "state.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if err := errors.Join(s.Set([]byte("TallygateNode"), []byte(opts.NodeID)), s.Set([]byte("TallygateOrigin"), []byte("bootstrap")),
 		s.SetUint64([]byte("CurrentTerm"), 1), s.Close()); err != nil {
 		t.Fatal(err)
@@ -83,6 +84,7 @@ func TestFirstStartThatWasKilledWithinRaftsBootstrapCanBeRepeated(t *testing.T) 
 
 // Kubernetes does this to a volume each time it mounts one.
 func TestNodeStartsAfterItsFilesBecameWritableForTheGroup(t *testing.T) {
+	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	stopAll(n)
 	if out, err := exec.Command("chmod", "-R", "ug+rw", n.opts.Dir).CombinedOutput(); err != nil {
@@ -94,12 +96,65 @@ func TestNodeStartsAfterItsFilesBecameWritableForTheGroup(t *testing.T) {
 }
 
 func TestNoNewKeyReplacesOneThatSecretsNeed(t *testing.T) {
+	t.Parallel()
 	opts := testOptions(t, "n1")
 	stopAll(start(t, opts))
-	if err := os.Remove(filepath.Join(opts.Dir, keyFileName)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.Remove(filepath.Join(opts.Dir, keyFileName)))
 	if _, err := tryStart(t, opts); err == nil || !strings.Contains(err.Error(), "secrets of the catalog") {
 		t.Errorf("got %v, want a refusal that names the secrets", err)
+	}
+}
+
+func TestKeyFileElsewhereAndKeysOfTheNode(t *testing.T) {
+	t.Parallel()
+	opts := testOptions(t, "n1")
+	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
+	stopAll(start(t, opts))
+
+	noError(t, os.WriteFile(opts.KeyFile, []byte("damaged"), 0o600))
+	stopAll(start(t, opts)) // with the copy in its data directory
+	empty := testOptions(t, "n2")
+	empty.KeyFile = opts.KeyFile
+	if _, err := tryStart(t, empty); !errors.Is(err, keys.ErrKeyFile) {
+		t.Errorf("without such a copy: %v", err)
+	}
+
+	noError(t, os.RemoveAll(filepath.Join(opts.Dir, "keys")))
+	if reason := awaitRefusal(t, opts); !strings.Contains(reason, "are missing or can't be read") {
+		t.Errorf("without the node's keys: %s", reason)
+	}
+}
+
+func TestFirstStartThatEndedBeforeTheCertificateCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	opts := testOptions(t, "n1")
+	interrupted := &Cluster{opts: opts}
+	noError(t, interrupted.newKeys())
+	if n := start(t, opts); !n.Alone() || n.View().Cluster().ClusterID != interrupted.ring.Key().ClusterID {
+		t.Errorf("the cluster is %+v", n.View().Cluster())
+	}
+}
+
+func TestFailedRestoreChangesNothing(t *testing.T) {
+	t.Parallel()
+	n := start(t, testOptions(t, "n1"))
+	var file bytes.Buffer
+	header, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+	if err != nil || header.Build != "test" {
+		t.Fatalf("got %+v, %v", header, err)
+	}
+	n.write("later")
+	n.stop()
+	for want, o := range map[string]RestoreOptions{
+		"add --replace":        {Backup: bytes.NewReader(file.Bytes())},
+		"backup":               {Replace: true, Backup: bytes.NewReader(file.Bytes()[:file.Len()-1])},
+		"read the cluster key": {Replace: true, Backup: bytes.NewReader(file.Bytes()), OldKeyFile: filepath.Join(t.TempDir(), "missing")},
+	} {
+		o.Dir, o.NodeID = n.opts.Dir, n.ID()
+		_, err := Restore(o)
+		wantError(t, err, want)
+	}
+	if n.restart(nil).View().Organization("later") == nil {
+		t.Error("the node lost a change")
 	}
 }

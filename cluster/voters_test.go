@@ -10,6 +10,7 @@ import (
 )
 
 func TestFutureVoterRenewsItsCertificateAsAVoter(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, "eu", "us")
 	awaitStable(t, nodes, 1)
 	leader, future := nodes[0], nodes[1]
@@ -25,23 +26,17 @@ func TestFutureVoterRenewsItsCertificateAsAVoter(t *testing.T) {
 }
 
 func TestPromotionIsRepeatedForANodeWithoutAVotersCertificate(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leader := awaitLeader(t, nodes)
 	other := nodes[(slices.Index(nodes, leader)+1)%3]
 	csr, err := other.ring.CSR()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	replica := *leader.View().NodeByID(other.opts.NodeID)
 	replica.Voter = false
 	cert, err := leader.certify(&replica, csr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := other.ring.SetCertificate(cert); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+	noError(t, other.ring.SetCertificate(cert))
 
 	eventually(t, "the node to report progress", func() error {
 		index, _, err := clusterAdapter{leader.Cluster}.Progress(testContext(t), other.opts.NodeID)
@@ -56,8 +51,8 @@ func TestPromotionIsRepeatedForANodeWithoutAVotersCertificate(t *testing.T) {
 }
 
 func TestLateDemotionKeepsTheLogOfAVoter(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	sender, voter := nodes[0], nodes[1]
 	late := voterRequest{CatalogVersion: voter.View().NodeByID(voter.opts.NodeID).Version - 1}
 	eventually(t, "the request to be rejected as outdated", func() error {

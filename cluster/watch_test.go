@@ -10,8 +10,8 @@ import (
 
 // A voter that was stopped while it was demoted returns with the certificate of a voter.
 func TestVoterCertificateFromBeforeADemotionIsRefused(t *testing.T) {
-	nodes := newCluster(t, "eu", "us", "ap")
-	awaitStable(t, nodes, 3)
+	t.Parallel()
+	nodes := threeVoters(t)
 	leader := awaitLeader(t, nodes)
 	c := leader.Cluster
 	var other *catalog.Node
@@ -25,10 +25,11 @@ func TestVoterCertificateFromBeforeADemotionIsRefused(t *testing.T) {
 		t.Errorf("current voter: %v", err)
 	}
 	_, term, _ := c.leader.now()
-	if err := (clusterAdapter{c}).SetVoter(t.Context(), term, other.ID, false); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, (clusterAdapter{c}).SetVoter(t.Context(), term, other.ID, false))
 	demoted := c.View().NodeByID(other.ID)
+	if demoted.Unseated < old.AsOf {
+		t.Errorf("certificates up to version %d lose their vote, want %d", demoted.Unseated, old.AsOf)
+	}
 	if !demoted.Voter { // otherwise, it is already a voter again
 		if err := c.checkVote(old); !errors.Is(err, errUnseated) {
 			t.Errorf("old certificate: %v", err)

@@ -352,7 +352,8 @@ func TestAuditQueries(t *testing.T) {
 	for i, op := range []Op{
 		org("acme"), org("beta"), put(pkg("acme", "x")),
 		putWith(pkg("acme", "x"), func(p *Package) { p.Owner = "beta" }), remove(KindPackage, "package-acme-x"),
-		{Secret: &Secret{ID: "list", Name: ReleaseLists + "x", Sealed: []byte{1}}}, {Secret: &Secret{ID: "key", Name: "key", Sealed: []byte{1}}},
+		{Secret: &Secret{ID: "list", Name: ReleaseLists + "x", Sealed: []byte{1}}},
+		{Secret: &Secret{ID: "key", Name: "key", Sealed: []byte{1}}},
 	} {
 		s.Apply(NewCommand(at(i+1), Actor{Kind: "local", Name: []string{"ann", "bob"}[i%2]}, op))
 	}

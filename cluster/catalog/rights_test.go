@@ -224,7 +224,8 @@ func TestMembersChangeNothingOfTheirOrganization(t *testing.T) {
 	for _, op := range []Op{
 		remove(KindPixel, "pixel-1"), remove(KindCollection, "col-1"), remove(KindSegment, "segment"), remove(KindShare, "share-package"),
 		remove(KindPermission, "permission"), remove(KindInvitation, "to-acme"), remove(KindInvitation, "to-rocket"),
-		put(pkg("acme", "new")), org("acme"), {Pixel: &Pixel{ID: "pixel-1", Owner: "robot", Name: "taken"}},
+		put(pkg("acme", "new")), org("acme"),
+		{Pixel: &Pixel{ID: "pixel-1", Owner: "robot", Name: "taken"}},
 	} {
 		ref, _ := op.Target()
 		if got := codes(applyAs(t, StoreAt(s.View()), asUser("robot"), op).Errors); !slices.Equal(got, []Code{CodeForbidden}) {

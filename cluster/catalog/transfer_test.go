@@ -137,7 +137,8 @@ func TestObjectsCanSwapTheirNames(t *testing.T) {
 		return []Op{
 			put(&Package{ID: "a", Owner: "acme", Name: a, Type: File, Routes: []Route{{ID: "r", IncomingPath: "/"}}}),
 			put(&Package{ID: "b", Owner: "acme", Name: b, Type: File, Routes: []Route{{ID: "r", IncomingPath: "/"}}}),
-			{Pixel: &Pixel{ID: "a", Owner: "acme", Name: a}}, {Pixel: &Pixel{ID: "b", Owner: "acme", Name: b}},
+			{Pixel: &Pixel{ID: "a", Owner: "acme", Name: a}},
+			{Pixel: &Pixel{ID: "b", Owner: "acme", Name: b}},
 		}
 	}
 	mustApply(t, w.store, named("x", "y")...)

@@ -151,8 +151,11 @@ func TestTryAndPreviewLeaveTheViewAlone(t *testing.T) {
 
 func TestMergedChangesLeadFromTheFirstStateToTheLast(t *testing.T) {
 	got := MergeChanges([]Change{
-		{Kind: KindUser, ID: "a", Before: 1, After: 2}, {Kind: KindUser, ID: "brief", After: 1}, {Kind: KindLogin, ID: "a", Before: 1},
-		{Kind: KindUser, ID: "a", Before: 2, After: 3}, {Kind: KindUser, ID: "brief", Before: 1},
+		{Kind: KindUser, ID: "a", Before: 1, After: 2},
+		{Kind: KindUser, ID: "brief", After: 1},
+		{Kind: KindLogin, ID: "a", Before: 1},
+		{Kind: KindUser, ID: "a", Before: 2, After: 3},
+		{Kind: KindUser, ID: "brief", Before: 1},
 	})
 	if want := []Change{{Kind: KindUser, ID: "a", Before: 1, After: 3}, {Kind: KindLogin, ID: "a", Before: 1}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

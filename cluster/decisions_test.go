@@ -1,0 +1,467 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/consensus/voters"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/membership"
+	"github.com/tallygate/tallygate/cluster/replication"
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+// newIdle returns the node "self" with a catalog of the given nodes. It runs gossip, but no raft and no
+// services, so only the test changes its catalog.
+func newIdle(t *testing.T, nodes ...*catalog.Node) *Cluster {
+	t.Helper()
+	opts := testOptions(t, "self")
+	opts.NodeID, opts.KeyFile = "self", filepath.Join(t.TempDir(), keyFileName)
+	key, _, err := keys.NewCluster()
+	noError(t, err)
+	noError(t, key.Write(opts.KeyFile))
+	c, err := Open(opts)
+	noError(t, err)
+	t.Cleanup(func() { noError(t, c.Close(context.Background())) })
+	for _, n := range nodes {
+		c.set(t, catalog.Op{Node: n})
+	}
+	return c
+}
+
+// set changes the catalog of an idle node.
+func (c *Cluster) set(t *testing.T, ops ...catalog.Op) {
+	t.Helper()
+	store := catalog.StoreAt(c.View())
+	result, changes := store.Apply(c.command(ops...))
+	noError(t, errors.Join(result.Err(), c.replica.Commit(store.View(), changes, nil)))
+}
+
+// meet lets a node hear of another one that only runs gossip.
+func (c *Cluster) meet(t *testing.T, meta membership.Meta) *membership.Membership {
+	t.Helper()
+	key := c.ring.Key()
+	other, err := membership.New(membership.Options{NodeID: meta.ID, Name: meta.ID, Bind: "127.0.0.1:0", Key: key, ClusterLabel: key.ClusterID, Meta: meta})
+	noError(t, err)
+	t.Cleanup(func() { other.Close() })
+	eventually(t, "gossip", func() error { return c.gossip.Contact(t.Context(), other.Address()) })
+	return other
+}
+
+var nodeKey, otherNodeKey = ed25519.PublicKey(make([]byte, 32)), ed25519.PublicKey(bytes.Repeat([]byte{1}, 32))
+
+// listed returns a node of a catalog.
+func listed(id, name string, state catalog.NodeState) *catalog.Node {
+	return &catalog.Node{ID: id, Name: name, Region: "eu", State: state, PublicKey: nodeKey}
+}
+
+func memberNamed(name string) *catalog.Node { return listed(name, name, catalog.NodeMember) }
+
+func voterNamed(name string) *catalog.Node {
+	n := memberNamed(name)
+	n.Voter = true
+	return n
+}
+
+func TestDecideAdmission(t *testing.T) {
+	t.Parallel()
+	demoted := memberNamed("demoted")
+	demoted.Unseated = 5
+	view := newIdle(t, voterNamed("voter"), demoted, memberNamed("stopped"), listed("left", "left", catalog.NodeLeft),
+		listed("removed", "stopped", catalog.NodeRemoved), listed("old", "voter", catalog.NodeLeft), listed("back", "voter-replaced-back", catalog.NodeMember)).View()
+	for name, tt := range map[string]struct {
+		id, name, region string
+		key              ed25519.PublicKey
+		unshared         bool
+		want             string // the code of the refusal, or the node to store
+	}{
+		"new node":                        {"new", "new", "us", nodeKey, false, "new us member voter=false unseated=0"},
+		"member":                          {"voter", "voter", "eu", nodeKey, false, "unchanged"},
+		"voter with another name":         {"voter", "other", "eu", nodeKey, false, "other eu member voter=true unseated=0"},
+		"former voter in another region":  {"demoted", "demoted", "us", nodeKey, false, "demoted us member voter=false unseated=5"},
+		"node that left":                  {"left", "left", "eu", nodeKey, false, "left eu member voter=false unseated=0"},
+		"name of a node that left":        {"new", "left", "eu", nodeKey, false, "left eu member voter=false unseated=0"},
+		"member with another key":         {"voter", "voter", "eu", otherNodeKey, false, rpc.CodeOtherKey},
+		"name of a running member":        {"new", "voter", "eu", nodeKey, false, rpc.CodeNameTaken},
+		"name of a stopped member":        {"new", "stopped", "eu", nodeKey, false, rpc.CodeNameTaken + ", advised to remove it"},
+		"member with the name of another": {"demoted", "voter", "eu", nodeKey, true, rpc.CodeNameTaken},
+		"removed node with a successor":   {"removed", "stopped", "eu", nodeKey, true, rpc.CodeRemoved},
+		"replaced node":                   {"old", "voter", "eu", nodeKey, false, rpc.CodeNameTaken + ", advised to remove it"},
+		"replaced node with events":       {"old", "voter", "us", nodeKey, true, "voter-replaced-old us member voter=false unseated=0"},
+		"replaced node with another key":  {"old", "voter", "eu", otherNodeKey, true, rpc.CodeNameTaken + ", advised to remove it"},
+		"replaced node that is back":      {"back", "voter", "eu", nodeKey, false, "unchanged"},
+	} {
+		in := rpc.JoinRequest{NodeID: tt.id, Name: tt.name, Region: tt.region, Unshared: tt.unshared}
+		n, refused := decideAdmission(view, in, tt.key, func(id string) bool { return id != "stopped" })
+		got := "unchanged"
+		if refused != nil {
+			if got = refused.Code; strings.Contains(refused.Message, "tallygate remove") {
+				got += ", advised to remove it"
+			}
+		} else if n != nil {
+			got = fmt.Sprintf("%s %s %s voter=%t unseated=%d", n.Name, n.Region, n.State, n.Voter, n.Unseated)
+		}
+		if got != tt.want {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestLimitsOfClocksAndFormatsOfNewNodes(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, listed("removed", "removed", catalog.NodeRemoved))
+	const f = catalog.Format
+	for _, tt := range []struct {
+		id       string
+		offset   time.Duration
+		min, max int
+		code     string
+	}{
+		{"new", 10 * time.Second, f, f, ""},
+		{"new", 10*time.Second + 1, f, f, rpc.CodeClockOff},
+		{"removed", time.Hour, f, f, rpc.CodeClockOff},
+		{"new", 0, 1, f - 1, rpc.CodeVersion},
+		{"new", 0, f + 1, f + 1, rpc.CodeVersion},
+	} {
+		if err := c.checkCompatible(rpc.JoinRequest{NodeID: tt.id, Formats: rpc.Formats{Min: tt.min, Max: tt.max}}, tt.offset); rpc.CodeOf(err) != tt.code {
+			t.Errorf("%+v: got %v", tt, err)
+		}
+	}
+}
+
+func TestOnlyMembersMayConnectAndGossip(t *testing.T) {
+	t.Parallel()
+	demoted := memberNamed("demoted")
+	demoted.Unseated = 5
+	c := newIdle(t, voterNamed("voter"), demoted, listed("left", "left", catalog.NodeLeft), listed("removed", "removed", catalog.NodeRemoved))
+	for i, tt := range [][2]error{
+		{c.allowed("voter", nodeKey), nil},
+		{c.allowed("unknown", nodeKey), nil}, // this node's catalog may be behind
+		{c.allowed("voter", otherNodeKey), errOtherKey},
+		{c.allowed("left", nodeKey), errLeft},
+		{c.allowed("removed", nodeKey), errRemoved},
+		{c.checkVote(keys.NodeIdentity{ID: "voter"}), nil},
+		{c.checkVote(keys.NodeIdentity{ID: "demoted", AsOf: 5}), errUnseated},
+		{c.checkVote(keys.NodeIdentity{ID: "demoted", AsOf: 6}), nil},
+	} {
+		if !errors.Is(tt[0], tt[1]) {
+			t.Errorf("case %d: got %v, want %v", i, tt[0], tt[1])
+		}
+	}
+	noError(t, errors.Join(c.refuse(membership.Meta{ID: "left", Name: "voter"}), c.refuse(membership.Meta{ID: "new", Name: "new"})))
+	wantError(t, c.refuse(membership.Meta{ID: "removed", Name: "new"}), "was removed")
+	wantError(t, c.refuse(membership.Meta{ID: "new", Name: "voter"}), "belongs to node voter")
+	_, err := c.issue("left", nil)
+	wantError(t, err, "is not a member")
+
+	// A catalog must come from a voter.
+	_, deltas := fetcher{c}.Deltas(t.Context(), replication.Peer{ID: "demoted"}, replication.DeltasRequest{})
+	_, snapshot := fetcher{c}.Snapshot(t.Context(), replication.Peer{ID: "demoted"})
+	if !errors.Is(deltas, errNoVoter) || !errors.Is(snapshot, errNoVoter) {
+		t.Errorf("fetching from a nonvoter: %v and %v", deltas, snapshot)
+	}
+}
+
+func TestVotersOfTheJoinAnswerCountUntilTheCatalogIsAsNew(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("promoted"))
+	c.joined.votes, c.joined.needed = []string{"promoted", "unknown"}, 2
+	if !c.votes("promoted") || !c.votes("unknown") || c.votes("other") {
+		t.Error("an outdated catalog decides")
+	}
+	if c.set(t, catalog.Op{Node: memberNamed("other")}); c.votes("promoted") {
+		t.Error("an outdated answer decides")
+	}
+}
+
+func TestWhenStrangersAtTheSeedsStopANode(t *testing.T) {
+	t.Parallel()
+	key, other, down, busy := rpc.Errorf(rpc.CodeWrongKey, "key"), rpc.Errorf(rpc.CodeOtherCluster, "other"), rpc.ErrUnreachable, rpc.Errorf(rpc.CodeUnavailable, "busy")
+	fresh, alone := newIdle(t), newIdle(t, voterNamed("self"))
+	member, onlyVoter := newIdle(t, memberNamed("self"), voterNamed("a")), newIdle(t, voterNamed("self"), memberNamed("a"))
+	serving := newIdle(t, voterNamed("self"))
+	serving.set(t, organization("acme").Ops[0], catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "p", Type: catalog.File}})
+	for name, tt := range map[string]struct {
+		c              *Cluster
+		failed         []error
+		alone, refused bool
+	}{
+		"new node, seeds down":                   {fresh, []error{down}, false, false},
+		"new node, a stranger and a seed down":   {fresh, []error{down, other}, false, true},
+		"new node, a stranger and a busy member": {fresh, []error{key, busy}, false, false},
+		"single node without packages":           {alone, []error{other}, false, true},
+		"single node with packages":              {serving, []error{other}, true, false},
+		"member, all have another key":           {member, []error{key, keys.ErrPin}, false, true},
+		"member, another key and a seed down":    {member, []error{key, down}, false, false},
+		"member, another cluster":                {member, []error{other}, false, false},
+		"only voter, all have another key":       {onlyVoter, []error{key}, false, false},
+	} {
+		if alone, refused := tt.c.decideStrangers(tt.failed); alone != tt.alone || (refused != nil) != tt.refused {
+			t.Errorf("%s: got alone=%t, %v", name, alone, refused)
+		}
+	}
+
+	// Only a new, empty cluster suggests a lost disk.
+	for c, want := range map[*Cluster]error{alone: errLostDisk, serving: nil, member: nil} {
+		if c.suspectLostDisk(); !errors.Is(c.Ready(), want) {
+			t.Errorf("after gossip of another cluster: got %v, want %v", c.Ready(), want)
+		}
+	}
+}
+
+func TestWhichErrorsAreRetriedAndWhichStopANode(t *testing.T) {
+	code := func(code string) error { return rpc.Errorf(code, "%s", code) }
+	for want, errs := range map[string][]error{
+		"retried": {
+			consensus.ErrNotLeader, consensus.ErrClosed, rpc.ErrUnreachable, rpc.ErrRefused, rpc.ErrWrongNode, context.DeadlineExceeded, context.Canceled, ErrNoLeader,
+			code(codeNotLeader), code(rpc.CodeUnavailable), code(rpc.CodeInternal), code(rpc.CodeUnknownPath),
+			proposalError(consensus.ErrNotLeader), proposalError(consensus.ErrClosed),
+		},
+		"returned": {
+			consensus.ErrTooLarge, catalog.ErrCommandDamaged, ErrClosed, code(rpc.CodeForbidden), code(codeQuorum), code(codeReplacing),
+			rpc.AsError(proposalError(consensus.ErrTooLarge)), rpc.AsError(proposalError(catalog.ErrCommandDamaged)), rpc.AsError(proposalError(catalog.ErrCommandFormat)),
+		},
+		"stops": {
+			code(rpc.CodeWrongKey), code(rpc.CodeOtherCluster), code(rpc.CodeNameTaken), code(rpc.CodeRemoved), code(rpc.CodeOtherKey), code(rpc.CodeCopy),
+			code(rpc.CodeClockOff), code(rpc.CodeVersion), keys.ErrPin, keys.ErrUntrusted, keys.ErrOtherCluster,
+		},
+	} {
+		for _, err := range errs {
+			if retryable(err) != (want == "retried") || (refusalOf(err) != nil) != (want == "stops") {
+				t.Errorf("%v: want %s", err, want)
+			}
+		}
+	}
+}
+
+func TestLeaderOfTheLatestTermIsBelieved(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, voterNamed("a"), voterNamed("b"))
+	for i, tt := range []struct {
+		id    string
+		term  uint64 // 0: it doesn't lead
+		state membership.State
+		want  string
+	}{
+		{"a", 5, membership.StateAlive, "a"},
+		{"b", 4, membership.StateAlive, "a"},
+		{"b", 0, membership.StateAlive, "a"},
+		{"b", 6, membership.StateSuspect, "b"},
+		{"b", 6, membership.StateDead, ""},
+		{"a", 5, membership.StateAlive, "a"},
+		{"a", 0, membership.StateAlive, ""},
+	} {
+		c.learnLeader(membership.Member{Meta: membership.Meta{ID: tt.id, Extra: map[uint16]uint64{factLeads: tt.term}}, State: tt.state})
+		if got := c.Leader(); got != tt.want {
+			t.Errorf("step %d: the leader is %q, want %q", i, got, tt.want)
+		}
+	}
+	c.leader.learn("b", 7)
+	if err := c.timeoutError(context.DeadlineExceeded); !errors.Is(err, ErrLate) || !slices.Equal(c.Voters(), []string{"b", "a"}) {
+		t.Errorf("with a leader, a timeout is %v, and the voters are %q", err, c.Voters())
+	}
+}
+
+func TestQuorumNeedsMoreThanHalfOfTheVoters(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, voterNamed("self"), voterNamed("a"), memberNamed("edge"))
+	check := func(voters string, lost, others bool) {
+		t.Helper()
+		if c.withoutQuorum() != lost || c.othersHaveQuorum() != others {
+			t.Errorf("%s: without a quorum: %t, the others could have one: %t", voters, c.withoutQuorum(), c.othersHaveQuorum())
+		}
+	}
+	check("one of two", true, false)
+	c.set(t, catalog.Op{Node: voterNamed("b")})
+	check("one of three", true, true)
+	c.meet(t, membership.Meta{ID: "a"})
+	check("two of three", false, true)
+}
+
+func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("old"), memberNamed("trusts"), memberNamed("uses"), memberNamed("away"), listed("left", "left", catalog.NodeLeft))
+	c.meet(t, membership.Meta{ID: "old", KeyGeneration: 1, KeyInUse: 1})
+	c.meet(t, membership.Meta{ID: "trusts", KeyGeneration: 2, KeyInUse: 1})
+	c.meet(t, membership.Meta{ID: "uses", KeyGeneration: 2, KeyInUse: 2})
+	for _, tt := range []struct {
+		stage catalog.RotationStage
+		force bool
+		want  string
+	}{{catalog.RotationTrust, false, "away old"}, {catalog.RotationUse, false, "away old trusts"}, {catalog.RotationUse, true, "old trusts"}} {
+		c.set(t, catalog.Op{Cluster: &catalog.Cluster{
+			ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}},
+			Rotation: &catalog.KeyRotation{Generation: 2, Stage: tt.stage, Sealed: []byte{1}},
+		}})
+		if begun, err := c.beginRotation(t.Context(), tt.force); tt.force && begun.Generation != 2 || !tt.force && rpc.CodeOf(err) != codeUnresponsive {
+			t.Errorf("another request with force=%t: got %+v, %v", tt.force, begun, err)
+		}
+		if got := strings.Join(c.lagging(), " "); got != tt.want {
+			t.Errorf("%+v: waits for %q", tt, got)
+		}
+	}
+	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
+	wantError(t, c.followRotation(c.View()), "copy the current cluster.key")
+}
+
+func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, voterNamed("self"), memberNamed("away"), memberNamed("draining"), memberNamed("old"), listed("left", "left", catalog.NodeLeft))
+	c.meet(t, membership.Meta{ID: "draining", Roles: membership.RoleEligible | membership.RoleVoter, Flags: membership.FlagDraining, Formats: [2]int{1, catalog.Format}, ClusterPort: 1})
+	c.meet(t, membership.Meta{ID: "old", Formats: [2]int{1, catalog.Format - 1}, ClusterPort: 2})
+	want := []voters.Candidate{
+		{ID: "away", Name: "away", Region: "eu"},
+		{ID: "draining", Name: "draining", Region: "eu", Address: "127.0.0.1:1", Alive: true, Compatible: true, Draining: true, Open: true},
+		{ID: "old", Name: "old", Region: "eu", Address: "127.0.0.1:2", Alive: true, Never: true},
+		{ID: "self", Name: "self", Region: "eu", Address: c.address, Alive: true, Compatible: true, Marked: true},
+	}
+	eventually(t, "the candidates", func() error {
+		got := clusterAdapter{c}.Candidates()
+		for i := range got {
+			if got[i].Since.Before(c.started) {
+				t.Errorf("%s has its state since before this node's start", got[i].ID)
+			}
+			got[i].Since = time.Time{}
+		}
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("got %+v", got)
+		}
+		return nil
+	})
+}
+
+func TestOwnRegionAndTheLeaderAreAskedFirst(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, voterNamed("far"), voterNamed("near"), memberNamed("edge"))
+	for id, region := range map[string]string{"far": "us", "near": "eu", "edge": "eu"} {
+		c.meet(t, membership.Meta{ID: id, Region: region})
+	}
+	asked := func(want ...rpc.Peer) func() error {
+		return holds(func() bool { return slices.Equal(c.leaderCandidates(), want) })
+	}
+	eventually(t, "the nearest voter first", asked(rpc.Peer{ID: "near"}, rpc.Peer{ID: "far"}))
+	eventually(t, "only the leader", func() error {
+		c.leader.learn("far", 1)
+		return asked(rpc.Peer{ID: "far"})()
+	})
+}
+
+func TestNameOfSeveralNodesMeansTheLatest(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, listed("1", "n", catalog.NodeLeft), listed("3", "n", catalog.NodeLeft), listed("2", "n", catalog.NodeRemoved), listed("0", "n", catalog.NodeLeft))
+	if c.find("n").ID != "0" || c.find("3").ID != "3" {
+		t.Errorf("found %s by name and %s by ID", c.find("n").ID, c.find("3").ID)
+	}
+	if gone, _, err := c.Remove(t.Context(), "2", false); err != nil || gone.ID != "2" { // without a leader
+		t.Errorf("removing a removed node: %+v, %v", gone, err)
+	}
+}
+
+func TestAddressesOfMembersSurviveARestart(t *testing.T) {
+	dir := t.TempDir()
+	heard := func(id string, state membership.State, port uint16) membership.Member {
+		return membership.Member{
+			Meta:    membership.Meta{ID: id, Name: "name", Region: "eu", ClusterPort: port},
+			Address: netip.MustParseAddrPort("192.0.2.1:1"), State: state, Self: id == "self",
+		}
+	}
+	const alive = membership.StateAlive
+	noError(t, openPeers(dir).learn([]membership.Member{heard("dead", alive, 2), heard("moved", alive, 2), heard("removed", alive, 2)}, func(string) bool { return true }))
+	noError(t, openPeers(dir).learn([]membership.Member{heard("dead", membership.StateDead, 3), heard("moved", alive, 3), heard("removed", alive, 3), heard("self", alive, 3)},
+		func(id string) bool { return id != "removed" }))
+	want := []peer{{"dead", "name", "eu", "192.0.2.1:1", "192.0.2.1:2"}, {"moved", "name", "eu", "192.0.2.1:1", "192.0.2.1:3"}}
+	if got := openPeers(dir).all(); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAdvertisedAndOwnAddresses(t *testing.T) {
+	for _, tt := range []struct{ given, listen, want string }{
+		{"::ffff:192.0.2.1", "127.0.0.1:1", "192.0.2.1"},
+		{"", "192.0.2.2:1", "192.0.2.2"},
+		{"", "localhost:1", "127.0.0.1"},
+		{"0.0.0.0", ":1", "--advertise"},
+		{"node.example", ":1", "--advertise"},
+		{"", "nowhere", "listen address"},
+	} {
+		if got, err := advertised(tt.given, tt.listen); !strings.Contains(fmt.Sprint(err), tt.want) && (err != nil || got.String() != tt.want) {
+			t.Errorf("%+v: got %v, %v", tt, got, err)
+		}
+	}
+	for listen, want := range map[string][2]bool{"localhost:1": {true, false}, "0.0.0.0:1": {true, false}, "192.0.2.99:1": {false, true}} {
+		if got := [2]bool{listensOn(listen, netip.MustParseAddr("127.0.0.1")), listensOn(listen, netip.MustParseAddr("192.0.2.99"))}; got != want {
+			t.Errorf("%s listens on loopback and on 192.0.2.99: %v", listen, got)
+		}
+	}
+}
+
+func TestWatchActsOnTheOwnStateInTheCatalog(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("self"))
+	w := &watch{c: c}
+	if w.check(); len(c.joinAgain)+len(c.failed) > 0 {
+		t.Error("a member joins again, or stops")
+	}
+	c.set(t, catalog.Op{Node: listed("self", "self", catalog.NodeLeft)})
+	if w.check(); len(c.joinAgain) != 1 || len(c.failed) > 0 {
+		t.Error("a replaced node doesn't ask for its admission")
+	}
+	c.set(t, catalog.Op{Node: listed("self", "self", catalog.NodeRemoved)})
+	if w.check(); len(c.failed) != 1 {
+		t.Error("a removed node doesn't stop")
+	}
+}
+
+// Without a leader, a voter signs a certificate only for a known voter that has the current key.
+func TestOnlyStrandedVotersGetACertificateWithoutALeader(t *testing.T) {
+	t.Parallel()
+	n := start(t, testOptions(t, "n1"))
+	csr, err := n.ring.CSR()
+	noError(t, err)
+	self := n.returning(rpc.JoinRequest{NodeID: n.ID(), CSR: csr})
+	if self == nil || newIdle(t, voterNamed("a")).returning(rpc.JoinRequest{NodeID: "a", CSR: csr}) != nil {
+		t.Fatal("a member isn't recognized by its key")
+	}
+	for i, tt := range []struct {
+		stranded, voter bool
+		generation      int
+	}{{true, true, 1}, {false, true, 1}, {true, false, 1}, {true, true, 0}} {
+		node := *self
+		node.Voter = tt.voter
+		answer, ok := n.certifyStranded(rpc.JoinRequest{CSR: csr, Stranded: tt.stranded, KeyGeneration: tt.generation}, &node)
+		if ok != (i == 0) || ok != answer.OnlyCertificate {
+			t.Errorf("%+v: got a certificate: %t", tt, ok)
+		}
+	}
+}
+
+func TestOnlyAnEmptyNodeReplacesOneThatIsAway(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("away"), memberNamed("gossips"), memberNamed("other"))
+	c.opts.Grace = time.Nanosecond
+	c.meet(t, membership.Meta{ID: "gossips"})
+	for _, tt := range []struct {
+		in   rpc.JoinRequest
+		want string
+	}{
+		{rpc.JoinRequest{NodeID: "new", Name: "away"}, "cannot replace"}, // it tries, but isn't the leader
+		{rpc.JoinRequest{NodeID: "new", Name: "gossips"}, "was running a moment ago"},
+		{rpc.JoinRequest{NodeID: "new", Name: "away", CatalogVersion: 1}, "<nil>"},
+		{rpc.JoinRequest{NodeID: "other", Name: "away"}, "<nil>"},
+	} {
+		if err := c.replacePredecessor(t.Context(), tt.in); !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%s as %s: got %v, want %s", tt.in.NodeID, tt.in.Name, err, tt.want)
+		}
+	}
+}

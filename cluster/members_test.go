@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/membership"
+)
+
+func TestMembersShowWhatANodeAnnounces(t *testing.T) {
+	t.Parallel()
+	first := start(t, testOptions(t, "n1"))
+	opts := joinOptions(t, first, "edge", "us")
+	for _, s := range []string{"192.0.2.1", "2001:db8::1", "192.0.2.3", "192.0.2.4", "192.0.2.5"} {
+		opts.Public = append(opts.Public, netip.MustParseAddr(s))
+	}
+	opts.NeverVote, opts.Analytics, opts.DNS, opts.Version = true, true, true, "1.2.3"
+	opts.Vitals = func() Vitals { return Vitals{Unshipped: 7} }
+	edge := start(t, opts)
+	awaitStable(t, []*node{first, edge}, 1)
+	edge.SetPorts(Ports{Gateway: 1, Admin: 2, NATS: 3})
+
+	want := Member{
+		ID: edge.ID(), Name: "edge", Region: "us", Role: RoleReplica, Analytics: true, DNS: true, Version: "1.2.3", Format: catalog.Format,
+		CatalogVersion: first.View().Version(), KeyGeneration: 1, Gossip: opts.GossipListen, Cluster: opts.ClusterListen,
+		Gateway: "127.0.0.1:1", Admin: "127.0.0.1:2", NATS: "127.0.0.1:3", Public: opts.Public[:4], ObservedBy: "n1",
+	}
+	for _, draining := range []bool{true, false} {
+		edge.SetDraining(draining)
+		edge.SetEvents(!draining)
+		if want.State, want.Events = StateAlive, EventsComplete; draining {
+			want.State, want.Events = StateDraining, EventsIncomplete
+		}
+		eventually(t, "the announcement and a report", func() error {
+			got := first.Members(t.Context())[0]
+			r := got.Report
+			if r == nil || r.Votes || r.Vitals.Unshipped != 7 || r.Leader != first.ID() || r.Digest != first.Report().Digest || r.Term != first.Report().Term ||
+				!r.CertificateExpires.Equal(edge.ring.Certificate().NotAfter) || got.Since == nil || got.LastContact == nil || got.RoundTrip <= 0 {
+				return fmt.Errorf("got %+v with report %+v", got, r)
+			}
+			if got.Report, got.Since, got.LastContact, got.RoundTrip = nil, nil, nil, 0; !reflect.DeepEqual(got, want) {
+				return fmt.Errorf("got %+v, want %+v", got, want)
+			}
+			return nil
+		})
+	}
+	self := first.Members(t.Context())[1]
+	if !self.Self || self.Analytics || self.DNS || !self.Report.Votes || self.Report.AppliedIndex == 0 || !slices.Equal(self.Public, []netip.Addr{first.Address()}) {
+		t.Errorf("the first node shows itself as %+v", self)
+	}
+	if first.Role() != RoleLeader || edge.Role() != RoleReplica {
+		t.Errorf("got roles %s and %s", first.Role(), edge.Role())
+	}
+}
+
+func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("behind"), memberNamed("dead"), memberNamed("self"), listed("left", "left", catalog.NodeLeft))
+	c.meet(t, membership.Meta{ID: "behind", CatalogVersion: 1})
+	got := ""
+	for _, m := range c.Members(t.Context()) {
+		got += fmt.Sprintf("%s %t %d, ", m.Name, m.State.Present(), m.CatalogLag)
+	}
+	if want := "behind true 3, dead false 0, left false 0, self true 0, "; got != want {
+		t.Errorf("got %s; want %s", got, want)
+	}
+}
+
+func TestMetricsOfASingleNode(t *testing.T) {
+	t.Parallel()
+	opts, registry := testOptions(t, "n1"), prometheus.NewPedanticRegistry()
+	opts.Registerer = registry
+	n := start(t, opts)
+	n.write("acme")
+	gather := func() map[string]float64 {
+		families, err := registry.Gather()
+		noError(t, err)
+		values := map[string]float64{}
+		for _, f := range families {
+			for _, m := range f.GetMetric() {
+				if name, ok := strings.CutPrefix(f.GetName(), "tallygate_cluster_"); ok && name != "leader_contact_seconds" {
+					for _, l := range m.GetLabel() {
+						name += " " + l.GetValue()
+					}
+					values[name] = m.GetGauge().GetValue()
+				}
+			}
+		}
+		return values
+	}
+	want := map[string]float64{
+		"members alive": 1, "members suspect": 0, "members draining": 0, "members stopped": 0, "members left": 0, "members dead": 0,
+		"leader": 1, "voter": 1, "term": float64(n.Report().Term), "catalog_version": 2, "catalog_behind_versions": 0,
+		"key_generation": 1, "key_rotation": 0, "diverged": 0, "duties_stuck": 0,
+		"certificate_expiry_timestamp_seconds": float64(n.ring.Certificate().NotAfter.Unix()),
+	}
+	if got := gather(); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if n.stop(); len(gather()) > 0 {
+		t.Error("metrics remain after Close")
+	}
+}

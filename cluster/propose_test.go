@@ -1,0 +1,144 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+func TestProposeWaitsUntilTheNodeServesTheChange(t *testing.T) {
+	t.Parallel()
+	var committed, served atomic.Uint64
+	stale := errors.New("the table is stale")
+	opts := testOptions(t, "n1")
+	opts.OnCommit = func(view *catalog.View, _ []catalog.Change) { committed.Store(view.Version()) }
+	opts.Serves = func(_ context.Context, version uint64) error {
+		served.Store(version)
+		return stale
+	}
+	n := start(t, opts)
+	result, err := n.Propose(testContext(t), organization("acme"))
+	if !errors.Is(err, stale) || result.Version != 2 || committed.Load() != 2 || served.Load() != 2 {
+		t.Errorf("got %+v, %v; version %d was committed, and %d awaited", result, err, committed.Load(), served.Load())
+	}
+	if result, err := n.Propose(testContext(t), organization("acme")); err != nil || result.Err() == nil {
+		t.Errorf("a refused command: got %+v, %v", result, err)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if n.AwaitView(ended, 2) != nil || n.AwaitView(ended, 3) == nil {
+		t.Error("AwaitView doesn't wait for exactly the version")
+	}
+	n.stop()
+	if _, err := n.Propose(testContext(t), organization("late")); !errors.Is(err, ErrClosed) {
+		t.Errorf("after Close: %v", err)
+	}
+}
+
+func TestRequestsThatNeedAVoterOrTheLeader(t *testing.T) {
+	t.Parallel()
+	leader := start(t, testOptions(t, "n1"))
+	edge := joinWithoutVote(t, leader, "edge")
+	awaitStable(t, []*node{leader, edge}, 1)
+	for _, tt := range []struct {
+		from, to *node
+		path     string
+		in       any
+		code     string
+	}{
+		{edge, leader, pathPromote, nil, rpc.CodeForbidden},
+		{edge, leader, pathDemote, nil, rpc.CodeForbidden},
+		{edge, leader, pathAuthorities, nil, rpc.CodeForbidden},
+		{edge, leader, pathNextAuthority, nil, rpc.CodeForbidden},
+		{edge, leader, pathDepart, departure{Node: leader.ID(), State: catalog.NodeLeft}, rpc.CodeForbidden},
+		{edge, leader, pathDepart, departure{Node: "unknown", State: catalog.NodeRemoved}, codeUnknown},
+		{leader, edge, pathDepart, departure{Node: edge.ID(), State: catalog.NodeRemoved}, codeNotLeader},
+		{leader, edge, pathAdmit, nil, codeNotLeader},
+		{leader, edge, pathCertificate, nil, codeNotLeader},
+		{leader, edge, pathRotate, nil, codeNotLeader},
+		{leader, edge, pathPropose, nil, codeNotLeader},
+	} {
+		var err error
+		eventually(t, "a response", holds(func() bool {
+			err = tt.from.client.Call(testContext(t), rpc.Peer{ID: tt.to.ID()}, tt.path, tt.in, nil)
+			return !errors.Is(err, rpc.ErrUnreachable)
+		}))
+		if rpc.CodeOf(err) != tt.code {
+			t.Errorf("%s on %s: got %v, want %s", tt.path, tt.to.opts.Name, err, tt.code)
+		}
+	}
+
+	// Commands that no leader would take are not retried.
+	for description, want := range map[string]error{"\xff": catalog.ErrCommandDamaged, strings.Repeat("x", catalog.MaxCommandBytes): consensus.ErrTooLarge} {
+		cmd := organization("acme")
+		cmd.Ops[0].Organization.Description = description
+		if _, err := edge.Propose(testContext(t), cmd); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+
+	noError(t, edge.RotateKey(testContext(t), false))
+	if edge.ring.Identity().Voter || len(edge.sealedAuthorities()) > 0 {
+		t.Error("a rotation gave a nonvoter a vote, or the key of an authority")
+	}
+}
+
+func TestVoterForwardsAProposalOnce(t *testing.T) {
+	t.Parallel()
+	nodes := threeVoters(t)
+	command, err := catalog.EncodeCommand(organization("acme"))
+	noError(t, err)
+	eventually(t, "the leader's decision", func() error {
+		follower := others(nodes, awaitLeader(t, nodes))[0]
+		if _, err := follower.handleProposals(t.Context(), proposals{Forwarded: true}); rpc.CodeOf(err) != codeNotLeader {
+			return fmt.Errorf("a forwarded proposal: %w", err)
+		}
+		d, err := follower.handleProposals(testContext(t), proposals{Commands: [][]byte{command}})
+		if err != nil || d.Leader == follower.ID() || d.Each[0].Version == 0 || follower.Role() != RoleVoter {
+			return fmt.Errorf("got %+v, %w", d, err)
+		}
+		return nil
+	})
+
+	leader := awaitLeader(t, nodes)
+	_, term := leader.raft.group().Leader()
+	eventually(t, "a transfer", func() error { return leader.TransferLeadership(testContext(t)) })
+	if _, err := leader.ProposeAs(t.Context(), term, organization("late")); !errors.Is(err, consensus.ErrNotLeader) {
+		t.Errorf("a duty's write after the transfer: %v", err)
+	}
+}
+
+func TestNodeWithAnOlderKeyGetsTheNextOneWhenItJoins(t *testing.T) {
+	t.Parallel()
+	leader := start(t, testOptions(t, "n1"))
+	opts := joinOptions(t, leader, "n2", "eu")
+	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
+	noError(t, leader.ring.Key().Write(opts.KeyFile))
+	joining, err := Open(opts) // without its services, it doesn't get the key from the catalog
+	noError(t, err)
+	defer joining.Close(context.Background())
+
+	// A member that is away keeps the rotation in its first stage.
+	next, authority, err := leader.ring.Key().Rotate()
+	noError(t, err)
+	cl := *leader.View().Cluster()
+	cl.Rotation = &catalog.KeyRotation{Generation: 2, Stage: catalog.RotationTrust, Sealed: leader.ring.Key().SealNext(next)}
+	noError(t, leader.ring.SetAuthority(authority))
+	result, err := leader.Propose(testContext(t), leader.command(catalog.Op{Node: memberNamed("away")}, catalog.Op{Cluster: &cl}))
+	noError(t, errors.Join(err, result.Err()))
+	eventually(t, "the leader's next key", holds(func() bool { return leader.ring.Key().Holds(2) }))
+
+	eventually(t, "the admission", func() error { return joining.join(testContext(t), leader.ClusterAddress()) })
+	if key := joining.ring.Key(); !slices.Equal(key.Generations, next.Generations) || key.Generation() != 1 {
+		t.Errorf("the node has the %s, and generations up to %d", key, key.Newest())
+	}
+}
