@@ -578,7 +578,9 @@ func TestNamesUnderTheBaseDomainAreReserved(t *testing.T) {
 func TestMistakesBesideExistingObjects(t *testing.T) {
 	s := withEveryKind(t)
 	v := s.View()
-	permission := func(edit func(*Permission)) Op { return Op{Permission: edited(v.Permission("permission"), edit)} }
+	permission := func(edit func(*Permission)) Op {
+		return Op{Permission: edited(v.PermissionOf("package-acme-rocket", "user-robot2"), edit)}
+	}
 	collection := func(pattern, domain string) Op {
 		return Op{Collection: &Collection{ID: "x", Owner: "acme", Pattern: pattern, Domain: domain, Registry: "ghcr.io"}}
 	}

@@ -118,8 +118,6 @@ func TestListsHaveTheObjectsOfOneOwner(t *testing.T) {
 		{idsOf(v.SharesOf("apex")), "share-package share-segment"},
 		{idsOf(v.InvitationsTo("package-acme-rocket")), "to-rocket"},
 		{idsOf(v.InvitationsTo("package-python")), ""},
-		{idsOf(v.Memberships()), "m-ann m-robot"},
-		{idsOf(v.Permissions()), "permission on-events"},
 		{fmt.Sprint(v.SharedPackages("user-robot2", "apex"), v.SharedPackages("user-robot", "apex")), "[package-acme-rocket] []"},
 		{v.ShareByHash(hashOfDigit("6")).ID + " " + v.InvitationByHash(hashOfDigit("4")).ID, "share-segment to-acme"},
 	} {
