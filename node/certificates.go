@@ -178,10 +178,7 @@ func (n *Node) plainGateway(gateway http.Handler) http.Handler {
 }
 
 func portText(address string) string {
-	_, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return ""
-	}
+	_, port, _ := net.SplitHostPort(address) // empty after an error
 	return port
 }
 

@@ -110,10 +110,7 @@ func target(r *http.Request) (path, query string) {
 		}
 		return clean(r.URL.EscapedPath(), &pathBytes), clean(r.URL.RawQuery, &queryBytes)
 	}
-	path = uri
-	if i := strings.IndexByte(uri, '?'); i >= 0 {
-		path, query = uri[:i], uri[i+1:]
-	}
+	path, query, _ = strings.Cut(uri, "?")
 	return clean(path, &pathBytes), clean(query, &queryBytes)
 }
 

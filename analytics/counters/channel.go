@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/variables"
@@ -188,9 +189,7 @@ const npmDays = 540
 // https://github.com/npm/registry/blob/main/docs/download-counts.md
 func readNPM(ctx context.Context, c *client, of string, h *History, now time.Time) error {
 	from := now.Add(-npmDays * day)
-	if again := h.Read.Add(-30 * day); again.After(from) {
-		from = again
-	}
+	from = timex.Latest(from, h.Read.Add(-30*day))
 	var answer struct {
 		Downloads []struct {
 			Day       string `json:"day"`
@@ -289,9 +288,7 @@ func readCrates(ctx context.Context, c *client, of string, h *History, now time.
 	for _, d := range append(recent.Latest, recent.Meta.Others...) {
 		if t, err := time.Parse(time.DateOnly, d.Date); err == nil {
 			days[t] += d.Downloads
-			if t.Before(first) {
-				first = t
-			}
+			first = timex.Earliest(first, t)
 		}
 	}
 	for t := first; t.Before(now.Truncate(day)); t = t.Add(day) {

@@ -3,6 +3,8 @@ package counters
 import (
 	"slices"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/timex"
 )
 
 // History is what a public counter has shown.
@@ -82,9 +84,7 @@ func (h *History) count(n int64, now time.Time) {
 	}
 	for t := h.Read; t.Before(now); {
 		next := t.UTC().Truncate(day).Add(day)
-		if next.After(now) {
-			next = now
-		}
+		next = timex.Earliest(next, now)
 		until := int64(float64(n) * (float64(next.Sub(h.Read)) / float64(span)))
 		if next.Equal(now) {
 			until = n

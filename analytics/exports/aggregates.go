@@ -146,11 +146,8 @@ func (x *export) aggregates(ctx context.Context) error {
 	out := bufio.NewWriterSize(x.w, 64<<10)
 	enc := json.NewEncoder(out)
 	for _, r := range Rollups() {
-		if !slices.Contains(x.q.Rollups, r) {
-			continue
-		}
 		for _, b := range Breakdowns() {
-			if !slices.Contains(x.q.Breakdowns, b) {
+			if !slices.Contains(x.q.Rollups, r) || !slices.Contains(x.q.Breakdowns, b) {
 				continue
 			}
 			if err := x.aggregate(ctx, enc, r, b); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	query "github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // companyColumns are the columns of the hosted service's roll-up, in its order.
@@ -90,12 +91,8 @@ func (x *export) companies(ctx context.Context) error {
 			"unique_sources": unique(sources), "first_seen": moment(first), "last_seen": moment(last),
 			"package_totals": x.text(packages[key]), "tracking_pixel_totals": x.text(pixels[key]),
 		}
-		row := make([]any, len(columns))
-		for i, c := range columns {
-			row[i] = values[c.Name]
-		}
 		x.rows++
-		return enc.Row(row)
+		return enc.Row(slicesx.Map(columns, func(c query.Column) any { return values[c.Name] }))
 	})
 	if err != nil {
 		return err

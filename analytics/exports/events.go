@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	query "github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // column is a column of an events export. The expression returns text, or NULL if unknown.
@@ -56,11 +57,7 @@ const confidence = "CASE confidence WHEN 'high' THEN 0.9 WHEN 'medium' THEN 0.6 
 
 // EventHeader is the header of an events export.
 func EventHeader() string {
-	names := make([]string, len(eventColumns))
-	for i, c := range eventColumns {
-		names[i] = c.name
-	}
-	return strings.Join(names, ",")
+	return slicesx.Join(eventColumns, ",", func(c column) string { return c.name })
 }
 
 // sortKey is text whose order is that of time and ID. Events without an ID come last.
@@ -160,12 +157,8 @@ func (x *export) parquet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	list := make([]string, len(columns))
-	for i, c := range columns {
-		list[i] = cmp.Or(c.raw, c.expression) + " AS " + c.name
-	}
 	var s statement
-	s.Add("SELECT " + strings.Join(list, ", "))
+	s.Add("SELECT " + slicesx.Join(columns, ", ", func(c column) string { return cmp.Or(c.raw, c.expression) + " AS " + c.name }))
 	s.from(x.q)
 	return x.copyParquet(ctx, &s)
 }

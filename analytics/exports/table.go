@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 
 	query "github.com/tallygate/tallygate/analytics/sql"
 )
@@ -36,9 +37,7 @@ func (x *export) table(ctx context.Context) error {
 	var s statement
 	s.Add("SELECT ")
 	for i, c := range t.Columns {
-		switch c.Type {
-		case "VARCHAR", "BIGINT", "DATE", "TIMESTAMP":
-		default:
+		if !slices.Contains([]string{"VARCHAR", "BIGINT", "DATE", "TIMESTAMP"}, c.Type) {
 			return fmt.Errorf("%w: type %q", ErrQuery, c.Type)
 		}
 		if !columnName.MatchString(c.Name) {
@@ -49,11 +48,7 @@ func (x *export) table(ctx context.Context) error {
 		}
 		s.Add(fmt.Sprintf("nullif(r[%d], '')::%s AS %s", i+1, c.Type, c.Name))
 	}
-	rows := t.Rows
-	if rows == nil {
-		rows = [][]string{}
-	}
-	text, err := json.Marshal(rows)
+	text, err := json.Marshal(append([][]string{}, t.Rows...)) // never null
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}

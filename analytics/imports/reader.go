@@ -2,6 +2,7 @@ package imports
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -66,10 +67,7 @@ func (b *reader) consume() {
 
 // interruption returns why no more records are read.
 func (b *reader) interruption() error {
-	if err := context.Cause(b.ctx); err != nil {
-		return err
-	}
-	return b.err
+	return cmp.Or(context.Cause(b.ctx), b.err)
 }
 
 // interrupted reports whether the client has disconnected. Any goroutine may call it.

@@ -20,6 +20,7 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -95,12 +96,7 @@ func reason(status int, body []byte) string {
 		Error   struct{ Code string }
 	}
 	_ = json.Unmarshal(body, &refusal) // other responses leave the fields empty
-	for _, text := range []string{refusal.Message, refusal.Error.Code, strings.TrimSpace(string(body))} {
-		if plainReason.MatchString(text) {
-			return text
-		}
-	}
-	return ""
+	return slicesx.Find([]string{refusal.Message, refusal.Error.Code, strings.TrimSpace(string(body))}, plainReason.MatchString)
 }
 
 // discordLimit is how many characters a message may have.

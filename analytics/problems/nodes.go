@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -100,9 +101,7 @@ func (c *Cluster) voters() (all, up int) {
 
 func (c *Cluster) lastBackup() (last time.Time) {
 	for i := range c.Nodes {
-		if at := c.Nodes[i].Backup; at.After(last) {
-			last = at
-		}
+		last = timex.Latest(last, c.Nodes[i].Backup)
 	}
 	return last
 }

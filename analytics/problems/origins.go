@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -67,9 +68,7 @@ func (c *nodeFacts) outages() (list []outage) {
 			if o.down = o.down || !h.Up; !slices.Contains(o.nodes, c.Nodes[i].Name) {
 				o.nodes = append(o.nodes, c.Nodes[i].Name)
 			}
-			if h.Since.Before(o.since) {
-				o.since = h.Since
-			}
+			o.since = timex.Earliest(o.since, h.Since)
 		}
 	}
 	return list

@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
@@ -202,9 +203,7 @@ func (r Reader) latest(p *catalog.Package, downloads []report.Pair) (version str
 		if d.Keys[0] != p.ID {
 			continue
 		}
-		if d.First.Before(began) {
-			began = d.First
-		}
+		began = timex.Earliest(began, d.First)
 		// A single download may be a typing error.
 		if v := d.Keys[1]; d.Count > 1 && numbered.MatchString(v) && p.Withdrawal(v) == nil && (version == "" || releases.Compare(v, version) > 0) {
 			version, day = v, d.First

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -123,14 +124,12 @@ func (e *jsonEncoder) Row(values []any) error {
 }
 
 func (e *jsonEncoder) End() error {
-	if !e.lines {
-		text := "\n]\n"
-		if e.rows == 0 {
-			text = "]\n"
-		}
-		if _, err := e.out.WriteString(text); err != nil {
-			return err
-		}
+	switch { // the writer keeps its first error
+	case e.lines:
+	case e.rows == 0:
+		_, _ = e.out.WriteString("]\n")
+	default:
+		_, _ = e.out.WriteString("\n]\n")
 	}
 	return e.out.Flush()
 }
@@ -242,7 +241,7 @@ func (e *tableEncoder) line(cells []string) error {
 		}
 		pad := strings.Repeat(" ", max(0, e.widths[i]-utf8.RuneCountInString(c)))
 		switch {
-		case numeric(e.columns[i].Type):
+		case Numeric(e.columns[i].Type):
 			c = pad + c
 		case i < len(cells)-1:
 			c += pad
@@ -252,13 +251,10 @@ func (e *tableEncoder) line(cells []string) error {
 	return e.out.WriteByte('\n')
 }
 
-func numeric(kind string) bool {
-	for _, n := range []string{"TINYINT", "SMALLINT", "INTEGER", "BIGINT", "HUGEINT", "FLOAT", "DOUBLE", "DECIMAL"} {
-		if strings.HasPrefix(strings.TrimPrefix(kind, "U"), n) && !strings.Contains(kind, "[") {
-			return true
-		}
-	}
-	return false
+// Numeric reports whether a type of DuckDB is a single number.
+func Numeric(kind string) bool {
+	name, _, _ := strings.Cut(strings.TrimPrefix(kind, "U"), "(")
+	return !strings.Contains(kind, "[") && slices.Contains([]string{"TINYINT", "SMALLINT", "INTEGER", "BIGINT", "HUGEINT", "FLOAT", "DOUBLE", "DECIMAL"}, name)
 }
 
 func (e *tableEncoder) End() error {

@@ -199,10 +199,7 @@ func appendMap[K comparable](b []byte, m map[K]any) []byte {
 func appendString(b []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < 0x20 || c == '"' || c == '\\' || c >= utf8.RuneSelf {
-			quoted, err := json.Marshal(s)
-			if err != nil {
-				return append(b, `""`...) // strings don't fail
-			}
+			quoted, _ := json.Marshal(s) // strings don't fail
 			return append(b, quoted...)
 		}
 	}

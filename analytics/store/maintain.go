@@ -15,6 +15,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/timex"
 )
 
 const (
@@ -116,14 +117,7 @@ const keepInterval = time.Minute
 // runArchiver moves old months to files and deletes expired rows. It runs concurrently with the rest
 // of Serve, because a move takes a while.
 func (s *Store) runArchiver(ctx context.Context) {
-	next := time.NewTimer(maintainInterval)
-	defer next.Stop()
-	for {
-		select {
-		case <-next.C:
-		case <-ctx.Done():
-			return
-		}
+	for pause := maintainInterval; loop.Sleep(ctx, pause) == nil; {
 		now := time.Now()
 		if _, err := s.Expire(ctx, now); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot delete events older than --retention; retrying", "err", err)
@@ -135,10 +129,9 @@ func (s *Store) runArchiver(ctx context.Context) {
 				s.log.Warn("cannot move old events to archive files; retrying", "err", err)
 			}
 		}
+		pause = keepInterval
 		if moved && err == nil {
-			next.Reset(maintainInterval)
-		} else {
-			next.Reset(keepInterval)
+			pause = maintainInterval
 		}
 	}
 }
@@ -236,9 +229,7 @@ func (st *Status) cover(oldest, newest time.Time) {
 	if st.Oldest.IsZero() || oldest.Before(st.Oldest) {
 		st.Oldest = oldest
 	}
-	if newest.After(st.Newest) {
-		st.Newest = newest
-	}
+	st.Newest = timex.Latest(st.Newest, newest)
 }
 
 func (s *Store) bytes() int64 { return fileSize(s.Path()) + fileSize(s.Path()+".wal") }

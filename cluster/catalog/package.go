@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 	"unique"
+
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // PackageType is the type of a package, which determines the protocol.
@@ -81,11 +83,7 @@ func (p *Package) attached() []string {
 	if len(p.Domains) == 0 {
 		return nil
 	}
-	keys := make([]string, len(p.Domains))
-	for i := range p.Domains {
-		keys[i] = join(p.Owner, p.Domains[i].Name)
-	}
-	return keys
+	return slicesx.Map(p.Domains, func(d PackageDomain) string { return join(p.Owner, d.Name) })
 }
 
 func (p *Package) hasDomain(name string) bool {
@@ -112,11 +110,7 @@ func (p *Package) servedKeys() []string {
 	if len(p.Domains) == 0 {
 		return []string{join(string(p.Type), "@"+p.Owner, name)}
 	}
-	keys := make([]string, len(p.Domains))
-	for i := range p.Domains {
-		keys[i] = join(string(p.Type), p.Domains[i].Name, name)
-	}
-	return keys
+	return slicesx.Map(p.Domains, func(d PackageDomain) string { return join(string(p.Type), d.Name, name) })
 }
 
 func (p *Package) check(c *checker, before object) {

@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/timex"
 )
 
 // Options configure a [Verifier].
@@ -163,9 +164,7 @@ func (v *Verifier) due(started time.Time) (ids []string, next time.Time) {
 			asked = append(asked, d.ID)
 		case d.State == catalog.Asserted && seen != nil && seen.Target.Outcome == catalog.RecordRight: // served without a check
 		case seen == nil && d.State == catalog.Asserted && d.CreatedAt.Before(started) && now.Before(started.Add(firstPause)):
-			if later := started.Add(firstPause); later.Before(next) {
-				next = later
-			}
+			next = timex.Earliest(next, started.Add(firstPause))
 		case isDue(seen, now):
 			ids = append(ids, d.ID)
 		case seen.Next.Before(next):

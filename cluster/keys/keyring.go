@@ -127,12 +127,7 @@ func (r *Keyring) AuthorityOf(generation int) *Authority {
 }
 
 func (s *state) signer(pin [32]byte) *Authority {
-	for _, a := range s.signers {
-		if a.Pin() == pin {
-			return a
-		}
-	}
-	return nil
+	return slicesx.Find(s.signers, func(a *Authority) bool { return a.Pin() == pin })
 }
 
 // CSR creates a certificate request (PKCS #10, RFC 2986) for the node's key.
@@ -169,12 +164,7 @@ func (r *Keyring) Expired(now time.Time) bool {
 
 // authorityOf returns the trusted authority that signed a certificate, or nil.
 func (s *state) authorityOf(cert *x509.Certificate) *x509.Certificate {
-	for _, a := range s.authorities {
-		if cert.CheckSignatureFrom(a) == nil {
-			return a
-		}
-	}
-	return nil
+	return slicesx.Find(s.authorities, func(a *x509.Certificate) bool { return cert.CheckSignatureFrom(a) == nil })
 }
 
 // SetCertificate stores this node's certificate, DER. Its authority must be trusted already.

@@ -3,9 +3,11 @@ package admin
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing/apt"
@@ -48,11 +50,7 @@ func credentialOf(cr *catalog.Credential) Credential {
 
 func (a *API) mountCredentials() {
 	handle(a, "GET /v1/credentials", catalog.ScopeRead, func(*api.Call, *none) (map[string]any, error) {
-		list := []Credential{}
-		for cr := range a.opts.Catalog.View().Credentials() {
-			list = append(list, credentialOf(cr))
-		}
-		return map[string]any{"credentials": list}, nil
+		return map[string]any{"credentials": slicesx.Map(slices.Collect(a.opts.Catalog.View().Credentials()), credentialOf)}, nil
 	})
 	handle(a, "POST /v1/credentials", catalog.ScopeWrite, a.setCredential)
 	handle(a, "DELETE /v1/credentials/{id}", catalog.ScopeWrite, a.remove(catalog.KindCredential))

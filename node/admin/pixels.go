@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing/pixel"
 )
@@ -29,10 +30,7 @@ func Pixels(view *catalog.View, owner, baseDomain string) []Pixel {
 	if owner != "" {
 		all = view.PixelsOf(owner)
 	}
-	out := []Pixel{}
-	for p := range all {
-		out = append(out, withSnippets(p, baseDomain))
-	}
+	out := slicesx.Map(slices.Collect(all), func(p *catalog.Pixel) Pixel { return withSnippets(p, baseDomain) })
 	slices.SortFunc(out, func(x, y Pixel) int {
 		return cmp.Or(cmp.Compare(x.Owner, y.Owner), cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID))
 	})

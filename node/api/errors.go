@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Error is an error response. Below /v2/, it has the form of the reference, with some more fields;
@@ -282,13 +283,8 @@ func refused(op *operation, errs []*catalog.Error) *Error {
 // where others have "domain-…".
 func (op *operation) code(c catalog.Code) string {
 	code := string(c)
-	bare := strings.TrimPrefix(code, "public-")
-	for _, name := range []string{code, "public-" + code, bare} {
-		if slices.Contains(op.codes, name) {
-			return name
-		}
-	}
-	return code
+	names := []string{code, "public-" + code, strings.TrimPrefix(code, "public-")}
+	return cmp.Or(slicesx.Find(names, func(name string) bool { return slices.Contains(op.codes, name) }), code)
 }
 
 // fields maps names of fields in the catalog to those in the API, where they differ.

@@ -25,6 +25,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/helm"
@@ -140,9 +141,7 @@ func (c *Checker) Run(ctx context.Context, _ uint64) error {
 		}
 		next := update
 		for _, f := range c.files {
-			if f.next.Before(next) {
-				next = f.next
-			}
+			next = timex.Earliest(next, f.next)
 		}
 		if loop.Sleep(ctx, max(pace, time.Until(next))) != nil {
 			return ctx.Err()

@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/cluster/rpc"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/probe"
 	"github.com/tallygate/tallygate/routing/address"
@@ -278,9 +279,7 @@ func allUnmatched(insights map[string]insight) []unmatched.Row {
 			k := key{row.Host, row.Path}
 			if sum, ok := sums[k]; ok {
 				row.Count += sum.Count
-				if sum.Last.After(row.Last) {
-					row.Last = sum.Last
-				}
+				row.Last = timex.Latest(row.Last, sum.Last)
 			}
 			sums[k] = row
 		}

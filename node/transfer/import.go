@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -330,15 +331,11 @@ func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
 	if after != "" && uuid.Validate(after) != nil {
 		return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "after must be the ID of an import")
 	}
-	list := []Import{}
 	found, err := h.opts.States.List(r.Context(), h.ownerNames(r), states, after, limit)
 	if err != nil {
 		return h.stateError(w, r, err)
 	}
-	for _, i := range h.theirs(found) {
-		list = append(list, importOf(i))
-	}
-	writeJSON(w, http.StatusOK, importPage{list})
+	writeJSON(w, http.StatusOK, importPage{slicesx.Map(h.theirs(found), importOf)})
 	return nil
 }
 

@@ -119,18 +119,11 @@ func (s *Service) Service(ctx context.Context) *operate.Service {
 
 // Serve creates a new state when one is requested.
 func (s *Service) Serve(ctx context.Context) error {
-	pause := time.NewTimer(0)
-	defer pause.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-s.wanted:
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-pause.C:
 		}
 		s.ask(ctx)
 		s.state.Store(s.present())
@@ -138,7 +131,9 @@ func (s *Service) Serve(ctx context.Context) error {
 		close(s.fresh)
 		s.fresh = make(chan struct{})
 		s.mu.Unlock()
-		pause.Reset(servicePause)
+		if err := loop.Sleep(ctx, servicePause); err != nil {
+			return err
+		}
 	}
 }
 

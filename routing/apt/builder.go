@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/webapi"
@@ -129,13 +130,13 @@ func (b *Builder) update(ctx context.Context, owner, domain string) error {
 func (b *Builder) date(ctx context.Context, old *Index, all []releases.Known) time.Time {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	date := latest(epoch, old.Date.Add(time.Second))
+	date := timex.Latest(epoch, old.Date.Add(time.Second))
 	for _, k := range all {
 		req, _ := http.NewRequestWithContext(ctx, http.MethodHead, k.Project.Page(), nil) // its list was read from there
 		if resp, err := b.Hosts.RoundTrip(req); err == nil {
 			_ = resp.Body.Close()
 			there, _ := http.ParseTime(resp.Header.Get("Date")) // or zero
-			return latest(date, time.Unix(min(there.Unix(), time.Now().Unix()), 0).Add(-time.Hour)).UTC()
+			return timex.Latest(date, time.Unix(min(there.Unix(), time.Now().Unix()), 0).Add(-time.Hour)).UTC()
 		}
 	}
 	return date

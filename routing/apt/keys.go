@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
@@ -114,7 +114,7 @@ func (k *Keys) sign(text string, at time.Time) (string, error) {
 		return "", err
 	}
 	primary, _ := key.Entity.PrimarySelfSignature()
-	at = latest(at, primary.CreationTime, key.SelfSignature.CreationTime) // the key wasn't valid before
+	at = timex.Latest(at, primary.CreationTime, key.SelfSignature.CreationTime) // the key wasn't valid before
 	s := &packet.Signature{SigType: packet.SigTypeText, PubKeyAlgo: key.PublicKey.PubKeyAlgo, Hash: crypto.SHA512, CreationTime: at, IssuerKeyId: &key.PublicKey.KeyId}
 	sum := s.Hash.New()
 	sum.Write([]byte(strings.ReplaceAll(text, "\n", "\r\n")))
@@ -124,5 +124,3 @@ func (k *Keys) sign(text string, at time.Time) (string, error) {
 	signature, err := armored(openpgp.SignatureType, s.Serialize)
 	return "-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n" + text + "\n" + signature + "\n", err
 }
-
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

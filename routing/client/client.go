@@ -79,9 +79,7 @@ func New() *Recognizer {
 // Recognize returns the client that sends userAgent; the zero Client is unknown. For a recent
 // string, this takes one lookup and no allocation.
 func (r *Recognizer) Recognize(userAgent string) Client {
-	if len(userAgent) > maxAgent {
-		userAgent = userAgent[:maxAgent]
-	}
+	userAgent = userAgent[:min(len(userAgent), maxAgent)]
 	if c := r.cache.get(userAgent); c != nil {
 		return *c
 	}

@@ -1,6 +1,7 @@
 package collect
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -53,10 +54,7 @@ var marks = strings.NewReplacer("$", "", "_", "", "-", "")
 
 // canonical returns the name of a property for one of its aliases, and other names unchanged.
 func canonical(name string) string {
-	if known := aliases[strings.ToLower(marks.Replace(name))]; known != "" {
-		return known
-	}
-	return name
+	return cmp.Or(aliases[strings.ToLower(marks.Replace(name))], name)
 }
 
 // property parses a string, number or boolean of at most n bytes. For null, it returns "".

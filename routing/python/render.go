@@ -246,9 +246,7 @@ func negotiate(accept []string) format {
 	if strings.TrimSpace(line) == "" {
 		return legacyHTML
 	}
-	if len(line) > maxAcceptBytes {
-		line = line[:maxAcceptBytes]
-	}
+	line = line[:min(len(line), maxAcceptBytes)]
 	var quality [legacyHTML + 1]int
 	var precision [legacyHTML + 1]int
 	n := 0

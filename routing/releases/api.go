@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/variables"
 	"github.com/tallygate/tallygate/routing/webapi"
 )
@@ -138,14 +139,8 @@ func readReleases(ctx context.Context, c *webapi.Client, p Project, enough func(
 const gitHubListed = 1000
 
 func readPages[T interface{ release() Release }](ctx context.Context, c *webapi.Client, at string, enough func([]Release) bool) ([]Release, bool, error) {
-	convert := func(page []T) (list []Release) {
-		for _, item := range page {
-			list = append(list, item.release())
-		}
-		return list
-	}
-	all, whole, err := webapi.Pages(ctx, c, at, func(page []T) bool { return enough != nil && enough(convert(page)) })
-	return convert(all), whole, err
+	all, whole, err := webapi.Pages(ctx, c, at, func(page []T) bool { return enough != nil && enough(slicesx.Map(page, T.release)) })
+	return slicesx.Map(all, T.release), whole, err
 }
 
 // gitHubAdvisory is an advisory of a repository.

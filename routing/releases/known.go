@@ -13,6 +13,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/install"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -195,12 +196,7 @@ func (k Known) Release(version string) *Release {
 	if r := k.List.Release(k.Before + version + k.After); r != nil && !r.Gone {
 		return r
 	}
-	for _, r := range k.Releases() {
-		if catalog.SameVersion(r.Version(), version) {
-			return r
-		}
-	}
-	return nil
+	return slicesx.Find(k.Releases(), func(r *Release) bool { return catalog.SameVersion(r.Version(), version) })
 }
 
 // Latest returns the release to which "latest" leads among those that fit, or nil. fits may be nil.
@@ -208,12 +204,7 @@ func (k Known) Latest(fits func(*Release) bool) *Release {
 	if k.List == nil {
 		return nil
 	}
-	for _, r := range k.List.line(k.Product) {
-		if (fits == nil || fits(r)) && k.Withdrawal(r) == nil {
-			return r
-		}
-	}
-	return nil
+	return slicesx.Find(k.List.line(k.Product), func(r *Release) bool { return (fits == nil || fits(r)) && k.Withdrawal(r) == nil })
 }
 
 // Withdrawal returns the withdrawal that stops a release, or nil.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -161,9 +163,7 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 
 // follow carries over what was known about a release, and notes the files that were replaced.
 func (r *Release) follow(old *Release, now time.Time) {
-	if old.Published.Before(r.Published) {
-		r.Published = old.Published
-	}
+	r.Published = timex.Earliest(r.Published, old.Published)
 	for i := range r.Files {
 		f := &r.Files[i]
 		was := old.formerFile(f.Name)
@@ -306,11 +306,8 @@ func (l *List) line(p Product) []*Release {
 }
 
 // recent returns as many of the newest tags as a feed has. They show whether a repository has several products.
-func (l *List) recent() (tags []string) {
-	for _, r := range l.Releases[:min(len(l.Releases), 10)] {
-		tags = append(tags, r.Tag)
-	}
-	return tags
+func (l *List) recent() []string {
+	return slicesx.Map(l.Releases[:min(len(l.Releases), 10)], func(r Release) string { return r.Tag })
 }
 
 // Version returns the version as people write it, without the product and "v", or the tag if it has none.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/template"
 )
 
@@ -356,11 +357,7 @@ func (h *Host) PrivateRegistries() []PrivateRegistry {
 	if h.more == nil || len(h.more.private) == 0 {
 		return nil
 	}
-	list := make([]PrivateRegistry, len(h.more.private))
-	for i := range list {
-		list[i] = h.more.private[i].PrivateRegistry
-	}
-	return list
+	return slicesx.Map(h.more.private, func(r privateRegistry) PrivateRegistry { return r.PrivateRegistry })
 }
 
 // HasPrivateImages reports whether the host has images that may require credentials: those that

@@ -29,6 +29,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 )
 
 // Options contain settings that are not in the catalog.
@@ -222,12 +223,7 @@ func (t *Table) ownHost(name string) (owner string, kind HostKind, ok bool) {
 // owner, it searches all packages: among several with that name, it returns the oldest, then
 // the one with the smallest ID.
 func (t *Table) NPM(owner, name string) *catalog.Package {
-	for _, p := range t.npm.get(nonZero(hashOf(name))) {
-		if p.Name == name && (owner == "" || p.Owner == owner) {
-			return p
-		}
-	}
-	return nil
+	return slicesx.Find(t.npm.get(nonZero(hashOf(name))), func(p *catalog.Package) bool { return p.Name == name && (owner == "" || p.Owner == owner) })
 }
 
 // Overrides returns an owner's variable overrides, for events without a rule (pixels), or nil. They

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -170,10 +171,7 @@ func (s *handler) companyRows(ctx context.Context, st state, limit int) ([]compa
 	if err != nil || len(parts) == 0 {
 		return nil, err
 	}
-	names := report.Filter{Dimension: report.ByCompany}
-	for _, part := range parts {
-		names.Values = append(names.Values, part.Key)
-	}
+	names := report.Filter{Dimension: report.ByCompany, Values: slicesx.Map(parts, func(p report.Part) string { return p.Key })}
 	q.From, q.To, q.Filters = time.Time{}, time.Time{}, []report.Filter{names}
 	ever, err := s.opts.Reports.Breakdown(ctx, q, report.ByCompany, len(parts))
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -49,11 +50,8 @@ func dimensionOf(key string) (dimension, bool) {
 	if name, ok := strings.CutPrefix(key, variablePrefix); ok && name != "" {
 		return dimension{Key: report.Dimension(key), One: "Variable " + name, Many: "Values of " + name}, true
 	}
-	i := slices.IndexFunc(dimensions, func(d dimension) bool { return string(d.Key) == key })
-	if i < 0 {
-		return dimension{}, false
-	}
-	return dimensions[i], true
+	d := slicesx.Find(dimensions, func(d dimension) bool { return string(d.Key) == key })
+	return d, d.Key != ""
 }
 
 // labeled returns a dimension that is known to exist with its labels.

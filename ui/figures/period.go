@@ -12,6 +12,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/timex"
 )
 
 // period is the time range of a page: [From, To) in Zone.
@@ -54,10 +56,7 @@ var presets = []preset{
 
 // presetOf returns the preset with a key, or zero.
 func presetOf(key string) preset {
-	if i := slices.IndexFunc(presets, func(p preset) bool { return p.Key == key }); i >= 0 {
-		return presets[i]
-	}
-	return preset{}
+	return slicesx.Find(presets, func(p preset) bool { return p.Key == key })
 }
 
 // chosenSteps are the buckets that users can choose.
@@ -288,10 +287,7 @@ func (p period) compared(with comparison) (q period, name string, ok bool) {
 		q.From = monthsAfter(p.From, -months)
 		q.To = monthsAfter(p.To, -months)
 		if day := p.To.Day(); day > 1 { // the month isn't over, and the other may be shorter
-			next := monthsAfter(q.To, 1)
-			if q.To = report.DaysAfter(q.To, day-1); q.To.After(next) {
-				q.To = next
-			}
+			q.To = timex.Earliest(report.DaysAfter(q.To, day-1), monthsAfter(q.To, 1))
 		}
 		return q, name, true
 	}
@@ -340,9 +336,7 @@ func daysBefore(t time.Time, n int) time.Time {
 // soFar returns the part of the period that corresponds to the part of the page's one until now.
 func (p period) soFar(page period, now time.Time) period {
 	if page.current(now) {
-		if end := report.SoFar(p.From, page.From, now); end.Before(p.To) {
-			p.To = end
-		}
+		p.To = timex.Earliest(p.To, report.SoFar(p.From, page.From, now))
 	}
 	return p
 }
@@ -426,14 +420,7 @@ func (p period) buckets() []time.Time {
 
 // bucket returns the part of the period that is in the bucket with a start.
 func (p period) bucket(start time.Time) period {
-	q := period{Key: customPeriod, From: start, To: p.Step.Next(start), Zone: p.Zone}
-	if q.From.Before(p.From) {
-		q.From = p.From
-	}
-	if q.To.After(p.To) {
-		q.To = p.To
-	}
-	return q
+	return period{Key: customPeriod, From: timex.Latest(start, p.From), To: timex.Earliest(p.Step.Next(start), p.To), Zone: p.Zone}
 }
 
 // partial returns why the bucket with a start has less than a whole one, or "".

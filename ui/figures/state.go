@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -39,12 +41,7 @@ var measures = []measure{
 
 // measureOf returns the measure with a key, or the default.
 func measureOf(key string, p *catalog.Package) measure {
-	for _, m := range measures {
-		if string(m.Key) == key {
-			return m
-		}
-	}
-	return defaultMeasure(p)
+	return cmp.Or(slicesx.Find(measures, func(m measure) bool { return string(m.Key) == key }), defaultMeasure(p))
 }
 
 // defaultMeasure returns the default measure: events for event packages, otherwise downloads.

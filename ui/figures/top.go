@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -143,11 +144,7 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 		return list, err
 	}
 	rows, err := s.opts.Reports.Top(ctx, q, d, length)
-	list := report.Changes{}
-	for _, row := range rows {
-		list.Rows = append(list.Rows, report.Change{Row: row})
-	}
-	return list, err
+	return report.Changes{Rows: slicesx.Map(rows, func(row report.Row) report.Change { return report.Change{Row: row} })}, err
 }
 
 // lister returns [handler.list] for a dimension.

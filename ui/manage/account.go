@@ -316,10 +316,7 @@ var methods = map[catalog.SignInMethod]string{
 // apart.
 func browserName(agent string) string {
 	first := func(tokens [][2]string) string {
-		if i := slices.IndexFunc(tokens, func(t [2]string) bool { return strings.Contains(agent, t[0]) }); i >= 0 {
-			return tokens[i][1]
-		}
-		return ""
+		return slicesx.Find(tokens, func(t [2]string) bool { return strings.Contains(agent, t[0]) })[1]
 	}
 	name := first([][2]string{{"Edg/", "Edge"}, {"OPR/", "Opera"}, {"Firefox/", "Firefox"}, {"Chrome/", "Chrome"}, {"Safari/", "Safari"}, {"curl/", "curl"}})
 	system := first([][2]string{{"Android", "Android"}, {"iPhone", "iPhone"}, {"iPad", "iPad"}, {"Windows", "Windows"}, {"Mac OS", "macOS"}, {"Linux", "Linux"}})

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/ui/badge"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -62,11 +64,7 @@ func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.Us
 		Color: clean(v, "color"), LabelColor: clean(v, "label-color"),
 		Logo: clean(v, "logo"), LogoColor: clean(v, "logo-color"),
 	}
-	for _, k := range badgeKinds {
-		if k.Name == v.Get("kind") {
-			page.Kind = k
-		}
-	}
+	page.Kind = cmp.Or(slicesx.Find(badgeKinds, func(k badgeKind) bool { return k.Name == v.Get("kind") }), page.Kind)
 	if style, ok := badge.ParseStyle(v.Get("style")); ok {
 		page.Shape = style
 	}

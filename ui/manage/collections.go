@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/page"
@@ -184,10 +185,7 @@ func (f *collectionForm) collectionOf(base *catalog.Collection) *catalog.Collect
 		c = new(*base)
 	}
 	c.Owner, c.Pattern, c.Registry, c.AlwaysProxy = f.Owner, f.Pattern, f.Registry, f.Proxied
-	c.Domain = f.Domain
-	if canonical, err := catalog.CanonicalDomain(f.Domain); err == nil {
-		c.Domain = canonical
-	}
+	c.Domain = document.CanonicalDomain(f.Domain)
 	return c
 }
 

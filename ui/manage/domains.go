@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -178,11 +179,7 @@ func (s *handler) addDomain(w http.ResponseWriter, r *http.Request, user *catalo
 	if !s.MayEdit(user, typed.Owner) {
 		return page.ErrReadOnly
 	}
-	name := typed.Name
-	if canonical, err := catalog.CanonicalDomain(name); err == nil {
-		name = canonical
-	}
-	d := &catalog.Domain{ID: catalog.NewID(), Owner: typed.Owner, Name: name}
+	d := &catalog.Domain{ID: catalog.NewID(), Owner: typed.Owner, Name: document.CanonicalDomain(typed.Name)}
 	err := s.change(r, catalog.Op{Domain: d, IfVersion: new(uint64)})
 	if err == nil {
 		done := "added"

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 )
@@ -213,9 +214,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 func (f *packageForm) domains(before []catalog.PackageDomain) []catalog.PackageDomain {
 	var out []catalog.PackageDomain
 	for _, name := range f.Domains {
-		if canonical, err := catalog.CanonicalDomain(name); err == nil {
-			name = canonical
-		}
+		name = document.CanonicalDomain(name)
 		d := catalog.PackageDomain{ID: catalog.NewID(), Name: name}
 		if i := slices.IndexFunc(before, func(d catalog.PackageDomain) bool { return d.Name == name }); i >= 0 {
 			d = before[i]

@@ -3,7 +3,6 @@ package operate
 import (
 	"math"
 	"strconv"
-	"strings"
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -34,9 +33,9 @@ func newColumnChart(a *sql.Page) *columnChart {
 	name, number := -1, -1
 	for i, c := range a.Columns {
 		switch {
-		case isNumber(c.Type) && number < 0 && name >= 0:
+		case sql.Numeric(c.Type) && number < 0 && name >= 0:
 			number = i
-		case !isNumber(c.Type) && name < 0:
+		case !sql.Numeric(c.Type) && name < 0:
 			name = i
 		}
 	}
@@ -83,12 +82,3 @@ func newColumnChart(a *sql.Page) *columnChart {
 }
 
 func fixed(v float64) string { return strconv.FormatFloat(v, 'f', 2, 64) }
-
-// isNumber reports whether a DuckDB type is numeric.
-func isNumber(typ string) bool {
-	switch typ, _, _ = strings.Cut(typ, "("); typ {
-	case "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "HUGEINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT", "UHUGEINT", "FLOAT", "DOUBLE", "DECIMAL":
-		return true
-	}
-	return false
-}

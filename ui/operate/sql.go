@@ -154,7 +154,7 @@ func (s *handler) runQuery(r *http.Request, scope sql.Scope, query string, err e
 	}
 	result := &sqlResult{Answer: answer, Count: int64(len(answer.Rows)), Chart: newColumnChart(answer)}
 	for _, c := range answer.Columns {
-		result.Numbers = append(result.Numbers, isNumber(c.Type))
+		result.Numbers = append(result.Numbers, sql.Numeric(c.Type))
 	}
 	return result, http.StatusOK, nil
 }

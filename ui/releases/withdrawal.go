@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/withdraw"
 	"github.com/tallygate/tallygate/ui/manage"
@@ -137,9 +138,7 @@ func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 		if versions == nil || part.First.Before(total.First) {
 			total.First = part.First
 		}
-		if part.Last.After(total.Last) {
-			total.Last = part.Last
-		}
+		total.Last = timex.Latest(total.Last, part.Last)
 		versions, total.Downloads = append(versions, part.Key), total.Downloads+part.Downloads
 	}
 	if versions == nil {

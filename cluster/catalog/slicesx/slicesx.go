@@ -1,7 +1,10 @@
-// Package slicesx has the conversions of slices that package slices lacks.
+// Package slicesx has the functions for slices that package slices lacks.
 package slicesx
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Map returns the result of f for each item. It never returns nil.
 func Map[T, R any](items []T, f func(T) R) []R {
@@ -29,4 +32,12 @@ func Set[T comparable](items []T) map[T]bool {
 		set[item] = true
 	}
 	return set
+}
+
+// Find returns the first item for which f returns true, or else the zero value.
+func Find[T any](items []T, f func(T) bool) (found T) {
+	if i := slices.IndexFunc(items, f); i >= 0 {
+		found = items[i]
+	}
+	return found
 }

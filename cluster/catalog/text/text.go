@@ -1,5 +1,6 @@
 // Package text decodes text from outside the cluster: files, standard input and request bodies. All
-// parts of the node use it, so that a file has the same meaning whatever program saved it.
+// parts of the node use it, so that a file has the same meaning whatever program saved it. It also
+// formats counts, lists and foreign text for messages.
 //
 // It is part of the catalog because every other folder may import that.
 package text

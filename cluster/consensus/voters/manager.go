@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -262,15 +263,8 @@ func (m *Manager) awaitCaughtUp(ctx context.Context, id string) error {
 	var last, lastBytes uint64
 	started := m.now()
 	progressed, began, target := m.now(), m.now(), m.group.Status().CommitIndex
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	var failed error
-	for {
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	for pause := time.Duration(0); loop.Sleep(ctx, pause) == nil; pause = pollEvery {
 		callCtx, cancel := context.WithTimeout(ctx, stepTimeout)
 		index, bytes, err := m.opts.Cluster.Progress(callCtx, id)
 		cancel()
@@ -287,8 +281,8 @@ func (m *Manager) awaitCaughtUp(ctx context.Context, id string) error {
 		if m.now().Sub(progressed) >= stallTimeout || m.now().Sub(started) >= catchUpTimeout {
 			return errors.Join(fmt.Errorf("%w: it is at index %d of %d", errStalled, last, target), failed)
 		}
-		timer.Reset(pollEvery)
 	}
+	return ctx.Err()
 }
 
 type metrics struct{ steps *prometheus.CounterVec }
