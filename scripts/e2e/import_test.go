@@ -2,10 +2,14 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"encoding/csv"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,11 +22,33 @@ import (
 
 const importToken = "tgt_a-token-of-the-import-tests"
 
+// startStallingProxy passes on the first half of each request's body, and the rest after release.
+func startStallingProxy(t *testing.T, address string) (url string, release func()) {
+	stalled, release := context.WithCancel(t.Context())
+	proxy := httptest.NewServer(&httputil.ReverseProxy{ErrorLog: log.New(io.Discard, "", 0), Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL.Scheme, r.Out.URL.Host = "http", address
+		if r.Out.Body == nil {
+			return
+		}
+		body, _ := io.ReadAll(r.Out.Body)
+		reader, writer := io.Pipe()
+		r.Out.Body = reader
+		go func() {
+			writer.Write(body[:len(body)/2])
+			<-stalled.Done()
+			writer.Write(body[len(body)/2:])
+			writer.Close()
+		}()
+	}})
+	t.Cleanup(proxy.Close)
+	return proxy.URL, release
+}
+
 // An import interrupted by killing the node is repeated and counts once, with the command and with
 // a client that sends no idempotency key.
 func TestInterruptedImportCountsOnce(t *testing.T) {
 	t.Parallel()
-	const lines = 100_000
+	const lines = 20_000
 	n := harness.StartNodeWith(t, harness.NodeOptions{Env: []string{"TALLYGATE_ADMIN_TOKEN=" + importToken}})
 	n.Apply(filesCatalog("https://origin.example"))
 	var text bytes.Buffer
@@ -34,25 +60,22 @@ func TestInterruptedImportCountsOnce(t *testing.T) {
 	if err := os.WriteFile(file, text.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	plain := func() (*http.Response, error) {
-		req, err := http.NewRequest("POST", "http://"+n.Admin+"/v2/packages/acme/rocket/import", bytes.NewReader(text.Bytes()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		req.Header.Set("Authorization", "Bearer "+importToken)
-		req.Header.Set("Content-Type", "application/x-ndjson")
-		return http.DefaultClient.Do(req)
-	}
 	clients := []struct {
 		name string
-		send func() error
+		send func(url string) error
 	}{
-		{"import command", func() error {
-			_, err := n.Try("import", file, "--owner", "acme", "--package", "rocket")
+		{"import command", func(url string) error {
+			_, err := n.Try("import", file, "--owner", "acme", "--package", "rocket", "--addr", url, "--token", importToken)
 			return err
 		}},
-		{"HTTP client", func() error {
-			resp, err := plain()
+		{"HTTP client", func(url string) error {
+			req, err := http.NewRequest("POST", url+"/v2/packages/acme/rocket/import", bytes.NewReader(text.Bytes()))
+			if err != nil {
+				return err
+			}
+			req.Header.Set("Authorization", "Bearer "+importToken)
+			req.Header.Set("Content-Type", "application/x-ndjson")
+			resp, err := http.DefaultClient.Do(req)
 			if err != nil {
 				return err
 			}
@@ -65,8 +88,9 @@ func TestInterruptedImportCountsOnce(t *testing.T) {
 		}},
 	}
 	for round, client := range clients {
+		proxy, release := startStallingProxy(t, n.Admin)
 		sent := make(chan error, 1)
-		go func() { sent <- client.send() }()
+		go func() { sent <- client.send(proxy) }()
 		harness.WaitFor(t, "the first events of the import", func() error {
 			if n.Count("select count(*) as n from events where variables['i'] = '2000'") <= round {
 				return fmt.Errorf("not yet")
@@ -74,17 +98,15 @@ func TestInterruptedImportCountsOnce(t *testing.T) {
 			return nil
 		})
 		n.Kill()
+		release()
 		if err := <-sent; err == nil {
-			t.Fatalf("%s: the import finished before the node was killed", client.name)
+			t.Fatalf("%s: the import succeeded without a node", client.name)
 		}
 		n.Start()
-		start := time.Now()
-		if err := client.send(); err != nil {
+		if err := client.send("http://" + n.Admin); err != nil {
 			t.Fatalf("%s: %v", client.name, err)
 		}
-		elapsed := time.Since(start)
 		n.AwaitEvents()
-		t.Logf("%s: second import took %v, all rows stored after %v", client.name, elapsed.Round(time.Millisecond), time.Since(start).Round(time.Millisecond))
 		want := (round + 1) * lines
 		if got := n.Count("select count(*) as n from events"); got != want {
 			t.Errorf("%s: %d rows, want %d", client.name, got, want)

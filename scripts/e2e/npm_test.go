@@ -16,6 +16,7 @@ import (
 // to localhost if SCARF_LOCAL_PORT is set.
 func TestNpmInstallWithScarfIsCounted(t *testing.T) {
 	t.Parallel()
+	harness.Long(t, "runs npm many times")
 	harness.Needs(t, "npm", "node")
 	n := harness.StartNode(t)
 	n.Apply(`
