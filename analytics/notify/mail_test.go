@@ -328,6 +328,7 @@ func TestMailErrorsNameTheRemedy(t *testing.T) {
 }
 
 func TestWrongSchemesOfMailServersAreNamed(t *testing.T) {
+	t.Parallel() // it waits for a greeting
 	s := new(mailServer)
 	m := s.start(t, true)
 	m.TLS = false

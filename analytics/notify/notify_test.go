@@ -1,13 +1,13 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/mail"
@@ -34,6 +34,9 @@ type world struct {
 	domains  []Failure
 	days     func(time.Time) int64 // downloads of a day
 	parts    func(from time.Time) []report.Part
+	asked    []report.Query // of all reports
+	lacking  error // why reports are incomplete
+	broken   error // of reports and failures
 	refused  error // returned to duties, as after a change of leader
 	mail     *Mail
 }
@@ -49,7 +52,8 @@ func (plainSealer) Open(_ *catalog.View, _ string, sealed []byte) ([]byte, error
 
 // Totals and Top are the statistics of every query: fewer downloads in earlier weeks.
 func (w *world) Totals(_ context.Context, q report.Query) (report.Totals, error) {
-	return report.Totals{Downloads: 1000 + 10*int64(q.From.Day())}, nil
+	w.asked = append(w.asked, q)
+	return report.Totals{Downloads: 1000 + 10*int64(q.From.Day()), Events: 1}, w.broken
 }
 
 func (w *world) Top(_ context.Context, _ report.Query, by report.Dimension, _ int) ([]report.Row, error) {
@@ -70,6 +74,7 @@ func (w *world) Changes(_ context.Context, _ report.Query, _, _ time.Time, _ []r
 }
 
 func (w *world) Breakdown(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Part, error) {
+	w.asked = append(w.asked, q)
 	return w.parts(q.From), nil
 }
 
@@ -112,11 +117,12 @@ func (w *world) node() *Service {
 		},
 		Mail: w.mail, Transport: pool.Transport(), BaseURL: func() string { return "https://gate.example.org" }, Reports: w,
 		Failures: func(context.Context) (FailuresOf, error) {
-			return func(string, string) ([]Failure, error) { return w.failures, nil }, nil
+			return func(string, string) ([]Failure, error) { return w.failures, nil }, w.broken
 		},
 		Example:  func(string, string) Failure { return Failure{Title: "registry.example.org is down."} },
 		Domains:  func(string, string) []Failure { return w.domains },
-		Complete: func(context.Context) error { return nil },
+		Complete: func(context.Context) error { return w.lacking },
+		Filters: func(query string) []report.Filter { return []report.Filter{{Dimension: report.ByCountry, Values: []string{query}}} },
 		Logger:   slog.New(slog.DiscardHandler), Now: func() time.Time { return w.now },
 	})
 }
@@ -148,6 +154,7 @@ func (w *world) fail(host string) {
 type webhook struct {
 	*httptest.Server
 	status int
+	wait   string // Retry-After
 
 	mu       sync.Mutex
 	requests []map[string]any
@@ -164,16 +171,37 @@ func newWebhook(t *testing.T) *webhook {
 		}
 		body["header"] = r.Header.Get("Webhook-Id")
 		h.requests = append(h.requests, body)
+		rw.Header().Set("Retry-After", h.wait)
+		rw.Header().Set("Location", "/elsewhere")
 		rw.WriteHeader(h.status)
 	}))
 	t.Cleanup(h.Close)
 	return h
 }
 
+// setup returns a world, one of its nodes, and a webhook with kim's subscription to acme.
+func setup(t *testing.T, channel Channel, kinds ...Kind) (*world, *Service, *webhook, *Subscription) {
+	t.Helper()
+	w, hook := newWorld(t), newWebhook(t)
+	s, sub := w.node(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: channel, Address: hook.URL, Kinds: kinds}
+	if err := s.Subscribe(t.Context(), sub); err != nil {
+		t.Fatal(err)
+	}
+	return w, s, hook, sub
+}
+
 func (h *webhook) received() []map[string]any {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.requests
+}
+
+// values returns a field of all requests.
+func (h *webhook) values(field string) (list []string) {
+	for _, m := range h.received() {
+		list = append(list, fmt.Sprint(m[field]))
+	}
+	return list
 }
 
 func TestAMessageSurvivesTheLeaderAndKeepsItsID(t *testing.T) {
@@ -208,9 +236,7 @@ func TestAMessageSurvivesTheLeaderAndKeepsItsID(t *testing.T) {
 }
 
 func TestAnUnstoredMessageIsNotSent(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.subscribe(s, Webhook, hook.URL)
+	w, s, hook, _ := setup(t, Webhook, usualKinds...)
 	w.fail("ghcr.io")
 	w.refused = errors.New("not the leader")
 	w.round(s)
@@ -220,9 +246,7 @@ func TestAnUnstoredMessageIsNotSent(t *testing.T) {
 }
 
 func TestFailuresAndRecoveriesOfOriginsAreReportedOnce(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.subscribe(s, Webhook, hook.URL)
+	w, s, hook, _ := setup(t, Webhook, usualKinds...)
 	seen := make(map[string]*progress)
 	for _, step := range []struct {
 		after time.Duration
@@ -259,9 +283,7 @@ func TestFailuresAndRecoveriesOfOriginsAreReportedOnce(t *testing.T) {
 }
 
 func TestTheWeeklySummary(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.subscribe(s, Webhook, hook.URL)
+	w, s, hook, _ := setup(t, Webhook, usualKinds...)
 	w.round(s)
 	if n := len(hook.received()); n != 0 {
 		t.Fatalf("%d messages before the week is over", n)
@@ -281,9 +303,7 @@ func TestTheWeeklySummary(t *testing.T) {
 }
 
 func TestTheMonthlySummary(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.subscribeTo(s, hook, MonthlySummary)
+	w, s, hook, _ := setup(t, Webhook, MonthlySummary)
 	for _, step := range []struct {
 		day  time.Time
 		want int // messages so far
@@ -321,6 +341,13 @@ func TestUsualDownloads(t *testing.T) {
 		"numbers that always vary":      {700, []int64{20, 900, 30, 800, 25, 20, 40, 30}, 30, true},
 		"a package that is a week old":  {900, []int64{10, 0, 0, 0, 0, 0, 0, 0}, 0, true},
 		"a package that is a month old": {900, []int64{100, 90, 110, 100, 0, 0, 0, 0}, 100, false},
+		"twice as many": {200, []int64{100, 100, 100, 100}, 100, false},
+		"almost twice as many": {199, []int64{100, 100, 100, 100}, 100, true},
+		"half as many": {50, []int64{100, 100, 100, 100}, 100, false},
+		"almost half as many": {101, []int64{200, 200, 200, 200}, 200, true},
+		"fifty more": {60, []int64{10, 10, 10, 10}, 10, false},
+		"fewer than fifty less": {0, []int64{49, 49, 49, 49}, 49, true},
+		"a package of three weeks": {900, []int64{100, 100, 100, 0}, 0, true},
 		"steady growth":                 {200, []int64{180, 160, 150, 130, 120, 110, 100, 90}, 125, true},
 	} {
 		if median, ok := compareWithMedian(c.n, c.earlier); median != c.median || ok != c.ok {
@@ -330,9 +357,7 @@ func TestUsualDownloads(t *testing.T) {
 }
 
 func TestUnusualDownloadsAreReportedOnce(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.subscribeTo(s, hook, UnusualDownloads)
+	w, s, hook, _ := setup(t, Webhook, UnusualDownloads)
 	begin := time.Date(2026, 12, 21, 0, 0, 0, 0, time.UTC) // Monday
 	w.days = func(at time.Time) int64 {
 		switch {
@@ -355,21 +380,36 @@ func TestUnusualDownloadsAreReportedOnce(t *testing.T) {
 	if m := list[0]; m["title"] != "acme: 300% more downloads than usual" || m["text"] != text {
 		t.Errorf("got %v", m)
 	}
+	// A drop is news even right after a spike, and another spike after a week.
+	today := w.now.AddDate(0, 0, 1).Truncate(day)
+	unusual := map[time.Time]int64{today: 900, today.Add(day): 10, today.Add(7 * day): 900, today.Add(15 * day): 300}
+	w.days = func(at time.Time) int64 { return cmp.Or(unusual[at], 100) }
+	for range 20 {
+		w.now = w.now.Add(day)
+		w.round(s)
+	}
+	if got, want := hook.values("title")[1:], []string{
+		"acme: 800% more downloads than usual", "acme: 90% fewer downloads than usual", "acme: 200% more downloads than usual",
+	}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 func TestNewCompanies(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.subscribeTo(s, hook, NewCompany)
+	w, s, hook, _ := setup(t, Webhook, NewCompany)
 	w.parts = func(from time.Time) []report.Part {
 		if from.IsZero() { // ever before
 			return []report.Part{{Key: "ACME", Downloads: 9}, {Key: "Globex", Views: 2}}
 		}
 		return []report.Part{{Key: "ACME", Downloads: 30}, {Key: "Globex", Downloads: 20}, {Key: "Example", Downloads: 10}, {Key: "Visitor", Views: 1}}
 	}
-	w.now = w.now.Add(day)
+	since := w.now.Truncate(day)
+	w.now = w.now.Add(3 * day) // no node has been the leader meanwhile
 	w.round(s)
 	w.round(s)
+	if q := w.asked; len(q) != 2 || !q[0].From.Equal(since) || !q[0].To.Equal(since.Add(3*day)) || !q[1].To.Equal(since) {
+		t.Errorf("asked for %+v", q)
+	}
 	list := hook.received()
 	if len(list) != 1 || list[0]["title"] != "acme: first downloads by Globex and 1 other company" || list[0]["text"] != "Globex: 20\nExample: 10" {
 		t.Errorf("got %v", list)
@@ -377,9 +417,7 @@ func TestNewCompanies(t *testing.T) {
 }
 
 func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.subscribeTo(s, hook, OriginFailure, DomainFailure)
+	w, s, hook, _ := setup(t, Webhook, OriginFailure, DomainFailure)
 	w.domains = []Failure{{Origin: "get.acme.org", Since: w.now.Add(-time.Hour), Title: "get.acme.org is about to stop working.", Detail: "Fix the records."}}
 	w.fail("get.acme.org") // also an origin
 	seen := make(map[string]*progress)
@@ -442,9 +480,7 @@ func TestOperatorsGetEachProblemOfTheClusterOnce(t *testing.T) {
 }
 
 func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	sub := w.subscribe(s, Webhook, hook.URL)
+	w, s, hook, sub := setup(t, Webhook, usualKinds...)
 	w.must(catalog.Op{Membership: &catalog.Membership{ID: "m-eve", OrganizationID: "o-acme", UserID: "u-eve", Role: catalog.RoleOwner}})
 	w.must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindMembership, ID: "m-kim"}})
 	w.fail("ghcr.io")
@@ -462,9 +498,7 @@ func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
 }
 
 func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	sub := w.subscribe(s, Webhook, hook.URL)
+	_, s, hook, sub := setup(t, Webhook, usualKinds...)
 	if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
 		t.Fatal(err)
 	}
@@ -477,6 +511,9 @@ func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
 	got, err := s.BySecret(secret)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if err := s.Unsubscribe(t.Context(), "u-eve", got.ID); err != nil || len(s.Of("u-kim")) != 1 || !errors.Is(s.Test(t.Context(), "u-eve", got.ID), ErrNotFound) {
+		t.Errorf("another user can use the subscription: %v", err)
 	}
 	if err := s.Unsubscribe(t.Context(), got.UserID, got.ID); err != nil {
 		t.Fatal(err)
@@ -502,9 +539,7 @@ func TestWebhooksOnPrivateAddressesAreRefused(t *testing.T) {
 
 func TestOnlyDiscordTurnsAWebhookOffWith404(t *testing.T) {
 	for channel, stays := range map[Channel]bool{Discord: false, Webhook: true} {
-		w, hook := newWorld(t), newWebhook(t)
-		s := w.node()
-		sub := w.subscribe(s, channel, hook.URL)
+		w, s, hook, sub := setup(t, channel, usualKinds...)
 		hook.status = http.StatusNotFound
 		w.fail("ghcr.io")
 		w.now = w.now.Add(time.Hour)
@@ -516,9 +551,7 @@ func TestOnlyDiscordTurnsAWebhookOffWith404(t *testing.T) {
 }
 
 func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	sub := w.subscribe(s, Webhook, hook.URL)
+	w, s, hook, sub := setup(t, Webhook, usualKinds...)
 	next := func(host string, want int) {
 		t.Helper()
 		w.fail(host)
@@ -549,9 +582,7 @@ func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
 }
 
 func TestTestMessagesAreLimited(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	sub := w.subscribe(s, Discord, hook.URL)
+	w, s, _, sub := setup(t, Discord, usualKinds...)
 	for range maxByHand {
 		if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
 			t.Fatal(err)
@@ -560,9 +591,11 @@ func TestTestMessagesAreLimited(t *testing.T) {
 	if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, ErrTooMany) {
 		t.Errorf("%v", err)
 	}
-	w.now = w.now.Add(2 * time.Hour)
-	if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
-		t.Errorf("two hours later: %v", err)
+	for _, want := range []error{ErrTooMany, nil} {
+		w.now = w.now.Add(59 * time.Minute)
+		if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, want) {
+			t.Errorf("at %v: %v, want %v", w.now, err, want)
+		}
 	}
 }
 
@@ -573,9 +606,6 @@ type mailbox struct {
 	bodies   []string
 }
 
-func (b *mailbox) NewSession(*smtp.Conn) (smtp.Session, error) { return b, nil }
-func (b *mailbox) Mail(string, *smtp.MailOptions) error        { return nil }
-func (b *mailbox) Reset()                                      {}
 func (b *mailbox) Logout() error                               { return nil }
 
 func (b *mailbox) Rcpt(to string, _ *smtp.RcptOptions) error {
@@ -608,27 +638,24 @@ func (b *mailbox) received() (headers []mail.Header, bodies []string) {
 }
 
 func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
-	w, box := newWorld(t), &mailbox{}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := smtp.NewServer(box)
-	go server.Serve(listener)
-	t.Cleanup(func() { server.Close() })
-	w.mail = &Mail{Host: "127.0.0.1", Port: listener.Addr().(*net.TCPAddr).Port, From: &mail.Address{Name: "Downloads", Address: "downloads@example.org"}}
+	w, server := newWorld(t), &mailServer{}
+	box := &server.box
+	w.mail = server.start(t, false)
 	s := w.node()
 
 	var undelivered *DeliveryError
-	err = s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Email, Address: "nobody@example.org", Kinds: usualKinds})
+	err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Email, Address: "nobody@example.org", Kinds: usualKinds})
 	if !errors.As(err, &undelivered) || !strings.Contains(err.Error(), "no such mailbox") || len(s.Of("u-kim")) != 0 {
 		t.Fatalf("a mailbox that doesn't exist: %v", err)
 	}
 	sub := w.subscribe(s, Email, "kim@example.org")
+	if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil { // it asks again, and confirms nothing
+		t.Fatal(err)
+	}
 	w.fail("ghcr.io")
 	w.round(s)
 	headers, bodies := box.received()
-	if len(headers) != 1 || headers[0].Get("Subject") != "Confirm notifications about acme" {
+	if len(headers) != 2 || headers[0].Get("Subject") != "Confirm notifications about acme" {
 		t.Fatalf("%v", headers)
 	}
 	_, secret, _ := strings.Cut(bodies[0], "/notifications/confirm?secret=3D")
@@ -641,10 +668,10 @@ func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.round(s)
-	if headers, _ = box.received(); len(headers) != 2 {
-		t.Fatalf("%d messages, want 2", len(headers))
+	if headers, _ = box.received(); len(headers) != 3 {
+		t.Fatalf("%d messages, want 3", len(headers))
 	}
-	h := headers[1]
+	h := headers[2]
 	link := "<https://gate.example.org/notifications/unsubscribe?secret=u-kim." + sub.ID + "." + sub.Key + ">"
 	if h.Get("List-Unsubscribe") != link || h.Get("List-Unsubscribe-Post") != "List-Unsubscribe=One-Click" || !strings.HasSuffix(h.Get("Message-ID"), "@example.org>") {
 		t.Errorf("%v", h)
@@ -674,29 +701,19 @@ func TestWeeksBeginOnMonday(t *testing.T) {
 	}
 }
 
+// Each release reads the prefixes that it knows, and drops unknown fields.
 func TestAnOlderLeaderFindsNoSubscriptionThatItWouldDamage(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.must(catalog.Op{Segment: &catalog.Segment{ID: "s-1", Owner: "acme", Name: "Germany", Query: "country=DE"}})
-	w.subscribeTo(s, hook, OriginFailure, WeeklySummary) // with a signing key
-	for _, kinds := range [][]Kind{{OriginFailure, WeeklySummary}, {WeeklySummary, NewCompany}} {
-		if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Slack, Address: hook.URL, Kinds: kinds}); err != nil {
-			t.Fatal(err)
+	for sub, want := range map[*Subscription]string{
+		{Kinds: []Kind{OriginFailure, WeeklySummary}}:       "notifications/",
+		{Kinds: []Kind{WeeklySummary, NewCompany}}:          "notifications-2/",
+		{Kinds: []Kind{WeeklySummary}, SegmentID: "s"}:      "notifications-2/",
+		{Kinds: []Kind{WeeklySummary}, SigningKey: "whsec"}: "notifications-3/",
+		{Automatic: true}: "notifications-4/",
+		{Kinds: []Kind{ClusterProblem}, SigningKey: "whsec"}: "notifications-5/",
+	} {
+		if sub.UserID, sub.ID = "user", "id"; sub.secretName() != want+"user/id" {
+			t.Errorf("%+v is stored as %s, want %s", sub, sub.secretName(), want)
 		}
-	}
-	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", SegmentID: "s-1", Channel: Webhook, Address: hook.URL, Kinds: []Kind{WeeklySummary}}); err != nil {
-		t.Fatal(err)
-	}
-	var found []Kind // by a release that knows only these
-	for secret := range w.store.View().Secrets("notifications/") {
-		sub, err := s.read(w.store.View(), secret)
-		if err != nil {
-			t.Fatal(err)
-		}
-		found = append(found, sub.Kinds...)
-	}
-	if !slices.Equal(found, []Kind{OriginFailure, WeeklySummary}) || len(s.Of("u-kim")) != 4 {
-		t.Errorf("an older release finds %v, and this one %d subscriptions", found, len(s.Of("u-kim")))
 	}
 }
 
@@ -706,9 +723,7 @@ func (w *world) disable(userID string, disabled bool) {
 }
 
 func TestDisabledUsersGetNoMessages(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	sub := w.subscribe(s, Webhook, hook.URL)
+	w, s, hook, sub := setup(t, Webhook, usualKinds...)
 	hook.status = http.StatusBadGateway
 	w.fail("quay.io")
 	w.round(s) // this message is pending
@@ -814,9 +829,7 @@ func TestSubscriptionFollowsPackagesToTheOrganization(t *testing.T) {
 }
 
 func TestRefusedMessageDoesNotBlockLaterOnes(t *testing.T) {
-	w, hook := newWorld(t), newWebhook(t)
-	s := w.node()
-	w.subscribeTo(s, hook, OriginFailure)
+	w, s, hook, _ := setup(t, Webhook, OriginFailure)
 	hook.status = http.StatusBadRequest
 	w.fail("quay.io")
 	w.round(s)

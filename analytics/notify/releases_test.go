@@ -144,6 +144,11 @@ func TestOwnersWithoutASubscriptionGetEmail(t *testing.T) {
 	if list := s.Of("u-lou"); len(list) != 0 {
 		t.Errorf("lou's subscriptions: %v", list)
 	}
+	for _, sub := range s.list("u-lou/") { // it has no key
+		if _, err := s.BySecret("u-lou." + sub.ID + "."); !errors.Is(err, ErrNotFound) {
+			t.Errorf("a link to an automatic subscription: %v", err)
+		}
+	}
 	round()
 	headers, bodies := server.box.received()
 	if len(headers) != 1 || !strings.Contains(headers[0].Get("To"), "lou@example.org") || headers[0].Get("List-Unsubscribe") != "" || !strings.Contains(bodies[0], "you are an owner of acme/rocket") {

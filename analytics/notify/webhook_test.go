@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -81,5 +82,29 @@ func TestOnlyShortReasonsOfWebhooksAreShown(t *testing.T) {
 		if err := s.Test(t.Context(), "u-kim", w.subscribe(s, Slack, hook.URL).ID); err == nil || !strings.HasSuffix(err.Error(), test.want) {
 			t.Errorf("got %v, want %s", err, test.want)
 		}
+	}
+}
+
+func TestBodiesOfChats(t *testing.T) {
+	m := Message{Title: "<!channel> & @everyone", Text: "a\nb", Path: "/path"}
+	for channel, parts := range map[Channel][]string{
+		Slack:   {"*&lt;!channel&gt; &amp; @everyone*\na\nb\n<DETAILS|Details> · <STOP|Unsubscribe>"},
+		Discord: {"allowed_mentions:map[parse:[]]", "**<!channel> & @everyone**\na\nb\n"},
+		Teams:   {"text:a\n\nb", "title:Details type:Action.OpenUrl url:DETAILS", "title:Unsubscribe type:Action.OpenUrl url:STOP", "text:" + m.Title},
+	} {
+		for _, want := range parts {
+			if got := fmt.Sprint(body(channel, m, "DETAILS", "STOP")); !strings.Contains(got, want) {
+				t.Errorf("%s: %q is missing in %q", channel, want, got)
+			}
+		}
+	}
+}
+
+func TestErrorsOfWebhooksHideTheirURL(t *testing.T) {
+	w, hook := newWorld(t), newWebhook(t)
+	s := w.node()
+	hook.Close()
+	if err := s.Test(t.Context(), "u-kim", w.subscribe(s, Slack, hook.URL+"/s3cret").ID); err == nil || strings.Contains(err.Error(), "s3cret") {
+		t.Errorf("got %v", err)
 	}
 }

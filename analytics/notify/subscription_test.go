@@ -1,0 +1,130 @@
+package notify
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/mail"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// withSubjects adds two packages and a segment of acme.
+func (w *world) withSubjects() *world {
+	w.rocket(func(*catalog.Package) {})
+	w.must(catalog.Op{Package: &catalog.Package{ID: "p-signups", Owner: "acme", Name: "signups", Type: catalog.Event}},
+		catalog.Op{Segment: &catalog.Segment{ID: "s-1", Owner: "acme", Name: "Germany", Query: "country=DE"}})
+	return w
+}
+
+func TestInvalidSubscriptionsNameTheirField(t *testing.T) {
+	w := newWorld(t).withSubjects()
+	w.must(catalog.Op{User: &catalog.User{ID: "u-olga", Name: "olga", Operator: true}})
+	subscribe := func(change func(*Subscription)) (field string) {
+		sub := &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Slack, Address: " https://chat.example.org/s3cret ", Kinds: []Kind{WeeklySummary}}
+		change(sub)
+		err := w.node().Subscribe(t.Context(), sub)
+		if mistake, ok := errors.AsType[*Mistake](err); ok {
+			return cmp.Or(mistake.Field, "none")
+		} else if err != nil || sub.Recipient() != "chat.example.org" {
+			t.Errorf("%v, recipient %q", err, sub.Recipient())
+		}
+		return ""
+	}
+	for name, c := range map[string]struct {
+		change func(*Subscription)
+		want   string
+	}{
+		"a stranger's owner":     {func(s *Subscription) { s.UserID = "u-eve" }, "about"},
+		"a stranger's package":   {func(s *Subscription) { s.UserID, s.OwnerID, s.PackageID = "u-eve", "", "p-rocket" }, "about"},
+		"a stranger's segment":   {func(s *Subscription) { s.UserID, s.OwnerID, s.SegmentID = "u-eve", "", "s-1" }, "about"},
+		"an operator's segment":  {func(s *Subscription) { s.UserID, s.OwnerID, s.SegmentID = "u-olga", "", "s-1" }, ""},
+		"an operator's owner":    {func(s *Subscription) { s.UserID, s.Kinds = "u-olga", Kinds() }, ""},
+		"an unknown owner":       {func(s *Subscription) { s.UserID, s.OwnerID = "u-olga", "gone" }, "about"},
+		"a package's cluster":    {func(s *Subscription) { s.UserID, s.OwnerID, s.PackageID, s.Kinds = "u-olga", "", "p-rocket", Kinds() }, "kind"},
+		"failures of a segment":  {func(s *Subscription) { s.OwnerID, s.SegmentID, s.Kinds = "", "s-1", []Kind{DomainFailure} }, "kind"},
+		"no kind":                {func(s *Subscription) { s.Kinds = nil }, "kind"},
+		"an unknown kind":        {func(s *Subscription) { s.Kinds = []Kind{kindTest} }, "kind"},
+		"an unknown channel":     {func(s *Subscription) { s.Channel = "fax" }, "channel"},
+		"mail without a server":  {func(s *Subscription) { s.Channel = Email }, "channel"},
+		"another scheme":         {func(s *Subscription) { s.Address = "ftp://chat.example.org/" }, "address"},
+		"a URL without a host":   {func(s *Subscription) { s.Address = "https:///hook" }, "address"},
+		"a URL that is too long": {func(s *Subscription) { s.Address = "https://a/" + strings.Repeat("x", catalog.MaxLongTextBytes) }, "address"},
+	} {
+		if got := subscribe(c.change); got != c.want {
+			t.Errorf("%s: mistake in %q, want %q", name, got, c.want)
+		}
+	}
+	w.mail = &Mail{From: &mail.Address{Address: "downloads@example.org"}}
+	if got := subscribe(func(s *Subscription) { s.Channel = Email }); got != "address" {
+		t.Errorf("a URL as an e-mail address: mistake in %q", got)
+	}
+	for i := range 51 {
+		if got := subscribe(func(*Subscription) {}); (got == "none") != (i == 50) {
+			t.Fatalf("subscription %d: mistake in %q", i+1, got)
+		}
+	}
+}
+
+func TestMessagesAreAboutTheirSubject(t *testing.T) {
+	w := newWorld(t).withSubjects()
+	s := w.node()
+	const others = "unusual-downloads new-company weekly-summary monthly-summary"
+	for sub, want := range map[*Subscription]string{
+		{OwnerID: "o-acme"}:      "origin-failure domain-failure " + others + "; acme: 1,010 downloads in November; package 1; acme  []",
+		{PackageID: "p-rocket"}:  "origin-failure domain-failure " + others + "; acme/rocket: 1,010 downloads in November; version 1; acme p-rocket []",
+		{PackageID: "p-signups"}: "origin-failure domain-failure " + others + "; acme/signups: 1 event in November; version 1; acme p-signups []",
+		{SegmentID: "s-1"}:       others + "; Germany (acme): 1,010 downloads in November; package 1; acme  [{country [country=DE] false }]",
+	} {
+		sub.UserID = "u-kim"
+		list, err := s.Preview(t.Context(), sub)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var kinds []Kind
+		for _, m := range list {
+			kinds = append(kinds, m.Kind)
+		}
+		m, q := list[len(list)-1], w.asked[len(w.asked)-1]
+		got := fmt.Sprintf("%s; %s; %s; %s %s %v", strings.Trim(fmt.Sprint(kinds), "[]"), m.Title, m.Summary.Top[0].Name, q.Owner, q.PackageID, q.Filters)
+		if got != want || !slices.Equal(kinds, sub.PossibleKinds(w.store.View())) {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+		sub.UserID = "u-eve"
+		if _, err := s.Preview(t.Context(), sub); !errors.Is(err, ErrNotFound) {
+			t.Errorf("a stranger's preview: %v", err)
+		}
+	}
+}
+
+func TestNewsGoToThoseWhoCoverThePackage(t *testing.T) {
+	w := newWorld(t).withSubjects()
+	w.must(catalog.Op{User: &catalog.User{ID: "u-lou", Name: "lou"}}, catalog.Op{Membership: &catalog.Membership{ID: "m-lou", OrganizationID: "o-acme", UserID: "u-lou", Role: catalog.RoleOwner}})
+	w.disable("u-lou", true)
+	view := w.store.View()
+	list, unreached := w.node().recipients(view, view.Package("p-rocket"), []*Subscription{
+		{ID: "owner", UserID: "u-kim", OwnerID: "o-acme", Confirmed: true},
+		{ID: "package", UserID: "u-kim", PackageID: "p-rocket", Confirmed: true},
+		{ID: "another package", UserID: "u-kim", PackageID: "p-signups", Confirmed: true},
+		{ID: "another owner", UserID: "u-kim", OwnerID: "u-kim", Confirmed: true},
+		{ID: "segment", UserID: "u-kim", SegmentID: "s-1", Confirmed: true},
+		{ID: "not confirmed", UserID: "u-kim", OwnerID: "o-acme"},
+		{ID: "stranger", UserID: "u-eve", PackageID: "p-rocket", Confirmed: true},
+		{ID: "disabled", UserID: "u-lou", OwnerID: "o-acme", Confirmed: true},
+	})
+	if len(list) != 2 || list[0].ID != "owner" || list[1].ID != "package" || len(unreached) > 0 {
+		t.Errorf("%d recipients, want the first two; unreached: %v", len(list), unreached)
+	}
+}
+
+// A round reads a subscription, and may need minutes before it stores it.
+func TestARemovedSubscriptionIsNotStoredAgain(t *testing.T) {
+	_, s, _, sub := setup(t, Webhook, OriginFailure)
+	read, err := s.Get("u-kim", sub.ID)
+	if err = errors.Join(err, s.Unsubscribe(t.Context(), "u-kim", sub.ID)); err != nil || s.store(t.Context(), 1, read) || len(s.Of("u-kim")) > 0 {
+		t.Errorf("subscriptions: %v, %v", s.Of("u-kim"), err)
+	}
+}
