@@ -1,17 +1,15 @@
 package enrich
 
 import (
-	"bytes"
-	"context"
 	"net/http"
 	"net/netip"
-	"os"
-	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -40,6 +38,30 @@ func TestEnrichAddsLocationAndNetwork(t *testing.T) {
 	n.Enrich(&e, source("203.0.113.9"))
 	if e.Country != "FR" || e.NetworkType != geo.ISP || e.ASN != 0 {
 		t.Errorf("unknown address: %+v", e)
+	}
+}
+
+func TestPseudonymsChangeWithTheMonth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it is 1 January
+		n := enricher(t)
+		ids := func(after time.Duration) [2][16]byte {
+			time.Sleep(after)
+			var e event.Event
+			n.Enrich(&e, source("192.0.2.1"))
+			return [2][16]byte{e.SourceID, e.EndpointID}
+		}
+		if first, last, next := ids(0), ids(31*24*time.Hour-1), ids(1); first != last || next[0] == last[0] || next[1] == last[1] {
+			t.Errorf("%x at first, %x at the end of the month, then %x", first, last, next)
+		}
+	})
+}
+
+func TestLocate(t *testing.T) {
+	n, addr := enricher(t), netip.MustParseAddr("198.51.100.7")
+	n.networks = fakeDatabase{addr, geo.Result{Country: "DE", ASN: 680}}
+	n.SetNetworks(slices.Values([]*catalog.Network{{Number: 680, Domain: "dfn.example"}}))
+	if got, want := n.Locate(netip.MustParseAddr("::ffff:198.51.100.7")), (catalog.Place{Addr: addr, Country: "DE", ASN: 680, Company: "dfn.example"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
@@ -146,145 +168,6 @@ func TestEarlierSaltsCreateLongPseudonyms(t *testing.T) {
 	}
 }
 
-func TestSaltsChangeEachMonth(t *testing.T) {
-	dir := t.TempDir()
-	at := time.Date(2026, 11, 30, 23, 59, 59, 0, time.UTC)
-	now := func() time.Time { return at }
-	s, err := openSalts(dir, nil, now)
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, "salt-2026-11")
-	info, err := os.Stat(file)
-	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Fatalf("%v, %v", info, err)
-	}
-	november, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	// Keep the file open to read its content after it is deleted.
-	held, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer held.Close()
-	before := sum(s.current(at))
-
-	again, err := openSalts(dir, nil, now)
-	if err != nil || sum(again.current(at)) != before {
-		t.Errorf("the salt changed after a restart, %v", err)
-	}
-	at = at.Add(time.Second)
-	if sum(s.current(at)) == before {
-		t.Error("the salt is the same in the next month")
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil || len(entries) != 1 || entries[0].Name() != "salt-2026-12" {
-		t.Errorf("files %v, %v", entries, err)
-	}
-	left := make([]byte, len(november))
-	if _, err := held.ReadAt(left, 0); err != nil || bytes.Equal(left, november) {
-		t.Errorf("the old salt was not overwritten: %v", err)
-	}
-}
-
-func TestSaltIsReplacedAfterTheClockIsCorrected(t *testing.T) {
-	dir := t.TempDir()
-	right := time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC)
-	s, err := openSalts(dir, nil, func() time.Time { return right.AddDate(3, 0, 0) })
-	if err != nil {
-		t.Fatal(err)
-	}
-	wrong := sum(s.current(right.AddDate(3, 0, 0)))
-	november := sum(s.current(right))
-	if november == wrong {
-		t.Error("the salt of 2029 is used in 2026")
-	}
-	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 || entries[0].Name() != "salt-2026-11" {
-		t.Errorf("files %v, %v", entries, err)
-	}
-	// Around midnight, a time just before the new month must not bring back the old salt.
-	turn := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
-	december := sum(s.current(turn))
-	if december == november || sum(s.current(turn.Add(-time.Second))) != december {
-		t.Error("the salt changes back at the end of the month")
-	}
-}
-
-func TestDamagedSaltsAreReplaced(t *testing.T) {
-	dir := t.TempDir()
-	name, _ := month(time.Now())
-	if err := os.WriteFile(filepath.Join(dir, saltPrefix+name), []byte("not hex"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s, err := OpenSalts(dir, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, err := OpenSalts(dir, nil)
-	if err != nil || sum(again.current(time.Now())) != sum(s.current(time.Now())) {
-		t.Errorf("the new salt isn't kept: %v", err)
-	}
-}
-
-func TestSaltChangesEvenIfTheDiskFails(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "salts")
-	at := time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC)
-	s, err := openSalts(dir, nil, func() time.Time { return at })
-	if err != nil {
-		t.Fatal(err)
-	}
-	before := sum(s.current(at))
-	moved := dir + ".moved"
-	if err := os.Rename(dir, moved); err != nil {
-		t.Fatal(err)
-	}
-	at = at.Add(2 * time.Hour)
-	december := sum(s.current(at))
-	if december == before {
-		t.Error("the old salt is still used")
-	}
-	if err := os.Rename(moved, dir); err != nil {
-		t.Fatal(err)
-	}
-	s.mu.Lock()
-	err = s.cleanUp(at)
-	s.mu.Unlock()
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, err := openSalts(dir, nil, func() time.Time { return at })
-	if err != nil || sum(again.current(at)) != december {
-		t.Errorf("the new salt wasn't written: %v", err)
-	}
-	if _, err := os.Stat(filepath.Join(dir, "salt-2026-11")); !os.IsNotExist(err) {
-		t.Errorf("the old salt wasn't deleted: %v", err)
-	}
-}
-
-func TestSaltChangesWithoutRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dir := t.TempDir()
-		s, err := OpenSalts(dir, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan struct{})
-		go func() { defer close(done); _ = s.Serve(ctx) }()
-		time.Sleep(32 * 24 * time.Hour)
-		synctest.Wait()
-		name, _ := month(time.Now())
-		entries, err := os.ReadDir(dir)
-		if err != nil || len(entries) != 1 || entries[0].Name() != saltPrefix+name {
-			t.Errorf("files %v, %v", entries, err)
-		}
-		cancel()
-		<-done
-	})
-}
-
 func BenchmarkEnrich(b *testing.B) {
 	n := enricher(b)
 	src := source("192.0.2.1", "User-Agent", "docker/20.10.24+dfsg1 go/go1.19.8 git-commit/x kernel/y os/linux arch/amd64 UpstreamClient(Docker-Client/20.10.24 \\(linux\\))")
@@ -304,6 +187,7 @@ func TestVariablesWithTheAddressAreRemoved(t *testing.T) {
 		{Name: "build", Value: "198.51.100.7"},
 		{Name: "client", Value: "198.51.100.7:4711"},
 		{Name: "remote_addr", Value: "203.0.113.1"},
+		{Name: "X-Forwarded-For", Value: " 203.0.113.1"},
 		{Name: "ip", Value: "2001:db8::1"},
 		{Name: "version", Value: "1.2.3.4"},
 		{Name: "zip", Value: "28195"},
@@ -314,7 +198,7 @@ func TestVariablesWithTheAddressAreRemoved(t *testing.T) {
 	if len(e.Variables) != 3 || e.Variables[0].Name != "version" || e.Variables[1].Name != "zip" || e.Variables[2].Name != "server" {
 		t.Errorf("got %v, want only version, zip and server", e.Variables)
 	}
-	e = event.Event{Variables: vars[2:5]}
+	e = event.Event{Variables: vars[2:6]}
 	n.Enrich(&e, source(""))
 	if len(e.Variables) != 1 || vars[2].Name != "remote_addr" {
 		t.Errorf("without an address of the client: got %v of %v, want only version", e.Variables, vars)

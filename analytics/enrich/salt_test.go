@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,13 +16,29 @@ import (
 	"github.com/tallygate/tallygate/analytics/clock"
 )
 
-func TestSaltsAreDestroyedAfterTheMonth(t *testing.T) {
-	dir := t.TempDir()
-	now := time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC)
-	s, err := openSalts(dir, nil, func() time.Time { return now })
+// saltsAt opens salts with a clock that the test sets.
+func saltsAt(t *testing.T, dir string, now *time.Time) *Salts {
+	t.Helper()
+	s, err := openSalts(dir, nil, func() time.Time { return *now })
 	if err != nil {
 		t.Fatal(err)
 	}
+	return s
+}
+
+// expectFiles compares the names of the salts in a directory, without those of the vault.
+func expectFiles(t *testing.T, dir, want string) {
+	t.Helper()
+	paths, err := list(dir, saltPrefix)
+	if got := strings.ReplaceAll(strings.Join(paths, " "), dir+"/", ""); got != want || err != nil {
+		t.Errorf("files %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestSaltsAreDestroyedAfterTheMonth(t *testing.T) {
+	dir := t.TempDir()
+	now := time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC)
+	s := saltsAt(t, dir, &now)
 	salt := bytes.Repeat([]byte{7}, saltBytes)
 	if err := s.Keep("2026-11", salt); err != nil {
 		t.Fatal(err)
@@ -66,6 +82,10 @@ func TestSaltsAreDestroyedAfterTheMonth(t *testing.T) {
 			t.Errorf("%s: %v", month, err)
 		}
 	}
+	now = time.Date(2026, 12, 31, 0, 0, 0, 0, time.UTC)
+	if err := s.Keep("2027-01", salt); err != nil || s.Keep("2027-01", salt[1:]) == nil {
+		t.Errorf("a day ahead: %v, or a short salt is kept", err)
+	}
 }
 
 // The clock is wrong for a moment, in either direction.
@@ -87,9 +107,7 @@ func TestSaltsAreKeptWhileTheClockMayBeWrong(t *testing.T) {
 			t.Errorf("after the clock showed %v, this month's visitors are counted again", wrong)
 		}
 		// The salt of the wrong month is destroyed.
-		if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
-			t.Errorf("files %v, %v", files, err)
-		}
+		expectFiles(t, dir, "salt-2026-11")
 	}
 }
 
@@ -112,53 +130,61 @@ func TestSaltsOfEarlierVersionsAreRead(t *testing.T) {
 	}
 }
 
-// sourceOf returns a [ClusterSalt] for salts by month.
-func sourceOf(salts map[string][]byte) ClusterSalt {
-	return func(_ context.Context, month string) ([]byte, error) {
-		if salts[month] == nil {
-			return nil, errors.New("no salt")
-		}
-		return salts[month], nil
-	}
-}
-
 func TestNodesAdoptTheSaltOfTheCluster(t *testing.T) {
-	dir := t.TempDir()
-	now := time.Date(2026, 11, 30, 20, 0, 0, 0, time.UTC)
-	s, err := openSalts(dir, nil, func() time.Time { return now })
-	if err != nil {
-		t.Fatal(err)
-	}
-	local := s.Backup()["2026-11"]
-	source := map[string][]byte{}
-	s.UseCluster(sourceOf(source))
-	if err := s.share(t.Context(), now); err == nil || !s.Status().Local {
-		t.Errorf("without a source: %v, %+v", err, s.Status())
-	}
-	source["2026-11"], source["2026-12"] = bytes.Repeat([]byte{1}, saltBytes), bytes.Repeat([]byte{2}, saltBytes)
-	if err := s.share(t.Context(), now); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.cleanUp(now); err != nil {
-		t.Fatal(err)
-	}
-	if salts, shared, err := s.Known("2026-11"); err != nil || !shared || bytes.Equal(salts[0], local) || s.Status().Local {
-		t.Errorf("salts %x, shared %v, %v", salts, shared, err)
-	}
-	// The next month's salt is stored in advance, so that it is available after a restart without
-	// the cluster.
-	now = time.Date(2026, 12, 1, 0, 0, 1, 0, time.UTC)
-	again, err := openSalts(dir, nil, func() time.Time { return now })
-	if err != nil {
-		t.Fatal(err)
-	}
-	if salts, shared, err := again.Known("2026-12"); err != nil || !shared || !bytes.Equal(salts[0], source["2026-12"]) {
-		t.Errorf("salt of December: %x, shared %v, %v", salts, shared, err)
-	}
-	files, err := os.ReadDir(dir)
-	if err != nil || len(files) != 1 || fmt.Sprint(files[0].Name()) != "salt-2026-12" {
-		t.Errorf("files %v, %v", files, err)
-	}
+	synctest.Test(t, func(t *testing.T) { // it is 1 January 2000
+		dir := t.TempDir()
+		restarted := func() *Salts { return saltsAt(t, dir, new(time.Now())) }
+		s, err := OpenSalts(dir, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cluster := map[string][]byte{"2000-01": NewSalt(), "2000-02": NewSalt()}
+		reachable := time.Now().Add(time.Hour)
+		s.UseCluster(func(_ context.Context, month string) ([]byte, error) {
+			switch now := time.Now(); {
+			case now.Before(reachable.Add(-time.Minute)) || now.Month() > time.January:
+				return nil, errors.New("no leader")
+			case now.Before(reachable):
+				return []byte("short"), nil
+			}
+			return cluster[month], nil
+		})
+		go s.Serve(t.Context())
+		// after checks which salt is used, also by a node that restarts without the others.
+		after := func(d time.Duration, month string, shared bool) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			for i, s := range []*Salts{s, restarted()} {
+				salts, certain, err := s.Known(month)
+				if uses := sum(s.key.Load()) == sum(newKey(cluster[month], time.Now())); err != nil || uses != shared || certain != shared || bytes.Equal(salts[0], cluster[month]) != shared {
+					t.Errorf("at %v, after %d restarts: uses the cluster's salt: %v, is certain: %v, %v", time.Now(), i, uses, certain, err)
+				}
+			}
+			if got := s.Status(); got.Month != month || got.Local == shared {
+				t.Errorf("at %v: %+v", time.Now(), got)
+			}
+		}
+		after(time.Hour-time.Second, "2000-01", false)
+		after(time.Minute+time.Second, "2000-01", true)
+		after(29*24*time.Hour, "2000-01", true)
+		expectFiles(t, dir, "salt-2000-01")
+		after(25*time.Hour, "2000-01", true)
+		if !maps.EqualFunc(s.Backup(), cluster, bytes.Equal) {
+			t.Errorf("on the last day, the backup has %d salts", len(s.Backup()))
+		}
+		if err := s.Keep("2000-01", cluster["2000-01"]); err != nil {
+			t.Fatal(err)
+		}
+		// No request is needed to destroy salts.
+		time.Sleep(time.Until(time.Date(2000, 2, 1, 0, 0, 0, 1, time.UTC)))
+		expectFiles(t, dir, "salt-2000-02")
+		time.Sleep(10 * time.Minute)
+		expectFiles(t, filepath.Join(dir, keptDir), "")
+		after(0, "2000-02", true)
+		s.adopt("2000-01", cluster["2000-01"]) // a response from before midnight
+		after(0, "2000-02", true)
+	})
 }
 
 // A node doesn't serve requests before it has joined, so using a salt of its own until then needs
@@ -184,4 +210,108 @@ func TestJoiningNodesGetTheSaltWithoutWarnings(t *testing.T) {
 			t.Errorf("%+v, log: %s", s.Status(), &log)
 		}
 	})
+}
+
+func TestSaltsChangeEachMonth(t *testing.T) {
+	dir := t.TempDir()
+	at := time.Date(2026, 11, 30, 23, 59, 59, 0, time.UTC)
+	now := func() time.Time { return at }
+	s, err := openSalts(dir, nil, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, "salt-2026-11")
+	info, err := os.Stat(file)
+	if err != nil || info.Mode().Perm() != 0o600 {
+		t.Fatalf("%v, %v", info, err)
+	}
+	november, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Keep the file open to read its content after it is deleted.
+	held, err := os.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer held.Close()
+	before := sum(s.current(at))
+
+	again, err := openSalts(dir, nil, now)
+	if err != nil || sum(again.current(at)) != before {
+		t.Errorf("the salt changed after a restart, %v", err)
+	}
+	at = at.Add(time.Second)
+	if sum(s.current(at)) == before {
+		t.Error("the salt is the same in the next month")
+	}
+	expectFiles(t, dir, "salt-2026-12")
+	left := make([]byte, len(november))
+	if _, err := held.ReadAt(left, 0); err != nil || bytes.Equal(left, november) {
+		t.Errorf("the old salt was not overwritten: %v", err)
+	}
+}
+
+func TestSaltIsReplacedAfterTheClockIsCorrected(t *testing.T) {
+	dir := t.TempDir()
+	right := time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC)
+	s, err := openSalts(dir, nil, func() time.Time { return right.AddDate(3, 0, 0) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	wrong := sum(s.current(right.AddDate(3, 0, 0)))
+	november := sum(s.current(right))
+	if november == wrong {
+		t.Error("the salt of 2029 is used in 2026")
+	}
+	expectFiles(t, dir, "salt-2026-11")
+	// Around midnight, a time just before the new month must not bring back the old salt.
+	turn := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+	december := sum(s.current(turn))
+	if december == november || sum(s.current(turn.Add(-time.Second))) != december {
+		t.Error("the salt changes back at the end of the month")
+	}
+}
+
+func TestDamagedSaltsAreReplaced(t *testing.T) {
+	dir := t.TempDir()
+	name, _ := month(time.Now())
+	if err := os.WriteFile(filepath.Join(dir, saltPrefix+name), []byte("not hex"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s, err := OpenSalts(dir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again, err := OpenSalts(dir, nil)
+	if err != nil || sum(again.current(time.Now())) != sum(s.current(time.Now())) {
+		t.Errorf("the new salt isn't kept: %v", err)
+	}
+}
+
+func TestSaltChangesEvenIfTheDiskFails(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "salts")
+	at := time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC)
+	s := saltsAt(t, dir, &at)
+	before := sum(s.current(at))
+	moved := dir + ".moved"
+	if err := os.Rename(dir, moved); err != nil {
+		t.Fatal(err)
+	}
+	at = at.Add(2 * time.Hour)
+	december := sum(s.current(at))
+	if december == before {
+		t.Error("the old salt is still used")
+	}
+	if err := os.Rename(moved, dir); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.cleanUp(at); err != nil {
+		t.Fatal(err)
+	}
+	again, err := openSalts(dir, nil, func() time.Time { return at })
+	if err != nil || sum(again.current(at)) != december {
+		t.Errorf("the new salt wasn't written: %v", err)
+	}
+	expectFiles(t, dir, "salt-2026-12")
 }
