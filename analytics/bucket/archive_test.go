@@ -9,10 +9,12 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -35,13 +37,9 @@ func (m *fakeArchive) add(t *testing.T, n int, size int) {
 	t.Helper()
 	name := fmt.Sprintf("owner=acme/month=2026-%02d/01a20f0a-4ea3-7f26-bf1b-%012d.parquet", n%12+1, n)
 	full := filepath.Join(m.dir, filepath.FromSlash(name))
-	if err := os.MkdirAll(filepath.Dir(full), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(filepath.Dir(full), 0o700))
 	content := []byte(strings.Repeat(fmt.Sprintf("%08d", n), size/8))
-	if err := os.WriteFile(full, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(full, content, 0o600))
 	m.list = append(m.list, store.ArchivedFile{Path: name, Rows: 1, Bytes: int64(len(content))})
 }
 
@@ -54,13 +52,8 @@ func (m *fakeArchive) check(t *testing.T, to Destination) {
 	}
 	for _, f := range m.list {
 		want, err := os.ReadFile(filepath.Join(m.dir, filepath.FromSlash(f.Path)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if present[f.Path].Size != f.Bytes {
-			t.Errorf("%s has %d bytes, want %d", f.Path, present[f.Path].Size, f.Bytes)
-		}
-		if got, err := to.Read(t.Context(), f.Path); err != nil || f.Bytes < 1<<20 && string(got) != string(want) {
+		must(t, err)
+		if got, err := to.Read(t.Context(), f.Path); err != nil || string(got) != string(want) {
 			t.Errorf("%s differs: %v", f.Path, err)
 		}
 	}
@@ -104,11 +97,9 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	}}
 	m := &fakeArchive{dir: t.TempDir()}
 	m.add(t, 1, 1000)
-	m.add(t, 2, partSize+5<<20) // uploaded in two parts
+	m.add(t, 2, 2000)
 	a := newArchive(t, to, "n1", m, 0)
-	if err := a.Sync(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, a.Sync(t.Context()))
 	m.check(t, to)
 
 	// After a restart, nothing is copied again. Another node must not write to the bucket.
@@ -142,22 +133,14 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	m.check(t, to)
 
 	// An incomplete object is replaced.
-	if err := s3.Replace(t.Context(), m.list[1].Path, strings.NewReader("short"), 5); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.Sync(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s3.Replace(t.Context(), m.list[1].Path, strings.NewReader("short"), 5))
+	must(t, a.Sync(t.Context()))
 	m.check(t, to)
 
 	// Other files are kept, and so are copies of files that the node has lost.
-	if err := s3.Add(t.Context(), "owner=acme/notes.txt", strings.NewReader("x"), 1); err != nil {
-		t.Fatal(err)
-	}
-	m.list[0].Missing = true
-	if err := a.Sync(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s3.Add(t.Context(), "owner=acme/notes.txt", strings.NewReader("x"), 1))
+	m.list[0].Missing, m.list[0].Bytes = true, 0
+	must(t, a.Sync(t.Context()))
 	for _, name := range []string{"owner=acme/notes.txt", m.list[0].Path} {
 		if _, err := to.Read(t.Context(), name); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -203,9 +186,7 @@ func TestSyncKeepsObjectsWhenTheStoreIsEmpty(t *testing.T) {
 	}
 	copyAll := func(retention time.Duration) {
 		t.Helper()
-		if err := newArchive(t, to, "n1", m, retention).Sync(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, newArchive(t, to, "n1", m, retention).Sync(t.Context()))
 	}
 	copyAll(0)
 	all := m.list
@@ -220,19 +201,78 @@ func TestSyncKeepsObjectsWhenTheStoreIsEmpty(t *testing.T) {
 	copyAll(0)
 	m.check(t, to)
 
-	m.list = nil
-	copyAll(time.Nanosecond)
+	// Not if the node has lost the new file.
+	all = slices.Clone(m.list)
+	m.add(t, 24, 1000)
+	m.list = m.list[3:]
+	m.list[0].Missing = true
+	copyAll(0)
+	m.list = all
 	m.check(t, to)
+}
+
+func TestArchiveIsCopiedRegularlyAndSoonAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		to, _ := newDirectory(t)
+		m, begun := &fakeArchive{dir: t.TempDir()}, time.Now()
+		m.add(t, 1, 800)
+		a := newArchive(t, &hookedDestination{to, func(string) error {
+			if time.Since(begun) < 6*time.Minute {
+				return errTest
+			}
+			return nil
+		}}, "n1", m, 0)
+		go a.Serve(t.Context())
+		for _, want := range []struct {
+			minute int
+			ArchiveStatus
+		}{
+			{9, ArchiveStatus{Pending: 1, Error: "write bucket: test"}},
+			{29, ArchiveStatus{Files: 1, Updated: begun.Add(10 * time.Minute)}},
+			{31, ArchiveStatus{Files: 1, Updated: begun.Add(30 * time.Minute)}},
+		} {
+			time.Sleep(time.Duration(want.minute)*time.Minute - time.Since(begun))
+			if got := a.Status(); fmt.Sprint(got) != fmt.Sprint(want.ArchiveStatus) {
+				t.Errorf("after %d minutes: got %+v, want %+v", want.minute, got, want.ArchiveStatus)
+			}
+		}
+	})
+}
+
+func openStore(t *testing.T, o store.Options) *store.Store {
+	t.Helper()
+	o.Dir, o.Threads, o.MemoryLimit, o.Logger = t.TempDir(), 1, 256<<20, slog.New(slog.NewTextHandler(t.Output(), nil))
+	s, err := store.Open(o)
+	must(t, err)
+	t.Cleanup(func() { s.Close(context.Background()) })
+	return s
+}
+
+// repeat takes a step of maintenance until there is nothing to do.
+func repeat(t *testing.T, step func(context.Context, time.Time) (bool, error), now time.Time) (err error) {
+	for more := true; more && err == nil; {
+		more, err = step(t.Context(), now)
+	}
+	return err
+}
+
+// expectEvents checks that the files below dir have each of n events once.
+func expectEvents(t *testing.T, what, dir string, n int) {
+	t.Helper()
+	db, err := sql.Open("duckdb", "?threads=1")
+	must(t, err)
+	defer db.Close()
+	var rows, events int
+	err = db.QueryRowContext(t.Context(), `SELECT count(*), count(DISTINCT id) FROM read_parquet('`+dir+`/**/*.parquet', hive_partitioning = true) WHERE owner IN ('acme', 'other')`).Scan(&rows, &events)
+	if err != nil || rows != n || events != n {
+		t.Errorf("%s: %d rows of %d events, want %d, %v", what, rows, events, n, err)
+	}
 }
 
 // While events are written, moved and rewritten in the store, the files in the bucket contain each
 // event once, with the same columns.
 func TestBucketContainsEachEventOnce(t *testing.T) {
-	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close(context.Background()) })
+	s := openStore(t, store.Options{})
 	now := time.Now().UTC()
 	sequence := uint64(0)
 	write := func(owner string, times ...time.Time) {
@@ -246,17 +286,8 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	to, dir := newDirectory(t)
 	a := newArchive(t, to, "n1", s, 0)
-	db, err := sql.Open("duckdb", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { db.Close() })
 	check := func(what string, files int) {
 		t.Helper()
 		if err := a.Sync(t.Context()); err != nil {
@@ -267,11 +298,7 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 		if err != nil || len(list) != files {
 			t.Errorf("%s: %d files, want %d: %v, %v", what, len(list), files, list, err)
 		}
-		var rows, events uint64
-		err = db.QueryRowContext(t.Context(), `SELECT count(*), count(DISTINCT id) FROM read_parquet(['`+dir+`/**/*.parquet'], hive_partitioning = true) WHERE owner IN ('acme', 'other')`).Scan(&rows, &events)
-		if err != nil || rows != sequence || events != sequence {
-			t.Errorf("%s: %d rows of %d events, want %d, %v", what, rows, events, sequence, err)
-		}
+		expectEvents(t, what, dir, int(sequence))
 	}
 	old := now.AddDate(0, -6, 0)
 	write("acme", old, old.Add(time.Second), now)
@@ -279,11 +306,7 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	check("new events", 3)
 	write("acme", now)
 	check("a later event of the same day", 3)
-	for moved := true; moved; {
-		if moved, err = s.Archive(t.Context(), now.AddDate(0, 0, 2)); err != nil {
-			t.Fatal(err)
-		}
-	}
+	must(t, repeat(t, s.Archive, now.AddDate(0, 0, 2)))
 	if len(s.Archived()) != 1 {
 		t.Fatalf("archive %v", s.Archived())
 	}
@@ -296,15 +319,9 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	write("acme", yesterday)
 	rolledYesterday := func() (day store.Day) {
 		t.Helper()
-		for rolled := true; rolled; {
-			if rolled, err = s.Roll(t.Context(), now.AddDate(0, 0, 1)); err != nil {
-				t.Fatal(err)
-			}
-		}
+		must(t, repeat(t, s.Roll, now.AddDate(0, 0, 1)))
 		list, err := s.RecentDays(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for _, day = range list {
 			if strings.Contains(day.Path, yesterday.Format(time.DateOnly)) {
 				return day
@@ -315,11 +332,9 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	}
 	check("an event of yesterday", 5)
 	name := filepath.Join(dir, recentDir, rolledYesterday().Path)
-	for later, rewritten := range map[time.Duration]bool{2 * clockSkew: false, 0: true} {
+	for later, rewritten := range map[time.Duration]bool{2 * clockSkew: false, clockSkew / 2: true} {
 		written := time.Now().Add(later)
-		if err := os.Chtimes(name, written, written); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Chtimes(name, written, written))
 		before, err := os.Stat(name)
 		check("no new events", 5)
 		if after, err2 := os.Stat(name); err != nil || err2 != nil || os.SameFile(before, after) == rewritten {
@@ -334,21 +349,14 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 // once.
 func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 	written := 0
-	s, err := store.Open(store.Options{
-		Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20, ArchiveRows: 10, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
-		Fault: func(step string) error {
-			if step == "archive written" {
-				if written++; written == 2 {
-					return errTest
-				}
+	s := openStore(t, store.Options{ArchiveRows: 10, Fault: func(step string) error {
+		if step == "archive written" {
+			if written++; written == 2 {
+				return errTest
 			}
-			return nil
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close(context.Background()) })
+		}
+		return nil
+	}})
 	now := time.Now().UTC()
 	day := now.AddDate(0, -6, 0).Truncate(24 * time.Hour)
 	var events []*event.Event
@@ -361,62 +369,31 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: 1, Events: events}}); err != nil {
 		t.Fatal(err)
 	}
-	for rolled := true; rolled; {
-		if rolled, err = s.Roll(t.Context(), now); err != nil {
-			t.Fatal(err)
-		}
-	}
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, repeat(t, s.Roll, now))
+	to, dir := newDirectory(t)
 	a := newArchive(t, to, "n1", s, 0)
-	db, err := sql.Open("duckdb", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { db.Close() })
-	count := func(dir, step string) {
-		t.Helper()
-		var rows, events int
-		err := db.QueryRowContext(t.Context(), `SELECT count(*), count(DISTINCT id) FROM read_parquet('`+dir+`/**/*.parquet')`).Scan(&rows, &events)
-		if err != nil || rows != 30 || events != 30 {
-			t.Errorf("%s: %d rows of %d events, want 30, %v", step, rows, events, err)
-		}
-	}
 	for _, step := range []string{"before the move", "after an interrupted move", "after the move"} {
 		if err := a.Sync(t.Context()); err != nil {
 			t.Fatalf("%s: %v", step, err)
 		}
-		count(dir, step)
+		expectEvents(t, step, dir, 30)
 		for _, name := range listFiles(t, filepath.Join(dir, recentDir)) { // as if they had been written hours after the totals
 			later := time.Now().Add(2 * clockSkew)
-			if err := os.Chtimes(filepath.Join(dir, recentDir, name), later, later); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.Chtimes(filepath.Join(dir, recentDir, name), later, later))
 		}
-		for moved := true; moved && err == nil; {
-			moved, err = s.Archive(t.Context(), now.AddDate(0, 0, 2))
-		}
+		err := repeat(t, s.Archive, now.AddDate(0, 0, 2))
 		if step == "before the move" && (!errors.Is(err, errTest) || len(s.Archived()) != 1) {
 			t.Fatalf("the move wasn't interrupted: %v, %v", err, s.Archived())
 		}
 		copied := filepath.Join(t.TempDir(), "copy")
 		for last, ended := 0, false; !ended; last++ { // the next copy is interrupted, and the node restarts
-			if err := errors.Join(os.RemoveAll(copied), os.CopyFS(copied, os.DirFS(dir))); err != nil {
-				t.Fatal(err)
-			}
+			must(t, errors.Join(os.RemoveAll(copied), os.CopyFS(copied, os.DirFS(dir))))
 			again, err := Open(copied, "")
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			err = newArchive(t, &stoppingDestination{Destination: again, last: last}, "n1", s, 0).Sync(t.Context())
 			ended = err == nil
-			if err := newArchive(t, again, "n1", s, 0).Sync(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			count(copied, fmt.Sprintf("%s, copied up to step %d", step, last))
+			must(t, newArchive(t, again, "n1", s, 0).Sync(t.Context()))
+			expectEvents(t, fmt.Sprintf("%s, copied up to step %d", step, last), copied, 30)
 		}
 	}
 }

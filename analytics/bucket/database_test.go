@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -28,27 +29,19 @@ func TestDatabasesHaveTheirOwnIDs(t *testing.T) {
 	id := func() string {
 		t.Helper()
 		id, err := DatabaseID(dir, "events")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return id
 	}
 	first := id()
-	if err := os.WriteFile(filepath.Join(dir, "events"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(dir, "events"), nil, 0o600))
 	if again := id(); again != first || first == firstDatabase {
 		t.Errorf("after a restart: %q, want %q", again, first)
 	}
-	if err := os.Remove(filepath.Join(dir, "events")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Remove(filepath.Join(dir, "events")))
 	if next := id(); next == first {
 		t.Errorf("a new database has the ID %q of the lost one", next)
 	}
-	if err := errors.Join(os.Remove(filepath.Join(dir, "database.id")), os.WriteFile(filepath.Join(dir, "events"), nil, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.Remove(filepath.Join(dir, "database.id")), os.WriteFile(filepath.Join(dir, "events"), nil, 0o600)))
 	if old := id(); old != firstDatabase {
 		t.Errorf("a database of a released version has the ID %q", old)
 	}
@@ -58,23 +51,14 @@ func TestDatabasesHaveTheirOwnIDs(t *testing.T) {
 func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 	for name, lost := range map[string]string{"with an ID": "1a2b3c4d", "of a released version": ""} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			to, err := Open(dir, "")
-			if err != nil {
-				t.Fatal(err)
-			}
+			to, dir := newDirectory(t)
 			run := func(database string, n int) []string {
 				t.Helper()
 				m := dayStore{&fakeArchive{dir: t.TempDir()}}
 				m.add(t, n, 800)
 				a := newArchive(t, to, "n1", m, 0)
-				a.opts.Database = database
-				if database == "" {
-					a.opts.Database = firstDatabase
-				}
-				if err := a.Sync(t.Context()); err != nil {
-					t.Fatal(err)
-				}
+				a.opts.Database = cmp.Or(database, a.opts.Database)
+				must(t, a.Sync(t.Context()))
 				return listFiles(t, dir)
 			}
 			before := run(lost, 7)
@@ -98,28 +82,28 @@ func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 	}
 }
 
-func TestNothingExpiresWhileTheClockIsInDoubt(t *testing.T) {
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestMonthsExpireByATrustedClock(t *testing.T) {
+	to, dir := newDirectory(t)
 	m := &fakeArchive{dir: t.TempDir()}
-	m.add(t, 3, 800)
-	if err := newArchive(t, to, "n1", m, 0).Sync(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	m.add(t, 3, 800) // April
+	must(t, newArchive(t, to, "n1", m, 0).Sync(t.Context()))
 	m.list = nil
-	doubt := errTest
-	a := newArchive(t, to, "n1", m, 24*time.Hour)
-	a.opts.Clock = func(time.Time) (time.Time, error) { return time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), doubt }
-	for _, want := range []int{2, 1} {
-		if err := a.Sync(t.Context()); err != nil {
-			t.Fatal(err)
+	expiry := time.Date(2026, 5, 2, 0, 0, 0, 0, time.UTC)
+	for _, tt := range []struct {
+		now       time.Time
+		doubt     error
+		retention time.Duration
+		files     int
+	}{
+		{expiry.AddDate(9, 0, 0), nil, 0, 2},
+		{expiry.AddDate(9, 0, 0), errTest, 24 * time.Hour, 2},
+		{expiry.Add(-time.Second), nil, 24 * time.Hour, 2},
+		{expiry.Add(time.Second), nil, 24 * time.Hour, 1},
+	} {
+		a := newArchive(t, to, "n1", m, tt.retention)
+		a.opts.Clock = func(time.Time) (time.Time, error) { return tt.now, tt.doubt }
+		if must(t, a.Sync(t.Context())); len(listFiles(t, dir)) != tt.files {
+			t.Errorf("%+v: files %q", tt, listFiles(t, dir))
 		}
-		if got := listFiles(t, dir); len(got) != want {
-			t.Errorf("files %q with the clock in doubt: %v", got, doubt)
-		}
-		doubt = nil
 	}
 }

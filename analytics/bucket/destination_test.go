@@ -1,7 +1,9 @@
 package bucket
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,17 +17,31 @@ func newBucket(t *testing.T) (to *s3, dir string) {
 	t.Helper()
 	address, credentials, dir := startS3(t, "exports")
 	place, err := Open("http://"+address+"/exports/of/mine?region=us-east-1", credentials)
+	must(t, err)
+	return place.(*s3), dir
+}
+
+func newDirectory(t *testing.T) (to Destination, dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	to, err := Open(dir, "")
+	must(t, err)
+	return to, dir
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return place.(*s3), dir
 }
 
 func TestDestinations(t *testing.T) {
 	bucket, _ := newBucket(t)
-	folder, err := Open(t.TempDir(), "")
-	if err != nil {
-		t.Fatal(err)
+	folder, dir := newDirectory(t)
+	must(t, os.WriteFile(filepath.Join(dir, unfinished+"1"), nil, 0o600)) // isn't listed
+	if err := folder.Add(t.Context(), "short", strings.NewReader("x"), 2); err == nil {
+		t.Error("an incomplete file was added")
 	}
 	for _, to := range []Destination{bucket, folder} {
 		const name = "owner=a/b.csv"
@@ -68,14 +84,11 @@ func TestDestinations(t *testing.T) {
 func TestConcurrentAddsOfALargeObject(t *testing.T) {
 	to, _ := newBucket(t)
 	large, err := os.Create(filepath.Join(t.TempDir(), "f"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer large.Close()
 	const size = partSize + 1<<20 // uploaded in parts
-	if err := large.Truncate(size); err != nil {
-		t.Fatal(err)
-	}
+	must(t, large.Truncate(size))
+	large.WriteAt([]byte("ab"), partSize-1)
 	errs := make(chan error)
 	for range 2 {
 		go func() { errs <- to.Add(t.Context(), "a/large", large, size) }()
@@ -86,6 +99,10 @@ func TestConcurrentAddsOfALargeObject(t *testing.T) {
 	}
 	if one != nil || !errors.Is(other, ErrExists) {
 		t.Errorf("concurrent adds: %v, %v", one, other)
+	}
+	var got bytes.Buffer
+	if err := to.Get(t.Context(), "a/large", &got); err != nil || got.Len() != size || bytes.Index(got.Bytes(), []byte("ab")) != partSize-1 {
+		t.Errorf("got %d bytes or other content, want %d: %v", got.Len(), size, err)
 	}
 	to.name = "nowhere"
 	if err := to.Add(t.Context(), "a/b", large, 1); err == nil || errors.Is(err, ErrExists) {
@@ -99,9 +116,7 @@ func TestConcurrentAddsOfALargeObject(t *testing.T) {
 func TestExportToABucket(t *testing.T) {
 	to, dir := newBucket(t)
 	r := &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}
-	if err := newExport(t, r, to, fixedClock(noon)).Once(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, newExport(t, r, to, fixedClock(noon)).Once(t.Context()))
 	var got []string
 	for _, name := range listFiles(t, dir) {
 		if rest, ok := strings.CutPrefix(name, "of/mine/"); ok {
@@ -126,7 +141,11 @@ func TestOpenChecksTheAddress(t *testing.T) {
 			t.Errorf("%q: %v", address, err)
 		}
 	}
-	if _, err := Open("https://s3.test/b", "/does/not/exist"); err == nil {
-		t.Error("missing credentials were accepted")
+	wide := filepath.Join(t.TempDir(), "credentials")
+	must(t, os.WriteFile(wide, []byte("[\x00d\x00"), 0o600))
+	for file, want := range map[string]string{"/does/not/exist": "bucket credentials", wide: "UTF-16"} {
+		if _, err := Open("https://s3.test/b", file); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", file, err, want)
+		}
 	}
 }

@@ -33,7 +33,7 @@ type fakeExports struct {
 func (r *fakeExports) Write(_ context.Context, w io.Writer, q exports.Query) (exports.Result, error) {
 	n := r.rows[q.Owner]
 	r.asked = append(r.asked, q.Owner+" "+q.From.Format(time.DateOnly))
-	if q.To.Sub(q.From) != 24*time.Hour || q.Scope != exports.All {
+	if q.To.Sub(q.From) != 24*time.Hour || q.Scope != exports.All || q.Kind != exports.Events || q.Format != exports.CSV || !q.Scheduled {
 		return exports.Result{}, fmt.Errorf("query %+v", q)
 	}
 	fmt.Fprintf(w, "head\n%s", strings.Repeat(q.Owner+"\n", int(n)))
@@ -54,9 +54,7 @@ func newExport(t *testing.T, r *fakeExports, to Destination, now func() time.Tim
 		Format: exports.CSV, Dir: filepath.Join(t.TempDir(), "export"), Days: 2, Delay: 2 * time.Hour, Node: "n1", Now: now,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return e
 }
 
@@ -72,9 +70,7 @@ func listFiles(t *testing.T, dir string) (names []string) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return names
 }
 
@@ -86,23 +82,15 @@ var wantFiles = []string{
 }
 
 func TestFinishedDaysAreExportedOnce(t *testing.T) {
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	to, dir := newDirectory(t)
 	r := &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}
 	s := newExport(t, r, to, fixedClock(noon))
-	if err := s.Once(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.Once(t.Context()))
 	if got := listFiles(t, dir); !slices.Equal(got, wantFiles) {
 		t.Errorf("files %q", got)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "_tallygate", "2026-11-23.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var done Done
 	if err := json.Unmarshal(text, &done); err != nil || done.Day != "2026-11-23" || done.Node != "n1" || len(done.Files) != 2 ||
 		done.Files[0] != (File{Name: "owner=acme/date=2026-11-23/events.csv", Rows: 3, Bytes: 20}) {
@@ -113,24 +101,16 @@ func TestFinishedDaysAreExportedOnce(t *testing.T) {
 	}
 
 	// Another leader, late rows or a deleted file don't change the export of a finished day.
-	if err := os.Remove(filepath.Join(dir, "owner=acme", "date=2026-11-23", "events.csv")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Remove(filepath.Join(dir, "owner=acme", "date=2026-11-23", "events.csv")))
 	r.rows["acme"], r.asked = 100, nil
-	if err := newExport(t, r, to, fixedClock(noon)).Once(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, newExport(t, r, to, fixedClock(noon)).Once(t.Context()))
 	if want := []string{"acme 2026-11-24", "empty 2026-11-24", "other 2026-11-24"}; !slices.Equal(r.asked, want) || len(listFiles(t, dir)) != len(wantFiles)-1 {
 		t.Errorf("exported again: %q", r.asked)
 	}
 }
 
 func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	to, dir := newDirectory(t)
 	r := &fakeExports{rows: map[string]int64{"acme": 1}}
 	now := noon
 	e := newExport(t, r, to, func() time.Time { return now })
@@ -144,14 +124,13 @@ func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
 		{0, 1, 1, 0},
 		{time.Minute, 2, 1, 0},
 		{recentInterval, 2, 2, 0},
+		{2 * recentInterval, 0, 0, 0}, // the package has another owner
 		{13 * time.Hour, 3, 3, 0}, // the day is over, but the delay isn't
 		{14 * time.Hour, 4, 0, 4},
 		{15 * time.Hour, 5, 0, 4},
 	} {
 		now, r.rows["acme"] = noon.Add(step.after), step.rows
-		if err := e.Once(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, e.Once(t.Context()))
 		for name, want := range map[string]int64{recent: step.inRecent, final: step.inFinal} {
 			text, err := os.ReadFile(filepath.Join(dir, name))
 			if got := int64(strings.Count(string(text), "acme")); got != want || err != nil && !os.IsNotExist(err) {
@@ -161,12 +140,8 @@ func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
 	}
 
 	// The next leader deletes what a previous one left.
-	if err := to.Add(t.Context(), recent, strings.NewReader("x"), 1); err != nil {
-		t.Fatal(err)
-	}
-	if err := newExport(t, r, to, e.opts.Now).Once(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, to.Add(t.Context(), recent, strings.NewReader("x"), 1))
+	must(t, newExport(t, r, to, e.opts.Now).Once(t.Context()))
 	if _, err := to.Read(t.Context(), recent); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s: %v", recent, err)
 	}
@@ -174,87 +149,20 @@ func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
 
 func TestDaysAreExportedAfterADelay(t *testing.T) {
 	for now, want := range map[string]bool{"2026-11-24T01:59:59Z": false, "2026-11-24T02:00:00Z": true} {
-		to, err := Open(t.TempDir(), "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		to, _ := newDirectory(t)
 		when, err := time.Parse(time.RFC3339, now)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := newExport(t, &fakeExports{rows: map[string]int64{"acme": 1}}, to, fixedClock(when)).Once(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		must(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 1}}, to, fixedClock(when)).Once(t.Context()))
 		if _, err := to.Read(t.Context(), "_tallygate/2026-11-23.json"); (err == nil) != want {
 			t.Errorf("at %s: %v", now, err)
 		}
 	}
 }
 
-// If a leader crashes at any step, the next one completes the same files and writes none twice.
-func TestNextLeaderCompletesTheExport(t *testing.T) {
-	for step := range 12 {
-		dir := t.TempDir()
-		to, err := Open(dir, "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		r := &fakeExports{rows: map[string]int64{"acme": 2, "other": 1}}
-		failing := &faultyDestination{Destination: to, failAt: step}
-		if err := newExport(t, r, failing, fixedClock(noon)).Once(t.Context()); !errors.Is(err, errTest) {
-			t.Errorf("step %d: error %v", step, err)
-		}
-		before := map[string]os.FileInfo{}
-		for _, name := range listFiles(t, dir) {
-			info, err := os.Stat(filepath.Join(dir, name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			before[name] = info
-		}
-		if err := newExport(t, r, to, fixedClock(noon)).Once(t.Context()); err != nil {
-			t.Fatalf("step %d: %v", step, err)
-		}
-		if got := listFiles(t, dir); !slices.Equal(got, wantFiles) {
-			t.Errorf("step %d: files %q", step, got)
-		}
-		for name, info := range before {
-			if strings.HasPrefix(name, recentDir) {
-				continue
-			}
-			if now, err := os.Stat(filepath.Join(dir, name)); err != nil || !os.SameFile(now, info) {
-				t.Errorf("step %d: %s was written twice", step, name)
-			}
-		}
-	}
-}
-
-// faultyDestination fails once, before or after a call of Add.
-type faultyDestination struct {
-	Destination
-	failAt, puts int
-}
-
 var errTest = errors.New("test")
 
-func (f *faultyDestination) Add(ctx context.Context, name string, from io.ReaderAt, size int64) error {
-	f.puts++
-	if f.puts*2-2 == f.failAt {
-		return errTest
-	}
-	err := f.Destination.Add(ctx, name, from, size)
-	if f.puts*2-1 == f.failAt {
-		return errTest
-	}
-	return err
-}
-
 func TestFailedExportsLeaveNoFiles(t *testing.T) {
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	to, dir := newDirectory(t)
 	r := &fakeExports{rows: map[string]int64{"acme": 2}, fail: func(exports.Query) error { return exports.ErrBusy }}
 	s := newExport(t, r, to, fixedClock(noon))
 	if err := s.Once(t.Context()); !errors.Is(err, exports.ErrBusy) {
@@ -270,51 +178,47 @@ func TestFailedExportsLeaveNoFiles(t *testing.T) {
 	}
 }
 
-func TestExportRunsUntilLeadershipEnds(t *testing.T) {
-	dir := t.TempDir()
+func TestExportRunsEachMinuteUntilLeadershipEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		to, err := Open(dir, "")
-		if err != nil {
-			t.Fatal(err)
+		to, _ := newDirectory(t)
+		r, results := &fakeExports{rows: map[string]int64{"acme": 1}, fail: func(exports.Query) error { return errTest }}, map[bool]int{}
+		s := newExport(t, r, to, time.Now)
+		s.opts.OnResult = func(err error) { results[err == nil], r.fail = results[err == nil]+1, nil }
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour+time.Second)
+		defer cancel()
+		if err := s.Run(ctx); !errors.Is(err, context.DeadlineExceeded) || results[false] != 1 || results[true] != 120 {
+			t.Errorf("got %v after the results %v, want one failure and 120 successes", err, results)
 		}
-		s := newExport(t, &fakeExports{rows: map[string]int64{"acme": 1}}, to, time.Now)
-		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error)
-		go func() { ended <- s.Run(ctx) }()
-		time.Sleep(3*24*time.Hour + 3*time.Hour)
-		synctest.Wait()
-		cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) {
-			t.Errorf("error %v", err)
+		if lists, err := to.List(t.Context(), listDir); err != nil || len(lists) != 3 { // two were due at the start, which is at midnight
+			t.Errorf("got the days %v, %v", lists, err)
 		}
 	})
-	days := 0
-	for _, name := range listFiles(t, dir) {
-		if strings.HasPrefix(name, "_tallygate/") {
-			days++
-		}
-	}
-	if days != 6 { // two before the start, which is at midnight, and four after it
-		t.Errorf("%d days: %q", days, listFiles(t, dir))
+}
+
+// writeOnly has credentials that can't read files.
+type writeOnly struct{ Destination }
+
+func (writeOnly) Read(context.Context, string) ([]byte, error) { return nil, fs.ErrPermission }
+func (writeOnly) Get(context.Context, string, io.Writer) error { return fs.ErrPermission }
+
+func TestExportsNeedNoPermissionToRead(t *testing.T) {
+	to, dir := newDirectory(t)
+	must(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}, writeOnly{to}, fixedClock(noon)).Once(t.Context()))
+	if text, err := to.Read(t.Context(), wantFiles[6]); err != nil || string(text) != "head\nother\n" || !slices.Equal(listFiles(t, dir), wantFiles) {
+		t.Errorf("got %q, %v in the files %q", text, err, listFiles(t, dir))
 	}
 }
 
 func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	to, dir := newDirectory(t)
 	now, away := noon, error(nil)
 	r := &fakeExports{rows: map[string]int64{"acme": 3}}
-	s := newExport(t, r, to, func() time.Time { return now })
-	s.opts.Complete = func(context.Context) (Exports, error) { return s.opts.Exports, away }
+	s := newExport(t, &fakeExports{}, to, func() time.Time { return now })
+	s.opts.Complete = func(context.Context) (Exports, error) { return r, away }
 	run := func(at time.Time) []string {
 		t.Helper()
 		now = at
-		if err := s.Once(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.Once(t.Context()))
 		return slices.DeleteFunc(listFiles(t, dir), func(name string) bool { return !strings.Contains(name, "2026-11-24") })
 	}
 	run(noon)
@@ -322,8 +226,10 @@ func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
 	due := time.Date(2026, 11, 25, 2, 0, 0, 0, time.UTC)
 	away = fmt.Errorf("%w: n2", ErrAway)
 	r.rows["acme"] = 4
-	if got := run(due); !slices.Equal(got, []string{recent}) {
-		t.Errorf("while a node is off: %q", got)
+	for _, at := range []time.Time{due, due.Add(awayPatience - time.Second)} {
+		if got := run(at); !slices.Equal(got, []string{recent}) {
+			t.Errorf("while a node is off: %q", got)
+		}
 	}
 	if text, err := os.ReadFile(filepath.Join(dir, recent)); err != nil || strings.Count(string(text), "acme") != 4 {
 		t.Errorf("recent events of the finished day: %q, %v", text, err)
@@ -341,18 +247,12 @@ func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
 }
 
 func TestNoDayIsExportedWhileTheClockIsInDoubt(t *testing.T) {
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	to, dir := newDirectory(t)
 	s := newExport(t, &fakeExports{rows: map[string]int64{"acme": 3}}, to, fixedClock(noon.AddDate(0, 0, 1)))
 	behind, doubt := 24*time.Hour, errTest
 	s.opts.Clock = func(now time.Time) (time.Time, error) { return now.Add(-behind), doubt }
 	for _, want := range []struct{ files, done int }{{0, 0}, {5, 2}} {
-		if err := s.Once(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.Once(t.Context()))
 		lists, err := to.List(t.Context(), listDir)
 		if files := listFiles(t, dir); err != nil || len(files) != want.files || len(lists) != want.done {
 			t.Errorf("with the clock in doubt (%v): files %q, %v", doubt, files, err)

@@ -43,9 +43,7 @@ func (o ownedPackages) export(t *testing.T, to Destination, now func() time.Time
 		Format: exports.CSV, Dir: filepath.Join(t.TempDir(), "export"), Days: 1, Delay: 2 * time.Hour, Node: "n1", Now: now,
 		Logger: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return e
 }
 
@@ -58,9 +56,7 @@ func events(t *testing.T, dir string) map[string]int {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for line := range strings.Lines(string(text)) {
 			counts[strings.TrimSpace(line)]++
 		}
@@ -106,14 +102,10 @@ func (s *stoppingDestination) Remove(ctx context.Context, name string) error {
 // completes the files: they have each event once, and those outside _recent are unchanged.
 func TestExportsHaveEachEventOnceAfterARenameAtAnyStep(t *testing.T) {
 	for last := 0; ; last++ {
-		dir := t.TempDir()
-		to, err := Open(dir, "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		to, dir := newDirectory(t)
 		packages := ownedPackages{"anvil": "acme", "bolt": "acme", "crate": "other"}
 		stopping := &stoppingDestination{Destination: to, last: last}
-		err = packages.export(t, stopping, fixedClock(noon)).Once(t.Context())
+		err := packages.export(t, stopping, fixedClock(noon)).Once(t.Context())
 		if err == nil && stopping.steps < last {
 			if last < 20 {
 				t.Errorf("only %d steps", last)
@@ -126,13 +118,15 @@ func TestExportsHaveEachEventOnceAfterARenameAtAnyStep(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		packages["anvil"], packages["bolt"], packages["crate"] = "apex", "apex", "apex"
-		packages["bolt"] = "other"
+		packages["anvil"], packages["bolt"], packages["crate"] = "apex", "other", "apex"
 		if err := packages.export(t, to, fixedClock(noon)).Once(t.Context()); err != nil {
 			t.Fatalf("stopped at step %d: %v", last, err)
 		}
 		if got := events(t, dir); !maps.Equal(got, eachOnce) {
 			t.Errorf("stopped at step %d: events %v in %q", last, got, listFiles(t, dir))
+		}
+		if files := listFiles(t, dir); !slices.Contains(files, listDir+"2026-11-23.json") || slices.Contains(files, recentDir+"2026-11-23"+planSuffix) {
+			t.Errorf("stopped at step %d: the day isn't done: %q", last, files)
 		}
 		for name, info := range before {
 			if now, err := os.Stat(filepath.Join(dir, name)); !strings.HasPrefix(name, recentDir) && (err != nil || !os.SameFile(now, info)) {
@@ -144,17 +138,11 @@ func TestExportsHaveEachEventOnceAfterARenameAtAnyStep(t *testing.T) {
 
 // While the destination refuses to write or delete, no event gets lost. Later, each is there once.
 func TestRecentFilesFollowARename(t *testing.T) {
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	to, dir := newDirectory(t)
 	packages, now := ownedPackages{"anvil": "acme", "bolt": "acme", "crate": "other"}, noon
 	stopping := &stoppingDestination{Destination: to, last: 1 << 30}
 	e := packages.export(t, stopping, func() time.Time { return now })
-	if err := e.Once(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, e.Once(t.Context()))
 	packages["anvil"], packages["bolt"] = "apex", "apex"
 	now = now.Add(recentInterval)
 	stopping.steps, stopping.last = 0, 0
@@ -162,7 +150,12 @@ func TestRecentFilesFollowARename(t *testing.T) {
 		t.Errorf("while nothing can be written: %v, %v", err, events(t, dir))
 	}
 	stopping.last = 1 << 30
-	now = now.Add(recentRetry)
+	tried := stopping.steps
+	now = now.Add(recentRetry - time.Second)
+	if err := e.Once(t.Context()); err != nil || stopping.steps != tried {
+		t.Errorf("tried again too early: %v", err)
+	}
+	now = now.Add(time.Second)
 	if err := e.Once(t.Context()); err != nil || !maps.Equal(events(t, dir), eachOnce) {
 		t.Errorf("after a rename: %v, %v", err, events(t, dir))
 	}
@@ -173,11 +166,7 @@ func TestRecentFilesFollowARename(t *testing.T) {
 
 // A package that is transferred while a day is exported would be in two files, or in none.
 func TestDaysAreExportedWhileOwnersDontChange(t *testing.T) {
-	dir := t.TempDir()
-	to, err := Open(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	to, dir := newDirectory(t)
 	packages := ownedPackages{"anvil": "acme", "bolt": "acme", "crate": "other"}
 	transfer := true
 	hooked := &hookedDestination{to, func(name string) error {

@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"errors"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -14,22 +16,16 @@ import (
 
 func TestBucketAddresses(t *testing.T) {
 	credentials := filepath.Join(t.TempDir(), "credentials")
-	if err := os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret\n"), 0o600))
 	for url, want := range map[string]string{
 		"https://s3.acme.test/logs?region=eu-1":                              "https://s3.acme.test/logs/day",
 		"https://oss-cn-hangzhou.aliyuncs.com/logs/a?region=oss-cn-hangzhou": "https://logs.oss-cn-hangzhou.aliyuncs.com/a/day",
 		"https://cos.ap-guangzhou.myqcloud.com/logs-1?region=x&lookup=host":  "https://logs-1.cos.ap-guangzhou.myqcloud.com/day",
 	} {
 		b, err := openBucket(url, credentials)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		signed, err := b.client.PresignedGetObject(t.Context(), b.name, b.prefix+"day", time.Hour, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if got, _, _ := strings.Cut(signed.String(), "?"); got != want {
 			t.Errorf("%s: got %s, want %s", url, got, want)
 		}
@@ -45,16 +41,21 @@ func TestFilesAreAddedToServicesWithoutConditions(t *testing.T) {
 				writeError(w, status, "NotImplemented")
 				return
 			}
+			if r.Method == http.MethodGet {
+				writeError(w, http.StatusForbidden, "AccessDenied")
+				return
+			}
 			plain.ServeHTTP(w, r)
 		}))
 		t.Cleanup(s.Close)
 		b, err := openBucket(s.URL+"/logs?region=eu-1", credentials)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		err = b.Add(t.Context(), "day.csv", strings.NewReader("id"), 2)
 		if data, _ := os.ReadFile(filepath.Join(dir, "day.csv")); err != nil || string(data) != "id" {
 			t.Errorf("status %d: got %q, %v; want the file", status, data, err)
+		}
+		if _, err := b.Read(t.Context(), "day.csv"); !errors.Is(err, fs.ErrPermission) {
+			t.Errorf("got %v for a forbidden read", err)
 		}
 	}
 }
@@ -66,38 +67,33 @@ func startS3(t *testing.T, bucket string) (address, credentials, dir string) {
 	t.Helper()
 	root := t.TempDir()
 	dir = filepath.Join(root, bucket)
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Mkdir(dir, 0o700))
 	credentials = filepath.Join(t.TempDir(), "credentials")
-	if err := os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret-secret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret-secret\n"), 0o600))
 	program := os.Getenv("VERSITYGW")
 	if program == "" {
-		s := httptest.NewServer(newServer(root))
-		t.Cleanup(s.Close)
+		fake := newServer(root)
+		s := httptest.NewServer(fake)
+		t.Cleanup(func() {
+			if s.Close(); len(fake.uploads) > 0 {
+				t.Error("the parts of an upload are left, and paid for")
+			}
+		})
 		return s.Listener.Addr().String(), credentials, dir
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	address = l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Close())
 	// The sidecar keeps attributes where the file system can't.
 	cmd := exec.Command(program, "--port", address, "--access", "key", "--secret", "secret-secret", "posix", "--sidecar", t.TempDir(), root)
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it was killed
 	})
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		c, err := net.Dial("tcp", address)
 		if err == nil {
 			c.Close()
