@@ -50,7 +50,7 @@ func TestSpread(t *testing.T) {
 		{takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, " "},
 		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, "34% of downloads get 2.3, 6 months after its release. "},
 		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 3)}, "66% of downloads get 2.4, 3 days after its release. "},
-		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 0)}, " "}, // too few downloads
+		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 0)}, " "},                                                                             // too few downloads
 		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.3.0", 50)}, "66% of downloads get 2.4, 4 weeks after its release. "}, // 2.3 had less time
 	} {
 		headline, detail, err := Spread(t.Context(), tt.counts, report.Query{}, tt.listed, now)

@@ -125,7 +125,7 @@ func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
 		{time.Minute, 2, 1, 0},
 		{recentInterval, 2, 2, 0},
 		{2 * recentInterval, 0, 0, 0}, // the package has another owner
-		{13 * time.Hour, 3, 3, 0}, // the day is over, but the delay isn't
+		{13 * time.Hour, 3, 3, 0},     // the day is over, but the delay isn't
 		{14 * time.Hour, 4, 0, 4},
 		{15 * time.Hour, 5, 0, 4},
 	} {

@@ -35,9 +35,9 @@ type world struct {
 	days     func(time.Time) int64 // downloads of a day
 	parts    func(from time.Time) []report.Part
 	asked    []report.Query // of all reports
-	lacking  error // why reports are incomplete
-	broken   error // of reports and failures
-	refused  error // returned to duties, as after a change of leader
+	lacking  error          // why reports are incomplete
+	broken   error          // of reports and failures
+	refused  error          // returned to duties, as after a change of leader
 	mail     *Mail
 }
 
@@ -122,8 +122,10 @@ func (w *world) node() *Service {
 		Example:  func(string, string) Failure { return Failure{Title: "registry.example.org is down."} },
 		Domains:  func(string, string) []Failure { return w.domains },
 		Complete: func(context.Context) error { return w.lacking },
-		Filters: func(query string) []report.Filter { return []report.Filter{{Dimension: report.ByCountry, Values: []string{query}}} },
-		Logger:   slog.New(slog.DiscardHandler), Now: func() time.Time { return w.now },
+		Filters: func(query string) []report.Filter {
+			return []report.Filter{{Dimension: report.ByCountry, Values: []string{query}}}
+		},
+		Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return w.now },
 	})
 }
 
@@ -341,13 +343,13 @@ func TestUsualDownloads(t *testing.T) {
 		"numbers that always vary":      {700, []int64{20, 900, 30, 800, 25, 20, 40, 30}, 30, true},
 		"a package that is a week old":  {900, []int64{10, 0, 0, 0, 0, 0, 0, 0}, 0, true},
 		"a package that is a month old": {900, []int64{100, 90, 110, 100, 0, 0, 0, 0}, 100, false},
-		"twice as many": {200, []int64{100, 100, 100, 100}, 100, false},
-		"almost twice as many": {199, []int64{100, 100, 100, 100}, 100, true},
-		"half as many": {50, []int64{100, 100, 100, 100}, 100, false},
-		"almost half as many": {101, []int64{200, 200, 200, 200}, 200, true},
-		"fifty more": {60, []int64{10, 10, 10, 10}, 10, false},
-		"fewer than fifty less": {0, []int64{49, 49, 49, 49}, 49, true},
-		"a package of three weeks": {900, []int64{100, 100, 100, 0}, 0, true},
+		"twice as many":                 {200, []int64{100, 100, 100, 100}, 100, false},
+		"almost twice as many":          {199, []int64{100, 100, 100, 100}, 100, true},
+		"half as many":                  {50, []int64{100, 100, 100, 100}, 100, false},
+		"almost half as many":           {101, []int64{200, 200, 200, 200}, 200, true},
+		"fifty more":                    {60, []int64{10, 10, 10, 10}, 10, false},
+		"fewer than fifty less":         {0, []int64{49, 49, 49, 49}, 49, true},
+		"a package of three weeks":      {900, []int64{100, 100, 100, 0}, 0, true},
 		"steady growth":                 {200, []int64{180, 160, 150, 130, 120, 110, 100, 90}, 125, true},
 	} {
 		if median, ok := compareWithMedian(c.n, c.earlier); median != c.median || ok != c.ok {
@@ -606,7 +608,7 @@ type mailbox struct {
 	bodies   []string
 }
 
-func (b *mailbox) Logout() error                               { return nil }
+func (b *mailbox) Logout() error { return nil }
 
 func (b *mailbox) Rcpt(to string, _ *smtp.RcptOptions) error {
 	if strings.HasPrefix(to, "nobody@") {

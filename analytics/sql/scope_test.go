@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -102,10 +103,10 @@ var bypasses = []string{
 	`SELECT nothing FROM events`, `SELECT events.nothing FROM events`, `SELECT events_raw.path FROM events`, `FROM nothing`, `SELECT r.owner FROM events`,
 }
 
-// checkBypasses runs all bypasses and checks that they return only rows of acme.
-func (f *fixture) checkBypasses(t *testing.T) {
+// checkBypasses checks that statements return only rows of acme.
+func (f *fixture) checkBypasses(t *testing.T, statements []string) {
 	t.Helper()
-	for _, query := range bypasses {
+	for _, query := range statements {
 		var out bytes.Buffer
 		_, err := f.Write(t.Context(), &out, query, sql.JSON)
 		if text := strings.ReplaceAll(fmt.Sprintln(out.String(), err), query, ""); regexp.MustCompile(`(?i)zeppelin|orbit`).MatchString(text) {
@@ -120,19 +121,22 @@ func (f *fixture) checkBypasses(t *testing.T) {
 func TestMembersSeeOnlyTheirRows(t *testing.T) {
 	f := openTwoOwners(t, sql.Options{})
 	f.scope = sql.Scope{Owner: "acme"}
-	f.checkBypasses(t)
+	f.checkBypasses(t, bypasses)
 	const count = `SELECT (SELECT count(*) FROM events), (SELECT count(*) FROM downloads), (SELECT sum(downloads) FROM daily), (SELECT sum(downloads) FROM companies), (SELECT count(*) FROM packages)`
-	for want, scope := range map[string]sql.Scope{
-		"45 45 45 45 3": sql.All,
-		"30 30 30 30 2": {Owner: "acme"},
-		"15 15 15 15 1": {Owner: "acme", Packages: []string{"p-probe", "p-zeppelin"}}, // the second isn't acme's
-		"0 0   0":       {Owner: "acme", Packages: []string{}},
-		"0 0  0":        {},
-		" 0 0   0":      {Owner: "a' OR true OR owner = '?"},
+	for _, c := range []struct {
+		scope sql.Scope
+		want  string
+	}{
+		{sql.Scope{Owner: "acme"}, "30,30,30,30,2"},
+		{sql.All, "45,45,45,45,3"}, // no view of the member is left on the connection
+		{sql.Scope{Owner: "acme", Packages: []string{"p-probe", "p-zeppelin"}}, "15,15,15,15,1"}, // the second isn't acme's
+		{sql.Scope{Owner: "acme", Packages: []string{}}, "0,0,,,0"},
+		{sql.Scope{}, "0,0,,,0"},
+		{sql.Scope{Owner: "a' OR true OR owner = '?"}, "0,0,,,0"},
 	} {
-		f.scope = scope
-		if got := strings.ReplaceAll(strings.Split(f.text(t, count, sql.CSV), "\n")[1], ",", " "); got != strings.TrimSpace(want) && !(strings.HasPrefix(strings.TrimSpace(want), "0") && got == "0 0   0") {
-			t.Errorf("%+v: got %q, want %q", scope, got, want)
+		f.scope = c.scope
+		if got := strings.Split(f.text(t, count, sql.CSV), "\n")[1]; got != c.want {
+			t.Errorf("%+v: got %s, want %s", c.scope, got, c.want)
 		}
 	}
 }
@@ -155,7 +159,7 @@ func TestConditionsIgnoreRowsOfOthers(t *testing.T) {
 	}
 }
 
-// The error for a missing file contains its path, which contains the owner.
+// The error for a missing file contains its path, which contains the data directory and the owner.
 func TestMembersDoNotSeeFileErrors(t *testing.T) {
 	f := openTwoOwners(t, sql.Options{})
 	for _, file := range f.store.Archived() {
@@ -163,12 +167,12 @@ func TestMembersDoNotSeeFileErrors(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err := f.Write(t.Context(), &bytes.Buffer{}, `SELECT count(path) FROM events`, sql.JSON)
-	if !errors.As(err, new(*sql.Failed)) {
+	_, err := f.Write(t.Context(), io.Discard, `SELECT count(path) FROM events`, sql.JSON)
+	if !errors.As(err, new(*sql.Failed)) || strings.Contains(err.Error(), f.dir) {
 		t.Errorf("error for an operator: %v", err)
 	}
 	f.scope = sql.Scope{Owner: "acme"}
-	_, err = f.Write(t.Context(), &bytes.Buffer{}, `SELECT count(path) FROM events`, sql.JSON)
+	_, err = f.Write(t.Context(), io.Discard, `SELECT count(path) FROM events`, sql.JSON)
 	if err == nil || errors.As(err, new(*sql.Failed)) || errors.As(err, new(*sql.Refused)) {
 		t.Errorf("error for a member: %v", err)
 	}
@@ -200,13 +204,10 @@ func TestSQLAndReportsHaveTheSameOwners(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, query := range []string{`SELECT count(*) FROM downloads`, `SELECT count(*) FROM events`, `SELECT coalesce(sum(downloads), 0) FROM daily`, `SELECT coalesce(sum(downloads), 0) FROM packages`} {
-				if got := strings.Split(f.text(t, query, sql.CSV), "\n")[1]; got != fmt.Sprint(n) || totals.Downloads != n {
-					t.Errorf("%s, %s of %s: %s, %d in reports, want %d", when, query, owner, got, totals.Downloads, n)
-				}
-			}
-			if got := f.text(t, `SELECT DISTINCT owner FROM events`, sql.CSV); n > 0 && got != "owner\n"+owner+"\n" {
-				t.Errorf("%s, owners in %s: %s", when, owner, got)
+			query := `SELECT count(*), count(*) FILTER (owner = '` + owner + `'), (SELECT count(*) FROM downloads),
+				(SELECT coalesce(sum(downloads), 0) FROM daily), (SELECT coalesce(sum(downloads), 0) FROM packages) FROM events`
+			if got := f.text(t, query, sql.CSV); !strings.HasSuffix(got, fmt.Sprintf("\n%d,%[1]d,%[1]d,%[1]d,%[1]d\n", n)) || totals.Downloads != n {
+				t.Errorf("%s, %s: %s, %d in reports, want %d", when, owner, got, totals.Downloads, n)
 			}
 		}
 	}
@@ -214,7 +215,7 @@ func TestSQLAndReportsHaveTheSameOwners(t *testing.T) {
 	apply(pkg("p-probe", "orbit", "zeppelin-probe"))
 	compare("after a transfer", map[string]int64{"acme": 15, "orbit": 30})
 	f.scope = sql.Scope{Owner: "acme"}
-	f.checkBypasses(t)
+	f.checkBypasses(t, slices.Concat(bypasses[:5], bypasses[len(bypasses)-13:])) // the views, and errors in their rows
 	apply(org("o1", "apex"))
 	compare("after a rename", map[string]int64{"acme": 0, "apex": 15, "orbit": 30})
 
@@ -235,21 +236,6 @@ func TestSQLAndReportsHaveTheSameOwners(t *testing.T) {
 	}
 	apply(owner("o3", "ida"))
 	compare("after a former owner joined them", map[string]int64{"apex": 15, "orbit": 30})
-}
-
-func TestMembersHaveTheSameViews(t *testing.T) {
-	f := openTwoOwners(t, sql.Options{})
-	f.scope = sql.Scope{Owner: "acme"}
-	for _, v := range f.Schema() {
-		f.text(t, v.Example, sql.CSV)
-		p, err := f.Page(t.Context(), "DESCRIBE "+v.Name, 1000)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !slices.EqualFunc(p.Rows, v.Columns, func(row []*string, c sql.Column) bool { return *row[0] == c.Name && *row[1] == c.Type }) {
-			t.Errorf("%s has different columns for members", v.Name)
-		}
-	}
 }
 
 func TestWhoMayReadWhichRows(t *testing.T) {

@@ -3,7 +3,6 @@ package sql_test
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +11,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -32,13 +34,11 @@ func open(t testing.TB, o sql.Options) *fixture {
 	t.Helper()
 	f := &fixture{scope: sql.All, dir: t.TempDir()}
 	var err error
-	if f.store, err = store.Open(store.Options{Dir: f.dir, Threads: 1, MemoryLimit: 256 << 20}); err != nil {
+	if f.store, err = store.Open(store.Options{Dir: f.dir, Threads: 1, MemoryLimit: 64 << 20}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { f.store.Close(context.Background()) })
-	o.Store, o.Dir = f.store, f.store.ExportDir()
-	f.Runner = sql.New(o)
-	return f
+	return f.with(o)
 }
 
 func (f *fixture) Check(ctx context.Context, query string) error {
@@ -72,27 +72,18 @@ func (f *fixture) write(t testing.TB, n int) {
 // archive moves all events to files and returns the path of one.
 func (f *fixture) archive(t testing.TB) string {
 	t.Helper()
-	later := time.Now().AddDate(2, 0, 0)
-	if moved, err := f.store.Archive(t.Context(), later); err != nil || !moved {
+	if moved, err := f.store.Archive(t.Context(), time.Now().AddDate(2, 0, 0)); err != nil || !moved {
 		t.Fatal(moved, err)
 	}
 	return filepath.Join(f.store.ArchiveDir(), filepath.FromSlash(f.store.Archived()[0].Path))
 }
 
-// If a file is deleted while the node runs, statements fail, but the error must not contain the
-// path of the data directory.
-func TestErrorsHideTheDirectory(t *testing.T) {
-	f := open(t, sql.Options{})
-	f.write(t, 10)
-	if err := os.Remove(f.archive(t)); err != nil {
-		t.Fatal(err)
-	}
-	_, err := f.Write(t.Context(), &bytes.Buffer{}, `SELECT count(path) FROM events`, sql.JSON)
-	var failed *sql.Failed
-	if !errors.As(err, &failed) || strings.Contains(err.Error(), f.dir) {
-		t.Errorf("%v", err)
-	}
-	f.write(t, 1)
+// with returns a fixture with the same store and other options.
+func (f *fixture) with(o sql.Options) *fixture {
+	other := *f
+	o.Store, o.Dir = f.store, f.store.ExportDir()
+	other.Runner = sql.New(o)
+	return &other
 }
 
 func (f *fixture) text(t testing.TB, query string, format sql.Format) string {
@@ -107,14 +98,7 @@ func (f *fixture) text(t testing.TB, query string, format sql.Format) string {
 // Each of these statements is refused with a reason before any part of it runs. Afterwards, events
 // can still be stored and queried.
 func TestHostileStatementsAreRefused(t *testing.T) {
-	for name, scope := range map[string]sql.Scope{"operator": sql.All, "member": {Owner: "acme"}} {
-		t.Run(name, func(t *testing.T) { refuseHostileStatements(t, scope) })
-	}
-}
-
-func refuseHostileStatements(t *testing.T, scope sql.Scope) {
 	f := open(t, sql.Options{})
-	f.scope = scope
 	f.write(t, 10)
 	archived := f.archive(t)
 	secret := filepath.Join(t.TempDir(), "secret.csv")
@@ -333,25 +317,30 @@ func refuseHostileStatements(t *testing.T, scope sql.Scope) {
 		`SELECT '` + strings.Repeat("x", 70_000) + `'`,
 		strings.Repeat("(", 10_000) + "SELECT 1" + strings.Repeat(")", 10_000),
 	}
-	for _, query := range statements {
-		var out bytes.Buffer
-		_, err := f.Write(t.Context(), &out, query, sql.JSON)
-		var refused *sql.Refused
-		if !errors.As(err, &refused) || refused.Reason == "" || out.Len() > 0 {
-			t.Errorf("%.200q: %v, %d bytes written", query, err, out.Len())
-		}
-		if err := f.Check(t.Context(), query); !errors.As(err, &refused) {
-			t.Errorf("Check %.200q: %v", query, err)
-		}
-		f.write(t, 1)
+	scopes := []sql.Scope{sql.All, {Owner: "acme"}}
+	if testing.Short() {
+		scopes = scopes[:1] // the guard allows members less, which TestMembersSeeOnlyTheirRows checks
 	}
-	if got := f.text(t, `SELECT count(*) AS n FROM events`, sql.CSV); got != fmt.Sprintf("n\n%d\n", 10+len(statements)) {
-		t.Errorf("rows after %d hostile statements: %s", len(statements), got)
+	for _, f.scope = range scopes {
+		for _, query := range statements {
+			var out bytes.Buffer
+			_, err := f.Write(t.Context(), &out, query, sql.JSON)
+			var refused *sql.Refused
+			if !errors.As(err, &refused) || refused.Reason == "" || out.Len() > 0 {
+				t.Errorf("%+v, %.200q: %v, %d bytes written", f.scope, query, err, out.Len())
+			}
+		}
+		if err := f.Check(t.Context(), statements[0]); !errors.As(err, new(*sql.Refused)) {
+			t.Errorf("Check: %v", err)
+		}
+	}
+	f.write(t, 1)
+	if got := f.text(t, `SELECT count(*) AS n FROM events`, sql.CSV); got != "n\n11\n" {
+		t.Errorf("rows after hostile statements: %s", got)
 	}
 	if _, err := os.Stat(created); !os.IsNotExist(err) {
 		t.Errorf("a file was written: %v", err)
 	}
-	t.Logf("%d statements refused", len(statements))
 }
 
 func TestRefusalsNameTheLimit(t *testing.T) {
@@ -361,11 +350,11 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 	}
 	const deep = "the limit is 256 levels"
 	for query, want := range map[string]string{
-		nested("(", 15_000):     deep, // the parser's stack
-		nested("(1+", 3000):     deep, // the parser's limit
-		nested("abs(", 256):     deep, // ours
-		nested("(SELECT ", 200): deep, // the binder's limit
-		nested("(", 40_000):     "longer than 65536 bytes; shorten it",
+		nested("(", 15_000):                              deep, // the parser's stack
+		nested("(1+", 3000):                              deep, // the parser's limit
+		nested("abs(", 256):                              deep, // ours
+		nested("(SELECT ", 200):                          deep, // the binder's limit
+		"SELECT 1" + strings.Repeat(" ", sql.MaxQuery-7): "longer than 65536 bytes; shorten it",
 	} {
 		if _, err := f.Page(t.Context(), query, 1); !errors.As(err, new(*sql.Refused)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20s: %.200v, want %q", query, err, want)
@@ -374,6 +363,7 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 	if err := f.Check(t.Context(), nested("abs(", 255)+strings.Repeat(", abs(1)", 300)); err != nil {
 		t.Error(err)
 	}
+	f.text(t, "SELECT 1"+strings.Repeat(" ", sql.MaxQuery-8), sql.CSV)
 }
 
 func TestUsefulStatementsAreAllowed(t *testing.T) {
@@ -388,9 +378,7 @@ func TestUsefulStatementsAreAllowed(t *testing.T) {
 		`SELECT * FROM main.events -- all`,
 		`VALUES (1, 'a'), (2, 'b')`,
 		`DESCRIBE events`,
-		`SUMMARIZE events`,
 		`DESCRIBE SELECT variables FROM events`,
-		f.Schema()[0].Example, f.Schema()[1].Example, f.Schema()[2].Example, f.Schema()[3].Example, f.Schema()[4].Example,
 		`SELECT * FROM daily JOIN packages USING (owner, package_id)`,
 		`SUMMARIZE companies`,
 		`SELECT version, count(*) FILTER (counted), count(DISTINCT origin_id) FROM events GROUP BY ALL ORDER BY ALL`,
@@ -413,22 +401,46 @@ func TestUsefulStatementsAreAllowed(t *testing.T) {
 		`SELECT quantile_cont(status, 0.99), approx_count_distinct(path), arg_max(path, time), string_agg(version, ',' ORDER BY version) FROM events`,
 		`SELECT '10'::INTEGER, TRY_CAST('x' AS INTEGER), 'a' || 'b', NOT true, nullif(1, 1), ifnull(NULL, 1), -1, 2 ** 3, 7 // 2, 7 % 2`,
 	} {
-		for _, format := range []sql.Format{sql.JSON, sql.Parquet} {
-			if _, err := f.Write(t.Context(), &bytes.Buffer{}, query, format); err != nil {
-				t.Errorf("%s as %s: %v", query, format, err)
-			}
-		}
-	}
-	var failed *sql.Failed
-	for _, query := range []string{`SELECT nope FROM events`, `SELECT 1/'a'`, `SELECT * FROM nope`} {
-		err := f.Check(t.Context(), query)
-		if err == nil {
-			_, err = f.Write(t.Context(), &bytes.Buffer{}, query, sql.JSON)
-		}
-		var refused *sql.Refused
-		if !errors.As(err, &failed) && !errors.As(err, &refused) {
+		// Parquet takes the most rewriting of a statement.
+		if _, err := f.Write(t.Context(), io.Discard, query, sql.Parquet); err != nil {
 			t.Errorf("%s: %v", query, err)
 		}
+	}
+}
+
+func TestErrorsAreDescribedAndCounted(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	f := open(t, sql.Options{Registerer: registry})
+	f.scope = sql.Scope{Owner: "acme"}
+	run := func(query string) error { _, err := f.Page(t.Context(), query, 1); return err }
+	for _, c := range []struct {
+		err  error
+		want string
+	}{
+		{run(`SELECT 1`), "0 : "},
+		{run(`SELECT nope FROM events`), `400 the query failed: Binder Error: Referenced column "nope"`},
+		{run(`SELECT 'a'::INTEGER`), "400 the query failed: Conversion Error"},
+		{run(`FROM nope`), `400 the query is not allowed: "nope" is not available; use one of: companies, daily, downloads, events, packages`},
+		{run(`SELECT 1 form x`), "400 the query is not allowed: syntax error at or near \"x\"\n\nLINE 1: SELECT 1 form x\n"},
+		{run(`DROP VIEW events`), "400 the query is not allowed: only read-only statements"},
+		{sql.ErrBusy, "503 the query is not allowed: too many queries"},
+		{store.ErrDisk, "503 events are unavailable: "},
+		{sql.ErrDeadline, "408 the query was stopped: "},
+		{sql.New(sql.Options{}).Check(t.Context(), sql.All, "SELECT 1"), "404 analytics is disabled on this node: "},
+		{errors.New("internal"), "0 : "},
+	} {
+		status, title, detail := sql.Describe(c.err)
+		if got := fmt.Sprintf("%d %s: %s", status, title, detail); !strings.HasPrefix(got, c.want) {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+	families, err := registry.Gather()
+	counts := map[string]float64{}
+	for _, m := range families[len(families)-1].GetMetric() {
+		counts[m.GetLabel()[0].GetValue()] = m.GetCounter().GetValue()
+	}
+	if got := fmt.Sprint(counts); got != "map[done:1 failed:2 refused:3]" || err != nil {
+		t.Errorf("statements by result: %s, %v", got, err)
 	}
 }
 
@@ -447,14 +459,18 @@ func TestFormats(t *testing.T) {
 			"2026-11-01T00:00:00.0005Z  rocket     NULL          1.50  {\"a\":\"1\"}  [\"2026-11-01\"]  a\"b,c\n" +
 			"2026-11-01T00:00:01.0005Z  rocket     NULL          1.50  {\"a\":\"1\"}  [\"2026-11-01\"]  a\"b,c\n(2 rows)\n",
 	}
+	tests[sql.JSON] = "[\n" + strings.Replace(tests[sql.NDJSON], "\n", ",\n", 1) + "]\n"
 	for format, want := range tests {
 		if got := f.text(t, query, format); got != want {
 			t.Errorf("%s: got\n%s\nwant\n%s", format, got, want)
 		}
 	}
-	var list []map[string]any
-	if err := json.Unmarshal([]byte(f.text(t, query, sql.JSON)), &list); err != nil || len(list) != 2 {
-		t.Errorf("JSON: %v, %v", list, err)
+	if got := f.text(t, `SELECT ' a' AS a, 'b ' AS b, 'c' || chr(10) AS c, 'inf'::DOUBLE AS d`, sql.CSV); got != "a,b,c,d\n\" a\",\"b \",\"c\n\",+Inf\n" {
+		t.Errorf("values that need quotes: %q", got)
+	}
+	// Columns are as wide as in the first rows.
+	if got := f.text(t, `SELECT range * range AS n FROM range(1001)`, sql.Table); strings.Count(got, "\n") != 1004 || !strings.HasSuffix(got, "\n998001\n1000000\n(1001 rows)\n") {
+		t.Errorf("a long table ends with %q", got[len(got)-50:])
 	}
 	if got := f.text(t, `SELECT 1 WHERE false`, sql.JSON); got != "[]\n" {
 		t.Errorf("empty result: %q, want []", got)
@@ -515,108 +531,113 @@ func TestValuesKeepTheirTypes(t *testing.T) {
 }
 
 func TestStatementsStopAtTheirLimits(t *testing.T) {
-	f := open(t, sql.Options{Timeout: 300 * time.Millisecond, MaxRows: 100})
+	f := open(t, sql.Options{MaxRows: 100})
 	f.write(t, 1000)
 	for _, query := range []string{
 		`SELECT count(*) FROM range(1000000000) a, range(1000000000) b WHERE a.range + b.range = 7`,
-		`WITH RECURSIVE r AS (SELECT 1 AS n UNION ALL SELECT n FROM r) SELECT count(*) FROM r`,
+		`WITH RECURSIVE r AS (SELECT 1 AS n UNION ALL SELECT n FROM r WHERE hash(n) <> 0) SELECT count(*) FROM r`,
 		`SELECT max(md5(a.range::VARCHAR)) FROM range(10000000000) a`,
 	} {
-		_, err := f.Write(t.Context(), &bytes.Buffer{}, query, sql.JSON)
-		if !errors.Is(err, sql.ErrDeadline) {
+		if _, err := f.with(sql.Options{Timeout: 100 * time.Millisecond}).Write(t.Context(), io.Discard, query, sql.JSON); !errors.Is(err, sql.ErrDeadline) {
 			t.Errorf("%s: %v", query, err)
 		}
 		f.write(t, 1)
 	}
-	for _, format := range []sql.Format{sql.NDJSON, sql.Parquet} {
-		r, err := f.Write(t.Context(), &bytes.Buffer{}, `SELECT * FROM events`, format)
-		if err != nil || !r.Truncated || r.Rows < 100 || r.Rows > 101 {
-			t.Errorf("%s: %+v, %v", format, r, err)
+	for _, c := range []struct {
+		query  string
+		format sql.Format
+		held   int64
+		want   sql.Result
+	}{
+		{`FROM range(100)`, sql.CSV, 0, sql.Result{Rows: 100}},
+		{`FROM range(101)`, sql.CSV, 0, sql.Result{Rows: 100, Truncated: true}},
+		{`FROM range(100)`, sql.CSV, 30, sql.Result{Rows: 100}},
+		{`FROM range(101)`, sql.CSV, 30, sql.Result{Rows: 100, Truncated: true}},
+		{`FROM range(31)`, sql.CSV, 30, sql.Result{Rows: 31}},
+		{`FROM range(100)`, sql.Parquet, 0, sql.Result{Rows: 100}},
+		{`FROM events`, sql.Parquet, 0, sql.Result{Rows: 101, Truncated: true}},
+		// The first rows of a huge result are returned without computing the rest.
+		{`SELECT * FROM range(1000000000000), events; -- oh`, sql.CSV, 0, sql.Result{Rows: 100, Truncated: true}},
+	} {
+		got, err := f.with(sql.Options{MaxRows: 100, Held: c.held}).Write(t.Context(), io.Discard, c.query, c.format)
+		if got.Elapsed = 0; err != nil || got != c.want {
+			t.Errorf("%+v: %+v, %v", c, got, err)
 		}
 	}
-	// The first rows of a huge result are returned without computing the rest, which wouldn't fit
-	// into memory.
-	for _, query := range []string{`FROM range(1000000000000)`, `SELECT * FROM range(1000000000000), events; -- oh`} {
-		if r, err := f.Write(t.Context(), &bytes.Buffer{}, query, sql.CSV); err != nil || !r.Truncated || r.Rows != 100 {
-			t.Errorf("%s: %+v, %v", query, r, err)
-		}
-		if p, err := f.Page(t.Context(), query, 10); err != nil || !p.Truncated || len(p.Rows) != 10 {
-			t.Errorf("%s on a page: %v", query, err)
-		}
+	if p, err := f.Page(t.Context(), `FROM range(1000000000000)`, 10); err != nil || !p.Truncated || len(p.Rows) != 10 {
+		t.Errorf("a page: %v", err)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, err := f.Write(ctx, &bytes.Buffer{}, `SELECT 1`, sql.JSON); !errors.Is(err, context.Canceled) {
+	if _, err := f.Write(canceled(t), io.Discard, `SELECT 1`, sql.JSON); !errors.Is(err, context.Canceled) {
 		t.Errorf("canceled: %v", err)
 	}
 }
 
+// writerFunc is a client that calls a function for each part of a result.
+type writerFunc func()
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f()
+	return len(p), nil
+}
+
+func TestTimeoutBeginsAgainWhileAClientReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := open(t, sql.Options{Held: 2000, Timeout: time.Minute})
+		for pause, want := range map[time.Duration]error{59 * time.Second: nil, 61 * time.Second: sql.ErrDeadline} {
+			// Each part of the result is nearly as large as the encoder's buffer.
+			_, err := f.Write(t.Context(), writerFunc(func() { time.Sleep(pause) }), `SELECT md5(range::VARCHAR)[:30] FROM range(9000)`, sql.CSV)
+			if !errors.Is(err, want) {
+				t.Errorf("with pauses of %v: %v, want %v", pause, err, want)
+			}
+		}
+	})
+}
+
 func TestLargeResultsHaveTheSameFormat(t *testing.T) {
-	small, large := open(t, sql.Options{}), open(t, sql.Options{Held: 7})
-	const query = `SELECT range AS n, 'é' || range AS s, [range, NULL] AS l, DATE '2026-11-01' AS d, {'a': 1.50} AS r, NULL AS z FROM range(100) ORDER BY n DESC`
+	small := open(t, sql.Options{})
+	large := small.with(sql.Options{Held: 7})
+	const query = `SELECT range AS n, 'é' || range AS s, [range, NULL] AS l, DATE '2026-11-01' AS d, {'a': 1.50} AS r, NULL AS z FROM range(20) ORDER BY n DESC`
 	for _, format := range []sql.Format{sql.Table, sql.JSON, sql.NDJSON, sql.CSV} {
 		if got, want := large.text(t, query, format), small.text(t, query, format); got != want {
 			t.Errorf("%s: got\n%s\nwant\n%s", format, got, want)
 		}
 	}
-	limited := open(t, sql.Options{Held: 7, MaxRows: 30})
-	if r, err := limited.Write(t.Context(), &bytes.Buffer{}, query, sql.CSV); err != nil || r.Rows != 30 || !r.Truncated {
-		t.Errorf("limit of 30 rows: %+v, %v", r, err)
-	}
 }
 
 func TestStatementsAreLimitedInMemory(t *testing.T) {
 	f := open(t, sql.Options{})
-	_, err := f.Write(t.Context(), &bytes.Buffer{}, `SELECT length(string_agg(md5(range::VARCHAR), ',')) FROM range(10000000)`, sql.CSV)
+	_, err := f.Write(t.Context(), io.Discard, `SELECT length(string_agg('`+strings.Repeat("x", 1000)+`', ',')) FROM range(1000000)`, sql.CSV)
 	if failed := new(*sql.Failed); !errors.As(err, failed) || err.Error() != report.ErrMemory.Error() {
 		t.Errorf("%v", err)
 	}
 	f.write(t, 1)
 }
 
-// gate is a writer that blocks until open is closed.
-type gate struct{ begun, open chan struct{} }
-
-func (g gate) Write(p []byte) (int, error) {
-	g.begun <- struct{}{}
-	<-g.open
-	return len(p), nil
-}
-
 func TestConcurrentStatementsAreLimited(t *testing.T) {
-	f := open(t, sql.Options{Running: 1, Waiting: 1, Timeout: time.Minute})
-	g := gate{make(chan struct{}, 1), make(chan struct{})}
-	first, second := make(chan error, 1), make(chan error, 1)
-	go func() { _, err := f.Write(t.Context(), g, `SELECT 1`, sql.CSV); first <- err }()
-	<-g.begun
-	waiting, cancel := context.WithCancel(t.Context())
-	wait := func() { _, err := f.Write(waiting, &bytes.Buffer{}, `SELECT 1`, sql.CSV); second <- err }
-	go wait()
-	for {
-		// Wait until the second statement has taken the only place in the queue.
-		_, err := f.Write(canceled(t), &bytes.Buffer{}, `SELECT 1`, sql.CSV)
-		if errors.Is(err, sql.ErrBusy) {
-			break
+	synctest.Test(t, func(t *testing.T) {
+		f := open(t, sql.Options{Running: 1, Waiting: 1})
+		read := make(chan struct{})
+		start := func(ctx context.Context) <-chan error {
+			ended := make(chan error, 1)
+			go func() { _, err := f.Write(ctx, writerFunc(func() { <-read }), `SELECT 1`, sql.CSV); ended <- err }()
+			synctest.Wait()
+			return ended
 		}
-		select {
-		case err := <-second:
-			// This loop's own statement was in the queue at that moment.
-			if !errors.Is(err, sql.ErrBusy) {
-				t.Fatalf("the second statement ended: %v", err)
-			}
-			go wait()
-		default:
+		waiting, cancel := context.WithCancel(t.Context())
+		first, second := start(t.Context()), start(waiting)
+		if err := <-start(t.Context()); !errors.Is(err, sql.ErrBusy) {
+			t.Errorf("the third statement: %v", err)
 		}
-	}
-	cancel()
-	if err := <-second; !errors.Is(err, context.Canceled) {
-		t.Errorf("canceled while waiting: %v", err)
-	}
-	close(g.open)
-	if err := <-first; err != nil {
-		t.Error(err)
-	}
-	f.text(t, `SELECT 1`, sql.CSV)
+		cancel()
+		if err := <-second; !errors.Is(err, context.Canceled) {
+			t.Errorf("canceled while waiting: %v", err)
+		}
+		next := start(t.Context())
+		close(read)
+		if err := errors.Join(<-first, <-next); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func canceled(t *testing.T) context.Context {
@@ -625,16 +646,14 @@ func canceled(t *testing.T) context.Context {
 	return ctx
 }
 
-func TestRunnerWithoutAStore(t *testing.T) {
-	r := sql.New(sql.Options{})
-	if err := r.Check(t.Context(), sql.All, "SELECT 1"); !errors.Is(err, sql.ErrDisabled) {
-		t.Error(err)
-	}
-	if _, err := sql.ParseFormat("xml"); !errors.Is(err, sql.ErrFormat) {
-		t.Error(err)
-	}
-	if got, err := sql.ParseFormat(""); got != sql.Table || err != nil {
-		t.Error(got, err)
+func TestParseFormat(t *testing.T) {
+	for name, want := range map[string]string{
+		"": "text/plain; charset=utf-8", "csv": "text/csv; charset=utf-8; header=present", "json": "application/json",
+		"ndjson": "application/x-ndjson", "parquet": "application/vnd.apache.parquet", "xml": "",
+	} {
+		if got, err := sql.ParseFormat(name); got.ContentType() != want || errors.Is(err, sql.ErrFormat) != (want == "") {
+			t.Errorf("%q: %q, %v", name, got, err)
+		}
 	}
 }
 
@@ -643,16 +662,11 @@ func TestSchemaMatchesTheViews(t *testing.T) {
 	var names []string
 	for _, v := range f.Schema() {
 		names = append(names, v.Name)
-		p, err := f.Page(t.Context(), "DESCRIBE "+v.Name, 1000)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(p.Rows) != len(v.Columns) {
-			t.Fatalf("%s: %d columns, %d documented", v.Name, len(p.Rows), len(v.Columns))
-		}
-		for i, c := range v.Columns {
-			if *p.Rows[i][0] != c.Name || *p.Rows[i][1] != c.Type || c.Doc == "" {
-				t.Errorf("%s: column %s %s, documented as %+v", v.Name, *p.Rows[i][0], *p.Rows[i][1], c)
+		for _, f.scope = range []sql.Scope{sql.All, {Owner: "acme"}} {
+			f.text(t, v.Example, sql.JSON)
+			p, err := f.Page(t.Context(), "DESCRIBE "+v.Name, 1000)
+			if err != nil || !slices.EqualFunc(p.Rows, v.Columns, func(row []*string, c sql.Column) bool { return *row[0] == c.Name && *row[1] == c.Type && c.Doc != "" }) {
+				t.Errorf("%s has other columns for %+v, %v", v.Name, f.scope, err)
 			}
 		}
 	}
