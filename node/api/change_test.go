@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 func TestConflictingChangeReturnsTheCurrentPackage(t *testing.T) {
@@ -24,21 +26,14 @@ func TestConflictingChangeReturnsTheCurrentPackage(t *testing.T) {
 		t.Fatalf("got status %d: %s", first.Code, first.Body)
 	}
 	second := env.as("bob", "PUT", acme+"/npm", `{"type":"npm","name":"@acme/ui","website":"two.example"}`, "If-Match", read)
-	m, _ := second.json(t).(map[string]any)
-	current, _ := m["current"].(map[string]any)
-	if second.Code != 409 || m["code"] != "version-mismatch" || current["website"] != "one.example" || second.Header().Get("ETag") != first.Header().Get("ETag") {
-		t.Fatalf("got %d %v %s, want 409 with the current package and its ETag", second.Code, second.Header(), second.Body)
+	if second.expect(t, 409, `"code":"version-mismatch"`, `"website":"one.example"`); second.Header().Get("ETag") != first.Header().Get("ETag") {
+		t.Fatalf("got %v, want the ETag of the current package", second.Header())
 	}
-	again := env.as("bob", "PUT", acme+"/npm", `{"type":"npm","name":"@acme/ui","website":"two.example"}`, "If-Match", second.Header().Get("ETag"))
-	if again.Code != 200 {
-		t.Errorf("got status %d: %s", again.Code, again.Body)
-	}
+	env.as("bob", "PUT", acme+"/npm", `{"type":"npm","name":"@acme/ui","website":"two.example"}`, "If-Match", "W/"+second.Header().Get("ETag")).expect(t, 200)
 	if gone := env.as("ann", "DELETE", acme+"/npm", "", "If-Match", read); gone.Code != 409 || env.catalog.View().Package("npm") == nil {
 		t.Errorf("delete with an old ETag: got status %d, want 409", gone.Code)
 	}
-	if wrong := env.as("ann", "DELETE", acme+"/npm", "", "If-Match", "yesterday's"); wrong.Code != 422 {
-		t.Errorf("invalid ETag: got status %d, want 422", wrong.Code)
-	}
+	env.as("ann", "DELETE", acme+"/npm", "", "If-Match", "yesterday's").expect(t, 422)
 }
 
 // lagging is a catalog with an outdated view until the first change, as on a slow follower.
@@ -70,9 +65,7 @@ func TestChangeIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	behind := &lagging{local: env.catalog.(local), stale: env.catalog.View()}
 	env.as("ann", "POST", acme+"/file/routes", `{"incoming_path":"/first"}`)
 	env.api.opts.Catalog = behind
-	if got := env.as("bob", "POST", acme+"/file/routes", `{"incoming_path":"/second"}`); got.Code != 201 {
-		t.Fatalf("got status %d: %s", got.Code, got.Body)
-	}
+	env.as("bob", "POST", acme+"/file/routes", `{"incoming_path":"/second"}`).expect(t, 201)
 	if got := paths(env.catalog.View()); got != "/dl/{version} /first /second" {
 		t.Errorf("got routes %s", got)
 	}
@@ -94,16 +87,11 @@ func TestConcurrentlyAddedRoutesAreKept(t *testing.T) {
 			user := []string{"ann", "bob"}[i%2]
 			for j := range 10 {
 				// After too many conflicts, the response is 409, and the client tries again.
-				for range 100 {
-					got := env.as(user, "POST", acme+"/file/routes", fmt.Sprintf(`{"incoming_path":"/%d/%d"}`, i, j))
-					if got.Code == 201 {
-						break
-					}
-					if got.Code != http.StatusConflict {
-						t.Errorf("got status %d: %s", got.Code, got.Body)
-						return
-					}
+				got := response{ResponseRecorder: &httptest.ResponseRecorder{Code: http.StatusConflict}}
+				for got.Code == http.StatusConflict {
+					got = env.as(user, "POST", acme+"/file/routes", fmt.Sprintf(`{"incoming_path":"/%d/%d"}`, i, j))
 				}
+				got.expect(t, http.StatusCreated)
 			}
 		})
 	}
@@ -182,9 +170,7 @@ func TestTransferPackage(t *testing.T) {
 	if got := env.as("ann", "POST", acme+"/npm/transfer", `{"owner":"ann"}`); got.Code != 200 || env.catalog.View().Package("npm").Owner != "ann" {
 		t.Errorf("got status %d: %s", got.Code, got.Body)
 	}
-	if got := env.as("bob", "POST", acme+"/hackage/transfer", `{"owner":"bob"}`); got.Code != 200 {
-		t.Errorf("by an admin, to their own account: %d %s", got.Code, got.Body)
-	}
+	env.as("bob", "POST", acme+"/hackage/transfer", `{"owner":"bob"}`).expect(t, 200)
 	for name, tt := range map[string]struct {
 		user, path, to string
 		status         int
@@ -205,9 +191,7 @@ func TestTransferPackage(t *testing.T) {
 func TestTransferDomainsOfAPackage(t *testing.T) {
 	owner := func(env *testEnv, name string) string { return env.catalog.View().ServingDomain(name).Owner }
 	env := newTestEnv(t)
-	if got := env.as("ann", "POST", acme+"/file/transfer", `{"owner":"ann"}`); got.Code != 422 || !strings.Contains(got.Body.String(), "get.acme.dev also serves package acme/second") {
-		t.Errorf("got status %d: %s", got.Code, got.Body)
-	}
+	env.as("ann", "POST", acme+"/file/transfer", `{"owner":"ann"}`).expect(t, 422, "get.acme.dev also serves package acme/second")
 	if got := env.as("ann", "POST", acme+"/file/transfer", `{"owner":"ann","domains":["dl.acme.dev"]}`); got.Code != 200 || owner(env, "dl.acme.dev") != "ann" || owner(env, "get.acme.dev") != "acme" {
 		t.Errorf("got status %d: %s", got.Code, got.Body)
 	}
@@ -226,67 +210,51 @@ func TestTransferDomainsOfAPackage(t *testing.T) {
 
 func TestConvertUser(t *testing.T) {
 	env := newTestEnv(t)
-	got := env.as("joe", "POST", "/v2/users/joe/convert", `{"new_username":"Joe Smith"}`)
-	if got.Code != 422 || !strings.Contains(got.Body.String(), `"new_username"`) {
-		t.Errorf("invalid name: %d %s", got.Code, got.Body)
-	}
-	got = env.as("joe", "POST", "/v2/users/joe/convert", `{"new_username":"joe-smith"}`)
-	if got.Code != 200 {
-		t.Fatalf("got status %d: %s", got.Code, got.Body)
-	}
-	if p := env.as("joe", "GET", "/v2/packages/joe/joes", ""); p.Code != 200 {
-		t.Errorf("package of the converted user: got status %d, want 200", p.Code)
-	}
-	if p := env.as("cid", "GET", "/v2/packages/joe/joes", ""); p.Code != 404 {
-		t.Errorf("package with a former permission: got status %d, want 404", p.Code)
-	}
+	env.as("joe", "POST", "/v2/users/joe/convert", `{"new_username":"Joe Smith"}`).expect(t, 422, `"new_username"`)
+	env.as("joe", "POST", "/v2/users/joe/convert", `{"new_username":"joe-smith"}`).expect(t, 200)
+	env.as("joe", "GET", "/v2/packages/joe/joes", "").expect(t, 200)
+	env.as("cid", "GET", "/v2/packages/joe/joes", "").expect(t, 404) // the permission has ended
 }
 
-func TestAuditLogHasTokenAndRequestID(t *testing.T) {
+func TestAuditLog(t *testing.T) {
 	env := newTestEnv(t)
-	made := env.as("bob", "POST", acme, `{"type":"event","name":"secret","incoming_path":"/s","access_tokens":["hunter2"]}`)
-	if made.Code != 201 {
-		t.Fatal(made.Body)
+	made := env.as("bob", "POST", acme, `{"type":"event","name":"secret","incoming_path":"/s","access_tokens":["hunter2"]}`).expect(t, 201)
+	env.as("ann", "GET", "/v1/audit?owner=acme&kind=package&by=bob&per_page=1", "").expect(t, 200,
+		`"kind":"token"`, `"token_id":"tgt_bob"`, `"action":"create"`, `"name":"secret"`, made.Header().Get("X-Request-Id"), "!hunter2", "!token_hashes")
+	env.as("ann", "PUT", acme+"/npm", `{"name":"@acme/ui","website":"new.example"}`).expect(t, 200)
+	for query, want := range map[string][]string{
+		"by=bob": {"secret", "!new.example"}, "id=npm": {`"after":{"website":"new.example"}`, "!secret"}, "kind=pixel": {"docs", "!secret"},
+		"from=2101-01-01T00:00:00Z": {"!number"}, "to=2001-01-01T00:00:00Z": {"!number"}, "": {"secret", "!globex"},
+	} {
+		env.as("ann", "GET", "/v1/audit?per_page=1000&owner=acme&"+query, "").expect(t, 200, want...)
+		env.as("ann", "GET", "/v1/audit/export?format=ndjson&owner=acme&"+query, "").expect(t, 200, want...)
 	}
-	got := env.as("ann", "GET", "/v1/audit?owner=acme&kind=package&by=bob&per_page=1", "")
-	text := got.Body.String()
-	for _, want := range []string{`"kind":"token"`, `"token_id":"tgt_bob"`, `"action":"create"`, made.Header().Get("X-Request-Id")} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the audit log doesn't contain %s: %s", want, text)
-		}
+	for _, path := range []string{"/v1/audit", "/v1/audit/export"} {
+		env.as("ann", "GET", path, "").expect(t, 403, "owner is required")
 	}
-	if strings.Contains(text, "hunter2") || strings.Contains(text, "token_hashes") {
-		t.Errorf("the audit log contains a secret: %s", text)
-	}
+	// Spreadsheets would run a formula.
+	env.as("ann", "POST", "/v1/users/ann/tokens", `{"name":"=HYPERLINK(1)","scopes":["read"]}`).expect(t, 201)
+	env.as("ann", "GET", "/v1/audit/export?owner=ann", "").expect(t, 200, ",'=HYPERLINK(1),", "!\uFEFF")
+	env.as("ann", "GET", "/v1/audit/export?owner=ann&bom=true", "").expect(t, 200, "\uFEFFnumber,", "HYPERLINK", "!,=HYPERLINK")
 }
 
 func TestNewTokenHasNoMoreRightsThanItsCreator(t *testing.T) {
 	env := newTestEnv(t)
 	write := tokenOf("ann", catalog.ScopeWrite)
-	if got := env.do(write, "POST", "/v1/users/ann/tokens", `{"name":"x","scopes":["write","cluster"]}`); got.Code != 403 {
-		t.Errorf("additional scope: %d %s", got.Code, got.Body)
-	}
+	env.do(write, "POST", "/v1/users/ann/tokens", `{"name":"x","scopes":["write","cluster"]}`).expect(t, 403)
 	got := env.do(write, "POST", "/v1/users/ann/tokens", `{"name":"x","scopes":["write"],"expires_at":"2099-01-01T00:00:00Z"}`)
-	m, _ := got.json(t).(map[string]any)
-	secret, _ := m["secret"].(string)
-	id, _ := m["id"].(string)
-	if got.Code != 201 || secret == "" {
-		t.Fatalf("got status %d: %s", got.Code, got.Body)
-	}
-	if again := env.do(secret, "POST", "/v1/users/ann/tokens", `{"name":"y","scopes":["write"]}`); again.Code != 403 {
-		t.Errorf("later expiry: got status %d, want 403", again.Code)
-	}
+	secret, id := got.expect(t, 201, `"expires_at":"2099-01-01T00:00:00Z"`).field(t, "secret"), got.field(t, "id")
+	env.do(secret, "POST", "/v1/users/ann/tokens", `{"name":"y","scopes":["write"]}`).expect(t, 403, "expire later")
+	env.do(secret, "POST", "/v1/users/ann/tokens", `{"name":"y","scopes":["write"],"expires_at":"2099-01-01T00:00:01Z"}`).expect(t, 403, "expire later")
+	child := env.do(secret, "POST", "/v1/users/ann/tokens", `{"name":"y","scopes":["write"],"expires_at":"2099-01-01T00:00:00Z"}`).expect(t, 201).field(t, "secret")
 	if env.do(secret, "DELETE", "/v1/users/ann/tokens/"+id, "").Code != 204 || env.do(secret, "DELETE", "/v1/users/ann/tokens/"+id, "").Code != 401 {
 		t.Error("the deleted token is still valid")
 	}
+	env.do(child, "DELETE", acme+"/npm", "").expect(t, 401) // it has ended with its creator
 	// A token for another user would stay valid after the operator's token is revoked.
 	operator := tokenOf("root", catalog.ScopeWrite)
-	if got := env.do(operator, "POST", "/v1/users/ann/tokens", `{"name":"x","scopes":["write"]}`); got.Code != 403 {
-		t.Errorf("token for another user without the scope cluster: got status %d, want 403", got.Code)
-	}
-	if got := env.do(operator, "POST", "/v1/users/root/tokens", `{"name":"x","scopes":["write"]}`); got.Code != 201 {
-		t.Errorf("token for the operator: %d %s", got.Code, got.Body)
-	}
+	env.do(operator, "POST", "/v1/users/ann/tokens", `{"name":"x","scopes":["write"]}`).expect(t, 403)
+	env.do(operator, "POST", "/v1/users/root/tokens", `{"name":"x","scopes":["write"]}`).expect(t, 201)
 	if list := env.as("ann", "GET", "/v1/users/ann/tokens", "").Body.String(); strings.Contains(list, "secret") || strings.Contains(list, access.Hash(tokenOf("ann"))) {
 		t.Errorf("the list contains a secret: %s", list)
 	}
@@ -310,8 +278,10 @@ func TestSearchReturnsOnlyVisibleObjects(t *testing.T) {
 func FuzzBodies(f *testing.F) {
 	env := newTestEnv(f)
 	for _, body := range []string{`{"type":"file","name":"x","incoming_path":"/x/{v}","outgoing_url":null}`, `{"name":5}`, `[]`, `{"type":"python","name":"\u0000"}`, `{"access_tokens":[1]}`, "\xff", `{"role":"owner","username":"kay"}`} {
-		for i := range env.api.operations {
-			f.Add(uint8(i), body)
+		for i, op := range env.api.operations {
+			if rights[op.id].body != "" {
+				f.Add(uint8(i), body)
+			}
 		}
 	}
 	f.Fuzz(func(t *testing.T, n uint8, body string) {
@@ -346,9 +316,7 @@ func TestPackageAdminCannotTransferIt(t *testing.T) {
 	if got := env.as("bob", "POST", "/v2/packages/joe/joes/transfer", `{"owner":"acme"}`); got.Code != 403 || env.catalog.View().Package("joes").Owner != "joe" {
 		t.Errorf("got status %d: %s", got.Code, got.Body)
 	}
-	if got := env.as("ann", "POST", "/v2/packages/joe/joes/transfer", `{"owner":"acme"}`); got.Code != 200 {
-		t.Errorf("by an owner: %d %s", got.Code, got.Body)
-	}
+	env.as("ann", "POST", "/v2/packages/joe/joes/transfer", `{"owner":"acme"}`).expect(t, 200)
 }
 
 func TestRedirectLoopsAreRejected(t *testing.T) {
@@ -376,8 +344,8 @@ func TestStoredRoutesAreNotCheckedAgain(t *testing.T) {
 	env.apply(catalog.Op{Package: &catalog.Package{
 		ID: "old", Owner: "acme", Name: "old", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d9", Name: "get.acme.dev"}},
 		Routes: []catalog.Route{
-			{ID: "r1", IncomingPath: "/loop", OutgoingURL: ptr("https://get.acme.dev/loop")},
-			{ID: "r2", IncomingPath: "/a/../{v}", OutgoingURL: ptr("https://origin.example/{v}")},
+			{ID: "r1", IncomingPath: "/loop", OutgoingURL: new("https://get.acme.dev/loop")},
+			{ID: "r2", IncomingPath: "/a/../{v}", OutgoingURL: new("https://origin.example/{v}")},
 		},
 	}})
 	for _, tt := range []struct {
@@ -389,9 +357,7 @@ func TestStoredRoutesAreNotCheckedAgain(t *testing.T) {
 		{"POST", "/old/routes", `{"incoming_path":"/b/../{w}","outgoing_url":"https://origin.example/{w}"}`, 422},
 		{"DELETE", "/old/routes/r1", "", 204},
 	} {
-		if got := env.as("ann", tt.method, acme+tt.path, tt.body); got.Code != tt.want {
-			t.Errorf("%s %s %s: %d %s, want %d", tt.method, tt.path, tt.body, got.Code, got.Body, tt.want)
-		}
+		env.as("ann", tt.method, acme+tt.path, tt.body).expect(t, tt.want)
 	}
 }
 
@@ -411,6 +377,45 @@ func TestMirrorsAreKeptUnlessSent(t *testing.T) {
 		a := env.as("bob", "PUT", acme+"/docker", tt.body)
 		if body := a.Body.String(); a.Code != tt.code || !strings.Contains(body, tt.want) || tt.want == "" && strings.Contains(body, "mirrors") {
 			t.Errorf("%s: %d %s", tt.body, a.Code, body)
+		}
+	}
+}
+
+// contested is a catalog in which another user always changes the package npm first.
+type contested struct {
+	local
+	changes int
+}
+
+func (c *contested) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
+	c.changes++
+	p := *c.View().Package("npm")
+	p.ShortDescription = fmt.Sprint("change ", c.changes)
+	c.store.Apply(catalog.NewCommand(cmd.Time, cmd.Actor, catalog.Op{Package: &p}))
+	return c.local.Propose(ctx, cmd)
+}
+
+func TestChangeGivesUpIfOthersAreAlwaysFirst(t *testing.T) {
+	env := newTestEnv(t)
+	env.api.opts.Catalog = &contested{local: env.catalog.(local)}
+	// The second time shows that other requests can be retried afterwards.
+	for _, times := range []int{1, 2} {
+		env.as("ann", "PUT", acme+"/npm", `{"name":"late"}`).expect(t, 409, fmt.Sprintf(`"change %d"`, times*(retries+1)))
+	}
+}
+
+func TestWarningsAboutOverlapsNameOnlyVisiblePackages(t *testing.T) {
+	env := newTestEnv(t)
+	var overlap table.Conflict
+	overlap.Other.PackageID = "file"
+	env.api.opts.Overlaps = func(*catalog.View, *catalog.Package) []table.Conflict {
+		return slices.Repeat([]table.Conflict{overlap}, maxWarnings+1)
+	}
+	env.as("ann", "POST", acme+"/npm/permissions", `{"username":"kay","permission_level":"admin"}`).expect(t, 204)
+	for user, want := range map[string]int{"bob": maxWarnings, "kay": 0} {
+		got := env.as(user, "PUT", acme+"/npm", `{"name":"@acme/ui","website":"`+user+`.example"}`).expect(t, 200)
+		if warnings := got.Header()["Warning"]; len(warnings) != want {
+			t.Errorf("%s: got warnings %q, want %d", user, warnings, want)
 		}
 	}
 }

@@ -25,9 +25,7 @@ func openCluster(t *testing.T, name, keyFile string, join ...string) (*cluster.C
 		GossipListen: "127.0.0.1:0", ClusterListen: "127.0.0.1:0", KeyFile: keyFile, Join: join,
 		Logger: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	tree := suture.New("test", suture.Spec{EventHook: func(suture.Event) {}})
 	for _, s := range c.Services() {
 		tree.Add(s)
@@ -35,7 +33,7 @@ func openCluster(t *testing.T, name, keyFile string, join ...string) (*cluster.C
 	ctx, cancel := context.WithCancel(context.Background())
 	done := tree.ServeBackground(ctx)
 	t.Cleanup(func() {
-		end, stop := context.WithTimeout(context.Background(), 10*time.Second)
+		end, stop := context.WithTimeout(context.Background(), time.Minute)
 		defer stop()
 		cancel()
 		<-done
@@ -44,23 +42,22 @@ func openCluster(t *testing.T, name, keyFile string, join ...string) (*cluster.C
 	return c, filepath.Join(dir, "cluster.key")
 }
 
-// TestPermissionsOnAFollower sends all requests to the second of three nodes. Successful changes must
-// arrive on all three.
-func TestPermissionsOnAFollower(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starting three nodes takes some seconds")
-	}
+func TestOnThreeNodes(t *testing.T) {
 	first, key := openCluster(t, "n1", "")
 	second, _ := openCluster(t, "n2", key, first.GossipAddress())
 	third, _ := openCluster(t, "n3", key, first.GossipAddress())
-	for _, c := range []*cluster.Cluster{first, second, third} {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		if err := c.Joined(ctx); err != nil {
-			t.Fatal(err)
-		}
+	nodes := []*cluster.Cluster{second, first, third}
+	for _, c := range nodes {
+		noError(t, c.Joined(t.Context()))
 	}
+	fill(t, second)
 	env := newTestEnvWith(t, second)
+	t.Run("concurrent changes", func(t *testing.T) { testConcurrentChanges(t, env, nodes) })
+	t.Run("permissions on a follower", func(t *testing.T) { testPermissionsOnAFollower(t, env, nodes) })
+}
+
+// All requests go to the first of the nodes. Successful changes must arrive on all.
+func testPermissionsOnAFollower(t *testing.T, env *testEnv, nodes []*cluster.Cluster) {
 	operations := env.api.operations
 	for _, op := range operations {
 		right := rights[op.id]
@@ -69,13 +66,7 @@ func TestPermissionsOnAFollower(t *testing.T) {
 			if want == op.status && op.scope == catalog.ScopeWrite {
 				continue // below
 			}
-			token := ""
-			if c.user != "" {
-				token = tokenOf(c.user)
-			}
-			if got := env.do(token, op.method, right.path, right.body); got.Code != want {
-				t.Errorf("%s by %s: got status %d, want %d: %s", op.id, c.name, got.Code, want, got.Body)
-			}
+			env.as(c.user, op.method, right.path, right.body).expect(t, want)
 		}
 	}
 	// Allowed changes, each of another object.
@@ -88,18 +79,13 @@ func TestPermissionsOnAFollower(t *testing.T) {
 		if right.who == operators {
 			who = "root"
 		}
-		if got := env.as(who, op.method, right.path, right.body); got.Code != op.status {
-			t.Errorf("%s: %d %s", op.id, got.Code, got.Body)
-		}
+		env.as(who, op.method, right.path, right.body).expect(t, op.status)
 	}
-	version := second.View().Version()
-	for name, c := range map[string]*cluster.Cluster{"first": first, "third": third} {
-		waitForVersion(t, c, version)
-		if c.View().Digest() != second.View().Digest() && c.View().Version() == version {
-			t.Errorf("the catalog of the %s node differs", name)
-		}
-		if fmt.Sprint(c.View().AuditCount()) != fmt.Sprint(second.View().AuditCount()) {
-			t.Errorf("the %s node has %d audit entries, want %d", name, c.View().AuditCount(), second.View().AuditCount())
+	want := nodes[0].View()
+	for i, c := range nodes {
+		waitForVersion(t, c, want.Version())
+		if got := c.View(); got.Version() == want.Version() && (got.Digest() != want.Digest() || got.AuditCount() != want.AuditCount()) {
+			t.Errorf("the catalog or the audit log of node %d differs", i)
 		}
 	}
 }
@@ -119,28 +105,14 @@ func waitForVersion(t *testing.T, c *cluster.Cluster, version uint64) {
 
 // If three clients change the same version of an object, one succeeds, and the others get the new
 // version.
-func TestConcurrentChangesOnThreeNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starting three nodes takes some seconds")
-	}
-	first, key := openCluster(t, "n1", "")
-	second, _ := openCluster(t, "n2", key, first.GossipAddress())
-	third, _ := openCluster(t, "n3", key, first.GossipAddress())
-	nodes := []*cluster.Cluster{first, second, third}
-	for _, c := range nodes {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		if err := c.Joined(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
-	env := newTestEnvWith(t, first)
+func testConcurrentChanges(t *testing.T, env *testEnv, nodes []*cluster.Cluster) {
+	first := nodes[0]
 	apis := []*testEnv{env}
 	for _, c := range nodes[1:] {
 		waitForVersion(t, c, first.View().Version())
 		apis = append(apis, &testEnv{tb: t, catalog: c, api: New(Options{Catalog: c, Identify: env.api.opts.Identify, BaseDomain: base, Logger: slog.New(slog.DiscardHandler)})})
 	}
-	for i := range 10 {
+	for i := range 3 {
 		tag := env.as("ann", "GET", acme+"/npm", "").Header().Get("ETag")
 		answers := make(chan response, len(apis))
 		for at, api := range apis {

@@ -276,8 +276,8 @@ func TestReferenceOperationsAndErrorCodes(t *testing.T) {
 				t.Fatalf("got status %d, want %d: %s", got.Code, at.status, got.Body)
 			}
 			if at.code != "" {
-				if got.code(t) != at.code {
-					t.Fatalf("got code %q, want %q: %s", got.code(t), at.code, got.Body)
+				if got.field(t, "code") != at.code {
+					t.Fatalf("got code %q, want %q: %s", got.field(t, "code"), at.code, got.Body)
 				}
 			}
 			if at.status == http.StatusNoContent {

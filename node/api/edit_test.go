@@ -98,9 +98,7 @@ func changed(id string, edit func(*catalog.Package)) func(*catalog.View) catalog
 func TestEditClaimsNewDomains(t *testing.T) {
 	env := newTestEnv(t)
 	editor := NewEditor(env.api.opts)
-	if err := editor.Edit(t.Context(), env.signIn("bob"), "", catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, editor.Edit(t.Context(), env.signIn("bob"), "", catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}))
 	if c := env.catalog.View().Claim("acme", "new.acme.dev"); c == nil || c.State != catalog.Pending || c.Code == "" {
 		t.Errorf("got claim %+v, want a pending one with a code", c)
 	}
@@ -136,9 +134,7 @@ func TestConflictingEditChangesNothing(t *testing.T) {
 		}
 		return ops
 	}
-	if err := editor.Edit(t.Context(), env.signIn("ann"), "", edit("https://one.example")[1]); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, editor.Edit(t.Context(), env.signIn("ann"), "", edit("https://one.example")[1]))
 	if err := editor.Edit(t.Context(), env.signIn("bob"), "", edit("https://two.example")...); firstCode(err) != string(catalog.CodeVersionMismatch) {
 		t.Fatal(err)
 	}
@@ -163,9 +159,7 @@ func TestRoutesOfAPackageHaveDifferentPaths(t *testing.T) {
 		p.Routes = append(slices.Clone(p.Routes), catalog.Route{ID: id, IncomingPath: "/" + id[:1]})
 	}
 	env.apply(catalog.Op{Package: &p})
-	if got := env.as("ann", "DELETE", acme+"/file/routes/x2", ""); got.Code != 204 {
-		t.Errorf("got status %d: %s", got.Code, got.Body)
-	}
+	env.as("ann", "DELETE", acme+"/file/routes/x2", "").expect(t, 204)
 }
 
 func TestOrganizationsPerUserAreLimited(t *testing.T) {
@@ -177,18 +171,10 @@ func TestOrganizationsPerUserAreLimited(t *testing.T) {
 			t.Errorf("new organization %d: got %d %s, want %d", i+1, got.Code, got.Body, want)
 		}
 	}
-	if got := env.as("gil", "POST", "/v2/users/gil/convert", `{"new_username":"gil-2"}`); got.Code != 422 {
-		t.Errorf("convert the user to an organization: %d %s", got.Code, got.Body)
-	}
+	env.as("gil", "POST", "/v2/users/gil/convert", `{"new_username":"gil-2"}`).expect(t, 422)
 	for i := range 3 {
-		if got := env.as("root", "POST", "/v2/organizations", fmt.Sprintf(`{"name":"roots-%d"}`, i)); got.Code != 201 {
-			t.Errorf("operator: %d %s", got.Code, got.Body)
-		}
+		env.as("root", "POST", "/v2/organizations", fmt.Sprintf(`{"name":"roots-%d"}`, i)).expect(t, 201)
 	}
-	if got := env.as("gil", "DELETE", "/v2/organizations/gils-0", ""); got.Code != 204 {
-		t.Fatalf("got status %d: %s", got.Code, got.Body)
-	}
-	if got := env.as("gil", "POST", "/v2/organizations", `{"name":"gils-2"}`); got.Code != 201 {
-		t.Errorf("after an organization was deleted: %d %s", got.Code, got.Body)
-	}
+	env.as("gil", "DELETE", "/v2/organizations/gils-0", "").expect(t, 204)
+	env.as("gil", "POST", "/v2/organizations", `{"name":"gils-2"}`).expect(t, 201)
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -59,17 +60,32 @@ func tokenOf(user string, scopes ...catalog.Scope) string {
 	return "tgt_" + user
 }
 
-func ptr[T any](v T) *T { return &v }
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// spare is the catalog of the last environment. The next one uses it, too, unless it was changed.
+var spare struct {
+	local
+	version uint64
+}
 
 func newTestEnv(tb testing.TB) *testEnv {
 	tb.Helper()
-	return newTestEnvWith(tb, local{catalog.NewStore()})
+	if spare.store == nil || spare.View().Version() != spare.version {
+		spare.store = catalog.NewStore()
+		fill(tb, spare.local)
+		spare.version = spare.View().Version()
+	}
+	return newTestEnvWith(tb, spare.local)
 }
 
-// newTestEnvWith returns an environment with an empty catalog, which it fills.
-func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
+// fill adds the objects of a [testEnv] to an empty catalog.
+func fill(tb testing.TB, in access.Catalog) {
 	tb.Helper()
-	env := &testEnv{tb: tb, catalog: in, reports: &reports{}}
 	var ops []catalog.Op
 	for _, name := range []string{"ann", "bob", "cid", "gil", "joe", "kay", "root", "lee", "mia"} {
 		id := "user-" + name
@@ -100,10 +116,13 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 	member("acme", "cid", catalog.RoleMember)
 	member("acme", "mia", catalog.RoleMember)
 	member("globex", "gil", catalog.RoleOwner)
+	for _, name := range []string{"get.acme.dev", "dl.acme.dev"} {
+		ops = append(ops, catalog.Op{Domain: &catalog.Domain{ID: "claim-" + name, Owner: "acme", Name: name, State: catalog.Verified}})
+	}
 	for _, p := range []*catalog.Package{
 		{ID: "docker", Owner: "acme", Name: "acme/app", Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "acme/app"}},
 		{ID: "docker2", Owner: "acme", Name: "acme/other", Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "acme/other"}},
-		{ID: "file", Owner: "acme", Name: "rocket", Type: catalog.File, Routes: []catalog.Route{{ID: "route", IncomingPath: "/dl/{version}", OutgoingURL: ptr("https://origin.example/{version}")}}, Domains: []catalog.PackageDomain{{ID: "d1", Name: "get.acme.dev"}, {ID: "d2", Name: "dl.acme.dev"}}, Notes: notes, PublicCounts: []string{"github:acme/rocket"}},
+		{ID: "file", Owner: "acme", Name: "rocket", Type: catalog.File, Routes: []catalog.Route{{ID: "route", IncomingPath: "/dl/{version}", OutgoingURL: new("https://origin.example/{version}")}}, Domains: []catalog.PackageDomain{{ID: "d1", Name: "get.acme.dev"}, {ID: "d2", Name: "dl.acme.dev"}}, Notes: notes, PublicCounts: []string{"github:acme/rocket"}},
 		{ID: "file2", Owner: "acme", Name: "second", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d3", Name: "get.acme.dev"}}},
 		{ID: "python", Owner: "acme", Name: "skates", Type: catalog.Python, Index: &catalog.PythonProject{Project: "skates", RepositoryURL: "https://pypi.org/simple/"}},
 		{ID: "python2", Owner: "acme", Name: "wheels", Type: catalog.Python, Index: &catalog.PythonProject{Project: "wheels", RepositoryURL: "https://pypi.org/simple/"}},
@@ -113,9 +132,6 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		{ID: "private", Owner: "globex", Name: "private", Type: catalog.File},
 		{ID: "joes", Owner: "joe", Name: "tool", Type: catalog.File},
 	} {
-		for _, d := range p.Domains {
-			ops = append(ops, catalog.Op{Domain: &catalog.Domain{ID: "claim-" + d.Name, Owner: p.Owner, Name: d.Name, State: catalog.Verified}})
-		}
 		ops = append(ops, catalog.Op{Package: p})
 	}
 	ops = append(ops,
@@ -132,7 +148,15 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		catalog.Op{Invitation: &catalog.Invitation{ID: "guest", PackageID: "file", Role: catalog.RoleMember, Hash: access.Hash("tgi_y"), ExpiresAt: time.Now().Add(time.Hour)}},
 		catalog.Op{Invitation: &catalog.Invitation{ID: "invitation", OrganizationID: "org-acme", Role: catalog.RoleMember, Hash: access.Hash("tgi_x"), ExpiresAt: time.Now().Add(time.Hour)}},
 	)
-	env.apply(ops...)
+	sub, err := json.Marshal(notify.Subscription{ID: "notification", UserID: "user-ann", OwnerID: "org-acme", Channel: notify.Webhook, Address: "https://hook.example/s3cret", Kinds: []notify.Kind{notify.OriginFailure, notify.DomainFailure, notify.WeeklySummary}, Confirmed: true})
+	noError(tb, err)
+	ops = append(ops, catalog.Op{Secret: &catalog.Secret{ID: "notification", Name: "notifications-2/user-ann/notification", Sealed: sub}})
+	(&testEnv{tb: tb, catalog: in}).apply(ops...)
+}
+
+// newTestEnvWith returns an environment with a filled catalog.
+func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
+	env := &testEnv{tb: tb, catalog: in, reports: &reports{}}
 	control := access.New(env.catalog, nil)
 	routes := func() *table.Table {
 		built, err := table.Build(env.catalog.View(), table.Options{BaseDomain: base})
@@ -151,7 +175,10 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		Table:    routes,
 		Releases: downloaded,
 		Counters: counters.New(counters.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
-		Reports:  env.reports, Notifications: newNotifications(tb, env.catalog),
+		Reports:  env.reports, Notifications: notify.New(notify.Options{
+			View: in.View, Propose: in.Propose, Sealer: plainSealer{}, Actor: catalog.Actor{Kind: "node", Operator: true},
+			Transport: webhooks{}, BaseURL: func() string { return "https://gate.example" }, Logger: slog.New(slog.DiscardHandler),
+		}),
 		Domains: domainsWithoutDNS{domains.New(domains.Options{View: env.catalog.View, Base: base})},
 		Check:   publish.Checker{Table: routes}.Check, BaseDomain: base, Version: "test", Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 	}
@@ -179,23 +206,6 @@ func (webhooks) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Request: r}, nil
 }
 
-// newNotifications returns the notification service with one subscription of ann.
-func newNotifications(tb testing.TB, in access.Catalog) *notify.Service {
-	tb.Helper()
-	sub, err := json.Marshal(notify.Subscription{ID: "notification", UserID: "user-ann", OwnerID: "org-acme", Channel: notify.Webhook, Address: "https://hook.example/s3cret", Kinds: []notify.Kind{notify.OriginFailure, notify.DomainFailure, notify.WeeklySummary}, Confirmed: true})
-	if err != nil {
-		tb.Fatal(err)
-	}
-	op := catalog.Op{Secret: &catalog.Secret{ID: "notification", Name: "notifications-2/user-ann/notification", Sealed: sub}}
-	if r, err := in.Propose(tb.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, op)); err != nil || r.Err() != nil {
-		tb.Fatal(err, r.Err())
-	}
-	return notify.New(notify.Options{
-		View: in.View, Propose: in.Propose, Sealer: plainSealer{}, Actor: catalog.Actor{Kind: "node", Operator: true},
-		Transport: webhooks{}, BaseURL: func() string { return "https://gate.example" }, Logger: slog.New(slog.DiscardHandler),
-	})
-}
-
 // domainsWithoutDNS doesn't check DNS records.
 type domainsWithoutDNS struct{ *domains.Verifier }
 
@@ -205,33 +215,39 @@ func permission(user string, level catalog.Role) catalog.Op {
 	return catalog.Op{Permission: &catalog.Permission{ID: "perm-" + user, PackageID: "joes", UserID: "user-" + user, Level: level}}
 }
 
-// apply changes the catalog. It skips repeated operations for the same domain.
+// apply changes the catalog.
 func (env *testEnv) apply(ops ...catalog.Op) {
 	env.tb.Helper()
-	seen := map[string]bool{}
-	var once []catalog.Op
-	for _, op := range ops {
-		if op.Domain != nil {
-			if seen[op.Domain.ID] {
-				continue
-			}
-			seen[op.Domain.ID] = true
-		}
-		once = append(once, op)
-	}
-	r, err := env.catalog.Propose(env.tb.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, once...))
-	if err == nil {
-		err = r.Err()
-	}
-	if err != nil {
-		env.tb.Fatal(err)
-	}
+	r, err := env.catalog.Propose(env.tb.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
+	noError(env.tb, err)
+	noError(env.tb, r.Err())
 }
 
 // response is the recorded response to a request.
 type response struct {
 	*httptest.ResponseRecorder
 	request string
+}
+
+// expect checks the status, and that the body has all parts, except those that begin with "!".
+func (a response) expect(tb testing.TB, status int, parts ...string) response {
+	tb.Helper()
+	wrong := func(part string) bool {
+		part, absent := strings.CutPrefix(part, "!")
+		return strings.Contains(a.Body.String(), part) == absent
+	}
+	if a.Code != status || slices.ContainsFunc(parts, wrong) {
+		tb.Errorf("%.300s: got %d %s, want %d with %q", a.request, a.Code, a.Body, status, parts)
+	}
+	return a
+}
+
+// field returns a field of the object in the body, as text.
+func (a response) field(tb testing.TB, name string) string {
+	tb.Helper()
+	m, _ := a.json(tb).(map[string]any)
+	text, _ := m[name].(string)
+	return text
 }
 
 func (a response) json(tb testing.TB) any {
@@ -241,13 +257,6 @@ func (a response) json(tb testing.TB) any {
 		tb.Fatalf("%s: got %d %q, want JSON: %v", a.request, a.Code, a.Body, err)
 	}
 	return v
-}
-
-func (a response) code(tb testing.TB) string {
-	tb.Helper()
-	m, _ := a.json(tb).(map[string]any)
-	code, _ := m["code"].(string)
-	return code
 }
 
 // do sends a request, with a token unless it is empty.
@@ -273,5 +282,8 @@ func (env *testEnv) do(token, method, target, body string, headers ...string) re
 
 func (env *testEnv) as(user, method, target, body string, headers ...string) response {
 	env.tb.Helper()
+	if user == "" {
+		return env.do("", method, target, body, headers...)
+	}
 	return env.do(tokenOf(user), method, target, body, headers...)
 }

@@ -1,16 +1,50 @@
 package api
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
+	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-func TestFullDiskError(t *testing.T) {
-	err := fmt.Errorf("commit: %w", &fs.PathError{Op: "write", Path: "raft/log", Err: syscall.ENOSPC})
-	if got := clusterError(err).Message; !strings.Contains(got, "disk of this node is full") || strings.Contains(got, "raft") {
-		t.Errorf("got %q, want a message about the full disk without the path", got)
+// failing is a catalog that can't be changed.
+type failing struct {
+	local
+	err error
+}
+
+func (f failing) Propose(context.Context, *catalog.Command) (catalog.Result, error) {
+	return catalog.Result{}, f.err
+}
+
+func TestErrorsOfTheCluster(t *testing.T) {
+	env := newTestEnv(t)
+	for _, tt := range []struct {
+		err    error
+		status int
+		want   string
+	}{
+		{&fs.PathError{Op: "write", Path: "raft/log", Err: syscall.ENOSPC}, 503, "disk of this node is full"},
+		{cluster.ErrNoLeader, 503, cluster.ErrNoLeader.Error()},
+		{cluster.ErrLate, 503, cluster.ErrLate.Error()},
+		{cluster.ErrNotJoined, 503, cluster.ErrNotJoined.Error()},
+		{errors.New("raft/log is damaged"), 500, "request_id"},
+	} {
+		env.api.opts.Catalog = failing{env.catalog.(local), fmt.Errorf("commit: %w", tt.err)}
+		env.as("ann", "DELETE", acme+"/npm", "").expect(t, tt.status, tt.want, "!raft/log")
+	}
+}
+
+func TestRequestsWithoutAnOperation(t *testing.T) {
+	env := newTestEnv(t)
+	env.as("ann", "GET", "/v2/nothing", "").expect(t, 404, "not part of this API")
+	if got := env.as("ann", "PATCH", acme+"/npm", "").expect(t, 405).Header()["Allow"]; !slices.Equal(got, []string{"GET", "PUT", "DELETE"}) {
+		t.Errorf("got the methods %q", got)
 	}
 }

@@ -2,9 +2,13 @@ package api
 
 import (
 	"encoding/json"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -83,9 +87,7 @@ func TestResponsesCanBeUsedAsRequests(t *testing.T) {
 		object, _ := env.as("ann", "GET", path, "").json(t).(map[string]any)
 		object[change[0]] = change[1]
 		body, err := json.Marshal(object)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		got := env.as("ann", "PUT", path, string(body))
 		after, _ := got.json(t).(map[string]any)
 		if got.Code != 200 || after[change[0]] != change[1] {
@@ -99,20 +101,97 @@ func TestResponsesCanBeUsedAsRequests(t *testing.T) {
 
 func TestVariableOverrides(t *testing.T) {
 	env := newTestEnv(t)
-	if got := env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{"build":"version"}}`); got.Code != 200 || !strings.Contains(got.Body.String(), `"build":"version"`) {
-		t.Fatalf("got status %d: %s", got.Code, got.Body)
-	}
+	env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{"build":"version"}}`).expect(t, 200, `"build":"version"`)
 	if got := env.as("bob", "PUT", "/v2/organizations/acme", `{"name":"acme","billing_email":"b@acme.dev"}`); got.Code != 200 || env.catalog.View().Organization("acme").VariableOverrides["build"] != "version" {
 		t.Errorf("an update without the field removed the overrides: %d %s", got.Code, got.Body)
 	}
 	got := env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{"build":"color"}}`)
-	if got.Code != 422 || got.code(t) != string(catalog.CodeOverrideInvalid) {
+	if got.Code != 422 || got.field(t, "code") != string(catalog.CodeOverrideInvalid) {
 		t.Errorf("got status %d: %s", got.Code, got.Body)
 	}
-	if got := env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{" {build} ":"version","os name":"platform"}}`); got.Code != 200 || !strings.Contains(got.Body.String(), `{"build":"version","os name":"platform"}`) {
-		t.Errorf("variable in braces: %d %s", got.Code, got.Body)
-	}
+	env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{" {build} ":"version","os name":"platform"}}`).expect(t, 200, `{"build":"version","os name":"platform"}`)
 	if got := env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{}}`); got.Code != 200 || len(env.catalog.View().Organization("acme").VariableOverrides) > 0 {
 		t.Errorf("an empty object didn't remove the overrides: %d %s", got.Code, got.Body)
 	}
+}
+
+// Each body sets all fields. The response must have each of them, with the same value.
+func TestFieldsAreStored(t *testing.T) {
+	const texts = `"short_description":"short","long_description":"long","website":"https://acme.dev"`
+	const mirror, index = `"mirrors":[{"for":["CN"],"origin":"cn.example"}]`, `"mirrors":[{"for":["CN"],"origin":"https://cn.example/simple/"}]`
+	for _, tt := range []struct{ create, update, fields string }{
+		{acme, acme + "/docker", `"type":"docker","name":"acme/new","backend_registry":"quay.io","repository_name":"up/stream",` + mirror + "," + texts},
+		{acme, acme + "/python", `"type":"python","name":"new","repository_url":"https://index.example/simple/",` + index + "," + texts},
+		{acme + "/file/routes", acme + "/file/routes/route", `"incoming_path":"/a/{v}","outgoing_url":"https://o.example/{v}","redirect_status":308,"counts":false,"domain":"dl.acme.dev",` +
+			`"failover_origins":["https://f.example/{v}"],"mirrors":[{"for":["CN"],"origin":"https://cn.example/{v}"}]`},
+		{acme + "/file/routes", acme + "/file/routes/route", `"incoming_path":"/check","kind":"check","latest_version":"1.3"`},
+		{"/v2/organizations", "/v2/organizations/acme", `"name":"apex","description":"Makers","website":"https://apex.dev","billing_email":"b@apex.dev","hide_front_page":true`},
+		{"/v2/collections/acme", "/v2/collections/acme/collection", `"type":"docker","pattern":"new/*","backend_domain":"quay.io","public_domain":"cr.acme.dev"`},
+		{"/v1/networks", "/v1/networks/network", `"asn":64501,"network_type":"business","company":"Widgets","company_domain":"widgets.com","confidence":"low"`},
+		{"/v1/networks", "/v1/networks/network", `"cidr":"192.0.2.0/24","network_type":"hosting"`},
+		{"/v2/organizations/acme/invitations", "", `"role":"admin","email":"kim@acme.dev"`},
+		{"", "/v1/domains/claim-acme", `"hsts":3600`},
+	} {
+		for method, path := range map[string]string{"POST": tt.create, "PUT": tt.update} {
+			if path == "" {
+				continue
+			}
+			var sent map[string]any
+			noError(t, json.Unmarshal([]byte("{"+tt.fields+"}"), &sent))
+			got := newTestEnv(t).as("root", method, path, "{"+tt.fields+"}")
+			shown, _ := got.json(t).(map[string]any)
+			for name, want := range sent {
+				if !reflect.DeepEqual(shown[name], want) {
+					t.Errorf("%s %s: %s is not %v in %d %s", method, path, name, want, got.Code, got.Body)
+				}
+			}
+		}
+	}
+}
+
+func TestFieldsThatFollowOthers(t *testing.T) {
+	env := newTestEnv(t)
+	env.as("ann", "PUT", acme+"/docker", `{"name":"acme/renamed","backend_registry":"ghcr.io"}`).expect(t, 200, `"repository_name":"acme/renamed"`)
+	env.as("ann", "PUT", acme+"/docker", `{"name":"acme/renamed","backend_registry":"ghcr.io","repository_name":"up/stream"}`).expect(t, 200)
+	env.as("ann", "PUT", acme+"/docker", `{"name":"acme/again","backend_registry":"ghcr.io"}`).expect(t, 200, `"repository_name":"up/stream"`)
+	if name := env.catalog.View().Package("docker").Image.PublicName(); name != "acme/again" {
+		t.Errorf("clients pull the renamed image as %s", name)
+	}
+	env.as("ann", "PUT", acme+"/python", `{"name":"Ice.Skates","repository_url":"https://pypi.org/simple/"}`).expect(t, 200, `"project":"ice-skates"`)
+	env.as("ann", "PUT", acme+"/npm", `{"name":"x","type":"file"}`).expect(t, 422, "can't be changed")
+	env.as("ann", "PATCH", "/v2/organizations/acme", `{"description":"Makers"}`).expect(t, 200, "billing@acme.dev")
+	env.as("ann", "PUT", "/v2/organizations/acme", `{"name":"acme","billing_email":"b@acme.dev"}`).expect(t, 200, "!Makers")
+
+	events := env.as("ann", "POST", acme, `{"type":"event","name":"e","incoming_path":"/e","access_tokens":["hunter2"]}`).expect(t, 201, `"restricted":true`)
+	if got := env.catalog.View().Package(events.field(t, "id")).Events.TokenHashes; !slices.Equal(got, []string{access.Hash("hunter2")}) {
+		t.Errorf("got the hashes %q", got)
+	}
+	env.as("ann", "POST", acme, `{"type":"event","name":"closed","incoming_path":"/c","access_tokens":[]}`).expect(t, 201, `"restricted":true`)
+
+	// Events belong to the ID, so an object that is created again gets its former one.
+	for _, object := range [][3]string{{acme, "npm", `{"type":"npm","name":"@acme/ui"}`}, {"/v2/tracking-pixels/acme", "pixel2", `{"name":"blog"}`}} {
+		env.as("ann", "DELETE", object[0]+"/"+object[1], "").expect(t, 204)
+		env.as("ann", "POST", object[0], object[2]).expect(t, 201, `"id":"`+object[1]+`"`)
+	}
+
+	now := time.Now().UTC().Truncate(time.Second)
+	env.api.opts.Now = func() time.Time { return now }
+	env.as("ann", "POST", acme+"/file/invitations", `{"role":"member"}`).expect(t, 201, `"expires_at":"`+now.AddDate(0, 0, 7).Format(time.RFC3339))
+	env.as("ann", "GET", acme+"/file/invitations", "").expect(t, 200, "!secret")
+}
+
+func TestClaimsOfDomains(t *testing.T) {
+	env := newTestEnv(t)
+	env.as("bob", "POST", acme+"/file/domains", `{"name":"new.acme.dev"}`).expect(t, 201, `"state":"pending"`, `"verification_code":"tallygate-domain-`)
+	asserted := env.as("root", "POST", acme+"/file/domains", `{"name":"op.acme.dev"}`).expect(t, 201, `"state":"asserted"`).field(t, "id")
+	env.as("bob", "POST", "/v1/domains", `{"owner":"acme","name":"NEW.acme.dev"}`).expect(t, 422, "has new.acme.dev already")
+	env.as("bob", "GET", "/v1/domains", "").expect(t, 200, "new.acme.dev", "!globex")
+	env.as("bob", "GET", "/v1/domains?name=OP.acme.dev", "").expect(t, 200, "op.acme.dev", "!new.acme.dev")
+	// A claim ends with its last use, unless an operator has added it.
+	for _, id := range []string{"d1", "d2", asserted} {
+		env.as("bob", "DELETE", acme+"/file/domains/"+id, "").expect(t, 204)
+	}
+	env.as("bob", "GET", "/v1/domains", "").expect(t, 200, `"name":"get.acme.dev"`, `"name":"op.acme.dev"`, `!"name":"dl.acme.dev"`)
+	env.as("bob", "DELETE", "/v1/domains/"+env.catalog.View().Claim("acme", "op.acme.dev").ID, "").expect(t, 403, "only an operator")
+	env.as("ann", "POST", acme+"/file/transfer", `{"owner":"ann","domains":["op.acme.dev"]}`).expect(t, 422, "not a domain of the package")
 }

@@ -31,9 +31,7 @@ func TestHealth(t *testing.T) {
 		return []origin.Health{{Host: "ghcr.io", Error: "connection refused", Since: since}, {Host: "origin.example", Up: true}}
 	}
 	ask := func(user, path string) (h Health) {
-		if err := json.Unmarshal(env.as(user, "GET", path, "").Body.Bytes(), &h); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, json.Unmarshal(env.as(user, "GET", path, "").Body.Bytes(), &h))
 		return h
 	}
 	env.apply(

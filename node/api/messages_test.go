@@ -32,9 +32,7 @@ func TestErrorsNameTheField(t *testing.T) {
 func TestErrorsUseTheFieldNamesOfTheRequest(t *testing.T) {
 	env := newTestEnv(t)
 	for range 2 {
-		if got := env.as("ann", "POST", acme+"/file/routes", `{"incoming_path":"/more/`+catalog.NewID()+`"}`); got.Code != 201 {
-			t.Fatalf("got status %d: %s", got.Code, got.Body)
-		}
+		env.as("ann", "POST", acme+"/file/routes", `{"incoming_path":"/more/`+catalog.NewID()+`"}`).expect(t, 201)
 	}
 	for _, tt := range []struct{ path, body, field string }{
 		{"/file/routes", `{"incoming_path":"/x","redirect_status":200}`, "redirect_status"},

@@ -28,15 +28,9 @@ func TestNotes(t *testing.T) {
 			`{"date":"2026-12-01"}`:              "text: must not be empty",
 			`{"date":"2026-12-01","note":"Why"}`: "text: must not be empty",
 		} {
-			if got := env.as("bob", "POST", path, body); got.Code != 422 || !strings.Contains(got.Body.String(), message) {
-				t.Errorf("%s: %d %s", body, got.Code, got.Body)
-			}
+			env.as("bob", "POST", path, body).expect(t, 422, message)
 		}
-		if gone := env.as("bob", "DELETE", one, ""); gone.Code != 204 {
-			t.Errorf("got status %d: %s", gone.Code, gone.Body)
-		}
-		if gone := env.as("bob", "DELETE", one, ""); gone.Code != 404 {
-			t.Errorf("got status %d: %s", gone.Code, gone.Body)
-		}
+		env.as("bob", "DELETE", one, "").expect(t, 204)
+		env.as("bob", "DELETE", one, "").expect(t, 404)
 	}
 }

@@ -19,9 +19,7 @@ func TestNotifications(t *testing.T) {
 		`{"owner":"acme","channel":"slack","address":"https://chat.example/s3cret","kinds":["daily"]}`:                  "is not a kind of message",
 		`{"segment_id":"segment","channel":"slack","address":"https://chat.example/s3cret","kinds":["origin-failure"]}`: "not available for a segment",
 	} {
-		if got := env.as("ann", http.MethodPost, path, body); got.Code != http.StatusUnprocessableEntity || !strings.Contains(got.Body.String(), want) {
-			t.Errorf("%s: %d %s", body, got.Code, got.Body)
-		}
+		env.as("ann", http.MethodPost, path, body).expect(t, http.StatusUnprocessableEntity, want)
 	}
 	made := env.as("ann", http.MethodPost, path, `{"segment_id":"segment","channel":"slack","address":"https://chat.example/s3cret"}`)
 	if made.Code != http.StatusCreated || !strings.Contains(made.Body.String(), `"about":"France (acme)"`) || !strings.Contains(made.Body.String(), `"kinds":["unusual-downloads","weekly-summary"]`) {

@@ -185,17 +185,7 @@ func TestPermissions(t *testing.T) {
 		}
 		for _, c := range callers {
 			t.Run(op.id+" by "+c.name, func(t *testing.T) {
-				env := prepared(t)
-				var got response
-				if c.user == "" {
-					got = env.do("", op.method, right.path, right.body)
-				} else {
-					got = env.as(c.user, op.method, right.path, right.body)
-				}
-				want := expected(&op, right.who, c.user, c.rights)
-				if got.Code != want {
-					t.Errorf("%s: got status %d, want %d: %s", got.request, got.Code, want, got.Body)
-				}
+				prepared(t).as(c.user, op.method, right.path, right.body).expect(t, expected(&op, right.who, c.user, c.rights))
 			})
 		}
 		for _, scope := range allScopes {
@@ -209,13 +199,11 @@ func TestPermissions(t *testing.T) {
 				if right.who == operators {
 					holder = "root"
 				}
-				if got := env.do(tokenOf(holder, scope), op.method, right.path, right.body); got.Code != want {
-					t.Errorf("got status %d, want %d: %s", got.Code, want, got.Body)
-				}
+				env.do(tokenOf(holder, scope), op.method, right.path, right.body).expect(t, want)
 				if right.who == everyone || right.who == operators {
 					return
 				}
-				if got := env.do(tokenOf("gil", scope), op.method, right.path, right.body); got.Code != http.StatusNotFound && got.code(t) != "token-lacks-scope" || strings.Contains(got.Body.String(), "acme") {
+				if got := env.do(tokenOf("gil", scope), op.method, right.path, right.body); got.Code != http.StatusNotFound && got.field(t, "code") != "token-lacks-scope" || strings.Contains(got.Body.String(), "acme") {
 					t.Errorf("owner of another organization: got %d %s", got.Code, got.Body)
 				}
 			})
@@ -354,4 +342,21 @@ func TestExplanationsHideRulesOfOtherOwners(t *testing.T) {
 	if got := ownRules(e, "acme"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
+}
+
+// cid has a permission for one package of joe, and kay for one of acme.
+func TestPermissionsConcernOnePackage(t *testing.T) {
+	env := newTestEnv(t)
+	env.as("joe", "POST", "/v2/packages/joe", `{"type":"npm","name":"hidden"}`).expect(t, 201)
+	env.as("cid", "GET", "/v2/packages/joe", "").expect(t, 200, "tool", "!hidden")
+	env.as("cid", "GET", "/v2/packages/joe/npm/hidden", "").expect(t, 404)
+	env.as("ann", "POST", acme+"/file/permissions", `{"username":"kay","permission_level":"admin"}`).expect(t, 204)
+	env.as("kay", "GET", acme+"/overview", "").expect(t, 200, "rocket", "!second")
+	env.as("kay", "POST", "/v2/search", `{"query":""}`).expect(t, 200, "rocket", "!second", "!blog")
+	for _, path := range []string{"/v2/users/acme", "/v2/tracking-pixels/acme", "/v2/organizations/acme/members", "/v1/audit?owner=acme"} {
+		env.as("kay", "GET", path, "").expect(t, 404)
+	}
+	env.as("kay", "DELETE", acme+"/file/permissions/kay", "").expect(t, 204)
+	env.as("kay", "GET", acme+"/file", "").expect(t, 404)
+	env.as("cid", "DELETE", "/v2/organizations/acme/members/cid", "").expect(t, 204)
 }

@@ -74,9 +74,7 @@ func TestInstallerAndAdvisoriesAreKeptUnlessSent(t *testing.T) {
 	if !strings.Contains(shown, `"files":{"darwin/arm64":"a.zip","linux/amd64":"none"}`) || !strings.Contains(shown, `"id":"A-1"`) {
 		t.Errorf("got %s", shown)
 	}
-	if got := env.as("bob", "PUT", acme+"/file", shown); got.Code != 200 {
-		t.Errorf("sent back: got %d %s", got.Code, got.Body)
-	}
+	env.as("bob", "PUT", acme+"/file", shown).expect(t, 200)
 	for fields, want := range map[string]string{
 		`,"installer":{"files":{"plan10/amd64":"a"}}`:                    "unknown operating system",
 		`,"installer":{"files":{"darwin/arm64":"a","macos/arm64":"b"}}`:  "another name of darwin/arm64",

@@ -79,9 +79,7 @@ func TestReportQueryParameters(t *testing.T) {
 		"?package=none": "package", "?package=private": "package", "?filter=country": "filter",
 		"?filter=package=none": "filter", "?filter=sender=human": "filter", "?filter=network_type!=home": "filter", "?filter=country=Germany": "filter", "?pakcage=rocket": "pakcage", "?country=DE": "country",
 	} {
-		if got := env.as("cid", "GET", "/v1/reports/acme/totals"+query, ""); got.Code != http.StatusUnprocessableEntity || !strings.Contains(got.Body.String(), `"field":"`+field+`"`) {
-			t.Errorf("%s: %d %s", query, got.Code, got.Body)
-		}
+		env.as("cid", "GET", "/v1/reports/acme/totals"+query, "").expect(t, http.StatusUnprocessableEntity, `"field":"`+field+`"`)
 	}
 }
 
@@ -162,9 +160,7 @@ func TestSegmentsWithoutAnEffectAreRefused(t *testing.T) {
 			t.Errorf("%s: got %d %s, want %s", query, got.Code, got.Body, want)
 		}
 	}
-	if got := env.as("ann", "POST", "/v1/owners/acme/segments", "\uFEFF"+`{"name":"marked","query":"country=FR"}`); got.Code != http.StatusCreated {
-		t.Errorf("with a byte order mark: %d %s", got.Code, got.Body)
-	}
+	env.as("ann", "POST", "/v1/owners/acme/segments", "\uFEFF"+`{"name":"marked","query":"country=FR"}`).expect(t, http.StatusCreated)
 }
 
 func TestUnknownReportParametersAreIgnoredWithAWarning(t *testing.T) {
@@ -196,8 +192,6 @@ func TestPublicCounts(t *testing.T) {
 		{"GET", path, "", 200, `"id":"pypi:skates","service":"PyPI","url":"https://pypi.org/project/skates","hidden":true`},
 		{"POST", path, `{"source":"pypi: skates"}`, 201, `"hidden":false`},
 	} {
-		if got := env.as("bob", step.method, step.path, step.body); got.Code != step.status || !strings.Contains(got.Body.String(), step.want) {
-			t.Errorf("%s %s %s: %d %s", step.method, step.path, step.body, got.Code, got.Body)
-		}
+		env.as("bob", step.method, step.path, step.body).expect(t, step.status, step.want)
 	}
 }
