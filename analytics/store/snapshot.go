@@ -52,11 +52,11 @@ func (s *Store) Snapshot(ctx context.Context) (path string, c Contents, err erro
 	id := uuid.New()
 	name := fmt.Sprintf("copy_%x", id[:8])
 	path = filepath.Join(s.ExportDir(), name+".duckdb")
-	defer func() {
+	defer func(path string) { // the result is empty after an error
 		if err != nil {
 			err = errors.Join(fmt.Errorf("snapshot: %w", err), removeAll(path))
 		}
-	}()
+	}(path)
 	if err := s.empty(ctx, path); err != nil {
 		return "", c, err
 	}
