@@ -136,11 +136,6 @@ func (l dayRanges) contains(us int64) bool {
 	return i < len(l) && l[i].first <= day
 }
 
-// covers reports whether all of [lo, hi] is in days of the list.
-func (l dayRanges) covers(lo, hi int64) bool {
-	return slices.ContainsFunc(l, func(r dayRange) bool { return r.first*microDay <= lo && hi < r.end*microDay })
-}
-
 // within returns the ranges that overlap [lo, hi).
 func (l dayRanges) within(lo, hi int64) (list []dayRange) {
 	for _, r := range l {

@@ -135,7 +135,7 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 	next.expired = newDayRanges(days)
 	var dropped []file
 	for name, f := range present.files {
-		if next.expired.covers(f.oldest, f.newest) {
+		if s.days.allExpired(f, next.expired) {
 			dropped = append(dropped, f)
 			continue
 		}
@@ -176,6 +176,16 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 	s.archive.Store(next)
 	s.retireLater(dropped)
 	return nil
+}
+
+// allExpired reports whether all rows of a file have expired. Days without rows may never do so.
+func (d *days) allExpired(f file, expired dayRanges) bool {
+	for day := dayOf(f.oldest); day <= dayOf(f.newest); day++ {
+		if _, waits := d.waiting[day]; (waits || d.rolled[day]) && !expired.contains(day*microDay) {
+			return false
+		}
+	}
+	return expired.contains(f.oldest) && expired.contains(f.newest)
 }
 
 // dropExpired drops new rows of expired days, whose totals no longer change. Such rows have already
