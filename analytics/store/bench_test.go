@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -49,53 +48,6 @@ func load(messages int) []Message {
 	return list
 }
 
-// BenchmarkIngest compares [Store.Write] with DuckDB's appender alone. It reports the rows per
-// second of both, and their ratio.
-func BenchmarkIngest(b *testing.B) {
-	const perWrite = 40 // messages, about 10,000 rows
-	var ours, bare time.Duration
-	rows := 0
-	for b.Loop() {
-		b.StopTimer()
-		messages := load(4 * perWrite)
-		s := open(b, Options{Threads: runtime.NumCPU()})
-		b.StartTimer()
-		start := time.Now()
-		for i := 0; i < len(messages); i += perWrite {
-			mustWrite(b, s, messages[i:i+perWrite]...)
-		}
-		ours += time.Since(start)
-		b.StopTimer()
-		rows += len(messages) * 256
-		start = time.Now()
-		for i := 0; i < len(messages); i += perWrite {
-			w := &write{store: s, offsets: map[stream]uint64{}}
-			for j := range messages[i : i+perWrite] {
-				messages[i+j].Incarnation[0] = 2
-			}
-			w.collect(messages[i : i+perWrite])
-			tx, err := s.writer.BeginTx(ctxBackground, nil)
-			if err != nil {
-				b.Fatal(err)
-			}
-			if err := w.appendRows(); err != nil {
-				b.Fatal(err)
-			}
-			if err := tx.Commit(); err != nil {
-				b.Fatal(err)
-			}
-		}
-		bare += time.Since(start)
-		if err := s.Close(ctxBackground); err != nil {
-			b.Fatal(err)
-		}
-		b.StartTimer()
-	}
-	b.ReportMetric(float64(rows)/ours.Seconds(), "rows/s")
-	b.ReportMetric(float64(rows)/bare.Seconds(), "bare-rows/s")
-	b.ReportMetric(bare.Seconds()/ours.Seconds(), "ratio")
-}
-
 // BenchmarkDisk reports the size of an event in the database, including the rollups of its day.
 // `make guard` compares it with main.
 func BenchmarkDisk(b *testing.B) {
@@ -117,8 +69,6 @@ func BenchmarkDisk(b *testing.B) {
 			b.Fatal(err)
 		}
 		b.ReportMetric(used/float64(len(messages)*256), "B/row")
-		if err := s.Close(ctxBackground); err != nil {
-			b.Fatal(err)
-		}
+		mustClose(b, s)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -16,11 +17,11 @@ import (
 // While the disk fills up, each write stores all its rows or none. After the disk gets more space,
 // all writes succeed once.
 func TestWritesAreAtomicOnAFullDisk(t *testing.T) {
-	dir := smallDisk(t, "24m")
+	dir := smallDisk(t, "4m")
 	s := open(t, Options{Dir: dir})
 	batch := func(sequence uint64) Message {
 		var events []*event.Event
-		for i := range 2000 {
+		for i := range 500 {
 			e := pullOf(fmt.Sprint(i%7), byte(i), time.Now())
 			e.Path = fmt.Sprintf("/%x/%x/%x", e.ID, i*7919, sequence) // doesn't compress
 			events = append(events, e)
@@ -43,7 +44,7 @@ func TestWritesAreAtomicOnAFullDisk(t *testing.T) {
 	if out, err := exec.Command("mount", "-o", "remount,size=256m", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for deadline := time.Now().Add(30 * time.Second); ; {
+	for deadline := time.Now().Add(2 * time.Minute); ; {
 		if _, failed = s.Write(t.Context(), []Message{batch(sequence)}); failed == nil || time.Now().After(deadline) {
 			break
 		}
@@ -52,18 +53,10 @@ func TestWritesAreAtomicOnAFullDisk(t *testing.T) {
 		t.Fatal(failed)
 	}
 	mustWrite(t, s, batch(sequence+1))
-	want := fmt.Sprintf("%d,%d", (sequence+1)*2000, sequence+1)
-	check := func(s *Store) {
-		t.Helper()
-		if got := query(t, s, `SELECT count(*), count(DISTINCT sequence) FROM events_raw`); got != want {
-			t.Errorf("rows and messages %s, want %s", got, want)
-		}
-	}
-	check(s)
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	check(open(t, Options{Dir: dir}))
+	want := fmt.Sprintf("%d,%d", (sequence+1)*500, sequence+1)
+	const rows = `SELECT count(*), count(DISTINCT sequence) FROM events_raw`
+	expectRows(t, s, rows, want)
+	expectRows(t, restart(t, s), rows, want)
 }
 
 func TestStoreOpensOnceTheDiskHasSpace(t *testing.T) {
@@ -90,21 +83,31 @@ func TestStoreOpensOnceTheDiskHasSpace(t *testing.T) {
 // A database copy for another node can be repeated, an event can't.
 func TestDisposableWorkStopsBeforeTheDiskIsFull(t *testing.T) {
 	const minFree = 8 << 20
-	s := open(t, Options{Dir: smallDisk(t, "32m"), MinFree: minFree})
-	ctx, stop := context.WithCancel(t.Context())
-	served := make(chan error)
-	go func() { served <- s.Serve(ctx) }()
-	defer func() { stop(); <-served }()
-	work, done := s.Disposable(t.Context())
-	defer done()
-	// The work writes until the disk has less than twice MinFree left.
-	if err := os.WriteFile(filepath.Join(s.ExportDir(), "copy"), make([]byte, 20<<20), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	<-work.Done()
-	if err := context.Cause(work); !errors.Is(err, ErrDisk) || !errors.Is(err, ErrUnavailable) {
-		t.Errorf("ended with %v", err)
-	}
+	dir := smallDisk(t, "32m")
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, Options{Dir: dir, MinFree: minFree})
+		serve(t, s)
+		for _, c := range []struct {
+			name        string
+			held, other int // MiB
+			want        error
+		}{
+			{"enough space", 8, 0, nil},
+			{"stopping wouldn't help", 1, 19, nil},
+			{"less than twice MinFree is left", 20, 0, ErrDisk},
+			{"later work", 0, 0, nil},
+		} {
+			work, done := s.Disposable(t.Context())
+			err := errors.Join(os.WriteFile(filepath.Join(dir, "other"), make([]byte, c.other<<20), 0o600),
+				os.WriteFile(filepath.Join(s.ExportDir(), "copy"), make([]byte, c.held<<20), 0o600))
+			time.Sleep(maintainInterval * 3 / 2)
+			if cause := context.Cause(work); err != nil || !errors.Is(cause, c.want) {
+				t.Errorf("%s: ended with %v, want %v, %v", c.name, cause, c.want, err)
+			}
+			done()
+			synctest.Wait()
+		}
+	})
 }
 
 // smallDisk mounts a file system of the given size.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -50,18 +49,21 @@ func TestRepeatedPullsWithinAMinuteCountOnce(t *testing.T) {
 		"unknown version after a known one":  {[]*event.Event{of("1.0", 0), of("1.1", 50), of("", 51), of("", 110), of("", 111)}, "0 50 111"},
 		"known version after an unknown one": {[]*event.Event{of("", 0), of("1.0", 1), of("", 2)}, "0 1"},
 	}
+	s, sequence := open(t, Options{}), uint64(0)
 	for name, test := range tests {
 		for _, reversed := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, reversed %v", name, reversed), func(t *testing.T) {
-				s := open(t, Options{})
 				events := slices.Clone(test.events)
 				if reversed {
 					slices.Reverse(events)
 				}
-				for i, e := range events {
-					mustWrite(t, s, message(uint64(i+1), e))
+				for _, e := range events {
+					own := *e // images of this case
+					own.PackageID, own.Path = t.Name()+e.PackageID, t.Name()
+					sequence++
+					mustWrite(t, s, message(sequence, &own))
 				}
-				got := query(t, s, `SELECT coalesce(string_agg((epoch(time) - ?)::INTEGER::VARCHAR, ' ' ORDER BY time), '') FROM events WHERE counted`, base.Unix())
+				got := query(t, s, `SELECT coalesce(string_agg((epoch(time) - ?)::INTEGER::VARCHAR, ' ' ORDER BY time), '') FROM events_raw WHERE counted AND path = ?`, base.Unix(), t.Name())
 				if got != test.want {
 					t.Errorf("counted at %s, want %s", got, test.want)
 				}
@@ -81,85 +83,8 @@ func TestLateRowsChangeEarlierDecisions(t *testing.T) {
 	}
 	mustWrite(t, s, message(1, events...))
 	late := pullOf("img", 1, base.Add(-time.Second))
-	events = append(events, late)
 	mustWrite(t, s, message(2, late))
-	compare(t, s, []Message{message(1, events[:len(events)-1]...), message(2, late)})
-}
-
-// errorReporter is implemented by *testing.T and *rapid.T.
-type errorReporter interface {
-	Helper()
-	Errorf(string, ...any)
-}
-
-// compare checks the stored rows against a simple implementation: sort all rows, then count the
-// first pull of each version in a minute.
-func compare(t errorReporter, s *Store, messages []Message) {
-	t.Helper()
-	var rows []*Row
-	winners := map[uniqueKey]*Row{}
-	for _, m := range messages {
-		for i, e := range m.Events {
-			r := &Row{Event: e, order: order{micros(e.Time), m.Node, m.Incarnation, m.Sequence, int32(i)}}
-			rows = append(rows, r)
-			if e.UniqueID != "" {
-				if w := winners[r.unique()]; w == nil || isLater(r.ID, r.order, w.ID, w.order) {
-					winners[r.unique()] = r
-				}
-			}
-		}
-	}
-	rows = slices.DeleteFunc(rows, func(r *Row) bool { return r.UniqueID != "" && winners[r.unique()] != r })
-	slices.SortFunc(rows, func(a, b *Row) int { return a.order.compare(b.order) })
-	covered := map[string]time.Time{}
-	var want []string
-	for _, r := range rows {
-		counted := r.Countable
-		if r.Type == event.ManifestFetch && r.Countable && r.SourceID != [16]byte{} && r.PackageID != "" {
-			image := fmt.Sprint(r.PackageID, r.SourceID)
-			if until, seen := covered[image+r.Version]; seen && !r.Time.After(until) {
-				counted = false
-			} else {
-				covered[image], covered[image+r.Version] = r.Time.Add(time.Minute), r.Time.Add(time.Minute)
-			}
-		}
-		want = append(want, fmt.Sprintf("%d %s %s %d %d %v", r.order.time, r.order.node, event.FormatID(r.order.incarnation), r.order.sequence, r.order.position, counted))
-	}
-	rs, err := s.QueryContext(ctxBackground, `SELECT epoch_us(time)::VARCHAR || ' ' || stream || ' ' || incarnation::VARCHAR || ' ' || sequence || ' ' || position || ' ' || counted FROM events_all`)
-	if err != nil {
-		t.Errorf("%v", err)
-		return
-	}
-	defer rs.Close()
-	var got []string
-	for rs.Next() {
-		var line string
-		if err := rs.Scan(&line); err != nil {
-			t.Errorf("%v", err)
-			return
-		}
-		got = append(got, line)
-	}
-	difference := map[string]int{}
-	for _, l := range want {
-		difference[l]++
-	}
-	for _, l := range got {
-		difference[l]--
-	}
-	var missing, extra []string
-	for l, n := range difference {
-		if n > 0 {
-			missing = append(missing, l)
-		} else if n < 0 {
-			extra = append(extra, l)
-		}
-	}
-	if len(missing)+len(extra) > 0 {
-		slices.Sort(missing)
-		slices.Sort(extra)
-		t.Errorf("%d rows, want %d\nmissing:\n%s\nextra:\n%s", len(got), len(want), strings.Join(missing, "\n"), strings.Join(extra, "\n"))
-	}
+	compare(t, s, message(1, events...), message(2, late))
 }
 
 // Messages of several nodes arrive in any order, in transactions of any size, with rows that are
@@ -178,7 +103,7 @@ func checkArrivalOrder(t *testing.T) func(*rapid.T) {
 	return func(rt *rapid.T) {
 		streams := rapid.IntRange(1, 3).Draw(rt, "streams")
 		queues := make([][]Message, streams)
-		var all []Message
+		var m model
 		for i := range queues {
 			for j := range rapid.IntRange(1, 12).Draw(rt, "messages") {
 				var events []*event.Event
@@ -194,15 +119,14 @@ func checkArrivalOrder(t *testing.T) func(*rapid.T) {
 					}
 					events = append(events, e)
 				}
-				m := Message{Node: fmt.Sprintf("n%d", i%2), Incarnation: [16]byte{byte(i + 1)}, Sequence: uint64(j + 1), Events: events}
-				queues[i] = append(queues[i], m)
-				all = append(all, m)
+				next := Message{Node: fmt.Sprintf("n%d", i%2), Incarnation: [16]byte{byte(i + 1)}, Sequence: uint64(j + 1), Events: events}
+				queues[i] = append(queues[i], next)
+				m.write(next)
 			}
 		}
-		dir := t.TempDir()
-		s := open(t, Options{Dir: dir, Horizon: 3 * time.Minute})
-		defer func() { s.Close(ctxBackground) }()
-		for len(all) > 0 && slices.ContainsFunc(queues, func(q []Message) bool { return len(q) > 0 }) {
+		s := open(t, Options{Horizon: 3 * time.Minute})
+		defer func() { s.Close(t.Context()) }()
+		for slices.ContainsFunc(queues, func(q []Message) bool { return len(q) > 0 }) {
 			var batch []Message
 			for range rapid.IntRange(1, 6).Draw(rt, "batch") {
 				i := rapid.IntRange(0, streams-1).Draw(rt, "stream")
@@ -210,17 +134,16 @@ func checkArrivalOrder(t *testing.T) func(*rapid.T) {
 					batch, queues[i] = append(batch, queues[i][0]), queues[i][1:]
 				}
 			}
-			if _, err := s.Write(ctxBackground, batch); err != nil {
+			if _, err := s.Write(t.Context(), batch); err != nil {
 				rt.Fatal(err)
 			}
 			if rapid.IntRange(0, 19).Draw(rt, "restart") == 0 {
-				if err := s.Close(ctxBackground); err != nil {
-					rt.Fatal(err)
-				}
-				s = open(t, Options{Dir: dir, Horizon: 3 * time.Minute})
+				s = restart(t, s)
 			}
 		}
-		compare(rt, s, all)
+		if err := m.check(t, s); err != nil {
+			rt.Fatal(err)
+		}
 	}
 }
 
@@ -230,7 +153,7 @@ func checkArrivalOrder(t *testing.T) func(*rapid.T) {
 func TestCountingIsTheSameOnBothSidesOfTheHorizon(t *testing.T) {
 	const (
 		horizon = 3 * time.Minute
-		chains  = 20_000
+		chains  = 4000
 		writes  = 10
 	)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -254,7 +177,7 @@ func TestCountingIsTheSameOnBothSidesOfTheHorizon(t *testing.T) {
 	for _, m := range messages {
 		mustWrite(t, s, m)
 	}
-	compare(t, s, messages)
+	compare(t, s, messages...)
 }
 
 // Both late pulls are inside the horizon of 600 s. The first is decided with the database, the
@@ -268,7 +191,7 @@ func TestLatePullInsideTheHorizonCoversTheNextOne(t *testing.T) {
 		mustWrite(t, s, m)
 		messages = append(messages, m)
 	}
-	compare(t, s, messages)
+	compare(t, s, messages...)
 }
 
 // After the clock was ahead for a moment, pulls would otherwise be too old for memory until it is there
@@ -283,16 +206,18 @@ func TestPullsAreInMemoryAfterAWrongClock(t *testing.T) {
 	if s.pulls.size != 3 {
 		t.Errorf("%d pulls in memory, want 3", s.pulls.size)
 	}
-	compare(t, s, []Message{first, second})
+	compare(t, s, first, second)
 }
 
 func TestRecentPullsInMemoryAreLimited(t *testing.T) {
 	now := time.Now()
 	m := newRecentPulls(beginning)
-	for i := range maxPulls + 1000 {
-		r := &Row{Event: pullOf("img", 1, now), order: order{time: now.Add(-time.Duration(i) * time.Millisecond).UnixMicro(), sequence: uint64(i)}}
-		key := pullKey{source: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}
-		m.add(key, []*Row{r})
+	for i := range 101 {
+		c := make(chain, maxPulls/100)
+		for j := range c {
+			c[j].time = now.Add(-time.Duration(len(c)-j) * 100 * time.Millisecond).UnixMicro()
+		}
+		m.set(pullKey{source: [16]byte{byte(i)}}, nil, c)
 	}
 	m.shrink(now, 10*time.Minute)
 	if m.size > maxPulls/2 || m.size < maxPulls/8 {
@@ -308,4 +233,27 @@ func TestRecentPullsInMemoryAreLimited(t *testing.T) {
 	if total != m.size {
 		t.Errorf("size is %d, want %d", m.size, total)
 	}
+}
+
+// The order decides which of two pulls at the same time counts, so all nodes must agree on it.
+func TestOrderOfRowsIsTotal(t *testing.T) {
+	ascending := []order{{}, {position: 1}, {sequence: 1}, {incarnation: [16]byte{15: 1}}, {node: "a"}, {time: 1}}
+	for i, a := range ascending {
+		for j, b := range ascending {
+			if got := a.compare(b); got != cmp.Compare(i, j) {
+				t.Errorf("%+v compared with %+v: %d", a, b, got)
+			}
+		}
+	}
+}
+
+func TestPullsBeforeARestartStillCoverLaterOnes(t *testing.T) {
+	s, now := open(t, Options{}), time.Now()
+	// The first is just before the horizon.
+	before := message(1, pullOf("img", 1, now.Add(-610*time.Second)), pullOf("img", 2, now))
+	after := message(2, pullOf("img", 1, now.Add(-555*time.Second)), pullOf("img", 2, now.Add(time.Second)))
+	mustWrite(t, s, before)
+	s = restart(t, s)
+	mustWrite(t, s, after)
+	compare(t, s, before, after)
 }

@@ -2,6 +2,9 @@ package store
 
 import (
 	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -35,19 +38,38 @@ func TestRecentDaysExcludeArchivedMonths(t *testing.T) {
 	}
 }
 
-func TestWriteDayFailsAfterTheDayIsArchived(t *testing.T) {
+func TestDaysAreWrittenByOwnerUntilTheyAreArchived(t *testing.T) {
 	s := open(t, Options{})
-	mustWrite(t, s, message(1, &event.Event{ID: [16]byte{1}, Time: time.Now().UTC().AddDate(0, -6, 0), Type: event.BinaryDownload, Owner: "acme", PackageID: "p"}))
-	days, err := s.RecentDays(t.Context())
-	if err != nil || len(days) != 1 {
-		t.Fatal(days, err)
+	at := func(owner string, hours time.Duration) *event.Event {
+		return &event.Event{Time: time.Date(2024, 3, 5, 0, 0, 0, 0, time.UTC).Add(hours * time.Hour), Owner: owner}
 	}
-	file := s.ExportDir() + "/day.parquet"
-	if rows, err := s.WriteDay(t.Context(), days[0], file); rows != 1 || err != nil {
-		t.Errorf("%d rows, %v", rows, err)
+	mustWrite(t, s, message(1, at("acme", 0), at("acme", 23), at("acme", 24), at("b/c", 1)))
+	repeat(t, s.Roll, at("", 26).Time)
+	days, err := s.RecentDays(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	file := filepath.Join(s.ExportDir(), "day.parquet")
+	for _, day := range days {
+		rows, err := s.WriteDay(t.Context(), day, file)
+		got = append(got, fmt.Sprintf("%s: %d rows, last change known: %v, %v", day.Path, rows, !day.Changed.IsZero(), err))
+	}
+	if want := []string{
+		"owner=acme/month=2024-03/2024-03-05.parquet: 2 rows, last change known: true, <nil>",
+		"owner=acme/month=2024-03/2024-03-06.parquet: 1 rows, last change known: false, <nil>",
+		"owner=b%2Fc/month=2024-03/2024-03-05.parquet: 1 rows, last change known: true, <nil>",
+	}; !slices.Equal(got, want) {
+		t.Fatalf("got %q, want %q", got, want)
 	}
 	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
 	if _, err := s.WriteDay(t.Context(), days[0], file); !errors.Is(err, errMoved) {
 		t.Errorf("after archiving: %v", err)
+	}
+	// The file of this day would have fewer events than before, although its totals are unchanged.
+	mustWrite(t, s, message(2, at("acme", 1)))
+	repeat(t, s.Roll, time.Now())
+	if days, err := s.RecentDays(t.Context()); err != nil || len(days) != 1 || !days[0].Changed.IsZero() {
+		t.Errorf("a late event of an archived month: %+v, %v", days, err)
 	}
 }

@@ -11,12 +11,11 @@ import (
 
 // The first release ignored versions: of all pulls of an image and source within a minute, one counted.
 func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
-	dir := t.TempDir()
-	s := open(t, Options{Dir: dir})
+	s := open(t, Options{})
 	random := rand.New(rand.NewPCG(1, 2))
-	at := time.Now().Add(-100 * 24 * time.Hour).Truncate(time.Second) // the oldest month moves to files
+	at := time.Now().AddDate(0, -4, 0).Truncate(time.Second) // it moves to files
 	var events []*event.Event
-	for range 400 {
+	for range 100 {
 		at = at.Add(time.Duration(random.IntN(40)) * time.Second)
 		if random.IntN(10) == 0 {
 			at = at.Add(6 * time.Hour)
@@ -26,7 +25,7 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 		events = append(events, e)
 	}
 	mustWrite(t, s, message(1, events...))
-	const rows = `SELECT epoch_us(time), origin_id, version, counted FROM events ORDER BY ALL`
+	const rows = `SELECT epoch_us(time), origin_id, version, counted, (SELECT sum(downloads) FROM daily) FROM events ORDER BY ALL`
 	want := query(t, s, rows)
 
 	old := map[[16]byte]time.Time{} // the last counted pull by source
@@ -37,18 +36,10 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 			statement += fmt.Sprintf(", %d", i)
 		}
 	}
-	s.mu.Lock()
-	_, err := s.writer.ExecContext(t.Context(), statement+")")
-	s.mu.Unlock()
-	if err != nil {
-		t.Fatal(err)
-	}
-	repeat(t, s.Archive, time.Now())
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-
-	s = open(t, Options{Dir: dir})
+	mustExec(t, s, statement+")")
+	repeat(t, s.Archive, time.Now().AddDate(0, 0, 1))
+	repeat(t, s.Roll, time.Now())
+	s = restart(t, s)
 	if got := query(t, s, rows); got == want {
 		t.Fatal("both releases would count the same pulls; the test needs others")
 	}

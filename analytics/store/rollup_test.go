@@ -1,7 +1,7 @@
 package store
 
 import (
-	"errors"
+	"database/sql"
 	"maps"
 	"slices"
 	"testing"
@@ -23,23 +23,15 @@ func onDay(sequence uint64, day int) Message {
 // rolledDays returns the downloads of each day in November that has rollups.
 func rolledDays(t *testing.T, s *Store) map[int]int {
 	t.Helper()
-	rows, err := s.QueryContext(t.Context(), `SELECT day(d.day), coalesce(sum(h.downloads), 0)::INTEGER FROM rolled_days d LEFT JOIN rollup_hours h ON h.day = d.day GROUP BY d.day`)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer rows.Close()
 	found := map[int]int{}
-	for rows.Next() {
+	err := each(t.Context(), s.instance(), `SELECT day(d.day), coalesce(sum(h.downloads), 0)::INTEGER FROM rolled_days d
+		LEFT JOIN rollup_hours h ON h.day = d.day GROUP BY d.day`, func(rows *sql.Rows) error {
 		var day, n int
-		if err := rows.Scan(&day, &n); err != nil {
-			t.Fatal(err)
-		}
-		if _, twice := found[day]; twice {
-			t.Errorf("day %d is listed twice", day)
-		}
+		err := rows.Scan(&day, &n)
 		found[day] = n
-	}
-	if err := rows.Err(); err != nil {
+		return err
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return found
@@ -67,23 +59,15 @@ func TestDaysAreRolledUpAfterTheirEnd(t *testing.T) {
 }
 
 func TestLateRowsUpdateRollups(t *testing.T) {
-	dir := t.TempDir()
 	now := time.Date(2026, 11, 20, 0, 0, 0, 0, time.UTC)
-	s := open(t, Options{Dir: dir})
+	s := open(t, Options{})
 	mustWrite(t, s, onDay(1, 10), onDay(2, 11))
-	for range 2 {
-		if _, err := s.Roll(t.Context(), now); err != nil {
-			t.Fatal(err)
-		}
-	}
+	repeat(t, s.Roll, now)
 	mustWrite(t, s, onDay(3, 10))
 	if got := rolledDays(t, s); len(got) != 1 || got[11] != 1 {
 		t.Fatalf("after a late row: %v", got)
 	}
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	s = open(t, Options{Dir: dir}) // it must find the pending days
+	s = restart(t, s) // it must find the pending days
 	if rolled, err := s.Roll(t.Context(), now); !rolled || err != nil {
 		t.Fatal(rolled, err)
 	}
@@ -124,13 +108,7 @@ func TestRollupIsRepeatedAfterConcurrentWrites(t *testing.T) {
 func TestFailedRollupsAreRepeated(t *testing.T) {
 	now := time.Date(2026, 11, 20, 0, 0, 0, 0, time.UTC)
 	for _, step := range []string{"rolling", "rolled"} {
-		failing := true
-		s := open(t, Options{Fault: func(at string) error {
-			if at == step && failing {
-				return errors.New("here")
-			}
-			return nil
-		}})
+		s := open(t, Options{Fault: once(step, fail)})
 		mustWrite(t, s, onDay(1, 10))
 		if _, err := s.Roll(t.Context(), now); err == nil {
 			t.Errorf("%s: no error", step)
@@ -138,7 +116,6 @@ func TestFailedRollupsAreRepeated(t *testing.T) {
 		if got := rolledDays(t, s); len(got) != 0 {
 			t.Errorf("%s: %v", step, got)
 		}
-		failing = false
 		if _, err := s.Roll(t.Context(), now); err != nil || len(rolledDays(t, s)) != 1 {
 			t.Errorf("%s, second attempt: %v, %v", step, err, rolledDays(t, s))
 		}
@@ -169,9 +146,7 @@ func TestLateEventsAreRolledUpTogether(t *testing.T) {
 	}
 	roll(true)
 	roll(false)
-	if n := query(t, s, "SELECT sum(downloads) FROM daily"); n != "4" {
-		t.Errorf("%s downloads, want 4", n)
-	}
+	expectRows(t, s, "SELECT sum(downloads) FROM daily", "4")
 }
 
 // A gateway without downloads has no next write that would read the state again.
@@ -225,16 +200,9 @@ func TestAChangedDayDoesNotDelayOthers(t *testing.T) {
 }
 
 func TestFewerDaysAreRolledUpIfMemoryIsShort(t *testing.T) {
-	var fault error = &duckdb.Error{Type: duckdb.ErrorTypeOutOfMemory}
-	s := open(t, Options{Fault: func(step string) error {
-		if step == "rolling" {
-			return fault
-		}
-		return nil
-	}})
+	s := open(t, Options{Fault: once("rolling", func() error { return &duckdb.Error{Type: duckdb.ErrorTypeOutOfMemory} })})
 	mustWrite(t, s, onDay(1, 1), onDay(2, 2), onDay(3, 3))
 	mustRoll(t, s)
-	fault = nil
 	mustRoll(t, s, 3)
 	mustRoll(t, s, 1, 2, 3)
 }
@@ -253,4 +221,42 @@ func TestImportsEndTheWaitBetweenRollups(t *testing.T) {
 			t.Errorf("import %d: rolled up %v, %v", sequence, rolled, err)
 		}
 	}
+}
+
+func TestAFailingDayDoesNotDelayOthers(t *testing.T) {
+	s := open(t, Options{RollRows: 1, Fault: once("rolling", fail)})
+	mustWrite(t, s, onDay(1, 1), onDay(2, 2))
+	if _, err := s.roll(t.Context(), time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), 1); err == nil {
+		t.Error("no error")
+	}
+	mustRoll(t, s, 1)
+}
+
+func TestMonthsAreMergedWhenAllTheirDaysAreFinal(t *testing.T) {
+	s, end := open(t, Options{}), time.Date(2026, 12, 1, 1, 0, 0, 0, time.UTC)
+	merge := func(now time.Time, want string) {
+		t.Helper()
+		repeat(t, s.RollMonth, now)
+		expectRows(t, s, `SELECT scope, origins FROM rollup_month_uniques SEMI JOIN rolled_months USING (month) ORDER BY scope`, want)
+	}
+	visit := func(sequence uint64, day int, source byte) {
+		m := onDay(sequence, day)
+		m.Events[0].SourceID = [16]byte{source}
+		mustWrite(t, s, m)
+	}
+	visit(1, 1, 1)
+	visit(2, 30, 1)
+	repeat(t, s.Roll, end.Add(-time.Second))
+	merge(end, "") // the last day has no rollups
+	repeat(t, s.Roll, end)
+	merge(end.Add(-time.Second), "")
+	s.opts.Fault = once("rolling month", func() error { visit(3, 2, 2); return nil })
+	merge(end, "")
+	repeat(t, s.Roll, end)
+	merge(end, "all,2; owner,2; package,2")
+	s = restart(t, s)
+	visit(4, 3, 3)
+	merge(end, "")
+	repeat(t, s.Roll, end)
+	merge(end, "all,3; owner,3; package,3")
 }

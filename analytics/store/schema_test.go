@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // testdata/schema-7.sql has the tables of the first release. They have no column for the sender or
@@ -72,20 +73,32 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 	if got != want {
 		t.Errorf("events:\n%s\nwant\n%s", got, want)
 	}
-	if got := query(t, s, `SELECT sum(downloads) FROM daily WHERE day = '2026-01-01'`); got != "3" {
-		t.Errorf("downloads on a day without rows: %s, want 3", got)
-	}
-	if got := query(t, s, `SELECT day::VARCHAR FROM rolled_days ORDER BY day`); got != "2026-01-01; 2026-11-02" {
-		t.Errorf("days with rollups: %s, want 2026-01-01; 2026-11-02, because 2026-11-01 lacks uniques outside of packages", got)
-	}
+	expectRows(t, s, `SELECT sum(downloads) FROM daily WHERE day = '2026-01-01'`, "3")
+	// 2026-11-01 lacks uniques outside of packages.
+	expectRows(t, s, `SELECT day::VARCHAR FROM rolled_days ORDER BY day`, "2026-01-01; 2026-11-02")
 	if got, want := query(t, s, `SELECT day::VARCHAR FROM unrolled_days ORDER BY day`), "2026-03-01; 2026-11-01; 2026-11-03; 2026-11-04; 2026-11-05"; got != want {
 		t.Errorf("days without rollups: %s, want %s", got, want)
 	}
-	if got := query(t, s, `SELECT owner, package_id, owner_today FROM names`); got != "acme,p1,acme" {
-		t.Errorf("names: %s, want acme,p1,acme", got)
-	}
+	expectRows(t, s, `SELECT owner, package_id, owner_today FROM names`, "acme,p1,acme")
 	const tables = `SELECT table_name, column_name, data_type FROM duckdb_columns() WHERE NOT internal ORDER BY table_name, column_index`
 	if got, want := query(t, s, tables), query(t, open(t, Options{}), tables); got != want {
 		t.Errorf("tables:\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestUpgradeFromVersion9(t *testing.T) {
+	s := open(t, Options{})
+	named := pullOf("named", 1, time.Now())
+	named.UniqueID = "é"
+	mustWrite(t, s, message(1, pullOf("gone", 1, time.Now().AddDate(0, 0, -5)), named))
+	repeat(t, s.Roll, time.Now())
+	// The only event of a day was replaced, and the day has outdated rollups.
+	mustExec(t, s, `DELETE FROM events_raw WHERE package_id = 'gone'; DELETE FROM rolled_days`)
+	mustExec(t, s, `DROP TABLE unique_ids; DROP TABLE unrolled_days; UPDATE schema_migrations SET version = 9`)
+	s = restart(t, s)
+	repeat(t, s.Roll, time.Now())
+	expectRows(t, s, "SELECT count(*) FROM rollup_hours", "0")
+	if r := mustWrite(t, s, message(2, named)); r.Replaced != 1 {
+		t.Errorf("%d events replaced, want 1", r.Replaced)
 	}
 }

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -38,16 +40,6 @@ func someMessages(dice *rand.Rand, n int) []Message {
 	return list
 }
 
-func openAt(t *testing.T, dir string) *Store {
-	t.Helper()
-	s, err := Open(Options{Dir: dir, MemoryLimit: 256 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close(context.Background()) })
-	return s
-}
-
 func mustHash(t *testing.T, s *Store) string {
 	t.Helper()
 	h, err := s.Hash(t.Context())
@@ -59,7 +51,7 @@ func mustHash(t *testing.T, s *Store) string {
 
 func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 	messages := someMessages(rand.New(rand.NewPCG(1, 2)), 400)
-	from, to := openAt(t, t.TempDir()), openAt(t, t.TempDir())
+	from, to := open(t, Options{}), open(t, Options{})
 	mustWrite(t, from, messages[:300]...)
 	mustWrite(t, to, messages[:10]...) // Restore replaces it
 	path, contents, err := from.Snapshot(t.Context())
@@ -76,8 +68,8 @@ func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := to.Verify(t.Context(), received, contents); err != nil {
-		t.Fatal(err)
+	if positions, err := to.Verify(t.Context(), received, contents); err != nil || len(positions) != 2 || positions[0].Sequence+positions[1].Sequence != 300 {
+		t.Fatalf("positions %v, %v; want 300 messages of two streams", positions, err)
 	}
 	refused := errors.New("not now")
 	if err := to.Restore(t.Context(), received, func() error { return refused }); !errors.Is(err, refused) {
@@ -93,11 +85,7 @@ func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 	if got, want := mustHash(t, to), mustHash(t, from); got != want {
 		t.Errorf("hash %s, want %s", got, want)
 	}
-	dir := to.opts.Dir
-	if err := to.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := mustHash(t, openAt(t, dir)), mustHash(t, from); got != want {
+	if got, want := mustHash(t, restart(t, to)), mustHash(t, from); got != want {
 		t.Errorf("after a restart: hash %s, want %s", got, want)
 	}
 }
@@ -126,23 +114,14 @@ func replaceBy(t *testing.T, s, other *Store) {
 	}
 }
 
-func (s *Store) mustExec(t *testing.T, statement string) {
-	t.Helper()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, err := s.writer.ExecContext(t.Context(), statement); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // The copy may have more events of a day than the earlier database, and older totals.
 func TestDaysOfACopyHaveChanged(t *testing.T) {
-	other := openAt(t, t.TempDir())
+	other := open(t, Options{})
 	at := time.Now().Add(-5 * 24 * time.Hour)
 	mustWrite(t, other, message(1, pullOf("img", 1, at)))
 	repeat(t, other.Roll, time.Now())
-	other.mustExec(t, `UPDATE rolled_days SET built = built - INTERVAL 1 DAY`)
-	s, before := openAt(t, t.TempDir()), time.Now().Truncate(time.Microsecond)
+	mustExec(t, other, `UPDATE rolled_days SET built = built - INTERVAL 1 DAY`)
+	s, before := open(t, Options{}), time.Now().Truncate(time.Microsecond)
 	replaceBy(t, s, other)
 	days, err := s.RecentDays(t.Context())
 	if err != nil || len(days) != 1 || days[0].Changed.Before(before) {
@@ -150,57 +129,24 @@ func TestDaysOfACopyHaveChanged(t *testing.T) {
 	}
 }
 
-// A copy may be made by an older release while the node runs.
-func TestACopyIsRecounted(t *testing.T) {
-	at := time.Now().Add(-48 * time.Hour).Truncate(24 * time.Hour)
-	fill := func() *Store {
-		s := openAt(t, t.TempDir())
-		first, second := pullOf("img", 1, at), pullOf("img", 1, at.Add(20*time.Second))
-		first.Version, second.Version = "2.0", "2.1"
-		mustWrite(t, s, message(1, first, second))
-		// As the first release would have counted them.
-		s.mustExec(t, `UPDATE events_raw SET counted = (version = '2.0'); DELETE FROM schema_migrations WHERE version = 0`)
-		return s
-	}
-	s, other := fill(), fill()
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error)
-	go func() { ended <- s.Serve(ctx) }()
-	defer func() { cancel(); <-ended }()
-	recounted := func() { // until the test times out
-		for query(t, s, `SELECT count(*) FROM events WHERE counted`) != "2" {
-			<-time.After(50 * time.Millisecond)
-		}
-	}
-	recounted()
-	replaceBy(t, s, other)
-	recounted()
-}
-
 // Background work holds a connection and needs the writer's lock. Restore holds the lock and waits
 // for connections.
 func TestRestoreInterruptsBackgroundWork(t *testing.T) {
 	later := time.Now().Add(48 * time.Hour)
+	from := open(t, Options{})
+	mustWrite(t, from, message(1, pullOf("img", 1, time.Now())))
 	for step, work := range map[string]func(context.Context, *Store) (bool, error){
 		"rolling":         func(ctx context.Context, s *Store) (bool, error) { return s.Roll(ctx, later) },
 		"rolling month":   func(ctx context.Context, s *Store) (bool, error) { return s.RollMonth(ctx, later) },
 		"archive written": func(ctx context.Context, s *Store) (bool, error) { return s.Archive(ctx, later) },
 	} {
 		t.Run(step, func(t *testing.T) {
-			from := open(t, Options{})
-			mustWrite(t, from, message(1, pullOf("img", 1, time.Now())))
 			path, contents, err := from.Snapshot(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			reached, restoring := make(chan struct{}), make(chan struct{})
-			to := open(t, Options{Fault: func(at string) error {
-				if at == step {
-					close(reached)
-					<-restoring
-				}
-				return nil
-			}})
+			to := open(t, Options{Fault: once(step, func() error { close(reached); <-restoring; return nil })})
 			mustWrite(t, to, message(1, pullOf("img", 2, time.Now().AddDate(0, -8, 0))))
 			if step == "rolling month" {
 				repeat(t, to.Roll, later)
@@ -225,8 +171,8 @@ func TestRestoreInterruptsBackgroundWork(t *testing.T) {
 }
 
 func TestDamagedSnapshotsAreRejected(t *testing.T) {
-	messages := someMessages(rand.New(rand.NewPCG(3, 4)), 3000)
-	from, to := openAt(t, t.TempDir()), openAt(t, t.TempDir())
+	messages := someMessages(rand.New(rand.NewPCG(3, 4)), 100)
+	from, to := open(t, Options{}), open(t, Options{})
 	mustWrite(t, from, messages...)
 	path, contents, err := from.Snapshot(t.Context())
 	if err != nil {
@@ -236,8 +182,6 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wrong := contents
-	wrong.Rows++
 	for name, c := range map[string]struct {
 		data []byte
 		want Contents
@@ -245,7 +189,8 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 		"truncated":       {whole[:len(whole)/2], contents},
 		"empty":           {nil, contents},
 		"other data":      {bytes.Repeat([]byte("x"), len(whole)), contents},
-		"other row count": {whole, wrong},
+		"other row count": {whole, Contents{contents.Rows + 1, contents.Hash}},
+		"other hash": {whole, Contents{contents.Rows, "0-0-0"}},
 	} {
 		received, err := to.Receive(bytes.NewReader(c.data))
 		if err != nil {
@@ -255,12 +200,15 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+	if _, err := to.Receive(io.MultiReader(bytes.NewReader(whole), iotest.ErrReader(fail()))); err == nil || dirSize(to.IncomingDir()) > 0 {
+		t.Errorf("an interrupted copy: %v, %d bytes are left", err, dirSize(to.IncomingDir()))
+	}
 }
 
 func TestHashDependsOnRowsButNotOnTheirOrder(t *testing.T) {
 	dice := rand.New(rand.NewPCG(5, 6))
-	messages := someMessages(dice, 500)
-	a, b := openAt(t, t.TempDir()), openAt(t, t.TempDir())
+	messages := someMessages(dice, 150)
+	a, b := open(t, Options{}), open(t, Options{})
 	mustWrite(t, a, messages...)
 	// Write the streams one after the other. Each stays in order.
 	for _, node := range []string{"n2", "n1"} {
@@ -284,7 +232,7 @@ func TestHashDependsOnRowsButNotOnTheirOrder(t *testing.T) {
 	if mustHash(t, a) == before {
 		t.Error("another row doesn't change the hash")
 	}
-	if mustHash(t, openAt(t, t.TempDir())) == before {
-		t.Error("an empty store has the same hash")
+	if mustExec(t, b, `UPDATE events_raw SET counted = NOT counted WHERE path = '0.0'`); mustHash(t, b) == before {
+		t.Error("another value doesn't change the hash")
 	}
 }

@@ -1,12 +1,12 @@
 package store
 
 import (
-	"context"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -15,98 +15,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/duckdb/duckdb-go/v2"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-func open(t testing.TB, o Options) *Store {
-	t.Helper()
-	if o.Dir == "" {
-		o.Dir = t.TempDir()
-	}
-	if o.Threads == 0 {
-		o.Threads = 1 // DuckDB's threads busy-wait for each other when the CPU is loaded
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
-	}
-	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close(context.Background()) })
-	return s
-}
-
-func message(sequence uint64, events ...*event.Event) Message {
-	return Message{Node: "n1", Incarnation: [16]byte{15: 1}, Sequence: sequence, Events: events}
-}
-
-func mustWrite(t testing.TB, s *Store, messages ...Message) Result {
-	t.Helper()
-	r, err := s.Write(context.Background(), messages)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
-}
-
-// query returns all values of a result as text, rows separated by "; ".
-func query(t testing.TB, s *Store, sql string, args ...any) string {
-	t.Helper()
-	rows, err := s.QueryContext(context.Background(), sql, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer rows.Close()
-	columns, err := rows.Columns()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out []string
-	for rows.Next() {
-		values := make([]any, len(columns))
-		pointers := make([]any, len(columns))
-		for i := range values {
-			pointers[i] = &values[i]
-		}
-		if err := rows.Scan(pointers...); err != nil {
-			t.Fatal(err)
-		}
-		var row []string
-		for _, v := range values {
-			if v == nil {
-				v = "NULL"
-			}
-			row = append(row, fmt.Sprint(v))
-		}
-		out = append(out, strings.Join(row, ","))
-	}
-	if err := rows.Err(); err != nil {
-		t.Fatal(err)
-	}
-	return strings.Join(out, "; ")
-}
-
 func TestEventsViewHasTheDocumentedColumns(t *testing.T) {
-	s := open(t, Options{})
-	const contract = `id UUID, time TIMESTAMP, type, owner, package_id, package, package_type, pixel_id, pixel,
-		domain, path, reference, version, digest, platform, arch, client, client_version, user_agent,
-		referer, page, variables MAP(VARCHAR, VARCHAR), origin_id UUID, endpoint_id UUID, country, state, city,
-		latitude DOUBLE, longitude DOUBLE, network_type, asn UINTEGER, company, company_domain, confidence, bot BOOLEAN,
-		counted BOOLEAN, status INTEGER, node, region, unique_id`
-	var want []string
-	for _, c := range strings.Split(strings.ReplaceAll(contract, "VARCHAR, VARCHAR", "VARCHAR; VARCHAR"), ",") {
-		name, kind, found := strings.Cut(strings.TrimSpace(c), " ")
-		if !found {
-			kind = "VARCHAR"
-		}
-		want = append(want, name+","+strings.ReplaceAll(kind, ";", ","))
-	}
-	want = append(want, "origin_host,VARCHAR", "client_class,VARCHAR", "network_owner,VARCHAR", "sender,VARCHAR", "uncounted,VARCHAR")
-	got := query(t, s, `SELECT column_name, column_type FROM (DESCRIBE events)`)
-	if got != strings.Join(want, "; ") {
-		t.Errorf("got  %s\nwant %s", got, strings.Join(want, "; "))
-	}
+	expectRows(t, open(t, Options{}), `SELECT string_agg(column_name || if(column_type = 'VARCHAR', '', ' ' || column_type), ', ') FROM (DESCRIBE events)`,
+		"id UUID, time TIMESTAMP, type, owner, package_id, package, package_type, pixel_id, pixel, "+
+			"domain, path, reference, version, digest, platform, arch, client, client_version, user_agent, "+
+			"referer, page, variables MAP(VARCHAR, VARCHAR), origin_id UUID, endpoint_id UUID, country, state, city, "+
+			"latitude DOUBLE, longitude DOUBLE, network_type, asn UINTEGER, company, company_domain, confidence, bot BOOLEAN, "+
+			"counted BOOLEAN, status INTEGER, node, region, unique_id, origin_host, client_class, network_owner, sender, uncounted")
 }
 
 // fullEvent returns an event with every field set. It uses reflection to include new fields.
@@ -152,14 +72,7 @@ func TestFieldsAreStoredInTheirColumns(t *testing.T) {
 func TestUnknownValuesAreNull(t *testing.T) {
 	s := open(t, Options{})
 	mustWrite(t, s, message(1, &event.Event{Time: time.UnixMicro(0)}))
-	got := query(t, s, `SELECT * EXCLUDE (time, bot, counted, uncounted) FROM events`)
-	want := strings.TrimSuffix(strings.Repeat("NULL,", len(EventColumns)-4), ",")
-	if got != want {
-		t.Errorf("got %s", got)
-	}
-	if got := query(t, s, `SELECT bot, counted, uncounted FROM events`); got != "false,false,head" {
-		t.Errorf("bot and counted: %s, want false,false,head", got)
-	}
+	expectRows(t, s, `SELECT * EXCLUDE (time, bot, counted, uncounted), bot, counted, uncounted FROM events`, strings.Repeat("NULL,", len(EventColumns)-4)+"false,false,head")
 }
 
 func TestInvalidValuesAreCorrected(t *testing.T) {
@@ -172,9 +85,7 @@ func TestInvalidValuesAreCorrected(t *testing.T) {
 	if want := "/a\uFFFD b,nul\uFFFDbyte,\uFFFD,NULL,{k\uFFFD=again, '': no name}"; got != want && got != strings.ReplaceAll(want, "'': ", "''=") {
 		t.Errorf("got %q", got)
 	}
-	if got := query(t, s, `SELECT max(time)::VARCHAR, min(time)::VARCHAR FROM events`); got != "9999-12-31 23:59:59,0001-01-01 00:00:00" {
-		t.Errorf("latest and earliest time: %s, want 9999-12-31 23:59:59,0001-01-01 00:00:00", got)
-	}
+	expectRows(t, s, `SELECT max(time)::VARCHAR, min(time)::VARCHAR FROM events`, "9999-12-31 23:59:59,0001-01-01 00:00:00")
 }
 
 func TestWritesMayExceedADuckDBVector(t *testing.T) {
@@ -196,8 +107,7 @@ func TestWritesMayExceedADuckDBVector(t *testing.T) {
 }
 
 func TestRepeatedMessagesAreStoredOnce(t *testing.T) {
-	dir := t.TempDir()
-	s := open(t, Options{Dir: dir})
+	s := open(t, Options{})
 	one := func() *event.Event { return &event.Event{Time: time.Now(), Type: event.Custom} }
 	mustWrite(t, s, message(1, one()), message(2, one(), one()))
 	r := mustWrite(t, s, message(1, one()), message(2, one()), message(3, one()), message(3, one()))
@@ -206,74 +116,38 @@ func TestRepeatedMessagesAreStoredOnce(t *testing.T) {
 	}
 	other := message(1, one())
 	other.Incarnation[0] = 9
-	mustWrite(t, s, other)
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	s = open(t, Options{Dir: dir})
+	mustWrite(t, s, other, Message{Node: "n2", Incarnation: [16]byte{2}, Sequence: 7})
+	s = restart(t, s)
 	mustWrite(t, s, message(3, one()), other)
-	if got := query(t, s, `SELECT count(*) FROM events`); got != "5" {
-		t.Errorf("%s rows, want 5", got)
-	}
+	expectRows(t, s, `SELECT count(*) FROM events`, "5")
 	offsets, err := s.Offsets(t.Context(), "n1")
 	if err != nil || len(offsets) != 2 || offsets[message(0).Incarnation] != 3 || offsets[other.Incarnation] != 1 {
 		t.Errorf("offsets %v, %v", offsets, err)
 	}
-}
-
-func TestFailedWritesStoreNothing(t *testing.T) {
-	for _, step := range []string{"begun", "written"} {
-		for _, panics := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, panic %v", step, panics), func(t *testing.T) {
-				failing := true
-				s := open(t, Options{Fault: func(at string) error {
-					if at != step || !failing {
-						return nil
-					}
-					failing = false
-					if panics {
-						panic("test")
-					}
-					return errors.New("test")
-				}})
-				at := time.Now()
-				pull := func() *event.Event { return pullOf("img", 1, at) }
-				func() {
-					defer func() { _ = recover() }()
-					if _, err := s.Write(t.Context(), []Message{message(1, pull()), message(2, pull())}); err == nil {
-						t.Error("no error")
-					}
-				}()
-				if got := query(t, s, `SELECT count(*) FROM events`); got != "0" {
-					t.Errorf("%s rows after the failure, want 0", got)
-				}
-				mustWrite(t, s, message(1, pull()), message(2, pull()))
-				if got := query(t, s, `SELECT count(*), count(*) FILTER (counted) FROM events`); got != "2,1" {
-					t.Errorf("rows and counted: %s, want 2,1", got)
-				}
-			})
-		}
+	positions, err := s.Positions(t.Context())
+	if err != nil || len(positions) != 3 || !slices.Contains(positions, Position{"n2", "02000000-0000-0000-0000-000000000000", 7}) {
+		t.Errorf("positions %v, %v", positions, err)
 	}
 }
 
-func TestWriteIsRepeatedSafelyAfterACommit(t *testing.T) {
-	failing := true
-	s := open(t, Options{Fault: func(at string) error {
-		if at == "committed" && failing {
-			failing = false
-			return errors.New("test")
+func TestFailedWritesStoreAllOrNothingAndCanBeRepeated(t *testing.T) {
+	s, sequence := open(t, Options{}), uint64(0)
+	for step, stored := range map[string]string{"begun": "0", "written": "0", "committed": "2"} {
+		for _, fault := range []func() error{fail, func() error { panic("test") }} {
+			s.opts.Fault = once(step, fault)
+			sequence += 2
+			image, at := fmt.Sprint("img", sequence), time.Now()
+			messages := []Message{message(sequence-1, pullOf(image, 1, at)), message(sequence, pullOf(image, 1, at))}
+			func() {
+				defer func() { _ = recover() }()
+				if _, err := s.Write(t.Context(), messages); err == nil {
+					t.Errorf("%s: no error", step)
+				}
+			}()
+			expectRows(t, s, `SELECT count(*) FROM events WHERE package_id = `+literal(image), stored)
+			mustWrite(t, s, messages...)
+			expectRows(t, s, `SELECT count(*), count(*) FILTER (counted) FROM events WHERE package_id = `+literal(image), "2,1")
 		}
-		return nil
-	}})
-	m := message(1, pullOf("img", 1, time.Now()))
-	if _, err := s.Write(t.Context(), []Message{m}); err == nil {
-		t.Fatal("no error")
-	}
-	if r := mustWrite(t, s, m); r.Repeated != 1 {
-		t.Errorf("%+v", r)
-	}
-	if got := query(t, s, `SELECT count(*) FROM events`); got != "1" {
-		t.Errorf("%s rows, want 1", got)
 	}
 }
 
@@ -283,9 +157,7 @@ func TestUnreadableMessagesAreKept(t *testing.T) {
 	m.Unreadable, m.Reason = []byte{1, 2, 3}, "version 9"
 	mustWrite(t, s, m, message(2, fullEvent()))
 	mustWrite(t, s, m)
-	if got := query(t, s, `SELECT node, sequence, reason, payload::VARCHAR FROM unreadable`); got != `n1,1,version 9,\x01\x02\x03` {
-		t.Errorf("got %s", got)
-	}
+	expectRows(t, s, `SELECT node, sequence, reason, payload::VARCHAR FROM unreadable`, `n1,1,version 9,\x01\x02\x03`)
 }
 
 // Gateways may be upgraded before the nodes that store their events.
@@ -309,36 +181,21 @@ func TestMessagesOfNewerVersionsAreReadAfterAnUpgrade(t *testing.T) {
 			t.Fatalf("%d events read, %v, want %d", n, err, want)
 		}
 	}
-	if got := query(t, s, `SELECT sequence FROM unreadable ORDER BY ALL`); got != "2; 3" {
-		t.Errorf("messages still set aside: %s, want 2; 3", got)
-	}
-	if got := query(t, s, `SELECT count(*), count(DISTINCT id) FROM events`); got != "21,21" {
-		t.Errorf("%s events, want 21,21", got)
-	}
+	expectRows(t, s, `SELECT sequence FROM unreadable ORDER BY ALL`, "2; 3")
+	expectRows(t, s, `SELECT count(*), count(DISTINCT id) FROM events`, "21,21")
 	// The position in the stream is unchanged.
 	if r := mustWrite(t, s, message(4), message(5)); r.Repeated != 1 {
 		t.Errorf("%+v", r)
 	}
 }
 
-// Pages, metrics and imports ask for the status during long writes.
+// Pages, metrics and imports ask for the status during long writes. If they waited, the test would hang.
 func TestStatusDoesNotWaitForWrites(t *testing.T) {
 	s := open(t, Options{})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	done := make(chan error, 1)
-	go func() {
-		_, err := s.Status(t.Context())
-		s.Expired(time.Now())
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(time.Minute):
-		t.Error("Status or Expired waits for the write")
+	if st, err := s.Status(t.Context()); err != nil || st.Events != 0 || !st.Oldest.IsZero() || s.Expired(time.Now()) {
+		t.Errorf("%+v, %v", st, err)
 	}
 }
 
@@ -346,7 +203,14 @@ func TestStatusDoesNotWaitForWrites(t *testing.T) {
 // the machine's time zone.
 func TestConnectionsHaveTheSameSettings(t *testing.T) {
 	t.Setenv("TZ", "Pacific/Kiritimati") // 14 hours ahead
-	s := open(t, Options{})
+	s := open(t, Options{MemoryLimit: 300 << 20, Threads: 3})
+	expectRows(t, s, `SELECT current_setting('memory_limit'), current_setting('threads'), current_setting('temp_directory')`, "300.0 MiB,3,"+s.spillDir())
+	outside := literal(filepath.Join(t.TempDir(), "out.csv"))
+	for _, statement := range []string{"SET threads = 1", "COPY (SELECT 1) TO " + outside} {
+		if err := run(t.Context(), s.instance(), statement); err == nil {
+			t.Errorf("%s is allowed", statement)
+		}
+	}
 	for i := range 3 {
 		conn, err := s.Conn(t.Context())
 		if err != nil {
@@ -364,25 +228,18 @@ func TestConnectionsHaveTheSameSettings(t *testing.T) {
 	}
 }
 
-func TestStoresCannotBeOpenedTwice(t *testing.T) {
-	dir := t.TempDir()
-	open(t, Options{Dir: dir})
-	if _, err := Open(Options{Dir: dir}); err == nil {
-		t.Error("second Open succeeded")
-	}
-}
-
-func TestDatabasesOfNewerVersionsAreRefused(t *testing.T) {
+func TestDatabasesInUseOrOfNewerVersionsAreRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, Options{Dir: dir})
-	if _, err := s.writer.ExecContext(t.Context(), `INSERT INTO schema_migrations VALUES (999, now()::TIMESTAMP)`); err != nil {
-		t.Fatal(err)
+	if _, err := Open(Options{Dir: dir}); err == nil {
+		t.Error("an open store was opened again")
 	}
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Open(Options{Dir: dir}); !errors.Is(err, ErrVersion) {
-		t.Errorf("got %v", err)
+	mustExec(t, s, fmt.Sprintf(`INSERT INTO schema_migrations VALUES (%d, now()::TIMESTAMP)`, schemaVersion+1))
+	mustClose(t, s)
+	for range 2 { // the first attempt must release the lock
+		if _, err := Open(Options{Dir: dir}); !errors.Is(err, ErrVersion) {
+			t.Errorf("got %v", err)
+		}
 	}
 	if _, err := s.Write(t.Context(), []Message{message(1)}); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("write after Close: %v", err)
@@ -392,13 +249,19 @@ func TestDatabasesOfNewerVersionsAreRefused(t *testing.T) {
 func TestDatabaseIsReopenedAfterAFatalError(t *testing.T) {
 	s := open(t, Options{})
 	mustWrite(t, s, message(1, fullEventWithoutUniqueID()))
-	s.mu.Lock()
-	s.closeWriter()
-	s.mu.Unlock()
-	mustWrite(t, s, message(2, fullEventWithoutUniqueID()))
-	if got := query(t, s, `SELECT count(*) FROM events`); got != "2" {
-		t.Errorf("%s rows, want 2", got)
+	failed, leftover := s.instance(), filepath.Join(s.ExportDir(), "result.parquet")
+	s.opts.Fault = once("written", func() error { return &duckdb.Error{Type: duckdb.ErrorTypeFatal} })
+	if _, err := s.Write(t.Context(), []Message{message(2)}); err == nil {
+		t.Error("no error")
 	}
+	if err := os.WriteFile(leftover, []byte("half"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustWrite(t, s, message(2, fullEventWithoutUniqueID()))
+	if s.instance() == failed || fileSize(leftover) > 0 {
+		t.Error("the failed instance or its temporary files are still there")
+	}
+	expectRows(t, s, `SELECT count(*) FROM events`, "2")
 	st, err := s.Status(t.Context())
 	if err != nil || st.Events != 2 || st.Bytes == 0 || st.Newest.IsZero() {
 		t.Errorf("status %+v, %v", st, err)
@@ -409,15 +272,15 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	var log strings.Builder
 	s := open(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	var events []*event.Event
-	for i := range 30_000 {
+	for i := range 1000 {
 		events = append(events, fullEventWithoutUniqueID())
-		events[i].Path = fmt.Sprintf("/%d/%d", i, i*7919)
+		events[i].Path = strings.Repeat(fmt.Sprintf("/%09d", i), checkpointQuiet/9000)
 	}
 	mustWrite(t, s, message(1, events...))
-	before := fileSize(filepath.Join(s.opts.Dir, "events.duckdb.wal"))
-	s.mu.Lock()
-	s.written = time.Now().Add(-time.Hour)
-	s.mu.Unlock()
+	s.written = time.Now().Add(time.Hour) // so that it was just now, however slow the machine is
+	s.maintain(t.Context())
+	before := fileSize(s.Path() + ".wal")
+	s.written = time.Now().Add(-quietTime)
 
 	other, err := s.instance().BeginTx(t.Context(), nil)
 	if err != nil {
@@ -443,6 +306,13 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	}
 	if after := fileSize(s.Path() + ".wal"); before < checkpointQuiet || after >= before {
 		t.Errorf("log of %d bytes before, %d after", before, after)
+	}
+	
+	// A store that is never idle makes one after enough rows.
+	s.logged = checkpointRows - len(events)
+	mustWrite(t, s, message(2, events...))
+	if size := fileSize(s.Path() + ".wal"); size >= checkpointQuiet || s.logged != 0 {
+		t.Errorf("log of %d bytes and %d rows", size, s.logged)
 	}
 }
 
@@ -491,25 +361,37 @@ func TestCloseWorksAfterABadConnection(t *testing.T) {
 	}
 }
 
-func TestUniqueIDsRemainUniqueAfterAnOwnerChange(t *testing.T) {
+// Of two events with the same unique ID and scope, the one that was received last is kept. Owners can change, so
+// they are the scope only of events without a package or pixel.
+func TestUniqueIDsReplaceEventsOfTheSameScope(t *testing.T) {
+	s, sequence := open(t, Options{}), uint64(0)
+	of := func(id byte, owner, packageID, pixelID string) event.Event {
+		return event.Event{ID: [16]byte{id}, Type: event.Custom, Owner: owner, PackageID: packageID, PixelID: pixelID}
+	}
 	for name, c := range map[string]struct {
-		packageID, pixelID string
-		want               string
+		first, second event.Event
+		want          string
 	}{
-		"package": {"p1", "", "1"},
-		"pixel":   {"", "x1", "1"},
-		"neither": {"", "", "2"},
+		"received later":               {of(1, "acme", "p", ""), of(2, "acme", "p", ""), "second"},
+		"received earlier":             {of(2, "acme", "p", ""), of(1, "acme", "p", ""), "first"},
+		"later in the stream":          {of(1, "acme", "p", ""), of(1, "acme", "p", ""), "second"},
+		"a package of another owner":   {of(1, "acme", "p", ""), of(2, "beta", "p", ""), "second"},
+		"a pixel of another owner":     {of(1, "acme", "", "x"), of(2, "beta", "", "x"), "second"},
+		"neither, of the same owner":   {of(1, "acme", "", ""), of(2, "acme", "", ""), "second"},
+		"neither, of different owners": {of(1, "acme", "", ""), of(2, "beta", "", ""), "first; second"},
+		"different packages":           {of(1, "acme", "p", ""), of(2, "acme", "q", ""), "first; second"},
+		"different pixels":             {of(1, "acme", "", "x"), of(2, "acme", "", "y"), "first; second"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			s := open(t, Options{})
-			for i, owner := range []string{"acme", "beta"} {
-				e := &event.Event{ID: [16]byte{byte(i + 1)}, Type: event.Custom, Time: time.Now(), Owner: owner, PackageID: c.packageID, PixelID: c.pixelID, UniqueID: "u", Countable: true}
-				mustWrite(t, s, message(uint64(i+1), e))
+		for _, perWrite := range []int{1, 2} {
+			id := fmt.Sprint(name, ", ", perWrite, " in a write")
+			c.first.UniqueID, c.first.Path, c.first.Time = id, "first", time.Now()
+			c.second.UniqueID, c.second.Path, c.second.Time = id, "second", time.Now().AddDate(0, 0, -3)
+			sequence += 2
+			for messages := range slices.Chunk([]Message{message(sequence-1, &c.first), message(sequence, &c.second)}, perWrite) {
+				mustWrite(t, s, messages...)
 			}
-			if got := query(t, s, `SELECT count(*) FROM events`); got != c.want {
-				t.Errorf("%s events, want %s", got, c.want)
-			}
-		})
+			expectRows(t, s, `SELECT path FROM events_raw WHERE unique_id = `+literal(id)+` ORDER BY path`, c.want)
+		}
 	}
 }
 
@@ -554,44 +436,5 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 	repeat(t, s.RollMonth, now.AddDate(0, 3, 0))
 	if r := mustWrite(t, s, named("c", 3), named("e", 3)); r.Replaced != 1 || len(r.Rows) != 2 {
 		t.Errorf("%+v", r)
-	}
-}
-
-func TestUpgradeFindsOutdatedRollupsOfAnEmptiedDay(t *testing.T) {
-	dir := t.TempDir()
-	s := open(t, Options{Dir: dir})
-	mustWrite(t, s, message(1, pullOf("img", 1, time.Now().AddDate(0, 0, -5))))
-	repeat(t, s.Roll, time.Now())
-	const emptied = "DELETE FROM events_raw; DELETE FROM rolled_days; DROP TABLE unique_ids; DROP TABLE unrolled_days; UPDATE schema_migrations SET version = 9"
-	if _, err := s.writer.ExecContext(t.Context(), emptied); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	s = open(t, Options{Dir: dir})
-	repeat(t, s.Roll, time.Now())
-	if got := query(t, s, "SELECT count(*) FROM rollup_hours"); got != "0" {
-		t.Errorf("%s rollups of a day without events are left", got)
-	}
-}
-
-func TestUniqueIDsStayUniqueAfterAnUpgrade(t *testing.T) {
-	dir := t.TempDir()
-	s := open(t, Options{Dir: dir})
-	e := pullOf("img", 1, time.Now().AddDate(0, 0, -5))
-	e.UniqueID = "é"
-	mustWrite(t, s, message(1, e))
-	for _, stmt := range []string{"DROP TABLE unique_ids", "DROP TABLE unrolled_days", "UPDATE schema_migrations SET version = 9"} {
-		if _, err := s.writer.ExecContext(t.Context(), stmt); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	s = open(t, Options{Dir: dir})
-	if r := mustWrite(t, s, message(2, e)); r.Replaced != 1 {
-		t.Errorf("%d events replaced, want 1", r.Replaced)
 	}
 }

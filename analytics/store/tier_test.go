@@ -6,8 +6,10 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -33,9 +35,7 @@ func openArchived(t *testing.T, o Options, n int) *Store {
 
 func TestOldMonthsMoveToFilesInHiveLayout(t *testing.T) {
 	s := openArchived(t, Options{}, 9)
-	if got := query(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events_archived), (SELECT count(*) FROM events)`); got != "1,9,10" {
-		t.Errorf("rows in the table, in files and in total: %s, want 1,9,10", got)
-	}
+	expectRows(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events_archived), (SELECT count(*) FROM events)`, "1,9,10")
 	for _, f := range s.Archived() {
 		if !strings.HasPrefix(f.Path, "owner=acme/month=20") || f.Missing || !f.Current {
 			t.Errorf("%+v", f)
@@ -77,14 +77,8 @@ func TestLateRowsMoveToFilesAfterADay(t *testing.T) {
 	late := pullOf("img0", 99, time.Now().UTC().AddDate(0, -8, 0))
 	late.Owner = "acme"
 	mustWrite(t, s, message(2, late))
-	for now, want := range map[time.Duration]string{0: "2,5", 11 * time.Minute: "2,5"} {
-		if moved, err := s.Archive(t.Context(), time.Now().Add(now)); err != nil || moved {
-			t.Errorf("after %v: %v, %v", now, moved, err)
-		}
-		if got := query(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events)`); got != want {
-			t.Errorf("after %v: %s, want %s", now, got, want)
-		}
-	}
+	repeat(t, s.Archive, time.Now().Add(23*time.Hour))
+	expectRows(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events)`, "2,5")
 	if moved, err := s.Archive(t.Context(), time.Now().Add(25*time.Hour)); err != nil || !moved {
 		t.Fatal(moved, err)
 	}
@@ -92,25 +86,18 @@ func TestLateRowsMoveToFilesAfterADay(t *testing.T) {
 		t.Errorf("a day later: %s, %d files, want %d", got, len(s.Archived()), files)
 	}
 	// The replaced file stays for a while, because queries may still be reading it.
-	count := func() (n int) {
-		names, err := filepath.Glob(filepath.Join(s.ArchiveDir(), "*", "*", "*.parquet"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(names)
-	}
-	if n := count(); n != files+1 {
+	repeat(t, s.Archive, time.Now().Add(30*time.Minute))
+	if n := len(filesIn(t, s)); n != files+2 { // with its marker
 		t.Errorf("%d files on disk", n)
 	}
-	repeat(t, s.Archive, time.Now().Add(27*time.Hour))
-	if n := count(); n != files {
+	repeat(t, s.Archive, time.Now().Add(time.Hour))
+	if n := len(filesIn(t, s)); n != files {
 		t.Errorf("%d files on disk after the grace period", n)
 	}
 }
 
 func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
-	dir := t.TempDir()
-	s := openArchived(t, Options{Dir: dir}, 3)
+	s := openArchived(t, Options{}, 3)
 	leftover := filepath.Join(s.ArchiveDir(), "owner=x", "month=2026-01", "a.parquet")
 	if err := os.MkdirAll(filepath.Dir(leftover), 0o700); err != nil {
 		t.Fatal(err)
@@ -120,231 +107,157 @@ func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	s = open(t, Options{Dir: dir})
+	s = restart(t, s)
 	if _, err := os.Stat(filepath.Dir(filepath.Dir(leftover))); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
-	if got := query(t, s, `SELECT count(*) FROM events`); got != "4" {
-		t.Errorf("%s rows, want 4", got)
-	}
+	expectRows(t, s, `SELECT count(*) FROM events`, "4")
 }
 
 func TestFilesOfAnotherDatabaseAreKept(t *testing.T) {
-	for name, before := range map[string]func(*testing.T, *Store){ // prepares the other database
-		"a new one": func(*testing.T, *Store) {},
-		"an older one": func(t *testing.T, s *Store) {
-			mustWrite(t, s, message(1, pullOf("img", 1, time.Now())))
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			dir, older := t.TempDir(), ""
-			s := open(t, Options{Dir: dir})
-			before(t, s)
-			if err := s.Close(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			if name == "an older one" {
-				older = s.Path() + ".old"
-				content, err := os.ReadFile(s.Path())
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := os.WriteFile(older, content, 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-			s = open(t, Options{Dir: dir})
-			e := pullOf("img", 2, time.Now().AddDate(0, -8, 0))
-			mustWrite(t, s, message(2, e))
-			repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
-			files := s.Archived()
-			if err := s.Close(t.Context()); err != nil || len(files) != 1 {
-				t.Fatal(files, err)
-			}
-			if err := os.Remove(s.Path()); err != nil {
-				t.Fatal(err)
-			}
-			if older != "" {
-				if err := os.Rename(older, s.Path()); err != nil {
-					t.Fatal(err)
-				}
-			}
-			var log strings.Builder
-			s = open(t, Options{Dir: dir, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			kept, err := filepath.Glob(s.ArchiveDir() + ".unrecorded-*/" + files[0].Path)
-			if err != nil || len(kept) != 1 || !strings.Contains(log.String(), "moved archive files aside") {
-				t.Errorf("kept %q, %v, log: %s", kept, err, log.String())
-			}
-			if left, err := os.ReadDir(s.ArchiveDir()); err != nil || len(left) != 0 {
-				t.Errorf("remaining files %v, %v", left, err)
-			}
-		})
+	for _, older := range []bool{false, true} { // otherwise a new one
+		var log strings.Builder
+		s := open(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		mustClose(t, s)
+		backup, err := os.ReadFile(s.Path())
+		s = openArchived(t, s.opts, 1)
+		mustClose(t, s)
+		file := s.Archived()[0].Path
+		if older {
+			err = errors.Join(err, os.WriteFile(s.Path(), backup, 0o600))
+		} else { // the marker isn't about the new database
+			err = errors.Join(err, os.Remove(s.Path()), os.WriteFile(s.fileName(file)+deletableSuffix, nil, 0o600))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		s = open(t, s.opts)
+		kept, err := filepath.Glob(s.ArchiveDir() + ".unrecorded-*/" + file)
+		if err != nil || len(kept) != 1 || !strings.Contains(log.String(), "moved archive files aside") {
+			t.Errorf("older %v: kept %q, %v, log: %s", older, kept, err, log.String())
+		}
+		if left, err := os.ReadDir(s.ArchiveDir()); err != nil || len(left) != 0 {
+			t.Errorf("older %v: remaining files %v, %v", older, left, err)
+		}
 	}
 }
 
 func TestMissingAndDamagedFilesAreReported(t *testing.T) {
-	for name, damage := range map[string]func(string) error{
-		"removed":   os.Remove,
-		"truncated": func(name string) error { return os.Truncate(name, 100) },
-		"changed": func(name string) error {
-			st, err := os.Stat(name)
-			if err != nil {
-				return err
-			}
-			return os.WriteFile(name, make([]byte, st.Size()), 0o600)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			s := openArchived(t, Options{Dir: dir}, 3)
-			f := s.Archived()[0]
-			full := filepath.Join(s.ArchiveDir(), f.Path)
-			content, err := os.ReadFile(full)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := s.Close(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			if err := damage(full); err != nil {
-				t.Fatal(err)
-			}
-			var log strings.Builder
-			s = open(t, Options{Dir: dir, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), f.Path) {
-				t.Errorf("log: %s", log.String())
-			}
-			if st, err := s.Status(t.Context()); err != nil || st.Archived.Missing != 1 || st.Events != 4-f.Rows {
-				t.Errorf("%+v, %v", st, err)
-			}
-			mustWrite(t, s, message(2, pullOf("img", 2, time.Now())))
-			repeat(t, s.Archive, time.Now().Add(48*time.Hour))
-			repeat(t, s.Roll, time.Now().Add(48*time.Hour))
-			if path, _, err := s.Snapshot(t.Context()); !errors.Is(err, ErrMissing) {
-				t.Errorf("Snapshot without the missing rows: %q, %v", path, err)
-			}
-			if err := s.Close(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.MkdirAll(filepath.Dir(full), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(full, content, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			s = open(t, Options{Dir: dir})
-			if got := query(t, s, `SELECT count(*) FROM events`); got != "5" {
-				t.Errorf("%s rows after the file was restored, want 5", got)
-			}
-			repeat(t, s.Roll, time.Now().Add(48*time.Hour))
-			if got := query(t, s, `SELECT sum(downloads) FROM rollup_hours`); got != "5" {
-				t.Errorf("%s downloads in rollups after the file was restored, want 5", got)
-			}
-		})
+	var log strings.Builder
+	s := openArchived(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, 3)
+	f := s.Archived()[0]
+	name := s.fileName(f.Path)
+	content, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
 	}
+	for damage, left := range map[string][]byte{"removed": nil, "shortened": slices.Concat(content[:50], content[60:]), "changed": make([]byte, len(content))} {
+		if err = os.RemoveAll(name); left != nil {
+			err = errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, left, 0o600))
+		}
+		log.Reset()
+		s = restart(t, s)
+		if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), f.Path) || err != nil {
+			t.Errorf("%s: %v, log: %s", damage, err, log.String())
+		}
+		if st, err := s.Status(t.Context()); err != nil || st.Archived.Missing != 1 || st.Events != 4-f.Rows {
+			t.Errorf("%s: %+v, %v", damage, st, err)
+		}
+	}
+	late := pullOf("img", 2, f.Oldest) // its month must not be rewritten without the missing rows
+	late.Owner = "acme"
+	mustWrite(t, s, message(2, late))
+	repeat(t, s.Archive, time.Now().Add(48*time.Hour))
+	repeat(t, s.Roll, time.Now().Add(48*time.Hour))
+	if path, _, err := s.Snapshot(t.Context()); !errors.Is(err, ErrMissing) || dirSize(s.ExportDir()) > 0 {
+		t.Errorf("Snapshot without the missing rows: %q, %v, %d bytes are left", path, err, dirSize(s.ExportDir()))
+	}
+	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, content, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	s = restart(t, s)
+	repeat(t, s.Roll, time.Now().Add(48*time.Hour))
+	expectRows(t, s, `SELECT (SELECT count(*) FROM events), sum(downloads) FROM rollup_hours`, "5,5")
 }
 
 func TestSnapshotsIncludeArchivedRows(t *testing.T) {
-	s := openArchived(t, Options{}, 6)
-	path, contents, err := s.Snapshot(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	s, other := openArchived(t, Options{}, 6), openArchived(t, Options{}, 2)
+	replaceBy(t, other, s)
+	if files, _ := filepath.Glob(other.ArchiveDir() + "*/*"); len(files) > 0 {
+		t.Errorf("files of the replaced database are left: %q", files)
 	}
-	want := query(t, s, `SELECT count(*), max(time) FROM events`)
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	other := openArchived(t, Options{}, 2)
-	received, err := other.Receive(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := other.Verify(t.Context(), received, contents); err != nil {
-		t.Fatal(err)
-	}
-	if err := other.Restore(t.Context(), received, func() error { return nil }); err != nil {
-		t.Fatal(err)
-	}
-	check := func(when string) {
-		t.Helper()
-		if got := query(t, other, `SELECT count(*), max(time) FROM events`); got != want {
-			t.Errorf("%s: %s, want %s", when, got, want)
+	for _, when := range []string{"after restoring", "after moving to files"} {
+		if got, want := mustHash(t, other), mustHash(t, s); got != want {
+			t.Errorf("%s: hash %s, want %s", when, got, want)
 		}
-		a, err := s.Hash(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b, err := other.Hash(t.Context()); err != nil || a != b {
-			t.Errorf("%s: hash %s, want %s, %v", when, b, a, err)
-		}
-	}
-	check("after restoring")
-	repeat(t, other.Archive, time.Now().Add(48*time.Hour))
-	check("after moving to files")
-}
-
-func TestExpiredRowsAreDeletedAndLateOnesDropped(t *testing.T) {
-	var log strings.Builder
-	s := open(t, Options{Retention: 30 * 24 * time.Hour, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	old := time.Now().UTC().AddDate(0, 0, -40)
-	mustWrite(t, s, message(1, pullOf("img", 1, old), pullOf("img", 2, time.Now())))
-	now := time.Now().Add(48 * time.Hour)
-	expire := func(want int) {
-		t.Helper()
-		if n, err := s.Expire(t.Context(), now); err != nil || n != want {
-			t.Fatalf("%d days, want %d, %v", n, want, err)
-		}
-	}
-	expire(0) // days without rollups are kept
-	repeat(t, s.Roll, now)
-	if n, err := s.Expire(t.Context(), time.Now()); err != nil || n != 0 {
-		t.Fatalf("%d days expired within the grace period, %v", n, err)
-	}
-	expire(1)
-	expire(0)
-	for sequence := uint64(2); sequence < 4; sequence++ {
-		if r := mustWrite(t, s, message(sequence, pullOf("img", 3, old), pullOf("img", byte(sequence+2), time.Now()))); r.Expired != 1 || len(r.Rows) != 1 {
-			t.Errorf("%+v", r)
-		}
-	}
-	if got := query(t, s, `SELECT (SELECT count(*) FROM events), (SELECT sum(downloads) FROM daily), (SELECT count(*) FROM rolled_days WHERE expired)`); got != "3,4,1" {
-		t.Errorf("rows, downloads including rollups, expired days: %s, want 3,4,1", got)
-	}
-	if n := strings.Count(log.String(), "dropped events older than --retention"); n != 1 {
-		t.Errorf("logged %d times, want 1", n)
+		repeat(t, other.Archive, time.Now().Add(48*time.Hour))
 	}
 }
 
-// The clock is years ahead for a moment, for example when a laptop wakes up.
-func TestWrongClocksDeleteNoEvents(t *testing.T) {
-	s := open(t, Options{Retention: 30 * 24 * time.Hour})
-	now := time.Now()
-	mustWrite(t, s, message(1, pullOf("img", 1, now.AddDate(0, 0, -40)), pullOf("img", 2, now.AddDate(0, 0, -2))))
-	repeat(t, s.Roll, now)
-	// While the clock was ahead, the days were rolled up again.
-	if _, err := s.writer.ExecContext(t.Context(), `UPDATE rolled_days SET built = built + INTERVAL 3 YEAR`); err != nil {
-		t.Fatal(err)
+func TestMonthsMoveWhenTheyAreOldAndQuiet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it is 1 January 2000
+		s := open(t, Options{})
+		november := time.Date(1999, 11, 1, 0, 0, 0, 0, time.UTC)
+		mustWrite(t, s, message(1, pullOf("old", 1, november.Add(-time.Microsecond)), pullOf("recent", 1, november)))
+		move := func(after time.Duration, want string) {
+			t.Helper()
+			repeat(t, s.Archive, time.Now().Add(after))
+			expectRows(t, s, `SELECT package_id FROM events_archived`, want)
+		}
+		move(10*time.Minute-1, "")
+		s.opts.ArchiveAfter = -1
+		move(10*time.Minute, "")
+		s.opts.ArchiveAfter = 2
+		move(10*time.Minute, "old")
+	})
+}
+
+// The write changes whether the pull in the new file counts, but not the number of rows in its chunk.
+func TestAMoveIsRepeatedAfterAWriteToItsMonth(t *testing.T) {
+	s, at := open(t, Options{}), time.Date(2024, 3, 5, 0, 0, 0, 0, time.UTC)
+	first, late := message(1, pullOf("img", 1, at)), message(2, pullOf("img", 1, at.Add(-time.Second)))
+	late.Events[0].Owner = "other"
+	mustWrite(t, s, first)
+	s.opts.Fault = once("archive written", func() error { mustWrite(t, s, late); return nil })
+	if _, err := s.Archive(t.Context(), time.Now().Add(time.Hour)); err != nil || len(filesIn(t, s)) > 0 {
+		t.Errorf("files %q, %v", filesIn(t, s), err)
 	}
-	for _, c := range []struct {
-		now  time.Time
-		want int
-	}{
-		{now.AddDate(3, 0, 1), 0},
-		{now.AddDate(3, 0, 1), 0},
-		{now, 0}, // a day is kept for a day after its rollup
-		{now.Add(25 * time.Hour), 1},
-		{now.AddDate(0, 2, 0), 0},
-	} {
-		if n, err := s.Expire(t.Context(), c.now); err != nil || n != c.want {
-			t.Errorf("at %v: %d days expired, want %d, %v", c.now, n, c.want, err)
+	s.opts.Fault = once("archive written", fail)
+	if _, err := s.Archive(t.Context(), time.Now().Add(time.Hour)); err == nil || len(filesIn(t, s)) > 0 {
+		t.Errorf("after a failure: files %q, %v", filesIn(t, s), err)
+	}
+	repeat(t, s.Archive, time.Now().Add(time.Hour))
+	expectRows(t, s, `SELECT count(*) FROM events_archived`, "2")
+	compare(t, s, first, late)
+}
+
+func TestReplacedRowsLeaveTheirFiles(t *testing.T) {
+	s, at := open(t, Options{}), time.Date(2024, 3, 5, 0, 0, 0, 0, time.UTC)
+	write := func(sequence uint64, uniqueID string, at time.Time) {
+		mustWrite(t, s, message(sequence, &event.Event{ID: [16]byte{byte(sequence)}, Time: at, PackageID: "p", UniqueID: uniqueID}))
+	}
+	expect := func(want string) {
+		t.Helper()
+		st, err := s.Status(t.Context())
+		current := !slices.ContainsFunc(s.Archived(), func(f ArchivedFile) bool { return !f.Current })
+		got := fmt.Sprintf("%s of %d events; %d rows in %d files, current: %v", query(t, s, `SELECT count(*) FROM events`), st.Events, st.Archived.Rows, st.Archived.Files, current)
+		if got != want || err != nil {
+			t.Errorf("got %s, %v, want %s", got, err, want)
 		}
 	}
-	if n := query(t, s, "SELECT count(*) FROM events"); n != "1" {
-		t.Errorf("%s events are left, want 1", n)
+	write(1, "a", at)
+	write(2, "b", at.Add(time.Hour))
+	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	write(3, "a", time.Now())
+	expect("2 of 2 events; 2 rows in 1 files, current: false")
+	s = restart(t, s)
+	expect("2 of 2 events; 2 rows in 1 files, current: false")
+	if st, _ := s.Status(t.Context()); !st.Oldest.Equal(at) || st.Newest.Year() == at.Year() {
+		t.Errorf("events from %v to %v", st.Oldest, st.Newest)
 	}
+	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	expect("2 of 2 events; 1 rows in 1 files, current: true")
+	write(4, "b", time.Now())
+	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	expect("2 of 2 events; 0 rows in 0 files, current: true")
 }

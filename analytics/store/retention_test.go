@@ -1,0 +1,131 @@
+package store
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestExpiredRowsAreDeletedAndLateOnesDropped(t *testing.T) {
+	var log strings.Builder
+	s := open(t, Options{Retention: 30 * 24 * time.Hour, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	old := time.Now().UTC().AddDate(0, 0, -40)
+	mustWrite(t, s, message(1, pullOf("img", 1, old), pullOf("img", 2, time.Now())))
+	now := time.Now().Add(48 * time.Hour)
+	expire := func(want int) {
+		t.Helper()
+		if n, err := s.Expire(t.Context(), now); err != nil || n != want {
+			t.Fatalf("%d days, want %d, %v", n, want, err)
+		}
+	}
+	expire(0) // days without rollups are kept
+	repeat(t, s.Roll, now)
+	if n, err := s.Expire(t.Context(), time.Now()); err != nil || n != 0 {
+		t.Fatalf("%d days expired within the grace period, %v", n, err)
+	}
+	expire(1)
+	expire(0)
+	for sequence := uint64(2); sequence < 4; sequence++ {
+		if r := mustWrite(t, s, message(sequence, pullOf("img", 3, old), pullOf("img", byte(sequence+2), time.Now()))); r.Expired != 1 || len(r.Rows) != 1 {
+			t.Errorf("%+v", r)
+		}
+	}
+	expectRows(t, s, `SELECT (SELECT count(*) FROM events), (SELECT sum(downloads) FROM daily), (SELECT count(*) FROM rolled_days WHERE expired)`, "3,4,1")
+	if n := strings.Count(log.String(), "dropped events older than --retention"); n != 1 {
+		t.Errorf("logged %d times, want 1", n)
+	}
+}
+
+// The clock is years ahead for a moment, for example when a laptop wakes up.
+func TestWrongClocksDeleteNoEvents(t *testing.T) {
+	s := open(t, Options{Retention: 30 * 24 * time.Hour})
+	now := time.Now()
+	mustWrite(t, s, message(1, pullOf("img", 1, now.AddDate(0, 0, -40)), pullOf("img", 2, now.AddDate(0, 0, -2))))
+	repeat(t, s.Roll, now)
+	// While the clock was ahead, the days were rolled up again.
+	mustExec(t, s, `UPDATE rolled_days SET built = built + INTERVAL 3 YEAR`)
+	for _, c := range []struct {
+		now  time.Time
+		want int
+	}{
+		{now.AddDate(3, 0, 1), 0},
+		{now.AddDate(3, 0, 1), 0},
+		{now, 0}, // a day is kept for a day after its rollup
+		{now.Add(25 * time.Hour), 1},
+		{now.AddDate(0, 2, 0), 0},
+	} {
+		if n, err := s.Expire(t.Context(), c.now); err != nil || n != c.want {
+			t.Errorf("at %v: %d days expired, want %d, %v", c.now, n, c.want, err)
+		}
+	}
+	expectRows(t, s, "SELECT count(*) FROM events", "1")
+}
+
+// Days don't always expire in order, because each waits for its rollups. Most days here have no rows.
+func TestRowsInFilesExpireDayByDay(t *testing.T) {
+	now := time.Now().Add(48 * time.Hour)
+	march := func(day int) time.Time { return time.Date(2024, 3, day, 0, 0, 0, 0, time.UTC) }
+	s := open(t, Options{Retention: now.Sub(march(31).Add(23 * time.Hour)), Clock: trusted})
+	mustWrite(t, s, message(1, pullOf("img", 1, march(1)), pullOf("img", 1, march(11).Add(-time.Second)), pullOf("img", 1, march(31))))
+	repeat(t, s.Archive, now)
+	repeat(t, s.Roll, now)
+	mustExec(t, s, `UPDATE rolled_days SET built = now()::TIMESTAMP + INTERVAL 36 HOURS WHERE day = '2024-03-10'`)
+	expire := func(now time.Time, days string, files int) {
+		t.Helper()
+		if _, err := s.Expire(t.Context(), now); err != nil || len(s.Archived()) != files {
+			t.Errorf("%d files, want %d, %v", len(s.Archived()), files, err)
+		}
+		expectRows(t, s, `SELECT day(time), counted FROM events ORDER BY time`, days)
+	}
+	expire(now, "10,true; 31,true", 1)
+	if periods, ok := s.ExpiredPeriods(); !ok || !slices.Equal(periods, []Period{{march(1), march(2)}}) {
+		t.Errorf("expired: %v, %v", periods, ok)
+	}
+	for day, want := range map[int]bool{0: false, 1: true, 2: false} {
+		if s.Expired(march(day)) != want {
+			t.Errorf("day %d has expired: %v", day, !want)
+		}
+	}
+	expire(now.Add(time.Hour), "10,true", 1)
+	expire(now.Add(24*time.Hour), "", 0)
+	repeat(t, s.Archive, now)
+	if files := filesIn(t, s); len(files) > 0 {
+		t.Errorf("files are left: %q", files)
+	}
+	expectRows(t, restart(t, s), `SELECT sum(downloads), (SELECT count(*) FROM events) FROM daily`, "3,0")
+}
+
+func TestOnlyTheLastMinuteOfPullsOutlivesItsDay(t *testing.T) {
+	now, midnight := time.Now().Add(48*time.Hour), time.Date(2024, 3, 11, 0, 0, 0, 0, time.UTC)
+	s := open(t, Options{Retention: now.Sub(midnight), Clock: trusted})
+	expire := func(now time.Time) {
+		t.Helper()
+		repeat(t, s.Roll, now)
+		if n, err := s.Expire(t.Context(), now); n != 1 || err != nil {
+			t.Fatalf("%d days expired, %v", n, err)
+		}
+	}
+	named := pullOf("img", 3, midnight.Add(-time.Hour))
+	named.UniqueID = "u"
+	mustWrite(t, s, message(1, named, pullOf("img", 1, midnight.Add(-time.Second))))
+	expire(now)
+	mustWrite(t, s, message(2, pullOf("img", 1, midnight), pullOf("img", 2, midnight)))
+	expectRows(t, s, `SELECT counted FROM events ORDER BY origin_id`, "false; true")
+	expectRows(t, s, `SELECT (SELECT count(*) FROM fold_edges), count(*) FROM unique_ids`, "1,0")
+
+	// Exports ask which days are complete.
+	for at, want := range map[time.Time]time.Time{now.Add(-time.Second): midnight, now: {}} {
+		if since, err := s.KeptSince(t.Context(), at); !since.Equal(want) || err != nil {
+			t.Errorf("at %v: kept since %v, %v, want %v", at, since, err, want)
+		}
+	}
+	for days, want := range map[int]time.Time{-5: midnight, 2: midnight.AddDate(0, 0, 2)} {
+		if until := s.DeletesUntil(now.Add(time.Duration(24*days+5) * time.Hour)); !until.Equal(want) {
+			t.Errorf("%d days later: deletes until %v, want %v", days, until, want)
+		}
+	}
+	expire(now.Add(24 * time.Hour))
+	expectRows(t, s, `SELECT count(*) FROM fold_edges`, "0")
+}
