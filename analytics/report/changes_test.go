@@ -2,12 +2,15 @@ package report_test
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // TestChangesMatchTheListsOfBothPeriods compares Changes, with and without rollups, with the result
@@ -15,20 +18,18 @@ import (
 func TestChangesMatchTheListsOfBothPeriods(t *testing.T) {
 	s, _ := rolledStore(t, rand.New(rand.NewPCG(3, 9)), 2000)
 	rollUp(t, s, rollNow)
-	day := func(n int) time.Time { return time.Date(2026, 11, n, 0, 0, 0, 0, time.UTC) }
-	german := []report.Filter{{Dimension: report.ByCountry, Values: []string{"DE"}}}
 	rolled, exact := report.New(s), report.New(withoutRollups{s})
 	for name, c := range map[string]struct {
 		q        report.Query
 		from, to time.Time
 		by       report.Dimension
 	}{
-		"whole days":                    {report.Query{Owner: "acme", From: day(11), To: day(13)}, day(9), day(11), report.ByVersion},
-		"a day that isn't over":         {report.Query{From: day(13), To: day(15)}, day(11), day(12).Add(11 * time.Hour), report.ByPackage},
-		"hours":                         {report.Query{Owner: "acme", From: day(13).Add(3 * time.Hour), To: day(13).Add(9 * time.Hour)}, day(12), day(12).Add(5 * time.Hour), report.ByClient},
-		"a filter on another dimension": {report.Query{PackageID: "p1", Filters: german, From: day(11), To: day(13)}, day(9), day(11), report.ByCompany},
-		"only new values":               {report.Query{Measure: report.Views, From: day(11), To: day(13)}, day(1), day(3), report.ByCountry},
-		"no values left":                {report.Query{Owner: "acme", From: day(20), To: day(22)}, day(9), day(12), report.ByVersion},
+		"whole days":                    {report.Query{Owner: "acme", From: november(11), To: november(13)}, november(9), november(11), report.ByVersion},
+		"a day that isn't over":         {report.Query{From: november(13), To: november(15)}, november(11), november(12).Add(11 * time.Hour), report.ByPackage},
+		"hours":                         {report.Query{Owner: "acme", From: november(13).Add(3 * time.Hour), To: november(13).Add(9 * time.Hour)}, november(12), november(12).Add(5 * time.Hour), report.ByClient},
+		"a filter on another dimension": {report.Query{PackageID: "p1", Filters: only(report.ByCountry, "DE"), From: november(11), To: november(13)}, november(9), november(11), report.ByCompany},
+		"only new values":               {report.Query{Measure: report.Views, From: november(11), To: november(13)}, november(1), november(3), report.ByCountry},
+		"no values left":                {report.Query{Owner: "acme", From: november(20), To: november(22)}, november(9), november(12), report.ByVersion},
 	} {
 		t.Run(name, func(t *testing.T) {
 			by := []report.Dimension{report.ByCountry, c.by, report.ByPackage}
@@ -67,7 +68,37 @@ func TestChangesMatchTheListsOfBothPeriods(t *testing.T) {
 			}
 		})
 	}
-	if _, err := rolled.Changes(t.Context(), report.Query{Measure: report.UniqueSources}, day(1), day(2), []report.Dimension{report.ByVersion}, 2); !errors.Is(err, report.ErrQuery) {
+	if _, err := rolled.Changes(t.Context(), report.Query{Measure: report.UniqueSources}, november(1), november(2), []report.Dimension{report.ByVersion}, 2); !errors.Is(err, report.ErrQuery) {
 		t.Errorf("changes of unique sources: %v", err)
 	}
+}
+
+func TestTheLargestChangesComeFirst(t *testing.T) {
+	var events []*event.Event
+	add := func(version string, day, n int) {
+		for range n {
+			events = append(events, served(event.BinaryDownload, func(e *event.Event) { e.Version, e.Time = version, november(day) }))
+		}
+	}
+	for i := 1; i <= 11; i++ {
+		add(fmt.Sprint(i), 10+i%2, i) // even ones fall, odd ones rise
+	}
+	add("steady", 10, 20)
+	add("steady", 11, 20)
+	r, by := reader(t, events...), []report.Dimension{report.ByVersion}
+	lists, err := r.Changes(t.Context(), report.Query{From: november(11), To: november(12)}, november(10), november(11), by, 1)
+	var keys []string
+	for _, c := range slices.Concat(lists[report.ByVersion].Rows, lists[report.ByVersion].Moved) {
+		keys = append(keys, c.Key)
+	}
+	compareResults(t, "the first row, and what has moved", strings.Join(keys, " "), "steady 11 10 9 8 7 6 5 4 3 2", err)
+
+	// The five that changed most, and the five that were largest.
+	days, err := r.Days(t.Context(), report.Query{From: november(9), To: november(12)},
+		report.Span{From: november(10), To: november(11)}, report.Span{From: november(11), To: november(12)}, by)
+	keys = nil
+	for _, d := range days {
+		keys = append(keys, fmt.Sprint(d.Key, d.Counts))
+	}
+	compareResults(t, "days", strings.Join(keys, " "), "10[0 10 0] 11[0 0 11] 4[0 4 0] 6[0 6 0] 7[0 0 7] 8[0 8 0] 9[0 0 9] steady[0 20 20]", err)
 }

@@ -121,7 +121,7 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 		}
 	}
 	slices.Sort(seen)
-	if len(slices.Compact(seen)) != len(events) || len(seen) != len(events) {
+	if len(seen) != len(events) || len(slices.Compact(seen)) != len(events) {
 		t.Errorf("%d of %d events: %q", len(seen), len(events), seen)
 	}
 	if _, err := r.Events(t.Context(), report.Query{}, []string{"origin_id"}, before, 5); !errors.Is(err, report.ErrQuery) {
@@ -130,10 +130,38 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 }
 
 func TestEventsReturnAllColumns(t *testing.T) {
-	r := reader(t, served(event.BinaryDownload, nil))
-	list, err := r.Events(t.Context(), report.Query{}, report.EventColumns(), report.Cursor{}, 5)
-	if err != nil || len(list) != 1 || len(list[0].Values) != len(report.EventColumns()) {
-		t.Errorf("%+v, %v", list, err)
+	e := served(event.BinaryDownload, func(e *event.Event) { e.Uncounted = event.Failed })
+	list, err := reader(t, e).Events(t.Context(), report.Query{}, report.EventColumns(), report.Cursor{}, 5)
+	if err != nil || len(list) != 1 || list[0].Counted {
+		t.Fatalf("%+v, %v", list, err)
+	}
+	known := slices.DeleteFunc(list[0].Values, func(v string) bool { return v == "" })
+	compareResults(t, "values", known, []string{"2026-11-10 12:00:00.000000", e.Type, "acme", "rocket", "p1", "false", "false", "failed", "200", event.FormatID(e.ID)})
+}
+
+func TestPairs(t *testing.T) {
+	of := func(packageID, company, version string, day int) *event.Event {
+		return served(event.BinaryDownload, func(e *event.Event) { e.PackageID, e.Company, e.Version, e.Time = packageID, company, version, november(day) })
+	}
+	s := openStore(t, 0)
+	writeEvents(t, s, 1, []*event.Event{of("p1", "A", "1", 9), of("p1", "A", "1", 11), of("p2", "A", "2", 10), of("p1", "B", "", 10), of("p1", "", "1", 10)})
+	rollUp(t, s, november(11))
+	pair := func(a, b string, count int64, first, last int) report.Pair {
+		return report.Pair{Keys: [2]string{a, b}, Count: count, First: november(first), Last: november(last)}
+	}
+	for _, c := range []struct {
+		by      [2]report.Dimension
+		filters []report.Filter
+		limit   int
+		want    []report.Pair
+	}{
+		{[2]report.Dimension{report.ByCompany, report.ByVersion}, nil, 5, []report.Pair{pair("A", "1", 2, 9, 11), pair("A", "2", 1, 10, 10)}},
+		{[2]report.Dimension{report.ByPackage, report.ByCompany}, nil, 2, []report.Pair{pair("p1", "A", 2, 9, 11), pair("p1", "B", 1, 10, 10)}},
+		{[2]report.Dimension{report.ByPackage, report.ByCompany}, except(report.ByPackage, "p1"), 5, []report.Pair{pair("p2", "A", 1, 10, 10)}},
+		{[2]report.Dimension{report.ByPackage, report.ByCompany}, only(report.ByVersion, "1"), 5, []report.Pair{pair("p1", "A", 2, 9, 11)}},
+	} {
+		got, err := report.New(s).Pairs(t.Context(), report.Query{Filters: c.filters}, c.by, c.limit)
+		compareResults(t, fmt.Sprint(c.by, c.filters), got, c.want, err)
 	}
 }
 

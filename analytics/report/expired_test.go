@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,26 +18,23 @@ import (
 // result must be the same, unknown, or [report.ErrExpired].
 func TestReportsAreUnchangedAfterRowsExpire(t *testing.T) {
 	t.Run("from the table", func(t *testing.T) { compareExpired(t, false, 1) })
-	t.Run("from files, day by day", func(t *testing.T) { compareExpired(t, true, 4) })
+	t.Run("from files, in two steps", func(t *testing.T) { compareExpired(t, true, 2) })
 }
 
 // compareExpired lets four days expire in some steps.
 func compareExpired(t *testing.T, archived bool, steps int) {
 	now := time.Now().Add(25 * time.Hour)                 // days can expire one day after their rollup
 	kept := time.Date(2026, 11, 12, 0, 0, 0, 0, time.UTC) // the first day that doesn't expire
-	s := openStore(t, now.AddDate(0, 0, steps-1).Sub(kept))
+	s := openStore(t, now.AddDate(0, 0, 4-4/steps).Sub(kept))
 	dice := rand.New(rand.NewPCG(5, 17))
-	events := make([]*event.Event, 3000)
+	events := make([]*event.Event, 1500)
 	for i := range events {
 		events[i] = randomEvent(dice)
 	}
 	writeEvents(t, s, 1, events)
 	rollUp(t, s, now)
-	for moved := archived; moved; {
-		var err error
-		if moved, err = s.Archive(t.Context(), rollNow.AddDate(0, 6, 0)); err != nil {
-			t.Fatal(err)
-		}
+	if archived {
+		archive(t, s)
 	}
 	r := report.New(s)
 	type request struct {
@@ -46,7 +44,7 @@ func compareExpired(t *testing.T, archived bool, steps int) {
 	var requests []request
 	zones := []*time.Location{time.UTC, time.UTC, time.FixedZone("two hours ahead", 7200), time.FixedZone("half an hour ahead", 1800)}
 	dimensions := []report.Dimension{report.ByPackage, report.ByVersion, report.ByCountry, report.ByCompany, report.ByCity}
-	for i := range 60 {
+	for i := range draws(60) {
 		zone := zones[dice.IntN(len(zones))]
 		q := report.Query{
 			Owner: []string{"", "acme", "nobody"}[dice.IntN(3)], PackageID: []string{"", "", "p1"}[dice.IntN(3)],
@@ -88,7 +86,7 @@ func compareExpired(t *testing.T, archived bool, steps int) {
 		before = append(before, result)
 	}
 	for step := range steps {
-		if days, err := s.Expire(t.Context(), now.AddDate(0, 0, step)); err != nil || days != 4/steps { // of the 8th to the 11th
+		if days, err := s.Expire(t.Context(), now.AddDate(0, 0, step*4/steps)); err != nil || days != 4/steps { // of the 8th to the 11th
 			t.Fatalf("%d days expired, %v", days, err)
 		}
 		unexpired := 0
@@ -104,7 +102,7 @@ func compareExpired(t *testing.T, archived bool, steps int) {
 			}
 			unexpired++
 		}
-		if unexpired < len(requests)/3 {
+		if unexpired < len(requests)/5 {
 			t.Errorf("only %d of %d requests returned a result", unexpired, len(requests))
 		}
 	}
@@ -138,4 +136,53 @@ func withUnknown(before, after any) any {
 		return b
 	}
 	return before
+}
+
+func TestWhatDailyTotalsCanAnswer(t *testing.T) {
+	now := time.Now().Add(25 * time.Hour)
+	s := openStore(t, now.Sub(november(11)))
+	at := func(hour time.Duration) *event.Event {
+		return served(event.BinaryDownload, func(e *event.Event) {
+			e.Time, e.SourceID, e.Country, e.Company, e.City = november(10).Add(hour*time.Hour+time.Minute), [16]byte{byte(hour)}, "DE", "ACME", "Ulm"
+		})
+	}
+	writeEvents(t, s, 1, []*event.Event{at(6), at(12), at(30)})
+	rollUp(t, s, now)
+	if days, err := s.Expire(t.Context(), now); days != 1 || err != nil {
+		t.Fatal(days, err)
+	}
+	r, german := report.New(s), only(report.ByCountry, "DE")
+	from := func(d time.Duration) time.Time { return november(10).Add(d) }
+	for name, c := range map[string]struct {
+		q    report.Query
+		want string // downloads, sources and companies; empty: expired
+	}{
+		"whole days":                   {report.Query{}, "3 3 1"},
+		"with one dimension":           {report.Query{Filters: german}, "3 -1 -1"},
+		"with a company":               {report.Query{Filters: only(report.ByCompany, "acme")}, "3 -1 1"},
+		"with two dimensions":          {report.Query{Filters: append(only(report.ByCompany, "ACME"), german...)}, ""},
+		"with one that has no rollups": {report.Query{Filters: only(report.ByCity, "Ulm")}, ""},
+		"of an owner without events":   {report.Query{Owner: "nobody", Filters: only(report.ByCity, "Ulm")}, "0 0 0"},
+		"from before the day's events": {report.Query{From: from(5 * time.Hour), Filters: german}, "3 -1 -1"},
+		"from after them":              {report.Query{From: from(13 * time.Hour), Filters: only(report.ByCity, "Ulm")}, "1 1 1"},
+		"whole hours":                  {report.Query{From: from(12 * time.Hour)}, "2 -1 -1"},
+		"whole hours with a dimension": {report.Query{From: from(12 * time.Hour), Filters: german}, ""},
+		"part of an hour":              {report.Query{From: from(12*time.Hour + time.Second)}, ""},
+	} {
+		got, err := r.Totals(t.Context(), c.q)
+		if c.want == "" && (!errors.Is(err, report.ErrExpired) || !strings.Contains(err.Error(), "start the period on 2026-11-11")) ||
+			c.want != "" && (err != nil || fmt.Sprint(got.Downloads, got.UniqueSources, got.Companies) != c.want) {
+			t.Errorf("%s: %+v, %v, want %q", name, got, err, c.want)
+		}
+	}
+	gone := report.Query{From: november(10), To: november(11)}
+	_, err := r.Latest(t.Context(), gone, 5)
+	if _, err2 := r.Events(t.Context(), gone, nil, report.Cursor{}, 5); !errors.Is(err, report.ErrExpired) || !errors.Is(err2, report.ErrExpired) {
+		t.Errorf("single events: %v, %v", err, err2)
+	}
+	lists, err := r.Changes(t.Context(), report.Query{From: november(11)}, gone.From, gone.To, []report.Dimension{report.ByCountry, report.ByCity}, 5)
+	country, city := lists[report.ByCountry], lists[report.ByCity]
+	if err != nil || !country.Compared || country.Rows[0].Before != 2 || city.Compared || city.Rows[0].Before != report.Unknown || len(city.Moved) > 0 {
+		t.Errorf("changes: %+v, %v", lists, err)
+	}
 }

@@ -16,6 +16,9 @@ func TestInstallationsCountOnceADay(t *testing.T) {
 	var events []*event.Event
 	for day := range 7 {
 		for n := range 100 {
+			if day < 3 && n >= 90 {
+				continue // so the month with more installations counts
+			}
 			events = append(events, served(event.UpdateCheck, func(e *event.Event) {
 				e.Time = first.AddDate(0, 0, day).Add(time.Duration(n) * time.Minute)
 				e.Countable, e.Uncounted, e.Version = false, event.Update, "1.1"
@@ -37,7 +40,7 @@ func TestInstallationsCountOnceADay(t *testing.T) {
 	q := report.Query{Owner: "acme", PackageID: "p1", From: first.Add(-9 * time.Hour), To: first.Add(-9*time.Hour).AddDate(0, 0, 7)}
 	got, err := r.Installations(t.Context(), q, report.Day)
 	want := []report.InstalledVersion{
-		{Version: "1.1", Count: 70, Counts: []int64{100, 100, 100, 100, 100, 70, 70}},
+		{Version: "1.1", Count: 70, Counts: []int64{90, 90, 90, 100, 100, 70, 70}},
 		{Version: "1.2", Count: 30, Counts: []int64{0, 0, 0, 0, 0, 30, 30}},
 	}
 	if err != nil || got.Count != 100 || !reflect.DeepEqual(got.Versions, want) || len(got.Points) != 7 || got.Points[6].Count != 100 {
@@ -47,9 +50,13 @@ func TestInstallationsCountOnceADay(t *testing.T) {
 		t.Errorf("by week: %+v, %v", weeks, err)
 	}
 	old := q
-	old.Filters = []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.1"}}}
-	if left, err := r.Installations(t.Context(), old, report.Day); err != nil || left.Count != 70 || left.Points[0].Count != 100 {
+	old.Filters = only(report.ByVersion, "1.1")
+	if left, err := r.Installations(t.Context(), old, report.Day); err != nil || left.Count != 70 || left.Points[3].Count != 100 {
 		t.Errorf("with the old version: %+v, %v", left, err)
+	}
+	old.Filters = except(report.ByVersion, "1.1")
+	if updated, err := r.Installations(t.Context(), old, ""); err != nil || updated.Count != 30 || len(updated.Points) != 0 {
+		t.Errorf("without the old version: %+v, %v", updated, err)
 	}
 	if totals, err := r.Totals(t.Context(), q); err != nil || totals.Downloads != 1 || totals.UniqueSources != 1 || totals.Companies != 0 {
 		t.Errorf("update checks change the totals: %+v, %v", totals, err)

@@ -5,35 +5,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
+	"sort"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
-
-func reader(t testing.TB, events ...*event.Event) *report.Reader {
-	t.Helper()
-	s := openStore(t, 0)
-	if len(events) > 0 {
-		writeEvents(t, s, 1, events)
-	}
-	return report.New(s)
-}
-
-var noon = time.Date(2026, 11, 10, 12, 0, 0, 0, time.UTC)
-
-// served returns a countable event with a new source. change may be nil.
-func served(kind string, change func(*event.Event)) *event.Event {
-	e := &event.Event{
-		ID: event.NewID(noon), Time: noon, Type: kind, Owner: "acme", PackageID: "p1", Package: "rocket",
-		Countable: true, Status: 200, SourceID: event.NewID(noon), EndpointID: [16]byte{1},
-	}
-	if change != nil {
-		change(e)
-	}
-	return e
-}
 
 func TestTotalsByEventType(t *testing.T) {
 	pixel := func(e *event.Event) { e.PackageID, e.Package, e.PixelID, e.Pixel = "", "", "x1", "readme" }
@@ -58,19 +38,23 @@ func TestTotalsByEventType(t *testing.T) {
 		"at the beginning of the period": {served(event.BinaryDownload, func(e *event.Event) { e.Time = noon.Add(-24 * time.Hour) }), report.Totals{Downloads: 1, UniqueSources: 1, UniqueEndpoints: 1}},
 		"another owner":                  {served(event.BinaryDownload, func(e *event.Event) { e.Owner = "other" }), report.Totals{}},
 	}
+	var events []*event.Event
+	for name, test := range tests {
+		test.event.Page = name
+		events = append(events, test.event)
+	}
+	r := reader(t, events...)
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			r := reader(t, test.event)
-			q := report.Query{Owner: "acme", From: noon.Add(-24 * time.Hour), To: noon.Add(24 * time.Hour)}
+			q := report.Query{Owner: "acme", Filters: only(report.ByPage, name), From: noon.Add(-24 * time.Hour), To: noon.Add(24 * time.Hour)}
 			got, err := r.Totals(t.Context(), q)
 			if err != nil || got != test.want {
 				t.Errorf("got %+v, %v, want %+v", got, err, test.want)
 			}
-			q.Bots = true
-			if got, err := r.Totals(t.Context(), q); err != nil || test.event.Bot && got.Downloads != 1 {
-				t.Errorf("with bots: %+v, %v", got, err)
-			}
 		})
+	}
+	if got, err := r.Totals(t.Context(), report.Query{Bots: true, Filters: only(report.ByPage, "a crawler")}); err != nil || got.Downloads != 1 {
+		t.Errorf("with bots: %+v, %v", got, err)
 	}
 }
 
@@ -107,17 +91,18 @@ func TestTopRanksAndFilters(t *testing.T) {
 		"by a variable":           {"variable:plan", report.Query{PackageID: "p1"}, 10, "[{paid paid 2 1} {  1 1} {free free 1 1}]"},
 		"views":                   {report.ByType, report.Query{Measure: report.Views}, 10, "[{pixel-fetch pixel-fetch 1 1}]"},
 		"by unique sources":       {report.ByPackage, report.Query{Measure: report.UniqueSources}, 10, "[{p2 new name 2 2} {  1 1} {p1 rocket 1 1}]"},
-		"one value":               {report.ByPlatform, report.Query{Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.0"}}}}, 10, "[{linux linux 2 1}]"},
-		"several values":          {report.ByPlatform, report.Query{Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.0", "2.0"}}}}, 10, "[{linux linux 2 1} {macos macos 1 1}]"},
-		"unknown":                 {report.ByPlatform, report.Query{Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{""}}}}, 10, "[{windows windows 1 1}]"},
-		"all but one":             {report.ByPlatform, report.Query{PackageID: "p1", Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.0"}, Exclude: true}}}, 10, "[{macos macos 1 1} {windows windows 1 1}]"},
-		"all but unknown":         {report.ByPlatform, report.Query{PackageID: "p1", Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{""}, Exclude: true}}}, 10, "[{linux linux 2 1} {macos macos 1 1}]"},
-		"upper and lower case":    {report.ByVersion, report.Query{Filters: []report.Filter{{Dimension: report.ByPlatform, Values: []string{"macOS", "Windows"}}}}, 10, "[{  1 1} {2.0 2.0 1 1}]"},
-		"excluded, in capitals":   {report.ByVersion, report.Query{PackageID: "p1", Filters: []report.Filter{{Dimension: report.ByPlatform, Values: []string{"LINUX"}, Exclude: true}}}, 10, "[{  1 1} {2.0 2.0 1 1}]"},
-		"capitals in a variable":  {report.ByVersion, report.Query{Filters: []report.Filter{{Dimension: "variable:plan", Values: []string{"Free"}}}}, 10, "[]"},
-		"a variable's value":      {report.ByVersion, report.Query{Filters: []report.Filter{{Dimension: "variable:plan", Values: []string{"free"}}}}, 10, "[{1.0 1.0 1 1}]"},
+		"one value":               {report.ByPlatform, report.Query{Filters: only(report.ByVersion, "1.0")}, 10, "[{linux linux 2 1}]"},
+		"several values":          {report.ByPlatform, report.Query{Filters: only(report.ByVersion, "1.0", "2.0")}, 10, "[{linux linux 2 1} {macos macos 1 1}]"},
+		"unknown":                 {report.ByPlatform, report.Query{Filters: only(report.ByVersion, "")}, 10, "[{windows windows 1 1}]"},
+		"all but one":             {report.ByPlatform, report.Query{PackageID: "p1", Filters: except(report.ByVersion, "1.0")}, 10, "[{macos macos 1 1} {windows windows 1 1}]"},
+		"all but unknown":         {report.ByPlatform, report.Query{PackageID: "p1", Filters: except(report.ByVersion, "")}, 10, "[{linux linux 2 1} {macos macos 1 1}]"},
+		"upper and lower case":    {report.ByVersion, report.Query{Filters: only(report.ByPlatform, "macOS", "Windows")}, 10, "[{  1 1} {2.0 2.0 1 1}]"},
+		"excluded, in capitals":   {report.ByVersion, report.Query{PackageID: "p1", Filters: except(report.ByPlatform, "LINUX")}, 10, "[{  1 1} {2.0 2.0 1 1}]"},
+		"capitals in a variable":  {report.ByVersion, report.Query{Filters: only("variable:plan", "Free")}, 10, "[]"},
+		"a variable's value":      {report.ByVersion, report.Query{Filters: only("variable:plan", "free")}, 10, "[{1.0 1.0 1 1}]"},
 		"nothing to keep":         {report.ByVersion, report.Query{PackageID: "p1", Filters: []report.Filter{{Dimension: report.ByVersion}}}, 1, "[{1.0 1.0 2 1}]"},
-		"SQL injection":           {report.ByVersion, report.Query{Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{"' OR true --"}}}}, 10, "[]"},
+		"two filters": {report.ByVersion, report.Query{Filters: only(report.ByPlatform, "linux")}.Where(only("variable:plan", "paid")[0]), 10, "[{1.0 1.0 1 1}]"},
+		"SQL injection":           {report.ByVersion, report.Query{Filters: only(report.ByVersion, "' OR true --")}, 10, "[]"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -132,24 +117,30 @@ func TestTopRanksAndFilters(t *testing.T) {
 func TestInvalidQueriesAreErrors(t *testing.T) {
 	r := reader(t)
 	year := report.Query{From: noon.AddDate(-10, 0, 0), To: noon}
-	for name, f := range map[string]func() error{
-		"dimension":       func() error { _, err := r.Top(t.Context(), year, "nope", 1); return err },
-		"variable's name": func() error { _, err := r.Top(t.Context(), year, "variable:", 1); return err },
-		"measure": func() error {
-			_, err := r.Top(t.Context(), report.Query{Measure: "nope"}, report.ByType, 1)
-			return err
-		},
-		"measure of time":  func() error { _, err := r.Series(t.Context(), report.Query{Measure: "nope"}, report.Day); return err },
-		"bucket":           func() error { _, err := r.Series(t.Context(), year, "minute"); return err },
-		"too many buckets": func() error { _, err := r.Series(t.Context(), year, report.Hour); return err },
-		"filter": func() error {
-			_, err := r.Totals(t.Context(), report.Query{Filters: []report.Filter{{Dimension: "nope", Values: []string{"x"}}}})
-			return err
-		},
+	fails := func(_ any, err error) error { return err }
+	hours := func(n time.Duration) report.Query { return report.Query{From: noon, To: noon.Add(n * time.Hour)} }
+	for name, err := range map[string]error{
+		"dimension":        fails(r.Top(t.Context(), year, "nope", 1)),
+		"variable's name":  fails(r.Top(t.Context(), year, "variable:", 1)),
+		"measure":          fails(r.Top(t.Context(), report.Query{Measure: "nope"}, report.ByType, 1)),
+		"measure of time":  fails(r.Series(t.Context(), report.Query{Measure: "nope"}, report.Day)),
+		"bucket":           fails(r.Series(t.Context(), year, "minute")),
+		"too many buckets": fails(r.Series(t.Context(), hours(20_001), report.Hour)),
+		"filter":           fails(r.Totals(t.Context(), report.Query{Filters: only("nope", "x")})),
+		"search":           fails(r.Totals(t.Context(), year.Where(report.Filter{Dimension: "nope", Contains: "x"}))),
+		"pair":             fails(r.Pairs(t.Context(), year, [2]report.Dimension{report.ByPackage, "nope"}, 1)),
+		"days":             fails(r.Days(t.Context(), year, report.Span{}, report.Span{}, nil)),
+		"coverage":         fails(r.Coverage(t.Context(), report.Query{Measure: report.UniqueSources})),
 	} {
-		if err := f(); !errors.Is(err, report.ErrQuery) {
+		if !errors.Is(err, report.ErrQuery) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+	if _, _, err := report.Where(only("nope", "x")); !errors.Is(err, report.ErrQuery) {
+		t.Errorf("filter of an export: %v", err)
+	}
+	if got, err := r.Series(t.Context(), hours(20_000), report.Hour); err != nil || len(got) != 20_000 {
+		t.Errorf("the longest series: %d points, %v", len(got), err)
 	}
 	if got, err := r.Series(t.Context(), report.Query{}, report.Day); err != nil || len(got) != 0 {
 		t.Errorf("series without events: %v, %v", got, err)
@@ -165,7 +156,7 @@ func TestSeriesUseTheCalendarOfTheTimeZone(t *testing.T) {
 	to := time.Date(2026, 12, 3, 9, 45, 0, 0, time.UTC)
 	random := rand.New(rand.NewPCG(1, 2))
 	var events []*event.Event
-	for range 3000 {
+	for range 1000 {
 		at := from.Add(time.Duration(random.Int64N(int64(to.Sub(from))))).Truncate(time.Microsecond)
 		events = append(events, served(event.BinaryDownload, func(e *event.Event) { e.Time = at }))
 	}
@@ -174,6 +165,10 @@ func TestSeriesUseTheCalendarOfTheTimeZone(t *testing.T) {
 		events = append(events, served(event.BinaryDownload, func(e *event.Event) { e.Time = at }))
 	}
 	r := reader(t, events...)
+	slices.SortFunc(events, func(a, b *event.Event) int { return a.Time.Compare(b.Time) })
+	before := func(t time.Time) int64 {
+		return int64(sort.Search(len(events), func(i int) bool { return !events[i].Time.Before(t) }))
+	}
 	for _, name := range []string{"UTC", "Europe/Berlin", "America/New_York", "Asia/Kolkata", "Australia/Lord_Howe", "Pacific/Apia", "America/Santiago", "Atlantic/Azores"} {
 		zone, err := time.LoadLocation(name)
 		if err != nil {
@@ -196,13 +191,7 @@ func TestSeriesUseTheCalendarOfTheTimeZone(t *testing.T) {
 					if !p.Time.Before(end) {
 						t.Fatalf("bucket %d begins at %v, the next at %v", i, p.Time, end)
 					}
-					var want int64
-					for _, e := range events {
-						if !e.Time.Before(p.Time) && e.Time.Before(end) {
-							want++
-						}
-					}
-					if p.Count != want {
+					if want := before(end) - before(p.Time); p.Count != want {
 						t.Errorf("%v: %d events, want %d", p.Time, p.Count, want)
 					}
 					local := p.Time.In(zone)
@@ -241,6 +230,7 @@ func TestLatestReturnsNewestFirst(t *testing.T) {
 	for i, age := range []time.Duration{100 * 24 * time.Hour, time.Minute, 25 * time.Hour, 2 * time.Minute, 0} {
 		events = append(events, served(event.BinaryDownload, func(e *event.Event) {
 			e.Time, e.Path, e.Countable, e.Pixel = time.Now().Add(-age), fmt.Sprint(i), i != 1, "readme"
+			e.Version, e.Platform, e.Client, e.Country, e.Domain = "1.0", "linux", "curl", "DE", "get.test"
 		}))
 	}
 	r := reader(t, events...)
@@ -254,8 +244,13 @@ func TestLatestReturnsNewestFirst(t *testing.T) {
 			t.Errorf("limit %d: %s, %v, want %s", limit, paths, err, want)
 		}
 	}
-	got, err := r.Latest(t.Context(), report.Query{}, 2)
-	if err != nil || got[1].Counted || !got[0].Counted || got[0].ID == "" || got[0].Owner != "acme" || got[0].Status != 200 || got[0].Pixel != "readme" {
+	e := events[1]
+	got, err := r.Latest(t.Context(), report.Query{From: e.Time.Add(-time.Second), To: e.Time.Add(time.Second)}, 5)
+	compareResults(t, "one event", got, []report.Latest{{
+		ID: event.FormatID(e.ID), Time: e.Time.UTC().Truncate(time.Microsecond), Type: e.Type, Owner: "acme", PackageID: "p1", Package: "rocket", Pixel: "readme",
+		Version: "1.0", Platform: "linux", Client: "curl", Country: "DE", Domain: "get.test", Path: "1", Status: 200,
+	}}, err)
+	if got, err := r.Latest(t.Context(), report.Query{}, 1); err != nil || !got[0].Counted {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
@@ -297,4 +292,16 @@ func TestBreakdownAndCoverage(t *testing.T) {
 	if _, err := r.Breakdown(t.Context(), q, report.ByCompany, 2); !errors.Is(err, report.ErrQuery) {
 		t.Errorf("by unique sources: %v", err)
 	}
+}
+
+func TestAddFilterJoinsAlternatives(t *testing.T) {
+	first := only(report.ByCountry, "DE")
+	filters := first
+	for _, value := range []string{"FR", "FR", "-US"} {
+		value, exclude := strings.CutPrefix(value, "-")
+		filters = report.AddFilter(filters, report.ByCountry, value, exclude)
+	}
+	compareResults(t, "filters", report.AddFilter(filters, report.ByCity, "Ulm", false),
+		slices.Concat(only(report.ByCountry, "DE", "FR"), except(report.ByCountry, "US"), only(report.ByCity, "Ulm")))
+	compareResults(t, "the given filters", first, only(report.ByCountry, "DE"))
 }

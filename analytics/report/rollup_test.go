@@ -1,11 +1,10 @@
 package report_test
 
 import (
-	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -15,99 +14,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
-
-// withoutRollups hides the methods of the store that reports need to use rollups, so that they read
-// only rows.
-type withoutRollups struct{ report.Querier }
-
-func (r withoutRollups) Names(ctx context.Context) *report.Names {
-	return r.Querier.(*store.Store).Names(ctx)
-}
-
-// openStore opens a store that keeps events for the given time, or forever if it is 0.
-func openStore(t testing.TB, retention time.Duration) *store.Store {
-	t.Helper()
-	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20, Retention: retention, RollRows: 1500})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close(context.Background()) })
-	return s
-}
-
-func writeEvents(t testing.TB, s *store.Store, sequence uint64, events []*event.Event) {
-	t.Helper()
-	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: events}}); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// rollUp rolls up all finished days and returns how many rollups that took.
-func rollUp(t testing.TB, s *store.Store, now time.Time) (rollups int) {
-	t.Helper()
-	for {
-		rolled, err := s.Roll(t.Context(), now)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !rolled {
-			return rollups
-		}
-		rollups++
-	}
-}
-
-// rolledStore returns a store with random events of six days, and a function that adds n more.
-func rolledStore(t *testing.T, dice *rand.Rand, events int) (*store.Store, func(n int)) {
-	t.Helper()
-	s := openStore(t, 0)
-	sequence := uint64(0)
-	write := func(n int) {
-		t.Helper()
-		sequence++
-		list := make([]*event.Event, n)
-		for i := range list {
-			list[i] = randomEvent(dice)
-		}
-		writeEvents(t, s, sequence, list)
-	}
-	write(events)
-	return s, write
-}
-
-var rollNow = time.Date(2026, 11, 14, 12, 0, 0, 0, time.UTC)
-
-func randomEvent(dice *rand.Rand) *event.Event {
-	pick := func(values ...string) string { return values[dice.IntN(len(values))] }
-	at := rollNow.Add(-time.Duration(dice.Int64N(int64(6 * 24 * time.Hour))))
-	n := byte(dice.IntN(40))
-	e := &event.Event{
-		ID: event.NewID(at), Time: at, Owner: pick("acme", "acme", "other"), PackageID: pick("p1", "p2", "p3"), PackageType: pick("file", "event"),
-		Type:    pick(event.BinaryDownload, event.ManifestFetch, event.Custom, "mirror-sync"),
-		Version: pick("1.0", "1.1", "2.0", ""), Platform: pick("linux", "darwin", ""), Arch: pick("amd64", "arm64"), Client: pick("curl", "pip", ""),
-		Country: pick("DE", "US", "JP", ""), Company: pick("", "", "ACME", "Initech"), Domain: "get.acme.test", Page: pick("", "/a", "/b"),
-		SourceID: [16]byte{n, n * 7, n * 13, 1}, EndpointID: [16]byte{n / 2, n * 3, 2},
-		NetworkOwner: pick("", "Example Net", "Initech"), Sender: pick("", event.Person, event.Automation),
-		Bot: dice.IntN(10) == 0, Countable: dice.IntN(8) != 0, Status: 302, Node: "edge", Region: pick("eu", "us"),
-	}
-	e.Package = e.PackageID + "-old"
-	if at.After(rollNow.Add(-60 * time.Hour)) { // all packages are renamed at this time
-		e.Package = e.PackageID + "-new"
-	}
-	if e.Company == "" {
-		e.NetworkType = pick("", "isp", "hosting", "business")
-	} else {
-		e.NetworkType, e.CompanyDomain = "business", pick("", strings.ToLower(e.Company)+".test")
-	}
-	if dice.IntN(6) == 0 {
-		e.Type, e.PixelID, e.Pixel = event.PixelFetch, "x1", "docs"
-		e.PackageID, e.Package = "", ""
-	}
-	if dice.IntN(20) == 0 {
-		e.UniqueID = pick("u1", "u2", "u3")
-	}
-	return e
-}
 
 // TestRollupsGiveTheSameReportsAsRows compares reports with and without rollups, also after late
 // rows and changed names.
@@ -148,33 +54,9 @@ func TestRollupsGiveTheSameReportsAsRows(t *testing.T) {
 	compareReports(t, s, dice, "after two organizations swapped names")
 }
 
-// updateCatalog gives the store a catalog in which p1 belongs to other, p2 and the pixel have new
-// names, and p3 is deleted. Then it applies changes.
-func updateCatalog(t *testing.T, s *store.Store, changes ...catalog.Op) {
-	t.Helper()
-	c := catalog.NewStore()
-	for _, ops := range [][]catalog.Op{
-		{
-			{Organization: &catalog.Organization{ID: "1", Name: "acme"}},
-			{Organization: &catalog.Organization{ID: "2", Name: "other"}},
-			{Package: &catalog.Package{ID: "p1", Owner: "other", Name: "p1-new", Type: catalog.NPM}},
-			{Package: &catalog.Package{ID: "p2", Owner: "acme", Name: "p2-today", Type: catalog.NPM}},
-			{Package: &catalog.Package{ID: "p3", Owner: "acme", Name: "p3-last", Type: catalog.NPM}},
-			{Pixel: &catalog.Pixel{ID: "x1", Owner: "acme", Name: "manual"}},
-		},
-		{{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p3"}}},
-		changes,
-	} {
-		if result, _ := c.Apply(catalog.NewCommand(rollNow, catalog.Actor{Kind: "local"}, ops...)); len(result.Errors) > 0 {
-			t.Fatal(result.Errors[0])
-		}
-	}
-	s.Identify(c.View(), nil)
-}
-
 // Clients may send another version with each request, so only a limited number is kept forever.
 func TestRollupsKeepOnlyFrequentValues(t *testing.T) {
-	s, _ := rolledStore(t, rand.New(rand.NewPCG(1, 2)), 1)
+	s := openStore(t, 0)
 	at := time.Date(2026, 11, 10, 6, 0, 0, 0, time.UTC)
 	var events []*event.Event
 	add := func(version string) {
@@ -207,6 +89,10 @@ func TestRollupsKeepOnlyFrequentValues(t *testing.T) {
 		if totals, err := report.New(s).Totals(t.Context(), q); err != nil || totals.Downloads != 2506 {
 			t.Errorf("%+v, %v", totals, err)
 		}
+		q.Filters = only(report.ByVersion, "a999") // one of the others, so rows are read
+		if totals, err := report.New(s).Totals(t.Context(), q); err != nil || totals.Downloads != 1 {
+			t.Errorf("a rare version: %+v, %v", totals, err)
+		}
 	}
 }
 
@@ -237,7 +123,7 @@ func TestUniquesOfMergedMonthsAreExact(t *testing.T) {
 		}
 	}
 	for _, from := range []int{8, 9, 10} {
-		q := report.Query{Owner: "many", PackageID: "m", From: time.Date(2026, time.Month(from), 1, 0, 0, 0, 0, time.UTC), To: time.Date(2026, 11, 3, 0, 0, 0, 0, time.UTC)}
+		q := report.Query{Owner: "many", PackageID: "m", From: time.Date(2026, time.Month(from), 1, 0, 0, 0, 0, time.UTC), To: november(3)}
 		got, err := report.New(s).Totals(t.Context(), q)
 		if err != nil {
 			t.Fatal(err)
@@ -313,7 +199,19 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 		report.ByNetworkOwner, report.ByNetworkType, report.ByCity, report.BySender, report.BySender,
 		report.ByMajorVersion, report.ByMinorVersion,
 	}
-	for i := range 120 {
+	// What each page asks first. It is also what depends most on names and months.
+	for _, q := range []report.Query{{Owner: "acme"}, {Owner: "apex"}, {Owner: "other"}, {Owner: "acme", PackageID: "p1"}} {
+		q.From, q.To, q.Measure = november(1), november(31), report.UniqueSources
+		for _, get := range []func(*report.Reader) (any, error){
+			func(r *report.Reader) (any, error) { return r.Totals(t.Context(), q) },
+			func(r *report.Reader) (any, error) { return r.Series(t.Context(), q, report.Day) },
+		} {
+			got, err := get(rolled)
+			want, err2 := get(exact)
+			compareResults(t, fmt.Sprintf("%s, %+v", when, q), got, want, err, err2)
+		}
+	}
+	for i := range draws(120) {
 		q := report.Query{
 			Owner: []string{"", "acme", "apex", "other", "nobody"}[dice.IntN(5)], PackageID: []string{"", "", "p1", "p2"}[dice.IntN(4)],
 			From: rollNow.Add(-time.Duration(dice.Int64N(int64(8 * 24 * time.Hour)))), To: rollNow.Add(-time.Duration(dice.Int64N(int64(48 * time.Hour)))),
@@ -328,7 +226,10 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 		case 2:
 			q.PixelID = "x1"
 		case 3: // whole days
-			q.From, q.To = time.Date(2026, 11, 9, 0, 0, 0, 0, time.UTC), time.Date(2026, 11, 12, 0, 0, 0, 0, time.UTC)
+			q.From, q.To = november(9), november(12)
+		}
+		if q.Owner == "" && q.Measure == report.UniqueSources && q.PackageID+q.PixelID != "" {
+			q.Owner = "other" // only here do they have two owners without a transfer
 		}
 		for range dice.IntN(3) {
 			q.Filters = append(q.Filters, report.Filter{
@@ -366,27 +267,13 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 	}
 }
 
-func compareResults(t *testing.T, name string, got, want any, errs ...error) {
-	t.Helper()
-	for _, err := range errs {
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("%s:\n with rollups %+v\n from rows    %+v", name, got, want)
-	}
-}
-
 // TestManyUniquesAreEstimated uses more sources than are counted exactly.
 func TestManyUniquesAreEstimated(t *testing.T) {
 	s := openStore(t, 0)
-	const perDay, overlap = 30_000, 10_000
+	const perDay, overlap = 9000, 3000
 	dice := rand.New(rand.NewPCG(3, 5))
 	id := func() (id [16]byte) {
-		for i := range id {
-			id[i] = byte(dice.Uint32())
-		}
+		binary.LittleEndian.PutUint64(id[:], dice.Uint64())
 		return id
 	}
 	shared := make([][16]byte, overlap)
@@ -410,7 +297,7 @@ func TestManyUniquesAreEstimated(t *testing.T) {
 	writeEvents(t, s, 1, list)
 	// The last day is not over, so its ids come from rows.
 	rollUp(t, s, time.Date(2026, 11, 12, 12, 0, 0, 0, time.UTC))
-	q := report.Query{Owner: "acme", From: time.Date(2026, 11, 10, 0, 0, 0, 0, time.UTC), To: time.Date(2026, 11, 13, 0, 0, 0, 0, time.UTC)}
+	q := report.Query{Owner: "acme", From: november(10), To: november(13)}
 	got, err := report.New(s).Totals(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
@@ -418,6 +305,14 @@ func TestManyUniquesAreEstimated(t *testing.T) {
 	const want = 3*perDay - 2*overlap
 	if got.Downloads != 3*perDay || !got.Approximate || got.UniqueSources < want*98/100 || got.UniqueSources > want*102/100 {
 		t.Errorf("%+v, want about %d sources", got, want)
+	}
+	// A day with a sketch, whose number may be below the limit, is counted from rows.
+	one := report.Query{Owner: "acme", From: november(10), To: november(11), Measure: report.UniqueSources}
+	if got, err := report.New(s).Totals(t.Context(), one); err != nil || got.Approximate || got.UniqueSources != perDay || got.UniqueEndpoints != 200 {
+		t.Errorf("one day: %+v, %v", got, err)
+	}
+	if got, err := report.New(s).Series(t.Context(), one, report.Week); err != nil || len(got) != 1 || got[0].Approximate || got[0].Count != perDay {
+		t.Errorf("one day, by week: %+v, %v", got, err)
 	}
 	q.PackageID = "p2"
 	if got, err := report.New(s).Totals(t.Context(), q); err != nil || got.Approximate || got.UniqueSources != 0 {
@@ -505,4 +400,50 @@ func TestBacklog(t *testing.T) {
 	check(report.Query{From: day(-7).Add(time.Hour), To: day(-4)}, report.Backlog{Days: 2, First: day(-7), Last: day(-5)})
 	rollUp(t, s, time.Now())
 	check(report.Query{}, report.Backlog{})
+}
+
+// Each dimension has its own column, and its own rollups.
+func TestEachDimensionHasTheValuesOfItsField(t *testing.T) {
+	s := openStore(t, 0)
+	writeEvents(t, s, 1, []*event.Event{{
+		Time: noon, Countable: true, Owner: "acme", PackageID: "package", Version: "version", Platform: "platform", Arch: "arch", Client: "client",
+		Country: "country", Company: "company", Region: "region", Domain: "domain", Page: "page", Type: "type", State: "state", City: "city",
+		NetworkOwner: "network_owner", NetworkType: "network_type", Sender: "sender",
+	}})
+	rollUp(t, s, rollNow)
+	for _, packageID := range []string{"", "package"} {
+		q := report.Query{PackageID: packageID, From: november(10), To: november(11)}
+		lists, err := report.New(s).Changes(t.Context(), q, november(9), november(10), report.Dimensions(), 5)
+		for _, by := range report.Dimensions() {
+			want := strings.NewReplacer("major_", "", "minor_", "").Replace(string(by))
+			if rows := lists[by].Rows; err != nil || len(rows) != 1 || rows[0].Key != want || rows[0].Count != 1 {
+				t.Errorf("package %q by %s: %+v, %v", packageID, by, rows, err)
+			}
+		}
+	}
+}
+
+// Reading very many rows would slow down a page, so it does without some figures.
+func TestOptionalFiguresAreLeftOutIfThereAreTooManyRows(t *testing.T) {
+	s := openStore(t, 0)
+	writeEvents(t, s, 1, []*event.Event{served(event.BinaryDownload, nil)})
+	rollUp(t, s, rollNow)
+	r, q := report.New(s), report.Query{From: november(10), To: november(11)}
+	for downloads, want := range map[int]string{2_000_000: "1 unique, compared: true, 1 series", 2_000_001: "-1 unique, compared: false, 0 series"} {
+		rows, err := s.QueryContext(t.Context(), fmt.Sprintf("UPDATE rollup_type SET downloads = %d; UPDATE rollup_owners SET downloads = %[1]d WHERE dimension = 'type'", downloads))
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows.Close()
+		city := []report.Dimension{report.ByCity} // it has no rollups
+		top, err := r.Top(t.Context(), q, report.ByPackage, 1)
+		changes, err2 := r.Changes(t.Context(), report.Query{From: november(11), To: november(12)}, q.From, q.To, city, 1)
+		days, err3 := r.Days(t.Context(), q, report.Span{From: q.From, To: q.From}, report.Span{From: q.From, To: q.To}, city)
+		if err := errors.Join(err, err2, err3); err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprintf("%d unique, compared: %v, %d series", top[0].Unique, changes[report.ByCity].Compared, len(days)); got != want {
+			t.Errorf("%d downloads: %s, want %s", downloads, got, want)
+		}
+	}
 }

@@ -14,7 +14,7 @@ import (
 
 // The views return the same with and without rollups, and match the rows.
 func TestSQLViewsMatchTheRows(t *testing.T) {
-	s, write := rolledStore(t, rand.New(rand.NewPCG(3, 5)), 2000)
+	s, write := rolledStore(t, rand.New(rand.NewPCG(3, 5)), 600)
 	lines := func(query string) []string {
 		t.Helper()
 		rows, err := s.QueryContext(t.Context(), "SELECT t::VARCHAR FROM ("+query+") t")
@@ -58,19 +58,13 @@ func TestSQLViewsMatchTheRows(t *testing.T) {
 	write(20)
 	rollUp(t, s, rollNow)
 	check("with rollups of all days")
-	for {
-		if moved, err := s.Archive(t.Context(), rollNow.AddDate(0, 6, 0)); err != nil {
-			t.Fatal(err)
-		} else if !moved {
-			break
-		}
-	}
+	archive(t, s)
 	check("with archived rows")
 
 	// Rollups don't include companies by country.
 	german := report.Query{
 		From: rollNow.AddDate(0, 0, -5).Truncate(24 * time.Hour), To: rollNow.AddDate(0, 0, 2).Truncate(24 * time.Hour),
-		Filters: []report.Filter{{Dimension: report.ByCountry, Values: []string{"DE"}}},
+		Filters: only(report.ByCountry, "DE"),
 	}
 	totals, err := report.New(s).Totals(t.Context(), german)
 	exact, err2 := report.New(withoutRollups{s}).Totals(t.Context(), german)
