@@ -37,7 +37,7 @@ func startServers(t *testing.T, n int) (servers []*server.Server, urls string) {
 		}
 		s.Start()
 		t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-		if !s.ReadyForConnections(20 * time.Second) {
+		if !s.ReadyForConnections(patience) {
 			t.Fatal("server not ready")
 		}
 		servers = append(servers, s)
@@ -69,6 +69,12 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 	s := open(t, Options{Dir: dir, Node: "n1", URL: url, MaxBytes: 1 << 30}) // the server reserves the space
 	serve(t, s)
 	other := open(t, Options{Node: "n2", URL: url, MaxBytes: 1 << 30})
+	if err := open(t, Options{Node: "n3", URL: url, MaxBytes: 1 << 30, Replicas: 3}).Writable(); err == nil || !strings.Contains(err.Error(), "replicas") {
+		t.Errorf("three replicas on one server: %v", err)
+	}
+	if err := open(t, Options{Node: "n4", URL: url, MaxBytes: 1 << 60}).Writable(); err == nil || !strings.Contains(err.Error(), "lower --spool-max-bytes") {
+		t.Errorf("more space than the server has: %v", err)
+	}
 	first := s.Status().Incarnation
 	mustPublish(t, s, "a")
 	mustPublish(t, s, "b")
@@ -81,7 +87,7 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := ReportPosition(conn, "n1", "n2", Position{first, 2}, 30*time.Second); err != nil {
+	if err := ReportPosition(conn, "n1", "n2", Position{first, 2}, patience); err != nil {
 		t.Error(err)
 	}
 	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Stored != 2 || st.Pending != 0 {
@@ -96,7 +102,7 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 	if got := segments(t, s); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("segments %v, want %v", got, want)
 	}
-	if err := ReportPosition(conn, "n1", "n2", Position{first, 3}, 30*time.Second); !errors.Is(err, ErrStale) {
+	if err := ReportPosition(conn, "n1", "n2", Position{first, 3}, patience); !errors.Is(err, ErrStale) {
 		t.Errorf("position in the previous incarnation: %v", err)
 	}
 	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Stored != 2 {
@@ -121,6 +127,9 @@ func TestUnreadMessagesSurviveTemporaryUseOfExternalServers(t *testing.T) {
 }
 
 func TestPublishingContinuesWhenAnExternalServerFails(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs in make e2e-full: it waits for two elections of NATS servers")
+	}
 	servers, urls := startServers(t, 3)
 	s := open(t, Options{Node: "n1", URL: urls, Replicas: 3})
 	serve(t, s)

@@ -7,12 +7,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"math/big"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 )
 
 // issue returns a certificate signed by parent, or a CA certificate if parent is nil.
@@ -46,46 +47,98 @@ func issue(t *testing.T, parent *tls.Certificate) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
 
-func TestReadingNeedsACertificate(t *testing.T) {
-	ca, otherCA := issue(t, nil), issue(t, nil)
+// serverTLS returns the configuration of a server that trusts clients of its own CA.
+func serverTLS(t *testing.T, ca *tls.Certificate) *tls.Config {
 	pool := x509.NewCertPool()
 	pool.AddCert(ca.Leaf)
-	config := &tls.Config{Certificates: []tls.Certificate{issue(t, &ca)}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13}
+	return &tls.Config{Certificates: []tls.Certificate{issue(t, ca)}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13}
+}
+
+func TestListeningNeedsVerifiedCertificates(t *testing.T) {
+	identify := func(*tls.ConnectionState) (string, error) { return "r", nil }
+	for name, o := range map[string]Options{
+		"without TLS":              {Identify: identify},
+		"with any certificate":     {Identify: identify, TLS: &tls.Config{ClientAuth: tls.RequireAnyClientCert}},
+		"without the node's names": {TLS: &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}},
+	} {
+		o.Dir, o.Node, o.Listen = t.TempDir(), "n", "127.0.0.1:0"
+		if _, err := Open(o); err == nil {
+			t.Errorf("Open listens %s", name)
+		}
+	}
+	if got := open(t, Options{}).Addr(); got != "" {
+		t.Errorf("listens at %s by default", got)
+	}
+}
+
+func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
+	ca := new(issue(t, nil))
+	config, reader := serverTLS(t, ca), issue(t, ca)
 	s := open(t, Options{Listen: "127.0.0.1:0", TLS: config, Identify: func(state *tls.ConnectionState) (string, error) {
-		return state.PeerCertificates[0].Subject.CommonName, nil
+		if !state.PeerCertificates[0].Equal(reader.Leaf) {
+			return "r2", errors.New("not a member")
+		}
+		return "r1", nil
 	}})
 	mustPublish(t, s, "a")
-
 	dial := func(certificates ...tls.Certificate) (*nats.Conn, error) {
-		return nats.Connect("tls://"+s.Addr(), nats.TLSHandshakeFirst(), nats.NoReconnect(), nats.Timeout(30*time.Second),
-			nats.Secure(&tls.Config{RootCAs: pool, ServerName: "spool", Certificates: certificates, MinVersion: tls.VersionTLS13}))
+		return nats.Connect("tls://"+s.Addr(), nats.TLSHandshakeFirst(), nats.NoReconnect(), nats.Timeout(patience),
+			nats.Secure(&tls.Config{RootCAs: config.ClientCAs, ServerName: "spool", Certificates: certificates, MinVersion: tls.VersionTLS13}),
+			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 	}
-	conn, err := dial(issue(t, &ca))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	js, err := jetstream.New(conn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	stream, err := js.Stream(t.Context(), s.stream)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if msg, err := stream.GetMsg(t.Context(), 1); err != nil || len(msg.Data) != 100 {
-		t.Errorf("message %v, %v", msg, err)
-	}
-	for name, certificates := range map[string][]tls.Certificate{"no": nil, "another CA's": {issue(t, &otherCA)}} {
+	for name, certificates := range map[string][]tls.Certificate{"no": nil, "another CA's": {issue(t, new(issue(t, nil)))}, "an unknown node's": {issue(t, ca)}} {
 		if conn, err := dial(certificates...); err == nil {
 			conn.Close()
 			t.Errorf("connected with %s certificate", name)
 		}
 	}
-	if _, err := Open(Options{Dir: t.TempDir(), Node: "n", Listen: "127.0.0.1:0"}); err == nil {
-		t.Error("Open accepts Listen without TLS")
+	conn, err := dial(reader)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if got := open(t, Options{}).Addr(); got != "" {
-		t.Errorf("listens at %s by default", got)
+	defer conn.Close()
+	if reply, err := conn.Request("$JS.API.STREAM.MSG.GET."+s.stream, []byte(`{"seq":1}`), patience); err != nil || !strings.Contains(string(reply.Data), `"data":"AAAA`) {
+		t.Errorf("reading a message: %v", err)
+	}
+	if err := ReportPosition(conn, "n1", "r1", Position{s.Status().Incarnation, 1}, patience); err != nil {
+		t.Error(err)
+	}
+	for _, subject := range []string{PositionSubject("n1", "r2"), s.subject, "$JS.API.STREAM.DELETE." + s.stream, "$JS.API.STREAM.PURGE." + s.stream} {
+		if _, err := conn.Request(subject, nil, patience); !errors.Is(err, nats.ErrNoResponders) {
+			t.Errorf("%s: %v", subject, err)
+		}
+	}
+	tryReplySubjects(t, s, conn)
+	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Node != "r1" {
+		t.Errorf("status %+v", st)
+	}
+	s.Disconnect("r1")
+	until(t, "the connection is closed", conn.IsClosed)
+}
+
+// tryReplySubjects asks the server to send replies to subjects on which a reader may not publish.
+// The replies would purge the stream, or add a message.
+func tryReplySubjects(t *testing.T, s *Spool, conn *nats.Conn) {
+	t.Helper()
+	next := "$JS.API.CONSUMER.MSG.NEXT." + s.stream + ".c"
+	ask := func(subject, request string) {
+		t.Helper()
+		if _, err := conn.Request(subject, []byte(request), patience); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ask("$JS.API.CONSUMER.CREATE."+s.stream+".c", `{"stream_name":"`+s.stream+`","config":{"name":"c","deliver_policy":"new","ack_policy":"none"}}`)
+	for _, subject := range []string{"$JS.API.STREAM.PURGE." + s.stream, s.subject} {
+		if err := conn.PublishRequest(next, subject, []byte(`{"no_wait":true}`)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ask(next, `{"no_wait":true}`) // is answered after the requests above
+	for _, subject := range []string{"$JS.API.STREAM.PURGE." + s.stream, PositionSubject("n1", "r2")} {
+		ask("$JS.API.CONSUMER.CREATE."+s.stream, `{"stream_name":"`+s.stream+`","config":{"deliver_subject":"`+subject+`","deliver_policy":"all","ack_policy":"none","headers_only":true}}`)
+	}
+	ask(next, `{"no_wait":true}`) // it takes the same way as the replies
+	if state := mustStream(t, s).CachedInfo().State; state.FirstSeq != 1 || state.LastSeq != 1 {
+		t.Errorf("the stream was changed: %+v", state)
 	}
 }

@@ -1,15 +1,11 @@
 package spool
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
+	"os"
+	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
-	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 )
 
 func TestReadersAreKeptAfterARestart(t *testing.T) {
@@ -47,31 +43,30 @@ func TestReaderPositionIsCorrectedAfterLostMessages(t *testing.T) {
 	s := open(t, Options{})
 	mustPublish(t, s, "a")
 	s.SetPosition("r", 7)
-	s.mu.Lock()
-	s.clampReaders(1)
-	s.mu.Unlock()
+	s.Close(t.Context())
+	s = open(t, s.opts)
 	mustPublish(t, s, "b")
-	if got := s.Pending(); got != 1 {
-		t.Errorf("pending %d, want 1", got)
+	s.SetPosition("n1", 2) // its own copy would be lost with it
+	if shared, newest := s.Shared(); s.Pending() != 1 || shared != 1 || newest != 2 {
+		t.Errorf("%d pending, %d of %d shared; want 1 each of 2", s.Pending(), shared, newest)
 	}
 }
 
+// The node may be killed later.
+func TestReadersAreSavedWhileTheSpoolRuns(t *testing.T) {
+	s := open(t, Options{})
+	s.AddReader("away")
+	serve(t, s)
+	until(t, "the reader is saved", func() bool { text, _ := os.ReadFile(s.readersPath()); return strings.Contains(string(text), "away") })
+}
+
 func TestFullStreamDropsMessagesThatOneReaderHas(t *testing.T) {
+	t.Parallel()
 	s := open(t, Options{MaxBytes: 4 << 20})
 	serve(t, s)
 	s.AddReader("near")
 	s.AddReader("away")
-	n := uint64(0)
-	fill := func() {
-		until(t, "the stream is full", func() bool {
-			if _, err := publish(t, s, uuid.NewString(), 100<<10); err == nil {
-				n++
-				return false
-			}
-			return errors.Is(s.Writable(), ErrFull)
-		})
-	}
-	fill()
+	n := fill(t, s)
 	if st := s.Status(); st.First > 1 || st.Unshipped != n { // 0 before the first check of the stream
 		t.Fatalf("removed messages that no reader has: %+v", st)
 	}
@@ -89,7 +84,7 @@ func TestFullStreamDropsMessagesThatOneReaderHas(t *testing.T) {
 }
 
 func TestOldMessagesAreRemovedAfterAllReadersStoredThem(t *testing.T) {
-	s := open(t, Options{})
+	s := open(t, Options{MaxAge: time.Hour}) // less than the minimum
 	for _, id := range []string{"a", "b", "c", "d"} {
 		mustPublish(t, s, id)
 	}
@@ -116,104 +111,19 @@ func TestOldMessagesAreRemovedAfterAllReadersStoredThem(t *testing.T) {
 			t.Errorf("older than %v up to %d: %d, %v; want %d", test.before, test.upTo, got, err, test.want)
 		}
 	}
-	s.opts.MaxAge = -time.Hour // all messages are older
-	for _, taken := range []uint64{0, 2} {
-		s.SetPosition("r", taken)
+	s.SetPosition("fast", 4)
+	for _, c := range []struct {
+		age           time.Duration
+		doubt         error
+		stored, first uint64
+	}{{71 * time.Hour, nil, 2, 1}, {73 * time.Hour, errors.New("the clock may be wrong"), 2, 1}, {73 * time.Hour, nil, 0, 1}, {73 * time.Hour, nil, 2, 3}} {
+		s.opts.Clock = func(now time.Time) (time.Time, error) { return now.Add(c.age), c.doubt }
+		s.SetPosition("slow", c.stored)
 		if _, err := s.retain(t.Context(), stream, info.State, s.opts.MaxBytes); err != nil {
 			t.Fatal(err)
 		}
-		if info, err = stream.Info(t.Context()); err != nil || info.State.FirstSeq != taken+1 {
-			t.Errorf("first %d, %v; want %d", info.State.FirstSeq, err, taken+1)
+		if info, err = stream.Info(t.Context()); err != nil || info.State.FirstSeq != c.first {
+			t.Errorf("%+v: first %d, %v", c, info.State.FirstSeq, err)
 		}
-	}
-}
-
-func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
-	ca := issue(t, nil)
-	pool := x509.NewCertPool()
-	pool.AddCert(ca.Leaf)
-	names := map[string]string{} // by serial number
-	s := open(t, Options{
-		Listen: "127.0.0.1:0",
-		TLS: &tls.Config{
-			Certificates: []tls.Certificate{issue(t, &ca)}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13,
-		},
-		Identify: func(state *tls.ConnectionState) (string, error) {
-			if name := names[state.PeerCertificates[0].SerialNumber.String()]; name != "" {
-				return name, nil
-			}
-			return "", errors.New("not a member")
-		},
-	})
-	mustPublish(t, s, "a")
-	dial := func(name string) (*nats.Conn, error) {
-		cert := issue(t, &ca)
-		names[cert.Leaf.SerialNumber.String()] = name
-		return nats.Connect("tls://"+s.Addr(), nats.TLSHandshakeFirst(), nats.NoReconnect(), nats.Timeout(30*time.Second),
-			nats.Secure(&tls.Config{RootCAs: pool, ServerName: "spool", Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS13}),
-			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
-	}
-	if conn, err := dial(""); err == nil {
-		conn.Close()
-		t.Error("connected with the certificate of an unknown node")
-	}
-	conn, err := dial("r1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	incarnation := s.Status().Incarnation
-	if err := ReportPosition(conn, "n1", "r1", Position{incarnation, 1}, 30*time.Second); err != nil {
-		t.Error(err)
-	}
-	if err := ReportPosition(conn, "n1", "r2", Position{incarnation, 1}, 300*time.Millisecond); err == nil {
-		t.Error("reported the position of another reader")
-	}
-	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(300*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := js.Publish(t.Context(), s.subject, []byte("x")); err == nil {
-		t.Error("published to the stream")
-	}
-	if err := js.DeleteStream(t.Context(), s.stream); err == nil {
-		t.Error("deleted the stream")
-	}
-	tryReplySubjects(t, s, conn)
-	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Node != "r1" || s.last.Load() != 1 {
-		t.Errorf("status %+v", st)
-	}
-	s.Disconnect("r1")
-	until(t, "the connection is closed", conn.IsClosed)
-}
-
-// tryReplySubjects asks the server to send replies to subjects on which a reader may not publish.
-// The replies would purge the stream, or add a message.
-func tryReplySubjects(t *testing.T, s *Spool, conn *nats.Conn) {
-	t.Helper()
-	next := "$JS.API.CONSUMER.MSG.NEXT." + s.stream + ".c"
-	ask := func(subject, request string) {
-		t.Helper()
-		if _, err := conn.Request(subject, []byte(request), 30*time.Second); err != nil {
-			t.Fatal(err)
-		}
-	}
-	ask("$JS.API.CONSUMER.CREATE."+s.stream+".c", `{"stream_name":"`+s.stream+`","config":{"name":"c","deliver_policy":"new","ack_policy":"none"}}`)
-	for _, subject := range []string{"$JS.API.STREAM.PURGE." + s.stream, s.subject} {
-		if err := conn.PublishRequest(next, subject, []byte(`{"no_wait":true}`)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	ask(next, `{"no_wait":true}`) // is answered after the requests above
-	for _, subject := range []string{"$JS.API.STREAM.PURGE." + s.stream, PositionSubject("n1", "r2")} {
-		ask("$JS.API.CONSUMER.CREATE."+s.stream, `{"stream_name":"`+s.stream+`","config":{"deliver_subject":"`+subject+`","deliver_policy":"all","ack_policy":"none","headers_only":true}}`)
-	}
-	time.Sleep(100 * time.Millisecond) // enough for the replies to have an effect
-	stream, err := s.running.Load().js.Stream(t.Context(), s.stream)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if state := stream.CachedInfo().State; state.FirstSeq != 1 || state.LastSeq != 1 {
-		t.Errorf("the stream was changed: %+v", state)
 	}
 }

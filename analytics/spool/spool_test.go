@@ -3,7 +3,6 @@ package spool
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -23,6 +21,9 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/loop"
 )
+
+// patience is a limit that only a hang reaches.
+const patience = 2 * time.Minute
 
 func open(t *testing.T, o Options) *Spool {
 	t.Helper()
@@ -55,12 +56,12 @@ func serve(t *testing.T, s *Spool) {
 
 func publish(t *testing.T, s *Spool, id string, size int) (uint64, error) {
 	t.Helper()
-	return publishWithin(20*time.Second, s, id, size)
+	return publishWithin(patience, s, id, size)
 }
 
 // publishWithin publishes with a timeout, for tests in which the server may not answer.
-func publishWithin(patience time.Duration, s *Spool, id string, size int) (uint64, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func publishWithin(limit time.Duration, s *Spool, id string, size int) (uint64, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	return s.Append(ctx, id, make([]byte, size))
 }
@@ -74,10 +75,10 @@ func mustPublish(t *testing.T, s *Spool, id string) uint64 {
 	return sequence
 }
 
-// until waits for a condition, and fails the test after 30 s.
+// until waits for a condition.
 func until(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !condition(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not reached: %s", what)
 		}
@@ -86,11 +87,7 @@ func until(t *testing.T, what string, condition func() bool) {
 
 func segments(t *testing.T, s *Spool) []Segment {
 	t.Helper()
-	stream, err := s.running.Load().js.Stream(t.Context(), s.stream)
-	if err != nil {
-		t.Fatal(err)
-	}
-	list, err := Segments(stream.CachedInfo().Config.Metadata)
+	list, err := Segments(mustStream(t, s).CachedInfo().Config.Metadata)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,24 +134,43 @@ func mustStream(t *testing.T, s *Spool) jetstream.Stream {
 
 func TestRepeatedBatchIsFoundAfterTheDuplicateWindow(t *testing.T) {
 	s := open(t, Options{})
-	mustPublish(t, s, "before")
-	want := mustPublish(t, s, "x")
-	// Simulate a lost response and two minutes that have passed: the server no longer knows the id.
-	s.mu.Lock()
-	s.uncertain = "x"
-	s.mu.Unlock()
 	config := mustStream(t, s).CachedInfo().Config
 	config.Duplicates = 100 * time.Millisecond
 	if _, err := s.running.Load().js.UpdateStream(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(300 * time.Millisecond)
-	if got := mustPublish(t, s, "x"); got != want {
-		t.Errorf("sequence %d, want %d", got, want)
+	// The server forgets IDs in order, so it doesn't know x once it accepts the one after it again.
+	mustPublish(t, s, "x")
+	last := mustPublish(t, s, "after")
+	until(t, "the server has forgotten the IDs", func() bool { return mustPublish(t, s, "after") > last })
+	if err := errors.Join(mustStream(t, s).DeleteMsg(t.Context(), 2), mustStream(t, s).DeleteMsg(t.Context(), 3)); err != nil {
+		t.Fatal(err)
 	}
-	if got := mustPublish(t, s, "y"); got != want+1 {
-		t.Errorf("next sequence %d, want %d", got, want+1)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, c := range []struct {
+		id   string
+		want uint64
+	}{{"x", 1}, {"y", 4}} {
+		if _, err := s.Append(ended, c.id, nil); err == nil { // the spool can't tell this from a lost response
+			t.Fatal("no error")
+		}
+		if got := mustPublish(t, s, c.id); got != c.want {
+			t.Errorf("batch %s has sequence %d, want %d", c.id, got, c.want)
+		}
 	}
+}
+
+// After a failed write, the server responds to checks, but to no message.
+func TestServerRestartsAfterATimeout(t *testing.T) {
+	s := open(t, Options{})
+	before := s.Status().Incarnation
+	if _, err := publishWithin(0, s, "a", 10); err == nil || !errors.Is(s.Writable(), ErrBroken) {
+		t.Fatalf("%v, writable: %v", err, s.Writable())
+	}
+	serve(t, s)
+	until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
+	mustPublish(t, s, "a")
 }
 
 func TestOpenRejectsUsedDirectoriesAndInvalidNodes(t *testing.T) {
@@ -170,10 +186,9 @@ func TestOpenRejectsUsedDirectoriesAndInvalidNodes(t *testing.T) {
 	}
 }
 
-func TestFullStreamRefusesMessagesUntilTheyAreRead(t *testing.T) {
-	s := open(t, Options{MaxBytes: 4 << 20})
-	serve(t, s)
-	n := 0
+// fill publishes until the stream is full, and returns the number of messages.
+func fill(t *testing.T, s *Spool) (n uint64) {
+	t.Helper()
 	until(t, "the stream is full", func() bool {
 		if _, err := publish(t, s, uuid.NewString(), 100<<10); err == nil {
 			n++
@@ -181,21 +196,30 @@ func TestFullStreamRefusesMessagesUntilTheyAreRead(t *testing.T) {
 		}
 		return errors.Is(s.Writable(), ErrFull)
 	})
-	if s.Pending() != uint64(n) {
+	return n
+}
+
+func TestFullStreamRefusesMessagesUntilTheyAreRead(t *testing.T) {
+	t.Parallel()
+	s := open(t, Options{MaxBytes: 4 << 20})
+	serve(t, s)
+	n := fill(t, s)
+	if s.Pending() != n {
 		t.Errorf("pending %d, want %d", s.Pending(), n)
 	}
-	s.SetPosition("near", uint64(n))
+	s.SetPosition("near", n)
 	s.SetPosition("far", 3)
 	until(t, "messages that both have read are removed", func() bool { return s.Status().First == 4 })
-	s.SetPosition("far", uint64(n))
+	s.SetPosition("far", n)
 	until(t, "writable again", func() bool { return s.Writable() == nil })
 	mustPublish(t, s, "next")
-	if st := s.Status(); st.First >= uint64(n) || st.Pending != 1 {
+	if st := s.Status(); st.First >= n || st.Pending != 1 {
 		t.Errorf("status after reading all messages: %+v", st)
 	}
 }
 
 func TestLowerLimitKeepsUnreadMessages(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, Options{Dir: dir, MaxBytes: 8 << 30})
 	const n = 60
@@ -231,27 +255,24 @@ func TestFilesAreKeptWhileThePortIsInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	ca := issue(t, nil)
-	pool := x509.NewCertPool()
-	pool.AddCert(ca.Leaf)
-	var checks atomic.Int32 // one for each failed start
-	s = open(t, Options{
-		Fault: func(string) { checks.Add(1) },
-		Dir:   dir, Listen: l.Addr().String(), Identify: func(*tls.ConnectionState) (string, error) { return "r", nil },
-		TLS: &tls.Config{Certificates: []tls.Certificate{issue(t, &ca)}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13},
-	})
-	serve(t, s)
-	until(t, "enough failed starts to treat the files as damaged", func() bool { return checks.Load() > maxFailures+1 })
+	s = open(t, Options{Dir: dir, Listen: l.Addr().String(), TLS: serverTLS(t, new(issue(t, nil))), Identify: func(*tls.ConnectionState) (string, error) { return "r", nil }})
+	for range maxFailures {
+		s.restart(t.Context())
+	}
+	if !s.Unopened() || !errors.Is(s.Writable(), ErrBroken) {
+		t.Errorf("unopened: %v, writable: %v", s.Unopened(), s.Writable())
+	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "writable", func() bool { return s.Writable() == nil })
-	if got := mustPublish(t, s, "b"); got != 2 {
+	s.restart(t.Context())
+	if got := mustPublish(t, s, "b"); got != 2 || s.Unopened() {
 		t.Errorf("sequence %d, want 2", got)
 	}
 }
 
 func TestServerRestartsAfterJetStreamStops(t *testing.T) {
+	t.Parallel()
 	s := open(t, Options{})
 	serve(t, s)
 	mustPublish(t, s, "a")
@@ -270,6 +291,7 @@ func TestServerRestartsAfterJetStreamStops(t *testing.T) {
 }
 
 func TestPublishingContinuesWhileTheCheckPanicsOrStalls(t *testing.T) {
+	t.Parallel()
 	steps := make(chan func(), 2)
 	s := open(t, Options{Fault: func(string) {
 		select {
@@ -290,10 +312,11 @@ func TestPublishingContinuesWhileTheCheckPanicsOrStalls(t *testing.T) {
 }
 
 func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
-	damages := map[string]func(t *testing.T, path string){
-		"truncated":   func(t *testing.T, path string) { truncate(t, path) },
-		"overwritten": func(t *testing.T, path string) { write(t, path, strings.Repeat("garbage ", 200)) },
-		"removed":     func(t *testing.T, path string) { remove(t, path) },
+	t.Parallel()
+	damages := map[string]func(path string) error{
+		"truncated":   func(path string) error { data, _ := os.ReadFile(path); return os.Truncate(path, int64(len(data)/2)) },
+		"overwritten": func(path string) error { return os.WriteFile(path, []byte(strings.Repeat("garbage ", 200)), 0o600) },
+		"removed":     os.Remove,
 	}
 	files := []string{"meta.inf", "meta.sum", "msgs/1.blk", "msgs/index.db"}
 	for name, damage := range damages {
@@ -310,7 +333,9 @@ func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
 				if err != nil || len(found) != 1 {
 					t.Fatalf("%v, %v", found, err)
 				}
-				damage(t, found[0])
+				if err := damage(found[0]); err != nil {
+					t.Fatal(err)
+				}
 
 				s = open(t, Options{Dir: dir})
 				serve(t, s)
@@ -328,51 +353,35 @@ func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
 // With an unusable directory, the server never becomes ready and returns no error.
 func TestUnusableDirectoryIsSetAside(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "nats"), 0o700); err != nil {
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "nats"), 0o700), os.WriteFile(filepath.Join(dir, "nats/jetstream"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	write(t, filepath.Join(dir, "nats/jetstream"), "not a directory")
 	s := open(t, Options{Dir: dir})
-	serve(t, s)
-	until(t, "writable", func() bool { return s.Writable() == nil })
+	for i := 1; i <= maxFailures; i++ {
+		s.restart(t.Context())
+		if aside, _ := filepath.Glob(dir + "/nats.damaged-*/jetstream"); len(aside) != i/maxFailures {
+			t.Fatalf("after %d attempts, %q are set aside", i, aside)
+		}
+	}
+	s.restart(t.Context())
 	mustPublish(t, s, "first")
 }
 
-func truncate(t *testing.T, path string) {
-	t.Helper()
-	st, err := os.Stat(path)
-	if err == nil {
-		err = os.Truncate(path, st.Size()/2)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func remove(t *testing.T, path string) {
-	t.Helper()
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestFullDiskRefusesMessagesUntilItHasSpace(t *testing.T) {
+	t.Parallel()
 	for name, minFree := range map[string]int64{"below the minimum of free space": 4 << 20, "completely full": 1} {
 		t.Run(name, func(t *testing.T) {
-			dir := smallDisk(t, "24m")
+			t.Parallel()
+			dir := smallDisk(t, "12m")
 			s := open(t, Options{Dir: filepath.Join(dir, "spool"), MinFree: minFree})
 			serve(t, s)
-			acked := map[uint64]string{}
+			acked, limit := map[uint64]string{}, patience
+			if minFree == 1 {
+				limit = time.Second // the server doesn't answer after a failed write
+			}
 			until(t, "full", func() bool {
 				id := uuid.NewString()
-				sequence, err := publishWithin(time.Second, s, id, 200<<10)
+				sequence, err := publishWithin(limit, s, id, 200<<10)
 				if err != nil {
 					return s.Writable() != nil
 				}
@@ -390,7 +399,7 @@ func TestFullDiskRefusesMessagesUntilItHasSpace(t *testing.T) {
 					return false
 				}
 				id := uuid.NewString()
-				sequence, err := publishWithin(time.Second, s, id, 1000)
+				sequence, err := publishWithin(max(limit, 5*time.Second), s, id, 1000)
 				if err == nil {
 					acked[sequence] = id
 				}
@@ -402,13 +411,13 @@ func TestFullDiskRefusesMessagesUntilItHasSpace(t *testing.T) {
 					t.Errorf("acknowledged message %d is lost: %v", sequence, err)
 				}
 			}
-			t.Logf("%d batches acknowledged", len(acked))
 		})
 	}
 }
 
 // When disk space is low, messages are removed that every reader has stored, but no others.
 func TestNearlyFullDiskRemovesOnlyStoredMessages(t *testing.T) {
+	t.Parallel()
 	dir := smallDisk(t, "64m")
 	o := Options{Dir: filepath.Join(dir, "spool"), MinFree: 16 << 20}
 	s := open(t, o)
@@ -444,8 +453,8 @@ func TestNearlyFullDiskRemovesOnlyStoredMessages(t *testing.T) {
 	s.SetPosition("r", last)
 	until(t, "writable again", func() bool { return s.Writable() == nil })
 	mustPublish(t, s, "next")
-	if first := mustStream(t, s).CachedInfo().State.FirstSeq; first == 1 {
-		t.Error("no message was removed")
+	if first := mustStream(t, s).CachedInfo().State.FirstSeq; first == 1 || first > last {
+		t.Errorf("the first of %d messages is %d, want some to be removed", last, first)
 	}
 }
 
@@ -509,26 +518,5 @@ func TestParseSync(t *testing.T) {
 		if got, err := ParseSync(text); err == nil {
 			t.Errorf("%q: got %+v", text, got)
 		}
-	}
-}
-
-func BenchmarkPublish(b *testing.B) {
-	for name, sync := range map[string]Sync{"default": {}, "always": {Always: true}} {
-		b.Run(name, func(b *testing.B) {
-			s, err := Open(Options{Dir: b.TempDir(), Node: "n1", Sync: sync})
-			if err != nil {
-				b.Fatal(err)
-			}
-			defer s.Close(context.Background())
-			payload := make([]byte, 256*330)
-			i := 0
-			for b.Loop() {
-				i++
-				if _, err := s.Append(context.Background(), fmt.Sprint(i), payload); err != nil {
-					b.Fatal(err)
-				}
-			}
-			b.ReportMetric(256*float64(b.N)/b.Elapsed().Seconds(), "events/s")
-		})
 	}
 }
