@@ -13,20 +13,20 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
-	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/webapi"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testReader is a [Reader] with a catalog of packages and a server that stands for all services.
+// testReader is a [Reader] with a catalog of packages and a transport that stands for all services.
 type testReader struct {
 	t        *testing.T
 	store    *catalog.Store
@@ -38,21 +38,10 @@ type testReader struct {
 
 func newTestReader(t *testing.T, packages ...*catalog.Package) *testReader {
 	tr := &testReader{t: t, store: catalog.NewStore(), now: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), mux: http.NewServeMux()}
-	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		tr.requests = append(tr.requests, r.URL.RequestURI())
-		tr.mux.ServeHTTP(rw, r)
-	}))
-	t.Cleanup(server.Close)
 	tr.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}})
 	for i, p := range packages {
 		p.ID, p.Owner = fmt.Sprint("p", i), "acme"
 		tr.apply(catalog.Op{Package: p})
-	}
-	pool := origin.New(origin.Options{AllowPrivate: true})
-	t.Cleanup(pool.CloseIdle)
-	apis := map[string]string{}
-	for _, c := range channels {
-		apis[c.Key] = server.URL
 	}
 	kept := &webapi.Store{
 		View: tr.store.View, Sealer: sealer{}, Actor: catalog.Actor{Kind: "node", Operator: true}, Token: "s3cret", Logger: slog.New(slog.DiscardHandler),
@@ -62,11 +51,20 @@ func newTestReader(t *testing.T, packages ...*catalog.Package) *testReader {
 		},
 	}
 	tr.Reader = New(Options{
-		Store: kept, Transport: pool.Transport(), Logger: kept.Logger, Releases: releases.NewReader(releases.Options{Store: kept}).All,
-		Now: func() time.Time { return tr.now }, Pace: time.Nanosecond, APIs: apis,
+		Store: kept, Transport: tr, Logger: kept.Logger, Releases: releases.NewReader(releases.Options{Store: kept}).All,
+		Now: func() time.Time { return tr.now }, Pace: time.Nanosecond,
 	})
 	tr.begin()
 	return tr
+}
+
+func (tr *testReader) RoundTrip(r *http.Request) (*http.Response, error) {
+	tr.requests = append(tr.requests, strings.TrimPrefix(r.URL.String(), "https://"))
+	w := httptest.NewRecorder()
+	tr.mux.ServeHTTP(w, r.Clone(r.Context()))
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
 }
 
 // sealer doesn't encrypt.
@@ -82,7 +80,7 @@ func (tr *testReader) apply(op catalog.Op) {
 	}
 }
 
-// round reads all due counters, and returns the paths of the requests.
+// round reads all due counters, and returns the addresses of the requests.
 func (tr *testReader) round() []string {
 	tr.t.Helper()
 	tr.requests = nil
@@ -111,11 +109,19 @@ func releasePackage(url string) *catalog.Package {
 	return &catalog.Package{Name: "rocket", Type: catalog.File, Routes: []catalog.Route{{ID: "r", IncomingPath: "/dl/{version}/{file}", OutgoingURL: &url}}}
 }
 
+func releasesOf(repository string) *catalog.Package {
+	return releasePackage("https://github.com/" + repository + "/releases/download/{version}/{file}")
+}
+
+func countedBy(ids ...string) *catalog.Package {
+	return &catalog.Package{Name: "cli", Type: catalog.NPM, PublicCounts: ids}
+}
+
 var rocket = Source{gitHub, "acme/rocket"}
 
 // Nightly builds replace their files every day.
 func TestReplacedAssetsDontLowerTheTotal(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/Acme/rocket/releases/download/{version}/{file}"))
+	tr := newTestReader(t, releasesOf("Acme/rocket"))
 	asset := func(id, downloads, created int) string {
 		return fmt.Sprintf(`{"id":%d,"download_count":%d,"created_at":"2026-12-%02dT12:00:00Z"}`, id, downloads, created)
 	}
@@ -125,7 +131,7 @@ func TestReplacedAssetsDontLowerTheTotal(t *testing.T) {
 			t.Errorf("request with header %v", r.Header)
 		}
 		if r.FormValue("page") == "" { // one release per page
-			rw.Header().Set("Link", `<http://`+r.Host+`/repos/acme/rocket/releases?per_page=100&page=2>; rel="next", <http://x/>; rel="last"`)
+			rw.Header().Set("Link", `<https://`+r.Host+`/repos/acme/rocket/releases?per_page=100&page=2>; rel="next", <http://x/>; rel="last"`)
 			fmt.Fprint(rw, `[{"published_at":"2026-11-01T00:00:00Z","assets":[{"id":1,"download_count":1000,"created_at":"2026-11-01T00:00:00Z"}]}]`)
 			return
 		}
@@ -154,7 +160,7 @@ func TestReplacedAssetsDontLowerTheTotal(t *testing.T) {
 }
 
 func TestOnlyAssetsThatTheGatewayCountsAreAdded(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/Acme/rocket/releases/download/{version}/{file}"))
+	tr := newTestReader(t, releasesOf("Acme/rocket"))
 	names, downloads := strings.Fields("rocket.exe rocket-cli install.yaml latest.yml beta-mac.yml latest.json rocket.exe.blockmap rocket.exe.sig checksums.txt r.AppImage.zsync"), 10
 	tr.mux.HandleFunc("/repos/acme/rocket/releases", func(rw http.ResponseWriter, _ *http.Request) {
 		var assets []string
@@ -176,13 +182,16 @@ func TestHistories(t *testing.T) {
 		&catalog.Package{Name: "app", Type: catalog.Docker, Image: &catalog.Image{Registry: "docker.io", Repository: "acme/app"}},
 		&catalog.Package{Name: "other", Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "acme/other"}},
 	)
-	pypiBody := `{"data":[{"category":"without_mirrors","date":"2026-11-28","downloads":7},{"category":"without_mirrors","date":"2026-11-30","downloads":9}],"package":"acme-cli","type":"overall_downloads"}`
+	pypiBody := `{"data":[{"category":"without_mirrors","date":"2026-11-28","downloads":7},{"category":"with_mirrors","date":"2026-11-29","downloads":8},{"category":"without_mirrors","date":"2026-11-30","downloads":9}],"package":"acme-cli","type":"overall_downloads"}`
 	npmBody := `{"start":"2026-11-28","end":"2026-11-30","package":"@acme/cli","downloads":[{"day":"2026-11-28","downloads":3},{"day":"2026-11-29","downloads":4},{"day":"2026-11-30","downloads":0}]}`
 	hubBody := `{"name":"app","pull_count":5000}`
 	tr.answer("/api/packages/acme-cli/overall", &pypiBody)
 	tr.answer("/downloads/range/{period}/@acme/cli", &npmBody)
 	tr.answer("/v2/repositories/acme/app/", &hubBody)
-	if got := tr.round(); len(got) != 3 {
+	want := []string{
+		"api.npmjs.org/downloads/range/2025-06-09:2026-11-30/@acme/cli", "hub.docker.com/v2/repositories/acme/app/", "pypistats.org/api/packages/acme-cli/overall?mirrors=false",
+	}
+	if got := slices.Sorted(slices.Values(tr.round())); !slices.Equal(got, want) {
 		t.Errorf("requests %q", got)
 	}
 	tr.expect(Source{pypi, "acme-cli"}, "0 2026-11-28 [7 -1 9]")
@@ -191,15 +200,18 @@ func TestHistories(t *testing.T) {
 
 	tr.now = tr.now.Add(day)
 	pypiBody = `{"data":[{"category":"without_mirrors","date":"2026-12-01","downloads":1}]}` // the service has deleted older days
-	npmBody = `{"downloads":[{"day":"2026-11-30","downloads":5},{"day":"2026-12-01","downloads":6}]}`
+	npmBody = `{"downloads":[{"day":"2026-11-30","downloads":5},{"day":"2026-12-01","downloads":6},{"day":"2026-12-02"},{"day":"2026-12-03"},{"day":"2026-12-04"}]}`
 	hubBody = `{"pull_count":4000}`
-	if got := tr.round(); !slices.Contains(got, "/downloads/range/2026-11-01:2026-12-01/@acme/cli") {
+	if got := tr.round(); !slices.Contains(got, "api.npmjs.org/downloads/range/2026-11-01:2026-12-01/@acme/cli") {
 		t.Errorf("requests %q", got)
 	}
 	tr.expect(Source{pypi, "acme-cli"}, "0 2026-11-28 [7 -1 9 1]")
-	tr.expect(Source{npm, "@acme/cli"}, "0 2026-11-28 [3 4 5 6]")
+	tr.expect(Source{npm, "@acme/cli"}, "0 2026-11-28 [3 4 5 6 0]")
 	tr.expect(Source{dockerHub, "acme/app"}, "5000 2026-12-01 [0]")
 	h, _ := tr.history("npm:@acme/cli")
+	if _, known := h.Between(tr.now.Add(day), tr.now.Add(9*day)); known {
+		t.Error("days that may not be published yet are known")
+	}
 	if n, known := h.Between(tr.now.Add(-2*day), tr.now); n != 11 || !known {
 		t.Errorf("got %d downloads in two days, %v; want 11", n, known)
 	}
@@ -223,7 +235,7 @@ func TestRateLimitsAreRespected(t *testing.T) {
 		"last allowed request":      {200, []string{"X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "1796085000"}, 24 * time.Hour, "[]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tr := newTestReader(t, releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}"))
+			tr := newTestReader(t, releasesOf("Acme/rocket"))
 			tr.mux.HandleFunc("/", func(rw http.ResponseWriter, _ *http.Request) {
 				for i := 0; i < len(tt.header); i += 2 {
 					rw.Header().Set(tt.header[i], tt.header[i+1])
@@ -252,13 +264,7 @@ func TestRateLimitsAreRespected(t *testing.T) {
 
 // The other counters of the limited service are read later.
 func TestOneLimitDelaysOnlyItsService(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/acme/a/releases/download/{version}/{file}"), &catalog.Package{Name: "cli", Type: catalog.NPM, Website: "https://www.npmjs.com/package/cli/"})
-	tr.apply(catalog.Op{Package: func() *catalog.Package {
-		p := releasePackage("https://github.com/acme/b/releases/latest/download/{file}")
-		p.ID, p.Owner, p.Name = "b", "acme", "b"
-		p.Routes[0].IncomingPath = "/b/{file}"
-		return p
-	}()})
+	tr := newTestReader(t, countedBy("github:acme/a", "github:acme/b", "npm:cli"))
 	tr.mux.HandleFunc("/repos/", func(rw http.ResponseWriter, _ *http.Request) {
 		rw.Header().Set("X-RateLimit-Remaining", "0")
 		rw.Header().Set("X-RateLimit-Reset", fmt.Sprint(tr.now.Add(time.Hour).Unix()))
@@ -275,22 +281,13 @@ func TestOneLimitDelaysOnlyItsService(t *testing.T) {
 	}
 }
 
-func TestPrivateAddressesAreNotRequested(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}"))
-	pool := origin.New(origin.Options{})
-	t.Cleanup(pool.CloseIdle)
-	tr.opts.Transport = pool.Transport()
-	if got := tr.round(); got != nil {
-		t.Errorf("requests %q", got)
-	}
-}
-
 func TestSourcesOfPackages(t *testing.T) {
 	for url, want := range map[string]string{
 		"https://github.com/acme/rocket/releases/download/v{version}/{file}": "[github:acme/rocket]",
 		"https://github.com/acme/rocket/releases/latest/download/{file}":     "[github:acme/rocket]",
 		"https://github.com/acme/{product}/releases/download/{file}":         "[]",
 		"https://github.com/acme/rocket/archive/{file}":                      "[]",
+		"https://github.com/acme/rocket/archive/refs/{file}": "[]",
 		"https://files.example/acme/rocket/releases/download/{file}":         "[]",
 	} {
 		ids := []string{}
@@ -300,6 +297,9 @@ func TestSourcesOfPackages(t *testing.T) {
 		if got := fmt.Sprint(ids); got != want {
 			t.Errorf("%s: got %s, want %s", url, got, want)
 		}
+	}
+	if list := Sources(&catalog.Package{Index: &catalog.PythonProject{Project: "secret", RepositoryURL: "https://pypi.acme.test/simple/"}}); len(list) > 0 {
+		t.Errorf("private index: got %v", list)
 	}
 	official := &catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "rocket", FailoverRegistries: []string{"registry-1.docker.io"}}}
 	if list := Sources(official); len(list) != 1 || list[0].ID() != "dockerhub:library/rocket" {
@@ -332,16 +332,14 @@ func TestNamesOfPrivatePackagesAreNotRequested(t *testing.T) {
 
 // The last 30 days always add up to the published number, and older days are kept.
 func TestHomebrew(t *testing.T) {
-	tr := newTestReader(t, &catalog.Package{Name: "rocket", Type: catalog.NPM, PublicCounts: []string{"homebrew:rocket", "homebrew-cask:rocket", "homebrew:new"}})
+	tr := newTestReader(t, countedBy("homebrew:rocket", "homebrew-cask:rocket", "homebrew:new"))
 	formula := `{"name":"rocket","tap":"homebrew/core","analytics":{"install":{"30d":{"rocket":299,"rocket --HEAD":1},"90d":{"rocket":1500},"365d":{"rocket":7000}},"install_on_request":{"30d":{"rocket":5}}},"generated_date":"2026-11-30"}`
 	cask := `{"token":"rocket","analytics":{"install":{"30d":{"rocket":60},"90d":{"rocket":60},"365d":{"rocket":60}}},"generated_date":"2026-12-01"}`
 	empty := `{"name":"new","analytics":{"install":{"30d":{},"90d":{},"365d":{}}}}`
-	for path, body := range map[string]*string{"/rocket.json": &formula, "/new.json": &empty} {
-		tr.answer(path, body)
-	}
-	casks := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { fmt.Fprint(rw, cask) }))
-	t.Cleanup(casks.Close)
-	tr.opts.APIs["homebrew-cask"] = casks.URL
+	tr.answer("formulae.brew.sh/api/formula/rocket.json", &formula)
+	tr.answer("formulae.brew.sh/api/formula/new.json", &empty)
+	tr.answer("casks.test/rocket.json", &cask)
+	tr.opts.APIs = map[string]string{"homebrew-cask": "https://casks.test"}
 	between := func(id string, from, to string) int64 {
 		h, _ := tr.history(id)
 		a, _ := time.Parse(time.DateOnly, from)
@@ -373,7 +371,7 @@ func TestHomebrew(t *testing.T) {
 }
 
 func TestCrates(t *testing.T) {
-	tr := newTestReader(t, &catalog.Package{Name: "rocket", Type: catalog.NPM, PublicCounts: []string{"crates:rocket", "crates:wrong"}})
+	tr := newTestReader(t, countedBy("crates:rocket", "crates:wrong"))
 	about := `{"crate":{"id":"rocket","downloads":500,"recent_downloads":40},"versions":[{"num":"1.1.0","downloads":100},{"num":"1.0.0","downloads":400}]}`
 	recent := `{"version_downloads":[{"version":2,"downloads":5,"date":"2026-11-28"},{"version":1,"downloads":2,"date":"2026-11-28"},{"version":2,"downloads":1,"date":"2026-12-01"}],"meta":{"extra_downloads":[{"date":"2026-11-30","downloads":3}]}}`
 	tr.answer("/api/v1/crates/rocket", &about)
@@ -388,13 +386,13 @@ func TestCrates(t *testing.T) {
 
 // TestCountsStayWhenARepositoryIsRenamed, under the former name, which redirects, and under the new one.
 func TestCountsStayWhenARepositoryIsRenamed(t *testing.T) {
-	p := releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}")
+	p := releasesOf("acme/rocket")
 	tr := newTestReader(t, p)
 	body := `[{"tag_name":"v1","published_at":"2026-11-01T00:00:00Z","assets":[{"id":1,"download_count":100,"created_at":"2026-11-01T00:00:00Z"}]}]`
 	renamed := false
 	tr.mux.HandleFunc("/repos/acme/rocket/releases", func(rw http.ResponseWriter, r *http.Request) {
 		if renamed {
-			rw.Header().Set("Location", "http://"+r.Host+"/repositories/7/releases?per_page=100")
+			rw.Header().Set("Location", "https://"+r.Host+"/repositories/7/releases?per_page=100")
 			rw.WriteHeader(http.StatusMovedPermanently)
 			fmt.Fprint(rw, `{"message":"Moved Permanently","url":"https://api.github.com/repositories/7/releases"}`)
 			return
@@ -412,7 +410,7 @@ func TestCountsStayWhenARepositoryIsRenamed(t *testing.T) {
 
 	tr.now = tr.now.Add(day)
 	next := *tr.store.View().Package("p0")
-	next.Routes = releasePackage("https://github.com/acme/skates/releases/download/{version}/{file}").Routes
+	next.Routes = releasesOf("acme/skates").Routes
 	tr.apply(catalog.Op{Package: &next})
 	body = strings.Replace(body, "110,", "130,", 1)
 	tr.round()
@@ -423,7 +421,7 @@ func TestCountsStayWhenARepositoryIsRenamed(t *testing.T) {
 }
 
 func TestProblemsAreShown(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}"))
+	tr := newTestReader(t, releasesOf("Acme/rocket"))
 	status, body := http.StatusBadGateway, "[]"
 	tr.mux.HandleFunc("/", func(rw http.ResponseWriter, _ *http.Request) {
 		if status == http.StatusForbidden {
@@ -462,7 +460,7 @@ func TestProblemsAreShown(t *testing.T) {
 
 // The token must only be sent to GitHub.
 func TestGitHubTokenFromCredential(t *testing.T) {
-	tr := newTestReader(t, &catalog.Package{Name: "cli", Type: catalog.NPM, PublicCounts: []string{"github:acme/rocket", "npm:cli"}})
+	tr := newTestReader(t, countedBy("github:acme/rocket", "npm:cli"))
 	tr.opts.Store.Token = ""
 	tr.apply(catalog.Op{Credential: &catalog.Credential{ID: "c", Registry: "github.com", Username: "bot", Sealed: []byte("t0ken")}})
 	got := map[string]string{}
@@ -477,7 +475,7 @@ func TestGitHubTokenFromCredential(t *testing.T) {
 }
 
 func TestAddAndRemoveSources(t *testing.T) {
-	p := releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}")
+	p := releasesOf("acme/rocket")
 	p.Website = "https://crates.io/crates/rocket"
 	expect := func(want string) {
 		t.Helper()
@@ -500,8 +498,9 @@ func TestAddAndRemoveSources(t *testing.T) {
 	add("npm: rocket", nil)
 	add("npm: rocket", ErrListed)
 	expect("[github:acme/rocket crates:rocket npm:rocket] [npm:rocket] []")
-	Remove(p, "npm:rocket")
-	Remove(p, "crates:rocket")
+	if !Remove(p, "npm:rocket") || !Remove(p, "crates:rocket") || Remove(p, "crates:rocket") {
+		t.Error("Remove doesn't say whether the source was shown")
+	}
 	expect("[github:acme/rocket] [] [crates:rocket]")
 	add("https://crates.io/crates/rocket", nil)
 	expect("[github:acme/rocket crates:rocket] [] []")
@@ -509,7 +508,7 @@ func TestAddAndRemoveSources(t *testing.T) {
 
 // An organization can refuse the operator's token, also for its public repositories.
 func TestPublicRepositoriesAreReadWithoutARefusedToken(t *testing.T) {
-	tr := newTestReader(t, &catalog.Package{Name: "cli", Type: catalog.NPM, PublicCounts: []string{"github:acme/open", "github:acme/secret"}})
+	tr := newTestReader(t, countedBy("github:acme/open", "github:acme/secret"))
 	tr.mux.HandleFunc("/repos/acme/", func(rw http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Header.Get("Authorization") != "":
@@ -531,7 +530,7 @@ func TestPublicRepositoriesAreReadWithoutARefusedToken(t *testing.T) {
 }
 
 func TestLargeRepositoriesAreReadInSmallerPages(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}"))
+	tr := newTestReader(t, releasesOf("Acme/rocket"))
 	const releases = 130
 	tr.mux.HandleFunc("/repos/acme/rocket/releases", func(rw http.ResponseWriter, r *http.Request) {
 		var size, page int
@@ -547,7 +546,7 @@ func TestLargeRepositoriesAreReadInSmallerPages(t *testing.T) {
 			list = append(list, fmt.Sprintf(`{"tag_name":"v%d","assets":[{"id":%d,"download_count":1}]}`, i, i+1))
 		}
 		if first+size < releases {
-			rw.Header().Set("Link", fmt.Sprintf(`<http://%s%s?per_page=%d&page=%d>; rel="next"`, r.Host, r.URL.Path, size, max(page, 1)+1))
+			rw.Header().Set("Link", fmt.Sprintf(`<https://%s%s?per_page=%d&page=%d>; rel="next"`, r.Host, r.URL.Path, size, max(page, 1)+1))
 		}
 		fmt.Fprint(rw, "["+strings.Join(list, ",")+"]")
 	})
@@ -565,13 +564,13 @@ func (tr *testReader) endlessReleases(last int, refuse http.HandlerFunc) {
 			refuse(rw, r)
 			return
 		}
-		rw.Header().Set("Link", fmt.Sprintf(`<http://%s%s?per_page=100&page=%d>; rel="next"`, r.Host, r.URL.Path, page+1))
+		rw.Header().Set("Link", fmt.Sprintf(`<https://%s%s?per_page=100&page=%d>; rel="next"`, r.Host, r.URL.Path, page+1))
 		fmt.Fprintf(rw, `[{"assets":[{"id":%d,"download_count":5}]}]`, page)
 	})
 }
 
 func TestReleasesAreCountedAsFarAsGitHubListsThem(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}"))
+	tr := newTestReader(t, releasesOf("Acme/rocket"))
 	tr.endlessReleases(10, func(rw http.ResponseWriter, _ *http.Request) {
 		http.Error(rw, `{"message":"Only the first 1000 results are available."}`, http.StatusUnprocessableEntity)
 	})
@@ -580,7 +579,7 @@ func TestReleasesAreCountedAsFarAsGitHubListsThem(t *testing.T) {
 }
 
 func TestRepositoryThatNeedsATokenDoesNotUseUpEveryHour(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}"))
+	tr := newTestReader(t, releasesOf("Acme/rocket"))
 	tr.opts.Store.Token = ""
 	tr.endlessReleases(58, func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusTooManyRequests) })
 	tr.round()
@@ -594,7 +593,7 @@ func TestRepositoryThatNeedsATokenDoesNotUseUpEveryHour(t *testing.T) {
 }
 
 func TestSecondaryRateLimitIsNoRefusedToken(t *testing.T) {
-	tr := newTestReader(t, releasePackage("https://github.com/acme/rocket/releases/download/{version}/{file}"))
+	tr := newTestReader(t, releasesOf("Acme/rocket"))
 	tr.endlessReleases(0, func(rw http.ResponseWriter, _ *http.Request) {
 		http.Error(rw, `{"message":"You have exceeded a secondary rate limit."}`, http.StatusForbidden)
 	})
@@ -604,8 +603,62 @@ func TestSecondaryRateLimitIsNoRefusedToken(t *testing.T) {
 }
 
 func TestDockerHubIsReadWithoutItsDeprecatedPath(t *testing.T) {
-	tr := newTestReader(t, &catalog.Package{Name: "rocket", Type: catalog.File, PublicCounts: []string{"dockerhub:acme/rocket"}})
+	tr := newTestReader(t, countedBy("dockerhub:acme/rocket"))
 	tr.answer("/v2/namespaces/acme/repositories/rocket", new(`{"pull_count":7}`))
 	tr.round()
 	tr.expect(Source{dockerHub, "acme/rocket"}, "7 0001-01-01 []")
+}
+
+func TestRunPacesItsRequestsAndFollowsTheCatalog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr, begun := newTestReader(t, countedBy("pypi:a", "pypi:b", "npm:c")), time.Now()
+		tr.Reader = New(Options{Store: tr.opts.Store, Transport: tr, Logger: tr.opts.Logger})
+		var got []float64
+		tr.mux.HandleFunc("/", func(rw http.ResponseWriter, _ *http.Request) {
+			got = append(got, time.Since(begun).Seconds())
+			fmt.Fprint(rw, "{}")
+		})
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- tr.Run(ctx, 1) }()
+		time.Sleep(time.Minute - time.Second)
+		p := *tr.store.View().Package("p0")
+		p.PublicCounts = []string{"pypi:a", "pypi:new"}
+		tr.apply(catalog.Op{Package: &p})
+		time.Sleep(day + time.Hour)
+		stop()
+		if err, want := <-ended, []float64{10, 12, 12, 60, 86410, 86460}; !errors.Is(err, context.Canceled) || !slices.Equal(got, want) {
+			t.Errorf("got requests after %v seconds, want %v; %v", got, want, err)
+		}
+	})
+}
+
+func TestCountersThatAreOffOrHiddenAreOnlyShown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr := newTestReader(t, releasesOf("acme/rocket"))
+		tr.answer("/", new(`[{"assets":[{"id":1,"download_count":5}]}]`))
+		tr.round()
+		p := *tr.store.View().Package("p0")
+		p.PublicCounts, p.HiddenPublicCounts = []string{"npm:cli"}, []string{rocket.ID()}
+		tr.apply(catalog.Op{Package: &p})
+		tr.now, tr.opts.Off, tr.requests = tr.now.Add(day), true, nil
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		tr.Run(ctx, 1)
+		if got := tr.Of(&p); len(got) != 1 || !got[0].Hidden || got[0].Total != 5 || got[0].Page() != "https://github.com/acme/rocket" || len(tr.requests) > 0 {
+			t.Errorf("got %+v and the requests %q", got, tr.requests)
+		}
+	})
+}
+
+// Otherwise the history would get a day without downloads.
+func TestAnswersWithoutACountAreErrors(t *testing.T) {
+	tr := newTestReader(t, countedBy("dockerhub:acme/rocket", "crates:rocket", "homebrew:rocket"))
+	tr.answer("/", new("{}"))
+	tr.round()
+	for _, c := range tr.Of(tr.store.View().Package("p0")) {
+		if !strings.Contains(c.Problem, "sent an error") || !c.Read.IsZero() {
+			t.Errorf("%s: %+v", c.ID(), c.History)
+		}
+	}
 }
