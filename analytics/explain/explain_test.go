@@ -1,6 +1,7 @@
 package explain_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -111,6 +112,15 @@ func TestExplain(t *testing.T) {
 		"a mirror takes over":    {one, []effect{during(56, length, .5), during(56, length, 1000, "Mirror")}, "Downloads fell by #%. No single cause. Downloads by people fell by 50%."},
 		"a client replaces one":  {one, []effect{during(56, length, .5, "pip"), during(56, length, 2.1, "uv")}, "Downloads fell by #%. No single cause. Downloads by people fell by #%."},
 		"opposite changes":       {one, []effect{during(56, length, 1.3, people), during(56, length, .8, auto)}, "Downloads are steady. Downloads by people rose by 30%."},
+		"the last downloads":     {one, []effect{during(56, length, 0)}, "No downloads, after # before."},
+		"no downloads":           {one, []effect{during(0, length, 0)}, ""},
+		"unknown networks":       {one, []effect{during(56, length, 0, "")}, "Downloads fell by #%. No single cause. Downloads by people fell by #%."},
+		"mostly automation":      {one, []effect{during(56, length, .5, auto), during(56, length, .9, people)}, "Downloads fell by #%, most of it automation. Downloads by people fell by 10%."},
+		"a day before a release": {one, []effect{during(release-1, length, .28, auto)}, "Automation fell by #% when 2.4.0 came out on 24 Nov." + same},
+		"two days before":        {one, []effect{during(release-2, length, .28, auto)}, "Downloads fell by #%, all of it automation." + same},
+		"two days after":         {one, []effect{during(release+2, length, .28, auto)}, "Automation fell by #% when 2.4.0 came out on 24 Nov." + same},
+		"three days after":       {one, []effect{during(release+3, length, .28, auto)}, "Downloads fell by #%, all of it automation." + same},
+		"a step that ends":       {one, []effect{during(release, length-8, .28, auto)}, "Downloads fell by #%, all of it automation." + same},
 		"the first downloads":    {one, []effect{during(0, 60, 0)}, "# downloads, after none before."},
 	} {
 		got := explain.Explain(input(c.sources, func() float64 { return 0 }, c.effects...)).String()
@@ -150,6 +160,71 @@ func TestAround(t *testing.T) {
 		before, after, ok := explain.Around(first.AddDate(0, 0, release), span(0, c.known), c.inWeeks)
 		if ok == c.before.From.IsZero() || ok && (before != c.before || after != c.after) {
 			t.Errorf("%d days, in weeks %t: %v, %v, %t", c.known, c.inWeeks, before, after, ok)
+		}
+	}
+}
+
+func TestTotal(t *testing.T) {
+	for counts, want := range map[[2]int64]string{
+		{1, 0}: "1 view, after none before.", {1019, 1000}: "Views are steady.", {1020, 1000}: "Views rose by 2%.", {980, 1000}: "Views fell by 2%.",
+		{1, 1000}: "Views fell by 99%.", {9990, 1000}: "Views rose by 899%.", {10000, 1000}: "Views rose from 1,000 to 10,000.",
+	} {
+		if got := explain.Total("views", counts[0], counts[1]); got.String() != want || got.Steady != strings.Contains(want, "steady") {
+			t.Errorf("%v: got %+v, want %s", counts, got, want)
+		}
+	}
+}
+
+// reports has the counts of an input, and the days on which versions of lark were first downloaded.
+type reports struct {
+	explain.Input
+	versions map[string]int
+}
+
+func (r reports) Days(_ context.Context, q report.Query, _, _ report.Span, by []report.Dimension) (list []report.Daily, _ error) {
+	for _, s := range r.Series {
+		if slices.Contains(by, s.Dimension) {
+			list = append(list, report.Daily{Dimension: s.Dimension, Key: s.Key, Sender: s.Sender, Counts: s.Counts[q.From.Sub(first)/(24*time.Hour):]})
+		}
+	}
+	return list, nil
+}
+
+func (r reports) Stack(_ context.Context, q report.Query, _ report.Bucket, _ report.Dimension, _ int) (list []report.ValueSeries, _ error) {
+	for version, day := range r.versions {
+		if q.PackageID == "lark" && q.Filters == nil {
+			var s report.ValueSeries
+			s.Key, s.Counts = version, append(make([]int64, day), 1)
+			list = append(list, s)
+		}
+	}
+	return list, nil
+}
+
+func TestReaderNamesReleases(t *testing.T) {
+	const without = "all of it automation. Downloads by people are steady."
+	const with = "Automation fell by 72% when 2.4.0 came out on 24 Nov. Downloads by people are steady compared with October."
+	one := input(world("lark"), func() float64 { return 0 }, during(release, length, .28, explain.Automation))
+	two := input(world("lark", "wren"), func() float64 { return 0 }, during(release, length, .28, explain.Automation, "lark"))
+	for name, c := range map[string]struct {
+		reports
+		listed []explain.Release
+		want   string
+	}{
+		"listed by the host":   {reports{one, map[string]int{"2.3.0": 0, "2.5.0": release}}, one.Releases, with},
+		"first downloaded":     {reports{one, map[string]int{"2.3.0": 0, "latest": 0, "2.4.0": release}}, nil, with},
+		"an older version":     {reports{one, map[string]int{"2.10.0": 0, "2.4.0": release}}, nil, without},
+		"a tag":                {reports{one, map[string]int{"latest": 0, "nightly": release}}, nil, without},
+		"within the first week": {reports{one, map[string]int{"2.3.0": release - 6, "2.4.0": release}}, nil, without},
+		"one of two packages":  {reports{two, map[string]int{"2.3.0": 0, "2.4.0": release}}, nil, "of LARK fell by 72% when 2.4.0 came out on 24 Nov."},
+	} {
+		r := explain.Reader{
+			Reports: c.reports, By: explain.Dimensions(), Name: func(_ report.Dimension, key string) string { return strings.ToUpper(key) },
+			Listed: func(context.Context, string) []explain.Release { return c.listed },
+		}
+		q := report.Query{From: one.Period.From, To: one.Period.To, Filters: []report.Filter{{Dimension: report.ByArch}}}
+		if got, err := r.Explain(t.Context(), q, one.Before, "October"); err != nil || !strings.Contains(got.String(), c.want) {
+			t.Errorf("%s:\n got %s, %v\nwant %s", name, got, err, c.want)
 		}
 	}
 }
