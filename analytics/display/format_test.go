@@ -1,6 +1,7 @@
 package display
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -26,16 +27,25 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-func TestDuration(t *testing.T) {
-	for d, want := range map[time.Duration]string{
-		400 * time.Millisecond: "0.4 s",
-		42 * time.Second:       "42 s",
-		5 * time.Minute:        "5 min",
-		30 * time.Hour:         "30 h",
-		12 * 24 * time.Hour:    "12 d",
+func TestTexts(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 30, 0, 0, time.FixedZone("", 3600)) // 2025 in UTC
+	for _, c := range [][2]string{
+		{Duration(400 * time.Millisecond), "0.4 s"}, {Duration(10 * time.Second), "10 s"}, {Duration(119 * time.Second), "119 s"}, {Duration(2 * time.Minute), "2 min"},
+		{Duration(2 * time.Hour), "2 h"}, {Duration(47 * time.Hour), "47 h"}, {Duration(48 * time.Hour), "2 d"},
+		{Bytes(9), "9 B"}, {Bytes(1000), "1.0 kB"}, {Bytes(12_400_000), "12 MB"},
+		{Percent(0, 0), "0%"}, {Percent(1, 101), "<1%"}, {Percent(1, 100), "1%"}, {Percent(2, 3), "67%"},
+		{Plural(1, "day", "days"), "1 day"}, {Plural(0, "day", "days"), "0 days"}, {Plural(2000, "day", "days"), "2,000 days"},
+		{Enumerate([]string{"a"}, "or"), "a"}, {Enumerate([]string{"a", "b"}, "or"), "a or b"}, {Enumerate([]string{"a", "b", "c"}, "and"), "a, b and c"},
+		{CodeOf("country", "germany"), "DE"}, {CodeOf("country", "de"), "DE"}, {CodeOf("type", "Pull"), "manifest-fetch"}, {CodeOf("type", "signup"), "signup"},
+		{Name("type", "manifest-fetch"), "pull"}, {fmt.Sprint(CodeColumns([]string{"bot", "country", "version", "sender"})), "[1 3]"},
+		{PackagePath(&catalog.Package{Owner: "acme", Type: catalog.Docker, Name: "a/b?c"}), "/packages/acme/docker/a/b%3Fc"},
+		{PackagePath(&catalog.Package{Owner: "acme", Type: catalog.File, Name: "a/../b"}), "/packages/acme/file/a%2F..%2Fb"},
+		{URL("/top", nil), "/top"}, {URL("/top", [][2]string{{"client!", "a&b!"}, {"c d", ""}}), "/top?client!=a%26b%21&c+d="},
+		{Capital(""), ""}, {Capital("a b"), "A b"},
+		{Day(now, now), "31 Dec"}, {Day(now.Add(time.Hour), now), "1 Jan 2026"},
 	} {
-		if got := Duration(d); got != want {
-			t.Errorf("%s: %q, want %q", d, got, want)
+		if c[0] != c[1] {
+			t.Errorf("got %q, want %q", c[0], c[1])
 		}
 	}
 }
