@@ -287,7 +287,7 @@ func TestSourcesOfPackages(t *testing.T) {
 		"https://github.com/acme/rocket/releases/latest/download/{file}":     "[github:acme/rocket]",
 		"https://github.com/acme/{product}/releases/download/{file}":         "[]",
 		"https://github.com/acme/rocket/archive/{file}":                      "[]",
-		"https://github.com/acme/rocket/archive/refs/{file}": "[]",
+		"https://github.com/acme/rocket/archive/refs/{file}":                 "[]",
 		"https://files.example/acme/rocket/releases/download/{file}":         "[]",
 	} {
 		ids := []string{}

@@ -211,12 +211,12 @@ func TestReaderNamesReleases(t *testing.T) {
 		listed []explain.Release
 		want   string
 	}{
-		"listed by the host":   {reports{one, map[string]int{"2.3.0": 0, "2.5.0": release}}, one.Releases, with},
-		"first downloaded":     {reports{one, map[string]int{"2.3.0": 0, "latest": 0, "2.4.0": release}}, nil, with},
-		"an older version":     {reports{one, map[string]int{"2.10.0": 0, "2.4.0": release}}, nil, without},
-		"a tag":                {reports{one, map[string]int{"latest": 0, "nightly": release}}, nil, without},
+		"listed by the host":    {reports{one, map[string]int{"2.3.0": 0, "2.5.0": release}}, one.Releases, with},
+		"first downloaded":      {reports{one, map[string]int{"2.3.0": 0, "latest": 0, "2.4.0": release}}, nil, with},
+		"an older version":      {reports{one, map[string]int{"2.10.0": 0, "2.4.0": release}}, nil, without},
+		"a tag":                 {reports{one, map[string]int{"latest": 0, "nightly": release}}, nil, without},
 		"within the first week": {reports{one, map[string]int{"2.3.0": release - 6, "2.4.0": release}}, nil, without},
-		"one of two packages":  {reports{two, map[string]int{"2.3.0": 0, "2.4.0": release}}, nil, "of LARK fell by 72% when 2.4.0 came out on 24 Nov."},
+		"one of two packages":   {reports{two, map[string]int{"2.3.0": 0, "2.4.0": release}}, nil, "of LARK fell by 72% when 2.4.0 came out on 24 Nov."},
 	} {
 		r := explain.Reader{
 			Reports: c.reports, By: explain.Dimensions(), Name: func(_ report.Dimension, key string) string { return strings.ToUpper(key) },

@@ -141,7 +141,9 @@ func TestEventsReturnAllColumns(t *testing.T) {
 
 func TestPairs(t *testing.T) {
 	of := func(packageID, company, version string, day int) *event.Event {
-		return served(event.BinaryDownload, func(e *event.Event) { e.PackageID, e.Company, e.Version, e.Time = packageID, company, version, november(day) })
+		return served(event.BinaryDownload, func(e *event.Event) {
+			e.PackageID, e.Company, e.Version, e.Time = packageID, company, version, november(day)
+		})
 	}
 	s := openStore(t, 0)
 	writeEvents(t, s, 1, []*event.Event{of("p1", "A", "1", 9), of("p1", "A", "1", 11), of("p2", "A", "2", 10), of("p1", "B", "", 10), of("p1", "", "1", 10)})

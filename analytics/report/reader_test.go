@@ -101,7 +101,7 @@ func TestTopRanksAndFilters(t *testing.T) {
 		"capitals in a variable":  {report.ByVersion, report.Query{Filters: only("variable:plan", "Free")}, 10, "[]"},
 		"a variable's value":      {report.ByVersion, report.Query{Filters: only("variable:plan", "free")}, 10, "[{1.0 1.0 1 1}]"},
 		"nothing to keep":         {report.ByVersion, report.Query{PackageID: "p1", Filters: []report.Filter{{Dimension: report.ByVersion}}}, 1, "[{1.0 1.0 2 1}]"},
-		"two filters": {report.ByVersion, report.Query{Filters: only(report.ByPlatform, "linux")}.Where(only("variable:plan", "paid")[0]), 10, "[{1.0 1.0 1 1}]"},
+		"two filters":             {report.ByVersion, report.Query{Filters: only(report.ByPlatform, "linux")}.Where(only("variable:plan", "paid")[0]), 10, "[{1.0 1.0 1 1}]"},
 		"SQL injection":           {report.ByVersion, report.Query{Filters: only(report.ByVersion, "' OR true --")}, 10, "[]"},
 	}
 	for name, test := range tests {

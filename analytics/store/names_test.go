@@ -27,12 +27,18 @@ func TestNamesFollowTheCatalog(t *testing.T) {
 		conn.Close()
 		expectRows(t, s, `SELECT owner || '/' || concat(package, pixel) FROM events ORDER BY id`, want)
 	}
-	organization := func(id, name string) catalog.Op { return catalog.Op{Organization: &catalog.Organization{ID: id, Name: name}} }
+	organization := func(id, name string) catalog.Op {
+		return catalog.Op{Organization: &catalog.Organization{ID: id, Name: name}}
+	}
 	npm := func(owner, name string) catalog.Op {
 		return catalog.Op{Package: &catalog.Package{ID: "p", Owner: owner, Name: name, Type: catalog.NPM}}
 	}
-	pixel := func(owner, name string) catalog.Op { return catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: owner, Name: name}} }
-	remove := func(kind catalog.Kind, id string) catalog.Op { return catalog.Op{Delete: &catalog.Ref{Kind: kind, ID: id}} }
+	pixel := func(owner, name string) catalog.Op {
+		return catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: owner, Name: name}}
+	}
+	remove := func(kind catalog.Kind, id string) catalog.Op {
+		return catalog.Op{Delete: &catalog.Ref{Kind: kind, ID: id}}
+	}
 
 	apply(organization("1", "acme"), organization("2", "orbit"), npm("acme", "rocket"), pixel("acme", "docs"))
 	mustWrite(t, s, message(1,

@@ -190,7 +190,7 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 		"empty":           {nil, contents},
 		"other data":      {bytes.Repeat([]byte("x"), len(whole)), contents},
 		"other row count": {whole, Contents{contents.Rows + 1, contents.Hash}},
-		"other hash": {whole, Contents{contents.Rows, "0-0-0"}},
+		"other hash":      {whole, Contents{contents.Rows, "0-0-0"}},
 	} {
 		received, err := to.Receive(bytes.NewReader(c.data))
 		if err != nil {

@@ -307,7 +307,7 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	if after := fileSize(s.Path() + ".wal"); before < checkpointQuiet || after >= before {
 		t.Errorf("log of %d bytes before, %d after", before, after)
 	}
-	
+
 	// A store that is never idle makes one after enough rows.
 	s.logged = checkpointRows - len(events)
 	mustWrite(t, s, message(2, events...))
