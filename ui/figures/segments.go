@@ -94,7 +94,7 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 	st := s.readState(r.Context(), url.Values{"owner": {asked}}, user, nil)
 	data.Owner, data.May = st.owner, s.MayEdit(user, st.owner)
 	if data.Owner == "" {
-		return s.Render(w, r, http.StatusOK, "segments.gohtml", data)
+		return s.Render(w, r, page.StatusOf(no), "segments.gohtml", data)
 	}
 	names := map[string]segmentRow{}
 	for segment := range cat.SegmentsOf(data.Owner) {
@@ -119,7 +119,7 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 	if p := cat.Package(r.FormValue("package")); p != nil && p.Owner == data.Owner && data.May {
 		data.Offer = p
 	}
-	return s.Render(w, r, http.StatusOK, "segments.gohtml", data)
+	return s.Render(w, r, page.StatusOf(no), "segments.gohtml", data)
 }
 
 // inWords returns filters in words: "Country Germany or Austria · Client not docker".

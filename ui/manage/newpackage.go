@@ -318,7 +318,7 @@ func (s *handler) baseOf(user *catalog.User, f *packageForm) (*catalog.Package, 
 	}
 	f.Type = p.Type
 	if p.Events != nil {
-		f.Hashes = len(p.Events.TokenHashes)
+		f.Hashes = int64(len(p.Events.TokenHashes))
 	}
 	return p, nil
 }

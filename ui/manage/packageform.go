@@ -48,7 +48,7 @@ type packageForm struct {
 	Restricted bool   // for event packages
 	Tokens     string // new tokens, one per line
 	Forget     bool   // revoke the existing tokens
-	Hashes     int    // number of existing tokens
+	Hashes     int64  // number of existing tokens
 
 	Sample string // path to test
 }
@@ -95,7 +95,7 @@ func formOf(p *catalog.Package) packageForm {
 		f.Mirrors = mirrorLines(p.Index.Mirrors)
 	}
 	if p.Events != nil {
-		f.Restricted, f.Hashes = p.Events.Restricted, len(p.Events.TokenHashes)
+		f.Restricted, f.Hashes = p.Events.Restricted, int64(len(p.Events.TokenHashes))
 	}
 	return f
 }

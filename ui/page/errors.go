@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -186,9 +187,7 @@ func RefusedAt(err error, part, subject string, fields ...map[string]string) err
 
 // WithoutID removes the id of the conflicting object from a message. Users know the object by
 // its name.
-func WithoutID(message string) string {
-	if text, _, ok := strings.Cut(message, " already: "); ok {
-		return text + " already"
-	}
-	return message
-}
+func WithoutID(message string) string { return otherID.ReplaceAllString(message, "$1") }
+
+// otherID matches messages such as: "acme" already has a tracking pixel with this name: pixel "0199…".
+var otherID = regexp.MustCompile(`( already .*): [a-z]+ "[^"]*"$`)
