@@ -115,15 +115,3 @@ func FuzzColor(f *testing.F) {
 		}
 	})
 }
-
-func BenchmarkSVG(b *testing.B) {
-	for _, s := range Styles() {
-		b.Run(string(s), func(b *testing.B) {
-			badge := Badge{Label: "downloads", Message: "1.2k", Style: s}
-			b.ReportAllocs()
-			for b.Loop() {
-				badge.SVG()
-			}
-		})
-	}
-}

@@ -1,8 +1,11 @@
 package figures
 
 import (
+	"errors"
+	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 )
@@ -31,5 +34,23 @@ func TestFileNames(t *testing.T) {
 		if got := st.fileName("downloads"); got != want {
 			t.Errorf("%q: %q, want %q", period, got, want)
 		}
+	}
+}
+
+func TestEventsAreRewrittenForSpreadsheets(t *testing.T) {
+	var out strings.Builder
+	write := func(fail error) error {
+		out.Reset()
+		return forSheets(&out, time.FixedZone("Ahead", 3600), func(w io.Writer) error {
+			_, err := io.WriteString(w, "time,version,status,client,country\n2026-11-24 23:30:00.123,1.10,302,'=1+1,DE\n")
+			return errors.Join(err, fail)
+		})
+	}
+	const want = "time (Ahead),version,status,client,country,country_name\n" + `2026-11-25 00:30:00,"=""1.10""",302,'=1+1,DE,Germany` + "\n"
+	if err := write(nil); err != nil || out.String() != want {
+		t.Errorf("got %q, %v; want %q", &out, err, want)
+	}
+	if err := write(io.ErrNoProgress); !errors.Is(err, io.ErrNoProgress) {
+		t.Errorf("got %v, so an incomplete file would look complete", err)
 	}
 }

@@ -42,16 +42,11 @@ func TestFiltersAreLimited(t *testing.T) {
 		v.Add("variable:"+strings.Repeat("v", i+1), "1")
 	}
 	got := parseFilters(v)
-	if len(got) > maxFilters {
-		t.Errorf("%d filters", len(got))
+	if len(got) != maxFilters || !reflect.DeepEqual(got[0].Values, []string{"pip"}) || len(got[1].Values) != maxValues {
+		t.Errorf("%d filters, beginning with %v", len(got), got[:2])
 	}
-	for _, f := range got {
-		if len(f.Values) > maxValues {
-			t.Errorf("%d values of %s", len(f.Values), f.Dimension)
-		}
-		if f.Dimension == "client" && !reflect.DeepEqual(f.Values, []string{"pip"}) {
-			t.Errorf("clients %v", f.Values)
-		}
+	if more := added(got, query(t, "add=arch&value=arm64")); len(more) != maxFilters {
+		t.Errorf("%d filters after adding one", len(more))
 	}
 }
 
@@ -135,4 +130,19 @@ func FuzzFilters(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestParametersStayOnOtherPages(t *testing.T) {
+	for address, want := range map[string][2]string{
+		"/?period=7d&q=x&client=pip&add=country&value=Germany": {"period=7d&client=pip&country=DE", "period=7d&filters=client%3Dpip%26country%3DDE"},
+		"/packages/acme/file/agent?version=1&tab=settings":     {"version=1", "filters=version%3D1"},
+		"/packages/edit?package=p&bots=1":                      {"bots=1", "bots=1"}, // its own parameters are no filters
+		"/audit?type=x&filters=type%3Dy%26period%3D1y":         {"type=y", "filters=type%3Dy"},
+	} {
+		u, _ := url.Parse(address)
+		statistics, others := Kept(u)
+		if got := [2]string{display.EncodeQuery(statistics), display.EncodeQuery(others)}; got != want {
+			t.Errorf("%s: got %q, want %q", address, got, want)
+		}
+	}
 }

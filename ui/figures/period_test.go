@@ -44,6 +44,11 @@ func TestParsePeriod(t *testing.T) {
 		{"custom hours", "from=2026-11-01T06:00&to=2026-11-01T18:00", "2026-11-01T06:00:00Z", "2026-11-01T18:00:00Z", report.Hour, ""},
 		{"a year is shown in weeks", "from=2025-11-01&to=2026-10-31", "2025-11-01T00:00:00Z", "2026-11-01T00:00:00Z", report.Week, ""},
 		{"more is shown in months", "from=2020-01-01&to=2026-10-31", "2020-01-01T00:00:00Z", "2026-11-01T00:00:00Z", report.Month, ""},
+		{"three days are shown in hours", "from=2026-11-01&to=2026-11-03", "2026-11-01T00:00:00Z", "2026-11-04T00:00:00Z", report.Hour, ""},
+		{"four are shown in days", "from=2026-11-01&to=2026-11-04", "2026-11-01T00:00:00Z", "2026-11-05T00:00:00Z", report.Day, ""},
+		{"even if one is short", "from=2026-03-27&to=2026-03-30&tz=Europe/Berlin", "2026-03-27T00:00:00+01:00", "2026-03-31T00:00:00+02:00", report.Day, ""},
+		{"today ends with the current hour", "period=today&tz=Asia/Tokyo", "2026-11-24T00:00:00+09:00", "2026-11-24T22:00:00+09:00", report.Hour, ""},
+		{"invalid end", "from=2026-11-01", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "The end date"},
 		{"unknown period", "period=fortnight", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "“fortnight”"},
 		{"invalid date", "from=yesterday&to=2026-11-01", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, `"yesterday"`},
 		{"end before start", "from=2026-11-02&to=2026-11-01", "2026-10-27T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, "before the start date"},
@@ -203,6 +208,34 @@ func TestDaysAreComparedByDateAroundLeapDays(t *testing.T) {
 		}
 		if got := p.byDate(earlier, dates); len(got) != p.days() || !slices.Equal(got[len(got)-3:], want) {
 			t.Errorf("%d: got %v, want it to end with %v", year, got, want)
+		}
+	}
+}
+
+func TestMonthsAreComparedAtTheirEdges(t *testing.T) {
+	for today, want := range map[string][2]string{
+		"2026-03-30": {"1 Mar – 29 Mar 2026", "1 Feb – 28 Feb 2026"}, // February is shorter
+		"2026-03-29": {"1 Mar – 28 Mar 2026", "1 Feb – 28 Feb 2026"},
+		"2026-03-28": {"1 Mar – 27 Mar 2026", "1 Feb – 27 Feb 2026"},
+		"2026-03-02": {"Sunday, 1 March 2026", "Sunday, 1 February 2026"},
+		"2026-03-01": {"Sunday, 1 March 2026", "1 Feb, 00:00 – 1 Feb 2026, 12:00"}, // no day is whole yet
+	} {
+		now, _ := time.Parse(hourLayout, today+"T12:30")
+		p, _ := parsePeriod(query(t, "period=this-month"), now)
+		q, _, _ := p.compared(withPrevious)
+		if got := [2]string{p.String(), q.soFar(p, now).String()}; got != want {
+			t.Errorf("on %s: got %q, want %q", today, got, want)
+		}
+	}
+}
+
+func TestListsOfEventsIncludeToday(t *testing.T) {
+	for s, want := range map[string]string{
+		"period=7d": "18 Nov – 24 Nov 2026", "period=90d": "31 Aug – 24 Nov 2026", "period=this-month": "1 Nov – 24 Nov 2026",
+		"period=last-month": "1 Oct – 31 Oct 2026", "from=2026-11-17&to=2026-11-23": "17 Nov – 23 Nov 2026",
+	} {
+		if got := stateOf(t, s).untilNow().period.String(); got != want {
+			t.Errorf("%s: got %s, want %s", s, got, want)
 		}
 	}
 }

@@ -1,6 +1,15 @@
 package operate
 
-import "testing"
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
 
 func TestPositionOf(t *testing.T) {
 	for _, c := range []struct {
@@ -28,5 +37,80 @@ func TestShareIsRoundedDown(t *testing.T) {
 		if got := share(c.up, c.down); got != c.want {
 			t.Errorf("share(%d, %d) = %s, want %s", c.up, c.down, got, c.want)
 		}
+	}
+}
+
+func TestDaysOfARegion(t *testing.T) {
+	start := time.Date(2026, 11, 18, 0, 0, 0, 0, time.UTC)
+	var region ServiceRegion
+	var want []dayBar
+	for i, c := range []struct {
+		up, down     int
+		class, title string
+	}{
+		{0, 0, "day-unknown", "18 Nov: no data"}, // before the region existed
+		{1436, 0, "day-good", "19 Nov: 100%"},    // a restart
+		{1435, 0, "day-good", "20 Nov: 100%, 5 min without data"},
+		{1426, 14, "day-troubled", "21 Nov: 99.02%, 14 minutes down"},
+		{1425, 15, "day-bad", "22 Nov: 98.95%, 15 minutes down"},
+		{60, 0, "day-good", "23 Nov: 100%"}, // today
+	} {
+		region.Days = append(region.Days, ServiceDay{start.AddDate(0, 0, i), c.up, c.down})
+		want = append(want, dayBar{10 * i, c.class, c.title})
+	}
+	now := start.Add((5*24 + 1) * time.Hour)
+	if row := newRegionRow(region, now); !slices.Equal(row.Bars, want) || row.Share != "99.50%" || row.Gap != "9 min" {
+		t.Errorf("got %v, %s up, %s missing", row.Bars, row.Share, row.Gap)
+	}
+	if rows := dayRows(&Service{now, []ServiceRegion{region}}); len(rows) != 5 || rows[0].Date.Day() != 23 {
+		t.Errorf("the table has %v, want the five known days, newest first", rows)
+	}
+}
+
+func TestChartsOfQueryResults(t *testing.T) {
+	result := func(types string, rows ...string) *sql.Page {
+		p := new(sql.Page)
+		for i, typ := range strings.Fields(types) {
+			p.Columns = append(p.Columns, sql.Column{Name: string(rune('a' + i)), Type: typ})
+		}
+		for _, row := range rows {
+			var cells []*string
+			for _, cell := range strings.Fields(row) {
+				cells = append(cells, map[bool]*string{true: &cell}[cell != "NULL"])
+			}
+			p.Rows = append(p.Rows, cells)
+		}
+		return p
+	}
+	got := newColumnChart(result("BIGINT DATE DECIMAL(9,2) BIGINT", "7 x 2000 1", "7 NULL 500 1"))
+	want := &columnChart{Label: "c by b", Top: "2,000", First: "x", Last: "NULL", Columns: []chartColumn{
+		{"0.00", "0.00", "400.00", "100.00", "x: 2000"}, {"500.00", "75.00", "400.00", "25.00", "NULL: 500"},
+	}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	for name, p := range map[string]*sql.Page{
+		"one row":       result("DATE BIGINT", "x 1"),
+		"too many rows": result("DATE BIGINT", slices.Repeat([]string{"x 1"}, mostColumns+1)...),
+		"no names":      result("BIGINT BIGINT", "1 1", "2 2"),
+		"negative":      result("DATE BIGINT", "x 1", "y -1"),
+		"no height":     result("DATE BIGINT", "x 0", "y NULL"),
+	} {
+		if c := newColumnChart(p); c != nil {
+			t.Errorf("%s: got a chart", name)
+		}
+	}
+}
+
+func TestRequestsAreSummarized(t *testing.T) {
+	created := &catalog.AuditEntry{Kind: catalog.KindPackage, Label: "acme/a", After: "{}"}
+	entries := []*catalog.AuditEntry{
+		created,
+		{Kind: catalog.KindMembership, Label: "kim", After: "{}"},
+		created,
+		{Kind: catalog.KindPackage, Label: "acme/b", Before: "{}"},
+	}
+	if got, want := summarize(entries), "Created 2 packages, membership of kim and deleted package acme/b"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

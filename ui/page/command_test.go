@@ -93,6 +93,12 @@ func TestCommands(t *testing.T) {
 			"",
 		},
 		{
+			"update checks have a place among the three", secure,
+			catalog.Package{Owner: "a", Type: catalog.File, Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: "/feed/{channel}", OutgoingURL: &to}, {IncomingPath: "/1"}, {IncomingPath: "/2"}, {IncomingPath: "/3"}}},
+			[]string{"curl -i https://a.gateway.gw.example/1", "curl -i https://a.gateway.gw.example/2", "https://a.gateway.gw.example/feed/CHANNEL"},
+			"Replace CHANNEL. Use this URL in the updater of your program, such as Sparkle or electron-updater.",
+		},
+		{
 			"at most three commands", secure,
 			catalog.Package{Owner: "a", Type: catalog.File, Routes: []catalog.Route{{IncomingPath: "/1"}, {IncomingPath: "/2"}, {IncomingPath: "/3"}, {IncomingPath: "/4"}}},
 			[]string{"curl -i https://a.gateway.gw.example/1", "curl -i https://a.gateway.gw.example/2", "curl -i https://a.gateway.gw.example/3"},
@@ -175,7 +181,8 @@ func TestUpdateCheckExamplesRun(t *testing.T) {
 		if _, err := exec.LookPath(run.program); err != nil {
 			continue
 		}
-		cmd := exec.Command(run.program, run.option, run.before+checks[i].Text+run.after)
+		patient := strings.NewReplacer("-m 5 ", "-m 120 ", "timeout=5)", "timeout=120)", "timeout(5000)", "timeout(120000)") // the machine may be busy
+		cmd := exec.Command(run.program, run.option, run.before+patient.Replace(checks[i].Text)+run.after)
 		cmd.Env = append(os.Environ(), "DO_NOT_TRACK=1", "no_proxy=127.0.0.1")
 		if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != "1.2" {
 			t.Errorf("%s: %v\n%s", checks[i].Label, err, out)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -108,15 +109,22 @@ var sample = fakeCatalog{
 	{ID: "any id/at all", Owner: "acme", Name: "äöü", Type: catalog.NPM},
 }
 
+// stopped returns badges of the sample that nothing refreshes.
+func stopped(tb testing.TB, o Options) *Badges {
+	tb.Helper()
+	o.Catalog = func() Catalog { return sample }
+	b, err := New(o)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return b
+}
+
 // start runs a [Badges] until the returned function is called. Call it inside synctest.Test, so
 // that time only advances while all goroutines wait.
 func start(t *testing.T, o Options) (*Badges, http.Handler, func()) {
 	t.Helper()
-	o.Catalog = func() Catalog { return sample }
-	b, err := New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := stopped(t, o)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -552,10 +560,7 @@ func TestRequestsDoNotWaitForSlowAnalytics(t *testing.T) {
 }
 
 func TestFullQueueDropsQueries(t *testing.T) {
-	b, err := New(Options{Catalog: func() Catalog { return sample }, Reports: &fakeReports{}}) // not running, so the queue stays full
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := stopped(t, Options{Reports: &fakeReports{}}) // not running, so the queue stays full
 	for range maxWaiting {
 		b.figures.queue <- newFigure(key{})
 	}
@@ -586,10 +591,7 @@ func TestUnusedCountsAreRemoved(t *testing.T) {
 }
 
 func TestNumberOfCountsIsLimited(t *testing.T) {
-	b, err := New(Options{Catalog: func() Catalog { return sample }, Reports: &fakeReports{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := stopped(t, Options{Reports: &fakeReports{}})
 	b.figures.find(key{"p1", installs})
 	b.figures.count.Store(maxFigures)
 	if b.figures.find(key{"p2", installs}) != nil {
@@ -601,10 +603,7 @@ func TestNumberOfCountsIsLimited(t *testing.T) {
 }
 
 func TestCountsCanBeRefreshedAfterAPanic(t *testing.T) {
-	b, err := New(Options{Catalog: func() Catalog { return sample }, Reports: panickingReports{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := stopped(t, Options{Reports: panickingReports{}})
 	fig := b.figures.find(key{"p1", installs})
 	b.figures.ask(fig, time.Now())
 	func() {
@@ -644,4 +643,26 @@ func TestNewChecksOptions(t *testing.T) {
 	if _, err := New(o); err == nil {
 		t.Error("no error for metrics that are already registered")
 	}
+}
+
+func FuzzQueries(f *testing.F) {
+	b := stopped(f, Options{Reports: &fakeReports{}})
+	b.figures.find(key{"p1", installs}).latest.Store(&reading{Count: 1234, At: time.Now()})
+	h := http.NewServeMux()
+	b.Register(h)
+	for _, q := range []string{"", "color=red&style=social", "logo=npm&logoColor=%23fff", "label-color=\"><script>", "package-type=docker", "%", "style=flat;color=red"} {
+		f.Add(q)
+	}
+	f.Fuzz(func(t *testing.T, query string) {
+		r := httptest.NewRequest(http.MethodGet, "/package/installs-badge/p1", nil)
+		r.URL = &url.URL{Path: "/package/installs-badge/p1", RawQuery: query}
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, r)
+		if w.Code != http.StatusOK {
+			t.Fatalf("status %d", w.Code)
+		}
+		if got := title(t, w.Result()); got != "downloads: 1.2k" && got != "DOWNLOADS: 1.2K" && got != "Downloads: 1.2k" {
+			t.Errorf("badge text %q", got)
+		}
+	})
 }

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestInvalidFilesAreReplaced(t *testing.T) {
@@ -19,19 +21,13 @@ func TestInvalidFilesAreReplaced(t *testing.T) {
 			if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			b, err := New(Options{Catalog: func() Catalog { return sample }, Reports: &fakeReports{downloads: []int64{9}}, File: file})
-			if err != nil {
-				t.Fatal(err)
-			}
+			b := stopped(t, Options{Reports: &fakeReports{downloads: []int64{9}}, File: file})
 			if n := b.figures.count.Load(); n != 0 {
 				t.Fatalf("%d counts were read, want 0", n)
 			}
 			b.figures.refresh(t.Context(), b.figures.find(key{"p1", installs}))
 			b.figures.save()
-			next, err := New(Options{Catalog: b.catalog, Reports: &fakeReports{}, File: file})
-			if err != nil {
-				t.Fatal(err)
-			}
+			next := stopped(t, Options{Reports: &fakeReports{}, File: file})
 			if r := next.figures.find(key{"p1", installs}).latest.Load(); r == nil || r.Count != 9 {
 				t.Errorf("count after saving and reading: %+v", r)
 			}
@@ -41,10 +37,7 @@ func TestInvalidFilesAreReplaced(t *testing.T) {
 
 func TestFailedSavesAreRepeated(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
-	b, err := New(Options{Catalog: func() Catalog { return sample }, Reports: &fakeReports{}, File: filepath.Join(dir, "badges.json")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := stopped(t, Options{Reports: &fakeReports{}, File: filepath.Join(dir, "badges.json")})
 	b.figures.refresh(t.Context(), b.figures.find(key{"p1", installs}))
 	b.figures.save()
 	if !b.figures.dirty.Load() {
@@ -58,4 +51,23 @@ func TestFailedSavesAreRepeated(t *testing.T) {
 	if err != nil || len(entries) != 1 {
 		t.Errorf("files: %v, %v", entries, err)
 	}
+}
+
+func TestCountsSurviveACrash(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "badges.json")
+	synctest.Test(t, func(t *testing.T) {
+		b, _, stop := start(t, Options{Reports: &fakeReports{downloads: []int64{42}}, Partial: func() bool { return true }, File: file})
+		defer stop()
+		asked := time.Now()
+		if got := b.Downloads("p1"); got != "" {
+			t.Errorf("got %q before the first query", got)
+		}
+		time.Sleep(saveEvery + time.Second)
+
+		next := stopped(t, Options{Reports: &fakeReports{}, File: file})
+		next.figures.sweep() // keeps what was requested lately
+		if _, r := next.figures.latest(key{"p1", installs}); r == nil || !r.At.Equal(asked) || next.Downloads("p1") != "42+" {
+			t.Errorf("got %+v, want an incomplete count of %v", r, asked)
+		}
+	})
 }

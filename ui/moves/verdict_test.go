@@ -1,0 +1,42 @@
+package moves
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/move"
+)
+
+func TestVerdictsInWords(t *testing.T) {
+	const copyIt, edit = "How to copy it", "Edit the image"
+	for _, c := range []struct {
+		verdict      move.Verdict
+		text, action string
+	}{
+		{move.Verdict{}, "exists; no tag in use", ""},
+		{move.Verdict{Found: 1, Uncompared: 1}, "its only tagThe content of 1 tag couldn’t be compared with Docker Hub.", ""},
+		{move.Verdict{Found: 2, Digests: []string{"sha256:a"}}, "all 2 tagsquay.io lacks 1 digest", copyIt},
+		{move.Verdict{Obstacle: move.NoImage}, "quay.io has no image inc/app.", copyIt},
+		{move.Verdict{Obstacle: move.NoTags, Tags: strings.Fields("a b c d e"), Has: strings.Fields("v w x y")}, "no tag a, b, c, d or 1 more. It has v, w, x and y.", copyIt},
+		{move.Verdict{Obstacle: move.NoTags, Tags: []string{"a"}, Has: strings.Fields("v w x y z"), Err: io.EOF}, "no tag a. Docker Hub can’t be asked", copyIt},
+		{move.Verdict{Obstacle: move.OtherContent, Tags: []string{"a"}}, "quay.io has another digest for a than Docker Hub", copyIt},
+		{move.Verdict{Obstacle: move.NoPlatforms, Tags: []string{"a"}}, "quay.io lacks the images of some platforms of a", copyIt},
+		{move.Verdict{Obstacle: move.NotPublic}, "quay.io refuses access", copyIt},
+		{move.Verdict{Obstacle: move.NoPassword}, "--registry quay.io --owner acme --username NAME --password-stdin --serve-private", "Enter a password"},
+		{move.Verdict{Obstacle: move.Limited}, "the rate limit of quay.io", ""},
+		{move.Verdict{Obstacle: move.Unreachable, Err: errors.New("the registry of this image is down")}, "Not checked. The new registry is down.", ""},
+		{move.Verdict{Obstacle: move.OutOfTime}, "Not checked in time", ""},
+		{move.Verdict{Obstacle: move.TooManyTags}, "or more of its tags", edit},
+		{move.Verdict{Obstacle: move.Copies}, "failover registries or mirrors", edit},
+	} {
+		c.verdict.Package = &catalog.Package{Owner: "acme", Image: &catalog.Image{Registry: "docker.io", Repository: "acme/app"}}
+		c.verdict.Moved = &catalog.Package{Image: &catalog.Image{Registry: "quay.io", Repository: "inc/app", PrivatePulls: catalog.PrivatePulls{ServeStored: true}}}
+		r := describe(c.verdict)
+		if got := r.Text + r.Warning + r.Command.Text; !strings.Contains(got, c.text) || r.Action != c.action {
+			t.Errorf("%q: got %q and %q, want %q and %q", c.verdict.Obstacle, got, r.Action, c.text, c.action)
+		}
+	}
+}

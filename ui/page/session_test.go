@@ -1,0 +1,53 @@
+package page
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+func TestRedirectsAreLocal(t *testing.T) {
+	for _, next := range []string{"https://evil.example/", "//evil.example", "///evil.example", `/\evil.example`, "javascript:alert(1)", "evil", "/\t/evil.example", "/%zz", ""} {
+		if got := LocalPath(next); got != "/" {
+			t.Errorf("%q leads to %q", next, got)
+		}
+	}
+}
+
+func FuzzRedirects(f *testing.F) {
+	for _, s := range []string{"/", "/packages?q=x", "//evil", "/\\\\evil", "https:/evil", "/%2f/evil", "/..//evil"} {
+		f.Add(s)
+	}
+	base, _ := url.Parse("https://here.example/sign-in")
+	f.Fuzz(func(t *testing.T, next string) {
+		got := LocalPath(next)
+		to, err := base.Parse(got)
+		if err != nil || to.Host != base.Host || to.Scheme != base.Scheme {
+			t.Fatalf("%q leads to %v, %v", next, to, err)
+		}
+	})
+}
+
+func TestLinksToSendUseThePublicAddress(t *testing.T) {
+	for want, opts := range map[string]Options{
+		"http://gate.lan":               {},
+		"https://gate.lan":              {Secure: true},
+		"https://gate.example.org/gate": {Origin: "https://gate.example.org", Prefix: "/gate"},
+	} {
+		opts.Catalog = catalog.NewStore().View
+		if got := New(opts, nil, nil).BaseURL(httptest.NewRequest(http.MethodGet, "http://gate.lan/", nil)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestLocalHostsNeedNoHTTPS(t *testing.T) {
+	for host, want := range map[string]bool{"localhost": true, "gate.localhost": true, "127.0.0.2": true, "::1": true, "mylocalhost": false, "192.168.0.1": false} {
+		if got := local(host); got != want {
+			t.Errorf("%s: got %t, want %t", host, got, want)
+		}
+	}
+}
