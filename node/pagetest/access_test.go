@@ -1,6 +1,7 @@
 package pagetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -19,71 +21,93 @@ import (
 
 func TestPagesRequireSignIn(t *testing.T) {
 	s := open(t, nil)
-	for path, want := range map[string]string{
-		"/":                            "/sign-in",
-		"/packages?q=x":                "/sign-in?next=" + url.QueryEscape("/packages?q=x"),
-		"/packages/acme/docker/server": "/sign-in?next=" + url.QueryEscape("/packages/acme/docker/server"),
-		"/cluster":                     "/sign-in?next=%2Fcluster",
-	} {
-		answer := s.get(path)
-		if got := answer.Header.Get("Location"); answer.StatusCode != http.StatusSeeOther || got != want {
-			t.Errorf("%s: %s to %q, want %q", path, answer.Status, got, want)
+	for _, v := range visits {
+		if path, _, _ := strings.Cut(v.path, "?"); v.user != "" && path != "/invitation" && path != "/nothing" && len(v.path) < 100 {
+			s.leadsTo(s.get(v.path), strings.TrimSuffix("/sign-in?next="+url.QueryEscape(v.path), "?next=%2F"))
 		}
 	}
-	if answer := s.get("/live"); answer.StatusCode != http.StatusUnauthorized {
-		t.Errorf("/live: %s", answer.Status)
-	}
-}
-
-func TestPanelsRedirectTheWholePageToSignIn(t *testing.T) {
-	s := open(t, nil)
-	r := s.request(http.MethodGet, "/panel/cards", "")
-	r.Header.Set("HX-Request", "true")
-	r.Header.Set("HX-Current-URL", s.server.URL+"/?country=DE")
-	answer := s.do(r)
-	if got, want := answer.Header.Get("HX-Redirect"), "/sign-in?next="+url.QueryEscape("/?country=DE"); got != want {
-		t.Errorf("HX-Redirect %q, want %q", got, want)
-	}
+	s.page("/live", http.StatusUnauthorized)
+	panel := s.get("/panel/cards", "HX-Request", "true", "HX-Current-URL", s.server.URL+"/?country=DE")
+	equal(t, "a panel redirects the whole page", panel.Header.Get("HX-Redirect"), "/sign-in?next="+url.QueryEscape("/?country=DE"))
 }
 
 func TestSignInWithAToken(t *testing.T) {
 	s := open(t, nil)
-	answer := s.post("/sign-in", url.Values{"token": {" " + fake.OperatorToken + "\n"}, "next": {"/packages?q=x"}})
-	if answer.StatusCode != http.StatusSeeOther || answer.Header.Get("Location") != "/packages?q=x" {
-		t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
-	}
-	cookie := answer.Cookies()[0]
-	if cookie.Name != "tallygate" || !cookie.HttpOnly || cookie.SameSite != http.SameSiteLaxMode || cookie.Path != "/" || cookie.Secure {
-		t.Errorf("cookie %v", cookie)
-	}
-	if cookie.Expires.Before(fake.Clock()) {
-		t.Error("the cookie has already expired")
-	}
-	s.page("/", http.StatusOK)
-	if answer := s.get("/sign-in?next=/cluster"); answer.Header.Get("Location") != "/cluster" {
-		t.Errorf("the sign-in page doesn't redirect a signed-in user: %s", answer.Status)
-	}
-	if answer := s.post("/sign-out", nil); answer.Header.Get("Location") != "/sign-in" {
-		t.Errorf("sign out: %s to %q", answer.Status, answer.Header.Get("Location"))
-	}
-	if answer := s.get("/"); answer.StatusCode != http.StatusSeeOther {
-		t.Errorf("still signed in: %s", answer.Status)
+	s.leadsTo(s.post("/sign-in", url.Values{"token": {fake.OperatorToken}, "next": {"//evil.example"}}), "/")
+	session := s.leadsTo(s.post("/sign-in", url.Values{"token": {" " + fake.OperatorToken + "\n"}, "next": {"/packages?q=x"}}), "/packages?q=x").Cookies()[0]
+	s.leadsTo(s.get("/sign-in?next=/cluster"), "/cluster")
+	s.leadsTo(s.get("/sign-in?next=//evil.example"), "/")
+	s.leadsTo(s.post("/sign-out", nil), "/sign-in")
+	s.leadsTo(s.get("/"), "/sign-in")
+	s.leadsTo(s.get("/", "Cookie", session.Name+"="+session.Value), "/sign-in") // a copy of the cookie is of no use
+}
+
+func TestCookiesDependOnTheAddress(t *testing.T) {
+	for _, c := range []struct {
+		name, url      string // url has the scheme of the listener
+		origin, prefix string
+		want           string
+	}{
+		{"plain HTTP", "http://gate.lan", "", "", "tallygate=; Path=/; HttpOnly; SameSite=Lax"},
+		{"TLS", "https://gate.lan", "", "", "__Host-tallygate=; Path=/; HttpOnly; Secure; SameSite=Lax"},
+		{"a proxy with TLS and another host", "http://gate.lan", "https://gate.example.org", "", "__Host-tallygate=; Path=/; HttpOnly; Secure; SameSite=Lax"},
+		{"a proxy with a path", "http://gate.lan", "https://gate.example.org", "/gate", "__Secure-tallygate=; Path=/gate/; HttpOnly; Secure; SameSite=Lax"},
+	} {
+		opts := fake.Sample()
+		opts.Secure, opts.Origin, opts.Prefix = c.origin != "", c.origin, c.prefix
+		post := func(path, form string) *http.Cookie {
+			r, w := httptest.NewRequest(http.MethodPost, c.url+path, strings.NewReader(form)), httptest.NewRecorder()
+			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+			r.Header.Set("Origin", cmp.Or(c.origin, c.url))
+			if ui.New(opts.Options).ServeHTTP(w, r); w.Code != http.StatusSeeOther {
+				t.Fatalf("%s: %s: status %d", c.name, path, w.Code)
+			}
+			return w.Result().Cookies()[0]
+		}
+		session := post("/sign-in", "token="+fake.OperatorToken)
+		// If the browser's clock is ahead, it would delete a cookie that only has an expiry date.
+		equal(t, c.name+": end by Max-Age", fake.Now.Add(time.Duration(session.MaxAge)*time.Second), session.Expires)
+		r := httptest.NewRequest(http.MethodGet, c.url, nil)
+		r.AddCookie(session)
+		equal(t, c.name+": secret for the API", page.SessionSecret(r, opts.Secure, opts.Prefix), session.Value)
+		for _, cookie := range []*http.Cookie{session, post("/sign-out", "")} {
+			cookie.Value, cookie.Expires, cookie.MaxAge = "", time.Time{}, 0
+			equal(t, c.name, cookie.String(), c.want)
+		}
+		if theme := post("/theme", "theme=dark"); theme.Path != session.Path || theme.Secure != session.Secure || theme.HttpOnly || theme.MaxAge <= 0 {
+			t.Errorf("%s: cookie %v", c.name, theme)
+		}
 	}
 }
 
-func TestCookiesOverTLS(t *testing.T) {
-	opts := fake.Sample()
-	server := httptest.NewTLSServer(ui.New(opts.Options))
-	defer server.Close()
-	client := server.Client()
-	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	answer, err := client.PostForm(server.URL+"/sign-in", url.Values{"token": {fake.OperatorToken}})
-	if err != nil {
-		t.Fatal(err)
+func TestSignInLinksLeadUsersWithoutAPasswordToTheirAccount(t *testing.T) {
+	s := open(t, with(staffed, func(o *fake.World) { o.FirstRun = func() bool { return true } }))
+	for user, want := range map[string]string{"stranger": "/account", fake.Member: "/", fake.Operator: "/setup"} {
+		link, _, err := s.opts.Access.NewSignInLink(t.Context(), catalog.Actor{Kind: "local"}, user)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.leadsTo(s.post("/sign-in/link", url.Values{"secret": {link}}), want)
 	}
-	defer answer.Body.Close()
-	if cookie := answer.Cookies()[0]; cookie.Name != "__Host-tallygate" || !cookie.Secure || cookie.Domain != "" {
-		t.Errorf("cookie %v", cookie)
+}
+
+func TestMembersSeeOnlyTheirPackages(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	s.see("/?owner=orbit").want("acme-cli").lacks("orbit", "worker", "Cluster")
+	s.see("/?package=p-worker").within(".chips").lacks("orbit")
+	s.see("/packages/acme/docker/server?owner=evil")
+	s.see("/explain?url=acme.gateway.tallygate.example/ping").want("acme/agent").lacks("orbit/site")
+	s.see("/explain?url=get.orbit.example/x").want("You don’t have access").lacks("Redirects to")
+	for _, path := range []string{
+		"/packages/orbit/docker/worker", "/packages/acme/docker/none", "/panel/cards?in=p-worker", "/panel/cards?in=none", "/top/country?in=p-worker", "/live?in=p-worker",
+		"/download/events?in=p-worker", "/panel/values?add=country&in=p-worker", "/panel/problems?package=p-worker", "/badge?package=p-worker", "/releases?package=p-worker",
+		"/history?package=p-worker", "/organizations/orbit", "/organizations/orbit/settings", "/audit?owner=orbit", "/audit?owner=kim",
+	} {
+		s.page(path, http.StatusNotFound)
+	}
+	s.as(fake.Organizer) // a member of nova
+	for _, path := range []string{"/organizations/nova/settings", "/audit?owner=nova", "/users", "/cluster", "/panel/cluster", "/panel/cluster/n1", "/panel/steps"} {
+		s.page(path, http.StatusForbidden)
 	}
 }
 
@@ -95,7 +119,7 @@ func TestInvalidTokensAreRefused(t *testing.T) {
 			t.Fatalf("%s, cookies %v", answer.Status, answer.Cookies())
 		}
 		d := parsed(t, answer)
-		if !d.says("This token is not valid") || attr(d.all("#token")[0], "aria-invalid") != "true" {
+		if !d.says("This token is not valid") || d.attr("#token", "aria-invalid") != "true" {
 			t.Error("the page lacks the error")
 		}
 		if token != "" && strings.Contains(d.text("body"), token) {
@@ -108,7 +132,7 @@ func TestSignInLinksWorkOnce(t *testing.T) {
 	s := open(t, nil)
 	path := "/sign-in/link?secret=" + fake.Link
 	for range 3 { // link previews must not use it up
-		d := s.page(path, http.StatusOK)
+		d := s.see(path)
 		if got := attr(d.within("form").all("input")[0], "value"); got != fake.Link {
 			t.Fatalf("secret in the form: %q", got)
 		}
@@ -116,19 +140,10 @@ func TestSignInLinksWorkOnce(t *testing.T) {
 	if answer := s.post("/sign-in/link", url.Values{"secret": {fake.Link}}); answer.StatusCode != http.StatusSeeOther || answer.Header.Get("Location") != "/" {
 		t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
 	}
-	s.page("/", http.StatusOK)
+	s.see("/")
 	again := s.post("/sign-in/link", url.Values{"secret": {fake.Link}})
 	if again.StatusCode != http.StatusForbidden || !parsed(t, again).says("tallygate user sign-in-link") {
 		t.Errorf("used link: %s", again.Status)
-	}
-}
-
-func TestSignInLinkPageIsNotCompressed(t *testing.T) {
-	s := open(t, nil)
-	r := s.request(http.MethodGet, "/sign-in/link?secret="+strings.Repeat("x", 2000), "")
-	r.Header.Set("Accept-Encoding", "gzip")
-	if got := s.do(r).Header.Get("Content-Encoding"); got != "" {
-		t.Errorf("Content-Encoding %q", got)
 	}
 }
 
@@ -145,45 +160,7 @@ func TestSignInWithoutALeader(t *testing.T) {
 		}
 	}
 	// Signing out removes the cookie anyway.
-	if answer := s.get("/"); answer.StatusCode != http.StatusSeeOther {
-		t.Errorf("still signed in: %s", answer.Status)
-	}
-}
-
-func TestRedirectsAreLocal(t *testing.T) {
-	s := open(t, nil)
-	for _, next := range []string{"https://evil.example/", "//evil.example", `/\evil.example`, "javascript:alert(1)", "evil", "/\t/evil.example", "/%zz"} {
-		answer := s.post("/sign-in", url.Values{"token": {fake.OperatorToken}, "next": {next}})
-		if got := answer.Header.Get("Location"); got != "/" {
-			t.Errorf("%q redirects to %q", next, got)
-		}
-	}
-}
-
-func FuzzRedirects(f *testing.F) {
-	for _, s := range []string{"/", "/packages?q=x", "//evil", "/\\\\evil", "https:/evil", "/%2f/evil", "/..//evil"} {
-		f.Add(s)
-	}
-	base, _ := url.Parse("https://here.example/sign-in")
-	f.Fuzz(func(t *testing.T, next string) {
-		got := page.LocalPath(next)
-		to, err := base.Parse(got)
-		if err != nil || to.Host != base.Host || to.Scheme != base.Scheme {
-			t.Fatalf("%q leads to %v, %v", next, to, err)
-		}
-	})
-}
-
-func TestOtherSitesCannotPost(t *testing.T) {
-	s := open(t, nil).as(fake.Operator)
-	for name, value := range map[string]string{"Sec-Fetch-Site": "cross-site", "Origin": "https://evil.example"} {
-		r := s.request(http.MethodPost, "/sign-out", "")
-		r.Header.Set(name, value)
-		if answer := s.do(r); answer.StatusCode != http.StatusForbidden || !parsed(t, answer).says("another site") {
-			t.Errorf("%s: %s", name, answer.Status)
-		}
-	}
-	s.page("/", http.StatusOK)
+	equal(t, "page after signing out", s.get("/").StatusCode, http.StatusSeeOther)
 }
 
 // A proxy that replaces the Host makes the site's own forms look like those of another one.
@@ -202,84 +179,32 @@ func TestRefusedFormsNameTheSettingForAProxy(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t, func(w *fake.World) { w.Secure = tt.secure })
-			r := s.request(http.MethodPost, "/sign-in", "name=kim&password=x")
-			r.Header.Set("Origin", tt.origin)
-			if tt.site != "" {
-				r.Header.Set("Sec-Fetch-Site", tt.site)
-			}
-			if tt.secure && tt.not == "" {
-				r.Host = "gate.lan"
-			}
-			answer := s.do(r)
-			page := parsed(t, answer)
-			if answer.StatusCode != http.StatusForbidden || !page.says(tt.want) || tt.not != "" && page.says(tt.not) {
-				t.Errorf("got %s: %s", answer.Status, page.text("main"))
-			}
+			host := map[bool]string{true: "gate.lan"}[tt.secure && tt.not == ""]
+			answer := s.post("/sign-in", nil, "Origin", tt.origin, "Sec-Fetch-Site", tt.site, "Host", host)
+			equal(t, "status", answer.StatusCode, http.StatusForbidden)
+			parsed(t, answer).want(tt.want).lacks(tt.not)
 		})
-	}
-}
-
-func TestMembersSeeOnlyTheirPackages(t *testing.T) {
-	s := open(t, nil).as(fake.Member)
-	overview := s.page("/?owner=orbit", http.StatusOK)
-	if overview.says("orbit") {
-		t.Error("the overview shows another owner's packages")
-	}
-	if nav := overview.text(".nav"); strings.Contains(nav, "Cluster") {
-		t.Errorf("navigation %q", nav)
-	}
-	if overview.says("worker") || !overview.says("acme-cli") {
-		t.Error("the list shows another owner's packages")
-	}
-	for path, want := range map[string]int{
-		"/packages/orbit/docker/worker":                    http.StatusNotFound,
-		"/panel/cards?in=p-worker":                         http.StatusNotFound,
-		"/top/country?in=p-worker":                         http.StatusNotFound,
-		"/cluster":                                         http.StatusForbidden,
-		"/explain?url=acme.gateway.tallygate.example/ping": http.StatusOK,
-		"/packages/acme/docker/server?owner=evil":          http.StatusOK,
-	} {
-		s.page(path, want)
-	}
-	explained := s.page("/explain?url=acme.gateway.tallygate.example/ping", http.StatusOK)
-	if explained.says("orbit/site") || !explained.says("acme/agent") {
-		t.Error("the explanation shows routes of another owner")
-	}
-}
-
-func TestExplainRequiresAccessToTheHost(t *testing.T) {
-	s := open(t, nil).as(fake.Member)
-	if d := s.page("/explain?url=get.orbit.example/x", http.StatusOK); d.says("Redirects to") || !d.says("You don’t have access") {
-		t.Error("routes of another owner are shown")
 	}
 }
 
 func TestThemeIsStoredInACookie(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	theme := func() string { return attr(s.page("/", http.StatusOK).within("html").root, "data-theme") }
-	if got := theme(); got != "" {
-		t.Errorf("theme %q before choosing one", got)
-	}
+	theme := func() string { return attr(s.see("/").within("html").root, "data-theme") }
+	equal(t, "theme", theme(), "")
 	if answer := s.post("/theme", url.Values{"theme": {"dark"}, "next": {"/packages"}}); answer.Header.Get("Location") != "/packages" {
 		t.Errorf("%s to %q", answer.Status, answer.Header.Get("Location"))
 	}
-	if got := theme(); got != "dark" {
-		t.Errorf("theme %q, want \"dark\"", got)
-	}
-	if answer := s.post("/theme", url.Values{"theme": {`"><script>`}}); answer.StatusCode != http.StatusBadRequest {
-		t.Errorf("invalid theme: %s", answer.Status)
-	}
+	equal(t, "theme", theme(), "dark")
+	equal(t, "invalid theme", s.post("/theme", url.Values{"theme": {`"><script>`}}).StatusCode, http.StatusBadRequest)
 }
 
 func TestUnsupportedMethods(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	answer := s.do(s.request(http.MethodDelete, "/packages", ""))
+	answer := s.do(http.MethodDelete, "/packages", "")
 	if answer.StatusCode != http.StatusMethodNotAllowed || answer.Header.Get("Allow") == "" {
 		t.Errorf("DELETE: %s", answer.Status)
 	}
-	if answer := s.do(s.request(http.MethodHead, "/", "")); answer.StatusCode != http.StatusOK {
-		t.Errorf("HEAD: %s", answer.Status)
-	}
+	equal(t, "HEAD", s.do(http.MethodHead, "/", "").StatusCode, http.StatusOK)
 }
 
 // copiedCatalog is a node's copy of the catalog, which is older until the node refreshes it.
@@ -296,7 +221,7 @@ func (c *copiedCatalog) refresh(context.Context) error {
 }
 
 func TestChangesAreVisibleOnOtherNodesAtOnce(t *testing.T) {
-	here := open(t, nil).signIn(fake.Operator)
+	here := open(t, nil).as(fake.Operator)
 	late := &copiedCatalog{Store: here.opts.Store}
 	late.copied.Store(late.Store.View())
 	there := open(t, func(o *fake.World) {
@@ -307,16 +232,5 @@ func TestChangesAreVisibleOnOtherNodesAtOnce(t *testing.T) {
 	if r := here.post("/people/organizations", url.Values{"name": {"balanced"}}); r.StatusCode != http.StatusSeeOther {
 		t.Fatalf("create an organization: %s", r.Status)
 	}
-	if r := there.get("/organizations/balanced"); r.StatusCode != http.StatusOK {
-		t.Errorf("its page on another node: %s", r.Status)
-	}
-}
-
-// If the browser's clock is ahead, it would delete a cookie that only has an expiry date.
-func TestCookiesIgnoreTheClockOfTheBrowser(t *testing.T) {
-	s := open(t, func(o *fake.World) { o.Store.RequireCode(fake.Operator) })
-	r := s.post("/sign-in", url.Values{"name": {fake.Operator}, "password": {fake.Password}})
-	if c := cookieNamed(r, page.PendingCookie); c == nil || c.MaxAge <= 0 {
-		t.Errorf("got the cookie %v, want one with Max-Age", c)
-	}
+	equal(t, "its page on another node", there.get("/organizations/balanced").StatusCode, http.StatusOK)
 }

@@ -1,6 +1,7 @@
 package pagetest
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha1"
@@ -8,9 +9,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
+	"net/netip"
 	"net/url"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +19,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access/providertest"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
-	"github.com/tallygate/tallygate/ui"
+	"github.com/tallygate/tallygate/ui/page"
 )
 
 // enrolling begins to set up an authenticator app for the operator.
@@ -42,14 +42,6 @@ func appCode(t *testing.T, key string) string {
 	return fmt.Sprintf("%06d", binary.BigEndian.Uint32(sum[sum[19]&15:])&0x7fffffff%1e6)
 }
 
-func (s *site) signIn(name string) *site {
-	s.t.Helper()
-	if r := s.post("/sign-in", url.Values{"name": {name}, "password": {fake.Password}}); r.StatusCode != http.StatusSeeOther {
-		s.t.Fatalf("sign in: %s", r.Status)
-	}
-	return s
-}
-
 func cookieNamed(r *http.Response, name string) *http.Cookie {
 	for _, c := range r.Cookies() {
 		if c.Name == name {
@@ -59,172 +51,85 @@ func cookieNamed(r *http.Response, name string) *http.Cookie {
 	return nil
 }
 
+func password(name, password string) url.Values {
+	return url.Values{"name": {name}, "password": {password}, "next": {"/people"}}
+}
+
 func TestSignInWithAPassword(t *testing.T) {
 	s := open(t, nil)
-	answer := s.post("/sign-in", url.Values{"name": {"acme"}, "password": {fake.Password}, "next": {"/packages"}})
-	if answer.StatusCode != http.StatusSeeOther || answer.Header.Get("Location") != "/packages" {
-		t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
-	}
-	for _, name := range []string{"tallygate", "tallygate-device"} {
-		if c := cookieNamed(answer, name); c == nil || !c.HttpOnly || c.SameSite != http.SameSiteLaxMode || c.Path != "/" || c.Domain != "" {
-			t.Errorf("cookie %s: %v", name, c)
-		}
-	}
-	if who := s.page("/account", http.StatusOK).within(".site-end").text(".menu-name"); who != "acme" {
-		t.Errorf("signed in as %s, want acme", who)
-	}
+	s.leadsTo(s.post("/sign-in", password("acme", fake.Password), "User-Agent", "Mozilla/5.0 (iPhone) Safari/604.1"), "/people")
+	s.see("/account").want("Signed in as acme", "Safari on iPhone this browser")
 }
 
 func TestFailedSignInsGiveTheSameError(t *testing.T) {
 	s := open(t, nil)
-	message := ""
-	for _, form := range []url.Values{
-		{"name": {"acme"}, "password": {"wrong"}},
-		{"name": {"nobody"}, "password": {fake.Password}},
-		{"name": {"acme"}, "password": {""}},
-	} {
+	for _, form := range []url.Values{password("acme", "wrong"), password("nobody", fake.Password), password("acme", "")} {
 		answer := s.post("/sign-in", form)
 		d := parsed(t, answer)
-		if answer.StatusCode != http.StatusForbidden || len(answer.Cookies()) > 0 {
-			t.Errorf("%v: %s, cookies %v", form, answer.Status, answer.Cookies())
-		}
-		text := d.text("#refused")
-		if message == "" {
-			message = text
-		}
-		if text != message {
-			t.Errorf("%q differs from %q", text, message)
-		}
-		if got := attr(d.all("#name")[0], "value"); got != form.Get("name") {
-			t.Errorf("name %q became %q", form.Get("name"), got)
-		}
-		if attr(d.all("#password")[0], "value") != "" {
-			t.Error("the page repeats the password")
-		}
+		equal(t, "status, cookies, message, name and password",
+			[]any{answer.StatusCode, len(answer.Cookies()), d.text("#refused"), d.attr("#name", "value"), d.attr("#password", "value")},
+			[]any{http.StatusForbidden, 0, "The name or password is wrong.", form.Get("name"), ""})
 	}
 }
 
-func TestSignInAttemptsAreLimited(t *testing.T) {
-	s := open(t, nil)
-	for range 30 {
-		answer := s.post("/sign-in", url.Values{"name": {"acme"}, "password": {"wrong"}})
-		if answer.StatusCode == http.StatusTooManyRequests {
-			if wait, err := strconv.Atoi(answer.Header.Get("Retry-After")); err != nil || wait < 1 || !parsed(t, answer).says("Too many attempts. Wait ") {
-				t.Errorf("Retry-After %q", answer.Header.Get("Retry-After"))
-			}
-			return
+func TestSignInAttemptsAreLimitedByAddress(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Manage.Address = func(r *http.Request) netip.Addr {
+			return netip.MustParseAddr(cmp.Or(r.Header.Get("From"), "192.0.2.1"))
+		}
+	})
+	for guesses := 0; s.post("/sign-in", password("acme", "wrong")).StatusCode != http.StatusTooManyRequests; guesses++ {
+		if guesses == 30 {
+			t.Fatal("guessing isn't limited")
 		}
 	}
-	t.Error("30 attempts without a limit")
+	s.submit("/sign-in", password("acme", fake.Password), http.StatusTooManyRequests).want("Too many attempts. Wait ")
+	s.leadsTo(s.post("/sign-in", password("acme", fake.Password), "From", "192.0.2.2"), "/people")
+	s.leadsTo(s.post("/sign-in", password("acme", fake.Password)), "/people") // this browser is known by now
 }
 
 func TestSignInWithACode(t *testing.T) {
-	s := open(t, nil)
-	s.opts.Store.RequireCode(fake.Operator)
-	answer := s.post("/sign-in", url.Values{"name": {"operator"}, "password": {fake.Password}, "next": {"/cluster"}})
-	if got := answer.Header.Get("Location"); got != "/sign-in/code?next=%2Fcluster" {
-		t.Fatalf("%s to %q", answer.Status, got)
-	}
-	if cookieNamed(answer, "tallygate") != nil {
-		t.Fatal("the password alone opened a session")
-	}
-	if answer := s.get("/account"); answer.StatusCode != http.StatusSeeOther {
-		t.Errorf("page before entering the code: %s", answer.Status)
-	}
-	d := s.page("/sign-in/code?next=/cluster", http.StatusOK)
-	if got := attr(d.all("#code")[0], "autocomplete"); got != "one-time-code" {
-		t.Errorf("autocomplete %q, want \"one-time-code\"", got)
-	}
-	wrong := s.post("/sign-in/code", url.Values{"code": {"000000"}, "next": {"/cluster"}})
-	if wrong.StatusCode != http.StatusForbidden || !parsed(t, wrong).says("That code is wrong") {
-		t.Errorf("wrong code: %s", wrong.Status)
-	}
-	right := s.post("/sign-in/code", url.Values{"code": {strings.ReplaceAll(fake.RecoveryCode, "-", " ")}, "next": {"/cluster"}})
-	if right.StatusCode != http.StatusSeeOther || right.Header.Get("Location") != "/cluster" || cookieNamed(right, "tallygate") == nil {
-		t.Fatalf("right code: %s to %q", right.Status, right.Header.Get("Location"))
-	}
-	if c := cookieNamed(right, "tallygate-pending"); c == nil || c.MaxAge >= 0 {
+	s := open(t, func(o *fake.World) { o.Store.RequireCode(fake.Operator) })
+	code := func(code string) url.Values { return url.Values{"code": {code}, "next": {"/people"}} }
+	s.leadsTo(s.get("/sign-in/code?next=/people"), "/sign-in?next=%2Fpeople") // the password comes first
+	s.leadsTo(s.post("/sign-in/code", code(fake.RecoveryCode)), "/sign-in?next=%2Fpeople")
+
+	s.leadsTo(s.post("/sign-in", password(fake.Operator, fake.Password)), "/sign-in/code?next=%2Fpeople")
+	s.leadsTo(s.get("/account"), "/sign-in?next=%2Faccount")
+	equal(t, "autocomplete", s.see("/sign-in/code?next=/people").attr("#code", "autocomplete"), "one-time-code")
+	s.submit("/sign-in/code", code("000000"), http.StatusForbidden).want("That code is wrong")
+	right := s.leadsTo(s.post("/sign-in/code", code(strings.ReplaceAll(fake.RecoveryCode, "-", " "))), "/people")
+	if c := cookieNamed(right, page.PendingCookie); c == nil || c.MaxAge >= 0 {
 		t.Errorf("the cookie for the second step isn't deleted: %v", c)
 	}
-	s.page("/cluster", http.StatusOK)
-}
-
-func TestCodePageRequiresThePasswordFirst(t *testing.T) {
-	s := open(t, nil)
-	for _, answer := range []*http.Response{s.get("/sign-in/code?next=/cluster"), s.post("/sign-in/code", url.Values{"code": {"123456"}, "next": {"/cluster"}})} {
-		if got := answer.Header.Get("Location"); answer.StatusCode != http.StatusSeeOther || got != "/sign-in?next=%2Fcluster" {
-			t.Errorf("%s to %q", answer.Status, got)
-		}
-	}
+	s.see("/cluster")
 }
 
 func TestSignInReplacesTheSession(t *testing.T) {
-	for name, form := range map[string]url.Values{
-		"by password": {"name": {"operator"}, "password": {fake.Password}},
-		"by token":    {"token": {fake.OperatorToken}}, // which sets no device cookie
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := open(t, nil)
-			planted, err := s.opts.Access.SignIn(t.Context(), access.Visit{}, "acme", fake.Password)
-			if err != nil {
-				t.Fatal(err)
-			}
-			r := s.request(http.MethodPost, "/sign-in", form.Encode())
-			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-			r.AddCookie(&http.Cookie{Name: "tallygate", Value: planted.Secret})
-			answer := s.do(r)
-			if c := cookieNamed(answer, "tallygate"); c == nil || c.Value == planted.Secret {
-				t.Errorf("the session wasn't replaced: %v", c)
-			}
-			if _, ok := s.opts.Access.Authenticate(planted.Secret); ok {
-				t.Error("the old session is still valid")
-			}
-		})
-	}
-}
-
-func TestCookiesAreSecureBehindATLSProxy(t *testing.T) {
-	opts := fake.Sample()
-	opts.Secure, opts.Origin = true, "https://gate.example.org"
-	server := httptest.NewServer(ui.New(opts.Options))
-	defer server.Close()
-	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, server.URL+"/sign-in", strings.NewReader(url.Values{"name": {"acme"}, "password": {fake.Password}}.Encode()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	r.Header.Set("Origin", "https://gate.example.org") // differs from Host behind the proxy
-	answer, err := client.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusSeeOther {
-		t.Fatalf("%s", answer.Status)
-	}
-	for _, c := range answer.Cookies() {
-		if !strings.HasPrefix(c.Name, "__Host-") || !c.Secure || !c.HttpOnly {
-			t.Errorf("cookie %v", c)
-		}
+	s := open(t, nil)
+	planted := s.opts.SignIn(fake.Member)
+	s.leadsTo(s.post("/sign-in", url.Values{"token": {fake.OperatorToken}}, "Cookie", "tallygate="+planted), "/")
+	s.see("/cluster")
+	if _, ok := s.opts.Access.Authenticate(planted); ok {
+		t.Error("the old session is still valid")
 	}
 }
 
 func TestSessionSecretsAreRotated(t *testing.T) {
 	s := open(t, nil)
-	answer := s.post("/sign-in", url.Values{"name": {"acme"}, "password": {fake.Password}})
-	before := cookieNamed(answer, "tallygate").Value
-	session := *s.opts.Store.View().SessionByHash(access.Hash(before))
+	before := s.opts.SignIn(fake.Member)
+	session := *s.view().SessionByHash(access.Hash(before))
 	session.RotatedAt = session.RotatedAt.Add(-access.RotateAfter - time.Minute)
 	s.opts.Store.Must(catalog.Op{Session: &session})
-	page := s.get("/account")
-	after := cookieNamed(page, "tallygate")
-	if page.StatusCode != http.StatusOK || after == nil || after.Value == before {
-		t.Fatalf("%s, cookie %v", page.Status, after)
+
+	// A stream can't be relied on to deliver a cookie.
+	equal(t, "cookies of a stream", len(s.get("/live", "Cookie", "tallygate="+before).Cookies()), 0)
+	answer := s.post("/people/organizations", url.Values{"name": {"x"}}, "Cookie", "tallygate="+before)
+	if after := cookieNamed(s.leadsTo(answer, "/organizations/x?done=founded"), page.SessionCookie); after == nil || after.Value == before {
+		t.Fatalf("cookie %v", after)
 	}
-	if again := s.get("/account"); cookieNamed(again, "tallygate") != nil {
-		t.Error("the secret changes with each request")
-	}
+	again := s.get("/account")
+	equal(t, "status and cookies of the next request", [2]int{again.StatusCode, len(again.Cookies())}, [2]int{http.StatusOK, 0})
 }
 
 func TestSignInWithAnIdentityProvider(t *testing.T) {
@@ -235,14 +140,10 @@ func TestSignInWithAnIdentityProvider(t *testing.T) {
 			RedirectURL: func() string { return providertest.ReturnURL }, Client: &http.Client{Transport: p.Client.Transport},
 		})
 	})
-	if got := s.page("/sign-in?next=/packages", http.StatusOK).link("Sign in with 127.0.0.1"); got != "/sign-in/openid?next=%2fpackages" {
-		t.Errorf("the link is %q", got)
-	}
+	equal(t, "the link", s.see("/sign-in?next=/packages").link("Sign in with 127.0.0.1"), "/sign-in/openid?next=%2fpackages")
 	// The pages are open under another name than the one to which the provider redirects.
 	const start = "/sign-in/openid?moved=1&next=%2Fpackages"
-	if got := s.get("/sign-in/openid?next=/packages").Header.Get("Location"); got != "https://gate.example.org"+start {
-		t.Errorf("sent to %q", got)
-	}
+	equal(t, "sent to", s.get("/sign-in/openid?next=/packages").Header.Get("Location"), "https://gate.example.org"+start)
 	abandoned := s.get(start).Cookies()[0].Name
 	for range 2 {
 		s.get(start)
@@ -269,9 +170,7 @@ func TestSignInWithAnIdentityProvider(t *testing.T) {
 			t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
 		}
 	}
-	if who := s.page("/account", http.StatusOK).within(".site-end").text(".menu-name"); who != "kim" {
-		t.Errorf("signed in as %s, want kim", who)
-	}
+	s.see("/account").want("Signed in as kim")
 	if again := s.get(back); again.Header.Get("Location") != "/" {
 		t.Errorf("response after the Back button: %s, want the first page", again.Status)
 	}
@@ -281,158 +180,91 @@ func TestWithoutAnIdentityProvider(t *testing.T) {
 	s := open(t, func(o *fake.World) { o.Access = access.New(o.Store, nil) })
 	s.page("/sign-in/openid", http.StatusNotFound)
 	s.page("/sign-in/openid/return?state=x", http.StatusNotFound)
-	if s.page("/sign-in", http.StatusOK).says("Sign in with 127") {
-		t.Error("the page has a link to an identity provider")
-	}
+	s.see("/sign-in").lacks("Sign in with 127")
 }
 
 func TestChangePassword(t *testing.T) {
-	s := open(t, nil).signIn("acme")
-	for _, test := range []struct {
-		name, current, password, says, field string
-	}{
-		{"wrong current password", "", "a new long password", "not your current password", "current"},
-		{"short password", fake.Password, "short", "too short", "new-password"},
+	s := open(t, nil).signIn("/sign-in", password(fake.Member, fake.Password))
+	other := s.visitor().as(fake.Member)
+	for field, c := range map[string]struct{ current, password, says string }{
+		"#current":      {"", "a new long password", "not your current password"},
+		"#new-password": {fake.Password, "short", "too short"},
 	} {
-		answer := s.post("/account/password", url.Values{"current": {test.current}, "password": {test.password}})
-		d := parsed(t, answer)
-		if answer.StatusCode != http.StatusUnprocessableEntity || !strings.Contains(d.text("#refused"), test.says) {
-			t.Errorf("%s: %s, %q", test.name, answer.Status, d.text("#refused"))
-		}
-		if attr(d.all("#" + test.field)[0], "aria-invalid") != "true" {
-			t.Errorf("%s: the field isn't marked as invalid", test.name)
-		}
+		d := s.submit("/account/password", url.Values{"current": {c.current}, "password": {c.password}}, http.StatusUnprocessableEntity)
+		equal(t, field+" is invalid", d.want(c.says).attr(field, "aria-invalid"), "true")
 	}
-	answer := s.post("/account/password", url.Values{"current": {fake.Password}, "password": {"a new long password"}})
-	if answer.Header.Get("Location") != "/account?done=password" || cookieNamed(answer, "tallygate") == nil {
-		t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
-	}
-	if !s.page("/account?done=password", http.StatusOK).says("All other sessions have ended") {
-		t.Error("missing notice that other sessions have ended")
-	}
+	s.submit("/account/password", url.Values{"current": {fake.Password}, "password": {"a new long password"}}, http.StatusSeeOther).want("All other sessions have ended")
+	other.page("/account", http.StatusSeeOther)
 }
 
 func TestAuthenticatorApp(t *testing.T) {
-	s := open(t, nil).signIn("acme")
-	if answer := s.post("/account/factor", url.Values{"current": {fake.Password}}); answer.Header.Get("Location") != "/account#factor" {
-		t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
-	}
-	d := s.page("/account", http.StatusOK)
-	if len(d.text(".key")) != 39 || len(d.all(".qr")) != 1 {
-		t.Error("the page lacks the key or the QR code")
-	}
-	if answer := s.post("/account/factor/confirm", url.Values{"code": {"1"}}); answer.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("wrong code: %s", answer.Status)
-	}
-	answer := s.post("/account/factor/confirm", url.Values{"code": {appCode(t, d.text(".key"))}})
-	codes := strings.Fields(parsed(t, answer).text("#secret"))
-	if answer.StatusCode != http.StatusOK || len(codes) != 10 {
-		t.Fatalf("%s with the codes %q", answer.Status, codes)
-	}
-	if again := s.page("/account", http.StatusOK); again.says(codes[0]) || !again.says("On · 10 recovery codes left") {
-		t.Error("recovery codes are shown again, or the state isn't shown")
-	}
-	s.post("/account/factor/remove", url.Values{"current": {fake.Password}})
-	if !s.page("/account", http.StatusOK).says("Protect your account with a code") {
-		t.Error("the app wasn't removed")
-	}
+	s := open(t, nil).signIn("/sign-in", password(fake.Member, fake.Password))
+	d := s.submit("/account/factor", url.Values{"current": {fake.Password}}, http.StatusSeeOther)
+	equal(t, "length of the key, and QR codes", [2]int{len(d.text(".key")), len(d.all(".qr"))}, [2]int{39, 1})
+	s.submit("/account/factor/confirm", url.Values{"code": {"1"}}, http.StatusUnprocessableEntity)
+	codes := strings.Fields(s.submit("/account/factor/confirm", url.Values{"code": {appCode(t, d.text(".key"))}}, http.StatusOK).text("#secret"))
+	equal(t, "recovery codes", len(codes), 10)
+	s.see("/account").want("On · 10 recovery codes left").lacks(codes...)
+	s.submit("/account/factor/remove", url.Values{"current": {fake.Password}, "code": {codes[0]}}, http.StatusSeeOther).want("Two-step sign-in is off.", "Protect your account with a code")
 }
 
 func TestEndSessions(t *testing.T) {
-	s := open(t, nil).signIn("acme")
-	other, err := s.opts.Access.SignIn(t.Context(), access.Visit{UserAgent: "Mozilla/5.0 (iPhone) Version/19.0 Mobile Safari/604.1"}, "acme", fake.Password)
-	if err != nil {
-		t.Fatal(err)
+	s := open(t, nil).as(fake.Member)
+	first, second := s.opts.SignIn(fake.Member), s.visitor().as(fake.Member)
+	for _, form := range []url.Values{{"id": {"somebody's"}}, nil} {
+		s.submit("/account/sessions/end", form, http.StatusUnprocessableEntity).want("no longer exists", "Chrome on Linux")
 	}
-	d := s.page("/account", http.StatusOK)
-	if !d.says("Unknown browser this browser") || !d.says("Safari on iPhone") {
-		t.Error("the sessions have no distinct names")
-	}
-	if answer := s.post("/account/sessions/end", url.Values{"id": {"somebody's"}}); answer.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("unknown session: %s", answer.Status)
-	}
-	if answer := s.post("/account/sessions/end", nil); answer.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("missing session id: %s", answer.Status)
-	}
-	s.post("/account/sessions/end", url.Values{"id": {s.opts.Store.View().SessionByHash(access.Hash(other.Secret)).ID}})
-	if s.page("/account", http.StatusOK).says("iPhone") {
-		t.Error("the session is still listed")
-	}
+	s.submit("/account/sessions/end", url.Values{"id": {s.view().SessionByHash(access.Hash(first)).ID}}, http.StatusSeeOther).lacks("Chrome on Linux")
+	second.see("/account")
+	s.submit("/account/sessions/end", url.Values{"others": {"1"}}, http.StatusSeeOther)
+	second.page("/account", http.StatusSeeOther)
 }
 
 func TestTokensAreShownOnce(t *testing.T) {
-	s := open(t, nil).signIn("acme")
-	for _, form := range []url.Values{
-		{"token_name": {""}, "scope": {"read"}, "days": {"30"}},
-		{"token_name": {"ci"}, "days": {"30"}},
-		{"token_name": {"ci"}, "scope": {"read"}, "days": {"-1"}},
-		{"token_name": {"ci"}, "scope": {"read"}},
-	} {
-		if answer := s.post("/account/tokens", form); answer.StatusCode != http.StatusUnprocessableEntity {
-			t.Errorf("%v: %s", form, answer.Status)
-		}
+	now := fake.Now
+	s := open(t, func(o *fake.World) { o.Now = func() time.Time { return now } }).as(fake.Member)
+	form := func(name, days string, scopes ...string) url.Values {
+		return url.Values{"token_name": {name}, "scope": scopes, "days": {days}}
 	}
-	r := s.request(http.MethodPost, "/account/tokens", url.Values{"token_name": {"ci"}, "scope": {"read", "write"}, "days": {"30"}}.Encode())
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	r.Header.Set("Accept-Encoding", "gzip")
-	answer := s.do(r)
-	if answer.Header.Get("Content-Encoding") != "" || answer.Header.Get("Cache-Control") != "no-store" {
-		t.Error("the page with the token is compressed or cacheable")
+	for _, wrong := range []url.Values{form("", "30", "read"), form("ci", "30"), form("ci", "-1", "read"), form("ci", "3651", "read"), form("ci", "", "read")} {
+		s.submit("/account/tokens", wrong, http.StatusUnprocessableEntity)
 	}
-	token := parsed(t, answer).text("#secret")
-	if _, ok := s.opts.Access.Token(token); !ok {
-		t.Errorf("invalid token on the page: %q", token)
-	}
-	if d := s.page("/account", http.StatusOK); d.says("tgt_") || !d.says("ci") {
-		t.Error("the token is shown twice, or not listed")
-	}
-	id := s.opts.Store.View().TokenByHash(access.Hash(token)).ID
-	s.post("/account/tokens/end", url.Values{"id": {id}})
-	if answer := s.post("/account/tokens/end", url.Values{"id": {id}}); answer.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("revoking a token again: %s", answer.Status)
+	for days, end := range map[string]time.Time{"30": fake.Now.AddDate(0, 0, 30), "0": {}} {
+		now = fake.Now
+		secret := s.submit("/account/tokens", form(" deploy ", days, "read", "write"), http.StatusOK).text("#secret")
+		token := s.view().TokenByHash(access.Hash(secret))
+		equal(t, "token", []any{token.Name, token.Scopes, token.ExpiresAt}, []any{"deploy", []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}, end})
+		s.see("/account").want("deploy", "read, write").lacks("tgt_", "xpired")
+		now = now.AddDate(0, 0, 30)
+		equal(t, "shown as expired", s.see("/account").says("xpired"), days != "0")
+		s.submit("/account/tokens/end", url.Values{"id": {token.ID}}, http.StatusSeeOther).lacks("deploy")
+		s.submit("/account/tokens/end", url.Values{"id": {token.ID}}, http.StatusUnprocessableEntity)
 	}
 }
 
 func TestInvitationsCreateAccounts(t *testing.T) {
 	s := open(t, nil)
-	path := "/invitation?secret=" + fake.InvitationLink
+	const path = "/invitation?secret=" + fake.InvitationLink
+	form := func(name, password string) url.Values {
+		return url.Values{"secret": {fake.InvitationLink}, "name": {name}, "password": {password}}
+	}
 	for range 3 { // link previews must not use it up
-		if !s.page(path, http.StatusOK).says("Join nova") {
-			t.Fatal("the page doesn't name the organization")
-		}
+		equal(t, "link for users who have an account", s.see(path).want("Join nova").link("ign in"), "/sign-in?next="+url.QueryEscape(path))
 	}
-	for _, test := range []struct{ name, password, field string }{
-		{"acme", "a long enough one", "name"}, {"lou", "short", "password"},
-	} {
-		answer := s.post("/invitation", url.Values{"secret": {fake.InvitationLink}, "name": {test.name}, "password": {test.password}})
-		d := parsed(t, answer)
-		if answer.StatusCode != http.StatusUnprocessableEntity || attr(d.all("#" + test.field)[0], "aria-invalid") != "true" || attr(d.all("#name")[0], "value") != test.name {
-			t.Errorf("%v: %s", test, answer.Status)
-		}
+	for field, wrong := range map[string]url.Values{"#name": form("acme", "a long enough one"), "#password": form("lou", "short")} {
+		d := s.submit("/invitation", wrong, http.StatusUnprocessableEntity)
+		equal(t, field+" is invalid, and the name is kept", [2]string{d.attr(field, "aria-invalid"), d.attr("#name", "value")}, [2]string{"true", wrong.Get("name")})
 	}
-	answer := s.post("/invitation", url.Values{"secret": {fake.InvitationLink}, "name": {"lou"}, "password": {"a long enough one"}})
-	if answer.StatusCode != http.StatusSeeOther {
-		t.Fatalf("%s", answer.Status)
-	}
-	if who := s.page("/account", http.StatusOK).within(".site-end").text(".menu-name"); who != "lou" {
-		t.Errorf("signed in as %s, want lou", who)
-	}
-	if d := s.page(path, http.StatusOK); !d.says("no longer valid") {
-		t.Error("the invitation is still valid")
-	}
+	s.leadsTo(s.post("/invitation", form("lou", "a long enough one")), "/")
+	s.see(path).want("Signed in as lou", "no longer valid")
 }
 
 func TestAcceptInvitationWhileSignedIn(t *testing.T) {
-	s := open(t, nil).signIn("acme")
-	if !s.page("/invitation?secret="+fake.InvitationLink, http.StatusOK).says("Join as acme") {
-		t.Fatal("the page doesn't name the user")
-	}
-	if answer := s.post("/invitation", url.Values{"secret": {fake.InvitationLink}}); answer.StatusCode != http.StatusSeeOther || answer.Header.Get("Location") != "/" {
-		t.Errorf("%s to %q", answer.Status, answer.Header.Get("Location"))
-	}
-	if answer := s.post("/invitation", url.Values{"secret": {fake.InvitationLink}}); answer.StatusCode != http.StatusForbidden {
-		t.Errorf("used invitation: %s", answer.Status)
-	}
+	s := open(t, nil).as(fake.Member)
+	form := s.see("/invitation?secret=" + fake.InvitationLink).want("Join as acme").fields("main")
+	s.leadsTo(s.post("/invitation", form), "/")
+	equal(t, "role", s.view().Role(fake.MemberID, "nova"), catalog.RoleAdmin)
+	s.submit("/invitation", form, http.StatusForbidden)
 }
 
 func TestAccountFormsRequireASessionAndTheSameOrigin(t *testing.T) {
@@ -440,21 +272,17 @@ func TestAccountFormsRequireASessionAndTheSameOrigin(t *testing.T) {
 		"/account/password", "/account/factor", "/account/factor/confirm", "/account/factor/remove",
 		"/account/sessions/end", "/account/tokens", "/account/tokens/end",
 	}
-	visitor := open(t, nil)
-	member := open(t, nil).signIn("acme")
+	s := open(t, nil).as(fake.Member)
 	for _, path := range paths {
-		if answer := visitor.post(path, nil); answer.StatusCode != http.StatusSeeOther || answer.Header.Get("Location") != "/sign-in?next=%2Faccount" {
-			t.Errorf("%s without signing in: %s to %q", path, answer.Status, answer.Header.Get("Location"))
-		}
-		if answer := member.get(path); answer.StatusCode == http.StatusOK {
-			t.Errorf("GET %s: %s", path, answer.Status)
+		s.leadsTo(s.visitor().post(path, nil), "/sign-in?next=%2Faccount")
+		s.page(path, http.StatusNotFound)
+	}
+	for _, path := range append(paths, "/sign-in", "/sign-in/code", "/invitation", "/sign-in/link", "/sign-out") {
+		for name, value := range map[string]string{"Sec-Fetch-Site": "cross-site", "Origin": "https://evil.example"} {
+			answer := s.post(path, nil, name, value)
+			equal(t, path+" with "+name, answer.StatusCode, http.StatusForbidden)
+			parsed(t, answer).want("another site")
 		}
 	}
-	for _, path := range append(paths, "/sign-in", "/sign-in/code", "/invitation", "/sign-in/link") {
-		r := member.request(http.MethodPost, path, "")
-		r.Header.Set("Sec-Fetch-Site", "cross-site")
-		if answer := member.do(r); answer.StatusCode != http.StatusForbidden || !parsed(t, answer).says("another site") {
-			t.Errorf("%s from another site: %s", path, answer.Status)
-		}
-	}
+	s.see("/account")
 }

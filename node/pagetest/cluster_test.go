@@ -47,7 +47,7 @@ func well(o *fake.World) {
 
 // troubled has a registry that refuses the password, and another that one node can't reach.
 func troubled(o *fake.World) {
-	o.Store.Must(catalog.Op{Credential: &catalog.Credential{ID: "cr", Owner: fake.Member, Registry: "ghcr.io", Username: "bot", Sealed: []byte("old"), ServePrivate: true}},
+	o.Store.Must(catalog.Op{Credential: &catalog.Credential{ID: "cr", Owner: fake.Member, Registry: "ghcr.io", Username: "bot", TokenHost: "auth.ghcr.io", Sealed: []byte("old"), ServePrivate: true}},
 		catalog.Op{Package: &catalog.Package{ID: "p-edge", Owner: fake.Member, Name: "edge", Type: catalog.Docker, Image: &catalog.Image{Registry: "quay.test", Repository: "acme/edge"}}})
 	o.Cluster.State.Members[1].State = cluster.StateAlive
 	refused := o.Store.View().Credential("cr").UpdatedAt
@@ -57,42 +57,41 @@ func troubled(o *fake.World) {
 }
 
 func TestClusterPageSaysWhetherAllIsWell(t *testing.T) {
-	d := open(t, well).as(fake.Operator).page("/cluster", http.StatusOK)
-	d.mustSay("All well 2 nodes in 2 regions.", "2 of 2 nodes answer, 1 drained", "2 of 2 voters, 2 needed", "91 GB free", "All on version 0.1.0")
+	d := open(t, well).as(fake.Operator).see("/cluster")
+	d.want("All well 2 nodes in 2 regions.", "2 of 2 nodes answer, 1 drained", "2 of 2 voters, 2 needed", "91 GB free", "All on version 0.1.0")
 	if len(d.all(".todo")) > 0 {
 		t.Error("there is a list of problems")
 	}
-	d = open(t, troubled).as(fake.Operator).page("/cluster", http.StatusOK)
-	d.mustSay("Downloads continue, except for 2 packages and those from gw-sin-1.", "gw-fra-2 doesn’t respond", "The clock of gw-sin-1 is wrong", "0.0.9 on 1 node, 0.1.0 on 2 nodes")
+	d = open(t, troubled).as(fake.Operator).see("/cluster")
+	d.want("Downloads continue, except for 2 packages and those from gw-sin-1.", "gw-fra-2 doesn’t respond", "The clock of gw-sin-1 is wrong", "0.0.9 on 1 node, 0.1.0 on 2 nodes")
 	if got, want := d.text("h1"), strconv.Itoa(len(d.within(".todo").all("li")))+" problems"; got != want {
 		t.Errorf("got the heading %q, want %q", got, want)
 	}
-	open(t, func(o *fake.World) { well(o); o.Cluster.State.Leader = "" }).as(fake.Operator).page("/cluster", http.StatusOK).
-		mustSay("1 problem Downloads continue.", "The configuration can’t be changed The cluster has no leader. Downloads continue. Try again in a moment.")
+	open(t, func(o *fake.World) { well(o); o.Cluster.State.Leader = "" }).as(fake.Operator).see("/cluster").
+		want("1 problem Downloads continue.", "The configuration can’t be changed The cluster has no leader. Downloads continue. Try again in a moment.")
 }
 
 func TestActionsSolveProblems(t *testing.T) {
 	s := open(t, troubled).as(fake.Operator)
-	d := s.page("/cluster", http.StatusOK)
+	d := s.see("/cluster")
 	password, drain := d.link("Enter new password"), d.link("Drain this node")
-	s.page(password, http.StatusOK).mustSay("New password for ghcr.io")
-	s.submit(password, url.Values{"username": {"bot"}}, http.StatusUnprocessableEntity).mustSay("The password must not be empty.")
-	s.submit(password, url.Values{"username": {"robot"}, "password": {"new"}}, http.StatusSeeOther).mustSay("The password is saved.")
-	if cr := s.opts.Store.View().Credential("cr"); cr.Username != "robot" || string(cr.Sealed) == "old" || !cr.ServePrivate {
+	s.see(password).want("New password for ghcr.io")
+	s.submit(password, url.Values{"username": {"bot"}}, http.StatusUnprocessableEntity).want("The password must not be empty.")
+	s.submit(password, url.Values{"username": {"robot"}, "password": {"new"}}, http.StatusSeeOther).want("The password is saved.")
+	if cr := s.view().Credential("cr"); cr.Username != "robot" || string(cr.Sealed) == "old" || !cr.ServePrivate || cr.TokenHost != "auth.ghcr.io" {
 		t.Errorf("got the credential %+v", cr)
 	}
-	s.submit("/drain?node=gw-fra-1&node=gw-iad-1&node=gw-sin-1", nil, http.StatusConflict).mustSay("No other node would take new clients")
+	s.submit("/drain?node=gw-fra-1&node=gw-iad-1&node=gw-sin-1", nil, http.StatusConflict).want("No other node would take new clients")
 	s.submit("/drain?node=gw-fra-1&node=gw-iad-1", nil, http.StatusConflict) // the gateway of gw-sin-1 is down
 	s.submit("/drain?node=gone", nil, http.StatusNotFound)
-	s.page(drain, http.StatusOK).mustSay("Drain gw-iad-1?")
+	s.see(drain).want("Drain gw-iad-1?")
 	s.submit(drain, nil, http.StatusSeeOther)
-	if d := s.page("/panel/problems", http.StatusOK); d.says("refuses the stored password") || !d.says("It is drained") {
-		t.Errorf("problems after both actions: %s", textOf(d.root))
-	}
-	for _, signIn := range []func() *site{s.readOnly, func() *site { return s.as(fake.Member) }} {
+	s.page("/credentials?id=gone", http.StatusNotFound)
+	s.see("/panel/problems").want("It is drained").lacks("refuses the stored password")
+	for _, other := range []*site{s.visitor().readOnly(), s.visitor().as(fake.Member)} {
 		for _, path := range []string{password, drain} {
-			signIn().page(path, http.StatusForbidden)
-			s.submit(path, url.Values{"username": {"x"}, "password": {"x"}}, http.StatusForbidden)
+			other.page(path, http.StatusForbidden)
+			other.submit(path, url.Values{"username": {"x"}, "password": {"x"}}, http.StatusForbidden)
 		}
 	}
 }
@@ -139,13 +138,9 @@ func TestRemovingTheLastCopyOfEventsNeedsConfirmation(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	s.opts.Cluster.Loses = "node gw-iad-1 has the last complete copy of 5 events"
 	s.opts.Cluster.State.Members[1].Events = cluster.EventsIncomplete
-	if text := s.page("/cluster", http.StatusOK).text("#node-n2"); !strings.Contains(text, "events missing") {
-		t.Errorf("missing warning about an incomplete copy: %s", text)
-	}
-	before := s.page("/cluster/gw-iad-1", http.StatusOK)
-	if text := before.text("main"); !strings.Contains(text, "some events missing") || strings.Contains(text, "empty data directory") {
-		t.Errorf("page of the node: %s", text)
-	}
+	s.see("/cluster").within("#node-n2").want("events missing")
+	before := s.see("/cluster/gw-iad-1")
+	before.within("main").want("some events missing").lacks("empty data directory")
 	if len(before.all("#force")) > 0 {
 		t.Error("the checkbox to lose events is shown before the warning")
 	}
@@ -153,32 +148,79 @@ func TestRemovingTheLastCopyOfEventsNeedsConfirmation(t *testing.T) {
 	if text := refused.text("#refused"); !strings.Contains(text, "last complete copy of 5 events") || len(refused.all("#force")) != 1 {
 		t.Errorf("message %q", text)
 	}
-	if answer := s.post("/cluster/gw-iad-1/remove", url.Values{"name": {"gw-iad-1"}, "force": {"yes"}}); answer.StatusCode != http.StatusSeeOther {
-		t.Errorf("confirmed removal: %s", answer.Status)
+	equal(t, "confirmed removal", s.post("/cluster/gw-iad-1/remove", url.Values{"name": {"gw-iad-1"}, "force": {"yes"}}).StatusCode, http.StatusSeeOther)
+}
+
+func TestOnlyOperatorsWithTheScopeChangeNodes(t *testing.T) {
+	s := open(t, nil).readOnly()
+	equal(t, "forms", len(s.see("/cluster/gw-iad-1").within("main").all("form")), 0)
+	for _, other := range []*site{s, s.visitor().as(fake.Member)} {
+		for _, action := range []string{"drain", "remove"} {
+			other.submit("/cluster/gw-iad-1/"+action, url.Values{"on": {"no"}, "name": {"gw-iad-1"}}, http.StatusForbidden)
+		}
 	}
 }
 
-func TestReadOnlySessionsCannotChangeNodes(t *testing.T) {
-	s := open(t, nil).readOnly()
-	if page := s.page("/cluster/gw-iad-1", http.StatusOK); len(page.within("main").all("form")) > 0 {
-		t.Error("the page has forms")
+func TestNodeThatLeftDoesNotHideItsSuccessor(t *testing.T) {
+	for _, first := range []bool{true, false} {
+		s := open(t, func(o *fake.World) {
+			left := operate.Member{Member: cluster.Member{ID: "n0", Name: "gw-fra-1", Region: "old", State: cluster.StateLeft}}
+			well(o)
+			o.Cluster.State.Members = slices.Insert(o.Cluster.State.Members, map[bool]int{false: 2}[first], left)
+		}).as(fake.Operator)
+		s.see("/cluster").want("2 nodes in 2 regions")
+		s.see("/cluster/gw-fra-1").within("main").want("eu-central")
 	}
-	if answer := s.post("/cluster/gw-iad-1/drain", url.Values{"on": {"no"}}); answer.StatusCode != http.StatusForbidden {
-		t.Errorf("draining: %s", answer.Status)
+}
+
+func TestSetupPageFollowsItsChecks(t *testing.T) {
+	s := open(t, func(o *fake.World) { o.FirstRun = func() bool { return o.Store.View().Address() == nil } })
+	signIn := func(token, next string) *http.Response {
+		return s.post("/sign-in", url.Values{"token": {token}, "next": {next}})
 	}
-	member := open(t, nil).as(fake.Member)
-	if answer := member.post("/cluster/gw-iad-1/remove", url.Values{"name": {"gw-iad-1"}}); answer.StatusCode != http.StatusForbidden {
-		t.Errorf("removal by a member: %s", answer.Status)
-	}
+	s.leadsTo(signIn(fake.ReadingToken, "/"), "/")
+	s.leadsTo(signIn(fake.OperatorToken, "/people"), "/people")
+	s.leadsTo(signIn(fake.OperatorToken, "/"), "/setup")
+	poll := s.submit("/setup", url.Values{"name": {"get.acme.example"}}, http.StatusSeeOther).attr(".first-checks", "hx-get")
+	equal(t, "unchanged checks", s.get(poll, "HX-Request", "true").StatusCode, http.StatusNoContent)
+	equal(t, "changed checks", parsed(t, s.get("/setup?seen=1", "HX-Request", "true")).attr(".first-checks", "hx-get"), poll)
+	s.leadsTo(s.post("/setup", url.Values{"local": {"1"}}), "/") // from a page that was opened before
+	s.see("/setup").want("get.acme.example")
+	s.leadsTo(signIn(fake.OperatorToken, "/"), "/")
 }
 
 func TestDeadNodesAreShownToOperators(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	d := s.page(s.page("/panel/problems", http.StatusOK).link("How to restart it"), http.StatusOK)
+	d := s.see(s.see("/panel/problems").link("How to restart it"))
 	if got := d.texts("h2"); d.text("h1") != "gw-fra-2" || !slices.Contains(got, "Restart") || slices.Contains(got, "Drain") {
 		t.Errorf("headings on the page of the node: %q", got)
 	}
-	if d := s.as(fake.Member).page("/panel/problems", http.StatusOK); d.says("gw-") {
-		t.Errorf("a member sees: %s", textOf(d.root))
+	s.as(fake.Member).see("/panel/problems").lacks("gw-")
+}
+
+func TestFailedChangesOfNodesAreReported(t *testing.T) {
+	s := open(t, troubled).as(fake.Operator)
+	for err, want := range map[error][2]int{
+		&cluster.Refusal{Reason: "No."}: {http.StatusConflict, http.StatusConflict},
+		cluster.ErrNoLeader:             {http.StatusConflict, http.StatusInternalServerError},
+		cluster.ErrUnknownMember:        {http.StatusNotFound, http.StatusInternalServerError},
+		errDisk:                         {http.StatusInternalServerError, http.StatusInternalServerError},
+	} {
+		s.opts.Cluster.Fail = err
+		equal(t, err.Error(), [2]int{s.post("/cluster/gw-iad-1/drain", nil).StatusCode, s.post("/drain?node=gw-iad-1", nil).StatusCode}, want)
 	}
+}
+
+func TestTheAddressIsUsedOnceItIsSet(t *testing.T) {
+	s := open(t, func(o *fake.World) { o.Gateway.Scheme, o.Gateway.Port = "http", "8080" }).as(fake.Operator)
+	s.submit("/setup", url.Values{"name": {"get.acme.example"}}, http.StatusSeeOther)
+	form := s.see("/packages/new?owner=acme&paste=docker+pull+ghcr.io/acme/rocket").fields("#package-form")
+	s.submit("/packages/new", form, http.StatusSeeOther).want("docker pull get.acme.example/acme/rocket")
+	s.see(agentPage + "?tab=settings").want("curl -fLO https://").lacks(":8080")
+	s.submit("/shares", url.Values{"owner": {"acme"}, "package": {"p-cli"}}, http.StatusOK).within("#secret").want("https://", "get.acme.example")
+
+	s.as(fake.Member) // now has the address
+	equal(t, "domain of a new collection", s.see("/collections/edit").fields("#collection-form").Get("domain"), "get.acme.example")
+	s.submit("/pixels", url.Values{"owner": {"acme"}, "name": {"blog"}}, http.StatusSeeOther).want("https://get.acme.example/a.png")
+	equal(t, "domain of another owner's package", s.as(fake.Organizer).see("/packages/new?type=file").fields("#package-form").Get("domain"), "")
 }

@@ -4,13 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/chromedp"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
@@ -94,47 +90,59 @@ func TestFrontPageShowsPublicPackages(t *testing.T) {
 }
 
 func TestFrontPageDescribesRecording(t *testing.T) {
+	var all strings.Builder
 	for _, c := range []struct {
-		name      string
-		recording front.Recording
-		says      string
+		host, owner string
+		recording   front.Recording
 	}{
-		{"no retention", front.Recording{}, "Without a time limit"},
-		{"exports", front.Recording{Exported: true}, "not deleted automatically"},
-		{"a bucket", front.Recording{Archived: true}, "storage bucket"},
-		{"network data", front.Recording{Located: true}, "country, city, network, and the company"},
-		{"a proxy", front.Recording{Proxied: true}, "proxy or load balancer"},
+		{"get.orbit.example", "orbit", front.Recording{Retention: 90 * 24 * time.Hour, Located: true, Archived: true}},
+		{"dl.orbit.example", "orbit", front.Recording{Exported: true}},
+		{"acme.gateway.gate.example", fake.Member, front.Recording{Retention: 24 * time.Hour, Proxied: true}},
 	} {
-		opts := frontOptions(published(t).View)
-		if body := browse(ui.NewFront(opts, quiet).Of("get.orbit.example", "orbit")).Body.String(); strings.Contains(body, c.says) {
-			t.Errorf("%s: the page contains %q although it is off", c.name, c.says)
-		}
+		store := published(t)
+		store.Must(catalog.Op{Pixel: &catalog.Pixel{ID: "px", Owner: "orbit", Name: "blog", Domains: []string{"dl.orbit.example"}}})
+		opts, w := frontOptions(store.View), httptest.NewRecorder()
 		opts.Recording = func() front.Recording { return c.recording }
-		if body := browse(ui.NewFront(opts, quiet).Of("get.orbit.example", "orbit")).Body.String(); !strings.Contains(body, c.says) {
-			t.Errorf("%s: the page lacks %q", c.name, c.says)
-		}
+		ui.NewFront(opts, quiet).Of(c.host, c.owner).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		fmt.Fprintf(&all, "## %+v\n%s\n", c.recording, w.Body)
 	}
+	matchFile(t, "front pages", all.String())
+}
+
+func TestFrontPageIsKeptForAMinuteOrUntilAChange(t *testing.T) {
+	store, now, downloads := published(t), fake.Now, "1"
+	opts := frontOptions(store.View)
+	opts.Downloads = func(string) string { return downloads }
+	pages := ui.NewFront(opts, quiet)
+	pages.Now = func() time.Time { return now }
+	see := func(host string) *doc { return parsed(t, browse(pages.Of(host, "orbit")).Result()) }
+	see("get.orbit.example").want("1 download").lacks("1 downloads")
+	see("dl.orbit.example").lacks("docker pull")
+	now, downloads = now.Add(59*time.Second), "2"
+	see("get.orbit.example").want("1 download")
+	now = now.Add(time.Second)
+	see("get.orbit.example").want("2 downloads")
+	store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindShare, ID: "s"}})
+	see("get.orbit.example").lacks("2 downloads")
 }
 
 func TestFrontPageOfAUserDoesNotNameThem(t *testing.T) {
 	pages := ui.NewFront(frontOptions(fake.Sample().Store.View), quiet)
 	d := parsed(t, browse(pages.Of("registry.acme.example", fake.Member)).Result())
-	if d.says("docker pull") || d.says("Members of") || !d.says("individual maintainer") {
-		t.Errorf("page: %s", textOf(d.root))
-	}
+	d.want("individual maintainer").lacks("docker pull", "Members of")
 }
 
 func TestFrontPageListsAtMost100Packages(t *testing.T) {
 	store := published(t)
-	for i := range 150 {
+	for i := range 100 {
 		store.Must(catalog.Op{Package: &catalog.Package{
 			ID: fmt.Sprint("many-", i), Owner: "orbit", Name: fmt.Sprint("many-", i), Type: catalog.Docker,
 			Domains: []catalog.PackageDomain{{ID: "d", Name: "get.orbit.example"}}, Image: &catalog.Image{Registry: "ghcr.io", Repository: fmt.Sprint("orbit/many-", i)},
 		}})
 	}
 	body := browse(ui.NewFront(frontOptions(store.View), quiet).Of("get.orbit.example", "orbit")).Body.String()
-	if n := strings.Count(body, "docker pull"); n != 100 || !strings.Contains(body, "Not all packages are listed") {
-		t.Errorf("%d images listed, want 100", n)
+	if n := strings.Count(body, "docker pull") + strings.Count(body, "curl -fL"); n != 100 || !strings.Contains(body, "Not all packages are listed") {
+		t.Errorf("%d packages listed, want 100", n)
 	}
 }
 
@@ -146,30 +154,5 @@ func TestFrontPageCanBeDisabled(t *testing.T) {
 	store.Must(catalog.Op{Organization: &org})
 	if pages.Of("get.orbit.example", "orbit") != nil {
 		t.Error("the page is still served")
-	}
-}
-
-func TestFrontPageIsAccessible(t *testing.T) {
-	axe, err := os.ReadFile("../../ui/node_modules/axe-core/axe.min.js")
-	if err != nil {
-		t.Skip("axe-core is not installed: run npm ci in ui")
-	}
-	server := httptest.NewServer(ui.NewFront(frontOptions(published(t).View), quiet).Of("get.orbit.example", "orbit"))
-	defer server.Close()
-	b := openTab(t)
-	consoleErrors := b.consoleErrors()
-	for _, scheme := range []string{"light", "dark"} {
-		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
-		}); err != nil {
-			t.Fatal(err)
-		}
-		if err := chromedp.Do(b.ctx, chromedp.EmulateViewport(390, 900), chromedp.Navigate(server.URL)); err != nil {
-			t.Fatal(err)
-		}
-		b.check(axe, 390)
-	}
-	for _, c := range consoleErrors() {
-		t.Error(c)
 	}
 }

@@ -45,7 +45,7 @@ func TestGuestSeesNothingElse(t *testing.T) {
 		/history?package=p-site /history?package=p-other /history?domain=d-other /releases?q /releases?package=p-site /releases/apt?package=p-site
 		/releases/installer?package=p-site /badge?package=p-site /organizations/orbit?q /download/top/package?q /?package=p-other`)
 	for _, file := range []string{"files/a", "files/%2E%2E", "other/a"} {
-		u := url.QueryEscape("https://" + s.opts.Gateway.Host(s.opts.Store.View().Package("p-site")) + "/" + file)
+		u := url.QueryEscape("https://" + s.opts.Gateway.Host(s.view().Package("p-site")) + "/" + file)
 		paths = append(paths, "/search?q="+u, "/explain?url="+u)
 	}
 	for _, path := range paths {
@@ -57,14 +57,17 @@ func TestGuestSeesNothingElse(t *testing.T) {
 		}
 	}
 
-	s.page("/packages/orbit/file/site", http.StatusOK)
+	form := s.see("/packages/edit?package=p-site").fields("#package-form")
+	form.Set("sample", "/other/a")
+	s.submit("/packages/outlook", form, http.StatusOK).want("You don’t have access to this host’s routes").lacks(hidden)
+	s.see("/packages/orbit/file/site")
 	link := s.submit("/packages/access/invite", url.Values{"package": {"p-site"}, "role": {"member"}}, http.StatusOK).text("code")
 	_, secret, _ := strings.Cut(link, "secret=")
-	site := *s.opts.Store.View().Package("p-site")
+	site := *s.view().Package("p-site")
 	site.Owner, site.Domains = "nova", nil
 	s.opts.Store.Must(catalog.Op{Package: &site})
 	s.page("/packages/nova/file/site", http.StatusNotFound)
 	s.post("/sign-out", nil)
 	s.submit("/invitation", url.Values{"secret": {secret}, "name": {"lou"}, "password": {"another long horse"}}, http.StatusForbidden)
-	s.as(fake.Organizer).page("/audit?owner=orbit", http.StatusOK).want("Changed package nova/site", "Created invitation for orbit/site")
+	s.as(fake.Organizer).see("/audit?owner=orbit").want("Changed package nova/site", "Created invitation for orbit/site")
 }

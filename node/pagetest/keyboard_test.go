@@ -32,15 +32,15 @@ const stops = `(() => {
 
 // TestTabKeyReachesAllControls uses pages with the keyboard only.
 func TestTabKeyReachesAllControls(t *testing.T) {
-	b := openTab(t)
-	for _, l := range []look{
+	for i, l := range []look{
+		{"form of a package", "/packages/edit?package=p-server", fake.Operator, nil, openDetails},
 		// Lists of a past period don't refresh. A refresh would replace elements that are still to
 		// be reached.
 		{"overview", "/?country=DE&from=2026-10-01&to=2026-10-31", fake.Operator, nil, ""},
 		{"package", "/packages/acme/docker/server?by=version&from=2026-10-01&to=2026-10-31", fake.Operator, nil, ""},
 		{"chart", "/?from=2026-10-01&to=2026-10-31&view=chart", fake.Operator, nil, ""},
 		{"many packages", "/", fake.Operator, crowded, ""},
-		{"form of a package", "/packages/edit?package=p-agent", fake.Operator, nil, openDetails},
+		{"form with routes", "/packages/edit?package=p-agent", fake.Operator, nil, openDetails},
 		{"domains", "/domains", fake.Operator, nil, openDetails},
 		{"badge", "/badge?package=p-server", fake.Operator, nil, ""},
 		{"events", "/events", fake.Operator, nil, `document.querySelector(".columns-menu").open = true`},
@@ -52,11 +52,10 @@ func TestTabKeyReachesAllControls(t *testing.T) {
 		{"node", "/cluster/gw-sin-1", fake.Operator, nil, ""},
 	} {
 		t.Run(l.name, func(t *testing.T) {
-			b := &tab{t, b.ctx}
-			b.show(open(t, l.change), l.path, l.user, 1280, "light")
-			if l.do != "" {
-				eval[any](b, l.do+"; true")
+			if i > 0 && testing.Short() {
+				t.Skip("runs in make e2e-full: hundreds of keys for each page")
 			}
+			b := l.show(t, 1280)
 			b.press(strings.Repeat(kb.Tab, eval[int](b, stops)+1))
 			for _, e := range eval[[]string](b, `[...missed].map((e) => e.outerHTML.slice(0, 120))`) {
 				t.Errorf("not reached: %s", e)

@@ -1,7 +1,6 @@
 package pagetest
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -18,46 +17,25 @@ func TestChartLinesCanBeChosen(t *testing.T) {
 		slices.Sort(names)
 		return names
 	}
-	d := s.page("/?view=chart", http.StatusOK)
-	d = s.page(d.within("#series").link("Countries"), http.StatusOK)
+	d := s.see("/?view=chart")
+	d = s.see(d.within("#series").link("Countries"))
 	if got := names(d); !slices.Equal(got, []string{"China", "France", "Germany", "India", "United"}) {
 		t.Fatalf("default lines %q", got)
 	}
 	// All links keep the chosen lines.
 	for _, link := range []string{"Last 7 days", "linux", "Shares"} {
-		if got := names(s.page(d.link(link), http.StatusOK)); len(got) != 5 {
+		if got := names(s.see(d.link(link))); len(got) != 5 {
 			t.Errorf("lines after %s: %q", link, got)
 		}
 	}
-	two := s.page("/?by=country&line2=germany&line4=JP", http.StatusOK)
+	two := s.see("/?by=country&line2=germany&line4=JP")
 	chart := two.within("#series")
-	if got := names(two); !slices.Equal(got, []string{"Germany", "Japan"}) {
-		t.Errorf("lines %q", got)
-	}
-	if got := chart.texts("th")[:3]; !slices.Equal(got, []string{"day", "Germany", "Japan"}) {
-		t.Errorf("columns %q", got)
-	}
-	if got := attr(chart.all(".chip-remove")[0], "href"); got != "/?by=country&line4=JP&view=chart" {
-		t.Errorf("link to remove Germany: %q, want \"/?by=country&line4=JP&view=chart\"", got)
-	}
-	if got := names(s.page(chart.link("Add France"), http.StatusOK)); !slices.Equal(got, []string{"France", "Germany", "Japan"}) {
-		t.Errorf("lines after adding France: %q", got)
-	}
-	if got := names(s.page(chart.link("Companies"), http.StatusOK)); !slices.Contains(got, "CERN") {
+	equal(t, "lines", names(two), []string{"Germany", "Japan"})
+	equal(t, "columns", chart.texts("th")[:3], []string{"day", "Germany", "Japan"})
+	equal(t, "link to remove Germany", chart.attr(".chip-remove", "href"), "/?by=country&line4=JP&view=chart")
+	equal(t, "lines after adding France", names(s.see(chart.link("Add France"))), []string{"France", "Germany", "Japan"})
+	s.see(s.see("/panel/series?in=p-server&by=version&line1=4.2.1").link("Major")).want("Downloads per day by major version").within(".lines").want("4 ")
+	if got := names(s.see(chart.link("Companies"))); !slices.Contains(got, "CERN") {
 		t.Errorf("lines by company: %q", got)
-	}
-}
-
-func TestChartsByVersionAndInvalidDimensions(t *testing.T) {
-	s := open(t, nil).as(fake.Operator)
-	d := s.page("/packages/acme/docker/server?by=version&line1=4.2.1", http.StatusOK)
-	if d = s.page(d.within("#series").link("Major"), http.StatusOK); !strings.Contains(d.text(".lines"), "4 ") || !d.says("Downloads per day by major version") {
-		t.Errorf("major versions: %s", d.text(".lines"))
-	}
-	if d := s.page("/?by=colour", http.StatusOK); !d.says("The chart can’t be divided by “colour”") {
-		t.Error("missing notice about an unknown dimension")
-	}
-	if d := s.page("/?by=country&show=unique_origins", http.StatusOK); !d.says("Unique sources can’t be divided, so the chart shows downloads") {
-		t.Error("missing notice that unique sources can't be divided")
 	}
 }

@@ -5,9 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,9 +17,9 @@ import (
 )
 
 // listen opens a stream of events and returns its lines.
-func (s *site) listen(path string) *bufio.Scanner {
+func (s *site) listen(path string, header ...string) *bufio.Scanner {
 	s.t.Helper()
-	answer := s.get(path)
+	answer := s.get(path, header...)
 	if answer.StatusCode != http.StatusOK || answer.Header.Get("Content-Type") != "text/event-stream" {
 		s.t.Fatalf("%s: %s %s", path, answer.Status, answer.Header.Get("Content-Type"))
 	}
@@ -51,9 +49,17 @@ func next(t *testing.T, lines *bufio.Scanner) (name, data string) {
 }
 
 func TestLiveEventsAreTableRows(t *testing.T) {
-	live := &fake.Live{}
-	s := open(t, func(o *fake.World) { o.Figures.Live = live }).as(fake.Operator)
+	s := open(t, nil).as(fake.Operator)
+	live := s.opts.Live
 	lines := s.listen("/live")
+	live.Send(fake.SampleEvent(1))
+	for _, want := range []string{"", "event: latest", "id: 0199-0001"} { // the browser sends the ID when it reconnects
+		lines.Scan()
+		equal(t, "line", lines.Text(), want)
+	}
+	for lines.Scan() && lines.Text() != "" {
+		equal(t, "line of the row", lines.Text()[:6], "data: ")
+	}
 	event := fake.SampleEvent(0)
 	event.Path = "/<script>\r\ndata: x\n\n"
 	live.Send(event)
@@ -84,7 +90,7 @@ func TestStreamRepeatsEventsThatTotalsMayLack(t *testing.T) {
 			return []report.Latest{late, counted}, nil
 		}
 	}).as(fake.Operator)
-	stream := attr(s.page("/?view=chart", http.StatusOK).within("#latest").within("tbody").root, "data-live")
+	stream := attr(s.see("/?view=chart").within("#latest").within("tbody").root, "data-live")
 	if !strings.Contains(stream, "seen=counted") {
 		t.Errorf("the stream is %s", stream)
 	}
@@ -98,10 +104,8 @@ func TestLatestEventsShowDayAndPixel(t *testing.T) {
 			earlier.ID, earlier.Time = "b", today.Time.Add(-time.Second)
 			return []report.Latest{today, earlier}, nil
 		}
-	}).as(fake.Operator).page("/?view=chart", http.StatusOK).within("#latest").within("tbody")
-	if got, want := d.texts("time"), []string{"00:00:00", "23 Nov 23:59:59"}; !slices.Equal(got, want) {
-		t.Errorf("times %q, want %q", got, want)
-	}
+	}).as(fake.Operator).see("/?view=chart").within("#latest").within("tbody")
+	equal(t, "times", d.texts("time"), []string{"00:00:00", "23 Nov 23:59:59"})
 	if got := d.within(".cut"); textOf(got.root) != "acme/readme" || attr(got.root, "title") != "acme/readme" {
 		t.Errorf("package or pixel of the view: %q", textOf(got.root))
 	}
@@ -123,22 +127,12 @@ func TestStreamBeginsWithMissedEvents(t *testing.T) {
 		{"/live?seen=none", "", "abc"},
 		{"/live?seen=a", "b", "c"}, // after a reconnect
 	} {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.server.URL+c.path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		req.Header.Set("Last-Event-ID", c.lastEventID)
-		answer, err := s.client.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines := bufio.NewScanner(answer.Body)
+		lines := s.listen(c.path, "Last-Event-ID", c.lastEventID)
 		for _, id := range c.want {
 			if _, row := next(t, lines); !strings.HasPrefix(row, `<tr id="event-`+string(id)+`"`) {
 				t.Errorf("%s after %q: got %s, want event %c", c.path, c.lastEventID, row, id)
 			}
 		}
-		answer.Body.Close()
 	}
 }
 
@@ -155,8 +149,8 @@ func TestStreamIsFiltered(t *testing.T) {
 		{"with bots", "/live?bots=1", fake.Operator, "bot"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			live := &fake.Live{}
-			s := open(t, func(o *fake.World) { o.Figures.Live = live }).as(c.token)
+			s := open(t, nil).as(c.token)
+			live := s.opts.Live
 			lines := s.listen(c.path)
 			bot := fake.SampleEvent(0)
 			bot.ID, bot.Bot = "bot", true
@@ -173,113 +167,40 @@ func TestStreamIsFiltered(t *testing.T) {
 	}
 }
 
-// stream is an [http.ResponseWriter] that can be read while the handler runs.
-type stream struct {
-	header http.Header
-	mu     sync.Mutex // guards text
-	text   strings.Builder
-}
-
-func (s *stream) Header() http.Header { return s.header }
-func (s *stream) WriteHeader(int)     {}
-func (s *stream) Flush()              {}
-func (s *stream) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(p)
-}
-
-func (s *stream) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.String()
-}
-
-func TestStreamEndsAfterSignOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		opts := fake.Sample()
-		secret := opts.SignIn(fake.Operator)
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/live", nil)
-		r.AddCookie(&http.Cookie{Name: "tallygate", Value: secret})
-		out := &stream{header: http.Header{}}
-		ended := make(chan bool)
-		go func() {
-			ui.New(opts.Options).ServeHTTP(out, r)
-			close(ended)
-		}()
-		time.Sleep(31 * time.Second)
-		synctest.Wait()
-		if got := strings.Count(out.String(), "still here"); got != 2 {
-			t.Errorf("%d heartbeats in half a minute: %q", got, out)
-		}
-		if n := opts.Live.Subscribers(); n != 1 {
-			t.Errorf("%d subscribers, want 1", n)
-		}
-		if err := opts.Access.SignOut(t.Context(), secret); err != nil {
-			t.Fatal(err)
-		}
-		<-ended
-		if !strings.Contains(out.String(), "event: end") {
-			t.Errorf("missing event at the end: %q", out)
-		}
-		if n := opts.Live.Subscribers(); n != 0 {
-			t.Errorf("%d subscribers left, want 0", n)
-		}
-	})
-}
-
-func TestStreamEndsWhenAccessIsRevoked(t *testing.T) {
-	for _, path := range []string{"/live?owner=orbit", "/live?in=p-worker"} {
+func TestStreamsEnd(t *testing.T) {
+	leaveOrbit := func(o *fake.World, _ string, _ func()) {
+		o.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindMembership, ID: "m-orbit"}})
+	}
+	const heartbeats, end = ": here come events\n\n: still here\n\n: still here\n\n", "event: end\ndata: access ended\n\n"
+	for _, c := range []struct {
+		name, path string
+		do         func(o *fake.World, session string, disconnect func())
+		last       string
+	}{
+		{"after signing out", "/live", func(o *fake.World, session string, _ func()) { _ = o.Access.SignOut(context.Background(), session) }, end},
+		{"after leaving the organization", "/live?owner=orbit", leaveOrbit, end},
+		{"after losing the package", "/live?in=p-worker", leaveOrbit, end},
+		{"when the package gets another owner", "/live?in=p-worker", func(o *fake.World, _ string, _ func()) {
+			p := *o.Store.View().Package("p-worker")
+			p.Owner = fake.Member
+			o.Store.Must(catalog.Op{Package: &p})
+		}, end},
+		{"when the client disconnects", "/live", func(_ *fake.World, _ string, disconnect func()) { disconnect() }, ""},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			opts := fake.Sample()
 			inOrbit(opts)
-			secret := opts.SignIn(fake.Member)
-			ctx, leave := context.WithCancel(t.Context())
-			defer leave()
-			r := httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil)
-			r.AddCookie(&http.Cookie{Name: "tallygate", Value: secret})
-			out := &stream{header: http.Header{}}
-			ended := make(chan bool)
-			go func() {
-				ui.New(opts.Options).ServeHTTP(out, r)
-				close(ended)
-			}()
-			time.Sleep(16 * time.Second)
-			synctest.Wait()
-			if !strings.Contains(out.String(), "still here") || strings.Contains(out.String(), "event: end") {
-				t.Fatalf("%s: stream of a member: %q", path, out)
-			}
-			opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindMembership, ID: "m-orbit"}})
-			time.Sleep(2 * time.Second)
-			synctest.Wait()
-			if !strings.Contains(out.String(), "event: end") {
-				t.Errorf("%s continues after the membership was deleted: %q", path, out)
-				leave()
-			}
-			<-ended
+			session := opts.SignIn(fake.Member)
+			ctx, disconnect := context.WithTimeout(t.Context(), 33*time.Second)
+			defer disconnect()
+			r, w := httptest.NewRequestWithContext(ctx, http.MethodGet, c.path, nil), httptest.NewRecorder()
+			r.AddCookie(&http.Cookie{Name: "tallygate", Value: session})
+			time.AfterFunc(31*time.Second, func() { c.do(opts, session, disconnect) })
+			ui.New(opts.Options).ServeHTTP(w, r)
+			equal(t, c.name, w.Body.String(), heartbeats+c.last)
+			equal(t, c.name+": subscribers", opts.Live.Subscribers(), 0)
 		})
 	}
-}
-
-func TestStreamEndsWhenTheClientDisconnects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		opts := fake.Sample()
-		secret := opts.SignIn(fake.Operator)
-		ctx, leave := context.WithCancel(t.Context())
-		r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/live", nil)
-		r.AddCookie(&http.Cookie{Name: "tallygate", Value: secret})
-		ended := make(chan bool)
-		go func() {
-			ui.New(opts.Options).ServeHTTP(&stream{header: http.Header{}}, r)
-			close(ended)
-		}()
-		synctest.Wait()
-		leave()
-		<-ended
-		if n := opts.Live.Subscribers(); n != 0 {
-			t.Errorf("%d subscribers left, want 0", n)
-		}
-	})
 }
 
 func TestSlowPanelsTimeOut(t *testing.T) {

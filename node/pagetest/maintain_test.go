@@ -3,132 +3,37 @@ package pagetest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 
-	"golang.org/x/net/html"
-
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
 	"github.com/tallygate/tallygate/routing/draft"
-	"github.com/tallygate/tallygate/ui/manage"
 )
-
-func init() {
-	for _, v := range []struct {
-		path   string
-		status map[string]int
-	}{
-		{"/packages/new", nil},
-		{"/packages/new?type=event", nil},
-		{"/packages/new?type=npm", nil},
-		{"/packages/new?" + url.Values{"paste": {nasty[0]}}.Encode(), nil},
-		{"/packages/new?" + url.Values{"paste": {"https://x.example/1.2/" + url.PathEscape(nasty[1])}, "owner": {nasty[0]}}.Encode(), nil},
-		{"/packages/edit?package=p-agent", sampleOnly},
-		{"/packages/edit?package=nope", always(http.StatusNotFound)},
-		{"/packages/access?package=nope", always(http.StatusNotFound)},
-		{"/packages/registry", nil},
-		{"/packages/registry?from=ghcr.io&moved=2", nil},
-		{"/?deleted=" + url.QueryEscape(nasty[0]), nil},
-		{"/collections?done=saved", nil},
-		{"/domains?done=added&id=claim-images.acme.example", nil},
-		{"/domains?" + url.Values{"q": {nasty[0]}, "owner": {nasty[1]}, "page": {"7"}}.Encode(), nil},
-		{"/collections/edit", nil},
-		{"/collections/edit?collection=c-acme", sampleOnly},
-	} {
-		visits = append(visits, struct {
-			path   string
-			user   string
-			status map[string]int
-		}{v.path, fake.Operator, v.status})
-	}
-}
-
-func TestFormsAreAccessible(t *testing.T) {
-	var forms []look
-	for _, path := range []string{
-		"/packages/new", "/packages/new?paste=" + url.QueryEscape("https://dl.acme.org/v1.2/rocket-linux-amd64.tgz"), "/packages/new?paste=nothing+of+use", "/packages/new?type=event",
-		"/packages/edit?package=p-server", "/packages/registry?from=ghcr.io", "/collections", "/collections/edit?collection=c-acme", "/domains", "/pixels?owner=acme",
-	} {
-		forms = append(forms, look{path, path, fake.Operator, nil, `document.querySelectorAll(".more-fields").forEach((d) => d.open = true)`})
-	}
-	checkAccessibility(t, forms)
-}
 
 // conflict saves a package twice from the same form. The second attempt shows the page for
 // conflicts.
 func conflict(s *site) {
-	v := s.page("/packages/edit?package=p-server", http.StatusOK).fields("#package-form")
+	v := s.see("/packages/edit?package=p-server").fields("#package-form")
 	v.Set("website", "https://x.example")
 	s.submit("/packages/edit", v, http.StatusSeeOther)
 	v.Set("website", "no website")
 	s.submit("/packages/edit", v, http.StatusConflict)
 }
 
-// fields returns the values that a browser would submit for a form, without buttons.
-func (d *doc) fields(form string) url.Values {
-	d.t.Helper()
-	return fieldsOf(d.within(form).root)
-}
-
-func fieldsOf(form *html.Node) url.Values {
-	v := url.Values{}
-	for n := range form.Descendants() {
-		name := attr(n, "name")
-		if n.Type != html.ElementNode || name == "" {
-			continue
-		}
-		switch n.Data {
-		case "input":
-			if attr(n, "type") != "checkbox" || has(n, "checked") {
-				v.Add(name, attr(n, "value"))
-			}
-		case "textarea":
-			v.Add(name, textOf(n))
-		case "select":
-			value, first := "", true
-			for o := range n.Descendants() {
-				if o.Data == "option" && (first || has(o, "selected")) {
-					value, first = textOf(o), false
-					if has(o, "value") {
-						value = attr(o, "value")
-					}
-				}
-			}
-			v.Add(name, value)
-		}
-	}
-	return v
-}
-
-// submit posts a form, checks the status, and returns the page, after a redirect if there is one.
-func (s *site) submit(path string, v url.Values, status int) *doc {
-	s.t.Helper()
-	answer := s.post(path, v)
-	if answer.StatusCode != status {
-		d := parsed(s.t, answer)
-		s.t.Fatalf("POST %s: %s, want %d: %v", path, answer.Status, status, d.texts(".wrong"))
-	}
-	if status == http.StatusSeeOther {
-		return s.page(answer.Header.Get("Location"), http.StatusOK)
-	}
-	d := parsed(s.t, answer)
-	checkInert(s.t, d)
-	return d
-}
-
 func TestPastedPackagesKeepTheOwner(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	s.as(fake.Operator)
 	for path, want := range map[string]string{"/packages/new": "operator", "/packages/new?owner=orbit": "orbit"} {
-		v := s.page(path, http.StatusOK).fields(".paste")
+		v := s.see(path).fields(".paste")
 		v.Set("paste", "docker pull ghcr.io/operator/rocket")
-		if got := s.page("/packages/new?"+v.Encode(), http.StatusOK).fields("#package-form").Get("owner"); got != want {
+		if got := s.see("/packages/new?" + v.Encode()).fields("#package-form").Get("owner"); got != want {
 			t.Errorf("%s: the owner is %q, want %q", path, got, want)
 		}
 	}
@@ -143,16 +48,14 @@ func TestPastedCommandsCreatePackages(t *testing.T) {
 		"https://dl.acme.org/v1.2/rocket-linux-amd64.tgz": "curl -fLO https://acme.gateway.tallygate.example/dl/VERSION/PLATFORM.tgz",
 	} {
 		s := open(t, nil).as(fake.Member)
-		d := s.page("/packages/new?paste="+url.QueryEscape(text), http.StatusOK)
+		d := s.see("/packages/new?paste=" + url.QueryEscape(text))
 		if got := strings.Join(d.within("#outlook").texts("pre"), "|"); got != want && (want == "" || !strings.HasPrefix(got, want)) {
 			t.Errorf("%q: previewed command %q, want %q", text, got, want)
 		}
 		v := d.fields("#package-form")
 		d = s.submit("/packages/new", v, http.StatusSeeOther)
-		if !strings.Contains(d.text("h1"), "rocket") {
-			t.Errorf("%q: heading after saving %q", text, d.text("h1"))
-		}
-		p := s.opts.Store.View().PackageByName("acme", catalog.PackageType(v.Get("type")), v.Get("name"))
+		d.within("h1").want("rocket")
+		p := s.view().PackageByName("acme", catalog.PackageType(v.Get("type")), v.Get("name"))
 		if p == nil || p.Owner != "acme" {
 			t.Fatalf("%q: created %+v", text, p)
 		}
@@ -166,7 +69,7 @@ func TestPastedCommandsCreatePackages(t *testing.T) {
 func TestSecondProjectGetsAnotherPath(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	newForm := func(project string) url.Values {
-		return s.page("/packages/new?paste="+url.QueryEscape("https://dl.acme.org/v1.2/"+project+"-linux-amd64.tgz"), http.StatusOK).fields("#package-form")
+		return s.see("/packages/new?paste=" + url.QueryEscape("https://dl.acme.org/v1.2/"+project+"-linux-amd64.tgz")).fields("#package-form")
 	}
 	first := newForm("rocket")
 	s.submit("/packages/new", first, http.StatusSeeOther)
@@ -174,16 +77,18 @@ func TestSecondProjectGetsAnotherPath(t *testing.T) {
 	if first.Get("route_path") != "/dl/{version}/{platform}.tgz" || !strings.HasPrefix(second.Get("route_path"), "/orbit/") {
 		t.Errorf("first %q, then %q", first.Get("route_path"), second.Get("route_path"))
 	}
+	chosen := s.see("/packages/new?form=0&paste=" + url.QueryEscape("https://dl.acme.org/v1.2/orbit-linux-amd64.tgz")).fields("#package-form")
+	equal(t, "path that the user chose", chosen.Get("route_path"), first.Get("route_path"))
 	// Entering the same path anyway, or keeping the default path of events, shows a notice.
 	second.Set("route_path", first.Get("route_path"))
-	events := s.page("/packages/new?type=event", http.StatusOK).fields("#package-form")
+	events := s.see("/packages/new?type=event").fields("#package-form")
 	events.Set("name", "starts")
 	s.submit("/packages/new", events, http.StatusSeeOther)
-	more := s.page("/packages/new?type=event", http.StatusOK).fields("#package-form")
+	more := s.see("/packages/new?type=event").fields("#package-form")
 	more.Set("name", "stops")
 	for _, v := range []url.Values{second, more} {
 		d := s.submit("/packages/new", v, http.StatusSeeOther)
-		if s.opts.Store.View().Package(v.Get("id")) == nil || !strings.Contains(d.text(".notice"), "the selected one is older") {
+		if s.view().Package(v.Get("id")) == nil || !strings.Contains(d.text(".notice"), "the selected one is older") {
 			t.Errorf("%s after saving: %s", v.Get("name"), d.text(".notice"))
 		}
 	}
@@ -196,7 +101,7 @@ func TestUpdateChecksGetAFreePath(t *testing.T) {
 		"":                   {"/rocket/check", "/rocket/rocket/check"},
 		"get.rocket.example": {"/check", "/rocket/check"},
 	} {
-		v := s.page("/packages/new?type=file", http.StatusOK).fields("#package-form")
+		v := s.see("/packages/new?type=file").fields("#package-form")
 		v.Set("name", "rocket")
 		v.Set("domain", domain)
 		v.Set("do", "add-check")
@@ -212,26 +117,20 @@ func TestUpdateChecksGetAFreePath(t *testing.T) {
 
 func TestAddingADomainWarnsAboutTheGatewayHost(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	v := s.page("/packages/new?paste="+url.QueryEscape("https://dl.acme.org/v1.2/rocket-linux-amd64.tgz"), http.StatusOK).fields("#package-form")
+	v := s.see("/packages/new?paste=" + url.QueryEscape("https://dl.acme.org/v1.2/rocket-linux-amd64.tgz")).fields("#package-form")
 	s.submit("/packages/new", v, http.StatusSeeOther)
-	v = s.page("/packages/edit?package="+v.Get("id"), http.StatusOK).fields("#package-form")
+	v = s.see("/packages/edit?package=" + v.Get("id")).fields("#package-form")
 	v.Set("domain", "get.rocket.example")
-	if got := s.submit("/packages/outlook", v, http.StatusOK).text("#outlook"); !strings.Contains(got, "acme.gateway.tallygate.example no longer serves the package") {
-		t.Errorf("before saving: %s", got)
-	}
-	if got := s.text("/domains"); !strings.Contains(got, "the gateway’s own host stops serving it immediately") {
-		t.Error("the page of domains lacks the warning")
-	}
+	s.submit("/packages/outlook", v, http.StatusOK).within("#outlook").want("acme.gateway.tallygate.example no longer serves the package")
+	s.see("/domains").want("the gateway’s own host stops serving it immediately")
 	d := s.submit("/packages/edit", v, http.StatusSeeOther)
-	if got := d.text(".notice"); !strings.Contains(got, "served once its domain is verified") || strings.Contains(got, "Try") {
-		t.Errorf("after saving: %s", got)
-	}
+	d.within(".notice").want("served once its domain is verified").lacks("Try")
 }
 
 func TestPackagesCanBeCreatedByType(t *testing.T) {
 	for _, typ := range catalog.PackageTypes() {
 		s := open(t, nil).as(fake.Member)
-		v := s.page("/packages/new?type="+string(typ), http.StatusOK).fields("#package-form")
+		v := s.see("/packages/new?type=" + string(typ)).fields("#package-form")
 		v.Set("name", "fresh")
 		v.Set("registry", "ghcr.io")
 		v.Set("repository", "acme/fresh")
@@ -241,14 +140,14 @@ func TestPackagesCanBeCreatedByType(t *testing.T) {
 		}
 	}
 	s := open(t, nil).as(fake.Member)
-	if d := s.page("/packages/new?paste=hello+there!", http.StatusOK); !strings.Contains(d.text("#unread"), "Choose a type") {
+	if d := s.see("/packages/new?paste=hello+there!"); !strings.Contains(d.text("#unread"), "Choose a type") {
 		t.Error(d.text("#unread"))
 	}
 }
 
 func TestFormErrorsKeepTheInput(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	v := s.page("/packages/edit?package=p-agent", http.StatusOK).fields("#package-form")
+	v := s.see("/packages/edit?package=p-agent").fields("#package-form")
 	v["route_path"][1] = "install.sh"
 	v["route_url"][0] = "https://x.example/{nothing}"
 	v.Add("domain", "not a domain")
@@ -270,7 +169,7 @@ func TestFormErrorsKeepTheInput(t *testing.T) {
 			t.Errorf("%s changed from %q to %q", name, v[name], again[name])
 		}
 	}
-	if got := s.opts.Store.View().Package("p-agent"); got.ShortDescription == "What I typed" {
+	if got := s.view().Package("p-agent"); got.ShortDescription == "What I typed" {
 		t.Error("a part of the invalid form was saved")
 	}
 	s.opts.Store.Fail = errors.New("no leader")
@@ -282,8 +181,8 @@ func TestFormErrorsKeepTheInput(t *testing.T) {
 
 func TestConflictsShowBothVersions(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	v := s.page("/packages/edit?package=p-server", http.StatusOK).fields("#package-form")
-	theirs := *s.opts.Store.View().Package("p-server")
+	v := s.see("/packages/edit?package=p-server").fields("#package-form")
+	theirs := *s.view().Package("p-server")
 	theirs.Website = "https://theirs.example"
 	s.opts.Store.Must(catalog.Op{Package: &theirs})
 	if v.Get("owner") != "acme" {
@@ -297,17 +196,17 @@ func TestConflictsShowBothVersions(t *testing.T) {
 	v = d.fields("#package-form")
 	v.Set("website", "https://theirs.example")
 	s.submit("/packages/edit", v, http.StatusSeeOther)
-	if p := s.opts.Store.View().Package("p-server"); p.ShortDescription != "Mine" || p.Website != "https://theirs.example" || p.Image.Name != "server" || len(p.Domains) != 2 {
+	if p := s.view().Package("p-server"); p.ShortDescription != "Mine" || p.Website != "https://theirs.example" || p.Image.Name != "server" || len(p.Domains) != 2 {
 		t.Errorf("%+v", p)
 	}
 	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-server"}})
 	d = s.submit("/packages/edit", v, http.StatusConflict)
-	s.submit(attr(d.within("#package-form").root, "action"), d.fields("#package-form"), http.StatusSeeOther)
+	s.submit(d.attr("#package-form", "action"), d.fields("#package-form"), http.StatusSeeOther)
 }
 
 func TestEditRoutesWithoutScript(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	v := s.page("/packages/edit?package=p-agent", http.StatusOK).fields("#package-form")
+	v := s.see("/packages/edit?package=p-agent").fields("#package-form")
 	before := len(v["route_path"])
 	v.Set("do", "add-route")
 	v = s.submit("/packages/edit", v, http.StatusOK).fields("#package-form")
@@ -322,158 +221,40 @@ func TestEditRoutesWithoutScript(t *testing.T) {
 		t.Error(got)
 	}
 	s.submit("/packages/edit", d.fields("#package-form"), http.StatusSeeOther)
-	routes := s.opts.Store.View().Package("p-agent").Routes
+	routes := s.view().Package("p-agent").Routes
 	if len(routes) != before || routes[before-1].IncomingPath != "/new/{version}" || routes[0].IncomingPath != "/install.sh" || routes[0].RedirectStatus != 301 {
 		t.Errorf("%+v", routes)
 	}
 }
 
-// countedOrigins counts calls of Check.
-type countedOrigins struct {
-	manage.Origins
-	checks *atomic.Int64
-}
+// originsFunc implements manage.Origins.
+type originsFunc func(sample string) ([]draft.Finding, error)
 
-func (c countedOrigins) Check(ctx context.Context, p *catalog.Package, sample string) ([]draft.Finding, error) {
-	c.checks.Add(1)
-	return c.Origins.Check(ctx, p, sample)
+func (f originsFunc) Check(_ context.Context, _ *catalog.Package, sample string) ([]draft.Finding, error) {
+	return f(sample)
 }
 
 func TestOriginsAreCheckedOnlyOnRequest(t *testing.T) {
-	var checks atomic.Int64
-	s := open(t, func(o *fake.World) { o.Manage.Origins = countedOrigins{o.Manage.Origins, &checks} }).as(fake.Member)
-	v := s.page("/packages/edit?package=p-server", http.StatusOK).fields("#package-form")
-	if s.submit("/packages/outlook", v, http.StatusOK); checks.Load() != 0 {
-		t.Error("the origin is checked while typing")
-	}
-	v.Set("do", "check")
-	for _, path := range []string{"/packages/outlook", "/packages/edit"} {
-		if d := s.submit(path, v, http.StatusOK); !strings.Contains(d.text("#origin"), "Image found, with the tag 1.18.0.") {
-			t.Errorf("%s: %s", path, d.text("#origin"))
-		}
-	}
-	if checks.Load() != 2 {
-		t.Errorf("%d checks, want 2", checks.Load())
-	}
-}
-
-func TestDeletingRequiresTheName(t *testing.T) {
-	s := open(t, nil).as(fake.Member)
-	v := s.page("/packages/edit?package=p-cli", http.StatusOK).fields(".danger")
-	v.Set("confirm", "acme")
-	if d := s.submit("/packages/delete", v, http.StatusUnprocessableEntity); !strings.Contains(d.text("#wrong-confirm"), "acme-cli") {
-		t.Error(d.text("#wrong-confirm"))
-	}
-	v.Set("confirm", "acme-cli")
-	if d := s.submit("/packages/delete", v, http.StatusSeeOther); !strings.Contains(d.text(".notice"), "acme-cli") || s.opts.Store.View().Package("p-cli") != nil {
-		t.Error("the package isn't deleted, or the notice is missing")
-	}
-}
-
-func TestCollections(t *testing.T) {
-	s := open(t, nil).as(fake.Member)
-	v := s.page("/collections/edit", http.StatusOK).fields("#collection-form")
-	v.Set("pattern", "tools/*")
-	v.Set("registry", "ghcr.io")
-	v.Set("names", "tools/a\nother/b")
-	v.Set("do", "preview")
-	d := s.submit("/collections/edit", v, http.StatusOK)
-	if text := d.text("#outlook"); !strings.Contains(text, "tools/a matches") || !strings.Contains(text, "other/b doesn’t match") {
-		t.Error(text)
-	}
-	v.Del("do")
-	if d = s.submit("/collections/edit", v, http.StatusSeeOther); !strings.Contains(d.text("table"), "tools/*") {
-		t.Error(d.text("main"))
-	}
-	if d = s.submit("/collections/edit", v, http.StatusConflict); !strings.Contains(d.text("#collection-form"), "Save") {
-		t.Error("no page for conflicts after saving again")
-	}
-	v = s.page("/collections/edit?collection="+v.Get("id"), http.StatusOK).fields(".danger")
-	s.submit("/collections/delete", v, http.StatusSeeOther)
-	if s.opts.Store.View().Collection(v.Get("id")) != nil {
-		t.Error("the collection wasn't deleted")
-	}
-}
-
-func TestPixels(t *testing.T) {
-	s := open(t, nil).as(fake.Member)
-	d := s.submit("/pixels", url.Values{"owner": {"acme"}, "name": {"blog"}}, http.StatusSeeOther)
-	if !slices.ContainsFunc(d.texts("h2"), func(h string) bool { return strings.HasPrefix(h, "blog") }) {
-		t.Fatal(d.texts("h2"))
-	}
-	d = s.submit("/pixels", url.Values{"owner": {"acme"}, "name": {"blog"}}, http.StatusUnprocessableEntity)
-	if attr(d.within("#new-name").root, "aria-invalid") != "true" {
-		t.Error("a name that is already used isn't marked as invalid")
-	}
-	pixel := s.opts.Store.View().Pixel("px-docs")
-	form := url.Values{"id": {pixel.ID}, "version": {strconv.FormatUint(pixel.Version, 10)}, "name": {"guide"}, "package": {"p-server"}}
-	s.submit("/pixels", form, http.StatusSeeOther)
-	if now := s.opts.Store.View().Pixel("px-docs"); now.Name != "guide" || now.PackageID != "p-server" {
-		t.Errorf("%+v", now)
-	}
-	if d = s.submit("/pixels", form, http.StatusConflict); !strings.Contains(strings.Join(d.texts(".wrong"), " "), "renamed the pixel to guide") {
-		t.Error(d.texts(".wrong"))
-	}
-	form.Set("version", strconv.FormatUint(s.opts.Store.View().Pixel("px-docs").Version, 10))
-	s.submit("/pixels/delete", form, http.StatusSeeOther)
-	if s.opts.Store.View().Pixel("px-docs") != nil {
-		t.Error("the pixel wasn't deleted")
-	}
-}
-
-func TestMembersWithReadAccessCannotEdit(t *testing.T) {
-	s := open(t, inOrbit).as(fake.Member)
-	for _, path := range []string{"/packages/orbit/file/site", "/packages/orbit/docker/worker"} {
-		for _, a := range s.page(path, http.StatusOK).all("a") {
-			if strings.HasPrefix(attr(a, "href"), "/packages/edit") {
-				t.Errorf("%s has a link to edit the package", path)
+	s := open(t, func(o *fake.World) {
+		o.Manage.Origins = originsFunc(func(sample string) ([]draft.Finding, error) {
+			switch sample {
+			case "":
+				return nil, nil
+			case "/fails":
+				return nil, errDisk
 			}
+			return []draft.Finding{{Origin: "github.com", Found: true, Text: "Found " + sample + "."}}, nil
+		})
+	}).as(fake.Member)
+	v := s.see("/packages/edit?package=p-agent").fields("#package-form")
+	v.Set("sample", "/a")
+	s.submit("/packages/outlook", v, http.StatusOK).lacks("Found /a") // while typing
+	v.Set("do", "check")
+	for sample, want := range map[string]string{"https://x.example/a?b": "Found /a?b.", "": "Enter the path of a file", "/fails": "could not be checked"} {
+		v.Set("sample", sample)
+		for _, path := range []string{"/packages/outlook", "/packages/edit"} {
+			s.submit(path, v, http.StatusOK).within("#origin").want(want)
 		}
-	}
-	d := s.page("/packages/new", http.StatusOK)
-	if options := d.texts("option"); slices.Contains(options, "orbit") {
-		t.Errorf("owners in the form: %q", options)
-	}
-	s.page("/packages/edit?package=p-site", http.StatusForbidden)
-	v := url.Values{"id": {"x"}, "owner": {"orbit"}, "type": {"npm"}, "name": {"x"}, "version": {"0"}, "pattern": {"x"}, "registry": {"x"}}
-	for _, path := range []string{"/packages/new", "/packages/outlook", "/packages/registry", "/collections/edit", "/pixels"} {
-		if answer := s.post(path, v); answer.StatusCode != http.StatusForbidden {
-			t.Errorf("POST %s: %s", path, answer.Status)
-		}
-	}
-}
-
-func TestDomains(t *testing.T) {
-	s := open(t, nil).as(fake.Member)
-	d := s.submit("/domains", url.Values{"owner": {"acme"}, "name": {"not a domain"}}, http.StatusUnprocessableEntity)
-	if attr(d.within("#name").root, "aria-invalid") != "true" || attr(d.within("#name").root, "value") != "not a domain" {
-		t.Error("the field isn't marked as invalid, or the input is lost")
-	}
-	d = s.submit("/domains", url.Values{"owner": {"acme"}, "name": {"GET.acme.example."}}, http.StatusSeeOther)
-	card := d.within(".domain")
-	if !strings.Contains(card.text("h2"), "get.acme.example Waiting for DNS records") || !strings.Contains(card.text(".records"), "tallygate-domain-") {
-		t.Fatal(card.text("h2"), card.text(".records"))
-	}
-	id := s.opts.Store.View().Claim("acme", "get.acme.example").ID
-	if d = s.submit("/domains/check", url.Values{"id": {id}}, http.StatusSeeOther); !strings.Contains(d.text(".notice"), "checked") {
-		t.Error(d.text(".notice"))
-	}
-	s.submit("/domains/attach", url.Values{"id": {id}, "package": {"p-agent"}}, http.StatusSeeOther)
-	if p := s.opts.Store.View().Package("p-agent"); len(p.Domains) != 1 || p.Domains[0].Name != "get.acme.example" {
-		t.Errorf("%+v", p.Domains)
-	}
-	version := func() string { return strconv.FormatUint(s.opts.Store.View().Domain(id).Version, 10) }
-	if d = s.submit("/domains/delete", url.Values{"id": {id}, "version": {version()}}, http.StatusUnprocessableEntity); !strings.Contains(d.within(".domain").text(".wrong"), "detach") {
-		t.Error(d.texts(".wrong"))
-	}
-	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-agent"}})
-	s.submit("/domains/delete", url.Values{"id": {id}, "version": {version()}}, http.StatusSeeOther)
-	if s.opts.Store.View().Domain(id) != nil {
-		t.Error("the domain wasn't deleted")
-	}
-	// Domains of others are not found, and their state isn't shown.
-	if d = s.submit("/domains/check", url.Values{"id": {"claim-get.orbit.example"}}, http.StatusNotFound); strings.Contains(d.text("main"), "orbit") {
-		t.Error(d.text("main"))
 	}
 }
 
@@ -488,21 +269,19 @@ func TestOrganizationIsSuggestedForTheFirstPackage(t *testing.T) {
 		"docker pull nginx":                                                          "acme",
 		"pip install rocket":                                                         "acme",
 	} {
-		v := s.page("/packages/new?paste="+url.QueryEscape(text), http.StatusOK).fields("#package-form")
+		v := s.see("/packages/new?paste=" + url.QueryEscape(text)).fields("#package-form")
 		if got := v.Get("owner"); got != want {
 			t.Errorf("%q: owner %q, want %q", text, got, want)
 		}
 	}
 	// Packages can't be created for an organization of others.
 	v := url.Values{"id": {"x"}, "owner": {"orbit"}, "type": {"npm"}, "name": {"x"}, "version": {"0"}}
-	if answer := s.post("/packages/new", v); answer.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("creating a package for another organization: %s", answer.Status)
-	}
+	equal(t, "creating a package for another organization", s.post("/packages/new", v).StatusCode, http.StatusUnprocessableEntity)
 }
 
 func TestPackageWithAllItsRoutesCanBeSaved(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	v := s.page("/packages/new?type=file", http.StatusOK).fields("#package-form")
+	v := s.see("/packages/new?type=file").fields("#package-form")
 	v.Set("name", "large")
 	for name := range v {
 		if strings.HasPrefix(name, "route_") {
@@ -512,11 +291,81 @@ func TestPackageWithAllItsRoutesCanBeSaved(t *testing.T) {
 	for i := range v["route_path"] {
 		v["route_path"][i] = "/large/" + strconv.Itoa(i)
 	}
-	if r := s.post("/packages/new", v); r.StatusCode != http.StatusSeeOther {
-		t.Errorf("got %s, want the package's page", r.Status)
-	}
+	equal(t, "all routes", s.post("/packages/new", v).StatusCode, http.StatusSeeOther)
 	v["route_path"] = make([]string, 2*catalog.MaxRoutes)
-	if r := s.post("/packages/new", v); r.StatusCode != http.StatusRequestEntityTooLarge {
-		t.Errorf("too many routes: got %s, want 413", r.Status)
+	equal(t, "too many routes", s.post("/packages/new", v).StatusCode, http.StatusRequestEntityTooLarge)
+}
+
+// Forms that are saved unchanged must lose nothing, not even what they don't show.
+func TestUnchangedFormsChangeNothing(t *testing.T) {
+	s := open(t, with(withNotes, withRepository, func(o *fake.World) {
+		events := *o.Store.View().Package("p-telemetry")
+		events.Events = &catalog.EventAccess{Restricted: true, TokenHashes: []string{access.Hash("token")}}
+		events.Routes = []catalog.Route{{ID: "r", IncomingPath: "/telemetry", Counts: new(false)}}
+		o.Store.Must(catalog.Op{Package: &events})
+	}))
+	for p := range s.view().Packages() {
+		for _, user := range []string{fake.Operator, map[string]string{"acme": fake.Member, "orbit": fake.Organizer}[p.Owner]} {
+			form, changes := s.as(user).see("/packages/edit?package="+p.ID).fields("#package-form"), watchChanges(s)
+			s.post("/packages/edit", form)
+			equal(t, "changes by "+user, changes(), "→ update package "+p.Owner+"/"+p.Name+" {}\n")
+		}
 	}
+}
+
+func TestTokensOfEventsAreAddedAndRevoked(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	for _, step := range []struct {
+		fields string
+		want   []string
+	}{
+		{"tokens=a+b", []string{access.Hash("a"), access.Hash("b")}},
+		{"tokens=c", []string{access.Hash("a"), access.Hash("b"), access.Hash("c")}},
+		{"tokens=d&forget=on", []string{access.Hash("d")}},
+		{"tokens=e&restricted=-", nil},
+	} {
+		action, form := submission{action: "/packages/edit", fields: step.fields}.fill(s.see("/packages/edit?package=p-telemetry"))
+		s.submit(action, form, http.StatusSeeOther)
+		equal(t, step.fields, s.view().Package("p-telemetry").Events.TokenHashes, step.want)
+	}
+}
+
+func TestPastedFilesCreateTheirOrganization(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	d := s.see("/packages/new?paste=" + url.QueryEscape("https://github.com/umbrella/rocket/releases/download/v1.2/rocket-linux.tgz"))
+	s.submit("/packages/new", d.fields("#package-form"), http.StatusSeeOther).want("curl -fLO https://umbrella.gateway.tallygate.example/dl/1.2/linux.tgz")
+	equal(t, "role", s.view().Role(fake.MemberID, "umbrella"), catalog.RoleOwner)
+}
+
+func TestDomainsAreSearchedAndPaged(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		for i := range 21 {
+			name := fmt.Sprintf("d%02d.acme.example", i)
+			o.Store.Must(catalog.Op{Domain: &catalog.Domain{ID: name, Name: name, Owner: fake.Member, State: catalog.Asserted}})
+		}
+	}).as(fake.Member)
+	first := s.see("/domains?q=D")
+	equal(t, "domains on the first page", len(first.all(".domain")), 20)
+	s.see(first.link("Next")).want("d20.acme.example").lacks("d19.acme.example", "images.acme.example")
+	s.see("/domains?id=d20.acme.example").within(".domain").want("d20.acme.example") // was just changed
+	s.see("/domains").within(".domain").want("images.acme.example")                  // needs action
+	s.see("/domains?owner=orbit").lacks("get.orbit.example")
+}
+
+func TestBadgePreviewIsPrivate(t *testing.T) {
+	s := open(t, nil)
+	const path = "/badge/preview/package/installs-badge/p-server?style=plastic"
+	if got := s.get(path); got.StatusCode == http.StatusOK {
+		t.Errorf("%s without signing in", got.Status)
+	}
+	got := s.as(fake.Operator).get(path)
+	h := got.Header
+	if got.StatusCode != http.StatusOK || !strings.HasPrefix(h.Get("Content-Type"), "image/svg+xml") {
+		t.Errorf("%s, %v", got.Status, h)
+	}
+	if h.Get("Cache-Control") != "no-store" || h.Get("Access-Control-Allow-Origin") != "" ||
+		strings.Contains(h.Get("Content-Security-Policy"), "unsafe") || !strings.Contains(h.Get("Content-Security-Policy"), "sandbox") {
+		t.Errorf("headers: %v", h)
+	}
+	equal(t, "status", s.get("/badge/preview/elsewhere").StatusCode, http.StatusNotFound)
 }

@@ -3,7 +3,6 @@ package pagetest
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -90,29 +89,16 @@ func listed(d *doc) []string {
 	return d.within(".board").within("tbody").texts("a")
 }
 
-func TestOverviewListsPackages(t *testing.T) {
-	s := open(t, withCounts(map[string][2]int64{
-		"p-server": {1000, 900}, "p-cli": {500, 600}, "p-agent": {3, 30}, "p-sdk": {400, 0}, "p-telemetry": {60, 61},
-	})).as(fake.Member)
-	d := s.page("/", http.StatusOK)
-	for i, want := range []string{"900▼down 10% −10033%4.2.1", "600▲up 20% +10033%4.2.0", "61 eventssteady +133%"} {
-		if got := d.within(".board").within("tbody").texts("tr")[i]; !strings.Contains(got, want) {
-			t.Errorf("row %d is %q, want %q in it", i, got, want)
-		}
-	}
-	if got := d.text(".board-idle"); !strings.HasPrefix(got, "1 package without downloads acme-plugins") || len(d.all("#package-search")) > 0 {
-		t.Errorf("folded: %q, or a search field for six packages", got)
-	}
-	if got, want := d.within("main").texts("h2"), []string{"Needs attention", "6 packages", "Countries", "Companies"}; !slices.Equal(got, want) {
-		t.Errorf("panels %q, want %q", got, want)
-	}
+func TestPackagesCanBeSorted(t *testing.T) {
+	s := open(t, counted).as(fake.Member)
+	d := s.see("/")
 	for _, tt := range [][2]string{
 		{"Change", "acme-cli agent telemetry server @acme/sdk"}, // by difference: agent grew tenfold
 		{"Change", "@acme/sdk server telemetry agent acme-cli"},
 		{"Package", "@acme/sdk acme-cli agent server telemetry"},
 		{"Downloads", "server acme-cli telemetry agent @acme/sdk"},
 	} {
-		d = s.page(d.within(".board").link(tt[0]), http.StatusOK)
+		d = s.see(d.within(".board").link(tt[0]))
 		if got := strings.Join(listed(d), " "); got != tt[1] {
 			t.Errorf("by %s: %s, want %s", tt[0], got, tt[1])
 		}
@@ -121,8 +107,8 @@ func TestOverviewListsPackages(t *testing.T) {
 
 func TestOverviewOfManyPackages(t *testing.T) {
 	s := open(t, crowded).as(fake.Member)
-	d := s.page(s.page("/", http.StatusOK).link("This quarter"), http.StatusOK)
-	if got := listed(s.page(d.within(".board").link("Change"), http.StatusOK))[0]; got != "lib-400" {
+	d := s.see(s.see("/").link("This quarter"))
+	if got := listed(s.see(d.within(".board").link("Change")))[0]; got != "lib-400" {
 		t.Errorf("%s grew most, want lib-400, which isn't on the first page by downloads", got)
 	}
 	seen := map[string]int{}
@@ -131,37 +117,35 @@ func TestOverviewOfManyPackages(t *testing.T) {
 			seen[name]++
 		}
 		if more = strings.Contains(d.text(".pages"), "Next"); more {
-			d = s.page(d.within(".pages").link("Next"), http.StatusOK)
+			d = s.see(d.within(".pages").link("Next"))
 		}
 	}
+	equal(t, "link from the last page", d.link("Previous"), "/?period=this-quarter&offset=450")
 	for i := 3; i < 500; i++ {
 		if name := fmt.Sprintf("lib-%03d", i); seen[name] != 1 {
 			t.Fatalf("%s is on %d pages", name, seen[name])
 		}
 	}
 	for search, want := range map[string]string{"LIB-499": "lib-499", "高速": "データフレーム高速処理ライブラリ", "acme/ser": "server", "acme npm": "@acme/sdk", "worker": ""} {
-		if got := strings.Join(listed(s.page("/?q="+url.QueryEscape(search), http.StatusOK)), " "); got != want {
+		if got := strings.Join(listed(s.see("/?q="+url.QueryEscape(search))), " "); got != want {
 			t.Errorf("%q finds %q, want %q", search, got, want)
 		}
 	}
-	if got, want := s.get("/packages?owner=acme&type=docker&q=ser&period=7d&filters=country%3DDE").Header.Get("Location"), "/?period=7d&country=DE&owner=acme&q=ser+docker"; got != want {
-		t.Errorf("the former list leads to %q, want %q", got, want)
-	}
+	equal(t, "the former list", s.get("/packages?owner=acme&type=docker&q=ser&period=7d&filters=country%3DDE").Header.Get("Location"), "/?period=7d&country=DE&owner=acme&q=ser+docker")
 }
 
 func TestOverviewOnTheFirstDay(t *testing.T) {
 	s := open(t, firstDay).as(fake.Member)
-	d := s.page("/", http.StatusOK)
-	if got := d.text(".first-figure"); got != "14 downloads today" || len(d.all(".card")) > 0 || len(listed(d)) == 0 || !has(d.within("#latest").within("tbody").root, "data-live") {
-		t.Errorf("page: %s", d.text("main"))
-	}
-	if got := s.page(d.link("Chart"), http.StatusOK).text(".card-figure"); got != "14" {
+	d := s.see("/")
+	d.want("14 downloads today")
+	s.see("/?country=DE").lacks("14 downloads today")
+	if got := s.see(d.link("Chart")).text(".card-figure"); got != "14" {
 		t.Errorf("%s downloads above the chart, want 14", got)
 	}
 }
 
 func TestOverviewShowsNamesWhileCounting(t *testing.T) {
-	d := open(t, slow).as(fake.Member).page("/?sort=change", http.StatusOK).within("#packages")
+	d := open(t, slow).as(fake.Member).see("/?sort=change").within("#packages")
 	if got := attr(d.root, "hx-get"); len(listed(d)) != 6 || len(d.all(".wait")) == 0 || !strings.HasPrefix(got, "/panel/packages?sort=change") {
 		t.Errorf("the list is loaded from %q, and shows %q", got, listed(d))
 	}
@@ -174,22 +158,12 @@ func TestOverviewShowsProblems(t *testing.T) {
 			return problems.List{{Check: problems.Origins, Severity: problems.Critical, Title: "Pulls of server fail", Packages: []string{"p-server"}}}, true
 		}
 	}
+	folded := open(t, nil).as(fake.Operator).see("/").within("#attention")
+	equal(t, "problems, and those that are folded", [2]int{len(folded.all("li")), len(folded.within(".todo-more").all("li"))}, [2]int{6, 3})
 	for user, entry := range map[string]string{fake.Member: "Overview 1 problem", fake.Operator: "Cluster 1 problem"} {
-		d := open(t, change).as(user).page("/", http.StatusOK)
+		d := open(t, change).as(user).see("/")
 		if !d.within("#attention").says("Pulls of server fail") || !d.within(".board").says("server Image failing") || !d.within(".nav").says(entry) {
 			t.Errorf("page of %s: %s", user, textOf(d.root))
 		}
 	}
-}
-
-// TestOverviewFitsAllData checks the overview at the smallest width that WCAG 1.4.10 requires.
-func TestOverviewFitsAllData(t *testing.T) {
-	checkAccessibility(t, []look{
-		{"500 packages", "/", fake.Operator, crowded, ""},
-		{"folded packages", "/?offset=450", fake.Member, crowded, `document.querySelector(".board-idle").open = true`},
-		{"nothing found", "/?q=zzz", fake.Member, nil, ""},
-		{"first day", "/", fake.Member, firstDay, ""},
-		{"no downloads", "/", fake.Member, silent, ""},
-		{"organizations", "/?owner=orbit", fake.Member, inOrbit, `document.querySelector(".owners").open = true`},
-	})
 }

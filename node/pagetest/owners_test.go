@@ -1,9 +1,8 @@
 package pagetest
 
 import (
+	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -21,36 +20,20 @@ func TestMembersOfSeveralOrganizationsChooseOne(t *testing.T) {
 		{"/?owner=acme", "acme"},
 		{"/?owner=others", "orbit"},
 	} {
-		d := s.page(tt.path, http.StatusOK)
+		d := s.see(tt.path)
 		if got := d.within(".owners").text(".menu-name"); got != tt.current {
 			t.Errorf("%s shows statistics of %q, want %s", tt.path, got, tt.current)
 		}
 	}
-	if got := s.get("/?period=7d").Header.Get("Location"); got != "/?owner=acme&period=7d" {
-		t.Errorf("without an owner, the overview leads to %q, want acme, which has more downloads", got)
-	}
-	if got := s.page("/?owner=orbit", http.StatusOK).within(".owners").link("acme"); got != "/?owner=acme" {
-		t.Errorf("link to choose acme: %q, want \"/?owner=acme\"", got)
-	}
-	if got := s.page("/packages/orbit/docker/worker", http.StatusOK).text("h1"); !strings.Contains(got, "worker") {
-		t.Errorf("heading of a package of orbit: %q", got)
-	}
+	equal(t, "without an owner, the overview", s.get("/?period=7d").Header.Get("Location"), "/?owner=acme&period=7d")
+	equal(t, "link to choose acme", s.see("/?owner=orbit").within(".owners").link("acme"), "/?owner=acme")
+	s.see("/packages/orbit/docker/worker").within("h1").want("worker")
 	for _, path := range []string{"/packages/orbit/docker/worker", "/releases?package=p-worker", "/events?in=p-worker", "/people?owner=orbit"} {
-		if got := s.page(path, http.StatusOK).within(".nav").link("Overview"); got != "/?owner=orbit" {
+		if got := s.see(path).within(".nav").link("Overview"); got != "/?owner=orbit" {
 			t.Errorf("%s links to the overview %q, want that of orbit", path, got)
 		}
 	}
-	if d := s.page("/?owner=acme", http.StatusOK); !d.says("acme-cli") || d.says("worker") {
-		t.Error("the list isn't limited to packages of acme")
-	}
-}
-
-func TestMembersDoNotSeeOtherOrganizations(t *testing.T) {
-	s := open(t, nil).as(fake.Member)
-	if d := s.page("/?owner=orbit", http.StatusOK); len(d.all(".owners")) != 0 || d.says("orbit") {
-		t.Error("the page shows orbit to a user who isn't a member")
-	}
-	s.page("/packages/orbit/docker/worker", http.StatusNotFound)
+	s.see("/?owner=acme").want("acme-cli").lacks("worker")
 }
 
 func TestPackagePermissionsShowOnlyThatPackage(t *testing.T) {
@@ -60,25 +43,21 @@ func TestPackagePermissionsShowOnlyThatPackage(t *testing.T) {
 			catalog.Op{Package: &catalog.Package{ID: "k-site", Owner: "kim", Name: "site", Type: catalog.NPM}},
 			catalog.Op{Permission: &catalog.Permission{ID: "m", UserID: fake.MemberID, PackageID: "k-worker", Level: catalog.RoleMember}})
 	}).as(fake.Member)
-	s.page("/packages/kim/npm/worker", http.StatusOK)
+	s.see("/packages/kim/npm/worker")
 	s.page("/packages/kim/npm/site", http.StatusNotFound)
-	if d := s.page("/", http.StatusOK); !d.says("worker") || d.says("site") {
-		t.Error("the list doesn't match the permissions")
-	}
-	companies := s.page("/panel/top/company?in=k-worker", http.StatusOK)
-	if got := companies.link("CERN"); got != "/packages/kim/npm/worker?company=CERN" {
-		t.Errorf("link of a company is %q, want the package's page", got)
-	}
+	s.see("/").want("worker").lacks("site")
+	companies := s.see("/panel/top/company?in=k-worker")
+	equal(t, "link of a company", companies.link("CERN"), "/packages/kim/npm/worker?company=CERN")
 }
 
-func TestOperatorsChooseAnyOrganization(t *testing.T) {
-	d := open(t, nil).as(fake.Operator).page("/?country=DE", http.StatusOK)
-	var names []string
-	for _, a := range d.within(".owners").all("a") {
-		names = append(names, textOf(a)+" "+attr(a, "href"))
+func TestOperatorsEnterOrganizationsThatTheMenuLacks(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	for i := range 10 { // the sample has three
+		equal(t, "fields with up to twelve organizations", len(s.see("/people").within(".owners").all("form")), 0)
+		s.opts.Store.Must(catalog.Op{Organization: &catalog.Organization{ID: fmt.Sprint("z", i), Name: fmt.Sprint("z", i)}})
 	}
-	want := []string{"All organizations /?country=DE", "comet /?owner=comet&country=DE", "nova /?owner=nova&country=DE", "orbit /?owner=orbit&country=DE"}
-	if !slices.Equal(names, want) {
-		t.Errorf("organizations in the menu: %q, want %q", names, want)
-	}
+	menu := s.see("/domains?owner=z9&period=7d").within(".owners")
+	equal(t, "form", menu.attr("form", "action")+"?"+menu.fields("form").Encode(), "/domains?owner=&period=7d")
+	equal(t, "the chosen organization", menu.link("z9"), "/domains?owner=z9&period=7d")
+	equal(t, "entries", len(menu.all("a")), 1+12+1)
 }

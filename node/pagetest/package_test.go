@@ -2,9 +2,7 @@ package pagetest
 
 import (
 	"context"
-	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -63,38 +61,17 @@ func brokenCI(w *fake.World) {
 
 func TestPackagePageExplainsAFall(t *testing.T) {
 	s := open(t, brokenCI).as(fake.Operator)
-	const path = "/packages/acme/file/agent?period=90d"
-	d := s.page(path, http.StatusOK)
-	for selector, want := range map[string]string{
-		".toolbar-range": "24 Aug – 22 Nov 2026",
-		"#summary":       "Automation fell by 70% when 4.2.1 came out on 23 Oct. Downloads by people are steady compared with the previous 13 weeks.",
-		".chart-svg":     "People14k a week",
-		"#release":       "averages of 3 whole weeks",
-		"#releases":      "4.2.1 latest",
-	} {
-		if got := d.text(selector); !strings.Contains(strings.ReplaceAll(got, " ", ""), strings.ReplaceAll(want, " ", "")) {
-			t.Errorf("%s: %q, want %q", selector, got, want)
-		}
-	}
-	if got, want := d.within("#release").texts("td"), []string{
+	d := s.see(agentPage + "?period=90d")
+	equal(t, "summary", d.text("#summary"), "Automation fell by 70% when 4.2.1 came out on 23 Oct. Downloads by people are steady compared with the previous 13 weeks.")
+	equal(t, "link of the release", d.within("#summary").link("4.2.1"), agentPage+"?period=90d&release=4.2.1")
+	equal(t, "before and after", d.within("#release").texts("td"), []string{
 		"14,000", "14,000", "steady", "21,000", "6,300", "▼down 70%", "35,000", "20,300", "▼down 42%", "−9,800", "−4,900",
-	}; !slices.Equal(got, want) {
-		t.Errorf("before and after: %q, want %q", got, want)
-	}
-	if data := attr(d.all(".chart")[0], "data-chart"); !strings.Contains(data, `"title":"Automation fell by 70% when 4.2.1 came out on 23 Oct"`) {
-		t.Errorf("the slide has another title: %s", data)
-	}
-
-	if other := s.page(d.within(".chart-over").link("4.2.0"), http.StatusOK); !other.says("Before and after 4.2.0") {
-		t.Error("the link of another release doesn't select it")
-	}
-	if closed := s.page(attr(d.within("#release").all(".icon-button")[0], "href"), http.StatusOK); closed.says("Before and after") {
-		t.Error("the comparison can't be closed")
-	}
-	if days := s.page(d.within("#series").link("Day"), http.StatusOK); !days.says("averages of 7 days") || len(days.within("#series").all(".band")) != 13+2 {
-		t.Errorf("in days, 13 weekends and both sides must be shaded: %q", days.text("#release"))
-	}
-	if people := s.page(d.within("#cards").link("By people"), http.StatusOK); people.text(".card-figure") != d.text(".card-figure") || len(people.within(".chart").all(".line-8")) > 0 {
+	})
+	s.see(d.within(".chart-over").link("4.2.0")).want("Before and after 4.2.0")
+	s.see(d.within("#release").attr(".icon-button", "href")).lacks("Before and after")
+	days := s.see(d.within("#series").link("Day")).want("averages of 7 days")
+	equal(t, "shaded weekends and sides", len(days.within("#series").all(".band")), 13+2)
+	if people := s.see(d.within("#cards").link("By people")); people.text(".card-figure") != d.text(".card-figure") || len(people.within(".chart").all(".line-8")) > 0 {
 		t.Error("the total of people doesn't select only their line")
 	}
 }

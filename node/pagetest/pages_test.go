@@ -1,11 +1,13 @@
 package pagetest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -107,6 +109,23 @@ var visits = []struct {
 	{path: "/badge?package=p-server", user: fake.Operator, status: sampleOnly},
 	{path: "/badge?" + url.Values{"package": {"id" + nasty[0]}, "kind": nasty, "style": nasty, "color": {nasty[0]}, "label-color": {nasty[1]}, "logo": {nasty[2]}, "logo-color": {nasty[0]}}.Encode(), user: fake.Operator, status: onlyIn("hostile")},
 	{path: "/badge?package=nope", user: fake.Operator, status: always(http.StatusNotFound)},
+	{path: "/packages/new", user: fake.Operator},
+	{path: "/packages/new?type=event", user: fake.Operator},
+	{path: "/packages/new?type=npm", user: fake.Operator},
+	{path: "/packages/new?" + url.Values{"paste": {nasty[0]}}.Encode(), user: fake.Operator},
+	{path: "/packages/new?" + url.Values{"paste": {"https://x.example/1.2/" + url.PathEscape(nasty[1])}, "owner": {nasty[0]}}.Encode(), user: fake.Operator},
+	{path: "/packages/edit?package=p-agent", user: fake.Operator, status: sampleOnly},
+	{path: "/packages/edit?package=nope", user: fake.Operator, status: always(http.StatusNotFound)},
+	{path: "/packages/access?package=p-server", user: fake.Operator, status: sampleOnly},
+	{path: "/packages/access?package=nope", user: fake.Operator, status: always(http.StatusNotFound)},
+	{path: "/packages/registry", user: fake.Operator},
+	{path: "/packages/registry?from=ghcr.io&moved=2", user: fake.Operator},
+	{path: "/?deleted=" + url.QueryEscape(nasty[0]), user: fake.Operator},
+	{path: "/collections?done=saved", user: fake.Operator},
+	{path: "/domains?done=added&id=claim-images.acme.example", user: fake.Operator},
+	{path: "/domains?" + url.Values{"q": {nasty[0]}, "owner": {nasty[1]}, "page": {"7"}}.Encode(), user: fake.Operator},
+	{path: "/collections/edit", user: fake.Operator},
+	{path: "/collections/edit?collection=c-acme", user: fake.Operator, status: sampleOnly},
 	{path: "/sign-in"},
 	{path: "/sign-in?next=/packages"},
 	{path: "/sign-in/link?secret=x"},
@@ -137,18 +156,19 @@ var visits = []struct {
 
 // shapes are kinds of data that all pages must support.
 var shapes = []struct {
-	name   string
-	change func(*fake.World)
+	name    string
+	change  func(*fake.World)
+	catalog bool // it changes more than reports
 }{
-	{"sample", nil},
-	{"silent", silent},
-	{"bare", bare},
-	{"single", single},
-	{"many", many},
-	{"hostile", hostile},
-	{"failing", failing(errDisk)},
-	{"disabled", failing(fmt.Errorf("reports: %w", report.ErrDisabled))},
-	{"slow", slow},
+	{"sample", nil, true},
+	{"silent", silent, false},
+	{"bare", bare, true},
+	{"single", single, false},
+	{"many", many, true},
+	{"hostile", hostile, true},
+	{"failing", failing(errDisk), false},
+	{"disabled", failing(fmt.Errorf("reports: %w", report.ErrDisabled)), false},
+	{"slow", slow, false},
 }
 
 var (
@@ -177,58 +197,60 @@ func TestPages(t *testing.T) {
 	watched := func(o ui.Options) http.Handler {
 		return newWatched(o, func(name string) { executed[name] = true })
 	}
+	noReports := map[string]bool{} // by path
 	for _, shape := range shapes {
 		t.Run(shape.name, func(t *testing.T) {
+			reports := new(fake.Recorder)
+			site := openWith(t, with(shape.change, record(reports)), watched)
+			users := map[string]*http.Client{"": site.client}
+			for _, user := range []string{fake.Operator, fake.Member, fake.Organizer} {
+				users[user] = site.visitor().as(user).client
+			}
 			for _, v := range visits {
-				if shape.name == "slow" && strings.HasPrefix(v.path, "/panel/") {
-					continue // takes 30 s; TestSlowPanelsTimeOut covers it
+				// Slow panels take 30 s. TestSlowPanelsTimeOut has them.
+				if noReports[v.path] && !shape.catalog || shape.name == "slow" && strings.HasPrefix(v.path, "/panel/") {
+					continue
 				}
 				t.Run(strings.TrimPrefix(clip(v.path), "/")+" as "+v.user, func(t *testing.T) {
-					s := openWith(t, shape.change, watched)
-					if v.user != "" {
-						s.as(v.user)
-					}
-					want := http.StatusOK
-					if status, ok := v.status[shape.name]; ok {
-						want = status
-					}
+					s := *site
+					s.t, s.client = t, users[v.user]
 					answer := s.get(v.path)
-					if answer.StatusCode != want {
+					if want := cmp.Or(v.status[shape.name], http.StatusOK); answer.StatusCode != want {
 						t.Fatalf("%s, want %d", answer.Status, want)
 					}
 					checkHeaders(t, answer)
 					d := parsed(t, answer)
 					checkInert(t, d)
+					if shape.catalog {
+						checkNames(t, d)
+					}
 					if !strings.HasPrefix(v.path, "/panel/") {
 						checkFrame(t, d)
+					}
+					if shape.change == nil {
+						noReports[v.path] = len(reports.Take()) == 0
 					}
 				})
 			}
 		})
 	}
-	// Live events have a template, too.
-	s := openWith(t, nil, watched).as(fake.Operator)
-	if s.text("/panel/latest") == "" {
-		t.Error("no latest events")
-	}
 	// Some templates are only executed after an action.
-	s = openWith(t, func(o *fake.World) { o.Store.RequireCode(fake.Operator) }, watched)
+	s := openWith(t, func(o *fake.World) { o.Store.RequireCode(fake.Operator) }, watched)
 	s.post("/sign-in", url.Values{"name": {fake.Operator}, "password": {fake.Password}})
-	s.page("/sign-in/code?next=/packages", http.StatusOK)
+	s.see("/sign-in/code?next=/packages")
 	s.as(fake.Operator).post("/account/tokens", url.Values{"token_name": {"ci"}, "scope": {"read"}, "days": {"30"}})
 	conflict(openWith(t, nil, watched).as(fake.Operator))
 	moveImages(openWith(t, copied, watched).as(fake.Member))
-	openWith(t, nil, watched).as(fake.Member).page("/packages/access?package=p-server", http.StatusOK)
-	openWith(t, fake.Released, watched).as(fake.Member).page("/releases/withdraw?package=p-agent&version=4.2.0", http.StatusOK)
-	counted := openWith(t, publicCounts, watched).as(fake.Operator)
-	counted.page("/packages/acme/docker/server", http.StatusOK)
-	counted.page("/public-counts?in=p-server", http.StatusOK)
+	openWith(t, fake.Released, watched).as(fake.Member).see("/releases/withdraw?package=p-agent&version=4.2.0")
+	counts := openWith(t, publicCounts, watched).as(fake.Operator)
+	counts.see("/packages/acme/docker/server")
+	counts.see("/public-counts?in=p-server")
 	s.post("/sql", url.Values{"query": {"select day"}})
 	remedies := openWith(t, troubled, watched).as(fake.Operator)
-	remedies.page("/credentials?id=cr", http.StatusOK)
-	remedies.page("/drain?node=gw-iad-1", http.StatusOK)
+	remedies.see("/credentials?id=cr")
+	remedies.see("/drain?node=gw-iad-1")
 	s.post("/setup", url.Values{"name": {"get.acme.example"}})
-	s.page("/setup", http.StatusOK)
+	s.see("/setup")
 	mux := http.NewServeMux()
 	registerWatchedStatus(mux, operate.StatusOptions{Name: func() string { return "" }, Service: func(context.Context) *operate.Service { return fake.SampleService() }}, func(name string) { executed[name] = true })
 	mux.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
@@ -239,11 +261,6 @@ func TestPages(t *testing.T) {
 			t.Errorf("no test executes the template %s", name)
 		}
 	}
-}
-
-func (s *site) text(path string) string {
-	s.t.Helper()
-	return textOf(s.page(path, http.StatusOK).root)
 }
 
 func clip(s string) string {
@@ -335,8 +352,35 @@ func checkInert(t *testing.T, d *doc) {
 	}
 	for n := range d.root.Descendants() {
 		for _, name := range []string{"aria-labelledby", "aria-describedby", "data-copy"} {
-			if id := attr(n, name); id != "" && !ids[id] {
-				t.Errorf("%s refers to missing element %q", name, id)
+			for id := range strings.FieldsSeq(attr(n, name)) {
+				if !ids[id] {
+					t.Errorf("%s refers to missing element %q", name, id)
+				}
+			}
+		}
+	}
+}
+
+// checkNames checks that screen readers can name each control. Only some pages are checked in a browser with -short.
+func checkNames(t *testing.T, d *doc) {
+	t.Helper()
+	labeled := map[string]bool{}
+	for _, n := range d.all("label") {
+		labeled[attr(n, "for")] = has(n, "for")
+	}
+	for n := range d.root.Descendants() {
+		if n.Type != html.ElementNode || has(n, "aria-label") || has(n, "aria-labelledby") || has(n, "title") || has(n, "hidden") {
+			continue
+		}
+		switch n.Data {
+		case "a", "button", "summary":
+			if textOf(n) == "" && len((&doc{t, n}).all("img")) == 0 {
+				t.Errorf("<%s %v> has no text", n.Data, n.Attr)
+			}
+		case "input", "select", "textarea":
+			inLabel := slices.ContainsFunc(slices.Collect(n.Ancestors()), func(a *html.Node) bool { return a.Data == "label" })
+			if attr(n, "type") != "hidden" && !labeled[attr(n, "id")] && !inLabel {
+				t.Errorf("<%s %v> has no label", n.Data, n.Attr)
 			}
 		}
 	}

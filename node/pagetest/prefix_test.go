@@ -45,21 +45,12 @@ func TestAllPathsHaveThePrefix(t *testing.T) {
 			check(v.path, parsed(t, answer))
 		}
 	}
+	panel := s.visitor().get(prefix+"/panel/cards", "HX-Request", "true", "HX-Current-URL", at.String()+"events")
+	equal(t, "redirect of a panel, to which the node adds the prefix", panel.Header.Get("HX-Redirect"), "/sign-in?next=%2Fevents")
+	equal(t, "address after a search", s.get(prefix+"/panel/packages?q=x", "HX-Trigger", "package-search").Header.Get("HX-Replace-Url"), prefix+"/?q=x")
 	for _, key := range []string{"href", "src", "action", "hx-get", "hx-post", "data-live", "data-poll", "data-sql", "data-zoom"} {
 		if paths[key] == 0 {
 			t.Errorf("no attribute %s contains a path", key)
 		}
-	}
-}
-
-func TestCookiesAndLinksHaveThePrefix(t *testing.T) {
-	s := open(t, func(o *fake.World) { o.Prefix, o.Origin, o.Secure = "/gate", "https://tools.example.org", true })
-	answer := s.post("/sign-in", url.Values{"token": {fake.OperatorToken}})
-	cookies := answer.Cookies()
-	if len(cookies) == 0 || cookies[0].Name != "__Secure-tallygate" || cookies[0].Path != "/gate/" {
-		t.Errorf("cookies %v", cookies)
-	}
-	if cookies := s.post("/theme", url.Values{"theme": {"dark"}}).Cookies(); len(cookies) != 1 || cookies[0].Path != "/gate/" {
-		t.Errorf("cookies %v", cookies)
 	}
 }

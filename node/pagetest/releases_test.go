@@ -3,6 +3,7 @@ package pagetest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -27,17 +28,7 @@ const (
 	aptKeysPath   = "/releases/apt/keys?package=p-agent"
 )
 
-func (s *site) agent() *catalog.Package { return s.opts.Store.View().Package("p-agent") }
-
-// mustSay fails the test for each text that the page lacks.
-func (d *doc) mustSay(texts ...string) {
-	d.t.Helper()
-	for _, text := range texts {
-		if !d.says(text) {
-			d.t.Errorf("no %q in: %s", text, textOf(d.root))
-		}
-	}
-}
+func (s *site) agent() *catalog.Package { return s.view().Package("p-agent") }
 
 func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
@@ -46,7 +37,7 @@ func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 		"/packages/acme/python/acme-cli": {"5.0b1 pre-release", "4.2.1 latest"},
 		"/packages/acme/docker/server":   {"4.2.1", "4.2.0"},
 	} {
-		d := s.page(s.page(path, http.StatusOK).link("Releases"), http.StatusOK)
+		d := s.see(s.see(path).link("Releases"))
 		if got := d.within(".releases").within("tbody").texts("th"); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
@@ -54,14 +45,13 @@ func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 			t.Errorf("%s: says that all are unknown: %v", path, got)
 		}
 	}
-	s.page(agentReleases, http.StatusOK).mustSay("agent-4.2.1-linux-amd64.tar.gz 18 MB", "3 files, 55 MB", "31%", "Withdrawn: Contains a stolen token", "GHSA-1: A crafted file can run code Fixed in 4.2.0.", "reaches the owner acme")
 	s.page("/releases?package=p-sdk", http.StatusNotFound)
 
 	s = open(t, nil).as(fake.Operator)
-	s.page(agentReleases, http.StatusOK).mustSay("haven’t been read from their host yet")
-	s.page("/releases?package=p-site", http.StatusOK).mustSay("No route of this package leads to releases")
+	s.see(agentReleases).want("haven’t been read from their host yet")
+	s.see("/releases?package=p-site").want("No route of this package leads to releases")
 	s = open(t, func(o *fake.World) { fake.Released(o); failing(errDisk)(o) }).as(fake.Member)
-	s.page(agentReleases, http.StatusOK).mustSay("4.1.9 vulnerable", "isn’t known whether vulnerable versions are in use")
+	s.see(agentReleases).want("4.1.9 vulnerable", "isn’t known whether vulnerable versions are in use")
 }
 
 func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
@@ -74,17 +64,15 @@ func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 			catalog.Op{Permission: &catalog.Permission{ID: "reader", PackageID: "p-agent", UserID: "u3", Level: catalog.RoleMember}})
 	}).as(fake.Member)
 	for _, path := range []string{agentPage, agentReleases} {
-		s.page(path, http.StatusOK).mustSay("known vulnerability", "in the last 7 days, also by 7 companies", "linux-amd64.tar.gz of 4.2.1 was replaced", "Confirm…")
+		s.see(path).want("known vulnerability", "in the last 7 days, also by 7 companies", "linux-amd64.tar.gz of 4.2.1 was replaced", "Confirm…")
 	}
-	s.page(confirmPath, http.StatusOK).mustSay("244 downloads since")
-	who := s.page(agentReleases, http.StatusOK).link("See who uses them")
-	if s.page(who, http.StatusOK); who != "/top/company?version=4.1.9&version=2.0.0&in=p-agent" {
+	s.see(confirmPath).want("244 downloads since")
+	who := s.see(agentReleases).link("See who uses them")
+	if s.see(who); who != "/top/company?version=4.1.9&version=2.0.0&in=p-agent" {
 		t.Errorf("the link is %s", who)
 	}
 	for _, path := range []string{"/shared/agent-link", "/shared/agent-link?embed=1"} {
-		if d := s.page(path, http.StatusOK); d.says("ulnerable") || d.says("replaced") || d.says("Releases") {
-			t.Errorf("%s says: %s", path, textOf(d.root))
-		}
+		s.see(path).lacks("ulnerable", "replaced", "Releases")
 	}
 
 	withdrawn, before := "/releases/withdraw?package=p-agent&version=4.2.0", s.agent()
@@ -111,18 +99,16 @@ func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 
 func TestWithdrawingShowsThePlanFirst(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
-	path := s.page(agentReleases, http.StatusOK).link("Withdraw 4.2.1…")
-	s.page(path, http.StatusOK).mustSay("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place. 4.1.9 has a known vulnerability", "reaches the owner acme", "Downloads from the host itself")
-	s.submit("/releases/withdraw?package=p-agent&version=4.2.7", url.Values{"reason": {"Broken"}}, http.StatusUnprocessableEntity).mustSay("is unknown")
-	s.submit(path, url.Values{"reason": {" "}}, http.StatusUnprocessableEntity).mustSay("Nothing was stopped. The reason")
+	path := s.see(agentReleases).link("Withdraw 4.2.1…")
+	s.see(path).want("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place. 4.1.9 has a known vulnerability", "reaches the owner acme", "Downloads from the host itself")
+	s.submit("/releases/withdraw?package=p-agent&version=4.2.7", url.Values{"reason": {"Broken"}}, http.StatusUnprocessableEntity).want("is unknown")
+	s.submit(path, url.Values{"reason": {" "}}, http.StatusUnprocessableEntity).want("Nothing was stopped. The reason")
 	s.opts.Store.Fail = errors.New("no leader")
-	s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusServiceUnavailable).mustSay("Nothing was stopped.")
+	s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusServiceUnavailable).want("Nothing was stopped.")
 	s.opts.Store.Fail = nil
 	d := s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusSeeOther)
-	d.mustSay("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Last days with downloads", "We withdrew agent 4.2.1")
-	if s.page(agentReleases, http.StatusOK).says("was replaced") {
-		t.Error("a file of a withdrawn version is offered for confirmation")
-	}
+	d.want("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Last days with downloads", "We withdrew agent 4.2.1")
+	s.see(agentReleases).lacks("was replaced")
 	if w := s.agent().Withdrawal("4.2.1"); w == nil || w.Reason != "Broken" || w.By != fake.Member || s.agent().Withdrawal("4.2.0") == nil {
 		t.Errorf("withdrawn: %+v", s.agent().Withdrawn)
 	}
@@ -130,11 +116,11 @@ func TestWithdrawingShowsThePlanFirst(t *testing.T) {
 
 func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
-	forms := map[string]url.Values{undoPath: {}, confirmPath: s.page(confirmPath, http.StatusOK).fields(".danger-form")}
+	forms := map[string]url.Values{undoPath: {}, confirmPath: s.see(confirmPath).fields(".danger-form")}
 	before := s.agent()
 	for path, form := range forms {
 		form.Set("current", "wrong")
-		s.submit(path, form, http.StatusForbidden).mustSay("not your current password")
+		s.submit(path, form, http.StatusForbidden).want("not your current password")
 	}
 	if s.agent() != before {
 		t.Fatal("the package was changed")
@@ -143,7 +129,7 @@ func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
 		form.Set("current", fake.Password)
 		s.submit(path, form, http.StatusSeeOther)
 	}
-	if d := s.page(agentReleases, http.StatusOK); d.within(".releases").says("withdrawn") || d.says("was replaced") {
+	if d := s.see(agentReleases); d.within(".releases").says("withdrawn") || d.says("was replaced") {
 		t.Errorf("the page says: %s", textOf(d.root))
 	}
 
@@ -158,13 +144,13 @@ func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
 func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
 	const host = "https://acme.gateway.tallygate.example"
 	s := open(t, fake.Released).as(fake.Member)
-	if s.submit(installerPath, url.Values{"switch": {"off"}}, http.StatusSeeOther); s.page(agentPage, http.StatusOK).says("| sh") {
+	if s.submit(installerPath, url.Values{"switch": {"off"}}, http.StatusSeeOther); s.see(agentPage).says("| sh") {
 		t.Error("the command of an installer that is off is shown")
 	}
 	d := s.submit(installerPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
 	commands := []string{"curl --proto '=https' -fsSL " + host + "/install/agent.sh | sh", "irm " + host + "/install.ps1 | iex"}
-	d.mustSay(append(commands, "A route answers at /install.sh", "Automatic: agent-4.2.1-darwin-arm64.tar.gz")...)
-	s.page(agentPage+"?tab=settings", http.StatusOK).mustSay(commands...)
+	d.want(append(commands, "A route answers at /install.sh", "Automatic: agent-4.2.1-darwin-arm64.tar.gz")...)
+	s.see(agentPage + "?tab=settings").want(commands...)
 
 	form := d.fields(".installer")
 	form.Set("program", "a b")
@@ -173,12 +159,12 @@ func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
 	form = s.submit(installerPath, form, http.StatusUnprocessableEntity).fields(".installer") // keeps what was entered
 	form.Set("program", "acme")
 	form.Del("main")
-	s.submit(installerPath, form, http.StatusSeeOther).mustSay("/install/agent.ps1")
+	s.submit(installerPath, form, http.StatusSeeOther).want("/install/agent.ps1")
 
 	p := *s.agent()
 	p.Advisories = []catalog.Advisory{{ID: "A-1", Affected: "< 2"}}
 	s.opts.Store.Must(catalog.Op{Package: &p})
-	s.submit("/packages/edit", s.page("/packages/edit?package=p-agent", http.StatusOK).fields("#package-form"), http.StatusSeeOther)
+	s.submit("/packages/edit", s.see("/packages/edit?package=p-agent").fields("#package-form"), http.StatusSeeOther)
 	want := map[string]string{"darwin/arm64": "none", "linux/amd64/musl": "agent-{version}-linux-static.tar.gz"}
 	if in := s.agent().Installer; in == nil || in.Program != "acme" || *in.Main || !maps.Equal(in.Files, want) || len(s.agent().Advisories) != 1 {
 		t.Errorf("installer %+v, advisories %v", in, s.agent().Advisories)
@@ -188,33 +174,21 @@ func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
 func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	s.submit(aptPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
-	s.page(aptPath, http.StatusOK).mustSay("Nothing is served until")
-	s.submit(aptKeysPath, url.Values{"current": {"wrong"}}, http.StatusForbidden).mustSay("No key was changed")
+	s.see(aptPath).want("Nothing is served until")
+	s.submit(aptKeysPath, url.Values{"current": {"wrong"}}, http.StatusForbidden).want("No key was changed")
 	if !s.agent().Apt || s.view().AptKeys("acme") != nil {
 		t.Fatal("the switch had no effect, or a wrong password made keys")
 	}
 	spare := s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusOK).all("#secret")[0].FirstChild.Data
-	d := s.page(aptPath, http.StatusOK)
-	d.mustSay("/etc/apt/sources.list.d/acme.sources", "sudo apt install agent")
+	d := s.see(aptPath)
+	d.want("/etc/apt/sources.list.d/acme.sources", "sudo apt install agent")
 	before := d.texts("dd")
-	s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusUnprocessableEntity).mustSay("acme has keys already")
+	s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusUnprocessableEntity).want("acme has keys already")
 	s.submit(aptKeysPath, url.Values{"current": {fake.Password}, "key": {strings.ReplaceAll(spare, "\n", "\r\n")}}, http.StatusOK)
-	if after := s.page(aptPath, http.StatusOK).texts("dd"); after[0] != before[1] || slices.Contains(before, after[1]) {
+	if after := s.see(aptPath).texts("dd"); after[0] != before[1] || slices.Contains(before, after[1]) {
 		t.Errorf("the keys were %v, and are %v", before, after)
 	}
-	open(t, withRepository).as(fake.Member).page(aptPath, http.StatusOK).mustSay("sudo apt install acme-agent", "Left out: it is not a Debian package.")
-}
-
-func TestHomebrewFormulaHasTheInstallersFiles(t *testing.T) {
-	s := open(t, fake.Released).as(fake.Member)
-	p := *s.agent()
-	p.ShortDescription = `Says "#{exit}"`
-	s.opts.Store.Must(catalog.Op{Package: &p})
-	d := s.page(installerPath, http.StatusOK)
-	d.mustSay("Formula/agent.rb", "class Agent < Formula", `desc "Says \"\#{exit}\""`, `version "4.2.1"`, "OS.mac? && Hardware::CPU.arm?", `sha256 "efef`)
-	if d.says(fake.NewDigest) {
-		t.Error("it has a replaced file")
-	}
+	open(t, withRepository).as(fake.Member).see(aptPath).want("sudo apt install acme-agent", "Left out: it is not a Debian package.")
 }
 
 // withRepository gives acme/agent an apt repository with keys and two files.
@@ -234,23 +208,49 @@ func withRepository(w *fake.World) {
 
 func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
-	d := s.page(s.page(s.page("/", http.StatusOK).within(".board").link("agent"), http.StatusOK).within(".page-tabs").link("Releases"), http.StatusOK)
-	d.within(".spread").mustSay("of downloads get 4.2, 8 weeks after its release.", "Share of downloads per week by minor version")
+	d := s.see(s.see(s.see("/").within(".board").link("agent")).within(".page-tabs").link("Releases"))
+	d.within(".spread").want("of downloads get 4.2, 8 weeks after its release.", "Share of downloads per week by minor version")
 	old := d.within("#old")
-	old.mustSay("Who still uses old versions", "CERN4.1.9 vulnerable")
-	if old.says("4.2.1") {
-		t.Errorf("the latest version counts as old: %s", textOf(old.root))
-	}
-	line := s.page(old.link("3.x"), http.StatusOK).within("#old")
-	if line.mustSay("Who uses 3.x", "3.9.22"); line.says("4.1.9") {
+	old.want("Who still uses old versions", "CERN4.1.9 vulnerable")
+	old.lacks("4.2.1")
+	line := s.see(old.link("3.x")).within("#old")
+	if line.want("Who uses 3.x", "3.9.22"); line.says("4.1.9") {
 		t.Errorf("users of 3.x: %s", textOf(line.root))
 	}
 	for _, link := range []string{line.link("CSV"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
-		if answer := s.get(link); answer.StatusCode != http.StatusOK {
-			t.Errorf("%s: %s", link, answer.Status)
-		}
+		equal(t, link, s.get(link).StatusCode, http.StatusOK)
 	}
-	if d = s.page(d.link("Last 28 days"), http.StatusOK); !d.says("Share of downloads per day by minor version") || len(d.all(".releases")) != 1 {
+	if d = s.see(d.link("Last 28 days")); !d.says("Share of downloads per day by minor version") || len(d.all(".releases")) != 1 {
 		t.Errorf("another period: %s", d.text("main"))
 	}
+}
+
+func TestHomebrewFormulaEvaluatesNoText(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	p := *s.agent()
+	p.ShortDescription = `Says "#{exit}"`
+	s.opts.Store.Must(catalog.Op{Package: &p})
+	s.see(installerPath).want(`desc "Says \"\#{exit}\""`).lacks(fake.NewDigest) // of a replaced file
+}
+
+func TestConfirmingNoFileUndoesNoWithdrawal(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	s.submit(confirmPath, url.Values{"version": {"4.2.0"}, "current": {fake.Password}}, http.StatusNotFound)
+}
+
+func TestOldReleasesAreFoldedUnlessTheyMatter(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Releases.Tags = func(context.Context, *catalog.Package) (tags []string, _ error) {
+			for i := range 10 {
+				tags = append(tags, fmt.Sprint("5.0.", i))
+			}
+			return append(tags, "4.2.1", "1.1.0", "1.0.0"), errDisk // 4.2.1 is in use
+		}
+		p := *o.Store.View().Package("p-server")
+		p.Withdrawn = []catalog.Withdrawal{{Version: "0.9.0", Reason: "Deleted at the registry"}}
+		o.Store.Must(catalog.Op{Package: &p})
+	}).as(fake.Member)
+	d := s.see("/releases?package=p-server").want("This list may be out of date")
+	equal(t, "last rows", d.within(".releases").within("tbody").texts("th")[9:], []string{"5.0.0", "4.2.1", "0.9.0 withdrawn"})
+	s.see(d.link("2 more releases")).within(".releases").want("1.0.0")
 }

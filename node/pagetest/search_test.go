@@ -2,13 +2,11 @@ package pagetest
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/tallygate/tallygate/analytics/problems"
@@ -23,6 +21,7 @@ func TestSearchRespectsAccess(t *testing.T) {
 		{fake.Member, "cern", "Company CERN", "/companies/CERN?period=7d"},
 		{fake.Member, "4.2.1", "Version 4.2.1", "/?period=7d&version=4.2.1"},
 		{fake.Member, "registry.acme", "Domain registry.acme.example", "/domains?q=registry.acme.example"},
+		{fake.Member, "get.orbit", "", ""},
 		{fake.Member, "notif", "Page Notifications", "/notifications?period=7d"},
 		{fake.Member, "sql", "Page SQL", "/sql?period=7d"},
 		{fake.Member, "certificates", "Page Domains and certificates", "/domains?period=7d"},
@@ -30,11 +29,11 @@ func TestSearchRespectsAccess(t *testing.T) {
 		{fake.Operator, "nodes", "Page Cluster", "/cluster?period=7d"},
 		{fake.Operator, "<script>", "", ""},
 	} {
-		d := open(t, nil).as(c.user).page("/search?period=7d&q="+c.query, http.StatusOK)
+		d := open(t, nil).as(c.user).see("/search?period=7d&q=" + c.query)
 		var got []string
 		for _, li := range d.within("#main").all("li") {
 			item := &doc{t, li}
-			got = append(got, item.text("span")+" "+item.text("a")+" "+attr(item.all("a")[0], "href"))
+			got = append(got, item.text("span")+" "+item.text("a")+" "+item.attr("a", "href"))
 		}
 		if c.want == "" && len(got) > 0 || c.want != "" && !slices.Contains(got, c.want+" "+c.href) {
 			t.Errorf("%s: found %q for %q, want %q", c.user, got, c.query, c.want+" "+c.href)
@@ -43,12 +42,11 @@ func TestSearchRespectsAccess(t *testing.T) {
 }
 
 func TestSearchSuggestions(t *testing.T) {
-	b := openTab(t)
 	s := open(t, nil)
-	b.show(s, "/account?period=7d", fake.Operator, 1280, "light")
+	b := show(t, s, "/account?period=7d", fake.Operator)
 	b.press("/")
 	b.until(`document.activeElement.id === "search"`)
-	eval[chromedp.Void](b, `document.activeElement.value = ""`) // only the test browser types the slash into the field
+	b.run(`document.activeElement.value = ""`) // only the test browser types the slash into the field
 	b.press("serv")
 	b.until(`document.activeElement.ariaExpanded === "true"`)
 	b.press(kb.ArrowDown)
@@ -63,41 +61,25 @@ func TestSearchSuggestions(t *testing.T) {
 		t.Errorf("first suggestion: %q", option)
 	}
 	b.press(kb.Enter)
-	b.until(`location.pathname === "/packages/acme/docker/server" && location.search === "?period=7d" && document.documentElement.matches(".has-script")`)
+	b.until(`location.pathname === "/packages/acme/docker/server" && location.search === "?period=7d"`)
+	b.settle()
 	b.press("/")
 	b.until(`document.activeElement?.id === "search"`)
-	eval[chromedp.Void](b, `document.activeElement.value = ""`)
+	b.run(`document.activeElement.value = ""`)
 	b.press("cern" + kb.Enter)
 	b.until(`location.pathname === "/search" && document.querySelector("#found a").textContent === "CERN"`)
-	eval[chromedp.Void](b, `document.getElementById("search").focus()`)
+	b.settle()
+	b.run(`document.getElementById("search").focus()`)
 	b.press("registry.acme.example/server")
 	b.until(`document.querySelector("#search-answer a") !== null`)
 	b.press(kb.Tab)
 	b.until(`document.activeElement.textContent === "acme/server"`)
 	b.press(kb.Escape)
 	b.until(`document.activeElement.id === "search" && document.querySelector(".answer") === null`)
-	b.show(s, "/search", fake.Operator, 390, "light")
+	b = showIn(t, s, "/search", fake.Operator, 390)
 	if !eval[bool](b, `document.getElementById("search").checkVisibility()`) {
 		t.Error("the search field is hidden on phones")
 	}
-}
-
-func TestSearchIsAccessible(t *testing.T) {
-	const suggest = `new Promise((done) => {
-		const field = document.getElementById("search");
-		field.focus();
-		field.value = "server";
-		field.dispatchEvent(new Event("input"));
-		new MutationObserver(() => field.ariaExpanded === "true" && done()).observe(field, { attributes: true });
-	})`
-	const paste = `new Promise((done) => {
-		const field = document.getElementById("search");
-		field.focus();
-		field.value = "docker pull registry.acme.example/server";
-		field.dispatchEvent(new Event("input"));
-		new MutationObserver(done).observe(document.getElementById("search-answer"), { childList: true });
-	})`
-	checkAccessibility(t, []look{{"answer", "/account", fake.Operator, nil, paste}, {"results", "/search?q=e", fake.Operator, nil, ""}, {"suggestions", "/account", fake.Operator, nil, suggest}})
 }
 
 func TestSearchAnswersURLsAndCommands(t *testing.T) {
@@ -131,14 +113,14 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 		{"docker pull orbit/worker", nil, []string{"Create a package for it"}}, // of another organization
 		{"https://get.orbit.example/x", nil, []string{"You don’t have access"}},
 	} {
-		got := open(t, c.change).as(fake.Member).page("/search?q="+url.QueryEscape(c.query), http.StatusOK).text(".answer")
+		got := open(t, c.change).as(fake.Member).see("/search?q=" + url.QueryEscape(c.query)).text(".answer")
 		if slices.ContainsFunc(c.want, func(want string) bool { return !strings.Contains(got, want) }) || strings.Contains(got, "secret") {
 			t.Errorf("%s: %q, want %q", c.query, got, c.want)
 		}
 	}
 	s := open(t, nil).as(fake.Member)
 	for _, name := range []string{"acme/server", "acme server", "4.2.1", "registry.acme.example", "\xff"} {
-		if d := s.page("/search?q="+url.QueryEscape(name), http.StatusOK); len(d.all(".answer")) > 0 {
+		if d := s.see("/search?q=" + url.QueryEscape(name)); len(d.all(".answer")) > 0 {
 			t.Errorf("%q is answered like a URL: %s", name, d.text(".answer"))
 		}
 	}

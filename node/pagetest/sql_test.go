@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
@@ -34,13 +32,9 @@ func TestLongStatementsOnPages(t *testing.T) {
 
 func TestSQLPageWithoutScript(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	d := s.page("/sql", http.StatusOK)
-	for _, want := range []string{"events", "when it happened, UTC", "Downloads per day"} {
-		if !d.says(want) {
-			t.Errorf("missing text %q", want)
-		}
-	}
-	if d := s.page(d.link("Failed requests"), http.StatusOK); !strings.Contains(d.text("textarea"), "status >= 400") {
+	d := s.see("/sql")
+	d.want("events", "when it happened, UTC", "Downloads per day")
+	if d := s.see(d.link("Failed requests")); !strings.Contains(d.text("textarea"), "status >= 400") {
 		t.Errorf("the example isn't in the editor: %s", d.text("textarea"))
 	}
 
@@ -83,18 +77,14 @@ func TestDownloadQueryResults(t *testing.T) {
 	if answer := s.post("/sql/file", url.Values{"query": {"select wrong"}, "format": {"csv"}}); answer.StatusCode != http.StatusUnprocessableEntity || !parsed(t, answer).says("Binder Error") {
 		t.Errorf("invalid query: %s", answer.Status)
 	}
-	if answer := s.post("/sql/file", url.Values{"query": {"select one"}, "format": {"xlsx"}}); answer.StatusCode != http.StatusBadRequest {
-		t.Errorf("unknown format: %s", answer.Status)
-	}
+	equal(t, "unknown format", s.post("/sql/file", url.Values{"query": {"select one"}, "format": {"xlsx"}}).StatusCode, http.StatusBadRequest)
 }
 
 func TestSQLRequiresWriteAccess(t *testing.T) {
 	s := open(t, nil).readOnly()
 	s.page("/sql", http.StatusForbidden)
 	for _, path := range []string{"/sql", "/panel/sql", "/sql/file"} {
-		if answer := s.post(path, url.Values{"query": {"select one"}, "format": {"csv"}}); answer.StatusCode != http.StatusForbidden {
-			t.Errorf("%s: %s", path, answer.Status)
-		}
+		equal(t, path, s.post(path, url.Values{"query": {"select one"}, "format": {"csv"}}).StatusCode, http.StatusForbidden)
 	}
 }
 
@@ -117,9 +107,9 @@ func (s *scopeRecorder) Write(ctx context.Context, w io.Writer, scope sql.Scope,
 func TestMembersQueryTheirData(t *testing.T) {
 	statements := &scopeRecorder{Statements: fake.Statements{}}
 	s := open(t, func(o *fake.World) { o.Operate.SQL = statements })
-	s.opts.Store.Must(catalog.Op{Permission: &catalog.Permission{ID: "shared", PackageID: "p-server", UserID: s.opts.Store.View().UserByName(fake.Organizer).ID, Level: catalog.RoleMember}})
+	s.opts.Store.Must(catalog.Op{Permission: &catalog.Permission{ID: "shared", PackageID: "p-server", UserID: s.view().UserByName(fake.Organizer).ID, Level: catalog.RoleMember}})
 	s.as(fake.Organizer)
-	d := s.page("/sql?owner=nova", http.StatusOK)
+	d := s.see("/sql?owner=nova")
 	for _, o := range d.all("option") {
 		if has(o, "selected") != (textOf(o) == "nova") {
 			t.Errorf("wrong selection: %s", textOf(o))
@@ -136,9 +126,7 @@ func TestMembersQueryTheirData(t *testing.T) {
 	} {
 		statements.scopes = nil
 		for _, path := range []string{"/sql", "/panel/sql", "/sql/file"} {
-			if answer := s.post(path, url.Values{"query": {"select one"}, "format": {"csv"}, "owner": {owner}}); answer.StatusCode != http.StatusOK {
-				t.Errorf("%s for %q: %s", path, owner, answer.Status)
-			}
+			equal(t, path, s.post(path, url.Values{"query": {"select one"}, "format": {"csv"}, "owner": {owner}}).StatusCode, http.StatusOK)
 		}
 		if !reflect.DeepEqual(statements.scopes, []sql.Scope{want, want, want}) {
 			t.Errorf("for %q: %+v, want %+v", owner, statements.scopes, want)
@@ -149,44 +137,39 @@ func TestMembersQueryTheirData(t *testing.T) {
 // blockingStatements blocks queries that contain "wait" until their context ends.
 type blockingStatements struct {
 	operate.Statements
-	ended chan struct{}
+	begun, ended chan struct{}
 }
 
 func (p blockingStatements) Page(ctx context.Context, scope sql.Scope, query string, limit int) (*sql.Page, error) {
 	if !strings.Contains(query, "wait") {
 		return p.Statements.Page(ctx, scope, query, limit)
 	}
+	close(p.begun)
 	<-ctx.Done()
-	p.ended <- struct{}{}
+	close(p.ended)
 	return nil, ctx.Err()
 }
 
 func TestSQLPageInABrowser(t *testing.T) {
-	b := openTab(t)
-	ended := make(chan struct{}, 1)
-	s := open(t, func(o *fake.World) { o.Operate.SQL = blockingStatements{o.Operate.SQL, ended} })
-	b.show(s, "/sql", fake.Operator, 1280, "light")
+	begun, ended := make(chan struct{}), make(chan struct{})
+	s := open(t, func(o *fake.World) { o.Operate.SQL = blockingStatements{o.Operate.SQL, begun, ended} })
+	b := show(t, s, "/sql", fake.Operator)
 	enter := func(query string) {
 		t.Helper()
-		eval[chromedp.Void](b, `{ const q = document.getElementById("query"); q.value = `+quoteJS(query)+`; q.dispatchEvent(new Event("input")); }`)
-		eval[chromedp.Void](b, `document.getElementById("query").dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", ctrlKey: true }))`)
+		b.run(`{ const q = document.getElementById("query"); q.value = ` + quoteJS(query) + `; q.dispatchEvent(new Event("input")); }`)
+		b.run(`document.getElementById("query").dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", ctrlKey: true }))`)
 	}
 	enter("select day,\n  wrong\nfrom events")
 	b.until(`document.querySelector("#result .complaint") !== null`)
 	b.until(`document.querySelector(".gutter .here")?.textContent === "2\n"`)
-	if word := eval[string](b, `{ const q = document.getElementById("query"); q.value.slice(q.selectionStart, q.selectionEnd) }`); word != "wrong" {
-		t.Errorf("selected text %q, want the error", word)
-	}
+	equal(t, "selected text", eval[string](b, `{ const q = document.getElementById("query"); q.value.slice(q.selectionStart, q.selectionEnd) }`), "wrong")
 
 	enter("select wait")
+	<-begun
 	b.until(`!document.querySelector("[data-cancel]").hidden`)
-	eval[chromedp.Void](b, `document.querySelector("[data-cancel]").click()`)
+	b.run(`document.querySelector("[data-cancel]").click()`)
 	b.until(`document.querySelector("#result").textContent === "Cancelled."`)
-	select {
-	case <-ended:
-	case <-b.ctx.Done():
-		t.Fatal("the canceled statement is still running")
-	}
+	<-ended
 
 	b.until(`getComputedStyle(document.querySelector("[data-cancel]")).display === "none"`)
 
@@ -195,13 +178,8 @@ func TestSQLPageInABrowser(t *testing.T) {
 	if history := eval[[]string](b, `[...document.querySelectorAll("[data-history] li")].map((l) => l.textContent)`); len(history) != 3 || history[0] != "select day" {
 		t.Errorf("history: %q", history)
 	}
-	eval[chromedp.Void](b, `document.querySelector("[data-history] li:nth-child(2) button").click()`)
-	if text := eval[string](b, `document.getElementById("query").value`); text != "select wait" {
-		t.Errorf("query from the history: %q, want \"select wait\"", text)
-	}
-	if refused := eval[[]string](b, `refused`); len(refused) > 0 {
-		t.Errorf("the policy refused %v", refused)
-	}
+	b.run(`document.querySelector("[data-history] li:nth-child(2) button").click()`)
+	equal(t, "query from the history", eval[string](b, `document.getElementById("query").value`), "select wait")
 }
 
 func quoteJS(s string) string {

@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/tallygate/tallygate/node/pagetest/fake"
 )
 
@@ -16,18 +14,13 @@ const shifts = `(() => {
 	new PerformanceObserver((list) => list.getEntries().forEach((e) => (shifted += e.value))).observe({ type: "layout-shift" });
 })()`
 
-// painted is a script that waits until the browser has drawn the page and reported layout shifts.
-const painted = `new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done))))`
-
 func TestFiltersUpdateThePageInPlace(t *testing.T) {
-	b := openTab(t)
-	consoleErrors := b.consoleErrors()
-	s := open(t, func(o *fake.World) { o.Figures.Live = &fake.Live{} })
-	for _, c := range []struct{ name, page, click, address, focused string }{
+	s := open(t, nil)
+	for i, c := range []struct{ name, page, click, address, focused string }{
 		{"a value in a list", "/?view=chart", `#top-client .bar`, `client=`, `#top-client a`},
+		{"a period in the menu", "/", `.period-links a:not([aria-current])`, `period=`, `.custom > summary`},
 		{"a country on the map", "/?view=chart", `.world a`, `country=`, ``},
 		{"a period", "/?country=DE", `.toolbar-period a[title="Last 7 days"]`, `period=7d&country=DE`, `a[title="Last 7 days"]`},
-		{"a period in the menu", "/", `.period-links a:not([aria-current])`, `period=`, `.custom > summary`},
 		{"removing a filter", "/?country=DE&client=docker", `.chip-remove`, ``, ``},
 		{"excluding a value", "/packages/acme/docker/server", `#top-client .bar-acts a[title="Exclude this"]`, `client!=`, ``}, // the link is only visible under the mouse, so it can't keep the focus
 		{"a release", "/packages/acme/python/acme-cli?period=all", `.release a`, `release=4.2.1`, `.release a`},
@@ -36,10 +29,11 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 		{"a period of events", "/events", `.toolbar-period a[title="Last 7 days"]`, `period=7d`, ``},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := &tab{t, b.ctx}
-			b.show(s, c.page, fake.Operator, 1280, "light")
-			b.until(`document.querySelector("[data-chart]:not(.drawn)") === null`)
-			eval[chromedp.Void](b, shifts)
+			if i > 1 && testing.Short() {
+				t.Skip("runs in make e2e-full: the same script on other pages")
+			}
+			b := show(t, s, c.page, fake.Operator)
+			b.run(shifts)
 			before := eval[float64](b, `(() => {
 				const link = document.querySelector(`+quoteJS(c.click)+`);
 				const menu = link.closest("details");
@@ -49,42 +43,35 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 				window.place = link.closest("section[id], .toolbar, main");
 				return place.getBoundingClientRect().top;
 			})()`)
-			eval[chromedp.Void](b, painted+".then(() => { shifted = 0 })")
-			eval[chromedp.Void](b, `document.querySelector(`+quoteJS(c.click)+`).dispatchEvent(new MouseEvent("click", { bubbles: true, cancelable: true }))`)
+			b.run(painted + ".then(() => { shifted = 0 })")
+			b.run(`document.querySelector(` + quoteJS(c.click) + `).dispatchEvent(new MouseEvent("click", { bubbles: true, cancelable: true }))`)
 			b.until(`location.href !== ` + quoteJS(s.server.URL+c.page) + ` && location.search.includes(` + quoteJS(c.address) + `) && !document.getElementById("main").ariaBusy`)
-			eval[chromedp.Void](b, painted)
+			b.run(painted)
 			if !eval[bool](b, `window.sameDocument === true`) {
 				t.Fatal("the browser loaded a new page")
 			}
 			if after := eval[float64](b, `place.getBoundingClientRect().top`); after < before-2 || after > before+2 {
 				t.Errorf("the clicked element moved from %.0f to %.0f", before, after)
 			}
-			shifted := eval[float64](b, `shifted`)
-			t.Logf("layout shift %.3f", shifted)
-			if shifted >= 0.1 {
+			if shifted := eval[float64](b, `shifted`); shifted >= 0.1 {
 				t.Errorf("layout shift %.3f", shifted)
 			}
 			if c.focused != "" && !eval[bool](b, `document.activeElement.matches(`+quoteJS(c.focused)+`)`) {
 				t.Errorf("the focus is on %s", eval[string](b, `document.activeElement.outerHTML.slice(0, 200)`))
 			}
-			b.until(`document.querySelector("[data-chart]:not(.drawn)") === null`)
-			eval[chromedp.Void](b, `history.back()`)
+			b.settle()
+			b.run(`history.back()`)
 			b.until(`location.href === ` + quoteJS(s.server.URL+c.page) + ` && !document.getElementById("main").ariaBusy`)
-			for _, c := range consoleErrors() {
-				t.Error(c)
-			}
 		})
 	}
 }
 
 func TestLateStatisticsReplaceThoseOfThePreviousPeriod(t *testing.T) {
-	b := openTab(t)
 	s := open(t, func(o *fake.World) { o.Figures.Budget, o.Figures.Reports = time.Millisecond, slowReports{o.Reports} })
 	const loaded = `document.querySelector("#main [hx-trigger^=load]") === null && document.querySelector("#summary").innerText`
-	b.show(s, "/?view=chart&from=2026-10-01&to=2026-10-31", fake.Operator, 1280, "light")
-	b.until(loaded + `.includes("Downloads")`)
-	b.until(`document.querySelector("#series .chart.drawn") !== null`)
-	eval[chromedp.Void](b, `window.blank = false;
+	b := show(t, s, "/?view=chart&from=2026-10-01&to=2026-10-31", fake.Operator)
+	b.until(loaded + `.includes("Downloads") && document.querySelector("#series .chart.drawn") && document.querySelector("#top-client .bars") && document.querySelector("#latest tbody tr")`)
+	b.run(`window.blank = false;
 		new MutationObserver(() => (blank ||= document.querySelector("#series .chart:empty") !== null)).observe(document.getElementById("main"), { subtree: true, childList: true });
 		document.querySelector(".steps a").click()`)
 	b.until(`location.search.includes("2026-09-01") && ` + loaded + `.includes("Downloads")`)

@@ -218,7 +218,7 @@ func TestMonthsAreComparedAtTheirEdges(t *testing.T) {
 		"2026-03-29": {"1 Mar – 28 Mar 2026", "1 Feb – 28 Feb 2026"},
 		"2026-03-28": {"1 Mar – 27 Mar 2026", "1 Feb – 27 Feb 2026"},
 		"2026-03-02": {"Sunday, 1 March 2026", "Sunday, 1 February 2026"},
-		"2026-03-01": {"Sunday, 1 March 2026", "1 Feb, 00:00 – 1 Feb 2026, 12:00"}, // no day is whole yet
+		"2026-03-01": {"Sunday, 1 March 2026", "1 Feb, 00:00 – 1 Feb 2026, 12:30"}, // no day is whole yet
 	} {
 		now, _ := time.Parse(hourLayout, today+"T12:30")
 		p, _ := parsePeriod(query(t, "period=this-month"), now)

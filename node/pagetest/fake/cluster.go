@@ -24,6 +24,7 @@ import (
 // Operations is the state of a cluster's nodes.
 type Operations struct {
 	State   operate.Cluster
+	Fail    error          // of every change, if set
 	Refusal string         // why nothing can be removed; empty: it can
 	Loses   string         // the events that are lost with any node; empty: none
 	First   []figures.Step // Steps
@@ -118,6 +119,9 @@ func (o *Operations) change(nodeID string, do func(i int) error) error {
 	i := slices.IndexFunc(o.State.Members, func(m operate.Member) bool { return m.ID == nodeID })
 	if i < 0 {
 		return cluster.ErrUnknownMember
+	}
+	if o.Fail != nil {
+		return o.Fail
 	}
 	return do(i)
 }

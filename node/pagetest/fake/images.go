@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -15,6 +16,10 @@ import (
 type Images struct {
 	Digests map[string]map[string]string // by location and tag
 	Pulls   map[string][]report.Pulled   // by package ID
+	Fail    error                        // of Pulled
+
+	mu    sync.Mutex   // guards Asked while pages are served
+	Asked report.Query // the last one
 }
 
 // AskDigest implements move.Registries.
@@ -36,6 +41,9 @@ func (f *Images) AskTags(_ context.Context, image *catalog.Image, _ string) ([]s
 }
 
 // Pulled implements moves.Reports.
-func (f *Images) Pulled(context.Context, report.Query, int) (map[string][]report.Pulled, error) {
-	return f.Pulls, nil
+func (f *Images) Pulled(_ context.Context, q report.Query, _ int) (map[string][]report.Pulled, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.Asked = q
+	return f.Pulls, f.Fail
 }

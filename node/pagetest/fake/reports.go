@@ -145,9 +145,6 @@ func (r *Reports) Days(ctx context.Context, q report.Query, _, _ report.Span, by
 
 // Breakdown implements figures.Reports.
 func (r *Reports) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
-	if q.From.IsZero() {
-		q.From, q.To = Now.AddDate(0, 0, -300), Now
-	}
 	rows, err := r.Top(ctx, q, by, limit)
 	var parts []report.Part
 	for i, row := range rows {
@@ -313,14 +310,26 @@ func perHour(t time.Time, m report.Measure) float64 {
 	return 3900 * noise * day * week * growth * measureShares[m]
 }
 
+// sums has the results of sum, since all tests ask for the same periods.
+var sums sync.Map
+
+// sum returns the traffic of a period, up to Now.
 func sum(from, to time.Time, m report.Measure) float64 {
 	if to.After(Now) {
 		to = Now
+	}
+	key := struct {
+		from, to int64
+		measure  report.Measure
+	}{from.Unix(), to.Unix(), m}
+	if total, ok := sums.Load(key); ok {
+		return total.(float64)
 	}
 	total := 0.0
 	for t := from; t.Before(to); t = t.Add(time.Hour) {
 		total += perHour(t, m)
 	}
+	sums.Store(key, total)
 	return total
 }
 
@@ -358,6 +367,9 @@ func sampleSeries(_ context.Context, q report.Query, step report.Bucket) ([]repo
 }
 
 func sampleTop(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
+	if q.From.IsZero() {
+		q.From, q.To = Now.AddDate(0, 0, -300), Now
+	}
 	total, kept := sum(q.From, q.To, q.Measure)*share(q), 0.0
 	values := slices.DeleteFunc(slices.Clone(dimensionSample[by]), func(v sampleValue) bool { return !keeps(q, by, v.key) })
 	for _, v := range values {

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -40,10 +41,11 @@ import (
 // Now is the current time for the statistics of the sample.
 var Now = time.Date(2026, 11, 24, 15, 4, 5, 0, time.UTC)
 
-// Clock is the time of sessions, links and changes. It begins at Now, so that tests don't depend on the date.
-func Clock() time.Time { return Now.Add(time.Since(started)) }
+// Clock is the time of sessions, links and changes. It begins at Now and advances by a microsecond with each call,
+// so that tests depend on neither the date nor the machine's speed.
+func Clock() time.Time { return Now.Add(time.Duration(ticks.Add(1)) * time.Microsecond) }
 
-var started = time.Now()
+var ticks atomic.Int64
 
 const baseDomain = "tallygate.example"
 
@@ -63,6 +65,10 @@ type World struct {
 type Store struct {
 	*catalog.Store
 	Fail error // returned by every change, if set
+
+	mu     sync.Mutex    // guards the fields below
+	routed *catalog.View // that routes was built from
+	routes *table.Table
 }
 
 // Propose implements access.Catalog. It checks domains as the leader does, and finds no records.
@@ -98,11 +104,16 @@ func (s *Store) View() *catalog.View { return s.Store.View() }
 
 // table returns the routes of the current catalog.
 func (s *Store) table() *table.Table {
-	routes, err := table.Build(s.View(), table.Options{BaseDomain: baseDomain})
-	if err != nil {
-		panic(err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if view := s.View(); view != s.routed {
+		routes, err := table.Build(view, table.Options{BaseDomain: baseDomain})
+		if err != nil {
+			panic(err)
+		}
+		s.routed, s.routes = view, routes
 	}
-	return routes
+	return s.routes
 }
 
 // sealer doesn't encrypt anything.
@@ -199,7 +210,7 @@ func Sample() *World {
 		Logger:       slog.Default(), Now: func() time.Time { return Now },
 	})
 	w.Problems = func(ctx context.Context, scope problems.Scope) (problems.List, bool) {
-		return w.Operate.Problems.List(ctx, scope, problems.Fresh)
+		return w.Operate.Problems.List(context.WithoutCancel(ctx), scope, problems.Fresh) // however busy the machine is
 	}
 	serve := sync.OnceValue(w.newAPI) // few pages need it
 	w.API = func(session string) http.Handler { return serve().Session(session) }
