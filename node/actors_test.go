@@ -1,20 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
-	"log/slog"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/tallygate/tallygate/analytics/geo"
-	"github.com/tallygate/tallygate/node/config"
 )
 
 // faults makes the actors panic or stall at a named point.
@@ -49,107 +42,6 @@ func (f *faults) reached() int {
 	return f.count
 }
 
-type testNode struct {
-	t testing.TB
-	*Node
-	local *http.Client
-}
-
-// testSettings returns settings for a node on free ports of the loopback interface.
-func testSettings(t testing.TB) *config.Settings {
-	t.Helper()
-	c := config.Config{
-		DataDir: t.TempDir(), Name: "n1", Region: "test", GatewayListen: "127.0.0.1:0", AdminListen: "127.0.0.1:0",
-		GossipListen: "127.0.0.1:0", ClusterListen: "127.0.0.1:0", NATSListen: "127.0.0.1:0", Voter: "auto",
-		BaseDomain: "gateway.test", ManifestOwner: "default", Analytics: true, SpoolSync: "2m",
-		SpoolMaxBytes: "256MB", AnalyticsMemory: "256MB", LogLevel: "info", LogFormat: "text",
-	}
-	settings, err := c.Validate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return withoutInternet(settings)
-}
-
-// withoutInternet disables DNS queries and downloads of databases.
-func withoutInternet(settings *config.Settings) *config.Settings {
-	if len(settings.Domains.Resolvers) == 0 {
-		settings.Domains.Resolvers = []string{"none"}
-	}
-	for _, o := range []*geo.Origin{&settings.Geo.Country, &settings.Geo.ASN} {
-		o.URL = cmp.Or(o.URL, "none")
-	}
-	return settings
-}
-
-func startTestNode(t testing.TB, opts ...Option) *testNode {
-	t.Helper()
-	return startWith(t, testSettings(t), opts...)
-}
-
-// startWith starts a node that stops with the test.
-func startWith(t testing.TB, settings *config.Settings, opts ...Option) *testNode {
-	t.Helper()
-	n, err := New(settings, slog.New(slog.DiscardHandler), opts...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	return &testNode{t: t, Node: n, local: localClient(n)}
-}
-
-// call sends a request to the node's socket and returns the body if the status is 200.
-func (r *testNode) call(method, target, body string) (string, error) {
-	req, err := http.NewRequest(method, "http://node"+target, strings.NewReader(body))
-	if err != nil {
-		return "", err
-	}
-	resp, err := r.local.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return "", err
-	}
-	if resp.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("%s: %s", resp.Status, data)
-	}
-	return string(data), nil
-}
-
-// ask sends a request to acme's host on the gateway.
-func ask(client *http.Client, gateway, method, path, body string) (int, string, error) {
-	req, err := http.NewRequest(method, "http://"+gateway+path, strings.NewReader(body))
-	if err != nil {
-		return 0, "", err
-	}
-	req.Host = "acme.gateway.gateway.test"
-	resp, err := client.Do(req)
-	if err != nil {
-		return 0, "", err
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(resp.Body)
-	return resp.StatusCode, string(data), err
-}
-
-func newClient() *http.Client {
-	return &http.Client{
-		Timeout:       10 * time.Second,
-		Transport:     &http.Transport{MaxIdleConnsPerHost: 4},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
-}
-
 // connect opens and closes a connection.
 func connect(address string) {
 	if conn, err := net.Dial("tcp", address); err == nil {
@@ -157,60 +49,33 @@ func connect(address string) {
 	}
 }
 
-func eventually(t *testing.T, what string, ok func() error) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for {
-		err := ok()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("waited a minute for %s: %v", what, err)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
-const actorsCatalog = `
-organizations: [{name: acme}]
-packages:
-  - {owner: acme, name: rocket, type: file, routes: [{incoming_path: "/dl/{version}.tgz", outgoing_url: "https://origin.example/{version}.tgz"}]}
-  - {owner: acme, name: telemetry, type: event, incoming_path: /events}
-`
-
 // Each actor panics and stalls while the node serves requests. Redirects on open connections must not
 // pause, and every acknowledged event must be stored exactly once.
 func TestFailingActorsDontInterruptRedirectsOrLoseEvents(t *testing.T) {
+	t.Parallel()
 	f := &faults{}
-	r := startTestNode(t, WithHook(f.hook))
-	if _, err := r.call("POST", "/v1/apply?name=c.yaml", actorsCatalog); err != nil {
-		t.Fatal(err)
-	}
+	r := startWith(t, testSettings(t), WithHook(f.hook))
+	r.apply(actorsCatalog)
 	downloads, collector := newClient(), newClient()
 	defer downloads.CloseIdleConnections()
 	defer collector.CloseIdleConnections()
 	acknowledged := map[string]bool{}
 	collect := func() error {
-		status, body, err := ask(collector, r.GatewayAddress(), "POST", "/events", `{"action":"launch"}`)
+		got, err := try(collector, "POST", "http://"+r.GatewayAddress()+"/events", `{"action":"launch"}`, "Host", acmeHost)
 		if err != nil {
 			return err
 		}
-		if status != http.StatusOK {
-			return fmt.Errorf("status %d: %s", status, body)
-		}
 		var answer struct{ IDs []string }
-		if err := json.Unmarshal([]byte(body), &answer); err != nil || len(answer.IDs) != 1 {
-			return fmt.Errorf("response %s: %w", body, err)
+		if err := json.Unmarshal([]byte(got.text), &answer); err != nil || got.StatusCode != http.StatusOK || len(answer.IDs) != 1 {
+			return fmt.Errorf("response %s: %w", got, err)
 		}
 		acknowledged[answer.IDs[0]] = true
 		return nil
 	}
 	redirect := func() {
 		t.Helper()
-		status, _, err := ask(downloads, r.GatewayAddress(), "GET", "/dl/1.tgz", "")
-		if err != nil || status != http.StatusFound {
-			t.Errorf("redirect: got status %d, %v", status, err)
+		if got, err := try(downloads, "GET", "http://"+r.GatewayAddress()+"/dl/1.tgz", "", "Host", acmeHost); err != nil || got.StatusCode != http.StatusFound {
+			t.Errorf("redirect: got %v, %v", got, err)
 		}
 	}
 	redirect() // opens the connection for all later redirects

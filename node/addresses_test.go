@@ -4,14 +4,13 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
-	"context"
 	"database/sql"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -20,14 +19,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	_ "github.com/duckdb/duckdb-go/v2" // reads the database file, as somebody with the disk would
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -127,49 +125,19 @@ func addressesFor(places []string) (v4, v6 map[string]string, all []netip.Addr) 
 // TestClientAddressesAreNotStoredOrLogged sends requests that contain addresses in every possible place.
 // Then it searches the node's files, all values of its database, the debug log, and the metrics.
 func TestClientAddressesAreNotStoredOrLogged(t *testing.T) {
-	var log safeBuffer
-	settings := testSettings(t)
-	settings.Proxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
-	n, err := New(settings, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	stop := sync.OnceValue(n.Stop)
-	t.Cleanup(func() { _ = stop() })
-	r := &testNode{t: t, Node: n, local: localClient(n)}
-	if _, err := r.call("POST", "/v1/apply?name=c.yaml", actorsCatalog+"pixels: [{id: 11111111-1111-4111-8111-111111111111, owner: acme, name: docs}]\n"); err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	r := startTestNode(t, behindProxy, func(c *config.Config) { c.LogLevel = "debug" })
+	n, settings := r.Node, r.settings
+	r.apply(actorsCatalog + "pixels: [{id: 11111111-1111-4111-8111-111111111111, owner: acme, name: docs}]\n")
 	v4, v6, all := addressesFor(addressPlaces)
 	const marker = "marker-7d0c1f"
-	client := newClient()
-	defer client.CloseIdleConnections()
 	send := func(base, method, path, host, body string, header ...string) int {
 		t.Helper()
-		req, err := http.NewRequestWithContext(t.Context(), method, base+path, strings.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
-		}
-		req.Host = host
-		for i := 0; i < len(header); i += 2 {
-			req.Header.Set(header[i], header[i+1])
-		}
-		c := client
+		var client *http.Client
 		if base == "http://node" {
-			c = r.local
+			client = r.local
 		}
-		resp, err := c.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer resp.Body.Close()
-		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-			t.Fatal(err)
-		}
-		return resp.StatusCode
+		return send(t, client, method, base+path, body, append(header, "Host", host)...).StatusCode
 	}
 	gateway, admin := "http://"+n.GatewayAddress(), "http://"+n.AdminAddress()
 	const owner = "acme.gateway.gateway.test"
@@ -221,42 +189,22 @@ func TestClientAddressesAreNotStoredOrLogged(t *testing.T) {
 			t.Errorf("truncated import: got status %d, want 400", got)
 		}
 	}
-	eventually(t, "all events to be stored", func() error {
-		// For IPv4 and IPv6 each: 2 downloads, 1 pixel, 5 events, and 3 imported ones. The npm
-		// installation belongs to no package.
-		out, err := r.call("POST", "/v1/sql", `{"query":"select count(*)::VARCHAR as n from events","format":"csv"}`)
-		if err != nil || !strings.Contains(out, "n\n22") {
-			return fmt.Errorf("%s %w", out, err)
-		}
-		return nil
-	})
-	metrics, err := r.call("GET", "/metrics", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	status, err := r.call("GET", "/v1/status", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	list, err := r.call("GET", "/v2/imports/acme", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	// For IPv4 and IPv6 each: 2 downloads, 1 pixel, 5 events, and 3 imported ones. The npm installation belongs to no package.
+	r.awaitEvents(22)
+	metrics, status, list := r.must("GET", "/metrics", ""), r.must("GET", "/v1/status", ""), r.must("GET", "/v2/imports/acme", "")
 
 	s := newAddressSearch(all)
 	var leaks []string
 	// Also search the files of the running node, because the database's log is merged when it stops.
 	leaks = append(leaks, s.files(t, settings.DataDir, marker, "spool", "analytics")...)
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
+	noError(t, n.Stop())
 	leaks = append(leaks, s.files(t, settings.DataDir, marker, "spool")...)
 	leaks = append(leaks, s.stream(t, filepath.Join(settings.DataDir, "spool"), n.id, marker)...)
 	leaks = append(leaks, s.database(t, filepath.Join(settings.DataDir, "analytics", "events.duckdb"), marker)...)
-	for place, text := range map[string]string{"metrics": metrics, "status": status, "imports": list, "log": log.String()} {
+	for place, text := range map[string]string{"metrics": metrics, "status": status, "imports": list, "log": r.log.String()} {
 		leaks = append(leaks, s.in(place, []byte(text))...)
 	}
-	if !strings.Contains(log.String(), "level=DEBUG") && !strings.Contains(log.String(), "ready") {
+	if !strings.Contains(r.log.String(), "level=DEBUG") {
 		t.Error("the log is empty")
 	}
 	for _, leak := range append(leaks, s.several()...) {
@@ -275,7 +223,9 @@ func (s *addressSearch) files(t *testing.T, dir, marker string, folders ...strin
 			return err
 		}
 		data, err := os.ReadFile(path)
-		if err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // a temporary file of the running node
+		} else if err != nil {
 			return err
 		}
 		files++
@@ -287,9 +237,7 @@ func (s *addressSearch) files(t *testing.T, dir, marker string, folders ...strin
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, f := range folders {
 		if !seen[f] {
 			t.Errorf("none of %d files below %s contains the marker; found it in %v", files, f, seen)
@@ -302,33 +250,21 @@ func (s *addressSearch) files(t *testing.T, dir, marker string, folders ...strin
 func (s *addressSearch) stream(t *testing.T, dir, node, marker string) (leaks []string) {
 	t.Helper()
 	sp, err := spool.Open(spool.Options{Dir: dir, Node: node})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer sp.Close(t.Context()) //nolint:errcheck // nothing was written
 	conn, err := sp.Connect("test")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer conn.Close()
 	js, err := jetstream.New(conn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	stream, err := js.Stream(t.Context(), spool.StreamName(node))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	found := false
 	for state, i := stream.CachedInfo().State, uint64(0); i < state.Msgs; i++ {
 		msg, err := stream.GetMsg(t.Context(), state.FirstSeq+i)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		batch, err := event.AppendUnpacked(nil, msg.Data)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		found = found || bytes.Contains(batch, []byte(marker))
 		leaks = append(leaks, s.in("the stream", batch)...)
 	}
@@ -342,20 +278,14 @@ func (s *addressSearch) stream(t *testing.T, dir, node, marker string) (leaks []
 func (s *addressSearch) database(t *testing.T, path, marker string) (leaks []string) {
 	t.Helper()
 	db, err := sql.Open("duckdb", path+"?access_mode=read_only")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer db.Close()
 	var tables []string
 	rows, err := db.Query(`SELECT '"' || schema_name || '"."' || table_name || '"' FROM duckdb_tables()`)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for rows.Next() {
 		var name string
-		if err := rows.Scan(&name); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, rows.Scan(&name))
 		tables = append(tables, name)
 	}
 	if err := rows.Err(); err != nil || len(tables) < 5 {
@@ -377,23 +307,17 @@ func (s *addressSearch) database(t *testing.T, path, marker string) (leaks []str
 func dump(t *testing.T, db *sql.DB, table string) []byte {
 	t.Helper()
 	rows, err := db.Query("SELECT * FROM " + table)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer rows.Close()
 	columns, err := rows.Columns()
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	values, pointers := make([]any, len(columns)), make([]any, len(columns))
 	for i := range values {
 		pointers[i] = &values[i]
 	}
 	var out bytes.Buffer
 	for rows.Next() {
-		if err := rows.Scan(pointers...); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, rows.Scan(pointers...))
 		for _, v := range values {
 			if b, ok := v.([]byte); ok {
 				out.Write(b)
@@ -402,9 +326,7 @@ func dump(t *testing.T, db *sql.DB, table string) []byte {
 			fmt.Fprintf(&out, "\x00%v\x00", v)
 		}
 	}
-	if err := rows.Err(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, rows.Err())
 	return out.Bytes()
 }
 
@@ -412,9 +334,7 @@ func dump(t *testing.T, db *sql.DB, table string) []byte {
 func raw(t *testing.T, address, text string) {
 	t.Helper()
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer conn.Close()
 	if _, err := io.WriteString(conn, text); err != nil {
 		t.Fatal(err)
@@ -422,33 +342,6 @@ func raw(t *testing.T, address, text string) {
 	if _, err := bufio.NewReader(conn).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func localClient(n *Node) *http.Client {
-	return &http.Client{Timeout: time.Minute, Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "unix", n.Socket())
-		},
-		DisableKeepAlives: true,
-	}}
-}
-
-// safeBuffer is a buffer for concurrent use.
-type safeBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (s *safeBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *safeBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
 }
 
 func TestAddressSearch(t *testing.T) {

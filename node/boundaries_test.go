@@ -33,9 +33,7 @@ func TestImportBoundaries(t *testing.T) {
 			ImportPath string
 			Imports    []string
 		}
-		if err := dec.Decode(&p); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, dec.Decode(&p))
 		path, _, _ := strings.Cut(p.ImportPath, " ")
 		path = strings.TrimSuffix(strings.TrimSuffix(path, ".test"), "_test")
 		from := folder(path)

@@ -3,8 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 	"testing"
 
@@ -14,35 +12,16 @@ import (
 	"github.com/tallygate/tallygate/node/config"
 )
 
-// download sends requests to a node and waits until it has stored the events.
-func download(t *testing.T, n *testNode, events int) {
-	t.Helper()
-	if _, err := n.call("POST", "/v1/apply?name=c.yaml", actorsCatalog); err != nil {
-		t.Fatal(err)
-	}
-	client := newClient()
-	defer client.CloseIdleConnections()
-	for range events {
-		if status, _, err := ask(client, n.GatewayAddress(), "GET", "/dl/1.tgz", ""); err != nil || status != http.StatusFound {
-			t.Fatalf("status %d, %v", status, err)
-		}
-	}
-	eventually(t, "the events to be stored", func() error {
-		if s := n.analytics.Status(t.Context()); s.Store.Events != int64(events) {
-			return fmt.Errorf("%d events", s.Store.Events)
-		}
-		return nil
-	})
-}
-
 // To replace a machine, operators start a new node and then let the old one leave.
 func TestLeavingNodeHandsOverItsEvents(t *testing.T) {
+	t.Parallel()
 	first := startTestNode(t)
 	download(t, first, 5)
 	second := startJoined(t, first, "n2", func(c *config.Config) { c.Analytics = true })
 	if lost, err := (clusterAdmin{first.cluster, first.Node}).Leave(t.Context(), false); err != nil || lost != "" {
 		t.Fatal(lost, err)
 	}
+	<-first.quit
 	if s := second.analytics.Status(t.Context()); s.Store.Events != 5 {
 		t.Errorf("the other node has %d events, want 5", s.Store.Events)
 	}
@@ -50,12 +29,11 @@ func TestLeavingNodeHandsOverItsEvents(t *testing.T) {
 
 // The commands, the API and the pages use the same check.
 func TestNodeWithTheLastCopyOfEventsCannotBeRemoved(t *testing.T) {
+	t.Parallel()
 	first := startTestNode(t)
 	download(t, first, 5)
 	second := startJoined(t, first, "n2")
-	operator := &browser{t: t}
-	operator.followLink(second)
-	page := operator.ask(second, "POST", "/cluster/n1/remove", url.Values{"name": {"n1"}})
+	page := second.operator().submit(second, "/cluster/n1/remove", "name", "n1")
 	_, remove := second.call("POST", "/v1/cluster/remove", `{"node":"n1"}`)
 	first.setDraining(true)
 	_, leave := first.call("POST", "/v1/cluster/leave", `{}`)
@@ -77,18 +55,12 @@ func TestNodeWithTheLastCopyOfEventsCannotBeRemoved(t *testing.T) {
 }
 
 func TestUnreachableNodeMayHaveTheLastCopyOfEvents(t *testing.T) {
+	t.Parallel()
 	first := startTestNode(t)
 	download(t, first, 5)
 	second, third := startJoined(t, first, "n2"), startJoined(t, first, "n3")
-	eventually(t, "three voters", func() error {
-		if voters := len(second.cluster.Voters()); voters != 3 {
-			return fmt.Errorf("%d", voters)
-		}
-		return nil
-	})
-	if err := first.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	awaitText(t, "3 voters", func() string { return fmt.Sprint(len(second.cluster.Voters()), " voters") })
+	noError(t, first.Stop())
 	var loses cluster.LosesEvents
 	if _, _, err := second.cluster.Remove(t.Context(), "n1", false); !errors.As(err, &loses) || !strings.Contains(loses.Reason, "last complete copy") {
 		t.Errorf("got %v, want a LosesEvents error", err)
@@ -99,6 +71,7 @@ func TestUnreachableNodeMayHaveTheLastCopyOfEvents(t *testing.T) {
 }
 
 func TestDeadNodeCanBeRemovedIfItsEventsAreCopied(t *testing.T) {
+	t.Parallel()
 	first := startTestNode(t)
 	download(t, first, 5)
 	stores := func(c *config.Config) { c.Analytics = true }
@@ -109,9 +82,7 @@ func TestDeadNodeCanBeRemovedIfItsEventsAreCopied(t *testing.T) {
 		}
 		return nil
 	})
-	if err := gone.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, gone.Stop())
 	if _, lost, err := second.cluster.Remove(t.Context(), "n3", false); err != nil || lost != "" {
 		t.Errorf("got lost events %q, %v; want none", lost, err)
 	}

@@ -28,7 +28,7 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 		ID: "c", Owner: "acme", Pattern: "acme/*", Domain: "cr.acme.dev", Registry: "quay.io", AlwaysProxy: true, PlainHTTP: true,
 		PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true},
 	}
-	setUp := catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
+	setUp := catalog.NewCommand(time.Now(), localOperator,
 		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
 		catalog.Op{Domain: &catalog.Domain{ID: "d", Name: "cr.acme.dev", Owner: "acme", State: catalog.Asserted}},
 		catalog.Op{Collection: col})
@@ -36,14 +36,10 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 		t.Fatal(result.Errors[0])
 	}
 	// Several nodes handle the first pull, one of them with an outdated view.
-	for _, view := range []func() *catalog.View{store.View, store.View, func() func() *catalog.View {
-		old := store.View()
-		return func() *catalog.View { return old }
-	}()} {
+	old := store.View()
+	for _, view := range []func() *catalog.View{store.View, store.View, func() *catalog.View { return old }} {
 		c := collected{catalog: staleCatalog{store, view}, node: "n", ids: new(atomic.Pointer[catalog.IDs])}
-		if err := c.Create(t.Context(), firstPull(col, "acme/rocket")); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, c.Create(t.Context(), firstPull(col, "acme/rocket")))
 	}
 	made := store.View().PackageByName("acme", catalog.Docker, "acme/rocket")
 	if made == nil || made.Image.Registry != "quay.io" || made.Image.Repository != "acme/rocket" || !made.Image.AlwaysProxy ||
@@ -51,6 +47,9 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 		t.Fatalf("got package %+v", made)
 	}
 	c := collected{catalog: store, node: "n", ids: new(atomic.Pointer[catalog.IDs])}
+	if id := c.ID(col, "acme/rocket"); id != made.ID {
+		t.Errorf("pulls are recorded for %s, but the package is %s", id, made.ID)
+	}
 	if err := c.Create(t.Context(), firstPull(&catalog.Collection{ID: "gone", Owner: "acme"}, "acme/x")); err != nil || store.View().PackageByName("acme", catalog.Docker, "acme/x") != nil {
 		t.Errorf("deleted collection: got %v, want no error and no package", err)
 	}
@@ -75,9 +74,7 @@ func firstPull(col *catalog.Collection, repository string) container.FirstPull {
 func TestFirstPullsAreSavedInAFile(t *testing.T) {
 	c := collected{file: filepath.Join(t.TempDir(), "first-pulls.json")}
 	for _, want := range [][]container.FirstPull{nil, {{Owner: "acme", Collection: "c", Pattern: "acme/*", Repository: "acme/a"}}, nil} {
-		if err := c.Save(want); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, c.Save(want))
 		if got, err := c.Load(); err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %v, %v; want %v", got, err, want)
 		}
@@ -95,8 +92,8 @@ func (b staleCatalog) View() *catalog.View { return b.view() }
 func TestPackagesOfCollectionsAreLimited(t *testing.T) {
 	store := localCatalog{catalog.NewStore()}
 	col := &catalog.Collection{ID: "c", Owner: "acme", Pattern: "acme/*", Registry: "quay.io"}
-	ops := []catalog.Op{{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, {Collection: col}}
-	for i := range maxCollected {
+	ops := []catalog.Op{{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, {Collection: col}, {Package: &catalog.Package{ID: "p", Owner: "acme", Name: "no-image", Type: catalog.File}}}
+	for i := range maxCollected - 1 {
 		name := fmt.Sprintf("acme/app-%d", i)
 		ops = append(ops, catalog.Op{Package: &catalog.Package{
 			ID: name, Owner: "acme", Name: name, Type: catalog.Docker,
@@ -105,13 +102,14 @@ func TestPackagesOfCollectionsAreLimited(t *testing.T) {
 	}
 	for len(ops) > 0 {
 		n := min(len(ops), 500)
-		if result, _ := store.Propose(t.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops[:n]...)); len(result.Errors) > 0 {
+		if result, _ := store.Propose(t.Context(), catalog.NewCommand(time.Now(), localOperator, ops[:n]...)); len(result.Errors) > 0 {
 			t.Fatal(result.Errors[0])
 		}
 		ops = ops[n:]
 	}
-	err := collected{catalog: store, node: "n", ids: new(atomic.Pointer[catalog.IDs])}.Create(t.Context(), firstPull(col, "acme/one-more"))
-	if !errors.Is(err, errTooManyImages) {
+	c := collected{catalog: store, node: "n", ids: new(atomic.Pointer[catalog.IDs])}
+	noError(t, c.Create(t.Context(), firstPull(col, "acme/the-last")))
+	if err := c.Create(t.Context(), firstPull(col, "acme/one-more")); !errors.Is(err, errTooManyImages) {
 		t.Errorf("got %v, want %v", err, errTooManyImages)
 	}
 }

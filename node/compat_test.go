@@ -18,6 +18,7 @@ import (
 )
 
 func TestNodeInterfacesAreCompatible(t *testing.T) {
+	t.Parallel()
 	n := startTestNode(t)
 	var lines []string
 	for _, view := range n.analytics.SQL().Schema() {
@@ -81,9 +82,7 @@ func literals(t *testing.T) (lines []string) {
 			}
 			return err
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 	}
 	return lines
 }
@@ -91,22 +90,17 @@ func literals(t *testing.T) (lines []string) {
 // apiOperations lists the operations of the API with their parameters and fields.
 func apiOperations(t *testing.T, n *testNode) (lines []string) {
 	t.Helper()
-	text, err := n.call("GET", "/openapi.json", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	type content map[string]struct{ Schema schema }
+	text := n.must("GET", "/openapi.json", "")
+	type bodies map[string]struct{ Schema schema }
 	var api struct {
 		Paths map[string]map[string]struct {
 			Parameters  []struct{ Name, In string }
-			RequestBody struct{ Content content }
-			Responses   map[string]struct{ Content content }
+			RequestBody struct{ Content bodies }
+			Responses   map[string]struct{ Content bodies }
 		}
 		Components struct{ Schemas map[string]schema }
 	}
-	if err := json.Unmarshal([]byte(text), &api); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, json.Unmarshal([]byte(text), &api))
 	for path, methods := range api.Paths {
 		for method, o := range methods {
 			operation := strings.ToUpper(method) + " " + path

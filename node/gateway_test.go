@@ -1,8 +1,8 @@
 package node
 
 import (
+	"encoding/base64"
 	"net/http"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -10,13 +10,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/config"
+	"github.com/tallygate/tallygate/routing/container"
 )
 
 func TestVaultMayRead(t *testing.T) {
 	store := localCatalog{catalog.NewStore()}
 	apply := func(ops ...catalog.Op) {
 		t.Helper()
-		result, _ := store.Propose(t.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
+		result, _ := store.Propose(t.Context(), catalog.NewCommand(time.Now(), localOperator, ops...))
 		for _, err := range result.Errors {
 			t.Fatal(err)
 		}
@@ -53,44 +54,40 @@ func TestVaultMayRead(t *testing.T) {
 
 // Owners must see that a token is in use, even if it is only used for pulls.
 func TestPullRecordsTheUseOfItsToken(t *testing.T) {
-	n := startTestNode(t, func(n *Node) {
-		n.settings.Proxies, n.settings.AllowPrivate = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, true
-	})
-	if _, err := n.call("POST", "/v1/apply?name=c.yaml", `
+	t.Parallel()
+	n := startTestNode(t, noStore, behindProxy)
+	n.apply(`
 organizations: [{name: acme}]
 packages: [{owner: acme, name: app, type: docker, backend_registry: "127.0.0.1:1", repository_name: app, serve_with_stored_credentials: true}]
-`); err != nil {
-		t.Fatal(err)
-	}
-	secret, err := n.access.NewToken(t.Context(), catalog.Actor{Kind: "local", Operator: true}, access.OperatorName, "build", []catalog.Scope{catalog.ScopeRead}, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := http.NewRequest(http.MethodGet, "http://"+n.GatewayAddress()+"/token?scope=repository:app:pull", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Host = "acme.docker.gateway.test"
-	r.Header.Set("X-Forwarded-Proto", "https")
-	r.SetBasicAuth("build", secret)
-	client := newClient()
-	defer client.CloseIdleConnections()
-	if resp, err := client.Do(r); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("login: %v %v", resp, err)
-	}
+`)
+	secret := n.token("operator", `"read"`)
+	n.get("acme.docker.gateway.test", "/token?scope=repository:app:pull", "X-Forwarded-Proto", "https", "Authorization", basic("build", secret)).expect(t, http.StatusOK, "")
 	n.access.WriteUses(t.Context())
 	if token := n.cluster.View().TokenByHash(access.Hash(secret)); token.LastUsedAt.IsZero() {
 		t.Error("the use of the token was not recorded")
 	}
 }
 
-func TestCredentialHelpers(t *testing.T) {
-	n := startTestNode(t, func(n *Node) {
-		n.settings.Helpers = []config.CredentialHelper{
-			{Owner: "acme", Registry: "registry.example", Program: "/nonexistent/docker-credential-test"}, {Registry: "docker.io", Program: "/nonexistent/other"},
-		}
-	})
-	v := vault{view: n.cluster.View, helpers: n.helpers}
+func TestCredentialsAreThoseOfOwnerAndRegistry(t *testing.T) {
+	t.Parallel()
+	settings := testSettings(t, noStore)
+	settings.Helpers = []config.CredentialHelper{
+		{Owner: "acme", Registry: "registry.example", Program: "/nonexistent/docker-credential-test"}, {Registry: "docker.io", Program: "/nonexistent/other"},
+	}
+	n := startWith(t, settings)
+	n.apply(`organizations: [{name: acme}, {name: globex}]`)
+	n.post("/v1/credentials", `{"owner": "acme", "registry": "registry.example", "username": "stored", "password": "replaced by the helper"}`)
+	stored := n.post("/v1/credentials", `{"owner": "acme", "registry": "docker.io", "username": "kim", "password": "hush", "token_host": "tokens.example", "serve_private": true}`)
+	v := vault{view: n.cluster.View, sealer: n.cluster.Sealer(), helpers: n.helpers}
+	want := container.Credential{
+		ID: stored.ID, Owner: "acme", Version: n.cluster.View().Credential(stored.ID).Version, Username: "kim", Password: "hush", TokenHost: "tokens.example", ServePrivate: true,
+	}
+	if got, _ := v.Credential("acme", "registry-1.docker.io"); got != want {
+		t.Errorf("stored credential under an alias: got %+v, want %+v", got, want)
+	}
+	if got, ok := v.Credential("acme", "quay.io"); ok {
+		t.Errorf("another registry gets the credential %+v", got)
+	}
 	cr, ok := v.Credential("acme", "registry.example")
 	if !ok || cr.Helper == nil || !cr.ServePrivate {
 		t.Fatalf("owner's credential: got %+v", cr)
@@ -110,4 +107,8 @@ func TestCredentialHelpers(t *testing.T) {
 	if list := n.Status().Registries; len(list) != 1 || list[0].Registry != "registry.example" || !strings.Contains(list[0].Detail, "docker-credential-test failed") {
 		t.Errorf("got problems %+v, want the failed program", list)
 	}
+}
+
+func basic(user, password string) string {
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
 }

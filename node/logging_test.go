@@ -12,7 +12,8 @@ import (
 
 // Operators know nodes by their names, not by their IDs.
 func TestLogContainsNodeNames(t *testing.T) {
-	r := startTestNode(t)
+	t.Parallel()
+	r := startTestNode(t, noStore)
 	var out bytes.Buffer
 	log := slog.New(naming{Handler: slog.NewTextHandler(&out, nil), joined: &r.joined})
 	name := "peer_name=" + r.settings.Name

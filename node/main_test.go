@@ -1,9 +1,30 @@
 package node
 
 import (
+	"encoding/pem"
+	"errors"
+	"log"
+	"net/http/httptest"
+	"os"
 	"testing"
 
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// TestMain makes the certificate of package httptest one of the system's authorities. They are read only once.
+func TestMain(m *testing.M) {
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	f, err := os.CreateTemp("", "authorities")
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = pem.Encode(f, &pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	if err = errors.Join(err, f.Close(), os.Setenv("SSL_CERT_FILE", f.Name())); err != nil {
+		log.Fatal(err)
+	}
+	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
+		_ = os.Remove(f.Name())
+		os.Exit(code)
+	}))
+}

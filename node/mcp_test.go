@@ -1,7 +1,7 @@
 package node
 
 import (
-	"io"
+	"cmp"
 	"net/http"
 	"strings"
 	"testing"
@@ -19,24 +19,20 @@ func (token withToken) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestMCPToolsRespectTheTokensRights(t *testing.T) {
+	t.Parallel()
 	n := startTestNode(t)
 	const served = `packages: [{owner: acme, name: probe, type: file, domains: [get.example], routes: [{incoming_path: "/dl/{version}.tgz", outgoing_url: "https://origin.example/{version}.tgz"}]}]`
-	for _, file := range []string{othersCatalog, served} {
-		if _, err := n.call("POST", "/v1/apply?name=c.yaml", file); err != nil {
-			t.Fatal(err)
-		}
-	}
-	n.create("/v1/users", `{"name":"kim","password":"`+sharedPassword+`"}`)
-	n.create("/v2/organizations/acme/members", `{"username":"kim","role":"member"}`)
+	n.apply(othersCatalog)
+	n.apply(served)
+	n.post("/v1/users", `{"name":"kim"}`)
+	n.post("/v2/organizations/acme/members", `{"username":"kim","role":"member"}`)
 	connect := func(token string) *mcp.ClientSession {
 		t.Helper()
 		client := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil)
 		session, err := client.Connect(t.Context(), &mcp.StreamableClientTransport{
 			Endpoint: "http://" + n.AdminAddress() + "/v1/mcp", HTTPClient: &http.Client{Transport: withToken(token)},
 		}, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		t.Cleanup(func() { session.Close() })
 		return session
 	}
@@ -74,9 +70,7 @@ func TestMCPToolsRespectTheTokensRights(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			result, err := tt.session.CallTool(t.Context(), &mcp.CallToolParams{Name: tt.tool, Arguments: tt.arguments})
-			if err != nil {
-				t.Fatal(err)
-			}
+			noError(t, err)
 			text := result.Content[0].(*mcp.TextContent).Text
 			if result.IsError != tt.failed || !strings.Contains(text, tt.want) {
 				t.Errorf("failed: %t, want %t with %q: %s", result.IsError, tt.failed, tt.want, text)
@@ -89,7 +83,8 @@ func TestMCPToolsRespectTheTokensRights(t *testing.T) {
 }
 
 func TestMCPRequestsAreAuthenticated(t *testing.T) {
-	n := startTestNode(t)
+	t.Parallel()
+	n := startTestNode(t, noStore)
 	const list = `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`
 	valid := "Bearer " + n.token("operator", `"read"`)
 	tests := []struct {
@@ -107,24 +102,8 @@ func TestMCPRequestsAreAuthenticated(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			r, err := http.NewRequestWithContext(t.Context(), "POST", "http://"+n.AdminAddress()+"/v1/mcp", strings.NewReader(tt.body))
-			if err != nil {
-				t.Fatal(err)
-			}
-			r.Header = http.Header{"Content-Type": {"application/json"}, "Accept": {"application/json, text/event-stream"}, "Authorization": {tt.authorization}}
-			if tt.header == "Host" {
-				r.Host = tt.value
-			} else if tt.header != "" {
-				r.Header.Set(tt.header, tt.value)
-			}
-			answer, err := http.DefaultClient.Do(r)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer answer.Body.Close()
-			if body, _ := io.ReadAll(answer.Body); answer.StatusCode != tt.want {
-				t.Errorf("got status %d, want %d: %s", answer.StatusCode, tt.want, body)
-			}
+			send(t, nil, "POST", "http://"+n.AdminAddress()+"/v1/mcp", tt.body, "Content-Type", "application/json", "Accept", "application/json, text/event-stream",
+				"Authorization", tt.authorization, cmp.Or(tt.header, "X-Other"), tt.value).expect(t, tt.want, "")
 		})
 	}
 }

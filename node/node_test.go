@@ -2,37 +2,33 @@ package node
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/server"
 )
 
 // A client that watches live events or sends an endless file must not delay the stop, because the steps
 // after the listeners need the time.
 func TestStopEndsStreamsAndImports(t *testing.T) {
+	t.Parallel()
 	r := startTestNode(t)
-	if _, err := r.call("POST", "/v1/apply?name=c.yaml", actorsCatalog); err != nil {
-		t.Fatal(err)
-	}
-	b := &browser{t: t, cookies: map[string]string{}}
-	b.followLink(r)
+	r.apply(actorsCatalog)
 	watch, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+r.AdminAddress()+"/live", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, value := range b.cookies {
+	noError(t, err)
+	for name, value := range r.operator().cookies {
 		watch.AddCookie(&http.Cookie{Name: name, Value: value})
 	}
 	live, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(watch)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer live.Body.Close()
 	if live.StatusCode != http.StatusOK {
 		t.Fatalf("live events: %s", live.Status)
@@ -51,18 +47,10 @@ func TestStopEndsStreamsAndImports(t *testing.T) {
 		text, _ := io.ReadAll(resp.Body)
 		imported <- resp.Status + string(text)
 	}()
-	if _, err := io.WriteString(lines, `{"$time": "2026-11-01"}`+"\n"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the import", func() error {
-		if r.imports.Running(time.Now()) == 0 {
-			return errors.New("it has not begun")
-		}
-		return nil
-	})
-	if err := r.Stop(); err != nil {
-		t.Error(err)
-	}
+	_, err = io.WriteString(lines, `{"$time": "2026-11-01"}`+"\n")
+	noError(t, err)
+	awaitText(t, "1 running", func() string { return fmt.Sprint(r.imports.Running(time.Now()), " running") })
+	noError(t, r.Stop())
 	if _, err := io.Copy(io.Discard, live.Body); err != nil {
 		t.Errorf("the stream of live events was interrupted: %v", err)
 	}
@@ -78,17 +66,12 @@ func TestDrainInterruptsLongDownloads(t *testing.T) {
 		close(begun)
 		<-r.Context().Done()
 	})})
-	if err := s.Bind(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, s.Bind())
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(t.Context()) }()
 	cut := make(chan error, 1)
 	go func() {
-		resp, err := http.Get("http://" + s.Address())
-		if err == nil {
-			resp.Body.Close()
-		}
+		_, err := try(nil, "GET", "http://"+s.Address(), "")
 		cut <- err
 	}()
 	<-begun
@@ -100,4 +83,83 @@ func TestDrainInterruptsLongDownloads(t *testing.T) {
 		t.Error("the download was not interrupted")
 	}
 	<-served
+}
+
+func TestReachable(t *testing.T) {
+	for address, want := range map[string][2]string{
+		"[::]:8443": {"localhost:8443", "127.0.0.1:8443"}, "0.0.0.0:80": {"localhost:80", "127.0.0.1:80"},
+		"127.0.0.2:8090": {"127.0.0.2:8090", "127.0.0.2:8090"}, "[::1]:8090": {"[::1]:8090", "[::1]:8090"},
+	} {
+		if got := [2]string{reachable(address), reachableHere(address)}; got != want {
+			t.Errorf("%s: got %s for browsers and for probes, want %s", address, got, want)
+		}
+	}
+}
+
+func TestStartNamesAllPortsInUse(t *testing.T) {
+	settings := testSettings(t)
+	settings.AdminTLS, settings.GatewayTLS = &config.AdminTLS{}, &config.GatewayTLS{}
+	var want []string
+	for _, l := range []struct {
+		flag, at string
+		address  *string
+	}{
+		{"--gateway-listen", "127.0.0.1:0", &settings.GatewayListen},
+		{"--admin-listen", "127.0.0.1:0", &settings.AdminListen},
+		{"--dns-listen", "127.0.0.1:0", &settings.DNS.Listen},
+		{"--cluster-listen", "127.0.0.1:0", &settings.Cluster.Listen},
+		{"--nats-listen", ":0", &settings.Cluster.NATSListen},
+		{"--gateway-tls-listen", "127.0.0.1:0", &settings.GatewayTLS.Listen},
+		{"--admin-tls-listen", "127.0.0.1:0", &settings.AdminTLS.Listen},
+	} {
+		other, err := net.Listen("tcp", l.at)
+		noError(t, err)
+		defer other.Close()
+		*l.address = other.Addr().String()
+		want = append(want, l.flag+" "+*l.address+" is in use by another program or node; stop it, or choose another port")
+	}
+	// The second time shows that a failed start releases the data directory.
+	for range 2 {
+		if got := startError(t, settings); got != strings.Join(want, "\n") {
+			t.Errorf("got %s, want %q", got, want)
+		}
+	}
+}
+
+// run runs a node as the command does. stop ends its context, and returns the result.
+func run(t *testing.T, settings *config.Settings) (n *Node, stop func() error) {
+	ready, result := make(chan struct{}), make(chan error, 1)
+	n, err := New(settings, slog.New(slog.DiscardHandler), WithWelcome(func(*Node) { close(ready) }, false))
+	noError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { result <- n.Run(ctx) }()
+	select {
+	case <-ready:
+	case err := <-result:
+		t.Fatal(err)
+	}
+	return n, func() error { cancel(); return <-result }
+}
+
+func TestOnlyTheFirstStartCreatesAnOperator(t *testing.T) {
+	t.Parallel()
+	settings := testSettings(t, noStore)
+	first, stop := run(t, settings)
+	if link := first.Welcome().Link; !strings.HasPrefix(link, "http://"+first.AdminAddress()+"/sign-in/link?secret=") {
+		t.Errorf("got the link %q", link)
+	}
+	if info, err := os.Stat(first.Socket()); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("others can open the socket: %v, %v", info, err)
+	}
+	if got := startError(t, settings); !strings.Contains(got, "is in use by another node") {
+		t.Errorf("second node in the directory: %s", got)
+	}
+	noError(t, stop())
+
+	settings.AdminToken = "a-token-that-comes-too-late"
+	again := startWith(t, settings)
+	if again.id != first.id || again.Welcome().Link != "" {
+		t.Errorf("got the ID %s and the link %q, want %s and none", again.id, again.Welcome().Link, first.id)
+	}
+	again.request(settings.AdminToken, "GET", "/v1/status", "").expect(t, http.StatusUnauthorized, "")
 }

@@ -7,19 +7,18 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
 func TestFailingDomains(t *testing.T) {
-	n := startTestNode(t)
-	result, err := n.cluster.Propose(t.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
+	t.Parallel()
+	n := startTestNode(t, noStore)
+	n.propose(
 		catalog.Op{Organization: &catalog.Organization{ID: "acme", Name: "acme"}},
 		catalog.Op{Domain: &catalog.Domain{ID: "gone", Owner: "acme", Name: "get.acme.test", State: catalog.Failing}},
 		catalog.Op{Domain: &catalog.Domain{ID: "fine", Owner: "acme", Name: "dl.acme.test", State: catalog.Verified}},
-		catalog.Op{Package: &catalog.Package{ID: "rocket", Owner: "acme", Name: "rocket", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "dl.acme.test"}}}}))
-	if err != nil || result.Err() != nil {
-		t.Fatal(err, result.Err())
-	}
+		catalog.Op{Package: &catalog.Package{ID: "rocket", Owner: "acme", Name: "rocket", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "dl.acme.test"}}}})
 	if list := n.failingDomains("acme", ""); len(list) != 1 || list[0].Origin != "get.acme.test" || !strings.Contains(list[0].Detail, "Fix the records") {
 		t.Errorf("got %+v, want get.acme.test", list)
 	}
@@ -29,26 +28,22 @@ func TestFailingDomains(t *testing.T) {
 }
 
 func TestFailuresAreThoseOfTheSubject(t *testing.T) {
-	n := startTestNode(t)
+	t.Parallel()
+	n := startTestNode(t, func(c *config.Config) { c.CheckFiles = true })
 	refusal := func(id, host string) origin.Refusal {
 		return origin.Refusal{PackageID: id, Origin: host, Status: http.StatusTooManyRequests, Answer: "answered 429", Since: time.Now()}
 	}
-	result, err := n.cluster.Propose(t.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
+	n.propose(
 		catalog.Op{Organization: &catalog.Organization{ID: "acme", Name: "acme"}},
 		catalog.Op{Organization: &catalog.Organization{ID: "orbit", Name: "orbit"}},
 		catalog.Op{Package: &catalog.Package{ID: "rocket", Owner: "acme", Name: "rocket", Type: catalog.File}},
 		catalog.Op{Package: &catalog.Package{ID: "agent", Owner: "acme", Name: "agent", Type: catalog.File}},
-		catalog.Op{Package: &catalog.Package{ID: "moon", Owner: "orbit", Name: "moon", Type: catalog.File}}))
-	if err != nil || result.Err() != nil {
-		t.Fatal(err, result.Err())
-	}
+		catalog.Op{Package: &catalog.Package{ID: "moon", Owner: "orbit", Name: "moon", Type: catalog.File}})
 	n.origins.SetFileChecks(origin.FileChecks{Changed: time.Now(), Refusals: []origin.Refusal{
 		refusal("rocket", "a.example"), refusal("agent", "b.example"), refusal("moon", "c.example"), refusal("deleted", "d.example"),
 	}})
 	of, err := n.failures(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for subject, want := range map[[2]string]string{
 		{"acme", ""}: "a.example b.example", {"acme", "rocket"}: "a.example", {"orbit", ""}: "c.example", {"orbit", "rocket"}: "",
 	} {

@@ -1,80 +1,189 @@
 package node
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/node/certificates"
+	"github.com/tallygate/tallygate/node/certificates/certtest"
 	"github.com/tallygate/tallygate/node/config"
-	"github.com/tallygate/tallygate/ui/operate"
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
-func TestOperatorPagesCombineAllNodes(t *testing.T) {
-	first := startTestNode(t)
-	second := startJoined(t, first, "n2", func(c *config.Config) { c.AllowPrivate = true })
-	client := newClient()
-	defer client.CloseIdleConnections()
-	for range 2 {
-		askHost(t, client, first.GatewayAddress(), "get.nobody.test", "/install/1.2.3.sh")
-		askHost(t, client, second.GatewayAddress(), "get.nobody.test", "/install/1.2.4.sh")
+func TestNodesWorkTogether(t *testing.T) {
+	t.Parallel()
+	private, authority := servePrivately(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Etag", "7")
+		w.WriteHeader(http.StatusAccepted)
+		fmt.Fprint(w, "for ", r.Header.Get("Accept"))
+	})
+	databases, available := databaseOrigin(t, swiss)
+	cert, key := certtest.Files(t, time.Now().Add(time.Hour), "files.acme.test")
+	both := func(c *config.Config) {
+		c.AllowPrivate, c.CheckFiles, c.GeoCountryURL, c.GeoASNURL, c.DNSListen, c.DNSTTL = true, true, databases, databases, "127.0.0.1:0", time.Minute
 	}
-	second.origins.Failed("files.example", fmt.Errorf("no route"))
-
-	eventually(t, "the reports of both nodes", func() error {
-		c := first.operations.Cluster(t.Context())
-		if len(c.Members) != 2 || c.Leader != "n1" || c.Term == 0 {
-			return fmt.Errorf("%+v", c)
-		}
-		for _, m := range c.Members {
-			if m.Report == nil || m.Recording == nil || m.Report.Vitals.DiskTotal == 0 || !m.Probe.Up {
-				return fmt.Errorf("%s: %+v", m.Name, m)
+	first := startTestNode(t, both, func(c *config.Config) { c.PublicAddress = []string{"192.0.2.1"} })
+	second := startJoined(t, first, "n2", both, func(c *config.Config) {
+		c.PublicAddress, c.OriginCA, c.GatewayTLSListen, c.GatewayTLSCert, c.GatewayTLSKey = []string{"192.0.2.2"}, authority, "127.0.0.1:0", cert, key
+	})
+	operator := first.operator()
+	// serving returns the nodes to which the name server sends clients.
+	serving := func() (names string) {
+		for _, g := range first.namedGateways() {
+			if g.Serves {
+				names += g.Name + " "
 			}
 		}
-		if want := []string{"get.nobody.test/install/{version}.sh 4"}; !slices.Equal(notFound(c), want) {
-			return fmt.Errorf("not found: %q", notFound(c))
-		}
-		if o := first.operations.Nodes(t.Context())[1].Origins; len(o) != 1 || o[0].Host != "files.example" || o[0].Error != "no route" {
-			return fmt.Errorf("origins: %+v", o)
-		}
-		return nil
-	})
+		return "[ " + names + "]"
+	}
 
-	// Any node can be asked whether an origin responds to it.
-	for status, want := range map[int]bool{http.StatusNotFound: true, http.StatusBadGateway: false} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
-		eventually(t, fmt.Sprint("the result for status ", status), func() error {
-			if first.operations.Reaches(t.Context(), second.id, server.URL) != want {
-				return fmt.Errorf("got %t", !want)
+	t.Run("reports of all nodes", func(t *testing.T) {
+		for range 2 {
+			first.get("get.nobody.test", "/install/1.2.3.sh")
+			second.get("get.nobody.test", "/install/1.2.4.sh")
+		}
+		second.origins.Failed("files.example", errors.New("no route"))
+		eventually(t, "the reports of both nodes", func() error {
+			c := first.operations.Cluster(t.Context())
+			if len(c.Members) != 2 || c.Leader != "n1" || c.Term == 0 {
+				return fmt.Errorf("%+v", c)
+			}
+			for _, m := range c.Members {
+				if m.Report == nil || m.Recording == nil || m.Report.Vitals.DiskTotal == 0 || !m.Probe.Up {
+					return fmt.Errorf("%s: %+v", m.Name, m)
+				}
+			}
+			if u := c.Unmatched; len(u) != 1 || u[0].Host+u[0].Path != "get.nobody.test/install/{version}.sh" || u[0].Count != 4 {
+				return fmt.Errorf("not found: %+v", u)
+			}
+			if o := first.operations.Nodes(t.Context())[1].Origins; len(o) != 1 || o[0].Host != "files.example" || o[0].Error != "no route" {
+				return fmt.Errorf("origins: %+v", o)
 			}
 			return nil
 		})
-		server.Close()
-	}
+		for _, n := range []*testNode{first, second} {
+			awaitText(t, "All systems operational", func() string { return n.get("gateway.test", "/").text })
+			if page := n.get("gateway.test", "/").text; strings.Contains(page, n.id) || strings.Contains(page, "n2") {
+				t.Errorf("the status page of %s names nodes: %s", n.settings.Name, page)
+			}
+		}
+	})
 
-	// Operators can drain any node on the pages of another one.
-	b := &browser{t: t, cookies: map[string]string{}}
-	b.followLink(first)
-	if got := b.ask(first, http.MethodPost, "/cluster/n2/drain", map[string][]string{"on": {"yes"}}); got.StatusCode != http.StatusSeeOther {
-		t.Fatalf("drain: %s: %s", got.Status, got.text)
-	}
-	if !second.draining.Load() {
-		t.Error("the other node isn't drained")
-	}
-	anonymous := &browser{t: t}
-	if got := anonymous.ask(first, http.MethodPost, "/cluster/n2/drain", map[string][]string{"on": {"no"}}); !second.draining.Load() {
-		t.Errorf("an anonymous request ended the drain: %s", got.Status)
-	}
-	if got := b.ask(first, http.MethodPost, "/cluster/n1/remove", map[string][]string{"name": {"n1"}}); got.StatusCode != http.StatusConflict || !strings.Contains(got.text, "tallygate leave") {
-		t.Errorf("remove the node that serves the page: got %s, want 409", got.Status)
-	}
+	t.Run("any node tells whether an origin responds to it", func(t *testing.T) {
+		for status, want := range map[int]bool{http.StatusNotFound: true, http.StatusInternalServerError: false} {
+			address := startServer(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+			awaitText(t, fmt.Sprint(want), func() string { return fmt.Sprint(first.operations.Reaches(t.Context(), second.id, address)) })
+		}
+	})
+
+	t.Run("another node sends a request that fails here", func(t *testing.T) {
+		got := send(t, &http.Client{Transport: relay{first.Node}}, "GET", "https://"+private, "", "Accept", "releases")
+		if got.StatusCode != http.StatusAccepted || got.Header.Get("Etag") != "7" || got.text != "for releases" {
+			t.Errorf("got %s", got)
+		}
+	})
+
+	t.Run("problems of one node are listed by all", func(t *testing.T) {
+		second.must("POST", "/v1/cluster/backup", `{"no_passphrase":true}`)
+		second.exportErr.Store(new(errors.New("access denied")))
+		awaitText(t, "Scheduled exports fail on n2", first.shows("/v1/health"))
+		awaitText(t, "Scheduled exports fail on n2", first.shows("/v1/status"))
+		awaitText(t, `tallygate_problems{check="backups",severity="warning"} 1`, first.shows("/metrics"))
+		awaitText(t, "Origin:"+problems.ExportFails, func() string {
+			list, err := first.clusterFailures(t.Context())
+			return fmt.Sprintf("%+v %v", list, err)
+		})
+		if !first.Status().Ready || !second.Status().Ready {
+			t.Error("the problem made a node unready")
+		}
+		second.exportErr.Store(nil)
+		eventually(t, "the problem to end", func() error {
+			for _, s := range first.problems.Find(t.Context(), problems.Fresh).Summaries(first.Status().NeedsAttention) {
+				if s.Check == problems.Backups && !strings.HasPrefix(s.Text, "last at") {
+					return fmt.Errorf("%+v", s)
+				}
+			}
+			return nil
+		})
+	})
+
+	t.Run("databases are downloaded to all nodes", func(t *testing.T) {
+		step := func() string { return fmt.Sprintf("%+v", first.operations.Steps(t.Context())[2]) }
+		awaitText(t, "n1 lacks the databases of countries and networks (", step)
+		awaitText(t, "n2 lacks the databases of countries and networks (", step)
+		available.Store(true)
+		eventually(t, "both nodes with databases", func() error {
+			operator.submit(first, "/steps/networks").expect(t, http.StatusSeeOther, "") // a busy node may miss the request
+			if s := step(); !strings.Contains(s, "Done:true") || len(second.analytics.Networks().Missing()) > 0 {
+				return errors.New(s)
+			}
+			return nil
+		})
+	})
+
+	t.Run("each node tells which certificate it serves", func(t *testing.T) {
+		first.apply(`{organizations: [{name: acme}], domains: [{owner: acme, name: files.acme.test}, {owner: acme, name: get.acme.test}]}`)
+		second.catchUp(first)
+		for domain, before := range map[string]string{"get.acme.test": "None. This gateway doesn't request", "files.acme.test": "from the node's --gateway-tls-cert file"} {
+			if got := second.certificateOf(domain); !strings.Contains(got.Text, before) {
+				t.Errorf("%s: got %+v, want %q", domain, got, before)
+			}
+		}
+		var info certificates.Info
+		noError(t, json.Unmarshal([]byte(upload(first, "get.acme.test")), &info))
+		if len(info.Nodes) != 2 {
+			t.Errorf("got answers %+v, want two", info.Nodes)
+		}
+		served := func() string { return fmt.Sprintf("%+v", first.served(t.Context(), "get.acme.test", info.Serial)) }
+		awaitText(t, "has no HTTPS listener", served)
+		awaitText(t, "serves the new certificate", served)
+		awaitText(t, "still serves certificate "+info.Serial, func() string { return fmt.Sprint(first.served(t.Context(), "get.acme.test", "another")) })
+		if got := second.certificateOf("get.acme.test"); got.State != "valid" || !strings.Contains(got.Text, "You set this certificate") {
+			t.Errorf("after the upload: got %+v", got)
+		}
+	})
+
+	t.Run("drained nodes get no new clients", func(t *testing.T) {
+		awaitText(t, "[ n1 n2 ]", serving)
+		operator.submit(first, "/cluster/n2/drain", "on", "yes").expect(t, http.StatusSeeOther, "")
+		(&browser{t: t}).submit(first, "/cluster/n2/drain", "on", "no")
+		if !second.draining.Load() || first.draining.Load() {
+			t.Error("not only the other node is drained, or an anonymous request ended that")
+		}
+		awaitText(t, "[ n1 ]", serving)
+		operator.submit(first, "/cluster/n2/drain", "on", "no").expect(t, http.StatusSeeOther, "")
+		awaitText(t, "[ n1 n2 ]", serving)
+		operator.submit(first, "/cluster/n1/remove", "name", "n1").expect(t, http.StatusConflict, "tallygate leave")
+	})
+
+	t.Run("all nodes avoid origins that refuse the leader", func(t *testing.T) {
+		refusals := origin.FileChecks{Changed: time.Now().UTC(), Refusals: []origin.Refusal{{PackageID: "p", Origin: "busy.example", Status: http.StatusTooManyRequests}}}
+		awaitText(t, "busy.example", func() string {
+			first.origins.SetFileChecks(refusals) // again, because the leader's own checks replace them
+			return fmt.Sprint(second.origins.FileChecks().Refusals)
+		})
+	})
+
+	t.Run("probes notice a stopped node", func(t *testing.T) {
+		noError(t, second.Stop())
+		eventually(t, "the probes", func() error {
+			if g := first.prober.Gateways(); len(g) != 2 || g[second.id].Up || !g[first.id].Up {
+				return fmt.Errorf("%+v", g)
+			}
+			return nil
+		})
+		awaitText(t, "[ n1 ]", serving)
+	})
 }
 
-func notFound(c operate.Cluster) (rows []string) {
-	for _, u := range c.Unmatched {
-		rows = append(rows, fmt.Sprintf("%s%s %d", u.Host, u.Path, u.Count))
-	}
-	return rows
+// upload stores a new certificate for a domain, and returns the response.
+func upload(n *testNode, domain string) string {
+	cert, key := certtest.New(n.t, time.Now().Add(24*time.Hour), domain)
+	return n.must("POST", "/v1/certificates", fmt.Sprintf(`{"domain": %q, "certificate": %q, "key": %q}`, domain, cert, key))
 }

@@ -1,81 +1,36 @@
 package node
 
 import (
-	"encoding/json"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 )
-
-// token creates a user's token with the given scopes, or with all if there are none.
-func (r *testNode) token(user, scopes string) string {
-	r.t.Helper()
-	out, err := r.call("POST", "/v1/tokens", `{"name":"x","user":"`+user+`","scopes":[`+scopes+`]}`)
-	var made struct{ Secret string }
-	if err != nil || json.Unmarshal([]byte(out), &made) != nil {
-		r.t.Fatal(out, err)
-	}
-	return made.Secret
-}
-
-// request sends a request with a token to the admin listener.
-func (r *testNode) request(token, method, path, body string) (int, string) {
-	r.t.Helper()
-	q, err := http.NewRequest(method, "http://"+r.AdminAddress()+path, strings.NewReader(body))
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	q.Header.Set("Authorization", "Bearer "+token)
-	client := newClient()
-	defer client.CloseIdleConnections()
-	resp, err := client.Do(q)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return resp.StatusCode, string(text)
-}
 
 // ownersNode starts a node with three users: kim, an admin of acme; mia, a member; and lou, who owns one
 // package that both can see and one that they can't.
 func ownersNode(t *testing.T) *testNode {
 	n := startTestNode(t)
-	if _, err := n.call("POST", "/v1/apply?name=c.yaml", othersCatalog+`
+	n.apply(othersCatalog + `
 users: [{name: kim}, {name: mia}, {name: lou}]
-`); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := n.call("POST", "/v1/apply?name=c.yaml", `
+`)
+	n.apply(`
 packages:
   - {id: p-shared, owner: lou, name: shared, type: file, incoming_path: "/shared/{version}", outgoing_url: "https://origin.example/{version}"}
   - {id: p-secret, owner: lou, name: zeppelin-secret, type: file, incoming_path: "/secret"}
-`); err != nil {
-		t.Fatal(err)
-	}
-	n.create("/v2/organizations/acme/members", `{"username":"kim","role":"admin"}`)
-	n.create("/v2/organizations/acme/members", `{"username":"mia","role":"member"}`)
+`)
+	n.post("/v2/organizations/acme/members", `{"username":"kim","role":"admin"}`)
+	n.post("/v2/organizations/acme/members", `{"username":"mia","role":"member"}`)
 	for user, level := range map[string]string{"kim": "admin", "mia": "member"} {
-		if _, err := n.call("POST", "/v2/packages/lou/p-shared/permissions", `{"username":"`+user+`","permission_level":"`+level+`"}`); err != nil && !strings.Contains(err.Error(), "204") {
-			t.Fatal(err)
-		}
+		n.post("/v2/packages/lou/p-shared/permissions", `{"username":"`+user+`","permission_level":"`+level+`"}`)
 	}
 	return n
 }
 
 func TestOwnersApplyAndExportTheirObjects(t *testing.T) {
+	t.Parallel()
 	n := ownersNode(t)
 	kim, mia := n.token("kim", `"read","write"`), n.token("mia", `"read","write"`)
 	catalogOf := func() string {
-		out, err := n.call("GET", "/v1/export", "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, out, _ = strings.Cut(out, "\n") // the first line has the version
+		_, out, _ := strings.Cut(n.must("GET", "/v1/export", ""), "\n") // the first line has the version
 		return out
 	}
 	for _, tt := range []struct {
@@ -99,11 +54,11 @@ func TestOwnersApplyAndExportTheirObjects(t *testing.T) {
 		{"networks", kim, `networks: [{asn: 64500, network_type: isp}]`, 422, "networks are changed by operators"},
 	} {
 		before := catalogOf()
-		status, text := n.request(tt.token, "POST", "/v1/apply?name=c.yaml&prune=false", tt.file)
-		if status != tt.status || !strings.Contains(text, tt.want) || strings.Contains(text, "zeppelin") {
-			t.Errorf("%s: %d %s", tt.name, status, text)
+		got := n.request(tt.token, "POST", "/v1/apply?name=c.yaml&prune=false", tt.file)
+		if got.StatusCode != tt.status || !strings.Contains(got.text, tt.want) || strings.Contains(got.text, "zeppelin") {
+			t.Errorf("%s: %d %s", tt.name, got.StatusCode, got.text)
 		}
-		if status != 200 && catalogOf() != before {
+		if got.StatusCode != 200 && catalogOf() != before {
 			t.Errorf("%s: the rejected file changed the catalog", tt.name)
 		}
 	}
@@ -111,31 +66,27 @@ func TestOwnersApplyAndExportTheirObjects(t *testing.T) {
 		t.Errorf("got %+v, want a domain that isn't served before its DNS records are verified", d)
 	}
 
-	status, file := n.request(kim, "GET", "/v1/export", "")
-	if status != 200 || !strings.Contains(file, "name: cli") || !strings.Contains(file, "build: version") {
-		t.Errorf("export: got %d %s, want 200 with the applied changes", status, file)
-	}
+	file := n.request(kim, "GET", "/v1/export", "").expect(t, 200, "name: cli").expect(t, 200, "build: version").text
 	for _, others := range []string{"orbit", "zeppelin", "lou", "users:"} {
 		if strings.Contains(file, others) {
 			t.Errorf("the export contains %s:\n%s", others, file)
 		}
 	}
-	if status, text := n.request(kim, "POST", "/v1/apply?name=c.yaml&prune=true", file); status != 200 || !strings.Contains(text, "no changes") {
-		t.Errorf("apply the export: %d %s", status, text)
-	}
-	if status, file := n.request(mia, "GET", "/v1/export", ""); status != 200 || strings.Contains(file, "name: cli") {
-		t.Errorf("export by a member: %d %s", status, file)
+	n.request(kim, "POST", "/v1/apply?name=c.yaml&prune=true", file).expect(t, 200, "no changes")
+	if got := n.request(mia, "GET", "/v1/export", ""); got.StatusCode != 200 || strings.Contains(got.text, "name: cli") {
+		t.Errorf("export by a member: %d %s", got.StatusCode, got.text)
 	}
 }
 
 // mia has a permission for p-shared, but not for lou's other package.
 func TestReportsOfASharedPackage(t *testing.T) {
+	t.Parallel()
 	n := ownersNode(t)
 	mia := n.token("mia", `"read","export"`)
 	for _, report := range []string{"totals?", "series?", "top?by=version&", "breakdown?by=country&", "coverage?"} {
 		for query, want := range map[string]int{"package=p-shared": 200, "package=shared": 200, "": 422, "package=p-secret": 422, "package=zeppelin-secret": 422, "package=p-shared&filter=package%3Dzeppelin-secret": 422} {
-			if status, text := n.request(mia, "GET", "/v1/reports/lou/"+report+query, ""); status != want {
-				t.Errorf("%s%s: %d %s", report, query, status, text)
+			if got := n.request(mia, "GET", "/v1/reports/lou/"+report+query, ""); got.StatusCode != want {
+				t.Errorf("%s%s: %d %s", report, query, got.StatusCode, got.text)
 			}
 		}
 	}
@@ -146,8 +97,8 @@ func TestReportsOfASharedPackage(t *testing.T) {
 		"/v2/packages/lou/p-secret/events" + days: 404, "/v2/tracking-pixels/lou/events" + days: 404, "/v2/companies/lou/x.example/events" + days: 404,
 		"/v2/packages/orbit/events" + days: 404, "/v1/reports/orbit/totals?package=p-orbit": 404,
 	} {
-		if status, text := n.request(mia, "GET", path, ""); status != want || strings.Contains(text, "zeppelin") {
-			t.Errorf("%s: %d %s", path, status, text)
+		if got := n.request(mia, "GET", path, ""); got.StatusCode != want || strings.Contains(got.text, "zeppelin") {
+			t.Errorf("%s: %d %s", path, got.StatusCode, got.text)
 		}
 	}
 }

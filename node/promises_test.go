@@ -11,9 +11,7 @@ import (
 // If a test is renamed or deleted, docs/promises.md must change, too.
 func TestPromisesNameExistingTests(t *testing.T) {
 	page, err := os.ReadFile("../docs/promises.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	names := regexp.MustCompile("`([a-z0-9/]+)`|Test[A-Z][A-Za-z0-9]*")
 	checked, folder := 0, ""
 	for _, m := range names.FindAllStringSubmatch(string(page), -1) {
@@ -34,14 +32,10 @@ func TestPromisesNameExistingTests(t *testing.T) {
 func hasTest(t *testing.T, folder, name string) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("..", folder, "*_test.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	for _, file := range files {
 		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		if strings.Contains(string(source), "func "+name+"(") {
 			return true
 		}

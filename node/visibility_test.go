@@ -1,16 +1,14 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
-	"net/http/httptest"
-	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,17 +34,13 @@ func pageRoutes(t *testing.T) (patterns []string) {
 	var files []string
 	for _, dir := range []string{"", "*/"} {
 		found, err := filepath.Glob("../ui/" + dir + "*.go")
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		files = append(files, found...)
 	}
 	mount := regexp.MustCompile(`mux\.Handle\("((?:GET|POST) /[^"]*)"`)
 	for _, file := range files {
 		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		noError(t, err)
 		for _, m := range mount.FindAllStringSubmatch(string(source), -1) {
 			patterns = append(patterns, m[1])
 		}
@@ -59,50 +53,24 @@ func pageRoutes(t *testing.T) (patterns []string) {
 		"GET /download/series", "GET /download/top/{dimension}", "GET /download/over/{dimension}", "GET /download/companies")
 }
 
-// create sends a POST request to the node's socket, for operations that return 201.
-func (r *testNode) create(path, body string) {
-	r.t.Helper()
-	if _, err := r.call("POST", path, body); err != nil && !strings.Contains(err.Error(), "201") {
-		r.t.Fatal(err)
-	}
-}
-
 // An organization's owner requests every page and submits every form with the IDs and the name of another
 // organization in every parameter. Being an admin of one of its packages reveals nothing else.
 func TestPagesHideOtherOrganizations(t *testing.T) {
+	t.Parallel()
 	n := startTestNode(t)
-	if _, err := n.call("POST", "/v1/apply?name=c.yaml", othersCatalog); err != nil {
-		t.Fatal(err)
-	}
-	n.create("/v1/users", `{"name":"kim","password":"`+sharedPassword+`"}`)
-	n.create("/v2/organizations/acme/members", `{"username":"kim","role":"owner"}`)
-	n.create("/v1/owners/orbit/segments", `{"name":"zeppelin-segment","query":"country=DE"}`)
-	n.create("/v1/owners/orbit/shares", `{"package_id":"p-orbit"}`)
-	n.create("/v2/collections/orbit", `{"type":"docker","pattern":"zeppelin/*","backend_domain":"ghcr.io"}`)
-	n.create("/v2/organizations/orbit/invitations", `{"role":"member"}`)
-	n.create("/v1/users", `{"name":"zeppelin-member"}`)
-	n.create("/v2/organizations/orbit/members", `{"username":"zeppelin-member","role":"member"}`)
-	n.create("/v2/organizations/orbit/notes", `{"date":"`+time.Now().UTC().AddDate(0, 0, -2).Format(time.DateOnly)+`","text":"zeppelin-note"}`)
-	if _, err := n.call("POST", "/v2/packages/orbit/p-kite/permissions", `{"username":"kim","permission_level":"admin"}`); err != nil && !strings.Contains(err.Error(), "204") {
-		t.Fatal(err)
-	}
-	client := newClient()
-	defer client.CloseIdleConnections()
-	r, err := http.NewRequest(http.MethodGet, "http://"+n.GatewayAddress()+"/air/1.tgz", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Host = "air.example"
-	if resp, err := client.Do(r); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusFound {
-		t.Fatalf("download: %v %v", resp, err)
-	}
-	eventually(t, "the download to be counted", func() error {
-		out, err := n.call("POST", "/v1/sql", `{"query":"select count(*)::VARCHAR as n from events","format":"csv"}`)
-		if err == nil && !strings.Contains(out, "n\n1") {
-			err = errors.New(out)
-		}
-		return err
-	})
+	n.apply(othersCatalog)
+	n.post("/v1/users", `{"name":"kim","password":"`+sharedPassword+`"}`)
+	n.post("/v2/organizations/acme/members", `{"username":"kim","role":"owner"}`)
+	n.post("/v1/owners/orbit/segments", `{"name":"zeppelin-segment","query":"country=DE"}`)
+	n.post("/v1/owners/orbit/shares", `{"package_id":"p-orbit"}`)
+	n.post("/v2/collections/orbit", `{"type":"docker","pattern":"zeppelin/*","backend_domain":"ghcr.io"}`)
+	n.post("/v2/organizations/orbit/invitations", `{"role":"member"}`)
+	n.post("/v1/users", `{"name":"zeppelin-member"}`)
+	n.post("/v2/organizations/orbit/members", `{"username":"zeppelin-member","role":"member"}`)
+	n.post("/v2/organizations/orbit/notes", `{"date":"`+time.Now().UTC().AddDate(0, 0, -2).Format(time.DateOnly)+`","text":"zeppelin-note"}`)
+	n.post("/v2/packages/orbit/p-kite/permissions", `{"username":"kim","permission_level":"admin"}`)
+	n.get("air.example", "/air/1.tgz").expect(t, http.StatusFound, "")
+	n.awaitEvents(1)
 
 	view := n.cluster.View()
 	ids := []string{"p-orbit", "11111111-1111-4111-8111-111111111111", view.Organization("orbit").ID}
@@ -127,14 +95,12 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 	places := []url.Values{{}, {"owner": {"orbit"}}, {"organization": {"orbit"}}, {"in": {"p-orbit"}}, {"package": {"p-orbit"}}, {"package!": {"p-orbit"}}, {"from": {"orbit"}}, {"url": {"http://air.example/air/1.tgz"}, "sample": {"http://air.example/air/1.tgz"}, "type": {"file"}, "owner": {"acme"}}}
 	places = append(places, url.Values{"package": {"p-kite"}}, url.Values{"in": {"p-kite"}}, url.Values{"in": {"p-kite"}, "package": {"p-orbit"}}, url.Values{"owner": {"orbit"}, "q": {"e"}, "person": {"kim"}},
 		url.Values{"q": {"air.example/air/1.tgz"}}, url.Values{"q": {"air.example/air/1"}, "url": {"air.example/air/1"}}, url.Values{"owner": {"kim"}})
+	var byID []url.Values
 	for _, id := range ids {
-		places = append(places, url.Values{"id": {id}, "domain": {id}}, url.Values{"id": {id}, "owner": {"acme"}, "package": {id}})
+		byID = append(byID, url.Values{"id": {id}, "domain": {id}}, url.Values{"id": {id}, "owner": {"acme"}, "package": {id}})
 	}
 	wild := regexp.MustCompile(`\{[^}]*\}`)
-	b := &browser{t: t}
-	if p := b.signIn(n, "kim"); p.StatusCode != http.StatusSeeOther {
-		t.Fatalf("sign in: %s", p.Status)
-	}
+	b := n.signIn("kim")
 	before := view.Version()
 	var seen int
 	for _, pattern := range pageRoutes(t) {
@@ -152,8 +118,17 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 			}
 		}
 		for _, path := range paths {
-			for _, v := range places {
-				var got pageResponse
+			tried := slices.Concat(places, byID)
+			// Most pages show statistics, which take long. Only make e2e-full tries everything with everything.
+			switch {
+			case !testing.Short():
+			case len(paths) > 1 && !strings.Contains(path, "kite"):
+				tried = []url.Values{{}, {"owner": {"acme"}}, {"owner": {"orbit"}}}
+			case method == http.MethodGet && b.ask(n, method, path+"?id=none&domain=none", nil).StatusCode == http.StatusOK:
+				tried = places // it isn't about one object
+			}
+			for _, v := range tried {
+				var got response
 				if method == http.MethodGet {
 					got = b.ask(n, method, path+"?"+v.Encode(), nil)
 				} else {
@@ -192,43 +167,25 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 
 // The registry uses a token server on another host, which the image's owner has to allow.
 func TestRegistryProblemsAreShownToOwners(t *testing.T) {
-	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	t.Parallel()
+	registry := startServer(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="http://tokens.example/token",service="x"`)
 		w.WriteHeader(http.StatusUnauthorized)
-	}))
-	defer registry.Close()
-	host := registry.Listener.Addr().String()
-
-	settings := testSettings(t)
-	settings.Proxies, settings.AllowPrivate = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, true
-	n := startWith(t, settings)
-	if _, err := n.call("POST", "/v1/apply?name=c.yaml", `
+	})
+	host := strings.TrimPrefix(registry, "http://")
+	n := startTestNode(t, behindProxy)
+	n.apply(`
 organizations: [{name: acme}, {name: orbit}]
-packages: [{owner: orbit, name: app, type: docker, backend_registry: "`+host+`", repository_name: app, plain_http: true, allow_private_pulls: true}]
-`); err != nil {
-		t.Fatal(err)
-	}
-	r, err := http.NewRequest(http.MethodGet, "http://"+n.GatewayAddress()+"/v2/app/manifests/1", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Host = "orbit.docker.gateway.test"
-	r.Header.Set("X-Forwarded-Proto", "https")
-	r.SetBasicAuth("alice", "secret")
-	client := newClient()
-	defer client.CloseIdleConnections()
-	if resp, err := client.Do(r); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusForbidden {
-		t.Fatalf("pull: %v %v", resp, err)
-	}
+packages: [{owner: orbit, name: app, type: docker, backend_registry: "` + host + `", repository_name: app, plain_http: true, allow_private_pulls: true}]
+`)
+	n.get("orbit.docker.gateway.test", "/v2/app/manifests/1", "X-Forwarded-Proto", "https", "Authorization", basic("alice", "secret")).expect(t, http.StatusForbidden, "")
 	for _, tt := range []struct {
 		name, organization string
 		operator, shown    bool
 	}{{"kim", "acme", false, false}, {"lou", "orbit", false, true}, {"root", "acme", true, true}} {
-		n.create("/v1/users", fmt.Sprintf(`{"name":%q,"password":%q,"operator":%t}`, tt.name, sharedPassword, tt.operator))
-		n.create("/v2/organizations/"+tt.organization+"/members", fmt.Sprintf(`{"username":%q,"role":"member"}`, tt.name))
-		b := &browser{t: t}
-		b.signIn(n, tt.name)
-		if p := b.ask(n, http.MethodGet, "/", nil); p.StatusCode != http.StatusOK || strings.Contains(p.text, "tokens.example") != tt.shown {
+		n.post("/v1/users", fmt.Sprintf(`{"name":%q,"password":%q,"operator":%t}`, tt.name, sharedPassword, tt.operator))
+		n.post("/v2/organizations/"+tt.organization+"/members", fmt.Sprintf(`{"username":%q,"role":"member"}`, tt.name))
+		if p := n.signIn(tt.name).ask(n, http.MethodGet, "/", nil); p.StatusCode != http.StatusOK || strings.Contains(p.text, "tokens.example") != tt.shown {
 			t.Errorf("%s of %s: got %s, problem shown: %t, want %t", tt.name, tt.organization, p.Status, !tt.shown, tt.shown)
 		}
 	}
