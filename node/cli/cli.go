@@ -133,14 +133,9 @@ func usage(format string, args ...any) error {
 	return &usageError{fmt.Sprintf(format, args...)}
 }
 
-// Main runs one command and returns the process's exit code.
-func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	env := &environment{stdin: stdin, stdout: stdout, stderr: stderr}
-	config.TidyEnvironment()
-	var g grammar
-	exited := -1
-	var file config.File
-	parser, err := kong.New(&g,
+// newParser returns the parser of all commands. It calls exit instead of ending the process.
+func newParser(ctx context.Context, g *grammar, file *config.File, env *environment, exit func(code int)) (*kong.Kong, error) {
+	return kong.New(g,
 		kong.Name("tallygate"),
 		kong.Description("A download gateway: serve packages and images on your own domains, and count pulls and downloads."),
 		kong.DefaultEnvars("TALLYGATE"),
@@ -148,13 +143,23 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		kong.KindMapper(reflect.Slice, config.Lists()),
 		kong.KindMapper(reflect.String, config.Paths()),
 		kong.Vars{"version": version.Version, "data": dataDir()},
-		kong.Writers(stdout, stderr),
-		kong.Exit(func(code int) { exited = code }),
+		kong.Writers(env.stdout, env.stderr),
+		kong.Exit(exit),
 		kong.ValueFormatter(valueHelp),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, FlagsLast: true}),
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(env),
 	)
+}
+
+// Main runs one command and returns the process's exit code.
+func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	env := &environment{stdin: stdin, stdout: stdout, stderr: stderr}
+	config.TidyEnvironment()
+	var g grammar
+	exited := -1
+	var file config.File
+	parser, err := newParser(ctx, &g, &file, env, func(code int) { exited = code })
 	if err != nil {
 		fmt.Fprintln(stderr, "tallygate:", err)
 		return exitUsage

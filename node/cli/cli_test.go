@@ -2,11 +2,13 @@ package cli
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -16,22 +18,40 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/node/config"
 )
 
 // runCLI runs a command and returns its exit code and output.
 func runCLI(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
+	return runWithInput(t, "", args...)
+}
+
+func runWithInput(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
+	t.Helper()
 	var out, errs bytes.Buffer
-	code = Main(t.Context(), args, strings.NewReader(""), &out, &errs)
+	code = Main(t.Context(), args, strings.NewReader(stdin), &out, &errs)
 	return code, out.String(), errs.String()
 }
 
-func TestInvalidArguments(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "node.yaml")
-	text := "regoin: eu\nlog-level: loud\nnonsense: 1\nname: {a: b}\n"
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// tempFile returns the path of a new file.
+func tempFile(t *testing.T, name, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	noError(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+func TestInvalidArguments(t *testing.T) {
+	text := "regoin: eu\nlog-level: loud\nnonsense: 1\nname: {a: b}\nlog-level: info\nregion: “eu”\n"
+	file := tempFile(t, "node.yaml", text)
 	tests := map[string]struct {
 		args []string
 		want []string
@@ -45,7 +65,7 @@ func TestInvalidArguments(t *testing.T) {
 		},
 		"unknown keys and invalid values in the file": {
 			[]string{"run", "--config", file},
-			[]string{`node.yaml:2: log-level "loud": must be debug`, `node.yaml:1: unknown key "regoin" (did you mean "region"?)`, `node.yaml:3: unknown key "nonsense"`, "node.yaml:4: name must be"},
+			[]string{`node.yaml:2: log-level "loud": must be debug`, `node.yaml:1: unknown key "regoin" (did you mean "region"?)`, `node.yaml:3: unknown key "nonsense"`, "node.yaml:4: name must be", "node.yaml:5: log-level is set twice", "node.yaml:6: region: the typographic"},
 		},
 		"unknown command":          {[]string{"aply"}, []string{"aply"}},
 		"flag of another command":  {[]string{"sql", "--prune", "select 1"}, []string{"--prune"}},
@@ -124,10 +144,7 @@ func TestHelpOfGeoUpdateHasDatabaseURLs(t *testing.T) {
 }
 
 func TestPrecedenceOfSettings(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "node.yaml")
-	if err := os.WriteFile(file, []byte("log-level: from-file\nlog-format: from-file\nregion: from file\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := tempFile(t, "node.yaml", "log-level: from-file\nlog-format: from-file\nregion: from file\n")
 	t.Setenv("TALLYGATE_LOG_FORMAT", "from-environment")
 	t.Setenv("TALLYGATE_REGION", "from environment")
 	// The values are invalid, so that the message shows which of them was used.
@@ -136,6 +153,42 @@ func TestPrecedenceOfSettings(t *testing.T) {
 		if !strings.Contains(stderr, want) {
 			t.Errorf("the message doesn't contain %q:\n%s", want, stderr)
 		}
+	}
+}
+
+// What each flag does is tested in package node.
+func TestEverySettingCanBeAVariableOrAKey(t *testing.T) {
+	parse := func(args ...string) config.Config {
+		var g grammar
+		parser, err := newParser(t.Context(), &g, new(config.File), &environment{stdout: io.Discard, stderr: io.Discard}, func(int) {})
+		noError(t, err)
+		_, err = parser.Parse(append([]string{"run"}, args...))
+		noError(t, err)
+		return g.Run.Config
+	}
+	var flags []string
+	var keys strings.Builder
+	variables := map[string]string{}
+	for field := range reflect.TypeFor[config.Config]().Fields() {
+		name := field.Tag.Get("name")
+		value := map[reflect.Kind]string{
+			reflect.String: name, reflect.Slice: name + ",other", reflect.Bool: fmt.Sprint(field.Tag.Get("default") == ""),
+			reflect.Int: fmt.Sprint(7000 + field.Index[0]), reflect.Int64: fmt.Sprint(7000+field.Index[0], "s"),
+		}[field.Type.Kind()]
+		flags = append(flags, "--"+name+"="+value)
+		fmt.Fprintf(&keys, "%s: %s\n", name, value)
+		variables["TALLYGATE_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))] = value
+	}
+	variables["TALLYGATE_HTTP_3"] = variables["TALLYGATE_HTTP3"] // the parser takes digits for a word
+	want := parse(flags...)
+	if got := parse("--config", tempFile(t, "node.yaml", keys.String())); !reflect.DeepEqual(got, want) {
+		t.Errorf("from the file:\n%+v\nwant\n%+v", got, want)
+	}
+	for name, value := range variables {
+		t.Setenv(name, value)
+	}
+	if got := parse(); !reflect.DeepEqual(got, want) {
+		t.Errorf("from the environment:\n%+v\nwant\n%+v", got, want)
 	}
 }
 
@@ -152,10 +205,7 @@ func TestEncodingsOfConfigurationFile(t *testing.T) {
 		"Latin-1":         {"# K\xF6ln\n", "line 1, column 4: this character can't be decoded; save the file as UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "node.yaml")
-			if err := os.WriteFile(file, []byte(tt.text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			file := tempFile(t, "node.yaml", tt.text)
 			if _, _, stderr := runCLI(t, "run", "--config", file, "--gateway-listen", "x"); !strings.Contains(stderr, tt.want) {
 				t.Errorf("the message doesn't contain %q:\n%s", tt.want, stderr)
 			}
@@ -173,12 +223,7 @@ func TestPassphraseOfEarlierRelease(t *testing.T) {
 			if _, err := backup.Write(&data, catalog.NewStore().View(), sealer, backup.Options{Passphrase: used, Now: time.Now()}); err != nil {
 				t.Fatal(err)
 			}
-			file, passphrase := filepath.Join(dir, "backup"), filepath.Join(dir, "passphrase.txt")
-			for path, data := range map[string]string{file: data.String(), passphrase: "\uFEFF" + secret + "\r\n"} {
-				if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
+			file, passphrase := tempFile(t, "backup", data.String()), tempFile(t, "passphrase.txt", "\uFEFF"+secret+"\r\n")
 			if code, _, stderr := runCLI(t, "restore", file, "--passphrase-file", passphrase, "--data-dir", filepath.Join(dir, "data")); code != 0 {
 				t.Error(stderr)
 			}
@@ -217,5 +262,28 @@ func TestTruncatedResultFails(t *testing.T) {
 	code, stdout, stderr := runCLI(t, "sql", "--addr", node.URL, "--token", "t", "--format", "csv", "from events")
 	if code != exitRefused || stdout != "1\n" || !strings.Contains(stderr, "truncated after 1000000 rows") {
 		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
+	}
+}
+
+func TestBackupFiles(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Trailer", admin.BackupFailed)
+		body, _ := io.ReadAll(r.Body)
+		if _, _ = w.Write(body); bytes.Contains(body, []byte("true")) {
+			w.Header().Set(admin.BackupFailed, "ZGlzaw==")
+		}
+	}))
+	defer node.Close()
+	run, file := runner(t, node.URL), filepath.Join(t.TempDir(), "backup")
+	if got := run(exitRefused, "backup", file, "--no-passphrase"); !strings.Contains(got, "the backup failed: disk") {
+		t.Errorf("incomplete backup: got %s", got)
+	}
+	// The incomplete file is gone, but a complete one is never replaced.
+	run(exitDone, "backup", file, "--passphrase-file", tempFile(t, "passphrase", "hush\r\nmore"))
+	run(exitRefused, "backup", file, "--no-passphrase")
+	info, err := os.Stat(file)
+	noError(t, err)
+	if text, _ := os.ReadFile(file); !bytes.Contains(text, []byte(`"passphrase":"hush"}`)) || info.Mode().Perm() != 0o600 {
+		t.Errorf("got %s with the mode %v", text, info.Mode())
 	}
 }

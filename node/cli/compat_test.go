@@ -11,9 +11,7 @@ import (
 
 func TestCommandLineInterfacesAreCompatible(t *testing.T) {
 	parser, err := kong.New(&grammar{}, kong.Name("tallygate"), kong.DefaultEnvars("TALLYGATE"), kong.Vars{"data": dataDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	var lines []string
 	add := func(kind, command, name string, v *kong.Value) {
 		lines = append(lines, kind+" "+command+" "+name)

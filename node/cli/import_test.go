@@ -57,9 +57,7 @@ func TestImportKeysOfFiles(t *testing.T) {
 			}))
 			defer server.Close()
 			path := filepath.Join(t.TempDir(), "log.ndjson")
-			if err := os.WriteFile(path, []byte(tt.file), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			noError(t, os.WriteFile(path, []byte(tt.file), 0o600))
 			var out, problems bytes.Buffer
 			if code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader(""), &out, &problems); code != 0 {
 				t.Fatalf("got exit code %d\n%s%s", code, &out, &problems)
@@ -89,9 +87,7 @@ func TestImportRequest(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
 	var zipped bytes.Buffer
@@ -176,9 +172,7 @@ func TestLogsThatChangeDuringAnImport(t *testing.T) {
 // Without the list, a log that has grown would count twice.
 func TestImportStopsWithoutTheListOfEarlierImports(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.ndjson")
-	if err := os.WriteFile(path, []byte("{}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(path, []byte("{}\n"), 0o600))
 	for status, want := range map[int]bool{http.StatusOK: false, http.StatusTooManyRequests: false, http.StatusServiceUnavailable: false, http.StatusForbidden: true} {
 		sent := false
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -302,9 +296,7 @@ func TestGrownFileIsFoundAmongManyImports(t *testing.T) {
 	}))
 	defer server.Close()
 	path := filepath.Join(t.TempDir(), "log.ndjson")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(path, []byte(text), 0o600))
 	var out bytes.Buffer
 	if code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader(""), &out, &out); code != 0 {
 		t.Fatalf("got exit code %d\n%s", code, &out)

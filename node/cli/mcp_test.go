@@ -32,13 +32,9 @@ func TestMCPForwardsToolsOfTheNode(t *testing.T) {
 		toAssistant.Close()
 	}()
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "assistant", Version: "1"}, nil).Connect(t.Context(), &mcp.IOTransport{Reader: fromCommand, Writer: toCommand}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	result, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: "echo", Arguments: map[string]any{"a": 1}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	if got := result.Content[0].(*mcp.TextContent).Text; got != `Bearer tgt_x {"a":1}` || !result.IsError {
 		t.Errorf("got %q, error: %t; want the token, the arguments and an error", got, result.IsError)
 	}

@@ -2,11 +2,10 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -76,8 +75,13 @@ func TestCreateGetUpdateDelete(t *testing.T) {
 	if p == nil || p.Routes[0].OutgoingURL != nil {
 		t.Fatalf("got package %+v, want one without an outgoing URL", p)
 	}
-	for range 31 { // more than one page
-		run(0, "create", "route", "acme", p.ID, "incoming_path=/x/"+catalog.NewID())
+	more := *p
+	for i := range 31 { // more than one page
+		more.Routes = append(more.Routes, catalog.Route{ID: fmt.Sprint("r", i), IncomingPath: fmt.Sprint("/x/", i)})
+	}
+	store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, catalog.Op{Package: &more}))
+	if out := run(0, "get", "routes", "acme", p.ID); strings.Count(out, "/x/") != 31 {
+		t.Error(out)
 	}
 	if out := run(0, "get", "package", "acme"); !strings.Contains(out, "ID") || !strings.Contains(out, "rocket") {
 		t.Error(out)
@@ -134,15 +138,12 @@ func TestOverlappingRoutesCauseWarnings(t *testing.T) {
 }
 
 func TestExportOfFileWarnsAboutRoutesWithTheSamePath(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "catalog.yaml")
-	if err := os.WriteFile(file, []byte(`
+	file := tempFile(t, "catalog.yaml", `
 organizations: [{name: acme}]
 packages:
   - {owner: acme, name: rocket, type: file, routes: [{incoming_path: /a, outgoing_url: "https://origin.example/a"}]}
   - {owner: acme, name: orbit, type: file, routes: [{incoming_path: /a, outgoing_url: "https://origin.example/b"}]}
-`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+`)
 	code, _, stderr := runCLI(t, "export", "--format", "caddy", "--file", file)
 	if code != 0 || strings.Count(stderr, "both match acme.gateway.gateway.localhost/a") != 1 {
 		t.Errorf("exit code %d: %s", code, stderr)
@@ -153,10 +154,7 @@ func TestFieldsFromFiles(t *testing.T) {
 	store, url := publicAPI(t)
 	create := func(kind, file string, words ...string) string {
 		t.Helper()
-		path := filepath.Join(t.TempDir(), "fields.yaml")
-		if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		path := tempFile(t, "fields.yaml", file)
 		_, _, stderr := runCLI(t, append([]string{"create", kind, "-f", path, "--addr", url, "--token", "t"}, words...)...)
 		return stderr
 	}

@@ -63,9 +63,7 @@ func TestProgressResponsesAreNotTheResult(t *testing.T) {
 	defer done()
 	c := remote{Addr: node.URL, Token: "t"}
 	resp, err := c.send(ctx, "POST", "/v1/apply", nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK || errs.Len() > 0 {
 		t.Errorf("got %s and output %q, want 200 and no progress without a terminal", resp.Status, errs.String())

@@ -48,15 +48,11 @@ func TestConfirmAReplacedFile(t *testing.T) {
 	}
 	replaced := releases.File{Name: "rocket.tgz", Replaced: time.Now(), First: strings.Repeat("ab", 32), SHA256: digest}
 	list := &releases.List{Releases: []releases.Release{{Tag: "v1.2", Files: []releases.File{replaced}}}}
-	if err := secrets.Save(t.Context(), 1, catalog.ReleaseLists+"https://github.com/acme/rocket", list); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, secrets.Save(t.Context(), 1, catalog.ReleaseLists+"https://github.com/acme/rocket", list))
 	lists := releases.NewLists(secrets, func(context.Context, releases.Question) (time.Duration, error) { return time.Hour, nil })
 	defer lists.Close(t.Context())
 	socket, err := net.Listen("unix", filepath.Join(dir, "admin.sock"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	server := &http.Server{Handler: admin.New(admin.Options{
 		Options: api.Options{
 			Catalog: c, Logger: slog.New(slog.DiscardHandler), Releases: &withdraw.Sources{Lists: lists},

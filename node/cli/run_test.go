@@ -33,9 +33,7 @@ func TestGeoUpdateErrors(t *testing.T) {
 func TestNodesSurviveSIGHUP(t *testing.T) {
 	log, w := io.Pipe()
 	defer surviveSignals(slog.New(slog.NewTextHandler(w, nil)))()
-	if err := syscall.Kill(os.Getpid(), syscall.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
 	if line, err := bufio.NewReader(log).ReadString('\n'); err != nil || !strings.Contains(line, "restart the node") {
 		t.Errorf("got %q, %v", line, err)
 	}

@@ -96,9 +96,7 @@ func TestKeyShow(t *testing.T) {
 	if code, _, problems := runCLI(t, "key", "show", "--data-dir", dir); code != 1 || !strings.Contains(problems, "--data-dir") {
 		t.Errorf("without a key: exit code %d: %s", code, problems)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "cluster.key"), []byte("secret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(filepath.Join(dir, "cluster.key"), []byte("secret\n"), 0o600))
 	if code, key, problems := runCLI(t, "key", "show", "--data-dir", dir); code != 0 || key != "secret\n" {
 		t.Errorf("exit code %d: %q, %s", code, key, problems)
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,9 +13,7 @@ import (
 func TestSettingsAsPeopleTypeThem(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "config.yaml")
-	if err := os.WriteFile(file, []byte("proxy-protocol: [10.1.0.0/16, ' 10.2.0.0/16']\n---\njoin: gate-1 , gate 2,\n---\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(file, []byte("proxy-protocol: [10.1.0.0/16, ' 10.2.0.0/16']\n---\njoin: gate-1 , gate 2,\n---\n"), 0o600))
 	t.Setenv("TALLYGATE_CONFIG", file)
 	t.Setenv("TALLYGATE_DATA_DIR", dir)
 	t.Setenv("TALLYGATE_HTTP3", "")
@@ -42,28 +39,6 @@ func TestSettingsAsPeopleTypeThem(t *testing.T) {
 	}
 	if len(got) != len(want)+1 { // a node that joins also needs a key
 		t.Errorf("got %d errors:\n%s", len(got), problems)
-	}
-}
-
-func TestCommandsRefuseWhatCannotBeMeant(t *testing.T) {
-	tests := map[string]struct {
-		args  []string
-		input string
-		want  string
-	}{
-		"a token that has expired":       {args: []string{"token", "create", "ci", "--expires=-90m"}, want: "--expires -1h30m0s"},
-		"a field that is given twice":    {args: []string{"create", "note", "acme", "rocket", "text=a", "text=b"}, want: "text is given twice"},
-		"also as JSON":                   {args: []string{"create", "note", "acme", "rocket", "shared=no", "shared:=true"}, want: "shared is given twice"},
-		"a password in another encoding": {args: []string{"user", "password", "kim", "--password-stdin"}, input: "Stra\xdfe 12 nach Norden\r\n", want: "save the file as UTF-8"},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			var out, problems bytes.Buffer
-			code := Main(t.Context(), append(tt.args, "--data-dir", t.TempDir()), strings.NewReader(tt.input), &out, &problems)
-			if code != exitUsage || !strings.Contains(problems.String(), tt.want) {
-				t.Errorf("exit code %d: %s", code, &problems)
-			}
-		})
 	}
 }
 
