@@ -145,14 +145,14 @@ func (c *remote) ask(ctx context.Context, method, path string, query url.Values,
 }
 
 // askIf is like ask for an object that must still have an ETag, unless that is empty. It returns the
-// object's ETag.
-func (c *remote) askIf(ctx context.Context, ifMatch, method, path string, query url.Values, in, out any) (etag string, err error) {
+// response's header.
+func (c *remote) askIf(ctx context.Context, ifMatch, method, path string, query url.Values, in, out any) (http.Header, error) {
 	var body io.Reader
 	var header []string
 	if in != nil {
 		encoded, err := json.Marshal(in)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		body, header = bytes.NewReader(encoded), []string{"Content-Type", "application/json"}
 	}
@@ -161,16 +161,16 @@ func (c *remote) askIf(ctx context.Context, ifMatch, method, path string, query 
 	}
 	resp, err := c.send(ctx, method, path, query, body, header...)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusNoContent {
-		return "", nil
+		return resp.Header, nil
 	}
 	if err := json.NewDecoder(resp.Body).Decode(out); err != nil {
-		return "", fmt.Errorf("invalid response from the node: %w", err)
+		return nil, fmt.Errorf("invalid response from the node: %w", err)
 	}
-	return resp.Header.Get("ETag"), nil
+	return resp.Header, nil
 }
 
 // show copies a response to w.

@@ -59,11 +59,12 @@ func (c *getCommand) Run(ctx context.Context, env *environment) error {
 func (c *remote) list(ctx context.Context, path string, query url.Values) ([]any, error) {
 	all := []any{}
 	for {
-		value, _, err := c.object(ctx, http.MethodGet, path, query, nil, "")
+		var value any
+		header, err := c.askIf(ctx, "", http.MethodGet, path, query, nil, &value)
 		if err != nil {
 			return nil, err
 		}
-		page, next := pageOf(value)
+		page, next := pageOf(value, header)
 		all = append(all, page...)
 		if next == "" || path == "/v1/audit" {
 			return all, nil // the log can be long; --query before=N returns older entries
@@ -77,10 +78,13 @@ func (c *remote) list(ctx context.Context, path string, query url.Values) ([]any
 }
 
 // pageOf returns the items of a page and the URL of the next page.
-func pageOf(value any) (items []any, next string) {
+func pageOf(value any, header http.Header) (items []any, next string) {
 	switch v := value.(type) {
 	case []any:
-		return v, ""
+		if link, ok := strings.CutSuffix(header.Get("Link"), `>; rel="next"`); ok {
+			next = strings.TrimPrefix(link, "<")
+		}
+		return v, next
 	case map[string]any:
 		items, _ = v["results"].([]any)
 		links, _ := v["_links"].(map[string]any)
@@ -196,8 +200,8 @@ func (c *deleteCommand) Run(ctx context.Context, _ *environment) error {
 
 // object sends a request to the public API. The value is nil if the response has no body.
 func (c *remote) object(ctx context.Context, method, path string, query url.Values, in any, ifMatch string) (value any, etag string, err error) {
-	etag, err = c.askIf(ctx, ifMatch, method, path, query, in, &value)
-	return value, etag, err
+	header, err := c.askIf(ctx, ifMatch, method, path, query, in, &value)
+	return value, header.Get("ETag"), err
 }
 
 // readFields reads fields from the file and from arguments of the form FIELD=VALUE. Values
