@@ -14,7 +14,7 @@
 //	raft/                log and snapshots of a voter
 //	replica/             a replica's copy of the catalog
 //	creating             ID of a new cluster, until the first start has succeeded
-//	restored             IDs of the clusters whose backups were restored here
+//	restored             IDs of the clusters that were restored or replaced here
 //	peers.json           last known addresses of other members
 package cluster
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +16,12 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/durable"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/membership"
+	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -35,8 +38,11 @@ type BackupOptions struct {
 const backupWait = 10 * time.Second
 
 // Backup writes a backup of the catalog with all acknowledged changes or, if no leader responds, as
-// this node has it.
+// this node has it. Errors: [ErrNotJoined], those of [backup.Write].
 func (c *Cluster) Backup(ctx context.Context, w io.Writer, o BackupOptions) (backup.Header, error) {
+	if !c.Known() {
+		return backup.Header{}, fmt.Errorf("%w, so it has no catalog; back up another node", ErrNotJoined)
+	}
 	ctx, cancel := context.WithTimeout(ctx, backupWait)
 	defer cancel()
 	if err := c.Refresh(ctx); err != nil {
@@ -75,13 +81,23 @@ const restoringFileName = "restoring"
 // replacedPrefix begins the names of the directories with what restores replaced.
 const replacedPrefix = "replaced-"
 
-// restoredFileName is the name of a file with the IDs of the clusters whose backups were restored, one
+// restoredFileName is the name of a file with the IDs of the clusters that were restored or replaced, one
 // in a line. The operator's key file may still be that of such a cluster.
 const restoredFileName = "restored"
 
 func restoredFrom(dir string) []string {
 	b, _ := os.ReadFile(filepath.Join(dir, restoredFileName)) // usually missing
 	return strings.Fields(string(b))
+}
+
+// noteRestored adds the cluster of a backup to the file of restoredFrom, and the one that it replaces.
+func noteRestored(dir, clusterID string) error {
+	ids := append(restoredFrom(dir), clusterID)
+	if key, err := keys.ReadKey(filepath.Join(dir, keyFileName)); err == nil {
+		ids = append(ids, key.ClusterID)
+	}
+	slices.Sort(ids)
+	return durable.WriteFile(filepath.Join(dir, restoredFileName), []byte(strings.Join(slices.Compact(ids), "\n")+"\n"))
 }
 
 // Restore creates a new cluster from a backup in a data directory. The node must not run, and is
@@ -131,6 +147,9 @@ func Restore(o RestoreOptions) (*Restored, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, err
 	}
+	if err := noteRestored(o.Dir, b.ClusterID); err != nil {
+		return nil, err
+	}
 	if len(replaced) > 0 {
 		if len(aside) == 0 {
 			aside = []byte(replacedPrefix + time.Now().UTC().Format("20060102T150405.000Z"))
@@ -141,11 +160,6 @@ func Restore(o RestoreOptions) (*Restored, error) {
 	}
 	if err := durable.WriteFile(restoring, nil); err != nil {
 		return nil, err
-	}
-	if from := restoredFrom(o.Dir); !slices.Contains(from, b.ClusterID) {
-		if err := durable.WriteFile(filepath.Join(o.Dir, restoredFileName), []byte(strings.Join(append(from, b.ClusterID), "\n")+"\n")); err != nil {
-			return nil, err
-		}
 	}
 	if err := c.newKeys(); err != nil {
 		return nil, err
@@ -203,9 +217,12 @@ type RecoverOptions struct {
 type LogState struct {
 	consensus.LogState
 	Names map[string]string // of known nodes, by ID
+
+	served *catalog.View // nil unless the node is a member in it
 }
 
-// Inspect reads the log of a stopped node.
+// Inspect reads the log of a stopped node, and the catalog that it served. That may be newer and have more
+// voters, because a voter without a leader fetches the catalog from other voters, but not the log.
 func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 	s, err := consensus.Inspect(dir, nodeID, logger)
 	names := make(map[string]string)
@@ -213,10 +230,28 @@ func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 		names[p.ID] = p.Name
 	}
 	names[nodeID] = "this node"
-	return LogState{s, names}, err
+	state := LogState{LogState: s, Names: names}
+	if err != nil {
+		return state, err
+	}
+	served, err := replication.Load(dir, logger)
+	if err != nil {
+		return state, err
+	}
+	if self := served.NodeByID(nodeID); self == nil || self.State != catalog.NodeMember {
+		return state, nil
+	}
+	state.served = served
+	for n := range served.Nodes() {
+		if n.Voter && n.State == catalog.NodeMember && !slices.Contains(state.Voters, n.ID) {
+			state.Voters = append(state.Voters, n.ID)
+			names[n.ID] = cmp.Or(names[n.ID], n.Name)
+		}
+	}
+	return state, nil
 }
 
-// Recover turns a stopped voter into a cluster of one that continues from its log. If a
+// Recover turns a stopped voter into a cluster of one that continues from its log or its newer catalog. If a
 // majority of the voters is still alive, this would fork history, so every other voter must be
 // listed as lost; see [consensus.Recover]. Errors: a *[Refusal] that names a voter that is
 // missing from Lost, or one in Lost that still responds, and those of [consensus.Recover].
@@ -239,7 +274,7 @@ func Recover(o RecoverOptions) error {
 		return &Refusal{fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
 			strings.Join(missing, " or "), strings.Join(missing, " --lost "))}
 	}
-	if voting := o.voting(); len(voting) > 0 {
+	if voting := o.voting(state.Voters); len(voting) > 0 {
 		names := strings.Join(voting, " and ")
 		return &Refusal{fmt.Sprintf("%s is still running as a voter, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
 			names, names)}
@@ -251,14 +286,15 @@ func Recover(o RecoverOptions) error {
 		}
 	}
 	return consensus.Recover(consensus.Recovery{
-		Dir: o.Dir, NodeID: o.NodeID, Address: address, Lost: lost, Time: time.Now(), Logger: o.Logger,
+		Dir: o.Dir, NodeID: o.NodeID, Address: address, Lost: lost, Known: state.served, Time: time.Now(), Logger: o.Logger,
 	})
 }
 
 // voting returns the names of the nodes that run as voters. It asks all members that this node or a
 // responding one knows, at their last known addresses and at those in Join, because the log may not
-// include all voters, and they may have moved.
-func (o RecoverOptions) voting() (names []string) {
+// include all voters, and they may have moved. One of the given voters also counts if it responds
+// but can't be asked, because this node's certificate has expired or it has missed a rotation.
+func (o RecoverOptions) voting(voters []string) (names []string) {
 	ring, err := keys.OpenKeyring(o.Dir, o.NodeID, nil, o.Logger)
 	if err != nil {
 		return nil // without keys, no member can be asked
@@ -291,8 +327,10 @@ func (o RecoverOptions) voting() (names []string) {
 					client := rpc.NewClient(rpc.ClientOptions{Keyring: ring, Logger: o.Logger})
 					defer client.Close() //nolint:errcheck // it has written nothing
 					var r Report
-					if client.Call(ctx, to, pathReport, nil, &r) != nil {
-						return
+					if err := client.Call(ctx, to, pathReport, nil, &r); err != nil {
+						// An untrusted certificate doesn't prove whose it is, so only the address does.
+						responds := errors.Is(err, rpc.ErrRefused) || errors.Is(err, keys.ErrUntrusted) && at == p.Cluster
+						r = Report{Votes: responds && slices.Contains(voters, p.ID)}
 					}
 					visit(r.Peers)
 					mu.Lock()

@@ -39,6 +39,10 @@ type Recovery struct {
 	// voters; these are removed too.
 	Lost []string
 
+	// Known is the latest catalog that the node has from elsewhere, or nil. If the log lacks some of its
+	// commands, the new history continues from Known.
+	Known *catalog.View
+
 	Time   time.Time    // of the command that removes the lost nodes
 	Logger *slog.Logger // nil: discarded
 }
@@ -244,8 +248,9 @@ func (r Recovery) rewrite(on *files, logger *slog.Logger) (err error) {
 	}
 	address, trans := raft.NewInmemTransport(raft.ServerAddress(r.Address))
 	group := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(r.NodeID), Address: address}}}
-	f := newFSM(Options{Store: catalog.NewStore()}, logger)
-	err = raft.RecoverCluster(raftConfig(raft.ServerID(r.NodeID), logger), renumbering{f}, on.store, on.store, on.snapshots, trans, group)
+	f := &renumbering{known: r.Known}
+	f.fsm = newFSM(Options{Store: catalog.NewStore(), OnApplied: f.compare}, logger)
+	err = raft.RecoverCluster(raftConfig(raft.ServerID(r.NodeID), logger), f, on.store, on.store, on.snapshots, trans, group)
 	if failed := f.failure(); failed != nil {
 		return failed // raft only provides the text
 	}
@@ -257,14 +262,30 @@ func (r Recovery) rewrite(on *files, logger *slog.Logger) (err error) {
 }
 
 // renumbering is the state machine of a recovery, which ends with a snapshot.
-type renumbering struct{ *fsm }
+type renumbering struct {
+	*fsm
+	known    *catalog.View // see Recovery.Known
+	diverged bool          // the log has other commands than known, so they were never committed
+}
+
+func (r *renumbering) compare(batch []Applied) {
+	for _, a := range batch {
+		if r.known != nil && a.Version == r.known.Version() {
+			r.diverged = a.Digest != r.known.Digest()
+		}
+	}
+}
 
 // Snapshot implements [raft.FSM]. Afterwards, raft deletes the log.
-func (r renumbering) Snapshot() (raft.FSMSnapshot, error) {
+func (r *renumbering) Snapshot() (raft.FSMSnapshot, error) {
 	if err := r.failure(); err != nil {
 		return nil, err
 	}
-	return fsmSnapshot{fsm: r.fsm, view: r.store.View().Renumbered()}, nil
+	view := r.store.View()
+	if r.known != nil && (r.diverged || r.known.Version() > view.Version()) {
+		view = r.known
+	}
+	return fsmSnapshot{fsm: r.fsm, view: view.Renumbered()}, nil
 }
 
 // removeLost commits the removal of the lost nodes, as the first command of the new history.

@@ -125,6 +125,15 @@ func Open(opts Options) (*Replica, error) {
 	return r, nil
 }
 
+// Load returns the catalog that a stopped node has served last. Errors: those of [Open].
+func Load(dir string, logger *slog.Logger) (*catalog.View, error) {
+	r, err := Open(Options{Dir: dir, ClusterID: "unused", Logger: logger}) // nothing is signed or verified
+	if err != nil {
+		return nil, err
+	}
+	return r.View(), r.Close()
+}
+
 // View returns the served catalog. Its version never decreases.
 func (r *Replica) View() *catalog.View { return r.view.Load() }
 

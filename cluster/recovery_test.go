@@ -1,0 +1,98 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Without a leader, a returning voter gets the catalog from another one, but not the log. Both then show the
+// same version, and the operator can't tell which one to recover.
+func TestRecoveryKeepsTheCatalogThatTheVoterServed(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, "eu", "us", "ap", "sa", "af")
+	awaitStable(t, nodes, 5)
+	one := nodes[4]
+	one.stop()
+	nodes[3].write("acme")
+	stopAll(nodes[:3]...)
+	eventually(t, "no leader", holds(func() bool { return nodes[3].Leader() == "" }))
+	one = one.restart(nil)
+	eventually(t, "the same catalog on both", holds(func() bool { return one.View().Digest() == nodes[3].View().Digest() }))
+	stopAll(one, nodes[3])
+
+	if err := Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2", "n3", "n4"}}); err != nil {
+		t.Fatal(err)
+	}
+	one = one.restart(nil)
+	one.write("later")
+	if one.View().Organization("acme") == nil {
+		t.Error("an acknowledged change that the voter served is lost")
+	}
+}
+
+// The voters reject the certificate of the one that was off, so they can't say that they vote.
+func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
+	t.Parallel()
+	for name, meanwhile := range map[string]func(t *testing.T, running, away *node){
+		"its certificate has expired": func(t *testing.T, running, away *node) { expireCertificates(t, running, fortyDays, away) },
+		"it has missed a rotation": func(t *testing.T, running, _ *node) {
+			if err := running.RotateKey(testContext(t), true); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := newCluster(t, "eu", "us", "ap")
+			awaitStable(t, nodes, 3)
+			away := nodes[2]
+			eventually(t, "the addresses to be saved", holds(func() bool { return len(away.peers.all()) == 2 }))
+			away.stop()
+			meanwhile(t, nodes[0], away)
+			o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}
+			if err := Recover(o); !errors.As(err, new(*Refusal)) || !strings.Contains(err.Error(), "still running") {
+				t.Fatalf("got %v, want a refusal because the voters run", err)
+			}
+			stopAll(nodes...)
+			if err := Recover(o); err != nil {
+				t.Errorf("after they have stopped: %v", err)
+			}
+		})
+	}
+}
+
+// The operator's key file is that of the cluster which the restore replaced, and the backup is of another one.
+func TestRestoredNodeStartsWithoutTheReplacedFiles(t *testing.T) {
+	t.Parallel()
+	var file bytes.Buffer
+	if _, err := start(t, testOptions(t, "n1")).Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); err != nil {
+		t.Fatal(err)
+	}
+	opts := testOptions(t, "n1")
+	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
+	start(t, opts).stop()
+	if _, err := Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file, Replace: true}); err != nil {
+		t.Fatal(err)
+	}
+	replaced, _ := filepath.Glob(filepath.Join(opts.Dir, replacedPrefix+"*"))
+	if err := os.RemoveAll(replaced[0]); err != nil {
+		t.Fatal(err)
+	}
+	start(t, opts).write("acme")
+}
+
+// A daily backup continues on a node that has lost its disk, and would replace the good ones.
+func TestNodeWithoutACatalogWritesNoBackup(t *testing.T) {
+	t.Parallel()
+	first := start(t, testOptions(t, "n1"))
+	first.stop()
+	n := start(t, joinOptions(t, first, "n2", "eu"))
+	var file bytes.Buffer
+	if _, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); !errors.Is(err, ErrNotJoined) || file.Len() > 0 {
+		t.Errorf("got %v and %d bytes, want no backup", err, file.Len())
+	}
+}
