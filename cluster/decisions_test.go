@@ -312,7 +312,7 @@ func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
 		}
 	}
 	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
-	wantError(t, c.followRotation(c.View()), "copy the current cluster.key")
+	wantError(t, c.followRotation(c.View()), "copy a cluster.key with that generation")
 }
 
 func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
