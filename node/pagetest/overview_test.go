@@ -3,6 +3,7 @@ package pagetest
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -78,6 +79,23 @@ func firstDay(o *fake.World) {
 			points = []report.Point{{Time: step.Start(fake.Now), Count: 14}}
 		}
 		return points, nil
+	}
+}
+
+func TestTodayIsIncludedIfTheFirstDayIsNotFoundInTime(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		firstDay(o)
+		quick := o.Reports.OnSeries
+		o.Figures.Budget = 1 // one nanosecond
+		o.Reports.OnSeries = func(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
+			if q.From.IsZero() && ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+			return quick(ctx, q, step)
+		}
+	}).as(fake.Member)
+	if got := s.page("/panel/cards", http.StatusOK).texts(".card-figure")[0]; got != "14" {
+		t.Errorf("got %s downloads, want 14", got)
 	}
 }
 
