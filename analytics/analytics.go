@@ -116,7 +116,8 @@ type Analytics struct {
 	unusedStore bool // the node has a database from before --no-analytics
 
 	self     string
-	peers    peers.Peers    // nil: no other nodes
+	peers    peers.Peers // nil: no other nodes
+	caller   peers.Caller
 	catchUp  *peers.CatchUp // nil: no store, or no other nodes
 	expired  *peers.Expired // of other nodes; nil: none
 	handlers map[string]http.Handler
@@ -172,7 +173,7 @@ func Open(o Options) (_ *Analytics, err error) {
 		Self: o.NodeID, Peers: c.Peers, Owner: a.spool, Shared: o.NATSURL != "", TLS: c.ClientTLS,
 		Logger: o.Logger, Fault: fault("ingest"),
 	}
-	a.peers, a.handlers = c.Peers, map[string]http.Handler{}
+	a.peers, a.caller, a.handlers = c.Peers, c.Caller, map[string]http.Handler{}
 	if o.Cluster != nil {
 		a.shareSalts(&o)
 	}

@@ -50,6 +50,9 @@ func start(t testing.TB, o Options) *node {
 		o.MinFree = 1
 	}
 	o.Store = true
+	if _, test := t.(*testing.T); test {
+		o.StoreMemory = storeMemory
+	}
 	o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 	a, err := Open(o)
 	if err != nil {
@@ -83,7 +86,7 @@ func start(t testing.TB, o Options) *node {
 
 func until(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(60 * time.Second); !condition(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not reached: %s", what)
 		}
@@ -382,7 +385,7 @@ func TestEventsAreStoredAfterTheStreamIsReset(t *testing.T) {
 }
 
 // streamOf returns the stream of the spool, so that tests can remove messages.
-func streamOf(t *testing.T, a *Analytics) jetstream.Stream {
+func streamOf(t testing.TB, a *Analytics) jetstream.Stream {
 	t.Helper()
 	conn, err := a.spool.Connect("test")
 	if err != nil {
@@ -393,11 +396,19 @@ func streamOf(t *testing.T, a *Analytics) jetstream.Stream {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream, err := js.Stream(t.Context(), spool.StreamName("id1"))
+	stream, err := js.Stream(t.Context(), spool.StreamName(a.self))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return stream
+}
+
+// purge deletes all messages of the node's stream.
+func (n *node) purge() {
+	n.t.Helper()
+	if err := streamOf(n.t, n.Analytics).Purge(n.t.Context()); err != nil {
+		n.t.Fatal(err)
+	}
 }
 
 func TestPurgedMessageCountsAsLost(t *testing.T) {

@@ -18,8 +18,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -28,12 +26,10 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
-	"github.com/nats-io/nats.go/jetstream"
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -123,6 +119,9 @@ func newList(nodes ...peers.Peer) *nodeList {
 func (l *nodeList) Set(nodes ...peers.Peer) { l.nodes.Store(&nodes) }
 func (l *nodeList) Nodes() []peers.Peer     { return slices.Clone(*l.nodes.Load()) }
 
+// storeMemory gives DuckDB one thread. Several busy-wait for each other when the CPU is loaded.
+const storeMemory = 180 << 20
+
 // cluster runs several nodes in one process, with real connections.
 type cluster struct {
 	t         testing.TB
@@ -199,10 +198,30 @@ func (c *cluster) updatePeer(id string, f func(*peers.Peer)) {
 	c.list.Set(all...)
 }
 
+func (c *cluster) peer(id string) peers.Peer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peers[id]
+}
+
+// cutOff makes calls from and to a node fail, or work again. Its stream can still be read.
+func (c *cluster) cutOff(id string, cut bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cut[id] = cut
+}
+
+// restart starts a stopped node again with its data.
+func (c *cluster) restart(n *node, change ...func(*Options)) *node {
+	c.t.Helper()
+	same := func(o *Options) { o.Dir, o.Retention = n.options.Dir, n.options.Retention }
+	return c.start(n.options.NodeID, n.options.Store, append(change, same)...)
+}
+
 func (c *cluster) start(id string, store bool, change ...func(*Options)) *node {
 	c.t.Helper()
 	o := Options{
-		Dir: c.t.TempDir(), NodeID: id, NodeName: id, Region: "eu", MinFree: 1, Store: store, StoreMemory: 256 << 20,
+		Dir: c.t.TempDir(), NodeID: id, NodeName: id, Region: "eu", MinFree: 1, Store: store, StoreMemory: storeMemory,
 		Logger: slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("node", id),
 		Cluster: &Cluster{
 			Peers: c.list, Caller: caller{c, id}, NATSListen: "127.0.0.1:0",
@@ -223,10 +242,7 @@ func (c *cluster) start(id string, store bool, change ...func(*Options)) *node {
 				},
 			},
 			Announce: func(complete bool) {
-				c.mu.Lock()
-				p := c.peers[id]
-				c.mu.Unlock()
-				if p.Complete != complete || p.Incomplete == complete {
+				if p := c.peer(id); p.Complete != complete || p.Incomplete == complete {
 					c.updatePeer(id, func(p *peers.Peer) { p.Complete, p.Incomplete = complete, !complete })
 				}
 			},
@@ -435,109 +451,6 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	}
 }
 
-func TestNewNodesCopyEventsThatStreamsNoLongerHave(t *testing.T) {
-	c := newCluster(t, "a")
-	a, gateway := c.start("a", true), c.start("g", false)
-	dice := mathrand.New(mathrand.NewPCG(4, 4))
-	record := func(n *node, count int) {
-		for range count {
-			if err := n.Recorder().Store(t.Context(), mixed(dice, 3)); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	record(gateway, 30)
-	record(a, 10)
-	c.settled(a, gateway)
-	// The gateway's stream loses its oldest messages. Only node a still has their events.
-	conn, err := gateway.spool.Connect("test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	js, err := jetstream.New(conn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	stream, err := js.Stream(t.Context(), spool.StreamName("g"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := stream.Purge(t.Context(), jetstream.WithPurgeSequence(20)); err != nil {
-		t.Fatal(err)
-	}
-	record(gateway, 5)
-	if last := a.LastCopy(t.Context()); !last.Stored || last.Events == 0 {
-		t.Errorf("the node's own store counts as another copy: %+v", last)
-	}
-	downloads := func(n *node) int64 {
-		got, err := n.Reports().Totals(t.Context(), report.Query{Owner: "acme"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return got.Downloads
-	}
-	before := downloads(a)
-	b := c.start("b", true)
-	record(b, 5)
-	record(gateway, 5)
-	if last := a.LastCopy(t.Context()); last != (LastCopy{}) {
-		t.Errorf("last copy %+v although a second node has the events", last)
-	}
-	if lacks := b.Incomplete(); lacks != "" {
-		t.Errorf("the new node still lacks %s", lacks)
-	}
-	if got := downloads(b); got < before {
-		t.Errorf("%d downloads on the new node, want at least %d", got, before)
-	}
-	record(gateway, 5)
-	record(a, 5)
-	c.settled(a, b, gateway)
-	if got, want := b.hash(), a.hash(); got != want {
-		t.Errorf("hashes %s and %s", got, want)
-	}
-	until(t, "the status shows the copy", func() bool { return !b.Status(t.Context()).CatchUp.Copied.IsZero() })
-	if st := b.Status(t.Context()); st.CatchUp.Gaps != 0 || st.CatchUp.Problem != "" {
-		t.Errorf("catch-up %+v", st.CatchUp)
-	}
-}
-
-func TestStoresWithMissingFilesAreCopied(t *testing.T) {
-	c := newCluster(t, "a")
-	dir := t.TempDir()
-	inDir := func(o *Options) { o.Dir = dir }
-	a, b := c.start("a", true), c.start("b", true, inDir)
-	dice := mathrand.New(mathrand.NewPCG(5, 5))
-	for range 10 {
-		if err := a.Recorder().Store(t.Context(), mixed(dice, 3)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.settled(a, b)
-	for moved := true; moved; {
-		var err error
-		if moved, err = b.store.Archive(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	files := b.store.Archived()
-	if len(files) == 0 {
-		t.Fatal("no archive files")
-	}
-	b.stop()
-	if err := os.Remove(filepath.Join(b.store.ArchiveDir(), files[0].Path)); err != nil {
-		t.Fatal(err)
-	}
-	b = c.start("b", true, inDir)
-	until(t, "the store is copied", func() bool { return !b.Status(t.Context()).CatchUp.Copied.IsZero() })
-	if got, want := b.hash(), a.hash(); got != want {
-		t.Errorf("hashes %s and %s", got, want)
-	}
-	if b.store.Partial() {
-		t.Error("archive files are still missing")
-	}
-}
-
 func TestNodesShareTheSalt(t *testing.T) {
 	c := newCluster(t, "a", "b", "x")
 	a, b := c.start("a", false), c.start("b", false)
@@ -552,16 +465,12 @@ func TestNodesShareTheSalt(t *testing.T) {
 	if sourceID(a) != sourceID(b) {
 		t.Error("two voters use different salts")
 	}
-	c.mu.Lock()
-	c.cut["g"] = true
-	c.mu.Unlock()
+	c.cutOff("g", true)
 	gateway := c.start("g", false)
 	if !gateway.Status(t.Context()).Salt.Local || sourceID(gateway) == sourceID(a) {
 		t.Error("an unreachable node doesn't use a salt of its own")
 	}
-	c.mu.Lock()
-	c.cut["g"] = false
-	c.mu.Unlock()
+	c.cutOff("g", false)
 	until(t, "the node uses the cluster's salt", func() bool { return !gateway.Status(t.Context()).Salt.Local })
 	if sourceID(gateway) != sourceID(a) {
 		t.Error("the node uses another salt than the cluster")
@@ -594,9 +503,7 @@ func TestNodesWithoutAnalyticsKnowExpiredDays(t *testing.T) {
 		t.Fatalf("%d days expired, %v", days, err)
 	}
 	for _, cut := range []bool{false, true} { // what is known stays known
-		c.mu.Lock()
-		c.cut["a"] = cut
-		c.mu.Unlock()
+		c.cutOff("a", cut)
 		fresh := &peers.Expired{Self: "b", Peers: c.list, Caller: caller{c, "b"}}
 		if !cut {
 			gateway.expired = fresh // asks again
@@ -604,118 +511,5 @@ func TestNodesWithoutAnalyticsKnowExpiredDays(t *testing.T) {
 		if !gateway.Expired(old) || gateway.Expired(old.AddDate(0, 0, 1)) || gateway.Expired(time.Now()) || fresh.Contains(old) == cut {
 			t.Errorf("analytics node unreachable: %v: wrong days are deleted", cut)
 		}
-	}
-}
-
-// copyHook calls duringCopy when the first part of another node's database arrives.
-type copyHook struct {
-	peers.Caller
-	duringCopy func()
-}
-
-func (h copyHook) Stream(ctx context.Context, node, path string, in any) (io.ReadCloser, error) {
-	body, err := h.Caller.Stream(ctx, node, path, in)
-	if err != nil || path != peers.PathCopy {
-		return body, err
-	}
-	first := make([]byte, 6) // an empty frame comes before the snapshot is made
-	if _, err := io.ReadFull(body, first); err != nil {
-		return nil, errors.Join(err, body.Close())
-	}
-	h.duringCopy()
-	return struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(bytes.NewReader(first), body), body}, nil
-}
-
-// While a node copies another one's database, it stores events that no stream has any more when the
-// copy is complete. The copy must not replace them.
-func TestOutdatedCopiesAreNotInstalled(t *testing.T) {
-	c := newCluster(t, "a")
-	a, gateway := c.start("a", true), c.start("g", false)
-	dice := mathrand.New(mathrand.NewPCG(7, 7))
-	record := func() {
-		for range 5 {
-			if err := gateway.Recorder().Store(context.Background(), mixed(dice, 3)); err != nil {
-				t.Error(err)
-			}
-		}
-	}
-	purge := func() {
-		conn, err := gateway.spool.Connect("test")
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		defer conn.Close()
-		js, err := jetstream.New(conn)
-		if err == nil {
-			var stream jetstream.Stream
-			if stream, err = js.Stream(context.Background(), spool.StreamName("g")); err == nil {
-				err = stream.Purge(context.Background())
-			}
-		}
-		if err != nil {
-			t.Error(err)
-		}
-	}
-	record()
-	c.settled(a, gateway)
-	purge()
-	var b *node
-	opened, copying := make(chan struct{}), make(chan int64, 1)
-	b = c.start("b", true, func(o *Options) {
-		o.Cluster.Caller = copyHook{o.Cluster.Caller, sync.OnceFunc(func() {
-			<-opened
-			record()
-			c.settled(a, b, gateway)
-			purge()
-			c.mu.Lock()
-			c.cut["a"] = true // there is no second copy
-			c.mu.Unlock()
-			copying <- b.Status(context.Background()).Store.Events
-		})}
-	})
-	close(opened)
-	stored := <-copying
-	until(t, "the copy is refused", func() bool {
-		return strings.Contains(b.Status(t.Context()).CatchUp.Problem, "outdated") || !b.Status(t.Context()).CatchUp.Copied.IsZero()
-	})
-	if st := b.Status(t.Context()); st.Store.Events != stored || stored == 0 || !st.CatchUp.Copied.IsZero() {
-		t.Errorf("%d events, want %d; %+v", st.Store.Events, stored, st.CatchUp)
-	}
-}
-
-// A power failure, or a lost disk, takes events from a stream that only one of two stores has read.
-func TestEventsThatAStreamLostAreCopied(t *testing.T) {
-	for _, lost := range []string{"its end", "everything"} {
-		t.Run(lost, func(t *testing.T) {
-			t.Parallel()
-			c := newCluster(t, "a")
-			a, b, edge := c.start("a", true), c.start("b", true), c.start("edge", false)
-			sameDir := func(n *node) func(*Options) { return func(o *Options) { o.Dir = n.options.Dir } }
-			edge.mustPut("/before")
-			c.settled(a, b, edge)
-			b.stop()
-			dir, left := filepath.Join(edge.options.Dir, "spool"), t.TempDir()
-			if lost == "its end" {
-				if err := os.CopyFS(left, os.DirFS(dir)); err != nil {
-					t.Fatal(err)
-				}
-			}
-			edge.mustPut("/lost")
-			until(t, "a has the event", func() bool { return a.paths()["/lost"] == 1 })
-			edge.stop()
-			if err := errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(left))); err != nil {
-				t.Fatal(err)
-			}
-			c.start("edge", false, sameDir(edge))
-			b = c.start("b", true, sameDir(b))
-			until(t, "b has copied a", func() bool { return !b.catchUp.Status().Copied.IsZero() })
-			if got := b.paths(); got["/before"] != 1 || got["/lost"] != 1 {
-				t.Errorf("b has %v", got)
-			}
-		})
 	}
 }

@@ -107,7 +107,7 @@ func runMember(root, id string) {
 	list := newList()
 	dir := filepath.Join(root, id)
 	o := Options{
-		Dir: dir, NodeID: id, Store: hasStore(id), MinFree: 1, StoreMemory: 256 << 20,
+		Dir: dir, NodeID: id, Store: hasStore(id), MinFree: 1, StoreMemory: storeMemory,
 		Logger:  slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})).With("node", id),
 		Cluster: &Cluster{Peers: list, Caller: noCaller{}, Voters: func() []string { return nil }, NATSListen: "127.0.0.1:0"},
 	}

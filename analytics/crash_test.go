@@ -25,7 +25,7 @@ const childEnv = "TALLYGATE_TEST_CHILD"
 // events to the file tried, and those of acknowledged events to the file acked.
 func runChild(dir string) {
 	a, err := Open(Options{
-		Dir: dir, NodeID: "id1", Store: true, MinFree: 1,
+		Dir: dir, NodeID: "id1", Store: true, MinFree: 1, StoreMemory: storeMemory,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if err != nil {

@@ -20,53 +20,54 @@ type LastCopy struct {
 	Unopened bool `json:"unopened,omitempty"`
 	// Unused is true if the node has a database from before --no-analytics, which can't be compared with others.
 	Unused bool `json:"unused,omitempty"`
-	// Stored is true if no other live node has a complete copy of the events in the node's
-	// store. Events is their number, or zero if the store can't be read.
-	Stored bool  `json:"stored,omitempty"`
-	Events int64 `json:"events,omitempty"`
+	// Stored is true if no other running node has everything in the node's store. Events is the number of its
+	// rows, which is zero if it has only totals of expired days, or is Unreadable.
+	Stored     bool  `json:"stored,omitempty"`
+	Events     int64 `json:"events,omitempty"`
+	Unreadable bool  `json:"unreadable,omitempty"`
 }
 
-// LastCopy returns which of the events recorded until now only this node has. While another node
-// may be copying them, it waits until ctx ends.
+// LastCopy returns which of the events recorded until now only this node has. Another node has them if it runs
+// and says so now: what it has announced or reported earlier may be lost with its disk, and so may what is only in
+// a stream. While another node may be reading or copying them, LastCopy waits until ctx ends.
 func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
-	unopened := a.spool.Unopened()
-	_, newest := a.spool.Shared()
-	events, stored := a.stored(ctx)
-	copied := a.copyElsewhere
+	only := LastCopy{Unused: a.unusedStore}
+	spooled, err := a.manager.RecordedBy(ctx, a.self)
+	if err == nil {
+		only.Batches = spooled.Unread(nil)
+	} else {
+		only.Unopened = a.spool.Unopened() || a.spool.Status().Last > 0
+	}
+	var stored peers.Coverage
 	if a.catchUp != nil {
-		positions, _ := a.store.Positions(ctx) // none if it can't be read
-		copied = func() bool { return a.catchUp.CopiedElsewhere(ctx, positions) }
-	}
-	for {
-		only := LastCopy{Unopened: unopened, Unused: a.unusedStore}
-		if shared, _ := a.spool.Shared(); shared < newest {
-			only.Batches = newest - shared
-		}
-		if stored && !copied() {
-			only.Stored, only.Events = true, events
-		}
-		if only == (LastCopy{}) || unopened || only.Unused || !a.readElsewhere() || !pause(ctx) {
-			return only
+		stored, err = a.catchUp.Coverage(ctx)
+		only.Stored, only.Unreadable = err != nil || len(stored.Positions) > 0, err != nil
+		if s, err := a.store.Status(ctx); err == nil && only.Stored {
+			only.Events = s.Events
 		}
 	}
-}
-
-// stored returns the number of stored events, and whether there may be any.
-func (a *Analytics) stored(ctx context.Context) (events int64, some bool) {
-	if a.store == nil {
-		return 0, false
+	for a.readElsewhere() {
+		others, _ := peers.Survey(ctx, a.caller, a.peers.Nodes(), a.self)
+		for _, other := range others {
+			only.Batches = min(only.Batches, spooled.Unread(other.Positions))
+			if !only.Unreadable && other.Contains(stored) {
+				only.Stored, only.Events = false, 0
+			}
+		}
+		if only.Batches == 0 && (!only.Stored || only.Unreadable) || !pause(ctx) {
+			break
+		}
 	}
-	s, err := a.store.Status(ctx)
-	return s.Events, err != nil || s.Events > 0
+	return only
 }
 
 // Unshared reports whether this node may have events that no other node has. [Analytics.LastCopy] finds out.
 func (a *Analytics) Unshared() bool {
-	if shared, newest := a.spool.Shared(); shared < newest || a.spool.Unopened() {
+	if a.spool.Status().Messages > 0 || a.spool.Unopened() || a.unusedStore {
 		return true
 	}
 	if a.store == nil {
-		return false // no node would copy a store that isn't open
+		return false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -85,6 +86,7 @@ func (a *Analytics) HandOver(ctx context.Context) (resume func()) {
 	return resume
 }
 
+// awaitShared waits until another node has reported that it has stored this node's spool.
 func (a *Analytics) awaitShared(ctx context.Context) {
 	_, newest := a.spool.Shared()
 	for a.readElsewhere() {
@@ -113,10 +115,10 @@ func (a *Analytics) readElsewhere() bool {
 	return a.peers != nil && len(peers.Nearest(a.peers.Nodes(), a.self)) > 0
 }
 
-// HasAllOf reports whether this node's store is complete and has every event that another node is
-// known to have recorded. It may have recorded more while it was unreachable.
-func (a *Analytics) HasAllOf(node string) bool {
-	if a.catchUp == nil || a.catchUp.Lacks() != "" || a.catchUp.KeptLonger(node) {
+// HasAllOf reports whether this node's store is complete and has every event that another node is known to
+// have recorded or stored. That node may have recorded more while it was unreachable.
+func (a *Analytics) HasAllOf(ctx context.Context, node string) bool {
+	if a.catchUp == nil || a.catchUp.Lacks() != "" || !a.catchUp.HasStoreOf(ctx, node) {
 		return false
 	}
 	for _, s := range a.manager.Streams() {

@@ -3,8 +3,8 @@ package analytics
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -13,44 +13,98 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// While a is down, b finds no store with more events, and calls its own complete.
-func TestStoreThatWasCalledCompleteIsNoCopyUntilItHasTheEvents(t *testing.T) {
-	c := newCluster(t, "a")
-	a, b, g := c.start("a", true), c.start("b", true), c.start("g", false)
-	g.mustPut("/first")
-	a.mustPut("/a")
-	c.settled(a, b, g)
-	complete := func(id string) bool { c.mu.Lock(); defer c.mu.Unlock(); return c.peers[id].Complete }
-	until(t, "both to be complete", func() bool { return complete("a") && complete("b") })
-	b.stop()
-	g.mustPut("/only-on-a")
-	c.settled(a, g)
-	g.stop()
-	c.updatePeer("g", func(p *peers.Peer) { p.Left = true })
-	a.stop()
-	copying, release := make(chan struct{}), make(chan struct{})
-	c.start("b", true, func(o *Options) {
-		o.Dir = b.options.Dir
-		o.Cluster.Caller = copyHook{o.Cluster.Caller, sync.OnceFunc(func() { close(copying); <-release })}
-	})
-	a = c.start("a", true, func(o *Options) { o.Dir = a.options.Dir })
-	<-copying
-	if complete("b") {
-		t.Error("b calls its store complete while it copies another")
-	}
-	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true }) // gossip is late
-	if a.catchUp.CopiedElsewhere(t.Context(), nil) {
-		t.Error("a may leave before b has its events")
-	}
-	close(release)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+// countedCalls calls back before each request.
+type countedCalls struct {
+	peers.Caller
+	before func(node string)
+}
+
+func (c countedCalls) Stream(ctx context.Context, node, path string, in any) (io.ReadCloser, error) {
+	c.before(node)
+	return c.Caller.Stream(ctx, node, path, in)
+}
+
+// lastCopyNow is LastCopy that asks each store once, and doesn't wait for copies.
+func (n *node) lastCopyNow() LastCopy {
+	ctx, cancel := context.WithCancel(n.t.Context())
 	defer cancel()
-	if only := a.LastCopy(ctx); only != (LastCopy{}) {
-		t.Errorf("after the copy, only a has %+v", only)
+	var asked sync.Map
+	direct := n.caller
+	defer func() { n.caller = direct }()
+	n.caller = countedCalls{direct, func(node string) {
+		if _, again := asked.LoadOrStore(node, true); again {
+			cancel()
+		}
+	}}
+	return n.LastCopy(ctx)
+}
+
+// expire deletes the rows of a day that is older than the retention.
+func (n *node) expire(day time.Time) {
+	n.t.Helper()
+	later := time.Now().Add(48 * time.Hour) // days are deleted a day after their rollup
+	until(n.t, "the day has expired", func() bool {
+		_, _ = n.store.Roll(n.t.Context(), later)
+		_, _ = n.store.Expire(n.t.Context(), later)
+		return n.store.Expired(day)
+	})
+}
+
+// putOld records an event of some days ago, with the path /old, and returns its time.
+func (n *node) putOld(days int) time.Time {
+	n.t.Helper()
+	at := time.Now().AddDate(0, 0, -days)
+	if err := n.recorder.Store(n.t.Context(), []*event.Event{{Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Path: "/old", Countable: true}}); err != nil {
+		n.t.Fatal(err)
+	}
+	return at
+}
+
+func retention(days int) func(*Options) {
+	return func(o *Options) { o.Retention = time.Duration(days) * 24 * time.Hour }
+}
+
+func TestSpoolIsTheLastCopyUnlessARunningStoreHasIt(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, g := c.start("a", true), c.start("g", false)
+	if only := g.lastCopyNow(); only != (LastCopy{}) || g.Unshared() || a.Unshared() {
+		t.Errorf("without events, only g has %+v", only)
+	}
+	g.mustPut("/x")
+	if only := g.LastCopy(t.Context()); only != (LastCopy{}) {
+		t.Errorf("while a runs, only g has %+v", only)
+	}
+	g.awaitShared(t.Context())
+	a.stop() // its disk may be lost
+	if only := g.lastCopyNow(); only != (LastCopy{Batches: 1}) || !g.Unshared() {
+		t.Errorf("while a is down, only g has %+v", only)
+	}
+}
+
+func TestTotalsAndUnreadableStoresAreLastCopies(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a := c.start("a", true, retention(30))
+	old := a.putOld(40)
+	c.settled(a)
+	a.expire(old)
+	a.purge()
+	if only := a.lastCopyNow(); only != (LastCopy{Stored: true}) {
+		t.Errorf("with totals of expired days: %+v", only)
+	}
+	if err := a.store.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.start("b", true)
+	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true })
+	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Unreadable: true}) || !a.Unshared() {
+		t.Errorf("with a store that can't be read: %+v", only)
 	}
 }
 
 func TestSpoolThatCannotBeOpenedIsNotEmpty(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "g")
 	g := c.start("g", false)
 	g.mustPut("/unshipped")
@@ -66,77 +120,57 @@ func TestSpoolThatCannotBeOpenedIsNotEmpty(t *testing.T) {
 	}
 }
 
-func (n *node) hasTheLastCopy() bool {
-	positions, err := n.store.Positions(context.Background())
-	return err == nil && !n.catchUp.CopiedElsewhere(context.Background(), positions)
-}
-
 func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a")
 	a, b, g := c.start("a", true), c.start("b", true), c.start("g", false)
 	g.mustPut("/first")
-	c.settled(a, b, g)
-	until(t, "b to have a copy", func() bool { return !a.hasTheLastCopy() })
-	b.stop()
+	c.whole([]*node{a, b}, "/first")
+	until(t, "a may be removed", func() bool { return b.HasAllOf(t.Context(), "a") && b.HasAllOf(t.Context(), "g") })
+	resume, err := b.manager.Pause(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
 	g.mustPut("/only-on-a")
 	c.settled(a, g)
 	g.stop()
-	c.start("b", true, func(o *Options) { o.Dir = b.options.Dir })
-	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true })
-	if !a.hasTheLastCopy() || !a.Unshared() {
-		t.Error("a may leave or be replaced, although only it has an event")
+	resume()
+	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Events: 2}) || !a.Unshared() {
+		t.Errorf("a may leave or be replaced, although only it has an event: %+v", only)
+	}
+	until(t, "b objects to the removal of a", func() bool { return !b.catchUp.HasStoreOf(t.Context(), "a") })
+	if b.HasAllOf(t.Context(), "a") || b.HasAllOf(t.Context(), "g") {
+		t.Error("a node may be removed although b lacks its event")
 	}
 }
 
 func TestShorterRetentionOfAnotherNodeDeletesNothingHere(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a")
-	a, b, g := c.start("a", true), c.start("b", true, func(o *Options) { o.Retention = 400 * 24 * time.Hour }), c.start("g", false)
-	old := time.Now().AddDate(0, 0, -500)
-	if err := g.recorder.Store(t.Context(), []*event.Event{{ID: event.NewID(old), Time: old, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Path: "/old", Countable: true}}); err != nil {
-		t.Fatal(err)
-	}
-	g.mustPut("/new")
+	a, b, g := c.start("a", true), c.start("b", true, retention(400)), c.start("g", false)
+	old := g.putOld(500)
 	c.settled(a, b, g)
-	if _, err := a.store.Roll(t.Context(), time.Now()); err != nil || !a.hasTheLastCopy() {
-		t.Errorf("a may leave, although b will delete the old event tomorrow: %v", err)
+	g.stop()
+	c.updatePeer("g", func(p *peers.Peer) { p.Left = true })
+	if !a.lastCopyNow().Stored {
+		t.Error("a may leave, although b will delete the old event tomorrow")
 	}
-	later := time.Now().Add(48 * time.Hour)
-	for rolled := true; rolled; {
-		rolled, _ = b.store.Roll(t.Context(), later)
-	}
-	if days, err := b.store.Expire(t.Context(), later); err != nil || days != 1 {
-		t.Fatal(days, err)
-	}
-	if !a.hasTheLastCopy() {
-		t.Error("a may leave, although only it has the old event")
-	}
-	until(t, "b to object to the removal of a", func() bool { return !b.HasAllOf("a") })
-	until(t, "a to be complete", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.peers["a"].Complete })
-	former := c.start("former", false) // only stores have the events of a node that has left
-	former.mustPut("/of-a-former-node")
-	c.settled(a, b, former)
-	former.stop()
-	c.updatePeer("former", func(p *peers.Peer) { p.Left = true })
+	b.expire(old)
+	c.whole([]*node{a}, "/old")
 	c.updatePeer("a", func(p *peers.Peer) { p.Region = "far" })
 	n := c.start("new", true)
-	until(t, "the new node to have a copy", func() bool { return !n.catchUp.Status().Copied.IsZero() })
-	if n.paths()["/old"] != 1 {
-		t.Error("a new node without a retention copied the store that lacks the old event")
+	c.whole([]*node{n}, "/old") // not from the nearer node
+	if b.HasAllOf(t.Context(), "a") {
+		t.Error("a may be removed, although b has deleted the old event")
 	}
 	n.stop()
 	a.stop()
-	g.mustPut("/while-a-is-down")
-	c.settled(b, g)
-	g.stop()
-	c.updatePeer("g", func(p *peers.Peer) { p.Left = true })
-	a = c.start("a", true, func(o *Options) { o.Dir = a.options.Dir })
-	until(t, "a to decide about a copy", func() bool { s := a.catchUp.Status(); return s.Problem != "" || !s.Copied.IsZero() })
-	if problem := a.catchUp.Status().Problem; a.paths()["/old"] != 1 || !strings.Contains(problem, "shorter --retention") {
-		t.Errorf("a has %v and the problem %q; want its old event, and the retention as the cause", a.paths(), problem)
-	}
+	c.visit("while-a-is-down", b)
+	c.whole([]*node{c.restart(a)}, "/old", "/while-a-is-down")
 }
 
 func TestLeavingNodeAcknowledgesNoEventThatNobodyWouldRead(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a")
 	a, g := c.start("a", true), c.start("g", false)
 	g.mustPut("/before")
@@ -154,6 +188,7 @@ func TestLeavingNodeAcknowledgesNoEventThatNobodyWouldRead(t *testing.T) {
 }
 
 func TestDatabaseFromBeforeNoAnalyticsMayBeTheLastCopy(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a")
 	a := c.start("a", true)
 	a.mustPut("/old")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,12 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 	if c.Alone() {
 		return "", &Refusal{"this is the only node of its cluster, so it can't leave; stop it instead"}
 	}
+	// The leader checks this again, but can only guess if it doesn't reach this node, and doesn't if the node has left already.
+	if self := c.View().NodeByID(c.opts.NodeID); !force && self != nil && c.opts.WouldLose != nil {
+		if lost, remedy := c.opts.WouldLose(ctx, self); lost != "" {
+			return "", LosesEvents{&Refusal{losesEvents(lost, remedy)}}
+		}
+	}
 	var out departed
 	// A node that has left is refused, but so is one whose certificate has expired.
 	asking, cancel := context.WithTimeout(ctx, reportTimeout)
@@ -60,6 +67,25 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 	}
 	c.log.Info("this node has left the cluster", "lost", out.Lost)
 	return out.Lost, c.raft.leave(true)
+}
+
+// AwaitStaying is for a node that the leader has just asked about its events, in order to take it out of the cluster.
+// It returns when that attempt has ended and the node is a member, or when ctx ends or the node stops. A node that
+// has left without learning so from [Cluster.Leave] joins again.
+func (c *Cluster) AwaitStaying(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	for pause := cmp.Or(c.opts.patience, departTimeout+reportTimeout); sleep(ctx, pause); pause = searchEvery {
+		asking, cancel := context.WithTimeout(ctx, reportTimeout)
+		err := c.recheckIfRefused(c.Refresh(asking))
+		cancel()
+		if !c.isMember(c.opts.NodeID) {
+			c.recheck()
+		} else if err == nil {
+			return
+		}
+	}
 }
 
 // Remove permanently removes another node, given by name or ID. From then on, all nodes reject
@@ -142,7 +168,7 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 	if c.opts.WouldLose != nil && n.State == catalog.NodeMember {
 		var remedy string
 		if out.Lost, remedy = c.opts.WouldLose(ctx, n); out.Lost != "" && d.Keep {
-			return out, rpc.Errorf(codeLosesEvents, "%s; %s, or use --force to lose them", out.Lost, remedy)
+			return out, rpc.Errorf(codeLosesEvents, "%s", losesEvents(out.Lost, remedy))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, departTimeout)
@@ -178,6 +204,10 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 		}
 	}
 	return out, rpc.Errorf(rpc.CodeUnavailable, "the node was changed at the same time; try again")
+}
+
+func losesEvents(lost, remedy string) string {
+	return lost + "; " + remedy + ", or use --force to lose them"
 }
 
 const (

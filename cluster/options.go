@@ -65,8 +65,8 @@ type Options struct {
 	Vitals func() Vitals
 
 	// WouldLose describes the events that the cluster would lose with a node, if any, and how
-	// to save them. The leader calls it before a node leaves or is removed. If nil, no events
-	// are ever lost.
+	// to save them. The leader calls it before a node leaves or is removed, and so does a node
+	// that wants to leave. If nil, no events are ever lost.
 	WouldLose func(ctx context.Context, node *catalog.Node) (lost, remedy string)
 
 	// Unshared reports whether this node has events that no other node has stored. If nil, it has none.

@@ -2,7 +2,7 @@ package node
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"io"
 	"net"
 	"net/netip"
@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/datadir"
 	"github.com/tallygate/tallygate/node/publish"
@@ -103,14 +104,14 @@ func (n *Node) announce() {
 // port returns the port of a listener, or zero if it is only reachable from this machine and other members
 // run elsewhere.
 func (n *Node) port(address string) uint16 {
-	host, text, err := net.SplitHostPort(address)
+	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return 0
 	}
 	if a, err := netip.ParseAddr(host); err == nil && a.IsLoopback() && !n.cluster.Address().IsLoopback() {
 		return 0
 	}
-	number, _ := strconv.ParseUint(text, 10, 16)
+	number, _ := strconv.ParseUint(port, 10, 16)
 	return uint16(number)
 }
 
@@ -163,10 +164,39 @@ func (n *Node) serveDepartures() {
 		if err := n.publisher.Wait(ctx, in.Version); err != nil {
 			return analytics.LastCopy{}, err
 		}
-		return n.analytics.LastCopy(ctx), nil
+		return n.lastCopy(ctx), nil
 	}))
-	mux.Handle(pathHasAllOf, rpc.Func(0, func(_ context.Context, node string) (bool, error) { return n.analytics.HasAllOf(node), nil }))
+	mux.Handle(pathHasAllOf, rpc.Func(0, func(ctx context.Context, node string) (bool, error) { return n.analytics.HasAllOf(ctx, node), nil }))
 }
+
+// lastCopy tells the leader which events only this node has. If the answer lets it go, the node keeps it true: it
+// acknowledges no event until it knows that it is still a member.
+func (n *Node) lastCopy(ctx context.Context) analytics.LastCopy {
+	resume := n.analytics.Recorder().Refuse()
+	_ = n.analytics.Recorder().Flush(ctx) // what it can't write wasn't acknowledged
+	only := n.analytics.LastCopy(ctx)
+	if only != (analytics.LastCopy{}) && only != unreadableStore {
+		resume()
+		return only
+	}
+	waiting, stays := context.WithCancel(context.WithoutCancel(ctx))
+	n.endDeparture(&stays)
+	go func() {
+		defer resume()
+		n.cluster.AwaitStaying(waiting)
+	}()
+	return only
+}
+
+// endDeparture ends the wait that the last call of [Node.lastCopy] began. next ends the following one, and may be nil.
+func (n *Node) endDeparture(next *context.CancelFunc) {
+	if stays := n.departure.Swap(next); stays != nil {
+		(*stays)()
+	}
+}
+
+// unreadableStore is the answer of a node that can't tell what its store has. Other nodes may know.
+var unreadableStore = analytics.LastCopy{Stored: true, Unreadable: true}
 
 // wouldLose checks whether events would be lost if a node is removed. See [cluster.Options].
 func (n *Node) wouldLose(ctx context.Context, node *catalog.Node) (lost, remedy string) {
@@ -187,17 +217,26 @@ func (n *Node) wouldLose(ctx context.Context, node *catalog.Node) (lost, remedy 
 			complete = complete || m.Events == cluster.EventsComplete
 		}
 	}
-	if present {
-		var only analytics.LastCopy
-		if err := call(node.ID, pathLastCopy, copying+time.Second, lastCopyRequest{n.cluster.View().Version()}, &only); err == nil {
-			return describe(node.Name, only, storing)
-		}
+	var only analytics.LastCopy
+	answered := node.ID == n.id
+	if answered { // another node takes this one out of the cluster, and asks again
+		waiting, cancel := context.WithTimeout(ctx, copying)
+		defer cancel()
+		only = n.analytics.LastCopy(waiting)
+	} else if present {
+		answered = call(node.ID, pathLastCopy, copying+time.Second, lastCopyRequest{n.cluster.View().Version()}, &only) == nil
+	}
+	if answered && only != unreadableStore {
+		return describe(node.Name, only, storing)
 	}
 	for _, m := range storing {
 		var all bool
 		if err := call(m.ID, pathHasAllOf, askTimeout, node.ID, &all); err == nil && all {
 			return "", ""
 		}
+	}
+	if answered {
+		return describe(node.Name, only, storing)
 	}
 	lost = "node " + node.Name + " is not responding and may have events that no other node has stored"
 	if !complete {
@@ -220,15 +259,19 @@ func describe(name string, only analytics.LastCopy, storing []cluster.Member) (l
 		return "node " + name + " has a database from before --no-analytics, which may have events that no other node has",
 			"start it with analytics until another node has copied them"
 	}
+	if only.Unreadable {
+		return "node " + name + " can't read its database, which may have events that no other node has",
+			"correct the cause that `tallygate status` shows there"
+	}
 	var parts []string
 	switch {
 	case only.Events > 0:
-		parts = append(parts, "the last complete copy of "+amount(uint64(only.Events), "event", "events"))
+		parts = append(parts, "the last complete copy of "+text.Count(only.Events, "event", "events"))
 	case only.Stored:
-		parts = append(parts, "the last copy of the events in its database, which can't be read right now")
+		parts = append(parts, "the last copy of the daily totals in its database")
 	}
 	if only.Batches > 0 && only.Events == 0 { // otherwise they are included in the number of events
-		parts = append(parts, amount(only.Batches, "batch", "batches")+" of events that no other node has stored")
+		parts = append(parts, text.Count(only.Batches, "batch", "batches")+" of events that no other node has stored")
 	}
 	remedy = "first start another node that stores events, and wait until `tallygate members` shows its events as complete"
 	if len(storing) > 0 {
@@ -238,13 +281,6 @@ func describe(name string, only analytics.LastCopy, storing []cluster.Member) (l
 		}
 	}
 	return "node " + name + " has " + strings.Join(parts, " and "), remedy
-}
-
-func amount(n uint64, one, many string) string {
-	if n == 1 {
-		many = one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }
 
 // Leave implements [admin.Cluster].
@@ -267,9 +303,13 @@ func (n *Node) leave(ctx context.Context, force bool) (lost string, err error) {
 	}
 	waiting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	resume := n.analytics.HandOver(waiting)
+	resume, earlier := n.analytics.HandOver(waiting), n.departure.Load()
 	if lost, err = n.cluster.Leave(ctx, force); err != nil {
 		resume()
+	}
+	// Only a refusal of the leader that has just asked this node shows that it hasn't left.
+	if errors.As(err, new(*cluster.Refusal)) && n.departure.Load() != earlier {
+		n.endDeparture(nil)
 	}
 	return lost, err
 }

@@ -77,7 +77,7 @@ func TestDeadNodeCanBeRemovedIfItsEventsAreCopied(t *testing.T) {
 	stores := func(c *config.Config) { c.Analytics = true }
 	second, gone := startJoined(t, first, "n2", stores), startJoined(t, first, "n3")
 	eventually(t, "a second complete copy, and three voters", func() error {
-		if !second.analytics.HasAllOf(gone.id) || !second.analytics.HasAllOf(first.id) || len(second.cluster.Voters()) != 3 {
+		if !second.analytics.HasAllOf(t.Context(), gone.id) || !second.analytics.HasAllOf(t.Context(), first.id) || len(second.cluster.Voters()) != 3 {
 			return errors.New("not yet")
 		}
 		return nil

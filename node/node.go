@@ -61,6 +61,8 @@ type Node struct {
 	up       atomic.Bool   // the listeners are open
 	quit     chan struct{} // closed when the node has left its cluster
 
+	departure atomic.Pointer[context.CancelFunc] // see lastCopy
+
 	// Parts that the status, other nodes and the leader's duties use while the node runs. Start has the
 	// others, and explains them.
 	cluster    *cluster.Cluster

@@ -126,18 +126,19 @@ func (r *Reader) receive(msg jetstream.Msg, segments []spool.Segment, next uint6
 		return received{}, fmt.Errorf("read message: %w", err)
 	}
 	sequence := meta.Sequence.Stream
+	incarnation, err := uuid.Parse(spool.IncarnationOf(msg.Headers()))
+	if err != nil {
+		incarnation = incarnationOf(segmentAt(segments, sequence))
+	}
 	if sequence > next {
 		if r.gap != sequence {
 			r.gap = sequence
 			return received{}, errGap
 		}
-		if err := r.skipLost(next, sequence); err != nil {
+		if err := r.reportGap(incarnation, next, sequence); err != nil {
 			return received{}, err
 		}
-	}
-	incarnation, err := uuid.Parse(spool.IncarnationOf(msg.Headers()))
-	if err != nil {
-		incarnation = incarnationAt(segments, sequence)
+		r.countLost(next, sequence)
 	}
 	m := received{
 		message: store.Message{Node: r.opts.Node, Incarnation: incarnation, Sequence: sequence},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
+	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -67,6 +68,10 @@ type Reader struct {
 	// gap is the sequence at which messages were missing. They are considered lost if they are
 	// still missing after a reconnect. Used only by Serve.
 	gap uint64
+	// lost is the sequence after the last messages that were counted as lost, and offsets has the stored positions at the
+	// start of the session. Used only by Serve.
+	lost    uint64
+	offsets map[[16]byte]uint64
 
 	batch []byte // the last one, unpacked; used only by Serve
 }
@@ -74,12 +79,12 @@ type Reader struct {
 // Gap is a range of a stream that was skipped because its messages no longer exist.
 type Gap struct {
 	Node string `json:"node"`
+	// Incarnation is that of the message after the range. Its position will pass the range, whereas those
+	// of earlier incarnations stay where they are. If it is empty, the gap may be in any.
+	Incarnation string `json:"incarnation,omitempty"`
 	// From is the first sequence and To the one after the last.
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
-	// Beginning is true if nothing of the stream had been read before. Only other nodes may have
-	// stored its messages.
-	Beginning bool `json:"beginning,omitempty"`
 }
 
 // Status describes how far a stream has been read. Counts are since the start.
@@ -93,9 +98,7 @@ type Status struct {
 	Updated    time.Time `json:"updated,omitzero"`
 	Error      string    `json:"error,omitempty"` // why reading has stopped
 
-	// First is the oldest message that the stream had when it was opened, and Segments are its
-	// incarnations, or nil if it hasn't been opened yet.
-	First    uint64          `json:"-"`
+	// Segments are the stream's incarnations when it was last opened, or nil if it hasn't been opened yet.
 	Segments []spool.Segment `json:"-"`
 }
 
@@ -167,21 +170,26 @@ func (r *Reader) Serve(ctx context.Context) error {
 	}
 }
 
-// skipLost counts messages that the stream no longer has. Another node may have them, so the range
-// is reported before it is skipped.
-func (r *Reader) skipLost(from, to uint64) error {
-	if err := r.reportGap(Gap{Node: r.opts.Node, From: from, To: to}); err != nil {
-		return err
+// countLost counts messages that the stream no longer has, unless an earlier session has done so.
+func (r *Reader) countLost(from, to uint64) {
+	if from == to || r.lost == to {
+		return
 	}
+	r.lost = to
 	n := to - from
 	r.opts.Metrics.lost.Add(float64(n))
 	r.update(func(s *Status) { s.Lost += int64(n) })
 	r.log.Error("events are missing from a node's stream; they are lost unless another analytics node has them", "sequence", from, "messages", n)
-	return nil
 }
 
-func (r *Reader) reportGap(g Gap) error {
-	if r.opts.Gap == nil {
+// reportGap reports the messages before one of an incarnation that are skipped and aren't stored. Another node may
+// have them.
+func (r *Reader) reportGap(incarnation [16]byte, from, to uint64) error {
+	g := Gap{Node: r.opts.Node, From: max(from, r.offsets[incarnation]+1), To: to}
+	if incarnation != [16]byte{} {
+		g.Incarnation = uuid.UUID(incarnation).String()
+	}
+	if r.opts.Gap == nil || g.From >= g.To {
 		return nil
 	}
 	if err := r.opts.Gap(g); err != nil {

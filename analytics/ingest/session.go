@@ -49,22 +49,19 @@ func (r *Reader) session(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	offsets, err := r.opts.Store.Offsets(setup, r.opts.Node)
-	if err != nil {
+	if r.offsets, err = r.opts.Store.Offsets(setup, r.opts.Node); err != nil {
 		return fmt.Errorf("read position: %w", err)
 	}
-	start := locate(segments, info.State.FirstSeq, offsets)
-	if start.missing > 0 && r.gap != start.next {
-		if err := r.skipLost(start.next-start.missing, start.next); err != nil {
-			return err
-		}
-		r.gap = start.next
+	start := locate(segments, info.State.FirstSeq, r.offsets)
+	segment := segmentAt(segments, start.next)
+	skipped := min(start.next-start.missing, segment.First)
+	if len(r.offsets) == 0 {
+		skipped = 1
 	}
-	if len(offsets) == 0 && start.next > 1 {
-		if err := r.reportGap(Gap{Node: r.opts.Node, From: 1, To: start.next, Beginning: true}); err != nil {
-			return err
-		}
+	if err := r.reportGap(incarnationOf(segment), skipped, start.next); err != nil {
+		return err
 	}
+	r.countLost(start.next-start.missing, start.next)
 	consumer, err := stream.CreateConsumer(setup, jetstream.ConsumerConfig{
 		DeliverPolicy:     jetstream.DeliverByStartSequencePolicy,
 		OptStartSeq:       start.next,
@@ -82,7 +79,7 @@ func (r *Reader) session(ctx context.Context) error {
 	}
 	r.update(func(s *Status) {
 		s.Sequence, s.Error = start.next-1, ""
-		s.First, s.Segments = info.State.FirstSeq, segments
+		s.Segments = segments
 		s.Pending = info.State.LastSeq - min(info.State.LastSeq, start.next-1)
 	})
 	r.log.Debug("reading", "sequence", start.next)
@@ -160,20 +157,19 @@ func newest(stored map[[16]byte]uint64, before uint64) (last uint64) {
 }
 
 func incarnationOf(seg spool.Segment) [16]byte {
-	id, _ := uuid.Parse(seg.Incarnation) // Segments has validated it
+	id, _ := uuid.Parse(seg.Incarnation) // Segments has validated it, or it is empty
 	return id
 }
 
-// incarnationAt returns the incarnation of a message whose header doesn't contain it.
-func incarnationAt(segments []spool.Segment, sequence uint64) [16]byte {
-	var id [16]byte
+// segmentAt returns the segment of a sequence. If the stream no longer lists it, it has no incarnation.
+func segmentAt(segments []spool.Segment, sequence uint64) spool.Segment {
+	found := spool.Segment{First: sequence}
 	for _, seg := range segments {
-		if seg.First > sequence {
-			break
+		if seg.First <= sequence {
+			found = seg
 		}
-		id = incarnationOf(seg)
 	}
-	return id
+	return found
 }
 
 const (

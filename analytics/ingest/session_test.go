@@ -119,14 +119,15 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 		running.Wait()
 		return gaps, r.Status()
 	}
+	gap := func(from, to uint64) Gap { return Gap{"n1", stream.Status().Incarnation, from, to} }
 	batch := event.AppendPacked(nil, event.AppendBatch(nil, []*event.Event{{Path: "/a"}}))
 	publish(3, batch, 1)
 	publish(1, []byte("damaged"))
-	if gaps, st := read(); !slices.Equal(gaps, []Gap{{"n1", 1, 2, true}}) || st.Events != 2 || st.Unreadable != 1 || st.Lost != 0 || len(events) != 2 {
+	if gaps, st := read(); !slices.Equal(gaps, []Gap{gap(1, 2)}) || st.Events != 2 || st.Unreadable != 1 || st.Lost != 0 || len(events) != 2 {
 		t.Errorf("gaps %v, status %+v, %d events in the feed", gaps, st, len(events))
 	}
 	publish(5, batch, 2, 3, 4, 5, 7, 8)
-	if gaps, st := read(); !slices.Equal(gaps, []Gap{{"n1", 5, 6, false}, {"n1", 7, 9, false}}) || st.Events != 2 || st.Lost != 3 || st.Sequence != 9 {
+	if gaps, st := read(); !slices.Equal(gaps, []Gap{gap(5, 6), gap(7, 9)}) || st.Events != 2 || st.Lost != 3 || st.Sequence != 9 {
 		t.Errorf("after a restart: gaps %v, status %+v", gaps, st)
 	}
 	if !slices.Equal(s.stored, []uint64{2, 3, 4, 6, 9}) || !slices.Equal(s.aside, []uint64{4}) || stream.Pending() > 0 {

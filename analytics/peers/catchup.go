@@ -1,19 +1,18 @@
 package peers
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"net/http"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -42,30 +41,45 @@ type CatchUpOptions struct {
 
 // CatchUp copies events that this node's store lacks. A node that is new, or was down for longer than
 // streams keep messages, lacks rows that no stream has. It copies the whole database of another
-// analytics node, with rows and positions from the same moment, and continues reading the streams
-// from there. It does so only if the other store has everything that this one has, or can still read
-// it. The copy is one file, which is used only after it is complete and verified.
+// analytics node, with rows and positions from the same moment, adds what only its own has, and
+// continues reading the streams from there. So a store never loses events by a copy.
 type CatchUp struct {
 	opts CatchUpOptions
 	log  *slog.Logger
 
-	mu      sync.Mutex // guards the fields below
-	status  CatchUpStatus
-	unknown map[string]time.Time // nodes that only others have events of, by the time when that was first seen
-	longer  map[string]bool      // see KeptLonger
+	mu     sync.Mutex // guards the fields below
+	status CatchUpStatus
+	seen   map[string]sighting // by node
 
 	copies chan struct{} // capacity 1; held while another node copies this store
-	queued bool          // used by Serve: waiting for the copy of another node, which was logged
+
+	// Used by Serve alone:
+	unknown      map[string]time.Time // nodes that only others have events of, by the time when that was first seen
+	failed       map[string]failure   // the last copy from a node, if it failed
+	queued       bool                 // waiting for the copy of another node, which was logged
+	beforeDamage *Coverage            // of this store when files of old events were first missing
 }
 
-// codeCopying is returned while another node copies the store.
-const codeCopying = "copying"
+// sighting is what another store had when it last answered.
+type sighting struct {
+	Coverage
+	// settled has the nodes that can't have handed their events to that store since: they had left
+	// before, or were still running after it had stopped.
+	settled map[string]bool
+}
+
+// failure delays the next attempt, because each one transfers a whole database.
+type failure struct {
+	err   error
+	at    time.Time
+	pause time.Duration
+}
 
 // NewCatchUp returns a service. Serve its [CatchUp.Handlers] to other nodes.
 func NewCatchUp(o CatchUpOptions) *CatchUp {
 	c := &CatchUp{
-		opts: o, log: o.Logger.With("component", "catch-up"),
-		unknown: map[string]time.Time{}, longer: map[string]bool{}, copies: make(chan struct{}, 1),
+		opts: o, log: o.Logger.With("component", "catch-up"), copies: make(chan struct{}, 1),
+		seen: map[string]sighting{}, unknown: map[string]time.Time{}, failed: map[string]failure{},
 	}
 	if positions, err := o.Store.Positions(context.Background()); err == nil && len(positions) == 0 {
 		c.setLacks("events recorded before this node started storing events")
@@ -112,7 +126,11 @@ func (c *CatchUp) update(f func(*CatchUpStatus)) {
 
 const (
 	unknownFor = 30 * time.Second // how long an unknown node counts as new, and not as removed
-	maxCopy    = 6 * time.Hour
+	awayFor    = 10 * time.Minute // how long the stream of a node that is down is awaited
+	maxPause   = 10 * time.Minute // between attempts to copy a store
+	// Adding rows to a copy is much slower than copying them. So a store that lacks more than farBehind
+	// messages of ours, and more than we lack of its, copies ours first.
+	farBehind = 10_000
 )
 
 // Serve checks periodically until ctx ends.
@@ -127,116 +145,200 @@ func (c *CatchUp) Serve(ctx context.Context) error {
 	}
 }
 
-// copyFromPeer asks the other analytics nodes what they have, and copies from the first suitable
-// one.
+// copyFromPeer asks the other analytics nodes what they have, and copies from the first one with events
+// that no stream provides.
 func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	nodes := c.opts.Peers.Nodes()
 	if !slices.ContainsFunc(nodes, func(p Peer) bool { return p.ID == c.opts.Self }) {
 		return // this node hasn't joined its cluster yet
 	}
 	defer c.announce()
-	problem, lacks, waiting := "", "", false
 	// The store is complete if a complete one, or no other one, has more events. A missing node that
 	// never announced an address may store events, too.
-	complete, unsure := false, slices.ContainsFunc(nodes, func(p Peer) bool {
+	others, all := Survey(ctx, c.opts.Caller, nodes, c.opts.Self)
+	complete, unsure := false, !all || slices.ContainsFunc(nodes, func(p Peer) bool {
 		return p.ID != c.opts.Self && !p.gone() && !p.Alive && (p.Analytics || p.NATSAddress == "")
 	})
-	others, all := c.survey(ctx, nodes)
-	unsure = unsure || !all
-	for _, p := range others {
-		theirs := p.Coverage
-		result, reason, err := c.compareWith(ctx, theirs, c.opts.Manager.Streams())
-		if errors.Is(err, store.ErrUnavailable) {
-			return // the store reports the error
-		}
-		if err != nil {
-			c.log.Warn("cannot read this node's positions", "err", err)
+	c.remember(nodes, others)
+	streams := c.opts.Manager.Streams() // first, so that no reader is ahead of our positions
+	var ours Coverage
+	if len(others) > 0 {
+		var err error
+		if ours, err = c.Coverage(ctx); err != nil {
+			c.log.Debug("cannot read this node's positions", "err", err) // the store reports the cause
 			return
 		}
-		switch result {
-		case nothingLacking:
-			complete = complete || p.Complete
-		case notYetKnown:
-			waiting = true
-		case neitherHasAll:
-			lacks = reason
-			problem = fmt.Sprintf("node %s has the missing events, but doesn't have others: %s", p.ID, reason)
-		case helps:
-			lacks = reason
-			c.setLacks(lacks)
-			c.announce() // the copy may take hours
-			if c.prefers(others, theirs) {
+	}
+	problem, lacks, waiting := "", "", false
+	var better []Other // that couldn't be copied
+	// A day that is deleted in a copy stays deleted, so begin with the longest retention.
+	slices.SortStableFunc(others, func(a, b Other) int { return a.DeletesUntil.Compare(b.DeletesUntil) })
+	for _, p := range others {
+		reason, known := needs(ours, p.Coverage, streams, func(node string) bool { return c.gone(nodes, node) })
+		if reason == "" {
+			complete, waiting = complete || p.Complete, waiting || !known
+			continue
+		}
+		lacks = reason
+		c.setLacks(lacks)
+		c.announce() // the copy may take hours
+		err := c.checkCopy(ours, p.Coverage)
+		if err == nil {
+			if messages(p.missing(ours)) > max(farBehind, messages(ours.missing(p.Coverage))) ||
+				slices.ContainsFunc(better, func(b Other) bool { return b.outlasts(p.Coverage) }) {
 				continue
 			}
-			if !c.queued {
-				c.log.Info("events are missing that are no longer in any stream; copying the database of another node", "peer", p.ID, "detail", reason)
-			}
-			c.update(func(s *CatchUpStatus) { s.From = p.ID })
-			err := c.copyFrom(ctx, p.ID)
-			c.update(func(s *CatchUpStatus) { s.From = "" })
-			if err == nil {
-				c.queued = false
-				c.update(func(s *CatchUpStatus) { s.Copied, s.Problem = time.Now(), "" })
+			var copied bool
+			if copied, err = c.attempt(ctx, p, reason); copied {
 				return
 			}
-			if f := (*Failure)(nil); errors.As(err, &f) && f.Code == codeCopying {
-				if !c.queued {
-					c.log.Info("another node is already copying that database; waiting", "peer", p.ID)
-				}
-				c.queued = true
-				continue
-			}
-			c.queued = false
-			c.log.Error("cannot copy the database of another node; retrying", "peer", p.ID, "err", err)
-			problem = err.Error()
+			better = append(better, p)
+		}
+		if err != nil {
+			problem = fmt.Sprintf("cannot copy %s from node %s: %v", reason, p.ID, err)
 		}
 	}
-	if lacks != "" || !waiting && (complete || !unsure) {
-		c.setLacks(lacks)
+	if lacks == "" && !waiting && (complete || !unsure) {
+		c.setLacks("")
 	}
 	c.update(func(s *CatchUpStatus) {
 		if problem != "" && s.Problem != problem {
-			c.log.Warn("events are missing, and no node has a complete copy", "detail", problem)
+			c.log.Warn("events are missing; retrying", "detail", problem)
 		}
 		s.Problem = problem
 	})
 }
 
-// otherStore is the store of another node.
-type otherStore struct {
+// attempt copies another store, unless that failed a moment ago or another node is copying it.
+func (c *CatchUp) attempt(ctx context.Context, from Other, reason string) (copied bool, err error) {
+	last := c.failed[from.ID]
+	if time.Since(last.at) < last.pause {
+		return false, last.err
+	}
+	if !c.queued {
+		c.log.Info("events are missing that are no longer in any stream; copying the database of another node", "peer", from.ID, "detail", reason)
+	}
+	c.update(func(s *CatchUpStatus) { s.From = from.ID })
+	start := time.Now()
+	err = c.copyFrom(ctx, from)
+	c.update(func(s *CatchUpStatus) { s.From = "" })
+	f, _ := errors.AsType[*Failure](err)
+	busy := f != nil && f.Code == codeCopying
+	if busy && !c.queued {
+		c.log.Info("another node is already copying that database; waiting", "peer", from.ID)
+	}
+	switch c.queued = busy; {
+	case busy:
+		return false, nil
+	case err != nil:
+		c.failed[from.ID] = failure{err, time.Now(), min(2*last.pause+time.Since(start), maxPause)}
+		return false, err
+	}
+	delete(c.failed, from.ID)
+	c.update(func(s *CatchUpStatus) { s.Copied, s.Problem = time.Now(), "" })
+	return true, nil
+}
+
+// needs describes events that another store has, and that ours will get from no stream. known is false if
+// that depends on a stream that can't be read now. gone reports whether a node's stream is no longer awaited.
+func needs(ours, theirs Coverage, streams []ingest.Status, gone func(node string) bool) (reason string, known bool) {
+	if ours.Partial && !theirs.Partial {
+		return "files of old events", true
+	}
+	known = true
+	for _, g := range ours.missing(theirs) {
+		i := slices.IndexFunc(streams, func(s ingest.Status) bool { return s.Node == g.Node && s.Segments != nil && s.Error == "" })
+		skipped := slices.ContainsFunc(ours.Gaps, func(gap ingest.Gap) bool { _, ok := overlap(gap, g); return ok })
+		switch {
+		case skipped, i >= 0 && !willRead(streams[i], g), i < 0 && gone(g.Node):
+			return "events of node " + g.Node, true
+		case i < 0:
+			known = false
+		}
+	}
+	return "", known
+}
+
+// willRead reports whether a reader has the end of a range ahead of it. If the stream has lost that, the next
+// incarnation begins at or before it.
+func willRead(s ingest.Status, g ingest.Gap) bool {
+	i := slices.IndexFunc(s.Segments, func(s spool.Segment) bool { return s.Incarnation == g.Incarnation })
+	return i >= 0 && s.Sequence+1 < g.To && (i == len(s.Segments)-1 || g.To <= s.Segments[i+1].First)
+}
+
+// gone reports whether a node's stream is no longer awaited.
+func (c *CatchUp) gone(nodes []Peer, node string) bool {
+	if i := slices.IndexFunc(nodes, func(p Peer) bool { return p.ID == node }); i >= 0 {
+		p := nodes[i]
+		return !p.readable() || !p.Alive && !p.Since.IsZero() && time.Since(p.Since) > awayFor
+	}
+	if _, seen := c.unknown[node]; !seen {
+		c.unknown[node] = time.Now()
+	}
+	return time.Since(c.unknown[node]) > unknownFor
+}
+
+// Other is the store of another node.
+type Other struct {
 	Peer
 	Coverage
 }
 
-// survey asks the other analytics nodes what they have, nearest first. all is false if one didn't answer.
-func (c *CatchUp) survey(ctx context.Context, nodes []Peer) (list []otherStore, all bool) {
-	all = true
-	for _, p := range Nearest(nodes, c.opts.Self) {
-		theirs, err := c.coverageOf(ctx, p.ID)
-		if err != nil {
-			all = false
-			c.log.Debug("cannot get the read positions of an analytics node", "peer", p.ID, "err", err)
-			continue
-		}
-		list = append(list, otherStore{p, theirs})
-		c.mu.Lock()
-		c.longer[p.ID] = theirs.keepsLonger(Coverage{DeletesUntil: c.opts.Store.DeletesUntil(time.Now())})
-		c.mu.Unlock()
+// surveyTimeout is how long a store may take to tell what it has.
+const surveyTimeout = 10 * time.Second
+
+// Survey asks the live analytics nodes other than self what they have, and returns them nearest first. all is false
+// if one didn't answer.
+func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) (list []Other, all bool) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	nearest := Nearest(nodes, self)
+	answers, errs := make([]Coverage, len(nearest)), make([]error, len(nearest))
+	var calls sync.WaitGroup
+	for i, p := range nearest {
+		calls.Go(func() { answers[i], errs[i] = ask[Coverage](ctx, caller, p.ID, PathPositions, nil, io.Discard) })
 	}
-	return list, all
+	calls.Wait()
+	for i, p := range nearest {
+		if errs[i] == nil {
+			list = append(list, Other{p, answers[i]})
+		}
+	}
+	return list, len(list) == len(nearest)
 }
 
-// prefers reports whether both this store and a complete one keep rows longer than a candidate for a copy.
-func (c *CatchUp) prefers(others []otherStore, candidate Coverage) bool {
-	return Coverage{DeletesUntil: c.opts.Store.DeletesUntil(time.Now())}.keepsLonger(candidate) &&
-		slices.ContainsFunc(others, func(o otherStore) bool { return o.Complete && o.keepsLonger(candidate) })
-}
-
-// KeptLonger reports whether a node kept rows longer than this store, when it last answered.
-func (c *CatchUp) KeptLonger(node string) bool {
+// remember keeps the answers of a survey, which was made after the nodes were listed.
+func (c *CatchUp) remember(nodes []Peer, others []Other) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.longer[node]
+	for _, o := range others {
+		c.seen[o.ID] = sighting{o.Coverage, map[string]bool{}}
+		for _, p := range nodes {
+			c.seen[o.ID].settled[p.ID] = p.Left
+		}
+	}
+	for _, down := range nodes {
+		if last, ok := c.seen[down.ID]; ok && (!down.Alive || !down.Analytics) {
+			for _, p := range nodes {
+				last.settled[p.ID] = last.settled[p.ID] || p.Alive
+			}
+		}
+	}
+}
+
+// HasStoreOf reports whether this store contains that of a node which can't be asked, or that node has none. It goes by
+// the node's last answer, unless a node has left since then and may have handed its events to it.
+func (c *CatchUp) HasStoreOf(ctx context.Context, node string) bool {
+	ours, err := c.Coverage(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last, seen := c.seen[node]
+	return err == nil && (!seen || ours.Contains(last.Coverage)) && !slices.ContainsFunc(c.opts.Peers.Nodes(), func(p Peer) bool {
+		if p.ID == node {
+			return p.Analytics && !seen
+		}
+		return seen && p.Left && !last.settled[p.ID]
+	})
 }
 
 func (c *CatchUp) announce() {
@@ -245,212 +347,15 @@ func (c *CatchUp) announce() {
 	}
 }
 
-// CopiedElsewhere reports whether another node has a complete store, has stored the streams up to some positions, and
-// keeps rows as long as this one. It asks that node, which may have called its store complete while this one was down.
-// What is only in a stream doesn't count: its node may be lost.
-func (c *CatchUp) CopiedElsewhere(ctx context.Context, upTo []store.Position) bool {
-	return slices.ContainsFunc(Nearest(c.opts.Peers.Nodes(), c.opts.Self), func(p Peer) bool {
-		if !p.Complete {
-			return false
-		}
-		theirs, err := c.coverageOf(ctx, p.ID)
-		if err != nil || slices.ContainsFunc(upTo, func(at store.Position) bool { return position(theirs, at.Node, "") < at.Sequence }) {
-			return false
-		}
-		ours, err := c.ownCoverage(ctx, theirs)
-		if err != nil {
-			return errors.Is(err, store.ErrUnavailable) // nothing can be copied from here anyway
-		}
-		result, _ := c.compare(theirs, ours, c.opts.Manager.Streams())
-		return result == nothingLacking && !ours.outlasts(theirs)
-	})
-}
-
-func (c *CatchUp) coverageOf(ctx context.Context, node string) (Coverage, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	return ask[Coverage](ctx, c.opts.Caller, node, PathPositions, nil, io.Discard)
-}
-
 // Coverage returns which events this node's store has.
-func (c *CatchUp) Coverage(ctx context.Context) (Coverage, error) {
-	positions, err := c.opts.Store.Positions(ctx)
-	return Coverage{Positions: positions, Gaps: c.opts.Gaps.List(), Partial: c.opts.Store.Partial(), DeletesUntil: c.opts.Store.DeletesUntil(time.Now())}, err
-}
-
-// ownCoverage is Coverage with KeptSince, which costs a query. That is only needed if the other store deletes more.
-func (c *CatchUp) ownCoverage(ctx context.Context, other Coverage) (Coverage, error) {
-	ours, err := c.Coverage(ctx)
-	if err == nil && other.DeletesUntil.After(ours.DeletesUntil) {
-		ours.KeptSince, err = c.opts.Store.KeptSince(ctx, time.Now())
+func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
+	s, now := c.opts.Store, time.Now()
+	// Positions first: a gap is saved before they pass it.
+	if ours.Positions, err = s.Positions(ctx); err != nil {
+		return ours, err
 	}
+	ours.Gaps, ours.Partial, ours.DeletesUntil = c.opts.Gaps.List(), s.Partial(), s.DeletesUntil(now)
+	since, err := s.KeptSince(ctx, now)
+	ours.KeptSince = cmp.Or(since, now)
 	return ours, err
-}
-
-func (c *CatchUp) compareWith(ctx context.Context, theirs Coverage, open []ingest.Status) (comparison, string, error) {
-	ours, err := c.ownCoverage(ctx, theirs)
-	if err != nil {
-		return 0, "", err
-	}
-	result, reason := c.compare(ours, theirs, open)
-	return result, reason, nil
-}
-
-// compare calls [compare] with what this node knows about the streams and their nodes.
-func (c *CatchUp) compare(ours, theirs Coverage, open []ingest.Status) (comparison, string) {
-	streams := map[string]ingest.Status{}
-	for _, s := range open {
-		streams[s.Node] = s
-	}
-	gone := map[string]bool{}
-	for _, p := range c.opts.Peers.Nodes() {
-		gone[p.ID] = !p.readable()
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return compare(ours, theirs, streams, func(node string) bool {
-		if left, known := gone[node]; known {
-			return left
-		}
-		first, seen := c.unknown[node]
-		if !seen {
-			c.unknown[node] = time.Now()
-			return false
-		}
-		return time.Since(first) > unknownFor
-	})
-}
-
-// copyHead comes before the file.
-type copyHead struct {
-	Contents store.Contents `json:"contents"`
-	Gaps     []ingest.Gap   `json:"gaps"`
-	Size     int64          `json:"size"`
-}
-
-// copyFrom replaces our store with a copy of another node's.
-func (c *CatchUp) copyFrom(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeout(ctx, maxCopy)
-	defer cancel()
-	start := time.Now()
-	receiving, done := c.opts.Store.Disposable(ctx)
-	defer done()
-	copied, w := io.Pipe()
-	defer func() { _ = copied.Close() }()
-	go func() {
-		_, err := ask[struct{}](receiving, c.opts.Caller, node, PathCopy, nil, w)
-		w.CloseWithError(err)
-	}()
-	var head copyHead
-	if err := readHead(copied, &head); err != nil {
-		return err
-	}
-	path, err := c.opts.Store.Receive(copied) // a truncated response returns an error
-	if errors.Is(context.Cause(receiving), store.ErrDisk) {
-		return store.ErrDisk
-	} else if err != nil {
-		return err
-	}
-	positions, err := c.opts.Store.Verify(ctx, path, head.Contents)
-	if err != nil {
-		return err
-	}
-	theirs := Coverage{Positions: positions, Gaps: head.Gaps} // its retention was compared before
-	// Stop the readers first, so that positions no longer change. They will report their new
-	// positions to the owners of the streams afterwards.
-	resume, err := c.opts.Manager.Pause(ctx)
-	if err != nil {
-		return err
-	}
-	defer resume()
-	result, _, err := c.compareWith(ctx, theirs, c.opts.Manager.PresentStreams(ctx))
-	if err != nil {
-		return err
-	}
-	if result != helps {
-		return errors.New("the copy became outdated while it was made")
-	}
-	// Save the gaps of both first: if the process ends in between, that causes another copy at worst.
-	gaps := c.opts.Gaps.List()
-	if err := c.opts.Gaps.Set(append(slices.Clone(gaps), head.Gaps...)); err != nil {
-		return err
-	}
-	if err := c.opts.Store.Restore(ctx, path, func() error { return ctx.Err() }); err != nil {
-		return err
-	}
-	if err := c.opts.Gaps.Set(head.Gaps); err != nil {
-		return err
-	}
-	c.log.Info("copied the database of another node", "peer", node, "rows", head.Contents.Rows, "bytes", head.Size, "elapsed", time.Since(start))
-	return nil
-}
-
-func encodeHead(head copyHead) ([]byte, error) {
-	text, err := encoding.Marshal(head)
-	if err != nil {
-		return nil, fmt.Errorf("encode head of copy: %w", err)
-	}
-	return append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...), nil
-}
-
-func readHead(r io.Reader, head *copyHead) error {
-	var size uint32
-	err := binary.Read(r, binary.BigEndian, &size)
-	if err == nil && size > maxRequest {
-		err = errors.New("invalid header")
-	}
-	text := make([]byte, min(size, maxRequest))
-	if err == nil {
-		_, err = io.ReadFull(r, text)
-	}
-	if err != nil {
-		return fmt.Errorf("read copy: %w", err)
-	}
-	return decoding.Unmarshal(text, head)
-}
-
-// Handlers returns the handlers with which other analytics nodes copy this node's store, one at
-// a time.
-func (c *CatchUp) Handlers() map[string]http.Handler {
-	return map[string]http.Handler{
-		PathPositions: handle(func(ctx context.Context, _ struct{}, _ io.Writer) (any, error) { return c.Coverage(ctx) }),
-		PathCopy: handle(func(ctx context.Context, _ struct{}, w io.Writer) (any, error) {
-			select {
-			case c.copies <- struct{}{}:
-				defer func() { <-c.copies }()
-			default:
-				return nil, &Failure{Code: codeCopying, Message: "sending a copy of the database to another node"}
-			}
-			return nil, c.serve(ctx, w)
-		}),
-	}
-}
-
-func (c *CatchUp) serve(ctx context.Context, w io.Writer) (err error) {
-	path, contents, err := c.opts.Store.Snapshot(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.Remove(path)) }()
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return err
-	}
-	head, err := encodeHead(copyHead{contents, c.opts.Gaps.List(), info.Size()})
-	if err != nil {
-		return err
-	}
-	if _, err := w.Write(head); err != nil {
-		return err
-	}
-	n, err := io.Copy(w, file)
-	if err == nil && n != info.Size() {
-		err = io.ErrUnexpectedEOF
-	}
-	return err
 }

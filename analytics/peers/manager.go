@@ -262,32 +262,6 @@ func (m *Manager) Streams() []ingest.Status {
 	return list
 }
 
-// PresentStreams is [Manager.Streams] with the oldest message and the segments that each stream has now: while a
-// stream is read, messages are deleted from it. For one that can't be reached, the last known state is
-// used: only its own node deletes messages.
-func (m *Manager) PresentStreams(ctx context.Context) []ingest.Status {
-	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
-	defer cancel()
-	list := m.Streams()
-	var looking sync.WaitGroup
-	for i := range list {
-		looking.Go(func() {
-			info, err := m.streamInfo(ctx, list[i].Node)
-			if err != nil {
-				m.log.Debug("cannot get the oldest message of a stream", "peer", list[i].Node, "err", err)
-				list[i].Segments = nil // its node may be lost
-				return
-			}
-			list[i].First = info.State.FirstSeq
-			if segments, err := spool.Segments(info.Config.Metadata); err == nil { // it may have lost its end meanwhile
-				list[i].Segments = segments
-			}
-		})
-	}
-	looking.Wait()
-	return list
-}
-
 func (m *Manager) streamInfo(ctx context.Context, node string) (*jetstream.StreamInfo, error) {
 	conn, err := m.connect(node)
 	if err != nil {

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -19,7 +17,6 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
-	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
 )
@@ -55,103 +52,6 @@ func TestNearest(t *testing.T) {
 	}
 	if want := []string{"complete", "nearer", "near", "far", "unmeasured"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
-	}
-}
-
-func TestCopiesMustContainAllLocalEvents(t *testing.T) {
-	position := func(node, incarnation string, sequence uint64) store.Position {
-		return store.Position{Node: node, Incarnation: incarnation, Sequence: sequence}
-	}
-	all := func(p ...store.Position) []store.Position { return p }
-	gap := func(node string, from, to uint64) []ingest.Gap { return []ingest.Gap{{Node: node, From: from, To: to}} }
-	open := func(first uint64, incarnations ...string) ingest.Status {
-		s := ingest.Status{First: first}
-		for i, id := range incarnations {
-			s.Segments = append(s.Segments, spool.Segment{Incarnation: id, First: uint64(i)*100 + 1})
-		}
-		return s
-	}
-	streams := func(a ingest.Status) map[string]ingest.Status { return map[string]ingest.Status{"a": a} }
-	tests := map[string]struct {
-		ours, theirs Coverage
-		streams      map[string]ingest.Status
-		gone         string
-		want         comparison
-	}{
-		"same positions": {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("a", "1", 9))}, streams(open(1, "1")), "", nothingLacking},
-		"the stream still has the missing events":          {Coverage{}, Coverage{Positions: all(position("a", "1", 9))}, streams(open(1, "1")), "", nothingLacking},
-		"the stream isn't open yet":                        {Coverage{}, Coverage{Positions: all(position("a", "1", 9))}, streams(ingest.Status{}), "", notYetKnown},
-		"the stream no longer has the incarnation":         {Coverage{}, Coverage{Positions: all(position("a", "1", 9))}, streams(open(10, "2")), "", helps},
-		"archive files are missing there":                  {Coverage{}, Coverage{Positions: all(position("a", "1", 9)), Partial: true}, streams(open(10, "2")), "", neitherHasAll},
-		"archive files are missing here":                   {Coverage{Positions: all(position("a", "1", 9)), Partial: true}, Coverage{Positions: all(position("a", "1", 8))}, streams(open(1, "1")), "", helps},
-		"archive files are missing on both":                {Coverage{Positions: all(position("a", "1", 9)), Partial: true}, Coverage{Positions: all(position("a", "1", 9)), Partial: true}, streams(open(1, "1")), "", nothingLacking},
-		"they have events of a removed node":               {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("a", "1", 9), position("d", "1", 5))}, streams(open(1, "1")), "d", helps},
-		"they have the last events of a removed node":      {Coverage{Positions: all(position("a", "1", 9), position("d", "1", 4))}, Coverage{Positions: all(position("a", "1", 9), position("d", "1", 5))}, streams(open(1, "1")), "d", helps},
-		"they have the last events of a node that is away": {Coverage{Positions: all(position("a", "1", 9), position("d", "1", 4))}, Coverage{Positions: all(position("a", "1", 9), position("d", "1", 5))}, streams(open(1, "1")), "", nothingLacking},
-		"they have events of an unknown node":              {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("a", "1", 9), position("d", "1", 5))}, streams(open(1, "1")), "", notYetKnown},
-		"they have the events of our gap":                  {Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 5, 20)}, Coverage{Positions: all(position("a", "1", 28))}, streams(open(20, "1")), "", helps},
-		"they have the same gap":                           {Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 5, 20)}, Coverage{Positions: all(position("a", "1", 28)), Gaps: gap("a", 5, 20)}, streams(open(20, "1")), "", nothingLacking},
-		"they end before our gap":                          {Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 5, 20)}, Coverage{Positions: all(position("a", "1", 3))}, streams(open(20, "1")), "", nothingLacking},
-		"the stream lacks what follows their events":       {Coverage{Positions: all(position("a", "1", 90)), Gaps: gap("a", 5, 20)}, Coverage{Positions: all(position("a", "1", 28))}, streams(open(60, "1")), "", neitherHasAll},
-		"the stream has all of an earlier incarnation":     {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("a", "1", 100))}, streams(open(1, "1", "2")), "", nothingLacking},
-		"the stream lost its end":                          {Coverage{Positions: all(position("a", "1", 100))}, Coverage{Positions: all(position("a", "1", 101))}, streams(open(1, "1", "2")), "", helps},
-		"the stream lost an incarnation":                   {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("a", "1", 50))}, streams(open(1, "2")), "", helps},
-		"only we have the end that the stream lost":        {Coverage{Positions: all(position("a", "1", 101))}, Coverage{Positions: all(position("a", "0", 5), position("a", "1", 100))}, streams(open(1, "1", "2")), "", neitherHasAll},
-		"only we have events of a stream that is away":     {Coverage{Positions: all(position("a", "1", 9))}, Coverage{Positions: all(position("d", "1", 5))}, streams(ingest.Status{First: 1, Segments: open(1, "1").Segments, Error: "no servers"}), "d", notYetKnown},
-		"different gaps":                                   {Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 5, 10)}, Coverage{Positions: all(position("a", "1", 30)), Gaps: gap("a", 15, 20)}, streams(open(20, "1")), "", neitherHasAll},
-		"they lack events of a removed node":               {Coverage{Positions: all(position("d", "1", 5), position("a", "1", 30)), Gaps: gap("a", 5, 10)}, Coverage{Positions: all(position("a", "1", 30))}, streams(open(20, "1")), "d", notYetKnown},
-	}
-	for name, test := range tests {
-		t.Run(name, func(t *testing.T) {
-			got, reason := compare(test.ours, test.theirs, test.streams, func(node string) bool { return node == test.gone })
-			if got != test.want {
-				t.Errorf("verdict %d (%s), want %d", got, reason, test.want)
-			}
-		})
-	}
-}
-
-// At first, a new node doesn't know that others have events.
-func TestStoreOfANewNodeIsIncompleteUntilItHasJoined(t *testing.T) {
-	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close(context.Background()) //nolint:errcheck // nothing was written
-	gaps, err := OpenGaps(filepath.Join(t.TempDir(), "gaps.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes := newList()
-	c := NewCatchUp(CatchUpOptions{
-		Self: "b", Peers: nodes, Store: s, Gaps: gaps, Logger: slog.New(slog.DiscardHandler),
-		Announce: func(complete bool) { t.Errorf("the node announced complete=%t before it joined", complete) },
-	})
-	c.copyFromPeer(t.Context())
-	nodes.Set(Peer{ID: "a", Analytics: true, Alive: true}, Peer{ID: "b", Analytics: true, Alive: true})
-	if c.Lacks() == "" {
-		t.Error("the store counts as complete, although it was never compared")
-	}
-}
-
-func TestGapsAreSavedAndMerged(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "gaps.json")
-	g, err := OpenGaps(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, gap := range []ingest.Gap{{Node: "b", From: 5, To: 9}, {Node: "a", From: 1, To: 4, Beginning: true}, {Node: "b", From: 9, To: 12}, {Node: "b", From: 20, To: 21}} {
-		if err := g.Add(gap); err != nil {
-			t.Fatal(err)
-		}
-	}
-	g, err = OpenGaps(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := []ingest.Gap{{Node: "a", From: 1, To: 4, Beginning: true}, {Node: "b", From: 5, To: 12}, {Node: "b", From: 20, To: 21}}
-	if got := g.List(); !slices.Equal(got, want) {
-		t.Errorf("%+v, want %+v", got, want)
 	}
 }
 

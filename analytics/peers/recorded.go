@@ -32,6 +32,17 @@ type RecordedStream struct {
 	Last     uint64          `json:"last"`
 }
 
+// Unread returns how many of the stream's messages a store with these positions hasn't read.
+func (s RecordedStream) Unread(positions []store.Position) uint64 {
+	stored := map[[16]byte]uint64{}
+	for _, p := range positions {
+		if id, err := uuid.Parse(p.Incarnation); err == nil && p.Node == s.Node {
+			stored[id] = p.Sequence
+		}
+	}
+	return ingest.Unread(s.Segments, s.First, s.Last, stored)
+}
+
 // Recorded looks at the stream of every node that belongs to the cluster, whether this node reads it or
 // not.
 func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
@@ -44,7 +55,7 @@ func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
 			continue
 		}
 		looking.Go(func() {
-			s, err := m.recordedBy(ctx, p.ID)
+			s, err := m.RecordedBy(ctx, p.ID)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -59,7 +70,8 @@ func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
 	return all
 }
 
-func (m *Manager) recordedBy(ctx context.Context, node string) (RecordedStream, error) {
+// RecordedBy returns the present state of a node's stream.
+func (m *Manager) RecordedBy(ctx context.Context, node string) (RecordedStream, error) {
 	info, err := m.streamInfo(ctx, node)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return RecordedStream{Node: node}, nil
@@ -74,13 +86,7 @@ func (m *Manager) recordedBy(ctx context.Context, node string) (RecordedStream, 
 // Missing describes what a store with these positions hasn't read of it yet, or returns "".
 func (r *Recorded) Missing(positions []store.Position) string {
 	for _, s := range r.Streams {
-		stored := map[[16]byte]uint64{}
-		for _, p := range positions {
-			if id, err := uuid.Parse(p.Incarnation); err == nil && p.Node == s.Node {
-				stored[id] = p.Sequence
-			}
-		}
-		if n := ingest.Unread(s.Segments, s.First, s.Last, stored); n > 0 {
+		if n := s.Unread(positions); n > 0 {
 			return fmt.Sprintf("%s of events of node %s, not stored yet", text.Count(n, "batch", "batches"), s.Node)
 		}
 	}
@@ -116,7 +122,7 @@ func (r *Recorded) check(ctx context.Context, own *Queries) error {
 	}
 	missing := r.Missing(stored.Positions)
 	for _, g := range stored.Gaps {
-		if !covers(r.Gaps, g) {
+		if len(without(g, r.Gaps)) > 0 {
 			missing = "events of node " + g.Node
 		}
 	}

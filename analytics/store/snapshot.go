@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/durable"
 )
 
 // A node that lacks events which are no longer in any stream copies the whole database of
 // another. The copy is a DuckDB file instead of Parquet: it contains every table unchanged,
 // including those of newer versions and the positions of the streams, and is installed with one
-// rename.
+// rename, after it has got what only this node had (merge.go).
 
 // ErrSnapshot is returned for a file that doesn't match its [Contents].
 var ErrSnapshot = errors.New("the copy of the database is incomplete")
@@ -234,6 +236,9 @@ func (s *Store) Restore(ctx context.Context, path string, accept func() error) e
 	err := removeAll(s.Path() + ".wal")
 	if err == nil {
 		err = os.Rename(path, s.Path())
+	}
+	if err == nil {
+		err = durable.SyncDir(s.opts.Dir) // the previous database needs the files
 	}
 	if err == nil {
 		err = emptyDir(s.ArchiveDir()) // the copy has the rows of files in its table

@@ -66,6 +66,16 @@ func (s *Store) Write(ctx context.Context, messages []Message) (Result, error) {
 // write stores messages. If again is set, they were set aside before, and the current positions
 // of their streams don't matter.
 func (s *Store) write(ctx context.Context, messages []Message, again bool) (Result, error) {
+	return s.apply(ctx, func(w *write) {
+		if again {
+			w.reread = messages
+		}
+		w.collect(messages)
+	})
+}
+
+// apply runs one transaction, for which fill provides the rows and positions.
+func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.ensureOpen(ctx); err != nil {
@@ -79,11 +89,8 @@ func (s *Store) write(ctx context.Context, messages []Message, again bool) (Resu
 		}
 	}
 	w := &write{store: s, offsets: map[stream]uint64{}, touched: map[int64]bool{}, archive: s.archive.Load()}
-	if again {
-		w.reread = messages
-	}
-	w.collect(messages)
-	if len(w.offsets) == 0 && !again {
+	fill(w)
+	if len(w.offsets)+len(w.reread)+len(w.rows) == 0 {
 		return w.result, nil
 	}
 	err := s.transact(ctx, func(tx *sql.Tx) error { return w.run(ctx, tx) })
@@ -92,7 +99,7 @@ func (s *Store) write(ctx context.Context, messages []Message, again bool) (Resu
 	}
 	if err != nil {
 		s.metrics.failures.Inc()
-		return Result{}, fmt.Errorf("write %d messages: %w", len(messages), err)
+		return Result{}, fmt.Errorf("write %d events: %w", len(w.result.Rows), err)
 	}
 	s.dirty = false
 	w.updateCaches()

@@ -14,7 +14,7 @@ import (
 
 type drainPage struct {
 	page.Layout
-	Nodes, Others []string // names of the nodes to drain, and of those that go on
+	Nodes, Others []string // names of the nodes to drain, and of those that keep serving
 	IDs           []string
 	Refused       *page.Refused
 }

@@ -1,0 +1,229 @@
+package analytics
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/peers"
+)
+
+// visit starts a node that records an event with its name as the path, and leaves when some stores have it.
+func (c *cluster) visit(id string, stores ...*node) {
+	c.t.Helper()
+	g := c.start(id, false)
+	g.mustPut("/" + id)
+	c.settled(append(stores, g)...)
+	g.stop()
+	c.updatePeer(id, func(p *peers.Peer) { p.Left = true })
+}
+
+// whole waits until each store is complete and has these paths, each once.
+func (c *cluster) whole(stores []*node, paths ...string) {
+	c.t.Helper()
+	want := map[string]int{}
+	for _, path := range paths {
+		want[path] = 1
+	}
+	for _, n := range stores {
+		id := n.options.NodeID
+		until(c.t, id+" has all events", func() bool {
+			st := n.Status(c.t.Context())
+			return st.Store.Events >= int64(len(want)) && st.CatchUp.From == "" && n.Incomplete() == "" && c.peer(id).Complete
+		})
+		if got, st := n.paths(), n.catchUp.Status(); !maps.Equal(got, want) || st.Gaps != 0 || st.Problem != "" {
+			c.t.Errorf("%s has %v, want %v; %+v", id, got, want, st)
+		}
+	}
+}
+
+func TestStoresThatLackEventsOfEachOtherGetAll(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, b := c.start("a", true), c.start("b", true)
+	c.visit("both", a, b)
+	b.stop()
+	c.visit("only-a", a)
+	a.stop()
+	b = c.restart(b)
+	c.visit("only-b", b)
+	a = c.restart(a)
+	c.whole([]*node{a, b}, "/both", "/only-a", "/only-b")
+	if a.hash() != b.hash() {
+		t.Error("the stores have different rows")
+	}
+}
+
+// copyHook calls duringCopy when the first part of another node's database arrives.
+type copyHook struct {
+	peers.Caller
+	duringCopy func()
+}
+
+func (h copyHook) Stream(ctx context.Context, node, path string, in any) (io.ReadCloser, error) {
+	body, err := h.Caller.Stream(ctx, node, path, in)
+	if err != nil || path != peers.PathCopy {
+		return body, err
+	}
+	first := make([]byte, 6) // an empty frame comes before the snapshot is made
+	if _, err := io.ReadFull(body, first); err != nil {
+		return nil, errors.Join(err, body.Close())
+	}
+	h.duringCopy()
+	return struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(first), body), body}, nil
+}
+
+// pauseCopy returns an option with which a node's first copy waits. await returns when it does.
+func pauseCopy(t *testing.T) (option func(*Options), await, release func()) {
+	copying, released := make(chan struct{}), make(chan struct{})
+	option = func(o *Options) {
+		o.Cluster.Caller = copyHook{o.Cluster.Caller, sync.OnceFunc(func() {
+			close(copying)
+			select {
+			case <-released:
+			case <-t.Context().Done():
+			}
+		})}
+	}
+	return option, func() { <-copying }, func() { close(released) }
+}
+
+func TestNewNodeKeepsWhatItStoresDuringACopy(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, g := c.start("a", true), c.start("g", false)
+	g.mustPut("/before")
+	c.settled(a, g)
+	g.purge()
+	paused, copying, release := pauseCopy(t)
+	b := c.start("b", true, paused)
+	copying()
+	if st := b.catchUp.Status(); st.From != "a" || st.Gaps != 1 || c.peer("b").Complete || b.Incomplete() == "" || b.HasAllOf(t.Context(), "a") {
+		t.Errorf("during the copy: %+v, %+v", st, c.peer("b"))
+	}
+	until(t, "a answers the reports of b", func() bool { return b.ReportsLack() == "" })
+	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true }) // gossip is late
+	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Events: 1}) {
+		t.Errorf("before b has the events of a, only a has %+v", only)
+	}
+	g.mustPut("/during")
+	c.settled(a, b, g)
+	g.purge()
+	c.cutOff("a", true) // there is no second copy
+	release()
+	until(t, "the copy is installed", func() bool { return !b.catchUp.Status().Copied.IsZero() })
+	g.mustPut("/after")
+	c.cutOff("a", false)
+	c.whole([]*node{a, b}, "/before", "/during", "/after")
+	if only := a.LastCopy(t.Context()); only != (LastCopy{}) {
+		t.Errorf("after the copy, only a has %+v", only)
+	}
+}
+
+func TestStoresWithMissingFilesAreCopied(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, b := c.start("a", true), c.start("b", true)
+	a.mustPut("/archived")
+	c.settled(a, b)
+	if moved, err := b.store.Archive(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil || !moved {
+		t.Fatal(moved, err)
+	}
+	b.stop()
+	if err := os.Remove(filepath.Join(b.store.ArchiveDir(), b.store.Archived()[0].Path)); err != nil {
+		t.Fatal(err)
+	}
+	c.whole([]*node{c.restart(b)}, "/archived")
+}
+
+// A power failure, or a lost disk, takes events from a stream that only one of two stores has read.
+func TestEventsThatAStreamLostAreCopied(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, b := c.start("a", true), c.start("b", true)
+	// Each loss needs a copy of its own, so that none hides another.
+	g, want := c.start("g", false), []string{"/1", "/2", "/3"}
+	for _, path := range want {
+		g.mustPut(path)
+	}
+	dir := filepath.Join(g.options.Dir, "spool")
+	replaceSpool := func(by string) {
+		g.stop()
+		if err := errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(by))); err != nil {
+			t.Fatal(err)
+		}
+		g = c.restart(g)
+	}
+	put := func(path string) {
+		g.mustPut(path)
+		until(t, "a has "+path, func() bool { return a.paths()[path] == 1 })
+		want = append(want, path)
+	}
+	for _, lose := range []func(){
+		func() { // the beginning of a new stream, whose sequences b has read in the old one
+			replaceSpool(t.TempDir())
+			put("/beginning")
+			g.purge()
+			put("/next")
+		},
+		func() {
+			before := t.TempDir()
+			if err := os.CopyFS(before, os.DirFS(dir)); err != nil {
+				t.Fatal(err)
+			}
+			put("/end")
+			replaceSpool(before)
+		},
+		func() {
+			put("/all")
+			replaceSpool(t.TempDir())
+		},
+	} {
+		c.whole([]*node{b}, want...)
+		b.stop()
+		lose()
+		b = c.restart(b)
+	}
+	c.whole([]*node{b}, want...)
+}
+
+// A full spool deletes messages that one store has, while another one is still reading those before them.
+func TestMessagesDeletedAheadOfAReaderAreCopied(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	var stall atomic.Bool
+	stalled, resume := make(chan struct{}), make(chan struct{})
+	a, g := c.start("a", true), c.start("g", false)
+	b := c.start("b", true, func(o *Options) {
+		o.Fault = func(step string) {
+			if step == "ingest write" && stall.CompareAndSwap(true, false) {
+				close(stalled)
+				<-resume
+			}
+		}
+	})
+	stall.Store(true)
+	g.mustPut("/first")
+	<-stalled
+	record(t, g, 200) // more than a reader fetches in advance
+	c.settled(a, g)
+	g.purge()
+	g.mustPut("/last")
+	close(resume)
+	until(t, "b has copied the events", func() bool { return !b.catchUp.Status().Copied.IsZero() })
+	c.settled(a, b, g)
+	if a.hash() != b.hash() {
+		t.Error("the stores have different rows")
+	}
+}

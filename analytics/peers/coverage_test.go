@@ -1,0 +1,259 @@
+package peers
+
+import (
+	"cmp"
+	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/store"
+)
+
+// upTo returns the coverage of a store that has read incarnation 1 of node a, except for pairs of From and To.
+func upTo(sequence uint64, gaps ...uint64) Coverage {
+	c := Coverage{Positions: []store.Position{{Node: "a", Incarnation: "1", Sequence: sequence}}, KeptSince: time.Now()}
+	for pair := range slices.Chunk(gaps, 2) {
+		c.Gaps = append(c.Gaps, ingest.Gap{Node: "a", Incarnation: "1", From: pair[0], To: pair[1]})
+	}
+	return c
+}
+
+func partial(c Coverage) Coverage {
+	c.Partial = true
+	return c
+}
+
+// Random coverages are compared with the sets of messages that they stand for.
+func TestCoveragesBehaveLikeSetsOfMessages(t *testing.T) {
+	const last = 8
+	dice := rand.New(rand.NewPCG(1, 2))
+	nodes, incarnations := []string{"a", "b"}, []string{"1", "2", ""}
+	draw := func() Coverage {
+		c := Coverage{KeptSince: time.Now()}
+		for _, node := range nodes {
+			for _, incarnation := range incarnations {
+				if from := 1 + dice.Uint64N(last); dice.IntN(2) == 0 {
+					c.Gaps = append(c.Gaps, ingest.Gap{Node: node, Incarnation: incarnation, From: from, To: from + 1 + dice.Uint64N(4)})
+				}
+				if incarnation != "" && dice.IntN(2) == 0 {
+					c.Positions = append(c.Positions, store.Position{Node: node, Incarnation: incarnation, Sequence: 1 + dice.Uint64N(last)})
+				}
+			}
+		}
+		return c
+	}
+	within := func(gaps []ingest.Gap, m store.Position) bool {
+		return slices.ContainsFunc(gaps, func(g ingest.Gap) bool {
+			return g.Node == m.Node && cmp.Or(g.Incarnation, m.Incarnation) == m.Incarnation && g.From <= m.Sequence && m.Sequence < g.To
+		})
+	}
+	has := func(c Coverage, m store.Position) bool {
+		return !within(c.Gaps, m) && slices.ContainsFunc(c.Positions, func(p store.Position) bool {
+			return p.Node == m.Node && p.Incarnation == m.Incarnation && p.Sequence >= m.Sequence
+		})
+	}
+	for range 2000 {
+		a, b := draw(), draw()
+		merged := Coverage{Positions: slices.Concat(a.Positions, b.Positions), Gaps: commonGaps(a, b)}
+		missing, contains := a.missing(b), true
+		for n := range 4 * last {
+			m := store.Position{Node: nodes[n%2], Incarnation: incarnations[n/2%2], Sequence: uint64(1 + n/4)}
+			lacks := has(b, m) && !has(a, m)
+			contains = contains && !lacks
+			if within(missing, m) != lacks || has(merged, m) != (has(a, m) || has(b, m)) {
+				t.Fatalf("message %v of\n%+v and\n%+v:\nmissing %v, common gaps %v", m, a, b, missing, merged.Gaps)
+			}
+		}
+		if a.Contains(b) != contains {
+			t.Fatalf("Contains isn't %v for\n%+v and\n%+v", contains, a, b)
+		}
+	}
+}
+
+func TestStoreContainsAnotherOnlyIfItKeepsItsRows(t *testing.T) {
+	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
+	deleting := Coverage{DeletesUntil: day(10)}
+	for name, test := range map[string]struct {
+		ours, other Coverage
+		want        bool
+	}{
+		"its first day is kept here":        {deleting, Coverage{KeptSince: day(10)}, true},
+		"its first day is deleted here":     {deleting, Coverage{KeptSince: day(9)}, false},
+		"older version, similar retention":  {deleting, Coverage{DeletesUntil: day(7)}, true},
+		"older version, longer retention":   {deleting, Coverage{DeletesUntil: day(6)}, false},
+		"older version without a retention": {deleting, Coverage{}, false},
+		"neither has a retention":           {Coverage{}, Coverage{}, true},
+		"files are missing here":            {Coverage{Partial: true}, Coverage{}, false},
+	} {
+		if got := test.ours.Contains(test.other); got != test.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestOnlyEventsThatNoStreamProvidesAreCopied(t *testing.T) {
+	// reading returns a reader of node a. Each incarnation has 100 sequences.
+	reading := func(sequence uint64, incarnations ...string) ingest.Status {
+		s := ingest.Status{Node: "a", Sequence: sequence}
+		for i, id := range incarnations {
+			s.Segments = append(s.Segments, spool.Segment{Incarnation: id, First: uint64(i)*100 + 1})
+		}
+		return s
+	}
+	broken := reading(4, "2")
+	broken.Error = "no servers"
+	const events, files, nothing, unknown = "events of node a", "files of old events", "", "?"
+	for name, test := range map[string]struct {
+		ours, theirs Coverage
+		stream       ingest.Status
+		gone         bool
+		want         string
+	}{
+		"same positions":                           {upTo(9), upTo(9), reading(9, "1"), false, nothing},
+		"the stream has the rest":                  {upTo(8), upTo(9), reading(8, "1"), false, nothing},
+		"the reader has passed the rest":           {upTo(8), upTo(9), reading(9, "1"), false, events},
+		"the stream has all of an incarnation":     {upTo(9), upTo(100), reading(9, "1", "2"), false, nothing},
+		"the stream lost its end":                  {upTo(9), upTo(101), reading(9, "1", "2"), false, events},
+		"the stream lost an incarnation":           {upTo(4), upTo(9), reading(4, "2"), false, events},
+		"the stream isn't open yet":                {Coverage{}, upTo(9), ingest.Status{Node: "a"}, false, unknown},
+		"the stream can't be read":                 {upTo(4), upTo(9), broken, false, unknown},
+		"the node is gone":                         {upTo(4), upTo(9), ingest.Status{}, true, events},
+		"they have some of our gap":                {upTo(30, 5, 20), upTo(5), broken, false, events},
+		"they have the same gap":                   {upTo(30, 5, 20), upTo(28, 5, 20), reading(30, "1"), false, nothing},
+		"they end before our gap":                  {upTo(30, 5, 20), upTo(4), reading(30, "1"), false, nothing},
+		"each has the gap of the other":            {upTo(30, 5, 10), upTo(30, 15, 20), reading(30, "1"), false, events},
+		"files are missing here":                   {partial(upTo(9)), upTo(9), reading(9, "1"), false, files},
+		"files are missing on both":                {partial(upTo(9)), partial(upTo(9)), reading(9, "1"), false, nothing},
+		"only another node's stream has that name": {upTo(8), upTo(9), ingest.Status{Node: "b", Segments: broken.Segments}, false, unknown},
+	} {
+		got, known := needs(test.ours, test.theirs, []ingest.Status{test.stream}, func(string) bool { return test.gone })
+		if !known {
+			got += unknown
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestMissingFilesAreGivenUpOnlyForAStoreWithTheirEvents(t *testing.T) {
+	c := &CatchUp{}
+	for i, step := range []struct {
+		ours, theirs Coverage
+		ok           bool
+	}{
+		{upTo(9), partial(upTo(9)), false},
+		{partial(upTo(9)), upTo(8), false},
+		{partial(upTo(20)), upTo(9), true}, // later events are in no missing file
+		{upTo(30), upTo(1), true},
+		{partial(upTo(30)), upTo(9), false},
+	} {
+		if err := c.checkCopy(step.ours, step.theirs); (err == nil) != step.ok {
+			t.Errorf("step %d: %v", i, err)
+		}
+	}
+}
+
+func TestStreamsAreAwaitedForALimitedTime(t *testing.T) {
+	long := time.Now().Add(-awayFor - time.Second)
+	c := &CatchUp{unknown: map[string]time.Time{"forgotten": time.Now().Add(-unknownFor - time.Second)}}
+	nodes := []Peer{
+		{ID: "running", Alive: true, Since: long},
+		{ID: "restarting", Since: time.Now()},
+		{ID: "never seen"},
+		{ID: "away", Since: long},
+		{ID: "left", Left: true},
+		{ID: "removed", Removed: true},
+	}
+	for node, want := range map[string]bool{
+		"running": false, "restarting": false, "never seen": false, "new": false, "away": true, "left": true, "removed": true, "forgotten": true,
+	} {
+		if got := c.gone(nodes, node); got != want {
+			t.Errorf("%s: gone is %v", node, got)
+		}
+	}
+}
+
+// newCatchUp returns the service of node b, with an empty store.
+func newCatchUp(t *testing.T, nodes Peers) *CatchUp {
+	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close(t.Context()) })
+	gaps, err := OpenGaps(filepath.Join(t.TempDir(), "gaps.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return NewCatchUp(CatchUpOptions{Self: "b", Peers: nodes, Store: s, Gaps: gaps, Manager: &Manager{}, Logger: slog.New(slog.DiscardHandler)})
+}
+
+func TestStoreOfANodeThatIsDownIsJudgedByItsLastAnswer(t *testing.T) {
+	up, down := Peer{ID: "a", Analytics: true, Alive: true}, Peer{ID: "a", Analytics: true}
+	running, left := Peer{ID: "g", Alive: true}, Peer{ID: "g", Left: true}
+	list := newList()
+	c := newCatchUp(t, list)
+	for _, step := range []struct {
+		what   string
+		nodes  []Peer
+		answer *Coverage
+		want   bool
+	}{
+		{"it has no store", []Peer{{ID: "a"}, left}, nil, true},
+		{"it never answered", []Peer{down}, nil, false},
+		{"it has more", []Peer{up, running}, new(upTo(1)), false},
+		{"it has nothing", []Peer{up, running}, &Coverage{}, true},
+		{"a node may have left its events there", []Peer{down, left}, nil, false},
+		{"it answered after that node had left", []Peer{up, left}, &Coverage{}, true},
+		{"that node is back", []Peer{up, running}, &Coverage{}, true},
+		{"it stops", []Peer{down, running}, nil, true},
+		{"the other node leaves afterwards", []Peer{down, left}, nil, true},
+	} {
+		var answers []Other
+		if step.answer != nil {
+			answers = []Other{{up, *step.answer}}
+		}
+		list.Set(step.nodes...)
+		c.remember(step.nodes, answers)
+		if got := c.HasStoreOf(t.Context(), "a"); got != step.want {
+			t.Errorf("%s: got %v", step.what, got)
+		}
+	}
+}
+
+// At first, a new node doesn't know that others have events.
+func TestStoreOfANewNodeIsIncompleteUntilItHasJoined(t *testing.T) {
+	nodes := newList()
+	c := newCatchUp(t, nodes)
+	c.opts.Announce = func(complete bool) { t.Errorf("the node announced complete=%t before it joined", complete) }
+	c.copyFromPeer(t.Context())
+	nodes.Set(Peer{ID: "a", Analytics: true, Alive: true}, Peer{ID: "b", Analytics: true, Alive: true})
+	if c.Lacks() == "" {
+		t.Error("the store counts as complete, although it was never compared")
+	}
+}
+
+func TestGapsAreSavedAndJoined(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "gaps.json")
+	g, err := OpenGaps(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []ingest.Gap{{Node: "a", From: 1, To: 9}, {Node: "b", From: 5, To: 12}, {Node: "b", From: 13, To: 21}, {Node: "b", Incarnation: "2", From: 6, To: 30}}
+	for _, gap := range []ingest.Gap{{Node: "b", From: 5, To: 9}, want[3], want[2], want[0], {Node: "b", From: 9, To: 12}, {Node: "a", From: 2, To: 3}} {
+		if err := g.Add(gap); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if g, err = OpenGaps(path); err != nil {
+		t.Fatal(err)
+	}
+	if got := g.List(); !slices.Equal(got, want) || g.Lacks() != "events of node b" {
+		t.Errorf("%+v, want %+v; lacks %q", got, want, g.Lacks())
+	}
+}

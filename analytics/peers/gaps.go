@@ -1,0 +1,142 @@
+package peers
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/cluster/durable"
+)
+
+// Gaps records, in a file next to the store, which parts of streams were skipped because they
+// no longer existed. They are part of its [Coverage]. A second
+// file records whether the store is incomplete, because the node that could tell may be down
+// after a restart. Safe for concurrent use.
+type Gaps struct {
+	path string
+
+	mu    sync.Mutex // guards the fields below
+	list  []ingest.Gap
+	lacks string // events that other nodes have, or may have, and this store doesn't
+}
+
+// OpenGaps reads the files, if they exist.
+func OpenGaps(path string) (*Gaps, error) {
+	g := &Gaps{path: path}
+	lacks, err := os.ReadFile(g.lacksPath())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the list of missing events: %w", err)
+	}
+	g.lacks = string(lacks)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return g, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &g.list)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read gaps: %w", err)
+	}
+	return g, nil
+}
+
+// List returns the gaps by node and sequence.
+func (g *Gaps) List() []ingest.Gap {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Clone(g.list)
+}
+
+// Add saves another gap.
+func (g *Gaps) Add(gap ingest.Gap) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	list := joinGaps(append(slices.Clone(g.list), gap))
+	if slices.Equal(list, g.list) {
+		return nil
+	}
+	if err := g.setLacks("events of node " + gap.Node); err != nil {
+		return err
+	}
+	return g.set(list)
+}
+
+// IncompleteFile is next to a store that lacks events, and lists them.
+const IncompleteFile = "incomplete"
+
+func (g *Gaps) lacksPath() string { return filepath.Join(filepath.Dir(g.path), IncompleteFile) }
+
+// Lacks describes events that other nodes have, or may have, and this store doesn't. It is empty if
+// there are none.
+func (g *Gaps) Lacks() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.lacks
+}
+
+// SetLacks saves what the store lacks.
+func (g *Gaps) SetLacks(lacks string) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.setLacks(lacks)
+}
+
+func (g *Gaps) setLacks(lacks string) (err error) {
+	if lacks == g.lacks {
+		return nil
+	}
+	if lacks != "" {
+		err = durable.WriteFile(g.lacksPath(), []byte(lacks))
+	} else {
+		err = durable.Remove(g.lacksPath())
+	}
+	if err != nil {
+		return fmt.Errorf("save the list of missing events: %w", err)
+	}
+	g.lacks = lacks
+	return nil
+}
+
+// Set replaces all gaps after a copy.
+func (g *Gaps) Set(list []ingest.Gap) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.set(joinGaps(slices.Clone(list)))
+}
+
+func (g *Gaps) set(list []ingest.Gap) error {
+	text, err := json.Marshal(list)
+	if err == nil {
+		err = durable.WriteFile(g.path, text)
+	}
+	if err != nil {
+		return fmt.Errorf("save gaps: %w", err)
+	}
+	g.list = list
+	return nil
+}
+
+// joinGaps sorts gaps, and joins adjacent ones.
+func joinGaps(list []ingest.Gap) []ingest.Gap {
+	slices.SortFunc(list, func(a, b ingest.Gap) int {
+		return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Incarnation, b.Incarnation), cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
+	})
+	var joined []ingest.Gap
+	for _, gap := range list {
+		if n := len(joined); n > 0 && joined[n-1].Node == gap.Node && joined[n-1].Incarnation == gap.Incarnation && gap.From <= joined[n-1].To {
+			joined[n-1].To = max(joined[n-1].To, gap.To)
+			continue
+		}
+		joined = append(joined, gap)
+	}
+	return joined
+}

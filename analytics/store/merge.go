@@ -1,0 +1,268 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/duckdb/duckdb-go/v2"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// Before a copy of another node's database replaces this one, it gets everything that only this one has. Rows
+// are compared by their position in a stream, so nothing depends on what either store believes to have. They are
+// written like late events, which decides again about pulls, unique IDs and totals.
+//
+// Totals can't be merged. Of a day that has expired in one of the two, the version with more events is kept.
+
+// ErrRetention is returned by [Store.Merge] if it would have to give up either rows or totals.
+var ErrRetention = errors.New("events are deleted there, by a shorter --retention, of a day for which this node has only some; give both nodes the same --retention")
+
+const (
+	mergedName = "merged" // of the attached copy
+	mergeBatch = 10_000   // rows in one transaction
+)
+
+// Merge adds the rows, totals and positions of this store to a verified copy, for [Store.Restore]. The caller
+// must not write to the store in between. After an error, the copy is useless and the store unchanged.
+func (s *Store) Merge(ctx context.Context, path string) error {
+	ctx, done := s.Disposable(ctx)
+	defer done()
+	err := s.addTo(ctx, path)
+	if err == nil {
+		err = s.writeSurplus(ctx, path)
+	}
+	if _, logErr := os.Stat(path + ".wal"); err == nil && logErr == nil {
+		err = errors.New("the copy has changes outside its file")
+	}
+	if err != nil {
+		return fmt.Errorf("merge databases: %w", errors.Join(err, context.Cause(ctx), os.RemoveAll(s.IncomingDir())))
+	}
+	return nil
+}
+
+// addTo adds everything to the copy except rows, which it puts into the table surplus there.
+func (s *Store) addTo(ctx context.Context, path string) error {
+	conn, err := s.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := run(ctx, conn, "ATTACH "+literal(path)+" AS "+mergedName); err != nil {
+		return err
+	}
+	if err = s.addTables(ctx); err == nil {
+		err = run(ctx, conn, "CHECKPOINT "+mergedName)
+	}
+	return errors.Join(err, run(context.WithoutCancel(ctx), conn, "DETACH "+mergedName))
+}
+
+// addTables has a connection of its own, so that the copy can be detached after any failure.
+func (s *Store) addTables(ctx context.Context) error {
+	db := s.instance()
+	if db == nil {
+		return ErrUnavailable
+	}
+	conn, err := begin(ctx, db, "BEGIN")
+	if err != nil {
+		return err
+	}
+	defer discard(ctx, conn)
+	if err := s.chooseExpiredDays(ctx, conn); err != nil {
+		return err
+	}
+	if err := s.findSurplus(ctx, conn); err != nil {
+		return err
+	}
+	return run(ctx, conn,
+		`CREATE TEMP TABLE furthest AS SELECT node, incarnation, max(sequence) AS sequence, max(updated) AS updated
+			FROM (FROM offsets UNION ALL FROM merged.offsets) GROUP BY ALL`,
+		`DELETE FROM merged.offsets`,
+		`INSERT INTO merged.offsets FROM furthest`,
+		`INSERT INTO merged.unreadable FROM unreadable ANTI JOIN merged.unreadable o USING (incarnation, sequence)`,
+		// Deleted packages keep their last names. An empty table is filled from the rows and totals later.
+		`INSERT INTO merged.names FROM names n WHERE EXISTS (FROM merged.names) AND NOT EXISTS (FROM merged.names o
+			WHERE (o.owner, o.package_id, o.package, o.pixel_id, o.pixel) IS NOT DISTINCT FROM (n.owner, n.package_id, n.package, n.pixel_id, n.pixel))`,
+		"COMMIT")
+}
+
+// chooseExpiredDays decides about the days that have expired in one of the databases. Where ours are better, it
+// deletes the copy's, and adds our totals if we have no rows.
+func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
+	// events returns a query for the number of counted events of those days.
+	events := func(prefix, rows string) string {
+		return fmt.Sprintf(`SELECT day, true AS expired, coalesce(sum(downloads + views + events), 0) AS n
+			FROM %[1]srolled_days LEFT JOIN %[1]srollup_owner_hours USING (day) WHERE expired GROUP BY day
+			UNION ALL SELECT time::DATE, false, count(*) FILTER (counted) FROM %[2]s
+			WHERE time < (SELECT max(day) + 1 FROM expired_days) AND time::DATE IN (FROM expired_days) GROUP BY 1`, prefix, rows)
+	}
+	err := run(ctx, conn,
+		`CREATE TEMP TABLE expired_days AS SELECT day FROM rolled_days WHERE expired UNION SELECT day FROM merged.rolled_days WHERE expired`,
+		`CREATE TEMP TABLE choices AS SELECT day, o.expired, o.n > coalesce(t.n, 0) OR o.n = coalesce(t.n, 0) AND NOT o.expired AS ours
+			FROM (`+events("", "events_all")+`) o LEFT JOIN (`+events("merged.", "merged.events_raw")+`) t USING (day)`)
+	if err != nil {
+		return err
+	}
+	var limit time.Time // the first day that this store keeps
+	if s.opts.Retention > 0 {
+		now, err := s.opts.Clock(time.Now())
+		if err == nil {
+			limit = now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)
+		}
+	}
+	var kept sql.NullTime
+	if err := conn.QueryRowContext(ctx, `SELECT min(day) FROM choices WHERE NOT ours AND NOT expired AND day > $1`, limit).Scan(&kept); err != nil {
+		return err
+	} else if kept.Valid {
+		return fmt.Errorf("%s: %w", kept.Time.Format(time.DateOnly), ErrRetention)
+	}
+	if chosen, err := column[int](ctx, conn, `SELECT 1 FROM choices WHERE ours LIMIT 1`); err != nil || len(chosen) == 0 {
+		return err
+	}
+	tables, err := column[string](ctx, conn, `SELECT table_name FROM duckdb_columns() WHERE database_name = current_database() AND column_name = 'day'
+		AND (starts_with(table_name, 'rollup_') OR table_name IN ('rolled_days', 'unrolled_days', 'fold_edges'))`)
+	if err != nil {
+		return err
+	}
+	const ours = "SELECT day FROM choices WHERE ours"
+	statements := []string{
+		"DELETE FROM merged.events_raw WHERE time::DATE IN (" + ours + ")",
+		"DELETE FROM merged.rolled_months WHERE month IN (SELECT date_trunc('month', day) FROM (" + ours + "))",
+	}
+	for _, table := range tables {
+		statements = append(statements,
+			"DELETE FROM merged."+table+" WHERE day IN ("+ours+")",
+			"INSERT INTO merged."+table+" BY NAME FROM "+table+" WHERE day IN ("+ours+" AND expired)")
+	}
+	return run(ctx, conn, statements...)
+}
+
+// findSurplus puts our rows that the copy lacks into a table there. To need little memory, it compares the rows of
+// a few hours at a time, and only if their hashes differ.
+func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
+	const hours = `SELECT epoch_us(date_trunc('hour', time)) AS hour, count(*) AS n, sum(hash(incarnation, sequence, position)) AS hash FROM `
+	type period struct {
+		from, to, rows int64
+		differs        bool
+	}
+	var periods []period
+	err := each(ctx, conn, `SELECT hour, o.n + coalesce(t.n, 0), o.n IS DISTINCT FROM t.n OR o.hash IS DISTINCT FROM t.hash
+		FROM (`+hours+`events_all GROUP BY 1) o LEFT JOIN (`+hours+`merged.events_raw GROUP BY 1) t USING (hour) ORDER BY hour`, func(rows *sql.Rows) error {
+		var p period
+		err := rows.Scan(&p.from, &p.rows, &p.differs)
+		p.to = p.from + time.Hour.Microseconds()
+		if n := len(periods); n > 0 && periods[n-1].rows+p.rows <= s.opts.RollRows {
+			last := periods[n-1]
+			periods[n-1] = period{last.from, p.to, last.rows + p.rows, last.differs || p.differs}
+		} else {
+			periods = append(periods, p)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	statements := []string{"CREATE TABLE merged.surplus AS FROM events_all WHERE false"}
+	for _, p := range periods {
+		if within := " WHERE time >= " + timestamp(p.from) + " AND time < " + timestamp(p.to); p.differs {
+			statements = append(statements, "INSERT INTO merged.surplus FROM (FROM events_all"+within+
+				") ANTI JOIN (FROM merged.events_raw"+within+") USING (incarnation, sequence, position)")
+		}
+	}
+	return run(ctx, conn, statements...)
+}
+
+// writeSurplus opens the copy as a store, and writes the rows of its table surplus.
+func (s *Store) writeSurplus(ctx context.Context, path string) (err error) {
+	merged, err := Open(Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, merged.Close(context.WithoutCancel(ctx))) }()
+	db := merged.instance()
+	if db == nil {
+		return merged.Err()
+	}
+	var end int64
+	if err := db.QueryRowContext(ctx, `SELECT coalesce(max(rowid) + 1, 0) FROM surplus`).Scan(&end); err != nil {
+		return err
+	}
+	for first := int64(0); first < end; first += mergeBatch {
+		rows, err := readRows(ctx, db, fmt.Sprintf("surplus WHERE rowid >= %d AND rowid < %d", first, first+mergeBatch))
+		if err != nil {
+			return err
+		}
+		_, err = merged.apply(ctx, func(w *write) {
+			w.result.Rows = rows
+			for i := range rows {
+				w.rows = append(w.rows, &rows[i])
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return run(ctx, db, "DROP TABLE surplus",
+		// Only one of the two nodes could read these. They would count twice when they are read again.
+		"DELETE FROM unreadable USING events_raw e WHERE e.incarnation = unreadable.incarnation AND e.sequence = unreadable.sequence",
+		"CHECKPOINT")
+}
+
+// readRows is the reverse of [Row.appendValues].
+func readRows(ctx context.Context, db database, from string) (list []Row, err error) {
+	var e event.Event
+	var at order
+	var when time.Time
+	var pairs duckdb.OrderedMap
+	columns := map[string]any{
+		"id": field((*duckdb.UUID)(&e.ID)), "time": &when, "type": field(&e.Type), "owner": field(&e.Owner),
+		"package_id": field(&e.PackageID), "package": field(&e.Package), "package_type": field(&e.PackageType),
+		"pixel_id": field(&e.PixelID), "pixel": field(&e.Pixel), "domain": field(&e.Domain), "path": field(&e.Path),
+		"reference": field(&e.Reference), "version": field(&e.Version), "digest": field(&e.Digest),
+		"platform": field(&e.Platform), "arch": field(&e.Arch), "client": field(&e.Client), "client_version": field(&e.ClientVersion),
+		"user_agent": field(&e.UserAgent), "referer": field(&e.Referer), "page": field(&e.Page), "variables": field(&pairs),
+		"origin_id": field((*duckdb.UUID)(&e.SourceID)), "endpoint_id": field((*duckdb.UUID)(&e.EndpointID)),
+		"country": field(&e.Country), "state": field(&e.State), "city": field(&e.City),
+		"latitude": field(&e.Latitude), "longitude": field(&e.Longitude), "network_type": field(&e.NetworkType), "asn": field(&e.ASN),
+		"company": field(&e.Company), "company_domain": field(&e.CompanyDomain), "confidence": field(&e.Confidence),
+		"bot": &e.Bot, "counted": new(bool), "status": field(&e.Status), "node": field(&e.Node), "region": field(&e.Region),
+		"unique_id": field(&e.UniqueID), "origin_host": field(&e.OriginHost), "client_class": field(&e.ClientClass),
+		"network_owner": field(&e.NetworkOwner), "sender": field(&e.Sender), "uncounted": field(&e.Uncounted), "countable": &e.Countable,
+		"stream": &at.node, "incarnation": (*duckdb.UUID)(&at.incarnation), "sequence": &at.sequence, "position": &at.position,
+	}
+	targets := make([]any, len(rowColumns))
+	for i, name := range rowColumns {
+		targets[i] = columns[name] // Scan fails for one that is missing above
+	}
+	err = each(ctx, db, "SELECT "+strings.Join(rowColumns, ", ")+" FROM "+from, func(rows *sql.Rows) error {
+		if err := rows.Scan(targets...); err != nil {
+			return err
+		}
+		e.Time, at.time, e.Variables = when, when.UnixMicro(), nil
+		values := pairs.Values()
+		for i, name := range pairs.Keys() {
+			e.Variables = append(e.Variables, event.Variable{Name: fmt.Sprint(name), Value: fmt.Sprint(values[i])})
+		}
+		list = append(list, Row{Event: new(e), order: at})
+		return nil
+	})
+	return list, err
+}
+
+// nullable scans NULL as the zero value.
+type nullable[T any] struct{ to *T }
+
+func field[T any](to *T) sql.Scanner { return nullable[T]{to} }
+
+func (n nullable[T]) Scan(value any) error {
+	var v sql.Null[T]
+	err := v.Scan(value)
+	*n.to = v.V
+	return err
+}

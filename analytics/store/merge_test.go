@@ -1,0 +1,134 @@
+package store
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// mergeFrom replaces the database of s by a copy of another one that it was merged with.
+func mergeFrom(t *testing.T, s, other *Store) error {
+	t.Helper()
+	path, _, err := other.Snapshot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if path, err = s.Receive(file); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Merge(t.Context(), path); err != nil {
+		return err
+	}
+	return s.Restore(t.Context(), path, t.Context().Err)
+}
+
+// Pulls and unique IDs are decided as if one store had got all messages, wherever their rows were.
+func TestMergedStoreHasTheRowsOfBoth(t *testing.T) {
+	dice := rand.New(rand.NewPCG(7, 8))
+	messages := someMessages(dice, 300)
+	ours, theirs, whole := open(t, Options{RollRows: 50}), open(t, Options{}), open(t, Options{})
+	parts := map[*Store][]Message{}
+	for i, m := range messages {
+		for _, e := range m.Events {
+			e.Time = e.Time.AddDate(0, -i%3*4, 0)
+		}
+		for _, s := range [][]*Store{{ours}, {theirs}, {ours, theirs}}[dice.IntN(3)] {
+			parts[s] = append(parts[s], m)
+		}
+	}
+	detailed, newer := message(9000, fullEvent()), message(9001, pullOf("img", 1, time.Now()))
+	detailed.Events[0].Sender, detailed.Events[0].Uncounted = event.Person, "head"
+	aside := func(m Message) Message {
+		m.Events, m.Unreadable = nil, []byte("x")
+		return m
+	}
+	mustWrite(t, ours, append(parts[ours], detailed, aside(newer), aside(message(9002)))...)
+	mustWrite(t, theirs, append(parts[theirs], aside(detailed), newer)...)
+	mustWrite(t, whole, append(messages, detailed, newer, aside(message(9002)))...)
+	for _, s := range []*Store{ours, theirs} {
+		repeat(t, s.Roll, time.Now())
+		repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	}
+	if err := mergeFrom(t, ours, theirs); err != nil {
+		t.Fatal(err)
+	}
+	repeat(t, ours.Roll, time.Now())
+	repeat(t, whole.Roll, time.Now())
+	for _, q := range []string{
+		`SELECT count(*), sum(hash(e)) FROM events_all e`,
+		`SELECT node, incarnation::VARCHAR, sequence FROM offsets ORDER BY ALL`,
+		`SELECT sequence FROM unreadable`,
+		`SELECT day, sum(downloads), sum(events) FROM rollup_owner_hours SEMI JOIN rolled_days USING (day) GROUP BY day ORDER BY day`,
+		`FROM names ORDER BY ALL`,
+		`SELECT count(*) FROM duckdb_tables() WHERE database_name = current_database()`,
+	} {
+		if got, want := query(t, ours, q), query(t, whole, q); got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", q, got, want)
+		}
+	}
+}
+
+func TestMergeKeepsTheFullerVersionOfAnExpiredDay(t *testing.T) {
+	type version struct {
+		events  int
+		expired bool
+	}
+	const month = 30 * 24 * time.Hour
+	for name, test := range map[string]struct {
+		ours, theirs version
+		want         string // rows, and the total of the day
+		err          error
+	}{
+		"only they have totals":            {version{}, version{2, true}, "0,2", nil},
+		"only we have totals":              {version{2, true}, version{}, "0,2", nil},
+		"their totals are greater":         {version{1, true}, version{2, true}, "0,2", nil},
+		"our totals are greater":           {version{2, true}, version{1, true}, "0,2", nil},
+		"our totals exceed their rows":     {version{2, true}, version{1, false}, "0,2", nil},
+		"they have the rows of our totals": {version{2, true}, version{2, false}, "2,2", nil},
+		"we have the rows of their totals": {version{2, false}, version{2, true}, "2,2", nil},
+		"we keep some of their events":     {version{1, false}, version{2, true}, "1,1", ErrRetention},
+	} {
+		t.Run(name, func(t *testing.T) {
+			day, later := time.Now().Add(-2*month).Truncate(24*time.Hour), time.Now().Add(48*time.Hour)
+			fill := func(v version) *Store {
+				o := Options{}
+				if v.expired {
+					o.Retention = month
+				}
+				s := open(t, o)
+				for i := range v.events {
+					mustWrite(t, s, message(uint64(i+1), pullOf("img", byte(i+1), day)))
+				}
+				repeat(t, s.Roll, later)
+				if _, err := s.Expire(t.Context(), later); err != nil || s.Expired(day) != v.expired {
+					t.Fatalf("expired: %v, %v", s.Expired(day), err)
+				}
+				return s
+			}
+			s := fill(test.ours)
+			if err := mergeFrom(t, s, fill(test.theirs)); !errors.Is(err, test.err) {
+				t.Fatalf("got %v, want %v", err, test.err)
+			}
+			repeat(t, s.Roll, later)
+			got := query(t, s, `SELECT (SELECT count(*) FROM events), sum(downloads) FROM rollup_hours JOIN rolled_days USING (day)`)
+			if got != test.want || s.Expired(day) != (got[0] == '0') {
+				t.Errorf("rows and total: %s, want %s; expired: %v", got, test.want, s.Expired(day))
+			}
+			if test.err != nil { // unless the rows would be deleted here, too
+				s.opts.Retention = month
+				if err := mergeFrom(t, s, fill(test.theirs)); err != nil || !s.Expired(day) {
+					t.Errorf("with the same retention: %v", err)
+				}
+			}
+		})
+	}
+}

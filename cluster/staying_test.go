@@ -1,0 +1,26 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// The leader commits a departure after the node has stopped waiting for its answer.
+func TestNodeThatLeftWithoutKnowingItJoinsAgain(t *testing.T) {
+	leader := start(t, testOptions(t, "n1"))
+	opts := joinOptions(t, leader, "n2", "eu")
+	opts.patience = time.Millisecond
+	other := start(t, opts)
+	awaitStable(t, []*node{leader, other}, 1)
+	other.leaving.Store(true)
+	if _, err := leader.removeNode(testContext(t), departure{Node: opts.NodeID, State: catalog.NodeLeft}); err != nil {
+		t.Fatal(err)
+	}
+	other.leaving.Store(false)
+	other.AwaitStaying(testContext(t))
+	if !leader.isMember(opts.NodeID) {
+		t.Error("the node takes events again, although nobody reads them")
+	}
+}

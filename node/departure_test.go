@@ -1,0 +1,44 @@
+package node
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// The leader may take the node out of the cluster at any time after its answer.
+func TestNodeAcknowledgesNoEventsAfterItSaidThatOthersHaveAll(t *testing.T) {
+	first := startTestNode(t)
+	download(t, first, 1)
+	second := startJoined(t, first, "n2")
+	store := func(n *testNode) error {
+		return n.analytics.Recorder().Store(t.Context(), []*event.Event{{Type: event.Custom}})
+	}
+	if only := first.lastCopy(t.Context()); !only.Stored || store(first) != nil {
+		t.Errorf("a node that must stay has %+v, and refuses events", only)
+	}
+	if err := store(second); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // the next leader asks again
+		if only := second.lastCopy(t.Context()); only != (analytics.LastCopy{}) {
+			t.Fatalf("only n2 has %+v", only)
+		}
+	}
+	if err := store(second); !errors.Is(err, event.ErrUnavailable) {
+		t.Errorf("got %v, want %v", err, event.ErrUnavailable)
+	}
+	second.endDeparture(nil)
+	eventually(t, "the node to accept events after a refusal", func() error { return store(second) })
+}
+
+func TestStoresWithoutRowsAreDescribed(t *testing.T) {
+	for want, only := range map[string]analytics.LastCopy{"daily totals": {Stored: true}, "can't read its database": unreadableStore} {
+		if lost, _ := describe("a", only, nil); !strings.Contains(lost, want) {
+			t.Errorf("%+v: got %q, want %q in it", only, lost, want)
+		}
+	}
+}
