@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
-	"strings"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,16 +17,14 @@ import (
 	"github.com/thejerf/suture/v4"
 	"go.uber.org/goleak"
 
+	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(childEnv); dir != "" {
-		runChild(dir)
-		return
-	}
 	if root := os.Getenv(clusterEnv); root != "" {
 		runMember(root, os.Getenv(nodeEnv))
 		return
@@ -46,47 +46,52 @@ func start(t testing.TB, o Options) *node {
 		o.Dir = t.TempDir()
 	}
 	o.NodeID, o.NodeName, o.Region = "id1", "edge-1", "eu"
-	if o.MinFree == 0 {
-		o.MinFree = 1
-	}
-	o.Store = true
-	if _, test := t.(*testing.T); test {
-		o.StoreMemory = storeMemory
-	}
+	o.Store, o.StoreMemory, o.MinFree = true, storeMemory, 1
 	o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	return run(t, o)
+}
+
+// patience is a limit that only a hang reaches.
+const patience = 2 * time.Minute
+
+// supervise runs the services of a node until ctx ends.
+func supervise(ctx context.Context, a *Analytics) (done <-chan error) {
+	super := suture.New("test", suture.Spec{EventHook: func(suture.Event) {}, FailureBackoff: 50 * time.Millisecond, Timeout: patience})
+	for _, s := range a.Services() {
+		super.Add(s)
+	}
+	return super.ServeBackground(ctx)
+}
+
+// run starts a node that stops with the test.
+func run(t testing.TB, o Options) *node {
+	t.Helper()
 	a, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	super := suture.New("test", suture.Spec{EventHook: func(suture.Event) {}, FailureBackoff: 50 * time.Millisecond})
-	for _, s := range a.Services() {
-		super.Add(s)
-	}
 	ctx, cancel := context.WithCancel(context.Background())
-	done := super.ServeBackground(ctx)
-	var once sync.Once
-	n := &node{Analytics: a, t: t}
-	n.stop = func() {
-		once.Do(func() {
-			ctx, end := context.WithTimeout(context.Background(), 20*time.Second)
-			defer end()
-			if err := a.recorder.Flush(ctx); err != nil {
-				t.Logf("flush: %v", err)
-			}
-			cancel()
-			<-done
-			if err := a.Close(ctx); err != nil {
-				t.Errorf("close: %v", err)
-			}
-		})
-	}
+	done := supervise(ctx, a)
+	n := &node{Analytics: a, t: t, options: o}
+	n.stop = sync.OnceFunc(func() {
+		ctx, end := context.WithTimeout(context.Background(), patience)
+		defer end()
+		if err := a.recorder.Flush(ctx); err != nil {
+			t.Logf("flush: %v", err)
+		}
+		cancel()
+		<-done
+		if err := a.Close(ctx); err != nil {
+			t.Errorf("close: %v", err)
+		}
+	})
 	t.Cleanup(n.stop)
 	return n
 }
 
 func until(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not reached: %s", what)
 		}
@@ -96,7 +101,7 @@ func until(t testing.TB, what string, condition func() bool) {
 // stored waits until all events in the spool are stored.
 func (n *node) stored() {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := n.recorder.Flush(ctx); err != nil {
 		n.t.Fatal(err)
@@ -126,9 +131,12 @@ func (n *node) query(query string) string {
 }
 
 // paths returns the number of rows for each path.
-func (n *node) paths() map[string]int {
+func (n *node) paths() map[string]int { return n.rowsBy("path") }
+
+// rowsBy returns the number of rows for each value of a column.
+func (n *node) rowsBy(column string) map[string]int {
 	n.t.Helper()
-	rows, err := n.store.QueryContext(context.Background(), `SELECT path, count(*) FROM events GROUP BY path`)
+	rows, err := n.store.QueryContext(context.Background(), `SELECT `+column+`::VARCHAR, count(*) FROM events GROUP BY ALL`)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -146,7 +154,7 @@ func (n *node) paths() map[string]int {
 }
 
 func (n *node) put(path string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	return n.Recorder().Store(ctx, []*event.Event{{Type: event.Custom, Owner: "acme", PackageID: "p1", Path: path, Countable: true, Status: 200}})
 }
@@ -201,10 +209,15 @@ func TestReportedWaitsForStoredEvents(t *testing.T) {
 	if n.paths()["/x"] != 3 {
 		t.Errorf("rows %v", n.paths())
 	}
+	resume, err := n.manager.Pause(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resume()
 	n.mustPut("/y")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if n.Reported(ctx, func(uint64, uint64) {}) && n.paths()["/y"] != 1 {
+	if n.Reported(ctx, func(uint64, uint64) {}) {
 		t.Error("Reported returned true, but the event isn't in the reports")
 	}
 }
@@ -249,138 +262,104 @@ func TestOpenRejectsInvalidOptions(t *testing.T) {
 	}
 }
 
-// Each service panics or stalls in turn. Recording continues, and each acknowledged event is stored
-// exactly once.
+// Each service panics or stalls in turn. Recording continues, and each event is stored exactly once.
 func TestRecordingSurvivesPanicsAndStalls(t *testing.T) {
-	steps := []string{
-		"spool check", "recorder append", "recorder appended",
-		"ingest session", "ingest write", "ingest wrote",
-		"store begun", "store written", "store committed", "store maintain",
+	t.Parallel()
+	type trap struct {
+		step   string
+		spring func()
 	}
-	for _, step := range steps {
+	var armed atomic.Pointer[trap]
+	n := start(t, Options{Fault: func(step string) {
+		if next := armed.Load(); next != nil && next.step == step && armed.CompareAndSwap(next, nil) {
+			next.spring()
+		}
+	}})
+	want := map[string]int{}
+	for _, step := range []string{
+		"spool check", "recorder append", "recorder appended", "ingest write", "ingest wrote", "ingest session",
+		"store begun", "store written", "store committed", "store maintain",
+	} {
 		for _, failure := range []string{"panics", "stalls"} {
-			t.Run(step+" "+failure, func(t *testing.T) {
-				var mu sync.Mutex
-				armed := step == "ingest session" // reached only once, at the start
-				hit, gate := make(chan struct{}), make(chan struct{})
-				n := start(t, Options{Fault: func(at string) {
-					mu.Lock()
-					now := armed && at == step
-					if now {
-						armed = false
+			hit, gate := make(chan struct{}), make(chan struct{})
+			armed.Store(&trap{step, func() {
+				if close(hit); failure == "panics" {
+					panic("test")
+				}
+				<-gate
+			}})
+			if step == "ingest session" { // begin another one
+				resume, err := n.manager.Pause(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				resume()
+			}
+			var calls sync.WaitGroup
+			for i := range 20 {
+				path := fmt.Sprint(step, failure, "/store/", i)
+				want[path] = 1
+				calls.Go(func() {
+					if err := n.put(path); err != nil {
+						t.Errorf("%s: %v", path, err)
 					}
-					mu.Unlock()
-					if !now {
-						return
-					}
-					close(hit)
-					if failure == "panics" {
-						panic("test")
-					}
-					<-gate
-				}})
-				if step != "ingest session" {
-					n.mustPut("/before")
-					n.stored()
-					mu.Lock()
-					armed = true
-					mu.Unlock()
-				}
-				want := map[string]bool{}
-				var wg sync.WaitGroup
-				var acked sync.Map
-				for i := range 20 {
-					path := fmt.Sprintf("/%d", i)
-					wg.Go(func() {
-						if n.put(path) == nil {
-							acked.Store(path, true)
-						}
-					})
-				}
-				<-hit
-				// Record must return although the service is stuck.
-				for i := range 100 {
-					path := fmt.Sprintf("/record/%d", i)
-					n.Recorder().Record(&event.Event{Path: path})
-					want[path] = true
-				}
-				close(gate)
-				wg.Wait()
-				acked.Range(func(k, _ any) bool { want[k.(string)] = true; return true })
-				n.stored()
-				got := n.paths()
-				for path := range want {
-					if got[path] != 1 {
-						t.Errorf("%s stored %d times", path, got[path])
-					}
-				}
-				for path, times := range got {
-					if times != 1 {
-						t.Errorf("%s stored %d times", path, times)
-					}
-				}
-				if len(want) < 120 {
-					t.Errorf("only %d of 120 acknowledged or recorded", len(want))
-				}
-			})
+				})
+			}
+			<-hit
+			for i := range 100 { // Record returns although the service is stuck
+				path := fmt.Sprint(step, failure, "/record/", i)
+				want[path] = 1
+				n.Recorder().Record(&event.Event{Path: path})
+			}
+			close(gate)
+			calls.Wait()
+			n.stored()
+			if got := n.paths(); !maps.Equal(got, want) {
+				t.Fatalf("%s %s: %s rows of %d paths, want %d", step, failure, n.query(`SELECT count(*) FROM events`), len(got), len(want))
+			}
 		}
 	}
 }
 
+// New events reuse the sequences of stored ones.
 func TestEventsAreStoredAfterTheStreamIsReset(t *testing.T) {
-	losses := map[string]func(t *testing.T, dir, before string){
-		"the end of the stream is lost": func(t *testing.T, dir, before string) {
-			if err := os.RemoveAll(dir + "/spool"); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.CopyFS(dir+"/spool", os.DirFS(before)); err != nil {
-				t.Fatal(err)
-			}
-		},
-		"the whole stream is lost": func(t *testing.T, dir, _ string) {
-			if err := os.RemoveAll(dir + "/spool"); err != nil {
-				t.Fatal(err)
-			}
-		},
-		"nothing is lost": func(*testing.T, string, string) {},
+	t.Parallel()
+	dir, want := t.TempDir(), map[string]int{}
+	live := func(name string, events int) {
+		n := start(t, Options{Dir: dir})
+		for i := range events {
+			want[fmt.Sprint(name, i)] = 1
+			n.mustPut(fmt.Sprint(name, i))
+		}
+		n.stored()
+		if got, lost := n.paths(), n.manager.Streams()[0].Lost; !maps.Equal(got, want) || lost != 0 {
+			t.Fatalf("%s: got %v, want %v; %d counted as lost", name, got, want, lost)
+		}
+		n.stop()
 	}
-	for name, lose := range losses {
-		t.Run(name, func(t *testing.T) {
-			dir, before := t.TempDir(), t.TempDir()+"/copy"
-			n := start(t, Options{Dir: dir})
-			for i := range 5 {
-				n.mustPut(fmt.Sprintf("/first/%d", i))
-			}
-			n.stored()
-			n.stop()
-			if err := os.CopyFS(before, os.DirFS(dir+"/spool")); err != nil {
-				t.Fatal(err)
-			}
-			n = start(t, Options{Dir: dir})
-			for i := range 50 {
-				n.mustPut(fmt.Sprintf("/second/%d", i))
-			}
-			n.stored()
-			n.stop()
-			lose(t, dir, before)
-			n = start(t, Options{Dir: dir})
-			for i := range 50 {
-				n.mustPut(fmt.Sprintf("/third/%d", i))
-			}
-			n.stored()
-			got := n.paths()
-			if len(got) != 105 {
-				t.Errorf("%d paths, want 105", len(got))
-			}
-			for path, times := range got {
-				if times != 1 {
-					t.Errorf("%s stored %d times", path, times)
-				}
-			}
-			if lost := n.manager.Streams()[0].Lost; lost != 0 {
-				t.Errorf("%d counted as lost, want 0", lost)
-			}
-		})
+	live("new", 2)
+	before := copyOfSpool(t, dir)
+	live("nothing lost", 5)
+	replaceSpool(t, dir, before)
+	live("end lost", 6)
+	replaceSpool(t, dir, t.TempDir())
+	live("all lost", 3)
+}
+
+// copyOfSpool returns a copy of the spool in a node's directory, for replaceSpool.
+func copyOfSpool(t *testing.T, dir string) string {
+	t.Helper()
+	to := t.TempDir()
+	if err := os.CopyFS(to, os.DirFS(dir+"/spool")); err != nil {
+		t.Fatal(err)
+	}
+	return to
+}
+
+func replaceSpool(t *testing.T, dir, by string) {
+	t.Helper()
+	if err := errors.Join(os.RemoveAll(dir+"/spool"), os.CopyFS(dir+"/spool", os.DirFS(by))); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -411,128 +390,44 @@ func (n *node) purge() {
 	}
 }
 
-func TestPurgedMessageCountsAsLost(t *testing.T) {
-	dir := t.TempDir()
-	n := start(t, Options{Dir: dir})
-	n.mustPut("/stored")
-	n.stored()
-	n.stop()
-	a, err := Open(Options{Dir: dir, NodeID: "id1", MinFree: 1}) // without a store
-	if err != nil {
-		t.Fatal(err)
-	}
-	var last uint64
-	for _, path := range []string{"/lost", "/kept"} {
-		if last, err = a.spool.Append(t.Context(), path, event.AppendBatch(nil, []*event.Event{{Path: path}})); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := streamOf(t, a).Purge(t.Context(), jetstream.WithPurgeSequence(last)); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	n = start(t, Options{Dir: dir})
-	n.stored()
-	if got := n.paths(); len(got) != 2 || got["/kept"] != 1 {
-		t.Errorf("rows %v", got)
-	}
-	if lost := n.Status(t.Context()).Streams[0].Lost; lost != 1 {
-		t.Errorf("%d counted as lost, want 1", lost)
-	}
-}
-
-func TestReadingContinuesAfterMissingMessages(t *testing.T) {
-	dir := t.TempDir()
-	a, err := Open(Options{Dir: dir, NodeID: "id1", MinFree: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range 10 {
-		if _, err := a.spool.Append(t.Context(), fmt.Sprint(i), event.AppendBatch(nil, []*event.Event{{Path: fmt.Sprintf("/%d", i)}})); err != nil {
-			t.Fatal(err)
-		}
-	}
-	stream := streamOf(t, a)
-	for _, sequence := range []uint64{4, 5, 8} {
-		if err := stream.DeleteMsg(t.Context(), sequence); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := a.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	n := start(t, Options{Dir: dir})
-	n.stored()
-	n.mustPut("/after")
-	n.stored()
-	if got := n.paths(); len(got) != 8 || got["/after"] != 1 || got["/8"] != 1 {
-		t.Errorf("rows %v", got)
-	}
-	if lost := n.Status(t.Context()).Streams[0].Lost; lost != 3 {
-		t.Errorf("%d counted as lost, want 3", lost)
-	}
-}
-
-func TestUnreadableMessagesAreSetAside(t *testing.T) {
+func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
+	t.Parallel()
 	n := start(t, Options{})
-	n.mustPut("/before")
-	if _, err := n.spool.Append(t.Context(), "x", []byte("garbage")); err != nil {
+	n.mustPut("/1")
+	n.stored()
+	resume, err := n.manager.Pause(t.Context())
+	if err != nil {
 		t.Fatal(err)
 	}
-	n.mustPut("/after")
+	for sequence := 2; sequence <= 9; sequence++ {
+		n.mustPut(fmt.Sprint("/", sequence))
+	}
+	stream := streamOf(t, n.Analytics)
+	_, err = n.spool.Append(t.Context(), "x", []byte("garbage"))
+	err = errors.Join(err, stream.Purge(t.Context(), jetstream.WithPurgeSequence(3)))
+	for _, sequence := range []uint64{4, 5, 8} {
+		err = errors.Join(err, stream.DeleteMsg(t.Context(), sequence))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	resume()
+	n.mustPut("/11")
 	n.stored()
-	if got := n.query(`SELECT payload::VARCHAR FROM unreadable`); got != "garbage" {
-		t.Errorf("payload set aside: %s, want garbage", got)
+	if got := n.query(`SELECT string_agg(path, '' ORDER BY sequence) || (SELECT payload::VARCHAR FROM unreadable) FROM events_all`); got != "/1/3/6/7/9/11garbage" {
+		t.Errorf("rows, and what was set aside: %s", got)
 	}
-	if got := n.paths(); len(got) != 2 {
-		t.Errorf("rows %v", got)
+	if st := n.Status(t.Context()).Streams[0]; st.Lost != 4 || st.Unreadable != 1 {
+		t.Errorf("status %+v, want 4 lost messages and 1 unreadable", st)
 	}
-	if st := n.Status(t.Context()).Streams[0]; st.Unreadable != 1 || st.Lost != 0 {
-		t.Errorf("status %+v", st)
+	gaps, err := peers.OpenGaps(n.options.Dir + "/analytics/gaps.json")
+	if err != nil {
+		t.Fatal(err)
 	}
-}
-
-func BenchmarkStoreToRow(b *testing.B) {
-	n := start(b, Options{SpoolBytes: 8 << 30})
-	const batch = 256
-	events := func(i int) []*event.Event {
-		list := make([]*event.Event, batch)
-		for j := range list {
-			list[j] = &event.Event{
-				Type: event.BinaryDownload, Owner: "acme", PackageID: "0189f7ea-ae2c-7809-8aeb-b819cf5e9e7f", Package: "rocket-skates",
-				PackageType: "file", Domain: "acme.gateway.localhost", Path: fmt.Sprintf("/files/1.%d.%d/linux/rocket-skates.tar.gz", i%50, j%7),
-				Version: fmt.Sprintf("1.%d.%d", i%50, j%7), Platform: "linux", Arch: "amd64", Client: "curl", ClientVersion: "8.5.0",
-				UserAgent: "curl/8.5.0", Variables: []event.Variable{{Name: "platform", Value: "linux"}, {Name: "version", Value: "1.2.3"}},
-				SourceID: [16]byte{1, byte(i), byte(j)}, EndpointID: [16]byte{2, byte(i), byte(j)}, Country: "DE", Countable: true, Status: 302,
-			}
-		}
-		return list
+	gap := func(from, to uint64) ingest.Gap {
+		return ingest.Gap{Node: n.self, Incarnation: n.spool.Status().Incarnation, From: from, To: to}
 	}
-	b.ResetTimer()
-	for i := range b.N {
-		if err := n.Recorder().Store(context.Background(), events(i)); err != nil {
-			b.Fatal(err)
-		}
+	if got, want := gaps.List(), []ingest.Gap{gap(2, 3), gap(4, 6), gap(8, 9)}; !slices.Equal(got, want) {
+		t.Errorf("gaps %v, want %v", got, want)
 	}
-	n.stored()
-	b.StopTimer()
-	if got, want := n.query(`SELECT count(*)::VARCHAR FROM events`), fmt.Sprint(b.N*batch); got != want {
-		b.Fatalf("%s rows, want %s", got, want)
-	}
-	b.ReportMetric(float64(b.N*batch)/b.Elapsed().Seconds(), "events/s")
-}
-
-// readIDs returns the event ids in a file written by processes that were killed.
-func readIDs(path string) []string {
-	const size = len("01890000-0000-0000-0000-0000000000fe")
-	text, _ := os.ReadFile(path) // missing: nothing yet
-	list := strings.Split(string(text), "\n")
-	for i, id := range list {
-		if len(id) > size {
-			list[i] = id[len(id)-size:] // a kill cut the line before
-		}
-	}
-	return list[:len(list)-1] // the last line is empty or cut
 }

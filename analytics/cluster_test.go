@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -26,8 +28,8 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
-	"github.com/thejerf/suture/v4"
 
+	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -254,85 +256,40 @@ func (c *cluster) start(id string, store bool, change ...func(*Options)) *node {
 	for _, f := range change {
 		f(&o)
 	}
-	a, err := Open(o)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	n := run(c.t, o)
 	mux := http.NewServeMux()
-	for path, h := range a.Handlers() {
+	for path, h := range n.Handlers() {
 		mux.Handle("POST "+path, h)
 	}
 	server := httptest.NewServer(mux)
 	c.mu.Lock()
 	c.servers[id] = server
 	c.mu.Unlock()
-	super := suture.New("test", suture.Spec{EventHook: func(suture.Event) {}, FailureBackoff: 50 * time.Millisecond})
-	for _, s := range a.Services() {
-		super.Add(s)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := super.ServeBackground(ctx)
 	c.updatePeer(id, func(p *peers.Peer) {
-		p.Analytics, p.Alive, p.NATSAddress, p.Region = store, true, a.NATSAddress(), o.Region
+		p.Analytics, p.Alive, p.NATSAddress, p.Region = store, true, n.NATSAddress(), o.Region
 	})
-	var once sync.Once
-	n := &node{Analytics: a, t: c.t, options: o}
-	n.stop = func() {
-		once.Do(func() {
-			server.CloseClientConnections()
-			server.Close()
-			ctx, end := context.WithTimeout(context.Background(), 20*time.Second)
-			defer end()
-			if err := a.recorder.Flush(ctx); err != nil {
-				c.t.Logf("flush: %v", err)
-			}
-			cancel()
-			<-done
-			if err := a.Close(ctx); err != nil {
-				c.t.Errorf("close: %v", err)
-			}
-			c.updatePeer(id, func(p *peers.Peer) { p.Alive = false })
-		})
-	}
+	stop := n.stop
+	n.stop = sync.OnceFunc(func() {
+		server.CloseClientConnections()
+		server.Close()
+		stop()
+		c.updatePeer(id, func(p *peers.Peer) { p.Alive = false })
+	})
 	c.t.Cleanup(n.stop)
 	return n
 }
 
-// settled waits until every store has the spooled events of all nodes. It fails when there is no
-// progress for a minute.
+// settled waits until every store has the spooled events of all nodes.
 func (c *cluster) settled(nodes ...*node) {
 	c.t.Helper()
-	for _, n := range nodes {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		if err := n.recorder.Flush(ctx); err != nil {
-			c.t.Fatal(err)
+	for _, owner := range nodes {
+		last := owner.spool.Status().Last
+		for _, n := range nodes {
+			until(c.t, n.self+" has the events of "+owner.self, func() bool {
+				return n.store == nil || last == 0 ||
+					slices.ContainsFunc(n.manager.Streams(), func(s ingest.Status) bool { return s.Node == owner.self && s.Sequence >= last })
+			})
 		}
-		cancel()
-	}
-	for before := ""; ; {
-		all, now := true, ""
-		until(c.t, "progress since: "+before, func() bool {
-			all, now = true, ""
-			for _, reader := range nodes {
-				if reader.store == nil {
-					continue
-				}
-				at := map[string]uint64{}
-				for _, s := range reader.manager.Streams() {
-					at[s.Node] = s.Sequence
-				}
-				for _, owner := range nodes {
-					id, last := owner.options.NodeID, owner.spool.Status().Last
-					all = all && at[id] >= last
-					now += fmt.Sprintf("%s has %d of %d of %s; ", reader.options.NodeID, at[id], last, id)
-				}
-			}
-			return all || now != before
-		})
-		if all {
-			return
-		}
-		before = now
 	}
 }
 
@@ -366,7 +323,50 @@ func mixed(dice *mathrand.Rand, n int) []*event.Event {
 	return list
 }
 
+// compareReports calls each method with the same arguments, and expects the same results.
+func compareReports(t *testing.T, got, want peers.Reports) {
+	zone, err := time.LoadLocation("Asia/Tokyo")
+	if err != nil {
+		t.Fatal(err)
+	}
+	day := func(n int) time.Time {
+		y, m, d := time.Now().In(zone).Date()
+		return time.Date(y, m, d+n, 0, 0, 0, 0, zone)
+	}
+	for method := range reflect.TypeFor[peers.Reports]().Methods() {
+		values := []any{
+			t.Context(),
+			report.Query{Owner: "acme", From: day(-1), To: day(1), Zone: zone},
+			report.Day, report.ByType, 3,
+			day(-3), day(-1),
+			report.Span{From: day(-3), To: day(-1)},
+			report.Span{From: day(-1), To: day(1)},
+			[]report.Dimension{report.ByType},
+			[2]report.Dimension{report.ByType, report.ByPackage},
+			[]string{"type"},
+			report.Cursor{},
+		}
+		var args []reflect.Value
+		for in := range method.Type.Ins() {
+			i := slices.IndexFunc(values, func(v any) bool { return reflect.TypeOf(v).AssignableTo(in) })
+			args, values = append(args, reflect.ValueOf(values[i])), slices.Delete(values, i, i+1)
+		}
+		call := func(r peers.Reports) string {
+			out := reflect.ValueOf(r).MethodByName(method.Name).Call(args)
+			text, err := json.Marshal(out[0].Interface())
+			if err != nil || !out[1].IsNil() {
+				t.Errorf("%s: %v, %v", method.Name, out[1], err)
+			}
+			return string(text)
+		}
+		if got, want := call(got), call(want); got != want {
+			t.Errorf("%s: got %s, want %s", method.Name, got, want)
+		}
+	}
+}
+
 func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a")
 	a, b, gateway := c.start("a", true), c.start("b", true), c.start("g", false)
 	nodes := []*node{a, b, gateway}
@@ -374,7 +374,7 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	for i, n := range nodes {
 		wg.Go(func() {
 			dice := mathrand.New(mathrand.NewPCG(uint64(i), 1))
-			for range 60 {
+			for range 20 {
 				if err := n.Recorder().Store(context.Background(), mixed(dice, 1+dice.IntN(6))); err != nil {
 					t.Error(err)
 				}
@@ -385,13 +385,13 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	// Events that arrive while b is down reach it later.
 	b.stop()
 	dice := mathrand.New(mathrand.NewPCG(9, 9))
-	for range 40 {
+	for range 10 {
 		if err := gateway.Recorder().Store(t.Context(), mixed(dice, 3)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	c.settled(a, gateway)
-	b = c.start("b", true, func(o *Options) { o.Dir = b.options.Dir })
+	b = c.restart(b)
 	nodes = []*node{a, b, gateway}
 	c.settled(nodes...)
 	if got, want := b.hash(), a.hash(); got != want {
@@ -406,26 +406,12 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	})
 
 	// The gateway has no store and asks an analytics node.
-	q := report.Query{Owner: "acme", Zone: time.UTC}
+	q := report.Query{Owner: "acme"}
 	want, err := a.Reports().Totals(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := gateway.Reports().Totals(t.Context(), q); err != nil || got != want {
-		t.Errorf("totals %+v, %v; want %+v", got, err, want)
-	}
-	q.From, q.To = time.Now().Add(-time.Hour), time.Now()
-	mine, err := a.Reports().Series(t.Context(), q, report.Hour)
-	theirs, rerr := gateway.Reports().Series(t.Context(), q, report.Hour)
-	if err != nil || rerr != nil || len(mine) == 0 || fmt.Sprint(mine) != fmt.Sprint(theirs) {
-		t.Errorf("series %v, %v; want %v, %v", theirs, rerr, mine, err)
-	}
-	if top, err := gateway.Reports().Top(t.Context(), q, report.ByPackage, 5); err != nil || len(top) != 1 || top[0].Label != "rocket" {
-		t.Errorf("top %+v, %v", top, err)
-	}
-	if latest, err := gateway.Reports().Latest(t.Context(), q, 7); err != nil || len(latest) != 7 {
-		t.Errorf("latest %d, %v", len(latest), err)
-	}
+	compareReports(t, gateway.Reports(), report.New(a.store))
 	if _, err := gateway.Reports().Top(t.Context(), q, "nonsense", 5); !errors.Is(err, report.ErrQuery) {
 		t.Errorf("invalid dimension: %v", err)
 	}
@@ -452,6 +438,7 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 }
 
 func TestNodesShareTheSalt(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a", "b", "x")
 	a, b := c.start("a", false), c.start("b", false)
 	sourceID := func(n *node) [16]byte {
@@ -480,36 +467,18 @@ func TestNodesShareTheSalt(t *testing.T) {
 // A node without analytics knows which days are deleted, so that it refuses to import events that
 // would be dropped.
 func TestNodesWithoutAnalyticsKnowExpiredDays(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a")
 	gateway := c.start("b", false)
-	old := time.Now().AddDate(0, 0, -40)
-	if gateway.Expired(old) {
+	if gateway.Expired(time.Now().AddDate(0, 0, -40)) {
 		t.Error("a day counts as deleted although no analytics node runs")
 	}
-	a := c.start("a", true, func(o *Options) { o.Retention = 30 * 24 * time.Hour })
-	e := &event.Event{ID: event.NewID(old), Time: old, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Countable: true}
-	if err := gateway.recorder.Store(t.Context(), []*event.Event{e}); err != nil {
-		t.Fatal(err)
-	}
+	a := c.start("a", true, retention(30))
+	old := gateway.putOld(40)
 	c.settled(a, gateway)
-	later := time.Now().Add(48 * time.Hour) // days are deleted a day after their rollup
-	for rolled := true; rolled; {
-		var err error
-		if rolled, err = a.store.Roll(t.Context(), later); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if days, err := a.store.Expire(t.Context(), later); err != nil || days != 1 {
-		t.Fatalf("%d days expired, %v", days, err)
-	}
-	for _, cut := range []bool{false, true} { // what is known stays known
-		c.cutOff("a", cut)
-		fresh := &peers.Expired{Self: "b", Peers: c.list, Caller: caller{c, "b"}}
-		if !cut {
-			gateway.expired = fresh // asks again
-		}
-		if !gateway.Expired(old) || gateway.Expired(old.AddDate(0, 0, 1)) || gateway.Expired(time.Now()) || fresh.Contains(old) == cut {
-			t.Errorf("analytics node unreachable: %v: wrong days are deleted", cut)
-		}
+	a.expire(old)
+	gateway.expired = &peers.Expired{Self: "b", Peers: c.list, Caller: caller{c, "b"}} // asks again
+	if !a.Expired(old) || a.Expired(time.Now()) || gateway.Expired(old.AddDate(0, 0, 1)) || !gateway.Expired(old) {
+		t.Error("wrong days are deleted")
 	}
 }

@@ -157,12 +157,9 @@ func TestEventsThatAStreamLostAreCopied(t *testing.T) {
 	for _, path := range want {
 		g.mustPut(path)
 	}
-	dir := filepath.Join(g.options.Dir, "spool")
-	replaceSpool := func(by string) {
+	restartWith := func(spool string) {
 		g.stop()
-		if err := errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(by))); err != nil {
-			t.Fatal(err)
-		}
+		replaceSpool(t, g.options.Dir, spool)
 		g = c.restart(g)
 	}
 	put := func(path string) {
@@ -172,22 +169,19 @@ func TestEventsThatAStreamLostAreCopied(t *testing.T) {
 	}
 	for _, lose := range []func(){
 		func() { // the beginning of a new stream, whose sequences b has read in the old one
-			replaceSpool(t.TempDir())
+			restartWith(t.TempDir())
 			put("/beginning")
 			g.purge()
 			put("/next")
 		},
 		func() {
-			before := t.TempDir()
-			if err := os.CopyFS(before, os.DirFS(dir)); err != nil {
-				t.Fatal(err)
-			}
+			before := copyOfSpool(t, g.options.Dir)
 			put("/end")
-			replaceSpool(before)
+			restartWith(before)
 		},
 		func() {
 			put("/all")
-			replaceSpool(t.TempDir())
+			restartWith(t.TempDir())
 		},
 	} {
 		c.whole([]*node{b}, want...)

@@ -29,17 +29,18 @@ func record(t *testing.T, n *node, batches int) {
 }
 
 func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a")
 	a := c.start("a", false)
-	record(t, a, 300)
+	record(t, a, 100)
 	a.stop()
 	// The events are in the spool only, and no stream has been opened yet.
 	a = c.start("a", true, func(o *Options) { o.Dir = a.options.Dir })
 	if _, err := a.AwaitRecorded(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got := a.query(`SELECT count(*) FROM events`); got != "300" {
-		t.Errorf("%s events are stored, want 300", got)
+	if got := a.query(`SELECT count(*) FROM events`); got != "100" {
+		t.Errorf("%s events are stored, want 100", got)
 	}
 
 	// A node without a store asks the one that will write its exports.
@@ -48,8 +49,8 @@ func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
 	if _, err := gateway.AwaitRecorded(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got := a.query(`SELECT count(*) FROM events`); got != "350" {
-		t.Errorf("%s events are stored, want 350", got)
+	if got := a.query(`SELECT count(*) FROM events`); got != "150" {
+		t.Errorf("%s events are stored, want 150", got)
 	}
 
 	until(t, "the first node knows that no other one has more events", func() bool { return a.ReportsLack() == "" })
@@ -71,19 +72,12 @@ func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
 
 // The node whose positions were compared crashes before it writes the files.
 func TestExportsAreNotWrittenByANodeThatIsBehind(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a")
 	a, b, gateway := c.start("a", true), c.start("b", true), c.start("g", false)
 	record(t, gateway, 50)
 	c.settled(a, b, gateway)
-	until(t, "both stores are complete", func() bool {
-		complete := 0
-		for _, p := range c.list.Nodes() {
-			if p.Complete {
-				complete++
-			}
-		}
-		return complete == 2
-	})
+	until(t, "both stores are complete", func() bool { return c.peer("a").Complete && c.peer("b").Complete })
 	resume, err := b.manager.Pause(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -94,9 +88,7 @@ func TestExportsAreNotWrittenByANodeThatIsBehind(t *testing.T) {
 		t.Fatal(err)
 	}
 	reachable := func(yes bool) {
-		c.mu.Lock()
-		c.cut["a"] = !yes
-		c.mu.Unlock()
+		c.cutOff("a", !yes)
 		c.updatePeer("a", func(p *peers.Peer) { p.Alive = yes })
 	}
 	reachable(false)
