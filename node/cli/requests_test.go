@@ -86,7 +86,7 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "credential list", answer: `{"credentials":[{"id":"c1","registry":"ghcr.io","username":"kim"}]}`, requests: "GET /v1/credentials", output: "c1 (operator) ghcr.io kim no"},
 		{args: "credential delete c1", requests: "DELETE /v1/credentials/c1"},
 		{args: "domain add a.test --owner acme", answer: domains, requests: `POST /v1/domains {"name":"a.test","owner":"acme"}`, output: "Add it. TYPE NAME VALUE FOUND TXT _t.a.test code -"},
-		{args: "domain check a.test", answer: domains, requests: "GET /v1/domains?name=a.test&per_page=1000; POST /v1/domains/d1/check", output: "Add it."},
+		{args: "domain check a.test", answer: domains, requests: "GET /v1/domains?name=a.test&owner=&per_page=1000; POST /v1/domains/d1/check", output: "Add it."},
 		{args: "domain remove a.test --owner acme", answer: domains, requests: "GET /v1/domains?name=a.test&owner=acme&per_page=1000; DELETE /v1/domains/d1"},
 		{args: "domain remove b.test --owner acme", requests: "GET /v1/domains?name=b.test&owner=acme&per_page=1000", output: "acme has no domain", code: exitRefused},
 		{args: "certificate list", answer: `{"certificates":[{"domain":"a.test","problem":"no order"}]}`, requests: "GET /v1/certificates", output: "- no order"},
