@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -94,5 +95,18 @@ func TestNodeWithoutACatalogWritesNoBackup(t *testing.T) {
 	var file bytes.Buffer
 	if _, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); !errors.Is(err, ErrNotJoined) || file.Len() > 0 {
 		t.Errorf("got %v and %d bytes, want no backup", err, file.Len())
+	}
+}
+
+func TestBackupHasAllAcknowledgedChanges(t *testing.T) {
+	t.Parallel()
+	leader := start(t, testOptions(t, "n1"))
+	edge := joinWithoutVote(t, leader, "n2")
+	for _, name := range []string{"one", "two", "three"} {
+		leader.write(name)
+		want := leader.View().Version()
+		if header, err := edge.Backup(t.Context(), io.Discard, BackupOptions{NoPassphrase: true}); err != nil || header.Version < want {
+			t.Errorf("got version %d, %v, want %d", header.Version, err, want)
+		}
 	}
 }

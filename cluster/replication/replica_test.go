@@ -389,6 +389,32 @@ func TestPausesBetweenFailedFetchesAreLimited(t *testing.T) {
 	})
 }
 
+func TestFormerVoterDoesNotPauseForEarlierFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistory(t).add(3, 10)
+		fetch, voted := h.fetch(4), time.Now().Add(time.Minute)
+		good := fetch.deltas
+		fetch.deltas = func(p Peer, req DeltasRequest) (DeltasAnswer, error) {
+			if time.Now().Before(voted) {
+				return DeltasAnswer{}, errors.New("down")
+			}
+			return good(p, req)
+		}
+		r := h.replicaAt(t, 1, Options{Fetch: fetch})
+		defer startServing(t, r.Serve)()
+		r.Announce(4, nil, "a")
+		advance(time.Minute - 1)
+		noError(t, r.Commit(r.View(), nil, nil))
+		r.Announce(4, nil, "a")
+		advance(1)
+		r.Resume()
+		r.Announce(4, nil, "a")
+		if advance(2 * fetchAfter); r.View().Version() != 4 {
+			t.Errorf("got version %d, want 4", r.View().Version())
+		}
+	})
+}
+
 func TestLongGapIsFetchedWithoutPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHistory(t).add(19, 10)
