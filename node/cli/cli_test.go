@@ -179,7 +179,6 @@ func TestEverySettingCanBeAVariableOrAKey(t *testing.T) {
 		fmt.Fprintf(&keys, "%s: %s\n", name, value)
 		variables["TALLYGATE_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))] = value
 	}
-	variables["TALLYGATE_HTTP_3"] = variables["TALLYGATE_HTTP3"] // the parser takes digits for a word
 	want := parse(flags...)
 	if got := parse("--config", tempFile(t, "node.yaml", keys.String())); !reflect.DeepEqual(got, want) {
 		t.Errorf("from the file:\n%+v\nwant\n%+v", got, want)

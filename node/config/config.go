@@ -38,7 +38,7 @@ type Config struct {
 	HTTPSRedirect bool          `name:"https-redirect" help:"Redirect HTTP to HTTPS for hosts that have a certificate. Container clients and clients known not to follow redirects are exempt."`
 	HSTS          time.Duration `name:"hsts" default:"0s" help:"How long browsers must use only HTTPS (Strict-Transport-Security), for hosts that have a certificate. 0s: disabled." placeholder:"DURATION"`
 
-	HTTP3         bool     `name:"http3" help:"Also serve HTTP/3, on the UDP port of --gateway-tls-listen."`
+	HTTP3         bool     `name:"http3" env:"TALLYGATE_HTTP3,TALLYGATE_HTTP_3" help:"Also serve HTTP/3, on the UDP port of --gateway-tls-listen."`
 	ProxyProtocol []string `name:"proxy-protocol" help:"Load balancers that send the client address to the public listeners with the PROXY protocol, version 1 or 2. Connections from them must start with its header." placeholder:"CIDR"`
 
 	ACMEDirectory []string `name:"acme-directory" help:"ACME directory URLs of certificate issuers, or letsencrypt. If one fails, the leader tries the next. Setting this accepts the issuers' terms of service. Use the same value on all nodes. Default: letsencrypt if its terms were accepted with the address of the gateway. off: none." placeholder:"URL"`
