@@ -93,6 +93,21 @@ func (s *raftMember) leave(forget bool) error {
 	return nil
 }
 
+// dropUnusable deletes files of an earlier membership with which this node can't join the group of a
+// leader with a catalog version: snapshots without a log, or a log from before a recovery. raft would
+// continue that log without the recovery's snapshot, and this node would stay in the lost history.
+func (s *raftMember) dropUnusable(version uint64) error {
+	if group := s.group(); group != nil && catalog.Renumberings(group.Status().CatalogVersion) < catalog.Renumberings(version) {
+		return s.leave(true)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.group() != nil || consensus.Exists(s.c.opts.Dir) {
+		return nil
+	}
+	return consensus.Remove(s.c.opts.Dir)
+}
+
 // follow informs the other parts about changes of the leader.
 func (s *raftMember) follow(ctx context.Context, group *consensus.Consensus) {
 	c := s.c
@@ -151,6 +166,9 @@ func progressOf(group *consensus.Consensus) (a voterAnswer) {
 // handlePromotion starts raft on this node, so that the leader can add it.
 func (c *Cluster) handlePromotion(ctx context.Context, in voterRequest) (voterAnswer, error) {
 	if err := c.fromVoter(ctx); err != nil {
+		return voterAnswer{}, err
+	}
+	if err := c.raft.dropUnusable(in.CatalogVersion); err != nil {
 		return voterAnswer{}, err
 	}
 	// Voters with an older catalog would reject a certificate from before this node last lost its vote.

@@ -24,6 +24,9 @@ func (v *View) Version() uint64 { return v.version }
 // last digits still show the number.
 const renumberedBy = 1_000_000_000
 
+// Renumberings returns how often [View.Renumbered] was used on the way to a version.
+func Renumberings(version uint64) uint64 { return version / renumberedBy }
+
 // Renumbered returns the same state with a version that no replica has reached. It is used when
 // a history continues from this state, while some nodes know more of the abandoned one.
 func (v *View) Renumbered() *View {
