@@ -200,7 +200,8 @@ func Open(o Options) (_ *Analytics, err error) {
 		Dir: storeDir, MemoryLimit: o.StoreMemory,
 		Retention: o.Retention, ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
-		Fault: storeFault,
+		Clustered: func() bool { return a.peers != nil && peers.HasOthers(a.peers.Nodes(), a.self) },
+		Fault:     storeFault,
 	})
 	if err != nil {
 		return nil, err

@@ -122,8 +122,9 @@ func (a *Analytics) HasAllOf(ctx context.Context, node string) bool {
 		return false
 	}
 	for _, s := range a.manager.Streams() {
-		if s.Node == node {
-			return s.Segments != nil && s.Pending == 0
+		if s.Node == node && s.Segments != nil && s.Pending == 0 {
+			a.catchUp.Vouch(node)
+			return true
 		}
 	}
 	return false

@@ -169,7 +169,7 @@ func (a analyticsPeers) Nodes() (list []peers.Peer) {
 	}
 	for _, m := range c.Roster() {
 		p := peers.Peer{
-			ID: m.ID, Name: m.Name, Region: m.Region, NATSAddress: m.NATS, Analytics: m.Analytics,
+			ID: m.ID, Name: m.Name, Region: m.Region, NATSAddress: m.NATS, Analytics: m.Analytics, Unheard: m.Gossip == "",
 			Complete: m.Events == cluster.EventsComplete, Incomplete: m.Events == cluster.EventsIncomplete,
 			Alive: m.State == cluster.StateAlive || m.State == cluster.StateDraining,
 			Left:  m.State == cluster.StateLeft,

@@ -50,6 +50,8 @@ type CatchUp struct {
 	mu     sync.Mutex // guards the fields below
 	status CatchUpStatus
 	seen   map[string]sighting // by node
+	// storeless has the nodes that had no store when they were last heard of.
+	storeless map[string]bool
 
 	copies chan struct{} // capacity 1; held while another node copies this store
 
@@ -63,8 +65,8 @@ type CatchUp struct {
 // sighting is what another store had when it last answered.
 type sighting struct {
 	Coverage
-	// settled has the nodes that can't have handed their events to that store since: they had left
-	// before, or were still running after it had stopped.
+	// settled has the nodes that can't have handed their events to that store since: they were gone
+	// before, or were still running after it had stopped. Or this store has their events.
 	settled map[string]bool
 }
 
@@ -79,7 +81,7 @@ type failure struct {
 func NewCatchUp(o CatchUpOptions) *CatchUp {
 	c := &CatchUp{
 		opts: o, log: o.Logger.With("component", "catch-up"), copies: make(chan struct{}, 1),
-		seen: map[string]sighting{}, unknown: map[string]time.Time{}, failed: map[string]failure{},
+		seen: map[string]sighting{}, storeless: map[string]bool{}, unknown: map[string]time.Time{}, failed: map[string]failure{},
 	}
 	if positions, err := o.Store.Positions(context.Background()); err == nil && len(positions) == 0 {
 		c.setLacks("events recorded before this node started storing events")
@@ -98,7 +100,7 @@ func (c *CatchUp) Lacks() string {
 	if c.opts.Store.Partial() {
 		return "files of old events"
 	}
-	if !slices.ContainsFunc(c.opts.Peers.Nodes(), func(p Peer) bool { return p.ID != c.opts.Self && !p.gone() }) {
+	if !HasOthers(c.opts.Peers.Nodes(), c.opts.Self) {
 		return ""
 	}
 	if c.opts.Store.Err() != nil {
@@ -314,7 +316,12 @@ func (c *CatchUp) remember(nodes []Peer, others []Other) {
 	for _, o := range others {
 		c.seen[o.ID] = sighting{o.Coverage, map[string]bool{}}
 		for _, p := range nodes {
-			c.seen[o.ID].settled[p.ID] = p.Left
+			c.seen[o.ID].settled[p.ID] = p.gone()
+		}
+	}
+	for _, p := range nodes {
+		if !p.Unheard {
+			c.storeless[p.ID] = !p.Analytics
 		}
 	}
 	for _, down := range nodes {
@@ -327,7 +334,7 @@ func (c *CatchUp) remember(nodes []Peer, others []Other) {
 }
 
 // HasStoreOf reports whether this store contains that of a node which can't be asked, or that node has none. It goes by
-// the node's last answer, unless a node has left since then and may have handed its events to it.
+// the node's last answer, unless a node has gone since then and may have handed its events to it.
 func (c *CatchUp) HasStoreOf(ctx context.Context, node string) bool {
 	ours, err := c.Coverage(ctx)
 	c.mu.Lock()
@@ -335,10 +342,20 @@ func (c *CatchUp) HasStoreOf(ctx context.Context, node string) bool {
 	last, seen := c.seen[node]
 	return err == nil && (!seen || ours.Contains(last.Coverage)) && !slices.ContainsFunc(c.opts.Peers.Nodes(), func(p Peer) bool {
 		if p.ID == node {
-			return p.Analytics && !seen
+			return (p.Analytics || p.Unheard && !c.storeless[node]) && !seen
 		}
-		return seen && p.Left && !last.settled[p.ID]
+		return seen && p.gone() && !last.settled[p.ID]
 	})
+}
+
+// Vouch notes that this store has the events of a node that is about to be removed. So they are no reason
+// to keep another node that is down.
+func (c *CatchUp) Vouch(node string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, last := range c.seen {
+		last.settled[node] = true
+	}
 }
 
 func (c *CatchUp) announce() {
@@ -355,6 +372,8 @@ func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 		return ours, err
 	}
 	ours.Gaps, ours.Partial, ours.DeletesUntil = c.opts.Gaps.List(), s.Partial(), s.DeletesUntil(now)
+	ours.RetainsFrom = s.RetainsFrom(now)
+	ours.Expired, _ = s.ExpiredPeriods() // the database was open just now
 	since, err := s.KeptSince(ctx, now)
 	ours.KeptSince = cmp.Or(since, now)
 	return ours, err

@@ -68,7 +68,8 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 	if err != nil {
 		return err
 	}
-	theirs := Coverage{Positions: positions, Gaps: head.Gaps, DeletesUntil: from.DeletesUntil}
+	theirs := from.Coverage
+	theirs.Positions, theirs.Gaps = positions, head.Gaps
 	if err := c.checkCopy(ours, theirs); err != nil {
 		return err
 	}

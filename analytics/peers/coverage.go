@@ -19,6 +19,9 @@ type Coverage struct {
 	// Nodes may differ in their retention.
 	KeptSince    time.Time `json:"kept_since,omitzero"`    // the first day whose rows it keeps; zero from older versions
 	DeletesUntil time.Time `json:"deletes_until,omitzero"` // see [store.Store.DeletesUntil]
+	// These are the two causes of DeletesUntil. Older versions don't send them.
+	RetainsFrom time.Time      `json:"retains_from,omitzero"`
+	Expired     []store.Period `json:"expired,omitempty"`
 }
 
 // Contains reports whether a store has, and will keep, all events of another one. Only then may the other be given up.
@@ -35,7 +38,15 @@ func (c Coverage) outlasts(other Coverage) bool {
 	if since.IsZero() { // it may have rows of all days that it doesn't delete
 		since = c.DeletesUntil.Add(expiryLag)
 	}
-	return since.Before(other.DeletesUntil)
+	if len(other.Expired) == 0 {
+		return since.Before(other.DeletesUntil)
+	}
+	// After a retention was raised, both may have rows from before days that both have deleted.
+	return since.Before(other.RetainsFrom) || slices.ContainsFunc(other.Expired, func(theirs store.Period) bool {
+		return since.Before(theirs.To) && !slices.ContainsFunc(c.Expired, func(ours store.Period) bool {
+			return !ours.From.After(theirs.From) && !ours.To.Before(theirs.To)
+		})
+	})
 }
 
 // missing returns the messages that another store has and this one doesn't.

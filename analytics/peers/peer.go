@@ -27,6 +27,8 @@ type Peer struct {
 	// Analytics is true if the node has a store: it reads all streams, and answers reports and
 	// SQL.
 	Analytics bool
+	// Unheard is true if nothing is known about a node that is down, so it may have a store.
+	Unheard bool
 	// Complete is true if its store has all events, Incomplete if it lacks some. Both are false
 	// until it has announced this.
 	Complete, Incomplete bool
@@ -70,6 +72,11 @@ type List []Peer
 
 // Nodes returns the list.
 func (l List) Nodes() []Peer { return l }
+
+// HasOthers reports whether the cluster has a member other than self.
+func HasOthers(nodes []Peer, self string) bool {
+	return slices.ContainsFunc(nodes, func(p Peer) bool { return p.ID != self && !p.gone() })
+}
 
 // HasComplete reports whether a live node other than self has a complete copy of the
 // events.

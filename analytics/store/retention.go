@@ -19,12 +19,18 @@ import (
 const (
 	expireGrace = 24 * time.Hour
 	expireDays  = 31 // in one transaction
+	// After a start, late events that other nodes have recorded meanwhile get this time to arrive. If
+	// their day expired first, its totals would lack them.
+	startGrace = time.Hour
 )
 
 // Expire deletes the rows of days that are older than the retention at now, and returns the number
 // of days. While the clock may be wrong, it deletes nothing. [Store.Serve] calls it.
 func (s *Store) Expire(ctx context.Context, now time.Time) (days int, err error) {
 	if s.opts.Retention <= 0 {
+		return 0, nil
+	}
+	if now.Sub(s.started).Abs() < startGrace && s.opts.Clustered != nil && s.opts.Clustered() {
 		return 0, nil
 	}
 	if now, err = s.opts.Clock(now); err != nil {
@@ -83,11 +89,17 @@ func (s *Store) ExpiredPeriods() (list []Period, ok bool) {
 	return list, true
 }
 
-// DeletesUntil returns the end of the days whose rows were deleted, or will be soon. It is zero if there are none.
-func (s *Store) DeletesUntil(now time.Time) (end time.Time) {
-	if s.opts.Retention > 0 {
-		end = now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)
+// RetainsFrom returns the first day that isn't older than the retention at now. It is zero without a retention.
+func (s *Store) RetainsFrom(now time.Time) time.Time {
+	if s.opts.Retention <= 0 {
+		return time.Time{}
 	}
+	return now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)
+}
+
+// DeletesUntil returns the end of the days whose rows were deleted, or will be soon. It is zero if there are none.
+func (s *Store) DeletesUntil(now time.Time) time.Time {
+	end := s.RetainsFrom(now)
 	if list, _ := s.ExpiredPeriods(); len(list) > 0 && list[len(list)-1].To.After(end) {
 		return list[len(list)-1].To
 	}

@@ -55,6 +55,8 @@ type Options struct {
 
 	// Retention is how long rows are kept. Zero means forever. Rollups are never deleted.
 	Retention time.Duration
+	// Clustered reports whether other nodes may have recorded events while this one was down. If nil, there are none.
+	Clustered func() bool
 	// Clock returns the time by which rows expire and move to files, or an error while the clock
 	// may be wrong. The default trusts the clock unless it changes by days.
 	Clock func(now time.Time) (time.Time, error)
@@ -86,6 +88,7 @@ type Store struct {
 	log     *slog.Logger
 	metrics *metrics
 	lock    *os.File
+	started time.Time
 	db      atomic.Pointer[sql.DB]          // nil while not available
 	fault   atomic.Pointer[error]           // why it isn't available
 	archive atomic.Pointer[archive]         // replaced by the writer; nil before the first opening
@@ -149,6 +152,7 @@ func Open(o Options) (*Store, error) {
 	}
 	o.Dir = dir
 	s := &Store{mu: make(semaphore, 1), heavy: make(semaphore, max(1, o.MemoryLimit/100_000_000)), late: map[int64]time.Time{}, moving: noMonth, opts: o, log: o.Logger.With("component", "store")}
+	s.started = time.Now()
 	s.pace = pace{attempts: map[int64]attempt{}, rows: o.RollRows}
 	s.renewScratch()
 	for _, d := range []string{o.Dir, s.spillDir(), s.ExportDir(), s.ArchiveDir()} {
