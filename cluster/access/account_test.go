@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -9,6 +10,23 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
+
+func TestAbortedPasswordChecksAreNoFailures(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	session := tc.signIn(c, "kim").Secret
+	for range cap(c.passwords.known) { // all are busy
+		c.passwords.known <- struct{}{}
+	}
+	aborted, abort := context.WithCancel(t.Context())
+	abort()
+	for i := range 50 {
+		if _, err := c.ChangePassword(aborted, home, session, testPassword, "another long password"); !errors.Is(err, context.Canceled) {
+			t.Fatalf("attempt %d: %v", i, err)
+		}
+	}
+}
 
 func TestChangePasswordEndsOtherSessions(t *testing.T) {
 	tc := newTestCluster(t)

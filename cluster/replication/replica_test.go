@@ -115,6 +115,23 @@ func TestDigestMismatchIsResolvedByAVotersSnapshot(t *testing.T) {
 	}
 }
 
+func TestRejectedDeltaLeavesNothingBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistory(t, "a", "b").add(5, 10)
+		r := h.replicaAt(t, 3, Options{})
+		defer startServing(t, r.Serve)()
+		wrong := h.delta(4, "a")
+		wrong.Digest[0]++
+		for _, d := range []*Delta{wrong.signed(testCluster, "b", 1, signer("b")), h.delta(4, "a")} {
+			r.Receive(d.Encode(), "peer")
+			advance(time.Second)
+		}
+		if r.View().Digest() != h.views[4].Digest() {
+			t.Errorf("got version %d, want the voter's version 4", r.View().Version())
+		}
+	})
+}
+
 func TestFalseAnnouncementIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHistory(t).add(2, 10)

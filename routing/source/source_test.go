@@ -129,6 +129,17 @@ func TestResolve(t *testing.T) {
 	}
 }
 
+func TestPlainClientsOfAProxyThatUsesTLSAreNotSecure(t *testing.T) {
+	for header, value := range map[string]string{"X-Forwarded-Proto": "http", "Forwarded": "for=198.51.100.1;proto=http"} {
+		r := httptest.NewRequest(http.MethodGet, "https://dl.acme.com/", nil)
+		r.RemoteAddr = "10.0.0.1:80"
+		r.Header.Set(header, value)
+		if New([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}).Resolve(r).Secure {
+			t.Errorf("secure with %s: %s", header, value)
+		}
+	}
+}
+
 func TestLongForwardedForIsReadFromTheRight(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	r.RemoteAddr = "10.0.0.1:80"
