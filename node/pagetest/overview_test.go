@@ -99,6 +99,23 @@ func TestTodayIsIncludedIfTheFirstDayIsNotFoundInTime(t *testing.T) {
 	}
 }
 
+func TestFirstPageIsShownIfItsQueryExceedsTheBudget(t *testing.T) {
+	const budget = time.Hour
+	s := open(t, func(o *fake.World) {
+		bare(o)
+		o.Figures.Budget = budget
+		o.Figures.Reports = &fake.Reports{OnSeries: func(ctx context.Context, _ report.Query, _ report.Bucket) ([]report.Point, error) {
+			if deadline, _ := ctx.Deadline(); time.Until(deadline) < 2*budget {
+				return nil, context.DeadlineExceeded
+			}
+			return nil, nil
+		}}
+	}).as(fake.Operator)
+	if len(s.page("/", http.StatusOK).all("#paste")) != 1 {
+		t.Error("the page has no field for the first URL")
+	}
+}
+
 // listed returns the names in the table of packages.
 func listed(d *doc) []string {
 	if len(d.all(".board")) == 0 {

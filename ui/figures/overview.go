@@ -123,7 +123,7 @@ func (s *handler) isYoung(ctx context.Context, st state) bool {
 	}
 	q := st.query()
 	q.From = report.DaysAfter(st.now.In(st.period.Zone), -1)
-	young, _ := s.beganAfter(ctx, q) // the panels show errors
+	young, _ := s.justBegan(ctx, q)
 	return young
 }
 

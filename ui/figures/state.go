@@ -108,19 +108,18 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	if c := comparison(v.Get("compare")); c == withLastYear || c == withNothing {
 		st.compare = c
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
-	defer cancel()
 	q := st.query()
 	if longer := st.untilNow(); !longer.period.To.Equal(q.To) {
 		q.From = st.period.Step.Start(q.To.Add(-1))
-		// Without an answer in time, today may have all events. The panels show other errors.
-		if young, err := s.beganAfter(ctx, q); young || err != nil && ctx.Err() != nil {
+		if young, late := s.justBegan(ctx, q); young || late { // if late, today may have all events
 			st.period, st.young = longer.period, young
 		}
 	}
 	if st.period.Key != allTime {
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
+	defer cancel()
 	q.From, q.Zone, q.Filters, q.Measure = time.Time{}, time.UTC, nil, report.Downloads
 	if points, err := s.opts.Reports.Series(ctx, q, report.Month); err == nil && len(points) > 0 {
 		if first := report.Month.Start(points[0].Time.In(st.period.Zone)); first.After(st.period.From) {
@@ -130,6 +129,15 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 			}
 		}
 	}
+}
+
+// justBegan is [handler.beganAfter] for choosing a page's period and layout. The browser can't load these later, so it
+// waits beyond the page's budget. late is true if that wasn't enough. The panels show other errors.
+func (s *handler) justBegan(ctx context.Context, q report.Query) (began, late bool) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*s.opts.Budget)
+	defer cancel()
+	began, err := s.beganAfter(ctx, q)
+	return began, err != nil && ctx.Err() != nil
 }
 
 // query returns the report query for the page.
