@@ -136,3 +136,18 @@ func TestRenewalWithANewIssuer(t *testing.T) {
 		t.Errorf("the new issuer got the orders %v and issued %d certificates", got, len(after.issued))
 	}
 }
+
+func TestRenewalRevokesNothingAndAppliesOnce(t *testing.T) {
+	const name = "get.acme.org"
+	tc := newTestCluster(t)
+	issuer := newFakeACME(t, tc)
+	tm := tc.lead(t, issuer)
+	tc.domain(t, "acme", name, catalog.Verified)
+	tm.scanAndWait()
+	if info, err := tm.i.store.Renew(t.Context(), name, false); err != nil || info.Serial != "2" || len(issuer.revoked) > 0 {
+		t.Errorf("got serial %q, %v, and revoked %q; want 2 and none", info.Serial, err, issuer.revoked)
+	}
+	if tm.requested(name, versionOf(tm.i.store.opts.View(), acmePrefix+name)) {
+		t.Error("the request also applies to the new certificate")
+	}
+}
