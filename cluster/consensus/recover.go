@@ -171,9 +171,10 @@ func (f *files) logState() (LogState, error) {
 			return s, damagedError(f.path, fmt.Errorf("entry %d: %w", i, err))
 		}
 		s.LastIndex, s.LastTerm = l.Index, l.Term
-		if l.Type == raft.LogConfiguration {
+		switch l.Type {
+		case raft.LogConfiguration:
 			groups, unseated = append(groups, raft.DecodeConfiguration(l.Data)), nil
-		} else if l.Type == raft.LogCommand {
+		case raft.LogCommand:
 			unseated = append(unseated, unseatedBy(l.Data)...)
 		}
 	}

@@ -154,8 +154,7 @@ func (m *Mux) Serve(ctx context.Context, ln net.Listener) error {
 		default: // possibly temporary, such as too many open files
 			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 			m.quiet.Warn("accept", "cannot accept connections on the cluster port; retrying", "err", withoutAddresses(err))
-			if loop.Sleep(ctx, pause) != nil {
-			}
+			_ = loop.Sleep(ctx, pause) // the next round returns ctx's error
 		}
 	}
 }

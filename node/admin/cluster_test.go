@@ -21,7 +21,9 @@ type fakeCluster struct {
 	draining bool
 }
 
-func refusal(args ...any) error { return &cluster.Refusal{Reason: fmt.Sprint(args)} }
+func refusal(args ...any) error {
+	return &cluster.Refusal{Reason: "[" + strings.TrimSpace(fmt.Sprintln(args...)) + "]"}
+}
 
 func (c *fakeCluster) View() *catalog.View { return c.view() }
 func (c *fakeCluster) SetDraining(on bool) { c.draining = on }
