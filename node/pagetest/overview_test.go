@@ -111,8 +111,18 @@ func TestFirstPageIsShownIfItsQueryExceedsTheBudget(t *testing.T) {
 			return nil, nil
 		}}
 	}).as(fake.Operator)
-	if len(s.page("/", http.StatusOK).all("#paste")) != 1 {
-		t.Error("the page has no field for the first URL")
+	late := open(t, func(o *fake.World) {
+		bare(o)
+		o.Figures.Budget = 1 // one nanosecond
+		o.Figures.Reports = &fake.Reports{OnLatest: func(ctx context.Context, _ report.Query, _ int) ([]report.Latest, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}}
+	}).as(fake.Operator)
+	for query, d := range map[string]*doc{"earlier events": s.page("/", http.StatusOK), "latest events": late.page("/", http.StatusOK)} {
+		if len(d.all("#paste")) != 1 {
+			t.Errorf("slow query for %s: the page has no field for the first URL", query)
+		}
 	}
 }
 

@@ -77,10 +77,11 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Bare = false
 	case !shared && s.isYoung(ctx, st):
 		st = st.untilNow()
-		s.loadPanels(ctx, append(jobs,
+		s.loadPanels(r.Context(), append(jobs, // isYoung may have used up the budget
 			func(ctx context.Context) { data.FirstDay = s.firstDay(ctx, st) },
 			func(ctx context.Context) { data.Latest = s.latest(ctx, st) })...)
-		data.Bare = data.Latest.ready() && len(data.Latest.Rows) == 0 && data.FirstDay.Today+data.FirstDay.Yesterday == 0
+		known := data.Latest.ready() || data.Latest.Late && !own // without packages, no events are expected
+		data.Bare = known && len(data.Latest.Rows) == 0 && data.FirstDay.Today+data.FirstDay.Yesterday == 0
 		data.Suggestions, data.MayAdd = s.suggestions(st), len(s.EditableOwners(user)) > 0
 	default:
 		data.Bar, data.Tops = st.toolbar(s), make([]*top, 2)
