@@ -43,14 +43,25 @@ func (c *Cluster) Backup(ctx context.Context, w io.Writer, o BackupOptions) (bac
 	if !c.Known() {
 		return backup.Header{}, fmt.Errorf("%w, so it has no catalog; back up another node", ErrNotJoined)
 	}
-	ctx, cancel := context.WithTimeout(ctx, backupWait)
-	defer cancel()
-	if err := c.Refresh(ctx); err != nil {
+	if err := c.refreshForBackup(ctx); err != nil {
 		c.log.Warn("cannot get the leader's newest changes; the backup has the catalog of this node", "version", c.View().Version(), "err", err)
 	}
 	return backup.Write(w, c.View(), c.sealer, backup.Options{
 		Passphrase: o.Passphrase, NoPassphrase: o.NoPassphrase, Attachments: o.Attachments, Now: time.Now(), Build: c.opts.Version,
 	})
+}
+
+// refreshForBackup repeats [Cluster.Refresh] during an election, and until a node without a vote has heard of the leader.
+func (c *Cluster) refreshForBackup(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, backupWait)
+	defer cancel()
+	ctx, cancel = c.whileElectable(ctx)
+	defer cancel()
+	for {
+		if err := c.Refresh(ctx); err == nil || !retryable(err) || !sleep(ctx, retryMax) {
+			return err
+		}
+	}
 }
 
 // RestoreOptions describe a backup and the node on which it is restored.

@@ -105,6 +105,7 @@ func TestBackupHasAllAcknowledgedChanges(t *testing.T) {
 	for _, name := range []string{"one", "two", "three"} {
 		leader.write(name)
 		want := leader.View().Version()
+		edge.leader.suspect(leader.opts.NodeID) // as after a start, or after a lost request
 		if header, err := edge.Backup(t.Context(), io.Discard, BackupOptions{NoPassphrase: true}); err != nil || header.Version < want {
 			t.Errorf("got version %d, %v, want %d", header.Version, err, want)
 		}
