@@ -199,6 +199,7 @@ func TestConflictsShowBothVersions(t *testing.T) {
 	if p := s.view().Package("p-server"); p.ShortDescription != "Mine" || p.Website != "https://theirs.example" || p.Image.Name != "server" || len(p.Domains) != 2 {
 		t.Errorf("%+v", p)
 	}
+	s.submit("/packages/edit", v, http.StatusConflict).want("save again to keep them") // no field differs
 	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-server"}})
 	d = s.submit("/packages/edit", v, http.StatusConflict)
 	s.submit(d.attr("#package-form", "action"), d.fields("#package-form"), http.StatusSeeOther)

@@ -221,7 +221,7 @@ func (s *handler) saveCollection(w http.ResponseWriter, r *http.Request, user *c
 	data.Mistakes = refused.Mistakes
 	if refused.Conflict {
 		if now := s.Catalog().Collection(f.ID); now != nil {
-			data.Conflict = differences(collectionFacts(now), collectionFacts(c))
+			data.Conflict = data.Mistakes.conflict(collectionFacts(now), collectionFacts(c))
 			f.Version = now.Version
 		} else {
 			data.Mistakes.add("", "The collection has been deleted in the meantime. Save again to recreate it")

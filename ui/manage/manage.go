@@ -320,6 +320,15 @@ type difference struct{ Label, Now, Yours string }
 // fact is a field of an object as text.
 type fact struct{ Label, Value string }
 
+// conflict returns the differences to a version that someone else saved. If none is visible, it adds a message instead.
+func (m *mistakes) conflict(now, yours []fact) []difference {
+	out := differences(now, yours)
+	if len(out) == 0 {
+		m.add("", "Someone else saved a change while you were editing. Your changes are still in the form: save again to keep them")
+	}
+	return out
+}
+
 // differences returns the fields that differ. Both versions must have the same facts.
 func differences(now, yours []fact) []difference {
 	var out []difference

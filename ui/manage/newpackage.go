@@ -256,7 +256,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	data.Mistakes = refused.Mistakes
 	if refused.Conflict {
 		if now := s.Catalog().Package(f.ID); now != nil {
-			data.Conflict = differences(packageFacts(now), packageFacts(p))
+			data.Conflict = data.Mistakes.conflict(packageFacts(now), packageFacts(p))
 			f.Version = now.Version
 		} else {
 			data.Mistakes.add("", "The package has been deleted in the meantime. Save again to recreate it")
