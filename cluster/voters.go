@@ -354,7 +354,7 @@ type guardedGroup struct {
 }
 
 // AddVoter refuses a node that has left or is leaving. As the second of two voters, it would cost the
-// group its majority for good.
+// group its majority permanently.
 func (g guardedGroup) AddVoter(ctx context.Context, id, address string) error {
 	g.c.outgoing.mu.Lock()
 	defer g.c.outgoing.mu.Unlock()
