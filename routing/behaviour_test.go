@@ -72,7 +72,7 @@ func TestUntrackedRequestsAreServedAndNotRecorded(t *testing.T) {
 				if !tt.sameBody {
 					got.Del("Content-Length")
 					want.Del("Content-Length")
-					if body := read(t, res); tt.method != "HEAD" && body != `{"stored":0,"ids":[]}`+"\n" {
+					if body := read(t, res); body != `{"stored":0,"ids":[]}`+"\n" {
 						t.Errorf("got body %s, want no stored events", body)
 					}
 				} else if a, b := read(t, res), read(t, tracked); a != b {
@@ -516,9 +516,8 @@ func TestFormerBaseDomainsAreServed(t *testing.T) {
 }
 
 func TestAddressServesItsOwnerAndTheGatewaysPages(t *testing.T) {
-	rules := tableOf(t, append(testCatalog(), catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "go.acme.com"}}))
-	g := newTestGateway(t, func(o *routing.Options) {
-		o.Table = func() *table.Table { return rules }
+	rules := withCatalog(t, append(testCatalog(), catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "go.acme.com"}}))
+	g := newTestGateway(t, rules, func(o *routing.Options) {
 		o.Base = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "page") })
 		o.BaseServes = func(r *http.Request) bool { return r.URL.Path == "/status" }
 	})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/table"
 )
 
 // panickingRecorder panics when an event is recorded.
@@ -17,14 +16,10 @@ type panickingRecorder struct{ recorder }
 
 func (*panickingRecorder) Record(*event.Event) { panic("recorder failed") }
 
-type panickingEnricher struct{}
-
-func (panickingEnricher) Enrich(*event.Event, routing.Source) { panic("enricher failed") }
-
 func TestPanicsInRecordingDoNotFailRequests(t *testing.T) {
 	for name, change := range map[string]func(*routing.Options){
 		"recorder": func(o *routing.Options) { o.Recorder = &panickingRecorder{} },
-		"enricher": func(o *routing.Options) { o.Enricher = panickingEnricher{} },
+		"enricher": func(o *routing.Options) { o.Enricher = faultyEnricher{} },
 	} {
 		for request, tt := range map[string]struct {
 			target, host string
@@ -78,9 +73,8 @@ func TestLoginsOnHostsWithPrivateImages(t *testing.T) {
 			p.Image.AllowPrivatePulls = true
 		}
 	}
-	private := tableOf(t, ops)
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
-		g := newTestGateway(t, func(o *routing.Options) { o.Table = func() *table.Table { return private } })
+		g := newTestGateway(t, withCatalog(t, ops))
 		if res := send(t, g, method, "/token", "", "Host: acme.docker."+base); res.Header.Get("X-Part") == "" {
 			t.Errorf("%s: got %s %v, want the response of the container handler", method, res.Status, res.Header)
 		}

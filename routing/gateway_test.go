@@ -243,10 +243,15 @@ func newTestGateway(tb testing.TB, change ...func(*routing.Options)) *testGatewa
 	return w
 }
 
+// withCatalog returns an option for another catalog than the test catalog.
+func withCatalog(t *testing.T, ops []catalog.Op) func(*routing.Options) {
+	rules := tableOf(t, ops)
+	return func(o *routing.Options) { o.Table = func() *table.Table { return rules } }
+}
+
 // withRocket returns an option for the test catalog with the package p as acme/rocket on go.acme.com.
 func withRocket(t *testing.T, p catalog.Package) func(*routing.Options) {
-	rules := tableOf(t, rocketCatalog(p))
-	return func(o *routing.Options) { o.Table = func() *table.Table { return rules } }
+	return withCatalog(t, rocketCatalog(p))
 }
 
 func rocketCatalog(p catalog.Package) []catalog.Op {

@@ -3,7 +3,6 @@ package routing_test
 import (
 	"cmp"
 	"crypto/sha256"
-	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -84,11 +83,7 @@ func TestClientsAreSentToTheirMirror(t *testing.T) {
 			p.Routes[0].Mirrors = mirrors("/all/*")
 		}
 	}
-	rules, down := tableOf(t, ops), origins{}
-	g := newTestGateway(t, func(o *routing.Options) {
-		o.Table = func() *table.Table { return rules }
-		o.Locate, o.Origins = inCountry, down
-	})
+	g := newTestGateway(t, withCatalog(t, ops), func(o *routing.Options) { o.Locate = inCountry })
 	for _, tt := range []struct {
 		country, target, want, down string
 	}{
@@ -103,9 +98,9 @@ func TestClientsAreSentToTheirMirror(t *testing.T) {
 		{"CN", "/safe/x", "https://one.cn/x", "one.cn two.asia one.example two.example three.example:8443"},
 		{"CN", "/plain", "https://origin.example/plain.txt", ""},
 	} {
-		clear(down)
+		clear(g.origins)
 		for name := range strings.FieldsSeq(tt.down) {
-			down[name] = true
+			g.origins[name] = true
 		}
 		for _, tracked := range []bool{true, false} {
 			headers := []string{"Host: acme.gateway." + base, "Country: " + tt.country}
@@ -181,21 +176,19 @@ func TestLinksOfPythonPagesLeadThroughTheGateway(t *testing.T) {
 		}
 	})
 	const accept = "Accept: application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html; q=0.1, text/html; q=0.01"
-	resp := send(t, g, "GET", "/whl/stable.html", "", "Host: go.acme.com", accept)
-	body, _ := io.ReadAll(resp.Body)
-	if want := "/whl/cu118/rocket-1.0-py3-none-any.whl#sha256=1 https://other.example/x.whl"; resp.StatusCode != http.StatusOK || string(body) != want {
-		t.Errorf("got %s %q, want 200 and %q", resp.Status, body, want)
-	}
-	if resp := send(t, g, "GET", "/whl/nothing/", "", "Host: go.acme.com", accept); resp.Header.Get("Location") != "https://origin.example/files/nothing/" {
-		t.Errorf("without a page: got %s to %q, want a redirect to the origin", resp.Status, resp.Header.Get("Location"))
-	}
-	if resp := send(t, g, "GET", "/whl/stable.html", "", "Host: go.acme.com", "Accept: text/html"); resp.StatusCode != http.StatusFound {
-		t.Errorf("a browser: got %s, want a redirect", resp.Status)
-	}
-	g.expect(t, map[string]string{"/whl/stable.html|Via: 1.1 tallygate|" + accept: "302 "}) // it may be this gateway
-	for _, e := range g.recorder.take() {
-		if e.Countable {
-			t.Errorf("got a download of %s, want none", e.Path)
+	for request, want := range map[string]string{
+		"/whl/stable.html|" + accept:                    "200 /whl/cu118/rocket-1.0-py3-none-any.whl#sha256=1 https://other.example/x.whl",
+		"/whl/nothing/|" + accept:                       "302 https://origin.example/files/nothing/",
+		"/whl/stable.html|Accept: text/html":            "302 https://origin.example/files/stable.html", // a browser
+		"/whl/stable.html|Via: 1.1 tallygate|" + accept: "302 https://origin.example/files/stable.html", // it may be this gateway
+	} {
+		if got := g.ask(t, request); got != want {
+			t.Errorf("%s: got %s, want %s", request, got, want)
+		}
+		for _, e := range g.recorder.take() {
+			if e.Countable {
+				t.Errorf("%s: got a download, want none", request)
+			}
 		}
 	}
 }

@@ -81,7 +81,6 @@ func send(tb testing.TB, h http.Handler, method, target, body string, headers ..
 
 func TestRequests(t *testing.T) {
 	const (
-		own    = "Host: acme.gateway." + base
 		images = "Host: acme.docker." + base
 		static = "Host: static." + base
 		curl   = "User-Agent: curl/8.5"
@@ -101,7 +100,7 @@ func TestRequests(t *testing.T) {
 	}{
 		// Redirects.
 		"a template route redirects and records": {
-			target: "/files/1.10/skates-linux-amd64.tar.gz", headers: []string{own, curl, "Referer: https://acme.com/get"},
+			target: "/files/1.10/skates-linux-amd64.tar.gz", headers: []string{ownHost, curl, "Referer: https://acme.com/get"},
 			want: want{
 				status: 302, location: "https://origin.example/linux-amd64/skates-1.10.tar.gz",
 				headers: "Cache-Control: no-store\nContent-Type: text/plain; charset=utf-8\nAccess-Control-Allow-Origin: *\nContent-Length:",
@@ -117,68 +116,68 @@ func TestRequests(t *testing.T) {
 			},
 		},
 		"a route's own version takes precedence over that of the file's name": {
-			target: "/rpm/stable/rocket-1.2.0-1.x86_64.rpm", headers: []string{own},
+			target: "/rpm/stable/rocket-1.2.0-1.x86_64.rpm", headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/stable/rocket-1.2.0-1.x86_64.rpm",
 				events: "binary-download package=skates version=stable platform=linux arch=amd64 origin=origin.example counted 302 {file:rocket-1.2.0-1.x86_64.rpm} {package_name:rocket} {version:stable}",
 			},
 		},
 		"HEAD is redirected and not counted": {
-			method: "HEAD", target: "/plain", headers: []string{own},
+			method: "HEAD", target: "/plain", headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/plain.txt", headers: "Access-Control-Allow-Origin: *",
 				events: "binary-download package=skates origin=origin.example 302",
 			},
 		},
 		"POST keeps its method and is not counted": {
-			method: "POST", target: "/plain", headers: []string{own}, body: "{}",
+			method: "POST", target: "/plain", headers: []string{ownHost}, body: "{}",
 			want: want{status: 307, location: "https://origin.example/plain.txt", events: "binary-download package=skates origin=origin.example 307"},
 		},
 		"other methods are redirected like POST": {
-			method: "PROPFIND", target: "/plain", headers: []string{own},
+			method: "PROPFIND", target: "/plain", headers: []string{ownHost},
 			want: want{status: 307, location: "https://origin.example/plain.txt", events: "binary-download package=skates origin=origin.example 307"},
 		},
 		"a route's own status is used and not cached": {
-			target: "/moved/a/b.txt", headers: []string{own},
+			target: "/moved/a/b.txt", headers: []string{ownHost},
 			want: want{
 				status: 301, location: "https://origin.example/new/a/b.txt", headers: "Cache-Control: no-store",
 				events: "binary-download package=skates origin=origin.example 301 {path:a/b.txt}",
 			},
 		},
 		"query parameters are passed on and recorded": {
-			target: "/plain?ref=news&b=%41&ref=2", headers: []string{own},
+			target: "/plain?ref=news&b=%41&ref=2", headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/plain.txt?ref=news&b=%41&ref=2",
 				events: "binary-download package=skates origin=origin.example counted 302 {b:A} {ref:news}",
 			},
 		},
 		"the outgoing URL's own parameters win": {
-			target: "/q?x=1&fixed=2&file=a", headers: []string{own},
+			target: "/q?x=1&fixed=2&file=a", headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/by/a?fixed=1&x=1",
 				events: "binary-download package=skates origin=origin.example counted 302 {file:a} {fixed:2} {x:1}",
 			},
 		},
 		"custom names fill the default columns": {
-			target: "/rx/2.1/windows", headers: []string{own},
+			target: "/rx/2.1/windows", headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/windows/2.1",
 				events: "binary-download package=skates version=2.1 platform=windows origin=origin.example counted 302 {os:windows} {release:2.1}",
 			},
 		},
 		"a query parameter is a default variable too": {
-			target: "/plain?version=9&platform=osx&page=%2Fget", headers: []string{own},
+			target: "/plain?version=9&platform=osx&page=%2Fget", headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/plain.txt?version=9&platform=osx&page=%2Fget",
 				events: "binary-download package=skates version=9 platform=macos page=/get origin=origin.example counted 302 {page:/get} {platform:osx} {version:9}",
 			},
 		},
 		"a bot is recorded as a bot": {
-			target: "/plain", headers: []string{own, "User-Agent: examplebot"},
+			target: "/plain", headers: []string{ownHost, "User-Agent: examplebot"},
 			want: want{status: 302, location: "https://origin.example/plain.txt", events: "binary-download package=skates client=Examplebot origin=origin.example bot counted 302"},
 		},
 		"details of the client are recorded as variables": {
-			target: "/plain?ci=false", headers: []string{own, "User-Agent: pip/24"},
+			target: "/plain?ci=false", headers: []string{ownHost, "User-Agent: pip/24"},
 			want: want{
 				status: 302, location: "https://origin.example/plain.txt?ci=false",
 				events: "binary-download package=skates client=pip origin=origin.example counted 302 {ci:false} {python:3.12}",
@@ -198,21 +197,21 @@ func TestRequests(t *testing.T) {
 		},
 
 		"a long redirect has a Content-Length": {
-			target: "/plain?q=" + strings.Repeat("x", 2048), headers: []string{own},
+			target: "/plain?q=" + strings.Repeat("x", 2048), headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/plain.txt?q=" + strings.Repeat("x", 2048), headers: "Content-Length: 2131",
 				events: "binary-download package=skates origin=origin.example counted 302 {q:" + strings.Repeat("x", 2048) + "}",
 			},
 		},
 		"a preflight request for a redirect is accepted": {
-			method: "OPTIONS", target: "/plain", headers: []string{own, "Origin: https://acme.com", "Access-Control-Request-Method: GET", "Access-Control-Request-Headers: x-a,x-b"},
+			method: "OPTIONS", target: "/plain", headers: []string{ownHost, "Origin: https://acme.com", "Access-Control-Request-Method: GET", "Access-Control-Request-Headers: x-a,x-b"},
 			want: want{
 				status:  204,
 				headers: "Access-Control-Allow-Origin: *\nAccess-Control-Allow-Methods: GET\nAccess-Control-Allow-Headers: x-a,x-b\nAccess-Control-Allow-Credentials:",
 			},
 		},
 		"other OPTIONS requests are redirected": {
-			method: "OPTIONS", target: "/plain", headers: []string{own},
+			method: "OPTIONS", target: "/plain", headers: []string{ownHost},
 			want: want{status: 307, location: "https://origin.example/plain.txt", events: "binary-download package=skates origin=origin.example 307"},
 		},
 
@@ -235,35 +234,35 @@ func TestRequests(t *testing.T) {
 
 		// Routes without an outgoing URL.
 		"a route without an outgoing URL returns the id of its event": {
-			target: "/ping/3?plan=pro", headers: []string{own, curl, "Referer: https://acme.com/"},
+			target: "/ping/3?plan=pro", headers: []string{ownHost, curl, "Referer: https://acme.com/"},
 			want: want{
 				status: 200, body: `{"stored":1,"ids":["`, headers: "Content-Type: application/json\nX-Content-Type-Options: nosniff\nCache-Control: no-store",
 				events: "binary-download package=skates version=3 platform=linux arch=amd64 page=https://acme.com/ referer=https://acme.com/ client=curl counted 200 {plan:pro} {version:3}",
 			},
 		},
 		"a route without an outgoing URL records the objects in a body": {
-			method: "POST", target: "/ping/3?plan=pro", headers: []string{own}, body: `{"a":{"b":1.50}}` + "\n" + `{"$version":"4","plan":"free"}`,
+			method: "POST", target: "/ping/3?plan=pro", headers: []string{ownHost}, body: `{"a":{"b":1.50}}` + "\n" + `{"$version":"4","plan":"free"}`,
 			want: want{
 				status: 200, body: `{"stored":2,"ids":["`,
 				events: "binary-download package=skates version=3 counted 200 {a.b:1.50} {plan:pro} {version:3}\nbinary-download package=skates version=4 counted 200 {plan:free} {version:3}",
 			},
 		},
 		"HEAD on a route without an outgoing URL is recorded and not counted": {
-			method: "HEAD", target: "/ping/3", headers: []string{own},
+			method: "HEAD", target: "/ping/3", headers: []string{ownHost},
 			want: want{status: 200, events: "binary-download package=skates version=3 200 {version:3}"},
 		},
 		"DELETE on a route without an outgoing URL returns the allowed methods": {
-			method: "DELETE", target: "/ping/3", headers: []string{own},
+			method: "DELETE", target: "/ping/3", headers: []string{ownHost},
 			want: want{status: 405, headers: "Allow: GET, HEAD, POST, OPTIONS", body: "takes GET, HEAD, POST, OPTIONS only"},
 		},
 
 		// Event packages.
 		"a GET on an event route records its parameters": {
-			target: "/collect/app?version=2&platform=Darwin&arch=arm64", headers: []string{own},
+			target: "/collect/app?version=2&platform=Darwin&arch=arm64", headers: []string{ownHost},
 			want: want{status: 200, events: "event package=telemetry version=2 platform=macos arch=arm64 counted 200 {app:app} {arch:arm64} {platform:Darwin} {version:2}"},
 		},
 		"all special properties": {
-			method: "POST", target: "/collect/cli", headers: []string{own},
+			method: "POST", target: "/collect/cli", headers: []string{ownHost},
 			body: `{"$version":"7","$type":"login","$user_agent":"curl/9","$referrer":"https://r/","$domain":"Shop.Example:80","$unique_id":"u1","$time":"2026-11-24T11:00:00Z","os":"win32"}`,
 			want: want{
 				status: 200,
@@ -271,72 +270,72 @@ func TestRequests(t *testing.T) {
 			},
 		},
 		"a body sent by curl -d is read as JSON": {
-			method: "POST", target: "/collect/cli", headers: []string{own, "Content-Type: application/x-www-form-urlencoded"}, body: `[{"a":1},{"a":2}]`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost, "Content-Type: application/x-www-form-urlencoded"}, body: `[{"a":1},{"a":2}]`,
 			want: want{status: 200, body: `"stored":2`, events: "event package=telemetry counted 200 {a:1} {app:cli}\nevent package=telemetry counted 200 {a:2} {app:cli}"},
 		},
 		"the headers of an object describe its client": {
-			method: "POST", target: "/collect/cli", headers: []string{own}, body: `{"$headers":{"User-Agent":"pip/24","Referer":"https://r/"}}`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost}, body: `{"$headers":{"User-Agent":"pip/24","Referer":"https://r/"}}`,
 			want: want{status: 200, events: "event package=telemetry page=https://r/ referer=https://r/ client=pip counted 200 {app:cli} {ci:true} {python:3.12}"},
 		},
 		"an empty POST is one event": {
-			method: "POST", target: "/collect/cli?a=1", headers: []string{own},
+			method: "POST", target: "/collect/cli?a=1", headers: []string{ownHost},
 			want: want{status: 200, body: `"stored":1`, events: "event package=telemetry counted 200 {a:1} {app:cli}"},
 		},
 		"an empty array has no events": {
-			method: "POST", target: "/collect/cli?a=1", headers: []string{own}, body: " [] ",
+			method: "POST", target: "/collect/cli?a=1", headers: []string{ownHost}, body: " [] ",
 			want: want{status: 200, body: `{"stored":0,"ids":[]}`},
 		},
 		"an invalid body stores the objects before the error, and returns its position": {
-			method: "POST", target: "/collect/cli", headers: []string{own}, body: `{"a":1}{"a":2}{"a":`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost}, body: `{"a":1}{"a":2}{"a":`,
 			want: want{
 				status: 400, body: `"error":"expected a value","at":19,"object":2}`,
 				events: "event package=telemetry counted 200 {a:1} {app:cli}\nevent package=telemetry counted 200 {a:2} {app:cli}",
 			},
 		},
 		"an oversized body stores the objects within the limit": {
-			method: "POST", target: "/collect/cli", headers: []string{own}, body: `{"a":1}{"a":"` + strings.Repeat("x", 1<<20) + `"}`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost}, body: `{"a":1}{"a":"` + strings.Repeat("x", 1<<20) + `"}`,
 			want: want{
 				status: 413, body: `"error":"the body is larger than 1048576 bytes","at":1048576,"object":1}`,
 				events: "event package=telemetry counted 200 {a:1} {app:cli}",
 			},
 		},
 		"a body that isn't JSON stores nothing": {
-			method: "POST", target: "/collect/cli", headers: []string{own}, body: `hello`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost}, body: `hello`,
 			want: want{status: 400, body: `{"stored":0,"ids":[],"error":"expected a JSON object, or an array of objects","at":0,"object":0}`},
 		},
 		"an unsupported encoding is refused": {
-			method: "POST", target: "/collect/cli", headers: []string{own, "Content-Encoding: br"}, body: `hello`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost, "Content-Encoding: br"}, body: `hello`,
 			want: want{status: 415, body: `"error":"unsupported Content-Encoding; use gzip or none"`},
 		},
 		"an object whose client asked not to be tracked is left out": {
-			method: "POST", target: "/collect/cli", headers: []string{own}, body: `{"a":1,"$headers":{"sec-gpc":"1"}}{"a":2}`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost}, body: `{"a":1,"$headers":{"sec-gpc":"1"}}{"a":2}`,
 			want: want{status: 200, body: `"stored":1`, events: "event package=telemetry counted 200 {a:2} {app:cli}"},
 		},
 		"a preflight request is answered": {
-			method: "OPTIONS", target: "/collect/cli", headers: []string{own, "Origin: https://acme.com", "Access-Control-Request-Method: POST"},
+			method: "OPTIONS", target: "/collect/cli", headers: []string{ownHost, "Origin: https://acme.com", "Access-Control-Request-Method: POST"},
 			want: want{status: 204, headers: "Access-Control-Allow-Origin: https://acme.com\nAccess-Control-Allow-Credentials: true\nAccess-Control-Allow-Methods: POST\nAllow: GET, HEAD, POST, OPTIONS"},
 		},
 		"events from another origin may have cookies": {
-			method: "POST", target: "/collect/cli", headers: []string{own, "Origin: https://acme.com"}, body: `{"a":1}`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost, "Origin: https://acme.com"}, body: `{"a":1}`,
 			want: want{
 				status: 200, headers: "Access-Control-Allow-Origin: https://acme.com\nAccess-Control-Allow-Credentials: true\nVary: Origin",
 				events: "event package=telemetry counted 200 {a:1} {app:cli}",
 			},
 		},
 		"events without an Origin header": {
-			method: "POST", target: "/collect/cli", headers: []string{own}, body: `{"a":1}`,
+			method: "POST", target: "/collect/cli", headers: []string{ownHost}, body: `{"a":1}`,
 			want: want{status: 200, headers: "Access-Control-Allow-Origin: *\nAccess-Control-Allow-Credentials:", events: "event package=telemetry counted 200 {a:1} {app:cli}"},
 		},
 		"restricted events require a token": {
-			method: "POST", target: "/closed", headers: []string{own}, body: `{"a":1}`,
+			method: "POST", target: "/closed", headers: []string{ownHost}, body: `{"a":1}`,
 			want: want{status: 401, headers: `Www-Authenticate: Bearer realm="events"`, body: "require a token"},
 		},
 		"restricted events reject a wrong token": {
-			method: "POST", target: "/closed", headers: []string{own, "Authorization: Bearer nope"}, body: `{"a":1}`,
+			method: "POST", target: "/closed", headers: []string{ownHost, "Authorization: Bearer nope"}, body: `{"a":1}`,
 			want: want{status: 401, headers: `Www-Authenticate: Bearer realm="events"`},
 		},
 		"restricted events accept a valid token": {
-			method: "POST", target: "/closed", headers: []string{own, "Authorization: Bearer " + validToken}, body: `{"a":1}`,
+			method: "POST", target: "/closed", headers: []string{ownHost, "Authorization: Bearer " + validToken}, body: `{"a":1}`,
 			want: want{status: 200, events: "event package=closed counted 200 {a:1}"},
 		},
 
@@ -396,19 +395,19 @@ func TestRequests(t *testing.T) {
 			want: want{status: 200, events: "package-install package=rocket-skates version=1 counted 200 {dependencyInfo.parent.name:rocket-skates} {dependencyInfo.parent.version:1}"},
 		},
 		"an install event by id": {
-			method: "POST", target: "/package-event/install/npm-1", headers: []string{own}, body: `{"$version":"3"}`,
+			method: "POST", target: "/package-event/install/npm-1", headers: []string{ownHost}, body: `{"$version":"3"}`,
 			want: want{status: 200, events: "package-install package=rocket-skates version=3 counted 200"},
 		},
 		"an install event by name on the owner's host": {
-			method: "POST", target: "/package-event/install", headers: []string{own}, body: `{"dependencyInfo":{"parent":{"name":"rocket-skates","version":"1"}}}`,
+			method: "POST", target: "/package-event/install", headers: []string{ownHost}, body: `{"dependencyInfo":{"parent":{"name":"rocket-skates","version":"1"}}}`,
 			want: want{status: 200, events: "package-install package=rocket-skates version=1 counted 200 {dependencyInfo.parent.name:rocket-skates} {dependencyInfo.parent.version:1}"},
 		},
 		"an install event of another owner's package": {
-			method: "POST", target: "/package-event/install", headers: []string{own}, body: `{"dependencyInfo":{"parent":{"name":"roller-skates","version":"1"}}}`,
+			method: "POST", target: "/package-event/install", headers: []string{ownHost}, body: `{"dependencyInfo":{"parent":{"name":"roller-skates","version":"1"}}}`,
 			want: want{status: 404, body: "No npm package"},
 		},
 		"an install event by the id of a file package": {
-			method: "POST", target: "/package-event/install/file-1", headers: []string{own}, body: `{}`,
+			method: "POST", target: "/package-event/install/file-1", headers: []string{ownHost}, body: `{}`,
 			want: want{status: 404, body: "No npm package"},
 		},
 		"an install event of an unknown package": {
@@ -445,21 +444,21 @@ func TestRequests(t *testing.T) {
 			target: "/v2/_catalog", headers: []string{images}, want: want{status: 404, headers: "Content-Type: application/json", body: `"code":"NAME_UNKNOWN"`},
 		},
 		"gateway hosts serve no images": {
-			target: "/v2/acme/app/manifests/latest", headers: []string{own}, want: want{status: 404, headers: "Content-Type: application/json", body: `"code":"NAME_UNKNOWN"`},
+			target: "/v2/acme/app/manifests/latest", headers: []string{ownHost}, want: want{status: 404, headers: "Content-Type: application/json", body: `"code":"NAME_UNKNOWN"`},
 		},
 		"/v2/ on an unknown host returns a registry error": {
 			target: "/v2/", headers: []string{"Host: nobody.example"}, want: want{status: 404, headers: "Content-Type: application/json\nX-Content-Type-Options: nosniff", body: `"code":"NAME_UNKNOWN"`},
 		},
 		"a package index is served by the Python handler": {
-			target: "/simple/onlypy/", headers: []string{own},
+			target: "/simple/onlypy/", headers: []string{ownHost},
 			want: want{status: 418, headers: "X-Part: python\nAccess-Control-Allow-Origin: *", events: "manifest-fetch package=python reference=latest platform=macos counted 418 {os:darwin}"},
 		},
 		"a preflight request for the package index is accepted": {
-			method: "OPTIONS", target: "/simple/onlypy/", headers: []string{own, "Origin: https://acme.com", "Access-Control-Request-Method: GET", "Access-Control-Request-Headers: x-a"},
+			method: "OPTIONS", target: "/simple/onlypy/", headers: []string{ownHost, "Origin: https://acme.com", "Access-Control-Request-Method: GET", "Access-Control-Request-Headers: x-a"},
 			want: want{status: 204, headers: "Access-Control-Allow-Origin: *\nAccess-Control-Allow-Headers: x-a"},
 		},
 		"an unknown project is left to the Python handler": {
-			target: "/simple/nope/", headers: []string{own},
+			target: "/simple/nope/", headers: []string{ownHost},
 			want: want{status: 418, headers: "X-Part: python", events: "manifest-fetch package=python reference=latest platform=macos counted 418 {os:darwin}"},
 		},
 		"a template takes precedence over the package index": {
@@ -477,7 +476,7 @@ func TestRequests(t *testing.T) {
 
 		// Nothing.
 		"an unknown path": {
-			target: "/nope/<script>", headers: []string{own},
+			target: "/nope/<script>", headers: []string{ownHost},
 			want: want{
 				status: 404, headers: "Content-Type: text/plain; charset=utf-8\nX-Content-Type-Options: nosniff\nAccess-Control-Allow-Origin: *",
 				body: "Nothing is published at this URL",
@@ -492,10 +491,10 @@ func TestRequests(t *testing.T) {
 		"the base domain without pages": {
 			target: "/", headers: []string{"Host: " + base}, want: want{status: 404, body: "Nothing is published"},
 		},
-		"CONNECT":   {method: "CONNECT", target: "acme.gateway." + base + ":443", headers: []string{own}, want: want{status: 405, headers: "Allow: GET, HEAD, POST"}},
-		"TRACE":     {method: "TRACE", target: "/plain", headers: []string{own, "Cookie: secret"}, want: want{status: 405, body: "takes GET, HEAD, POST only"}},
-		"OPTIONS *": {method: "OPTIONS", target: "*", headers: []string{own}, want: want{status: 404}},
-		"a path with two slashes": {target: "//plain", headers: []string{own}, want: want{
+		"CONNECT":   {method: "CONNECT", target: "acme.gateway." + base + ":443", headers: []string{ownHost}, want: want{status: 405, headers: "Allow: GET, HEAD, POST"}},
+		"TRACE":     {method: "TRACE", target: "/plain", headers: []string{ownHost, "Cookie: secret"}, want: want{status: 405, body: "takes GET, HEAD, POST only"}},
+		"OPTIONS *": {method: "OPTIONS", target: "*", headers: []string{ownHost}, want: want{status: 404}},
+		"a path with two slashes": {target: "//plain", headers: []string{ownHost}, want: want{
 			status: 302, location: "https://origin.example/plain.txt", events: "binary-download package=skates origin=origin.example counted 302",
 		}},
 	}
