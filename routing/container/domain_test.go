@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/crane"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/partial"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -36,7 +37,11 @@ func TestOneDomainWithSeveralRegistries(t *testing.T) {
 		for _, tag := range []string{"1", "2", "3"} {
 			b.from.pushDirect(t, b.image.Repository+":"+tag, img)
 		}
-		signature := mutate.Subject(mutate.MediaType(image(t), types.OCIManifestSchema1), descriptor(t, img)).(v1.Image)
+		subject, err := partial.Descriptor(img)
+		if err != nil {
+			t.Fatal(err)
+		}
+		signature := mutate.Subject(mutate.MediaType(image(t), types.OCIManifestSchema1), *subject).(v1.Image)
 		b.from.pushDirect(t, b.image.Repository+":signature", signature)
 		h[b.name] = rule(b.image)
 	}
@@ -59,13 +64,13 @@ func TestOneDomainWithSeveralRegistries(t *testing.T) {
 				t.Errorf("got tags %v, %v; want 1, 2, 3 and signature", tags, err)
 			}
 			login, _ := g.login(t, "scope=repository:"+name+":pull", "Authorization", basicHeader("alice", "secret"))
-			for _, path := range []string{"tags/list?n=1", "referrers/" + digest(t, img), "manifests/1", "manifests/none", "blobs/" + someSHA256} {
+			for _, path := range []string{"tags/list", "tags/list?n=1", "referrers/" + digest(t, img), "manifests/1", "manifests/none", "blobs/" + someSHA256} {
 				resp := g.doTLS(t, http.MethodGet, "/v2/"+name+"/"+path, "Authorization", "Bearer "+login.Token)
 				body := text(t, resp)
 				if strings.Contains(body+fmt.Sprint(resp.Header), "hidden") {
 					t.Errorf("%s shows the repository's name: %v %s", path, resp.Header, body)
 				}
-				if strings.HasPrefix(path, "tags") && !strings.Contains(resp.Header.Get("Link"), "/v2/"+name+"/tags/list?") {
+				if path == "tags/list?n=1" && !strings.Contains(resp.Header.Get("Link"), "/v2/"+name+"/tags/list?") {
 					t.Errorf("got header %v, want a link to more tags", resp.Header)
 				}
 				if strings.HasPrefix(path, "referrers") && !strings.Contains(body, "application/vnd.oci.image.manifest.v1+json") {
@@ -81,21 +86,4 @@ func TestOneDomainWithSeveralRegistries(t *testing.T) {
 			}
 		}
 	}
-}
-
-func descriptor(t testing.TB, img v1.Image) v1.Descriptor {
-	t.Helper()
-	hash, err := img.Digest()
-	if err != nil {
-		t.Fatal(err)
-	}
-	size, err := img.Size()
-	if err != nil {
-		t.Fatal(err)
-	}
-	mediaType, err := img.MediaType()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return v1.Descriptor{MediaType: mediaType, Size: size, Digest: hash}
 }

@@ -197,13 +197,7 @@ func served(events []event.Event) []event.Event {
 
 // countable returns the countable events.
 func countable(events []event.Event) []event.Event {
-	var list []event.Event
-	for _, e := range events {
-		if e.Countable {
-			list = append(list, e)
-		}
-	}
-	return list
+	return slices.DeleteFunc(slices.Clone(events), func(e event.Event) bool { return !e.Countable })
 }
 
 // host returns the gateway's host:port.
@@ -216,14 +210,19 @@ func hostPort(s *httptest.Server) string {
 // do sends a request over HTTP and doesn't follow redirects. header has names and values.
 func (g *gateway) do(t testing.TB, method, path string, header ...string) *http.Response {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), method, g.URL+path, nil)
+	return doWith(t, plainClient, method, g.URL+path, nil, header)
+}
+
+func doWith(t testing.TB, client *http.Client, method, url string, body io.Reader, header []string) *http.Response {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), method, url, body)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Add(header[i], header[i+1])
 	}
-	resp, err := plainClient.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -333,17 +332,13 @@ func (b *backend) serveToken(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "unexpected token request", http.StatusTeapot)
 		return
 	}
-	value := rawToken()
+	value := fmt.Sprint("token-", tokenCount.Add(1))
 	b.valid.Store(value, time.Now().Add(b.lifetime))
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = io.WriteString(w, `{"token":"`+value+`","expires_in":3600}`)
 }
 
 var tokenCount atomic.Int64
-
-func rawToken() string {
-	return fmt.Sprint("token-", tokenCount.Add(1))
-}
 
 // withCDN redirects requests for blobs to a signed URL at cdn.
 func withCDN(cdn string) func(*backend, http.Handler) http.Handler {

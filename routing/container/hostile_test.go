@@ -104,6 +104,15 @@ func response(header, body string) string {
 	return header + fmt.Sprintf("Content-Length: %d\r\nConnection: close\r\n\r\n%s", len(body), body)
 }
 
+// errorCode returns the code in a body that has exactly one error, or else "".
+func errorCode(body string) string {
+	var parsed errorBody
+	if json.Unmarshal([]byte(body), &parsed) != nil || len(parsed.Errors) != 1 {
+		return ""
+	}
+	return parsed.Errors[0].Code
+}
+
 func TestHostileRegistries(t *testing.T) {
 	chunk := fmt.Sprintf("%x\r\n%s\r\n", 4096, strings.Repeat("x", 4096))
 	goodDigest, _ := compute("sha256:", []byte(goodManifest))
@@ -113,37 +122,37 @@ func TestHostileRegistries(t *testing.T) {
 		path     string // after the repository; empty: a manifest by tag
 		method   string // empty: GET
 		status   int
-		code     string
+		code     string // empty: codeUnavailable
 		header   map[string]string
 		body     string                // where status is 200
 		timeouts func(*origin.Options) // nil: long ones
 	}{
-		{name: "no response", timeouts: shortTimeouts, respond: sendThenHang(""), status: 504, code: codeUnavailable},
-		{name: "hangs in the header", timeouts: shortTimeouts, respond: sendThenHang("HTTP/1.1 200 OK\r\nContent-"), status: 504, code: codeUnavailable},
-		{name: "hangs in a manifest", timeouts: shortIdleTimeout, respond: sendThenHang(okHeader + "Content-Length: 100\r\n\r\n{"), status: 504, code: codeUnavailable},
+		{name: "no response", timeouts: shortTimeouts, respond: sendThenHang(""), status: 504},
+		{name: "hangs in the header", timeouts: shortTimeouts, respond: sendThenHang("HTTP/1.1 200 OK\r\nContent-"), status: 504},
+		{name: "hangs in a manifest", timeouts: shortIdleTimeout, respond: sendThenHang(okHeader + "Content-Length: 100\r\n\r\n{"), status: 504},
 		{name: "hangs in an error body", timeouts: shortIdleTimeout, respond: sendThenHang("HTTP/1.1 404 Not Found\r\nContent-Length: 100\r\n\r\n{"), status: 404, code: codeManifestUnknown},
-		{name: "closes without a response", respond: send(""), status: 502, code: codeUnavailable},
-		{name: "not HTTP", respond: send("220 mail.example ESMTP\r\n"), status: 502, code: codeUnavailable},
-		{name: "endless header", respond: sendForever("HTTP/1.1 200 OK\r\nX: ", "aaaaaaaaaaaaaaaa"), status: 502, code: codeUnavailable},
-		{name: "endless interim responses", respond: sendForever("", "HTTP/1.1 103 Early Hints\r\nX: "+strings.Repeat("a", 512)+"\r\n\r\n"), status: 502, code: codeUnavailable},
-		{name: "switches protocols", respond: send("HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n"), status: 502, code: codeUnavailable},
-		{name: "unknown status", respond: send(response("HTTP/1.1 999 Odd\r\n", "")), status: 502, code: codeUnavailable},
-		{name: "unexpected 204", respond: send(response("HTTP/1.1 204 No Content\r\n", "")), status: 502, code: codeUnavailable},
-		{name: "body shorter than Content-Length", respond: send(okHeader + "Content-Length: 100\r\n\r\n{}"), status: 502, code: codeUnavailable},
+		{name: "closes without a response", respond: send(""), status: 502},
+		{name: "not HTTP", respond: send("220 mail.example ESMTP\r\n"), status: 502},
+		{name: "endless header", respond: sendForever("HTTP/1.1 200 OK\r\nX: ", "aaaaaaaaaaaaaaaa"), status: 502},
+		{name: "endless interim responses", respond: sendForever("", "HTTP/1.1 103 Early Hints\r\nX: "+strings.Repeat("a", 512)+"\r\n\r\n"), status: 502},
+		{name: "switches protocols", respond: send("HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n"), status: 502},
+		{name: "unknown status", respond: send(response("HTTP/1.1 999 Odd\r\n", "")), status: 502},
+		{name: "unexpected 204", respond: send(response("HTTP/1.1 204 No Content\r\n", "")), status: 502},
+		{name: "body shorter than Content-Length", respond: send(okHeader + "Content-Length: 100\r\n\r\n{}"), status: 502},
 		{name: "body longer than Content-Length", respond: send(okHeader + "Content-Length: 19\r\n\r\n" + goodManifest + "and more"), status: 200, body: goodManifest},
-		{name: "two Content-Length headers", respond: send(okHeader + "Content-Length: 2\r\nContent-Length: 3\r\n\r\n{}"), status: 502, code: codeUnavailable},
-		{name: "malformed chunk", respond: send(okHeader + "Transfer-Encoding: chunked\r\n\r\nzz\r\n{}\r\n0\r\n\r\n"), status: 502, code: codeUnavailable},
-		{name: "endless manifest", respond: sendForever(okHeader+"Transfer-Encoding: chunked\r\n\r\n", chunk), status: 502, code: codeUnavailable},
-		{name: "Content-Length of a terabyte", respond: sendThenHang(okHeader + "Content-Length: 1099511627776\r\n\r\n{"), status: 502, code: codeUnavailable},
+		{name: "two Content-Length headers", respond: send(okHeader + "Content-Length: 2\r\nContent-Length: 3\r\n\r\n{}"), status: 502},
+		{name: "malformed chunk", respond: send(okHeader + "Transfer-Encoding: chunked\r\n\r\nzz\r\n{}\r\n0\r\n\r\n"), status: 502},
+		{name: "endless manifest", respond: sendForever(okHeader+"Transfer-Encoding: chunked\r\n\r\n", chunk), status: 502},
+		{name: "Content-Length of a terabyte", respond: sendThenHang(okHeader + "Content-Length: 1099511627776\r\n\r\n{"), status: 502},
 		{name: "HEAD: Content-Length of a terabyte", method: "HEAD", respond: send(okHeader + "Content-Length: 1099511627776\r\nConnection: close\r\n\r\n"), status: 502},
-		{name: "manifest doesn't match the requested digest", path: "/manifests/" + someSHA256, respond: send(response(okHeader, goodManifest)), status: 502, code: codeUnavailable},
-		{name: "Docker-Content-Digest isn't the requested digest", path: "/manifests/" + goodDigest, respond: send(response(okHeader+"Docker-Content-Digest: "+someSHA256+"\r\n", goodManifest)), status: 502, code: codeUnavailable},
+		{name: "manifest doesn't match the requested digest", path: "/manifests/" + someSHA256, respond: send(response(okHeader, goodManifest)), status: 502},
+		{name: "Docker-Content-Digest isn't the requested digest", path: "/manifests/" + goodDigest, respond: send(response(okHeader+"Docker-Content-Digest: "+someSHA256+"\r\n", goodManifest)), status: 502},
 		{name: "HEAD: Docker-Content-Digest isn't the requested digest", method: "HEAD", path: "/manifests/" + goodDigest, respond: send(response(okHeader+"Docker-Content-Digest: "+someSHA256+"\r\n", "")), status: 502},
-		{name: "wrong Docker-Content-Digest for a tag", respond: send(response(okHeader+"Docker-Content-Digest: "+someSHA256+"\r\n", goodManifest)), status: 502, code: codeUnavailable},
+		{name: "wrong Docker-Content-Digest for a tag", respond: send(response(okHeader+"Docker-Content-Digest: "+someSHA256+"\r\n", goodManifest)), status: 502},
 		{name: "no Docker-Content-Digest", respond: send(response(okHeader, goodManifest)), status: 200, body: goodManifest, header: map[string]string{"Docker-Content-Digest": goodDigest}},
 		{name: "malformed Docker-Content-Digest", respond: send(response(okHeader+"Docker-Content-Digest: <script>\r\n", goodManifest)), status: 200, body: goodManifest, header: map[string]string{"Docker-Content-Digest": goodDigest}},
-		{name: "unrequested compression", respond: send(response(okHeader+"Content-Encoding: gzip\r\n", "\x1f\x8b")), status: 502, code: codeUnavailable},
-		{name: "partial manifest", respond: send(response("HTTP/1.1 206 Partial Content\r\nContent-Range: bytes 0-1/9\r\n", "{}")), status: 502, code: codeUnavailable},
+		{name: "unrequested compression", respond: send(response(okHeader+"Content-Encoding: gzip\r\n", "\x1f\x8b")), status: 502},
+		{name: "partial manifest", respond: send(response("HTTP/1.1 206 Partial Content\r\nContent-Range: bytes 0-1/9\r\n", "{}")), status: 502},
 		{
 			name: "HTML page", respond: send(response("HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nSet-Cookie: a=b\r\nRefresh: 0;url=//evil.example\r\n", "<script>")), status: 200, body: "<script>",
 			header: map[string]string{"Content-Type": "application/octet-stream", "X-Content-Type-Options": "nosniff", "Set-Cookie": "", "Refresh": ""},
@@ -156,33 +165,33 @@ func TestHostileRegistries(t *testing.T) {
 			name: "no Docker-Content-Digest for a pull by digest", path: "/manifests/" + goodDigest, respond: send(response(okHeader, goodManifest)), status: 200, body: goodManifest,
 			header: map[string]string{"Docker-Content-Digest": goodDigest},
 		},
-		{name: "redirect loop", respond: send(response("HTTP/1.1 307 Temporary Redirect\r\nLocation: /v2/acme/app/manifests/1\r\n", "")), status: 502, code: codeUnavailable},
-		{name: "redirect without Location", respond: send(response("HTTP/1.1 307 Temporary Redirect\r\n", "")), status: 502, code: codeUnavailable},
-		{name: "redirect to a script", respond: send(response("HTTP/1.1 307 Temporary Redirect\r\nLocation: javascript:alert(1)\r\n", "")), status: 502, code: codeUnavailable},
-		{name: "redirect to a URL with a password", respond: send(response("HTTP/1.1 307 Temporary Redirect\r\nLocation: https://a:b@c.example/\r\n", "")), status: 502, code: codeUnavailable},
-		{name: "multiple choices", respond: send(response("HTTP/1.1 300 Multiple Choices\r\nLocation: /x\r\n", "")), status: 502, code: codeUnavailable},
+		{name: "redirect loop", respond: send(response("HTTP/1.1 307 Temporary Redirect\r\nLocation: /v2/acme/app/manifests/1\r\n", "")), status: 502},
+		{name: "redirect without Location", respond: send(response("HTTP/1.1 307 Temporary Redirect\r\n", "")), status: 502},
+		{name: "redirect to a script", respond: send(response("HTTP/1.1 307 Temporary Redirect\r\nLocation: javascript:alert(1)\r\n", "")), status: 502},
+		{name: "redirect to a URL with a password", respond: send(response("HTTP/1.1 307 Temporary Redirect\r\nLocation: https://a:b@c.example/\r\n", "")), status: 502},
+		{name: "multiple choices", respond: send(response("HTTP/1.1 300 Multiple Choices\r\nLocation: /x\r\n", "")), status: 502},
 		{name: "rate limit", respond: send(response("HTTP/1.1 429 Too Many Requests\r\nRetry-After: 17\r\n", "")), status: 429, code: codeTooMany, header: map[string]string{"Retry-After": "17"}},
 		{name: "rate limit with an error body", respond: send(response("HTTP/1.1 429 Too Many Requests\r\n", `{"errors":[{"code":"TOOMANYREQUESTS","message":"come back later"}]}`)), status: 429, code: codeTooMany},
-		{name: "maintenance", respond: send(response("HTTP/1.1 503 Service Unavailable\r\nRetry-After: 60\r\n", "<html>")), status: 503, code: codeUnavailable, header: map[string]string{"Retry-After": "60"}},
-		{name: "server error", respond: send(response("HTTP/1.1 500 Internal Server Error\r\n", "panic: runtime error")), status: 502, code: codeUnavailable},
+		{name: "maintenance", respond: send(response("HTTP/1.1 503 Service Unavailable\r\nRetry-After: 60\r\n", "<html>")), status: 503, header: map[string]string{"Retry-After": "60"}},
+		{name: "server error", respond: send(response("HTTP/1.1 500 Internal Server Error\r\n", "panic: runtime error")), status: 502},
 		{name: "endless error body", respond: sendForever("HTTP/1.1 404 Not Found\r\nTransfer-Encoding: chunked\r\n\r\n", chunk), status: 404, code: codeManifestUnknown},
 		{name: "invalid error code", respond: send(response("HTTP/1.1 404 Not Found\r\n", `{"errors":[{"code":"<b>","message":"`+strings.Repeat("a", 4096)+`"}]}`)), status: 404, code: codeManifestUnknown},
 		{name: "another error code", respond: send(response("HTTP/1.1 404 Not Found\r\n", `{"errors":[{"code":"NAME_UNKNOWN","message":"no such thing"}]}`)), status: 404, code: codeNameUnknown},
 		{name: "deleted image", path: "/tags/list", respond: send(response("HTTP/1.1 410 Gone\r\n", "")), status: 404, code: codeNameUnknown},
-		{name: "manifest doesn't match a SHA-512", path: "/manifests/sha512:" + strings.Repeat("0", 128), respond: send(response(okHeader, goodManifest)), status: 502, code: codeUnavailable},
-		{name: "blob redirect without Location", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 307 Temporary Redirect\r\n", "")), status: 502, code: codeUnavailable},
+		{name: "manifest doesn't match a SHA-512", path: "/manifests/sha512:" + strings.Repeat("0", 128), respond: send(response(okHeader, goodManifest)), status: 502},
+		{name: "blob redirect without Location", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 307 Temporary Redirect\r\n", "")), status: 502},
 		{name: "encoded blob", path: "/blobs/" + someSHA256, respond: send(response(okHeader+"Content-Encoding: br\r\n", "x")), status: 200, body: "x", header: map[string]string{"Content-Encoding": "br"}},
 		{name: "forbidden", respond: send(response("HTTP/1.1 403 Forbidden\r\n", "")), status: 403, code: codeDenied},
 		{name: "HEAD not supported", method: "HEAD", respond: send(response("HTTP/1.1 405 Method Not Allowed\r\n", "")), status: 405},
 		{name: "malformed challenge", respond: send(response("HTTP/1.1 401 Unauthorized\r\nWww-Authenticate: Bearer realm=\"\r\n", "")), status: 401, code: codeUnauthorized},
-		{name: "token server with a file URL", respond: send(response("HTTP/1.1 401 Unauthorized\r\nWww-Authenticate: Bearer realm=\"file:///etc/passwd\"\r\n", "")), status: 502, code: codeUnavailable},
-		{name: "unreachable token server", respond: send(response("HTTP/1.1 401 Unauthorized\r\nWww-Authenticate: Bearer realm=\"http://127.0.0.1:1/\"\r\n", "")), status: 502, code: codeUnavailable},
-		{name: "endless list of tags", path: "/tags/list", respond: sendForever("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", chunk), status: 502, code: codeUnavailable},
-		{name: "tags aren't an object", path: "/tags/list", respond: send(response("HTTP/1.1 200 OK\r\n", "[]")), status: 502, code: codeUnavailable},
+		{name: "token server with a file URL", respond: send(response("HTTP/1.1 401 Unauthorized\r\nWww-Authenticate: Bearer realm=\"file:///etc/passwd\"\r\n", "")), status: 502},
+		{name: "unreachable token server", respond: send(response("HTTP/1.1 401 Unauthorized\r\nWww-Authenticate: Bearer realm=\"http://127.0.0.1:1/\"\r\n", "")), status: 502},
+		{name: "endless list of tags", path: "/tags/list", respond: sendForever("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", chunk), status: 502},
+		{name: "tags aren't an object", path: "/tags/list", respond: send(response("HTTP/1.1 200 OK\r\n", "[]")), status: 502},
 		{name: "tags are null", path: "/tags/list", respond: send(response("HTTP/1.1 200 OK\r\n", "null")), status: 200, body: "null"},
-		{name: "Docker-Content-Digest isn't the requested blob", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 200 OK\r\nDocker-Content-Digest: "+goodDigest+"\r\n", "x")), status: 502, code: codeUnavailable},
-		{name: "unrequested partial blob", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 206 Partial Content\r\n", "x")), status: 502, code: codeUnavailable},
-		{name: "unexpected 202 for a blob", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 202 Accepted\r\n", "")), status: 502, code: codeUnavailable},
+		{name: "Docker-Content-Digest isn't the requested blob", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 200 OK\r\nDocker-Content-Digest: "+goodDigest+"\r\n", "x")), status: 502},
+		{name: "unrequested partial blob", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 206 Partial Content\r\n", "x")), status: 502},
+		{name: "unexpected 202 for a blob", path: "/blobs/" + someSHA256, respond: send(response("HTTP/1.1 202 Accepted\r\n", "")), status: 502},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.timeouts == nil {
@@ -213,9 +222,8 @@ func TestHostileRegistries(t *testing.T) {
 			if method == http.MethodHead {
 				return
 			}
-			var parsed errorBody
-			if err := json.Unmarshal([]byte(body), &parsed); err != nil || len(parsed.Errors) != 1 || parsed.Errors[0].Code != tt.code {
-				t.Errorf("got body %s, want the code %s", body, tt.code)
+			if want := cmp.Or(tt.code, codeUnavailable); errorCode(body) != want {
+				t.Errorf("got body %s, want the code %s", body, want)
 			}
 		})
 	}
@@ -334,8 +342,7 @@ func TestHostileClients(t *testing.T) {
 			if tt.status == http.StatusMethodNotAllowed && resp.Header.Get("Allow") != "GET, HEAD" {
 				t.Errorf("got Allow %q, want GET, HEAD", resp.Header.Get("Allow"))
 			}
-			var parsed errorBody
-			if tt.code != "" && (json.Unmarshal([]byte(body), &parsed) != nil || len(parsed.Errors) != 1 || parsed.Errors[0].Code != tt.code) {
+			if errorCode(body) != tt.code {
 				t.Errorf("got body %s, want the code %s", body, tt.code)
 			}
 		})

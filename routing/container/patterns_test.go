@@ -51,14 +51,20 @@ func (h *testCatalog) apply(t *testing.T, ops ...catalog.Op) {
 	}
 }
 
-// registryOf returns the registry that serves an image on host, or "" if none does.
-func (h *testCatalog) registryOf(t *testing.T, host, image string) string {
+// host compiles the catalog and returns a host, or nil if it isn't served.
+func (h *testCatalog) host(t *testing.T, name string) *table.Host {
 	t.Helper()
 	built, err := table.Build(h.store.View(), table.Options{BaseDomain: "gw.example"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := built.Host(host)
+	return built.Host(name)
+}
+
+// registryOf returns the registry that serves an image on host, or "" if none does.
+func (h *testCatalog) registryOf(t *testing.T, host, image string) string {
+	t.Helper()
+	served := h.host(t, host)
 	if served == nil {
 		return ""
 	}
@@ -208,9 +214,8 @@ func FuzzPatterns(f *testing.F) {
 		if len(h.try(collectionOp("c", "acme", "", pattern, "one.example"))) > 0 {
 			return
 		}
-		built, err := table.Build(h.store.View(), table.Options{BaseDomain: "gw.example"})
-		if err != nil || built.Host("acme.docker.gw.example") == nil {
-			t.Errorf("catalog accepts %q, but the table doesn't: %v", pattern, err)
+		if h.host(t, "acme.docker.gw.example") == nil {
+			t.Errorf("catalog accepts %q, but the table doesn't", pattern)
 		}
 	})
 }

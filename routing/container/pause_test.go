@@ -3,6 +3,7 @@ package container
 import (
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -121,10 +122,8 @@ func TestRateLimitPausesOnlyRefusedRequests(t *testing.T) {
 				busy = false
 				for _, url := range all {
 					want := 200
-					for _, paused := range tt.paused {
-						if url == paused {
-							want = 429
-						}
+					if slices.Contains(tt.paused, url) {
+						want = 429
 					}
 					if got := status(0, url); got != want {
 						t.Errorf("%s: got status %d, want %d", url, got, want)

@@ -163,20 +163,9 @@ func (g *gateway) doTLS(t testing.TB, method, path string, header ...string) *ht
 	if method == http.MethodPost {
 		body, header = strings.NewReader(header[0]), append(header[1:], "Content-Type", "application/x-www-form-urlencoded")
 	}
-	req, err := http.NewRequestWithContext(t.Context(), method, g.URL+path, body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := 0; i < len(header); i += 2 {
-		req.Header.Add(header[i], header[i+1])
-	}
 	client := *g.Client()
 	client.CheckRedirect = plainClient.CheckRedirect
-	resp, err := client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp
+	return doWith(t, &client, method, g.URL+path, body, header)
 }
 
 func basicHeader(user, password string) string {

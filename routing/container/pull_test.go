@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-containerregistry/pkg/crane"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/types"
@@ -69,29 +68,6 @@ func TestAnonymousTokensAreHiddenFromClients(t *testing.T) {
 	}
 }
 
-func TestRenamedImageShowsOnlyItsPublicName(t *testing.T) {
-	b := newBackend(t, withTokens)
-	idx := index(t)
-	b.pushDirect(t, "acme/rocket-skates:1", idx)
-	g := newGateway(t, host(catalog.Image{Name: "rocket", Registry: b.host(), Repository: "acme/rocket-skates", PlainHTTP: true}))
-	if got, want := g.pull(t, "rocket:1"), childOf(t, idx); got != want {
-		t.Errorf("pulled %s, want %s", got, want)
-	}
-	for _, path := range []string{
-		"/v2/rocket/tags/list", "/v2/rocket/manifests/nope", "/v2/rocket/tags/list?n=1", "/v2/rocket/referrers/" + digest(t, idx),
-	} {
-		resp := g.do(t, http.MethodGet, path)
-		body := text(t, resp)
-		if strings.Contains(body+fmt.Sprint(resp.Header), "skates") {
-			t.Errorf("%s shows the repository's name: %v %s", path, resp.Header, body)
-		}
-	}
-	tags, err := crane.ListTags(g.host()+"/rocket", crane.Insecure)
-	if err != nil || len(tags) != 1 || tags[0] != "1" {
-		t.Errorf("got tags %v, %v; want 1", tags, err)
-	}
-}
-
 func TestClientsAreRedirectedToOpenRegistries(t *testing.T) {
 	b := newBackend(t)
 	idx := index(t)
@@ -138,21 +114,6 @@ func TestClientsAreRedirectedToOpenRegistries(t *testing.T) {
 	}
 	if resp := g.do(t, http.MethodGet, "/v2/renamed/tags/list"); resp.StatusCode != http.StatusOK {
 		t.Errorf("tags of a renamed image: got %s, want 200", resp.Status)
-	}
-}
-
-func TestAlwaysProxy(t *testing.T) {
-	b := newBackend(t)
-	idx := index(t)
-	b.pushDirect(t, "acme/app:1", idx)
-	g := newGateway(t, host(catalog.Image{Registry: b.host(), Repository: "acme/app", PlainHTTP: true, AlwaysProxy: true}))
-	if got, want := g.pull(t, "acme/app:1"), childOf(t, idx); got != want {
-		t.Errorf("pulled %s, want %s", got, want)
-	}
-	for _, e := range g.takeEvents() {
-		if e.Status != http.StatusOK {
-			t.Errorf("got event %+v", e)
-		}
 	}
 }
 

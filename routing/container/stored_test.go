@@ -335,9 +335,8 @@ func (v *privateRegistry) hasTokenOf(r *http.Request, user string) bool {
 func TestStoredCredentialRaisesQuotaOfPublicImages(t *testing.T) {
 	v := newPrivateRegistry(t, "acme/open")
 	anonymous := limitAnonymousPulls(v, 3)
-	var tags []string
-	for tag := range strings.FieldsSeq("a b c d e f g h") {
-		tags = append(tags, tag)
+	tags := strings.Fields("a b c d e f g h")
+	for _, tag := range tags {
 		v.pushDirect(t, "acme/open:"+tag, image(t))
 	}
 	v.pushDirect(t, "acme/secret:1", image(t))

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -16,30 +15,6 @@ import (
 )
 
 // These tests use a table that was compiled from a catalog.
-
-// buildHost compiles a catalog with the objects, which belong to acme, and returns the
-// host acme.docker.gw.example.
-func buildHost(t *testing.T, objects ...catalog.Op) *table.Host {
-	t.Helper()
-	store := catalog.NewStore()
-	ops := append([]catalog.Op{{Organization: &catalog.Organization{ID: "o1", Name: "acme"}}}, objects...)
-	result, _ := store.Apply(&catalog.Command{
-		Format: catalog.Format, ID: "c1", Time: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
-		Actor: catalog.Actor{Kind: "local", Operator: true}, Ops: ops,
-	})
-	for _, err := range result.Errors {
-		t.Fatal(err)
-	}
-	compiled, err := table.Build(store.View(), table.Options{BaseDomain: "gw.example"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	host := compiled.Host("acme.docker.gw.example")
-	if host == nil {
-		t.Fatal("host acme.docker.gw.example not found")
-	}
-	return host
-}
 
 // packageOp returns the operation that adds an image package.
 func packageOp(id string, image catalog.Image) catalog.Op {
@@ -51,10 +26,12 @@ func TestServeHTTPWithCompiledTable(t *testing.T) {
 	img := image(t)
 	b.pushDirect(t, "acme/rocket-skates:1", img)
 	b.pushDirect(t, "acme/tools/saw:1", img)
-	host := buildHost(t,
+	c := newTestCatalog(t, "acme")
+	c.apply(t,
 		packageOp("skates", catalog.Image{Name: "rocket", Registry: b.host(), Repository: "acme/rocket-skates", PlainHTTP: true}),
 		catalog.Op{Collection: &catalog.Collection{ID: "tools", Owner: "acme", Pattern: "acme/tools/*", Registry: b.host(), PlainHTTP: true}},
 	)
+	host := c.host(t, "acme.docker.gw.example")
 	pool := origin.New(origin.Options{AllowPrivate: true})
 	defer pool.CloseIdle()
 	handler := New(Options{Origins: pool})

@@ -1,9 +1,7 @@
 package container
 
 import (
-	"encoding/json"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -55,44 +53,17 @@ func TestExpiredTokenIsReplacedOnce(t *testing.T) {
 }
 
 func TestRegistryErrorsArePassedToClients(t *testing.T) {
-	private := func(challenge string) *httptest.Server {
-		var s *httptest.Server
-		s = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/token" {
-				http.Error(w, `{"errors":[{"code":"DENIED"}]}`, http.StatusForbidden)
-				return
-			}
-			w.Header().Set("Www-Authenticate", strings.ReplaceAll(challenge, "HERE", s.URL))
-			w.WriteHeader(http.StatusUnauthorized)
-		}))
-		t.Cleanup(s.Close)
-		return s
-	}
-	for _, challenge := range []string{
-		`Bearer realm="HERE/token",service="s"`,
-		`Basic realm="registry"`,
-		`Negotiate`,
-		``,
-	} {
-		t.Run(challenge, func(t *testing.T) {
-			s := private(challenge)
-			g := newGateway(t, host(catalog.Image{Registry: hostPort(s), Repository: "acme/app", PlainHTTP: true}))
+	for _, challenge := range []string{`Bearer realm="https://r.test/token",service="s"`, `Basic realm="registry"`, `Negotiate`, ``} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.answers = map[string]string{"r.test": "401|Www-Authenticate: " + challenge, "/token": `403 {"errors":[{"code":"DENIED"}]}`}
 			for range 2 {
-				resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1")
-				var body errorBody
-				if err := json.NewDecoder(resp.Body).Decode(&body); err != nil {
-					t.Fatal(err)
-				}
-				_ = resp.Body.Close()
-				if resp.StatusCode != http.StatusUnauthorized || body.Errors[0].Code != codeUnauthorized {
-					t.Errorf("got %s %+v, want 401 and %s", resp.Status, body, codeUnauthorized)
-				}
-				if got := resp.Header.Get("Www-Authenticate"); got == "" || strings.Contains(got, "realm=\""+s.URL) {
-					t.Errorf("got challenge %q, want one that doesn't name the registry", got)
+				w := s.expect(getTag, `401 {"errors":[{"code":"UNAUTHORIZED"`)
+				if got := w.Header().Get("Www-Authenticate"); got == "" || strings.Contains(got, `realm="https://r.test`) {
+					s.t.Errorf("%s: got challenge %q, want one that doesn't name the registry", challenge, got)
 				}
 			}
-			if events := served(g.takeEvents()); len(events) != 0 {
-				t.Errorf("an error was recorded as a successful pull: %+v", events)
+			if events := served(s.events); len(events) != 0 {
+				s.t.Errorf("%s: an error was recorded as a successful pull: %+v", challenge, events)
 			}
 		})
 	}

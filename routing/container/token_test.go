@@ -184,61 +184,55 @@ func TestExpireRemovesOnlyTheRejectedToken(t *testing.T) {
 	get("t2")
 }
 
+func TestInvalidRealmsAreNotAsked(t *testing.T) {
+	tokens := newAnonymousAuth(roundTrip(func(r *http.Request) (*http.Response, error) {
+		t.Errorf("got a request for %s", r.URL)
+		return reply(r, 500, ""), nil
+	}), newMetrics(nil))
+	for _, realm := range []string{"", "http://auth.example/token", "https://u:p@auth.example/token", "file:///etc/passwd", "https://[::1/token"} {
+		got, err := tokens.token(t.Context(), someRepository, authRequirement{access: accessToken, realm: realm})
+		if e := new(refusal); !errors.As(err, &e) || e.status != 502 {
+			t.Errorf("%q: got %q, %v; want status 502", realm, got, err)
+		}
+	}
+}
+
 func TestInvalidTokenResponses(t *testing.T) {
-	var e *refusal
 	for _, tt := range []struct {
-		name    string
-		realm   string
-		answer  func(r *http.Request) (*http.Response, error)
-		status  int
-		private bool
+		name   string
+		status int
+		body   string
+		header []string
+		want   int // status of the refusal; 0: errNotPublic
 	}{
-		{name: "no realm", realm: "", status: 502},
-		{name: "HTTP realm for an HTTPS registry", realm: "http://auth.example/token", status: 502},
-		{name: "realm with a password", realm: "https://u:p@auth.example/token", status: 502},
-		{name: "file", realm: "file:///etc/passwd", status: 502},
-		{name: "broken URL", realm: "https://[::1/token", status: 502},
-		{name: "not JSON", answer: func(r *http.Request) (*http.Response, error) { return reply(r, 200, `<html>`), nil }, status: 502},
-		{name: "no token", answer: func(r *http.Request) (*http.Response, error) { return reply(r, 200, `{}`), nil }, status: 502},
-		{name: "token with a line break", answer: func(r *http.Request) (*http.Response, error) {
-			return reply(r, 200, `{"token":"a\r\nX-Evil: 1"}`), nil
-		}, status: 502},
-		{name: "token too large", answer: func(r *http.Request) (*http.Response, error) {
-			return reply(r, 200, `{"token":"`+strings.Repeat("a", 2*maxTokenAnswer)+`"}`), nil
-		}, status: 502},
-		{name: "server error", answer: func(r *http.Request) (*http.Response, error) { return reply(r, 500, ``), nil }, status: 502},
-		{name: "rate limit", answer: func(r *http.Request) (*http.Response, error) {
-			return reply(r, 429, ``, "Retry-After", "7"), nil
-		}, status: 429},
-		{name: "redirect to HTTP", answer: func(r *http.Request) (*http.Response, error) {
-			return reply(r, 302, ``, "Location", "http://auth.example/token"), nil
-		}, status: 502},
-		{name: "endless redirects", answer: func(r *http.Request) (*http.Response, error) {
-			return reply(r, 302, ``, "Location", r.URL.String()+"a"), nil
-		}, status: 502},
-		{name: "unauthorized", answer: func(r *http.Request) (*http.Response, error) { return reply(r, 401, ``), nil }, private: true},
-		{name: "forbidden", answer: func(r *http.Request) (*http.Response, error) { return reply(r, 403, ``), nil }, private: true},
+		{"not JSON", 200, `<html>`, nil, 502},
+		{"no token", 200, `{}`, nil, 502},
+		{"token with a line break", 200, `{"token":"a\r\nX-Evil: 1"}`, nil, 502},
+		{"token too large", 200, `{"token":"` + strings.Repeat("a", 2*maxTokenAnswer) + `"}`, nil, 502},
+		{"server error", 500, "", nil, 502},
+		{"rate limit", 429, "", []string{"Retry-After", "7"}, 429},
+		{"redirect to HTTP", 302, "", []string{"Location", "http://auth.example/token"}, 502},
+		{"endless redirects", 302, "", []string{"Location", "deeper/token"}, 502},
+		{"unauthorized", 401, "", nil, 0},
+		{"forbidden", 403, "", nil, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tokens := newAnonymousAuth(roundTrip(func(r *http.Request) (*http.Response, error) {
 				if r.Header.Get("Authorization") != "" {
 					t.Error("the token server received credentials")
 				}
-				return tt.answer(r)
+				return reply(r, tt.status, tt.body, tt.header...), nil
 			}), newMetrics(nil))
-			d := someRequirement
-			if tt.answer == nil {
-				d.realm = tt.realm
-			}
-			got, err := tokens.token(t.Context(), someRepository, d)
+			got, err := tokens.token(t.Context(), someRepository, someRequirement)
+			var e *refusal
 			switch {
-			case tt.private:
+			case tt.want == 0:
 				if !errors.Is(err, errNotPublic) {
 					t.Errorf("got %q, %v; want errNotPublic", got, err)
 				}
-			case !errors.As(err, &e) || e.status != tt.status:
-				t.Errorf("got %q, %v; want status %d", got, err, tt.status)
-			case tt.status == 429 && e.header.Get("Retry-After") != "7":
+			case !errors.As(err, &e) || e.status != tt.want:
+				t.Errorf("got %q, %v; want status %d", got, err, tt.want)
+			case tt.want == 429 && e.header.Get("Retry-After") != "7":
 				t.Errorf("got header %v, want Retry-After: 7", e.header)
 			}
 		})

@@ -1,7 +1,6 @@
 package container
 
 import (
-	"encoding/base64"
 	"net/http"
 	"slices"
 	"strings"
@@ -115,7 +114,7 @@ func TestOnlyClientsWithAccessLearnOfAWithdrawal(t *testing.T) {
 	h := host(v.privateImage("app", "acme/app"))
 	h["app"].Package.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Reason: "stolen token", Previous: "1.1"}}
 	g := newSecureGateway(t, h)
-	login := "Basic " + base64.StdEncoding.EncodeToString([]byte("alice:secret"))
+	login := basicHeader("alice", "secret")
 	if resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/1.2", "Authorization", login); resp.StatusCode != 403 || !strings.Contains(text(t, resp), "stolen token") {
 		t.Errorf("with access: got %d", resp.StatusCode)
 	}
