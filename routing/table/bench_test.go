@@ -101,10 +101,7 @@ func benchSizes(b *testing.B, run func(b *testing.B, n, perHost int)) {
 // BenchmarkMatch matches requests for random packages and expands the location.
 func BenchmarkMatch(b *testing.B) {
 	benchSizes(b, func(b *testing.B, n, perHost int) {
-		tab, err := Build(bigSource(n, perHost), Options{BaseDomain: "base.test"})
-		if err != nil {
-			b.Fatal(err)
-		}
+		tab := build(b, bigSource(n, perHost))
 		runtime.GC()
 		type request struct{ host, path string }
 		requests := make([]request, 1<<18)
@@ -136,10 +133,7 @@ func BenchmarkMatch(b *testing.B) {
 func BenchmarkUpdate(b *testing.B) {
 	benchSizes(b, func(b *testing.B, n, perHost int) {
 		src := bigSource(n, perHost)
-		tab, err := Build(src, Options{BaseDomain: "base.test"})
-		if err != nil {
-			b.Fatal(err)
-		}
+		tab := build(b, src)
 		runtime.GC()
 		r := rand.New(rand.NewPCG(1, 2))
 		b.ReportAllocs()

@@ -10,10 +10,7 @@ import (
 // TestTableFollowsCatalog updates a table after commands to a real catalog.
 func TestTableFollowsCatalog(t *testing.T) {
 	store := catalog.NewStore()
-	tab, err := Build(store.View(), Options{BaseDomain: "base.test"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	tab := build(t, store.View())
 	paths := []string{"/f/1.0", "/f/1.0.zip", "/g/1"}
 	queries := make([]string, len(paths))
 	n := 0
@@ -27,10 +24,7 @@ func TestTableFollowsCatalog(t *testing.T) {
 			t.Fatalf("command %d: %v", n, res.Errors)
 		}
 		tab = tab.Update(store.View(), changes)
-		fresh, err := Build(store.View(), Options{BaseDomain: "base.test"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		fresh := build(t, store.View())
 		if got, want := describeTable(tab, paths, queries), describeTable(fresh, paths, queries); got != want {
 			t.Fatalf("after command %d:\n%s", n, diff(got, want))
 		}

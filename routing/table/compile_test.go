@@ -19,20 +19,20 @@ func TestInvalidRoutes(t *testing.T) {
 		{"several errors", catalog.File, route("/{v", "ftp://o.test/", "https://{v}/"), []string{`without a "}"`, "must start with http", "host"}},
 		{"unknown variable", catalog.File, route("/{v}", "https://o.test/{w}"), []string{"{w} is not a variable of the incoming path, which has {v}"}},
 		{"unknown variable in a failover origin", catalog.File, route("/{v}", "https://o.test/{v}", "https://p.test/{w}"), []string{"{w} is not a variable"}},
-		{"malformed regular expression", catalog.File, kind(catalog.RegexpRoute, route("/(", "https://o.test/")), []string{"missing closing"}},
-		{"lookahead", catalog.File, kind(catalog.RegexpRoute, route("/(?=a)")), []string{"no lookaround"}},
-		{"regular expression too large", catalog.File, kind(catalog.RegexpRoute, route("/((a{100}){10}){10}")), []string{"repeat"}},
-		{"regular expression too long", catalog.File, kind(catalog.RegexpRoute, route("/"+strings.Repeat("a", 2000))), []string{"too long"}},
-		{"unknown group", catalog.File, kind(catalog.RegexpRoute, route("/(?<v>a)", "https://o.test/{w}")), []string{"{w} is not a variable"}},
-		{"a regular expression for events", catalog.Event, kind(catalog.RegexpRoute, route("/a")), []string{"templates"}},
-		{"a catch-all without a star", catalog.File, kind(catalog.CatchAllRoute, route("/a", "https://o.test/")), []string{`end with "/*"`}},
-		{"a catch-all with a variable", catalog.File, kind(catalog.CatchAllRoute, route("/a/*", "https://o.test/{v}")), []string{"can't contain variables"}},
-		{"a catch-all to an unsupported scheme", catalog.File, kind(catalog.CatchAllRoute, route("/a/*", "ftp://o.test/")), []string{"must start with http"}},
-		{"a catch-all with two stars", catalog.File, kind(catalog.CatchAllRoute, route("/*/a/*")), []string{`another "*"`}},
-		{"a catch-all with a malformed escape", catalog.File, kind(catalog.CatchAllRoute, route("/%zz/*")), []string{"hex digits"}},
-		{"a catch-all to a fragment", catalog.File, kind(catalog.CatchAllRoute, route("/*", "https://o.test/#")), []string{"fragment"}},
-		{"a catch-all to a star in the middle", catalog.File, kind(catalog.CatchAllRoute, route("/*", "https://o.test/*/a")), []string{"at its end"}},
-		{"regular expression too complex", catalog.File, kind(catalog.RegexpRoute, route("/"+strings.Repeat("a{999}", 30))), []string{"too complex"}},
+		{"malformed regular expression", catalog.File, regexpRoute("/(", "https://o.test/"), []string{"missing closing"}},
+		{"lookahead", catalog.File, regexpRoute("/(?=a)"), []string{"no lookaround"}},
+		{"regular expression too large", catalog.File, regexpRoute("/((a{100}){10}){10}"), []string{"repeat"}},
+		{"regular expression too long", catalog.File, regexpRoute("/" + strings.Repeat("a", 2000)), []string{"too long"}},
+		{"unknown group", catalog.File, regexpRoute("/(?<v>a)", "https://o.test/{w}"), []string{"{w} is not a variable"}},
+		{"a regular expression for events", catalog.Event, regexpRoute("/a"), []string{"templates"}},
+		{"a catch-all without a star", catalog.File, catchAll("/a", "https://o.test/"), []string{`end with "/*"`}},
+		{"a catch-all with a variable", catalog.File, catchAll("/a/*", "https://o.test/{v}"), []string{"can't contain variables"}},
+		{"a catch-all to an unsupported scheme", catalog.File, catchAll("/a/*", "ftp://o.test/"), []string{"must start with http"}},
+		{"a catch-all with two stars", catalog.File, catchAll("/*/a/*"), []string{`another "*"`}},
+		{"a catch-all with a malformed escape", catalog.File, catchAll("/%zz/*"), []string{"hex digits"}},
+		{"a catch-all to a fragment", catalog.File, catchAll("/*", "https://o.test/#"), []string{"fragment"}},
+		{"a catch-all to a star in the middle", catalog.File, catchAll("/*", "https://o.test/*/a"), []string{"at its end"}},
+		{"regular expression too complex", catalog.File, regexpRoute("/" + strings.Repeat("a{999}", 30)), []string{"too complex"}},
 		{"an unknown kind", catalog.File, kind("glob", route("/a")), []string{`"glob"`}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -48,8 +48,8 @@ func TestInvalidRoutes(t *testing.T) {
 		})
 	}
 	for _, r := range []catalog.Route{
-		route("/a"), route("/{v}", "https://o.test/{v}"), kind(catalog.RegexpRoute, route("/(?P<v>a)", "https://o.test/{v}")),
-		kind(catalog.CatchAllRoute, route("/*", "https://o.test")),
+		route("/a"), route("/{v}", "https://o.test/{v}"), regexpRoute("/(?P<v>a)", "https://o.test/{v}"),
+		catchAll("/*", "https://o.test"),
 	} {
 		if errs := CheckRoute(catalog.File, &r); errs != nil {
 			t.Errorf("%s: got errors %v, want none", r.IncomingPath, errs)
@@ -60,8 +60,8 @@ func TestInvalidRoutes(t *testing.T) {
 func TestFailoverOrigins(t *testing.T) {
 	tab := mustBuild(t, newFakeSource().add(file("p", routes(
 		route("/t/{v}", "https://a.test/{v}", "http://b.test:8080/x/{v}", "https://c.test/{v}"),
-		kind(catalog.RegexpRoute, route("^/r/(?<v>.+)", "https://a.test/{v}", "https://b.test/{v}")),
-		kind(catalog.CatchAllRoute, route("/c/*", "https://a.test/*", "https://b.test/y")),
+		regexpRoute("^/r/(?<v>.+)", "https://a.test/{v}", "https://b.test/{v}"),
+		catchAll("/c/*", "https://a.test/*", "https://b.test/y"),
 	))))
 	for path, want := range map[string][]string{
 		"/t/1": {"https://a.test/1 a.test", "http://b.test:8080/x/1 b.test:8080", "https://c.test/1 c.test"},
@@ -97,7 +97,7 @@ func TestMatchAllocatesOnlyTheLocation(t *testing.T) {
 			route(fmt.Sprintf("/mirror/{+path}/app-%d.deb", i), "https://o.test/{+path}"),
 		)))
 	}
-	src.add(file("all", routes(kind(catalog.CatchAllRoute, route("/*", "https://o.test/*")))))
+	src.add(file("all", routes(catchAll("/*", "https://o.test/*"))))
 	h := mustBuild(t, src).Host(ownerHost)
 	m := new(Match)
 	for _, url := range []string{"/files/1.0/app-7.tar.gz", "/dl/app-7-1.0.zip?x=1&arch=arm64", "/mirror/a/b/app-7.deb", "/other?x=1"} {

@@ -41,8 +41,8 @@ func TestExplain(t *testing.T) {
 		route("/f/{v}.zip", "https://o.test/{v}.zip"),
 		route("/f/{w}", "https://o.test/{w}"), old,
 		route("/f/app-{v}.zip?beta=1", "https://o.test/beta/{v}.zip"),
-		kind(catalog.RegexpRoute, route("^/f/(?<name>[a-z]+)-", "https://o.test/re/{name}")),
-		kind(catalog.CatchAllRoute, route("/f/*", "https://o.test/all/*")),
+		regexpRoute("^/f/(?<name>[a-z]+)-", "https://o.test/re/{name}"),
+		catchAll("/f/*", "https://o.test/all/*"),
 		route("/q{?v}", "https://o.test/x/{v}"),
 		route("/none"),
 	), "dl.test", ownerHost))
@@ -52,8 +52,8 @@ func TestExplain(t *testing.T) {
 		ID: "py", Owner: "acme", Name: "py", Type: catalog.Python, Index: &catalog.PythonProject{Project: "rocket", RepositoryURL: "https://o.test/simple/"},
 		Domains: []catalog.PackageDomain{{Name: ownerHost}, {Name: "py.test"}, {Name: "mirror.test"}},
 	}
-	src.add(file("c", routes(kind(catalog.CatchAllRoute, route("/*", "https://o.test/*"))), "py.test"))
-	src.add(file("m", routes(kind(catalog.CatchAllRoute, route("/simple/*", "https://m.test/simple/*"))), "mirror.test"))
+	src.add(file("c", routes(catchAll("/*", "https://o.test/*")), "py.test"))
+	src.add(file("m", routes(catchAll("/simple/*", "https://m.test/simple/*")), "mirror.test"))
 	src.add(events).add(image).add(python)
 	src.add(&catalog.Package{ID: "b", Owner: "bolt", Name: "b", Type: catalog.File, Domains: []catalog.PackageDomain{{Name: "bolt.test"}}, Routes: routes(route("/x"))})
 	src.collections["c"] = &catalog.Collection{ID: "c", Owner: "acme", Pattern: "acme/*", Registry: "r.test"}
@@ -182,16 +182,16 @@ func TestConflicts(t *testing.T) {
 			[]string{"/f/{v}/x.zip and /{+p}.zip on " + ownerHost + "/f/x/x.zip: template /f/{v}/x.zip serves it: the selected one starts with more literal text (3 bytes instead of 1)"},
 		},
 		{
-			"template and regular expression", routes(route("/f/{v}.zip")), routes(kind(catalog.RegexpRoute, route("^/f/(?<v>[0-9.]+)\\.zip$"))),
+			"template and regular expression", routes(route("/f/{v}.zip")), routes(regexpRoute("^/f/(?<v>[0-9.]+)\\.zip$")),
 			[]string{"^/f/(?<v>[0-9.]+)\\.zip$ and /f/{v}.zip on " + ownerHost + "/f/1.zip: template /f/{v}.zip serves it: template routes are tried before regexp routes"},
 		},
 		{
-			"two regular expressions", routes(kind(catalog.RegexpRoute, route("^/f/(?<v>[0-9]+)"))), routes(kind(catalog.RegexpRoute, route("/(?<v>[0-9]+)"))),
+			"two regular expressions", routes(regexpRoute("^/f/(?<v>[0-9]+)")), routes(regexpRoute("/(?<v>[0-9]+)")),
 			[]string{"/(?<v>[0-9]+) and ^/f/(?<v>[0-9]+) on " + ownerHost + "/f/1: regexp ^/f/(?<v>[0-9]+) serves it: the selected one starts with more literal text (3 bytes instead of 1)"},
 		},
 		{
-			"a catch-all conflicts with catch-alls only", routes(route("/a/{v}"), kind(catalog.CatchAllRoute, route("/a/*"))),
-			routes(kind(catalog.CatchAllRoute, route("/a/*", "https://o.test/")), kind(catalog.CatchAllRoute, route("/*"))),
+			"a catch-all conflicts with catch-alls only", routes(route("/a/{v}"), catchAll("/a/*")),
+			routes(catchAll("/a/*", "https://o.test/"), catchAll("/*")),
 			[]string{"/a/* and /a/* on " + ownerHost + "/a/: catch-all of acme/other serves it: both are equally specific and equally old, so the smaller ID is selected"},
 		},
 	} {
@@ -383,7 +383,7 @@ func TestConflictsBetweenPackages(t *testing.T) {
 
 func TestMovedRoutes(t *testing.T) {
 	tab := mustBuild(t, newFakeSource().add(file("p", routes(
-		route("/{version}/{file}"), kind(catalog.CatchAllRoute, route("/docs/*")), kind(catalog.CatchAllRoute, route("/*")), route("/dl/{file}"),
+		route("/{version}/{file}"), catchAll("/docs/*"), catchAll("/*"), route("/dl/{file}"),
 	))))
 	got := tab.MovedRoutes()
 	if len(got) != 1 || !strings.Contains(got[0], "catch-all /docs/* serves it") {

@@ -4,8 +4,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-
-	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // FuzzRequest matches requests on a host with rules of every kind. Locations must be valid in
@@ -15,9 +13,9 @@ func FuzzRequest(f *testing.F) {
 		route("/f/{v}/app-{v}.zip", "https://o.test/{v}.zip"),
 		route("/f/{+p}/{x}{?q}", "https://o.test/{+p}/{x}?q={q}"),
 		route("/{a}-{b},{c}{;d}{/e}?k={k}&l=1", "https://o.test{/a,b}{?c,d}{&e,k}#{a}"),
-		kind(catalog.RegexpRoute, route("^/re/(?<a>.*?)(?:/(?<b>.+))?$", "https://o.test/{a}{/b}{?b}")),
-		kind(catalog.CatchAllRoute, route("/all/*", "https://o.test/*")),
-		kind(catalog.CatchAllRoute, route("/own/*", "https://o.test/x?k=1")),
+		regexpRoute("^/re/(?<a>.*?)(?:/(?<b>.+))?$", "https://o.test/{a}{/b}{?b}"),
+		catchAll("/all/*", "https://o.test/*"),
+		catchAll("/own/*", "https://o.test/x?k=1"),
 	))))
 	for _, s := range [][2]string{
 		{"/f/1/app-1.zip", "a=1"},

@@ -205,10 +205,7 @@ func TestVariableOverrides(t *testing.T) {
 
 func TestInvalidRouteDoesNotAffectOthers(t *testing.T) {
 	src := newFakeSource().add(file("p", routes(route("/{"), route("/b")))).add(file("q", routes(route("/c"))))
-	tab, err := Build(src, Options{BaseDomain: "base.test"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	tab := build(t, src)
 	for _, path := range []string{"/b", "/c"} {
 		if got, _ := get(t, tab, ownerHost, path, ""); got != "200" {
 			t.Errorf("%s: got %q, want 200", path, got)

@@ -228,10 +228,7 @@ func TestUpdateEqualsBuild(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		src := newFakeSource()
 		paths, queries := drawRequests(t)
-		tab, err := Build(src, Options{BaseDomain: "base.test"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		tab := build(t, src)
 		type version struct {
 			tab       *Table
 			responses string
@@ -248,10 +245,7 @@ func TestUpdateEqualsBuild(t *testing.T) {
 				changes = append(changes, ch)
 			}
 			tab = tab.Update(src.clone(), changes)
-			fresh, err := Build(src.clone(), Options{BaseDomain: "base.test"})
-			if err != nil {
-				t.Fatal(err)
-			}
+			fresh := build(t, src.clone())
 			got, want := describeTable(tab, paths, queries), describeTable(fresh, paths, queries)
 			if got != want {
 				t.Fatalf("after %d commands:\n%s", len(history)+1, diff(got, want))
@@ -301,10 +295,7 @@ func TestMatchEqualsLinearSearch(t *testing.T) {
 				p.Routes = append(p.Routes, r)
 			}
 		}
-		tab, err := Build(newFakeSource().add(files).add(events), Options{BaseDomain: "base.test"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		tab := build(t, newFakeSource().add(files).add(events))
 		rules := append(compilePackage(files, nil), compilePackage(events, nil)...)
 		slices.SortFunc(rules, (*Rule).compare)
 		h := tab.Host("acme.gateway.base.test")
@@ -380,10 +371,7 @@ func TestConflictsEqualComparingAllRules(t *testing.T) {
 			}
 		}
 		var got []string
-		tab, err := Build(newFakeSource().add(other), Options{BaseDomain: "base.test"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		tab := build(t, newFakeSource().add(other))
 		found, complete := tab.Conflicts(changed)
 		for _, c := range found {
 			got = append(got, fmt.Sprint(c.Rule, c.Other))
@@ -400,7 +388,7 @@ func TestOverlapSearchInPairsGetsLessTime(t *testing.T) {
 	for pattern, want := range map[string]time.Duration{`^/r%d/[a-z]+$`: maxOverlapTime, `(?i)^/[a-z]+/f%d$`: maxPairsTime} {
 		p := file("p", nil)
 		for i := range 500 {
-			r := kind(catalog.RegexpRoute, route(fmt.Sprintf(pattern, i)))
+			r := regexpRoute(fmt.Sprintf(pattern, i))
 			r.ID = fmt.Sprint(i)
 			p.Routes = append(p.Routes, r)
 		}

@@ -37,24 +37,24 @@ func TestLoop(t *testing.T) {
 		{"through a mirror", routes(mirrored(route("/dl/{v}", "https://origin.test/{v}"), a+"/dl/{v}")), nil, "a.test/dl/x → a.test/dl/x"},
 		{"through another domain", routes(route("/dl/{v}", b+"/{v}")), routes(route("/{v}", a+"/dl/{v}")), "a.test/dl/x → b.test/x → a.test/dl/x"},
 		{"through another domain to a path without a route", routes(route("/dl/{v}", b+"/{v}")), routes(route("/{v}", a+"/dl2/{v}")), ""},
-		{"catch-all to a subfolder", routes(kind(catalog.CatchAllRoute, route("/*", a+"/files/*"))), nil, "a.test/x → a.test/files/x → a.test/files/files/x → …"},
+		{"catch-all to a subfolder", routes(catchAll("/*", a+"/files/*")), nil, "a.test/x → a.test/files/x → a.test/files/files/x → …"},
 		{
-			"catch-all to a subfolder that has another route", routes(kind(catalog.CatchAllRoute, route("/*", a+"/files/*")), route("/files/{v}/rocket-{p}.zip", "https://origin.test/{v}/{p}")),
+			"catch-all to a subfolder that has another route", routes(catchAll("/*", a+"/files/*"), route("/files/{v}/rocket-{p}.zip", "https://origin.test/{v}/{p}")),
 			nil, "",
 		},
 		{
-			"catch-all to itself on a host with another route", routes(kind(catalog.CatchAllRoute, route("/*", a+"/*")), route("/dl/{v}", "https://origin.test/{v}")),
+			"catch-all to itself on a host with another route", routes(catchAll("/*", a+"/*"), route("/dl/{v}", "https://origin.test/{v}")),
 			nil, "a.test/x → a.test/x",
 		},
 		{
 			"through another domain that has other routes", routes(route("/dl/{v}", b+"/{v}")),
-			routes(kind(catalog.CatchAllRoute, route("/*", a+"/dl/*")), route("/files/{v}", "https://origin.test/{v}")), "a.test/dl/x → b.test/x → a.test/dl/x",
+			routes(catchAll("/*", a+"/dl/*"), route("/files/{v}", "https://origin.test/{v}")), "a.test/dl/x → b.test/x → a.test/dl/x",
 		},
-		{"regular expression", routes(kind(catalog.RegexpRoute, route("^/old/(?<v>[0-9.]+)$", a+"/old/{v}"))), nil, "a.test/old/1 → a.test/old/1"},
-		{"regular expression with a choice", routes(kind(catalog.RegexpRoute, route("^/(old|former)/(?<v>[0-9]{2})$", a+"/old/{v}"))), nil, "a.test/old/11 → a.test/old/11"},
+		{"regular expression", routes(regexpRoute("^/old/(?<v>[0-9.]+)$", a+"/old/{v}")), nil, "a.test/old/1 → a.test/old/1"},
+		{"regular expression with a choice", routes(regexpRoute("^/(old|former)/(?<v>[0-9]{2})$", a+"/old/{v}")), nil, "a.test/old/11 → a.test/old/11"},
 		{"to the registry", routes(route("/v2/{+v}", a+"/v2/app/manifests/1")), nil, ""},
 		{"to itself beside the registry", routes(route("/v2/{v}", a+"/v2/{v}")), nil, "a.test/v2/x → a.test/v2/x"},
-		{"regular expression to another path", routes(kind(catalog.RegexpRoute, route("^/old/(?<v>[0-9.]+)$", a+"/new/{v}"))), nil, ""},
+		{"regular expression to another path", routes(regexpRoute("^/old/(?<v>[0-9.]+)$", a+"/new/{v}")), nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, domain := range []string{"served", "pending"} {

@@ -100,68 +100,68 @@ func TestRequestLocations(t *testing.T) {
 		},
 		{
 			"a catch-all with a longer literal prefix than a template", routes(
-				route("/{v}/{w}", "https://o.test/file"), kind(catalog.CatchAllRoute, route("/events/*", "https://o.test/event"))),
+				route("/{v}/{w}", "https://o.test/file"), catchAll("/events/*", "https://o.test/event")),
 			"/events/beta", "https://o.test/event/beta",
 		},
 		{
 			"a catch-all leaves a more specific template", routes(
-				route("/docs/{v}.zip", "https://o.test/zip"), kind(catalog.CatchAllRoute, route("/docs/*", "https://o.test/docs"))),
+				route("/docs/{v}.zip", "https://o.test/zip"), catchAll("/docs/*", "https://o.test/docs")),
 			"/docs/1.zip", "https://o.test/zip",
 		},
 		{
 			"a catch-all below a regular expression's beginning", routes(
-				kind(catalog.RegexpRoute, route("^/(?<v>.*)", "https://o.test/re")), kind(catalog.CatchAllRoute, route("/docs/*", "https://o.test/docs"))),
+				regexpRoute("^/(?<v>.*)", "https://o.test/re"), catchAll("/docs/*", "https://o.test/docs")),
 			"/docs/1", "https://o.test/docs/1",
 		},
 		{
 			"regular expressions after templates, in order of age", routes(
-				kind(catalog.RegexpRoute, route("/f/(?<v>[0-9]+)", "https://o.test/re/{v}")), route("/f/{v}/x", "https://o.test/t/{v}")),
+				regexpRoute("/f/(?<v>[0-9]+)", "https://o.test/re/{v}"), route("/f/{v}/x", "https://o.test/t/{v}")),
 			"/f/1/x", "https://o.test/t/1",
 		},
 		{
 			"a regular expression may match any part of the path", routes(
-				kind(catalog.RegexpRoute, route("/packages/(?<name>.*)-(?<version>[0-9].*)", "https://o.test/{name}/{version}"))),
+				regexpRoute("/packages/(?<name>.*)-(?<version>[0-9].*)", "https://o.test/{name}/{version}")),
 			"/x/packages/some-package-0.1.2.4-head", "https://o.test/some-package/0.1.2.4-head",
 		},
 		{
 			"a regular expression gets the decoded path", routes(
-				kind(catalog.RegexpRoute, route("^/(?P<v>[a-zé ]+)$", "https://o.test/{v}"))),
+				regexpRoute("^/(?P<v>[a-zé ]+)$", "https://o.test/{v}")),
 			"/a%20%C3%A9", "https://o.test/a%20%C3%A9",
 		},
 		{
 			"an optional group is undefined", routes(
-				kind(catalog.RegexpRoute, route("^/a(?:/(?<b>.+))?$", "https://o.test{/b}{?b}"))),
+				regexpRoute("^/a(?:/(?<b>.+))?$", "https://o.test{/b}{?b}")),
 			"/a", "https://o.test",
 		},
 		{
 			"a catch-all keeps path and query except for a plus in the path", routes(
-				kind(catalog.CatchAllRoute, route("/docs/*", "https://o.test/d/*"))),
+				catchAll("/docs/*", "https://o.test/d/*")),
 			"/docs/a%2fb/%41//c+d?x=%2f&&y+z", "https://o.test/d/a%2fb/%41//c%2Bd?x=%2f&&y+z",
 		},
 		{
 			"the longest catch-all wins", routes(
-				kind(catalog.CatchAllRoute, route("/*", "https://o.test/all")),
-				kind(catalog.CatchAllRoute, route("/a/b/*", "https://o.test/ab")),
-				kind(catalog.CatchAllRoute, route("/a/*", "https://o.test/a"))),
+				catchAll("/*", "https://o.test/all"),
+				catchAll("/a/b/*", "https://o.test/ab"),
+				catchAll("/a/*", "https://o.test/a")),
 			"/a/b/c", "https://o.test/ab/c",
 		},
 		{
 			"a catch-all comes after routes that begin like it", routes(
-				kind(catalog.CatchAllRoute, route("/a/*", "https://o.test/all")),
-				kind(catalog.RegexpRoute, route("^/a/(?<v>.*)", "https://o.test/re"))),
+				catchAll("/a/*", "https://o.test/all"),
+				regexpRoute("^/a/(?<v>.*)", "https://o.test/re")),
 			"/a/b", "https://o.test/re",
 		},
 		{
 			"a catch-all accepts malformed escapes", routes(
-				kind(catalog.CatchAllRoute, route("/*", "https://o.test/*"))),
+				catchAll("/*", "https://o.test/*")),
 			"/a%zz", "https://o.test/a%zz",
 		},
 		{
 			"a catch-all's own parameters win", routes(
-				kind(catalog.CatchAllRoute, route("/*", "https://o.test/*?t=1"))),
+				catchAll("/*", "https://o.test/*?t=1")),
 			"/a?t=2&u=3", "https://o.test/a?t=1&u=3",
 		},
-		{"a catch-all without an outgoing URL", routes(kind(catalog.CatchAllRoute, route("/*"))), "/a", "200"},
+		{"a catch-all without an outgoing URL", routes(catchAll("/*")), "/a", "200"},
 		{
 			"an encoded slash does not separate", routes(
 				route("/f/{v}/x", "https://o.test/two"), route("/f/{v}", "https://o.test/{v}")),
@@ -224,7 +224,7 @@ func TestFileOfARequest(t *testing.T) {
 }
 
 func TestMirrorsComeFirstForTheirClients(t *testing.T) {
-	tab := mustBuild(t, newFakeSource().add(file("p", routes(mirrored(kind(catalog.CatchAllRoute, route("/dl/*", "https://o.test/files/*", "https://f.test/*")), "https://o.cn/*")))))
+	tab := mustBuild(t, newFakeSource().add(file("p", routes(mirrored(catchAll("/dl/*", "https://o.test/files/*", "https://f.test/*"), "https://o.cn/*")))))
 	for country, want := range map[string]string{"CN": "[o.cn o.test f.test]", "DE": "[o.test f.test]"} {
 		_, m := get(t, tab, ownerHost, "/dl/a", "")
 		m.Prefer(catalog.Place{Country: country})

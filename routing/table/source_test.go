@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -135,6 +137,14 @@ func route(incoming string, outgoing ...string) catalog.Route {
 	return r
 }
 
+func catchAll(incoming string, outgoing ...string) catalog.Route {
+	return kind(catalog.CatchAllRoute, route(incoming, outgoing...))
+}
+
+func regexpRoute(incoming string, outgoing ...string) catalog.Route {
+	return kind(catalog.RegexpRoute, route(incoming, outgoing...))
+}
+
 func kind(k catalog.RouteKind, r catalog.Route) catalog.Route {
 	r.Kind = k
 	return r
@@ -142,12 +152,19 @@ func kind(k catalog.RouteKind, r catalog.Route) catalog.Route {
 
 func routes(r ...catalog.Route) []catalog.Route { return r }
 
-func mustBuild(t testing.TB, src View) *Table {
+// build returns a table with the base domain base.test.
+func build(t rapid.TB, src View) *Table {
 	t.Helper()
 	tab, err := Build(src, Options{BaseDomain: "base.test"})
 	if err != nil {
 		t.Fatal(err)
 	}
+	return tab
+}
+
+// mustBuild is [build] for a source whose routes must all be valid.
+func mustBuild(t testing.TB, src View) *Table {
+	t.Helper()
 	for p := range src.Packages() {
 		for i := range p.Routes {
 			if errs := CheckRoute(p.Type, &p.Routes[i]); errs != nil {
@@ -155,7 +172,7 @@ func mustBuild(t testing.TB, src View) *Table {
 			}
 		}
 	}
-	return tab
+	return build(t, src)
 }
 
 // get matches a request and returns its location, "200" for a route without an outgoing URL,
