@@ -86,15 +86,18 @@ func gateway(t *testing.T, indexURL string, n *recorder) *httptest.Server {
 	return srv
 }
 
-// downloads returns the types and versions of the countable events.
-func downloads(n *recorder) string {
+// wantDownload checks that the only countable event is a download of version.
+func wantDownload(t *testing.T, n *recorder, version string) {
+	t.Helper()
 	var versions []string
 	for _, e := range n.all() {
 		if e.Countable {
 			versions = append(versions, e.Type+" "+e.Version)
 		}
 	}
-	return strings.Join(versions, ", ")
+	if got := strings.Join(versions, ", "); got != event.BinaryDownload+" "+version {
+		t.Errorf("got countable events %q, want a download of %s", got, version)
+	}
 }
 
 // cleanEnv returns an environment without the machine's settings for pip.
@@ -143,9 +146,7 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 		srv, dir := gateway(t, origin.URL+"/simple/", &n), t.TempDir()
 		pip(t, "install", "--no-cache-dir", "--index-url", srv.URL+"/simple/", "--trusted-host", "127.0.0.1", "--target", dir, "Rocket.Skates==1.0")
 		checkInstalled(t, dir, "1.0")
-		if got := downloads(&n); got != event.BinaryDownload+" 1.0" {
-			t.Errorf("got countable events %q", got)
-		}
+		wantDownload(t, &n, "1.0")
 		var types []string
 		for _, e := range n.all() {
 			types = append(types, e.Type+" "+e.Version)
@@ -166,9 +167,7 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 		}
 		pip(t, "install", "--no-cache-dir", "--trusted-host", "127.0.0.1", "--target", dir, "-r", requirements)
 		checkInstalled(t, dir, "1.1+local.2")
-		if got := downloads(&n); got != event.BinaryDownload+" 1.1+local.2" {
-			t.Errorf("got countable events %q", got)
-		}
+		wantDownload(t, &n, "1.1+local.2")
 	})
 	t.Run("--extra-index-url, project missing in the first index", func(t *testing.T) {
 		var n recorder
@@ -177,9 +176,7 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 		defer empty.Close()
 		pip(t, "install", "--no-cache-dir", "--index-url", empty.URL+"/simple/", "--extra-index-url", srv.URL+"/simple/", "--target", dir, "rocket-skates")
 		checkInstalled(t, dir, "1.1+local.2")
-		if got := downloads(&n); got != event.BinaryDownload+" 1.1+local.2" {
-			t.Errorf("got countable events %q", got)
-		}
+		wantDownload(t, &n, "1.1+local.2")
 	})
 	t.Run("pip download through two gateways", func(t *testing.T) {
 		var inner, outer recorder
@@ -191,9 +188,7 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 			t.Error(err)
 		}
 		for _, n := range []*recorder{&inner, &outer} {
-			if got := downloads(n); got != event.BinaryDownload+" 1.0" {
-				t.Errorf("got countable events %q", got)
-			}
+			wantDownload(t, n, "1.0")
 		}
 	})
 }
@@ -213,7 +208,5 @@ func TestUvInstallsThroughTheGateway(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("uv: %v\n%s", err, out)
 	}
-	if got := downloads(&n); got != event.BinaryDownload+" 1.0" {
-		t.Errorf("got countable events %q", got)
-	}
+	wantDownload(t, &n, "1.0")
 }

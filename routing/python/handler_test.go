@@ -103,7 +103,7 @@ func TestSimpleAPI(t *testing.T) {
 }
 
 func TestWheelEvent(t *testing.T) {
-	h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+	h := skatesHandler(t)
 	var n recorder
 	do(h, hostWith(skatesProject()), &n, "GET", "/simple/rocket-skates/"+wheelName)
 	want := &event.Event{
@@ -123,8 +123,8 @@ func TestWheelEvent(t *testing.T) {
 }
 
 func TestHTMLPage(t *testing.T) {
-	h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
-	resp := do(h, hostWith(skatesProject()), new(recorder), "GET", "/simple/rocket-skates/")
+	h := skatesHandler(t)
+	resp := doGet(h, hostWith(skatesProject()), "/simple/rocket-skates/")
 	want := `<!DOCTYPE html>
 <html lang="en">
 <head>
@@ -150,8 +150,8 @@ func TestHTMLPage(t *testing.T) {
 }
 
 func TestJSONPage(t *testing.T) {
-	h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
-	resp := do(h, hostWith(skatesProject()), new(recorder), "GET", "/simple/rocket-skates/", "Accept: "+jsonType)
+	h := skatesHandler(t)
+	resp := doGet(h, hostWith(skatesProject()), "/simple/rocket-skates/", "Accept: "+jsonType)
 	if got := resp.Header.Get("Content-Type"); got != jsonType {
 		t.Errorf("got Content-Type %q", got)
 	}
@@ -188,24 +188,24 @@ func sameJSON(t *testing.T, a, b string) bool {
 func TestProjectList(t *testing.T) {
 	h := newHandler(t, Options{})
 	host := hostWith(&catalog.PythonProject{Project: "b"}, &catalog.PythonProject{Project: "a"})
-	if got := read(t, do(h, host, new(recorder), "GET", "/simple/")); !strings.Contains(got, "<a href=\"/simple/a/\">a</a><br>\n<a href=\"/simple/b/\">b</a><br>\n") {
+	if got := read(t, doGet(h, host, "/simple/")); !strings.Contains(got, "<a href=\"/simple/a/\">a</a><br>\n<a href=\"/simple/b/\">b</a><br>\n") {
 		t.Error(got)
 	}
-	got := read(t, do(h, host, new(recorder), "GET", "/simple/", "Accept: "+jsonType))
+	got := read(t, doGet(h, host, "/simple/", "Accept: "+jsonType))
 	if !sameJSON(t, got, `{"meta":{"api-version":"1.0"},"projects":[{"name":"a"},{"name":"b"}]}`) {
 		t.Error(got)
 	}
-	got = read(t, do(h, hostWith(), new(recorder), "GET", "/simple/", "Accept: "+jsonType))
+	got = read(t, doGet(h, hostWith(), "/simple/", "Accept: "+jsonType))
 	if !sameJSON(t, got, `{"meta":{"api-version":"1.0"},"projects":[]}`) {
 		t.Error(got)
 	}
 }
 
 func TestPageNotModified(t *testing.T) {
-	h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+	h := skatesHandler(t)
 	host := hostWith(skatesProject())
 	const path = "/simple/rocket-skates/"
-	html := do(h, host, new(recorder), "GET", path)
+	html := doGet(h, host, path)
 	tag := html.Header.Get("Etag")
 	if tag == "" || strings.HasPrefix(tag, "W/") {
 		t.Fatalf("got ETag %q, want a strong one", tag)
@@ -229,21 +229,21 @@ func TestPageNotModified(t *testing.T) {
 			}
 		}
 	}
-	asJSON := do(h, host, new(recorder), "GET", path, "Accept: "+jsonType, "If-None-Match: "+tag)
+	asJSON := doGet(h, host, path, "Accept: "+jsonType, "If-None-Match: "+tag)
 	if asJSON.StatusCode != 200 || asJSON.Header.Get("Etag") == tag {
 		t.Errorf("JSON page with the ETag of the HTML page: got status %d, want 200 with another ETag", asJSON.StatusCode)
 	}
-	if resp := do(h, host, new(recorder), "GET", path, `If-None-Match: "other"`); resp.StatusCode != 200 {
+	if resp := doGet(h, host, path, `If-None-Match: "other"`); resp.StatusCode != 200 {
 		t.Errorf("other ETag: got status %d, want 200", resp.StatusCode)
 	}
 }
 
 func TestHeadReturnsHeadersOfGet(t *testing.T) {
-	h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+	h := skatesHandler(t)
 	host := hostWith(skatesProject())
 	for _, path := range []string{"/simple/", "/simple/rocket-skates/", "/simple/none/", "/simple/rocket-skates"} {
 		for _, accept := range []string{"text/html", jsonType} {
-			get := do(h, host, new(recorder), "GET", path, "Accept: "+accept)
+			get := doGet(h, host, path, "Accept: "+accept)
 			head := do(h, host, new(recorder), "HEAD", path, "Accept: "+accept)
 			if get.StatusCode != head.StatusCode || !reflect.DeepEqual(get.Header, head.Header) || head.Header.Get("Content-Length") == "" {
 				t.Errorf("%s: GET %v\nHEAD %v", path, get.Header, head.Header)
@@ -289,8 +289,8 @@ func TestHeadOfFileAsksTheOrigin(t *testing.T) {
 func TestLargePagesAreCompressed(t *testing.T) {
 	h := newHandler(t, Options{Transport: origins{"index.example": serveText("text/html", manyLinks(100))}})
 	host := hostWith(skatesProject())
-	plain := do(h, host, new(recorder), "GET", "/simple/rocket-skates/", "Accept-Encoding: gzip;q=0, br")
-	zipped := do(h, host, new(recorder), "GET", "/simple/rocket-skates/", "Accept-Encoding: br, gzip")
+	plain := doGet(h, host, "/simple/rocket-skates/", "Accept-Encoding: gzip;q=0, br")
+	zipped := doGet(h, host, "/simple/rocket-skates/", "Accept-Encoding: br, gzip")
 	if plain.Header.Get("Content-Encoding") != "" || zipped.Header.Get("Content-Encoding") != "gzip" {
 		t.Fatalf("got encodings %q and %q, want none and gzip", plain.Header.Get("Content-Encoding"), zipped.Header.Get("Content-Encoding"))
 	}
@@ -305,7 +305,7 @@ func TestLargePagesAreCompressed(t *testing.T) {
 	if plain.Header.Get("Etag") == zipped.Header.Get("Etag") {
 		t.Error("both encodings have the same strong ETag")
 	}
-	if again := do(h, host, new(recorder), "GET", "/simple/rocket-skates/", "Accept-Encoding: gzip", "If-None-Match: "+zipped.Header.Get("Etag")); again.StatusCode != 304 {
+	if again := doGet(h, host, "/simple/rocket-skates/", "Accept-Encoding: gzip", "If-None-Match: "+zipped.Header.Get("Etag")); again.StatusCode != 304 {
 		t.Errorf("compressed page with its ETag: got status %d, want 304", again.StatusCode)
 	}
 }
@@ -320,7 +320,7 @@ func TestCatalogFiles(t *testing.T) {
 			newFile("skates-2.0-py3-none-any.whl", "2.0", "https://files.acme.example/w/skates-2.0-py3-none-any.whl", ""),
 			newFile("skates-other.whl", "3.0", "https://files.acme.example/other", "other.example"),
 		}})
-		got := read(t, do(h, host, new(recorder), "GET", "/simple/skates/", "Accept: "+jsonType))
+		got := read(t, doGet(h, host, "/simple/skates/", "Accept: "+jsonType))
 		if !sameJSON(t, got, `{"meta":{"api-version":"1.0"},"name":"skates","files":[{"filename":"skates-2.0-py3-none-any.whl","url":"/simple/skates/skates-2.0-py3-none-any.whl","hashes":{"sha256":"`+sum2+`"},"requires-python":">=3.9","gpg-sig":false,"upload-time":"2026-11-02T03:04:05Z"}]}`) {
 			t.Error(got)
 		}
@@ -332,13 +332,13 @@ func TestCatalogFiles(t *testing.T) {
 			t.Errorf("got events %+v", e)
 		}
 		for _, path := range []string{"skates-other.whl", "skates-2.0-py3-none-any.whl.asc"} {
-			if resp := do(h, host, new(recorder), "GET", "/simple/skates/"+path); resp.StatusCode != 404 {
+			if resp := doGet(h, host, "/simple/skates/"+path); resp.StatusCode != 404 {
 				t.Errorf("%s: got status %d, want 404", path, resp.StatusCode)
 			}
 		}
 	})
 	t.Run("added to those of the index, and replacing them", func(t *testing.T) {
-		h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+		h := skatesHandler(t)
 		p := skatesProject()
 		p.Files = []catalog.PythonFile{
 			newFile("rocket_skates-1.0.tar.gz", "1.0", "https://own.example/1.0", "py.acme.example"),
@@ -347,7 +347,7 @@ func TestCatalogFiles(t *testing.T) {
 		}
 		host := hostWith(p)
 		var page page
-		if err := json.Unmarshal([]byte(read(t, do(h, host, new(recorder), "GET", "/simple/rocket-skates/", "Accept: "+jsonType))), &page); err != nil {
+		if err := json.Unmarshal([]byte(read(t, doGet(h, host, "/simple/rocket-skates/", "Accept: "+jsonType))), &page); err != nil {
 			t.Fatal(err)
 		}
 		var names []string
@@ -361,12 +361,12 @@ func TestCatalogFiles(t *testing.T) {
 			t.Errorf("got versions %q and API version %s", page.Versions, page.Meta.APIVersion)
 		}
 		for file, want := range map[string]string{"rocket_skates-1.0.tar.gz": "https://own.example/1.0", "rocket_skates-2.0.tar.gz": "https://own.example/2.0"} {
-			if got := do(h, host, new(recorder), "GET", "/simple/rocket-skates/"+file).Header.Get("Location"); got != want {
+			if got := doGet(h, host, "/simple/rocket-skates/"+file).Header.Get("Location"); got != want {
 				t.Errorf("%s: got location %q, want %q", file, got, want)
 			}
 		}
 		host.name = "elsewhere.example"
-		if got := do(h, host, new(recorder), "GET", "/simple/rocket-skates/rocket_skates-1.0.tar.gz").Header.Get("Location"); got != "https://general.example/1.0" {
+		if got := doGet(h, host, "/simple/rocket-skates/rocket_skates-1.0.tar.gz").Header.Get("Location"); got != "https://general.example/1.0" {
 			t.Errorf("on another host: got location %q", got)
 		}
 	})
@@ -374,16 +374,16 @@ func TestCatalogFiles(t *testing.T) {
 		h := newHandler(t, Options{Transport: origins{"index.example": http.NotFound}})
 		p := skatesProject()
 		p.Files = []catalog.PythonFile{newFile("rocket_skates-2.0.tar.gz", "2.0", "https://own.example/2.0", "")}
-		if resp := do(h, hostWith(p), new(recorder), "GET", "/simple/rocket-skates/"); resp.StatusCode != 200 {
+		if resp := doGet(h, hostWith(p), "/simple/rocket-skates/"); resp.StatusCode != 200 {
 			t.Errorf("got status %d, want 200", resp.StatusCode)
 		}
 	})
 	t.Run("after a change of the package", func(t *testing.T) {
-		h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+		h := skatesHandler(t)
 		for _, url := range []string{"https://own.example/a", "https://own.example/b"} {
 			p := skatesProject()
 			p.Files = []catalog.PythonFile{newFile("rocket_skates-2.0.tar.gz", "2.0", url, "")}
-			if got := do(h, hostWith(p), new(recorder), "GET", "/simple/rocket-skates/rocket_skates-2.0.tar.gz").Header.Get("Location"); got != url {
+			if got := doGet(h, hostWith(p), "/simple/rocket-skates/rocket_skates-2.0.tar.gz").Header.Get("Location"); got != url {
 				t.Errorf("got location %q, want %q", got, url)
 			}
 		}
@@ -396,25 +396,25 @@ func TestLoopsAreDetected(t *testing.T) {
 	h = newHandler(t, Options{Transport: origins{"index.example": func(w http.ResponseWriter, r *http.Request) {
 		h.serve(w, r, host, new(recorder).recordOf(nil))
 	}}})
-	if resp := do(h, host, new(recorder), "GET", "/simple/rocket-skates/"); resp.StatusCode != 508 {
+	if resp := doGet(h, host, "/simple/rocket-skates/"); resp.StatusCode != 508 {
 		t.Errorf("index that is the gateway itself: got status %d, want 508", resp.StatusCode)
 	}
-	if resp := do(h, host, new(recorder), "GET", "/simple/rocket-skates/", "Via: 1.1 other", "Via: "+strings.Repeat("1.1 tallygate, ", origin.MaxGateways)+"1.1 third"); resp.StatusCode != 508 {
+	if resp := doGet(h, host, "/simple/rocket-skates/", "Via: 1.1 other", "Via: "+strings.Repeat("1.1 tallygate, ", origin.MaxGateways)+"1.1 third"); resp.StatusCode != 508 {
 		t.Errorf("request that passed too many gateways: got status %d, want 508", resp.StatusCode)
 	}
 }
 
 func TestViaOfOneClientDoesNotAffectOthers(t *testing.T) {
 	project := hostWith(skatesProject())
-	upstream := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+	upstream := skatesHandler(t)
 	h := newHandler(t, Options{Transport: origins{"index.example": func(w http.ResponseWriter, r *http.Request) {
 		upstream.serve(w, r, project, new(recorder).recordOf(nil))
 	}}})
 	forged := "Via: " + strings.Repeat("1.1 tallygate-x, ", origin.MaxGateways-1) + "1.1 other"
-	if resp := do(h, project, new(recorder), "GET", "/simple/rocket-skates/", forged); resp.StatusCode != 508 {
+	if resp := doGet(h, project, "/simple/rocket-skates/", forged); resp.StatusCode != 508 {
 		t.Errorf("forged Via: got status %d, want 508", resp.StatusCode)
 	}
-	if resp := do(h, project, new(recorder), "GET", "/simple/rocket-skates/"); resp.StatusCode != 200 {
+	if resp := doGet(h, project, "/simple/rocket-skates/"); resp.StatusCode != 200 {
 		t.Errorf("other client: got status %d, want 200", resp.StatusCode)
 	}
 }

@@ -65,10 +65,14 @@ func (x *index) set(f func(*index)) {
 	f(x)
 }
 
-func (x *index) counts() (requests, conditional int) {
+// wantRequests checks how many requests the index has got in all.
+func (x *index) wantRequests(t *testing.T, when string, want int) {
+	t.Helper()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.requests, x.conditional
+	if x.requests != want {
+		t.Errorf("%s: got %d requests, want %d", when, x.requests, want)
+	}
 }
 
 // downHosts implements Origins. Hosts whose value is true are down.
@@ -90,7 +94,7 @@ func xProject(more ...string) *catalog.PythonProject {
 // get requests the page of x. It returns the status, whether the page is marked as stale,
 // and whether it has release 2.0.
 func get(h *Handler, host projects) (status int, stale, second bool) {
-	resp := do(h, host, new(recorder), "GET", "/simple/x/")
+	resp := doGet(h, host, "/simple/x/")
 	var b bytes.Buffer
 	_, _ = b.ReadFrom(resp.Body)
 	return resp.StatusCode, strings.HasPrefix(resp.Header.Get("Warning"), "110 "), strings.Contains(b.String(), "x-2.0.tar.gz")
@@ -104,25 +108,20 @@ func TestExpiredPagesAreRequestedAgain(t *testing.T) {
 		for range 3 {
 			get(h, host)
 		}
-		if n, _ := x.counts(); n != 1 {
-			t.Fatalf("got %d requests for a fresh page, want 1", n)
-		}
+		x.wantRequests(t, "fresh page", 1)
 		time.Sleep(59 * time.Second)
 		get(h, host)
-		if n, _ := x.counts(); n != 1 {
-			t.Fatalf("got %d requests before the TTL ended, want 1", n)
-		}
+		x.wantRequests(t, "before the TTL ends", 1)
 		time.Sleep(time.Second)
 		if status, stale, second := get(h, host); status != 200 || stale || second {
 			t.Errorf("unchanged page: got status %d, stale %v, release 2.0 %v", status, stale, second)
 		}
-		if n, conditional := x.counts(); n != 2 || conditional != 1 {
-			t.Fatalf("got %d requests, %d of them conditional; want 2 and 1", n, conditional)
+		x.wantRequests(t, "after the TTL", 2)
+		if x.conditional != 1 {
+			t.Errorf("got %d conditional requests, want 1", x.conditional)
 		}
 		get(h, host) // a 304 restarts the TTL
-		if n, _ := x.counts(); n != 2 {
-			t.Fatalf("got %d requests after a 304, want 2", n)
-		}
+		x.wantRequests(t, "after a 304", 2)
 		x.set(func(x *index) { x.page = pageB })
 		time.Sleep(time.Minute)
 		if _, stale, second := get(h, host); stale || !second {
@@ -140,7 +139,7 @@ func TestStalePagesAreServedWhileOriginIsDown(t *testing.T) {
 		get(h, host)
 		time.Sleep(2 * time.Minute)
 		x.set(func(x *index) { x.status, x.page = 500, pageB })
-		resp := do(h, host, new(recorder), "GET", "/simple/x/")
+		resp := doGet(h, host, "/simple/x/")
 		if resp.StatusCode != 200 || resp.Header.Get("Warning") != `110 tallygate "Response is Stale"` || resp.Header.Get("Age") != "120" || resp.Header.Get("Cache-Control") != "no-cache" {
 			t.Errorf("got status %d with header %v, want a stale page", resp.StatusCode, resp.Header)
 		}
@@ -151,22 +150,16 @@ func TestStalePagesAreServedWhileOriginIsDown(t *testing.T) {
 		if e := n.all(); len(e) != 1 || e[0].Type != event.BinaryDownload {
 			t.Errorf("got events %v, want one download", e)
 		}
-		if requests, _ := x.counts(); requests != 2 {
-			t.Errorf("got %d requests to a failing origin, want 2", requests)
-		}
+		x.wantRequests(t, "failing origin", 2)
 		time.Sleep(retryAfter)
 		get(h, host)
-		if requests, _ := x.counts(); requests != 3 {
-			t.Errorf("got %d requests after the pause, want 3", requests)
-		}
+		x.wantRequests(t, "after the pause", 3)
 		down["one.example"].Store(true)
 		time.Sleep(time.Minute)
 		if status, stale, _ := get(h, host); status != 200 || !stale {
 			t.Errorf("origin known to be down: got status %d, stale %v", status, stale)
 		}
-		if requests, _ := x.counts(); requests != 3 {
-			t.Errorf("got %d requests, want none to an origin known to be down", requests)
-		}
+		x.wantRequests(t, "origin known to be down", 3)
 		down["one.example"].Store(false)
 		x.set(func(x *index) { x.status = 0 })
 		time.Sleep(retryAfter)
@@ -193,9 +186,7 @@ func TestDownOriginWithoutCachedPage(t *testing.T) {
 				t.Errorf("%s: got events %+v, want one failed event", path, got)
 			}
 		}
-		if requests, _ := x.counts(); requests != 1 {
-			t.Errorf("got %d requests, want one even though the origin is known to be down", requests)
-		}
+		x.wantRequests(t, "no cached page, although the origin is known to be down", 1)
 		x.set(func(x *index) { x.status, x.page = 0, pageA })
 		time.Sleep(retryAfter)
 		if status, _, _ := get(h, host); status != 200 {
@@ -246,9 +237,7 @@ func TestWaitingClientsShareOneFetch(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if requests, _ := x.counts(); requests != 1 {
-			t.Errorf("got %d requests, want 1", requests)
-		}
+		x.wantRequests(t, "many clients", 1)
 	})
 }
 
@@ -355,15 +344,13 @@ func TestUnknownFileRefreshesThePage(t *testing.T) {
 		get(h, host)
 		x.set(func(x *index) { x.page = pageB })
 		time.Sleep(doubtAfter)
-		if resp := do(h, host, new(recorder), "GET", "/simple/x/x-2.0.tar.gz"); resp.StatusCode != 302 {
+		if resp := doGet(h, host, "/simple/x/x-2.0.tar.gz"); resp.StatusCode != 302 {
 			t.Errorf("got status %d for a new file, want 302", resp.StatusCode)
 		}
 		for range 10 { // unknown names don't cause a request each
-			do(h, host, new(recorder), "GET", "/simple/x/x-3.0.tar.gz")
+			doGet(h, host, "/simple/x/x-3.0.tar.gz")
 		}
-		if requests, _ := x.counts(); requests != 2 {
-			t.Errorf("got %d requests, want 2", requests)
-		}
+		x.wantRequests(t, "unknown files", 2)
 	})
 }
 
@@ -375,49 +362,40 @@ func TestIndexResponses(t *testing.T) {
 		_ = zw.Close()
 		return b.String()
 	}
-	respond := func(headers map[string]string, body string) http.HandlerFunc {
+	encoded := func(encoding, body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
-			for name, value := range headers {
-				w.Header().Set(name, value)
-			}
-			_, _ = w.Write([]byte(body))
+			w.Header().Set("Content-Encoding", encoding)
+			serveText("text/html", body)(w, r)
 		}
 	}
-	html := map[string]string{"Content-Type": "text/html; charset=UTF-8"}
+	redirect := func(to string, status int) http.HandlerFunc { return http.RedirectHandler(to, status).ServeHTTP }
+	const html = "text/html; charset=UTF-8"
 	for _, tt := range []struct {
 		name     string
 		handler  http.HandlerFunc
 		location string // of x-1.0.tar.gz; "": 503
 	}{
-		{"HTML", respond(html, pageA), "https://one.example/simple/x/x-1.0.tar.gz"},
-		{"HTML type of the API", respond(map[string]string{"Content-Type": "application/vnd.pypi.simple.v1+html"}, pageA), "https://one.example/simple/x/x-1.0.tar.gz"},
-		{"plain JSON", respond(map[string]string{"Content-Type": "application/json"}, `{"meta":{"api-version":"1.0"},"files":[{"filename":"x-1.0.tar.gz","url":"/f/x-1.0.tar.gz"}]}`), "https://one.example/f/x-1.0.tar.gz"},
-		{"compressed", respond(map[string]string{"Content-Type": "text/html", "Content-Encoding": "gzip"}, zipped(pageA)), "https://one.example/simple/x/x-1.0.tar.gz"},
-		{"not compressed as declared", respond(map[string]string{"Content-Type": "text/html", "Content-Encoding": "gzip"}, pageA), ""},
-		{"unknown encoding", respond(map[string]string{"Content-Type": "text/html", "Content-Encoding": "br"}, pageA), ""},
-		{"unsupported type", respond(map[string]string{"Content-Type": "text/plain"}, pageA), ""},
-		{"no type", respond(map[string]string{"Content-Type": ""}, pageA), ""},
-		{"newer major version", respond(html, `<meta name="pypi:repository-version" content="2.0">`+pageA), ""},
-		{"too large", respond(html, pageA+strings.Repeat(" ", origin.MaxBody)), ""},
-		{"too large when decompressed", respond(map[string]string{"Content-Type": "text/html", "Content-Encoding": "gzip"}, zipped(pageA+strings.Repeat(" ", origin.MaxBody))), ""},
-		{"unclosed tag", respond(html, `<a href="`+strings.Repeat("x", 2*maxToken)), ""},
-		{"redirect", func(w http.ResponseWriter, r *http.Request) {
-			http.Redirect(w, r, "https://two.example/moved/"+strings.TrimPrefix(r.URL.Path, "/simple/"), http.StatusMovedPermanently)
-		}, "https://two.example/moved/x/x-1.0.tar.gz"},
-		{"redirect to HTTP", func(w http.ResponseWriter, r *http.Request) {
-			http.Redirect(w, r, "http://two.example/x/", http.StatusFound)
-		}, ""},
-		{"redirect loop", func(w http.ResponseWriter, r *http.Request) {
-			http.Redirect(w, r, r.URL.Path, http.StatusFound)
-		}, ""},
-		{"redirect to a local file", func(w http.ResponseWriter, r *http.Request) {
-			http.Redirect(w, r, "file:///etc/passwd", http.StatusFound)
-		}, ""},
+		{"HTML", serveText(html, pageA), "https://one.example/simple/x/x-1.0.tar.gz"},
+		{"HTML type of the API", serveText("application/vnd.pypi.simple.v1+html", pageA), "https://one.example/simple/x/x-1.0.tar.gz"},
+		{"plain JSON", serveText("application/json", `{"meta":{"api-version":"1.0"},"files":[{"filename":"x-1.0.tar.gz","url":"/f/x-1.0.tar.gz"}]}`), "https://one.example/f/x-1.0.tar.gz"},
+		{"compressed", encoded("gzip", zipped(pageA)), "https://one.example/simple/x/x-1.0.tar.gz"},
+		{"not compressed as declared", encoded("gzip", pageA), ""},
+		{"unknown encoding", encoded("br", pageA), ""},
+		{"unsupported type", serveText("text/plain", pageA), ""},
+		{"no type", serveText("", pageA), ""},
+		{"newer major version", serveText(html, `<meta name="pypi:repository-version" content="2.0">`+pageA), ""},
+		{"too large", serveText(html, pageA+strings.Repeat(" ", origin.MaxBody)), ""},
+		{"too large when decompressed", encoded("gzip", zipped(pageA+strings.Repeat(" ", origin.MaxBody))), ""},
+		{"unclosed tag", serveText(html, `<a href="`+strings.Repeat("x", 2*maxToken)), ""},
+		{"redirect", redirect("https://two.example/moved/x/", 301), "https://two.example/moved/x/x-1.0.tar.gz"},
+		{"redirect to HTTP", redirect("http://two.example/x/", 302), ""},
+		{"redirect loop", redirect("/simple/x/", 302), ""},
+		{"redirect to a local file", redirect("file:///etc/passwd", 302), ""},
 		{"forbidden", func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(403) }, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			h := newHandler(t, Options{Transport: origins{"one.example": tt.handler, "two.example": respond(html, pageA)}})
-			resp := do(h, hostWith(xProject()), new(recorder), "GET", "/simple/x/x-1.0.tar.gz")
+			h := newHandler(t, Options{Transport: origins{"one.example": tt.handler, "two.example": serveText(html, pageA)}})
+			resp := doGet(h, hostWith(xProject()), "/simple/x/x-1.0.tar.gz")
 			if got := resp.Header.Get("Location"); got != tt.location {
 				t.Errorf("got status %d to %q, want %q", resp.StatusCode, got, tt.location)
 			}
@@ -449,7 +427,7 @@ func TestCacheSizeIsLimited(t *testing.T) {
 	host := hostWith(all...)
 	for _, p := range all {
 		for _, accept := range []string{"text/html", jsonType} {
-			if resp := do(h, host, new(recorder), "GET", "/simple/"+p.Project+"/", "Accept: "+accept); resp.StatusCode != 200 {
+			if resp := doGet(h, host, "/simple/"+p.Project+"/", "Accept: "+accept); resp.StatusCode != 200 {
 				t.Fatalf("got status %d, want 200", resp.StatusCode)
 			}
 		}
@@ -464,7 +442,7 @@ func TestCacheSizeIsLimited(t *testing.T) {
 	checkSize(t, h)
 
 	small := newHandler(t, Options{Transport: origins{"one.example": page}, CacheBytes: 1})
-	if resp := do(small, host, new(recorder), "GET", "/simple/p1/"); resp.StatusCode != 200 {
+	if resp := doGet(small, host, "/simple/p1/"); resp.StatusCode != 200 {
 		t.Errorf("page larger than the cache: got status %d, want 200", resp.StatusCode)
 	}
 }
@@ -475,7 +453,7 @@ func TestCacheSizeAfterPackageChanges(t *testing.T) {
 		p := &catalog.PythonProject{Project: "x", Files: []catalog.PythonFile{
 			{FileName: fmt.Sprintf("x-%d.tar.gz", i), Version: fmt.Sprint(i), URL: "https://files.example/x"},
 		}}
-		do(h, hostWith(p), new(recorder), "GET", "/simple/x/")
+		doGet(h, hostWith(p), "/simple/x/")
 		checkSize(t, h)
 	}
 	if n, pages := h.cache.Size(); pages != 1 || n > 32<<10 {
@@ -508,7 +486,7 @@ func TestConcurrentRequests(t *testing.T) {
 		wg.Go(func() {
 			for i := range 40 {
 				path := fmt.Sprintf("/simple/p%d/", (i*7+g)%len(all))
-				if resp := do(h, host, new(recorder), "GET", path); resp.StatusCode != 200 {
+				if resp := doGet(h, host, path); resp.StatusCode != 200 {
 					t.Errorf("%s: got status %d, want 200", path, resp.StatusCode)
 				}
 			}
@@ -525,7 +503,7 @@ func TestMetrics(t *testing.T) {
 	host := hostWith(xProject())
 	get(h, host)
 	get(h, host)
-	do(h, hostWith(&catalog.PythonProject{Project: "y", RepositoryURL: "https://none.example/"}), new(recorder), "GET", "/simple/y/")
+	doGet(h, hostWith(&catalog.PythonProject{Project: "y", RepositoryURL: "https://none.example/"}), "/simple/y/")
 	families, err := reg.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -593,12 +571,10 @@ func TestClientsGetThePageOfTheirMirror(t *testing.T) {
 	host := hostWith(p)
 	check := func(country, target, want string) {
 		t.Helper()
-		resp := do(h, host, new(recorder), "GET", target, "Country: "+country)
-		var b bytes.Buffer
-		_, _ = b.ReadFrom(resp.Body)
+		resp := doGet(h, host, target, "Country: "+country)
 		got := resp.Header.Get("Location")
 		if got == "" {
-			got = fmt.Sprint(resp.Header.Get("Cache-Control"), " ", strings.Count(b.String(), "<a "))
+			got = fmt.Sprint(resp.Header.Get("Cache-Control"), " ", strings.Count(read(t, resp), "<a "))
 		}
 		if got != want {
 			t.Errorf("%s from %s: got %s, want %s", target, country, got, want)

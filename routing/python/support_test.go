@@ -113,6 +113,11 @@ func do(h *Handler, host projects, n *recorder, method, target string, headers .
 	return w.Result()
 }
 
+// doGet is [do] for a GET whose events don't matter.
+func doGet(h *Handler, host projects, target string, headers ...string) *http.Response {
+	return do(h, host, new(recorder), "GET", target, headers...)
+}
+
 // newHandler returns a handler that is closed after the test.
 func newHandler(t testing.TB, opts Options) *Handler {
 	h := New(opts)
@@ -141,6 +146,11 @@ const skates = `{
    "size": 2048, "provenance": "https://index.example/integrity/1"}
  ]
 }`
+
+// skatesHandler returns a handler whose index responds with skates.
+func skatesHandler(t testing.TB) *Handler {
+	return newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+}
 
 func skatesProject() *catalog.PythonProject {
 	return &catalog.PythonProject{Project: "rocket-skates", RepositoryURL: "https://index.example/simple/"}

@@ -31,7 +31,7 @@ func TestServeHTTPWithCompiledTable(t *testing.T) {
 	if host == nil {
 		t.Fatal("host acme.gateway.gateway.example not found")
 	}
-	h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+	h := skatesHandler(t)
 	for path, want := range map[string]int{
 		"/simple/":                           http.StatusOK,
 		"/simple/rocket-skates/":             http.StatusOK,

@@ -32,7 +32,7 @@ func TestVersionsCompareAsByPEP440(t *testing.T) {
 }
 
 func TestWithdrawnFilesAreYankedAndGone(t *testing.T) {
-	h := newHandler(t, Options{Transport: origins{"index.example": serveText(jsonType, skates)}})
+	h := skatesHandler(t)
 	host, events := hostWith(skatesProject()), new(recorder)
 	const page = "/simple/rocket-skates/"
 	do(h, host, events, "GET", page).Body.Close() // it is cached
