@@ -153,7 +153,7 @@ func resolverTo(t *testing.T, addr netip.Addr) *net.Resolver {
 		}
 	}()
 	dialer := net.Dialer{}
-	return &net.Resolver{PreferGo: true, Dial: func(ctx ctx, _, _ string) (net.Conn, error) {
+	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return dialer.DialContext(ctx, "udp", conn.LocalAddr().String())
 	}}
 }

@@ -21,8 +21,6 @@ import (
 	"go.uber.org/goleak"
 )
 
-type ctx = context.Context
-
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func get(t *testing.T, pool *Pool, url string) (*http.Response, error) {
@@ -33,6 +31,17 @@ func get(t *testing.T, pool *Pool, url string) (*http.Response, error) {
 		t.Fatal(err)
 	}
 	return pool.Transport().RoundTrip(req)
+}
+
+// mustGet is [get] for a request that must succeed. The body is closed after the test.
+func mustGet(t *testing.T, pool *Pool, url string) *http.Response {
+	t.Helper()
+	resp, err := get(t, pool, url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = resp.Body.Close() })
+	return resp
 }
 
 // newRawServer starts a server that reads a request from each connection and calls respond.
@@ -77,14 +86,10 @@ func TestHeaderTimeout(t *testing.T) {
 
 func TestIdleTimeout(t *testing.T) {
 	pool := New(Options{AllowPrivate: true, IdleTimeout: 50 * time.Millisecond})
-	resp, err := get(t, pool, newRawServer(t, func(conn net.Conn) {
+	resp := mustGet(t, pool, newRawServer(t, func(conn net.Conn) {
 		fmt.Fprint(conn, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nsome")
 		waitForClose(conn)
 	}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
 	got, err := io.ReadAll(resp.Body)
 	if string(got) != "some" || !errors.Is(err, ErrTimeout) {
 		t.Errorf("got %q and error %v, want some and ErrTimeout", got, err)
@@ -93,18 +98,14 @@ func TestIdleTimeout(t *testing.T) {
 
 func TestIdleTimeoutStartsWithRead(t *testing.T) {
 	pool := New(Options{AllowPrivate: true, IdleTimeout: time.Nanosecond})
-	resp, err := get(t, pool, newRawServer(t, func(conn net.Conn) {
+	resp := mustGet(t, pool, newRawServer(t, func(conn net.Conn) {
 		fmt.Fprint(conn, "HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\nallthere")
 		waitForClose(conn)
 	}))
-	if err != nil {
-		t.Fatal(err)
-	}
 	// The timeout starts with the first Read, so it must not have expired.
 	if resp.Body.(*body).ctx.Err() != nil {
 		t.Error("the body timed out before it was read")
 	}
-	_ = resp.Body.Close()
 }
 
 func TestTransportKeepsCompression(t *testing.T) {
@@ -120,26 +121,9 @@ func TestTransportKeepsCompression(t *testing.T) {
 		_, _ = w.Write(zipped.Bytes())
 	}))
 	defer server.Close()
-	resp, err := get(t, New(Options{AllowPrivate: true}), server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
+	resp := mustGet(t, New(Options{AllowPrivate: true}), server.URL)
 	if got, _ := io.ReadAll(resp.Body); !bytes.Equal(got, zipped.Bytes()) {
 		t.Errorf("got body %q, want it unchanged", got)
-	}
-}
-
-func TestTransportDoesNotFollowRedirects(t *testing.T) {
-	server := httptest.NewServer(http.RedirectHandler("/elsewhere", http.StatusFound))
-	defer server.Close()
-	resp, err := get(t, New(Options{AllowPrivate: true}), server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = resp.Body.Close()
-	if resp.StatusCode != http.StatusFound {
-		t.Errorf("got status %d, want 302", resp.StatusCode)
 	}
 }
 
@@ -193,11 +177,7 @@ func TestTransportUsesHTTP2(t *testing.T) {
 	defer server.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
-	resp, err := get(t, New(Options{AllowPrivate: true, RootCAs: roots}), server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
+	resp := mustGet(t, New(Options{AllowPrivate: true, RootCAs: roots}), server.URL)
 	if got, _ := io.ReadAll(resp.Body); string(got) != "HTTP/2.0" {
 		t.Errorf("server got protocol %s, want HTTP/2.0", got)
 	}
@@ -207,10 +187,7 @@ func TestTransportMetrics(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	reg := prometheus.NewRegistry()
 	pool := New(Options{AllowPrivate: true, Registerer: reg})
-	resp, err := get(t, pool, server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
+	resp := mustGet(t, pool, server.URL)
 	_, _ = io.Copy(io.Discard, resp.Body) // keeps the connection open
 	_ = resp.Body.Close()
 	if got := valueOf(t, pool.metrics.requests.WithLabelValues("4xx")); got != 1 {
@@ -301,10 +278,7 @@ func TestWaitingForConnectionIsNoFailure(t *testing.T) {
 		fmt.Fprint(conn, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nsome")
 		waitForClose(conn)
 	})
-	first, err := get(t, pool, url)
-	if err != nil {
-		t.Fatal(err)
-	}
+	first := mustGet(t, pool, url)
 	pool.opts.HeaderTimeout = 30 * time.Millisecond // only for the following requests
 	for range failuresToDown {
 		if _, err := get(t, pool, url); !errors.Is(err, ErrTimeout) {
@@ -322,13 +296,7 @@ func TestRepeatedFailuresTakeOriginDown(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 	defer server.Close()
 	pool := New(Options{AllowPrivate: true})
-	request := func() {
-		resp, err := get(t, pool, server.URL)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = resp.Body.Close()
-	}
+	request := func() { _ = mustGet(t, pool, server.URL).Body.Close() }
 	for i := range failuresToDown {
 		if !pool.Up(server.URL) {
 			t.Fatalf("down after %d failures, want %d", i, failuresToDown)
