@@ -83,6 +83,22 @@ func TestFullStreamDropsMessagesThatOneReaderHas(t *testing.T) {
 	}
 }
 
+func TestDroppedMessagesAreCountedAfterARestart(t *testing.T) {
+	s := open(t, Options{})
+	mustPublish(t, s, "a")
+	mustPublish(t, s, "b")
+	s.AddReader("away")
+	s.saveReaders() // so that only the count changes
+	stream := mustStream(t, s)
+	if err := s.remove(t.Context(), stream, stream.CachedInfo().State, 2); err != nil {
+		t.Fatal(err)
+	}
+	s.Close(t.Context())
+	if readers := open(t, s.opts).Status().Readers; len(readers) != 1 || readers[0].Dropped != 2 {
+		t.Errorf("readers %+v, want one with 2 dropped messages", readers)
+	}
+}
+
 func TestOldMessagesAreRemovedAfterAllReadersStoredThem(t *testing.T) {
 	s := open(t, Options{MaxAge: time.Hour}) // less than the minimum
 	for _, id := range []string{"a", "b", "c", "d"} {
