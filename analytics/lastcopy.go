@@ -21,7 +21,7 @@ type LastCopy struct {
 	// Unused is true if the node has a database from before --no-analytics, which can't be compared with others.
 	Unused bool `json:"unused,omitempty"`
 	// Stored is true if no other running node has everything in the node's store. Events is the number of its
-	// rows, which is zero if it has only totals of expired days, or is Unreadable.
+	// rows, which is zero if only totals of expired days would be lost, or if it is Unreadable.
 	Stored     bool  `json:"stored,omitempty"`
 	Events     int64 `json:"events,omitempty"`
 	Unreadable bool  `json:"unreadable,omitempty"`
@@ -50,8 +50,8 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 		others, _ := peers.Survey(ctx, a.caller, a.peers.Nodes(), a.self)
 		for _, other := range others {
 			only.Batches = min(only.Batches, spooled.Unread(other.Positions))
-			if !only.Unreadable && other.Contains(stored) {
-				only.Stored, only.Events = false, 0
+			if only.Stored && !only.Unreadable && other.Contains(stored) {
+				only.Stored, only.Events = !a.catchUp.TotalsAreIn(ctx, stored, other), 0
 			}
 		}
 		if only.Batches == 0 && (!only.Stored || only.Unreadable) || !pause(ctx) {

@@ -13,14 +13,16 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// countedCalls calls back before each request.
+// countedCalls calls back before each request for positions.
 type countedCalls struct {
 	peers.Caller
 	before func(node string)
 }
 
 func (c countedCalls) Stream(ctx context.Context, node, path string, in any) (io.ReadCloser, error) {
-	c.before(node)
+	if path == peers.PathPositions {
+		c.before(node)
+	}
 	return c.Caller.Stream(ctx, node, path, in)
 }
 

@@ -35,6 +35,7 @@ const (
 	PathImports   = "/v1/analytics/imports"
 	PathExpired   = "/v1/analytics/expired"
 	PathPositions = "/v1/analytics/positions"
+	PathTotals    = "/v1/analytics/totals"
 	PathCopy      = "/v1/analytics/copy"
 )
 

@@ -56,10 +56,11 @@ type CatchUp struct {
 	copies chan struct{} // capacity 1; held while another node copies this store
 
 	// Used by Serve alone:
-	unknown      map[string]time.Time // nodes that only others have events of, by the time when that was first seen
-	failed       map[string]failure   // the last copy from a node, if it failed
-	queued       bool                 // waiting for the copy of another node, which was logged
-	beforeDamage *Coverage            // of this store when files of old events were first missing
+	unknown      map[string]time.Time  // nodes that only others have events of, by the time when that was first seen
+	failed       map[string]failure    // the last copy from a node, if it failed
+	compared     map[string]comparison // of expired days, by node
+	queued       bool                  // waiting for the copy of another node, which was logged
+	beforeDamage *Coverage             // of this store when files of old events were first missing
 }
 
 // sighting is what another store had when it last answered.
@@ -82,6 +83,7 @@ func NewCatchUp(o CatchUpOptions) *CatchUp {
 	c := &CatchUp{
 		opts: o, log: o.Logger.With("component", "catch-up"), copies: make(chan struct{}, 1),
 		seen: map[string]sighting{}, storeless: map[string]bool{}, unknown: map[string]time.Time{}, failed: map[string]failure{},
+		compared: map[string]comparison{},
 	}
 	if positions, err := o.Store.Positions(context.Background()); err == nil && len(positions) == 0 {
 		c.setLacks("events recorded before this node started storing events")
@@ -178,6 +180,9 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	for _, p := range others {
 		reason, known := needs(ours, p.Coverage, streams, func(node string) bool { return c.gone(nodes, node) })
 		if reason == "" {
+			reason = c.needsExpiredDays(ctx, ours, p)
+		}
+		if reason == "" {
 			complete, waiting = complete || p.Complete, waiting || !known
 			continue
 		}
@@ -237,6 +242,9 @@ func (c *CatchUp) attempt(ctx context.Context, from Other, reason string) (copie
 		return false, err
 	}
 	delete(c.failed, from.ID)
+	for node, last := range c.compared {
+		c.compared[node] = comparison{at: last.at} // the store has changed
+	}
 	c.update(func(s *CatchUpStatus) { s.Copied, s.Problem = time.Now(), "" })
 	return true, nil
 }
@@ -372,7 +380,7 @@ func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 		return ours, err
 	}
 	ours.Gaps, ours.Partial, ours.DeletesUntil = c.opts.Gaps.List(), s.Partial(), s.DeletesUntil(now)
-	ours.RetainsFrom = s.RetainsFrom(now)
+	ours.RetainsFrom, ours.Totals = s.RetainsFrom(now), true
 	ours.Expired, _ = s.ExpiredPeriods() // the database was open just now
 	since, err := s.KeptSince(ctx, now)
 	ours.KeptSince = cmp.Or(since, now)

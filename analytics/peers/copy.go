@@ -134,6 +134,9 @@ func readHead(r io.Reader, head *copyHead) error {
 func (c *CatchUp) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
 		PathPositions: handle(func(ctx context.Context, _ struct{}, _ io.Writer) (any, error) { return c.Coverage(ctx) }),
+		PathTotals: handle(func(ctx context.Context, before time.Time, _ io.Writer) (any, error) {
+			return c.opts.Store.DayTotals(ctx, before)
+		}),
 		PathCopy: handle(func(ctx context.Context, _ struct{}, w io.Writer) (any, error) {
 			select {
 			case c.copies <- struct{}{}:

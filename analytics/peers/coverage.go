@@ -22,9 +22,12 @@ type Coverage struct {
 	// These are the two causes of DeletesUntil. Older versions don't send them.
 	RetainsFrom time.Time      `json:"retains_from,omitzero"`
 	Expired     []store.Period `json:"expired,omitempty"`
+
+	Totals bool `json:"totals,omitempty"` // the node serves PathTotals; older versions don't
 }
 
 // Contains reports whether a store has, and will keep, all events of another one. Only then may the other be given up.
+// It doesn't compare the totals of expired days; see [CatchUp.TotalsAreIn].
 func (c Coverage) Contains(other Coverage) bool {
 	return !c.Partial && !other.outlasts(c) && len(c.missing(other)) == 0
 }

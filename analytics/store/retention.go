@@ -122,6 +122,40 @@ func (s *Store) KeptSince(ctx context.Context, now time.Time) (time.Time, error)
 	return first.Time, err
 }
 
+// DayTotal is the number of counted events of a day.
+type DayTotal struct {
+	Day     time.Time `json:"day"`
+	Events  int64     `json:"events"`
+	Expired bool      `json:"expired,omitempty"`
+}
+
+// DayTotals returns the totals of the days before a time, in no order. Days without events may be left out.
+func (s *Store) DayTotals(ctx context.Context, before time.Time) (list []DayTotal, err error) {
+	db := s.instance()
+	if db == nil {
+		return nil, ErrUnavailable
+	}
+	end := timestamp(before.UnixMicro())
+	// With a constant period, DuckDB doesn't open the files of other months.
+	var unrolled time.Time
+	if err := db.QueryRowContext(ctx, `SELECT coalesce(min(day)::TIMESTAMP, `+end+`) FROM unrolled_days`).Scan(&unrolled); err != nil {
+		return nil, fmt.Errorf("read totals: %w", err)
+	}
+	err = each(ctx, db, `SELECT day, coalesce(sum(downloads + views + events), 0)::BIGINT, expired
+		FROM rolled_days LEFT JOIN rollup_owner_hours USING (day) WHERE day < `+end+` GROUP BY day, expired
+		UNION ALL SELECT time::DATE, count(*) FILTER (counted), false FROM events_all
+		WHERE time >= `+timestamp(unrolled.UnixMicro())+` AND time < `+end+` AND time::DATE IN (SELECT day FROM unrolled_days) GROUP BY 1`, func(rows *sql.Rows) error {
+		var t DayTotal
+		err := rows.Scan(&t.Day, &t.Events, &t.Expired)
+		list = append(list, t)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read totals: %w", err)
+	}
+	return list, nil
+}
+
 // expiring returns the days that may expire.
 func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int64, error) {
 	// Days that were rolled up while the clock was ahead would never be old enough.

@@ -1,0 +1,96 @@
+package peers
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/timex"
+)
+
+// Stores with the same messages can differ in days that have expired: one may have dropped late events of such a day, or
+// copied the day from a node with a shorter retention. Positions don't show that, so the totals of these days are compared.
+
+// compareEvery is how often a store compares its expired days with another store. It reads all their totals.
+const compareEvery = 10 * time.Minute
+
+// comparison is the last result of [CatchUp.needsExpiredDays].
+type comparison struct {
+	at     time.Time
+	reason string
+}
+
+// dayPair is a day in this store and in another one.
+type dayPair struct{ ours, theirs store.DayTotal }
+
+// compareDays returns this store's days that have expired in at least one of the two stores. It returns none if
+// the other node runs an older version.
+func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (pairs []dayPair, err error) {
+	if !other.Totals || len(ours.Expired)+len(other.Expired) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	before := timex.Latest(ours.DeletesUntil, other.DeletesUntil)
+	own, err := c.opts.Store.DayTotals(ctx, before)
+	if err != nil {
+		return nil, err
+	}
+	list, err := ask[[]store.DayTotal](ctx, c.opts.Caller, other.ID, PathTotals, before, io.Discard)
+	if err != nil {
+		return nil, err
+	}
+	theirs := map[int64]store.DayTotal{}
+	for _, t := range list {
+		theirs[t.Day.Unix()] = t
+	}
+	for _, o := range own {
+		if t := theirs[o.Day.Unix()]; o.Expired || t.Expired {
+			pairs = append(pairs, dayPair{o, t})
+		}
+	}
+	return pairs, nil
+}
+
+// TotalsAreIn reports whether another store counts at least as many events as this one on each day that has expired
+// in either. ours is this store's coverage.
+func (c *CatchUp) TotalsAreIn(ctx context.Context, ours Coverage, other Other) bool {
+	pairs, err := c.compareDays(ctx, ours, other)
+	for _, p := range pairs {
+		if p.ours.Events > p.theirs.Events {
+			return false
+		}
+	}
+	return err == nil
+}
+
+// needsExpiredDays describes what a copy of another store would add to the days that have expired here, or returns "".
+func (c *CatchUp) needsExpiredDays(ctx context.Context, ours Coverage, other Other) string {
+	if last := c.compared[other.ID]; len(ours.Expired) == 0 || time.Since(last.at) < compareEvery {
+		return last.reason
+	}
+	pairs, err := c.compareDays(ctx, ours, other)
+	if err != nil {
+		c.log.Warn("cannot compare the totals of expired days; retrying later", "peer", other.ID, "err", err)
+	}
+	// A store with a longer retention isn't copied for its totals, because the copy would bring all its old rows.
+	reason := gains(pairs, ours.RetainsFrom, !other.outlasts(ours))
+	c.compared[other.ID] = comparison{time.Now(), reason}
+	return reason
+}
+
+// gains describes what [store.Store.Merge] would take from the other store for days that have expired in ours: rows
+// since retainsFrom, or, if totals is true, greater totals.
+func gains(pairs []dayPair, retainsFrom time.Time, totals bool) string {
+	for _, p := range pairs {
+		switch {
+		case !p.ours.Expired || p.theirs.Day.IsZero() || p.theirs.Events < p.ours.Events:
+		case !p.theirs.Expired && p.ours.Day.After(retainsFrom): // not that day itself, because clocks differ
+			return "events of " + p.ours.Day.Format(time.DateOnly)
+		case totals && p.theirs.Events > p.ours.Events:
+			return "late events in the totals of " + p.ours.Day.Format(time.DateOnly)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,69 @@
+package analytics
+
+import (
+	"testing"
+
+	"github.com/tallygate/tallygate/analytics/peers"
+)
+
+// total returns the number of downloads in the totals of finished days.
+func (n *node) total() string {
+	return n.query(`SELECT coalesce(sum(downloads), 0)::VARCHAR FROM rollup_hours SEMI JOIN rolled_days USING (day)`)
+}
+
+// copied waits until the node has installed a copy of another store.
+func (n *node) copied() {
+	n.t.Helper()
+	until(n.t, n.self+" has copied a store", func() bool {
+		st := n.catchUp.Status()
+		if st.Problem != "" {
+			n.t.Fatal(st.Problem)
+		}
+		return !st.Copied.IsZero()
+	})
+}
+
+func TestStoreThatDroppedLateEventsCopiesTheirTotals(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	paused, _, release := pauseCopy(t)
+	a, b := c.start("a", true, retention(30)), c.start("b", true, retention(30), paused)
+	old := a.putOld(40)
+	c.whole([]*node{a, b}, "/old")
+	c.cutOff("b", true)
+	b.expire(old)
+	a.putOld(40)
+	c.settled(a, b)
+	a.expire(old)
+	c.cutOff("b", false)
+	if only := a.lastCopyNow(); only != (LastCopy{Stored: true}) {
+		t.Fatalf("the totals are %s on a and %s on b, but only a has %+v", a.total(), b.total(), only)
+	}
+	release()
+	b.stop() // totals are compared after a start, and otherwise only every few minutes
+	b = c.restart(b)
+	until(t, "a may leave", func() bool { return a.lastCopyNow() == LastCopy{} })
+	if total := b.total(); total != "2" {
+		t.Errorf("b has a total of %s, want 2", total)
+	}
+}
+
+func TestStoreCopiesRowsThatItsFirstSourceHadDeleted(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, b := c.start("a", true), c.start("b", true, retention(30))
+	old := a.putOld(40)
+	c.whole([]*node{a, b}, "/old")
+	b.expire(old)
+	a.purge()
+	a.stop()
+	c.updatePeer("a", func(p *peers.Peer) { p.Left = true }) // like a node that has been down for long
+	n := c.start("new", true)
+	n.copied()
+	c.updatePeer("a", func(p *peers.Peer) { p.Left = false })
+	a = c.restart(a)
+	c.whole([]*node{n}, "/old")
+	if only := a.lastCopyNow(); only != (LastCopy{}) || !b.catchUp.Status().Copied.IsZero() {
+		t.Errorf("only a has %+v; b: %+v", only, b.catchUp.Status())
+	}
+}
