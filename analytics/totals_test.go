@@ -67,3 +67,23 @@ func TestStoreCopiesRowsThatItsFirstSourceHadDeleted(t *testing.T) {
 		t.Errorf("only a has %+v; b: %+v", only, b.catchUp.Status())
 	}
 }
+
+func TestStoreWithPartOfAnExpiredDayCopiesTheOtherDays(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, b := c.start("a", true), c.start("b", true, retention(30))
+	old := b.putOld(40)
+	c.whole([]*node{a, b}, "/old")
+	a.stop()
+	b.putOld(40)
+	b.mustPut("/recent")
+	c.settled(b)
+	b.expire(old)
+	b.purge()
+	a = c.restart(a)
+	a.copied()
+	c.whole([]*node{a}, "/old", "/recent")
+	if only := b.lastCopyNow(); only != (LastCopy{Stored: true}) {
+		t.Errorf("b has the greater total, but only b has %+v", only)
+	}
+}

@@ -278,6 +278,8 @@ func describe(name string, only analytics.LastCopy, storing []cluster.Member) (l
 		remedy = "wait until " + storing[0].Name + " has copied them"
 		if only.Events > 0 {
 			remedy += " (it can't if its --retention is shorter)"
+		} else if only.Stored {
+			remedy += " (it can't for days of which it keeps only some events)"
 		}
 	}
 	return "node " + name + " has " + strings.Join(parts, " and "), remedy

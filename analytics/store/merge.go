@@ -19,10 +19,8 @@ import (
 // are compared by their position in a stream, so nothing depends on what either store believes to have. They are
 // written like late events, which decides again about pulls, unique IDs and totals.
 //
-// Totals can't be merged. Of a day that has expired in one of the two, the version with more events is kept.
-
-// ErrRetention is returned by [Store.Merge] if it would have to give up either rows or totals.
-var ErrRetention = errors.New("events are deleted there, by a shorter --retention, of a day for which this node has only some; give both nodes the same --retention")
+// Totals can't be merged. Of a day that has expired in one of the two, the version with more events is kept,
+// except that rows within this store's retention are never deleted.
 
 const (
 	mergedName = "merged" // of the attached copy
@@ -116,11 +114,12 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 			limit = now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)
 		}
 	}
-	var kept sql.NullTime
-	if err := conn.QueryRowContext(ctx, `SELECT min(day) FROM choices WHERE NOT ours AND NOT expired AND day > $1`, limit).Scan(&kept); err != nil {
+	kept, err := column[string](ctx, conn, `UPDATE choices SET ours = true WHERE NOT ours AND NOT expired AND day > `+timestamp(limit.UnixMicro())+` RETURNING day::VARCHAR`)
+	if err != nil {
 		return err
-	} else if kept.Valid {
-		return fmt.Errorf("%s: %w", kept.Time.Format(time.DateOnly), ErrRetention)
+	}
+	if len(kept) > 0 {
+		s.log.Warn("another node has greater totals of days whose events it has deleted; this node keeps its events and its lower totals", "days", kept)
 	}
 	if chosen, err := column[int](ctx, conn, `SELECT 1 FROM choices WHERE ours LIMIT 1`); err != nil || len(chosen) == 0 {
 		return err

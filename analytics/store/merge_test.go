@@ -1,7 +1,6 @@
 package store
 
 import (
-	"errors"
 	"math/rand/v2"
 	"os"
 	"testing"
@@ -86,16 +85,15 @@ func TestMergeKeepsTheFullerVersionOfAnExpiredDay(t *testing.T) {
 	for name, test := range map[string]struct {
 		ours, theirs version
 		want         string // rows, and the total of the day
-		err          error
 	}{
-		"only they have totals":            {version{}, version{2, true}, "0,2", nil},
-		"only we have totals":              {version{2, true}, version{}, "0,2", nil},
-		"their totals are greater":         {version{1, true}, version{2, true}, "0,2", nil},
-		"our totals are greater":           {version{2, true}, version{1, true}, "0,2", nil},
-		"our totals exceed their rows":     {version{2, true}, version{1, false}, "0,2", nil},
-		"they have the rows of our totals": {version{2, true}, version{2, false}, "2,2", nil},
-		"we have the rows of their totals": {version{2, false}, version{2, true}, "2,2", nil},
-		"we keep some of their events":     {version{1, false}, version{2, true}, "1,1", ErrRetention},
+		"only they have totals":            {version{}, version{2, true}, "0,2"},
+		"only we have totals":              {version{2, true}, version{}, "0,2"},
+		"their totals are greater":         {version{1, true}, version{2, true}, "0,2"},
+		"our totals are greater":           {version{2, true}, version{1, true}, "0,2"},
+		"our totals exceed their rows":     {version{2, true}, version{1, false}, "0,2"},
+		"they have the rows of our totals": {version{2, true}, version{2, false}, "2,2"},
+		"we have the rows of their totals": {version{2, false}, version{2, true}, "2,2"},
+		"we keep some of their events":     {version{1, false}, version{2, true}, "1,1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			day, later := time.Now().Add(-2*month).Truncate(24*time.Hour), time.Now().Add(48*time.Hour)
@@ -115,15 +113,15 @@ func TestMergeKeepsTheFullerVersionOfAnExpiredDay(t *testing.T) {
 				return s
 			}
 			s := fill(test.ours)
-			if err := mergeFrom(t, s, fill(test.theirs)); !errors.Is(err, test.err) {
-				t.Fatalf("got %v, want %v", err, test.err)
+			if err := mergeFrom(t, s, fill(test.theirs)); err != nil {
+				t.Fatal(err)
 			}
 			repeat(t, s.Roll, later)
 			got := query(t, s, `SELECT (SELECT count(*) FROM events), sum(downloads) FROM rollup_hours JOIN rolled_days USING (day)`)
 			if got != test.want || s.Expired(day) != (got[0] == '0') {
 				t.Errorf("rows and total: %s, want %s; expired: %v", got, test.want, s.Expired(day))
 			}
-			if test.err != nil { // unless the rows would be deleted here, too
+			if test.want == "1,1" { // unless the rows would be deleted here, too
 				s.opts.Retention = month
 				if err := mergeFrom(t, s, fill(test.theirs)); err != nil || !s.Expired(day) {
 					t.Errorf("with the same retention: %v", err)
