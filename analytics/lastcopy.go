@@ -75,25 +75,13 @@ func (a *Analytics) Unshared() bool {
 	return err != nil || len(positions) > 0
 }
 
-// HandOver is called before the node leaves. It returns when other nodes have stored the events recorded until now, when
-// no other node can, or when ctx ends. Until resume is called, no event is acknowledged, because nobody would read it.
+// HandOver is called before the node leaves. It waits like [Analytics.LastCopy], while new events are still accepted.
+// Then it refuses events until resume is called, so that the check of the departure finds all acknowledged ones.
 func (a *Analytics) HandOver(ctx context.Context) (resume func()) {
-	a.awaitShared(ctx) // most of them, while new ones are still accepted
+	a.LastCopy(ctx)
 	resume = a.recorder.Refuse()
-	if a.recorder.Flush(ctx) == nil {
-		a.awaitShared(ctx)
-	}
+	_ = a.recorder.Flush(ctx) // what it can't write wasn't acknowledged
 	return resume
-}
-
-// awaitShared waits until another node has reported that it has stored this node's spool.
-func (a *Analytics) awaitShared(ctx context.Context) {
-	_, newest := a.spool.Shared()
-	for a.readElsewhere() {
-		if shared, _ := a.spool.Shared(); shared >= newest || !pause(ctx) {
-			return
-		}
-	}
 }
 
 func pause(ctx context.Context) bool {

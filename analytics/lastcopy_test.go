@@ -77,7 +77,7 @@ func TestSpoolIsTheLastCopyUnlessARunningStoreHasIt(t *testing.T) {
 	if only := g.LastCopy(t.Context()); only != (LastCopy{}) {
 		t.Errorf("while a runs, only g has %+v", only)
 	}
-	g.awaitShared(t.Context())
+	until(t, "a has reported its position", func() bool { return g.spool.Unshipped() == 0 })
 	a.stop() // its disk may be lost
 	if only := g.lastCopyNow(); only != (LastCopy{Batches: 1}) || !g.Unshared() {
 		t.Errorf("while a is down, only g has %+v", only)

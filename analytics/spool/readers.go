@@ -193,21 +193,6 @@ func (s *Spool) Unshipped() uint64 {
 	return s.pendingAfter(s.fastest())
 }
 
-// Shared returns the sequence of the newest message, and the one up to which another node has
-// stored all. If this node is lost, so are the messages in between.
-func (s *Spool) Shared() (shared, newest uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var stored uint64
-	for id, r := range s.readers {
-		if id != s.opts.Node {
-			stored = max(stored, r.Stored)
-		}
-	}
-	newest = max(s.last.Load(), s.state.LastSeq)
-	return newest - s.pendingAfter(stored), newest
-}
-
 // Unopened reports whether the spool may have messages of an earlier run, but couldn't be opened. Its counts are
 // zero until then.
 func (s *Spool) Unopened() bool {
