@@ -12,9 +12,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/peers"
 )
 
-// LastCopy describes events that only one node of the cluster has. The zero value means none.
+// LastCopy describes the events that would be lost with a node. The zero value means none.
 type LastCopy struct {
-	// Batches of events are in the node's spool, and no other node has stored them.
+	// Batches is the number of batches in the node's spool that no other node has stored.
 	Batches uint64 `json:"batches,omitempty"`
 	// Unopened is true if the spool has files, but couldn't be opened, so Batches is unknown.
 	Unopened bool `json:"unopened,omitempty"`
@@ -27,9 +27,9 @@ type LastCopy struct {
 	Unreadable bool  `json:"unreadable,omitempty"`
 }
 
-// LastCopy returns which of the events recorded until now only this node has. Another node has them if it runs
-// and says so now: what it has announced or reported earlier may be lost with its disk, and so may what is only in
-// a stream. While another node may be reading or copying them, LastCopy waits until ctx ends.
+// LastCopy returns the events that only this node has. It asks the running analytics nodes, because a node that is down
+// may have lost its disk. Only stored events count as a copy; those in a stream don't. If another analytics node is
+// running, LastCopy waits until one has all events, or until ctx ends.
 func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 	only := LastCopy{Unused: a.unusedStore}
 	spooled, err := a.manager.RecordedBy(ctx, a.self)
@@ -104,7 +104,8 @@ func (a *Analytics) readElsewhere() bool {
 }
 
 // HasAllOf reports whether this node's store is complete and has every event that another node is known to
-// have recorded or stored. That node may have recorded more while it was unreachable.
+// have recorded or stored. That node may have recorded more while it was unreachable. A true result is
+// also recorded with [peers.CatchUp.Vouch], which affects only later calls of HasAllOf.
 func (a *Analytics) HasAllOf(ctx context.Context, node string) bool {
 	if a.catchUp == nil || a.catchUp.Lacks() != "" || !a.catchUp.HasStoreOf(ctx, node) {
 		return false

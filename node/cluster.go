@@ -195,7 +195,8 @@ func (n *Node) endDeparture(next *context.CancelFunc) {
 	}
 }
 
-// unreadableStore is the answer of a node that can't tell what its store has. Other nodes may know.
+// unreadableStore is the answer of a node that can't read its database. The leader then asks the other
+// analytics nodes whether they have its events.
 var unreadableStore = analytics.LastCopy{Stored: true, Unreadable: true}
 
 // wouldLose checks whether events would be lost if a node is removed. See [cluster.Options].

@@ -294,7 +294,7 @@ type Other struct {
 	Coverage
 }
 
-// surveyTimeout is how long a store may take to tell what it has.
+// surveyTimeout is the timeout of requests for the coverage or totals of other stores.
 const surveyTimeout = 10 * time.Second
 
 // Survey asks the live analytics nodes other than self what they have, and returns them nearest first. all is false
