@@ -5,7 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/consensus"
 )
 
 // newEdge starts a node that never votes.
@@ -258,4 +262,28 @@ func TestNodeWhoseAdmissionWasLostInARecoveryJoinsAgain(t *testing.T) {
 	back := one.restart(nil)
 	eventually(t, "contact", func() error { return back.gossip.Contact(testContext(t), edge.gossip.Address()) })
 	awaitStable(t, []*node{back, edge}, 1)
+}
+
+// Three of five voters run, but two of them joined while the third was off.
+func TestReturningVoterHelpsNewVotersToElectALeader(t *testing.T) {
+	t.Parallel()
+	nodes := newReplaceable(t, time.Hour)
+	away := nodes[2]
+	away.stop()
+	var added []*node
+	for _, name := range []string{"n4", "n5", "n6"} { // the group only grows if five members run
+		added = append(added, start(t, joinOptions(t, nodes[0], name, "eu")))
+	}
+	seesFiveVoters := func(n *node) bool {
+		group := n.raft.group()
+		return group != nil && len(slices.DeleteFunc(group.Servers(), func(s consensus.Server) bool { return !s.Voter })) == 5
+	}
+	eventually(t, "two new voters", holds(func() bool {
+		return len(slices.DeleteFunc(slices.Clone(added), seesFiveVoters)) == 1
+	}))
+	stopAll(nodes...)
+	eventually(t, "no leader", holds(func() bool { return !slices.ContainsFunc(added, (*node).leads) }))
+	away = away.restart(nil)
+	awaitLeader(t, added).write("acme")
+	eventually(t, "the change on the returned voter", holds(func() bool { return away.View().Organization("acme") != nil }))
 }

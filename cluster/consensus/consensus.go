@@ -287,7 +287,7 @@ func (c *Consensus) start(opts Options) (err error) {
 	if conf.NoSnapshotRestoreOnStart, err = c.resume(opts.Known, found); err != nil {
 		return err
 	}
-	c.trans = newTransport(trans, preVote, log)
+	c.trans = newTransport(trans, preVote, log, c.anyVoter)
 	defer func() {
 		if c.raft == nil {
 			c.trans.stop()

@@ -29,6 +29,20 @@ func (c *Consensus) Servers() []Server {
 	return servers(c.raft.GetConfiguration().Configuration())
 }
 
+// anyVoter returns the ID of a voter in the group as this member knows it. It returns "" until the member
+// takes part in elections: a candidate may still count on the log that it had in an earlier membership.
+func (c *Consensus) anyVoter() string {
+	if !c.electing.Load() {
+		return ""
+	}
+	for _, s := range c.Servers() {
+		if s.Voter {
+			return s.ID
+		}
+	}
+	return ""
+}
+
 func servers(conf raft.Configuration) []Server {
 	return slicesx.Map(conf.Servers, func(s raft.Server) Server {
 		return Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter}

@@ -253,7 +253,7 @@ func TestRemovedServerDoesNotDisruptTheLeader(t *testing.T) {
 	id, term := members[0].Leader()
 	var preVotes atomic.Int64
 	observer := raft.NewObserver(nil, false, func(o *raft.Observation) bool {
-		if r, ok := o.Data.(raft.RequestPreVoteRequest); ok && string(r.ID) == "node-2" {
+		if r, ok := o.Data.(raft.RequestPreVoteRequest); ok && string(r.Addr) == "address-2" {
 			preVotes.Add(1)
 		}
 		return false

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,13 +152,14 @@ type transport struct {
 	raft.Transport
 	raft.WithPreVote
 	log      *logStore
+	voter    func() string // see Consensus.anyVoter
 	requests chan raft.RPC
 	stop     context.CancelFunc // ends receive
 }
 
-func newTransport(trans raft.Transport, preVote raft.WithPreVote, log *logStore) transport {
+func newTransport(trans raft.Transport, preVote raft.WithPreVote, log *logStore, voter func() string) transport {
 	ctx, stop := context.WithCancel(context.Background())
-	t := transport{Transport: trans, WithPreVote: preVote, log: log, requests: make(chan raft.RPC), stop: stop}
+	t := transport{Transport: trans, WithPreVote: preVote, log: log, voter: voter, requests: make(chan raft.RPC), stop: stop}
 	go t.receive(ctx)
 	return t
 }
@@ -170,6 +172,12 @@ func (t transport) Consumer() <-chan raft.RPC { return t.requests }
 // If a response is lost or late, the leader sends the entries again. raft looks for the entry before
 // them only in the log, so it would reject the first entries after a snapshot, and get the snapshot
 // again and again. receive finds that entry in the snapshot, and makes raft skip its check.
+//
+// raft also rejects a candidate that has no vote in the group as this member knows it. A member that
+// missed a change of the group would never vote for a new voter, and can't be elected itself. The
+// algorithm has no such rule (Ongaro's thesis, section 4.1), so receive gives the request the ID of a
+// known voter. raft uses the ID only for this check: it records a vote by the candidate's address, and
+// still rejects candidates with an older log, and all candidates while it has a leader.
 func (t transport) receive(ctx context.Context) {
 	for {
 		var rpc raft.RPC
@@ -178,10 +186,21 @@ func (t transport) receive(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && req.PrevLogEntry > 0 && t.log.startsAfter(req.PrevLogEntry, req.PrevLogTerm) {
-			checked := *req
-			checked.PrevLogEntry, checked.PrevLogTerm = 0, 0
-			rpc.Command = &checked
+		switch req := rpc.Command.(type) {
+		case *raft.AppendEntriesRequest:
+			if req.PrevLogEntry > 0 && t.log.startsAfter(req.PrevLogEntry, req.PrevLogTerm) {
+				checked := *req
+				checked.PrevLogEntry, checked.PrevLogTerm = 0, 0
+				rpc.Command = &checked
+			}
+		case *raft.RequestPreVoteRequest:
+			known := *req
+			known.ID = []byte(cmp.Or(t.voter(), string(req.ID)))
+			rpc.Command = &known
+		case *raft.RequestVoteRequest:
+			known := *req
+			known.ID = []byte(cmp.Or(t.voter(), string(req.ID)))
+			rpc.Command = &known
 		}
 		select {
 		case t.requests <- rpc:
