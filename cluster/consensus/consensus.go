@@ -135,7 +135,8 @@ type Consensus struct {
 	slots   chan struct{} // one for each of raft's futures in progress
 	lead    leadership
 
-	removing sync.Mutex // held while a member is removed
+	removing  sync.Mutex    // held while a member is removed
+	appliedIn atomic.Uint64 // the last term in which AwaitApplied has succeeded
 
 	joining  uint64                // catalog version that this new member has to reach, or zero
 	timeouts raft.ReloadableConfig // of elections, once it has

@@ -140,12 +140,28 @@ func (c *Consensus) runTerm(ctx context.Context, own Leadership, duties []Duty, 
 	}
 }
 
-// awaitApplied waits until everything committed by earlier leaders is applied here. It returns
-// false if ctx ended first.
+// AwaitApplied returns when this leader has applied everything that earlier leaders committed. Until then,
+// its catalog may lack acknowledged changes. After it has succeeded in a term, it writes nothing to the log.
+// Errors: [ErrNotLeader], [ErrClosed], that of [Status], ctx's.
+func (c *Consensus) AwaitApplied(ctx context.Context) error {
+	now, _ := c.Leadership()
+	if now.Leader != string(c.id) {
+		return ErrNotLeader
+	}
+	if c.appliedIn.Load() != now.Term {
+		if err := c.within(ctx, func() error { return c.raft.Barrier(0).Error() }); err != nil {
+			return err
+		}
+		c.appliedIn.Store(now.Term)
+	}
+	return c.fsm.failure()
+}
+
+// awaitApplied repeats AwaitApplied until it succeeds. It returns false if ctx ended first.
 func (c *Consensus) awaitApplied(ctx context.Context) bool {
 	for pause := dutyMinPause; ctx.Err() == nil; pause = min(2*pause, time.Second) {
-		err := c.within(ctx, func() error { return c.raft.Barrier(0).Error() })
-		if err = errors.Join(err, c.fsm.failure()); err == nil {
+		err := c.AwaitApplied(ctx)
+		if err == nil {
 			return ctx.Err() == nil
 		}
 		c.log.Debug("leader duties waiting", "err", err)

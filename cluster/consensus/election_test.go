@@ -1,6 +1,10 @@
 package consensus
 
-import "testing"
+import (
+	"errors"
+	"sync"
+	"testing"
+)
 
 // The returning voter can't be elected, because its log is older. The other one needs its vote.
 func TestReturningVoterElectsOneThatItDoesNotKnow(t *testing.T) {
@@ -35,5 +39,39 @@ func TestReturningVoterElectsOneThatItDoesNotKnow(t *testing.T) {
 			proposeToLeader(t, rest, 2)
 			awaitAgreement(t, rest)
 		})
+	}
+}
+
+func TestNewLeaderAwaitsTheCommandsOfEarlierOnes(t *testing.T) {
+	members := steadyGroup(t, 2)
+	old, next := members[0], members[1]
+	if err := next.AwaitApplied(t.Context()); !errors.Is(err, ErrNotLeader) {
+		t.Errorf("on a follower: %v", err)
+	}
+	next.fsm.mu.Lock() // applying takes long
+	unlock := sync.OnceFunc(next.fsm.mu.Unlock)
+	t.Cleanup(unlock)
+	propose(t, old.Consensus, organization(1))
+	await(t, "the next leader", func() bool {
+		_ = old.TransferLeadership(t.Context()) // repeated until it works
+		return next.Status().State == "leader"
+	})
+	seen := make(chan uint64, 1)
+	go func() {
+		err := next.AwaitApplied(t.Context())
+		if err != nil {
+			t.Error(err)
+		}
+		seen <- next.store.View().Version()
+	}()
+	await(t, "the call to wait or return", func() bool { return len(next.slots)+len(seen) > 0 })
+	unlock()
+	if version := <-seen; version != 1 {
+		t.Errorf("the leader has version %d, but 1 was acknowledged", version)
+	}
+	last := next.Status().LastIndex
+	noError(t, next.AwaitApplied(t.Context()))
+	if got := next.Status().LastIndex; got != last {
+		t.Errorf("a second call wrote %d entries", got-last)
 	}
 }
