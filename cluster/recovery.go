@@ -254,9 +254,12 @@ func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 	}
 	state.served = served
 	for n := range served.Nodes() {
-		if n.Voter && n.State == catalog.NodeMember && !slices.Contains(state.Voters, n.ID) {
+		if n.State != catalog.NodeMember {
+			continue
+		}
+		names[n.ID] = cmp.Or(names[n.ID], n.Name)
+		if n.Voter && !slices.Contains(state.Voters, n.ID) {
 			state.Voters = append(state.Voters, n.ID)
-			names[n.ID] = cmp.Or(names[n.ID], n.Name)
 		}
 	}
 	return state, nil
@@ -285,7 +288,7 @@ func Recover(o RecoverOptions) error {
 		return &Refusal{fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
 			strings.Join(missing, " or "), strings.Join(missing, " --lost "))}
 	}
-	if voting := o.voting(state.Voters); len(voting) > 0 {
+	if voting := o.voting(state); len(voting) > 0 {
 		names := strings.Join(voting, " and ")
 		return &Refusal{fmt.Sprintf("%s is still running as a voter, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
 			names, names)}
@@ -303,9 +306,9 @@ func Recover(o RecoverOptions) error {
 
 // voting returns the names of the nodes that run as voters. It asks all members that this node or a
 // responding one knows, at their last known addresses and at those in Join, because the log may not
-// include all voters, and they may have moved. One of the given voters also counts if it responds
+// include all voters, and they may have moved. A voter in the state also counts if it responds
 // but can't be asked, because this node's certificate has expired or it has missed a rotation.
-func (o RecoverOptions) voting(voters []string) (names []string) {
+func (o RecoverOptions) voting(state LogState) (names []string) {
 	ring, err := keys.OpenKeyring(o.Dir, o.NodeID, nil, o.Logger)
 	if err != nil {
 		return nil // without keys, no member can be asked
@@ -341,7 +344,7 @@ func (o RecoverOptions) voting(voters []string) (names []string) {
 					if err := client.Call(ctx, to, pathReport, nil, &r); err != nil {
 						// An untrusted certificate doesn't prove whose it is, so only the address does.
 						responds := errors.Is(err, rpc.ErrRefused) || errors.Is(err, keys.ErrUntrusted) && at == p.Cluster
-						r = Report{Votes: responds && slices.Contains(voters, p.ID)}
+						r = Report{Votes: responds && slices.Contains(state.Voters, p.ID)}
 					}
 					visit(r.Peers)
 					mu.Lock()
@@ -353,10 +356,27 @@ func (o RecoverOptions) voting(voters []string) (names []string) {
 			}
 		}
 	}
-	visit(openPeers(o.Dir).all())
+	visit(state.complete(openPeers(o.Dir).all()))
 	calls.Wait()
 	slices.Sort(names)
 	return names
+}
+
+// complete adds the nodes that are missing from the saved peers, whose file may be lost. Only members of the
+// group have an address in the log: the one at which they were added.
+func (s LogState) complete(saved []peer) []peer {
+	add := func(id, address string) {
+		if !slices.ContainsFunc(saved, func(p peer) bool { return p.ID == id }) {
+			saved = append(saved, peer{ID: id, Name: s.NodeName(id), Cluster: address})
+		}
+	}
+	for _, server := range s.Servers {
+		add(server.ID, server.Address)
+	}
+	for id := range s.Names {
+		add(id, "")
+	}
+	return saved
 }
 
 // recoverTimeout is how long Recover waits for responses of the other voters.

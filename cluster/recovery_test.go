@@ -111,3 +111,21 @@ func TestBackupHasAllAcknowledgedChanges(t *testing.T) {
 		}
 	}
 }
+
+// The file of addresses isn't synced, so a power failure can leave it empty.
+func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
+	t.Parallel()
+	nodes := threeVoters(t)
+	away := nodes[2]
+	away.stop()
+	noError(t, os.WriteFile(away.peers.path, nil, 0o600))
+	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{nodes[0].ID(), nodes[1].ID()}}
+	wantError(t, Recover(o), "n1 and n2 is still running")
+
+	stopAll(nodes...)
+	moved := nodes[1].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
+	o.Lost, o.Join = []string{"n1", "n2"}, []string{moved.ClusterAddress()}
+	wantError(t, Recover(o), "n2 is still running")
+	moved.stop()
+	noError(t, Recover(o))
+}
