@@ -164,8 +164,8 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 	if n.State == d.State {
 		return out, nil
 	}
-	// If it has left before, its events were copied or given up then.
-	if c.opts.WouldLose != nil && n.State == catalog.NodeMember {
+	// If it has left by itself, its events were copied or given up then. If it was replaced, it may still hand them over.
+	if c.opts.WouldLose != nil && (n.State == catalog.NodeMember || c.hasSuccessor(n)) {
 		var remedy string
 		if out.Lost, remedy = c.opts.WouldLose(ctx, n); out.Lost != "" && d.Keep {
 			return out, rpc.Errorf(codeLosesEvents, "%s", losesEvents(out.Lost, remedy))
@@ -204,6 +204,16 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 		}
 	}
 	return out, rpc.Errorf(rpc.CodeUnavailable, "the node was changed at the same time; try again")
+}
+
+// hasSuccessor reports whether another node took the name of one that has left.
+func (c *Cluster) hasSuccessor(n *catalog.Node) bool {
+	for other := range c.View().Nodes() {
+		if other.Name == n.Name && other.Version > n.Version {
+			return true
+		}
+	}
+	return false
 }
 
 func losesEvents(lost, remedy string) string {

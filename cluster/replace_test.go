@@ -182,6 +182,32 @@ func TestRepeatedRemovalSparesThePredecessor(t *testing.T) {
 	awaitStable(t, nodes, 3)
 }
 
+// Nobody gave up its events when it was replaced, and it can't hand them over after its removal.
+func TestReplacedNodeWithEventsMustBeForcedOut(t *testing.T) {
+	t.Parallel()
+	opts := testOptions(t, "n1")
+	opts.Grace = 100 * time.Millisecond
+	opts.WouldLose = func(context.Context, *catalog.Node) (lost, remedy string) { return "some events", "start it again" }
+	leader := start(t, opts)
+	old := start(t, joinOptions(t, leader, "n2", "eu"))
+	awaitStable(t, []*node{leader, old}, 1)
+	old.stop()
+	next := start(t, withoutData(t, old))
+	awaitStable(t, []*node{leader, next}, 1)
+	if _, _, err := leader.Remove(testContext(t), old.ID(), false); !errors.As(err, new(LosesEvents)) {
+		t.Errorf("got %v, want a refusal because of its events", err)
+	}
+
+	// The events of a node that has left by itself were copied or given up then.
+	_, err := next.Leave(testContext(t), true)
+	noError(t, err)
+	_, _, err = leader.Remove(testContext(t), next.ID(), false)
+	noError(t, err)
+	if _, lost, err := leader.Remove(testContext(t), old.ID(), true); err != nil || lost != "some events" {
+		t.Errorf("with force, got %q, %v", lost, err)
+	}
+}
+
 // The removal of a predecessor can take 20 seconds, and other nodes must be able to join meanwhile.
 func TestReplacementDoesNotDelayOtherNodes(t *testing.T) {
 	t.Parallel()
