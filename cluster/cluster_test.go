@@ -59,15 +59,15 @@ func testOptions(t *testing.T, name string) Options {
 	}
 }
 
-// start opens and runs a node until the test ends.
-func start(t *testing.T, opts Options) *node {
+// start opens and runs a node until the test ends, without the named services.
+func start(t *testing.T, opts Options, without ...string) *node {
 	t.Helper()
-	n, err := tryStart(t, opts)
+	n, err := tryStart(t, opts, without...)
 	noError(t, err)
 	return n
 }
 
-func tryStart(t *testing.T, opts Options) (*node, error) {
+func tryStart(t *testing.T, opts Options, without ...string) (*node, error) {
 	t.Helper()
 	c, err := Open(opts)
 	if err != nil {
@@ -75,7 +75,9 @@ func tryStart(t *testing.T, opts Options) (*node, error) {
 	}
 	tree := suture.New("test", suture.Spec{EventHook: func(e suture.Event) { t.Log(e) }})
 	for _, s := range c.Services() {
-		tree.Add(s)
+		if !slices.Contains(without, fmt.Sprint(s)) {
+			tree.Add(s)
+		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := tree.ServeBackground(ctx)

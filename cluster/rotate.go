@@ -143,6 +143,27 @@ func (c *Cluster) sendAuthority(ctx context.Context, a *keys.Authority) error {
 	return nil
 }
 
+// shareRotation sends the authority of the current rotation, if any, to a node that is about to get a vote. The
+// node may replace the only voter that has it. The catalog already lists the node as a voter, so a later
+// rotation includes it from the start.
+func (c *Cluster) shareRotation(ctx context.Context, id string) error {
+	c.rotating.Lock()
+	cl := c.View().Cluster()
+	c.rotating.Unlock()
+	if cl == nil || cl.Rotation == nil {
+		return nil
+	}
+	generation := cl.Rotation.Generation
+	if !c.await(ctx, func() bool { return c.ring.Key().Newest() >= generation }) {
+		return ctx.Err()
+	}
+	a := c.ring.AuthorityOf(generation)
+	if a == nil {
+		return nil // both nodes fetch it from another voter
+	}
+	return c.client.Call(ctx, rpc.Peer{ID: id}, pathNextAuthority, nextAuthority{a.Seal(c.ring.Key())}, nil)
+}
+
 func (c *Cluster) handleNextAuthority(ctx context.Context, in nextAuthority) (struct{}, error) {
 	if err := c.fromVoter(ctx); err != nil {
 		return struct{}{}, err

@@ -354,8 +354,11 @@ type guardedGroup struct {
 }
 
 // AddVoter refuses a node that has left or is leaving. As the second of two voters, it would cost the
-// group its majority permanently.
+// group its majority permanently. During a rotation, the node first gets the new authority.
 func (g guardedGroup) AddVoter(ctx context.Context, id, address string) error {
+	if err := g.c.shareRotation(ctx, id); err != nil {
+		return fmt.Errorf("send the new certificate authority: %w", err)
+	}
 	g.c.outgoing.mu.Lock()
 	defer g.c.outgoing.mu.Unlock()
 	if id == g.c.outgoing.id || !g.c.isMember(id) {

@@ -66,3 +66,27 @@ func TestLateDemotionKeepsTheLogOfAVoter(t *testing.T) {
 		return nil
 	})
 }
+
+// The successor starts raft before the leader has the next key. The leader is gone before the successor
+// fetches the authority, and deletes its own copy.
+func TestRotationEndsAfterTheOnlyVoterHasLeft(t *testing.T) {
+	t.Parallel()
+	first := start(t, testOptions(t, "n1"), "cluster watch")
+	second := start(t, joinOptions(t, first, "n2", "eu"), "cluster authorities")
+	awaitStable(t, []*node{first, second}, 1)
+	begun, err := first.beginRotation(testContext(t), false)
+	noError(t, err)
+	left := make(chan error, 1)
+	go func() {
+		_, err := first.Leave(testContext(t), false)
+		left <- err
+	}()
+	eventually(t, "the successor to start raft", holds(func() bool {
+		first.watched.notify()
+		return second.raft.group() != nil
+	}))
+	first.work.Go(func() { _ = (&watch{c: first.Cluster}).serve(first.ctx) })
+	noError(t, <-left)
+	first.stop()
+	eventually(t, "the end of the rotation", holds(func() bool { return second.View().Cluster().KeyGeneration == begun.Generation }))
+}
