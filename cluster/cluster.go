@@ -410,7 +410,14 @@ const (
 func (c *Cluster) registerHandlers() {
 	deltas := replication.NewServer(c.deltas, c.replica.View)
 	m := c.mux
-	m.Handle(replication.DeltasPath, rpc.Func(0, deltas.Deltas))
+	m.Handle(replication.DeltasPath, rpc.Func(0, func(ctx context.Context, req replication.DeltasRequest) (replication.DeltasAnswer, error) {
+		if group := c.raft.group(); group != nil && req.From == onlyVersion && c.leads() { // see Refresh
+			if err := group.AwaitApplied(ctx); err != nil {
+				return replication.DeltasAnswer{}, proposalError(err)
+			}
+		}
+		return deltas.Deltas(ctx, req)
+	}))
 	m.Handle(replication.SnapshotPath, rpc.StreamFunc(0, func(ctx context.Context, _ struct{}, w rpc.StreamWriter) error {
 		err := deltas.Snapshot(ctx, w)
 		if errors.Is(err, replication.ErrBusy) {

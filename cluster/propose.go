@@ -86,11 +86,14 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 	return result, nil
 }
 
+// onlyVersion is where a request for deltas starts if it asks only for the newest version.
+const onlyVersion = math.MaxUint64
+
 // Refresh waits until this node has all changes that the leader had confirmed when it was called.
 // Errors: [ErrNoLeader], that of an unreachable leader, ctx's.
 func (c *Cluster) Refresh(ctx context.Context) error {
-	if c.leads() {
-		return nil
+	if group := c.raft.group(); group != nil && c.leads() {
+		return group.AwaitApplied(ctx)
 	}
 	_, _, changed := c.leader.now()
 	if c.Leader() == "" {
@@ -98,7 +101,7 @@ func (c *Cluster) Refresh(ctx context.Context) error {
 	}
 	var latest replication.DeltasAnswer
 	if err := c.askVoters(ctx, changed, func(ctx context.Context, peer rpc.Peer) error {
-		return c.client.Call(ctx, peer, replication.DeltasPath, replication.DeltasRequest{From: math.MaxUint64}, &latest)
+		return c.client.Call(ctx, peer, replication.DeltasPath, replication.DeltasRequest{From: onlyVersion}, &latest)
 	}); err != nil {
 		return err
 	}
