@@ -289,9 +289,12 @@ func Recover(o RecoverOptions) error {
 			strings.Join(missing, " or "), strings.Join(missing, " --lost "))}
 	}
 	if voting := o.voting(state); len(voting) > 0 {
-		names := strings.Join(voting, " and ")
-		return &Refusal{fmt.Sprintf("%s is still running as a voter, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
-			names, names)}
+		names, run := strings.Join(voting, " and "), "is still running as a voter"
+		if len(voting) > 1 {
+			run = "are still running as voters"
+		}
+		return &Refusal{fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
+			names, run, names)}
 	}
 	address := o.NodeID
 	for _, s := range state.Servers {
@@ -313,15 +316,7 @@ func (o RecoverOptions) voting(state LogState) (names []string) {
 	if err != nil {
 		return nil // without keys, no member can be asked
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
-	defer cancel()
-	var seeds []string
-	for _, seed := range o.Join {
-		addresses, _ := membership.Resolve(ctx, seed) // unknown hosts are skipped
-		for _, at := range addresses {
-			seeds = append(seeds, at.String())
-		}
-	}
+	seeds := o.seeds()
 	var mu sync.Mutex // guards names and asked
 	asked := make(map[rpc.Peer]bool)
 	var calls sync.WaitGroup
@@ -340,6 +335,8 @@ func (o RecoverOptions) voting(state LogState) (names []string) {
 					// A client has one connection for each node ID, whatever the address.
 					client := rpc.NewClient(rpc.ClientOptions{Keyring: ring, Logger: o.Logger})
 					defer client.Close() //nolint:errcheck // it has written nothing
+					ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
+					defer cancel()
 					var r Report
 					if err := client.Call(ctx, to, pathReport, nil, &r); err != nil {
 						// An untrusted certificate doesn't prove whose it is, so only the address does.
@@ -362,6 +359,19 @@ func (o RecoverOptions) voting(state LogState) (names []string) {
 	return names
 }
 
+// seeds returns the addresses of the hosts in Join. It skips those that can't be looked up, because they may be lost.
+func (o RecoverOptions) seeds() (all []string) {
+	for _, seed := range o.Join {
+		ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
+		addresses, _ := membership.Resolve(ctx, seed)
+		cancel()
+		for _, at := range addresses {
+			all = append(all, at.String())
+		}
+	}
+	return all
+}
+
 // complete adds the nodes that are missing from the saved peers, whose file may be lost. Only members of the
 // group have an address in the log: the one at which they were added.
 func (s LogState) complete(saved []peer) []peer {
@@ -379,7 +389,8 @@ func (s LogState) complete(saved []peer) []peer {
 	return saved
 }
 
-// recoverTimeout is how long Recover waits for responses of the other voters.
+// recoverTimeout is how long Recover waits for each lookup and each response. With a common deadline, a slow
+// one would make the remaining nodes seem lost.
 const recoverTimeout = 3 * time.Second
 
 // NodeName returns the name of a node, or its ID if the name is unknown.

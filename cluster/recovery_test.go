@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -120,7 +122,7 @@ func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
 	away.stop()
 	noError(t, os.WriteFile(away.peers.path, nil, 0o600))
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{nodes[0].ID(), nodes[1].ID()}}
-	wantError(t, Recover(o), "n1 and n2 is still running")
+	wantError(t, Recover(o), "n1 and n2 are still running as voters")
 
 	stopAll(nodes...)
 	moved := nodes[1].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
@@ -128,4 +130,17 @@ func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
 	wantError(t, Recover(o), "n2 is still running")
 	moved.stop()
 	noError(t, Recover(o))
+}
+
+// It replaces the resolver of the process, so it isn't parallel.
+func TestRecoveryFindsRunningVotersAfterASlowLookup(t *testing.T) {
+	usual := net.DefaultResolver
+	t.Cleanup(func() { net.DefaultResolver = usual })
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}}
+	away := threeVoters(t)[2]
+	away.stop()
+	wantError(t, Recover(RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{"eu1.example.test"}}), "still running")
 }
