@@ -411,8 +411,8 @@ func (c *Cluster) registerHandlers() {
 	deltas := replication.NewServer(c.deltas, c.replica.View)
 	m := c.mux
 	m.Handle(replication.DeltasPath, rpc.Func(0, func(ctx context.Context, req replication.DeltasRequest) (replication.DeltasAnswer, error) {
-		if group := c.raft.group(); group != nil && req.From == onlyVersion && c.leads() { // see Refresh
-			if err := group.AwaitApplied(ctx); err != nil {
+		if req.From == onlyVersion && c.raft.group() != nil { // the caller may not know of an election yet
+			if err := c.Refresh(ctx); err != nil {
 				return replication.DeltasAnswer{}, proposalError(err)
 			}
 		}
