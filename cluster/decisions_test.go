@@ -146,11 +146,13 @@ func TestOnlyMembersMayConnectAndGossip(t *testing.T) {
 	demoted.Unseated = 5
 	c := newIdle(t, voterNamed("voter"), demoted, listed("left", "left", catalog.NodeLeft), listed("removed", "removed", catalog.NodeRemoved))
 	for i, tt := range [][2]error{
-		{c.allowed("voter", nodeKey), nil},
-		{c.allowed("unknown", nodeKey), nil}, // this node's catalog may be behind
-		{c.allowed("voter", otherNodeKey), errOtherKey},
-		{c.allowed("left", nodeKey), errLeft},
-		{c.allowed("removed", nodeKey), errRemoved},
+		{c.allowed(keys.NodeIdentity{ID: "voter", PublicKey: nodeKey}), nil},
+		{c.allowed(keys.NodeIdentity{ID: "unknown", PublicKey: nodeKey}), nil}, // this node's catalog may be behind
+		{c.allowed(keys.NodeIdentity{ID: "voter", PublicKey: otherNodeKey}), errOtherKey},
+		{c.allowed(keys.NodeIdentity{ID: "left", PublicKey: nodeKey}), errLeft},
+		{c.allowed(keys.NodeIdentity{ID: "left", PublicKey: nodeKey, Voter: true, AsOf: c.View().Version()}), errLeft},
+		{c.allowed(keys.NodeIdentity{ID: "left", PublicKey: nodeKey, Voter: true, AsOf: c.View().Version() + 1}), nil}, // it has returned
+		{c.allowed(keys.NodeIdentity{ID: "removed", PublicKey: nodeKey}), errRemoved},
 		{c.checkVote(keys.NodeIdentity{ID: "voter"}), nil},
 		{c.checkVote(keys.NodeIdentity{ID: "demoted", AsOf: 5}), errUnseated},
 		{c.checkVote(keys.NodeIdentity{ID: "demoted", AsOf: 6}), nil},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -149,16 +150,17 @@ var (
 // allowed returns an error if a node with a valid certificate must be rejected. A node that is
 // not in this catalog yet was admitted a moment ago, because only the leader can have issued
 // its certificate.
-func (c *Cluster) allowed(nodeID string, key ed25519.PublicKey) error {
-	n := c.View().NodeByID(nodeID)
+func (c *Cluster) allowed(peer keys.NodeIdentity) error {
+	view := c.View()
+	n := view.NodeByID(peer.ID)
 	switch {
 	case n == nil:
 		return nil
 	case n.State == catalog.NodeRemoved:
 		return errRemoved
-	case n.State == catalog.NodeLeft && !c.votes(nodeID): // or else it has returned, and this catalog is outdated
+	case n.State == catalog.NodeLeft && !c.votes(peer.ID) && peer.AsOf <= view.Version(): // or else it has returned, and this catalog is outdated
 		return errLeft
-	case !key.Equal(ed25519.PublicKey(n.PublicKey)):
+	case !peer.PublicKey.Equal(ed25519.PublicKey(n.PublicKey)):
 		return errOtherKey
 	}
 	return nil

@@ -1,7 +1,6 @@
 package keys
 
 import (
-	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -27,7 +26,7 @@ type TLSOptions struct {
 	// Allowed returns an error if a node with a valid certificate must be rejected, for example
 	// because it was removed or the catalog has another key for it. It is called in each
 	// handshake, from many goroutines. If nil, no node is rejected.
-	Allowed func(nodeID string, publicKey ed25519.PublicKey) error
+	Allowed func(NodeIdentity) error
 }
 
 // ServerTLS returns the configuration for listeners of the cluster: TLS 1.3, with client
@@ -142,7 +141,7 @@ func (r *Keyring) verifyPeer(cs tls.ConnectionState, opts TLSOptions, peerID str
 	case !id.Voter && cs.NegotiatedProtocol == ProtocolRaft:
 		return fmt.Errorf("%w: node %s", ErrNotVoter, id.ID)
 	case opts.Allowed != nil:
-		if err := opts.Allowed(id.ID, id.PublicKey); err != nil {
+		if err := opts.Allowed(id); err != nil {
 			return fmt.Errorf("node %s %w: %w", id.ID, ErrRejected, err)
 		}
 	}

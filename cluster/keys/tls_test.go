@@ -86,8 +86,8 @@ func TestAllowedConnections(t *testing.T) {
 	forger := forgery.Ring(t, "voter-2", true)
 	errRemoved := errors.New("was removed")
 	refuse := func(opts keys.TLSOptions, gone string, key ed25519.PublicKey) keys.TLSOptions {
-		opts.Allowed = func(id string, public ed25519.PublicKey) error {
-			if id == gone && public.Equal(key) {
+		opts.Allowed = func(peer keys.NodeIdentity) error {
+			if peer.ID == gone && peer.PublicKey.Equal(key) {
 				return errRemoved
 			}
 			return nil

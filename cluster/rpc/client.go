@@ -5,7 +5,6 @@ package rpc
 import (
 	"bytes"
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
@@ -53,7 +52,7 @@ type ClientOptions struct {
 	Keyring *keys.Keyring
 
 	// Allowed returns an error for nodes that are no longer members, as in [MuxOptions].
-	Allowed func(nodeID string, publicKey ed25519.PublicKey) error
+	Allowed func(keys.NodeIdentity) error
 
 	// Resolve returns the current address, host:port, of a node's cluster port. It is called for a
 	// Peer without an address, and for raft. May be nil.
@@ -68,7 +67,7 @@ type ClientOptions struct {
 // call. It is safe for concurrent use. Close it at the end.
 type Client struct {
 	ring    *keys.Keyring
-	allowed func(nodeID string, publicKey ed25519.PublicKey) error
+	allowed func(keys.NodeIdentity) error
 	resolve func(nodeID string) (string, error)
 	timeout time.Duration
 	log     *slog.Logger

@@ -3,7 +3,6 @@ package rpc
 import (
 	"bytes"
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -44,10 +43,10 @@ func (c *cluster) remove(id string) {
 
 var errRemoved = errors.New("node was removed from the cluster")
 
-func (c *cluster) allowed(id string, _ ed25519.PublicKey) error {
+func (c *cluster) allowed(peer keys.NodeIdentity) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.removed[id] {
+	if c.removed[peer.ID] {
 		return errRemoved
 	}
 	return nil

@@ -16,7 +16,6 @@ package rpc
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -57,7 +56,7 @@ type MuxOptions struct {
 	// Allowed returns an error for nodes whose certificate is valid but that are no longer
 	// members according to the catalog. If nil, all are allowed. It is called for each
 	// handshake and must be fast.
-	Allowed func(nodeID string, publicKey ed25519.PublicKey) error
+	Allowed func(keys.NodeIdentity) error
 
 	// Votes returns an error for nodes that still have a voter's certificate but no longer
 	// vote. Their raft connections are rejected. May be nil.
@@ -70,8 +69,8 @@ type MuxOptions struct {
 // Mux serves the cluster port. It is safe for concurrent use. Close it at the end.
 type Mux struct {
 	tls     *tls.Config
-	allowed func(nodeID string, publicKey ed25519.PublicKey) error // may be nil
-	votes   func(keys.NodeIdentity) error                          // may be nil
+	allowed func(keys.NodeIdentity) error // may be nil
+	votes   func(keys.NodeIdentity) error // may be nil
 	log     *slog.Logger
 	quiet   *loglimit.Logger // for events that strangers can cause
 	metrics *muxMetrics
@@ -243,7 +242,7 @@ func (m *Mux) dispatch(conn *tls.Conn) {
 	// Check again, now that Disconnect finds the connection. Otherwise, a node that is removed
 	// between the handshake and here would stay connected.
 	if m.allowed != nil {
-		if err := m.allowed(peer.ID, peer.PublicKey); err != nil {
+		if err := m.allowed(peer); err != nil {
 			m.countRejected(outcomeRefused, err, "peer", peer.ID)
 			l.close()
 			return
