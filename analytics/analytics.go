@@ -170,7 +170,7 @@ func Open(o Options) (_ *Analytics, err error) {
 		Logger: o.Logger, Registerer: o.Registerer, Fault: fault("recorder"),
 	})
 	managed := peers.Options{
-		Self: o.NodeID, Peers: c.Peers, Owner: a.spool, Shared: o.NATSURL != "", TLS: c.ClientTLS,
+		Self: o.NodeID, Peers: c.Peers, Owner: a.spool, Retention: o.Retention, Shared: o.NATSURL != "", TLS: c.ClientTLS,
 		Logger: o.Logger, Fault: fault("ingest"),
 	}
 	a.peers, a.caller, a.handlers = c.Peers, c.Caller, map[string]http.Handler{}

@@ -16,6 +16,8 @@ import (
 type LastCopy struct {
 	// Batches is the number of batches in the node's spool that no other node has stored.
 	Batches uint64 `json:"batches,omitempty"`
+	// Awaited is the name of a node that must store them, because others have a shorter retention. It may be empty.
+	Awaited string `json:"awaited,omitempty"`
 	// Unopened is true if the spool has files, but couldn't be opened, so Batches is unknown.
 	Unopened bool `json:"unopened,omitempty"`
 	// Unused is true if the node has a database from before --no-analytics, which can't be compared with others.
@@ -47,9 +49,12 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 		}
 	}
 	for a.readElsewhere() {
-		others, _ := peers.Survey(ctx, a.caller, a.peers.Nodes(), a.self)
-		for _, other := range others {
-			only.Batches = min(only.Batches, spooled.Unread(other.Positions))
+		for _, other := range peers.Survey(ctx, a.caller, a.peers.Nodes(), a.self) {
+			if longer := a.manager.Awaited(other.ID, other.Longer, a.self); longer == "" {
+				only.Batches = min(only.Batches, spooled.Unread(other.Positions))
+			} else {
+				only.Awaited = longer
+			}
 			if only.Stored && !only.Unreadable && other.Contains(stored) {
 				only.Stored, only.Events = !a.catchUp.TotalsAreIn(ctx, stored, other), 0
 			}
@@ -57,6 +62,9 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 		if only.Batches == 0 && (!only.Stored || only.Unreadable) || !pause(ctx) {
 			break
 		}
+	}
+	if only.Batches == 0 {
+		only.Awaited = ""
 	}
 	return only
 }
@@ -105,9 +113,10 @@ func (a *Analytics) readElsewhere() bool {
 
 // HasAllOf reports whether this node's store is complete and has every event that another node is known to
 // have recorded or stored. That node may have recorded more while it was unreachable. A true result is
-// also recorded with [peers.CatchUp.Vouch], which affects only later calls of HasAllOf.
+// also recorded with [peers.CatchUp.Vouch], which affects only later calls of HasAllOf. The result is false
+// if a third node has a longer retention than this one.
 func (a *Analytics) HasAllOf(ctx context.Context, node string) bool {
-	if a.catchUp == nil || a.catchUp.Lacks() != "" || !a.catchUp.HasStoreOf(ctx, node) {
+	if a.catchUp == nil || a.catchUp.Lacks() != "" || a.manager.Awaited(a.self, nil, node) != "" || !a.catchUp.HasStoreOf(ctx, node) {
 		return false
 	}
 	for _, s := range a.manager.Streams() {

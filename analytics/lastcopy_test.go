@@ -168,7 +168,43 @@ func TestShorterRetentionOfAnotherNodeDeletesNothingHere(t *testing.T) {
 	n.stop()
 	a.stop()
 	c.visit("while-a-is-down", b)
-	c.whole([]*node{c.restart(a)}, "/old", "/while-a-is-down")
+	a = c.restart(a)
+	a.refusesCopy("node new") // it may have events that b has dropped
+	c.whole([]*node{a, c.restart(n)}, "/old", "/while-a-is-down")
+}
+
+func TestShorterRetentionIsNoCopyOfASpool(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		days int // of n
+		want LastCopy
+	}{
+		"longer": {0, LastCopy{Batches: 1, Awaited: "n"}},
+		"equal":  {30, LastCopy{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, "n")
+			n, b := c.start("n", true, retention(test.days)), c.start("b", true, retention(30))
+			n.mustPut("/first")
+			c.whole([]*node{n, b}, "/first")
+			until(t, "b knows the retention of n", func() bool { return test.days == 30 || len(b.spool.Longer("b")) > 0 })
+			n.stop()
+			b.stop()
+			b = c.restart(b)
+			g := c.start("g", false) // has never heard from n
+			g.putOld(40)
+			c.settled(b, g)
+			if only := g.lastCopyNow(); only != test.want {
+				t.Errorf("while n is down, only g has %+v, want %+v", only, test.want)
+			}
+			if got := b.HasAllOf(t.Context(), "g"); got != (test.want == LastCopy{}) {
+				t.Errorf("while n is down, HasAllOf is %v", got)
+			}
+			c.restart(n)
+			until(t, "g may leave", func() bool { return g.lastCopyNow() == LastCopy{} })
+		})
+	}
 }
 
 func TestLeavingNodeAcknowledgesNoEventThatNobodyWouldRead(t *testing.T) {

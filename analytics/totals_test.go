@@ -1,7 +1,9 @@
 package analytics
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
 )
@@ -21,6 +23,49 @@ func (n *node) copied() {
 		}
 		return !st.Copied.IsZero()
 	})
+}
+
+// refusesCopy waits until the node reports that it doesn't copy a store, for a reason that contains some text.
+func (n *node) refusesCopy(reason string) {
+	n.t.Helper()
+	until(n.t, n.self+" waits for "+reason, func() bool {
+		st := n.catchUp.Status()
+		if !st.Copied.IsZero() {
+			n.t.Fatalf("%s has copied a store", n.self)
+		}
+		return strings.Contains(st.Problem, reason) && st.Lacks != ""
+	})
+}
+
+// While n is down, b deletes an imported event. Then the only other node that has it is down for long.
+func TestCopyOfAShorterRetentionSkipsNoEvents(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct{ store, dropped bool }{
+		"a store has what b dropped":      {true, true},
+		"a store has what b only counted": {true, false},
+		"a spool has what b dropped":      {false, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, "a")
+			a, n, b := c.start("a", test.store), c.start("n", true), c.start("b", true, retention(30))
+			old := a.putOld(40)
+			c.whole([]*node{n, b}, "/old")
+			n.stop()
+			if test.dropped {
+				b.expire(old)
+			}
+			a.putOld(40)
+			c.settled(a, b)
+			b.expire(old)
+			a.stop()
+			c.updatePeer("a", func(p *peers.Peer) { p.Since = time.Now().Add(-time.Hour) })
+			n = c.restart(n)
+			n.refusesCopy("node a")
+			c.restart(a)
+			until(t, "n has both events", func() bool { return n.paths()["/old"] == 2 && n.Incomplete() == "" })
+		})
+	}
 }
 
 func TestStoreThatDroppedLateEventsCopiesTheirTotals(t *testing.T) {

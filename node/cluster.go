@@ -275,7 +275,9 @@ func describe(name string, only analytics.LastCopy, storing []cluster.Member) (l
 		parts = append(parts, text.Count(only.Batches, "batch", "batches")+" of events that no other node has stored")
 	}
 	remedy = "first start another node that stores events, and wait until `tallygate members` shows its events as complete"
-	if len(storing) > 0 {
+	if only.Awaited != "" {
+		remedy = "wait until " + only.Awaited + " runs and has stored them (nodes with a shorter --retention don't count)"
+	} else if len(storing) > 0 {
 		remedy = "wait until " + storing[0].Name + " has copied them"
 		if only.Events > 0 {
 			remedy += " (it can't if its --retention is shorter)"

@@ -157,12 +157,9 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		return // this node hasn't joined its cluster yet
 	}
 	defer c.announce()
-	// The store is complete if a complete one, or no other one, has more events. A missing node that
-	// never announced an address may store events, too.
-	others, all := Survey(ctx, c.opts.Caller, nodes, c.opts.Self)
-	complete, unsure := false, !all || slices.ContainsFunc(nodes, func(p Peer) bool {
-		return p.ID != c.opts.Self && !p.gone() && !p.Alive && (p.Analytics || p.NATSAddress == "")
-	})
+	// The store is complete if a complete one, or no other one, has more events.
+	others := Survey(ctx, c.opts.Caller, nodes, c.opts.Self)
+	complete, unsure := false, c.silent(nodes, others) != ""
 	c.remember(nodes, others)
 	streams := c.opts.Manager.Streams() // first, so that no reader is ahead of our positions
 	var ours Coverage
@@ -174,9 +171,7 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		}
 	}
 	problem, lacks, waiting := "", "", false
-	var better []Other // that couldn't be copied
-	// A day that is deleted in a copy stays deleted, so begin with the longest retention.
-	slices.SortStableFunc(others, func(a, b Other) int { return a.DeletesUntil.Compare(b.DeletesUntil) })
+	slices.SortStableFunc(others, longestFirst)
 	for _, p := range others {
 		reason, known := needs(ours, p.Coverage, streams, func(node string) bool { return c.gone(nodes, node) })
 		if reason == "" {
@@ -191,17 +186,18 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		c.announce() // the copy may take hours
 		err := c.checkCopy(ours, p.Coverage)
 		if err == nil {
-			if messages(p.missing(ours)) > max(farBehind, messages(ours.missing(p.Coverage))) ||
-				slices.ContainsFunc(better, func(b Other) bool { return b.outlasts(p.Coverage) }) {
+			_, err = c.checkLastResort(ours, p, nodes, others, streams)
+		}
+		if err == nil {
+			if messages(p.missing(ours)) > max(farBehind, messages(ours.missing(p.Coverage))) {
 				continue
 			}
 			var copied bool
 			if copied, err = c.attempt(ctx, p, reason); copied {
 				return
 			}
-			better = append(better, p)
 		}
-		if err != nil {
+		if err != nil && problem == "" { // later ones may only wait for this one
 			problem = fmt.Sprintf("cannot copy %s from node %s: %v", reason, p.ID, err)
 		}
 	}
@@ -257,7 +253,7 @@ func needs(ours, theirs Coverage, streams []ingest.Status, gone func(node string
 	}
 	known = true
 	for _, g := range ours.missing(theirs) {
-		i := slices.IndexFunc(streams, func(s ingest.Status) bool { return s.Node == g.Node && s.Segments != nil && s.Error == "" })
+		i := openStream(streams, g.Node)
 		skipped := slices.ContainsFunc(ours.Gaps, func(gap ingest.Gap) bool { _, ok := overlap(gap, g); return ok })
 		switch {
 		case skipped, i >= 0 && !willRead(streams[i], g), i < 0 && gone(g.Node):
@@ -267,6 +263,11 @@ func needs(ours, theirs Coverage, streams []ingest.Status, gone func(node string
 		}
 	}
 	return "", known
+}
+
+// openStream returns the index of a node's stream, or -1 if it can't be read now.
+func openStream(streams []ingest.Status, node string) int {
+	return slices.IndexFunc(streams, func(s ingest.Status) bool { return s.Node == node && s.Segments != nil && s.Error == "" })
 }
 
 // willRead reports whether a reader has the end of a range ahead of it. If the stream has lost that, the next
@@ -288,6 +289,18 @@ func (c *CatchUp) gone(nodes []Peer, node string) bool {
 	return time.Since(c.unknown[node]) > unknownFor
 }
 
+// silent returns the name of a member that may have a store and isn't among those that answered, or "". A missing
+// node that never announced an address may store events, too.
+func (c *CatchUp) silent(nodes []Peer, answered []Other) string {
+	for _, p := range nodes {
+		if p.ID != c.opts.Self && !p.gone() && (p.Analytics || !p.Alive && p.NATSAddress == "") &&
+			!slices.ContainsFunc(answered, func(o Other) bool { return o.ID == p.ID }) {
+			return p.label()
+		}
+	}
+	return ""
+}
+
 // Other is the store of another node.
 type Other struct {
 	Peer
@@ -297,9 +310,8 @@ type Other struct {
 // surveyTimeout is the timeout of requests for the coverage or totals of other stores.
 const surveyTimeout = 10 * time.Second
 
-// Survey asks the live analytics nodes other than self what they have, and returns them nearest first. all is false
-// if one didn't answer.
-func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) (list []Other, all bool) {
+// Survey asks the live analytics nodes other than self what they have, and returns those that answer, nearest first.
+func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) (list []Other) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	nearest := Nearest(nodes, self)
@@ -314,7 +326,7 @@ func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) (list
 			list = append(list, Other{p, answers[i]})
 		}
 	}
-	return list, len(list) == len(nearest)
+	return list
 }
 
 // remember keeps the answers of a survey, which was made after the nodes were listed.
@@ -381,6 +393,7 @@ func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 	}
 	ours.Gaps, ours.Partial, ours.DeletesUntil = c.opts.Gaps.List(), s.Partial(), s.DeletesUntil(now)
 	ours.RetainsFrom, ours.Totals = s.RetainsFrom(now), true
+	ours.Longer = c.opts.Manager.Longer(c.opts.Self)
 	ours.Expired, _ = s.ExpiredPeriods() // the database was open just now
 	since, err := s.KeptSince(ctx, now)
 	ours.KeptSince = cmp.Or(since, now)

@@ -54,6 +54,10 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 	if err != nil {
 		return err
 	}
+	from.Positions, from.Gaps = positions, head.Gaps
+	if err := c.awaitLastResort(ctx, from); err != nil {
+		return err
+	}
 	// Stop the readers first, so that our store no longer changes. They will report their new
 	// positions to the owners of the streams afterwards.
 	resume, err := c.opts.Manager.Pause(ctx)
@@ -69,7 +73,6 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 		return err
 	}
 	theirs := from.Coverage
-	theirs.Positions, theirs.Gaps = positions, head.Gaps
 	if err := c.checkCopy(ours, theirs); err != nil {
 		return err
 	}

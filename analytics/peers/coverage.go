@@ -22,6 +22,8 @@ type Coverage struct {
 	// These are the two causes of DeletesUntil. Older versions don't send them.
 	RetainsFrom time.Time      `json:"retains_from,omitzero"`
 	Expired     []store.Period `json:"expired,omitempty"`
+	// Longer has the IDs of the members that are known to have a longer retention. Older versions don't send it.
+	Longer []string `json:"longer,omitempty"`
 
 	Totals bool `json:"totals,omitempty"` // the node serves PathTotals; older versions don't
 }

@@ -190,7 +190,7 @@ func newCatchUp(t *testing.T, nodes Peers) *CatchUp {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewCatchUp(CatchUpOptions{Self: "b", Peers: nodes, Store: s, Gaps: gaps, Manager: &Manager{}, Logger: slog.New(slog.DiscardHandler)})
+	return NewCatchUp(CatchUpOptions{Self: "b", Peers: nodes, Store: s, Gaps: gaps, Manager: &Manager{opts: Options{Owner: &spool.Spool{}}}, Logger: slog.New(slog.DiscardHandler)})
 }
 
 func TestStoreOfANodeThatIsDownIsJudgedByItsLastAnswer(t *testing.T) {

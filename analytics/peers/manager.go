@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -38,6 +39,8 @@ type Options struct {
 	Store *ingest.Writer
 	Feed  *ingest.Feed // nil: none
 	Gaps  *Gaps        // nil: gaps are counted only
+	// Retention is that of the store; zero means forever.
+	Retention time.Duration
 
 	Logger  *slog.Logger    // nil: discarded
 	Metrics *ingest.Metrics // nil: none
@@ -208,7 +211,7 @@ func (m *Manager) expect(p Peer) {
 // read starts a reader. The caller holds mu.
 func (m *Manager) read(node string) {
 	o := ingest.Options{
-		Node: node, Stream: spool.StreamName(node), Reader: m.opts.Self,
+		Node: node, Stream: spool.StreamName(node), Reader: m.opts.Self, Retention: cmp.Or(m.opts.Retention, spool.Forever),
 		Connect: func() (*nats.Conn, error) { return m.connect(node) },
 		Writer:  m.opts.Store,
 		Feed:    m.opts.Feed,

@@ -43,6 +43,9 @@ type Peer struct {
 	Removed bool
 }
 
+// label returns the node's name, or its ID if the name is unknown.
+func (p Peer) label() string { return cmp.Or(p.Name, p.ID) }
+
 // gone reports whether other nodes have stopped waiting for the node.
 func (p Peer) gone() bool { return p.Left || p.Removed }
 

@@ -1,10 +1,12 @@
 package spool
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +33,8 @@ type reader struct {
 	Stored   uint64    `json:"taken"`
 	Reported time.Time `json:"told"`
 	Dropped  uint64    `json:"dropped"`
+
+	Retention time.Duration `json:"retention,omitempty"` // see [Position]
 }
 
 // ReaderStatus is how far an analytics node has read this node's stream.
@@ -48,7 +52,12 @@ type Position struct {
 	// messages that no longer exist.
 	Incarnation string `json:"incarnation"`
 	Sequence    uint64 `json:"sequence"`
+	// Retention is how long the reader keeps events, or [Forever]. It is zero from older versions.
+	Retention time.Duration `json:"retention,omitempty"`
 }
+
+// Forever is the retention of a reader that deletes no events.
+const Forever time.Duration = math.MaxInt64
 
 // ErrStale is returned for a position that was reported for an old incarnation. The reader then
 // inspects the stream again.
@@ -95,6 +104,7 @@ func (s *Spool) receivePositions(run *session) error {
 			answer = positionStale
 		} else {
 			s.SetPosition(reader, p.Sequence)
+			s.setRetention(reader, p.Retention)
 		}
 		if err := m.Respond([]byte(answer)); err != nil && !errors.Is(err, nats.ErrMsgNoReply) {
 			s.log.Debug("cannot confirm a read position", "consumer", reader, "err", err)
@@ -145,6 +155,34 @@ func (s *Spool) SetPosition(id string, sequence uint64) {
 	}
 	r.Stored, r.Reported = sequence, time.Now()
 	s.unsaved = true
+}
+
+func (s *Spool) setRetention(id string, retention time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.readers[id]; r != nil {
+		r.Retention, s.unsaved = retention, true
+	}
+}
+
+// Longer returns the readers that last reported a longer retention than the given one did, the longest first. Readers
+// that have reported none aren't compared.
+func (s *Spool) Longer(id string) (ids []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.readers[id]
+	if own == nil || own.Retention == 0 {
+		return nil
+	}
+	for other, r := range s.readers {
+		if r.Retention > own.Retention {
+			ids = append(ids, other)
+		}
+	}
+	slices.SortFunc(ids, func(a, b string) int {
+		return cmp.Or(cmp.Compare(s.readers[b].Retention, s.readers[a].Retention), strings.Compare(a, b))
+	})
+	return ids
 }
 
 // slowest returns the position up to which all known readers have the messages, and fastest the

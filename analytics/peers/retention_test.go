@@ -1,0 +1,45 @@
+package peers
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/spool"
+)
+
+func TestShorterRetentionIsCopiedLast(t *testing.T) {
+	keeping := func(days int, c Coverage) Coverage {
+		c.DeletesUntil = time.Now().AddDate(0, 0, -days)
+		return c
+	}
+	from := Other{Peer{ID: "short", Analytics: true, Alive: true}, keeping(30, upTo(9))}
+	long, down := Peer{ID: "long", Analytics: true, Alive: true}, Peer{ID: "long", Analytics: true}
+	away := Peer{ID: "a", NATSAddress: "x"}
+	open := []ingest.Status{{Node: "a", Sequence: 5, Segments: []spool.Segment{{Incarnation: "1", First: 1}}}}
+	skipped := upTo(9, 2, 4)
+	for name, test := range map[string]struct {
+		ours    Coverage
+		node    Peer
+		others  []Other
+		streams []ingest.Status
+		reading bool
+		waits   string
+	}{
+		"a store is down":                {ours: skipped, node: down, waits: "node long"},
+		"but the retentions are equal":   {ours: keeping(31, skipped), node: down},
+		"that store was removed":         {ours: skipped, node: Peer{ID: "long", Analytics: true, Removed: true}},
+		"a longer retention has more":    {ours: skipped, node: long, others: []Other{{long, upTo(9)}}, waits: "node long"},
+		"a longer retention has no more": {ours: skipped, node: long, others: []Other{{long, skipped}}},
+		"the stream's node is down":      {ours: upTo(5), node: away, waits: "node a"},
+		"its stream had lost them":       {ours: skipped, node: away},
+		"the stream's node has left":     {ours: upTo(5), node: Peer{ID: "a", Left: true}},
+		"the stream has the rest":        {ours: upTo(5, 2, 4), node: away, streams: open, reading: true},
+	} {
+		reading, err := (&CatchUp{}).checkLastResort(test.ours, from, []Peer{from.Peer, test.node}, test.others, test.streams)
+		if reading != test.reading || (err == nil) != (test.waits == "") || err != nil && !strings.Contains(err.Error(), test.waits) {
+			t.Errorf("%s: got %v, %v", name, reading, err)
+		}
+	}
+}
