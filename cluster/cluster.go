@@ -411,10 +411,8 @@ func (c *Cluster) registerHandlers() {
 	deltas := replication.NewServer(c.deltas, c.replica.View)
 	m := c.mux
 	m.Handle(replication.DeltasPath, rpc.Func(0, func(ctx context.Context, req replication.DeltasRequest) (replication.DeltasAnswer, error) {
-		if req.From == onlyVersion && c.raft.group() != nil { // the caller may not know of an election yet
-			if err := c.Refresh(ctx); err != nil {
-				return replication.DeltasAnswer{}, proposalError(err)
-			}
+		if group := c.raft.group(); group != nil && req.From == onlyVersion {
+			return c.leaderVersion(ctx, group)
 		}
 		return deltas.Deltas(ctx, req)
 	}))

@@ -109,6 +109,21 @@ func (c *Cluster) Refresh(ctx context.Context) error {
 	return c.progress.wait(ctx, latest.Version)
 }
 
+// leaderVersion answers the request of [Cluster.Refresh]. The caller may not know of an election yet, so a follower asks
+// its leader. That node leads, or follows the leader of a later term, so requests can't go in a circle.
+func (c *Cluster) leaderVersion(ctx context.Context, group *consensus.Consensus) (latest replication.DeltasAnswer, err error) {
+	switch id, _ := group.Leader(); id {
+	case "":
+		err = consensus.ErrNotLeader
+	case c.opts.NodeID:
+		err = group.AwaitApplied(ctx)
+		latest.Version = c.View().Version()
+	default:
+		err = c.client.Call(ctx, rpc.Peer{ID: id}, replication.DeltasPath, replication.DeltasRequest{From: onlyVersion}, &latest)
+	}
+	return latest, proposalError(err)
+}
+
 // ProposeAs proposes a command of a duty once. It fails with [consensus.ErrNotLeader] unless this
 // node is the leader in that term.
 func (c *Cluster) ProposeAs(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error) {
