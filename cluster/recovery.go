@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -288,13 +289,17 @@ func Recover(o RecoverOptions) error {
 		return &Refusal{fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
 			strings.Join(missing, " or "), strings.Join(missing, " --lost "))}
 	}
-	if voting := o.voting(state); len(voting) > 0 {
+	seeds, unresolved := o.seeds()
+	if voting := o.voting(state, seeds); len(voting) > 0 {
 		names, run := strings.Join(voting, " and "), "is still running as a voter"
 		if len(voting) > 1 {
 			run = "are still running as voters"
 		}
 		return &Refusal{fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
 			names, run, names)}
+	}
+	if unresolved != nil {
+		return &Refusal{fmt.Sprintf("cannot check whether a voter runs at an address in --join: %v. Try again, or give IP addresses in --join", unresolved)}
 	}
 	address := o.NodeID
 	for _, s := range state.Servers {
@@ -308,15 +313,14 @@ func Recover(o RecoverOptions) error {
 }
 
 // voting returns the names of the nodes that run as voters. It asks all members that this node or a
-// responding one knows, at their last known addresses and at those in Join, because the log may not
+// responding one knows, at their last known addresses and at the seeds, because the log may not
 // include all voters, and they may have moved. A voter in the state also counts if it responds
 // but can't be asked, because this node's certificate has expired or it has missed a rotation.
-func (o RecoverOptions) voting(state LogState) (names []string) {
+func (o RecoverOptions) voting(state LogState, seeds []string) (names []string) {
 	ring, err := keys.OpenKeyring(o.Dir, o.NodeID, nil, o.Logger)
 	if err != nil {
 		return nil // without keys, no member can be asked
 	}
-	seeds := o.seeds()
 	var mu sync.Mutex // guards names and asked
 	asked := make(map[rpc.Peer]bool)
 	var calls sync.WaitGroup
@@ -359,17 +363,19 @@ func (o RecoverOptions) voting(state LogState) (names []string) {
 	return names
 }
 
-// seeds returns the addresses of the hosts in Join. It skips those that can't be looked up, because they may be lost.
-func (o RecoverOptions) seeds() (all []string) {
+// seeds returns the addresses of the hosts in Join, and the error of a lookup that failed. A name that doesn't exist is
+// no error, because its node may be lost.
+func (o RecoverOptions) seeds() (all []string, failed error) {
 	for _, seed := range o.Join {
-		ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
-		addresses, _ := membership.Resolve(ctx, seed)
-		cancel()
+		addresses, err := membership.Resolve(context.Background(), seed) // the resolver has timeouts
+		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
+			failed = err
+		}
 		for _, at := range addresses {
 			all = append(all, at.String())
 		}
 	}
-	return all
+	return all, failed
 }
 
 // complete adds the nodes that are missing from the saved peers, whose file may be lost. Only members of the
@@ -389,7 +395,7 @@ func (s LogState) complete(saved []peer) []peer {
 	return saved
 }
 
-// recoverTimeout is how long Recover waits for each lookup and each response. With a common deadline, a slow
+// recoverTimeout is how long Recover waits for each response. With a common deadline, a slow
 // one would make the remaining nodes seem lost.
 const recoverTimeout = 3 * time.Second
 

@@ -132,15 +132,31 @@ func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
 	noError(t, Recover(o))
 }
 
-// It replaces the resolver of the process, so it isn't parallel.
-func TestRecoveryFindsRunningVotersAfterASlowLookup(t *testing.T) {
+// The test replaces the resolver of the process, so it isn't parallel.
+func TestRecoveryIsRefusedIfALookupFails(t *testing.T) {
 	usual := net.DefaultResolver
 	t.Cleanup(func() { net.DefaultResolver = usual })
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		<-ctx.Done()
-		return nil, ctx.Err()
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, os.ErrDeadlineExceeded
 	}}
-	away := threeVoters(t)[2]
-	away.stop()
-	wantError(t, Recover(RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{"eu1.example.test"}}), "still running")
+	n := start(t, testOptions(t, "n1"))
+	n.stop()
+	wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID(), Join: []string{"eu1.example.test"}}), "give IP addresses in --join")
+}
+
+func TestFollowerAnswersARefreshWithTheLeadersVersion(t *testing.T) {
+	t.Parallel()
+	nodes := threeVoters(t)
+	leader := awaitLeader(t, nodes)
+	leader.write("acme")
+	want := leader.View().Version()
+	for _, n := range nodes {
+		eventually(t, "the leader's version", func() error {
+			latest, err := n.leaderVersion(t.Context(), n.raft.group())
+			if err == nil && latest.Version < want {
+				t.Errorf("%s: got version %d, want %d", n.opts.Name, latest.Version, want)
+			}
+			return err
+		})
+	}
 }
