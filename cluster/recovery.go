@@ -289,8 +289,8 @@ func Recover(o RecoverOptions) error {
 		return &Refusal{fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
 			strings.Join(missing, " or "), strings.Join(missing, " --lost "))}
 	}
-	seeds, unresolved := o.seeds()
-	if voting := o.voting(state, seeds); len(voting) > 0 {
+	voting, unchecked := o.voting(state)
+	if len(voting) > 0 {
 		names, run := strings.Join(voting, " and "), "is still running as a voter"
 		if len(voting) > 1 {
 			run = "are still running as voters"
@@ -298,8 +298,8 @@ func Recover(o RecoverOptions) error {
 		return &Refusal{fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
 			names, run, names)}
 	}
-	if unresolved != nil {
-		return &Refusal{fmt.Sprintf("cannot check whether a voter runs at an address in --join: %v. Try again, or give IP addresses in --join", unresolved)}
+	if unchecked != nil {
+		return &Refusal{"cannot check whether other voters are running: " + unchecked.Error()}
 	}
 	address := o.NodeID
 	for _, s := range state.Servers {
@@ -313,15 +313,17 @@ func Recover(o RecoverOptions) error {
 }
 
 // voting returns the names of the nodes that run as voters. It asks all members that this node or a
-// responding one knows, at their last known addresses and at the seeds, because the log may not
+// responding one knows, at their last known addresses and at those in Join, because the log may not
 // include all voters, and they may have moved. A voter in the state also counts if it responds
 // but can't be asked, because this node's certificate has expired or it has missed a rotation.
-func (o RecoverOptions) voting(state LogState, seeds []string) (names []string) {
+// If unchecked isn't nil, there may be more; it includes the remedy.
+func (o RecoverOptions) voting(state LogState) (names []string, unchecked error) {
 	ring, err := keys.OpenKeyring(o.Dir, o.NodeID, nil, o.Logger)
 	if err != nil {
-		return nil // without keys, no member can be asked
+		return nil, err
 	}
-	var mu sync.Mutex // guards names and asked
+	seeds, unchecked := o.seeds()
+	var mu sync.Mutex // guards the results and asked
 	asked := make(map[rpc.Peer]bool)
 	var calls sync.WaitGroup
 	var visit func(known []peer)
@@ -342,9 +344,11 @@ func (o RecoverOptions) voting(state LogState, seeds []string) (names []string) 
 					ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
 					defer cancel()
 					var r Report
-					if err := client.Call(ctx, to, pathReport, nil, &r); err != nil {
+					err := client.Call(ctx, to, pathReport, nil, &r)
+					untrusted := errors.Is(err, keys.ErrUntrusted)
+					if err != nil {
 						// An untrusted certificate doesn't prove whose it is, so only the address does.
-						responds := errors.Is(err, rpc.ErrRefused) || errors.Is(err, keys.ErrUntrusted) && at == p.Cluster
+						responds := errors.Is(err, rpc.ErrRefused) || untrusted && at == p.Cluster
 						r = Report{Votes: responds && slices.Contains(state.Voters, p.ID)}
 					}
 					visit(r.Peers)
@@ -353,6 +357,9 @@ func (o RecoverOptions) voting(state LogState, seeds []string) (names []string) 
 					if r.Votes && !slices.Contains(names, p.Name) {
 						names = append(names, p.Name)
 					}
+					if untrusted && slices.Contains(seeds, at) {
+						unchecked = fmt.Errorf("a node with other keys responds at %s. Stop it, or leave it out of --join if it is no voter of this cluster", at)
+					}
 				})
 			}
 		}
@@ -360,7 +367,7 @@ func (o RecoverOptions) voting(state LogState, seeds []string) (names []string) 
 	visit(state.complete(openPeers(o.Dir).all()))
 	calls.Wait()
 	slices.Sort(names)
-	return names
+	return names, unchecked
 }
 
 // seeds returns the addresses of the hosts in Join, and the error of a lookup that failed. A name that doesn't exist is
@@ -368,8 +375,8 @@ func (o RecoverOptions) voting(state LogState, seeds []string) (names []string) 
 func (o RecoverOptions) seeds() (all []string, failed error) {
 	for _, seed := range o.Join {
 		addresses, err := membership.Resolve(context.Background(), seed) // the resolver has timeouts
-		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
-			failed = err
+		if dns, ok := errors.AsType[*net.DNSError](err); err != nil && (!ok || !dns.IsNotFound) {
+			failed = fmt.Errorf("--join %s: %w. Try again, or give its IP address and port", seed, err)
 		}
 		for _, at := range addresses {
 			all = append(all, at.String())

@@ -133,7 +133,7 @@ func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
 }
 
 // The test replaces the resolver of the process, so it isn't parallel.
-func TestRecoveryIsRefusedIfALookupFails(t *testing.T) {
+func TestRecoveryIsRefusedIfItCannotLookForVoters(t *testing.T) {
 	usual := net.DefaultResolver
 	t.Cleanup(func() { net.DefaultResolver = usual })
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
@@ -141,7 +141,24 @@ func TestRecoveryIsRefusedIfALookupFails(t *testing.T) {
 	}}
 	n := start(t, testOptions(t, "n1"))
 	n.stop()
-	wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID(), Join: []string{"eu1.example.test"}}), "give IP addresses in --join")
+	for seed, want := range map[string]string{"eu1.example.test": "give its IP address", "127.0.0.1:79466": "invalid port"} {
+		wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID(), Join: []string{seed}}), want)
+	}
+	noError(t, os.Chmod(filepath.Join(n.opts.Dir, keyFileName), 0o644))
+	wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID()}), "chmod")
+}
+
+func TestRecoveryFindsMovedVotersAfterAMissedRotation(t *testing.T) {
+	t.Parallel()
+	nodes := threeVoters(t)
+	away := nodes[2]
+	away.stop()
+	eventually(t, "a missing voter", holds(nodes[0].missesMembers))
+	noError(t, nodes[0].RotateKey(testContext(t), true))
+	stopAll(nodes...)
+	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
+	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{moved.ClusterAddress()}}
+	wantError(t, Recover(o), "a node with other keys responds")
 }
 
 func TestFollowerAnswersARefreshWithTheLeadersVersion(t *testing.T) {
