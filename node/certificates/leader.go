@@ -166,6 +166,12 @@ func (t *term) scan() {
 			t.want(name)
 		}
 	}
+	for secret := range view.Secrets(ownPrefix) { // also of hosts that aren't custom domains
+		name := strings.TrimPrefix(secret.Name, ownPrefix)
+		if _, _, serves := t.i.store.opts.Names.Owner(view, name); serves && t.isDue(view, name, now) {
+			t.want(name)
+		}
+	}
 	var changed []catalog.Op
 	obsolete := func(secret *catalog.Secret) { // unless it changes in the meantime
 		changed = append(changed, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}, IfVersion: &secret.Version})

@@ -226,6 +226,33 @@ func TestFailedWildcardsAreReported(t *testing.T) {
 	}
 }
 
+func TestUploadedCertificateOfAnyHostGetsASuccessor(t *testing.T) {
+	for _, name := range []string{"get.acme.org", "base.test", "admin.example.org", "acme.gateway.base.test"} {
+		t.Run(name, func(t *testing.T) {
+			tc := newTestCluster(t)
+			tc.store.opts.Names.Admin = "admin.example.org"
+			issuer := newFakeACME(t, tc)
+			tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: "acme"}})
+			if name == "get.acme.org" {
+				tc.domain(t, "acme", name, catalog.Verified)
+			}
+			expires := tc.now.AddDate(0, 0, 88)
+			cert, key := certtest.New(t, expires, name)
+			op, _, err := tc.store.Put(name, cert, key)
+			if err != nil {
+				t.Fatal(err)
+			}
+			tc.put(t, op)
+			tm := tc.lead(t, issuer)
+			tc.now = expires.Add(-time.Minute)
+			tm.scanAndWait()
+			if got := names(issuer.newOrders()); !slices.Contains(got, name) {
+				t.Errorf("a minute before it expires, got orders for %q", got)
+			}
+		})
+	}
+}
+
 // The remembered validations of a name with an uploaded certificate are no failure.
 func TestUploadedCertificateEndsTheReportOfAFailure(t *testing.T) {
 	const name = "get.acme.org"
