@@ -87,7 +87,7 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := ReportPosition(conn, "n1", "n2", Position{first, 2}, patience); err != nil {
+	if err := ReportPosition(conn, "n1", "n2", Position{Incarnation: first, Sequence: 2}, patience); err != nil {
 		t.Error(err)
 	}
 	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Stored != 2 || st.Pending != 0 {
@@ -102,7 +102,7 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 	if got := segments(t, s); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("segments %v, want %v", got, want)
 	}
-	if err := ReportPosition(conn, "n1", "n2", Position{first, 3}, patience); !errors.Is(err, ErrStale) {
+	if err := ReportPosition(conn, "n1", "n2", Position{Incarnation: first, Sequence: 3}, patience); !errors.Is(err, ErrStale) {
 		t.Errorf("position in the previous incarnation: %v", err)
 	}
 	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Stored != 2 {

@@ -100,7 +100,7 @@ func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
 	if reply, err := conn.Request("$JS.API.STREAM.MSG.GET."+s.stream, []byte(`{"seq":1}`), patience); err != nil || !strings.Contains(string(reply.Data), `"data":"AAAA`) {
 		t.Errorf("reading a message: %v", err)
 	}
-	if err := ReportPosition(conn, "n1", "r1", Position{s.Status().Incarnation, 1}, patience); err != nil {
+	if err := ReportPosition(conn, "n1", "r1", Position{Incarnation: s.Status().Incarnation, Sequence: 1}, patience); err != nil {
 		t.Error(err)
 	}
 	for _, subject := range []string{PositionSubject("n1", "r2"), s.subject, "$JS.API.STREAM.DELETE." + s.stream, "$JS.API.STREAM.PURGE." + s.stream} {
