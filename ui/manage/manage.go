@@ -324,7 +324,7 @@ type fact struct{ Label, Value string }
 func (m *mistakes) conflict(now, yours []fact) []difference {
 	out := differences(now, yours)
 	if len(out) == 0 {
-		m.add("", "Someone else saved a change while you were editing. Your changes are still in the form: save again to keep them")
+		m.add("", "The form was sent twice, or someone else saved a change in the meantime. Your changes are still here: save again to keep them")
 	}
 	return out
 }
