@@ -127,6 +127,7 @@ func TestRecoveredVoterThatMissedARotationReadsItsSecrets(t *testing.T) {
 	}
 	back := away.restart(nil)
 	expectSecrets(t, back)
+	eventually(t, "the authority of its own key", holds(func() bool { return len(back.ring.Authorities()) > 0 })) // or it rejects new nodes
 	awaitStable(t, []*node{back, newEdge(t, back)}, 1)
 }
 
