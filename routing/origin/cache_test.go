@@ -144,3 +144,22 @@ func TestViaCountsOnlyGateways(t *testing.T) {
 		}
 	}
 }
+
+func TestClientThatLookedBeforeAFailureStartsNoFetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, fetches := NewCache(CacheOptions[string, int]{Limit: 10, Pause: time.Second}), 0
+		before := c.Put("key", 1, 0)
+		for range 2 {
+			e, err := c.Refresh(t.Context(), "key", before, 0, Forever, func(context.Context) (int, time.Duration, error) {
+				fetches++
+				return 2, time.Hour, errOriginDown
+			})
+			if e.Value != 1 || !errors.Is(err, errOriginDown) || fetches != 1 {
+				t.Errorf("got %d, %v after %d fetches; want 1 and the error of one", e.Value, err, fetches)
+			}
+		}
+		if got, want := c.Put("key", 3, time.Minute), (Entry[int]{Value: 3, Checked: time.Now(), Until: time.Now().Add(time.Minute)}); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}

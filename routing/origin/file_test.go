@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"reflect"
 	"slices"
 	"strings"
@@ -33,6 +34,7 @@ func TestAnswersToRequestsForFiles(t *testing.T) {
 		{"/f", 402, 402, "X-Ratelimit-Remaining 1 X-Ratelimit-Reset 1800000060", "", "2 refused 0s", "answered 402 to /f" + limit},
 		{"/f", 429, 200, "Retry-After 1700000000", "", "1 refused 0s", "answered 429 to /f" + limit},
 		{"/f", 503, 503, "Retry-After 2m", "", "2 refused 2m0s", "answered 503 to /f: service unavailable"},
+		{"/f", 404, 404, "Retry-After 90", "", "2 missing 0s", "answered 404"},
 		{"/f", 0, 0, "", "", "2 error 0s", ""},
 		{"/here", 200, 200, "", "", "1 served 0s", "answered 200 to /here"},
 		{"/away", 500, 500, "", "", "2 refused 0s", "redirected /away to cdn.example, which answered 500: internal"},
@@ -108,5 +110,19 @@ func TestProblemsOfOriginsAreTold(t *testing.T) {
 	}
 	if got := refusal.String(); got != "full.example answered 429; retried at 08:00 UTC" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestRedirectThatMayNotBeFollowedIsNoRefusal(t *testing.T) {
+	for cause, want := range map[error]bool{ErrTimeout: true, ErrPrivateAddress: false, ErrUnresolved: false} {
+		a, err := RequestFile(t.Context(), roundTripFunc(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Host == "cdn.example" {
+				return nil, &url.Error{Err: cause}
+			}
+			return &http.Response{StatusCode: http.StatusFound, Header: http.Header{"Location": {"https://cdn.example/"}}, Body: http.NoBody, Request: r}, nil
+		}), "https://a.example/")
+		if a != (Answer{Host: "cdn.example", Silent: want}) || err != nil || a.Refused() != want {
+			t.Errorf("%v: got %+v, %v", cause, a, err)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -417,4 +418,54 @@ func TestDownWatchedOriginGetsNoClients(t *testing.T) {
 			t.Error("the origin is not used after it is up again")
 		}
 	})
+}
+
+func TestOutagesOfSeveralHostsAreKeptApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool, began := New(Options{}), time.Now()
+		fail(pool, "a.example", failuresToDown)
+		fail(pool, "b.example", failuresToDown)
+		fail(pool, "c.example", failuresToDown)
+		time.Sleep(time.Second)
+		pool.Failed("a.example", ErrTimeout)
+		pool.Succeeded("https://B.example")
+		want := Health{Host: "a.example", Failures: failuresToDown + 1, Since: began, Last: time.Now(), Error: ErrTimeout.Error()}
+		if got := pool.Health()[0]; !reflect.DeepEqual(got, want) || pool.Up("a.example") || !pool.Up("b.example") || pool.health.countDown() != 2 {
+			t.Errorf("got %+v, want %+v and c.example down", pool.Health(), want)
+		}
+	})
+}
+
+func TestCheckOfAHostThatIsNoLongerWatchedDoesNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := New(Options{})
+		serveChecks(t, pool, func(context.Context, *watch) error {
+			time.Sleep(time.Second)
+			return errBroken
+		})
+		pool.Watch([]string{"a.example"})
+		synctest.Wait()
+		pool.Watch(nil)
+		if time.Sleep(time.Minute); len(pool.Health()) > 0 {
+			t.Errorf("got %+v", pool.Health())
+		}
+	})
+}
+
+func TestFilesDecideOnlyAboutErrorPages(t *testing.T) {
+	pool, w := New(Options{}), &watch{origin: "https://files.example", path: "/"}
+	if pool.filesDecide(&watch{path: "/"}, statusError(500)) {
+		t.Error("files decide before any was requested")
+	}
+	<-pool.Suspects()
+	pool.SetFileChecks(FileChecks{Origins: []string{"files.example"}})
+	for i, step := range []struct {
+		err      error
+		decide   bool
+		suspects int
+	}{{ErrTimeout, false, 0}, {statusError(500), true, 1}, {statusError(503), true, 1}, {nil, false, 2}} {
+		if got := pool.filesDecide(w, step.err); got != step.decide || len(pool.Suspects()) != step.suspects {
+			t.Errorf("step %d: got %v and %d suspects, want %+v", i, got, len(pool.Suspects()), step)
+		}
+	}
 }

@@ -28,6 +28,9 @@ func TestHostsAreLeftAloneUntilRetryAfter(t *testing.T) {
 				t.Fatal(err)
 			}
 			resp.Body.Close()
+			if host == "busy.example" && RetryAfter(resp) <= 0 {
+				t.Errorf("got the header %v, want Retry-After", resp.Header)
+			}
 			if resp.StatusCode != want || requests != sent {
 				t.Errorf("%s: got %d after %d requests, want %d after %d", host, resp.StatusCode, requests, want, sent)
 			}
@@ -43,6 +46,8 @@ func TestHostsAreLeftAloneUntilRetryAfter(t *testing.T) {
 		time.Sleep(59 * time.Minute)
 		get("busy.example", 429, 0)
 		time.Sleep(time.Minute)
+		status = http.StatusInternalServerError
+		get("busy.example", 500, 1)
 		status, after = http.StatusOK, "5"
 		get("busy.example", 200, 1)
 		get("busy.example", 200, 1)

@@ -20,7 +20,7 @@ func redirectTo(t testing.TB, requested, location string) *http.Response {
 		t.Fatal(err)
 	}
 	req := &http.Request{Method: http.MethodGet, URL: u, Header: http.Header{
-		"Authorization": {"Bearer secret"}, "Cookie": {"a=b"}, "Accept": {"text/html"},
+		"Authorization": {"Bearer secret"}, "Cookie": {"a=b"}, "Proxy-Authorization": {"Basic secret"}, "Accept": {"text/html"},
 	}}
 	resp := &http.Response{StatusCode: http.StatusFound, Header: http.Header{}, Request: req}
 	if location != "" {
@@ -80,6 +80,8 @@ func TestNextSendsCredentialsOnlyToSameServer(t *testing.T) {
 	}{
 		{"the same server", "https://a.example/x", "/y", true},
 		{"the same server, other spelling", "https://a.example/x", "https://A.example:443/y", true},
+		{"the default port of HTTP", "http://a.example/x", "http://a.example:80/y", true},
+		{"another scheme at the same port", "http://a.example:8443/x", "https://a.example:8443/y", false},
 		{"another host", "https://a.example/x", "https://b.example/y", false},
 		{"a subdomain", "https://a.example/x", "https://cdn.a.example/y", false},
 		{"another port", "https://a.example/x", "https://a.example:8443/y", false},
@@ -90,7 +92,7 @@ func TestNextSendsCredentialsOnlyToSameServer(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, name := range []string{"Authorization", "Cookie"} {
+			for _, name := range []string{"Authorization", "Cookie", "Proxy-Authorization"} {
 				if got := next.Header.Get(name) != ""; got != tt.kept {
 					t.Errorf("%s: sent %v, want %v", name, got, tt.kept)
 				}
