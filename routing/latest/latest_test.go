@@ -37,6 +37,7 @@ type host struct {
 	text     string   // latest.txt
 	refuses  bool     // all requests get 429
 	hangs    bool
+	status   map[string]int // by path
 	requests int
 }
 
@@ -60,6 +61,8 @@ func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case h.refuses:
 		w.WriteHeader(http.StatusTooManyRequests)
+	case h.status[r.URL.Path] != 0:
+		w.WriteHeader(h.status[r.URL.Path])
 	case r.URL.Path == "/old/name/releases/latest":
 		http.Redirect(w, r, "/acme/rocket/releases/latest", http.StatusMovedPermanently)
 	case r.URL.Path == "/acme/rocket/releases/latest" && h.latest == "":
@@ -156,6 +159,11 @@ func TestFindNewestVersion(t *testing.T) {
 		{name: "GitLab without a feed", file: gitlab, latest: "v2.0-rc1", files: []string{gitlabFile("2.0-rc1")}},
 		{name: "file four releases ago", file: github, latest: "v6", tags: strings.Fields("v6 v5 v4 v3 v2 v1"), files: []string{githubFile("2")}, want: "2"},
 		{name: "file five releases ago", file: github, latest: "v6", tags: strings.Fields("v6 v5 v4 v3 v2 v1"), files: []string{githubFile("1")}},
+		{name: "checksum not uploaded yet", file: github, latest: "v2", tags: []string{"v2", "v1"}, files: []string{githubFile("2"), githubFile("1"), githubFile("1") + ".sha256"}, want: "1"},
+		{name: "any file", file: "/acme/rocket/releases/download/v~VERSION~/~ANY~", latest: "v2", want: "2"},
+		{name: "any file of another product's latest", file: "/acme/rocket/releases/download/v~VERSION~/~ANY~", latest: "py-3", tags: []string{"py-3", "v2"}, want: "2"},
+		{name: "any file of a text file", file: "/files/~VERSION~/~ANY~", text: "2", want: "2"},
+		{name: "product beyond the last page", file: cli, latest: "py-1.4", tags: append(slices.Repeat([]string{"py-1.4"}, 10*maxPages), "cli-2.1.0"), files: cliFiles},
 		{name: "release called latest", file: github, latest: "v1.3.0", files: []string{githubFile("latest"), githubFile("1.3.0")}, want: Name},
 		{name: "release without the file", file: github, latest: "v1.3.0"},
 		{name: "GitLab", file: gitlab, latest: "v1.3.0", files: []string{gitlabFile("1.3.0")}, want: "1.3.0"},
@@ -231,7 +239,13 @@ func TestVersionIsKeptWhileHostRefusesRequests(t *testing.T) {
 
 		_ = v.Close(t.Context())
 		h.set(func() { h.refuses = true })
-		find(versions(t, h, v.path), "1.4")
+		v = versions(t, h, v.path)
+		find(v, "1.4")
+		for other, want := range map[file]string{f + "y": "1.4", site + "/acme/other/releases/download/~VERSION~/x": ""} {
+			if got, err := v.newestOf(t.Context(), new(catalog.Package), new(catalog.Route), other); got != want || err == nil {
+				t.Errorf("%s: got %q, %v; want %q and an error", other, got, err, want)
+			}
+		}
 	})
 }
 
@@ -268,14 +282,18 @@ func TestUpdateChecksFindTheVersionAndItsLink(t *testing.T) {
 		p               catalog.Package
 		known, os, want string
 	}{
-		"usual":            {catalog.Package{Routes: usual}, "", "linux", "1.2 /dl/1.2/linux"},
-		"no such file":     {catalog.Package{Routes: usual}, "", "plan9", "1.2 "},
-		"no value":         {catalog.Package{Routes: usual}, "", "", "1.2 "},
-		"known":            {catalog.Package{Routes: usual}, "2.0", "café Łódź", "2.0 /dl/2.0/caf%C3%A9%20%C5%81%C3%B3d%C5%BA"},
-		"known, no route":  {catalog.Package{}, "2.0", "linux", "2.0 "},
-		"no route":         {catalog.Package{}, "", "linux", " "},
-		"another variable": {catalog.Package{Routes: route("/{tag}/{os}", download+"{tag}/{os}")}, "", "linux", "1.2 /1.2/linux"},
-		"failover origin":  {catalog.Package{Routes: route("/{version}/{os}", site+"/missing/{version}", download+"{version}/{os}")}, "", "linux", "1.2 /1.2/linux"},
+		"usual":             {catalog.Package{Routes: usual}, "", "linux", "1.2 /dl/1.2/linux"},
+		"no such file":      {catalog.Package{Routes: usual}, "", "plan9", "1.2 "},
+		"no value":          {catalog.Package{Routes: usual}, "", "", "1.2 "},
+		"known":             {catalog.Package{Routes: usual}, "2.0", "café Łódź", "2.0 /dl/2.0/caf%C3%A9%20%C5%81%C3%B3d%C5%BA"},
+		"known, no route":   {catalog.Package{}, "2.0", "linux", "2.0 "},
+		"no route":          {catalog.Package{}, "", "linux", " "},
+		"another variable":  {catalog.Package{Routes: route("/{tag}/{os}", download+"{tag}/{os}")}, "", "linux", "1.2 /1.2/linux"},
+		"failover origin":   {catalog.Package{Routes: route("/{version}/{os}", site+"/missing/{version}", download+"{version}/{os}")}, "", "linux", "1.2 /1.2/linux"},
+		"no version":        {catalog.Package{Routes: append(route("/{os}", download+"1.2/{os}"), usual...)}, "2.0", "linux", "2.0 /dl/2.0/linux"},
+		"fixed origin":      {catalog.Package{Routes: route("/{version}/{os}", site+"/{os}?v={version}", download+"{version}/{os}")}, "", "linux", "1.2 /1.2/linux"},
+		"update check":      {catalog.Package{Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: "/{version}", OutgoingURL: new(site)}}}, "2.0", "", "2.0 "},
+		"one of two values": {catalog.Package{Routes: route("/{arch}/{version}/{os}", download+"{version}/{os}")}, "2.0", "linux", "2.0 "},
 		"own domain": {
 			catalog.Package{Routes: []catalog.Route{{Domain: "get.test", IncomingPath: "/{version}", OutgoingURL: new(download + "{version}/linux")}}},
 			"", "", "1.2 //get.test/1.2",
@@ -441,4 +459,49 @@ func TestFilesOfOneProjectHaveOneVersion(t *testing.T) {
 		check("an hour later", "1.4", archive)
 		check("an hour later", "1.3", checksum)
 	})
+}
+
+func TestReleaseWaitsForTheFilesThatClientsRequest(t *testing.T) {
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		const download = "/acme/rocket/releases/download/"
+		for _, step := range []struct{ tags, uploaded, files, want string }{
+			{"1", "1/linux 1/mac", "linux mac", "1 1"},
+			{"2 1", "2/linux 2/new", "linux mac new", "1 1 2"},
+			{"2 1", "2/mac", "linux mac new", "2 2 2"},
+			{"9 8 7 6 5 4 2", "", "linux", "2"}, // it stays known when it is too old to be found
+		} {
+			time.Sleep(maxAge)
+			h.set(func() {
+				h.tags = strings.Fields(step.tags)
+				h.latest = h.tags[0]
+				for name := range strings.FieldsSeq(step.uploaded) {
+					h.files = append(h.files, download+name)
+				}
+			})
+			if step.uploaded == "" {
+				_, _ = v.find(t.Context(), site+download+"~VERSION~/linux")
+				time.Sleep(uploadTime)
+			}
+			var got []string
+			for name := range strings.FieldsSeq(step.files) {
+				version, _ := v.find(t.Context(), file(site+download+"~VERSION~/"+name))
+				got = append(got, version)
+			}
+			if strings.Join(got, " ") != step.want {
+				t.Errorf("%+v: got %q", step, got)
+			}
+		}
+	})
+}
+
+func TestOnlyAMissingFileLeadsToAnOlderRelease(t *testing.T) {
+	const f = "/acme/rocket/releases/download/~VERSION~/x"
+	for status, want := range map[int]string{416: "2", 404: "1", 410: "1", 500: "", 429: ""} {
+		withHost(t, func(t *testing.T, h *host, v *Versions) {
+			h.latest, h.tags, h.files, h.status = "2", []string{"2", "1"}, []string{file(f).at("1")}, map[string]int{file(f).at("2"): status}
+			if got, err := v.find(t.Context(), site+f); got != want || (err != nil) != (want == "") {
+				t.Errorf("%d: got %q, %v; want %q", status, got, err, want)
+			}
+		})
+	}
 }
