@@ -118,6 +118,10 @@ func TestChoose(t *testing.T) {
 		{"win32 can be a system only", "r", "windows/arm64", "r-win32-x64.zip r-win32-arm64.zip", "r-win32-arm64.zip"},
 		{"musl refuses gnu", "r", "linux/amd64/musl", "r-x86_64-linux-gnu.tgz", ""},
 		{"zip first on Windows", "r", "windows/amd64", "r-windows.tar.gz r-windows.zip", "r-windows.zip"},
+		{"WebAssembly is not Linux", "r", "linux/amd64", "r-linux-wasm.tgz", ""},
+		{"a C library means Linux", "r", "linux/amd64", "r-musl.tgz", "r-musl.tgz"},
+		{"a bare file must have the project's name", "r", "linux/amd64", "install", ""},
+		{"a name shorter than the project's", "a-b-c-d", "linux/amd64", "a-linux", "a-linux"},
 		{"no files", "", "linux/amd64", "", ""},
 	} {
 		if got, ok := Choose(c.project, strings.Fields(c.files), mustParse(t, c.system)); got != c.want || ok != (c.want != "") {

@@ -520,3 +520,18 @@ func TestHostileTextsAreOnlyPrinted(t *testing.T) {
 		}
 	})
 }
+
+func TestPowerShellTextsAndInvalidNames(t *testing.T) {
+	if got, want := string(Failure(PowerShell, "it's ’\\\n")), "& { throw ([regex]::Unescape('it''s \\u2019\\u005c ')) }\n"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if got := string(Script(PowerShell, Params{Name: "name", Program: "program", URL: "https://get.test/i"})); strings.Contains(got, "'@NAME@'") ||
+		!strings.Contains(got, "'program'") || !strings.Contains(got, "'https://get.test/i'") || got[:40] != powerShellScript[:40] {
+		t.Errorf("got %s", got)
+	}
+	for _, program := range []string{"..", "a/b", `a\b`, "a*"} {
+		if got := string(Script(Sh, Params{Name: "r", Program: program})); !strings.Contains(got, "is not a valid name") {
+			t.Errorf("%s: got %.80s", program, got)
+		}
+	}
+}
