@@ -12,6 +12,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
 // service is a transport that responds with a handler.
@@ -111,6 +114,7 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 		"enough":               {enough: true, want: "100 false <nil>"},
 		"pages are too large":  {from: 100, above: 10, status: 504, want: "250 true <nil>"},
 		"the first is, too":    {above: 1, status: 502, want: "250 true <nil>"},
+		"pages are cut off":    {from: 100, above: 10, status: 200, want: "250 true <nil>"},
 		"outage":               {from: 100, status: 500, want: "0 false status 500"},
 		"the rest is unlisted": {from: 200, status: 422, want: "200 false <nil>"},
 		"all is refused":       {status: 422, want: "0 false status 422"},
@@ -121,6 +125,7 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 			first := max(page-1, 0) * size
 			if tt.status != 0 && first >= tt.from && size > tt.above {
 				w.WriteHeader(tt.status)
+				fmt.Fprint(w, "[1,")
 				return
 			}
 			if first+size < 250 {
@@ -188,4 +193,73 @@ func TestServiceThatHangsGetsOneRequestAtATime(t *testing.T) {
 			t.Errorf("got %v after %s and %d requests, want an error after a minute and 1", err, time.Since(began), sent)
 		}
 	})
+}
+
+func TestPagesThatTakeTooLongAreMadeSmaller(t *testing.T) {
+	c := clientOf(service(func(w http.ResponseWriter, r *http.Request) { fmt.Fprintf(w, "[%s]", r.FormValue("per_page")) }))
+	c.Wait = func(context.Context) error {
+		c.Wait = func(context.Context) error { return nil }
+		return origin.ErrTimeout
+	}
+	if got := fmt.Sprint(Pages[int](t.Context(), c, "/x?per_page=100", nil)); got != "[50] true <nil>" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestQuotaSharesARefusalWithOtherReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sent, until := 0, time.Now().Add(10*time.Minute)
+		quota := &Quota{Now: time.Now, Transport: service(func(w http.ResponseWriter, _ *http.Request) {
+			sent++
+			w.Header().Set("Retry-After", "600")
+			w.WriteHeader(http.StatusForbidden)
+		})}
+		for range 2 {
+			_, err := clientOf(quota).Get(Urgent(t.Context()), "/x", nil)
+			if limit, ok := errors.AsType[*LimitError](err); !ok || !limit.Until.Equal(until) || sent != 1 {
+				t.Errorf("got %v after %d requests, want a limit until %s after 1", err, sent, until)
+			}
+		}
+	})
+}
+
+// named seals by putting the name before the data.
+type named struct{}
+
+func (named) Seal(_ *catalog.View, name string, b []byte) ([]byte, error) {
+	return append([]byte(name), b...), nil
+}
+
+func (named) Open(_ *catalog.View, name string, b []byte) ([]byte, error) {
+	if rest, ok := strings.CutPrefix(string(b), name); ok {
+		return []byte(rest), nil
+	}
+	return nil, errors.New("another name")
+}
+
+func TestStoreReplacesAndDeletesValuesAsTheLeader(t *testing.T) {
+	const name = catalog.ReleaseLists + "https://a.test/o/r"
+	c, deposed := catalog.NewStore(), errors.New("another term")
+	s := &Store{View: c.View, Sealer: named{}, Actor: catalog.Actor{Kind: "node"}}
+	s.ProposeAs = func(_ context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error) {
+		if term != 7 {
+			return catalog.Result{}, deposed
+		}
+		result, _ := c.Apply(cmd)
+		return result, nil
+	}
+	expect := func(err, wantErr error, want int) {
+		t.Helper()
+		var got int
+		if failed := s.Load(name, &got); failed != nil || got != want || !errors.Is(err, wantErr) {
+			t.Errorf("got %v, and then %d, %v; want %v and %d", err, got, failed, wantErr, want)
+		}
+	}
+	expect(s.Save(t.Context(), 7, name, 1), nil, 1)
+	expect(s.Save(t.Context(), 7, name, 2), nil, 2)
+	expect(s.Save(t.Context(), 6, name, 3), deposed, 2)
+	expect(s.Delete(t.Context(), 7, c.View().SecretByName(name)), nil, 0)
+	if s.Save(t.Context(), 7, "", 1) == nil {
+		t.Error("the catalog's refusal is no error")
+	}
 }
