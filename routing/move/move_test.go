@@ -172,6 +172,7 @@ func TestPlans(t *testing.T) {
 		"https://new:5000":       {Registry: "new:5000", Repository: "acme/tools/app"},
 		"http://localhost":       {Registry: "localhost", Repository: "acme/tools/app", PlainHTTP: true},
 		"old:5000/b":             {Registry: "old:5000", Repository: "b/tools/app", Name: "acme/tools/app", PlainHTTP: true, PrivatePulls: image.PrivatePulls},
+		"ftp://ghcr.io":          nil,
 		"old:5000":               nil,
 		"old:5000/acme":          nil,
 		"acme":                   nil,
@@ -227,6 +228,9 @@ func TestImagesThatCannotBeCheckedAreNotReady(t *testing.T) {
 		"old down":              {fails: map[string]error{"old.test index": down}},
 		"old down, tag missing": {fails: map[string]error{"old.test index": down, "new.test index": container.ErrMissing}, want: move.NoTags, err: down},
 		"old down, no platform": {fails: map[string]error{"old.test index": down, "new.test linux": container.ErrMissing}, want: move.NoPlatforms},
+		"old down, no image":    {fails: map[string]error{"old.test linux": down, "new.test linux": container.ErrMissing}, want: move.NoPlatforms},
+		"stored":                {image: catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}, fails: map[string]error{"old.test tags": container.ErrDenied, "new.test tags": container.ErrDenied, "new.test index": container.ErrDenied, "new.test platforms": container.ErrDenied, "new.test linux": container.ErrDenied}},
+		"no private pulls":      {fails: map[string]error{"old.test tags": container.ErrDenied, "new.test tags": container.ErrDenied, "new.test index": container.ErrDenied}, want: move.NotPublic, err: container.ErrDenied},
 		"stored, no password":   {image: catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}, fails: map[string]error{"new.test tags acme": container.ErrNoPassword}, want: move.NoPassword},
 		"most tags":             {pulled: move.MaxTags - 2},
 		"too many tags":         {pulled: move.MaxTags - 1, want: move.TooManyTags},
@@ -267,5 +271,28 @@ func TestCopyCommands(t *testing.T) {
 		if got := v.CopyCommand(); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestEachImageHasItsOwnVerdict(t *testing.T) {
+	checker := move.NewChecker(registries(func(_ context.Context, image *catalog.Image, _, reference string) error {
+		return map[string]error{"new.test 3": container.ErrMissing, "new.test 4": container.ErrMissing}[image.Registry+" "+reference]
+	}))
+	image := &catalog.Image{Registry: "old.test", Repository: "acme/app"}
+	plan, images := move.Plan{From: "old.test", To: "new.test"}, []*catalog.Package{{ID: "a", Image: image}, {ID: "b", Image: image}}
+	want := []move.Verdict{
+		{Package: images[0], Moved: plan.Moved(images[0]), Found: 3},
+		{Package: images[1], Moved: plan.Moved(images[1]), Found: 1, Obstacle: move.NoTags, Tags: []string{"3", "4"}, Has: []string{"1"}},
+	}
+	if got := checker.Check(t.Context(), plan, images, map[string][]string{"a": {"1", "2", "index"}, "b": {"3", "1", "4"}}); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v\nwant %+v", got, want)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	checker = move.NewChecker(registries(func(context.Context, *catalog.Image, string, string) error {
+		cancel()
+		return errors.New("interrupted")
+	}))
+	if got := checker.Check(ctx, plan, images[:1], nil); got[0].Obstacle != move.OutOfTime {
+		t.Errorf("after the end of the check: got %+v", got)
 	}
 }

@@ -105,3 +105,23 @@ func TestUndoBringsBackImagesThatWereNotChangedSince(t *testing.T) {
 	c.now = m.Until().Add(time.Second)
 	recent("")
 }
+
+func TestMovesAreSeparateAndEndWithATransfer(t *testing.T) {
+	c := newImages(t, "docker.io/acme/a", "docker.io/acme/b", "docker.io/c")
+	if got, want := move.Places(c.View(), "acme"), []move.Place{{"docker.io", 3}, {"docker.io/acme", 2}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	for _, id := range []string{"a", "b"} {
+		c.apply(move.Request+id, catalog.Op{Package: move.Plan{From: "docker.io", To: "ghcr.io"}.Moved(c.View().Package(id))})
+	}
+	p := *c.View().Package("a")
+	p.Owner = "orbit"
+	c.apply("", catalog.Op{Organization: &catalog.Organization{ID: "other", Name: "orbit"}}, catalog.Op{Package: &p})
+	moves := move.Recent(c.View(), "acme", c.now)
+	if len(moves) != 2 || len(moves[0].Undo()) != 1 || moves[0].Images[0].After.Registry != "ghcr.io" {
+		t.Fatalf("got %+v, want two moves, and to undo that of b", moves)
+	}
+	if a := moves[1].Images[0]; a.Name != "a" || a.Package != nil || len(moves[1].Undo()) > 0 {
+		t.Errorf("the former owner has %+v", a)
+	}
+}
