@@ -36,6 +36,12 @@ func TestPlans(t *testing.T) {
 		{image, "1.4.2", "analytics", "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], -1 downloads"},
 		{image, "1.4.2", "host analytics", "No version of this package is known. The releases can't be read"},
 		{image, "9", "analytics", "The recorded downloads can't be read"},
+		{image, "9", "year", "The recorded downloads can't be read"},
+		{image, "1.4.2", "year", "[1.4.2 v1.4.2-alpine], 30 downloads"},
+		{image, "9", "week", "The recorded downloads can't be read"},
+		{image, "0.5", "week", "0.5 after : [], -1 downloads"},
+		{project, "1.4.1", "", "1.4.1 after 1.4: [r-1.4.1.whl], 0 downloads, map[]; Copies in the caches"},
+		{&catalog.Package{Type: catalog.Event, Withdrawn: []catalog.Withdrawal{{Version: "0.7"}}}, "0.7", "", "0.7 after 0.5"},
 		{project, "1.4.2.0", "", "1.4.2.0 after 1.4: [r-1.4.2.whl r-1.4.2+cpu.whl], 30 downloads"},
 		{files, "1.5", "analytics", "1.5 after : [], -1 downloads"},
 		{files, "1.5", "", "1.5 after 1.4.2: [], 0 downloads"},
@@ -70,7 +76,7 @@ func TestPlans(t *testing.T) {
 					return list, nil
 				},
 				Downloads: func(ctx context.Context, _ *catalog.Package, days int) (map[string]int64, error) {
-					if hangs(ctx, "analytics") {
+					if hangs(ctx, "analytics") || hangs(ctx, map[int]string{7: "week", 365: "year"}[days]) {
 						return nil, ctx.Err()
 					}
 					if days == 365 { // 1.4.1.9 is a typing error
@@ -94,7 +100,8 @@ func TestPlans(t *testing.T) {
 
 func TestRoutesThatContinueAreNamed(t *testing.T) {
 	for route, named := range map[[2]string]bool{
-		{"/*", "https://acme.org/*"}: true,
+		{"/*", "https://acme.org/*"}:                                                      true,
+		{"^/(?<version>.+)$", "https://acme.org/{version}"}:                               false,
 		{"/new/{file}", "https://github.com/acme/rocket/releases/latest/download/{file}"}: true,
 		{"/dl/*", "https://github.com/acme/rocket/releases/download/*"}:                   false,
 		{"/dl/{version}.tgz", "https://acme.org/{version}.tgz"}:                           false,
@@ -147,4 +154,39 @@ func TestReleasesOfAllHostsAreMerged(t *testing.T) {
 			t.Errorf("got %+v, %v", plan, err)
 		}
 	})
+}
+
+func TestPythonReleaseIsAsOldAsItsFirstFile(t *testing.T) {
+	first := time.Unix(1800000000, 0)
+	s := &Sources{Python: func(context.Context, *catalog.Package) ([]python.File, error) {
+		return []python.File{{Name: "a", Version: "1", Size: 5, Uploaded: first.Add(time.Hour)}, {Name: "b", Version: "1", Uploaded: first}, {Name: "c", Version: "1"}}, nil
+	}}
+	want := []Release{{Version: "1", Published: first, Files: []File{{Name: "a", Size: 5}, {Name: "b"}, {Name: "c"}}}}
+	if got, err := s.Releases(t.Context(), &catalog.Package{Type: catalog.Python}); !reflect.DeepEqual(got, want) || err != nil {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
+
+func TestPlansHaveOnlyDigestsThatAreCompleteAndFit(t *testing.T) {
+	for _, tt := range []struct {
+		tags, want int
+		err        error
+	}{{catalog.MaxWithdrawnTags, catalog.MaxWithdrawnTags, nil}, {catalog.MaxWithdrawnTags + 1, 0, nil}, {1, 0, context.DeadlineExceeded}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &Sources{
+				Tags: func(context.Context, *catalog.Package) (list []string, _ error) {
+					for i := range tt.tags {
+						list = append(list, fmt.Sprint("1.0-os", i))
+					}
+					return list, tt.err
+				},
+				Digest:    func(context.Context, *catalog.Package, string) (string, error) { return "d", nil },
+				Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil },
+			}
+			plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, "1.0")
+			if err != nil || len(plan.Withdrawal("").Digests) != tt.want || (plan.Unanswered != nil) != (tt.err != nil) {
+				t.Errorf("%+v: got %+v, %v", tt, plan, err)
+			}
+		})
+	}
 }
