@@ -180,6 +180,10 @@ func plain(location string) string {
 }
 
 func TestDifferencesAreListed(t *testing.T) {
+	var files string
+	for i := range maxNginxText / 40 {
+		files += fmt.Sprintf(`{file_name: long-%d.zip, version: "%[1]d", url: "https://o.test/%[1]d"},`, i)
+	}
 	rules := tableOf(t, routes+`
   - {owner: acme, name: sig, type: file, domains: [get.acme.test], kind: regexp, incoming_path: "^/s/(?<path>.*)$", outgoing_url: "https://o.test/{path}"}
   - {owner: acme, name: ends, type: file, domains: [get.acme.test], kind: regexp, incoming_path: "^/(a$|b)", outgoing_url: "https://o.test/"}
@@ -190,6 +194,10 @@ func TestDifferencesAreListed(t *testing.T) {
   - {owner: acme, name: base, type: file, incoming_path: "/c/{v}", outgoing_url: "https://o.test/{v}"}
   - {owner: acme, name: tele, type: event, domains: [get.acme.test], incoming_path: "/events/{channel}"}
   - {owner: acme, name: image, type: docker, domains: [get.acme.test], backend_registry: cr.test, repository_name: acme/x, allow_private_pulls: true}
+  - {owner: acme, name: stored, type: docker, domains: [get.acme.test], backend_registry: cr.test, repository_name: acme/y, serve_with_stored_credentials: true}
+  - {owner: acme, name: long, type: python, domains: [get.acme.test], files: [`+files+`]}
+collections:
+  - {owner: acme, pattern: "own/*", backend_domain: own.test, public_domain: get.acme.test, allow_private_pulls: true}
 `)
 	for _, format := range Formats {
 		var b strings.Builder
@@ -197,6 +205,9 @@ func TestDifferencesAreListed(t *testing.T) {
 			t.Fatal(err)
 		}
 		all := strings.Join(Differences(b.String()), "\n")
+		if strings.Contains(all, "too long for nginx") != (format == "nginx") || strings.Contains(b.String(), "<a href='https://o.test/1'>long-1.zip") != (format == "caddy") {
+			t.Errorf("%s: want the long page only for Caddy, and a difference only for nginx:\n%s", format, all)
+		}
 		for _, want := range []string{
 			"of acme/sig: slashes in {path} are not encoded",
 			`of acme/ends: not included, because it has a "$" that is not at its end`,
@@ -207,6 +218,8 @@ func TestDifferencesAreListed(t *testing.T) {
 			"acme.gateway.gate.test: not included, because it belongs to the operator",
 			"of acme/tele: events are not recorded",
 			"of acme/image: only public images can be pulled; private ones must be pulled from cr.test",
+			"of acme/stored: only public images can be pulled",
+			"private ones must be pulled from own.test",
 		} {
 			if !strings.Contains(all, want) {
 				t.Errorf("%s doesn't list %q:\n%s", format, want, all)
