@@ -16,6 +16,9 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
+// asUser adds a client's token for r.test to a request of a script.
+var asUser = "|Authorization: Bearer " + clientToken{tokenBearer, "https://r.test", "user"}.String()
+
 const getTag, headTag = "GET manifests/1", "HEAD manifests/1"
 
 func TestManyPullsShareOneFetchAndOneToken(t *testing.T) {
@@ -154,6 +157,11 @@ func TestRegistryFailuresAreRecorded(t *testing.T) {
 		{getTag, "429", false, 429},
 		{getTag, "403", false, 403},
 		{getTag, "403", true, 0}, // the client must log in
+		{getTag, "401", false, 401},
+		{getTag, "402", false, 402},
+		{getTag, "503", true, 503},
+		{getTag + asUser, "503", true, 0},
+		{getTag, "508", false, 0},
 		{getTag, "404", false, 0},
 		{"GET blobs/" + someSHA256, "503", false, 0},
 	} {
@@ -200,6 +208,7 @@ func TestQuotaOfAStoredCredentialServesOnlyThePublicManifest(t *testing.T) {
 		scripted(t, catalog.Image{}, func(s *script) {
 			vault := newMemoryVault(s.t)
 			vault.store("acme", "r.test", Credential{ID: "c", Username: "bot", Password: "right"})
+			vault.store("", "r.test", Credential{ID: "o", Username: "operator", Password: "unused"})
 			s.vault, s.answers = vault, map[string]string{
 				"r.test": withToken, "/token": `200 {"token": "anybody"}`, "as " + basicHeader("bot", "right") + " /token": `200 {"token": "bot"}`,
 				"HEAD /manifests/1": "200 a", "GET /manifests/1": "429", "as bot /manifests/" + sum("a"): answer,
@@ -271,4 +280,98 @@ func TestNormalAccept(t *testing.T) {
 	if normalAccept("") == normalAccept("*/*") {
 		t.Error("no Accept header and */* give the same key")
 	}
+}
+
+func TestOnlyPublicResponsesMayBeStoredByOthers(t *testing.T) {
+	for _, request := range []string{getTag, "GET blobs/" + sum("a"), "GET tags/list"} {
+		for _, tt := range []struct{ mirrorFor, as, want string }{
+			{"", "", "public"}, {"DE", "", "private"}, {"", asUser, "private, no-store"}, {"CN", asUser, "private, no-store"},
+		} {
+			image := catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
+			if tt.mirrorFor != "" {
+				image.Mirrors = []catalog.Mirror{{For: []string{tt.mirrorFor}, Origin: "m.test"}}
+			}
+			scripted(t, image, func(s *script) {
+				s.answers = map[string]string{"/v2/": "403", "m.test": "200 mirrored", "r.test": "200 a|Cache-Control: public|Last-Modified: then", "/tags/list": "200 {}|Cache-Control: public|Last-Modified: then"}
+				w := s.expect(request+tt.as, "200")
+				if h := w.Header(); h.Get("Cache-Control") != tt.want || h.Get("Vary") != "Authorization" || h.Get("Last-Modified") != "then" || w.Body.String() == "mirrored" {
+					s.t.Errorf("%s, %+v: got %v %s", request, tt, h, w.Body)
+				}
+			})
+		}
+	}
+}
+
+func TestPrivateManifestsAreCheckedAndPassedOn(t *testing.T) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"copy.test"}, PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+		byDigest := "manifests/" + sum("a")
+		s.answers = map[string]string{"copy.test": "200 a", "r.test": "200 a|Docker-Content-Digest: "}
+		w := s.expect("GET "+byDigest+asUser+"|Accept: a/b|User-Agent: x|If-None-Match: y|If-Modified-Since: then|Range: bytes=0-1|Cookie: z", "200 a")
+		want := http.Header{
+			"Accept": {"a/b"}, "Accept-Encoding": {"identity"}, "Authorization": {"Bearer user"}, "User-Agent": {"x"},
+			"If-None-Match": {"y"}, "If-Modified-Since": {"then"}, "Via": {"1.1 tallygate"},
+		}
+		if !reflect.DeepEqual(s.header, want) || w.Header().Get("Docker-Content-Digest") != sum("a") || w.Header().Get("Content-Length") != "1" {
+			s.t.Errorf("the registry got %v, and the client %v", s.header, w.Header())
+		}
+		for _, tt := range []struct{ request, answer, want string }{
+			{"GET " + byDigest, "200 b|Docker-Content-Digest: ", "502"},
+			{"HEAD " + byDigest, "200 b", "502"},
+			{getTag, "200 b|Docker-Content-Digest: " + sum("a"), "502"},
+			{getTag, "200 a|Content-Encoding: identity", "200 a"},
+			{getTag, "206 a", "502"},
+			{getTag, "304", "304"},
+			{getTag, "504", "504"}, // the failover gets no token
+		} {
+			s.answers["r.test"] = tt.answer
+			s.expect(tt.request+asUser, tt.want)
+		}
+	})
+}
+
+func TestEventsOfAPull(t *testing.T) {
+	for _, as := range []string{"", asUser} {
+		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+			list := `{"manifests":[{"digest":"` + sum("a") + `","platform":{"os":"linux","architecture":"x86_64"}}]}`
+			s.answers = map[string]string{"/manifests/1": "200 " + list + "|Content-Type: " + imageIndex, sum("a"): "200 a", sum("b"): "307|Location: https://cdn.test/b", "/tags/list": "200 {}"}
+			for _, request := range []string{getTag, "GET manifests/" + sum("a"), "GET blobs/" + sum("a"), "GET blobs/" + sum("b"), "GET tags/list"} {
+				s.ask(request + as)
+			}
+			want := []event.Event{
+				{Type: event.ManifestFetch, Reference: "1", Digest: sum(list), Version: "1", Status: 200, OriginHost: "r.test"},
+				{Type: event.ManifestFetch, Reference: sum("a"), Digest: sum("a"), Version: "1", Platform: "linux", Arch: "amd64", Status: 200, OriginHost: "r.test"},
+				{Type: event.BlobFetch, Reference: sum("a"), Digest: sum("a"), Status: 200, OriginHost: "r.test"},
+				{Type: event.BlobFetch, Reference: sum("b"), Digest: sum("b"), Status: 307, OriginHost: "r.test"},
+			}
+			if !reflect.DeepEqual(s.events, want) {
+				s.t.Errorf("got %+v\nwant %+v", s.events, want)
+			}
+		})
+	}
+}
+
+func TestExpiredManifestIsConfirmedByItsDigest(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		get := "GET manifests/" + sum("a")
+		s.answers[sum("a")] = `200 a|Docker-Content-Digest: |Etag: W/"e"|Warning: 199 - "old"`
+		s.expect(get, "200 a after [GET]")
+		time.Sleep(publicTTL)
+		s.expect(get, "200 a after [HEAD]")
+		s.expect(get+`|If-None-Match: "e"`, "304 after []")
+		time.Sleep(publicTTL)
+		s.answers[sum("a")] = "503"
+		if got := s.expect(get, "200 a after [HEAD]").Header()["Warning"]; len(got) != 2 || got[1] != staleWarning {
+			s.t.Errorf("got the warnings %q, want the registry's and ours", got)
+		}
+	})
+}
+
+func TestStoredCredentialAtItsLimitCausesNoRequests(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		vault := newMemoryVault(s.t)
+		vault.store("acme", "r.test", Credential{ID: "c", Username: "bot", Password: "right"})
+		s.vault, s.answers = vault, map[string]string{"r.test": withToken, "/token": `200 {"token": "t"}`, "HEAD /manifests/1": "200 a", "GET /manifests/1": "429|Retry-After: 60", sum("a"): "429|Retry-After: 60"}
+		s.expect(getTag, "429 60 after [GET HEAD GET]")
+		s.expect(getTag, "429 after []")
+	})
 }

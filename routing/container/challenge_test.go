@@ -77,6 +77,7 @@ func TestRequirementOf(t *testing.T) {
 		{"Basic and Bearer", []string{`Basic realm="b"`, `Bearer realm="r"`}, authRequirement{access: accessToken, realm: "r"}},
 		{"insufficient scope", []string{`Bearer realm="r",error="insufficient_scope"`}, authRequirement{access: accessToken, realm: "r", insufficient: true}},
 		{"Basic", []string{`Basic realm="b"`}, authRequirement{access: accessLogin, basic: true}},
+		{"Basic and another", []string{`Basic realm="b"`, `Negotiate`}, authRequirement{access: accessLogin, basic: true}},
 		{"Bearer without a realm", []string{`Bearer service="s"`}, authRequirement{access: accessLogin}},
 		{"no challenge", nil, authRequirement{access: accessLogin}},
 	} {

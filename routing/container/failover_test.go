@@ -88,3 +88,44 @@ func TestClientsPullFromTheirMirror(t *testing.T) {
 		t.Error("a tag missing from the mirror was not pulled from the main registry")
 	}
 }
+
+func TestMirrorsThatFailAreSkipped(t *testing.T) {
+	image := catalog.Image{Registry: "docker.io", Repository: "alpine", Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "m.test/own"}}}
+	general := "https://" + dockerHub.host + "/v2/library/alpine/"
+	scripted(t, image, func(s *script) {
+		s.answers = map[string]string{"/v2/": "200", dockerHub.host: "200 a", "m.test": "200 a", "m.test/v2/own/manifests/2": "refuse"}
+		s.expect(getTag, "302 https://m.test/v2/own/manifests/1")
+		s.expect("GET manifests/2", "302 "+general+"manifests/2")
+		s.answers["m.test"] = "404"
+		s.expect("GET blobs/"+sum("a"), "302 "+general+"blobs/")
+		time.Sleep(hasTagTTL)
+		s.expect(getTag, "302 "+general+"manifests/1")
+		s.down["m.test"], s.answers[dockerHub.host] = true, "404"
+		s.expect("GET manifests/3", "302 "+general) // a mirror has nothing that its registry lacks
+	})
+}
+
+func TestOnlyRedirectsForTheSameManifestAreFollowed(t *testing.T) {
+	for location, followed := range map[string]bool{
+		"https://b.test/v2/x/manifests/1": true, "http://b.test/v2/x/manifests/1": false, "https://b.test/v2/x/manifests/2": false,
+		"https://b.test/v2/x/manifests/1?signed": false, "https://r.test/storage/manifests/1": false,
+	} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.answers = map[string]string{"/acme/app/manifests/1": "307|Location: " + location, "b.test": "200 a"}
+			s.expect(getTag, map[bool]string{true: "200 a after [GET GET]", false: "307 " + location + " after [GET]"}[followed])
+		})
+	}
+}
+
+func TestRedirectsOfListsKeepTheirQuery(t *testing.T) {
+	scripted(t, catalog.Image{Repository: "app"}, func(s *script) {
+		s.answers["r.test"] = "200 a"
+		for path, query := range map[string]string{"tags/list": "?n=2", "referrers/" + sum("a"): "?n=2", "manifests/1": ""} {
+			if got := s.ask("GET " + path + "?n=2").Header().Get("Location"); got != "https://r.test/v2/app/"+path+query {
+				s.t.Errorf("%s: got the location %q", path, got)
+			}
+		}
+		s.pkg.Image.AlwaysProxy, s.answers["referrers/"+sum("a")+"?artifactType=x"] = true, "200 filtered"
+		s.expect("GET referrers/"+sum("a")+"?artifactType=x", "200 filtered")
+	})
+}

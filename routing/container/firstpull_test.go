@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -205,10 +206,47 @@ func TestWaitingFirstPullsAreLimited(t *testing.T) {
 	if n := len(f.waiting); n != maxOwnersFirstPulls {
 		t.Errorf("%d first pulls of one organization wait, want %d", n, maxOwnersFirstPulls)
 	}
+	f.remove("acme")
+	f.offer(&catalog.Collection{ID: "acme", Owner: "acme"}, fmt.Sprint("app-", maxOwnersFirstPulls))
+	if n := len(f.waiting); n != maxOwnersFirstPulls {
+		t.Errorf("%d wait after a dropped one was pulled again, want %d", n, maxOwnersFirstPulls)
+	}
 	for i := range maxFirstPulls / maxOwnersFirstPulls {
 		offerImages(f, fmt.Sprint("owner-", i), maxOwnersFirstPulls)
 	}
 	if n := len(f.waiting); n != maxFirstPulls {
 		t.Errorf("%d first pulls wait, want %d", n, maxFirstPulls)
 	}
+}
+
+func TestDeletedPackageIsCreatedAgainByALaterPull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		packages := &fakePackages{}
+		f, _ := serveFirstPulls(t, packages)
+		offerImages(f, "acme", 2)
+		packages.wantAfter(t, createdFor-time.Second, 2)
+		packages.mu.Lock()
+		packages.created = packages.created[1:]
+		packages.mu.Unlock()
+		offerImages(f, "acme", 2)
+		packages.wantAfter(t, time.Second, 1)
+		offerImages(f, "acme", 2)
+		packages.wantAfter(t, 0, 2) // the other one still exists
+	})
+}
+
+func TestFirstPullCountsForItsFuturePackage(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		c, packages := acmeCollection(), &fakePackages{}
+		c.Registry, s.firstPulls.packages, s.answers["/manifests/1"] = "r.test", packages, "200 a"
+		var e event.Event
+		s.serve(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v2/acme/new/manifests/1", nil), fakeHost{"acme/new": {Collection: c}},
+			func(_ *table.Rule, fill func(*event.Event)) { fill(&e) })
+		if e.Package != "acme/new" || e.PackageID != "id of acme/new" || e.PackageType != "docker" {
+			s.t.Errorf("got the event %+v", e)
+		}
+		if s.firstPulls.save(false); !slices.Equal(packages.saved, []FirstPull{{"acme", "c", "acme/*", "acme/new"}}) {
+			s.t.Errorf("got the first pulls %+v", packages.saved)
+		}
+	})
 }

@@ -40,6 +40,9 @@ func TestRewriteLinks(t *testing.T) {
 		{"no brackets", []string{`/v2/acme/app/tags/list; rel="next"`}, ""},
 		{"unclosed bracket", []string{`</v2/acme/app/tags/list`}, ""},
 		{"malformed URL", []string{`<http://[::1/v2/acme/app/tags/list>; rel="next"`}, ""},
+		{"space in the query", []string{`</v2/acme/app/tags/list?a b>`}, ""},
+		{"too long", []string{`</v2/acme/app/tags/list?` + strings.Repeat("a", maxForwarded) + `>`}, ""},
+		{"escaped quote", []string{`<?a>; title="\", <?b>"`}, `</v2/rocket/tags/list?a>; title="\", <?b>"`},
 		{"none", nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"net/url"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -258,4 +260,142 @@ func TestPasswordsOnlyReachTrustedTokenServers(t *testing.T) {
 			t.Errorf("%+v: got %v", tt, got)
 		}
 	}
+}
+
+func TestSimultaneousLoginsAllGetAToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newLoginGateway()
+		want := clientToken{tokenBearer, "https://registry.example", "t"}.String()
+		var all sync.WaitGroup
+		for i := range 4 * maxFailures { // successes don't use up the client's limit
+			all.Go(func() {
+				if w := b.login(aliceAddress, fmt.Sprint("user", i/2), "right"); !strings.Contains(w.Body.String(), want) {
+					t.Errorf("got %d %s", w.Code, w.Body)
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+func TestLoginGoesToTheRegistryOfItsFirstPrivateImage(t *testing.T) {
+	private := func(name, registry, tokenHost string) catalog.Image {
+		return catalog.Image{Name: name, Registry: registry, Repository: "x/" + name, PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true, TokenHost: tokenHost}}
+	}
+	h := host(catalog.Image{Name: "public", Registry: "r.test", Repository: "x/public"},
+		private("a", "r.test", "auth.test"), private("b", "r.test", "auth.test"), private("c", "r.test", ""), private("d", "other.test", "auth.test"))
+	alice := credentials{user: "alice", password: "secret"}
+	got, ok := new(Handler).loginRequestOf(tokenRequest{credentials: alice, names: strings.Fields("unknown public a c d b"), scopes: 6, offline: true}, h)
+	want := loginRequest{alice, credentialPolicy{true, "auth.test"}, "acme", endpoint{"https", "r.test", "x/a"}, []string{"x/a", "x/b"}, true, 0}
+	if !ok || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestGatewayLoginGrantsStoredImagesOfOneOwner(t *testing.T) {
+	h, vault := fakeHost{}, newMemoryVault(t)
+	vault.addToken(gatewayToken, "acme", "orbit")
+	for name, owner := range map[string]string{"a": "acme", "b": "acme", "public": "acme", "second": "orbit", "hidden": "globex"} {
+		h[name] = rule(catalog.Image{Name: name, PrivatePulls: catalog.PrivatePulls{ServeStored: name != "public"}})
+		h[name].Package.Owner = owner
+	}
+	synctest.Test(t, func(t *testing.T) {
+		handler := &Handler{vault: vault}
+		g, _, _ := handler.gatewayLogin(tokenRequest{credentials: credentials{password: gatewayToken}, names: strings.Fields("hidden public a second b"), scopes: 5}, h)
+		want := gatewayClaims{"id of " + gatewayToken, "acme", []string{"a", "b"}, time.Now().Unix() + 300}
+		for _, later := range []time.Duration{gatewayTokenLifetime - time.Second, time.Second} {
+			time.Sleep(later)
+			if got, err := handler.openClaims(g.clientToken); !reflect.DeepEqual(got, want) || (err != nil) != (later == time.Second) {
+				t.Errorf("got %+v, %v; want %+v for five minutes", got, err, want)
+			}
+		}
+	})
+}
+
+func TestTokenOfAStoredCredentialIsReplacedWhenItExpires(t *testing.T) {
+	scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}, func(s *script) {
+		vault, get := newMemoryVault(s.t), getTag+"|Authorization: "+basicHeader("x", gatewayToken)
+		vault.addToken(gatewayToken, "acme")
+		vault.store("", "r.test", Credential{ID: "o", Username: "operator", Password: "x", ServePrivate: true})
+		s.vault, s.answers = vault, map[string]string{"r.test": withToken, "/token": `200 {"token": "one"}`, "as one /manifests/1": "200 a", "as two /manifests/1": "200 b"}
+		if s.expect(get, "403 after []"); len(s.Problems()) != 1 || s.Problems()[0].Owner != "acme" {
+			s.t.Errorf("with only the operator's credential: got the problems %+v", s.Problems())
+		}
+		vault.store("acme", "r.test", Credential{ID: "c", Username: "bot", Password: "x", ServePrivate: true})
+		s.expect(get, "200 a")
+		s.answers["/token"] = `200 {"token": "two"}`
+		time.Sleep(53 * time.Second)
+		s.expect(get, "200 a")
+		time.Sleep(time.Second)
+		s.expect(get, "200 b after [GET]")
+		s.answers["/token"], s.answers["as two /manifests/1"] = `200 {"token": "one"}`, "403"
+		s.expect(get, "403 after [GET]")
+		s.answers["as two /manifests/1"] = "401"
+		s.expect(get, "200 a after [GET GET]")
+	})
+}
+
+func TestLoginsAtRegistriesWithAnOpenRoot(t *testing.T) {
+	const basic = `401|Www-Authenticate: Basic realm="x"`
+	for repository, want := range map[string]clientToken{
+		"200": {kind: tokenAnonymous}, withToken: {tokenBearer, "https://r.test", "t"}, basic: {tokenBasic, "https://r.test", credentials{user: "alice", password: "right"}.basic()},
+	} {
+		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+			const login = "GET /v2/_token?scope=repository(plugin):app:*|Authorization: "
+			right := basicHeader("alice", "right")
+			s.answers = map[string]string{"/v2/": "200", "r.test": repository, "as " + right + " /token": `200 {"token": "t"}`, "as " + right + " /tags/list": "200"}
+			if w := s.expect(login+right, `200 {"token":"`+want.String()+`"`); w.Header().Get("Cache-Control") != "no-store" {
+				s.t.Errorf("got the header %v", w.Header())
+			}
+			if repository == "200" {
+				return
+			}
+			if w := s.expect(login+basicHeader("alice", "wrong"), "401"); w.Header().Get("Www-Authenticate") != `Basic realm="get.test"` {
+				s.t.Errorf("got the header %v", w.Header())
+			}
+			s.expect(login+basicHeader("", "wrong"), "401")
+			refresh := "|Authorization: Bearer " + clientToken{tokenRefresh, "https://r.test", "t"}.String()
+			s.expect("GET /v2/"+refresh, "401")
+			s.expect(getTag+refresh, "401 after []")
+		})
+	}
+}
+
+// routedHost is a host on which a route has the path of the token server.
+type routedHost struct{ fakeHost }
+
+func (routedHost) HasRoute(path string) bool { return path == TokenPath }
+
+func TestChallengeAvoidsTheRoutesOfItsHost(t *testing.T) {
+	b := newLoginGateway()
+	got := b.challengeFor(httptest.NewRequest(http.MethodGet, "http://get.test/v2/", nil), target{kind: apiBase}, routedHost{b.rules.(fakeHost)})
+	if want := `Bearer realm="http://get.test/v2/_token",service="get.test"`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestClientsAreLimitedByNetworkOrElseByName(t *testing.T) {
+	for addresses, same := range map[[2]string]bool{
+		{"2001:db8::1", "2001:db8::2"}: true, {"192.0.2.1", "198.51.100.1"}: false, {"127.0.0.1", "127.0.0.1"}: false, {"", ""}: false,
+	} {
+		a, _ := netip.ParseAddr(addresses[0])
+		b, _ := netip.ParseAddr(addresses[1])
+		if got := clientOf(a, "alice") == clientOf(b, "bob"); got != same {
+			t.Errorf("%s: one client: %v", addresses, got)
+		}
+	}
+}
+
+func TestRejectedLoginPausesOnlyItself(t *testing.T) {
+	scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+		login := "GET /token?scope=repository:app:pull|Authorization: " + basicHeader("alice", "right")
+		s.answers = map[string]string{"r.test": withToken, "other.test": `401|Www-Authenticate: Bearer realm="https://other.test/token"`, "/token": "403"}
+		s.expect(login, "401")
+		s.answers["/token"] = `200 {"token": "t"}`
+		s.expect(login, "401")
+		s.pkg.Image.Repository = "acme/other"
+		s.expect(login, "200")
+		s.pkg.Image.Registry, s.pkg.Image.Repository = "other.test", "acme/app"
+		s.expect(login, "200")
+	})
 }

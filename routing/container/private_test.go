@@ -381,9 +381,9 @@ func TestLoginWithoutScope(t *testing.T) {
 			t.Errorf("refresh token %q: got %s, want 401", refresh, resp.Status)
 		}
 	}
-	form = url.Values{"grant_type": {"password"}, "username": {"alice"}, "password": {"secret"}, "service": {"x"}, "scope": {"repository:acme/secret:pull"}}
-	if resp := g.doTLS(t, http.MethodPost, "/token", form.Encode()); resp.StatusCode != http.StatusOK {
-		t.Errorf("password grant: got %s, want 200", resp.Status)
+	form = url.Values{"grant_type": {"password"}, "username": {"alice"}, "password": {"secret"}, "access_type": {"offline"}, "scope": {"repository:acme/secret:pull"}}
+	if body := text(t, g.doTLS(t, http.MethodPost, "/token", form.Encode())); !strings.Contains(body, answer.RefreshToken) {
+		t.Errorf("password grant: got %s, want a refresh token", body)
 	}
 }
 

@@ -1,7 +1,7 @@
 package container
 
 import (
-	"slices"
+	"reflect"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -39,16 +39,37 @@ func TestRegistryAliases(t *testing.T) {
 }
 
 func TestUpstreamOf(t *testing.T) {
-	mirrored := rule(catalog.Image{Name: "alpine", Registry: "docker.io", Repository: "alpine", FailoverRegistries: []string{"mirror.example"}})
-	got, ok := upstreamOf(mirrored, "alpine")
-	want := []endpoint{{"https", "registry-1.docker.io", "library/alpine"}, {"https", "mirror.example", "library/alpine"}, {"https", "mirror.example", "alpine"}}
-	if !ok || !slices.Equal(got.endpoints, want) {
-		t.Errorf("got %+v, want endpoints %+v", got, want)
-	}
-	collected := &table.Rule{Collection: &catalog.Collection{Registry: "ghcr.io", AlwaysProxy: true}}
-	got, ok = upstreamOf(collected, "acme/app")
-	if !ok || !got.alwaysProxy || !slices.Equal(got.endpoints, []endpoint{{"https", "ghcr.io", "acme/app"}}) {
-		t.Errorf("collection: got %+v", got)
+	own := catalog.PrivatePulls{AllowPrivatePulls: true, TokenHost: "auth.test"}
+	official := endpoint{"https", "m.test", "library/alpine"}
+	for _, tt := range []struct {
+		rule *table.Rule
+		want upstream
+	}{
+		{
+			rule(catalog.Image{Registry: "docker.io", Repository: "alpine", FailoverRegistries: []string{"m.test"}, PrivatePulls: own}),
+			upstream{endpoints: []endpoint{{"https", dockerHub.host, "library/alpine"}, official, {"https", "m.test", "alpine"}}, mirrors: []endpoint{official}, credentialPolicy: credentialPolicy{true, "auth.test"}},
+		},
+		{
+			rule(catalog.Image{Registry: "docker.io", Repository: "a/b", FailoverRegistries: []string{"m.test"}, PlainHTTP: true, AlwaysProxy: true}),
+			upstream{endpoints: []endpoint{{"https", dockerHub.host, "a/b"}, {"http", "m.test", "a/b"}}, alwaysProxy: true},
+		},
+		{
+			rule(catalog.Image{Registry: "docker.io", Repository: "alpine", FailoverRegistries: []string{"mirror.gcr.io"}, PrivatePulls: catalog.PrivatePulls{ServeStored: true}}),
+			upstream{endpoints: []endpoint{{"https", dockerHub.host, "library/alpine"}, {"https", "mirror.gcr.io", "library/alpine"}}, stored: true},
+		},
+		{
+			&table.Rule{Collection: &catalog.Collection{Owner: "acme", Registry: "r.test", AlwaysProxy: true, PrivatePulls: own}},
+			upstream{endpoints: []endpoint{{"https", "r.test", "acme/app"}}, alwaysProxy: true, credentialPolicy: credentialPolicy{true, "auth.test"}},
+		},
+		{
+			&table.Rule{Collection: &catalog.Collection{Owner: "acme", Registry: "r.test", PlainHTTP: true, PrivatePulls: catalog.PrivatePulls{ServeStored: true}}},
+			upstream{endpoints: []endpoint{{"http", "r.test", "acme/app"}}, stored: true},
+		},
+	} {
+		tt.want.owner = "acme"
+		if got, ok := upstreamOf(tt.rule, "acme/app"); !ok || !reflect.DeepEqual(got, tt.want) {
+			t.Errorf("got %+v, want %+v", got, tt.want)
+		}
 	}
 	for name, r := range map[string]*table.Rule{
 		"empty rule": {}, "file package": {Package: &catalog.Package{Type: catalog.File}},

@@ -2,6 +2,7 @@ package container
 
 import (
 	"net/http"
+	"net/url"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -119,4 +120,15 @@ func TestUntrackedClientsAreNotRemembered(t *testing.T) {
 	if got := g.pullVersion(t, digest(t, img), "docker/1"); got != "" {
 		t.Errorf("got version %q from an untracked request, want none", got)
 	}
+}
+
+func TestClientsAtOtherAddressesHaveTheirOwnTags(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		keyOf := func(address string) tagRequestKey {
+			return (&pull{handler: s.Handler, r: &http.Request{RemoteAddr: address, Header: http.Header{}, URL: new(url.URL)}}).tagRequestKeyOf(endpoint{})
+		}
+		if keyOf(aliceAddress) == keyOf(bobAddress) || keyOf("192.0.2.1:1") != keyOf("192.0.2.1:2") {
+			s.t.Error("clients aren't told apart by their address alone")
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -141,6 +142,42 @@ func TestWithdrawnImageStaysStoppedWhileTheRegistryIsDown(t *testing.T) {
 			if w := s.expect("GET manifests/latest", "200"); w.Body.String() != "good" {
 				s.t.Errorf("got the manifest %q", w.Body)
 			}
+		}
+	})
+}
+
+func TestMovingTagsGoBackOnlyToAnotherImage(t *testing.T) {
+	for _, tt := range []struct{ previous, atPrevious, atWithdrawn, want string }{
+		{"1.1", "200 good", "200 bad", "200 good"},
+		{"", "200 good", "200 bad", "403"},
+		{"1.1", "200 bad", "200 bad", "403"},
+		{"1.1", "404", "200 bad", "403"},
+		{"1.1", "503", "200 bad", "403"},
+		{"1.1", "200 good", "429", "429"},
+		{"1.1", "200 good", "404", "200 bad"},
+	} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Previous: tt.previous}}
+			for i := range maxCompared { // only the highest are compared
+				s.pkg.Withdrawn = slices.Insert(s.pkg.Withdrawn, 0, catalog.Withdrawal{Version: fmt.Sprint("0.", i)})
+			}
+			s.answers = map[string]string{"/manifests/latest": "200 bad", sum("bad"): "200 bad", "/manifests/1.0": "200 bad", "/manifests/v1.2": tt.atWithdrawn, "/manifests/v1.1": tt.atPrevious}
+			s.expect("GET manifests/latest", tt.want)
+			s.expect("GET manifests/1.0", "200 bad")
+			s.expect("GET manifests/"+sum("bad"), "200 bad")
+			s.answers = map[string]string{"r.test": "refuse"}
+			s.expect("GET manifests/1.2", "403 after []")
+		})
+	}
+}
+
+func TestListsWithoutWithdrawnTagsAreNotTheRegistrys(t *testing.T) {
+	scripted(t, catalog.Image{Repository: "app"}, func(s *script) {
+		s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.2"}}
+		s.answers = map[string]string{"r.test": `200 {"tags": ["1.1", "1.2"]}`}
+		s.expect("GET tags/list", `200 {"name":"app","tags":["1.1"]}`)
+		if length := s.expect("HEAD tags/list", "200").Header().Get("Content-Length"); length != "" {
+			s.t.Errorf("got the length %s", length)
 		}
 	})
 }
