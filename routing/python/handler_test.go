@@ -61,6 +61,9 @@ func TestSimpleAPI(t *testing.T) {
 		{name: "metadata of a wheel", path: "/simple/rocket-skates/" + wheelName + ".metadata", status: 302, location: "https://files.example/a/" + wheelName + ".metadata?sig=a%2Fb", events: "index-fetch"},
 		{name: "metadata missing at the origin", path: "/simple/rocket-skates/rocket_skates-1.0.tar.gz.metadata", status: 404},
 		{name: "signature", path: "/simple/rocket-skates/rocket_skates-1.0.tar.gz.asc", status: 302, location: "https://index.example/files/rocket_skates-1.0.tar.gz.asc", events: "index-fetch"},
+		{name: "signature that the origin doesn't mention", path: "/simple/rocket-skates/" + wheelName + ".asc", status: 302, location: "https://files.example/a/" + wheelName + ".asc?sig=a%2Fb", events: "index-fetch"},
+		{name: "project list in an unknown format", path: "/simple/?format=xml", status: 406},
+		{name: "path beside the index", path: "/simpler/", status: 404},
 		{name: "unknown file", path: "/simple/rocket-skates/rocket_skates-9.tar.gz", status: 404},
 		{name: "path below a file", path: "/simple/rocket-skates/a/b", status: 404},
 		{name: "file with an escaped slash", path: "/simple/rocket-skates/a%2Fb", status: 404},
@@ -454,7 +457,7 @@ func TestChangeLinks(t *testing.T) {
 	want := `<!doctype html><!-- a --><a href="[https://origin.example/whl/cu118/rocket/rocket-1.0.whl#sha256=1]" data-requires-python="&gt;=3.9">rocket &amp; co</A><a href="[https://origin.example/whl/cu118/x.whl]">x</a><a name="b">b</a>`
 	h := newHandler(t, Options{Transport: origins{
 		"origin.example": serveText("text/html", page),
-		"based.example":  serveText("text/html", `<base href="/b/"><link href=s><a href="%zz"><a href=" x.whl">`),
+		"based.example":  serveText("text/html", `<base href="/b/"><link href=s><a href="%zz"><a href=" x.whl"/>`),
 		"file.example":   serveText("application/zip", page),
 		"missing.example": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/html")
@@ -463,11 +466,59 @@ func TestChangeLinks(t *testing.T) {
 	}})
 	for host, want := range map[string]string{
 		"origin": want, "file": "", "missing": "", "down": "",
-		"based": `<base href="https://based.example/b/"><link href=s><a href="%zz"><a href="[https://based.example/b/x.whl]">`,
+		"based": `<base href="https://based.example/b/"><link href=s><a href="%zz"><a href="[https://based.example/b/x.whl]"/>`,
 	} {
 		got, err := h.Links(httptest.NewRequest("GET", "/", nil), "https://"+host+".example/whl/cu118/rocket/", func(link string) string { return "[" + link + "]" })
 		if string(got) != want || (err == nil) == (want == "") {
 			t.Errorf("%s: got %s, %v\nwant %s", host, got, err, want)
+		}
+	}
+}
+
+func TestPagesAreSentInTheRequestedFormatAndMayBeCached(t *testing.T) {
+	h, host := skatesHandler(t), hostWith(skatesProject())
+	const htmlType = "application/vnd.pypi.simple.v1+html"
+	for accept, want := range map[string]string{
+		htmlType: htmlType, "*": "text/html", "application/*, text/html": "text/html", "*/*, " + jsonType: jsonType,
+		jsonType + ";q=0.1, text/html;q=0.5, application/vnd.pypi.simple.latest+json": jsonType,
+	} {
+		for _, path := range []string{"/simple/", "/simple/rocket-skates/"} {
+			got := doGet(h, host, path, "Accept: "+accept).Header
+			if !strings.HasPrefix(got.Get("Content-Type"), want) || got.Get("Cache-Control") != "public, max-age=60" || !strings.Contains(got.Get("Vary"), "Accept") {
+				t.Errorf("%s as %s: got %v, want %s", path, accept, got, want)
+			}
+		}
+	}
+	var n recorder
+	if do(h, host, &n, "GET", "/simple/rocket-skates/"); n.all()[0].OriginHost != "index.example" {
+		t.Errorf("got the event %+v", n.all()[0])
+	}
+}
+
+func TestOnlyGETsOfInstallersWantLinks(t *testing.T) {
+	for request, want := range map[[2]string]bool{{"GET", jsonType}: true, {"HEAD", jsonType}: false, {"GET", "text/html"}: false} {
+		if got := WantsLinks(&http.Request{Method: request[0], Header: http.Header{"Accept": {"a/b", request[1]}}}); got != want {
+			t.Errorf("%s: got %v", request, got)
+		}
+	}
+}
+
+func TestEachProjectAndHostHasItsOwnPage(t *testing.T) {
+	h := newHandler(t, Options{Transport: origins{"index.example": func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/gone/" {
+			w.WriteHeader(http.StatusGone)
+		}
+		serveText("text/html", `<a href="`+strings.Trim(r.URL.Path, "/")+`-1.zip">x</a>`)(w, r)
+	}}})
+	own := []catalog.PythonFile{{FileName: "own-2.zip", Version: "2", URL: "https://files.example/2", Domain: "own.example"}}
+	host := hostWith(&catalog.PythonProject{Project: "a", Files: own}, &catalog.PythonProject{Project: "b"}, &catalog.PythonProject{Project: "gone"})
+	for _, rule := range host.rules {
+		rule.Package.Index.RepositoryURL = "https://index.example/"
+	}
+	for _, tt := range [][3]string{{"own.example", "a", "own-2.zip"}, {"other.example", "a", "a-1.zip"}, {"own.example", "b", "b-1.zip"}, {"own.example", "gone", "no project"}} {
+		host.name = tt[0]
+		if got := read(t, doGet(h, host, "/simple/"+tt[1]+"/")); !strings.Contains(got, tt[2]) || strings.Contains(got, "own-2") != (tt[2] == "own-2.zip") {
+			t.Errorf("%s: got %s", tt, got)
 		}
 	}
 }

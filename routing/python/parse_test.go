@@ -57,6 +57,13 @@ func TestParseFileName(t *testing.T) {
 		{"torch-2.0.0+cu118-cp311-cp311-linux_x86_64.whl", "torch", distribution{kind: wheel, version: "2.0.0+cu118", python: "cp311", abi: "cp311", platform: "linux_x86_64"}, "linux", "amd64"},
 		{"x-1.0-2local-py3-none-any.whl", "x", distribution{kind: wheel, version: "1.0", build: "2local", python: "py3", abi: "none", platform: "any"}, "", ""},
 		{"x-1.0-local-py3-none-any.whl", "x", distribution{kind: wheel}, "", ""},
+		{"x-y-1.0-py3-none-any.whl", "x", distribution{kind: wheel}, "", ""},
+		{"x-1-2-3-py3-none-any.whl", "x", distribution{kind: wheel}, "", ""},
+		{"x-1--py3-none-any.whl", "x", distribution{kind: wheel}, "", ""},
+		{"x-1-py3-none-linux_x86_64.win_amd64.whl", "x", distribution{kind: wheel, version: "1", python: "py3", abi: "none", platform: "linux_x86_64.win_amd64"}, "", "amd64"},
+		{"x-.tar.gz", "x", distribution{kind: sdist}, "", ""},
+		{"x.egg", "x", distribution{kind: egg}, "", ""},
+		{"x-y.egg", "x", distribution{kind: egg}, "", ""},
 		{"broken.whl", "broken", distribution{kind: wheel}, "", ""},
 		{"rocket_skates-1.0.tar.gz", "rocket-skates", distribution{kind: sdist, version: "1.0"}, "", ""},
 		{"Rocket-Skates-1.0rc1.post2.zip", "rocket-skates", distribution{kind: sdist, version: "1.0rc1.post2"}, "", ""},
@@ -381,4 +388,20 @@ func FuzzNegotiate(f *testing.F) {
 			t.Errorf("got unknown format %d", got)
 		}
 	})
+}
+
+func TestInvalidAttributesOfAFileAreDropped(t *testing.T) {
+	base, _ := url.Parse("https://index.example/simple/x/")
+	f := &file{
+		Name: "x-1.zip", URL: "x-1.zip#SHA256=" + sum + "&sha256=" + sum2 + "&sha1=" + sum + "a&md5=" + strings.Repeat("z", 32) + "&a.b=" + sum,
+		RequiresPython: ">=3\x7f", UploadTime: strings.Repeat("1", maxText+1), Yanked: flagOr[string]{true, "a\x1bb"},
+		Size: new(int64(-1)), Provenance: "ftp://index.example/", Metadata: new(flagOr[hashes]),
+	}
+	want := &file{
+		Name: "x-1.zip", URL: "https://index.example/simple/x/x-1.zip", Hashes: hashes{"sha256=" + sum}, Yanked: flagOr[string]{set: true},
+		host: "index.example", dist: distribution{kind: sdist, version: "1"},
+	}
+	if !f.clean(base, "x") || !reflect.DeepEqual(f, want) {
+		t.Errorf("got %+v\nwant %+v", f, want)
+	}
 }

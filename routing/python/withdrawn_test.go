@@ -51,7 +51,7 @@ func TestWithdrawnFilesAreYankedAndGone(t *testing.T) {
 			t.Errorf("%s: got %d %s, want %d", name, resp.StatusCode, body, want)
 		}
 	}
-	if files, err := h.Files(t.Context(), rule.Package); err != nil || len(files) < 2 || files[0].Version != "1.0" {
+	if files, err := h.Files(t.Context(), rule.Package); err != nil || len(files) != 2 || files[0] != (File{"rocket_skates-1.0.tar.gz", "1.0", 1024, time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC)}) {
 		t.Errorf("got files %v, %v", files, err)
 	}
 }
@@ -62,5 +62,19 @@ func TestFilesOfTheCatalogOutliveTheIndex(t *testing.T) {
 	files, err := newHandler(t, Options{Transport: origins{}}).Files(t.Context(), hostWith(project).rules[project.Project].Package)
 	if want := []File{{"rocket_skates-2.0.tar.gz", "2.0", 0, time.Date(2026, 11, 2, 3, 4, 5, 0, time.UTC)}}; err == nil || !slices.Equal(files, want) {
 		t.Errorf("got %v, %v; want %v and an error", files, err, want)
+	}
+}
+
+func TestAllFilesOfAVersionInTheCatalogAreWithdrawn(t *testing.T) {
+	project := &catalog.PythonProject{Project: "x"}
+	for _, name := range []string{"a.whl", "b.whl"} {
+		project.Files = append(project.Files, catalog.PythonFile{FileName: name, Version: "2.0", URL: "https://files.example/" + name})
+	}
+	h, host, events := newHandler(t, Options{Transport: origins{}}), hostWith(project), new(recorder)
+	host.rules["x"].Package.Withdrawn = []catalog.Withdrawal{{Version: "2"}}
+	for _, f := range project.Files {
+		if resp := do(h, host, events, "GET", "/simple/x/"+f.FileName); resp.StatusCode != 410 || resp.Header.Get("Cache-Control") != "no-store" || len(events.all()) > 0 {
+			t.Errorf("%s: got %d %v and the events %v", f.FileName, resp.StatusCode, resp.Header, events.all())
+		}
 	}
 }
