@@ -68,6 +68,8 @@ func TestIndexIsCachedAndServedWhileOriginIsDown(t *testing.T) {
 			{"during the pause", retryAfter - time.Second, http.StatusOK, "6 1 0s index"},
 			{"origin hangs", time.Second, 0, "7 1 2s index"},
 			{"deleted", time.Minute, http.StatusNotFound, "8 1 0s none"},
+			{"back", TTL, http.StatusOK, "9 2 0s index"},
+			{"gone", TTL, http.StatusGone, "10 2 0s none"},
 		} {
 			time.Sleep(step.later)
 			r.status = step.status
@@ -97,12 +99,16 @@ func TestChartsWaitForANewIndex(t *testing.T) {
 			{retryAfter, http.StatusOK, index, "<nil>"},
 			{doubtAfter - time.Second, http.StatusOK, "entries:\n  new:\n  - urls:\n    - https://" + link + "\n", "<nil>"},
 			{time.Second, http.StatusOK, "entries:\n  new:\n  - urls:\n    - https://" + link + "\n", "https://" + link + "<nil>"},
+			{TTL, http.StatusOK, "entries:\n  new:\n  - urls:\n    - /new-1.tgz\n", "<nil>"},
 		} {
 			time.Sleep(step.later)
 			r.status, r.body = step.status, step.body
 			if chart, err := c.Chart(t.Context(), at, link); fmt.Sprint(chart, err) != step.want {
 				t.Errorf("step %d: got %q, %v; want %s", i, chart, err, step.want)
 			}
+		}
+		if chart, err := c.Chart(t.Context(), at, "o.test/new-1.tgz"); chart != "https://o.test/new-1.tgz" {
+			t.Errorf("a link relative to the host: got %q, %v", chart, err)
 		}
 	})
 }

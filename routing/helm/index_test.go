@@ -30,6 +30,14 @@ entries:
     - charts/rocket-1.1.0.tgz
     - oci://registry.example/acme/rocket
     - https://git.example/../x.tgz
+    - https://user@git.example/x.tgz
+    - https://git.example/x.tgz#part
+    - "https://git.example/x y.tgz"
+    - https:///x.tgz
+    - https://git.example/%zz
+
+    # the same chart again
+    - https://bucket.example/rocket-1.2.0+1.tgz
     - "http://old.example/rocket-1.1.0.tgz"   # moved
     version: 1.1.0
   skates:
@@ -110,5 +118,15 @@ func TestLinksRelativeToTheHost(t *testing.T) {
 	x := parse([]byte("entries:\n  rocket:\n  - name: rocket\n    urls:\n    - /charts/rocket-1.0.0.tgz\n"), "https://charts.example")
 	if chart, ok := x.Chart("charts.example/charts/rocket-1.0.0.tgz"); !ok || chart != "https://charts.example/charts/rocket-1.0.0.tgz" || !strings.Contains(string(x.Body), "index.yaml/charts.example/charts/") {
 		t.Errorf("got %q, %v with %s", chart, ok, x.Body)
+	}
+}
+
+func TestETagFollowsTheIndex(t *testing.T) {
+	tag := parse([]byte(index), "").ETag
+	if !strings.HasPrefix(tag, `"`) || tag != parse([]byte(index), "").ETag || tag == parse([]byte(index+"#"), "").ETag {
+		t.Errorf("got %s, want a quoted tag of the content", tag)
+	}
+	if x := parse([]byte("entries:\n  a:\n  - urls:\n    - //cdn.example/a.tgz\n"), "https://charts.example"); x.Body != nil {
+		t.Errorf("a link to another host became %s", x.Body)
 	}
 }
