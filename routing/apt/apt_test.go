@@ -187,7 +187,11 @@ func leading(t *testing.T, test func(*testing.T, *world)) {
 }
 
 func (w *world) file(name, version, description string) releases.File {
-	content := debWith("Package: rocket\nVersion: " + version + "\nArchitecture: all\nDescription: " + description + "\n")
+	return w.fileWith(name, "Package: rocket\nVersion: "+version+"\nArchitecture: all\nDescription: "+description+"\n")
+}
+
+func (w *world) fileWith(name, control string) releases.File {
+	content := debWith(control)
 	w.files.Store(digest(string(content)), content)
 	return releases.File{Name: name, SHA256: digest(string(content))}
 }
@@ -456,4 +460,71 @@ func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 	if again, _, err := change(KeyChange{Force: true}); err != nil || again.Signing != replaced.Signing || again.Spare == replaced.Spare {
 		t.Errorf("a new spare key: got %s and %s, %v", again.Signing, again.Spare, err)
 	}
+}
+
+func TestOtherPackagesAndArchitecturesAreNoDuplicates(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		other := func(name, version, arch string, late bool) releases.File {
+			f := w.fileWith(name+"_"+arch+".deb", "Package: "+name+"\nVersion: "+version+"\nArchitecture: "+arch)
+			f.Late = late
+			return f
+		}
+		w.release("1", w.file("a.deb", "1", "a"), other("rocket", "1", "arm64", false), other("tools", "1", "all", false),
+			other("rocket", "1.1", "amd64", true), other("docs", "1.2", "all", true))
+		for _, v := range strings.Fields("2 3 4 5 6") { // these take none of the five places
+			w.release(v, releases.File{Name: "a.rpm"})
+		}
+		w.expect("1 1 1 1.2 1.1")
+	})
+}
+
+func TestEachProductKeepsItsOwnVersions(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		p := *w.catalog.View().Package("p")
+		p.Routes = []catalog.Route{{ID: "r", Kind: catalog.TemplateRoute, IncomingPath: "/{version}/{file}", OutgoingURL: new("https://host.test/acme/rocket/releases/download/{version}/{file}")}}
+		w.apply(catalog.Op{Package: &p})
+		for _, v := range strings.Fields("2 3 4 5 6 7") {
+			w.release(v, w.file("a.deb", v, "a"))
+		}
+		w.list.Releases = append(w.list.Releases, releases.Release{Tag: "agent-1.0", Files: []releases.File{w.file("a.deb", "1", "a")}})
+		w.expect("7 6 5 4 3 1")
+	})
+}
+
+func TestEachOwnerAndDomainHasItsOwnIndex(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		own, theirs := *w.catalog.View().Package("p"), *w.catalog.View().Package("p")
+		own.ID, own.Name, own.Domains = "own", "own", []catalog.PackageDomain{{ID: "pd", Name: "get.acme.test"}}
+		theirs.ID, theirs.Owner = "theirs", "orbit"
+		own.Routes, theirs.Routes = slices.Clone(own.Routes), slices.Clone(theirs.Routes)
+		own.Routes[0].ID, own.Routes[0].IncomingPath, theirs.Routes[0].ID = "r2", "/own/{version}/{file}", "r3"
+		w.apply(catalog.Op{Domain: &catalog.Domain{ID: "d", Owner: "acme", Name: "get.acme.test", State: catalog.Asserted}})
+		w.apply(catalog.Op{Organization: &catalog.Organization{ID: "other", Name: "orbit"}}, catalog.Op{Package: &own}, catalog.Op{Package: &theirs})
+		w.release("1", w.file("a.deb", "1", "a"))
+		w.expect("1")
+		if x, err := w.Index("acme", "get.acme.test"); err != nil || len(x.Entries) != 1 || x.Entries[0].PackageID != "own" {
+			t.Errorf("the domain has %+v, %v", x, err)
+		}
+		if x, err := w.Index("orbit", ""); err != nil || !x.Date.IsZero() {
+			t.Errorf("an owner without keys has %+v, %v", x, err)
+		}
+	})
+}
+
+func TestLateFileThatCannotBeReadHoldsNothingBackAndFormerListsStay(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.files.Store("fails", errors.New("the host is down"))
+		w.release("1", w.file("a.deb", "1", "a"), releases.File{Name: "b.deb", SHA256: "fails", Late: true})
+		lists := []string{w.expect("1").packages(Stable)}
+		for _, want := range []string{"2 1", "3 2 1"} {
+			w.release(want[:1], w.file("a.deb", want[:1], "a"))
+			x := w.expect(want)
+			for _, list := range lists {
+				if got, _ := x.File("stable/by-hash/SHA256/"+digest(list), ""); got != list {
+					t.Errorf("%s: a former list is %q", want, got)
+				}
+			}
+			lists = append(lists, x.packages(Stable))
+		}
+	})
 }
