@@ -63,7 +63,7 @@ func TestSimpleAPI(t *testing.T) {
 		{name: "signature", path: "/simple/rocket-skates/rocket_skates-1.0.tar.gz.asc", status: 302, location: "https://index.example/files/rocket_skates-1.0.tar.gz.asc", events: "index-fetch"},
 		{name: "signature that the origin doesn't mention", path: "/simple/rocket-skates/" + wheelName + ".asc", status: 302, location: "https://files.example/a/" + wheelName + ".asc?sig=a%2Fb", events: "index-fetch"},
 		{name: "project list in an unknown format", path: "/simple/?format=xml", status: 406},
-		{name: "path beside the index", path: "/simpler/", status: 404},
+		{name: "path next to the index", path: "/simpler/", status: 404},
 		{name: "unknown file", path: "/simple/rocket-skates/rocket_skates-9.tar.gz", status: 404},
 		{name: "path below a file", path: "/simple/rocket-skates/a/b", status: 404},
 		{name: "file with an escaped slash", path: "/simple/rocket-skates/a%2Fb", status: 404},
