@@ -319,8 +319,10 @@ func TestEventRateLimit(t *testing.T) {
 	if send(t, g, "POST", "/collect/app", full+"{}", ownHost); send(t, g, "POST", "/collect/app", full, ownHost).StatusCode != 429 || len(g.recorder.take()) != 501 {
 		t.Error("a body that exceeds the rest of the limit was stored")
 	}
-	if res := send(t, g, "POST", "/closed", full, ownHost, "Authorization: Bearer "+validToken); res.StatusCode != 200 {
-		t.Errorf("with a token: got status %d, want 200", res.StatusCode)
+	for range 3 {
+		if res := send(t, g, "POST", "/closed", full, ownHost, "Authorization: Bearer "+validToken); res.StatusCode != 200 {
+			t.Errorf("with a token: got status %d, want 200", res.StatusCode)
+		}
 	}
 	if res := send(t, g, "GET", "/plain", "", ownHost); res.StatusCode != 302 {
 		t.Errorf("download: got status %d, want 302", res.StatusCode)
@@ -350,6 +352,11 @@ func TestLongAndInvalidTextIsTruncated(t *testing.T) {
 	}
 	if !strings.HasPrefix(e.UserAgent, "\uFFFDu") {
 		t.Errorf("got user agent %.8q, want the invalid byte replaced", e.UserAgent)
+	}
+	long := strings.Repeat("u", 2000)
+	_, e = collectFrom(t, "203.0.113.9:1", "POST", "/collect/app", fmt.Sprintf(`{"$user_agent":%q,"$domain":"?%s"}`, long, long))
+	if len(e.UserAgent) != 1024 || len(e.Domain) != 253 {
+		t.Errorf("from a body: got a user agent of %d bytes and a domain of %d", len(e.UserAgent), len(e.Domain))
 	}
 }
 
@@ -387,14 +394,22 @@ func TestMetrics(t *testing.T) {
 	send(t, g, "GET", "/", "", "Host: nobody.example")
 	send(t, g, "GET", "/a.png?x-pxid=nope", "", "Host: static."+base)
 	send(t, g, "POST", "/package-event/install/nope", "{}", ownHost)
-	send(t, g, "GET", "/v2/a/manifests/b", "", "Host: acme.docker."+base)
+	for _, path := range []string{"/v2/a/manifests/b", "/v2/a/manifests/c"} {
+		send(t, g, "GET", path, "", "Host: acme.docker."+base)
+	}
+	send(t, g, "GET", "/x", "", "Host: go.acme.com")
+	send(t, g, "GET", "/collect/app", "", ownHost)
+	send(t, g, "GET", "/simple/onlypy/", "", ownHost)
 	want := map[string]float64{
 		"requests_total file 3xx":         1,
 		"requests_total none 4xx":         1,
 		"requests_total unknown-host 4xx": 2,
 		"requests_total pixel 2xx":        1,
 		"requests_total npm-install 4xx":  1,
-		"requests_total image 4xx":        1,
+		"requests_total image 4xx":        2,
+		"requests_total catch-all 3xx":    1,
+		"requests_total event 2xx":        1,
+		"requests_total python 4xx":       1,
 		"unmatched_total none":            1,
 		"unmatched_total unknown-host":    2,
 		"unmatched_total pixel":           1,
@@ -503,7 +518,7 @@ func TestBaseDomainPages(t *testing.T) {
 func TestFormerBaseDomainsAreServed(t *testing.T) {
 	const former = "gw.example.org"
 	g := newTestGateway(t, func(o *routing.Options) { o.FormerBases = []string{former} })
-	for _, test := range []struct{ host, path string }{{"acme.gateway.", "/plain"}, {"acme.docker.", "/v2/"}, {"static.", "/a.png?x-pxid=px-1"}} {
+	for _, test := range []struct{ host, path string }{{"acme.gateway.", "/plain"}, {"acme.docker.", "/v2/"}, {"static.", "/a.png?x-pxid=px-1"}, {"", "/package-event/install"}} {
 		now := send(t, g, "GET", test.path, "", "Host: "+test.host+base)
 		before := send(t, g, "GET", test.path, "", "Host: "+test.host+former)
 		if before.StatusCode == 404 || before.StatusCode != now.StatusCode || before.Header.Get("Location") != now.Header.Get("Location") {
@@ -534,6 +549,14 @@ func TestAddressServesItsOwnerAndTheGatewaysPages(t *testing.T) {
 func TestProxyThatHidesClientsIsReported(t *testing.T) {
 	proxies := source.NewProxies(source.New(nil), slog.New(slog.DiscardHandler))
 	g := newTestGateway(t, func(o *routing.Options) { o.Proxies = proxies })
+	for _, client := range []string{"203.0.113.3", "203.0.113.4"} {
+		r := httptest.NewRequest("GET", "http://go.acme.com/", nil)
+		r.RemoteAddr, r.Header = "172.18.0.3:99", http.Header{"X-Forwarded-For": {client}, "Dnt": {"1"}}
+		g.ServeHTTP(httptest.NewRecorder(), r)
+	}
+	if got := proxies.Problems(); len(got) != 0 {
+		t.Errorf("got the problems %q from clients that asked not to be tracked", got)
+	}
 	for _, client := range []string{"203.0.113.1", "203.0.113.2"} {
 		r := httptest.NewRequest("GET", "http://go.acme.com/", nil)
 		r.RemoteAddr, r.Header["X-Forwarded-For"] = "172.18.0.3:99", []string{client}
@@ -635,4 +658,38 @@ func TestNoteKeepsItsRequest(t *testing.T) {
 	if events := g.recorder.take(); len(events) != 1 || events[0].Path != "/v2/first" {
 		t.Errorf("got events %s, want one with path /v2/first", describeAll(events))
 	}
+}
+
+// Reports find events by these columns, which [describe] leaves out.
+func TestEventsNameTheirPackageAndClient(t *testing.T) {
+	for _, tt := range []struct{ method, target, body, want string }{
+		{"GET", "/ping/1", "", "file-1 file  acme.gateway." + base},
+		{"GET", "http://px.acme.com/a.png?x-pxid=px-1&x-pxid=other", "", "file-1 file px-1 px.acme.com"},
+		{"POST", "/collect/app", `{"$domain":"Shop.Example:80"}`, "ev-1 event  shop.example"},
+		{"POST", "/package-event/install/npm%2D1", "{}", "npm-1 npm  acme.gateway." + base},
+	} {
+		g := newTestGateway(t)
+		send(t, g, tt.method, tt.target, tt.body, ownHost, "User-Agent: curl/8.5")
+		e, src := g.recorder.take()[0], g.enricher.sources[0]
+		if got := strings.Join([]string{e.PackageID, e.PackageType, e.PixelID, e.Domain}, " "); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.target, got, tt.want)
+		}
+		if e.ClientVersion != "8.5" || e.ClientClass != "client" || src.Addr.String() != "203.0.113.9" || src.Header.Get("User-Agent") != e.UserAgent {
+			t.Errorf("%s: got %+v from %v", tt.target, e, src)
+		}
+	}
+	g := newTestGateway(t)
+	if send(t, g, "GET", "/plain", "", ownHost, "User-Agent: pip/24"); g.recorder.take()[0].Sender != event.Automation {
+		t.Error("a download by a CI job isn't recorded as automation")
+	}
+}
+
+func TestRoutesDecideWhatCounts(t *testing.T) {
+	const file, ping = "302 https://o.test/ => binary-download package=rocket origin=o.test ", "200 { => binary-download package=rocket "
+	newTestGateway(t, withRoutes(t,
+		catalog.Route{IncomingPath: "/a.tgz", OutgoingURL: new("https://o.test/a.tgz"), Counts: new(false)},
+		catalog.Route{IncomingPath: "/a.sig", OutgoingURL: new("https://o.test/a.sig"), Counts: new(true)},
+		catalog.Route{IncomingPath: "/b.sig"},
+		catalog.Route{IncomingPath: "/quiet", Counts: new(false)},
+	)).expect(t, map[string]string{"/a.tgz": file + "302", "/a.sig": file + "counted 302", "/b.sig": ping + "counted 200", "/quiet": ping + "200", "POST /quiet": ping + "200"})
 }

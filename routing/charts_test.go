@@ -30,11 +30,14 @@ func withCharts(o *routing.Options) {
 func TestHelmCharts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const index, origin, event = "/charts/index.yaml", "302 https://o.test", " => binary-download package=rocket "
+		const preflight = "|Access-Control-Request-Method: GET"
 		g := newTestGateway(t, withCharts, withRocket(t, catalog.Package{
 			Withdrawn: []catalog.Withdrawal{{Version: "1.1.0", Reason: "Broken"}},
-			Routes:    []catalog.Route{{IncomingPath: "/*", OutgoingURL: new("https://o.test/*")}},
+			Routes:    []catalog.Route{{IncomingPath: "/*", OutgoingURL: new("https://o.test/*")}, {IncomingPath: "/t/{+path}", OutgoingURL: new("https://o.test/t/{+path}")}},
 		}))
-		etag := send(t, g, "GET", index, "", "Host: go.acme.com", "DNT: 1").Header.Get("Etag")
+		resp := send(t, g, "GET", index, "", "Host: go.acme.com", "DNT: 1")
+		check(t, resp, http.StatusOK, "", "Cache-Control: public, max-age=60\nContent-Type: application/yaml\nX-Content-Type-Options: nosniff", "entries:")
+		etag := resp.Header.Get("Etag")
 		g.expect(t, map[string]string{
 			index:                                       "200 entries:" + event + "origin=o.test 200",
 			"HEAD " + index:                             "200 " + event + "origin=o.test 200",
@@ -47,9 +50,12 @@ func TestHelmCharts(t *testing.T) {
 			index + "|Via: 1.1 tallygate-helm":          origin + index + event + "origin=o.test 302", // another gateway changes the links itself
 			index + "?token=secret":                     origin + index + "?token=secret",
 			"POST " + index:                             "307 ",
-			"/docs/index.yaml":                          origin + "/docs/index.yaml" + event + "origin=o.test 302",
-			"/down/index.yaml":                          origin + "/down/index.yaml",
-			"/down/index.yaml/git.test/x.tgz":           "503 ",
+			"OPTIONS " + index + preflight:              "204  => ",
+			"OPTIONS " + index + "/git.o.test/rocket-1.2.0.tgz" + preflight: "204  => ",
+			"/t/../index.yaml":                "404 ",
+			"/docs/index.yaml":                origin + "/docs/index.yaml" + event + "origin=o.test 302",
+			"/down/index.yaml":                origin + "/down/index.yaml",
+			"/down/index.yaml/git.test/x.tgz": "503 ",
 		})
 	})
 }
@@ -66,5 +72,15 @@ func TestHelmMirrors(t *testing.T) {
 				g.expect(t, map[string]string{"/charts/index.yaml/" + chart + "|Country: " + from: "302 https://" + chart})
 			}
 		}
+	})
+}
+
+func TestRoutesWithoutAnOriginFetchNothing(t *testing.T) {
+	parts := func(o *routing.Options) {
+		o.Part = func(http.ResponseWriter, *http.Request, string) int { panic("no origin") }
+	}
+	g := newTestGateway(t, withCharts, parts, withRoutes(t, catalog.Route{IncomingPath: "/ping/{+path}"}))
+	g.expect(t, map[string]string{
+		"/ping/index.yaml": `200 {"stored":1`, "/ping/index.yaml/x.tgz": `200 {"stored":1`, "/ping/x.whl|Range: bytes=-9": `200 {"stored":1`, "/other/index.yaml/x.tgz": "404 ",
 	})
 }

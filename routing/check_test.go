@@ -38,6 +38,12 @@ func testUpdateChecks(t *testing.T) {
 		{Kind: catalog.CheckRoute, IncomingPath: "/set", LatestVersion: "2.0"},
 		{Kind: catalog.CheckRoute, IncomingPath: "/appcast.xml", OutgoingURL: new("https://acme.org/appcast.xml")},
 	}}))
+	check(t, send(t, g, "GET", "/set", "", "Host: go.acme.com", "DNT: 1"), http.StatusOK, "",
+		"Content-Type: application/json\nX-Content-Type-Options: nosniff\nCache-Control: no-store\nContent-Length: 43\nAccess-Control-Allow-Origin: *", "}\n")
+	secure := httptest.NewRecorder()
+	g.ServeHTTP(secure, httptest.NewRequest("GET", "https://go.acme.com:8443/set?platform=linux", nil))
+	check(t, secure.Result(), http.StatusOK, "", "", `"url":"https://go.acme.com:8443/dl/2.0/linux.tgz"`)
+	g.recorder.take()
 	const found = `200 {"version":"1.2","url":"http://go.acme.com/dl/1.2/linux.tgz"}`
 	for _, tt := range []struct{ request, headers, response, event string }{
 		{"GET /check?version=1.1&platform=linux&id=7", "", found, "/check 1.1 linux [{platform linux} {version 1.1}] update-check"},
@@ -53,6 +59,13 @@ func testUpdateChecks(t *testing.T) {
 		{"GET /appcast.xml", "User-Agent: Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Rocket/1.1 Chrome/130.0.0.0 Electron/33.0.0 Safari/537.36", "302 https://acme.org/appcast.xml", "/appcast.xml 1.1 windows [] update-check"},
 		{"GET /appcast.xml?localVersion=1.1.0&os=win", "User-Agent: Velopack/0.0.1053", "302 https://acme.org/appcast.xml?localVersion=1.1.0&os=win", "/appcast.xml 1.1.0 windows [{platform win} {version 1.1.0}] update-check"},
 		{"GET /appcast.xml", "User-Agent: Velopack/0.0.1053", "302 https://acme.org/appcast.xml", "/appcast.xml   [] update-check"},
+		{"GET /appcast.xml", "User-Agent: RocketDesktop/1.1", "302 https://acme.org/appcast.xml", "/appcast.xml 1.1  [] update-check"},
+		{"GET /appcast.xml", "User-Agent: Rock/1.1", "302 https://acme.org/appcast.xml", "/appcast.xml 1.1  [] update-check"},
+		{"GET /appcast.xml", "User-Agent: AcmeUpdater/1.1", "302 https://acme.org/appcast.xml", "/appcast.xml 1.1  [] update-check"},
+		{"GET /check", "User-Agent: Other/1.1|Accept: text/plain", "200 1.2", "/check 1.1  [] update-check"},
+		{"GET /check", "User-Agent: Mozilla/5.0|Accept: text/plain", "200 1.2", "/check   [] update-check"},
+		{"GET /check?app_version=1.1", "Accept: text/plain", "200 1.2", "/check 1.1  [{version 1.1}] update-check"},
+		{"GET /check?current-version=1.1", "Accept: text/plain", "200 1.2", "/check 1.1  [{version 1.1}] update-check"},
 		{"HEAD /check?version=1.1", "", "200 ", "/check 1.1  [{version 1.1}] head"},
 		{"GET /check", "Accept: text/html|Sec-Fetch-Mode: navigate", `200 {"version":"1.2","url":"https://acme.org"}`, "/check   [] visit"},
 		{"OPTIONS /check", "Access-Control-Request-Method: GET", "204 ", ""},

@@ -48,6 +48,8 @@ Composer/2.6.6 (Linux; 6.5.0; PHP 8.3.1; cURL 8.5.0)
 	/dists/acme/rocket/1.2.0/0123456789abcdef0123456789abcdef01234567.zip => 1.2.0 linux -
 Go-http-client/1.1
 	/acme.org/rocket/@v/list
+	/rocket/v1.2.0?go-get=1
+	/rocket/1.2.0 | Accept: application/vnd.acme.v1
 	/acme.org/rocket/@v/v1.2.0.info
 	/acme.org/rocket/@v/v1.2.0.zip => 1.2.0 - -
 	/sumdb/sum.golang.org/lookup/acme.org/rocket@v1.2.0
@@ -79,6 +81,9 @@ Microsoft BITS/7.8
 	HEAD /Rocket-1.2.0.exe
 	/Rocket-1.2.0.exe | Range: bytes=0-5119 => 1.2.0 windows -
 	/Rocket-1.2.0.exe | Range: bytes=5120-17000
+	/Skates-1.2.0.exe | Range: bytes=5120-17000 => 1.2.0 windows -
+	/Skates-1.2.0.exe.sig | Range: bytes=5120-17000
+	HEAD /Anvil-1.2.0.exe | Range: bytes=0-5119
 App Virt Client/1.0
 	/Rocket.appinstaller | Range: bytes=0-600
 	/Rocket_1.2.0.0_x64.msix | Range: bytes=900000-999999 => 1.2.0.0 windows amd64
@@ -184,6 +189,9 @@ libostree/2024.5 flatpak/1.14.6
 	/repo/deltas/ab/02/0 | Flatpak-Ref: app/org.acme.Rocket/x86_64/stable
 	/repo/objects/ab/03.filez | Flatpak-Ref: app/org.acme.Rocket/x86_64/stable
 	/repo/objects/ab/04.dirtree | Flatpak-Ref: runtime/org.acme.Rocket.Locale/x86_64/stable
+	/repo/objects/ab/06.dirtree | Flatpak-Ref: runtime/org.acme.Rocket.Debug/x86_64/stable
+	/repo/objects/ab/07.dirtree | Flatpak-Ref: runtime/org.acme.Rocket.Sources/x86_64/stable
+	/repo/objects/ab/08.filez | Flatpak-Ref: runtime/org.acme.Platform/x86_64/stable => - linux amd64
 	/repo/objects/ab/05.dirtree | Flatpak-Ref: app/org.acme.Skates/aarch64/stable => - linux arm64
 +flatpak/1.14.6
 	/repo/summary.idx
@@ -198,6 +206,7 @@ Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome
 	/rocket-1.2.0.apk => 1.2.0 android -
 +AndroidDownloadManager/10 (Linux; U; Android 10; Pixel Build/QQ3A)
 	/rocket-1.2.0.apk
+	/skates-1.2.0.apk => 1.2.0 android -
 	/skates-1.2.0.apk => 1.2.0 android -
 Mozilla/5.0 (Windows NT 10.0; Win64; x64; rv:121.0) Gecko/20100101 Firefox/121.0
 	/rocket-1.2.0.zip => 1.2.0 windows amd64
@@ -219,10 +228,19 @@ Mozilla/5.0 (X11; Linux x86_64; rv:121.0) Gecko/20100101 Firefox/121.0
 	/docs/1.2/font.woff2 | Sec-Fetch-Dest: font
 	/docs/1.2/guide.html | Sec-Fetch-Dest: empty => 1.2 linux amd64
 	/docs/1.2/guide.pdf | Sec-Fetch-Dest: document => 1.2 linux amd64
+	/docs/1.2/tour.mp4 | Sec-Fetch-Dest: video => 1.2 linux amd64
+	/docs/1.2/talk.mp3 | Sec-Fetch-Dest: audio => 1.2 linux amd64
 	/1.2/rocket.zip | Sec-Fetch-Dest: iframe => 1.2 linux amd64
 npm/10.8.2 node/v20.18.0 linux x64
 	/get?name=core&v=1.2.0 => 1.2.0 linux amd64
 	/get?name=socket.io&v=1.2.0 => 1.2.0 linux amd64
+	/core-1.2.0.tgz => 1.2.0 linux amd64
+	/cli-1.2.0.tgz => 1.2.0 linux amd64
++npm/10.8.1 node/v20.18.0 linux x64
+	/cli-1.2.0.tgz => 1.2.0 linux amd64
+	HEAD /sdk-1.2.0.tgz
+	/sdk-1.2.0.tgz => 1.2.0 linux amd64
++npm/10.8.2 node/v20.18.0 linux x64
 	/get?name=core&v=1.2.0
 curl/8.4.0
 	/download?file=rocket-1.2.0-linux-amd64.tgz => 1.2.0 linux amd64

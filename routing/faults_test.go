@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -79,7 +80,20 @@ func TestLoginsOnHostsWithPrivateImages(t *testing.T) {
 			t.Errorf("%s: got %s %v, want the response of the container handler", method, res.Status, res.Header)
 		}
 	}
-	g := newTestGateway(t)
+	for i := range ops {
+		if p := ops[i].Package; p != nil && p.Image != nil {
+			p.Domains = []catalog.PackageDomain{{ID: "pd-go", Name: "go.acme.com"}, {ID: "pd-dl", Name: "dl.acme.com"}}
+		} else if p != nil && p.Name == "downloads" {
+			p.Routes[0].IncomingPath = "/token"
+		}
+	}
+	g := newTestGateway(t, withCatalog(t, ops))
+	for url, want := range map[string]int{"go.acme.com/token": http.StatusTeapot, "dl.acme.com/token": http.StatusFound, "dl.acme.com/v2/_token": http.StatusTeapot} {
+		if res := send(t, g, http.MethodGet, "http://"+url, ""); res.StatusCode != want {
+			t.Errorf("%s: got %s, want %d: only a route of its own takes the path", url, res.Status, want)
+		}
+	}
+	g = newTestGateway(t)
 	if res := send(t, g, http.MethodGet, "/token", "", "Host: acme.docker."+base); res.StatusCode != http.StatusNotFound {
 		t.Errorf("without private images: got %s, want 404", res.Status)
 	}

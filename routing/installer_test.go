@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -46,12 +47,15 @@ func testWithdrawnFilesAreGone(t *testing.T) {
 			{IncomingPath: "/github/*", OutgoingURL: new(github + "*")},
 			{IncomingPath: "/site/*", OutgoingURL: new("https://acme.test/*")},
 			{IncomingPath: "/check", Kind: catalog.CheckRoute, LatestVersion: "1.4.2"},
+			{IncomingPath: "/appcast.xml", Kind: catalog.CheckRoute, OutgoingURL: new("https://acme.test/appcast.xml")},
 		},
 	})).expect(t, map[string]string{
 		"/named/r-1.4.2-py3-none-any.whl|Range: bytes=-99": gone,
 		"/named/r-1.4.1-py3-none-any.whl|Range: bytes=-99": "206 part of https://files.test/r-1.4.1-py3-none-any.whl => binary-download package=rocket version=1.4.1 origin=files.test 206 {file:r-1.4.1-py3-none-any.whl} {package_name:r}",
 		"/named/r-1.4.1-py3-none-any.whl":                  "302 ",
 		"/named/r-1.4.1.zip|Range: bytes=-99":              "302 ",
+		"/dl/../r.whl|Range: bytes=-99":                    "404 ",
+		"/appcast.xml?version=1.4.2":                       "302 https://acme.test/appcast.xml", // its users need the update most
 		"/dl/1.4.2/linux.tgz":                              gone,
 		"/dl/v1.4.2/linux.tgz.sha256":                      gone,
 		"/dl/1%2E4.2/linux.tgz":                            gone,
@@ -115,6 +119,7 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 		Routes: []catalog.Route{
 			{IncomingPath: "/dl/{version}/{file}.tgz", OutgoingURL: new(project + "/releases/download/v{version}/{file}.tgz"), FailoverOrigins: []string{"https://copy.test/{version}/{file}"}},
 			{IncomingPath: "/newest", OutgoingURL: new(project + "/releases/latest/download/" + name)},
+			{IncomingPath: "/dl/1.0/rocket-linux-amd64.tgz", OutgoingURL: new("https://other.test/x")},
 		},
 	})...))
 	list := &releases.List{Marked: "v1.4", Releases: []releases.Release{
@@ -122,6 +127,7 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 		{Tag: "v1.3", Files: []releases.File{{Name: name}, {Name: "r.deb", SHA256: sum("d")}, {Name: "old.deb", SHA256: sum("e"), Gone: true}}},
 		{Tag: "v1.2", Files: []releases.File{{Name: name, SHA256: sum("2"), Replaced: now}}},
 		{Tag: "v1.1", Files: []releases.File{{Name: name}}},
+		{Tag: "v1.0", Files: []releases.File{{Name: name, SHA256: sum("0")}}},
 	}}
 	leaderWorks := false
 	lists := releases.NewLists(store, func(ctx context.Context, q releases.Question) (time.Duration, error) {
@@ -154,6 +160,10 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 		question + "&file=other.tgz":             "410 { printf '%s\\n' 'The installer uses another file",
 		question + "&version=1.1":                "200 # error=the checksum of the file isn't known yet",
 		"POST /install.sh":                       "405 ",
+		"HEAD /install.sh":                       "200 ",
+		"HEAD /apt/stable/InRelease":             "200 ",
+		download + "1.0":                         "302 " + project + "/releases/download/v1.0/" + name, // another route has its path
+		download + "1.3|DNT: 1":                  "302 https://copy.test/ => ",
 		"/newest":                                "302 " + project + "/releases/download/v1.3/" + name,
 		"/apt/stable/InRelease":                  "200 signed => ",
 		"/apt/acme.sources":                      "200 Types: deb\nURIs: http://go.acme.com/apt/\n",
@@ -166,5 +176,13 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 	})
 	if script := g.ask(t, "/install.sh"); !strings.Contains(script, "'rkt'") || !strings.Contains(script, "'http://go.acme.com/install.sh'") {
 		t.Errorf("the script lacks its program or its address:\n%s", script)
+	}
+	secure := httptest.NewRecorder()
+	g.ServeHTTP(secure, httptest.NewRequest("GET", "https://go.acme.com:8443/apt/acme.sources", nil))
+	check(t, secure.Result(), http.StatusOK, "", "Cache-Control: no-store", "URIs: https://go.acme.com:8443/apt/")
+	for request, want := range map[string]string{download + "1.3": "/dl/1.3/" + name, download + "1.0": "/" + name} {
+		if g.ask(t, request); g.recorder.take()[0].Path != want {
+			t.Errorf("%s wasn't recorded with the path %s", request, want)
+		}
 	}
 }

@@ -125,6 +125,7 @@ func TestHTTPSClientsGetHTTPS(t *testing.T) {
 	rules := withRoutes(t,
 		catalog.Route{IncomingPath: "/a", OutgoingURL: new("http://old.example/a"), FailoverOrigins: []string{"https://new.example/a"}},
 		catalog.Route{IncomingPath: "/b", OutgoingURL: new("http://old.example/b")},
+		catalog.Route{IncomingPath: "/c", OutgoingURL: new("https://new.example/c"), FailoverOrigins: []string{"http://old.example/c", "http://older.example/c"}},
 	)
 	g := newTestGateway(t, rules)
 	for _, tt := range []struct{ target, proto, down, want string }{
@@ -132,6 +133,7 @@ func TestHTTPSClientsGetHTTPS(t *testing.T) {
 		{"/a", "http", "", "http://old.example/a"},
 		{"/a", "https", "new.example", "http://old.example/a"},
 		{"/b", "https", "", "http://old.example/b"},
+		{"/c", "https", "new.example", "http://old.example/c"},
 	} {
 		clear(g.origins)
 		g.origins[tt.down] = true
@@ -163,6 +165,11 @@ func TestLastRouteOfSeveralRedirectsCounts(t *testing.T) {
 			t.Errorf("%s: isolated pages can't embed it: got Cross-Origin-Resource-Policy %q", target, got)
 		}
 	}
+	for _, host := range []string{"go.acme.com:8443", "go.acme.com"} {
+		if send(t, g, "GET", "/old", "", "Host: "+host); g.recorder.take()[0].Countable {
+			t.Errorf("a redirect from %s to port 8443 counts twice", host)
+		}
+	}
 }
 
 func TestLinksOfPythonPagesLeadThroughTheGateway(t *testing.T) {
@@ -190,6 +197,11 @@ func TestLinksOfPythonPagesLeadThroughTheGateway(t *testing.T) {
 				t.Errorf("%s: got a download, want none", request)
 			}
 		}
+	}
+	check(t, send(t, g, "GET", "/whl/stable.html", "", "Host: go.acme.com", accept), http.StatusOK, "",
+		"Content-Type: text/html; charset=utf-8\nX-Content-Type-Options: nosniff\nCache-Control: no-store", "/whl/")
+	if got := describeAll(g.recorder.take()); got != "binary-download package=rocket origin=origin.example 200" {
+		t.Errorf("got the events %q", got)
 	}
 }
 
@@ -252,6 +264,8 @@ func TestOneUpdateIsOneDownload(t *testing.T) {
 		"Rocket1.2-1.1.delta Rocket-1.2.dmg Rocket-1.2.dmg":                               "1.2 1.2",
 		"Rocket1.2-1.1.delta  Rocket-1.2.dmg":                                             "1.2 1.2", // the second space is a pause
 		"Rocket1.2-1.1.delta Skates-1.2.dmg":                                              "1.2 1.2",
+		"Rocket1.2-1.1.delta Rocket-1.1.dmg":                                              "1.1 1.2",
+		"Rocket1.2-1.1.delta Rocket-1.2.dmg.sig Skates-1.2.dmg":                           "1.2 1.2",
 		"delta-0.16.5-x86_64-apple-darwin.tar.gz delta-0.18.0-x86_64-apple-darwin.tar.gz": "0.16.5 0.18.0", // a program of this name
 	} {
 		now := time.Now()
@@ -274,6 +288,32 @@ func TestOneUpdateIsOneDownload(t *testing.T) {
 		slices.Sort(got)
 		if strings.Join(got, " ") != want || len(kept) != len(strings.Fields(files)) {
 			t.Errorf("%s: %d events, of which %q count; want %q", files, len(kept), got, want)
+		}
+	}
+}
+
+func TestUpdatesOfOthersAreNotFolded(t *testing.T) {
+	const delta, full, agent = "/Rocket1.2-1.1.delta", "/Rocket-1.2.dmg", "User-Agent: Rocket/1.0 Sparkle/2.6.4"
+	now := time.Now()
+	for name, tt := range map[string]struct {
+		second []string
+		events int
+		option func(*routing.Options)
+	}{
+		"the same client": {[]string{"Host: go.acme.com", agent}, 3, oneMachine(&now)},
+		"another client":  {[]string{"Host: go.acme.com", agent + "1"}, 2, oneMachine(&now)},
+		"another package": {[]string{"Host: dl.acme.com", agent}, 2, oneMachine(&now)},
+		"no pseudonyms":   {[]string{"Host: go.acme.com", agent}, 2, func(*routing.Options) {}},
+	} {
+		g := newTestGateway(t, tt.option)
+		g.ask(t, delta+"?from=app|"+agent)
+		send(t, g, "GET", full+"?from=site", "", tt.second...)
+		events := g.recorder.take()
+		if len(events) != tt.events {
+			t.Fatalf("%s: got %s, want %d events", name, describeAll(events), tt.events)
+		}
+		if first, again := events[0], events[1]; tt.events == 3 && (again.ID == first.ID || again.Uncounted != event.Range || !slices.Equal(again.Variables, first.Variables)) {
+			t.Errorf("%s: %+v was replaced by %+v", name, first, again)
 		}
 	}
 }

@@ -277,6 +277,10 @@ func TestRequests(t *testing.T) {
 			method: "POST", target: "/collect/cli", headers: []string{ownHost}, body: `{"$headers":{"User-Agent":"pip/24","Referer":"https://r/"}}`,
 			want: want{status: 200, events: "event package=telemetry page=https://r/ referer=https://r/ client=pip counted 200 {app:cli} {ci:true} {python:3.12}"},
 		},
+		"an object's own properties take precedence over its headers, and the path over both": {
+			method: "POST", target: "/collect/cli", headers: []string{ownHost}, body: `{"app":"x","$user_agent":"examplebot","$referrer":"https://a/","$headers":{"User-Agent":"pip/24","Referer":"https://r/"}}`,
+			want: want{status: 200, events: "event package=telemetry page=https://a/ referer=https://a/ client=Examplebot bot counted 200 {app:cli}"},
+		},
 		"an empty POST is one event": {
 			method: "POST", target: "/collect/cli?a=1", headers: []string{ownHost},
 			want: want{status: 200, body: `"stored":1`, events: "event package=telemetry counted 200 {a:1} {app:cli}"},
@@ -318,7 +322,7 @@ func TestRequests(t *testing.T) {
 		"events from another origin may have cookies": {
 			method: "POST", target: "/collect/cli", headers: []string{ownHost, "Origin: https://acme.com"}, body: `{"a":1}`,
 			want: want{
-				status: 200, headers: "Access-Control-Allow-Origin: https://acme.com\nAccess-Control-Allow-Credentials: true\nVary: Origin",
+				status: 200, headers: "Access-Control-Allow-Origin: https://acme.com\nAccess-Control-Allow-Credentials: true\nVary: Origin\nCross-Origin-Resource-Policy: cross-origin",
 				events: "event package=telemetry counted 200 {a:1} {app:cli}",
 			},
 		},
@@ -363,6 +367,13 @@ func TestRequests(t *testing.T) {
 			target: "/a.png?x-pxid=px-1", headers: []string{"Host: px.acme.com"},
 			want: want{status: 200, events: "pixel-fetch package=skates pixel=docs counted 200"},
 		},
+		"a pixel's host needs the pixel's id": {target: "/a.png?other=px-1", headers: []string{"Host: px.acme.com"}, want: want{status: 404}},
+		"a pixel's host has no other images":  {target: "/b.png?x-pxid=px-1", headers: []string{"Host: px.acme.com"}, want: want{status: 404}},
+		"a host without pixels leaves their path to its routes": {
+			target: "/a.png?x-pxid=px-1", headers: []string{"Host: go.acme.com"},
+			want: want{status: 302, location: "https://other.example/a.png?x-pxid=px-1", events: "binary-download package=site origin=other.example 302 {x-pxid:px-1}"},
+		},
+		"the pixel host refuses install events": {method: "POST", target: "/package-event/install/npm-1", headers: []string{static}, body: `{}`, want: want{status: 404}},
 		"HEAD of a pixel is recorded and not counted": {
 			method: "HEAD", target: "/a.png?x-pxid=px-1", headers: []string{static},
 			want: want{status: 200, headers: "Content-Length: 67", events: "pixel-fetch package=skates pixel=docs 200"},
@@ -478,10 +489,12 @@ func TestRequests(t *testing.T) {
 		"an unknown path": {
 			target: "/nope/<script>", headers: []string{ownHost},
 			want: want{
-				status: 404, headers: "Content-Type: text/plain; charset=utf-8\nX-Content-Type-Options: nosniff\nAccess-Control-Allow-Origin: *",
+				status: 404, headers: "Content-Type: text/plain; charset=utf-8\nX-Content-Type-Options: nosniff\nAccess-Control-Allow-Origin: *\nCache-Control: no-store",
 				body: "Nothing is published at this URL",
 			},
 		},
+		"a preflight request for an unknown path": {method: "OPTIONS", target: "/nope", headers: []string{ownHost, "Access-Control-Request-Method: GET"}, want: want{status: 204, headers: "Access-Control-Max-Age: 86400\nContent-Type:"}},
+		"/v2 without a slash":                     {target: "/v2", headers: []string{ownHost}, want: want{status: 404, headers: "Docker-Distribution-Api-Version: registry/2.0", body: "repository name not known"}},
 		"an unknown host": {
 			target: "/", headers: []string{"Host: nobody.example"},
 			want: want{status: 404, headers: "Content-Type: text/plain; charset=utf-8", body: "add it to a package, tracking pixel or collection and verify it"},
