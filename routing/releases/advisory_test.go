@@ -18,6 +18,8 @@ func TestVersionsAreMatchedWithRanges(t *testing.T) {
 		{"< 1.2.5, < 2.0.3", "1.2.5, 2.0.3", "1.0 1.2.4", "2.0.3", "1.2.6 2.0.1"},
 		{"<= 8", "", "7.9 8 8.0.0", "9.0", "8.1"},
 		{"< 8", "", "7.9", "8.0 8.1", ""},
+		{"< 1.2, >= 1.2, < 1.4", "", "1.3", "1.4", ""},
+		{"< 1.2.5", "1.2.5, 3.0.1", "", "2.0", ""},
 		{"1.2.0, 1.2.1", "1.2.2", "1.2.0 v1.2.1", "1.1 1.2.2", ""},
 		{"= 1.4.2", "", "1.4.2", "1.4.1 1.4.3", ""},
 		{"1.x", "2.0", "1.0 1.9.3", "0.9 2.0", ""},
@@ -63,17 +65,22 @@ func TestSecurityOfAVersion(t *testing.T) {
 		own  []catalog.Advisory
 		want string
 	}{
-		"nothing was read":       {nil, nil, unknown},
-		"only releases are read": {new(List), nil, unknown},
-		"there are none":         {read(), nil, safe},
-		"the last repair":        {read(entry("A", "", "< 1.2", ""), entry("B", "", "<= 1.3", "1.3.1"), entry("C", "", "< 1.0", "")), nil, "2 [B A] 1.3.1"},
-		"one isn't repaired":     {read(entry("A", "", "< 1.2", ""), entry("B", "", ">= 1", ""), entry("C", "", "< 2", "")), nil, "2 [B A C] "},
-		"one is unclear":         {read(entry("A", "", "< 1.0", ""), entry("B", "", "some", "")), nil, unknown},
-		"a module path":          {read(entry("A", "github.com/acme/rocket/v2", "< 1.0", ""), entry("A", "@acme/sdk", "< 9", "")), nil, safe},
-		"other packages only":    {read(entry("A", "sdk", "< 1.0", ""), entry("A", "ui", "< 9", "")), nil, unknown},
-		"another name":           {read(entry("A", "Rocket Server", "< 2", "")), nil, "2 [A] 2"},
-		"corrected":              {read(entry("A", "", "< 2", "")), []catalog.Advisory{{ID: "A", Affected: "none"}}, safe},
-		"added before a reading": {nil, []catalog.Advisory{{ID: "X", Affected: "1.1", Fixed: "1.1.1"}}, "2 [X] 1.1.1"},
+		"nothing was read":        {nil, nil, unknown},
+		"only releases are read":  {new(List), nil, unknown},
+		"there are none":          {read(), nil, safe},
+		"the last repair":         {read(entry("A", "", "< 1.2", ""), entry("B", "", "<= 1.3", "1.3.1"), entry("C", "", "< 1.0", "")), nil, "2 [B A] 1.3.1"},
+		"an earlier repair":       {read(entry("A", "", "< 1.4", ""), entry("B", "", "< 1.2", "")), nil, "2 [A B] 1.4"},
+		"the nearest repair":      {read(entry("A", "", "< 1.2", "2.0.1, 1.2")), nil, "2 [A] 1.2"},
+		"two ranges of one":       {read(entry("A", "", "< 1.2", ""), entry("A", "", "1.1", "")), nil, "2 [A] 1.2"},
+		"added, none were read":   {new(List), []catalog.Advisory{{ID: "X", Affected: "1.0"}}, unknown},
+		"one of several products": {&List{Advisories: []Advisory{entry("A", "sdk", "< 2", "")}, AdvisoriesRead: true, Releases: []Release{{Tag: "sdk@1.0"}}}, nil, unknown},
+		"one isn't repaired":      {read(entry("A", "", "< 1.2", ""), entry("B", "", ">= 1", ""), entry("C", "", "< 2", "")), nil, "2 [B A C] "},
+		"one is unclear":          {read(entry("A", "", "< 1.0", ""), entry("B", "", "some", "")), nil, unknown},
+		"a module path":           {read(entry("A", "github.com/acme/rocket/v2", "< 1.0", ""), entry("A", "@acme/sdk", "< 9", "")), nil, safe},
+		"other packages only":     {read(entry("A", "sdk", "< 1.0", ""), entry("A", "ui", "< 9", "")), nil, unknown},
+		"another name":            {read(entry("A", "Rocket Server", "< 2", "")), nil, "2 [A] 2"},
+		"corrected":               {read(entry("A", "", "< 2", "")), []catalog.Advisory{{ID: "A", Affected: "none"}}, safe},
+		"added before a reading":  {nil, []catalog.Advisory{{ID: "X", Affected: "1.1", Fixed: "1.1.1"}}, "2 [X] 1.1.1"},
 	} {
 		k := Known{&catalog.Package{Name: "rocket", Advisories: tt.own}, Product{Project: "https://github.com/acme/rocket", Before: "v"}, tt.list}
 		s := k.Security("1.1")
@@ -83,6 +90,20 @@ func TestSecurityOfAVersion(t *testing.T) {
 		}
 		if got := fmt.Sprint(s.Verdict, " ", ids, " ", s.Fixed); got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+	for name, tt := range map[string]struct {
+		k    Known
+		want Verdict
+	}{
+		"own advisories at a host without any": {Known{&catalog.Package{Advisories: []catalog.Advisory{{ID: "X", Affected: "1.0"}}}, Product{Project: "https://tea.test/a/r"}, new(List)}, NotAffected},
+		"none at such a host":                  {Known{new(catalog.Package), Product{Project: "https://tea.test/a/r"}, new(List)}, Unknown},
+		"no project":                           {Known{Package: new(catalog.Package)}, Unknown},
+		"named as the product":                 {Known{&catalog.Package{Name: "tools"}, Product{Project: gitHub + "a/r", Before: "cli@"}, read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, Affected},
+		"named as the repository":              {Known{&catalog.Package{Name: "tools"}, Product{Project: gitHub + "a/r"}, read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, NotAffected},
+	} {
+		if got := tt.k.Security("1.1").Verdict; got != tt.want {
+			t.Errorf("%s: got %d, want %d", name, got, tt.want)
 		}
 	}
 }

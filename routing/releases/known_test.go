@@ -151,3 +151,69 @@ func TestSystemsAndRangesOfPackagesAreChecked(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestLatestRelease(t *testing.T) {
+	for name, tt := range map[string]struct {
+		product            Product
+		marked, tags, want string
+	}{
+		"a marked pre-release":                         {Product{Before: "v"}, "v2.0-rc.1", "v2.0-rc.2 v2.0-rc.1 v1.0", "v2.0-rc.1"},
+		"another product":                              {Product{}, "jq-1.7", "lib-1.6 jq-1.7", "jq-1.7"},
+		"only the marked product":                      {Product{}, "jq-1.7", "lib-1.7 jq-1.7", "jq-1.7"},
+		"another suffix":                               {Product{Before: "v", After: "-lts"}, "", "v2.0 v1.0-lts", "v1.0-lts"},
+		"a marked backport of one of several products": {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 sdk@3.0 cli@2.0", "cli@2.0"},
+		"a marked backport of the only product":        {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 cli@2.0", "cli@1.9"},
+	} {
+		k := Known{new(catalog.Package), tt.product, &List{Marked: tt.marked}}
+		for tag := range strings.FieldsSeq(tt.tags) {
+			k.List.Releases = append(k.List.Releases, Release{Tag: tag})
+		}
+		if got := k.Latest(nil); got == nil || got.Tag != tt.want {
+			t.Errorf("%s: got %+v, want %s", name, got, tt.want)
+		}
+	}
+}
+
+func TestFilesAreFollowedBetweenReadings(t *testing.T) {
+	now, earlier := noon.Add(day), noon.Add(2*time.Hour)
+	for name, tt := range map[string]struct{ was, read, want File }{
+		"unchanged":                  {File{ID: 1, Size: 5, SHA256: "a", Late: true}, File{ID: 1, Size: 5}, File{ID: 1, Size: 5, SHA256: "a", Late: true}},
+		"another size":               {File{ID: 1, Size: 5, SHA256: "a"}, File{ID: 1, Size: 6}, File{ID: 1, Size: 6, Replaced: now, First: "a"}},
+		"another size, no digest":    {File{ID: 1, Size: 5}, File{ID: 1, Size: 6}, File{ID: 1, Size: 6, Replaced: now}},
+		"another ID, no digest":      {File{ID: 1, Size: 5}, File{ID: 2, Size: 5}, File{ID: 2, Size: 5, Replaced: now}},
+		"overwritten":                {File{ID: 1, SHA256: "a"}, File{ID: 1, SHA256: "b", Uploaded: noon}, File{ID: 1, SHA256: "b", Uploaded: noon, Replaced: noon, First: "a"}},
+		"uploaded in the first hour": {File{ID: 1, SHA256: "a"}, File{ID: 2, SHA256: "b", Uploaded: noon}, File{ID: 2, SHA256: "b", Uploaded: noon}},
+		"replaced twice":             {File{ID: 1, SHA256: "b", Replaced: earlier, First: "a"}, File{ID: 2, SHA256: "c"}, File{ID: 2, SHA256: "c", Replaced: now, First: "a"}},
+	} {
+		tt.was.Name, tt.read.Name, tt.want.Name = "x.tgz", "x.tgz", "x.tgz"
+		l := &List{Releases: []Release{{Tag: "v1.2", Published: noon, Files: []File{tt.was}}}}
+		read := Release{Tag: "v1.2", Published: now, Files: []File{tt.read}}
+		l.merge([]Release{{Tag: "v2.0", draft: true}, read, read}, true, now)
+		if len(l.Releases) != 1 || l.Releases[0].Published != noon || !slices.Equal(l.Releases[0].Files, []File{tt.want}) {
+			t.Errorf("%s: got %+v, want one release with %+v", name, l.Releases, tt.want)
+		}
+	}
+	for name, tt := range map[string]struct {
+		old Release
+		now time.Time
+	}{
+		"a file of a trimmed release isn't late":                {Release{Published: noon, Trimmed: true}, now},
+		"a file that is deleted in the first hour is forgotten": {Release{Published: noon, Files: []File{{Name: "y.tgz"}}}, noon.Add(time.Hour)},
+	} {
+		r := Release{Tag: "v1.2", Published: noon, Files: []File{{Name: "x.tgz"}}}
+		if r.follow(&tt.old, tt.now); !slices.Equal(r.Files, []File{{Name: "x.tgz"}}) {
+			t.Errorf("%s: got %+v", name, r.Files)
+		}
+	}
+}
+
+func TestDeletedReleasesAndFilesAreIgnored(t *testing.T) {
+	k := Known{new(catalog.Package), Product{Before: "v"}, &List{Releases: []Release{
+		{Tag: "v1.3", Published: noon, Files: []File{{Name: "x"}}},
+		{Tag: "v1.2", Published: noon.Add(time.Minute), Gone: true, Files: []File{{Name: "y", SHA256: "a", Replaced: noon}}},
+		{Tag: "v1.1", Files: []File{{Name: "x"}, {Name: "y", SHA256: "a", Replaced: noon, Gone: true}}},
+	}}}
+	if k.List.settle(noon); k.List.Releases[0].Uploading || k.Unconfirmed() != nil || k.List.unsettled(noon.Add(uploadTime), noon.Add(uploadTime)) {
+		t.Errorf("got %+v, and %v to confirm", k.List.Releases, k.Unconfirmed())
+	}
+}

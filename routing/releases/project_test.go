@@ -10,16 +10,18 @@ import (
 
 func TestProductsOfRoutes(t *testing.T) {
 	for outgoing, want := range map[string]string{
-		"https://github.com/Acme/Rocket/releases/download/v{version}/{file}":           "[{https://github.com/acme/rocket v }]",
-		"https://github.com/acme/rocket/releases/download/cli@{release}/x.tgz":         "[{https://github.com/acme/rocket cli@ }]",
-		"https://github.com/acme/rocket/releases/download/{product}-{version}/x.tgz":   "[{https://github.com/acme/rocket  }]",
-		"https://github.com/acme/rocket/releases/download/*":                           "[{https://github.com/acme/rocket  }]",
-		"https://github.com/acme/rocket/releases/latest/download/{file}":               "[{https://github.com/acme/rocket  }]",
-		"https://git.acme.org/forge/acme/rocket/archive/v{version}.tar.gz":             "[{https://git.acme.org/forge/acme/rocket v }]",
-		"https://gitlab.com/acme/tools/rocket/-/releases/v{version}/downloads/{+path}": "[{https://gitlab.com/acme/tools/rocket/- v }]",
-		"https://github.com/acme/{name}/releases/download/v{version}/x.tgz":            "[]",
-		"https://files.acme.org/pub/rocket/archive/old.zip":                            "[]",
-		"https://files.acme.org/releases/{version}/x.tgz":                              "[]",
+		"https://github.com/Acme/Rocket/releases/download/v{version}/{file}":                                  "[{https://github.com/acme/rocket v }]",
+		"https://github.com/acme/rocket/releases/download/cli@{release}/x.tgz":                                "[{https://github.com/acme/rocket cli@ }]",
+		"https://github.com/acme/rocket/releases/download/{product}-{version}/x.tgz":                          "[{https://github.com/acme/rocket  }]",
+		"https://github.com/acme/rocket/releases/download/*":                                                  "[{https://github.com/acme/rocket  }]",
+		"https://github.com/acme/rocket/releases/latest/download/{file}":                                      "[{https://github.com/acme/rocket  }]",
+		"https://git.acme.org/forge/acme/rocket/archive/v{version}.tar.gz":                                    "[{https://git.acme.org/forge/acme/rocket v }]",
+		"https://gitlab.com/acme/tools/rocket/-/releases/v{version}/downloads/{+path}":                        "[{https://gitlab.com/acme/tools/rocket/- v }]",
+		"https://github.com/acme/{name}/releases/download/v{version}/x.tgz":                                   "[]",
+		"https://files.acme.org/pub/rocket/archive/old.zip":                                                   "[]",
+		"https://github.com/acme/rocket/releases/download/v{version}-lts/x.tgz":                               "[{https://github.com/acme/rocket v -lts}]",
+		"https://github.com/acme/" + strings.Repeat("r", catalog.MaxSecretNameBytes) + "/releases/download/*": "[]",
+		"https://files.acme.org/releases/{version}/x.tgz":                                                     "[]",
 	} {
 		if got := fmt.Sprint(Products(&catalog.Package{Routes: []catalog.Route{{OutgoingURL: &outgoing}}})); got != want {
 			t.Errorf("%s: got %s, want %s", outgoing, got, want)
@@ -27,6 +29,18 @@ func TestProductsOfRoutes(t *testing.T) {
 	}
 	if got := Products(&catalog.Package{Website: "https://github.com/acme/rocket/"}); len(got) != 1 || got[0].Project.Name() != "rocket" {
 		t.Errorf("by the website: got %v", got)
+	}
+	for _, website := range []string{gitHub + "acme", gitHub + "acme/rocket/wiki", gitHub + "acme/rocket#readme", "https://acme.org/a/r"} {
+		if got := Products(&catalog.Package{Website: website}); len(got) != 0 {
+			t.Errorf("by the website %s: got %v", website, got)
+		}
+	}
+	p := &catalog.Package{Website: gitHub + "a/site", Routes: []catalog.Route{
+		{OutgoingURL: new(gitHub + "a/loose/releases/download/*"), FailoverOrigins: []string{gitHub + "a/r/releases/download/*"}},
+		{OutgoingURL: new(gitHub + "a/r/releases/download/v{version}/x"), FailoverOrigins: []string{gitHub + "a/r/releases/download/v{version}/y"}},
+	}}
+	if got, want := fmt.Sprint(Products(p)), "[{https://github.com/a/r v } {https://github.com/a/loose  }]"; got != want {
+		t.Errorf("of several routes: got %s, want %s", got, want)
 	}
 }
 
@@ -42,6 +56,11 @@ func TestPathOfAFile(t *testing.T) {
 		route := &catalog.Route{IncomingPath: tt.incoming, OutgoingURL: &tt.outgoing, Kind: catalog.RouteKind("").For(tt.incoming)}
 		if got := PathOf(route, file); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.outgoing, got, tt.want)
+		}
+	}
+	for _, kind := range []catalog.RouteKind{catalog.RegexpRoute, catalog.CheckRoute} {
+		if got := PathOf(&catalog.Route{Kind: kind, IncomingPath: "/x", OutgoingURL: new(file)}, file); got != "" {
+			t.Errorf("%s route: got %q, want none", kind, got)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -453,6 +454,18 @@ func TestPrivateRepositoriesAreNotListed(t *testing.T) {
 	if _, err := l.All(t.Context(), l.client(k.Project), k.Project); err != nil || l.after(day).List != nil {
 		t.Errorf("got %v and the list %+v", err, l.known(0).List)
 	}
+	l.private = false
+	l.after(day)
+	l.private = true
+	l.release("v1.3", "secret")
+	for _, then := range []func(){func() { l.after(day) }, l.restart} {
+		then()
+		l.update(t.Context())
+		l.now = l.now.Add(time.Minute)
+		if _, err := l.All(t.Context(), l.client(k.Project), k.Project); err != nil || l.known(0).Release("1.3") != nil {
+			t.Errorf("after it became private: got %v and the list %+v", err, l.known(0).List)
+		}
+	}
 }
 
 func TestOnlyRequestedProjectsAreReadWithoutPublicCounts(t *testing.T) {
@@ -570,11 +583,17 @@ func TestInstallerFindsItsProduct(t *testing.T) {
 func TestHostsLatestLinkAvoidsAWithdrawnVersion(t *testing.T) {
 	const link = "https://github.com/acme/rocket/releases/latest/download/latest.yml"
 	l := newLeader(t, link)
+	if got := l.lists.Instead(l.known(0).Package, link); got != link {
+		t.Errorf("before the first reading: got %s", got)
+	}
 	l.release("v1.0", "latest.yml")
 	l.release("v1.1", "latest.yml", "rocket-linux-amd64")
 	l.after(day)
 	l.withdraw("1.1")
-	if got := l.lists.Instead(l.known(0).Package, link); got != "https://github.com/acme/rocket/releases/download/v1.0/latest.yml" {
+	if other := strings.Replace(link, "rocket", "anvil", 1); l.lists.Instead(l.known(0).Package, other) != other {
+		t.Error("a link to another project was changed")
+	}
+	if got := l.lists.Instead(l.known(0).Package, strings.Replace(link, ".yml", "%2Eyml?from=1.0", 1)); got != "https://github.com/acme/rocket/releases/download/v1.0/latest.yml" {
 		t.Errorf("got %s", got)
 	}
 	if got := l.installs(); got != "rocket0 1.1 was withdrawn: Broken" {
@@ -715,6 +734,22 @@ func TestDownloadsMustBeTheListedFile(t *testing.T) {
 			t.Errorf("%s sends %s: got %q, %v; the list has %q", tt.host, tt.sent, sum, err, listed)
 		}
 	}
+	l := newLeader(t, routes["GitLab"]) // which tells no sizes
+	l.release("v1.2", "x")
+	k := l.after(day)
+	l.private = true
+	if _, err := l.Answer(t.Context(), Question{Project: k.Project, Tag: "v1.2", File: "x"}); err == nil || l.known(0).Release("1.2").File("x").SHA256 != "" {
+		t.Errorf("got %v and the list %+v, want no digest of an error page", err, l.known(0).List)
+	}
+	if _, err := l.Answer(t.Context(), Question{Project: k.Project, Tag: "v9", File: "x"}); err != nil {
+		t.Errorf("an unknown file: %v", err)
+	}
+	l.private = false
+	for _, former := range []File{{Name: "x", ID: 99}, {Name: "x", ID: l.ids, SHA256: digest("v1.2x")}} {
+		if l.Download(t.Context(), k.Project, k.Release("1.2"), &former, io.Discard); l.known(0).Release("1.2").File("x").SHA256 != "" {
+			t.Errorf("the listed file got the digest of %+v", former)
+		}
+	}
 }
 
 func TestReaderWorksOnlyWhileItsNodeLeads(t *testing.T) {
@@ -744,5 +779,35 @@ func TestMirrorWithoutAdvisoriesHidesNoVerdict(t *testing.T) {
 	l.release("v1.2", "x")
 	if got := l.lists.Security(l.after(day).Package, "1.2"); got.Verdict != NotAffected {
 		t.Errorf("got %+v", got)
+	}
+	for i, affected := range []string{"< 2", "< 1"} { // the gravest verdict of both projects
+		l := newLeader(t, routes["GitLab"])
+		l.edit(func(p *catalog.Package) {
+			p.Routes = append(p.Routes[:1:1], catalog.Route{ID: "m", IncomingPath: "/m/{version}/{file}", OutgoingURL: new(routes["GitHub"])})
+		})
+		l.release("v1.2", "x")
+		l.advisories = `{"ghsa_id":"A","vulnerabilities":[{"vulnerable_version_range":"` + affected + `"}]}`
+		if got, want := l.lists.Security(l.after(day).Package, "1.2").Verdict, []Verdict{Affected, Unknown}[i]; got != want {
+			t.Errorf("%s at the second project: got %d, want %d", affected, got, want)
+		}
+	}
+}
+
+func TestLatestReleaseIsFoundBehindManyPreReleases(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.0-rc.1", "x").pre = true
+	if l.after(day).Release("1.0-rc.1") == nil {
+		t.Error("a project with only a pre-release wasn't read")
+	}
+	l.release("v1.0", "x")
+	for i := range 120 {
+		l.release(fmt.Sprint("v2.0-rc.", i), "x").pre = true
+	}
+	l.expect("on the second page", l.after(interval), "1.0", "x")
+	l.release("v2.0-rc.120", "x").pre = true
+	l.now = l.now.Add(interval)
+	before := l.api
+	if _, err := l.Answer(t.Context(), Question{Project: l.known(0).Project}); err != nil || l.api != before+1 {
+		t.Errorf("got %v after %d requests, want only the first page", err, l.api-before)
 	}
 }
