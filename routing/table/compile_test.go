@@ -26,6 +26,8 @@ func TestInvalidRoutes(t *testing.T) {
 		{"unknown group", catalog.File, regexpRoute("/(?<v>a)", "https://o.test/{w}"), []string{"{w} is not a variable"}},
 		{"a regular expression for events", catalog.Event, regexpRoute("/a"), []string{"templates"}},
 		{"a catch-all without a star", catalog.File, catchAll("/a", "https://o.test/"), []string{`end with "/*"`}},
+		{"a catch-all within a segment", catalog.File, catchAll("/a*"), []string{`end with "/*"`}},
+		{"a relative catch-all", catalog.File, catchAll("a/*"), []string{`start with "/"`}},
 		{"a catch-all with a variable", catalog.File, catchAll("/a/*", "https://o.test/{v}"), []string{"can't contain variables"}},
 		{"a catch-all to an unsupported scheme", catalog.File, catchAll("/a/*", "ftp://o.test/"), []string{"must start with http"}},
 		{"a catch-all with two stars", catalog.File, catchAll("/*/a/*"), []string{`another "*"`}},
@@ -131,6 +133,8 @@ func TestImagePatterns(t *testing.T) {
 		{"*/*", []string{"a/b"}, []string{"a", "a/b/c"}},
 		{"l*n*k*er/d{1,2,5}", []string{"lxnxkxer/d5"}, []string{"linker/d5", "lxnxkxer/d3"}},
 		{"acme/app", []string{"acme/app"}, []string{"acme/app2"}},
+		{"a.b/{c.d}*", []string{"a.b/c.d" + strings.Repeat("x", 248)}, []string{"axb/c.dx", "a.b/cxdx", "xa.b/c.dx", "a.b/c.d" + strings.Repeat("x", 249)}},
+		{"{", nil, []string{"{"}},
 		{`acme/\*`, []string{"acme/*"}, []string{"acme/a"}},
 	} {
 		for _, name := range tt.match {
@@ -179,6 +183,10 @@ func TestImageRulePrecedence(t *testing.T) {
 	collection("tools", "acme/tool-*", 1)
 	collection("young", "tools/*", 2)
 	collection("old", "tools/*", 1)
+	collection("few", "x/*", 1)
+	collection("many", "x/*-{cli, server}", 2)
+	collection("stars", "y/*-*", 1)
+	collection("star", "y/*b", 2)
 	h := mustBuild(t, src).Host("acme.docker.base.test")
 	for name, want := range map[string]string{
 		"acme/app":    "exact",
@@ -187,6 +195,8 @@ func TestImageRulePrecedence(t *testing.T) {
 		"acme/tool-x": "tools",
 		"acme/x/y":    "all",
 		"tools/x":     "old",
+		"x/a-cli":     "many",
+		"y/a-b":       "star",
 	} {
 		if got := h.Image(name); got == nil || got.id() != want {
 			t.Errorf("%s: got rule %s, want %s", name, describe(got), want)

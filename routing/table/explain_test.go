@@ -122,6 +122,13 @@ The image acme/app of acme/i serves it. 2 routes match; compared with the next o
 		{"the registry itself", "GET", "acme.docker.base.test/v2/", "\nThis host only serves the registry, under /v2/.\n"},
 		{"a pixel", "GET", "dl.test/a.png?x-pxid=px", "\nThis is a tracking pixel, which is served before any route.\n"},
 		{"an install event", "POST", "base.test/package-event/install", "\nThis is an npm install event, which is handled before any route.\n"},
+		{"an install event by ID", "POST", "dl.test/package-event/install/1", "\nThis is an npm install event, which is handled before any route.\n"},
+		{"an install event by GET", "GET", "dl.test/package-event/install", "\nNo route of dl.test matches, so the response is 404.\n"},
+		{"an install event at the image host", "POST", "acme.docker.base.test/package-event/install", "\nThis host only serves the registry, under /v2/.\n"},
+		{"an install event at the pixel host", "POST", "static.base.test/package-event/install", "\nThis host only serves tracking pixels, at /a.png?x-pxid=ID.\n"},
+		{"a pixel without an ID", "GET", "dl.test/a.png", "\nNo route of dl.test matches, so the response is 404.\n"},
+		{"a host without pixels", "GET", ownerHost + "/a.png?x-pxid=px", "\nNo route of " + ownerHost + " matches, so the response is 404.\n"},
+		{"a route at the root", "GET", "py.test", "\n* catch-all /*: Selected.\nThe catch-all /* of acme/c serves it. No other route matches.\nhttps://o.test/"},
 		{"the base domain", "GET", "base.test/", "\nThe base domain serves badges, npm install events and the status page. Routes don't apply to it.\n"},
 		{"a domain that is not verified", "GET", "bolt.test/x", "\nbolt.test is not served: bolt has packages there, but the domain is neither verified nor added by an operator.\n"},
 		{"an owner without packages", "GET", "bolt.gateway.base.test/", "\nbolt.gateway.base.test is not served: bolt has nothing to serve on its gateway-host.\n"},
@@ -173,6 +180,10 @@ func TestConflicts(t *testing.T) {
 		{
 			"same query parameter", routes(route("/f?k=1{&v}")), routes(route("/f?k={w}")),
 			[]string{"/f?k={w} and /f?k=1{&v} on " + ownerHost + "/f?k=1&v=x: template /f?k=1{&v} serves it: the selected one has more literal characters (5 instead of 3)"},
+		},
+		{
+			"fewer variables", routes(route("/f/{v}-{w}")), routes(route("/f/{v}-{v}")),
+			[]string{"/f/{v}-{v} and /f/{v}-{w} on " + ownerHost + "/f/x-x: template /f/{v}-{v} serves it: the selected one has fewer variables (1 instead of 2)"},
 		},
 		{
 			"different values of a query parameter", routes(route("/f?k=1")), routes(route("/f?k=2")), nil,
@@ -232,12 +243,23 @@ func TestConflictsOfImagesAndProjects(t *testing.T) {
 			t.Errorf("%s: got conflicts %+v, want one on %s", pkg.ID, got, want)
 		}
 	}
+	want := [2]RuleRef{{"image", "acme", "id", "i2", "", "app"}, {"template", "acme", "id", "p", "p-0", "/a"}}
+	i, p := image("i2"), file("p", routes(route("/a")))
+	i.ID, p.ID = "id", "id"
+	if got := [2]RuleRef{compilePackage(i, nil)[0].ref(), compilePackage(p, nil)[0].ref()}; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 func TestConflictsOnUnverifiedDomain(t *testing.T) {
 	src := newFakeSource().add(file("other", routes(route("/f/{v}")), "new.test"))
 	if got, _ := mustBuild(t, src).Conflicts(file("p", routes(route("/f/{w}")), "new.test")); len(got) != 1 {
 		t.Errorf("got conflicts %+v, want one", got)
+	}
+	elsewhere := file("p", routes(route("/f/{w}")), "new.test", "other.test")
+	elsewhere.Routes[0].Domain = "other.test"
+	if got, _ := mustBuild(t, src).Conflicts(elsewhere); len(got) != 0 {
+		t.Errorf("got conflicts %+v with a route of another domain, want none", got)
 	}
 	bolt := file("p", routes(route("/f/{w}")), "new.test")
 	bolt.Owner = "bolt"
@@ -261,6 +283,7 @@ func TestExplainMirrors(t *testing.T) {
 		{file, &catalog.Place{Country: "CN"}, "This client gets the mirror for CN. https://o.cn/1"},
 		{file, &catalog.Place{Country: "DE"}, "No mirror is for this client. https://o.test/1"},
 		{file, &catalog.Place{Addr: netip.IPv6Loopback()}, "No mirror is for this client, whose country is unknown. https://o.test/1"},
+		{file, &catalog.Place{Addr: netip.IPv6Loopback(), Country: "DE"}, "No mirror is for this client. https://o.test/1"},
 		{pull, &catalog.Place{ASN: 64500}, "This client gets the mirror for AS64500: r.cn. "},
 	} {
 		e := tab.Explain("GET", tt.url, tt.client)
@@ -291,17 +314,19 @@ func TestExplainMirrors(t *testing.T) {
 
 func TestExplainWhatTheGatewayAnswersItself(t *testing.T) {
 	check := kind(catalog.CheckRoute, route("/check/{version}"))
-	p := file("rocket", routes(route("/{version}/{file}", "https://o.test/{version}/{file}"), route("/r/{v}", "https://o.test/{v}"), route("/seen/{version}"), check), "dl.test")
+	feed := kind(catalog.CheckRoute, route("/feed/{version}", "https://o.test/feed"))
+	p := file("rocket", routes(route("/{version}/{file}", "https://o.test/{version}/{file}"), route("/r/{v}", "https://o.test/{v}"), route("/seen/{version}"), check, feed), "dl.test")
 	p.Installer, p.Apt, p.Withdrawn = new(catalog.Installer), true, []catalog.Withdrawal{{Version: "1.1", Reason: "Broken."}}
 	plain := image("app", "dl.test")
 	plain.Image.PlainHTTP = true
 	src := newFakeSource().addDomain("acme", "dl.test").add(p).add(plain)
 	src.address = &catalog.Address{Name: "dl.test"}
+	src.collections["c"] = &catalog.Collection{ID: "c", Owner: "acme", Pattern: "c/*", Domain: "dl.test", Registry: "c.test", PlainHTTP: true}
 	src.orgs["acme"] = &catalog.Organization{Name: "acme", VariableOverrides: map[string]string{"v": "version"}}
 	tab := mustBuild(t, src)
 	tab.opts.Reserved = func(_ *catalog.Address, path string) bool { return path == "/admin/x" }
 	tab.opts.Problem = func(id, scheme, host string) string {
-		return map[string]string{"app http r.test": "is down"}[id+" "+scheme+" "+host]
+		return map[string]string{"app http r.test": "is down", " http c.test": "is down"}[id+" "+scheme+" "+host]
 	}
 	tab.opts.Latest = func(m *Match) (string, error) {
 		switch m.Vars[len(m.Vars)-1].Value {
@@ -327,6 +352,8 @@ func TestExplainWhatTheGatewayAnswersItself(t *testing.T) {
 		"dl.test/1.2/1.1":            "matches. rocket /{version}/{file} https://o.test/1.2/1.1",
 		"dl.test/seen/1.1":           "instead of 1). rocket /seen/{version}",
 		"dl.test/check/1.1":          "instead of 1). rocket /check/{version}",
+		"dl.test/feed/1.1":           "instead of 1). rocket /feed/{version} https://o.test/feed",
+		"dl.test/v2/c/x/tags/list":   "c.test is down. c/*",
 		"dl.test/latest/new":         "The latest version is 1.2. rocket /{version}/{file} https://o.test/1.2/new",
 		"dl.test/latest/literal":     "isn't replaced by a version. rocket /{version}/{file} https://o.test/latest/literal",
 		"dl.test/latest/unknown":     "is unknown (timeout). rocket /{version}/{file} https://o.test/latest/unknown",

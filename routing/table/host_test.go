@@ -33,6 +33,7 @@ func TestHosts(t *testing.T) {
 	domain("acme", "pending.test", catalog.Pending)
 	domain("acme", "failing.test", catalog.Failing)
 	domain("acme", "empty.test", catalog.Verified)
+	domain("acme", "staticxbase.test", catalog.Verified)
 	domain("acme", "both.test", catalog.Pending)
 	domain("bolt", "both.test", catalog.Verified)
 	domain("bolt", "acme.gateway.base.test", catalog.Verified)
@@ -64,6 +65,7 @@ func TestHosts(t *testing.T) {
 		{"unknown owner", "eve.gateway.base.test", "", "", ""},
 		{"unknown label", "acme.other.base.test", "", "", ""},
 		{"too many labels", "a.acme.gateway.base.test", "", "", ""},
+		{"a name that only ends like the base domain", "staticxbase.test", "acme", "custom", ""},
 		{"unknown domain", "stranger.test", "", "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -201,6 +203,13 @@ func TestVariableOverrides(t *testing.T) {
 	if tab.Overrides("acme")["ver"] != "version" || tab.Overrides("bolt") != nil {
 		t.Error("Overrides must return those of acme, and none for bolt")
 	}
+	renamed := &catalog.Organization{ID: "o", Name: "apex", VariableOverrides: org.VariableOverrides}
+	src = src.clone()
+	src.orgs = map[string]*catalog.Organization{"apex": renamed}
+	tab = tab.Update(src, []catalog.Change{{Kind: catalog.KindOrganization, ID: "o", Before: org, After: renamed}})
+	if _, m = get(t, tab, ownerHost, "/a", ""); m.Rule.Overrides != nil {
+		t.Errorf("the former name has kept the overrides %v", m.Rule.Overrides)
+	}
 }
 
 func TestInvalidRouteDoesNotAffectOthers(t *testing.T) {
@@ -261,6 +270,10 @@ func TestWhatComesBeforeARoute(t *testing.T) {
 		{"/a", "/aptitude", ""},
 		{"/{a}/{b}", "/simple/rocket", "index"},
 		{"/simple/{b}", "/simple/rocket", "route"},
+		{"/*", "/simple", "index"},
+		{"/simple/*", "/simple/", "index"},
+		{"/simple/*", "/simple/R%6Fcket/", "index"},
+		{"/*", "/simpler", "route"},
 		{"/token", "/token", "exact route"},
 		{"/t{oken}", "/token", "route"},
 		{"/docs/*", "/docs/", "route"},
@@ -314,5 +327,18 @@ func TestHostsFollowTheAddress(t *testing.T) {
 	}
 	if !tab.Reserves("new.test", "/admin") || !tab.Reserves("old.test", "/admin") || tab.Reserves("new.test", "/a") || tab.Reserves("acme.gateway.new.test", "/admin") {
 		t.Error("want /admin to be reserved, and only at the gateway's addresses")
+	}
+}
+
+func TestRoutesBelowThePackageIndex(t *testing.T) {
+	python := file("py", nil, "py.test")
+	python.Type, python.Index = catalog.Python, &catalog.PythonProject{Project: "rocket"}
+	tab := mustBuild(t, newFakeSource().addDomain("acme", "py.test").addDomain("acme", "dl.test").add(python).
+		add(file("p", routes(regexpRoute("^/simple/rocket/x"), catchAll("/*")), "py.test", "dl.test")))
+	for url, want := range map[string]bool{"py.test/simple/rocket/": true, "py.test/simple/rocket/x": false, "dl.test/simple/rocket/": false} {
+		host, path, _ := strings.Cut(url, "/")
+		if _, m := get(t, tab, host, "/"+path, ""); tab.Host(host).ServesIndex("/"+path, m.Rule) != want {
+			t.Errorf("%s: want the index to serve it: %v", url, want)
+		}
 	}
 }

@@ -28,6 +28,11 @@ func TestLoop(t *testing.T) {
 		{"to one of its own files", routes(route("/dl/{v}", a+"/dl/latest")), nil, "a.test/dl/x → a.test/dl/latest → a.test/dl/latest"},
 		{"to another port of the host", routes(route("/dl/{v}", a+":8443/dl/{v}")), nil, ""},
 		{"to the root", routes(route("/", a)), nil, "a.test/ → a.test/"},
+		{"to the root with a query", routes(route("/", a+"?x=1")), nil, "a.test/ → a.test/?x=1 → a.test/?x=1"},
+		{"to the pixel", routes(route("/{v}", a+"/a.png?x-pxid=1")), nil, ""},
+		{"to the package index", routes(catchAll("/*", a+"/simple/*")), nil, ""},
+		{"to itself below the package index", routes(route("/simple/{v}", a+"/simple/{v}")), nil, "a.test/simple/x → a.test/simple/x"},
+		{"to a route with an ending dot in its host", routes(route("/dl/{v}", a+"./dl/{v}")), nil, "a.test/dl/x → a.test/dl/x"},
 		{"to another route with an external origin", routes(route("/latest", a+"/dl/1.2"), route("/dl/{v}", "https://origin.test/{v}")), nil, ""},
 		{"to a more specific route", routes(route("/{v}", a+"/{v}.zip"), route("/{v}.zip", "https://origin.test/{v}")), nil, ""},
 		{"to another route that leads back", routes(route("/old/{v}", a+"/new/{v}"), route("/new/{v}", a+"/old/{v}")), nil, "a.test/old/x → a.test/new/x → a.test/old/x"},
@@ -60,6 +65,9 @@ func TestLoop(t *testing.T) {
 			for _, domain := range []string{"served", "pending"} {
 				p := file("p", tt.routes, "a.test")
 				src := newFakeSource().add(p).add(file("q", tt.others, "b.test")).add(image("app", "a.test"))
+				python := file("py", nil, "a.test")
+				python.Type, python.Index = catalog.Python, &catalog.PythonProject{Project: "rocket"}
+				src.add(python).pixels["px"] = &catalog.Pixel{ID: "px", Owner: "acme", Domains: []string{"a.test"}}
 				if domain == "served" {
 					src.addDomain("acme", "a.test").addDomain("acme", "b.test")
 				}

@@ -23,6 +23,11 @@ func TestRequestLocations(t *testing.T) {
 		},
 		{"a route without an outgoing URL returns 200", routes(route("/f/{v}")), "/f/1", "200"},
 		{"no route", routes(route("/f/{v}")), "/g/1", ""},
+		{"a regular expression must match something", routes(regexpRoute("(?<v>[0-9]*)")), "/a", ""},
+		{"the longest path for a regular expression", routes(regexpRoute("^/a")), "/" + strings.Repeat("a", 2047), "200"},
+		{"a longer one", routes(regexpRoute("^/a")), "/" + strings.Repeat("a", 2048), ""},
+		{"a regular expression that ignores case", routes(regexpRoute("(?i)^/abc")), "/aBc", "200"},
+		{"many segments", routes(route("/a/{+v}"), route("/b"), route("/c"), route("/d"), route("/e")), strings.Repeat("/a", 70), "200"},
 		{
 			"{v} percent-encodes once", routes(route("/f/{v}", "https://o.test/{v}")),
 			"/f/a%20b%2Fc%25+%c3%a9", "https://o.test/a%20b%2Fc%25%2B%C3%A9",
@@ -197,6 +202,10 @@ func TestFileOfARequest(t *testing.T) {
 		{"/dl/{file}", "/files/{file}", "/dl/a.zip", File{"/dl/a.zip", true}},
 		{"/dl/{version}", "/files/{version}.zip", "/dl/1.2", File{"/dl/1.2", false}},
 		{"/dl/a.{ext}", "/a.{ext}", "/dl/a.zip", File{"/dl/a.zip", false}},
+		{"/dl/a.{extension}", "/a.{extension}", "/dl/a.zip", File{"/dl/a.zip", false}},
+		{"/dl/{file}?from={x}", "/files/{file}", "/dl/a.zip?from=1", File{"/dl/a.zip", true}},
+		{"/get?v={version}", "/a.zip", "/get?v=1.2", File{"/a.zip", false}},
+		{"/get?v={version}", "/{version}", "/get?v=1.zip", File{"/1.zip", false}},
 		{"/dl/*", "/*", "/dl/a.zip", File{"/dl/a.zip", true}},
 		{"^/dl/(?<file>.+)$", "/{file}", "/dl/a.zip", File{"/dl/a.zip", true}},
 		{"^/dl/(?<version>.+)$", "/{version}", "/dl/1.2", File{"/dl/1.2", false}},
@@ -238,5 +247,13 @@ func TestMirrorsComeFirstForTheirClients(t *testing.T) {
 		if other := "https://o.test/other"; fmt.Sprint(hosts) != want || !m.HasMirrors() || m.PathOf(other) != other {
 			t.Errorf("%s: got %v, want %s; PathOf(%s) = %s", country, hosts, want, other, m.PathOf(other))
 		}
+	}
+	_, m := get(t, tab, ownerHost, "/dl/a", "")
+	if m.Prefer(catalog.Place{Country: "CN"}); !tab.Host(ownerHost).Match("/dl/b", "", m) || m.Origins() != 2 {
+		t.Errorf("got %d origins, want none of the previous client", m.Origins())
+	}
+	_, m = get(t, mustBuild(t, newFakeSource().add(file("p", routes(catchAll("/*", "https://o.test/*?key=1"))))), ownerHost, "/a", "")
+	if got := m.PathOf("https://o.test/b"); got != "https://o.test/b" {
+		t.Errorf("got %s, although the route would add a query", got)
 	}
 }

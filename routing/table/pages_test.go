@@ -58,3 +58,29 @@ func TestPagesBehaveLikeMap(t *testing.T) {
 		}
 	})
 }
+
+// Random changes rarely split pages unevenly, and never empty a large table.
+func TestPagesGrowAndShrink(t *testing.T) {
+	const n = 2000
+	hash := func(i int) uint64 { return uint64(i)*0x9e3779b97f4a7c15>>(i%3) ^ uint64(i)<<24 }
+	var versions []pages[int]
+	var now pages[int]
+	for step := 1; step <= 2*n; step++ {
+		i := (step-1)%n + 1
+		if now.update(uint64(step), hash(i), func(int) (int, bool) { return i, step <= n }); step%50 == 0 {
+			versions = append(versions, now)
+		}
+	}
+	for v, table := range versions {
+		first, last, listed := max((v+1)*50-n, 0)+1, min((v+1)*50, n), 0
+		table.all(func(uint64, int) bool { listed++; return true })
+		if listed != last-first+1 || table.n != listed {
+			t.Fatalf("version %d lists %d and counts %d entries, want %d", v, listed, table.n, last-first+1)
+		}
+		for i := 1; i <= n; i++ {
+			if has := first <= i && i <= last; (table.get(hash(i)) == i) != has || has && table.vacant(hash(i)) {
+				t.Fatalf("version %d has %d for %d, want only %d to %d", v, table.get(hash(i)), i, first, last)
+			}
+		}
+	}
+}

@@ -48,6 +48,12 @@ func TestPrivateRegistries(t *testing.T) {
 	if len(before) != 2 || before[0].rules != 2 {
 		t.Error("an update changed the list of an earlier host")
 	}
+	p := rules[0].Package.Image
+	p.TokenHost, p.PlainHTTP, collection.TokenHost, collection.PlainHTTP = "auth.test", true, "login.test", true
+	count(true, rules...)
+	if got, want := (&Host{more: m}).PrivateRegistries(), []PrivateRegistry{{"ghcr.io", "auth.test", true}, {"ghcr.io", "", false}, {"quay.io", "login.test", true}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 func TestHasPrivateImagesWithStoredCredentials(t *testing.T) {
