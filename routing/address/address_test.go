@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -153,9 +154,22 @@ func TestChecksSayWhatToChange(t *testing.T) {
 		"another server":  {func(w *world) { w.dns[name] = []string{"198.51.100.1"} }, "failed", "change the record to " + here, true},
 		"private address": {func(w *world) { w.dns[name] = []string{"10.0.0.2"} }, "failed", "public IP address", true},
 		"old AAAA record": {func(w *world) { w.dns[name] = []string{here, "2001:db8::1"} }, "failed", "delete the AAAA record with 2001:db8::1", true},
-		"ordered":         {func(*world) {}, "done done done waiting", "Requested", false},
-		"issued":          {func(w *world) { w.cert.State = "valid" }, "done done done done", "", true},
-		"refused":         {func(w *world) { w.cert.Failed = true }, "done done done failed", "firewall", false},
+		"our private address": {func(w *world) {
+			w.dns[name], w.servers = []string{"10.0.0.2"}, map[string]server{"10.0.0.2:80": w.plain}
+		}, "failed", "can’t be reached from the internet", true},
+		"another node": {func(w *world) {
+			w.dns[name], w.opts.Members = []string{here, "198.51.100.1"}, func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("198.51.100.1")} }
+		}, "done done done waiting", here + " and 198.51.100.1", false},
+		"another server that redirects to HTTPS": {func(w *world) {
+			w.dns[name], w.servers["198.51.100.1:80"] = []string{"198.51.100.1"}, server{Handler: http.RedirectHandler("https://"+name+probePath, http.StatusFound)}
+		}, "failed", "not to this gateway", true},
+		"only port 443": {func(w *world) {
+			delete(w.servers, here+":80")
+			w.opts.Listen = func(port int) error { return map[int]error{80: errors.New("it is in use")}[port] }
+		}, "done failed done waiting", "It is in use.", false},
+		"ordered": {func(*world) {}, "done done done waiting", "Requested", false},
+		"issued":  {func(w *world) { w.cert.State = "valid" }, "done done done done", "", true},
+		"refused": {func(w *world) { w.cert.Failed = true }, "done done done failed", "firewall", false},
 		"behind a CDN": {func(w *world) {
 			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]server{"198.51.100.1:80": w.plain, "198.51.100.1:443": w.secure}
 		}, "done done done waiting", "", false},
@@ -191,12 +205,20 @@ func TestChecksSayWhatToChange(t *testing.T) {
 		"router without hairpinning": {func(w *world) {
 			behindRouter(w)
 			w.visit("192.168.1.9", "http://"+name+"/")
+			w.visit("198.51.100.9", "https://"+name+probePath)
+			w.opts.Members = func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("198.51.100.2")} }
+			w.visit("198.51.100.2", "https://"+name+"/")
 			w.visit("198.51.100.9", "http://"+here+"/")
 		}, "done waiting waiting waiting", "Can’t be checked from here. Waiting for the first request from outside. In your router or firewall, forward TCP port 443", false},
 		"request from outside": {func(w *world) {
 			behindRouter(w)
 			w.visit("198.51.100.9", "https://"+name+"/")
 		}, "done waiting done waiting", "A request from outside has arrived", false},
+		"requests at both ports": {func(w *world) {
+			behindRouter(w)
+			w.visit("198.51.100.9", "http://"+name+"/")
+			w.Passes(&http.Request{Host: name, URL: new(url.URL), TLS: new(tls.ConnectionState), RemoteAddr: "198.51.100.9:1"})
+		}, "done done done waiting", "", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
@@ -214,7 +236,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 			if strings.Join(states, " ") != tt.states || !strings.Contains(strings.Join(texts, " "), tt.text) || w.ordered == tt.noOrder {
 				t.Errorf("%s: got %v, ordered: %v, %q; want %s with %q", title, states, w.ordered, texts, tt.states, tt.text)
 			}
-			if answers := w.Answers(t.Context(), name); !answers && strings.Contains(title, "CDN") || answers && title == "another server" {
+			if answers := w.Answers(t.Context(), name); !answers && strings.Contains(title, "CDN") || answers && (strings.HasPrefix(title, "another server") || strings.Contains(title, "private")) {
 				t.Errorf("%s: answers: %v", title, answers)
 			}
 			if !slices.Equal(status.Records, []Record{{"A", "get", here}}) || status.Done != (tt.states == "done done done done") || status.LacksRecords() != (len(states) == 1) {
@@ -234,6 +256,7 @@ func TestRedirectsToHTTPSEnd(t *testing.T) {
 		want         string
 	}{
 		{"GET", "/admin", false, "admin /admin"},
+		{"HEAD", "/admin", false, "admin /admin"},
 		{"GET", "/admin/a%2Fb?from=1&to=2", false, "admin /admin/a%2Fb?from=1&to=2"},
 		{"GET", "/admin/", true, "X-Forwarded-Proto."},
 		{"POST", "/admin/v1/sql", false, "need HTTPS."},
@@ -251,6 +274,10 @@ func TestRedirectsToHTTPSEnd(t *testing.T) {
 		if at != "" || !strings.Contains(got.Body.String()+" ", tt.want+" ") {
 			t.Errorf("%+v: got %s", tt, got.Body)
 		}
+	}
+	got := httptest.NewRecorder()
+	if h.ServeHTTP(got, httptest.NewRequest("POST", "https://"+name+"/admin?"+redirected, nil)); got.Code != http.StatusOK {
+		t.Errorf("a form on a page with the mark of the redirect: got %d", got.Code)
 	}
 }
 
@@ -277,9 +304,11 @@ func TestWrongAnswersAreRefused(t *testing.T) {
 			t.Errorf("%+v: got %v, want %q", in, err, want)
 		}
 	}
-	w.apply(file("beta", "/readyz"))
-	if err := w.Set(t.Context(), operator, Answer{Name: name}); err == nil {
-		t.Error("a route that would move to the address and be hidden there was accepted")
+	for _, path := range []string{"/readyz", "/healthz"} {
+		w.apply(file("beta", path))
+		if err := w.Set(t.Context(), operator, Answer{Name: name}); err == nil {
+			t.Errorf("%s would move to the address and be hidden there, but it was accepted", path)
+		}
 	}
 	if err := w.Set(t.Context(), catalog.Actor{Kind: "user", ID: "u"}, Answer{Local: true}); err == nil || w.store.View().Address() != nil {
 		t.Errorf("a user got %v, and the address is %+v", err, w.store.View().Address())
@@ -291,6 +320,10 @@ func TestPackagesFollowTheAddress(t *testing.T) {
 	w.apply(file("acme", "/dl"), catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "acme", Name: "x"}},
 		catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "a/*", Registry: "ghcr.io"}},
 		catalog.Op{Package: &catalog.Package{ID: "n", Owner: "beta", Name: "sdk", Type: catalog.NPM}})
+	w.apply(domain("beta", "beta.test"), file("beta", "/dl", "beta.test"), // these stay, and don't count as a second owner's
+		catalog.Op{Package: &catalog.Package{ID: "h", Owner: "beta", Name: "lib", Type: catalog.Hackage}},
+		catalog.Op{Pixel: &catalog.Pixel{ID: "y", Owner: "beta", Name: "y", Domains: []string{"beta.test"}}},
+		catalog.Op{Collection: &catalog.Collection{ID: "d", Owner: "beta", Pattern: "a/*", Registry: "ghcr.io", Domain: "beta.test"}})
 	w.dns[name] = []string{here}
 	for _, want := range [][]string{
 		{"get.amce.org"},      // it only worked on this machine
@@ -299,18 +332,33 @@ func TestPackagesFollowTheAddress(t *testing.T) {
 	} {
 		w.set(Answer{Name: want[0]})
 		view := w.store.View()
-		if got := view.Package("acme").DomainNames(); !slices.Equal(got, want) || view.Count(catalog.KindDomain) != len(want) || view.ServingDomain(want[0]) == nil {
+		if got := view.Package("acme").DomainNames(); !slices.Equal(got, want) || view.Count(catalog.KindDomain) != len(want)+1 || view.ServingDomain(want[0]) == nil {
 			t.Errorf("got %v and %d domains, want %v", got, view.Count(catalog.KindDomain), want)
 		}
 		if x, c := view.Pixel("x"), view.Collection("c"); !slices.Equal(x.Domains, want) || c.Domain != want[len(want)-1] {
 			t.Errorf("the pixel is at %v and the collection at %s, want %v", x.Domains, c.Domain, want)
 		}
 	}
+	w.cert.State = "valid" // it has worked, although it has no record at the moment
+	if w.set(Answer{Name: "new.acme.org"}); w.store.View().ServingDomain("dl.acme.org") == nil {
+		t.Error("a name with a certificate was deleted")
+	}
 }
 
 func TestPackagesStayUnlessTheyAreOneOwnersOnThisMachine(t *testing.T) {
 	for title, prepare := range map[string]func(*world){
-		"two owners":    func(w *world) { w.apply(file("beta", "/dl")) },
+		"two owners":            func(w *world) { w.apply(file("beta", "/dl")) },
+		"another owner's pixel": func(w *world) { w.apply(catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "beta", Name: "x"}}) },
+		"another owner's collection": func(w *world) {
+			w.apply(catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "beta", Pattern: "a/*", Registry: "ghcr.io"}})
+		},
+		"a change in the meantime": func(w *world) {
+			propose := w.opts.Propose
+			w.opts.Propose = func(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
+				w.apply(file("acme", "/other"))
+				return propose(ctx, cmd)
+			}
+		},
 		"a base domain": func(w *world) { w.opts.BaseDomain = "gate.test" },
 		"a taken name":  func(w *world) { w.apply(domain("beta", name)) },
 	} {
@@ -352,6 +400,9 @@ func TestStatusFollowsAnswersAndFlags(t *testing.T) {
 		w.set(Answer{Name: "acme.org"})
 		const records = "https://acme.org/admin true [{A @ 203.0.113.7} {A * 203.0.113.7}] 0 done waiting waiting waiting "
 		expect(records + "waiting")
+		if !(Status{Records: []Record{{}}, Checks: []Check{{Name: "hosts", State: Waiting}}}).LacksRecords() {
+			t.Error("the record for other hosts isn't asked for")
+		}
 		w.dns["acme.gateway.acme.org"], w.dns["beta.gateway.acme.org"] = []string{here}, []string{here}
 		time.Sleep(statusAge)
 		expect(records + "done")
@@ -359,6 +410,9 @@ func TestStatusFollowsAnswersAndFlags(t *testing.T) {
 		w.opts.AdminURL, w.opts.BaseDomain, w.opts.Public = "https://admin.test", "gate.test", []netip.Addr{netip.MustParseAddr("2001:db8::7")}
 		w.set(Answer{Name: "acme.org", LetsEncrypt: new(false)})
 		expect("https://admin.test false [{AAAA @ 2001:db8::7}] 2 failed")
+		w.opts.AdminURL, w.opts.BaseDomain = "https://acme.org/admin", "acme.org"
+		time.Sleep(statusAge)
+		expect("https://acme.org/admin false [{AAAA @ 2001:db8::7} {AAAA * 2001:db8::7}] 0 failed")
 	})
 }
 
@@ -398,6 +452,56 @@ func TestReachOfLinksAndCommands(t *testing.T) {
 	} {
 		if got := ReachIn(text); got != want {
 			t.Errorf("%s: got %d, want %d", text, got, want)
+		}
+	}
+}
+
+func TestAddressesThatHideNothingAreAccepted(t *testing.T) {
+	for title, prepare := range map[string]func(*world){
+		"the route is at another domain": func(w *world) { w.apply(file("acme", "/status", "cr.acme.org")) },
+		"it is only for another domain": func(w *world) {
+			op := file("acme", "/status", name, "cr.acme.org")
+			op.Package.Routes[0].Domain = "cr.acme.org"
+			w.apply(op)
+		},
+		"it is another owner's": func(w *world) {
+			claim := catalog.Op{Domain: &catalog.Domain{ID: "claim", Owner: "beta", Name: name, State: catalog.Pending}}
+			w.apply(claim, file("beta", "/status", name))
+		},
+		"the admin pages are elsewhere": func(w *world) {
+			w.apply(file("acme", "/admin/x", name))
+			w.opts.AdminURL = "https://admin.test"
+		},
+		"pixels are elsewhere": func(w *world) {
+			w.apply(domain("acme", "static."+name))
+			w.opts.BaseDomain = "gate.test"
+		},
+	} {
+		w := newWorld(t)
+		w.apply(domain("acme", name), domain("acme", "cr.acme.org"))
+		prepare(w)
+		if err := w.Set(t.Context(), operator, Answer{Name: name}); err != nil {
+			t.Errorf("%s: %v", title, err)
+		}
+	}
+}
+
+func TestHostsBelowTheAddressNeedARecordOnlyIfUsed(t *testing.T) {
+	for _, tt := range []struct {
+		op   catalog.Op
+		want string
+	}{
+		{catalog.Op{Package: &catalog.Package{ID: "i", Owner: "acme", Name: "i", Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "a/b"}}}, "acme.docker." + name},
+		{catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "a/*", Registry: "ghcr.io"}}, "acme.docker." + name},
+		{catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "acme", Name: "x"}}, "static." + name},
+		{catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "a/*", Registry: "ghcr.io", Domain: name}}, ""},
+		{catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "acme", Name: "x", Domains: []string{name}}}, ""},
+		{catalog.Op{Package: &catalog.Package{ID: "h", Owner: "acme", Name: "h", Type: catalog.Hackage}}, ""},
+		{file("acme", "/dl", name), ""},
+	} {
+		w := newWorld(t)
+		if w.apply(domain("acme", name), tt.op); defaultHost(w.store.View(), name) != tt.want {
+			t.Errorf("%+v: got %q, want %q", tt.op, defaultHost(w.store.View(), name), tt.want)
 		}
 	}
 }
