@@ -45,6 +45,17 @@ func TestProxiesThatHideClientsAreFound(t *testing.T) {
 			requests: []request{{"172.18.0.3:99", []string{"X-Real-Ip", "203.0.113.1"}}, {"172.18.0.3:99", []string{"X-Real-Ip", "203.0.113.2"}}},
 			want:     "proxy_set_header X-Forwarded-For",
 		},
+		"a link-local peer": {
+			requests: []request{{"169.254.0.3:99", []string{"X-Forwarded-For", "203.0.113.1"}}, {"169.254.0.3:99", []string{"X-Forwarded-For", "203.0.113.2"}}},
+			want:     setting + "169.254.0.3",
+		},
+		"private clients of a trusted proxy": {
+			trusted:  "172.18.0.3/32",
+			requests: []request{{"172.18.0.3:99", []string{"X-Forwarded-For", "10.0.0.7"}}, {"172.18.0.3:99", []string{"X-Forwarded-For", "172.18.0.3"}}},
+		},
+		"one client, and hops without an address": {
+			requests: []request{{"172.18.0.3:99", []string{"X-Forwarded-For", "203.0.113.1"}}, {"172.18.0.3:99", []string{"X-Forwarded-For", "unknown"}}, {"172.18.0.3:99", []string{"X-Real-Ip", "172.18.0.3"}}},
+		},
 		"a trusted proxy": {
 			trusted:  "172.18.0.3/32",
 			requests: []request{{"172.18.0.3:99", []string{"X-Forwarded-For", "203.0.113.1"}}, {"172.18.0.3:99", []string{"X-Forwarded-For", "203.0.113.2"}}},
@@ -90,5 +101,17 @@ func TestProxiesThatHideClientsAreFound(t *testing.T) {
 				t.Errorf("a client's address is shown: %s\n%s", got, &log)
 			}
 		})
+	}
+}
+
+func TestRememberedProxiesAreLimited(t *testing.T) {
+	p := NewProxies(New(nil), slog.New(slog.DiscardHandler))
+	for _, client := range []string{"203.0.113.1", "203.0.113.2"} {
+		for i, peer := 0, netip.MustParseAddr("10.0.0.1"); i <= maxProxies; i, peer = i+1, peer.Next() {
+			p.See(&http.Request{RemoteAddr: peer.String(), Header: http.Header{"X-Forwarded-For": {client}}}, peer)
+		}
+	}
+	if got := len(p.with(untrusted)); got != maxProxies {
+		t.Errorf("got %d proxies, want %d", got, maxProxies)
 	}
 }

@@ -105,7 +105,19 @@ func TestResolve(t *testing.T) {
 			addr:    "", wantHost: "dl.acme.com",
 		},
 		"a peer without an address is unknown": {peer: "@", addr: "", wantHost: "dl.acme.com"},
-		"an invalid host is empty":             {peer: "203.0.113.9:1", host: "a b", addr: "203.0.113.9", wantHost: ""},
+		"a peer without a port":                {peer: "::ffff:203.0.113.9", addr: "203.0.113.9", wantHost: "dl.acme.com"},
+		"brackets without a port":              {peer: "10.0.0.1:80", headers: [][2]string{{"X-Forwarded-For", "[2001:db8::5]"}}, addr: "2001:db8::5", wantHost: "dl.acme.com"},
+		"a mapped hop":                         {peer: "10.0.0.1:80", headers: [][2]string{{"X-Forwarded-For", "::ffff:198.51.100.1"}}, addr: "198.51.100.1", wantHost: "dl.acme.com"},
+		"a proxy with a zone":                  {peer: "[fd00::1%eth0]:80", headers: [][2]string{{"X-Forwarded-For", "2001:db8::5%eth0"}}, addr: "2001:db8::5", wantHost: "dl.acme.com"},
+		"X-Forwarded-For takes precedence over Forwarded": {
+			peer: "10.0.0.1:80", headers: [][2]string{{"X-Forwarded-For", "198.51.100.1"}, {"Forwarded", "for=198.51.100.2;host=other.example;proto=https"}},
+			addr: "198.51.100.1", wantHost: "dl.acme.com",
+		},
+		"the scheme comes from the outermost trusted proxy": {
+			peer: "10.0.0.1:80", headers: [][2]string{{"X-Forwarded-For", "198.51.100.1, 10.0.0.7"}, {"X-Forwarded-Proto", "http, HTTPS, , http"}},
+			addr: "198.51.100.1", wantHost: "dl.acme.com", secure: true,
+		},
+		"an invalid host is empty": {peer: "203.0.113.9:1", host: "a b", addr: "203.0.113.9", wantHost: ""},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -162,6 +174,7 @@ func TestHost(t *testing.T) {
 		"[::1]:80":                     "::1",
 		"[2001:DB8::1]":                "2001:db8::1",
 		"_acme.example":                "_acme.example",
+		"a-z.Z09.example":              "a-z.z09.example",
 		"":                             "",
 		".":                            "",
 		".example":                     "",
@@ -218,6 +231,7 @@ func TestParseForwarded(t *testing.T) {
 		"no closing quote":                     {values: []string{`for="192.0.2.1`}, bad: true},
 		"a quote that ends with an escape":     {values: []string{`for="192.0.2.1\`}, bad: true},
 		"no value":                             {values: []string{"for="}, bad: true},
+		"no name":                              {values: []string{"=x"}, bad: true},
 		"no equals sign":                       {values: []string{"for"}, bad: true},
 		"a parameter given twice":              {values: []string{"for=192.0.2.1;for=192.0.2.2"}, bad: true},
 		"a space between elements":             {values: []string{"for=192.0.2.1 for=192.0.2.2"}, bad: true},
