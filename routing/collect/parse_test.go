@@ -37,24 +37,35 @@ func TestParse(t *testing.T) {
 		at   int64  // of the fault
 		bad  string // reason of the fault; empty: none
 	}{
-		"one object":                     {body: `{"a":"x","b":1}`, want: "a=x b=1"},
-		"no object":                      {body: " \r\n\t", want: ""},
-		"an empty object":                {body: `{}`, want: ""},
-		"concatenated objects":           {body: `{"a":1}{"a":2}{"a":3}`, want: "a=1 | a=2 | a=3"},
-		"objects on lines":               {body: "{\"a\":1}\n{\"a\":2}\r\n\n", want: "a=1 | a=2"},
-		"objects in an array":            {body: `[ {"a":1} , {"a":2} ]`, want: "a=1 | a=2"},
-		"an empty array":                 {body: `[]`, want: ""},
-		"arrays and objects together":    {body: `[{"a":1}]{"a":2}[{"a":3}]`, want: "a=1 | a=2 | a=3"},
-		"a byte order mark":              {body: "\uFEFF{\"a\":1}", want: "a=1"},
-		"nested objects are flattened":   {body: `{"a":{"b":{"c":1},"d":2},"e":3}`, want: "a.b.c=1 a.d=2 e=3"},
-		"arrays are flattened by index":  {body: `{"a":[1,{"b":2},[3,4]]}`, want: "a.0=1 a.1.b=2 a.2.0=3 a.2.1=4"},
-		"empty containers are kept":      {body: `{"a":{},"b":[]}`, want: "a={} b=[]"},
-		"numbers keep their text":        {body: `{"a":1.10,"b":-0,"c":12345678901234567890,"d":1E+2,"e":0.0}`, want: "a=1.10 b=-0 c=12345678901234567890 d=1E+2 e=0.0"},
-		"booleans and null":              {body: `{"a":true,"b":false,"c":null}`, want: "a=true b=false"},
-		"escapes":                        {body: `{"a":"\"\\\/\b\f\n\r\t\u00e9\ud83d\ude00"}`, want: "a=\"\\/\b\f\n\r\té😀"},
-		"lone surrogates are replaced":   {body: `{"a":"\ud83dx","b":"\ude00","c":"\ud83d\u0041"}`, want: "a=\uFFFDx b=\uFFFD c=\uFFFDA"},
-		"an unknown $ name is a value":   {body: `{"$plan":"pro"}`, want: "$plan=pro"},
-		"special names inside are plain": {body: `{"a":{"$version":"1"}}`, want: "a.$version=1"},
+		"one object":                                       {body: `{"a":"x","b":1}`, want: "a=x b=1"},
+		"no object":                                        {body: " \r\n\t", want: ""},
+		"an empty object":                                  {body: `{}`, want: ""},
+		"concatenated objects":                             {body: `{"a":1}{"a":2}{"a":3}`, want: "a=1 | a=2 | a=3"},
+		"objects on lines":                                 {body: "{\"a\":1}\n{\"a\":2}\r\n\n", want: "a=1 | a=2"},
+		"objects in an array":                              {body: `[ {"a":1} , {"a":2} ]`, want: "a=1 | a=2"},
+		"an empty array":                                   {body: `[]`, want: ""},
+		"arrays and objects together":                      {body: `[{"a":1}]{"a":2}[{"a":3}]`, want: "a=1 | a=2 | a=3"},
+		"a byte order mark":                                {body: "\uFEFF{\"a\":1}", want: "a=1"},
+		"nested objects are flattened":                     {body: `{"a":{"b":{"c":1},"d":2},"e":3}`, want: "a.b.c=1 a.d=2 e=3"},
+		"arrays are flattened by index":                    {body: `{"a":[1,{"b":2},[3,4]]}`, want: "a.0=1 a.1.b=2 a.2.0=3 a.2.1=4"},
+		"empty containers are kept":                        {body: `{"a":{},"b":[]}`, want: "a={} b=[]"},
+		"numbers keep their text":                          {body: `{"a":1.10,"b":-0,"c":12345678901234567890,"d":1E+2,"e":0.0}`, want: "a=1.10 b=-0 c=12345678901234567890 d=1E+2 e=0.0"},
+		"booleans and null":                                {body: `{"a":true,"b":false,"c":null}`, want: "a=true b=false"},
+		"a negative exponent":                              {body: `{"a":9e-9}`, want: "a=9e-9"},
+		"a value without a name":                           {body: `{"":1,"a":2}`, want: "a=2"},
+		"the longest name":                                 {body: `{"n":{"` + strings.Repeat("n", 126) + `":1}}`, want: "n." + strings.Repeat("n", 126) + "=1"},
+		"the longest type, the oldest and the latest time": {body: `{"$type":"` + strings.Repeat("t", 64) + `","$time":"2026-11-17T12:00:00Z"}{"$time":"2026-11-24T12:10:00Z"}`, want: " | "},
+		"the size limit is for each object":                {body: strings.Repeat(`{"a":"`+strings.Repeat("x", 2000)+`"}`, 9), want: strings.Repeat(" | a="+strings.Repeat("x", 2000), 9)[3:]},
+		"truncated number":                                 {body: `{"a":1`, at: 6, bad: "expected a comma or the end of the object"},
+		"truncated exponent":                               {body: `{"a":1e`, at: 7, bad: "expected a digit in the exponent"},
+		"truncated literal":                                {body: `{"a":tr`, at: 7, bad: "expected true"},
+		"truncated name":                                   {body: `{"a`, at: 3, bad: "the body ends inside a string"},
+		"a list of headers with a string":                  {body: `{"$headers":["a"]}`, at: 13, bad: "expected an object with name and value in $headers"},
+		"time is an object":                                {body: `{"$time":{}}`, at: 9, bad: "expected a value"},
+		"escapes":                                          {body: `{"a":"\"\\\/\b\f\n\r\t\u00e9\ud83d\ude00"}`, want: "a=\"\\/\b\f\n\r\té😀"},
+		"lone surrogates are replaced":                     {body: `{"a":"\ud83dx","b":"\ude00","c":"\ud83d\u0041"}`, want: "a=\uFFFDx b=\uFFFD c=\uFFFDA"},
+		"an unknown $ name is a value":                     {body: `{"$plan":"pro"}`, want: "$plan=pro"},
+		"special names inside are plain":                   {body: `{"a":{"$version":"1"}}`, want: "a.$version=1"},
 
 		"truncated object":                   {body: `{"a":1}{"a":`, want: "a=1", at: 12, bad: "expected a value"},
 		"objects after a fault are not read": {body: `{"a":1} x {"a":2}`, want: "a=1", at: 8, bad: "expected a JSON object, or an array of objects"},
@@ -114,6 +125,8 @@ func TestParse(t *testing.T) {
 			case fault == nil:
 			case fault.Reason != tt.bad || fault.At != tt.at:
 				t.Errorf("got fault %q at %d, want %q at %d", fault.Reason, fault.At, tt.bad, tt.at)
+			case (fault.Status == http.StatusRequestEntityTooLarge) != (strings.HasPrefix(tt.bad, "more than") || strings.HasPrefix(tt.bad, "a name is") || strings.Contains(tt.bad, "deeper")):
+				t.Errorf("got status %d for %q", fault.Status, tt.bad)
 			case fault.Object != len(objects):
 				t.Errorf("got fault in object %d, want %d", fault.Object, len(objects))
 			}
@@ -133,6 +146,11 @@ func TestInvalidObjectsDontAffectOthers(t *testing.T) {
 		if fault == nil || fault.Object != 1 || !strings.HasPrefix(fault.Reason, "$time") {
 			t.Errorf("%s: got fault %+v, want that of the second object", body, fault)
 		}
+	}
+	limits := DefaultLimits()
+	limits.Objects = 2
+	if objects, _ := Parse([]byte(`{"$type":{}}{"a":1}{"a":2}`), nil, limits, now); flat(objects) != "a=1" {
+		t.Errorf("got %s, want that invalid objects count towards the limit", flat(objects))
 	}
 }
 
@@ -215,6 +233,12 @@ func TestPropertiesWithTheNamesOfServers(t *testing.T) {
 		o := objects[i]
 		if o.RemoteAddress.String() != "203.0.113.9" || o.UserAgent != "curl/8.5" || o.Referrer != "https://acme.org/" || flat(objects[i:i+1]) != want {
 			t.Errorf("object %d: got %+v", i, o)
+		}
+	}
+	for name := range strings.FieldsSeq("$client_ip $Client-Address $IP") { // as variables, they would be stored
+		objects, _ := Parse([]byte(`{"`+name+`":"203.0.113.9","$uniqueId":"u"}`), nil, DefaultLimits(), now)
+		if o := objects[0]; o.RemoteAddress.String() != "203.0.113.9" || o.UniqueID != "u" || o.Variables != nil {
+			t.Errorf("%s: got %+v", name, o)
 		}
 	}
 }
