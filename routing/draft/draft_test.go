@@ -51,6 +51,15 @@ func TestExplainDraft(t *testing.T) {
 	if e, err := Explain(view, routed, http.MethodGet, "https://cr.new.test/v2/app/manifests/1", nil, founded, images); err != nil || e.Collection == nil {
 		t.Errorf("a collection of a new organization: got %+v, %v", e, err)
 	}
+	edited.Routes[0].Mirrors = []catalog.Mirror{{For: []string{"CN"}, Origin: "https://m.example/{version}"}}
+	second := catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "*", Domain: "get.acme.test", Registry: "ghcr.io"}}
+	if e, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", &catalog.Place{Country: "CN"}, catalog.Op{Package: edited}, second); err != nil || e.Location != "https://m.example/1.2" {
+		t.Errorf("a mirror, and two drafts at one domain: got %+v, %v", e, err)
+	}
+	taken, _, _ := view.Try(catalog.NewCommand(time.Now(), operator, founded, catalog.Op{Domain: &catalog.Domain{ID: "n", Owner: "new", Name: "get.acme.test", State: catalog.Asserted}}))
+	if ops := markAsserted(taken, []catalog.Op{{Package: edited}}); ops != nil {
+		t.Errorf("got %+v for a domain that another owner serves", ops)
+	}
 	edited.Routes[0].IncomingPath = "no path"
 	var refusal catalog.Refusal
 	if _, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/", nil, catalog.Op{Package: edited}); !errors.As(err, &refusal) {
@@ -94,6 +103,8 @@ func TestCheckOrigins(t *testing.T) {
 	}
 	versioned := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new(files.URL + "/moved/{version}"), FailoverOrigins: []string{files.URL + "/gone/{version}"}})
 	script := file(catalog.Route{IncomingPath: "/install.sh", OutgoingURL: new(files.URL + "/install.sh")})
+	onDomain := file(catalog.Route{Kind: catalog.TemplateRoute, IncomingPath: "/a?b=c", Domain: "get.acme.test", OutgoingURL: new(files.URL + "/install.sh")}, catalog.Route{IncomingPath: "/ping"})
+	onDomain.Domains = []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}
 	mirrors := func(origins ...string) (list []catalog.Mirror) {
 		for _, o := range origins {
 			list = append(list, catalog.Mirror{For: []string{"CN"}, Origin: o})
@@ -128,6 +139,9 @@ func TestCheckOrigins(t *testing.T) {
 			{"project with mirrors", mirroredProject, "", "+-+"},
 			{"route with variables, no sample", versioned, "", ""},
 			{"package without an origin", &catalog.Package{Owner: "acme", Name: "x", Type: catalog.NPM}, "", ""},
+			{"events", &catalog.Package{Type: catalog.Event}, "/x", ""},
+			{"project with only its own files", &catalog.Package{Type: catalog.Python, Index: new(catalog.PythonProject)}, "", ""},
+			{"route of one domain", onDomain, "", "+"},
 		} {
 			found, err := o.Check(t.Context(), tt.p, tt.sample)
 			if err != nil {
@@ -151,5 +165,8 @@ func TestCheckOrigins(t *testing.T) {
 			t.Error(err)
 		}
 		pool.CloseIdle()
+	}
+	if onDomain.Routes[0].Domain == "" || mirroredImage.Image.AlwaysProxy {
+		t.Error("a check changed its package")
 	}
 }

@@ -55,7 +55,7 @@ type network struct{}
 
 func (network) RoundTrip(r *http.Request) (*http.Response, error) {
 	name := r.URL.Path[1:]
-	if err := map[string]error{"unresolved": origin.ErrUnresolved, "private": origin.ErrPrivateAddress}[name]; err != nil {
+	if err := map[string]error{"unresolved": origin.ErrUnresolved, "private": origin.ErrPrivateAddress, "slow": origin.ErrTimeout}[name]; err != nil {
 		return nil, err
 	}
 	if name == "hangs" {
@@ -63,7 +63,7 @@ func (network) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, r.Context().Err()
 	}
 	status, _ := strconv.Atoi(name)
-	if name == "405" && r.Method == http.MethodGet && r.Header.Get("Range") == "bytes=0-0" {
+	if (name == "405" || name == "501") && r.Method == http.MethodGet && r.Header.Get("Range") == "bytes=0-0" {
 		status = http.StatusPartialContent
 	}
 	return &http.Response{StatusCode: status, Header: http.Header{"Location": {name}}, Body: http.NoBody, Request: r}, nil
@@ -92,6 +92,14 @@ func TestVerdicts(t *testing.T) {
 	for want, e := range map[string]table.Explanation{
 		"works o.test/200: o.test has just answered. File found.": download("200"),
 		"works o.test/405": download("405"),
+		"works o.test/501": download("501"),
+		"fails o.test/slow: o.test: The server didn’t respond":                       download("slow"),
+		"fails cr.test/403:1: cr.test: The registry requires":                        pull("403", "/manifests/1"),
+		"fails cr.test/404:1: cr.test: The registry has no image with this name and": pull("404", "/manifests/1"),
+		"fails cr.test/404: cr.test: The registry has no image with this name.":      pull("404", "/tags/list"),
+		"unsure cr.test/401: The registry requires": {URL: "https://get.test/v2/401/blobs/x", Collection: &catalog.Collection{
+			Owner: "acme", Registry: "cr.test", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true},
+		}},
 		"fails o.test/404: o.test: The server has no file":        download("404"),
 		"fails o.test/403: o.test: The server denies access":      download("403"),
 		"unsure o.test/401: The server denies access":             download("401"),
