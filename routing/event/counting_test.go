@@ -59,6 +59,13 @@ func TestSetCountable(t *testing.T) {
 		"a Chrome prefetch":                          {event: file, request: request("GET", "Sec-Purpose", "prefetch"), want: Prefetch},
 		"a Chrome prerender":                         {event: Event{Type: PixelFetch}, request: request("GET", "Sec-Purpose", "prefetch;prerender"), want: Prefetch},
 		"a prefetch by older browsers":               {event: file, request: request("GET", "Purpose", "prefetch"), want: Prefetch},
+		"a prerender":                                {event: file, request: request("GET", "X-Moz", "Prerender"), want: Prefetch},
+		"a preview by Safari":                        {event: file, request: request("GET", "X-Purpose", "preview"), want: Prefetch},
+		"another purpose":                            {event: file, request: request("GET", "Purpose", "download")},
+		"a range of a pixel":                         {event: Event{Type: PixelFetch}, request: request("GET", "Range", "bytes=5-", "If-None-Match", `"1"`)},
+		"an unchanged manifest":                      {event: Event{Type: ManifestFetch, Status: 304}, request: request("GET", "If-None-Match", `"1"`), want: Conditional},
+		"the smallest first part":                    {event: file, request: request("GET", "Range", "bytes=0-16384")},
+		"a download opened in a browser":             {event: file, request: request("GET", "Sec-Fetch-Mode", "navigate")},
 		"a link check by Office":                     {event: Event{Type: BinaryDownload, Path: "/rocket.zip", UserAgent: "Microsoft Office Word 2014"}, request: get, want: Bot},
 		"an e-mail opened in Outlook":                {event: Event{Type: PixelFetch, UserAgent: "Mozilla/4.0 (compatible; ms-office; MSOffice 16)"}, request: get},
 		"a checksum":                                 {event: Event{Type: BinaryDownload, Path: "/rocket-1.2.tgz.sha256"}, request: get, want: Companion},
@@ -89,7 +96,8 @@ func TestFileAndImageReasons(t *testing.T) {
 			/sha256sum-1.0.tar.gz /rocket.pem /cosign.pub /key.asc /rocket.bundle /data/index.json /data-sources.jar /rocket-1.2.0-all.jar /rocket-pandoc.jar
 			/dists/stable/pool/main/rocket_1.2.0-1_amd64.deb /dists/1.2/linux.tgz /dists/install.sh /dists/1.2/rocket-linux-amd64 /by-hash/ab12/rocket.zip
 			/repodata/rocket-1.2-1.x86_64.rpm /.well-known/rocket.tgz /Release.tar.gz /Sources.tar.gz /providers/rocket/download/linux/amd64.zip
-			/sha256sum-linux-amd64 /md5.js /sbom-tool-linux-x64 /1.2/sbom-operator.yaml /ca.cert /checksums-1.0.tgz /rocket.AppImage.zsync /possum.txt`,
+			/sha256sum-linux-amd64 /md5.js /sbom-tool-linux-x64 /1.2/sbom-operator.yaml /ca.cert /checksums-1.0.tgz /rocket.AppImage.zsync /possum.txt
+			/Index.pdf /app-icons.tar.gz /p2/rocket /v3/rocket.json /providers/a/b/rocket /Microsoft.VisualStudio.Setup.exe /albums-rocket /possums-rocket /checksummer.txt`,
 		Index: `/deb/dists/stable/InRelease /deb/dists/stable/main/binary-amd64/Packages.gz /deb/dists/stable/main/i18n/Translation-en.xz
 			/deb/dists/stable/main/binary-all/by-hash/SHA256/` + hex + ` /flat/Packages /flat/Packages.lz4 /flat/Release.gpg
 			/flat/by-hash/SHA256/` + hex + ` /composer/packages.json /acme.example/rocket/@v/list /acme.example/rocket/@v/v1.2.0.mod /acme.example/rocket/@latest /rpm/repodata/repomd.xml
@@ -98,7 +106,8 @@ func TestFileAndImageReasons(t *testing.T) {
 			/gems/quick/Marshal.4.8/rocket-1.2.0.gemspec.rz /composer/p2/acme/rocket~dev.json /nuget/v3/index.json /nuget/v3-flatcontainer/rocket/index.json
 			/cran/src/contrib/PACKAGES.gz /cran/src/contrib/PACKAGES.rds /freebsd/packagesite.pkg /void/x86_64-repodata /conda/noarch/repodata_shards.msgpack.zst
 			/dists/stable/main/dep11/icons-64x64.tar.gz /dists/stable/main/Contents-amd64.gz /dists/stable/main/binary-amd64/Packages.diff/T-2026-01-01-0200.15.gz
-			/nuget/Packages(Id=1) /nuget/FindPackagesById() /repodata/appdata-icons.tar.gz /v1/providers/acme/rocket/1.2.0/download/linux/amd64 /v1/providers/acme/linux/versions`,
+			/nuget/Packages(Id=1) /nuget/FindPackagesById() /repodata/appdata-icons.tar.gz /v1/providers/acme/rocket/1.2.0/download/linux/amd64 /v1/providers/acme/linux/versions
+			/RELEASES-arm64`,
 		Companion: `/rocket-1.2.tgz.asc /rocket-1.2.tgz.sig /rocket-1.2.0.tgz.prov /rocket-1.2.tgz.sha256 /rocket.sha512 /SHA256SUMS /SHA256SUMS.txt /rocket_1.2_checksums.txt
 			/sha256sum.txt /Microsoft.VisualStudio.Code.Manifest /rocket-1.2.spdx.json /rocket-1.2.intoto.jsonl /favicon.ico /robots.txt /.well-known/security.txt /a%2Bb-1.0.tgz%2Easc
 			/SHA256SUMS.asc /SHA256SUMS.gpg /SHASUMS256.txt /rocket.tgz.SHA256 /rocket.tgz.sha256.txt /rocket.tar.xz.DIGESTS /rocket.tgz.b2sum /sha256.sum
@@ -137,6 +146,7 @@ func TestClientsDecideAboutAmbiguousFiles(t *testing.T) {
 		{"Maven", "/plugins/rocket.jar", ""},
 		{"winget", "/manifests/r/rocket/ab12", Index},
 		{"winget", "/rocket/ab12", ""},
+		{"winget", "/packages/rocket/versionData.mszyml", Index},
 		{"Scoop", "/rocket.json", Index},
 		{"Scoop", "/rocket", ""},
 	} {

@@ -1,8 +1,10 @@
 package event
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"reflect"
 	"strings"
@@ -124,6 +126,10 @@ func TestOversizedEventsAreTruncated(t *testing.T) {
 	if n := len(got[0].Variables); n != MaxVariableBytes/1004 {
 		t.Errorf("got %d variables, want %d", n, MaxVariableBytes/1004)
 	}
+	many := &Event{Variables: make([]Variable, MaxVariables+1)}
+	if got, err := DecodeBatch(AppendBatch(nil, []*Event{many})); err != nil || len(got[0].Variables) != MaxVariables {
+		t.Errorf("many small variables: got %v, want the first %d", err, MaxVariables)
+	}
 }
 
 func TestInvalidBatches(t *testing.T) {
@@ -151,6 +157,12 @@ func TestInvalidBatches(t *testing.T) {
 	for cut := range whole {
 		if _, err := DecodeBatch(whole[:cut]); err == nil {
 			t.Errorf("batch truncated to %d bytes was accepted", cut)
+		}
+	}
+	body := appendEvent(nil, full(t))
+	for cut := range body {
+		if _, err := DecodeBatch(append(binary.AppendUvarint([]byte{encodingVersion, 1}, uint64(cut)), body[:cut]...)); err == nil {
+			t.Errorf("event truncated to %d bytes was accepted", cut)
 		}
 	}
 }
@@ -227,4 +239,12 @@ func BenchmarkAppendBatch256(b *testing.B) {
 	}
 	b.ReportMetric(float64(len(dst))/256, "bytes/event")
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/256, "ns/event")
+}
+
+// Spools and nodes of other releases have these bytes, so a round trip isn't enough.
+func TestEncodingIsStable(t *testing.T) {
+	const want = "b098625d5b0f3bc16a2c4ad0220e8bc2a759f314a58e01b927c8a50511d34c2a"
+	if got := fmt.Sprintf("%x", sha256.Sum256(AppendBatch(nil, []*Event{full(t), {Bot: true}}))); got != want {
+		t.Errorf("got a batch with the digest %s, want %s; change it only for a new field", got, want)
+	}
 }
