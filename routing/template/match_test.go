@@ -66,6 +66,14 @@ func TestMatch(t *testing.T) {
 		{"adjacent variables split between characters", "/{a}{b}", "/éé", values{"a": "é", "b": "é"}},
 		{"a value does not end inside an encoded slash", "/{a}2Fx", "/a%2Fx", nil},
 		{"dots in names", "/{a.b}", "/1", values{"a.b": "1"}},
+		{"all characters of names", "/{aZ_09%41}", "/1", values{"aZ_09%41": "1"}},
+		{"a malformed second digit", "/f/{v}", "/f/a%2z", nil},
+		{"one parameter matches only once", "/f?k={a}&k={b}", "/f?k=1&k=2", values{"a": "1", "b": "2"}},
+		{"empty parameters in the template", "/f?&k=1&", "/f?k=1", values{}},
+		{"an encoded delimiter in the template", "/{+a}%2C{+b}", "/1%2C2,3", values{"a": "1", "b": "2,3"}},
+		{"{+v} in a query keeps what was encoded", "/f?p={+v}", "/f?p=a/b%2Fc%2541%254x", values{"v": "a/b%2Fc%2541%4x"}},
+		{"a slash in a query doesn't end a value", "/f?p={v}/x", "/f?p=a/b/x", values{"v": "a/b"}},
+		{"an encoded slash in path and query", "/{v}?v={v}", "/a%2Fb?v=a/b", values{"v": "a/b"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, ok := matchURL(mustIncoming(t, tt.template), tt.url)
@@ -94,6 +102,11 @@ func TestInvalidIncomingTemplates(t *testing.T) {
 		"/a?b=1{?v}":                         "already started",
 		"/a?{v}=1":                           "can't be the name",
 		"/a?b{/v}":                           "can't be used in the query",
+		"/a?b{;v}":                           "can't be used in the query",
+		"/{a..b}":                            "not a variable name",
+		"/{a.}":                              "not a variable name",
+		"/{a%4}":                             "not a variable name",
+		"/a\x7f":                             "control",
 		"/a?=1":                              "has no name",
 		"/{v}/{+v}":                          "differ",
 		"/{v":                                `without a "}"`,
@@ -113,5 +126,18 @@ func TestInvalidIncomingTemplates(t *testing.T) {
 		if _, err := ParseIncoming(tmpl); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ParseIncoming(%.40q) = %v, want an error with %q", tmpl, err, want)
 		}
+	}
+}
+
+func TestWhyAQueryDoesNotMatch(t *testing.T) {
+	in := mustIncoming(t, "/f?a=1&b")
+	for query, want := range map[string]string{"a=1": "b is missing", "a=2&b": "don't have the values"} {
+		var s Subject
+		if s.Reset("/f", query); !strings.Contains(in.Missing(&s), want) {
+			t.Errorf("%s: got %q, want %q", query, in.Missing(&s), want)
+		}
+	}
+	if got := maps.Collect(in.Params); !maps.Equal(got, map[string]string{"a": "1", "b": ""}) {
+		t.Errorf("got the literal parameters %v", got)
 	}
 }

@@ -57,6 +57,11 @@ func TestLocation(t *testing.T) {
 		{"a raw # in the query", "/{v}", "https://o.test/{v}", "/1?a=#b", "https://o.test/1?a=%23b"},
 		{"many variables", "/{a}/{b}/{c}/{d}/{e}", "https://o.test/{e}/{d}/{c}/{b}/{a}", "/1/2/3/4/5", "https://o.test/5/4/3/2/1"},
 		{"a value before a dot is no dot segment", "/{v}", "https://o.test/{v}.", "/a", "https://o.test/a."},
+		{"three dots are a name", "/{v}", "https://o.test/{v}", "/...", "https://o.test/..."},
+		{"the single dot of apt", "/{+v}", "https://o.test/deb/{+v}", "/./Packages", "https://o.test/deb/Packages"},
+		{"dots in the query", "/{+v}", "https://o.test/{v}?p={+v}", "/a/../b", "https://o.test/a%2F..%2Fb?p=a/../b"},
+		{"own parameters in other spellings", "/{v}", "https://o.test/?%61&b+c=1&", "/1?a=2&b%20c=3&d=4", "https://o.test/?%61&b+c=1&d=4"},
+		{"a prefix keeps an escape whole", "/{+v}", "https://o.test/{+v:2}", "/a%2Fb", "https://o.test/a%2F"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := locate(t, tt.in, tt.out, tt.url)

@@ -13,6 +13,8 @@ func TestRegexpsFindTheValuesOfTheTemplate(t *testing.T) {
 	for source, urls := range map[string]string{
 		"/f/{v}.zip":               "/f/1.zip /f/1xzip /f/1/2.zip /f/.zip",
 		"/f/{+p}/x":                "/f/a/b/x /f/a?b/x",
+		"/A_~%2F{v}":               "/A_~%2F1 /A_~%2f1 /A_~/1",
+		"/q?p=a%2Bb/{v}":           "/q?p=a%2Bb%2F1 /q?p=a%2bb/1 /q?p=a+b/1",
 		"/a+b/%C3%A9@{v}":          "/a+b/%C3%A9@1 /a%2bb/%c3%a9%401 /aab/%C3%A9@1",
 		"/r-{version}-{os}-{arch}": "/r-1.2-rc.1-linux-x86-64 /r-v1-darwin-arm64 /r-a-b-c",
 		"/get?v={v}&c=a%20b&beta":  "/get?v=1&c=a+b&beta /get?beta=&x=1&c=a%20b&v=1&y /get?xv=1&c=a+b&beta /get?v=1&c=a+b",
