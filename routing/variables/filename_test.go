@@ -53,6 +53,20 @@ func TestReadFileName(t *testing.T) {
 		"/rocket--1.2.0.all.bottle.tar.gz":                         {"rocket", "1.2.0", "", ""},
 		"/rocket-latest-1-any.pkg.tar.zst":                         {},
 		"/Rocket-1.2.0-full.nupkg":                                 {},
+		"/rocket-1.2-cp312-cp312-win32.whl":                        {"rocket", "1.2", "windows", "386"},
+		"/rocket-latest-py3-none-any.whl":                          {},
+		"/rocket-1.2.whl":                                          {},
+		"/gems/rocket-cli-1.2.0-java.gem":                          {"rocket-cli", "1.2.0", "", ""},
+		"/dl/rocket-1.2.0-arm64.tgz":                               {},
+		"/android/rocket-1.2.0-21.apk":                             {},
+		"/files/rocket-1.2.0-0.conda":                              {},
+		"/linux-64/rocket-latest-0.conda":                          {},
+		"/All/rocket-latest.pkg":                                   {},
+		"/acme.org/rocket/@v/latest.zip":                           {},
+		"/sdk/-/other-1.2.0.tgz":                                   {"other", "1.2.0", "", ""},
+		"/linux-tools/-/linux-tools-1.2.0.tgz":                     {"linux-tools", "1.2.0", "", ""},
+		"/rocket/stable/rocket-1.2.0.jar":                          {"rocket", "1.2.0", "", ""},
+		"/rocket/1/rockets-1.2.0.jar":                              {"rockets", "1.2.0", "", ""},
 		"/rocket_1.2.0%ff_amd64.deb":                               {},
 		"/" + strings.Repeat("a", 255) + "_1_amd64.deb":            {},
 		"/": {},
@@ -81,5 +95,19 @@ func TestReadFlatpakRef(t *testing.T) {
 	s.ReadFlatpakRef(&e, "app/org.acme.Rocket/aarch64/stable")
 	if want := []event.Variable{{Name: PackageName, Value: "org.acme.Rocket"}}; !slices.Equal(s.list, want) || e.Platform != "linux" || e.Arch != "arm64" {
 		t.Errorf("got %v on %s/%s, want %v on linux/arm64", s.list, e.Platform, e.Arch, want)
+	}
+}
+
+func TestFilesReplaceThePlatformOfTheClient(t *testing.T) {
+	for path, want := range map[string]string{
+		"/r_1.2_all.deb": "linux arm64", "/r-1.2.0.tgz": "linux arm64", "/All/r-1.2.pkg": "freebsd ", "/r.AppImage": "linux arm64", "/r.dmg": "macos ", "/r-x64.zip": "linux amd64",
+	} {
+		e, s := &event.Event{Platform: "linux", Arch: "arm64"}, new(Set)
+		if s.ReadFileName(e, path); e.Version == "" {
+			s.ReadShape(e, path)
+		}
+		if got := e.Platform + " " + e.Arch; got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
 	}
 }

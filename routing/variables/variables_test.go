@@ -26,6 +26,7 @@ func TestNormalizePlatform(t *testing.T) {
 		"windows-386": {"windows", "386"}, "linux/arm/v7": {"linux", "arm"}, "linux/arm64/v8": {"linux", "arm64"},
 		"linux-armv7l": {"linux", "arm"}, "32-bit": {"", "386"}, "win32-ia32": {"windows", "386"}, "linux-musl-arm64": {"linux", "arm64"},
 		"linux-arm64-musl": {"linux", "arm64"},
+		"linux-armv8":      {"linux", "arm64"}, "linux-armel": {"linux", "arm"}, "armv2": {"armv2", ""},
 		// Rust's target triples.
 		"x86_64-unknown-linux-musl": {"linux", "amd64"}, "aarch64-apple-darwin": {"macos", "arm64"},
 		"x86_64-pc-windows-msvc": {"windows", "amd64"}, "aarch64-apple-ios": {"ios", "arm64"},
@@ -115,6 +116,17 @@ func TestFill(t *testing.T) {
 			vars: []event.Variable{{Name: "Page", Value: "/docs"}},
 			want: columns{page: "/docs", platform: "linux", arch: "amd64"},
 		},
+		"an architecture as the platform keeps the client's system": {
+			vars: []event.Variable{{Name: "platform", Value: "arm64"}},
+			want: columns{platform: "linux", arch: "arm64"},
+		},
+		"an ABI is no architecture":         {vars: []event.Variable{{Name: "arch", Value: "gnu"}}, want: known},
+		"a missing architecture is ignored": {vars: []event.Variable{{Name: "arch", Value: "undefined"}}, want: known},
+		"overrides of page and platform take precedence, the first by name": {
+			vars:      []event.Variable{{Name: "a", Value: "/a"}, {Name: "b", Value: "/b"}, {Name: "c", Value: "osx"}, {Name: "d", Value: "ios"}, {Name: "page", Value: "/p"}, {Name: "platform", Value: "win"}},
+			overrides: map[string]string{"a": "page", "b": "page", "c": "platform", "d": "platform"},
+			want:      columns{page: "/a", platform: "macos"},
+		},
 		"arch is normalized": {
 			vars: []event.Variable{{Name: "arch", Value: "aarch64"}},
 			want: columns{platform: "linux", arch: "arm64"},
@@ -175,6 +187,14 @@ func TestSetLimits(t *testing.T) {
 	if total > MaxBytes {
 		t.Errorf("got variables of %d bytes, want at most %d", total, MaxBytes)
 	}
+	s.Add(strings.Repeat("n", MaxName+1), "")
+	s.Add(strings.Repeat("n", MaxName), "")
+	for i := range 8 {
+		s.Add(strconv.Itoa(i), strings.Repeat("v", 2*MaxValue))
+	}
+	if dropped, list := s.Dropped(), s.List(); dropped != 2 || len(list) != 8 || len(list[0].Value) != MaxValue {
+		t.Errorf("dropped %d and kept %d variables, want to drop the long name and the last value", dropped, len(list))
+	}
 }
 
 func TestCut(t *testing.T) {
@@ -218,7 +238,7 @@ func FuzzNormalizePlatform(f *testing.F) {
 
 func TestShape(t *testing.T) {
 	for name, ratings := range map[string]map[int]string{
-		Version:  {2: "1.2 v1.2.0-rc.1", 1: "20260101 1.2-3.4", 0: "latest", -1: "1.2-linux 1.2-amd64"},
+		Version:  {2: "1.2 v1.2.0-rc.1", 1: "20260101 1.2-3.4 1.x", 0: "latest v", -1: "1.2-linux 1.2-amd64 1.2-py3 1.2-cp312 1.2-pp39 1.2-static"},
 		Platform: {2: "linux linux-x86_64", 1: "amd64 linux-1", 0: "rocket 1-linux"},
 		"arch":   {2: "amd64 x86_64 all", 1: "arm-7 x86_64-musl arm64-musl", 0: "rocket musl-amd64 amd64-rocket"},
 		"ext":    {1: "tar.gz", 0: "gz"},
