@@ -2,6 +2,7 @@ package unmatched
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,5 +45,11 @@ func TestFrequentPathsSurviveScanners(t *testing.T) {
 	}
 	if all := c.Top(10_000); len(all) != maxPatterns {
 		t.Errorf("got %d patterns, want %d", len(all), maxPatterns)
+	}
+	for range 2 {
+		c.Add("late.acme.org", "/", now)
+	}
+	if !slices.Contains(c.Top(maxPatterns), Row{"late.acme.org", "/", 2, now}) {
+		t.Error("a late pattern is missing, or has the count of the one that it replaced")
 	}
 }
