@@ -50,6 +50,17 @@ func TestReadCommandsAndURLs(t *testing.T) {
 		"pip install --extra-index-url https://py.acme.org/x rocket":                  "python rocket rocket https://py.acme.org/x/",
 		"uv pip install rocket==1.0":                                                  "python rocket rocket https://pypi.org/simple/",
 		"uv add rocket":                                                               "python rocket rocket https://pypi.org/simple/",
+		"- image: 'ghcr.io/acme/rocket:1'":                                            "docker acme/rocket ghcr.io acme/rocket ~1",
+		"pip install -i https://a.test/ --extra-index-url https://b.test/ r":          "python r r https://b.test/",
+		"https://pypi.org/simple/rocket/":                                             "python rocket rocket https://pypi.org/simple/",
+		"https://registry.npmjs.org/rocket":                                           "npm rocket",
+		"stack unpack acme-hs":                                                        "hackage acme-hs",
+		"cabal update; cabal get acme-hs":                                             "hackage acme-hs",
+		"helm pull oci://ghcr.io/acme/app:1 --version 2":                              "docker acme/app ghcr.io acme/app ~1",
+		"https://github.com/acme/rocket/raw/main/i.sh":                                "file rocket /i.sh https://github.com/acme/rocket/raw/main/i.sh ~/i.sh",
+		"https://a.test/selinux.sh":                                                   "file selinux /selinux.sh https://a.test/selinux.sh ~/selinux.sh",
+		"https://a.test/linux-x64/r-linux.zip":                                        "file r /dl/{platform}.zip https://a.test/{platform}/r-linux.zip ~/dl/linux-x64.zip",
+		"wget https://a.test/$C/$C/r.zip":                                             "file r /r.zip/{c} https://a.test/{c}/{c}/r.zip",
 		"https://pypi.org/project/rocket/":                                            "python rocket rocket https://pypi.org/simple/",
 		"npm install --save-dev @acme/sdk@^1.2":                                       "npm @acme/sdk",
 		"yarn global add rocket":                                                      "npm rocket",
@@ -93,6 +104,9 @@ func TestReadErrors(t *testing.T) {
 		"pip install -r requirements.txt":     "names no project",
 		"pip install ./local":                 "not the name of a project",
 		"npm install":                         "names no package",
+		"helm upgrade rocket acme/rocket":     "helm repo add",
+		"helm pull acme/rocket":               "helm repo add",
+		"npm install; go get x":               "names no package",
 		"FROM Not:An:Image x":                 "not the name of an image",
 		"Get It Here!":                        "Choose a type",
 		strings.Repeat("x", MaxText+1):        "too long",
@@ -108,6 +122,7 @@ func TestRequestsOfAText(t *testing.T) {
 		"rocket": "", "acme/rocket": "", "./dl/x": "", "curl https://a.test/" + strings.Repeat("x", MaxText): "",
 		"https://ann:secret@a.test/a%2Fb?x=1&y=2#top":  "https://a.test/a%2Fb?x=1&y=2",
 		"curl -L localhost:8080/x | sh":                "https://localhost:8080/x",
+		"curl localhost/x":                             "https://localhost/x",
 		"cr.test/acme/rocket":                          "https://cr.test/acme/rocket https://cr.test/v2/acme/rocket/manifests/latest",
 		"docker pull cr.test/rocket:1":                 "https://cr.test/v2/rocket/manifests/1 https://cr.test/rocket:1",
 		"pip install -i https://u:p@py.test/s Rock_et": "https://py.test/s/rock-et/ https://py.test/s",
@@ -176,4 +191,25 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestOtherFormsOfAFile(t *testing.T) {
+	for file, want := range map[string]string{
+		"r-1.2-linux.zip": "/r/{version}/r-{version}-{platform}.zip /r/1.2/r-1.2-linux.zip /r/{version}/{platform} /r/1.2/linux",
+		"r-1.2.zip":       "/r/{version} /r/1.2",
+		"r-linux.zip":     "/r/r-{platform}.zip /r/r-linux.zip",
+		"r.zip":           "/r/r.zip /r/r.zip",
+	} {
+		found, _ := Read("https://a.test/" + file)
+		var got []string
+		for _, form := range found.Forms[1:] {
+			got = append(got, form.Route.IncomingPath, form.Sample)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %s, want %s", file, got, want)
+		}
+	}
+	if found, _ := Read("https://github.com/acme/rocket.git"); found.Package.Website != "https://github.com/acme/rocket" {
+		t.Errorf("got the website %q", found.Package.Website)
+	}
 }
