@@ -62,7 +62,7 @@ func bare(words []string) []string {
 		switch program := path.Base(words[0]); {
 		case program == "$" || program == "#" || program == "%" || program == ">" || program == "sudo" || program == "-" || program == "time":
 			words = words[1:]
-		case strings.HasPrefix(program, "python") && words[1] == "-m" || program == "uv" && words[1] == "pip" || program == "uv" && words[1] == "tool":
+		case strings.HasPrefix(program, "python") && words[1] == "-m" || program == "uv" && words[1] == "pip":
 			words = words[1:]
 			if words[0] == "-m" {
 				words = words[1:]
@@ -146,7 +146,7 @@ func fromCommand(words []string) (*Found, error) {
 			if u, ok := address(w); ok {
 				return fromURL(u)
 			}
-			if strings.Contains(w, ".") && strings.Contains(w, "/") {
+			if strings.Contains(w, ".") && strings.Contains(w, "/") && !strings.Contains(w, "://") {
 				if u, ok := address("https://" + w); ok {
 					return fromURL(u)
 				}
@@ -163,6 +163,9 @@ func fromCommand(words []string) (*Found, error) {
 // python reads "pip install" and the equivalents of other tools.
 func python(program string, words []string) (*Found, error) {
 	plain, flags := operands("pip", words)
+	if program == "uv" && len(plain) > 0 && plain[0] == "tool" {
+		plain = plain[1:]
+	}
 	if program != "uvx" {
 		if len(plain) == 0 || !slices.Contains([]string{"install", "add", "run", "download"}, plain[0]) {
 			return nil, nil
