@@ -243,6 +243,23 @@ var agents = []struct {
 	{`SomeUnheardOfBot/0.3`, Client{Name: "SomeUnheardOfBot", Version: "0.3", Class: Bot, Bot: true}},
 	{`Mozilla/5.0 (compatible; Unheard/1.0; +https://unheard.example/about)`, Client{Name: "Unheard", Version: "1.0", Class: Bot, Bot: true}},
 
+	{`Opera/9.80 (X11; Linux i686) Presto/2.12.388 Version/12.16`, Client{Name: "Opera", Version: "9.80", Platform: "linux", Arch: "386", Class: Browser}},
+	{`Mozilla/5.0 (Windows NT 5.1; rv:11.0) Gecko Firefox/11.0 (via ggpht.com GoogleImageProxy)`, Client{Name: "Gmail image proxy", Class: Browser}},
+
+	// Rare forms.
+	{`pip/24.0 {"ci":false}`, Client{Name: "pip", Version: "24.0", Class: Tool}},
+	{`npm/10.9.0 ci/false`, Client{Name: "npm", Version: "10.9.0", Class: Tool}},
+	{`libdnf`, Client{Name: "dnf", Platform: "linux", Class: Tool}},
+	{`libdnf (Fedora Rawhide; generic; Linux.aarch64)`, Client{Name: "dnf", Platform: "linux", Arch: "arm64", Class: Tool, Extra: vars("distro", "Fedora Rawhide")}},
+	{`Telesphoreo APT-HTTP/1.0.592`, Client{Name: "apt", Version: "1.0.592", Platform: "ios", Class: Tool}},
+	{`Gradle/8.4`, Client{Name: "Gradle", Version: "8.4", Class: Tool}},
+	{`Homebrew/4.2.0 (Linux)`, Client{Name: "Homebrew", Version: "4.2.0", Platform: "linux", Class: Tool}},
+	{`Dalvik/2.1.0 (Linux; U; Android 10)`, Client{Name: "Dalvik", Version: "2.1.0", Platform: "android"}},
+	{`rocket/V2 (Windows x86)`, Client{Name: "rocket", Version: "2", Platform: "windows", Arch: "386"}},
+	{`curl/` + strings.Repeat("1", maxVersion+1), Client{Name: "curl", Class: Tool}},
+	{strings.Repeat("a", maxName+1) + `/1`, Client{}},
+	{`npm/1 ci/` + strings.Repeat("a", maxExtra+1), Client{Name: "npm", Version: "1", Class: Tool}},
+
 	// Unknown clients.
 	{`rocket-skates-updater/1.4.2 (linux; arm64)`, Client{Name: "rocket-skates-updater", Version: "1.4.2", Platform: "linux", Arch: "arm64"}},
 	{`Skates/3 CFNetwork/1408.0.4 Darwin/22.5.0`, Client{Name: "Skates", Version: "3"}},
@@ -426,7 +443,7 @@ func FuzzRecognize(f *testing.F) {
 
 func BenchmarkRecognize(b *testing.B) {
 	r := New()
-	for _, tt := range []struct{ name, agent string }{{"docker", agents[0].agent}, {"pip", agents[19].agent}, {"chrome", agents[len(agents)-22].agent}} {
+	for _, tt := range []struct{ name, agent string }{{"docker", agents[0].agent}, {"pip", agents[19].agent}, {"chrome", agents[len(agents)-37].agent}} {
 		b.Run("hit/"+tt.name, func(b *testing.B) {
 			b.ReportAllocs()
 			b.RunParallel(func(pb *testing.PB) {
@@ -497,7 +514,7 @@ func TestMachinesAreRecognizedByTheirWords(t *testing.T) {
 			"Mattermost-Bot/1.1", "Synapse (bot; +https://github.com/matrix-org/synapse)", "Microsoft Office Existence Discovery",
 			"Mozilla/5.0 (compatible; MSIE 9.0; Windows NT 9.0; en-US) AppEngine-Google; (+http://code.google.com/appengine; appid: s~virustotalcloud)",
 		},
-		false: {"checkov/3.1", "dependency-check/9.0", "sonar-scanner/5.0", "Rocket/1.0-preview.2", "curl-test/1.0", "(monitor)", "Rocket/1.0 Envoy/1.30"},
+		false: {"checkov/3.1", "dependency-check/9.0", "sonar-scanner/5.0", "Rocket/1.0-preview.2", "curl-test/1.0", "(monitor)", "Rocket/1.0 Envoy/1.30", "Acme curl/8.5"},
 	} {
 		for _, agent := range agents {
 			if got := r.Recognize(agent).Bot; got != want {
