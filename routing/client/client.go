@@ -221,6 +221,9 @@ func browser(s string) (client Client, ok bool) {
 	}
 	ua := useragent.Parse(s)
 	client.Platform = browserPlatforms[ua.OS]
+	if client.Platform == "" && strings.Contains(s, "FreeBSD") { // the parser misses it before an architecture
+		client.Platform = "freebsd"
+	}
 	switch {
 	case ua.Bot:
 		client.Class, client.Bot = Bot, true

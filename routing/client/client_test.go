@@ -243,6 +243,7 @@ var agents = []struct {
 	{`SomeUnheardOfBot/0.3`, Client{Name: "SomeUnheardOfBot", Version: "0.3", Class: Bot, Bot: true}},
 	{`Mozilla/5.0 (compatible; Unheard/1.0; +https://unheard.example/about)`, Client{Name: "Unheard", Version: "1.0", Class: Bot, Bot: true}},
 
+	{`Mozilla/5.0 (X11; FreeBSD amd64; rv:120.0) Gecko/20100101 Firefox/120.0`, Client{Name: "Firefox", Version: "120.0", Platform: "freebsd", Arch: "amd64", Class: Browser}},
 	{`Opera/9.80 (X11; Linux i686) Presto/2.12.388 Version/12.16`, Client{Name: "Opera", Version: "9.80", Platform: "linux", Arch: "386", Class: Browser}},
 	{`Mozilla/5.0 (Windows NT 5.1; rv:11.0) Gecko Firefox/11.0 (via ggpht.com GoogleImageProxy)`, Client{Name: "Gmail image proxy", Class: Browser}},
 
