@@ -254,6 +254,13 @@ func TestFirstNodeIsReadyImmediately(t *testing.T) {
 		t.Error("an organization is missing after a restart")
 	}
 	n.write("later")
+	for _, change := range []func(*Options){func(o *Options) { o.Name = "third" }, func(o *Options) { o.Region = "ap" }} {
+		n.stop()
+		n = n.restart(change)
+		if self := n.View().NodeByID(n.ID()); self.Name != n.opts.Name || self.Region != n.opts.Region {
+			t.Errorf("got %s in %s, want %s in %s", self.Name, self.Region, n.opts.Name, n.opts.Region)
+		}
+	}
 }
 
 func TestAllNodesAcceptWrites(t *testing.T) {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/consensus/voters"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/keys/keystest"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -100,6 +102,7 @@ func TestDecideAdmission(t *testing.T) {
 		"replaced node":                   {"old", "voter", "eu", nodeKey, false, rpc.CodeNameTaken + ", advised to remove it"},
 		"replaced node with events":       {"old", "voter", "us", nodeKey, true, "voter-replaced-old us member voter=false unseated=0"},
 		"replaced node with another key":  {"old", "voter", "eu", otherNodeKey, true, rpc.CodeNameTaken + ", advised to remove it"},
+		"replaced node that has moved":    {"back", "voter", "us", nodeKey, false, "voter-replaced-back us member voter=false unseated=0"},
 		"replaced node that is back":      {"back", "voter", "eu", nodeKey, false, "unchanged"},
 	} {
 		in := rpc.JoinRequest{NodeID: tt.id, Name: tt.name, Region: tt.region, Unshared: tt.unshared}
@@ -120,7 +123,7 @@ func TestDecideAdmission(t *testing.T) {
 
 func TestLimitsOfClocksAndFormatsOfNewNodes(t *testing.T) {
 	t.Parallel()
-	c := newIdle(t, listed("removed", "removed", catalog.NodeRemoved))
+	c := newIdle(t, listed("removed", "removed", catalog.NodeRemoved), listed("left", "left", catalog.NodeLeft))
 	const f = catalog.Format
 	for _, tt := range []struct {
 		id       string
@@ -130,6 +133,9 @@ func TestLimitsOfClocksAndFormatsOfNewNodes(t *testing.T) {
 	}{
 		{"new", 10 * time.Second, f, f, ""},
 		{"new", 10*time.Second + 1, f, f, rpc.CodeClockOff},
+		{"new", -10*time.Second - 1, f, f, rpc.CodeClockOff},
+		{"a/b", 0, f, f, rpc.CodeBadRequest},
+		{"left", time.Hour, f, f, ""},
 		{"removed", time.Hour, f, f, rpc.CodeClockOff},
 		{"new", 0, 1, f - 1, rpc.CodeVersion},
 		{"new", 0, f + 1, f + 1, rpc.CodeVersion},
@@ -166,6 +172,8 @@ func TestOnlyMembersMayConnectAndGossip(t *testing.T) {
 	wantError(t, c.refuse(membership.Meta{ID: "new", Name: "voter"}), "belongs to node voter")
 	_, err := c.issue("left", nil)
 	wantError(t, err, "is not a member")
+	_, err = c.issue("unknown", nil)
+	wantError(t, err, "is not a member")
 
 	// A catalog must come from a voter.
 	_, deltas := fetcher{c}.Deltas(t.Context(), replication.Peer{ID: "demoted"}, replication.DeltasRequest{})
@@ -184,6 +192,15 @@ func TestVotersOfTheJoinAnswerCountUntilTheCatalogIsAsNew(t *testing.T) {
 	}
 	if c.set(t, catalog.Op{Node: memberNamed("other")}); c.votes("promoted") {
 		t.Error("an outdated answer decides")
+	}
+
+	// The next answer replaces the voters, even if its certificates are invalid.
+	c.applyJoinAnswer(rpc.JoinAnswer{CatalogVersion: 3, Members: []rpc.JoinMember{{ID: "other", Voter: true}, {ID: "promoted"}}})
+	if !c.votes("other") || c.votes("promoted") || c.votes("unknown") || c.caughtUp(c.View()) {
+		t.Error("the latest answer doesn't decide")
+	}
+	if c.set(t, catalog.Op{Node: memberNamed("third")}); !c.caughtUp(c.View()) {
+		t.Error("the catalog of the answer counts as outdated")
 	}
 }
 
@@ -263,6 +280,9 @@ func TestLeaderOfTheLatestTermIsBelieved(t *testing.T) {
 		{"b", 6, membership.StateDead, ""},
 		{"a", 5, membership.StateAlive, "a"},
 		{"a", 0, membership.StateAlive, ""},
+		{"a", 9, membership.StateAlive, "a"},
+		{"a", 3, membership.StateAlive, "a"}, // the higher term was forged
+		{"b", 4, membership.StateAlive, "b"},
 	} {
 		c.learnLeader(membership.Member{Meta: membership.Meta{ID: tt.id, Extra: map[uint16]uint64{factLeads: tt.term}}, State: tt.state})
 		if got := c.Leader(); got != tt.want {
@@ -289,6 +309,20 @@ func TestQuorumNeedsMoreThanHalfOfTheVoters(t *testing.T) {
 	check("one of three", true, true)
 	c.meet(t, membership.Meta{ID: "a"})
 	check("two of three", false, true)
+	wantError(t, c.Leaderless(), "Start these voters again: b.")
+	c.meet(t, membership.Meta{ID: "b"})
+	wantError(t, c.Leaderless(), "try again in a moment")
+	wantError(t, newIdle(t, voterNamed("self")).Leaderless(), "its raft data is lost")
+	wantError(t, newIdle(t, memberNamed("self")).Leaderless(), "try again in a moment")
+
+	// Each time without a leader is logged.
+	now, w := time.Now(), &watch{c: c}
+	w.checkLeader(now)
+	w.checkLeader(now.Add(leaderlessAfter))
+	c.leader.learn("edge", 1)
+	if w.checkLeader(now); w.logged || !w.leaderless.IsZero() {
+		t.Errorf("with a leader, the watch has logged=%t, and no leader since %v", w.logged, w.leaderless)
+	}
 }
 
 func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
@@ -341,13 +375,17 @@ func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
 		}
 		return nil
 	})
+	c.replaced.Store(new("draining"))
+	if got := (clusterAdapter{c}).Candidates(); !got[1].Never || got[3].Never {
+		t.Errorf("while draining leaves, got %+v", got)
+	}
 }
 
 func TestOwnRegionAndTheLeaderAreAskedFirst(t *testing.T) {
 	t.Parallel()
 	c := newIdle(t, voterNamed("far"), voterNamed("near"), memberNamed("edge"))
 	for id, region := range map[string]string{"far": "us", "near": "eu", "edge": "eu"} {
-		c.meet(t, membership.Meta{ID: id, Region: region})
+		c.meet(t, membership.Meta{ID: id, Region: region, CatalogVersion: 2})
 	}
 	asked := func(want ...rpc.Peer) func() error {
 		return holds(func() bool { return slices.Equal(c.leaderCandidates(), want) })
@@ -357,6 +395,12 @@ func TestOwnRegionAndTheLeaderAreAskedFirst(t *testing.T) {
 		c.leader.learn("far", 1)
 		return asked(rpc.Peer{ID: "far"})()
 	})
+	eventually(t, "the peers to fetch from", holds(func() bool {
+		c.leader.learn("far", 1)
+		got := fetcher{c}.Peers()
+		slices.SortFunc(got, func(a, b replication.Peer) int { return strings.Compare(a.ID, b.ID) })
+		return slices.Equal(got, []replication.Peer{{ID: "edge", Version: 2}, {ID: "far", Voter: true, Leader: true, Version: 2}, {ID: "near", Voter: true, Version: 2}})
+	}))
 }
 
 func TestNameOfSeveralNodesMeansTheLatest(t *testing.T) {
@@ -367,6 +411,14 @@ func TestNameOfSeveralNodesMeansTheLatest(t *testing.T) {
 	}
 	if gone, _, err := c.Remove(t.Context(), "2", false); err != nil || gone.ID != "2" { // without a leader
 		t.Errorf("removing a removed node: %+v, %v", gone, err)
+	}
+	c.set(t, catalog.Op{Node: listed("4", "n", catalog.NodeLeft)})
+	c.set(t, catalog.Op{Node: memberNamed("other")})
+	if last := c.find("n"); last.ID != "4" || c.hasSuccessor(last) || !c.hasSuccessor(c.find("0")) {
+		t.Errorf("found %s by name, or the wrong one has a successor", last.ID)
+	}
+	if _, _, err := c.Remove(t.Context(), "unknown", false); !errors.Is(err, ErrUnknownMember) {
+		t.Errorf("removing an unknown node: %v", err)
 	}
 }
 
@@ -446,6 +498,11 @@ func TestOnlyStrandedVotersGetACertificateWithoutALeader(t *testing.T) {
 			t.Errorf("%+v: got a certificate: %t", tt, ok)
 		}
 	}
+	left := listed("left", "left", catalog.NodeLeft)
+	left.PublicKey = n.ring.PublicKey()
+	if c := newIdle(t, left); c.returning(rpc.JoinRequest{NodeID: "left", CSR: csr}) != nil || c.returning(rpc.JoinRequest{NodeID: "unknown", CSR: csr}) != nil {
+		t.Error("a node that is no member counts as one")
+	}
 }
 
 func TestOnlyAnEmptyNodeReplacesOneThatIsAway(t *testing.T) {
@@ -464,6 +521,84 @@ func TestOnlyAnEmptyNodeReplacesOneThatIsAway(t *testing.T) {
 	} {
 		if err := c.replacePredecessor(t.Context(), tt.in); !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s as %s: got %v, want %s", tt.in.NodeID, tt.in.Name, err, tt.want)
+		}
+	}
+}
+
+func TestWhereANodeLooksForMembers(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("self"), memberNamed("away"), memberNamed("runs"))
+	runs := c.meet(t, membership.Meta{ID: "runs", ClusterPort: 7}).Address().String()
+	c.opts.Join = []string{c.GossipAddress(), c.ClusterAddress(), "127.0.0.1:1", runs, "127.0.0.1:1"}
+	c.peers.list = []peer{{ID: "away", Gossip: "127.0.0.1:2", Cluster: "127.0.0.1:3"}, {ID: "here", Gossip: c.GossipAddress()}, {ID: "runs", Gossip: runs}}
+	if got, want := c.seeds(t.Context()), []string{"127.0.0.1:1", runs, "127.0.0.1:3"}; !slices.Equal(got, want) {
+		t.Errorf("the seeds are %q, want %q", got, want)
+	}
+	if got := fmt.Sprint(c.vacant(t.Context())); got != "[127.0.0.1:1 127.0.0.1:2]" {
+		t.Errorf("an empty node may run at %s", got)
+	}
+	c.peers.list[2].Cluster = "127.0.0.1:4" // gossip is newer
+	for id, want := range map[string]string{"self": c.ClusterAddress(), "runs": "127.0.0.1:7", "away": "127.0.0.1:3", "unknown": ""} {
+		if got, err := c.resolve(id); got != want || (err != nil) != (want == "") {
+			t.Errorf("%s is at %q, %v; want %q", id, got, err, want)
+		}
+	}
+	if c.set(t, catalog.Op{Node: listed("away", "away", catalog.NodeLeft)}); len(c.vacant(t.Context())) > 0 {
+		t.Error("the node searches although no member is away")
+	}
+}
+
+func TestEachOptionAnnouncesItsRole(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t)
+	for _, role := range []membership.Roles{membership.RoleEligible, membership.RoleAnalytics, membership.RoleDNS} {
+		other := &Cluster{ring: c.ring, listener: c.listener, opts: Options{
+			NeverVote: role != membership.RoleEligible, Analytics: role == membership.RoleAnalytics, DNS: role == membership.RoleDNS,
+		}}
+		if got := other.meta().Roles; got != role {
+			t.Errorf("got the roles %v, want %v", got, role)
+		}
+	}
+}
+
+func TestOldKeyIsKeptWhileTheCertificateOrASecretNeedsIt(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t)
+	first, old := c.ring.Key(), c.sealer.NewDataKey()
+	next, authority, err := first.Rotate()
+	noError(t, err)
+	noError(t, errors.Join(c.setKey(next), c.ring.SetAuthority(authority)))
+	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{authority.Certificate()}}})
+	follow := func(step string, generations, announced int) {
+		t.Helper()
+		noError(t, c.followRotation(c.View()))
+		c.reportKey()
+		file, err := keys.ReadKey(c.opts.KeyFile)
+		noError(t, err)
+		self, _ := c.gossip.Member("self")
+		if key := c.ring.Key(); key.Generation() != 2 || len(key.Generations) != generations || len(file.Generations) != generations || self.KeyInUse != announced {
+			t.Errorf("%s: the node has %v, its key file %v, and it announces %d", step, key.Generations, file.Generations, self.KeyInUse)
+		}
+	}
+	follow("without a new certificate", 2, 1)
+	if len(c.renewNow) == 0 {
+		t.Error("the node doesn't renew its certificate at once")
+	}
+	noError(t, c.signSelf())
+	c.set(t, catalog.Op{DataKey: old})
+	follow("with an old data key", 2, 2)
+	ops, err := c.sealer.Rewrap(c.View())
+	noError(t, err)
+	c.set(t, ops...)
+	follow("at the end", 1, 2)
+
+	// The operator's file is only replaced by a newer key of its cluster.
+	newer, _, err := c.ring.Key().Rotate()
+	noError(t, err)
+	for file, want := range map[*keys.Key]*keys.Key{first: c.ring.Key(), newer: nil, keystest.New(t).Key: nil} {
+		noError(t, errors.Join(file.Write(c.opts.KeyFile), c.updateKeyFile()))
+		if got, err := keys.ReadKey(c.opts.KeyFile); err != nil || !slices.Equal(got.Generations, cmp.Or(want, file).Generations) {
+			t.Errorf("the file with the %v has the %v, %v", file, got, err)
 		}
 	}
 }

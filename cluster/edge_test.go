@@ -1,12 +1,16 @@
 package cluster
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/keys/keystest"
+	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // A machine without a vote may be stolen. Members can change the configuration, but these changes
@@ -96,5 +100,31 @@ func TestRotationWaitsForTheLeadersOwnKey(t *testing.T) {
 	cl.Rotation = &catalog.KeyRotation{Generation: 2, Stage: catalog.RotationTrust}
 	if err := n.advanceRotation(t.Context(), term, &cl); err != nil {
 		t.Errorf("the node stopped leading: %v", err)
+	}
+}
+
+func TestCertificateAndCatalogDecideWhatAPeerMayDo(t *testing.T) {
+	t.Parallel()
+	n := start(t, testOptions(t, "n1"))
+	n.joined.mu.Lock()
+	n.joined.votes = []string{"voter", "future"}
+	n.joined.mu.Unlock()
+	issuer, to := keystest.Cluster{Key: n.ring.Key(), Authority: n.ring.Authority()}, rpc.Peer{ID: n.ID(), Address: n.ClusterAddress()}
+	for id, code := range map[string]string{"voter": "", "former": rpc.CodeForbidden, "future": rpc.CodeForbidden} {
+		ring := issuer.Ring(t, id, id != "future")
+		client := rpc.NewClient(rpc.ClientOptions{Keyring: ring})
+		defer client.Close()
+		call := func() error { return client.Call(testContext(t), to, pathAuthorities, nil, nil) }
+		eventually(t, "the response to "+id, holds(func() bool { err := call(); return rpc.CodeOf(err) == code && (code != "" || err == nil) }))
+
+		shown := tls.ConnectionState{PeerCertificates: []*x509.Certificate{ring.Certificate()}}
+		noError(t, errors.Join(n.ServerTLS().VerifyConnection(shown), n.ClientTLS(id).VerifyConnection(shown)))
+		wantError(t, n.ClientTLS("other").VerifyConnection(shown), "instead of node other")
+
+		result, err := n.commit(testContext(t), n.command(catalog.Op{Node: listed(id, id, catalog.NodeRemoved)}))
+		noError(t, errors.Join(err, result.Err()))
+		wantError(t, n.ServerTLS().VerifyConnection(shown), errRemoved.Error())
+		wantError(t, n.ClientTLS(id).VerifyConnection(shown), errRemoved.Error())
+		eventually(t, "its connection to be closed", holds(func() bool { err := call(); return err != nil && rpc.CodeOf(err) == "" }))
 	}
 }

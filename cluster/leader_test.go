@@ -136,6 +136,9 @@ func TestStuckDutyIsReported(t *testing.T) {
 	if err := n.stuckDuties(later); err == nil || !strings.Contains(err.Error(), "(hanging)") {
 		t.Errorf("got %v", err)
 	}
+	if since := n.duties[len(n.duties)-2].StoppingSince(); n.stuckDuties(since.Add(stuckAfter-1)) != nil || n.stuckDuties(since.Add(stuckAfter)) == nil {
+		t.Errorf("the duty isn't reported after exactly %v", stuckAfter)
+	}
 	noError(t, n.raft.open(false))
 	started(2)
 }

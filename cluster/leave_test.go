@@ -3,10 +3,12 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // Gossip needs seconds to notice a crash. Until then, another voter must not leave: the last one alone
@@ -53,6 +55,19 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 	if _, _, err := leader.Remove(testContext(t), "n2", false); err == nil || !strings.Contains(err.Error(), "some events") {
 		t.Errorf("got %v", err)
 	}
+
+	// A node that the leader has refused to let go is a member like before.
+	if _, err := other.Leave(testContext(t), false); !errors.As(err, new(LosesEvents)) || other.leaving.Load() || other.accepted.Load() {
+		t.Errorf("got %v, leaving=%t, accepted=%t", err, other.leaving.Load(), other.accepted.Load())
+	}
+	gone, lost, err := leader.Remove(testContext(t), "n2", true)
+	noError(t, err)
+	if gone.ID != other.ID() || gone.State != catalog.NodeRemoved || lost != "some events" || !slices.Equal(leader.Removed(), []string{gone.ID}) {
+		t.Errorf("got %+v, lost %q, and the removed nodes %q", gone, lost, leader.Removed())
+	}
+	if leader.outgoing.id != "" {
+		t.Error("the departure has not ended")
+	}
 }
 
 // Others refuse the certificate of a node that has left, but also one that has expired.
@@ -70,5 +85,29 @@ func TestNodeWithAnExpiredCertificateDoesNotBelieveThatItHasLeft(t *testing.T) {
 	eventually(t, "the node to find a voter", holds(func() bool { return len(edge.leaderCandidates()) > 0 }))
 	if _, err := edge.Leave(t.Context(), false); err == nil {
 		t.Error("the node left a cluster without a leader")
+	}
+}
+
+func TestNodeJoinsAgainUnlessItIsLeaving(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("self"), voterNamed("a"))
+	c.leaving.Store(true)
+	if c.recheck(); len(c.joinAgain) > 0 {
+		t.Error("a leaving node asks for its admission")
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := c.Leave(ended, false)
+	wantError(t, err, "canceled")
+	if c.recheckIfRefused(rpc.ErrUnreachable); len(c.joinAgain) > 0 {
+		t.Error("an unreachable peer makes the node ask for its admission")
+	}
+	if c.recheckIfRefused(rpc.ErrRefused); len(c.joinAgain) == 0 {
+		t.Error("after a failed attempt to leave, a rejected node doesn't ask for its admission")
+	}
+
+	c.outgoing.set("a")
+	if err := (guardedGroup{c: c}).AddVoter(t.Context(), "a", ""); !errors.Is(err, errLeft) {
+		t.Errorf("a vote for a leaving node: %v", err)
 	}
 }

@@ -177,6 +177,17 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	// Without a passphrase, the secret needs the old cluster's key.
+	for keyFile, lost := range map[string]int{"": 1, n.ownKeyPath(): 0} {
+		var plain bytes.Buffer
+		_, err := n.Backup(t.Context(), &plain, BackupOptions{NoPassphrase: true})
+		noError(t, err)
+		result, err := Restore(RestoreOptions{Dir: t.TempDir(), NodeID: "new", Backup: &plain, OldKeyFile: keyFile})
+		if err != nil || len(result.Lost) != lost || result.Build != "test" || result.Created.Before(n.started) {
+			t.Errorf("with the key file %q: got %+v, %v", keyFile, result, err)
+		}
+	}
+
 	opts := testOptions(t, "m1")
 	restore := RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: bytes.NewReader(file.Bytes()), Passphrase: phrase}
 	// An earlier restore was interrupted after it had created the keys.

@@ -64,13 +64,24 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
 	t.Parallel()
 	c := newIdle(t, memberNamed("behind"), memberNamed("dead"), memberNamed("self"), listed("left", "left", catalog.NodeLeft))
+	c.set(t, catalog.Op{Node: listed("removed", "removed", catalog.NodeRemoved)}, // these three are not listed
+		catalog.Op{Node: listed("old", "dead", catalog.NodeLeft)}, catalog.Op{Node: listed("back", "dead-replaced-back", catalog.NodeLeft)})
 	c.meet(t, membership.Meta{ID: "behind", CatalogVersion: 1})
 	got := ""
 	for _, m := range c.Members(t.Context()) {
 		got += fmt.Sprintf("%s %t %d, ", m.Name, m.State.Present(), m.CatalogLag)
 	}
-	if want := "behind true 3, dead false 0, left false 0, self true 0, "; got != want {
+	if want := "behind true 4, dead false 0, left false 0, self true 0, "; got != want {
 		t.Errorf("got %s; want %s", got, want)
+	}
+
+	// A member that announces its stop has not left, and no longer leads.
+	c.set(t, catalog.Op{Node: voterNamed("stops")})
+	go c.meet(t, membership.Meta{ID: "stops", CatalogVersion: 1}).Leave(t.Context())
+	eventually(t, "the stop", holds(func() bool { return !c.present("stops") }))
+	c.leader.learn("stops", 1)
+	if m := c.Members(t.Context())[4]; m.State.Present() || m.State == StateLeft || m.Role != RoleVoter || m.CatalogLag != 0 {
+		t.Errorf("got %+v", m)
 	}
 }
 
@@ -107,5 +118,20 @@ func TestMetricsOfASingleNode(t *testing.T) {
 	}
 	if n.stop(); len(gather()) > 0 {
 		t.Error("metrics remain after Close")
+	}
+
+	c := newIdle(t, memberNamed("self"), voterNamed("a"), voterNamed("b"), listed("left", "left", catalog.NodeLeft))
+	c.set(t, catalog.Op{Cluster: &catalog.Cluster{
+		ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}},
+		Rotation: &catalog.KeyRotation{Generation: 2, Stage: catalog.RotationTrust, Sealed: []byte{1}},
+	}})
+	c.leader.learn("a", 7)
+	c.diverged.Store(true)
+	c.opts.Registerer = registry
+	noError(t, c.newMetrics())
+	maps.Copy(want, map[string]float64{"members dead": 2, "members left": 1, "leader": 0, "voter": 0, "term": 7, "catalog_version": 5, "key_rotation": 1, "diverged": 1})
+	delete(want, "certificate_expiry_timestamp_seconds")
+	if got := gather(); !maps.Equal(got, want) {
+		t.Errorf("without a vote: got %v, want %v", got, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -140,5 +142,63 @@ func TestNodeWithAnOlderKeyGetsTheNextOneWhenItJoins(t *testing.T) {
 	eventually(t, "the admission", func() error { return joining.join(testContext(t), leader.ClusterAddress()) })
 	if key := joining.ring.Key(); !slices.Equal(key.Generations, next.Generations) || key.Generation() != 1 {
 		t.Errorf("the node has the %s, and generations up to %d", key, key.Newest())
+	}
+}
+
+func TestDecisionOfTheLeaderReachesTheCaller(t *testing.T) {
+	t.Parallel()
+	n := start(t, testOptions(t, "n1"))
+	for code, each := range map[string][]decision{
+		rpc.CodeInternal: nil,
+		rpc.CodeTooLarge: {{Failed: rpc.Errorf(rpc.CodeTooLarge, "split it")}},
+	} {
+		n.mux.Handle(pathPropose, rpc.Func(0, func(context.Context, proposals) (decisions, error) {
+			return decisions{Each: each, Leader: "next", Term: 99}, nil
+		}))
+		eventually(t, code, holds(func() bool {
+			_, err := n.proposeTo(testContext(t), rpc.Peer{ID: n.ID()}, nil)
+			return rpc.CodeOf(err) == code
+		}))
+	}
+	if id, term, _ := n.leader.now(); id != "next" || term != 99 {
+		t.Errorf("the node knows the leader %q of term %d, want that of the response", id, term)
+	}
+}
+
+func TestJoinRequestAndAnswerDescribeBothNodes(t *testing.T) {
+	t.Parallel()
+	leader := start(t, testOptions(t, "n1"))
+	leader.meet(t, membership.Meta{ID: "stranger"})
+	opts := joinOptions(t, leader, "n2", "us")
+	opts.NeverVote, opts.Version, opts.Unshared = true, "1.2.3", func() bool { return true }
+	joining, err := Open(opts)
+	noError(t, err)
+	defer joining.Close(context.Background())
+
+	var last atomic.Pointer[rpc.JoinRequest]
+	leader.mux.HandleJoin(rpc.JoinFunc(leader.ring, func(_ context.Context, in rpc.JoinRequest) (rpc.JoinAnswer, error) {
+		last.Store(&in)
+		return rpc.JoinAnswer{}, errNotLeader
+	}))
+	eventually(t, "the request", holds(func() bool { return rpc.CodeOf(joining.join(testContext(t), leader.ClusterAddress())) == codeNotLeader }))
+	in, id := *last.Load(), leader.ring.Key().ClusterID
+	if want := (rpc.JoinRequest{
+		ClusterID: id, KeyGeneration: 1, NodeID: opts.NodeID, Name: "n2", Region: "us", CSR: in.CSR, Version: "1.2.3",
+		Formats: rpc.Formats{Min: 1, Max: catalog.Format}, Clock: in.Clock, Voter: "never", Started: joining.started.UTC(),
+		GossipAddress: opts.GossipListen, ClusterAddress: opts.ClusterListen, Unshared: true,
+	}); !reflect.DeepEqual(in, want) || in.Clock.Before(in.Started) {
+		t.Errorf("got %+v, want %+v", in, want)
+	}
+
+	for range 2 { // a repeated request changes nothing
+		out, err := leader.admit(testContext(t), in, 0)
+		noError(t, err)
+		if want := (rpc.JoinAnswer{
+			ClusterID: id, Certificate: out.Certificate, Authorities: leader.ring.Authorities(), CatalogVersion: 2, Clock: out.Clock,
+			Formats: rpc.Formats{Min: 1, Max: leader.View().Format()},
+			Members: []rpc.JoinMember{{ID: leader.ID(), Name: "n1", Region: "eu", Voter: true, GossipAddress: leader.GossipAddress(), ClusterAddress: leader.ClusterAddress()}},
+		}); !reflect.DeepEqual(out, want) {
+			t.Errorf("got %+v, want %+v", out, want)
+		}
 	}
 }

@@ -5,11 +5,16 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/replication"
 )
 
 // Without a leader, a returning voter gets the catalog from another one, but not the log. Both then show the
@@ -175,5 +180,32 @@ func TestFollowerAnswersARefreshWithTheLeadersVersion(t *testing.T) {
 			}
 			return err
 		})
+	}
+}
+
+// The catalog that a voter has served may be newer than its log.
+func TestRecoveryNeedsTheVotersOfTheServedCatalog(t *testing.T) {
+	t.Parallel()
+	n := start(t, testOptions(t, "n1"))
+	n.stop()
+	serve := func(ops ...catalog.Op) LogState {
+		t.Helper()
+		replica, err := replication.Open(replication.Options{Dir: n.opts.Dir, ClusterID: "c"})
+		noError(t, err)
+		(&Cluster{opts: n.opts, replica: replica}).set(t, ops...)
+		noError(t, replica.Close())
+		state, err := Inspect(n.opts.Dir, n.ID(), nil)
+		noError(t, err)
+		return state
+	}
+	state := serve(catalog.Op{Node: voterNamed("new")}, catalog.Op{Node: memberNamed("edge")}, catalog.Op{Node: listed("old", "new", catalog.NodeLeft)})
+	if !slices.Equal(state.Voters, []string{n.ID(), "new"}) || !maps.Equal(state.Names, map[string]string{n.ID(): "this node", "new": "new", "edge": "edge"}) || state.NodeName("x") != "x" {
+		t.Errorf("got the voters %q, and the names %q", state.Voters, state.Names)
+	}
+	wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID()}), "--lost new")
+	left := listed(n.ID(), "n1", catalog.NodeLeft)
+	left.PublicKey = n.ring.PublicKey()
+	if state = serve(catalog.Op{Node: left}); state.served != nil {
+		t.Error("a recovery would continue from a catalog in which the node has left")
 	}
 }
