@@ -241,3 +241,17 @@ func TestLargeEntryOverASlowLink(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestRaftPrefersTheCurrentAddressOfANode(t *testing.T) {
+	s := &raftStream{client: &Client{resolve: func(id string) (string, error) {
+		if id == "unknown" {
+			return "ignored", errPlain
+		}
+		return map[string]string{"moved": "new"}[id], nil
+	}}}
+	for id, want := range map[string]string{"moved": "new", "unknown": "old", "empty": "old"} {
+		if got := s.peer(raft.ServerAddress(id + "@old")); got != (Peer{id, want}) {
+			t.Errorf("got %+v, want the %s address", got, want)
+		}
+	}
+}

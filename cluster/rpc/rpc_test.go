@@ -82,6 +82,9 @@ func TestErrorsAreTransmitted(t *testing.T) {
 		"message that is not UTF-8":  {Errorf("refused", "\xff\xfe"), "refused", `\xff\xfe`},
 		"long message":               {&Error{Code: "refused", Message: long}, "refused", "éééé"},
 		"invalid code":               {&Error{Code: "a b\r\nc", Message: "x"}, CodeInternal, "x"},
+		"code that isn't ASCII":      {&Error{Code: "é", Message: "x"}, CodeInternal, "x"},
+		"long code":                  {&Error{Code: strings.Repeat("c", 65), Message: "x"}, CodeInternal, "x"},
+		"canceled handler":           {context.Canceled, CodeCanceled, "canceled"},
 		"no code":                    {&Error{Message: "x"}, CodeInternal, "x"},
 		"deadline in the handler":    {context.DeadlineExceeded, CodeDeadlineExceeded, "deadline"},
 		"temporary error":            {Errorf(CodeUnavailable, "there is no leader"), CodeUnavailable, "no leader"},
@@ -100,7 +103,7 @@ func TestErrorsAreTransmitted(t *testing.T) {
 			check := func(how string, err error) {
 				t.Helper()
 				var e *Error
-				if !errors.As(err, &e) || e.Code != c.code || !strings.Contains(e.Message, c.message) {
+				if !errors.As(err, &e) || e.Code != c.code || !strings.Contains(e.Message, c.message) || len(e.Message) >= len(long) {
 					t.Errorf("%s: got %.200v, want %s with %q", how, err, c.code, c.message)
 				}
 				if CodeOf(err) != c.code || !errors.Is(err, &Error{Code: c.code}) {
@@ -137,6 +140,19 @@ func TestErrorIs(t *testing.T) {
 	}
 	if CodeOf(nil) != "" || CodeOf(errPlain) != "" {
 		t.Error("CodeOf returned a code for another error")
+	}
+	for code, local := range map[string]error{CodeDeadlineExceeded: context.DeadlineExceeded, CodeCanceled: context.Canceled, CodeTooLarge: ErrTooLarge} {
+		if !errors.Is(&Error{Code: code}, local) || errors.Is(err, local) {
+			t.Errorf("only %s must match %v", code, local)
+		}
+	}
+	for err, want := range map[error]string{
+		nil: callOK, err: callError, errNoAnswer: callDeadline, context.Canceled: callCanceled, errPlain: callFailed,
+		ErrWrongNode: callUnreachable, ErrRefused: callUnreachable, ErrClosed: callUnreachable,
+	} {
+		if got := callOutcome(err); got != want {
+			t.Errorf("%v is counted as %s, want %s", err, got, want)
+		}
 	}
 }
 
@@ -241,6 +257,11 @@ func TestHandlerGetsTheDeadlineOfTheCaller(t *testing.T) {
 	defer cancel()
 	check(ctx, 59*time.Minute, time.Hour)
 	check(t.Context(), 0, DefaultTimeout)
+	far, cancel := context.WithTimeout(t.Context(), 2*maxTimeout)
+	defer cancel()
+	if err := b.client.Call(far, a.peer(), "/v1/left", nil, nil); !errors.Is(err, &Error{CodeInternal, "no deadline"}) {
+		t.Errorf("with a very late deadline: %v", err)
+	}
 }
 
 func TestCallEndsWithItsContext(t *testing.T) {
@@ -433,6 +454,10 @@ func TestClientChecksTheNode(t *testing.T) {
 	if err := joiner.Call(t.Context(), a.peer(), "/v1/echo", nil, nil); err == nil {
 		t.Error("called a node without having a certificate")
 	}
+	c.remove("a")
+	if err := b.client.Call(t.Context(), a.peer(), "/v1/echo", nil, nil); !errors.Is(err, errRemoved) {
+		t.Errorf("call of a removed node: %v", err)
+	}
 }
 
 func TestClientResolvesNodeIDs(t *testing.T) {
@@ -459,6 +484,33 @@ func TestClientResolvesNodeIDs(t *testing.T) {
 	client.Forget("a")
 	if err := client.Call(t.Context(), Peer{ID: "a", Address: "127.0.0.1:1"}, "/v1/echo", nil, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("the connection was used after Forget: %v", err)
+	}
+}
+
+// onWait is a context that calls a function before each wait for it.
+type onWait struct {
+	context.Context
+	f func()
+}
+
+func (c onWait) Done() <-chan struct{} {
+	c.f()
+	return c.Context.Done()
+}
+
+func TestFailedDialOfAnotherCallCountsOnlyForItsAddress(t *testing.T) {
+	a, b, _ := pair(t)
+	for address, want := range map[string]error{"old": errPlain, "": errPlain, a.address: nil} {
+		other := &dialing{address: "old", cancel: func() {}, done: make(chan struct{}), err: errPlain}
+		b.client.links["a"] = &nodeConn{dialing: other}
+		ctx := onWait{context.WithValue(t.Context(), peerKey, Peer{ID: "a", Address: address}), sync.OnceFunc(func() {
+			b.client.Forget("a")
+			close(other.done)
+		})}
+		if _, err := (*pool)(b.client).GetClientConn(new(http.Request).WithContext(ctx), ""); !errors.Is(err, want) {
+			t.Errorf("address %q: got %v, want %v", address, err, want)
+		}
+		b.client.Forget("a")
 	}
 }
 
@@ -544,6 +596,9 @@ func TestClientClose(t *testing.T) {
 	}
 	if _, err := b.client.Join(t.Context(), a.address, JoinRequest{}); !errors.Is(err, ErrClosed) {
 		t.Errorf("join after Close: %v", err)
+	}
+	if got := b.value(t, "tallygate_rpc_calls_total", "outcome", callUnreachable); got != 0 {
+		t.Error("metrics remain after Close")
 	}
 }
 
@@ -680,6 +735,9 @@ func TestInvalidResponses(t *testing.T) {
 		if err == nil || want != nil && !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", path, err, want)
 		}
+	}
+	if _, err := b.client.Stream(t.Context(), a.peer(), "/v1/status", nil); CodeOf(err) != CodeInternal {
+		t.Errorf("stream with an unexpected status: %v", err)
 	}
 	if err := b.client.Call(t.Context(), a.peer(), "/v1/echo", make(chan int), nil); err == nil {
 		t.Error("sent a request that can't be encoded")
