@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,6 +71,45 @@ func TestDeltaOverheadIsBounded(t *testing.T) {
 	d := Delta{Version: 1<<64 - 1, Term: 1<<64 - 1, Leader: string(make([]byte, catalog.MaxIDBytes)), Command: []byte{1}, Signature: make([]byte, 64)}
 	if n := len(d.Encode()); n > maxHeadBytes {
 		t.Errorf("the encoding has %d bytes, want at most %d", n, maxHeadBytes)
+	}
+}
+
+func TestOnlyTheLastRecordOfALogCanBeTorn(t *testing.T) {
+	good := appendRecord(nil, newHistory(t).all[0].Encode())
+	bad := bytes.Clone(good)
+	bad[len(bad)-1]++
+	for name, tt := range map[string]struct {
+		log  []byte
+		torn bool
+	}{
+		"part of a head":           {good[:recordHead-1], true},
+		"wrong checksum":           {bad, true},
+		"wrong checksum, and more": {slices.Concat(bad, good), false},
+		"zeros, and more":          {slices.Concat(make([]byte, recordHead), good), false},
+	} {
+		if _, _, err := readRecord(tt.log); err == nil || errors.Is(err, errTorn) != tt.torn {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestSnapshotMustMatchItsHead(t *testing.T) {
+	view := newHistory(t).view()
+	var file bytes.Buffer
+	noError(t, WriteSnapshot(&file, view))
+	newer := fileHead(snapshotMagic, view)
+	newer[len(snapshotMagic)]++
+	for name, tt := range map[string]struct {
+		head []byte
+		want error
+	}{
+		"head of a log":  {fileHead(logMagic, view), ErrSnapshotDamaged},
+		"another digest": {fileHead(snapshotMagic, newHistory(t, "b").view()), ErrSnapshotDamaged},
+		"newer format":   {newer, catalog.ErrSnapshotFormat},
+	} {
+		if _, err := ReadSnapshot(bytes.NewReader(append(tt.head, file.Bytes()[snapshotHead:]...))); !errors.Is(err, tt.want) {
+			t.Errorf("%s: got %v, want %v", name, err, tt.want)
+		}
 	}
 }
 

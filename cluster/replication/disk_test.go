@@ -508,3 +508,14 @@ func TestReplicaWorksWhileTheDiskIsFull(t *testing.T) {
 		t.Errorf("version %d read from disk, want the latest", r.View().Version())
 	}
 }
+
+// The catalog contains hashes of tokens.
+func TestFilesArePrivate(t *testing.T) {
+	dir := t.TempDir()
+	noError(t, newHistory(t).replicaAt(t, 1, Options{Dir: dir}).Close())
+	for _, name := range []string{"", snapshotName(1), logName(1)} {
+		if info, err := os.Stat(filepath.Join(dir, "replica", name)); err != nil || info.Mode()&0o077 != 0 {
+			t.Errorf("replica/%s: got %v, %v", name, info, err)
+		}
+	}
+}

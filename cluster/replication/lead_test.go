@@ -80,5 +80,13 @@ func TestLogDropsTheOldestDeltas(t *testing.T) {
 		if l.add(h.all[9]); len(l.from(10)) != 1 {
 			t.Errorf("%s: deltas from before a gap are kept", name)
 		}
+		other := h.delta(10, "a")
+		other.Digest[0]++
+		for _, d := range []*Delta{h.delta(9, "a"), other, h.delta(11, "a")} {
+			l.sign(d)
+		}
+		if l.add(h.all[10]); !slices.Equal(l.from(10), h.all[9:11]) {
+			t.Errorf("%s: a delta was replaced by another one, or dropped too early", name)
+		}
 	}
 }

@@ -522,4 +522,103 @@ func TestSnapshotReplacesNoNewerCatalog(t *testing.T) {
 	if older || r.install(h.views[4], false, "a") || r.View().Version() != 3 {
 		t.Errorf("got version %d", r.View().Version())
 	}
+
+	// One of the same version only replaces a catalog that may be wrong.
+	other := newHistory(t, "b").add(2, 10).view()
+	r = h.replicaAt(t, 2, Options{})
+	r.advance(h.all[2:3], false)
+	if r.install(other, false, "a") || !r.install(h.views[3], true, "a") || value(r.metrics.replaced) != 0 || len(r.Log().from(3)) != 1 {
+		t.Error("the catalog was replaced without a reason")
+	}
+	if !r.install(other, true, "a") || r.View() != other || r.Log().from(3) != nil {
+		t.Error("the wrong catalog remains, or its deltas")
+	}
+}
+
+// The routing table is only compiled again where these changes say.
+func TestOnCommitGetsEachChangedObjectOnce(t *testing.T) {
+	h := newHistory(t)
+	for i, n := range []int{1, 2, 1, 3, 4, 5} {
+		h.commit(organizationOp(n, i))
+	}
+	var got []catalog.Change
+	r := h.replicaAt(t, 1, Options{OnCommit: func(_ *catalog.View, changes []catalog.Change) { got = changes }})
+	for _, want := range []int{3, 0} { // the second time, they are outdated
+		if n, err := r.advance(h.all[1:4], false); n != want || err != nil || len(got) != 2 {
+			t.Errorf("applied %d deltas, %v, with the changes %v; want %d, and two changes", n, err, got, want)
+		}
+	}
+	noError(t, r.Commit(h.views[7], h.changes[4], h.all[4:6]))
+	if _, last := r.Log().Range(); got != nil || last != 0 {
+		t.Errorf("with a missing delta, got the changes %v, and a log up to %d", got, last)
+	}
+}
+
+func TestOnlyConsecutiveDeltasOfAnAnswerAreUsed(t *testing.T) {
+	h := newHistory(t).add(4, 10)
+	two, three, four := h.all[1].Encode(), h.all[2].Encode(), h.all[3].Encode()
+	for name, tt := range map[string]struct {
+		answer               DeltasAnswer
+		deltas               int
+		more, latest, behind bool
+	}{
+		"all":                   {answer: DeltasAnswer{[][]byte{two, three}, 1, 3}, deltas: 2},
+		"a gap":                 {answer: DeltasAnswer{[][]byte{two, four}, 1, 4}, deltas: 1, more: true},
+		"a damaged one":         {answer: DeltasAnswer{[][]byte{two, {1}, three}, 1, 3}, deltas: 1, more: true},
+		"nothing newer":         {answer: DeltasAnswer{nil, 1, 1}, latest: true},
+		"an empty log":          {answer: DeltasAnswer{nil, 0, 4}, behind: true},
+		"a log that is too new": {answer: DeltasAnswer{nil, 3, 4}, behind: true},
+		"a log that has them":   {answer: DeltasAnswer{nil, 2, 4}},
+	} {
+		r := mustOpen(t, Options{Fetch: &fakeFetch{deltas: func(p Peer, _ DeltasRequest) (DeltasAnswer, error) {
+			if p.ID == "down" {
+				return DeltasAnswer{}, errors.New("down")
+			}
+			return tt.answer, nil
+		}}})
+		got, behind := r.fetchDeltas(t.Context(), 1, []Peer{{ID: "down"}, {ID: "a"}})
+		if got.err != nil || len(got.deltas) != tt.deltas || got.more != tt.more || got.latest != tt.latest || behind != tt.behind {
+			t.Errorf("%s: got %+v, behind=%t", name, got, behind)
+		}
+	}
+}
+
+func TestConflictsCauseASnapshotEveryThirtySeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newHistory(t).add(1, 10).replicaAt(t, 2, Options{})
+		f := &follower{replica: r}
+		for i, tt := range []struct {
+			after   time.Duration
+			version uint64
+			want    bool
+		}{{0, 1, false}, {0, 2, true}, {checkEvery - 1, 2, false}, {1, 2, true}} {
+			time.Sleep(tt.after)
+			f.mismatch = false
+			if f.announced(message{version: tt.version, digest: []byte("other"), from: "a"}); f.mismatch != tt.want {
+				t.Errorf("step %d: got %t", i, f.mismatch)
+			}
+		}
+	})
+}
+
+// slowReader returns a few bytes shortly before the transfer would count as stalled.
+type slowReader struct{ io.ReadCloser }
+
+func (s slowReader) Read(b []byte) (int, error) {
+	time.Sleep(stallTimeout - 1)
+	return s.ReadCloser.Read(b[:min(len(b), 100)])
+}
+
+func TestSlowSnapshotIsNotAbandoned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fetch := newHistory(t).add(3, 10).fetch(4)
+		fast := fetch.snapshot
+		fetch.snapshot = func(p Peer) (io.ReadCloser, error) {
+			body, err := fast(p)
+			return slowReader{body}, err
+		}
+		if got := mustOpen(t, Options{Fetch: fetch}).fetch(t.Context(), 0, true); got.view == nil {
+			t.Error(got.err)
+		}
+	})
 }
