@@ -78,6 +78,17 @@ func TestInvalidKeyFilesAreRefusedWithARemedy(t *testing.T) {
 		"two files in one":           {lines + lines, keys.ErrKeyFile, "unexpected text after the checksum"},
 		"missing generation in use":  {replaced("use 1", "use 2"), keys.ErrKeyFile, "checksum is wrong"},
 		"generation 0":               {replaced("generation 1", "generation 0"), keys.ErrKeyFile, "a number of at least 1"},
+		"format 0":                   {replaced("key 1", "key 0"), keys.ErrKeyFile, "not a number"},
+		"no format":                  {replaced("key 1", "key"), keys.ErrKeyFile, "must start with"},
+		"file cut after check":       {lines[:strings.Index(lines, "check")+5], keys.ErrKeyFile, "check CHECKSUM"},
+		"cluster without an ID":      {replaced(k.ClusterID, ""), keys.ErrKeyFile, "cluster ID"},
+		"no cluster":                 {replaced("cluster "+k.ClusterID, ""), keys.ErrKeyFile, `"cluster ID" is missing`},
+		"use without a number":       {replaced("use 1", "use"), keys.ErrKeyFile, "use GENERATION"},
+		"use twice":                  {replaced("use 1", "use 1\nuse 1"), keys.ErrKeyFile, "must appear once"},
+		"no use":                     {replaced("use 1", ""), keys.ErrKeyFile, `"use GENERATION" is missing`},
+		"wrapped line":               {replaced(" sha256:", "\nsha256:"), keys.ErrKeyFile, "line 3: must have the form"},
+		"pin that is too long":       {replaced("sha256:", "sha256:00"), keys.ErrKeyFile, "the authority must be"},
+		"pin without its prefix":     {replaced("sha256:", ""), keys.ErrKeyFile, "the authority must be"},
 		"file that is too large":     {text + strings.Repeat("#", 10_000), keys.ErrKeyFile, "larger than"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -37,6 +37,14 @@ func TestKeyringSurvivesARestart(t *testing.T) {
 	c := keystest.New(t)
 	dir := filepath.Join(t.TempDir(), "keys")
 	ring := openVoter(t, dir, c)
+	noError(t, errors.Join(ring.SetAuthority(c.Authority), ring.SetAuthorities([][]byte{c.Authority.Certificate(), c.Authority.Certificate()})))
+	if ring.Signers() != 1 || len(ring.Authorities()) != 1 || !keys.WasMember(dir) || keys.WasMember(t.TempDir()) {
+		t.Errorf("%d signers and %d authorities, want one each; member: %t", ring.Signers(), len(ring.Authorities()), keys.WasMember(dir))
+	}
+	// A copy of the directory has other modes.
+	for name, mode := range map[string]fs.FileMode{"node.key": 0o660, "node.crt": 0o644, "authorities.crt": 0o644, "authority.key": 0o644} {
+		noError(t, os.Chmod(filepath.Join(dir, "keys", name), mode))
+	}
 	again := open(t, dir, c.Key)
 	if !again.PublicKey().Equal(ring.PublicKey()) || !again.Certificate().Equal(ring.Certificate()) ||
 		again.Authority() == nil || again.Authority().Pin() != c.Authority.Pin() ||
@@ -187,8 +195,11 @@ func TestOpenKeyringRefusesWrongFiles(t *testing.T) {
 		"empty node key":              {func(dir string) error { return os.WriteFile(dir+"/keys/node.key", nil, 0o600) }, "node-1", c.Key, keys.ErrDamaged, "restore the file"},
 		"missing node key":            {func(dir string) error { return os.Remove(dir + "/keys/node.key") }, "node-1", c.Key, keys.ErrIdentity, "own data directory"},
 		"node key readable by others": {func(dir string) error { return os.Chmod(dir+"/keys/node.key", 0o644) }, "node-1", c.Key, keys.ErrFileMode, "chmod 600"},
-		"no cluster key":              {func(string) error { return nil }, "node-1", nil, fs.ErrNotExist, "cluster.key"},
-		"invalid node ID":             {func(string) error { return nil }, "a/b", c.Key, keys.ErrIdentity, "node ID"},
+		"cluster key readable by others": {func(dir string) error {
+			return errors.Join(c.Key.Write(dir+"/cluster.key"), os.Chmod(dir+"/cluster.key", 0o604))
+		}, "node-1", c.Key, keys.ErrFileMode, "chmod 600"},
+		"no cluster key":  {func(string) error { return nil }, "node-1", nil, fs.ErrNotExist, "cluster.key"},
+		"invalid node ID": {func(string) error { return nil }, "a/b", c.Key, keys.ErrIdentity, "node ID"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -252,6 +263,11 @@ func TestNewerClusterKeyIsUsed(t *testing.T) {
 			}
 		})
 	}
+	dir := t.TempDir()
+	noError(t, open(t, dir, c.Key).SetKey(c.Key))
+	if open(t, dir, trust).Key().Newest() != 2 {
+		t.Error("the next generation in the operator's file is ignored")
+	}
 }
 
 // Earlier versions wrote the key to keys/cluster.key first, and could stop before they wrote the
@@ -287,6 +303,11 @@ func TestCertificateRenewal(t *testing.T) {
 			t.Errorf("after %v: got %v, want %v", after, got, want)
 		}
 	}
+	for after, want := range map[time.Duration]bool{-25 * time.Hour: true, -23 * time.Hour: false, 29 * day: false, 31 * day: true} {
+		if got := ring.Expired(now.Add(after)); got != want {
+			t.Errorf("after %v: expired=%v, want %v", after, got, want)
+		}
+	}
 	trust, use, only, next := rotated(t, c.Key)
 	if err := errors.Join(ring.SetKey(trust), ring.SetAuthority(next),
 		ring.SetAuthorities([][]byte{c.Authority.Certificate(), next.Certificate()})); err != nil || ring.NeedsRenewal(now) {
@@ -302,7 +323,7 @@ func TestCertificateRenewal(t *testing.T) {
 	if ring.NeedsRenewal(now) {
 		t.Error("a certificate of the new authority needs renewal")
 	}
-	if err := ring.SetKey(only); err != nil || len(ring.Authorities()) != 1 || ring.AuthorityOf(1) != nil || ring.NeedsRenewal(now) {
+	if err := ring.SetKey(only); err != nil || len(ring.Authorities()) != 1 || ring.Signers() != 1 || ring.AuthorityOf(1) != nil || ring.NeedsRenewal(now) {
 		t.Errorf("the old authority remains after the rotation: %v", err)
 	}
 	fresh := open(t, t.TempDir(), c.Key)
@@ -351,5 +372,15 @@ func TestVoterThatMissedARotationKeepsTheNewAuthority(t *testing.T) {
 	noError(t, errors.Join(back.SetAuthorities([][]byte{next.Certificate()}), back.SetKey(only)))
 	if open(t, dir, only).Authority() == nil {
 		t.Error("the new authority is lost after a restart")
+	}
+}
+
+func TestValidNodeIDs(t *testing.T) {
+	for id, want := range map[string]bool{
+		"azAZ09._-": true, strings.Repeat("a", 128): true, strings.Repeat("a", 129): false, "": false, "..": false, "a~": false, "a:": false, "a@": false,
+	} {
+		if keys.ValidNodeID(id) != want {
+			t.Errorf("%q: want %t", id, want)
+		}
 	}
 }

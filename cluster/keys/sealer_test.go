@@ -146,6 +146,14 @@ func TestDataKeyIsBoundToItsID(t *testing.T) {
 	if _, err := sealer.Seal(store.View(), "a", nil); !errors.Is(err, keys.ErrSealed) {
 		t.Errorf("data key with another ID: %v", err)
 	}
+
+	// A damaged data key doesn't keep the others from a rotation.
+	_, use, _, _ := rotated(t, c.Key)
+	put(t, store, catalog.Op{DataKey: &catalog.DataKey{ID: "0", KeyGeneration: 1, Wrapped: first.Wrapped}})
+	ops, err := keys.NewSealer(open(t, t.TempDir(), use)).Rewrap(store.View())
+	if !errors.Is(err, keys.ErrSealed) || len(ops) != 2 || ops[0].DataKey.ID != first.ID || *ops[0].IfVersion != first.Version {
+		t.Errorf("Rewrap returned %+v, %v", ops, err)
+	}
 }
 
 func TestDataKeysMoveToAnotherCluster(t *testing.T) {
