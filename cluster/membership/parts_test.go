@@ -12,10 +12,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/loglimit"
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
 
@@ -144,6 +147,13 @@ func TestWhoIsTriedAgain(t *testing.T) {
 			t.Errorf("after %s: got %q, want %q", tt.after, due, tt.want)
 		}
 	}
+
+	// A node that is alone never gives up its seeds.
+	m.seeds["old"] = &seed{since: now.Add(-25 * time.Hour)}
+	m.present.Store(1)
+	if _, due, _ := m.due(now); !slices.Equal(due, []string{"old"}) {
+		t.Errorf("alone: got %q, want the old seed", due)
+	}
 }
 
 func TestAnnouncementsOfOtherNodesAreChecked(t *testing.T) {
@@ -173,6 +183,80 @@ func TestAnnouncementsOfOtherNodesAreChecked(t *testing.T) {
 	d.NotifyUpdate(announced(at, Meta{ID: "b", Name: "renamed", CatalogVersion: 4}))
 	if b, _ := m.Member("b"); b.CatalogVersion != 5 || b.LastContact.IsZero() || !maps.Equal(m.names, map[string]string{"a": "a", "renamed": "b"}) {
 		t.Errorf("got %+v, and the names %v", b, m.names)
+	}
+}
+
+func TestStatesAndEventsOfAMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &Membership{
+			opts: Options{NodeID: "a", Events: func(Event) {}}, logs: loglimit.New(slog.New(slog.DiscardHandler), 1),
+			table: map[string]*record{}, names: map[string]string{}, events: newMailbox[Event](10, 0, nil),
+		}
+		d := delegate{m}
+		b := func(flags Flags) *memberlist.Node {
+			meta, err := Meta{ID: "b", Name: "name", Flags: flags, CatalogVersion: 3}.encode()
+			noError(t, err)
+			return &memberlist.Node{Name: "b", Addr: net.IPv4(192, 0, 2, 1), Port: 1, Meta: meta}
+		}
+		join, gone := func() { d.NotifyJoin(b(0)) }, func() { d.NotifyLeave(b(0)) }
+		seen := func(state State, by string) func() { return func() { m.observe(observation{state, "b", by}) } }
+		for i, tt := range []struct {
+			do   func()
+			want string // state and its age, observer, catalog version, events
+		}{
+			{join, "alive 0s  3 [joined]"},
+			{join, "alive 0s  3 [joined]"},
+			{func() { d.NotifyUpdate(b(0)) }, "alive 1s  3 []"},
+			{seen(StateSuspect, "c"), "suspect 0s c 3 [suspect]"},
+			{seen(StateSuspect, "d"), "suspect 1s c 3 []"},
+			{func() { d.NotifyPingComplete(b(0), time.Millisecond, encodeAck(Head{Version: 4})) }, "alive 4s  4 [updated]"},
+			{seen(StateSuspect, "d"), "suspect 0s d 4 [suspect]"},
+			{func() { time.Sleep(m.suspicionTime()) }, "alive 35s  4 []"},
+			{seen(StateDead, "c"), "alive 36s  4 []"},
+			{seen(StateDead, "d"), "alive 37s  4 []"},
+			{gone, "dead 0s c 4 [gone]"},
+			{gone, "dead 1s c 4 []"},
+			{seen(StateSuspect, "c"), "dead 2s c 4 []"},
+			{join, "alive 0s  3 [joined]"},
+			{gone, "dead 0s  3 [gone]"}, // the observation was of its previous death
+			{join, "alive 0s  3 [joined]"},
+			{func() { seen(StateDead, "c")(); time.Sleep(time.Minute); gone() }, "dead 0s  3 [gone]"},
+			{join, "alive 0s  3 [joined]"},
+			{func() { d.NotifyUpdate(b(FlagLeaving)) }, "draining 0s  3 [updated]"},
+			{gone, "left 0s  3 [gone]"},
+		} {
+			time.Sleep(time.Second)
+			tt.do()
+			got, _ := m.Member("b")
+			events := slicesx.Map(m.events.takeAll(), func(e Event) EventKind { return e.Kind })
+			if s := fmt.Sprintf("%s %s %s %d %s", got.State, time.Since(got.Since), got.SeenBy, got.CatalogVersion, events); s != tt.want {
+				t.Errorf("step %d: got %q, want %q", i, s, tt.want)
+			}
+			if n := int(m.present.Load()); n != len(m.names) || (n == 1) != got.State.Present() {
+				t.Errorf("step %d: %d members are present, with the names %v", i, n, m.names)
+			}
+		}
+	})
+}
+
+func TestTruncatedMessagesAreRefused(t *testing.T) {
+	head := Head{Version: 300, Digest: [8]byte{7: 1}}
+	for name, tt := range map[string]struct {
+		b      []byte
+		decode func([]byte) error
+	}{
+		"ack":         {encodeAck(head), func(b []byte) error { _, err := decodeAck(b); return err }},
+		"sync":        {encodeSync("id", head), func(b []byte) error { _, _, err := decodeSync(b); return err }},
+		"observation": {observation{StateDead, "id", "c"}.encode(), func(b []byte) error { _, err := decodeObservation(b); return err }},
+	} {
+		for n := range len(tt.b) + 1 {
+			if err := tt.decode(tt.b[:n]); (err == nil) != (n == len(tt.b)) {
+				t.Errorf("%d bytes of the %s: %v", n, name, err)
+			}
+		}
+		if tt.b[0]++; tt.decode(tt.b) == nil {
+			t.Errorf("the %s is accepted with an unknown first byte", name)
+		}
 	}
 }
 
