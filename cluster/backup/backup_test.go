@@ -57,6 +57,11 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 	if p, q := v.Package("p7"), was.Package("p7"); !reflect.DeepEqual(p, q) {
 		t.Errorf("got package %+v, want %+v", p, q)
 	}
+	for dk := range was.DataKeys() {
+		if got := v.DataKey(dk.ID).Meta; !reflect.DeepEqual(got, dk.Meta) {
+			t.Errorf("got a data key with %+v, want %+v", got, dk.Meta)
+		}
+	}
 	if v.TokenByHash(hash("token")) == nil || v.Version() != was.Version() || v.Digest() == was.Digest() {
 		t.Errorf("got version %d and digest %x, want the same version and another digest", v.Version(), v.Digest())
 	}
@@ -144,6 +149,10 @@ var errAny = errors.New("any")
 
 func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 	o := newOldCluster(t)
+	apply(t, o.store, then,
+		catalog.Op{Credential: &catalog.Credential{ID: "d", Registry: "registry.example.com", Username: "all", Sealed: o.seal(t, "credential/d", "password")}},
+		catalog.Op{User: &catalog.User{ID: "v", Name: "bob"}},
+		catalog.Op{Login: &catalog.Login{ID: "v", Factor: &catalog.Factor{Sealed: o.seal(t, "second-factor/v", "not confirmed")}}})
 	file := o.file(t, "")
 	sealer := keys.NewSealer(keystest.New(t).Ring(t, "first", true))
 	b, err := backup.Read(bytes.NewReader(file), "")
@@ -158,6 +167,7 @@ func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 	want := []string{
 		"secret acme/certificates/a could not be decrypted and was not restored; set it again",
 		"credential of acme for puller at registry.example.com could not be decrypted and was not restored; set it again",
+		"credential of the operator for all at registry.example.com could not be decrypted and was not restored; set it again",
 		"second factor of ada could not be decrypted, so only recovery codes work; remove it with `tallygate user password ada --reset`",
 	}
 	if !reflect.DeepEqual(r.Lost, want) {

@@ -54,6 +54,9 @@ func TestModifiedBackupIsRefused(t *testing.T) {
 		"catalog changed with its checksums":   {join(head, forge(snapshot, hash("token"), hash("mine!")), seal), passphrase, backup.ErrDamaged, "modified after it was made"},
 		"invalid header":                       {join([]byte("x"), snapshot, seal), passphrase, backup.ErrDamaged, "header"},
 		"escape in the header":                 {join(bytes.Replace(openHead, []byte("v1.2"), []byte("\x1b[2J"), 1), snapshot, nil), "", backup.ErrDamaged, "is not text"},
+		"escape in the cluster ID":             {join(bytes.Replace(openHead, []byte(o.Key.ClusterID[:9]), []byte("\x1b[2J     "), 1), snapshot, nil), "", backup.ErrDamaged, "is not text"},
+		"another version in the header":        {join(bytes.Replace(openHead, []byte("version\x03"), []byte("version\x04"), 1), snapshot, nil), "", backup.ErrDamaged, "doesn't match its header"},
+		"format 0":                             {[]byte("tgbackup\x00"), "", backup.ErrDamaged, "format 0"},
 		"empty header":                         {join([]byte{0xa0}, snapshot, nil), "", backup.ErrDamaged, "digest"},
 	} {
 		t.Run(name, func(t *testing.T) {
