@@ -88,7 +88,10 @@ func (s *fakeCluster) AddNonvoter(_ context.Context, id, address string) error {
 	return err
 }
 
-func (s *fakeCluster) AddVoter(_ context.Context, id, _ string) error {
+func (s *fakeCluster) AddVoter(_ context.Context, id, address string) error {
+	if address != s.member(id).Address {
+		return errors.New("wrong address")
+	}
 	err := s.call("vote " + id)
 	for i := range s.servers {
 		if s.servers[i].ID == id && err == nil {
@@ -291,5 +294,17 @@ func TestStepsAreCounted(t *testing.T) {
 	}
 	if _, err := NewManager(Options{Registerer: reg}); err == nil {
 		t.Error("created a second manager with the same registry")
+	}
+}
+
+func TestPromotionEndsThePausesOfACandidate(t *testing.T) {
+	s := &fakeCluster{applied: func(int) (uint64, error) { return 0, nil }}
+	_, s.members, s.servers = parseCluster("*a@r1 +b@r1 -c@r1")
+	m, err := NewManager(Options{Planner: Planner{Self: "a"}, Cluster: s})
+	noError(t, err)
+	m.group, m.now, m.failures = s, func() time.Time { return noon }, map[string]*failure{"c": {pause: maxRetry}}
+	m.failed(Step{Action: Remove, NodeID: "b"}) // it says nothing about the node as a candidate
+	if !m.plan(t.Context(), 7) || len(m.failures) > 0 || !m.changed.Equal(noon) {
+		t.Errorf("after %q, got the failures %v, and the last change at %v", s.calls, m.failures, m.changed)
 	}
 }
