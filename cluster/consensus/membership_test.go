@@ -368,3 +368,15 @@ func TestRemovalNeedsAMajorityOfTheRemainingVoters(t *testing.T) {
 	}
 	propose(t, leader.Consensus, organization(2))
 }
+
+func TestLeadershipDoesNotGoToANonvoter(t *testing.T) {
+	members := steadyGroup(t, 1)
+	leader, late := members[0], newMember(t, members, "late")
+	if id := late.anyVoter(); id != "" {
+		t.Errorf("a new member knows the voter %q", id)
+	}
+	noError(t, leader.AddNonvoter(t.Context(), "late", address(late)))
+	if err := leader.TransferLeadership(t.Context()); !errors.Is(err, ErrNoSuccessor) || strings.Contains(err.Error(), "late") {
+		t.Errorf("transfer: %v", err)
+	}
+}

@@ -225,3 +225,36 @@ func TestRecoverNeedsVotersOfTheLastTwoConfigurations(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestVotersAtTheEndOfALog(t *testing.T) {
+	files, err := openFiles(t.TempDir(), discard())
+	noError(t, err)
+	defer files.Close()
+	group := func(voters ...raft.ServerID) raft.Log {
+		servers := []raft.Server{{ID: "nonvoter", Suffrage: raft.Nonvoter}}
+		for _, id := range voters {
+			servers = append(servers, raft.Server{ID: id})
+		}
+		return raft.Log{Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: servers})}
+	}
+	store := func(n int) raft.Log { return raft.Log{Data: mustEncode(t, command("id", node(n)))} } // from 3, without a vote
+	for i, tt := range []struct {
+		entry raft.Log
+		want  string
+	}{
+		{group("node-0", "node-3", "node-4", "node-1"), "0 1 3 4"},
+		{store(3), "0 1 3 4"},
+		{group("node-0"), "0 1 3 4"}, // may not be committed
+		{store(1), "0 1 3 4"},
+		{store(3), "0 1 4"},
+		{store(4), "0 1"},
+		{group("node-0", "node-2"), "0 2"},
+	} {
+		tt.entry.Index, tt.entry.Term = uint64(i+1), 1<<epochBits
+		noError(t, files.store.StoreLog(&tt.entry))
+		s, err := files.logState()
+		if got := strings.ReplaceAll(strings.Join(s.Voters, " "), "node-", ""); err != nil || got != tt.want || s.LastIndex != tt.entry.Index || s.Epoch != 1 {
+			t.Errorf("entry %d: got %+v, %v; want the voters %s", i+1, s, err, tt.want)
+		}
+	}
+}

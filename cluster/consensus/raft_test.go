@@ -1,0 +1,67 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// listedSnapshots is a store that only lists snapshots.
+type listedSnapshots struct {
+	raft.SnapshotStore
+	list []*raft.SnapshotMeta
+}
+
+func (s listedSnapshots) List() ([]*raft.SnapshotMeta, error) { return s.list, nil }
+
+func TestWhichEntriesTheLogDeletes(t *testing.T) {
+	both := []*raft.SnapshotMeta{{Index: 7, Term: 2}, {Index: 4, Term: 1}}
+	for name, tt := range map[string]struct {
+		snapshots             []*raft.SnapshotMeta
+		from, to, first, last uint64
+	}{
+		"compaction with one snapshot": {both[:1], 1, 6, 1, 10},
+		"compaction":                   {both, 1, 6, 5, 10},
+		"snapshot of the leader":       {both, 1, 10, 8, 10},
+		"entries of the leader":        {both, 9, 10, 1, 8},
+	} {
+		l := &logStore{LogStore: raft.NewInmemStore(), snapshots: listedSnapshots{list: tt.snapshots}}
+		for i := range uint64(10) {
+			noError(t, l.StoreLogs([]*raft.Log{{Index: i + 1}}))
+		}
+		noError(t, l.DeleteRange(tt.from, tt.to))
+		first, _ := l.FirstIndex()
+		if last, _ := l.LastIndex(); first != tt.first || last != tt.last {
+			t.Errorf("%s: entries %d to %d remain, want %d to %d", name, first, last, tt.first, tt.last)
+		}
+		if l.startsAfter(7, 2) != (first == 8) || l.startsAfter(7, 1) || l.startsAfter(0, 1) {
+			t.Errorf("%s: the log starts after the wrong snapshot", name)
+		}
+	}
+}
+
+func TestErrorsOfRaftTellWhetherToRetry(t *testing.T) {
+	for err, want := range map[error]error{
+		raft.ErrRaftShutdown: ErrClosed, raft.ErrEnqueueTimeout: context.DeadlineExceeded, io.EOF: io.EOF,
+		raft.ErrNotLeader: ErrNotLeader, raft.ErrLeadershipLost: ErrNotLeader,
+		raft.ErrLeadershipTransferInProgress: ErrNotLeader, raft.ErrAbortedByRestore: ErrNotLeader,
+	} {
+		if got := raftError(err); !errors.Is(got, want) {
+			t.Errorf("%v: got %v, want %v", err, got, want)
+		}
+	}
+}
+
+func TestSnapshotIsMeasuredAndEndsWithTheNode(t *testing.T) {
+	w := &snapshotWriter{w: io.Discard, closing: new(atomic.Bool)}
+	io.WriteString(w, "one")
+	io.WriteString(w, "two")
+	w.closing.Store(true)
+	if _, err := io.WriteString(w, "late"); !errors.Is(err, ErrClosed) || w.size != 6 {
+		t.Errorf("got %v after %d bytes", err, w.size)
+	}
+}
