@@ -39,3 +39,17 @@ func TestLockIsExclusiveUntilItIsClosed(t *testing.T) {
 		held.Close()
 	}
 }
+
+func TestOnlyAMissingJSONFileIsNoError(t *testing.T) {
+	dir, got := t.TempDir(), 1
+	path := filepath.Join(dir, "file")
+	if err := ReadJSON(path, &got); err != nil || got != 1 {
+		t.Errorf("missing file: got %d, %v", got, err)
+	}
+	if err := errors.Join(WriteJSON(path, 2), ReadJSON(path, &got)); err != nil || got != 2 {
+		t.Errorf("got %d, %v; want 2", got, err)
+	}
+	if WriteJSON(path, func() {}) == nil || ReadJSON(path, new(string)) == nil || ReadJSON(dir, &got) == nil || Remove(dir) == nil {
+		t.Error("an error is lost")
+	}
+}

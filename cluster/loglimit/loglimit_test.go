@@ -61,8 +61,9 @@ func TestOmittedLinesAreLogged(t *testing.T) {
 			}
 			time.Sleep(Interval)
 		}
+		l.Log(slog.LevelDebug, "other kind", "a hidden line doesn't count")
 		l.Warn("other kind", "another line")
-		if n := strings.Count(out.String(), "\n"); n != 4 || strings.Count(out.String(), "omitted=999") != 2 {
+		if n := strings.Count(out.String(), "\n"); n != 4 || strings.Count(out.String(), `level=WARN msg="a line" i=0`) != 3 || strings.Count(out.String(), "omitted") != 2 || strings.Count(out.String(), "omitted=999") != 2 {
 			t.Errorf("got %d lines, want 4:\n%s", n, &out)
 		}
 	})

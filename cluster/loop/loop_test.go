@@ -26,6 +26,9 @@ func TestLoopsKeepTheirPaceAndEndWithTheContext(t *testing.T) {
 			if !slices.Equal(seconds, tc.want) {
 				t.Errorf("%s ran at %v, want %v", name, seconds, tc.want)
 			}
+			for range tc.ticks(t.Context(), time.Second) {
+				break // another tick would panic
+			}
 		})
 	}
 }

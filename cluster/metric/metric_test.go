@@ -3,6 +3,7 @@ package metric
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -28,5 +29,31 @@ func TestFailedRegistrationLeavesTheRegistryAsItWas(t *testing.T) {
 	}
 	if first.Unregister(); len(registered()) > 0 {
 		t.Errorf("%q remain", registered())
+	}
+}
+
+func TestEachKindIsRegisteredWithItsValues(t *testing.T) {
+	registry, s := prometheus.NewRegistry(), NewSet("part")
+	s.Counter("a", "A.").Add(1)
+	s.CounterFunc("b", "B.", func() float64 { return 2 })
+	s.Gauge("c", "C.").Set(Bool(true))
+	s.GaugeFunc("d", "D.", func() float64 { return Bool(false) })
+	s.Gauges("e", "E.", "state", "up", "down")
+	s.Histogram("f", "F.", 2, 3, 4)
+	s.HistogramVec("g", "G.", 3, 2, 4, "path").WithLabelValues("/")
+	s.MustRegister(registry)
+	families, err := registry.Gather()
+	var got []string
+	for _, f := range families {
+		m := f.GetMetric()[0]
+		value := m.GetCounter().GetValue() + m.GetGauge().GetValue()
+		for _, b := range m.GetHistogram().GetBucket() {
+			value = b.GetUpperBound()
+		}
+		got = append(got, fmt.Sprintln(f.GetName()[len("tallygate_part_"):], f.GetHelp(), f.GetType(), len(f.GetMetric()), value))
+	}
+	want := "a A. COUNTER 1 1\nb B. COUNTER 1 2\nc C. GAUGE 1 1\nd D. GAUGE 1 0\ne E. GAUGE 2 0\nf F. HISTOGRAM 1 54\ng G. HISTOGRAM 1 24\n"
+	if err != nil || strings.Join(got, "") != want {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
