@@ -133,7 +133,7 @@ func TestPlan(t *testing.T) {
 		"incompatible voters are left alone":                        {"*a@r1:i +b@r1:i +c@r1 d@r1", long, "nothing", ""},
 		"a surplus voter is demoted if a live majority remains":     {"*a@r1 +b@r1 +c@r1:n +d@r1:d", long, "demote c", ""},
 		"a live voter stays if a majority needs it":                 {"*a@r1 +b@r1 +c@r1:n +d@r1:d +e@r1:d", long, "nothing", "none can be removed until more of them respond"},
-		"no replacement is promoted beside a surplus voter":         {"*a@r1 +b@r1 +c@r1 +d@r1:x -e@r1", long, "demote e", "not needed"},
+		"no node is promoted while there are too many voters":       {"*a@r1 +b@r1 +c@r1 +d@r1:x -e@r1", long, "demote e", "not needed"},
 		"the leader never counts as a voter without a log":          {"*a@r1:l +b@r1 +c@r1", long, "nothing", "as intended"},
 		"a nonvoter that failed recently is not promoted":           {"*a@r1 +b@r1 -c@r1:r d@r1", long, "demote c", "not needed"},
 		"a leader that isn't a member replaces itself":              {"*a@? +b@r1 +c@r1 d@r1", long, "add-nonvoter d", ""},
