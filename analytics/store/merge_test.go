@@ -3,6 +3,7 @@ package store
 import (
 	"math/rand/v2"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -128,5 +129,28 @@ func TestMergeKeepsTheFullerVersionOfAnExpiredDay(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Hours with few rows are compared together. Both stores have as many rows in each hour.
+func TestMergeFindsRowsInAnyHour(t *testing.T) {
+	ours, theirs := open(t, Options{RollRows: 6}), open(t, Options{})
+	at := time.Now().Add(-24 * time.Hour)
+	for hour := range 9 {
+		m := message(uint64(hour+1), pullOf("img", 1, at.Add(time.Duration(hour)*time.Hour)))
+		mustWrite(t, theirs, m)
+		if hour%4 == 0 { // the first, second and third hour of a period
+			m.Incarnation[0] = 1
+		}
+		mustWrite(t, ours, m)
+	}
+	if err := mergeFrom(t, ours, theirs); err != nil {
+		t.Fatal(err)
+	}
+	expectRows(t, ours, `SELECT count(*), count(*) FILTER (counted) FROM events`, "12,9")
+
+	path, err := ours.Receive(strings.NewReader("not a database"))
+	if err != nil || ours.Merge(t.Context(), path) == nil || dirSize(ours.IncomingDir()) > 0 {
+		t.Errorf("a damaged copy was merged or kept: %v", err)
 	}
 }

@@ -70,3 +70,26 @@ func TestNamesFollowTheCatalog(t *testing.T) {
 	s.Identify(objects.View(), nil)
 	expect("orbit/mars; orbit/last; apex/; orbit/mars")
 }
+
+func TestChangesOfOwnersUpdateAllNames(t *testing.T) {
+	owner, member := &catalog.Membership{Role: catalog.RoleOwner}, &catalog.Membership{Role: catalog.RoleMember}
+	for i, c := range []struct {
+		change catalog.Change
+		all    bool
+	}{
+		{catalog.Change{Kind: catalog.KindOrganization}, true},
+		{catalog.Change{Kind: catalog.KindUser}, true},
+		{catalog.Change{Kind: catalog.KindFormerName}, true},
+		{catalog.Change{Kind: catalog.KindMembership, Before: owner, After: member}, true},
+		{catalog.Change{Kind: catalog.KindMembership, After: owner}, true},
+		{catalog.Change{Kind: catalog.KindMembership, Before: member}, false},
+	} {
+		var s Store
+		s.Identify(nil, []catalog.Change{c.change})
+		s.Identify(nil, []catalog.Change{{Kind: catalog.KindMembership, After: member}}) // must not undo it
+		waiting := s.identities.waiting.Load()
+		if _, _, all := s.identities.take(); all != c.all || waiting != c.all {
+			t.Errorf("change %d: all %v, waiting %v, want %v", i, all, waiting, c.all)
+		}
+	}
+}

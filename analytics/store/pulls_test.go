@@ -257,3 +257,19 @@ func TestPullsBeforeARestartStillCoverLaterOnes(t *testing.T) {
 	mustWrite(t, s, after)
 	compare(t, s, before, after)
 }
+
+func TestPullsCountWhenTheOnesBeforeThemAreReplaced(t *testing.T) {
+	s, at := open(t, Options{}), time.Now().Add(-24*time.Hour)
+	pulls, replacements := message(1), message(2)
+	for i, uniqueID := range []string{"a", "b", "c"} {
+		first := pullOf("img", 1, at.Add(time.Duration(i)*time.Hour))
+		first.UniqueID = uniqueID
+		pulls.Events = append(pulls.Events, first, pullOf("img", 1, first.Time.Add(time.Second)))
+		replacements.Events = append(replacements.Events, &event.Event{ID: [16]byte{255}, Time: at, PackageID: "img", UniqueID: uniqueID})
+	}
+	mustWrite(t, s, pulls)
+	if r := mustWrite(t, s, replacements); r.Replaced != 3 {
+		t.Errorf("%d rows replaced, want 3", r.Replaced)
+	}
+	expectRows(t, s, `SELECT count(*), count(*) FILTER (counted) FROM events`, "6,3")
+}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 func TestExpiredRowsAreDeletedAndLateOnesDropped(t *testing.T) {
@@ -128,4 +130,103 @@ func TestOnlyTheLastMinuteOfPullsOutlivesItsDay(t *testing.T) {
 	}
 	expire(now.Add(24 * time.Hour))
 	expectRows(t, s, `SELECT count(*) FROM fold_edges`, "0")
+}
+
+func TestReplacedRowsOfFilesStayDeletedWhenDaysExpire(t *testing.T) {
+	now := time.Now().Add(48 * time.Hour)
+	march := func(day int) time.Time { return time.Date(2024, 3, day, 0, 0, 0, 0, time.UTC) }
+	s, sequence := open(t, Options{Retention: now.Sub(march(5)), Clock: trusted}), uint64(0)
+	write := func(uniqueID string, at time.Time) {
+		sequence++
+		mustWrite(t, s, message(sequence, &event.Event{Time: at, PackageID: "p", UniqueID: uniqueID}))
+	}
+	expect := func(when string) {
+		t.Helper()
+		if got := query(t, s, `SELECT unique_id FROM events ORDER BY ALL`); got != "april; kept; march" || !s.Expired(march(1)) {
+			t.Errorf("%s: events %s, expired: %v", when, got, s.Expired(march(1)))
+		}
+	}
+	for uniqueID, day := range map[string]int{"expired": 1, "march": 10, "kept": 11, "april": 40} {
+		write(uniqueID, march(day))
+	}
+	repeat(t, s.Archive, now)
+	write("march", time.Now())
+	repeat(t, s.Roll, now)
+	if n, err := s.Expire(t.Context(), now); n != 1 || err != nil {
+		t.Fatalf("%d days expired, %v", n, err)
+	}
+	expect("after expiry")
+	write("april", time.Now())
+	expect("after a change of another file")
+	repeat(t, s.Archive, now)
+	expect("after rewriting the files")
+	expectRows(t, s, `SELECT (SELECT count(*) FROM archive_gone), sum(rows) FROM archive_files`, "0,1")
+}
+
+func TestExpiryWaitsForOtherWorkOrMakesItStartAgain(t *testing.T) {
+	now, first := time.Now().Add(48*time.Hour), time.Date(2024, 3, 1, 0, 0, 0, 0, time.UTC)
+	s := open(t, Options{Retention: now.Sub(first) - 24*time.Hour, Clock: trusted})
+	mustWrite(t, s, message(1, pullOf("img", 1, first), pullOf("img", 1, first.AddDate(0, 0, 9))))
+	repeat(t, s.Roll, now)
+	expire := func(when string, want int) error {
+		if n, err := s.Expire(t.Context(), now); n != want || err != nil {
+			t.Errorf("%s: %d days expired, want %d, %v", when, n, want, err)
+		}
+		return nil
+	}
+	s.opts.Clustered, s.started = func() bool { return true }, now.Add(1-startGrace)
+	expire("while other nodes may have late events", 0)
+	s.opts.Clustered = func() bool { return false }
+	s.opts.Fault = once("rolling month", func() error { return expire("while the month is merged", 0) })
+	repeat(t, s.RollMonth, now)
+	s.opts.Fault = once("archive written", func() error { return expire("during a move", 1) })
+	repeat(t, s.Archive, now)
+	expectRows(t, s, `SELECT rows, day(oldest) FROM archive_files`, "1,10")
+}
+
+func TestFilesAreDeletedOnlyIfAllTheirRowsHaveExpired(t *testing.T) {
+	f := file{oldest: 1 * microDay, newest: 3 * microDay}
+	for name, c := range map[string]struct {
+		days    days
+		expired []int64
+		want    bool
+	}{
+		"a day without rows":    {days{}, []int64{1, 3}, true},
+		"a day with rollups":    {days{rolled: map[int64]bool{2: true}}, []int64{1, 3}, false},
+		"a day without rollups": {days{waiting: map[int64]time.Time{2: {}}}, []int64{1, 3}, false},
+		"the first day":         {days{}, []int64{2, 3}, false},
+		"the last day":          {days{}, []int64{1, 2}, false},
+	} {
+		if got := c.days.allExpired(f, newDayRanges(c.expired)); got != c.want {
+			t.Errorf("all but %s have expired: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// Nodes compare these totals to find out which one lacks events.
+func TestDayTotalsHaveTheCountedEventsOfEachDay(t *testing.T) {
+	now := time.Now().Add(48 * time.Hour)
+	march := func(day int) time.Time { return time.Date(2024, 3, day, 0, 0, 0, 0, time.UTC) }
+	s := open(t, Options{Retention: now.Sub(march(3)), Clock: trusted})
+	write := func(days ...int) {
+		for _, day := range days {
+			view, custom := pullOf("img", 1, march(day)), pullOf("img", 1, march(day))
+			view.Type, custom.Type = event.PixelFetch, event.Custom
+			m := message(1, pullOf("img", 1, march(day)), pullOf("img", 1, march(day)), view, custom) // one pull
+			m.Incarnation[0] = byte(day)
+			mustWrite(t, s, m)
+		}
+	}
+	write(1, 4, 6)
+	repeat(t, s.Roll, now)
+	write(3, 5)
+	_, err := s.Expire(t.Context(), now)
+	got, failed := s.DayTotals(t.Context(), march(5))
+	slices.SortFunc(got, func(a, b DayTotal) int { return a.Day.Compare(b.Day) })
+	if want := []DayTotal{{march(1), 3, true}, {march(3), 3, false}, {march(4), 3, false}}; !slices.Equal(got, want) || err != nil || failed != nil {
+		t.Errorf("got %v, %v, %v, want %v", got, err, failed, want)
+	}
+	if since, err := s.KeptSince(t.Context(), now.Add(-time.Hour)); !since.Equal(march(3)) || err != nil {
+		t.Errorf("kept since %v, %v, want the day without rollups", since, err)
+	}
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"database/sql"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -250,7 +251,11 @@ func TestMonthsAreMergedWhenAllTheirDaysAreFinal(t *testing.T) {
 	merge(end, "") // the last day has no rollups
 	repeat(t, s.Roll, end)
 	merge(end.Add(-time.Second), "")
-	s.opts.Fault = once("rolling month", func() error { visit(3, 2, 2); return nil })
+	s.opts.Fault = once("rolling month", func() error {
+		visit(3, 2, 2)
+		mustWrite(t, s, message(1, pullOf("img", 1, end))) // of another month
+		return nil
+	})
 	merge(end, "")
 	repeat(t, s.Roll, end)
 	merge(end, "all,2; owner,2; package,2")
@@ -259,4 +264,32 @@ func TestMonthsAreMergedWhenAllTheirDaysAreFinal(t *testing.T) {
 	merge(end, "")
 	repeat(t, s.Roll, end)
 	merge(end, "all,3; owner,3; package,3")
+}
+
+// A write that seems to fail may be stored. When it is repeated, the store forgets which days have changed.
+func TestRollupsIncludeWritesThatWereRepeatedMeanwhile(t *testing.T) {
+	s, end := open(t, Options{}), time.Date(2026, 12, 1, 1, 0, 0, 0, time.UTC)
+	visit := func(n byte) []Message {
+		m := onDay(uint64(n), 10)
+		m.Events[0].SourceID, m.Events[0].EndpointID = [16]byte{n - 1}, [16]byte{n} // the first has no source
+		return []Message{m}
+	}
+	mustWrite(t, s, visit(1)...)
+	for i, step := range []string{"rolling", "rolling month"} {
+		s.opts.Fault = once(step, func() error {
+			s.opts.Fault = once("committed", fail)
+			if _, err := s.Write(t.Context(), visit(byte(i+2))); err == nil {
+				t.Error("no error")
+			}
+			mustWrite(t, s, visit(byte(i+2))...)
+			return nil
+		})
+		for range 2 {
+			repeat(t, s.Roll, end)
+			repeat(t, s.RollMonth, end)
+		}
+		expectRows(t, s, `SELECT origins, endpoints FROM rollup_month_uniques SEMI JOIN rolled_months USING (month) WHERE scope = 'all'`, fmt.Sprint(i+1, ",", i+2))
+		mustExec(t, s, `DELETE FROM rolled_months`)
+		s = restart(t, s)
+	}
 }

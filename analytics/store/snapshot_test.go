@@ -78,6 +78,9 @@ func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 	if err := to.Restore(t.Context(), received, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := os.Stat(to.IncomingDir()); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the directory for copies is left: %v", err)
+	}
 	if got := mustHash(t, to); got != contents.Hash {
 		t.Errorf("hash %s, want %s", got, contents.Hash)
 	}

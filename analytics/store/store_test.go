@@ -86,6 +86,13 @@ func TestInvalidValuesAreCorrected(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	expectRows(t, s, `SELECT max(time)::VARCHAR, min(time)::VARCHAR FROM events`, "9999-12-31 23:59:59,0001-01-01 00:00:00")
+	places := message(2)
+	for _, p := range [][2]float64{{0, 1}, {1, 0}, {-90, -180}, {-91, 1}, {1, -181}} {
+		places.Events = append(places.Events, &event.Event{Time: time.UnixMicro(-1), Latitude: p[0], Longitude: p[1]})
+	}
+	mustWrite(t, s, places)
+	expectRows(t, s, `SELECT latitude, longitude FROM events_raw WHERE sequence = 2 ORDER BY position`, "0,1; 1,0; -90,-180; NULL,NULL; NULL,NULL")
+	expectRows(t, s, `SELECT day::VARCHAR FROM unrolled_days WHERE year(day) IN (1969, 1970)`, "1969-12-31")
 }
 
 func TestWritesMayExceedADuckDBVector(t *testing.T) {
@@ -187,6 +194,14 @@ func TestMessagesOfNewerVersionsAreReadAfterAnUpgrade(t *testing.T) {
 	if r := mustWrite(t, s, message(4), message(5)); r.Repeated != 1 {
 		t.Errorf("%+v", r)
 	}
+	var many []Message // for more than one transaction
+	for i := range uint64(rereadMessages + 1) {
+		many = append(many, aside(6+i, event.ErrVersion, packed))
+	}
+	mustWrite(t, s, many...)
+	if n, err := s.Reread(t.Context()); n != 20*len(many) || err != nil {
+		t.Errorf("%d events read, %v, want %d", n, err, 20*len(many))
+	}
 }
 
 // Pages, metrics and imports ask for the status during long writes. If they waited, the test would hang.
@@ -244,6 +259,9 @@ func TestDatabasesInUseOrOfNewerVersionsAreRefused(t *testing.T) {
 	if _, err := s.Write(t.Context(), []Message{message(1)}); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("write after Close: %v", err)
 	}
+	if err := s.Restore(t.Context(), "copy", fail); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("Restore after Close: %v", err)
+	}
 }
 
 func TestDatabaseIsReopenedAfterAFatalError(t *testing.T) {
@@ -265,6 +283,11 @@ func TestDatabaseIsReopenedAfterAFatalError(t *testing.T) {
 	st, err := s.Status(t.Context())
 	if err != nil || st.Events != 2 || st.Bytes == 0 || st.Newest.IsZero() {
 		t.Errorf("status %+v, %v", st, err)
+	}
+	for err, want := range map[error]bool{&duckdb.Error{Type: duckdb.ErrorTypeInternal}: true, errors.New("database has been invalidated"): true, &duckdb.Error{Type: duckdb.ErrorTypeIO}: false} {
+		if isFatal(err) != want {
+			t.Errorf("%#v is fatal: %v", err, !want)
+		}
 	}
 }
 

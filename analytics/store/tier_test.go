@@ -69,6 +69,17 @@ func TestLargePackagesAreSplitByTime(t *testing.T) {
 	if want := "a b bbb bbb cd"; got != want {
 		t.Errorf("files with rows of %q, want %q", got, want)
 	}
+	// All files of the month are replaced at once, also if they were written while the clock was ahead.
+	mustExec(t, s, `UPDATE archive_files SET created = created + INTERVAL 1 YEAR`)
+	s = restart(t, s)
+	mustWrite(t, s, message(2, &event.Event{Time: begin.Add(-time.Hour), Owner: "acme", PackageID: "e"}))
+	if st, err := s.Status(t.Context()); err != nil || !st.Oldest.Equal(begin.Add(-time.Hour)) || !st.Newest.Equal(begin.Add(9*time.Hour)) {
+		t.Errorf("status %+v, %v", st, err)
+	}
+	repeat(t, s.Archive, time.Now().Add(48*time.Hour))
+	if st, err := s.Status(t.Context()); err != nil || st.Events != 11 || st.Archived.Rows != 11 || st.Archived.Files != 5 || st.Archived.Bytes != dirSize(s.ArchiveDir()) {
+		t.Errorf("after a late row: status %+v, %v", st, err)
+	}
 }
 
 func TestLateRowsMoveToFilesAfterADay(t *testing.T) {
@@ -112,6 +123,9 @@ func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
 		t.Error(err)
 	}
 	expectRows(t, s, `SELECT count(*) FROM events`, "4")
+	if aside, _ := filepath.Glob(s.ArchiveDir() + ".*"); len(aside) > 0 {
+		t.Errorf("moved aside: %q", aside)
+	}
 }
 
 func TestFilesOfAnotherDatabaseAreKept(t *testing.T) {
@@ -216,9 +230,14 @@ func TestMonthsMoveWhenTheyAreOldAndQuiet(t *testing.T) {
 func TestAMoveIsRepeatedAfterAWriteToItsMonth(t *testing.T) {
 	s, at := open(t, Options{}), time.Date(2024, 3, 5, 0, 0, 0, 0, time.UTC)
 	first, late := message(1, pullOf("img", 1, at)), message(2, pullOf("img", 1, at.Add(-time.Second)))
+	current := message(3, pullOf("img", 1, time.Now()))
 	late.Events[0].Owner = "other"
 	mustWrite(t, s, first)
-	s.opts.Fault = once("archive written", func() error { mustWrite(t, s, late); return nil })
+	s.opts.Fault = once("archive written", func() error {
+		mustWrite(t, s, late)
+		mustWrite(t, s, current)
+		return nil
+	})
 	if _, err := s.Archive(t.Context(), time.Now().Add(time.Hour)); err != nil || len(filesIn(t, s)) > 0 {
 		t.Errorf("files %q, %v", filesIn(t, s), err)
 	}
@@ -228,7 +247,7 @@ func TestAMoveIsRepeatedAfterAWriteToItsMonth(t *testing.T) {
 	}
 	repeat(t, s.Archive, time.Now().Add(time.Hour))
 	expectRows(t, s, `SELECT count(*) FROM events_archived`, "2")
-	compare(t, s, first, late)
+	compare(t, s, first, late, current)
 }
 
 func TestReplacedRowsLeaveTheirFiles(t *testing.T) {
@@ -260,4 +279,35 @@ func TestReplacedRowsLeaveTheirFiles(t *testing.T) {
 	write(4, "b", time.Now())
 	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
 	expect("2 of 2 events; 0 rows in 0 files, current: true")
+}
+
+func TestFilesCoverTheirFirstAndLastMoment(t *testing.T) {
+	const oldest, newest = 2 * microDay, 4*microDay - 1
+	for _, missing := range []bool{false, true} {
+		a := archive{files: map[string]file{"f": {oldest: oldest, newest: newest, missing: missing}}}
+		for at, within := range map[int64]bool{oldest - 1: false, oldest: true, newest: true, newest + 1: false} {
+			if has, lacks := a.has(at, at), a.lacks(dayOf(at)); has != (within && !missing) || lacks != (within && missing) {
+				t.Errorf("missing %v, at %d: has %v, lacks %v", missing, at, has, lacks)
+			}
+		}
+	}
+}
+
+// Other programs find an owner's files by this name.
+func TestOwnersAreEscapedInPaths(t *testing.T) {
+	if got, want := escape("azAZ09-_./:@[`{"), "azAZ09-_.%2F%3A%40%5B%60%7B"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestDaysOfMissingFilesExpire(t *testing.T) {
+	s, now := openArchived(t, Options{Retention: 30 * 24 * time.Hour}, 1), time.Now().Add(48*time.Hour)
+	if err := os.Remove(s.fileName(s.Archived()[0].Path)); err != nil {
+		t.Fatal(err)
+	}
+	s = restart(t, s)
+	repeat(t, s.Roll, now)
+	if n, err := s.Expire(t.Context(), now); n != 1 || err != nil || s.Partial() {
+		t.Errorf("%d days expired, %v; files %+v", n, err, s.Archived())
+	}
 }
