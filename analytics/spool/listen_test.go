@@ -57,9 +57,10 @@ func serverTLS(t *testing.T, ca *tls.Certificate) *tls.Config {
 func TestListeningNeedsVerifiedCertificates(t *testing.T) {
 	identify := func(*tls.ConnectionState) (string, error) { return "r", nil }
 	for name, o := range map[string]Options{
-		"without TLS":              {Identify: identify},
-		"with any certificate":     {Identify: identify, TLS: &tls.Config{ClientAuth: tls.RequireAnyClientCert}},
-		"without the node's names": {TLS: &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}},
+		"without TLS":                {Identify: identify},
+		"with optional certificates": {Identify: identify, TLS: &tls.Config{ClientAuth: tls.RequestClientCert, VerifyConnection: func(tls.ConnectionState) error { return nil }}},
+		"with any certificate":       {Identify: identify, TLS: &tls.Config{ClientAuth: tls.RequireAnyClientCert}},
+		"without the node's names":   {TLS: &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}},
 	} {
 		o.Dir, o.Node, o.Listen = t.TempDir(), "n", "127.0.0.1:0"
 		if _, err := Open(o); err == nil {
@@ -97,6 +98,7 @@ func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+	s.Disconnect("r2") // another node
 	if reply, err := conn.Request("$JS.API.STREAM.MSG.GET."+s.stream, []byte(`{"seq":1}`), patience); err != nil || !strings.Contains(string(reply.Data), `"data":"AAAA`) {
 		t.Errorf("reading a message: %v", err)
 	}

@@ -1,8 +1,12 @@
 package spool
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +25,7 @@ func TestReadersAreKeptAfterARestart(t *testing.T) {
 	s.AddReader("new")
 	s.AddReader("gone")
 	s.SetPosition("away", 2)
+	s.AddReader("away") // keeps its position
 	s.RemoveReader("gone")
 	s.SetPosition("gone", 3)
 	s.Close(t.Context())
@@ -89,8 +94,10 @@ func TestDroppedMessagesAreCountedAfterARestart(t *testing.T) {
 	s.AddReader("away")
 	s.saveReaders() // so that only the count changes
 	stream := mustStream(t, s)
-	if err := s.remove(t.Context(), stream, stream.CachedInfo().State, 2); err != nil {
-		t.Fatal(err)
+	for upTo := uint64(1); upTo <= 2; upTo++ {
+		if err := s.remove(t.Context(), stream, mustStream(t, s).CachedInfo().State, upTo); err != nil {
+			t.Fatal(err)
+		}
 	}
 	s.Close(t.Context())
 	if readers := open(t, s.opts).Status().Readers; len(readers) != 1 || readers[0].Dropped != 2 {
@@ -139,6 +146,93 @@ func TestOldMessagesAreRemovedAfterAllReadersStoredThem(t *testing.T) {
 		}
 		if info, err = stream.Info(t.Context()); err != nil || info.State.FirstSeq != c.first {
 			t.Errorf("%+v: first %d, %v", c, info.State.FirstSeq, err)
+		}
+	}
+}
+
+func TestMessagesAreRemovedOnlyAsFarAsNecessary(t *testing.T) {
+	for _, c := range []struct {
+		limit                      float64 // relative to the size of ten messages
+		slow, fast, first, dropped uint64
+	}{
+		{1.3, 10, 10, 1, 0},
+		{1.2, 10, 10, 4, 0},
+		{1.2, 1, 10, 2, 0},
+		{1.2, 0, 10, 1, 0}, // not full yet
+		{1.05, 0, 10, 3, 2},
+		{0.95, 0, 10, 4, 3},
+		{0.95, 0, 1, 2, 1},
+		{0.95, 0, 0, 1, 0},
+	} {
+		s := open(t, Options{})
+		for i := range 10 {
+			mustPublish(t, s, fmt.Sprint(i))
+		}
+		s.SetPosition("fast", c.fast)
+		s.SetPosition("slow", c.slow)
+		stream := mustStream(t, s)
+		state := stream.CachedInfo().State
+		removed, err := s.retain(t.Context(), stream, state, int64(c.limit*float64(state.Bytes)))
+		first, readers := mustStream(t, s).CachedInfo().State.FirstSeq, s.Status().Readers
+		if err != nil || removed != (c.first > 1) || first != c.first || readers[0].Dropped != 0 || readers[1].Dropped != c.dropped {
+			t.Errorf("%+v: removed %v, %v, first %d, readers %+v", c, removed, err, first, readers)
+		}
+	}
+}
+
+func TestEachChangeOfReadersIsSaved(t *testing.T) {
+	s := open(t, Options{})
+	s.AddReader("a")
+	if err := os.MkdirAll(filepath.Join(s.readersPath(), "obstacle"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s.saveReaders()
+	for i, change := range []func(){
+		func() { os.RemoveAll(s.readersPath()) }, // the failed attempt is repeated
+		func() { s.SetPosition("a", 1) },
+		func() { s.setRetention("a", time.Hour) },
+		func() { s.clampReaders(0) },
+		func() { s.RemoveReader("a") },
+	} {
+		change()
+		s.saveReaders()
+		want, _ := json.Marshal(s.readers)
+		if got, err := os.ReadFile(s.readersPath()); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("change %d: saved %s, %v, want %s", i, got, err, want)
+		}
+	}
+}
+
+func TestReadersAreComparedByTheirRetention(t *testing.T) {
+	s := open(t, Options{})
+	s.RemoveReader("removed")
+	for id, retention := range map[string]time.Duration{"old": 0, "a": 1, "b": 2, "c": 2, "d": Forever, "removed": Forever} {
+		if err := ReportPosition(s.running.Load().conn, "n1", id, Position{s.Status().Incarnation, 0, retention}, patience); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.Close(t.Context())
+	s = open(t, s.opts)
+	for id, want := range map[string]string{"a": "d b c", "b": "d", "d": "", "old": "", "unknown": ""} {
+		if got := strings.Join(s.Longer(id), " "); got != want {
+			t.Errorf("longer than %s: %q, want %q", id, got, want)
+		}
+	}
+}
+
+func TestStatusHasTheOldestMessageThatNoReaderHas(t *testing.T) {
+	s := open(t, Options{})
+	for _, id := range []string{"a", "b", "c"} {
+		mustPublish(t, s, id)
+	}
+	s.AddReader("away")
+	stream := mustStream(t, s)
+	for stored := range uint64(3) {
+		s.SetPosition("near", stored)
+		s.observe(t.Context(), stream, stream.CachedInfo().State)
+		next, err := stream.GetMsg(t.Context(), stored+1)
+		if st := s.Status(); err != nil || !st.Oldest.Equal(next.Time) || st.Messages != 3 || st.Last != 3 || st.Bytes == 0 || st.Readers[1].Reported.IsZero() {
+			t.Errorf("%d stored: %+v, %v", stored, st, err)
 		}
 	}
 }

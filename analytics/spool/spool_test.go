@@ -10,12 +10,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/thejerf/suture/v4"
 
@@ -259,7 +261,7 @@ func TestFilesAreKeptWhileThePortIsInUse(t *testing.T) {
 	for range maxFailures {
 		s.restart(t.Context())
 	}
-	if !s.Unopened() || !errors.Is(s.Writable(), ErrBroken) {
+	if !s.Unopened() || !errors.Is(s.Writable(), ErrBroken) || s.Status().Error == "" {
 		t.Errorf("unopened: %v, writable: %v", s.Unopened(), s.Writable())
 	}
 	if err := l.Close(); err != nil {
@@ -486,6 +488,8 @@ func TestAdvanceSegments(t *testing.T) {
 		"the newest messages are lost":    {[]Segment{{a, 1}, {b, 10}}, 1, 7, []Segment{{a, 1}, {c, 8}}},
 		"all files are lost":              {[]Segment{{a, 1}, {b, 10}}, 0, 0, []Segment{{c, 1}}},
 		"the oldest messages are removed": {[]Segment{{a, 1}, {b, 10}}, 12, 20, []Segment{{b, 10}, {c, 21}}},
+		"an incarnation is removed":       {[]Segment{{a, 1}, {b, 10}}, 10, 20, []Segment{{b, 10}, {c, 21}}},
+		"one of its messages is left":     {[]Segment{{a, 1}, {b, 10}}, 9, 20, []Segment{{a, 1}, {b, 10}, {c, 21}}},
 		"all messages are removed":        {[]Segment{{a, 1}, {b, 10}}, 21, 20, []Segment{{c, 21}}},
 		"only the metadata is lost":       {nil, 5, 20, []Segment{{c, 21}}},
 	}
@@ -506,10 +510,13 @@ func TestAdvanceSegments(t *testing.T) {
 			t.Errorf("%q: got %v", bad, got)
 		}
 	}
+	if got := advance(slices.Repeat([]Segment{{a, 5}}, maxSegments), jetstream.StreamState{LastSeq: 9}, c); len(got) != maxSegments {
+		t.Errorf("%d segments, want %d", len(got), maxSegments)
+	}
 }
 
 func TestParseSync(t *testing.T) {
-	for text, want := range map[string]Sync{"": {}, "always": {Always: true}, "10s": {Interval: 10 * time.Second}} {
+	for text, want := range map[string]Sync{"": {}, "always": {Always: true}, "1s": {Interval: time.Second}} {
 		if got, err := ParseSync(text); err != nil || got != want {
 			t.Errorf("%q: got %+v, %v", text, got, err)
 		}
@@ -517,6 +524,28 @@ func TestParseSync(t *testing.T) {
 	for _, text := range []string{"never", "10", "1ms", "-5s"} {
 		if got, err := ParseSync(text); err == nil {
 			t.Errorf("%q: got %+v", text, got)
+		}
+	}
+}
+
+func TestOptionsReachTheServer(t *testing.T) {
+	for _, want := range []Sync{{Always: true, Interval: time.Minute}, {Interval: time.Second}} {
+		s := open(t, Options{Sync: want, MaxBytes: 5 << 20})
+		server, stream := s.running.Load().server.JetStreamConfig(), mustStream(t, s).CachedInfo().Config
+		if got := (Sync{server.SyncAlways, server.SyncInterval}); got != want || stream.MaxBytes != 5<<20 || stream.Discard != jetstream.DiscardNew {
+			t.Errorf("sync %+v, want %+v; stream %+v", got, want, stream)
+		}
+	}
+}
+
+func TestOnlyLastingErrorsBlockTheSpool(t *testing.T) {
+	for err, want := range map[error]error{
+		&jetstream.APIError{ErrorCode: 10077}: ErrFull, &jetstream.APIError{ErrorCode: 10023}: ErrFull, &jetstream.APIError{ErrorCode: 10047}: ErrFull,
+		nats.ErrNoResponders: ErrBroken, jetstream.ErrNoStreamResponse: ErrBroken, nats.ErrConnectionClosed: ErrBroken,
+		&jetstream.APIError{ErrorCode: 10054}: nil, context.Canceled: nil,
+	} {
+		if got := publishFault(err); !errors.Is(got, want) {
+			t.Errorf("%v: got %v, want %v", err, got, want)
 		}
 	}
 }
