@@ -98,7 +98,10 @@ func TestOnlyTheRejectedMessageIsSetAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeStore{fail: func(_ int, messages []store.Message) error {
 			for _, m := range messages {
-				if m.Sequence == 37 && m.Unreadable == nil {
+				if m.Unreadable != nil && (string(m.Unreadable) != "payload" || m.Reason != "no such value") {
+					t.Errorf("set aside %+v", m)
+				}
+				if (m.Sequence == 37 || m.Sequence == 80) && m.Unreadable == nil {
 					return errors.New("no such value")
 				}
 			}
@@ -108,10 +111,10 @@ func TestOnlyTheRejectedMessageIsSetAside(t *testing.T) {
 		if err := r.commit(t.Context(), batchOf(100)); err != nil {
 			t.Fatal(err)
 		}
-		if !slices.Equal(s.stored, upTo(100)) || !slices.Equal(s.aside, []uint64{37}) {
+		if !slices.Equal(s.stored, upTo(100)) || !slices.Equal(s.aside, []uint64{37, 80}) {
 			t.Errorf("stored %v, set aside %v", s.stored, s.aside)
 		}
-		if st := r.Status(); st.Unreadable != 1 || st.Events != 99 {
+		if st := r.Status(); st.Unreadable != 2 || st.Events != 98 {
 			t.Errorf("status %+v", st)
 		}
 	})
@@ -167,6 +170,14 @@ func TestFeedDropsEventsForSlowSubscribers(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	cancelSlow()
+	cancelSlow()
+	New(Options{Feed: &f}).committed(batchOf(1), rows(feedLength+1))
+	if len(quick) != feedLength || (<-quick).Path != "1" {
+		t.Error("the remaining subscriber didn't get the newest events")
+	}
+	for len(quick) > 0 {
+		<-quick
+	}
 	n := 0
 	for range slow {
 		n++
@@ -191,6 +202,7 @@ func TestFailuresOfTheStoreSetNothingAside(t *testing.T) {
 	for err, failures := range map[error]int{
 		&duckdb.Error{Type: duckdb.ErrorTypeOutOfMemory}: 20, &duckdb.Error{Type: duckdb.ErrorTypeIO}: 20, &duckdb.Error{Type: duckdb.ErrorTypeTransaction}: 20,
 		errors.New("No space left on device"): 20, store.ErrUnavailable: 20, errInterrupted: 20,
+		errors.New("Failed to commit"): 20, errors.New("IO Error"): 20, errors.New("Out of Memory"): 20,
 		errors.New("it may pass"): maxMessageTries - 1,
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -283,5 +295,47 @@ func TestTheFeedHasTheFieldsOfReports(t *testing.T) {
 	}
 	if got := toLatest(&store.Row{Event: e}); got != want {
 		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+func TestEachReaderOfAGroupGetsItsOwnResult(t *testing.T) {
+	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close(t.Context())
+	counts := []int{2, 0, 1}
+	var group []*writeRequest
+	for i, n := range counts {
+		group = append(group, newWriteRequest(t.Context()))
+		group[i].add(store.Message{Node: fmt.Sprint(i), Sequence: 1, Events: slices.Repeat([]*event.Event{{Time: time.Now()}}, n)})
+	}
+	NewWriter(s, nil).write(t.Context(), group)
+	for i, n := range counts {
+		if o := <-group[i].answer; o.err != nil || len(o.rows) != n || len(group[i].answer) > 0 {
+			t.Errorf("reader %d: %d rows, %v, want %d", i, len(o.rows), o.err, n)
+		}
+	}
+
+	defer func() {
+		if recover() == nil || len(group[2].answer) == 0 || !errors.Is((<-group[2].answer).err, errInterrupted) {
+			t.Error("a reader isn't told of a panic")
+		}
+	}()
+	NewWriter(&fakeStore{fail: func(int, []store.Message) error { panic("test") }}, nil).write(t.Context(), group)
+}
+
+func TestGapsAreCountedOnceAndLeaveOutStoredMessages(t *testing.T) {
+	var gaps []Gap
+	r := New(Options{Node: "n", Gap: func(g Gap) error { gaps = append(gaps, g); return nil }})
+	r.offsets = map[[16]byte]uint64{{}: 4}
+	for _, to := range []uint64{5, 7} {
+		if err := r.reportGap([16]byte{}, 2, to); err != nil {
+			t.Error(err)
+		}
+		r.countLost(5, 7) // each session finds it
+	}
+	if !slices.Equal(gaps, []Gap{{"n", "", 5, 7}}) || r.Status().Lost != 2 {
+		t.Errorf("gaps %v, %d lost", gaps, r.Status().Lost)
 	}
 }

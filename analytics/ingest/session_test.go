@@ -45,6 +45,9 @@ func TestReadingContinuesAfterTheLastStoredMessage(t *testing.T) {
 		"messages expired":                                {segments(a, 1), 8, stored{a: 4}, startPosition{8, 3}},
 		"messages expired with their incarnation":         {segments(b, 10), 12, stored{a: 4}, startPosition{12, 7}},
 		"only messages that were stored expired":          {segments(b, 10), 12, stored{a: 9, b: 11}, startPosition{12, 0}},
+		"all but one message stored":                      {segments(a, 1, b, 10), 1, stored{a: 8}, startPosition{9, 0}},
+		"several incarnations expired":                    {segments(c, 10), 12, stored{a: 4, b: 6}, startPosition{12, 5}},
+		"messages expired after a disk failure":           {segments(c, 10), 12, stored{a: 900, b: 6}, startPosition{12, 5}},
 		"messages without a segment":                      {segments(c, 10), 3, stored{a: 9}, startPosition{3, 0}},
 		"two restarts without a reader":                   {segments(a, 1, b, 10, c, 20), 1, stored{a: 9}, startPosition{10, 0}},
 		"lost messages, nothing stored":                   {segments(c, 4), 4, stored{}, startPosition{4, 0}},
@@ -103,7 +106,7 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 		t.Helper()
 		refusal := errors.New("the disk is full") // nothing may be skipped without a record
 		w := NewWriter(s, nil)
-		r := New(Options{Node: "n1", Stream: spool.StreamName("n1"), Connect: connect, Reader: "r", Writer: w, Feed: &feed, Gap: func(g Gap) (err error) {
+		r := New(Options{Node: "n1", Stream: spool.StreamName("n1"), Connect: connect, Reader: "r", Retention: time.Hour, Writer: w, Feed: &feed, Gap: func(g Gap) (err error) {
 			if err, refusal = refusal, nil; err == nil && !slices.Contains(gaps, g) {
 				gaps = append(gaps, g)
 			}
@@ -127,10 +130,20 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 		t.Errorf("gaps %v, status %+v, %d events in the feed", gaps, st, len(events))
 	}
 	publish(5, batch, 2, 3, 4, 5, 7, 8)
-	if gaps, st := read(); !slices.Equal(gaps, []Gap{gap(5, 6), gap(7, 9)}) || st.Events != 2 || st.Lost != 3 || st.Sequence != 9 {
+	if gaps, st := read(); !slices.Equal(gaps, []Gap{gap(5, 6), gap(7, 9)}) || st.Events != 2 || st.Lost != 3 || st.Sequence != 9 || len(st.Segments) != 1 || st.Updated.IsZero() {
 		t.Errorf("after a restart: gaps %v, status %+v", gaps, st)
 	}
 	if !slices.Equal(s.stored, []uint64{2, 3, 4, 6, 9}) || !slices.Equal(s.aside, []uint64{4}) || stream.Pending() > 0 {
 		t.Errorf("stored %v, set aside %v, %d pending", s.stored, s.aside, stream.Pending())
+	}
+	// The position of another reader is reported with its retention, until the incarnation is outdated.
+	other := New(Options{Node: "n1", Reader: "other", Retention: time.Minute})
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	if err := other.reportPosition(ended, conn, stream.Status().Incarnation); err != nil || !slices.Equal(stream.Longer("other"), []string{"r"}) {
+		t.Errorf("readers with a longer retention: %v, %v", stream.Longer("other"), err)
+	}
+	if err := other.reportPosition(ended, conn, uuid.NewString()); !errors.Is(err, spool.ErrStale) {
+		t.Errorf("position in another incarnation: %v", err)
 	}
 }
