@@ -1,15 +1,18 @@
 package peers
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -24,7 +27,7 @@ func answering(has Coverage, copyErr func() error) http.Handler {
 func TestStoreIsCompleteOnlyIfNoOtherMayHaveMore(t *testing.T) {
 	self, nodes := Peer{ID: "b", Analytics: true, Alive: true}, newList()
 	c := newCatchUp(t, nodes)
-	c.opts.Caller = importNodes{"empty": answering(Coverage{}, nil), "ahead": answering(upTo(1), nil)}
+	c.opts.Caller = importNodes{"empty": answering(Coverage{}, nil), "further": answering(Coverage{}, nil), "ahead": answering(upTo(1), nil)}
 	empty, down := Peer{ID: "empty", Analytics: true, Alive: true}, Peer{ID: "down", Analytics: true, NATSAddress: "x"}
 	complete := empty
 	complete.Complete = true
@@ -39,6 +42,8 @@ func TestStoreIsCompleteOnlyIfNoOtherMayHaveMore(t *testing.T) {
 		"a store doesn't answer":       {[]Peer{{ID: "silent", Analytics: true, Alive: true}}, false},
 		"a node was never seen":        {[]Peer{{ID: "down"}}, false},
 		"a node without store is down": {[]Peer{{ID: "down", NATSAddress: "x"}}, true},
+		"a later answer is incomplete": {[]Peer{complete, {ID: "further", Analytics: true, Alive: true}, down}, true},
+		"a later answer has no more":   {[]Peer{empty, {ID: "ahead", Analytics: true, Alive: true}, {ID: "a", Alive: true}}, false},
 		"a stream isn't open yet":      {[]Peer{complete, {ID: "ahead", Analytics: true, Alive: true}, {ID: "a", Alive: true}}, false},
 	} {
 		var announced []bool
@@ -101,5 +106,20 @@ func TestStoreSendsOneCopyAtATime(t *testing.T) {
 	_, err := ask[struct{}](t.Context(), directCaller{c.Handlers()[PathCopy], 0}, "b", PathCopy, nil, io.Discard)
 	if f, ok := errors.AsType[*Failure](err); !ok || f.Code != codeCopying {
 		t.Errorf("got %v", err)
+	}
+	<-c.copies
+
+	gap := ingest.Gap{Node: "a", From: 1, To: 2}
+	if err := c.opts.Gaps.Add(gap); err != nil {
+		t.Fatal(err)
+	}
+	var sent bytes.Buffer
+	var head copyHead
+	_, err = ask[struct{}](t.Context(), directCaller{c.Handlers()[PathCopy], 0}, "b", PathCopy, nil, &sent)
+	if err := errors.Join(err, readHead(&sent, &head)); err != nil || !slices.Equal(head.Gaps, []ingest.Gap{gap}) || head.Size != int64(sent.Len()) {
+		t.Errorf("head %+v of %d bytes, %v", head, sent.Len(), err)
+	}
+	if left, _ := os.ReadDir(c.opts.Store.ExportDir()); len(left) > 0 || len(c.copies) > 0 {
+		t.Errorf("files %v are left, or the next copy must wait", left)
 	}
 }

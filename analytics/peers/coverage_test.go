@@ -2,6 +2,7 @@ package peers
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
@@ -78,6 +79,11 @@ func TestCoveragesBehaveLikeSetsOfMessages(t *testing.T) {
 func TestStoreContainsAnotherOnlyIfItKeepsItsRows(t *testing.T) {
 	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
 	deleting := Coverage{DeletesUntil: day(10)}
+	expired := func(from, to int) Coverage { // it has rows from the first day on
+		return Coverage{KeptSince: day(1), DeletesUntil: day(to), Expired: []store.Period{{From: day(from), To: day(to)}}}
+	}
+	limited := expired(5, 8)
+	limited.RetainsFrom = day(2)
 	for name, test := range map[string]struct {
 		ours, other Coverage
 		want        bool
@@ -88,6 +94,10 @@ func TestStoreContainsAnotherOnlyIfItKeepsItsRows(t *testing.T) {
 		"older version, longer retention":   {deleting, Coverage{DeletesUntil: day(6)}, false},
 		"older version without a retention": {deleting, Coverage{}, false},
 		"neither has a retention":           {Coverage{}, Coverage{}, true},
+		"the same days have expired":        {expired(5, 8), expired(5, 8), true},
+		"an earlier day has expired here":   {expired(4, 8), expired(5, 8), false},
+		"a later day has expired here":      {expired(5, 9), expired(5, 8), false},
+		"its first day will expire here":    {limited, expired(5, 8), false},
 		"files are missing here":            {Coverage{Partial: true}, Coverage{}, false},
 	} {
 		if got := test.ours.Contains(test.other); got != test.want {
@@ -205,7 +215,9 @@ func TestStoreOfANodeThatIsDownIsJudgedByItsLastAnswer(t *testing.T) {
 		want   bool
 	}{
 		{"it has no store", []Peer{{ID: "a"}, left}, nil, true},
+		{"it had none when it was last heard of", []Peer{{ID: "a", Unheard: true}}, nil, true},
 		{"it never answered", []Peer{down}, nil, false},
+		{"it had one when it was last heard of", []Peer{{ID: "a", Unheard: true}}, nil, false},
 		{"it has more", []Peer{up, running}, new(upTo(1)), false},
 		{"it has nothing", []Peer{up, running}, &Coverage{}, true},
 		{"a node may have left its events there", []Peer{down, left}, nil, false},
@@ -255,5 +267,12 @@ func TestGapsAreSavedAndJoined(t *testing.T) {
 	}
 	if got := g.List(); !slices.Equal(got, want) || g.Lacks() != "events of node b" {
 		t.Errorf("%+v, want %+v; lacks %q", got, want, g.Lacks())
+	}
+	// A copy fills some. Those that are left are no news when a reader finds them again.
+	if err := errors.Join(g.Set(want[:1]), g.SetLacks(""), g.Add(want[0])); err != nil {
+		t.Fatal(err)
+	}
+	if g, err = OpenGaps(path); err != nil || !slices.Equal(g.List(), want[:1]) || g.Lacks() != "" {
+		t.Errorf("after a copy: %+v, %v", g, err)
 	}
 }

@@ -71,6 +71,9 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 	if page, _ = a.List(t.Context(), []string{"acme"}, []imports.Status{imports.Done}, page[0].ID, 10); len(page) != 1 || page[0].ID != ids["a"].ID {
 		t.Errorf("second page: %+v", page)
 	}
+	if page, _ = a.List(t.Context(), []string{"acme"}, []imports.Status{imports.Aborted}, "", 10); len(page) > 0 {
+		t.Errorf("aborted imports: %+v", page)
+	}
 	var log bytes.Buffer
 	if err := a.Log(t.Context(), "acme", ids["b"].ID, &log); err != nil || !strings.Contains(log.String(), "failed-to-decode") {
 		t.Errorf("Log: %s, %v", &log, err)
@@ -106,6 +109,9 @@ func TestValuesMayBeLargerThanAFrameOfData(t *testing.T) {
 	nodes := importNodes{"a": handle(func(context.Context, importRequest, io.Writer) (any, error) { return want, nil })}
 	if got, err := ask[string](t.Context(), nodes, "a", PathImports, importRequest{}, io.Discard); err != nil || got != want {
 		t.Errorf("%d bytes, %v; want %d", len(got), err, len(want))
+	}
+	if n, err := (dataWriter{io.Discard}).Write([]byte(want)); n != len(want) || err != nil {
+		t.Errorf("%d bytes of data written, %v", n, err)
 	}
 }
 
@@ -266,5 +272,35 @@ func TestImportLimitAppliesToTheCluster(t *testing.T) {
 	}
 	if err := other(); err != nil {
 		t.Errorf("after that import ended: %v", err)
+	}
+}
+
+// An import that was continued on another node is known to both.
+func TestAnswersOfNodesAboutImportsAreCombined(t *testing.T) {
+	state := func(id string, created, updated int64) imports.Import {
+		return imports.Import{ID: id, CreatedAt: time.Unix(created, 0), UpdatedAt: time.Unix(updated, 0), Lines: updated}
+	}
+	node := func(byOwner map[string]imports.Import) http.Handler {
+		return handle(func(_ context.Context, in importRequest, _ io.Writer) (any, error) {
+			i, known := byOwner[in.Owner]
+			if in.Method == "list" && !known {
+				return nil, nil
+			}
+			return map[string]any{"running": 2, "get": i, "list": []imports.Import{i}}[in.Method], nil
+		})
+	}
+	own, err := imports.Open(imports.Options{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &Imports{Own: own, Peers: List{{ID: "a", Alive: true}, {ID: "b", Alive: true}}, Caller: importNodes{
+		"a": node(map[string]imports.Import{"acme": state("x", 3, 4), "former": state("y", 2, 2)}),
+		"b": node(map[string]imports.Import{"acme": state("x", 3, 5), "former": state("z", 1, 1)}),
+	}}
+	if i, err := m.Get(t.Context(), "acme", "x"); err != nil || i.Lines != 5 || m.Running(t.Context(), time.Now()) != 4 {
+		t.Errorf("got %+v, %v, and %d running", i, err, m.Running(t.Context(), time.Now()))
+	}
+	if list, err := m.List(t.Context(), []string{"acme", "former"}, nil, "", 2); err != nil || len(list) != 2 || list[0].Lines != 5 || list[1].ID != "y" {
+		t.Errorf("got the list %+v, %v", list, err)
 	}
 }

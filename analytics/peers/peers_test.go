@@ -40,6 +40,8 @@ func TestNearest(t *testing.T) {
 		{ID: "unmeasured", Region: "asia", Analytics: true, Alive: true},
 		{ID: "near", Region: "eu", Analytics: true, Alive: true, RTT: 2 * time.Millisecond},
 		{ID: "nearer", Region: "eu", Analytics: true, Alive: true, RTT: time.Millisecond},
+		{ID: "abroad", Region: "us", Analytics: true, Alive: true, RTT: time.Microsecond},
+		{ID: "removed", Region: "eu", Analytics: true, Alive: true, Removed: true},
 		{ID: "dead", Region: "eu", Analytics: true},
 		{ID: "left", Region: "eu", Analytics: true, Alive: true, Left: true},
 		{ID: "gateway", Region: "eu", Alive: true},
@@ -50,7 +52,7 @@ func TestNearest(t *testing.T) {
 	for _, p := range Nearest(nodes, "self") {
 		got = append(got, p.ID)
 	}
-	if want := []string{"complete", "nearer", "near", "far", "unmeasured"}; !slices.Equal(got, want) {
+	if want := []string{"complete", "nearer", "near", "abroad", "far", "unmeasured"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }

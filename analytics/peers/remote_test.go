@@ -3,9 +3,11 @@ package peers
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +16,9 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -53,6 +57,12 @@ func TestErrorsKeepTheirIdentityOnOtherNodes(t *testing.T) {
 		if _, err := ask[int](t.Context(), directCaller{h, 0}, "n", "/", nil, io.Discard); !errors.Is(err, c.err) {
 			t.Errorf("%s: got %v", c.code, err)
 		}
+	}
+	if f := failureOf(&sql.Failed{Err: errors.New("no such column")}).resolve(); !errors.As(f, new(*sql.Failed)) {
+		t.Errorf("a failed statement: %#v", f)
+	}
+	if r, ok := errors.AsType[*sql.Refused](failureOf(&sql.Refused{Reason: "why"}).resolve()); !ok || r.Reason != "why" {
+		t.Errorf("a refused statement: %#v", r)
 	}
 }
 
@@ -118,5 +128,162 @@ func TestSpoolKeepsMessagesForEveryStoreOfTheCluster(t *testing.T) {
 	}
 	if want := []string{"down", "new", "unseen"}; !slices.Equal(got, want) {
 		t.Errorf("readers %v, want %v", got, want)
+	}
+}
+
+// echoReports returns the arguments of each call as its error.
+type echoReports struct{}
+
+func echo[T any](args ...any) (zero T, _ error) { return zero, fmt.Errorf("%T of %+v", zero, args) }
+
+func (echoReports) Totals(_ context.Context, q report.Query) (report.Totals, error) {
+	return echo[report.Totals](q)
+}
+
+func (echoReports) Series(_ context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
+	return echo[[]report.Point](q, step)
+}
+
+func (echoReports) Top(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
+	return echo[[]report.Row](q, by, limit)
+}
+
+func (echoReports) Changes(_ context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error) {
+	return echo[map[report.Dimension]report.Changes](q, from, to, by, limit)
+}
+
+func (echoReports) Latest(_ context.Context, q report.Query, limit int) ([]report.Latest, error) {
+	return echo[[]report.Latest](q, limit)
+}
+
+func (echoReports) Breakdown(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
+	return echo[[]report.Part](q, by, limit)
+}
+
+func (echoReports) Pairs(_ context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error) {
+	return echo[[]report.Pair](q, by, limit)
+}
+
+func (echoReports) Coverage(_ context.Context, q report.Query) (report.Coverage, error) {
+	return echo[report.Coverage](q)
+}
+
+func (echoReports) Stack(_ context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {
+	return echo[[]report.ValueSeries](q, step, by, limit)
+}
+
+func (echoReports) Days(_ context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error) {
+	return echo[[]report.Daily](q, before, period, by)
+}
+
+func (echoReports) Installations(_ context.Context, q report.Query, step report.Bucket) (report.Installations, error) {
+	return echo[report.Installations](q, step)
+}
+
+func (echoReports) Events(_ context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
+	return echo[[]report.Event](q, columns, before, limit)
+}
+
+func (echoReports) Failures(_ context.Context, q report.Query, limit int) ([]report.Failure, error) {
+	return echo[[]report.Failure](q, limit)
+}
+
+func (echoReports) Redirects(_ context.Context, q report.Query, limit int) ([]report.Redirect, error) {
+	return echo[[]report.Redirect](q, limit)
+}
+
+func (echoReports) Pulled(_ context.Context, q report.Query, limit int) (map[string][]report.Pulled, error) {
+	return echo[map[string][]report.Pulled](q, limit)
+}
+
+func (echoReports) Backlog(_ context.Context, q report.Query) (report.Backlog, error) {
+	return echo[report.Backlog](q)
+}
+
+func TestReportsKeepTheirArgumentsOnOtherNodes(t *testing.T) {
+	zone, err := time.LoadLocation("Asia/Tokyo")
+	if err != nil {
+		t.Fatal(err)
+	}
+	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
+	remote := &Remote{Peers: List{{ID: "a", Analytics: true, Alive: true}}, Caller: importNodes{"a": (&Queries{Reports: echoReports{}}).Handlers()[PathReport]}}
+	for method := range reflect.TypeFor[Reports]().Methods() {
+		values := []any{
+			t.Context(), report.Query{Owner: "acme", From: day(1), To: day(2), Zone: zone}, report.Week, report.ByType, 3, day(3), day(4),
+			report.Span{From: day(5), To: day(6)}, report.Span{From: day(7), To: day(8)}, []report.Dimension{report.ByCountry},
+			[2]report.Dimension{report.ByType, report.ByPackage}, []string{"type"}, report.Cursor{Time: day(9)},
+		}
+		var args []reflect.Value
+		for in := range method.Type.Ins() {
+			i := slices.IndexFunc(values, func(v any) bool { return reflect.TypeOf(v).AssignableTo(in) })
+			args, values = append(args, reflect.ValueOf(values[i])), slices.Delete(values, i, i+1)
+		}
+		call := func(r Reports) string { return fmt.Sprint(reflect.ValueOf(r).MethodByName(method.Name).Call(args)[1]) }
+		if got, want := call(remote), call(echoReports{}); got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", method.Name, got, want)
+		}
+	}
+}
+
+// A second answer would be appended to the beginning of the first.
+func TestNextNodeIsAskedOnlyIfItMayHelpAndNothingWasWritten(t *testing.T) {
+	writing := func(text string, err error) *Queries {
+		return &Queries{Exports: exportFunc(func(w io.Writer, _ exports.Query) (exports.Result, error) {
+			io.WriteString(w, text)
+			return exports.Result{}, err
+		})}
+	}
+	for _, c := range []struct {
+		own, near *Queries
+		want      string
+	}{
+		{writing("own", store.ErrUnavailable), writing("near", nil), "own"},
+		{writing("", exports.ErrBusy), writing("near", nil), ""},
+		{nil, writing("near", store.ErrUnavailable), "near"},
+		{nil, writing("", exports.ErrBusy), ""},
+		{nil, writing("", exports.ErrDisabled), "far"},
+		{nil, writing("", report.ErrDisabled), "far"},
+		{nil, writing("", sql.ErrDisabled), "far"},
+	} {
+		r := &Remote{
+			Own: c.own, Peers: List{{ID: "1", Analytics: true, Alive: true}, {ID: "2", Analytics: true, Alive: true}}, Logger: slog.New(slog.DiscardHandler),
+			Caller: importNodes{"1": c.near.Handlers()[PathExport], "2": writing("far", nil).Handlers()[PathExport]},
+		}
+		var got strings.Builder
+		if _, err := (RemoteExports{Remote: r}).Write(t.Context(), &got, exports.Query{}); got.String() != c.want || (err == nil) != (c.want == "far") {
+			t.Errorf("got %q, %v, want %q", &got, err, c.want)
+		}
+	}
+}
+
+func TestStreamsOfReachableMembersAreRead(t *testing.T) {
+	nodes := List{
+		{ID: "self"}, {ID: "down", NATSAddress: "x"}, {ID: "hidden", Alive: true}, {ID: "leaving", NATSAddress: "x", Left: true, Alive: true},
+		{ID: "left", NATSAddress: "x", Left: true}, {ID: "removed", NATSAddress: "x", Removed: true, Alive: true},
+	}
+	owner, err := spool.Open(spool.Options{Dir: t.TempDir(), Node: "self", MinFree: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer owner.Close(t.Context())
+	for shared, want := range map[bool][]string{false: {"self", "down", "leaving"}, true: {"self", "down", "hidden", "leaving"}} {
+		m := NewManager(Options{Self: "self", Peers: nodes, Owner: owner, Shared: shared, Store: ingest.NewWriter(nil, nil), Logger: slog.New(slog.DiscardHandler)})
+		m.reconcile()
+		var got []string
+		for _, s := range m.Streams() {
+			got = append(got, s.Node)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("with shared servers (%v): streams %v, want %v", shared, got, want)
+		}
+		// Shared servers have all streams, but that of a new node may not exist yet.
+		if _, err := m.RecordedBy(t.Context(), "hidden"); (err == nil) != shared {
+			t.Errorf("with shared servers (%v): %v", shared, err)
+		}
+	}
+
+	m := NewManager(Options{Self: "self", Peers: nodes, Owner: owner, Logger: slog.New(slog.DiscardHandler)})
+	if got := m.Awaited("self", []string{"unknown", "left", "removed", "hidden", "down"}, "hidden"); got != "down" {
+		t.Errorf("%q is awaited for its longer retention, want the remaining member", got)
 	}
 }

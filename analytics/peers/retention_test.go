@@ -31,6 +31,7 @@ func TestShorterRetentionIsCopiedLast(t *testing.T) {
 		"but the retentions are equal":   {ours: keeping(31, skipped), node: down},
 		"that store was removed":         {ours: skipped, node: Peer{ID: "long", Analytics: true, Removed: true}},
 		"a longer retention has more":    {ours: skipped, node: long, others: []Other{{long, upTo(9)}}, waits: "node long"},
+		"a similar retention has more":   {ours: skipped, node: long, others: []Other{{long, keeping(31, upTo(9))}}},
 		"a longer retention has no more": {ours: skipped, node: long, others: []Other{{long, skipped}}},
 		"the stream's node is down":      {ours: upTo(5), node: away, waits: "node a"},
 		"its stream had lost them":       {ours: skipped, node: away},

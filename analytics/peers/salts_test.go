@@ -153,7 +153,7 @@ func TestSaltIsKeptAfterALeaderChange(t *testing.T) {
 }
 
 func TestSaltNeedsAMajority(t *testing.T) {
-	c := newSaltCluster(t, "a", "b", "c")
+	c := newSaltCluster(t, "a", "b", "c", "d") // half of them are not enough
 	c.setAway("b", true)
 	c.setAway("c", true)
 	if _, err := c.nodes["a"].Get(t.Context(), c.month); !errors.Is(err, errNoVoters) {
@@ -196,5 +196,17 @@ func TestLostSaltIsReplacedOnceAllVotersRespond(t *testing.T) {
 	c.setAway("c", false)
 	if salt := c.salt("a"); !bytes.Equal(c.salt("b"), salt) || !bytes.Equal(enrich.HashSalt(salt), c.hash) {
 		t.Errorf("salt %x", salt)
+	}
+}
+
+func TestFirstSaltOfAClusterIsThatOfItsLeader(t *testing.T) {
+	c := newSaltCluster(t, "a", "b")
+	own := enrich.NewSalt()
+	if err := c.nodes["a"].Local.Keep(c.month, own); err != nil {
+		t.Fatal(err)
+	}
+	salts, _, err := c.nodes["a"].Local.Known(c.month)
+	if err != nil || !bytes.Equal(c.salt("b"), salts[0]) {
+		t.Errorf("the leader's clients count twice: %v", err)
 	}
 }

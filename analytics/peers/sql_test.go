@@ -22,6 +22,14 @@ func (echoStatements) Write(_ context.Context, w io.Writer, scope sql.Scope, que
 	return sql.Result{}, err
 }
 
+func (echoStatements) Check(_ context.Context, scope sql.Scope, query string) error {
+	return fmt.Errorf("%+v %s", scope, query)
+}
+
+func (echoStatements) Page(_ context.Context, scope sql.Scope, query string, limit int) (*sql.Page, error) {
+	return nil, fmt.Errorf("%+v %s %d", scope, query, limit)
+}
+
 func TestStatementsKeepTheirScopeOnOtherNodes(t *testing.T) {
 	own := &Queries{SQL: echoStatements{}}
 	remote := Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": own.Handlers()[PathStatement]}, Logger: slog.New(slog.DiscardHandler)}
@@ -29,6 +37,10 @@ func TestStatementsKeepTheirScopeOnOtherNodes(t *testing.T) {
 		var out bytes.Buffer
 		if _, err := remote.Write(t.Context(), &out, scope, "SELECT 1", sql.CSV); err != nil || out.String() != fmt.Sprintf("%+v SELECT 1 csv", scope) {
 			t.Errorf("%+v: %q, %v", scope, &out, err)
+		}
+		_, err := remote.Page(t.Context(), scope, "page", 7)
+		if got := fmt.Sprint(err, remote.Check(t.Context(), scope, "check")); got != fmt.Sprintf("%+v page 7 %+v check", scope, scope) {
+			t.Errorf("%+v: %s", scope, got)
 		}
 		if got := roundTrip(t, scope); !reflect.DeepEqual(got, scope) {
 			t.Errorf("%#v arrives as %#v", scope, got)

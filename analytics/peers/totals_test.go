@@ -1,10 +1,13 @@
 package peers
 
 import (
+	"context"
+	"io"
 	"testing"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 func TestExpiredDaysAreCopiedOnlyIfThatAddsEvents(t *testing.T) {
@@ -31,6 +34,31 @@ func TestExpiredDaysAreCopiedOnlyIfThatAddsEvents(t *testing.T) {
 		}
 		if got := gains([]dayPair{test.pair}, from, test.totals); (got != "") != test.want {
 			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
+
+func TestTotalsAreComparedForDaysThatExpiredElsewhere(t *testing.T) {
+	c, day := newCatchUp(t, newList()), time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
+	e := &event.Event{Time: day, Type: event.BinaryDownload, Countable: true}
+	if _, err := c.opts.Store.Write(t.Context(), []store.Message{{Node: "a", Sequence: 1, Events: []*event.Event{e, e}}}); err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]struct {
+		node         string
+		theirs       store.DayTotal
+		serves, want bool
+	}{
+		"the same total":   {"a", store.DayTotal{Day: day, Events: 2, Expired: true}, true, true},
+		"a lower total":    {"a", store.DayTotal{Day: day, Events: 1, Expired: true}, true, false},
+		"both have rows":   {"a", store.DayTotal{Day: day, Events: 1}, true, true}, // positions decide
+		"no answer":        {"down", store.DayTotal{}, true, false},
+		"an older version": {"down", store.DayTotal{}, false, true},
+	} {
+		c.opts.Caller = importNodes{"a": handle(func(context.Context, time.Time, io.Writer) (any, error) { return []store.DayTotal{test.theirs}, nil })}
+		other := Other{Peer{ID: test.node}, Coverage{Totals: test.serves, Expired: []store.Period{{}}, DeletesUntil: day.AddDate(0, 0, 1)}}
+		if got := c.TotalsAreIn(t.Context(), Coverage{}, other); got != test.want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }
