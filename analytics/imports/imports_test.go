@@ -467,6 +467,15 @@ func TestListsHaveTheNewestImportsInPages(t *testing.T) {
 		if files, _ := filepath.Glob(filepath.Join(n.options.Dir, want[7]+"*")); len(files) > 0 {
 			t.Errorf("a forgotten import has the files %v", files)
 		}
+		if page := n.List("acme", []Status{Importing}, want[0], 3); len(page) != 1 {
+			t.Errorf("after an import with another status: %+v", page)
+		}
+		if page := n.List("acme", []Status{Done}, IDOf("acme", acme.Target, "oldest"), 3); len(page) > 0 {
+			t.Errorf("after the oldest import: %+v", page)
+		}
+		if log := n.logOf(Import{Owner: "acme", ID: IDOf("acme", acme.Target, "oldest")}); len(log) > 0 || n.Running(time.Now()) != 1 || n.Running(time.Now().Add(-time.Hour)) != 0 {
+			t.Errorf("the running import has the log %v, or isn't counted from its start", log)
+		}
 		running.finish()
 	})
 }

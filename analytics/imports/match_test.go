@@ -79,6 +79,8 @@ func TestSequencesOfUploads(t *testing.T) {
 			{nightly, amber(50), ErrBody, 50},
 			{nightly, "star", ErrBody, 50},
 			{nightly, "", errShorter, 50},
+			{nightly, "another first line\n", ErrOtherBody, 50},
+			{nightly, birch(50), ErrOtherBody, 50},
 			{nightly, amber(30), errShorter, 50},
 			{nightly, birch(100), ErrOtherBody, 50},
 			{nightly, amber(100), nil, 100},
@@ -148,6 +150,10 @@ func TestLogsAreRecognizedAfterACrash(t *testing.T) {
 	n.crash(acme, logOf("amber", 300), 1)
 	n.send(acme, logOf("birch", 100), nil, 256+100)
 	n.send(acme, logOf("amber", 300), nil, 300+100)
+	// Lines that may be stored are read again, but other lines must not replace them.
+	n.crash(keyed("k"), logOf("cedar", 300), 1)
+	clear(n.byID)
+	n.send(keyed("k"), logOf("dogwood", 300), ErrOtherBody, 0)
 }
 
 // A client may repeat a body while the node still stores what it has read.
@@ -397,21 +403,24 @@ func TestImportsOfReleasedVersionsAreContinued(t *testing.T) {
 		added       int
 		want        error
 	}{
-		"without a key":                {q: acme, body: logOf("amber", 500), added: 200},
-		"without a key, or tags":       {q: acme, body: "first\n" + logOf("gum", 50), withoutTags: true, added: 10},
-		"another log":                  {q: acme, body: logOf("hazel", 500), added: 500},
-		"interrupted":                  {q: hashed("birch"), body: logOf("birch", 1300), added: 100},
-		"interrupted, without tags":    {q: hashed("birch"), body: logOf("birch", 1300), withoutTags: true, added: 100},
-		"interrupted, and grown":       {q: hashed("new"), body: logOf("birch", 1400), added: 200},
-		"finished":                     {q: hashed("cedar"), body: logOf("cedar", 30)},
-		"interrupted extension":        {q: hashed("cedar, grown"), body: logOf("cedar", 70), added: 10},
-		"interrupted extension, grown": {q: hashed("new", "cedar"), body: logOf("cedar", 80), added: 20},
-		"extension of another log":     {q: hashed("new", "cedar"), body: logOf("cedar", 30) + "x\n", added: 1},
-		"own key":                      {q: keyed("dogwood"), body: logOf("dogwood", 50), added: 10},
-		"own key, other body":          {q: keyed("dogwood"), body: logOf("hazel", 50), want: ErrOtherBody},
-		"own key, finished":            {q: keyed("elm"), body: logOf("elm", 10)},
-		"own key, longer body":         {q: keyed("elm"), body: logOf("elm", 11), want: ErrOtherBody},
-		"missing package":              {q: keyed("fir"), body: "a\nlate\nb\n", added: 1},
+		"without a key":                   {q: acme, body: logOf("amber", 500), added: 200},
+		"without a key, or tags":          {q: acme, body: "first\n" + logOf("gum", 50), withoutTags: true, added: 10},
+		"another log":                     {q: acme, body: logOf("hazel", 500), added: 500},
+		"interrupted":                     {q: hashed("birch"), body: logOf("birch", 1300), added: 100},
+		"interrupted, without tags":       {q: hashed("birch"), body: logOf("birch", 1300), withoutTags: true, added: 100},
+		"interrupted, and grown":          {q: hashed("new"), body: logOf("birch", 1400), added: 200},
+		"finished":                        {q: hashed("cedar"), body: logOf("cedar", 30)},
+		"interrupted extension":           {q: hashed("cedar, grown"), body: logOf("cedar", 70), added: 10},
+		"interrupted extension, grown":    {q: hashed("new", "cedar"), body: logOf("cedar", 80), added: 20},
+		"extension of another log":        {q: hashed("new", "cedar"), body: logOf("cedar", 30) + "x\n", added: 1},
+		"own key":                         {q: keyed("dogwood"), body: logOf("dogwood", 50), added: 10},
+		"own key, other body":             {q: keyed("dogwood"), body: logOf("hazel", 50), want: ErrOtherBody},
+		"own key, other first line":       {q: keyed("dogwood"), body: "x" + logOf("dogwood", 50), want: ErrOtherBody},
+		"own key, shorter body":           {q: keyed("dogwood"), body: logOf("dogwood", 5), want: ErrOtherBody},
+		"shorter than an interrupted one": {q: acme, body: logOf("amber", 5), added: 5},
+		"own key, finished":               {q: keyed("elm"), body: logOf("elm", 10)},
+		"own key, longer body":            {q: keyed("elm"), body: logOf("elm", 11), want: ErrOtherBody},
+		"missing package":                 {q: keyed("fir"), body: "a\nlate\nb\n", added: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := upgraded(t)
@@ -468,4 +477,58 @@ func TestAnEarlierImportThatWasTakenOverReplacesNothing(t *testing.T) {
 	n.send(hashed("clone"), logOf("birch", 1100)+"clone\n", nil, n.count())
 	clear(n.byID)
 	n.send(hashed("birch"), logOf("birch", 1300), ErrDiverged, 0)
+}
+
+func TestImportsThatContinueTheSameLinesAreRivals(t *testing.T) {
+	before := known{"known": {Import: Import{ID: "known", UpdatedAt: time.Unix(1, 0)}}}
+	extending, following := Import{ID: "ours", Extends: "base"}, Import{ID: "ours", Follows: "known:5"}
+	for name, tt := range map[string]struct {
+		ours, other Import
+		want        bool
+	}{
+		"unrelated":                    {Import{ID: "ours"}, Import{ID: "new"}, false},
+		"extends the same import":      {extending, Import{ID: "new", Extends: "base"}, true},
+		"extends another import":       {extending, Import{ID: "new", Extends: "other"}, false},
+		"was compared before":          {extending, Import{ID: "known", Extends: "base", UpdatedAt: time.Unix(2, 0)}, false},
+		"follows the same import":      {following, Import{ID: "new", Follows: "known:5"}, true},
+		"follows another import":       {following, Import{ID: "new", Follows: "other:5"}, false},
+		"the followed one went on":     {following, Import{ID: "known", UpdatedAt: time.Unix(2, 0)}, true},
+		"the followed one is the same": {following, before["known"].Import, false},
+	} {
+		if got := (&run{state: tt.ours}).rival(&tt.other, before); got != tt.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestImportsOfReleasedVersionsTookOverByTheirSeries(t *testing.T) {
+	interrupted, later := &Match{Import: Import{ID: "a", From: 5, UpdatedAt: time.Unix(1, 0)}}, time.Unix(2, 0)
+	for name, tt := range map[string]struct {
+		Import
+		want bool
+	}{
+		"the same series":      {Import{Status: Done, UpdatedAt: later, Series: "a"}, true},
+		"shared lines":         {Import{Status: Done, UpdatedAt: later, Spans: []Span{{Series: "a", Lines: 6}}}, true},
+		"only lines before it": {Import{Status: Done, UpdatedAt: later, Spans: []Span{{Series: "a", Lines: 5}}}, false},
+		"another series":       {Import{Status: Done, UpdatedAt: later, Spans: []Span{{Series: "b", Lines: 6}}}, false},
+		"not finished":         {Import{Status: Aborted, UpdatedAt: later, Series: "a"}, false},
+		"finished before":      {Import{Status: Done, Series: "a"}, false},
+		"of this release":      {Import{Status: Done, UpdatedAt: later, Series: "a", Marked: true}, false},
+	} {
+		if got := (known{"b": {Import: tt.Import}}).followed(interrupted); got != tt.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+// Nodes that didn't know of each other may have imported a file under two names of its owner.
+func TestNewestImportWithAKeyIsChosen(t *testing.T) {
+	q := Request{Owner: "a", Former: []string{"b", "c"}}
+	all := known{}
+	for owner, updated := range map[string]int64{"a": 1, "b": 3, "c": 2} {
+		all.add([]Match{{Import: Import{ID: IDOf(owner, "", "k"), Owner: owner, UpdatedAt: time.Unix(updated, 0)}}})
+	}
+	if got := all.withKey(&q, "k"); got.Owner != "b" {
+		t.Errorf("got that of %s, want b", got.Owner)
+	}
 }

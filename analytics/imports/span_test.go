@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 )
 
@@ -57,5 +58,31 @@ func TestStatesOfLargeImportsStopGrowing(t *testing.T) {
 		if s.Lines != end || !bytes.Equal(s.Mark, mark(int(end/maxRecords))) || s.Pending != (at != 1) {
 			t.Fatalf("span %d is %+v", at, s)
 		}
+	}
+}
+
+func TestOldSpansAreJoinedOnlyIfOneMarkProvesBoth(t *testing.T) {
+	plain := Span{Lines: 1, Series: "s", Records: headRecords, Mark: make([]byte, markSize)}
+	for name, change := range map[string]func(*Span){
+		"another series": func(s *Span) { s.Series = "t" }, "a cut": func(s *Span) { s.Cut = true }, "a short mark": func(s *Span) { s.Mark = s.Mark[1:] },
+	} {
+		i := Import{Spans: slices.Repeat([]Span{plain}, recentSpans+3)}
+		change(&i.Spans[2])
+		if i.joinOld(); len(i.Spans) != recentSpans+3 {
+			t.Errorf("a span with %s was joined", name)
+		}
+	}
+}
+
+func TestOnlySpansThatFitIntoMemoryAreReadAgain(t *testing.T) {
+	i := Import{Spans: []Span{{Series: "s", Imported: 1, Bytes: maxHeld}, {Series: "s", Imported: 1, Bytes: maxHeld + 1}, {Imported: 1}, {Series: "s"}}}
+	i.doubt()
+	for at, s := range i.Spans {
+		if s.Pending != (at == 0) {
+			t.Errorf("span %d is %+v", at, s)
+		}
+	}
+	if n := len(head([]Span{{Bytes: maxHeld - 1}, {Bytes: 1}, {Bytes: 1}})); n != 2 {
+		t.Errorf("the head has %d spans, want 2", n)
 	}
 }
