@@ -167,7 +167,7 @@ func TestExportsIncludeEachEventOnce(t *testing.T) {
 
 // Events pass through a CSV file while they are sorted, and clients choose some of their values.
 func TestSortingKeepsValues(t *testing.T) {
-	values := []string{`"`, `""`, ",", `",`, "\n", "\r", "a\r\nb", "\"\n\"", " a ", `\`, `\"`, "#", "NULL", "ü", "", strings.Repeat("\"x\n", windowBuffer)}
+	values := []string{`"`, `""`, ",", `",`, "\n", "\r", "a\r\nb", "\"\n\"", " a ", `\`, `\"`, "#", "NULL", "ü", "", strings.Repeat("x", 2*windowBuffer), strings.Repeat("\"x\n", windowBuffer)}
 	var events []*event.Event
 	for i, v := range values {
 		e := download(day.Add(time.Duration(i)*time.Second), "acme", "p")
@@ -392,8 +392,8 @@ func TestResponsesThatFailLaterAreAborted(t *testing.T) {
 		result := func() (result any) {
 			defer func() { result = cmp.Or(recover(), result) }()
 			return Respond(w, httptest.NewRequest(http.MethodGet, "/", nil), slog.New(slog.DiscardHandler), func() { begun++ }, func(w io.Writer) error {
-				if c.body != "" {
-					io.WriteString(w, c.body)
+				for _, letter := range c.body {
+					io.WriteString(w, string(letter))
 				}
 				return c.err
 			})
@@ -444,6 +444,12 @@ func TestCompanies(t *testing.T) {
 	events2 := parse(t, write(t, exporter(s, 0), Query{Kind: Events, Format: CSV, Owner: "acme", Company: "WIDGETS.com"}))
 	if len(events2) != 6 {
 		t.Errorf("%d events of the company", len(events2)-1)
+	}
+	// A company has its latest name.
+	var out strings.Builder
+	result, err := exporter(s, 0).Write(t.Context(), &out, Query{Kind: Companies, Format: NDJSON, To: day.Add(3 * time.Hour)})
+	if err != nil || result.Rows != 1 || !strings.HasPrefix(out.String(), `{"company_name":"Widgets Inc","company_domain":"Widgets.com","total_events":2,`) {
+		t.Errorf("as NDJSON: %s, %+v, %v", &out, result, err)
 	}
 }
 
@@ -525,8 +531,21 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 	if _, err := New(Options{}).Write(t.Context(), io.Discard, Query{}); !errors.Is(err, ErrDisabled) {
 		t.Errorf("without a store: %v", err)
 	}
-	if _, err := e.Write(t.Context(), io.Discard, Query{Kind: Aggregates, Format: CSV}); !errors.Is(err, ErrQuery) {
-		t.Errorf("aggregates as CSV: %v", err)
+	table := &Table{Columns: []TableColumn{{"a", "DATE"}}}
+	for kind, format := range map[Kind]Format{Aggregates: CSV, Events: "json", Companies: Parquet, Tables: NDJSON} {
+		if _, err := e.Write(t.Context(), io.Discard, Query{Kind: kind, Format: format, Table: table}); !errors.Is(err, ErrQuery) {
+			t.Errorf("%s as %s: %v", kind, format, err)
+		}
+	}
+
+	// Scheduled exports wait, however many others there are.
+	e.running <- struct{}{}
+	e.sending <- struct{}{}
+	e.sending <- struct{}{}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := e.Write(ctx, io.Discard, Query{Scheduled: true}); !errors.Is(err, context.Canceled) {
+		t.Errorf("a scheduled export: %v", err)
 	}
 }
 
@@ -595,6 +614,7 @@ func TestColumnsAndFilters(t *testing.T) {
 func TestCSVForSpreadsheetsContainsNoFormulas(t *testing.T) {
 	e := download(day, "acme", "p1")
 	e.UserAgent, e.Version, e.Page = `=HYPERLINK("https://evil.example","1")`, "@SUM(1)", "-12.5"
+	e.Variables = []event.Variable{{Name: "a", Value: "b"}}
 	x := exporter(open(t, []*event.Event{e}), 0)
 	q := Query{Kind: Events, Format: CSV, Owner: "acme", Columns: []string{"user_agent", "version", "page"}}
 	if got, want := write(t, x, q), "user_agent,version,page\n\"'=HYPERLINK(\"\"https://evil.example\"\",\"\"1\"\")\",'@SUM(1),-12.5\n"; got != want {
@@ -603,6 +623,10 @@ func TestCSVForSpreadsheetsContainsNoFormulas(t *testing.T) {
 	q.Columns = nil // the format for programs
 	if got := write(t, x, q); strings.Contains(got, "'") {
 		t.Errorf("values in the export for programs are escaped: %s", got)
+	}
+	q.Format, q.Columns = NDJSON, []string{"version", "variables"}
+	if got, want := write(t, x, q), `{"version":"@SUM(1)","variables":{"a":"b"}}`+"\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -616,7 +640,7 @@ func TestTablesAsParquet(t *testing.T) {
 	if want := "[2026-11-20 00:00:00 +0000 UTC it's 3][2026-11-21 00:00:00 +0000 UTC <nil> 4]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	for _, bad := range []*Table{nil, {}, {Columns: []TableColumn{{"a b", "DATE"}}}, {Columns: []TableColumn{{"a", "JSON"}}}} {
+	for _, bad := range []*Table{nil, {}, {Columns: table.Columns, Rows: make([][]string, maxTableRows+1)}, {Columns: []TableColumn{{"a b", "DATE"}}}, {Columns: []TableColumn{{"a", "JSON"}}}} {
 		if _, err := e.Write(t.Context(), io.Discard, Query{Kind: Tables, Format: Parquet, Table: bad}); !errors.Is(err, ErrQuery) {
 			t.Errorf("%+v: %v", bad, err)
 		}
@@ -665,5 +689,20 @@ func TestWindowsHaveALimitedNumberOfRows(t *testing.T) {
 	sorted, err := sortWindows(t.Context(), file, 2)
 	if text, _ := os.ReadFile(file.Name()); err != nil || len(sorted) != 3 || string(text) != "d\ne\nb\nc\na\n" {
 		t.Errorf("%d windows in %q, %v", len(sorted), text, err)
+	}
+}
+
+func TestConfidenceIsANumber(t *testing.T) {
+	var events []*event.Event
+	for i, confidence := range []string{"medium", "low", "0.75", "other"} {
+		events = append(events, download(day.Add(time.Duration(i)*time.Second), "acme", "p"))
+		events[i].Confidence = confidence
+	}
+	var got []string
+	for _, row := range parse(t, write(t, exporter(open(t, events), 0), Query{Kind: Events, Format: CSV})) {
+		got = append(got, row[20])
+	}
+	if want := []string{"confidence", "0.6", "0.3", "0.75", ""}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
