@@ -120,7 +120,7 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	if err := a.Sync(t.Context()); !errors.Is(err, errTest) {
 		t.Errorf("error %v", err)
 	}
-	if st := a.Status(); st.Files != 4 || st.Pending != 1 || st.Error == "" {
+	if st := a.Status(); st.Files != 4 || st.Pending != 1 || st.Error == "" || st.Updated.IsZero() {
 		t.Errorf("%+v", st)
 	}
 	if present, err := to.List(t.Context(), "owner="); err != nil || len(present) != 5 {
@@ -395,5 +395,22 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 			must(t, newArchive(t, again, "n1", s, 0).Sync(t.Context()))
 			expectEvents(t, fmt.Sprintf("%s, copied up to step %d", step, last), copied, 30)
 		}
+	}
+}
+
+func TestFilesThatAppearDuringASyncAreCopied(t *testing.T) {
+	to, _ := newDirectory(t)
+	m := &fakeArchive{dir: t.TempDir()}
+	m.add(t, 1, 800)
+	a := newArchive(t, &hookedDestination{to, func(name string) error {
+		if name == m.list[0].Path {
+			m.add(t, 2, 800)
+		}
+		return nil
+	}}, "n1", m, 0)
+	must(t, a.Sync(t.Context()))
+	m.check(t, to)
+	if st := a.Status(); st.Files != 2 || st.Pending != 0 {
+		t.Errorf("%+v", st)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -66,6 +67,9 @@ func TestDestinations(t *testing.T) {
 		}
 		if err := to.Replace(t.Context(), name, strings.NewReader("three"), 5); err != nil || read() != "three" {
 			t.Errorf("replace: %v", err)
+		}
+		if info, err := os.Stat(filepath.Join(dir, name)); to == folder && (err != nil || info.Mode().Perm() != 0o640) {
+			t.Errorf("the file is not readable for exactly its owner and group: %v", err)
 		}
 		for prefix, want := range map[string]int{"": 1, "owner=": 1, "owner=a/": 1, "other=": 0, "other/": 0} {
 			if files, err := to.List(t.Context(), prefix); err != nil || len(files) != want || want > 0 && files[name].Size != 5 {
@@ -135,7 +139,7 @@ func TestExportToABucket(t *testing.T) {
 func TestOpenChecksTheAddress(t *testing.T) {
 	for address, ok := range map[string]bool{
 		"https://s3.test/b": true, "https://s3.test/b/p/q?region=eu": true, "http://127.0.0.1:1/b": true, t.TempDir() + "/new": true,
-		"s3://b": false, "https://s3.test/": false, "https://k:s@s3.test/b": false, "": false, "relative": false, "://": false,
+		"s3://b": false, "ftp://s3.test/b": false, "https:///b": false, "https://s3.test/": false, "https://k:s@s3.test/b": false, "": false, "relative": false, "://": false,
 	} {
 		if _, err := Open(address, ""); (err == nil) != ok || err != nil && !errors.Is(err, ErrURL) {
 			t.Errorf("%q: %v", address, err)
@@ -146,6 +150,11 @@ func TestOpenChecksTheAddress(t *testing.T) {
 	for file, want := range map[string]string{"/does/not/exist": "bucket credentials", wide: "UTF-16"} {
 		if _, err := Open("https://s3.test/b", file); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", file, err, want)
+		}
+	}
+	for err, remedy := range map[error]bool{syscall.EROFS: true, syscall.EACCES: true, syscall.ENOSPC: false} {
+		if got := allow("/exports", err); !errors.Is(got, err) || strings.Contains(got.Error(), "ReadWritePaths=/exports") != remedy {
+			t.Errorf("%v: got %v", err, got)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func TestFinishedDaysAreExportedOnce(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(dir, "_tallygate", "2026-11-23.json"))
 	must(t, err)
 	var done Done
-	if err := json.Unmarshal(text, &done); err != nil || done.Day != "2026-11-23" || done.Node != "n1" || len(done.Files) != 2 ||
+	if err := json.Unmarshal(text, &done); err != nil || done.Day != "2026-11-23" || done.Node != "n1" || !done.At.Equal(noon) || len(done.Files) != 2 ||
 		done.Files[0] != (File{Name: "owner=acme/date=2026-11-23/events.csv", Rows: 3, Bytes: 20}) {
 		t.Errorf("list %s, %v", text, err)
 	}
@@ -261,5 +261,43 @@ func TestNoDayIsExportedWhileTheClockIsInDoubt(t *testing.T) {
 	}
 	if _, err := to.Read(t.Context(), listDir+"2026-11-24.json"); err == nil {
 		t.Error("the present day was completed by this machine's clock, which is a day ahead of the others")
+	}
+}
+
+func TestExportsContinueWhatOtherLeadersWrite(t *testing.T) {
+	to, _ := newDirectory(t)
+	add := func(name, text string) error {
+		return to.Add(t.Context(), name, strings.NewReader(text), int64(len(text)))
+	}
+	const first, second = "owner=acme/date=2026-11-22/events.csv", "owner=apex/date=2026-11-23/events.csv"
+	kept := []string{first, recentDir + "owner=acme/date=2026-11-22/notes.txt", recentDir + "owner=acme/2026-11-22/events.csv", recentDir + "2026-11-24.plan", recentDir + "owner=acme/date=2026-11-25/events.csv"}
+	for _, name := range kept {
+		must(t, add(name, "theirs"))
+	}
+	// Another leader is faster with the plan of one day, and with its list.
+	hooked := &hookedDestination{to, func(name string) error {
+		switch name {
+		case recentDir + "2026-11-23.plan":
+			return errors.Join(add(recentDir+second, "theirs"), add(name, `{"files":[{"name":"`+second+`","rows":1}]}`))
+		case listDir + "2026-11-23.json":
+			return add(name, "theirs")
+		}
+		return nil
+	}}
+	must(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 3}}, hooked, fixedClock(noon)).Once(t.Context()))
+	for _, name := range append(kept, second) {
+		if text, err := to.Read(t.Context(), name); err != nil || string(text) != "theirs" {
+			t.Errorf("%s: %q, %v", name, text, err)
+		}
+	}
+	if _, err := to.Read(t.Context(), "owner=acme/date=2026-11-23/events.csv"); err == nil {
+		t.Error("both plans were followed")
+	}
+	var done Done
+	if text, _ := to.Read(t.Context(), listDir+"2026-11-22.json"); json.Unmarshal(text, &done) != nil || !slices.Equal(done.Files, []File{{Name: first}}) {
+		t.Errorf("list %s", text)
+	}
+	if moved(map[string]string{"deleted": "acme"}, map[string]string{"new": "acme"}) {
+		t.Error("a new or deleted package delays the export")
 	}
 }

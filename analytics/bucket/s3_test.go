@@ -45,6 +45,9 @@ func TestFilesAreAddedToServicesWithoutConditions(t *testing.T) {
 				writeError(w, http.StatusForbidden, "AccessDenied")
 				return
 			}
+			if h := r.Header; h.Get("Content-Type") != "text/csv" || h.Get("Content-Md5") == "" || !strings.Contains(h.Get("Authorization"), "/eu-1/s3/") {
+				t.Errorf("headers %v, want a type, a checksum and a signature for the region", h)
+			}
 			plain.ServeHTTP(w, r)
 		}))
 		t.Cleanup(s.Close)
