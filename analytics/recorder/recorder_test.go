@@ -127,8 +127,9 @@ func TestRecordedEventsAreAppendedTogetherAfterADelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
 		r := started(t, Options{Spool: spool, Node: "n1", Region: "eu"})
-		record(r, 3)
+		record(r, 2)
 		time.Sleep(4 * time.Millisecond)
+		record(r, 1) // doesn't delay the others
 		synctest.Wait()
 		if got := spool.sizes(); len(got) != 0 {
 			t.Fatalf("appended before the delay: %v", got)
@@ -226,6 +227,9 @@ func TestStoreSplitsLargeBatches(t *testing.T) {
 		}
 		if got := len(spool.paths()); got != 1000 {
 			t.Errorf("%d events stored, batches of %v", got, spool.sizes())
+		}
+		if e := spool.batches[3][0]; e.Time.IsZero() || e.ID == [16]byte{} || r.Stats() != (Stats{Recorded: 1000}) {
+			t.Errorf("event %+v, stats %+v", e, r.Stats())
 		}
 		// Servers limit the size of messages.
 		huge, before := eventAt(strings.Repeat("x", event.MaxString)), len(spool.sizes())
@@ -365,6 +369,10 @@ func TestImportsKeepTheirFieldsAndGetIDsOfNow(t *testing.T) {
 	if e.Time.Unix() != 1e9 || e.Node != "imported" || e.Region != "us" || bytes.Compare(e.ID[:], before[:]) < 0 {
 		t.Errorf("got %+v", e)
 	}
+	id := e.ID
+	if New(Options{}).Record(e); e.ID != id {
+		t.Error("the event got another ID")
+	}
 }
 
 func TestEventsHaveOnlyFieldsThatAllMembersKnow(t *testing.T) {
@@ -410,6 +418,7 @@ func TestBatchIsDroppedAfterRepeatedPanics(t *testing.T) {
 			return nil
 		}}
 		r := started(t, Options{Spool: spool})
+		r.stats.Dropped = 5 // earlier
 		record(r, 2)
 		if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); !errors.Is(err, event.ErrUnavailable) {
 			t.Errorf("got %v", err)
@@ -417,7 +426,7 @@ func TestBatchIsDroppedAfterRepeatedPanics(t *testing.T) {
 		if err := r.Store(t.Context(), []*event.Event{eventAt("next")}); err != nil {
 			t.Error(err)
 		}
-		if got := r.Stats(); got != (Stats{Recorded: 1, Dropped: 2}) || r.LastDrop().IsZero() {
+		if got := r.Stats(); got != (Stats{Recorded: 1, Dropped: 7}) || r.LastDrop().IsZero() {
 			t.Errorf("stats %+v", got)
 		}
 	})
@@ -610,3 +619,36 @@ type discard struct{}
 
 func (*discard) Append(context.Context, string, []byte) (uint64, error) { return 0, nil }
 func (*discard) Writable() error                                        { return nil }
+
+func TestQueueIsStoredAndShrinksAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		spool := &fakeSpool{before: func(attempt int) error {
+			if attempt == 1 {
+				time.Sleep(time.Minute) // the attempt times out
+			}
+			return nil
+		}}
+		r, large := New(Options{Spool: spool}), eventAt(strings.Repeat("x", 1000))
+		for range 3000 {
+			r.Record(large)
+		}
+		if err := r.Flush(t.Context()); err != nil || spool.paths()[large.Path] != 3000 || r.queue.Cap() > 2*queueBytes || spool.attempts != len(spool.batches)+1 {
+			t.Errorf("%v; batches of %v after %d attempts, queue of %d bytes", err, spool.sizes(), spool.attempts, r.queue.Cap())
+		}
+	})
+}
+
+func TestCallersWaitUntilTheirDeadlineOrTheFailureOfAnEarlierBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broken := errors.New("no answer")
+		spool := &fakeSpool{before: func(int) error { time.Sleep(10 * time.Second); return broken }}
+		r := started(t, Options{Spool: spool})
+		record(r, 1)
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := r.Store(ctx, []*event.Event{eventAt("x")}); !errors.Is(err, broken) || r.Stats() != (Stats{Waiting: 1}) {
+			t.Errorf("%v, stats %+v", err, r.Stats())
+		}
+	})
+}
