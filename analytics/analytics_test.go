@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/thejerf/suture/v4"
 	"go.uber.org/goleak"
 
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -195,6 +197,19 @@ func TestRecordedEventsAreStored(t *testing.T) {
 	if err := n.Ready(); err != nil {
 		t.Errorf("not ready: %v", err)
 	}
+	// A single node has all events.
+	if from, err := n.AwaitRecorded(t.Context()); err != nil || from == nil || n.ReportsLack()+n.Incomplete() != "" || n.HasAllOf(t.Context(), "other") || n.Expired(time.Now()) {
+		t.Errorf("exports %v, %v; reports lack %q", from, err, n.ReportsLack())
+	}
+	if only := n.LastCopy(t.Context()); only.Batches == 0 {
+		t.Errorf("only the node has %+v", only)
+	}
+	feed, _ = n.Subscribe()
+	n.stop()
+	n.Recorder().Record(&event.Event{})
+	if _, open := <-feed; open || n.recorder.Stats().Dropped != 1 || n.StoreErr() == nil || n.Status(t.Context()).Store.Error == "" {
+		t.Errorf("after Close: status %+v", n.Status(t.Context()))
+	}
 }
 
 func TestReportedWaitsForStoredEvents(t *testing.T) {
@@ -209,6 +224,11 @@ func TestReportedWaitsForStoredEvents(t *testing.T) {
 	if n.paths()["/x"] != 3 {
 		t.Errorf("rows %v", n.paths())
 	}
+	ended, end := context.WithCancel(t.Context())
+	end()
+	if _, err := n.manager.Pause(ended); err == nil { // the readers must continue
+		t.Fatal("no error")
+	}
 	resume, err := n.manager.Pause(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -217,8 +237,12 @@ func TestReportedWaitsForStoredEvents(t *testing.T) {
 	n.mustPut("/y")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+	n.spool.SetPosition("ahead", 4) // this node answers its own reports
 	if n.Reported(ctx, func(uint64, uint64) {}) {
 		t.Error("Reported returned true, but the event isn't in the reports")
+	}
+	if _, err := n.manager.Pause(t.Context()); err == nil {
+		t.Error("the readers were stopped twice")
 	}
 }
 
@@ -235,6 +259,14 @@ func TestNodesWithoutStoreOnlyRecord(t *testing.T) {
 	if a.Status(t.Context()).Store != nil || a.Ready() != nil {
 		t.Errorf("status %+v, ready %v", a.Status(t.Context()), a.Ready())
 	}
+	if _, err := a.AwaitRecorded(t.Context()); !errors.Is(err, exports.ErrDisabled) || a.Expired(time.Time{}) || a.StoreErr() != nil {
+		t.Errorf("exports: %v; store: %v", err, a.StoreErr())
+	}
+	a.spool.SetPosition("a", 2)
+	a.spool.SetPosition("b", 1)
+	if got := a.reported(); got != 2 {
+		t.Errorf("reports have %d messages, want those of the node that is ahead", got)
+	}
 	for _, s := range a.Services() {
 		if name := fmt.Sprint(s); name == "store" || name == "ingest writer" {
 			t.Errorf("service %q runs without a store", name)
@@ -245,7 +277,7 @@ func TestNodesWithoutStoreOnlyRecord(t *testing.T) {
 	}
 	n := start(t, Options{Dir: dir})
 	n.stored()
-	if n.paths()["/x"] != 1 {
+	if n.paths()["/x"] != 1 || n.rowsBy("node")["id1"] != 1 {
 		t.Errorf("rows %v", n.paths())
 	}
 }
@@ -429,5 +461,63 @@ func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
 	}
 	if got, want := gaps.List(), []ingest.Gap{gap(2, 3), gap(4, 6), gap(8, 9)}; !slices.Equal(got, want) {
 		t.Errorf("gaps %v, want %v", got, want)
+	}
+}
+
+func TestOptionsReachTheirComponents(t *testing.T) {
+	n := start(t, Options{SpoolBytes: 5 << 20, ArchiveAfter: 1, ArchiveURL: t.TempDir()})
+	if limit := streamOf(t, n.Analytics).CachedInfo().Config.MaxBytes; limit != 5<<20 {
+		t.Errorf("the spool has a limit of %d bytes", limit)
+	}
+	at := time.Now().UTC().Truncate(24 * time.Hour).Add(time.Second)
+	events := []*event.Event{{Time: at.Add(-time.Second), Owner: "acme"}, {Time: at, Owner: "acme"}}
+	if err := n.recorder.Store(t.Context(), events); err != nil {
+		t.Fatal(err)
+	}
+	n.stored()
+	if _, err := n.store.Archive(t.Context(), time.Date(at.Year(), at.Month()+2, 1, 0, 0, 0, 0, time.UTC)); err != nil {
+		t.Fatal(err)
+	}
+	st, files := n.Status(t.Context()).Store, n.store.Archived()
+	if len(files) != 1 || st.Files != 1 || st.FileEvents != 2 || st.FileBytes != files[0].Bytes || st.Bytes == 0 || st.Bucket == nil ||
+		!st.Oldest.Equal(events[0].Time) || !st.Newest.Equal(at) {
+		t.Errorf("status %+v, files %+v", st, files)
+	}
+}
+
+// A node of an earlier release has no clock.json.
+func TestLastWriteOfTheDatabaseTellsWhetherTheClockIsInDoubt(t *testing.T) {
+	const hour = time.Hour
+	for _, c := range []struct {
+		database, log  time.Duration // ages
+		settled, doubt bool
+	}{{100 * hour, 0, true, false}, {0, 100 * hour, true, false}, {2 * hour, 2 * hour, false, false}, {100 * hour, 100 * hour, false, true}} {
+		dir := t.TempDir()
+		for name, age := range map[string]time.Duration{"events.duckdb": c.database, "events.duckdb.wal": c.log} {
+			path := filepath.Join(dir, "analytics", name)
+			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), os.Chtimes(path, time.Time{}, time.Now().Add(-age))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		a, err := Open(Options{Dir: dir, NodeID: "id1", MinFree: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := a.DayTime(time.Now()); (err == nil) != c.settled || (a.ClockDoubt() != nil) != c.doubt || (a.Status(t.Context()).Clock != "") != c.doubt {
+			t.Errorf("%+v: %v; doubt: %v", c, err, a.ClockDoubt())
+		}
+		if !a.Unshared() {
+			t.Error("the unused database may be the last copy")
+		}
+		a.Close(t.Context())
+	}
+}
+
+func TestReportsOfAGatewayLackWhatTheNearestStoreLacks(t *testing.T) {
+	for incomplete, want := range map[bool]string{false: "", true: "events that node one lacks"} {
+		a := &Analytics{peers: peers.List{{ID: "1", Name: "one", Analytics: true, Alive: true, Incomplete: incomplete}}}
+		if got := a.ReportsLack(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
