@@ -1,8 +1,9 @@
 // Package enrich adds what can be derived from the source of a request, and is the last to see
 // the client's address. It replaces the address with two pseudonyms: keyed hashes whose salt
 // exists for one calendar month (UTC) only. Anyone with the salt could try all addresses, so it
-// is kept in a single file that only the node's user can read, is in no backup, and is
-// destroyed when the month ends. Pseudonyms of different months can't be compared by anyone.
+// is kept in a single file that only the node's user can read, is only in backups with a
+// passphrase, and is destroyed when the month ends. Pseudonyms of different months can't be
+// compared by anyone.
 package enrich
 
 import (
