@@ -86,7 +86,10 @@ func (w *world) Top(_ context.Context, q report.Query, _ report.Dimension, _ int
 	return w.downloads, nil
 }
 
-func (w *world) Totals(context.Context, report.Query) (report.Totals, error) {
+func (w *world) Totals(_ context.Context, q report.Query) (report.Totals, error) {
+	if q.Owner != "acme" || q.PackageID != "server" || q.Measure != report.Downloads || len(q.Filters) != 1 || slices.Contains(q.Filters[0].Values, "2.4.0") {
+		w.t.Errorf("companies are counted for %+v, want the vulnerable downloads of acme/server", q)
+	}
 	return report.Totals{Companies: 31}, nil
 }
 
@@ -274,6 +277,86 @@ func TestProblems(t *testing.T) {
 				"critical origin-fails: quay.io has limited requests since 12:00 UTC | 1 request for acme/worker failed. | Edit package\n" +
 				"critical origin-refuses: dl.test has refused files since 12:00 UTC | Downloads of acme/cli fail. | Edit package",
 		},
+		"a node has just returned": {func(w *world) { w.node(1).Report, w.node(1).Since = nil, new(now.Add(-59*time.Second)) }, ""},
+		"a domain that nothing uses is lost": {
+			func(w *world) {
+				w.apply(0, catalog.Op{Package: &catalog.Package{ID: "cli", Owner: "acme", Name: "cli", Type: catalog.File}})
+				w.claim(catalog.Lost, false, 0)
+				w.domain.Todo = ""
+			},
+			"warning domain-not-served: get.acme.test isn’t served | No package uses it. | Show right record",
+		},
+		"faults differ in their cause": {
+			func(w *world) {
+				w.node(0).Faults, w.node(1).Faults = []Fault{{Kind: DutyHangs, Detail: "a"}}, []Fault{{Kind: DutyHangs, Detail: "b"}}
+			},
+			"warning duty-hangs: A task of the leader hangs on eu1 | Downloads continue. | Show eu1\n" +
+				"warning duty-hangs: A task of the leader hangs on eu2 | Downloads continue. | Show eu2",
+		},
+		"a password explains only its owner's pulls from its registry": {
+			func(w *world) {
+				w.refusePassword(-day)
+				w.fail("moon", 4)
+				w.fail("worker", 2)
+				w.failures[2].Origin = "quay.io"
+			},
+			"critical password-refused: Pulls of acme/server fail | 214 pulls failed since 11:00 UTC. | Enter new password\n" +
+				"critical origin-fails: ghcr.io has been unavailable since 11:00 UTC | 4 requests for orbit/moon failed. | Edit package\n" +
+				"critical origin-fails: quay.io has been unavailable since 11:00 UTC | 2 requests for acme/worker failed. | Edit package",
+		},
+		"another node was refused the new password, too": {
+			func(w *world) {
+				w.refusePassword(-30 * time.Second)
+				w.node(0).Faults = slices.Clone(w.node(2).Faults)
+				w.node(2).Faults[0].At = now
+			},
+			"warning password-refused: The gateway can’t sign in to ghcr.io | Pulls that need credentials fail. | Enter new password",
+		},
+		"the refused password was deleted, and one for another registry is new": {
+			func(w *world) {
+				w.apply(0, catalog.Op{Credential: &catalog.Credential{ID: "cr", Owner: "acme", Registry: "quay.io", Username: "bot", Sealed: []byte("sealed")}})
+				w.node(2).Faults = []Fault{{Kind: PasswordRefused, Host: "ghcr.io", Owner: "acme", At: now}}
+				w.fail("server", 2)
+			},
+			"critical origin-fails: ghcr.io has been unavailable since 11:00 UTC | 2 requests for acme/server failed. | Edit package",
+		},
+		"an outage explains no missing or refused files, and no other origin": {
+			func(w *world) {
+				w.down(0, 0, 1, 2)
+				w.fail("server", 2)
+				w.failures = append(w.failures,
+					report.Failure{PackageID: "cli", Origin: "ghcr.io", Path: "/a", Status: 404, Since: now},
+					report.Failure{PackageID: "cli", Origin: "ghcr.io", Answer: "answered 429", Since: now},
+					report.Failure{PackageID: "worker", Origin: "quay.io", Status: 404, Requests: 1, Since: now})
+			},
+			"critical origin-down: ghcr.io has been unavailable since 11:00 UTC | 2 requests for acme/server failed. | Edit package\n" +
+				"critical missing-files: /a has been missing at ghcr.io since 12:00 UTC | Downloads of acme/cli fail. | Correct the route\n" +
+				"critical origin-refuses: ghcr.io has refused files since 12:00 UTC | Downloads of acme/cli fail. | Edit package\n" +
+				"critical origin-fails: quay.io has been unavailable since 12:00 UTC | 1 request for acme/worker failed. | Edit package",
+		},
+		"one origin fails in three ways": {
+			func(w *world) {
+				w.failures = []report.Failure{
+					{PackageID: "cli", Origin: "dl.test", Answer: "answered 429", Failover: true, Since: now},
+					{PackageID: "server", Origin: "dl.test", Answer: "answered 429", Since: now},
+					{PackageID: "worker", Origin: "dl.test", Status: 401, Requests: 1, Since: now},
+				}
+			},
+			"critical origin-refuses: dl.test has refused files since 12:00 UTC | Downloads of acme/server fail. | Edit package\n" +
+				"critical origin-fails: dl.test has denied access since 12:00 UTC | 1 request for acme/worker failed. | Edit package\n" +
+				"warning origin-refuses: dl.test has refused files since 12:00 UTC | Downloads of acme/cli go to the next origin. | Edit package",
+		},
+		"a failover registry is down from one node": {
+			func(w *world) { w.down(0, 0); w.node(0).Origins[0].Host = "quay.io" },
+			"warning origin-down-from-nodes: quay.io is down from eu1 | Downloads of acme/worker go to the next origin, if there is one. | Show eu1",
+		},
+		"other nodes check only other origins": {
+			func(w *world) {
+				w.down(0, 0)
+				w.node(1).Origins, w.nowhere = []origin.Health{{Host: "quay.io", Up: true, Checked: true}, {Host: "ghcr.io", Up: true}}, true
+			},
+			"critical origin-down: ghcr.io has been unavailable since 11:00 UTC | Downloads of 2 packages fail unless they are cached. | Edit moon",
+		},
 		"red comes first": {
 			func(w *world) {
 				w.node(0).Report.Vitals.DiskFree = 1e9
@@ -357,7 +440,7 @@ func TestProblems(t *testing.T) {
 				p := *w.store.View().Package("server")
 				p.Advisories = []catalog.Advisory{{ID: "GHSA-1", Affected: ">= 2.2.0, < 2.2.2"}}
 				w.apply(0, catalog.Op{Package: &p})
-				w.downloads = []report.Row{{Key: "2.4.0", Count: 9}, {Key: "2.2.0", Count: 1900}, {Key: "2.2", Count: 5}, {Key: "2.2.1", Count: 40}}
+				w.downloads = []report.Row{{Key: "2.4.0", Count: 9}, {Key: "2.2.0", Count: 1900}, {Key: "2.2", Count: 5}, {Key: "2.2.1", Count: 40}, {Key: "v2.2.1"}}
 			},
 			"warning vulnerable-downloads: acme/server 2.2.0 and 2.2.1 have a known vulnerability | They were downloaded 1,940 times in the last 7 days, also by 31 companies. | See who uses them",
 		},
@@ -382,6 +465,7 @@ func TestPeopleSeeOnlyProblemsOfWhatTheyMaySee(t *testing.T) {
 	w.node(2).Faults = []Fault{{Kind: RecordingStopped, Detail: "/var/lib is full"}, {Kind: DutyHangs, Detail: "hangs"}, {Kind: ReportsLack, Detail: "copying"}}
 	w.node(0).Faults = []Fault{{Kind: RegistrySetup, Host: "ghcr.io", Detail: "/var/lib has no key"}}
 	w.certificates = []Certificate{{Name: "get.acme.test", Uploaded: true}, {Name: "gate.test"}}
+	w.apply(0, catalog.Op{Domain: &catalog.Domain{ID: "rival", Owner: "orbit", Name: "get.acme.test", State: catalog.Pending}})
 	const (
 		certificate = "critical certificate-uploaded: get.acme.test has no certificate | Downloads over HTTPS fail. | \n"
 		down        = "critical origin-down: ghcr.io has been unavailable since 11:00 UTC | "
@@ -401,7 +485,8 @@ func TestPeopleSeeOnlyProblemsOfWhatTheyMaySee(t *testing.T) {
 			"warning registry-setup: The gateway can’t sign in to ghcr.io | Pulls that need credentials fail. | \n" +
 			strings.Replace(recording, "Some downloads aren’t counted", "Recording stopped on us1", 1) + "Show us1\nwarning reports-incomplete: Statistics are incomplete on us1 | Downloads continue. | Show us1"},
 		"no owners": {Scope{User: ann, NoOwners: true, Cluster: true}, recording},
-		"a message": {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package"},
+		"a message": {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package\n" +
+			"warning domain-pending: get.acme.test isn’t verified yet | Downloads from it don’t work yet. | Show right record"},
 	} {
 		if got := w.list(c.scope); got != c.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
@@ -415,14 +500,87 @@ func TestPeopleSeeOnlyProblemsOfWhatTheyMaySee(t *testing.T) {
 	}
 }
 
+func TestWhatMembersAreShown(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*world)
+		want   string // for kim
+	}{
+		"unreadable statistics": {func(w *world) { w.err = errors.New("10.0.0.53 is down") }, ""},
+		"no leader": {
+			func(w *world) { w.away(1, 0); w.cluster.Leaderless = fmt.Errorf("%w; start eu2", cluster.ErrNoLeader) },
+			"warning no-leader: The configuration can’t be changed | Downloads continue. | ",
+		},
+		"a fault of their node, once": {
+			func(w *world) {
+				w.node(0).Faults = []Fault{{Kind: ReportsLack, Detail: "a"}, {Kind: ReportsLack, Detail: "b"}}
+				w.node(1).Faults = w.node(0).Faults
+			},
+			"warning reports-incomplete: Statistics are incomplete | Downloads continue. | ",
+		},
+		"a refused password": {
+			func(w *world) { w.refusePassword(-day) },
+			"critical password-refused: Pulls of acme/server fail | 214 pulls failed since 11:00 UTC. | ",
+		},
+		"the same fault for other owners and registries": {
+			func(w *world) {
+				w.node(0).Faults = []Fault{
+					{Kind: RegistrySetup, Host: "ghcr.io", Owner: "orbit"},
+					{Kind: RegistrySetup, Host: "quay.io", Owner: "acme"},
+					{Kind: RegistrySetup, Host: "ghcr.io", Owner: "acme"},
+				}
+			},
+			"warning registry-setup: The gateway can’t sign in to ghcr.io | Pulls that need credentials fail. | ",
+		},
+		"the domain of a shared package": {
+			func(w *world) {
+				w.apply(0, catalog.Op{Permission: &catalog.Permission{ID: "q", OrganizationID: "acme", PackageID: "cli", UserID: "kim", Level: catalog.RoleMember}})
+				w.certificates = []Certificate{{Name: "get.acme.test", Shared: true, Expires: now}}
+				w.claim(catalog.Lost, false, 0)
+			},
+			"critical certificate-not-renewed: The certificate of get.acme.test has expired | Downloads over HTTPS fail. | \n" +
+				"critical domain-not-served: get.acme.test isn’t served | Downloads from it fail. | ",
+		},
+	} {
+		w := newWorld(t)
+		c.change(w)
+		if got := w.list(Scope{User: w.store.View().User("kim"), Cluster: true}); got != c.want {
+			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
+		}
+	}
+}
+
+func TestCollectionsCountOnlyForTheirOwner(t *testing.T) {
+	view := newWorld(t).store.View()
+	use := &Use{Collections: []*catalog.Collection{{Owner: "acme"}, {Owner: "orbit"}, {Owner: "orbit"}}}
+	for _, c := range []struct {
+		scope Scope
+		owner string
+		want  int
+	}{
+		{Scope{}, "", 3},
+		{Scope{}, "orbit", 2},
+		{Scope{Owner: "acme"}, "", 1},
+		{Scope{User: view.User("ann")}, "", 1},
+		{Scope{User: view.User("kim")}, "", 0},
+		{Scope{PackageID: "server"}, "", 0},
+		{Scope{NoOwners: true}, "", 0},
+	} {
+		if _, got := (viewer{c.scope, view, now}).users(use, c.owner); got != c.want {
+			t.Errorf("%+v, owner %q: got %d collections, want %d", c.scope, c.owner, got, c.want)
+		}
+	}
+}
+
 func TestFailuresOfOthersHideNone(t *testing.T) {
 	w := newWorld(t)
 	for range maxFailures {
 		w.fail("moon", 1)
 	}
 	w.fail("server", 1)
-	if got := w.list(Scope{Owner: "acme"}); !strings.Contains(got, "1 request for acme/server") {
-		t.Errorf("got %q, want the failure of acme/server", got)
+	for _, scope := range []Scope{{Owner: "acme"}, {PackageID: "server"}} {
+		if got := w.list(scope); !strings.Contains(got, "1 request for acme/server") {
+			t.Errorf("%+v: got %q, want the failure of acme/server", scope, got)
+		}
 	}
 }
 
@@ -447,6 +605,9 @@ func TestChecksRunOnDemandAndOnceForAll(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 			if f.Find(ctx, Recent).Complete {
 				t.Error("the findings are complete although the nodes haven't answered")
+			}
+			if _, err := f.FindCluster(ctx); !errors.Is(err, errNotChecked) {
+				t.Errorf("before the nodes have answered: got %v, want %v", err, errNotChecked)
 			}
 			cancel()
 		}
