@@ -288,6 +288,7 @@ func TestSourcesOfPackages(t *testing.T) {
 		"https://github.com/acme/{product}/releases/download/{file}":         "[]",
 		"https://github.com/acme/rocket/archive/{file}":                      "[]",
 		"https://github.com/acme/rocket/archive/refs/{file}":                 "[]",
+		"https://github.com/acme/rocket/releases":                            "[]",
 		"https://files.example/acme/rocket/releases/download/{file}":         "[]",
 	} {
 		ids := []string{}
@@ -304,6 +305,11 @@ func TestSourcesOfPackages(t *testing.T) {
 	official := &catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "rocket", FailoverRegistries: []string{"registry-1.docker.io"}}}
 	if list := Sources(official); len(list) != 1 || list[0].ID() != "dockerhub:library/rocket" {
 		t.Errorf("official image: got %v", list)
+	}
+	twice := releasesOf("acme/rocket")
+	twice.Website, twice.PublicCounts = "https://github.com/acme/rocket", []string{rocket.ID(), "newer:rocket"}
+	if list := Sources(twice); !slices.Equal(list, []Source{rocket}) {
+		t.Errorf("a source that is named three times, and one of a newer release: got %v", list)
 	}
 }
 
@@ -382,6 +388,13 @@ func TestCrates(t *testing.T) {
 	if h, _ := tr.history("crates:rocket"); fmt.Sprint(h.Versions) != "map[1.0.0:400 1.1.0:100]" {
 		t.Errorf("versions %v", h.Versions)
 	}
+
+	tr.now, about = tr.now.Add(day), `{"crate":{"downloads":450},"versions":[{"num":"1.1.0","downloads":90}]}`
+	tr.round()
+	tr.expect(Source{crates, "rocket"}, "500 2026-11-28 [7 0 3 1]") // counts never fall
+	if h, _ := tr.history("crates:rocket"); h.Versions["1.1.0"] != 100 {
+		t.Errorf("versions %v", h.Versions)
+	}
 }
 
 // TestCountsStayWhenARepositoryIsRenamed, under the former name, which redirects, and under the new one.
@@ -418,6 +431,13 @@ func TestCountsStayWhenARepositoryIsRenamed(t *testing.T) {
 	if h, _ := tr.history("github:acme/skates"); h.Versions["v1"] != 130 {
 		t.Errorf("versions %v", h.Versions)
 	}
+
+	other := *tr.store.View().Package("p0")
+	other.Routes = releasesOf("acme/other").Routes
+	tr.apply(catalog.Op{Package: &other})
+	tr.answer("/repos/acme/other/releases", new(`[{"assets":[{"id":2,"download_count":5}]}]`))
+	tr.round()
+	tr.expect(Source{gitHub, "acme/other"}, "5 0001-01-01 []") // it shares no asset
 }
 
 func TestProblemsAreShown(t *testing.T) {
@@ -578,6 +598,19 @@ func TestReleasesAreCountedAsFarAsGitHubListsThem(t *testing.T) {
 	tr.expect(rocket, "50 0001-01-01 []")
 }
 
+func TestRepositoryIsReadAgainAfterALimit(t *testing.T) {
+	for token, pages := range map[string]int{"": 3, "s3cret": 58} {
+		tr := newTestReader(t, releasesOf("Acme/rocket"))
+		tr.opts.Store.Token = token
+		tr.endlessReleases(pages, func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusTooManyRequests) })
+		tr.round()
+		tr.expect(rocket, "0 0001-01-01 []")
+		if tr.now = tr.now.Add(time.Hour); len(tr.round()) == 0 {
+			t.Errorf("token %q: no request after the limit", token)
+		}
+	}
+}
+
 func TestRepositoryThatNeedsATokenDoesNotUseUpEveryHour(t *testing.T) {
 	tr := newTestReader(t, releasesOf("Acme/rocket"))
 	tr.opts.Store.Token = ""
@@ -660,5 +693,52 @@ func TestAnswersWithoutACountAreErrors(t *testing.T) {
 		if !strings.Contains(c.Problem, "sent an error") || !c.Read.IsZero() {
 			t.Errorf("%s: %+v", c.ID(), c.History)
 		}
+	}
+}
+
+func TestHalfReadCountsAreNotStored(t *testing.T) {
+	tr := newTestReader(t)
+	s := Source{&Channel{Key: "half", Name: "Half", read: func(_ context.Context, _ *client, _ string, h *History, now time.Time) error {
+		h.count(5, now)
+		return webapi.ErrFormat
+	}}, "rocket"}
+	tr.save(t.Context(), 1, s.ID(), &History{Total: 7})
+	h, _ := tr.history(s.ID())
+	tr.read(t.Context(), 1, s, h)
+	tr.expect(s, "7 0001-01-01 []Half sent an error. The next attempt is within an hour.")
+}
+
+func TestAssetsCountOnceForTheirVersion(t *testing.T) {
+	read := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+	old := releases.Release{Tag: "v1", Files: []releases.File{{ID: 1, Downloads: 12}, {ID: 2, Downloads: 15}}}
+	// Its files were uploaded while it was a draft.
+	published := releases.Release{Tag: "v2", Published: read.Add(time.Hour), Files: []releases.File{{ID: 3, Downloads: 100}, {ID: 4, Downloads: 200}}}
+	c := &client{releases: func(context.Context, *webapi.Client, releases.Project) ([]releases.Release, error) {
+		return []releases.Release{published, old, old}, nil
+	}}
+	h := &History{Read: read, Total: 30, Parts: map[int64]int64{1: 10, 2: 20}}
+	err := countGitHub(t.Context(), c, "acme/rocket", h, read.Add(day))
+	if got, want := fmt.Sprint(h.Total, h.Days, h.Parts, h.Versions), "332 [302] map[1:12 2:20 3:100 4:200] map[v1:32 v2:300]"; got != want || err != nil {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
+
+func TestHistoriesAddUpAndAreLimited(t *testing.T) {
+	start := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+	h := &History{Read: start}
+	h.count(3, start.Add(12*time.Hour))
+	h.Read = start.Add(12 * time.Hour)
+	h.count(8, start.Add(36*time.Hour))
+	h.set(start.Add(3*day), -5)
+	h.set(start.AddDate(60, 0, 0), 1)
+	h.set(start.AddDate(-60, 0, 0), 1)
+	if n, _ := h.Between(start, start.Add(4*day)); n != 11 || !slices.Equal(h.Days, []int64{7, 4, -1, 0}) {
+		t.Errorf("got %d downloads in the days %v, want 11 in [7 4 -1 0]", n, h.Days)
+	}
+	for i := range maxVersions + 1 {
+		h.version(strconv.Itoa(i), 1)
+	}
+	if h.version("0", 2); len(h.Versions) != maxVersions || h.Versions["0"] != 2 {
+		t.Errorf("got %d versions and %d downloads of the first, want %d and 2", len(h.Versions), h.Versions["0"], maxVersions)
 	}
 }
