@@ -90,6 +90,10 @@ func (tc *testChecker) Failures(context.Context, report.Query, int) ([]report.Fa
 }
 
 func (tc *testChecker) Record(e *event.Event) {
+	if got, want := fmt.Sprintln(e.Type, e.Uncounted, e.Owner, e.PackageID, e.Package, e.PackageType, e.Domain, e.UserAgent, e.Time),
+		fmt.Sprintln(event.FileCheck, event.Check, "acme p rocket", catalog.File, domain, origin.CheckAgent, tc.now); got != want || e.Status != 0 && e.OriginHost == "" {
+		tc.t.Errorf("recorded %q at origin %q, want %q", got, e.OriginHost, want)
+	}
 	since := ""
 	for _, v := range e.Variables {
 		since = " since " + v.Value
@@ -225,6 +229,11 @@ func TestCorrectedRouteEndsAFailure(t *testing.T) {
 	tc.route(tc.origin.URL, "/dl/*", "/new/*")
 	tc.after(0)
 	tc.recorded("/dl/a 0")
+	tc.after(0)
+	tc.recorded() // the reports may not have the end yet
+	tc.route(tc.origin.URL)
+	tc.after(settled)
+	tc.recorded("/dl/a 0") // the end was lost, and the route is gone
 }
 
 func TestUnreachableOrigin(t *testing.T) {
@@ -273,5 +282,73 @@ func TestOriginsThatLimitOrDontAnswerAreAskedLessOften(t *testing.T) {
 		if got, want := tc.hosts["silent.example"].next.Sub(tc.now), time.Duration(min(5*failures, 60))*time.Minute; got != want {
 			t.Errorf("after %d failures: got a pause of %s, want %s", failures, got, want)
 		}
+	}
+}
+
+func TestSilentOriginFailsOnlyFilesWithoutAFailover(t *testing.T) {
+	for _, pauses := range [][]time.Duration{{0, silenceToDown, 0}, {0, 0, silenceToDown - 1, 1}} {
+		tc := newTestChecker(t)
+		tc.files = []*file{
+			{Redirect: report.Redirect{PackageID: "p", Path: "/only", Domain: domain}, target: target{host: "a.test"}},
+			{Redirect: report.Redirect{PackageID: "p", Path: "/failover", Domain: domain}, target: target{host: "a.test", failover: true}},
+			{Redirect: report.Redirect{PackageID: "deleted", Path: "/deleted", Domain: domain}, target: target{host: "a.test"}},
+			{Redirect: report.Redirect{PackageID: "p", Path: "/elsewhere", Domain: domain}, target: target{host: "b.test"}},
+		}
+		tc.answered("a.test", tc.now)
+		for _, pause := range pauses {
+			tc.recorded()
+			tc.now = tc.now.Add(pause)
+			tc.recordNoResponse("a.test", tc.now)
+		}
+		tc.recorded("/only 502 since 2026-12-15 10:00:00")
+		tc.answered("b.test", tc.now)
+		tc.recorded()
+		tc.answered("a.test", tc.now)
+		tc.recorded("/only 0")
+	}
+}
+
+func TestSingleMissesAreNotRecorded(t *testing.T) {
+	tc := newTestChecker(t, "/dl/*", "/*")
+	tc.redirects = []report.Redirect{{PackageID: "p", Path: "/dl/a", Domain: domain}}
+	for _, code := range []int{404, 503, 404, 200, 404} {
+		tc.answer = status(code)
+		tc.after(0)
+		tc.files[0].next = tc.now
+	}
+	tc.route(tc.origin.URL, "/dl/*", "/new/*")
+	tc.after(0)
+	tc.recorded()
+	tc.after(0)
+	tc.recorded("/dl/a 404 since 2026-12-15 10:05:00")
+}
+
+func TestWhichFilesAreRequestedWhere(t *testing.T) {
+	tc := newTestChecker(t)
+	tc.apply(catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "rocket", Type: catalog.File, Routes: []catalog.Route{{
+		ID: "r", Kind: catalog.CatchAllRoute, IncomingPath: "/dl/*", OutgoingURL: new("https://a.test/*"), CreatedAt: tc.now,
+		FailoverOrigins: []string{"https://b.test/*"}, Mirrors: []catalog.Mirror{{For: []string{"DE"}, Origin: "https://m.test/*"}},
+	}}}})
+	tc.redirects = []report.Redirect{{PackageID: "former", Path: "/dl/0", Domain: domain}}
+	for _, name := range []string{strings.Repeat("x", maxPath), "1", "2", "3", "4", "5"} {
+		tc.redirects = append(tc.redirects, report.Redirect{PackageID: "p", Path: "/dl/" + name, Domain: domain})
+	}
+	tc.failures = []report.Failure{{PackageID: "p", Path: "/dl/1", Domain: domain, Status: unavailable, Since: tc.now}}
+	if err := tc.update(t.Context(), tc.now); err != nil {
+		t.Fatal(err)
+	}
+	if f := tc.files[2]; len(tc.files) != 7 || f.target != (target{"https://a.test/1", "a.test", true, false}) || !f.missing.IsZero() {
+		t.Errorf("got %d files, among them %+v", len(tc.files), f)
+	}
+	var got []string
+	for _, s := range tc.sources(t.Context()) {
+		got = append(got, strings.ReplaceAll(fmt.Sprint(s.files, s.others[0], s.failover, s.mirror), "https://", ""))
+	}
+	if want := []string{
+		"[a.test/1 a.test/2 a.test/3] [b.test/1] true false",
+		"[b.test/1 b.test/2 b.test/3] [] true false",
+		"[m.test/2 m.test/3 m.test/4] [a.test/2 b.test/2] true true",
+	}; !slices.Equal(got, want) {
+		t.Errorf("got sources %q, want %q", got, want)
 	}
 }

@@ -363,3 +363,44 @@ func TestRunPublishesRefusals(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestRefusalsAreConfirmedAndKeptAcrossUpdates(t *testing.T) {
+	for _, tt := range []struct {
+		answer http.HandlerFunc
+		paths  []string // requested until it is a refusal
+		status int
+		pause  time.Duration
+	}{
+		{respond(429, ""), []string{"/a"}, 429, firstPause},
+		{respond(503, "", "Retry-After", "90"), []string{"/a"}, 503, 90 * time.Second},
+		{respond(500, ""), []string{"/a", "/b", "/c"}, 500, firstPause},
+		{respond(403, "", "X-Ratelimit-Remaining", "0"), []string{"/a", "/b", "/c"}, 403, firstPause},
+	} {
+		o := newTestOrigins(t)
+		o.answer = tt.answer
+		update := func() { o.update([]*source{o.source("p", "/a?key=1", "/b?key=1", "/c?key=1")}, o.now) }
+		start, last := o.now, len(tt.paths)-1
+		for range 10 {
+			update()
+			o.after(0)
+		}
+		list := o.pool.FileChecks().Refusals
+		if len(list) != 1 || !slices.Equal(o.requests, tt.paths) {
+			t.Fatalf("%d: got refusals %+v after requests %q", tt.status, list, o.requests)
+		}
+		want := origin.Refusal{
+			PackageID: "p", Origin: o.server.URL, Path: tt.paths[last], Status: tt.status, Answer: list[0].Answer,
+			Failover: true, Since: start, Retry: start.Add(time.Duration(last)*confirmPause + tt.pause),
+		}
+		if list[0] != want || strings.Contains(want.Answer, "key") {
+			t.Errorf("got %#v, want %#v", list[0], want)
+		}
+
+		// The next leader takes it over for this package and origin only.
+		o.sources = nil
+		o.update([]*source{o.source("q", "/a"), {packageID: "p", origin: "other.test", files: []string{"https://other.test/a"}}}, o.now)
+		if list := o.pool.FileChecks().Refusals; len(list) > 0 {
+			t.Errorf("got refusals %+v of others", list)
+		}
+	}
+}
