@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -59,6 +60,29 @@ func TestOnlyTheNewestMessagesWait(t *testing.T) {
 	}
 	if w.round(s); !slices.Equal(hook.values("origin"), want[5:]) {
 		t.Errorf("got %q, want the last 20", hook.values("origin"))
+	}
+}
+
+func TestFailuresAreThoseOfTheSubjectAndKinds(t *testing.T) {
+	w, hook := newWorld(t).withSubjects(), newWebhook(t)
+	s, reads := w.node(), 0
+	s.opts.Domains = func(owner, id string) []Failure {
+		return []Failure{{Origin: "d", Title: "domain of " + owner + " " + id}}
+	}
+	s.opts.Failures = func(context.Context) (FailuresOf, error) {
+		reads++
+		return func(owner, id string) ([]Failure, error) {
+			return []Failure{{Origin: "o", Title: "origin of " + owner + " " + id, Detail: "Wait."}}, nil
+		}, nil
+	}
+	w.subscribeTo(s, hook, OriginFailure)
+	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", PackageID: "p-rocket", Channel: Webhook, Address: hook.URL, Kinds: usualKinds}); err != nil {
+		t.Fatal(err)
+	}
+	w.round(s)
+	want := []string{"acme/rocket: domain of acme p-rocket", "acme/rocket: origin of acme p-rocket", "acme: origin of acme "}
+	if got := slices.Sorted(slices.Values(hook.values("title"))); !slices.Equal(got, want) || reads != 1 || !slices.Contains(hook.values("text"), "Wait.") {
+		t.Errorf("got %v after %d reads, want %q after one", hook.received(), reads, want)
 	}
 }
 

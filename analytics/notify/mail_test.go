@@ -171,6 +171,28 @@ func TestFurtherMessagesUseOneLoginMethod(t *testing.T) {
 	}
 }
 
+func TestLoginEndsEarly(t *testing.T) {
+	for want, s := range map[string]*mailServer{
+		"in a few minutes": {methods: []string{"PLAIN", "LOGIN"}, refuse: &smtp.SMTPError{Code: 454, Message: "busy"}},
+		"remove the user":  {methods: []string{"GSSAPI"}},
+	} {
+		m := s.start(t, false)
+		m.Username, m.Password = "kim", "s3cret"
+		if err := sendMail(t, m); err == nil || !strings.Contains(err.Error(), want) || len(s.tried) > 1 {
+			t.Errorf("got %v after %v, want %q after at most one attempt", err, s.tried, want)
+		}
+	}
+}
+
+// Only such servers get passwords without TLS, and may have any certificate.
+func TestWhichMailServersAreOnThisMachine(t *testing.T) {
+	for ip, want := range map[string]bool{"127.0.0.2": true, "::1": true, "10.0.0.1": false, "2001:db8::1": false} {
+		if got := isLoopback(&net.TCPAddr{IP: net.ParseIP(ip), Port: 25}); got != want {
+			t.Errorf("%s: got %t, want %t", ip, got, want)
+		}
+	}
+}
+
 func TestAcceptedMessagesAreDelivered(t *testing.T) {
 	s := &mailServer{hangsUp: true}
 	if err := sendMail(t, s.start(t, false)); err != nil {

@@ -34,10 +34,11 @@ type world struct {
 	domains  []Failure
 	days     func(time.Time) int64 // downloads of a day
 	parts    func(from time.Time) []report.Part
-	asked    []report.Query // of all reports
-	lacking  error          // why reports are incomplete
-	broken   error          // of reports and failures
-	refused  error          // returned to duties, as after a change of leader
+	changes  map[report.Dimension]report.Changes // nil: countries have changed
+	asked    []report.Query                      // of all reports
+	lacking  error                               // why reports are incomplete
+	broken   error                               // of reports and failures
+	refused  error                               // returned to duties, as after a change of leader
 	mail     *Mail
 }
 
@@ -67,7 +68,13 @@ func (w *world) Series(_ context.Context, q report.Query, _ report.Bucket) (poin
 	return points, nil
 }
 
-func (w *world) Changes(_ context.Context, _ report.Query, _, _ time.Time, _ []report.Dimension, _ int) (map[report.Dimension]report.Changes, error) {
+func (w *world) Changes(_ context.Context, q report.Query, from, to time.Time, _ []report.Dimension, _ int) (map[report.Dimension]report.Changes, error) {
+	if q.Owner != "acme" || q.To.Sub(q.From) != day || q.From.Sub(from) != 7*day || to.Sub(from) != day {
+		w.t.Errorf("%+v is compared with %v to %v, want a day of acme and the week before", q, from, to)
+	}
+	if w.changes != nil {
+		return w.changes, nil
+	}
 	return map[report.Dimension]report.Changes{report.ByCountry: {
 		Compared: true, Moved: []report.Change{{Row: report.Row{Key: "NL", Count: 1}, Before: 500}, {Row: report.Row{Key: "DE", Count: 900}, Before: 100}},
 	}}, nil
@@ -267,6 +274,9 @@ func TestFailuresAndRecoveriesOfOriginsAreReportedOnce(t *testing.T) {
 		{time.Hour, "quay.io", "origin-failure quay.io"},
 		{10 * time.Minute, "quay.io", "origin-recovery ghcr.io"},
 		{time.Hour, "ghcr.io", "origin-failure ghcr.io"},
+		{10*time.Minute - time.Second, "ghcr.io", ""},
+		{time.Second, "ghcr.io", "origin-recovery quay.io"},
+		{time.Minute, "ghcr.io", ""},
 	} {
 		w.now = w.now.Add(step.after)
 		if w.failures = nil; step.fails != "" {
@@ -281,6 +291,9 @@ func TestFailuresAndRecoveriesOfOriginsAreReportedOnce(t *testing.T) {
 		if got := strings.Join(got, ", "); got != step.want {
 			t.Fatalf("got %q after %v of %q, want %q", got, step.after, step.fails, step.want)
 		}
+	}
+	if sub := s.Of("u-kim")[0]; len(sub.Failing) != 1 || len(sub.Recovered)+len(seen[sub.ID].works) > 0 {
+		t.Errorf("quay.io isn't forgotten: failing %v, recovered %v, works %v", sub.Failing, sub.Recovered, seen[sub.ID].works)
 	}
 }
 
@@ -301,6 +314,18 @@ func TestTheWeeklySummary(t *testing.T) {
 		"Top packages:\npackage 1: 900\nunknown: 100"
 	if m := list[0]; m["title"] != "acme: 1,140 downloads last week" || m["text"] != text || m["url"] != "https://gate.example.org/?owner=acme" {
 		t.Errorf("got %v", m)
+	}
+	const summary = "map[count:1140 days:[%s] from:2026-12-14 measure:downloads previous:1070 to:2026-12-20 top:[map[count:900 name:package 1] map[count:100 name:unknown]]]"
+	var days []string
+	for i := range 7 {
+		days = append(days, fmt.Sprintf("map[count:100 name:2026-12-%d]", 14+i))
+	}
+	got := fmt.Sprintln(list[0]["summary"], list[0]["about"], list[0]["created_at"], list[0]["path"])
+	if want := fmt.Sprintf(summary+" acme 2026-12-21T00:00:01Z <nil>\n", strings.Join(days, " ")); got != want {
+		t.Errorf("got  %swant %s", got, want)
+	}
+	if q := w.asked[len(w.asked)-1]; q.To.Day() != 14 {
+		t.Errorf("the week before ends at %v", q.To)
 	}
 }
 
@@ -350,6 +375,8 @@ func TestUsualDownloads(t *testing.T) {
 		"fifty more":                    {60, []int64{10, 10, 10, 10}, 10, false},
 		"fewer than fifty less":         {0, []int64{49, 49, 49, 49}, 49, true},
 		"a package of three weeks":      {900, []int64{100, 100, 100, 0}, 0, true},
+		"no downloads before":           {900, []int64{0, 0, 0, 0}, 0, true},
+		"a drop after two outages":      {0, []int64{100, 0, 0, 100, 100}, 100, true},
 		"steady growth":                 {200, []int64{180, 160, 150, 130, 120, 110, 100, 90}, 125, true},
 	} {
 		if median, ok := compareWithMedian(c.n, c.earlier); median != c.median || ok != c.ok {
@@ -397,6 +424,26 @@ func TestUnusualDownloadsAreReportedOnce(t *testing.T) {
 	}
 }
 
+func TestWhatExplainsUnusualDownloads(t *testing.T) {
+	w := newWorld(t)
+	moved := func(compared bool, count int64, keys ...string) (c report.Changes) {
+		for _, key := range keys {
+			c.Moved = append(c.Moved, report.Change{Row: report.Row{Key: key, Count: count}, Before: 10})
+		}
+		c.Compared = compared
+		return c
+	}
+	w.changes = map[report.Dimension]report.Changes{
+		report.ByPackage: moved(true, 110, "rocket"), report.ByVersion: moved(true, 110, "", report.Others, "2.1", "2.2"),
+		report.ByCountry: moved(false, 110, "DE"), report.ByClient: moved(true, 30, "x"), report.ByCompany: moved(true, 29, "ACME"),
+	}
+	for id, want := range map[string]string{"": "[{rocket 110 10} {client x 30 10}]", "p": "[{version 2.1 110 10} {client x 30 10}]"} {
+		if got, err := w.node().explainDifference(t.Context(), subject{owner: "acme", packageID: id}, w.now, 100); err != nil || fmt.Sprint(got) != want {
+			t.Errorf("package %q: got %v, %v; want %s", id, got, err, want)
+		}
+	}
+}
+
 func TestNewCompanies(t *testing.T) {
 	w, s, hook, _ := setup(t, Webhook, NewCompany)
 	w.parts = func(from time.Time) []report.Part {
@@ -415,6 +462,24 @@ func TestNewCompanies(t *testing.T) {
 	list := hook.received()
 	if len(list) != 1 || list[0]["title"] != "acme: first downloads by Globex and 1 other company" || list[0]["text"] != "Globex: 20\nExample: 10" {
 		t.Errorf("got %v", list)
+	}
+
+	// Both queries keep the filters of a segment, and events count instead of downloads.
+	for events, want := range map[bool]int{false: 0, true: 1} {
+		w.asked, w.parts = nil, func(from time.Time) []report.Part {
+			if from.IsZero() {
+				return []report.Part{{Key: "ACME", Downloads: 9}}
+			}
+			return []report.Part{{Key: "ACME", Downloads: 1, Events: 2}}
+		}
+		got, err := s.checkCompanies(t.Context(), subject{filters: "DE", events: events}, since)
+		filters := fmt.Sprint(w.asked[0].Filters, w.asked[1].Filters)
+		if err != nil || len(got) != want || filters != "[{country [DE] false } {company [] true }] [{country [DE] false } {company [ACME] false }]" {
+			t.Errorf("events %t: got %+v, %v, with the filters %s", events, got, err, filters)
+		}
+	}
+	if m := s.newCompanies(subject{}, make([]Count, 12)); strings.Count(m.Text, "\n") != 10 || !strings.HasSuffix(m.Text, "\nand 2 more") || len(m.Companies) != 12 {
+		t.Errorf("12 companies: got %+v", m)
 	}
 }
 
@@ -593,6 +658,9 @@ func TestTestMessagesAreLimited(t *testing.T) {
 	if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, ErrTooMany) {
 		t.Errorf("%v", err)
 	}
+	if err := s.sendByHand(t.Context(), &Subscription{UserID: "u-eve", OwnerID: "u-eve", Channel: Discord, Address: sub.Address}); err != nil {
+		t.Errorf("another user: %v", err)
+	}
 	for _, want := range []error{ErrTooMany, nil} {
 		w.now = w.now.Add(59 * time.Minute)
 		if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, want) {
@@ -674,6 +742,9 @@ func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 		t.Fatalf("%d messages, want 3", len(headers))
 	}
 	h := headers[2]
+	if date, _ := h.Date(); !date.Equal(w.now) || h.Get("Auto-Submitted") != "auto-generated" || h.Get("From") != "<downloads@example.org>" || headers[0].Get("List-Unsubscribe") != "" {
+		t.Errorf("got %v after the confirmation %v", h, headers[0])
+	}
 	link := "<https://gate.example.org/notifications/unsubscribe?secret=u-kim." + sub.ID + "." + sub.Key + ">"
 	if h.Get("List-Unsubscribe") != link || h.Get("List-Unsubscribe-Post") != "List-Unsubscribe=One-Click" || !strings.HasSuffix(h.Get("Message-ID"), "@example.org>") {
 		t.Errorf("%v", h)
@@ -752,23 +823,29 @@ func TestDisabledUsersGetNoMessages(t *testing.T) {
 	}
 }
 
-// A slow recipient must not get what is pending after the user was disabled.
+// A slow recipient must not get what is pending after the user was disabled, or lost access.
 func TestDeliveryStopsWhenTheUserIsDisabled(t *testing.T) {
-	w := newWorld(t)
-	s := w.node()
-	var requests atomic.Int32
-	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		if requests.Add(1) == 1 {
-			w.disable("u-kim", true)
+	for name, op := range map[string]catalog.Op{
+		"disabled": {Login: &catalog.Login{ID: "u-kim", Disabled: true}},
+		"removed":  {Delete: &catalog.Ref{Kind: catalog.KindMembership, ID: "m-kim"}},
+	} {
+		w := newWorld(t)
+		w.must(catalog.Op{Membership: &catalog.Membership{ID: "m-eve", OrganizationID: "o-acme", UserID: "u-eve", Role: catalog.RoleOwner}})
+		s := w.node()
+		var requests atomic.Int32
+		hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			if requests.Add(1) == 1 {
+				w.must(op)
+			}
+		}))
+		t.Cleanup(hook.Close)
+		w.subscribe(s, Webhook, hook.URL)
+		w.failures = []Failure{{Origin: "quay.io", Since: w.now.Add(-time.Hour)}, {Origin: "ghcr.io", Since: w.now.Add(-time.Hour)}}
+		w.round(s)
+		w.round(s)
+		if n := requests.Load(); n != 1 {
+			t.Errorf("%s: %d messages were sent, want 1", name, n)
 		}
-	}))
-	t.Cleanup(hook.Close)
-	w.subscribe(s, Webhook, hook.URL)
-	w.failures = []Failure{{Origin: "quay.io", Since: w.now.Add(-time.Hour)}, {Origin: "ghcr.io", Since: w.now.Add(-time.Hour)}}
-	w.round(s)
-	w.round(s)
-	if n := requests.Load(); n != 1 {
-		t.Errorf("%d messages were sent, want 1", n)
 	}
 }
 

@@ -67,7 +67,9 @@ func TestNewsAboutReleasesAreSentOnce(t *testing.T) {
 		{func() { w.must(catalog.Op{Approve: &catalog.Approval{PackageID: "p-rocket", Version: "1.1"}}) }, "withdrawal-undone acme/rocket: 1.1 is no longer withdrawn."},
 		{func() { w.rocket(withdrawing("1.1")) }, "withdrawal acme/rocket: 1.1 was withdrawn."},
 		{func() {
-			publish(&releases.List{Advisories: []releases.Advisory{advisory("OLD", created.Add(-time.Hour)), advisory("NEW", w.now), advisory("NEW", w.now)}})
+			harmless := advisory("NONE", w.now)
+			harmless.Affected = "None"
+			publish(&releases.List{Advisories: []releases.Advisory{harmless, advisory("OLD", created.Add(-time.Hour)), advisory("NEW", w.now), advisory("NEW", w.now)}})
 		}, "advisory acme/rocket: new security advisory NEW. Affected: < 1.2. Fixed in: 1.2."},
 		{func() {
 			publish(&releases.List{Releases: []releases.Release{{Tag: "v1.2", Files: []releases.File{{Name: "a.tgz", SHA256: digest, Replaced: w.now}}}}})
@@ -95,6 +97,10 @@ func TestNewsAboutReleasesAreSentOnce(t *testing.T) {
 	if got := late.received(); len(got) != 0 {
 		t.Errorf("a new subscriber got %v", got)
 	}
+	q := w.asked[len(w.asked)-1]
+	if got := fmt.Sprintln(q.Owner, q.PackageID, q.From.Format(time.TimeOnly), q.Filters); got != "acme p-rocket 12:04:00 [{version [1.2 v1.2 v1.2] false }]\n" {
+		t.Errorf("the downloads of the replaced file are those of %s", got)
+	}
 }
 
 func TestManyNewsWaitAndOldOnesAreLeftOut(t *testing.T) {
@@ -120,6 +126,22 @@ func TestManyNewsWaitAndOldOnesAreLeftOut(t *testing.T) {
 	}
 }
 
+func TestFailingSubscriberDelaysNoNews(t *testing.T) {
+	w, hook, broken := newWorld(t), newWebhook(t), newWebhook(t)
+	s, round, _ := w.leader()
+	broken.status = 502
+	w.subscribeTo(s, broken, OriginFailure)
+	w.subscribeTo(s, hook, WeeklySummary)
+	for i := range maxPending {
+		w.failures = append(w.failures, Failure{Origin: fmt.Sprint("host", i)})
+	}
+	round()
+	w.rocket(withdrawing("1.1"))
+	if round(); len(hook.received()) != 1 {
+		t.Errorf("got %v, want the withdrawal", hook.received())
+	}
+}
+
 func TestOwnersWithoutASubscriptionGetEmail(t *testing.T) {
 	w, hook, server := newWorld(t), newWebhook(t), &mailServer{}
 	for name, role := range map[string]catalog.Role{"lou": catalog.RoleOwner, "max": catalog.RoleOwner, "ada": catalog.RoleAdmin} {
@@ -129,6 +151,7 @@ func TestOwnersWithoutASubscriptionGetEmail(t *testing.T) {
 	for _, name := range []string{"kim", "lou", "ada", "eve"} {
 		w.must(catalog.Op{Login: &catalog.Login{ID: "u-" + name, Email: name + "@example.org"}})
 	}
+	w.disable("u-max", false) // a login without an address
 	w.subscribeTo(w.node(), hook, WeeklySummary)
 	w.rocket(withdrawing("1.1"))
 	p := w.store.View().Package("p-rocket")

@@ -32,7 +32,7 @@ func TestWebhooksAreSigned(t *testing.T) {
 		t.Fatal(err)
 	}
 	want, err := sign(sub.SigningKey, header.Get("Webhook-Id"), header.Get("Webhook-Timestamp"), body)
-	if err != nil || header.Get("Webhook-Signature") != want {
+	if err != nil || header.Get("Webhook-Signature") != want || header.Get("Webhook-Timestamp") != fmt.Sprint(w.now.Unix()) || header.Get("Content-Type") != "application/json" {
 		t.Errorf("got %v, %v, want signature %s", header, err, want)
 	}
 }
@@ -106,5 +106,24 @@ func TestErrorsOfWebhooksHideTheirURL(t *testing.T) {
 	hook.Close()
 	if err := s.Test(t.Context(), "u-kim", w.subscribe(s, Slack, hook.URL+"/s3cret").ID); err == nil || strings.Contains(err.Error(), "s3cret") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestProgramsMayAnswerAnythingAndGetNoNotice(t *testing.T) {
+	w := newWorld(t)
+	var body []byte
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ = io.ReadAll(r.Body)
+		io.WriteString(w, "<html>")
+	}))
+	t.Cleanup(hook.Close)
+	s := w.node()
+	s.opts.BaseURL = func() string { return "http://localhost:8090" }
+	for channel, chat := range map[Channel]bool{Webhook: false, Slack: true} {
+		sub := w.subscribe(s, channel, hook.URL)
+		err := s.Test(t.Context(), "u-kim", sub.ID)
+		if (err != nil) != chat || strings.Contains(string(body), "own machine") != chat || (sub.SigningKey == "") != chat {
+			t.Errorf("%s: sent %s, %v; signing key %q", channel, body, err, sub.SigningKey)
+		}
 	}
 }
