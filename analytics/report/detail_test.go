@@ -28,6 +28,7 @@ func TestStack(t *testing.T) {
 	for name, bad := range map[string]report.Query{
 		"unique sources": {From: q.From, To: q.To, Measure: report.UniqueSources},
 		"no end":         {From: q.From},
+		"no start":       {To: q.To},
 	} {
 		if _, err := r.Stack(t.Context(), bad, report.Day, report.ByVersion, 2); !errors.Is(err, report.ErrQuery) {
 			t.Errorf("%s: %v", name, err)
@@ -124,6 +125,11 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 	if len(seen) != len(events) || len(slices.Compact(seen)) != len(events) {
 		t.Errorf("%d of %d events: %q", len(seen), len(events), seen)
 	}
+	for to, want := range map[time.Time]int{noon.Add(-7 * time.Hour): 15, noon.Add(time.Hour): 19} { // the earlier of end and cursor applies
+		if list, err := r.Events(t.Context(), report.Query{To: to}, nil, report.Cursor{Time: noon}, 99); err != nil || len(list) != want {
+			t.Errorf("until %v: %d events, %v; want %d", to, len(list), err, want)
+		}
+	}
 	if _, err := r.Events(t.Context(), report.Query{}, []string{"origin_id"}, before, 5); !errors.Is(err, report.ErrQuery) {
 		t.Errorf("unavailable column: %v", err)
 	}
@@ -158,6 +164,7 @@ func TestPairs(t *testing.T) {
 		want    []report.Pair
 	}{
 		{[2]report.Dimension{report.ByCompany, report.ByVersion}, nil, 5, []report.Pair{pair("A", "1", 2, 9, 11), pair("A", "2", 1, 10, 10)}},
+		{[2]report.Dimension{report.ByCompany, report.ByVersion}, only(report.ByPackage, "p2"), 5, []report.Pair{pair("A", "2", 1, 10, 10)}},
 		{[2]report.Dimension{report.ByPackage, report.ByCompany}, nil, 2, []report.Pair{pair("p1", "A", 2, 9, 11), pair("p1", "B", 1, 10, 10)}},
 		{[2]report.Dimension{report.ByPackage, report.ByCompany}, except(report.ByPackage, "p1"), 5, []report.Pair{pair("p2", "A", 1, 10, 10)}},
 		{[2]report.Dimension{report.ByPackage, report.ByCompany}, only(report.ByVersion, "1"), 5, []report.Pair{pair("p1", "A", 2, 9, 11)}},

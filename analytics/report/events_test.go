@@ -13,7 +13,7 @@ func TestSheetTextKeepsWhatSpreadsheetsChange(t *testing.T) {
 		"mar-3": `="mar-3"`, "2 Okt": `="2 Okt"`, "SEPT2": `="SEPT2"`, "Août 2026": `="Août 2026"`,
 		"": "", "0": "0", "42": "42", "v1.10": "v1.10", "1.10-rc1": "1.10-rc1", "latest": "latest", "march": "march", "linux/amd64": "linux/amd64",
 		"2fd4e1c67a2d28fced849ee1bb76e7391b93eb12": "2fd4e1c67a2d28fced849ee1bb76e7391b93eb12",
-		"=1+1": "'=1+1", "@x": "'@x", "'quoted'": "'quoted'", `="1.10"`: `'="1.10"`,
+		"=1+1": "'=1+1", "+x": "'+x", "-x": "'-x", "\tx": "'\tx", "\rx": "'\rx", "-42": "-42", "@x": "'@x", "'quoted'": "'quoted'", `="1.10"`: `'="1.10"`,
 	} {
 		got := report.SheetText(text)
 		if got != want {

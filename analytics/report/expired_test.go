@@ -165,6 +165,9 @@ func TestWhatDailyTotalsCanAnswer(t *testing.T) {
 		"of an owner without events":   {report.Query{Owner: "nobody", Filters: only(report.ByCity, "Ulm")}, "0 0 0"},
 		"from before the day's events": {report.Query{From: from(5 * time.Hour), Filters: german}, "3 -1 -1"},
 		"from after them":              {report.Query{From: from(13 * time.Hour), Filters: only(report.ByCity, "Ulm")}, "1 1 1"},
+		"with a sender":                {report.Query{Filters: only(report.BySender, "")}, "3 -1 1"},
+		"until whole hours":            {report.Query{To: from(12 * time.Hour)}, "1 -1 -1"},
+		"until before the day":         {report.Query{To: from(0), Filters: only(report.ByCity, "Ulm")}, "0 0 0"},
 		"whole hours":                  {report.Query{From: from(12 * time.Hour)}, "2 -1 -1"},
 		"whole hours with a dimension": {report.Query{From: from(12 * time.Hour), Filters: german}, ""},
 		"part of an hour":              {report.Query{From: from(12*time.Hour + time.Second)}, ""},
@@ -174,6 +177,14 @@ func TestWhatDailyTotalsCanAnswer(t *testing.T) {
 			c.want != "" && (err != nil || fmt.Sprint(got.Downloads, got.UniqueSources, got.Companies) != c.want) {
 			t.Errorf("%s: %+v, %v, want %q", name, got, err, c.want)
 		}
+	}
+	for step, want := range map[report.Bucket]string{report.Day: "[1]", report.Hour: "[0 1 0]"} {
+		points, err := r.Series(t.Context(), report.Query{From: from(11 * time.Hour), To: from(14 * time.Hour)}, step)
+		var counts []int64
+		for _, p := range points {
+			counts = append(counts, p.Count)
+		}
+		compareResults(t, "expired hours by "+string(step), fmt.Sprint(counts), want, err)
 	}
 	gone := report.Query{From: november(10), To: november(11)}
 	_, err := r.Latest(t.Context(), gone, 5)

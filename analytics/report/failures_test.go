@@ -79,6 +79,8 @@ func TestMissingFilesAreListedUntilFoundAgain(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
+	got, err = r.Failures(t.Context(), q, 1)
+	compareResults(t, "the first", got, want[:1], err)
 	if totals, err := r.Totals(t.Context(), q); err != nil || totals.Downloads != 5 {
 		t.Errorf("got %d downloads, %v, want 5", totals.Downloads, err)
 	}
@@ -110,4 +112,6 @@ func TestRedirectsExcludeFilesOfASingleClient(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
+	got, err = r.Redirects(t.Context(), report.Query{From: noon}, 1)
+	compareResults(t, "the first", got, want[:1], err)
 }

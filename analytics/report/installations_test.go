@@ -22,6 +22,7 @@ func TestInstallationsCountOnceADay(t *testing.T) {
 			events = append(events, served(event.UpdateCheck, func(e *event.Event) {
 				e.Time = first.AddDate(0, 0, day).Add(time.Duration(n) * time.Minute)
 				e.Countable, e.Uncounted, e.Version = false, event.Update, "1.1"
+				e.Country = []string{"DE", "FR"}[n%2]
 				if n < 30 && day >= 5 {
 					e.Version = "1.2"
 				}
@@ -57,6 +58,10 @@ func TestInstallationsCountOnceADay(t *testing.T) {
 	old.Filters = except(report.ByVersion, "1.1")
 	if updated, err := r.Installations(t.Context(), old, ""); err != nil || updated.Count != 30 || len(updated.Points) != 0 {
 		t.Errorf("without the old version: %+v, %v", updated, err)
+	}
+	old.Filters = only(report.ByCountry, "DE")
+	if german, err := r.Installations(t.Context(), old, ""); err != nil || german.Count != 50 {
+		t.Errorf("in one country: %+v, %v", german, err)
 	}
 	if totals, err := r.Totals(t.Context(), q); err != nil || totals.Downloads != 1 || totals.UniqueSources != 1 || totals.Companies != 0 {
 		t.Errorf("update checks change the totals: %+v, %v", totals, err)

@@ -70,3 +70,15 @@ func TestReportsHaveTodaysOwnersAndNames(t *testing.T) {
 		t.Errorf("the pixel is called %s", name)
 	}
 }
+
+func TestRowsWithoutANameRenameNothing(t *testing.T) {
+	n := report.NewNames(map[report.Subject]report.Subject{
+		{Owner: "a", PackageID: "p", PixelID: "x"}: {Owner: "a", PackageID: "p", Package: "new", PixelID: "x", Pixel: "new"},
+		{Owner: "a"}: {Owner: "b"},
+	}, nil)
+	for _, n := range []*report.Names{n, nil} {
+		condition, args := n.Owned("a", report.RowSubject)
+		compareResults(t, "names", []any{n.Package("p", "old"), n.Pixel("x", "old"), n.Today("t", "package", "pixel"), condition, args},
+			[]any{"old", "old", "t", " AND owner = ?", []any{"a"}})
+	}
+}

@@ -18,7 +18,8 @@ func TestPulledHasWhatClientsAskedFor(t *testing.T) {
 	now := time.Now().Add(25 * time.Hour) // days can expire one day after their rollup
 	s := openStore(t, now.Sub(noon.Add(-12*time.Hour)))
 	writeEvents(t, s, 1, []*event.Event{
-		request("old", "old", "", -2), request("1", "1", "", 0), request("sha256:a", "1", "", 0), request("1", "", event.Failed, 0),
+		request("1", "1", "", -2), request("sha256:b", "", "", -2), request("old", "old", "", -2),
+		request("1", "1", "", 0), request("sha256:a", "1", "", 0), request("1", "", event.Failed, 0),
 		request("sha256:pinned", "", "", 0), request("checked", "checked", event.Head, 0), request("sha256:child", "", event.Head, 0),
 	})
 	rollUp(t, s, now)
@@ -30,5 +31,9 @@ func TestPulledHasWhatClientsAskedFor(t *testing.T) {
 	want := []report.Pulled{{Reference: "1", Pulls: 2, Failed: 1}, {Reference: "sha256:pinned", Pulls: 1}, {Reference: "checked"}, {Reference: "old", Pulls: 1}}
 	if err != nil || !slices.Equal(got["p1"], want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+	for _, limit := range []int{2, 3} {
+		got, err := report.New(s).Pulled(t.Context(), q, limit)
+		compareResults(t, "the first references", got["p1"], want[:limit], err)
 	}
 }

@@ -130,6 +130,8 @@ func TestInvalidQueriesAreErrors(t *testing.T) {
 		"search":           fails(r.Totals(t.Context(), year.Where(report.Filter{Dimension: "nope", Contains: "x"}))),
 		"pair":             fails(r.Pairs(t.Context(), year, [2]report.Dimension{report.ByPackage, "nope"}, 1)),
 		"days":             fails(r.Days(t.Context(), year, report.Span{}, report.Span{}, nil)),
+		"days without end": fails(r.Days(t.Context(), report.Query{From: noon}, report.Span{}, report.Span{}, report.Dimensions())),
+		"breakdown":        fails(r.Breakdown(t.Context(), year, "nope", 1)),
 		"coverage":         fails(r.Coverage(t.Context(), report.Query{Measure: report.UniqueSources})),
 	} {
 		if !errors.Is(err, report.ErrQuery) {

@@ -56,7 +56,8 @@ func TestRollupsGiveTheSameReportsAsRows(t *testing.T) {
 
 // Clients may send another version with each request, so only a limited number is kept forever.
 func TestRollupsKeepOnlyFrequentValues(t *testing.T) {
-	s := openStore(t, 0)
+	now := time.Now().Add(25 * time.Hour) // days can expire one day after their rollup
+	s := openStore(t, now.Sub(november(11)))
 	at := time.Date(2026, 11, 10, 6, 0, 0, 0, time.UTC)
 	var events []*event.Event
 	add := func(version string) {
@@ -72,7 +73,7 @@ func TestRollupsKeepOnlyFrequentValues(t *testing.T) {
 		add("") // unknown
 	}
 	writeEvents(t, s, 2, events)
-	rollUp(t, s, rollNow)
+	rollUp(t, s, now)
 	for _, packageID := range []string{"", "m"} {
 		day := at.Truncate(24 * time.Hour)
 		q := report.Query{Owner: "many", PackageID: packageID, From: day, To: day.AddDate(0, 0, 1)}
@@ -92,6 +93,16 @@ func TestRollupsKeepOnlyFrequentValues(t *testing.T) {
 		q.Filters = only(report.ByVersion, "a999") // one of the others, so rows are read
 		if totals, err := report.New(s).Totals(t.Context(), q); err != nil || totals.Downloads != 1 {
 			t.Errorf("a rare version: %+v, %v", totals, err)
+		}
+		q.Filters = only(report.ByVersion, report.Others)
+		if totals, err := report.New(s).Totals(t.Context(), q); err != nil || totals.Downloads != 501 {
+			t.Errorf("all others: %+v, %v", totals, err)
+			if days, err := s.Expire(t.Context(), now); err != nil || days != 1 {
+				t.Fatalf("%d days expired, %v", days, err)
+			}
+			if totals, err := report.New(s).Totals(t.Context(), report.Query{Filters: only(report.ByVersion, "a999")}); !errors.Is(err, report.ErrExpired) {
+				t.Errorf("a rare version that has expired: %+v, %v", totals, err)
+			}
 		}
 	}
 }

@@ -2,6 +2,7 @@ package report
 
 import (
 	"encoding/binary"
+	"slices"
 	"testing"
 )
 
@@ -48,6 +49,10 @@ func TestMergeUniques(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		stored, err := m.Encode() // as a month
+		if m = NewMerged(); err != nil || m.Merge(stored) != nil {
+			t.Fatalf("%s: the merged days can't be stored and read: %v", name, err)
+		}
 		n, exact := m.Count()
 		if exact != c.exact || exact && n != c.want || n < c.want*98/100 || n > c.want*102/100 {
 			t.Errorf("%s: %d, %v; want %d, %v", name, n, exact, c.want, c.exact)
@@ -71,6 +76,24 @@ func TestMergeRecognizesIDsOfEarlierVersions(t *testing.T) {
 	}
 	if n, exact := m.Count(); n != 1 || !exact || err != nil {
 		t.Errorf("%d, %v, %v", n, exact, err)
+	}
+}
+
+func TestDamagedUniquesAreErrors(t *testing.T) {
+	for _, stored := range [][]byte{nil, {formIDs, 1, 2}, {formIDs + 1, 1, 2, 3, 4, 5}, {formSketch}} {
+		if NewMerged().Merge(stored) == nil {
+			t.Errorf("%v was merged", stored)
+		}
+	}
+}
+
+func TestDaysAroundMergedMonthsRemain(t *testing.T) {
+	p := plan{days: []dayRange{{0, 5}, {8, 75}, {80, 110}, {140, 145}}, months: []dayRange{{10, 40}, {40, 70}, {100, 130}}}
+	if got, want := p.remainingDays(), []dayRange{{0, 5}, {8, 10}, {70, 75}, {80, 100}, {140, 145}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if got, want := dayRanges([]int64{1, 2, 4}), []dayRange{{1, 3}, {4, 5}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
