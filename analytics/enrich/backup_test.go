@@ -23,6 +23,7 @@ func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
 		"in the next month":           {time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), nil, backup, []string{"salt-2026-12"}, december},
 		"when both months are over":   {time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), nil, backup, nil, nil},
 		"from a backup without salts": {time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), nil, nil, nil, nil},
+		"with a damaged salt":         {time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), nil, map[string][]byte{"2026-11": {1}, "2026-12": december}, []string{"salt-2026-12"}, nil},
 		"with an existing salt":       {time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), november, backup, []string{"salt-2026-12"}, november},
 	}
 	for name, tt := range tests {
@@ -58,6 +59,9 @@ func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
 			month, _ := month(tt.now)
 			if got := s.Backup()[month]; tt.current != nil && !bytes.Equal(got, tt.current) {
 				t.Errorf("the node uses %x, want %x", got, tt.current)
+			}
+			if s.shared != (tt.existing != nil) {
+				t.Errorf("the salt is that of the cluster: %v", s.shared)
 			}
 		})
 	}

@@ -34,10 +34,15 @@ func TestEnrichAddsLocationAndNetwork(t *testing.T) {
 	if e.Country != "DE" || e.City != "Bremen" || e.Latitude != 53 || e.ASN != 680 || e.NetworkType != geo.Education || e.Company != "" {
 		t.Errorf("got %+v", e)
 	}
-	e = event.Event{Country: "FR", NetworkType: geo.ISP}
+	e = event.Event{Country: "FR", NetworkType: geo.ISP, ASN: 7, NetworkOwner: "Net"}
 	n.Enrich(&e, source("203.0.113.9"))
-	if e.Country != "FR" || e.NetworkType != geo.ISP || e.ASN != 0 {
+	if e.Country != "FR" || e.NetworkType != geo.ISP || e.ASN != 7 || e.NetworkOwner != "Net" {
 		t.Errorf("unknown address: %+v", e)
+	}
+	n.SetNetworks(slices.Values([]*catalog.Network{{CIDR: "2001:db8::/48"}, {CIDR: "203.0.113.0/24", Type: catalog.Business, Company: "ACME"}}))
+	e = event.Event{}
+	if n.Enrich(&e, source("203.0.113.9")); e.Company != "ACME" || e.NetworkOwner != "ACME" {
+		t.Errorf("an address that only the operator knows: %+v", e)
 	}
 }
 
@@ -104,6 +109,9 @@ func TestSourceAndEndpointIDs(t *testing.T) {
 		"another user agent":                           {source("192.0.2.1", "User-Agent", "curl/8"), source("192.0.2.1", "User-Agent", "pip/24"), false, true},
 		"another language":                             {source("192.0.2.1", "Accept-Language", "de"), source("192.0.2.1", "Accept-Language", "fr"), false, true},
 		"another browser hint":                         {source("192.0.2.1", "Sec-CH-UA-Platform", "Linux"), source("192.0.2.1", "Sec-CH-UA-Platform", "macOS"), false, true},
+		"another browser":                              {source("192.0.2.1", "Sec-CH-UA", "a"), source("192.0.2.1", "Sec-CH-UA", "b"), false, true},
+		"a phone":                                      {source("192.0.2.1", "Sec-CH-UA-Mobile", "?0"), source("192.0.2.1", "Sec-CH-UA-Mobile", "?1"), false, true},
+		"same text in another header":                  {source("192.0.2.1", "User-Agent", "a"), source("192.0.2.1", "Accept-Language", "a"), false, true},
 		"another Accept header":                        {source("192.0.2.1", "Accept", "a"), source("192.0.2.1", "Accept", "b"), true, true},
 		"same text, split differently between headers": {source("192.0.2.1", "User-Agent", "ab", "Accept-Language", "c"), source("192.0.2.1", "User-Agent", "a", "Accept-Language", "bc"), false, true},
 		"IPv4 written as IPv6":                         {source("192.0.2.1"), source("::ffff:192.0.2.1"), true, true},
@@ -154,6 +162,10 @@ func TestInstallationsKeepTheirIDAfterAnUpdate(t *testing.T) {
 			t.Errorf("%s at %s: same installation is %v", tt.agent, tt.address, same)
 		}
 	}
+	other := &event.Event{Type: event.UpdateCheck, UserAgent: "rocket/1.1 (linux) lib/2", Platform: "windows"}
+	if n.Enrich(other, source("2001:db8::1")); other.SourceID == first {
+		t.Error("another platform is the same installation")
+	}
 }
 
 // After an upgrade, a node keeps the salt until the end of the month.
@@ -192,9 +204,11 @@ func TestVariablesWithTheAddressAreRemoved(t *testing.T) {
 		{Name: "version", Value: "1.2.3.4"},
 		{Name: "zip", Value: "28195"},
 		{Name: "server", Value: "192.0.2.1"},
+		{Name: "peer", Value: "::ffff:198.51.100.7"},
+		{Name: "ClientIP", Value: "::1"},
 	}
 	e := event.Event{Variables: vars}
-	n.Enrich(&e, source("198.51.100.7"))
+	n.Enrich(&e, source("::ffff:198.51.100.7"))
 	if len(e.Variables) != 3 || e.Variables[0].Name != "version" || e.Variables[1].Name != "zip" || e.Variables[2].Name != "server" {
 		t.Errorf("got %v, want only version, zip and server", e.Variables)
 	}
@@ -202,5 +216,12 @@ func TestVariablesWithTheAddressAreRemoved(t *testing.T) {
 	n.Enrich(&e, source(""))
 	if len(e.Variables) != 1 || vars[2].Name != "remote_addr" {
 		t.Errorf("without an address of the client: got %v of %v, want only version", e.Variables, vars)
+	}
+}
+
+func TestHashersKeepNoAddress(t *testing.T) {
+	h := newKey(NewSalt(), time.Now()).hashes.New().(*hasher)
+	if h.sum([]byte{192, 0, 2, 1}); slices.ContainsFunc(h.data, func(b byte) bool { return b != 0 }) {
+		t.Errorf("the buffer contains %v", h.data)
 	}
 }

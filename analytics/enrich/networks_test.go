@@ -82,6 +82,12 @@ func TestEnrichWithDatabasesAndOperatorNetworks(t *testing.T) {
 			[]*catalog.Network{{Number: 64500, Type: catalog.Business}, {Number: 64501, Type: catalog.ISP}},
 			with("business", "Example AG", "Example AG", "", "high"),
 		},
+		"defined by AS number, with the database's domain": {
+			ipinfo, []*catalog.Network{{Number: 64500, Type: catalog.Business}}, with("business", "Example School", "Example School", "school.example", "high"),
+		},
+		"defined by AS number, with a company": {
+			ipinfo, []*catalog.Network{{Number: 64500, Type: catalog.Business, Company: "ACME"}}, with("business", "Example School", "ACME", "", "high"),
+		},
 		"defined type has priority": {ipinfo, []*catalog.Network{{Number: 64500, Type: catalog.Hosting}}, with("hosting", "Example School", "", "", "")},
 		"smallest range has priority": {
 			enterprise,

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -276,17 +277,58 @@ func TestSaltIsReplacedAfterTheClockIsCorrected(t *testing.T) {
 func TestDamagedSaltsAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	name, _ := month(time.Now())
-	if err := os.WriteFile(filepath.Join(dir, saltPrefix+name), []byte("not hex"), 0o600); err != nil {
+	for _, text := range []string{"not hex", "abcd"} {
+		if err := os.WriteFile(filepath.Join(dir, saltPrefix+name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s, err := OpenSalts(dir, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expectFiles(t, dir, saltPrefix+name)
+		again, err := OpenSalts(dir, nil)
+		if err != nil || len(s.salt) != saltBytes || sum(again.current(time.Now())) != sum(s.current(time.Now())) {
+			t.Errorf("the new salt isn't kept: %v", err)
+		}
+	}
+}
+
+func TestTheSaltOfTheClusterIsKnownFirstAndKept(t *testing.T) {
+	dir, now := t.TempDir(), time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
+	s, candidate, agreed := saltsAt(t, dir, &now), NewSalt(), NewSalt()
+	if s.Status().Local {
+		t.Error("the salt of a single node is local")
+	}
+	old := filepath.Join(t.TempDir(), "old") // to read the file's blocks after it is replaced
+	if err := errors.Join(s.Keep("2026-11", candidate), os.Link(s.path("2026-11"), old),
+		os.WriteFile(filepath.Join(dir, keptDir, "salt-2026-11-short"), []byte(`{"salt":"Bw=="}`), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	s, err := OpenSalts(dir, nil)
+	s.UseCluster(func(_ context.Context, month string) ([]byte, error) {
+		return map[string][]byte{"2026-11": agreed, "2026-12": []byte("short")}[month], nil
+	})
+	now = now.Add(time.Hour)
+	if err := errors.Join(s.share(t.Context(), now), s.cleanUp(now)); err != nil {
+		t.Fatal(err)
+	}
+	s.adopt("2026-11", candidate) // a late response
+	if salts, _, err := s.Known("2026-11"); err != nil || !slices.EqualFunc(salts, [][]byte{agreed, candidate}, bytes.Equal) || !s.Status().Since.Equal(now) {
+		t.Errorf("got the salts %x, %v, and %+v", salts, err, s.Status())
+	}
+	expectFiles(t, dir, "salt-2026-11")
+	if _, _, err := readSalt(old); err == nil {
+		t.Error("the local salt wasn't overwritten")
+	}
+}
+
+func TestSaltsAreKeptUntilTheGuardedClockLeavesTheirMonth(t *testing.T) {
+	dir, now := t.TempDir(), time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC)
+	s, err := openSaltsBy(func(time.Time) (time.Time, error) { return now, nil }, dir, nil, func() time.Time { return now })
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := OpenSalts(dir, nil)
-	if err != nil || sum(again.current(time.Now())) != sum(s.current(time.Now())) {
-		t.Errorf("the new salt isn't kept: %v", err)
-	}
+	s.current(now.Add(time.Hour))
+	expectFiles(t, dir, "salt-2026-11 salt-2026-12")
 }
 
 func TestSaltChangesEvenIfTheDiskFails(t *testing.T) {
