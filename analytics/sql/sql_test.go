@@ -355,6 +355,12 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 		nested("abs(", 256):                              deep, // ours
 		nested("(SELECT ", 200):                          deep, // the binder's limit
 		"SELECT 1" + strings.Repeat(" ", sql.MaxQuery-7): "longer than 65536 bytes; shorten it",
+		"SELECT other.abs(1)":                            "function other.abs is not allowed",
+		"SELECT system.main.abs(1)":                      "function abs is not allowed",
+		"SELECT sum(1) EXPORT_STATE":                     "function sum is not allowed",
+		"SELECT like_escape('a')":                        "requires a pattern",
+		"SELECT DEFAULT":                                 "default expressions are not allowed",
+		"WITH x AS (SELECT 1) FROM main.x":               `"main.x" is not available`,
 	} {
 		if _, err := f.Page(t.Context(), query, 1); !errors.As(err, new(*sql.Refused)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20s: %.200v, want %q", query, err, want)
@@ -465,7 +471,7 @@ func TestFormats(t *testing.T) {
 			t.Errorf("%s: got\n%s\nwant\n%s", format, got, want)
 		}
 	}
-	if got := f.text(t, `SELECT ' a' AS a, 'b ' AS b, 'c' || chr(10) AS c, 'inf'::DOUBLE AS d`, sql.CSV); got != "a,b,c,d\n\" a\",\"b \",\"c\n\",+Inf\n" {
+	if got := f.text(t, `SELECT ' a' AS a, 'b ' AS b, 'c' || chr(10) AS c, 'inf'::DOUBLE AS d, 'NaN'::DOUBLE AS e, 'f,' AS f, chr(13) AS g`, sql.CSV); got != "a,b,c,d,e,f,g\n\" a\",\"b \",\"c\n\",+Inf,NaN,\"f,\",\"\r\"\n" {
 		t.Errorf("values that need quotes: %q", got)
 	}
 	// Columns are as wide as in the first rows.
@@ -514,6 +520,12 @@ func TestValuesKeepTheirTypes(t *testing.T) {
 		`map {'y': 1, 'x': 2}`:                           `{"y":1,"x":2}`,
 		`map {2: 'b'}`:                                   `{"2":"b"}`,
 		`'{"a": [1, null]}'::JSON`:                       `{"a":[1,null]}`,
+		`12::DECIMAL(4,0)`:                               `12`,
+		`0.1::FLOAT`:                                     `0.1`,
+		`INTERVAL 2 DAYS`:                                `"P2D"`,
+		`'a\b'`:                                          `"a\\b"`,
+		`chr(9)`:                                         `"\t"`,
+		`'0123456789abcdef'::BLOB`:                       `"30313233343536373839616263646566"`,
 		`NULL`:                                           `null`,
 	}
 	for expression, want := range tests {
@@ -653,6 +665,14 @@ func TestParseFormat(t *testing.T) {
 	} {
 		if got, err := sql.ParseFormat(name); got.ContentType() != want || errors.Is(err, sql.ErrFormat) != (want == "") {
 			t.Errorf("%q: %q, %v", name, got, err)
+		}
+	}
+}
+
+func TestNumericTypes(t *testing.T) {
+	for kind, want := range map[string]bool{"UBIGINT": true, "DECIMAL(4,2)": true, "DECIMAL(4,2)[]": false, "UUID": false} {
+		if got := sql.Numeric(kind); got != want {
+			t.Errorf("%s: got %t, want %t", kind, got, want)
 		}
 	}
 }
