@@ -2,6 +2,7 @@ package geo
 
 import (
 	"bytes"
+	"errors"
 	"net"
 	"net/netip"
 	"os"
@@ -127,6 +128,10 @@ func TestLookupReadsKnownFormats(t *testing.T) {
 			object{"country_code": text("NL"), "city": text("x" + strings.Repeat("é", 100)), "region": text(" "), "state1": text("Utrecht"), "lat": text("-90.5"), "lng": text("180")},
 			Result{Country: "NL", City: "x" + strings.Repeat("é", 99), State: "Utrecht", Longitude: 180},
 		},
+		"a state's code, and no number": {
+			object{"country_code": text("US"), "subdivisions": mmdbtype.Slice{object{"iso_code": text("VA")}}, "lat": text("NaN"), "asn": text("AS4294967296")},
+			Result{Country: "US", State: "VA"},
+		},
 		"invalid coordinates": {
 			object{"country_code": text("NL"), "latitude": text("north"), "longitude": mmdbtype.Float64(1000)},
 			Result{Country: "NL"},
@@ -228,6 +233,20 @@ func TestChangedFilesAreReloadedUnlessBroken(t *testing.T) {
 	if got, s := d.Lookup(inside), d.Status()[0]; got.Country != "FR" || s.Warning() != "" {
 		t.Errorf("after a good file: %+v, %+v", got, s)
 	}
+	// A copy over the file keeps its inode, and here its size.
+	same := build(t, "GeoLite2-Country", time.Now(), object{"country": object{"iso_code": text("FR")}})
+	if err := errors.Join(os.WriteFile(path, same, 0o600), os.Chtimes(path, old, old)); err != nil {
+		t.Fatal(err)
+	}
+	if changed, err := d.files[0].load(); !changed || err != nil {
+		t.Errorf("a file with another time isn't read: %v", err)
+	}
+	if err := errors.Join(os.Truncate(path, 9), os.Chtimes(path, old, old)); err != nil {
+		t.Fatal(err)
+	}
+	if changed, _ := d.files[0].load(); !changed {
+		t.Error("a file with another size isn't read")
+	}
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
@@ -248,9 +267,13 @@ func TestTwoFilesAreCombined(t *testing.T) {
 			both,
 			Result{Country: "NL", ASN: 2, Organization: "Two"},
 		},
-		"a city in the same country":   {object{"country_code": text("DE")}, both, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
-		"a network only in the first":  {both, dutch, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
-		"a country only in the second": {object{"asn": text("AS1")}, dutch, Result{Country: "NL", ASN: 1}},
+		"a place isn't mixed with another": {object{"country_code": text("DE"), "lat": text("50")}, both, Result{Country: "DE", Latitude: 50, ASN: 2, Organization: "Two"}},
+		"a city isn't replaced":            {object{"country_code": text("DE"), "city": text("Ulm")}, both, Result{Country: "DE", City: "Ulm", ASN: 2, Organization: "Two"}},
+		"only a type in the second":        {both, object{"type": text("isp"), "domain": text("x.example")}, Result{Country: "DE", City: "Bremen", UserType: "isp", Domain: "x.example"}},
+		"only a name in the first":         {object{"country_code": text("NL"), "name": text("One")}, dutch, Result{Country: "NL", Organization: "One"}},
+		"a city in the same country":       {object{"country_code": text("DE")}, both, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
+		"a network only in the first":      {both, dutch, Result{Country: "DE", City: "Bremen", ASN: 2, Organization: "Two"}},
+		"a country only in the second":     {object{"asn": text("AS1")}, dutch, Result{Country: "NL", ASN: 1}},
 	} {
 		dir := t.TempDir()
 		place := write(t, filepath.Join(dir, "a"), build(t, "DBIP-Country", time.Now(), tt.place))

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -43,6 +44,7 @@ type internet struct {
 
 	mu       sync.Mutex
 	requests []string
+	since    string // If-Modified-Since of the last one
 }
 
 const site = "https://geo.test"
@@ -61,6 +63,7 @@ func (i *internet) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errors.New("connection refused")
 	}
 	i.requests = append(i.requests, r.Method+" "+r.URL.Path)
+	i.since = r.Header.Get("If-Modified-Since")
 	w := httptest.NewRecorder()
 	if data, ok := i.content[r.URL.Path]; ok {
 		http.ServeContent(w, &http.Request{Method: r.Method}, "", i.modified, bytes.NewReader(data))
@@ -92,7 +95,7 @@ func (i *internet) expect(t *testing.T, after time.Duration, want ...string) {
 func TestUpdateUnpacksArchives(t *testing.T) {
 	built := time.Now().Add(-time.Hour).Truncate(time.Second)
 	data := build(t, "GeoLite2-Country", built, object{"country": object{"iso_code": text("DE")}})
-	serve(t, map[string][]byte{
+	web := serve(t, map[string][]byte{
 		"/plain": data, "/gz": gzipped(data), "/tar.gz": gzipped(tarred("GeoLite2/GeoLite2-Country.mmdb", data)),
 		"/of-2026-10": data,
 	}, built)
@@ -110,8 +113,8 @@ func TestUpdateUnpacksArchives(t *testing.T) {
 			if info, err := os.Stat(o.File); err != nil || info.Mode() != 0o644 || !info.ModTime().Equal(built) {
 				t.Errorf("got the file %v, %v", info, err)
 			}
-			if _, changed, err = o.Update(t.Context(), now); err != nil || changed {
-				t.Errorf("fetched again: %v, %v", changed, err)
+			if _, changed, err = o.Update(t.Context(), now); err != nil || changed || web.since != built.UTC().Format(http.TimeFormat) {
+				t.Errorf("fetched again: %v, %v; If-Modified-Since: %s", changed, err, web.since)
 			}
 			if left, _ := filepath.Glob(o.File + ".*"); len(left) != 0 {
 				t.Errorf("temporary files left: %v", left)
@@ -222,4 +225,17 @@ func TestFreeDatabasesAreOnlyFetchedOnRequest(t *testing.T) {
 			t.Errorf("%+v, %+v", d.Lookup(inside), u.State())
 		}
 	})
+}
+
+func TestProgressOfDownloads(t *testing.T) {
+	data := build(t, "x", time.Now(), dutch)
+	var got []int64
+	r := progressReader{ReadCloser: io.NopCloser(bytes.NewReader(data)), total: 9, progress: func(received, total int64) { got = append(got, received, total) }}
+	r.Read(make([]byte, 2))
+	r.Read(make([]byte, 3))
+	u, running := NewUpdater(nil, nil, Origin{}, Origin{}), Download{File: "x", Received: 5, Total: 9}
+	u.set(running)
+	if u.Fetch(); !slices.Equal(got, []int64{2, 9, 5, 9}) || u.State() != running || len(u.asked) > 0 {
+		t.Errorf("got the progress %v, and %+v after another request", got, u.State())
+	}
 }
