@@ -130,6 +130,30 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+func TestTheReleaseJustBeforeAStepIsNamed(t *testing.T) {
+	in := input(world("lark"), func() float64 { return 0 }, during(release, length, .28, explain.Automation))
+	in.Releases = nil
+	for _, days := range []int{1, -2, -1, 0} { // each is likelier than those before
+		in.Releases = append([]explain.Release{{Version: fmt.Sprint(days), Time: first.AddDate(0, 0, release+days)}}, in.Releases...)
+		for range 2 {
+			if got := explain.Explain(in); got.Release == nil || got.Release.Version != fmt.Sprint(days) {
+				t.Errorf("of %v: %s", in.Releases, got)
+			}
+			slices.Reverse(in.Releases)
+		}
+	}
+}
+
+func TestCombinedValuesAreNoCause(t *testing.T) {
+	in := input(world("lark"), func() float64 { return 0 }, during(56, length, 0, "US"))
+	for i := range in.Series {
+		in.Series[i].Key = strings.Replace(in.Series[i].Key, "US", report.Others, 1)
+	}
+	if got := explain.Explain(in); got.Key != "" {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestNoiseIsNoCauseAndHidesNone(t *testing.T) {
 	sources := world("lark")
 	slices.SortFunc(sources, func(a, b source) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
@@ -161,6 +185,9 @@ func TestAround(t *testing.T) {
 		if ok == c.before.From.IsZero() || ok && (before != c.before || after != c.after) {
 			t.Errorf("%d days, in weeks %t: %v, %v, %t", c.known, c.inWeeks, before, after, ok)
 		}
+	}
+	if _, _, ok := explain.Around(first.AddDate(0, 0, release), span(release-6, 100), true); ok {
+		t.Error("six days before a release are enough")
 	}
 }
 
