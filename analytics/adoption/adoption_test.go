@@ -47,6 +47,9 @@ func TestSpread(t *testing.T) {
 		{takeover{30, 66}, dated, "66% of downloads get 2.4, 4 weeks after its release. 2.3 had 30% by then."},
 		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0"}, {Version: "2.3.0"}}, "66% of downloads get 2.4, 4 weeks after its release. 2.3 had 30% by then."},
 		{takeover{30, 66}, []withdraw.Release{{Version: "2.2.0"}}, "0% of downloads get 2.2. "}, // it is older than the downloads
+		{takeover{70, 60}, dated, "60% of downloads get 2.4, 4 weeks after its release. 2.3 had 70% by then."},
+		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), {Version: "2.2.0"}}, "66% of downloads get 2.4, 4 weeks after its release. "},     // 2.2 has no date
+		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.2.0", 500)}, "66% of downloads get 2.4, 4 weeks after its release. "}, // and here no counts
 		{takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, " "},
 		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, "34% of downloads get 2.3, 6 months after its release. "},
 		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 3)}, "66% of downloads get 2.4, 3 days after its release. "},
@@ -74,12 +77,14 @@ func TestEstablished(t *testing.T) {
 }
 
 func TestUsersShowTheirGravestVersion(t *testing.T) {
-	pairs := []report.Pair{{Keys: [2]string{"A", "1.0"}, Count: 9}, {Keys: [2]string{"B", "1.0"}, Count: 8, Last: now}, {Keys: [2]string{"B", "1.1"}, Count: 2}}
+	pairs := []report.Pair{{Keys: [2]string{"A", "1.0"}, Count: 9}, {Keys: [2]string{"B", "1.0"}, Count: 8, Last: now}, {Keys: [2]string{"B", "1.1"}, Count: 2}, {Keys: [2]string{"B", "0.9"}, Count: 1}}
 	var got string
-	for _, u := range Users(pairs, func(v string) Concern { return map[string]Concern{"1.0": Replaced, "1.1": Vulnerable}[v] }) {
+	for _, u := range Users(pairs, func(v string) Concern {
+		return map[string]Concern{"1.0": Replaced, "1.1": Vulnerable, "0.9": Vulnerable}[v]
+	}) {
 		got += fmt.Sprintln(u.Company, u.Version, u.Others, u.Downloads, u.Last.Day())
 	}
-	if want := "B 1.1 1 10 24\nA 1.0 0 9 1\n"; got != want {
+	if want := "B 1.1 2 11 24\nA 1.0 0 9 1\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
