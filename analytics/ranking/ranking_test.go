@@ -84,6 +84,25 @@ func TestRows(t *testing.T) {
 			t.Errorf("without an earlier period (%v): %d rows, compared: %v, %v", earlier, len(rows), compared, err)
 		}
 	}
+	r.Query.From = now.AddDate(0, 0, -20*7) // several months, and a longer sparkline
+	r.Earlier = func(_ context.Context, q report.Query) (report.Query, bool, error) { return q, false, nil }
+	rows, _, err = r.Count(t.Context(), packages)
+	if err = errors.Join(err, r.Describe(t.Context(), []*Row{rows["cli"]})); err != nil || rows["cli"].Count != 10 || len(rows["cli"].Weeks) != 20 {
+		t.Errorf("in 20 weeks: %+v, %v", rows["cli"], err)
+	}
+}
+
+// monthly has the counts of owners by month.
+type monthly struct {
+	Reports
+	counts map[string][]int64
+}
+
+func (m monthly) Series(_ context.Context, q report.Query, _ report.Bucket) (points []report.Point, _ error) {
+	for _, n := range m.counts[q.Owner] {
+		points = append(points, report.Point{Count: n})
+	}
+	return points, nil
 }
 
 func TestBusiest(t *testing.T) {
@@ -97,10 +116,13 @@ func TestBusiest(t *testing.T) {
 			t.Fatal(result.Err())
 		}
 	}
-	for owners, want := range map[string]string{"empty acme orbit new": "orbit", "empty new": "new", "empty": "empty"} {
+	for owners, want := range map[string]string{"empty acme orbit new": "orbit", "empty new": "new", "empty": "empty", "new acme": "acme"} {
 		if got := Busiest(t.Context(), reports, objects.View(), strings.Fields(owners), now); got != want {
 			t.Errorf("of %s: %s, want %s", owners, got, want)
 		}
+	}
+	if got := Busiest(t.Context(), monthly{counts: map[string][]int64{"acme": {2, 3}, "orbit": {0, 4}}}, objects.View(), []string{"orbit", "acme"}, now); got != "acme" {
+		t.Errorf("over two months: %s, want acme", got)
 	}
 }
 
@@ -118,5 +140,8 @@ func TestMatcher(t *testing.T) {
 		if got := Matcher(search)(cli); got != want {
 			t.Errorf("%q: %v", search, got)
 		}
+	}
+	if !Matcher("docker IMAGE")(shared) {
+		t.Error("a package isn't found by the code and the name of its type")
 	}
 }
