@@ -58,6 +58,9 @@ func TestTexts(t *testing.T) {
 		{fmt.Sprint(CodeColumns([]string{"bot", "country", "version", "sender"})), "[1 3]"},
 		{PackagePath(&catalog.Package{Owner: "acme", Type: catalog.Docker, Name: "a/b?c"}), "/packages/acme/docker/a/b%3Fc"},
 		{PackagePath(&catalog.Package{Owner: "acme", Type: catalog.File, Name: "a/../b"}), "/packages/acme/file/a%2F..%2Fb"},
+		{PackagePath(&catalog.Package{Owner: "acme", Type: catalog.File, Name: "a/./b"}), "/packages/acme/file/a%2F.%2Fb"},
+		{PackagePath(&catalog.Package{Owner: "acme", Type: catalog.File, Name: "a//b"}), "/packages/acme/file/a%2F%2Fb"},
+		{ReleasesPath(&catalog.Package{ID: "p", Name: "rocket"}), "/releases?package=p"},
 		{URL("/top", nil), "/top"},
 		{URL("/top", [][2]string{{"client!", "a&b!"}, {"c d", ""}}), "/top?client!=a%26b%21&c+d="},
 		{Capital(""), ""},
@@ -67,6 +70,11 @@ func TestTexts(t *testing.T) {
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %q, want %q", c[0], c[1])
+		}
+	}
+	for i, kind := range PackageTypes {
+		if got := HasReleases(&catalog.Package{Type: kind}); got != (i < 3) { // images, files and Python
+			t.Errorf("%s has releases: %t", kind, got)
 		}
 	}
 }
