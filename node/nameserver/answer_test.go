@@ -44,6 +44,9 @@ func TestAnswers(t *testing.T) {
 		"domain with the same ending":        {"evilgw.example.org.", dns.TypeA, dns.RcodeRefused, "", ""},
 		"dot inside a label":                 {`evil\.gw.example.org.`, dns.TypeA, dns.RcodeRefused, "", ""},
 		"root":                               {".", dns.TypeNS, dns.RcodeRefused, "", ""},
+		"incremental zone transfer":          {"gw.example.org.", dns.TypeIXFR, dns.RcodeRefused, "", ""},
+		"name server, IPv6":                  {"us2.ns.gw.example.org.", dns.TypeAAAA, dns.RcodeSuccess, "AAAA 2001:db8::3", ""},
+		"NS of a host":                       {"static.gw.example.org.", dns.TypeNS, dns.RcodeSuccess, "", soa},
 		"zone transfer":                      {"gw.example.org.", dns.TypeAXFR, dns.RcodeRefused, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -55,6 +58,13 @@ func TestAnswers(t *testing.T) {
 				t.Errorf("got flags %+v", r.MsgHdr)
 			}
 			for _, rr := range r.Answer {
+				ttl := map[uint16]uint32{dns.TypeA: 30, dns.TypeAAAA: 30, dns.TypeSOA: 30, dns.TypeCAA: 300, dns.TypeANY: 3600}[tt.qtype]
+				if strings.Contains(tt.name, ".ns.") {
+					ttl = 300
+				}
+				if rr.Header().Ttl != ttl {
+					t.Errorf("got a TTL of %d, want %d", rr.Header().Ttl, ttl)
+				}
 				if rr.Header().Name != tt.name {
 					t.Errorf("got a record of %s, want %s", rr.Header().Name, tt.name)
 				}
@@ -151,6 +161,51 @@ func TestResponseForAllClientsHasScopeZero(t *testing.T) {
 	}
 }
 
+func TestAnswersFollowTheGateways(t *testing.T) {
+	gateway := Gateway{Name: "EU_1.", Region: "eu", Serves: true, DNS: true, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
+	other := Gateway{Name: "us1", Region: "a", Serves: true, Addresses: []netip.Addr{netip.MustParseAddr("::ffff:192.0.2.2")}}
+	s := newServer(t, 0, nil, Regions{})
+	s.opts.Gateways = func() []Gateway { return []Gateway{gateway, other} }
+	for i, step := range []struct {
+		change func()
+		want   string
+	}{
+		{func() {}, "A 192.0.2.1, NS eu-1.ns.gw.example.org."},
+		{func() { gateway.Name = "e2" }, "A 192.0.2.1, NS e2.ns.gw.example.org."},
+		{func() { other.DNS, other.Name = true, "E2" }, "A 192.0.2.1, NS e2.ns.gw.example.org."},
+		{func() { other.Name = "us1" }, "A 192.0.2.1, NS e2.ns.gw.example.org., NS us1.ns.gw.example.org."},
+		{func() { other.DNS = false }, "A 192.0.2.1, NS e2.ns.gw.example.org."},
+		{func() { gateway.Serves = false }, "A 192.0.2.2, NS e2.ns.gw.example.org."},
+		{func() { gateway.Serves = true }, "A 192.0.2.1, NS e2.ns.gw.example.org."},
+		{func() { gateway.Region = "z" }, "A 192.0.2.2, NS e2.ns.gw.example.org."},
+		{func() { other.Addresses = nil }, "A 192.0.2.1, NS e2.ns.gw.example.org."},
+		{func() { gateway.Addresses = nil }, ""},
+	} {
+		step.change()
+		s.refresh()
+		a, ns := ask(t, s, query("gw.example.org.", dns.TypeA), "198.51.100.7"), ask(t, s, query("gw.example.org.", dns.TypeNS), "198.51.100.7")
+		if got := summary(append(a.Answer, ns.Answer...)); got != step.want {
+			t.Errorf("step %d: got %q, want %q", i, got, step.want)
+		}
+	}
+}
+
+func TestRegionsWithoutAPlace(t *testing.T) {
+	regions := testRegions()
+	for here, want := range map[string]string{"eu": "eu us ap x y", "y": "y ap eu us x"} {
+		if got := strings.Join(regions.order([]string{"y", "x", "ap", "us", "eu"}, "", here), " "); got != want {
+			t.Errorf("an unknown country at %s: got %s, want %s", here, got, want)
+		}
+	}
+	if got := strings.Join(regions.order([]string{"x", "y", "ap"}, "FR", "y"), " "); got != "ap y x" {
+		t.Errorf("France at y: got %s, want ap y x", got)
+	}
+	s := newServer(t, 0, testGateways(), Regions{Countries: map[string]string{"FR": "ap"}})
+	if got := summary(ask(t, s, query("gw.example.org.", dns.TypeA), "198.51.100.7").Answer); got != "A 192.0.2.4" {
+		t.Errorf("with only countries: got %s, want A 192.0.2.4", got)
+	}
+}
+
 func TestAllGatewaysAreReturnedIfNoneIsAvailable(t *testing.T) {
 	gateways := testGateways()
 	for i := range gateways {
@@ -219,6 +274,8 @@ func TestErrorCodesOfInvalidQueries(t *testing.T) {
 		"cookie of 7 bytes":          {option(&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: "01020304050607"}), dns.RcodeFormatError},
 		"cookie of 9 bytes":          {option(&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: "010203040506070809"}), dns.RcodeFormatError},
 		"client subnet with a scope": {option(&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, SourceScope: 24, Address: net.IPv4(192, 0, 2, 0)}), dns.RcodeFormatError},
+		"cookie of 41 bytes":         {option(&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: strings.Repeat("01", 41)}), dns.RcodeFormatError},
+		"client subnet of 33 bits":   {option(&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 33, Address: net.IPv4(192, 0, 2, 0)}), dns.RcodeFormatError},
 		"unknown option":             {option(&dns.EDNS0_LOCAL{Code: 65001, Data: []byte("x")}), dns.RcodeSuccess},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -227,5 +284,11 @@ func TestErrorCodesOfInvalidQueries(t *testing.T) {
 				t.Errorf("got %s\nwant %s", r, dns.RcodeToString[tt.rcode])
 			}
 		})
+	}
+	q := option(&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: "0102030405060708"})
+	q.Question = nil
+	r := ask(t, s, q, "198.51.100.9")
+	if cookie := r.IsEdns0().Option[0].(*dns.EDNS0_COOKIE).Cookie; r.Rcode != dns.RcodeSuccess || !s.cookies.valid(unhex(t, cookie), netip.MustParseAddr("198.51.100.9")) {
+		t.Errorf("a request for a cookie: got %s", r)
 	}
 }

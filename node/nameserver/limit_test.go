@@ -112,3 +112,15 @@ func testResponsesPerNetworkAreLimited(t *testing.T) {
 		t.Errorf("got %d responses with an invalid cookie, want none", full)
 	}
 }
+
+func TestIPv6NetworksAndAllConnectionsAreLimited(t *testing.T) {
+	if got := networkOf(netip.MustParseAddr("2001:db8:1:2ff::1")).String(); got != "2001:db8:1:200::/56" {
+		t.Errorf("got the network %s", got)
+	}
+	l := newStreams(nil)
+	for i := range maxConnections + 1 {
+		if got := l.enter(networkOf(netip.AddrFrom4([4]byte{10, 0, byte(i), 1}))); got != (i < maxConnections) {
+			t.Fatalf("connection %d is accepted: %t", i+1, got)
+		}
+	}
+}

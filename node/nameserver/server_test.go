@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -22,6 +23,14 @@ func TestServeUDPAndTCP(t *testing.T) {
 			r, _, err := client.Exchange(query("gw.example.org.", dns.TypeA), s.Address())
 			if err != nil || summary(r.Answer) != "A 192.0.2.1" {
 				t.Errorf("%s: got %v, %v", network, r, err)
+			}
+		}
+		if got, err := s.Text(ctx, "_acme-challenge.docker.gw.example.org"); err != nil || len(got) != 1 || got[0] != "a-digest" {
+			t.Errorf("got the texts %q, %v", got, err)
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			if err := s.Serve(ended); !errors.Is(err, context.Canceled) { // the supervisor doesn't call Bind
+				t.Errorf("after a restart: got %v, want %v", err, context.Canceled)
 			}
 		}
 		cancel()
@@ -73,6 +82,17 @@ func TestInvalidPacketsAreNotAmplified(t *testing.T) {
 		}
 		if r.Id != 0x0102 || r.Rcode != dns.RcodeFormatError || r.Len() > len(broken) {
 			t.Errorf("invalid packet: got %s", r)
+		}
+	}
+}
+
+func TestPacketsWithManyRecordsAreRejected(t *testing.T) {
+	for h, want := range map[dns.Header]dns.MsgAcceptAction{
+		{Qdcount: 1, Ancount: 1, Nscount: 1, Arcount: 4}: dns.MsgAccept,
+		{Qdcount: 2}: dns.MsgReject, {Ancount: 2}: dns.MsgReject, {Nscount: 2}: dns.MsgReject, {Arcount: 5}: dns.MsgReject,
+	} {
+		if got := accept(h); got != want {
+			t.Errorf("%+v: got %v, want %v", h, got, want)
 		}
 	}
 }
