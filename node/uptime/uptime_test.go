@@ -132,12 +132,14 @@ func TestStateOfRegions(t *testing.T) {
 		gateways := map[string]probe.Gateway{}
 		for region, all := range map[string][]probe.Gateway{
 			"all up": {up(2), up(1), up(3)}, "all down": {down(2), down(3), down(1)}, "one up": {down(1), up(2), down(3)}, "own": {up(4), down(5)},
+			"alone": {down(6)}, "others": {down(7), up(8)},
 		} {
 			for i, g := range all {
 				id := fmt.Sprint(region, i)
-				members, gateways[id] = append(members, cluster.Member{ID: id, Region: region, Self: id == "own0"}), g
+				members, gateways[id] = append(members, cluster.Member{ID: id, Region: region, Self: id == "own0" || id == "alone0" || id == "others0"}), g
 			}
 		}
+		members = append(members, cluster.Member{ID: "new", Region: "not probed"})
 		s := &Service{
 			opts:   Options{Log: open(t, t.TempDir()), Members: func() []cluster.Member { return members }, Gateways: func() map[string]probe.Gateway { return gateways }},
 			wanted: make(chan struct{}, 1), fresh: make(chan struct{}),
@@ -152,8 +154,11 @@ func TestStateOfRegions(t *testing.T) {
 		for _, r := range first.Regions {
 			got = append(got, fmt.Sprint(r.Name, ": ", r.Up, " since ", r.Since.Hour(), ", minutes down ", r.Days[Days-1].Down))
 		}
-		want := []string{"all down: false since 3, minutes down 1", "all up: true since 1, minutes down 0", "one up: true since 2, minutes down 0", "own: true since 4, minutes down 1"}
-		if !slices.Equal(got, want) {
+		want := []string{
+			"all down: false since 3, minutes down 1", "all up: true since 1, minutes down 0", "alone: false since 6, minutes down 1",
+			"one up: true since 2, minutes down 0", "others: true since 8, minutes down 0", "own: true since 4, minutes down 1",
+		}
+		if !slices.Equal(got, want) || !first.Regions[0].Known {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		// Visitors don't make the node ask more often, and none gets an old state.
@@ -163,6 +168,23 @@ func TestStateOfRegions(t *testing.T) {
 		}
 		if time.Sleep(2 * serviceAge); !s.Service(t.Context()).At.Equal(time.Now()) {
 			t.Error("a visitor got an old state")
+		}
+	})
+}
+
+func TestRecordsOfOtherNodesCountOnThePage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		other := open(t, dir)
+		other.Note(time.Now(), []Look{{Region: "eu", Own: true, Up: true}, {Region: "eu"}})
+		other.Save()
+		s := &Service{
+			opts: Options{Log: open(t, t.TempDir()), Members: func() []cluster.Member { return nil }, Gateways: func() map[string]probe.Gateway { return nil }},
+			seen: map[string][]Record{"left": open(t, dir).Since("")},
+		}
+		regions := s.present().Regions
+		if len(s.seen["left"]) != 2 || len(regions) != 1 || regions[0].Known || regions[0].Days[Days-1].Down != 1 {
+			t.Errorf("got %+v from %d records, want an unknown region with a minute down", regions, len(s.seen["left"]))
 		}
 	})
 }
