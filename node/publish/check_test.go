@@ -47,44 +47,103 @@ func TestOnlyChangesThatCannotServeAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	checker := Checker{Table: func() *table.Table { return routed }, Port: func(port string) bool { return port == "8080" }}
+	first := catalog.Op{Organization: &catalog.Organization{ID: "o3", Name: "first"}}
 	given := filePackage("to-orbit", "", route("/z/{v}", "https://orbit.gateway.base.test/z/{v}"))
 	given.Owner = "orbit"
+	limited := route("/n/{v}", origin)
+	limited.Domain = a
 	mirrored := route("/n/{v}", origin, origin+"?2")
 	mirrored.Mirrors = []catalog.Mirror{{For: []string{"CN"}, Origin: "https://a.example.org/n/{v}"}}
 	for name, tt := range map[string]struct {
 		p    *catalog.Package
 		want string // fields
 	}{
-		"route to an origin":             {filePackage("n", a, route("/n/{v}", origin)), ""},
-		"route to itself":                {filePackage("n", a, route("/n/{v}", "https://A.example.org./n/{v}")), "routes[0].outgoing_url"},
-		"at the gateway's port":          {filePackage("n", a, route("/n/{v}", "http://a.example.org:8080/n/{v}")), "routes[0].outgoing_url"},
-		"at the default port":            {filePackage("n", a, route("/n/{v}", "https://a.example.org:443/n/{v}")), "routes[0].outgoing_url"},
-		"at another server's port":       {filePackage("n", a, route("/n/{v}", "http://a.example.org:8081/n/{v}")), ""},
-		"through a failover origin":      {filePackage("n", a, route("/n/{v}", origin, "https://a.example.org/n/{v}")), "routes[0].failover_origins[0]"},
-		"through a mirror":               {filePackage("n", a, mirrored), "routes[0].mirrors[0].origin"},
-		"through another package":        {filePackage("n", b, route("/x/{v}", "https://a.example.org/x/{v}")), "routes[0].outgoing_url"},
-		"moved to its origin's domain":   {filePackage("to-b", b, route("/x/{v}", "https://b.example.org/x/{v}")), "routes[0].outgoing_url"},
-		"moved to the default host":      {filePackage("to-own", "", route("/y/{v}", "https://acme.gateway.base.test/y/{v}")), "routes[0].outgoing_url"},
-		"given to its origin's owner":    {given, "routes[0].outgoing_url"},
-		"loop that was there":            {filePackage("loop", a, route("/loop/{v}", "https://a.example.org/loop/{v}"), route("/n/{v}", origin)), ""},
-		"path twice":                     {filePackage("n", a, route("/n/{v}", origin), route("/n/{v}", origin+"?2")), "routes[1].incoming_path"},
-		"path twice, as it was":          {filePackage("twice", a, route("/twice/{v}", origin), route("/twice/{v}", origin+"?2")), ""},
-		"path twice, with a new origin":  {filePackage("twice", a, route("/twice/{v}", origin), route("/twice/{v}", origin+"?3")), "routes[1].incoming_path"},
-		"path that the table can't read": {filePackage("n", a, route("/n/{v}/{+v}", origin)), "routes[0].incoming_path"},
+		"route to an origin":              {filePackage("n", a, route("/n/{v}", origin)), ""},
+		"route to itself":                 {filePackage("n", a, route("/n/{v}", "https://A.example.org./n/{v}")), "routes[0].outgoing_url"},
+		"at the gateway's port":           {filePackage("n", a, route("/n/{v}", "http://a.example.org:8080/n/{v}")), "routes[0].outgoing_url"},
+		"at the default port":             {filePackage("n", a, route("/n/{v}", "https://a.example.org:443/n/{v}")), "routes[0].outgoing_url"},
+		"at port 80":                      {filePackage("n", a, route("/n/{v}", "http://a.example.org:80/n/{v}")), "routes[0].outgoing_url"},
+		"with an unreadable outgoing URL": {filePackage("n", a, route("/n/{v}", "https://origin.example/{v")), "routes[0].outgoing_url"},
+		"path twice, after a new origin":  {filePackage("twice", a, route("/twice/{v}", origin+"?3"), route("/twice/{v}", origin+"?2")), "routes[1].incoming_path"},
+		"path on two domains":             {filePackage("n", a, route("/n/{v}", origin), limited), ""},
+		"at another server's port":        {filePackage("n", a, route("/n/{v}", "http://a.example.org:8081/n/{v}")), ""},
+		"through a failover origin":       {filePackage("n", a, route("/n/{v}", origin, "https://a.example.org/n/{v}")), "routes[0].failover_origins[0]"},
+		"through a mirror":                {filePackage("n", a, mirrored), "routes[0].mirrors[0].origin"},
+		"through another package":         {filePackage("n", b, route("/x/{v}", "https://a.example.org/x/{v}")), "routes[0].outgoing_url"},
+		"moved to its origin's domain":    {filePackage("to-b", b, route("/x/{v}", "https://b.example.org/x/{v}")), "routes[0].outgoing_url"},
+		"moved to the default host":       {filePackage("to-own", "", route("/y/{v}", "https://acme.gateway.base.test/y/{v}")), "routes[0].outgoing_url"},
+		"given to its origin's owner":     {given, "routes[0].outgoing_url"},
+		"loop that was there":             {filePackage("loop", a, route("/loop/{v}", "https://a.example.org/loop/{v}"), route("/n/{v}", origin)), ""},
+		"path twice":                      {filePackage("n", a, route("/n/{v}", origin), route("/n/{v}", origin+"?2")), "routes[1].incoming_path"},
+		"path twice, as it was":           {filePackage("twice", a, route("/twice/{v}", origin), route("/twice/{v}", origin+"?2")), ""},
+		"path twice, with a new origin":   {filePackage("twice", a, route("/twice/{v}", origin), route("/twice/{v}", origin+"?3")), "routes[1].incoming_path"},
+		"path that the table can't read":  {filePackage("n", a, route("/n/{v}/{+v}", origin)), "routes[0].incoming_path"},
 	} {
 		var got []string
-		for _, e := range checker.Check(f.store.View(), catalog.NewCommand(time.Now(), operator, catalog.Op{Package: tt.p})) {
+		for _, e := range checker.Check(f.store.View(), catalog.NewCommand(time.Now(), operator, first, catalog.Op{Package: tt.p})) {
+			if e.Op != 1 || e.Object != tt.p.Owner+"/"+tt.p.Name {
+				t.Errorf("%s: the error is about operation %d, %s", name, e.Op, e.Object)
+			}
 			got = append(got, e.Field)
 		}
 		if strings.Join(got, " ") != tt.want {
 			t.Errorf("%s: got errors of %q, want %q", name, got, tt.want)
 		}
 	}
+	looping := catalog.Op{Package: filePackage("n", a, route("/n/{v}", "https://a.example.org/n/{v}"))}
+	for _, later := range []catalog.Op{{Package: filePackage("n", a)}, {Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "n"}}} {
+		if errs := checker.Check(f.store.View(), catalog.NewCommand(time.Now(), operator, looping, later)); len(errs) > 0 {
+			t.Errorf("a loop that the same command removes: %v", errs)
+		}
+	}
+	var late strings.Builder
+	if checker.WarnOfLoops(&late, f.store.View(), nil, time.Time{}); late.Len() > 0 {
+		t.Errorf("after the deadline: got %q", &late)
+	}
 	for owner, want := range map[string]int{"acme": 1, "orbit": 0} {
 		var warnings strings.Builder
 		checker.WarnOfLoops(&warnings, f.store.View(), func(o string) bool { return o == owner }, time.Now().Add(time.Hour))
 		if got := warnings.String(); strings.Count(got, "of acme/loop redirects back") != want || strings.Count(got, "\n") != want {
 			t.Errorf("%s: got %q, want %d warnings", owner, got, want)
+		}
+	}
+}
+
+func TestReservedPathsAndOverlapsConcernOnlyNewRoutes(t *testing.T) {
+	const gate, other, origin = "gate.example.org", "other.example.org", "https://origin.example/"
+	admin := func(id, domain string) *catalog.Package { return filePackage(id, domain, route("/admin", origin)) }
+	f := newFixture(t)
+	f.apply("before",
+		catalog.Op{Domain: &catalog.Domain{ID: "a", Name: gate, Owner: "acme", State: catalog.Asserted}},
+		catalog.Op{Domain: &catalog.Domain{ID: "b", Name: other, Owner: "acme", State: catalog.Asserted}},
+		catalog.Op{Package: admin("old", gate)}, catalog.Op{Package: admin("elsewhere", other)},
+		catalog.Op{Package: filePackage("all", gate, route("/{name}", origin))})
+	f.apply("address", catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: gate}})
+	routed, err := table.Build(f.store.View(), table.Options{BaseDomain: "base.test", Reserved: func(_ *catalog.Address, path string) bool { return path == "/admin" }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checker := Checker{Table: func() *table.Table { return routed }}
+	limited := admin("n", gate)
+	limited.Domains, limited.Routes[0].Domain = append(limited.Domains, catalog.PackageDomain{ID: "second", Name: other}), other
+	for name, tt := range map[string]struct {
+		p    *catalog.Package
+		want int
+	}{
+		"new":                       {admin("n", gate), 1},
+		"new, with a query":         {filePackage("n", gate, route("/admin?v={v}", origin)), 1},
+		"moved":                     {admin("elsewhere", gate), 1},
+		"as it was":                 {admin("old", gate), 0},
+		"on another domain":         {admin("n", other), 0},
+		"limited to another domain": {limited, 0},
+	} {
+		if errs := checker.reserved(f.store.View(), &catalog.Command{Ops: []catalog.Op{{Package: tt.p}}}); len(errs) != tt.want {
+			t.Errorf("%s: got %v, want %d errors", name, errs, tt.want)
+		}
+	}
+	for id, want := range map[string]bool{"n": true, "elsewhere": true, "old": false} {
+		if got := checker.Overlaps(f.store.View(), admin(id, gate)); (len(got) > 0) != want {
+			t.Errorf("%s: got the overlaps %v", id, got)
 		}
 	}
 }
@@ -109,6 +168,13 @@ func TestOriginsAreWatchedWhileAPackageCanFailOver(t *testing.T) {
 		{catalog.Op{Package: filePackage("q", "", route("/q/{v}", "https://a.example/{v}"))}, false, ""},
 		{catalog.Op{Package: image}, false, "https://cn.example/v2/ https://registry-1.docker.io/v2/"},
 		{remove("i"), true, ""},
+		{catalog.Op{Package: &catalog.Package{ID: "i", Owner: "acme", Name: "i", Type: catalog.Docker, Image: &catalog.Image{
+			Registry: "a.example", Repository: "acme/i", PlainHTTP: true, FailoverRegistries: []string{"b.example"},
+		}}}, false, "http://a.example/v2/ http://b.example/v2/"},
+		{catalog.Op{Package: &catalog.Package{ID: "i", Owner: "acme", Name: "i", Type: catalog.Docker, Image: &catalog.Image{Registry: "a.example", Repository: "acme/i"}}}, false, ""},
+		{catalog.Op{Package: &catalog.Package{ID: "py", Owner: "acme", Name: "py", Type: catalog.Python, Index: &catalog.PythonProject{
+			Project: "py", RepositoryURL: "https://a.example/simple/", Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "https://cn.example/"}},
+		}}}, false, "https://a.example https://cn.example"},
 	} {
 		changes := f.apply(fmt.Sprint(i), step.op)
 		if step.reset {
