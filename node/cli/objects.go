@@ -73,7 +73,7 @@ func (c *remote) list(ctx context.Context, path string, query url.Values) ([]any
 		if err != nil {
 			return nil, err
 		}
-		path, query = at.EscapedPath(), at.Query()
+		query = at.Query() // the link's path begins with that of the admin URL, which may not be the one in use
 	}
 }
 

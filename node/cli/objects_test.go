@@ -39,12 +39,14 @@ func publicAPI(t *testing.T) (store *catalog.Store, url string) {
 	}
 	control := access.New(localCatalog{store}, nil)
 	server := httptest.NewServer(api.New(api.Options{
-		Catalog: localCatalog{store}, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler),
+		AdminURL: "https://gate.example/admin", // its links have a path that requests to the node lack
+		Catalog:  localCatalog{store}, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler),
 		Overlaps: publish.Checker{Table: func() *table.Table {
 			routes, _ := table.Build(store.View(), table.Options{BaseDomain: "base.test"})
 			return routes
 		}}.Overlaps,
 		Identify: func(r *http.Request) access.Identity {
+			r.Host = "gate.example"
 			id, _ := control.Token(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
 			return id
 		},
