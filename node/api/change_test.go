@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/csv"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,9 +10,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -34,6 +37,22 @@ func TestConflictingChangeReturnsTheCurrentPackage(t *testing.T) {
 		t.Errorf("delete with an old ETag: got status %d, want 409", gone.Code)
 	}
 	env.as("ann", "DELETE", acme+"/npm", "", "If-Match", "yesterday's").expect(t, 422)
+	env.as("ann", "DELETE", acme+"/npm", "", "If-Match", `"0"`).expect(t, 422)
+	env.as("ann", "DELETE", acme+"/npm", "", "If-Match", "*").expect(t, 204)
+
+	// Parts of a package have its ETag.
+	for _, part := range []string{"/domains", "/domains/d1", "/routes", "/routes/route", "/notes/note"} {
+		if got, want := env.as("ann", "GET", acme+"/file"+part, "").Header().Get("ETag"), etag(&env.catalog.View().Package("file").Meta); got != want {
+			t.Errorf("%s: got ETag %s, want %s", part, got, want)
+		}
+	}
+	for _, id := range []string{
+		"createPackageDomain", "deletePackageDomain", "createPackageRoute", "updatePackageRoute", "deletePackageRoute", "createPackageNote", "deletePackageNote",
+		"deletePublicCount", "deleteTrackingPixel", "deleteCollection", "deleteNetwork", "deleteOrganizationMember",
+	} {
+		op := slicesx.Find(env.api.operations, func(op operation) bool { return op.id == id })
+		env.as("root", op.method, rights[id].path, rights[id].body, "If-Match", `"999"`).expect(t, 409)
+	}
 }
 
 // lagging is a catalog with an outdated view until the first change, as on a slow follower.
@@ -103,9 +122,12 @@ func TestConcurrentlyAddedRoutesAreKept(t *testing.T) {
 
 func TestPaging(t *testing.T) {
 	env := newTestEnv(t)
+	env.as("ann", "POST", acme, `{"type":"npm","name":"rocket"}`).expect(t, 201) // the name of a file package
+	env.as("ann", "POST", acme+"/file/routes", `{"incoming_path":"/more"}`).expect(t, 201)
 	for _, first := range []string{
 		"/v2/packages/acme", "/v2/packages/acme/overview", "/v2/tracking-pixels/acme", "/v2/collections/acme",
 		"/v2/organizations/acme/members", "/v2/users/ann/organizations", acme + "/file/routes", "/v2/packages/joe/joes/permissions", "/v1/audit?owner=acme",
+		"/v1/domains", "/v1/users/ann/tokens",
 	} {
 		whole := items(env.as("ann", "GET", first, "").json(t))
 		var paged []string
@@ -131,8 +153,7 @@ func TestPaging(t *testing.T) {
 			next = strings.TrimPrefix(next, "http://example.com")
 		}
 		if first == "/v1/audit?owner=acme" {
-			whole = whole[:min(len(whole), len(paged))]
-			paged = paged[:len(whole)]
+			paged = paged[:min(len(paged), defaultPerPage)]
 		}
 		if !slices.Equal(whole, paged) || len(whole) == 0 {
 			t.Errorf("%s:\nwithout paging: %v\nwith paging: %v", first, whole, paged)
@@ -142,6 +163,8 @@ func TestPaging(t *testing.T) {
 	if list := items(got.json(t)); len(list) != 1 || !strings.Contains(list[0], "acme/other") {
 		t.Errorf("a name as cursor: got %v, want acme/other", list)
 	}
+	env.as("ann", "GET", "/v2/users/ann/organizations?organization_id=org-acme", "").expect(t, 200, `"results":[]`)
+	env.as("ann", "GET", "/v1/reports/acme/totals?package=rocket", "").expect(t, 422, "several packages")
 }
 
 func items(v any) (list []string) {
@@ -175,13 +198,16 @@ func TestTransferPackage(t *testing.T) {
 		user, path, to string
 		status         int
 	}{
-		"to a missing owner":                      {"ann", acme + "/hackage", "nobody", 422},
-		"to another organization":                 {"ann", acme + "/hackage", "globex", 422},
-		"by an admin, to another user":            {"bob", acme + "/hackage", "ann", 422},
-		"with a domain that another package uses": {"ann", acme + "/file", "ann", 422},
+		"to a missing owner":                       {"ann", acme + "/hackage", "nobody", 422},
+		"to another organization":                  {"ann", acme + "/hackage", "globex", 422},
+		"by an admin, to another user":             {"bob", acme + "/hackage", "ann", 422},
+		"by the owner, to where they are a member": {"cid", "/v2/packages/cid/own", "acme", 403},
+		"with a domain that another package uses":  {"ann", acme + "/file", "ann", 422},
 	} {
 		// Each case needs a new catalog, because a transfer would affect the next one.
-		if got := newTestEnv(t).as(tt.user, "POST", tt.path+"/transfer", `{"owner":"`+tt.to+`"}`); got.Code != tt.status {
+		env := newTestEnv(t)
+		env.apply(catalog.Op{Package: &catalog.Package{ID: "own", Owner: "cid", Name: "own", Type: catalog.NPM}})
+		if got := env.as(tt.user, "POST", tt.path+"/transfer", `{"owner":"`+tt.to+`"}`); got.Code != tt.status {
 			t.Errorf("%s: %d %s", name, got.Code, got.Body)
 		}
 	}
@@ -236,6 +262,23 @@ func TestAuditLog(t *testing.T) {
 	env.as("ann", "POST", "/v1/users/ann/tokens", `{"name":"=HYPERLINK(1)","scopes":["read"]}`).expect(t, 201)
 	env.as("ann", "GET", "/v1/audit/export?owner=ann", "").expect(t, 200, ",'=HYPERLINK(1),", "!\uFEFF")
 	env.as("ann", "GET", "/v1/audit/export?owner=ann&bom=true", "").expect(t, 200, "\uFEFFnumber,", "HYPERLINK", "!,=HYPERLINK")
+	request := env.as("root", "PUT", acme+"/npm", `{"name":"@acme/ui","website":"last.example"}`).Header().Get("X-Request-Id")
+	const before, after = `{"website":"new.example"}`, `{"website":"last.example"}`
+	env.as("ann", "GET", "/v1/audit?owner=acme&per_page=1", "").expect(t, 200, fmt.Sprintf(`"version":%d,`, env.catalog.View().Version()),
+		`"name":"root","token_id":"tgt_root","operator":true},"action":"update","kind":"package","id":"npm","name":"acme/@acme/ui","owner":"acme","before":`+before)
+	file := env.as("ann", "GET", "/v1/audit/export?owner=acme", "")
+	rows, err := csv.NewReader(file.Body).ReadAll()
+	noError(t, err)
+	if want := []string{"root", "token", "true", "update", "package", "npm", "acme/@acme/ui", "acme", before, after, request}; !slices.Equal(rows[1][2:], want) {
+		t.Errorf("got row %q, want %q", rows[1][2:], want)
+	}
+	for name, want := range map[string]string{
+		"Content-Disposition": `attachment; filename="audit.csv"`, "Content-Type": "text/csv; charset=utf-8", "Cache-Control": "no-store", "X-Content-Type-Options": "nosniff",
+	} {
+		if got := file.Header().Get(name); got != want {
+			t.Errorf("got %s %q, want %q", name, got, want)
+		}
+	}
 }
 
 func TestNewTokenHasNoMoreRightsThanItsCreator(t *testing.T) {
@@ -273,6 +316,21 @@ func TestSearchReturnsOnlyVisibleObjects(t *testing.T) {
 			t.Errorf("%s: got %d results, want %d", user, len(got), want)
 		}
 	}
+	env.as("cid", "POST", "/v2/search", `{"context":"joe"}`).expect(t, 200, "tool", "!rocket")
+	env.as("cid", "POST", "/v2/search", `{"context":"acme"}`).expect(t, 200, "rocket", "!tool")
+	env.as("cid", "POST", "/v2/search", `{"context":"globex"}`).expect(t, 200, `"results":[]`)
+	env.as("cid", "POST", "/v2/search", `{"query":" DOCS "}`).expect(t, 200, `"id":"pixel","owner":"acme","name":"docs","package":{"id":"file"`, "!blog", "!skates")
+	env.as("ann", "POST", acme+"/file/permissions", `{"username":"cid","permission_level":"admin"}`).expect(t, 204)
+	for i := range maxFound + 1 {
+		env.apply(
+			catalog.Op{Package: &catalog.Package{ID: fmt.Sprint("p", i), Owner: "acme", Name: fmt.Sprint("Many-", i), Type: catalog.NPM}},
+			catalog.Op{Pixel: &catalog.Pixel{ID: fmt.Sprint("x", i), Owner: "acme", Name: fmt.Sprint("Lots-", i)}})
+	}
+	for query, want := range map[string]int{"rocket": 1, "many": maxFound, "lots": maxFound} {
+		if got := items(env.as("cid", "POST", "/v2/search", `{"query":"`+query+`"}`).json(t)); len(got) != want {
+			t.Errorf("%s: got %d results, want %d", query, len(got), want)
+		}
+	}
 }
 
 func FuzzBodies(f *testing.F) {
@@ -308,6 +366,8 @@ func TestLinksUseTheProxyURL(t *testing.T) {
 			t.Errorf("got %s, want a link below %s", got, want)
 		}
 	}
+	env.as("ann", "GET", "http://GATE.example"+acme+"/npm", "").expect(t, 200, `"self":"https://gate.example/v2/packages/acme/npm"`)
+	env.as("ann", "GET", "https://node.example"+acme+"/npm", "").expect(t, 200, `"domains":"https://node.example/v2/packages/acme/npm/domains"`)
 }
 
 // bob is an admin of joe's package and of acme, and ann is an owner of both.
@@ -379,6 +439,9 @@ func TestMirrorsAreKeptUnlessSent(t *testing.T) {
 			t.Errorf("%s: %d %s", tt.body, a.Code, body)
 		}
 	}
+	const python = `{"name":"skates","repository_url":"https://pypi.org/simple/"`
+	env.as("bob", "PUT", acme+"/python", python+`,"mirrors":[{"for":["CN"],"origin":"https://cn.example/simple/"}]}`).expect(t, 200)
+	env.as("bob", "PUT", acme+"/python", python+`}`).expect(t, 200, "cn.example")
 }
 
 // contested is a catalog in which another user always changes the package npm first.
@@ -417,5 +480,20 @@ func TestWarningsAboutOverlapsNameOnlyVisiblePackages(t *testing.T) {
 		if warnings := got.Header()["Warning"]; len(warnings) != want {
 			t.Errorf("%s: got warnings %q, want %d", user, warnings, want)
 		}
+	}
+}
+
+func TestTimesOfTokens(t *testing.T) {
+	env := newTestEnv(t)
+	used := time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)
+	if got := showToken(nil, &catalog.Token{LastUsedAt: used}); got.ExpiresAt != nil || got.LastUsed == nil || !time.Time(*got.LastUsed).Equal(used) {
+		t.Errorf("got %+v, want a used token that never expires", got)
+	}
+	// A token that a person creates ends with no other.
+	ann := env.signIn("ann")
+	env.api.opts.Identify = func(*http.Request) access.Identity { return ann }
+	id := env.as("", "POST", "/v1/users/ann/tokens", `{"name":"ci","scopes":["sql"]}`).expect(t, 201, `"name":"ci","scopes":["sql"]`, "!expires_at", "!last_used_at").field(t, "id")
+	if token, _ := env.catalog.View().Object(catalog.KindToken, id).(*catalog.Token); token == nil || token.MadeBy != "" {
+		t.Errorf("got %+v", token)
 	}
 }

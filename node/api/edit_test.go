@@ -55,22 +55,34 @@ func TestEditPermissions(t *testing.T) {
 		{"owner of a package transfers it", "ann", changed("joes", func(p *catalog.Package) { p.Owner = "acme" }), ""},
 		{"owner transfers a domain that another package uses", "ann", changed("file", func(p *catalog.Package) { p.Owner = "ann" }), string(catalog.CodePublicDomainInUse)},
 		{"owner transfers a package with its own domain", "ann", changed("file", func(p *catalog.Package) { p.Owner, p.Domains = "ann", p.Domains[1:] }), ""},
-		{"member deletes pixel", "cid", func(*catalog.View) catalog.Op {
-			return catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPixel, ID: "pixel"}}
-		}, string(catalog.CodeForbidden)},
+		{"member deletes pixel", "cid", deleted(catalog.KindPixel, "pixel"), string(catalog.CodeForbidden)},
 		{"admin transfers package to another organization", "bob", changed("file", func(p *catalog.Package) { p.Owner = "globex" }), string(catalog.CodeNotFound)},
+		{"stranger takes package", "gil", changed("npm", func(p *catalog.Package) { p.Owner = "globex" }), string(catalog.CodeNotFound)},
+		{"stranger deletes package", "gil", deleted(catalog.KindPackage, "npm"), string(catalog.CodeNotFound)},
+		{"stranger deletes pixel", "gil", deleted(catalog.KindPixel, "pixel"), string(catalog.CodeNotFound)},
+		{"stranger deletes collection", "gil", deleted(catalog.KindCollection, "collection"), string(catalog.CodeNotFound)},
+		{"stranger deletes operator's domain", "gil", deleted(catalog.KindDomain, "asserted"), string(catalog.CodeNotFound)},
+		{"admin deletes operator's domain", "bob", deleted(catalog.KindDomain, "asserted"), string(catalog.CodeOperatorOnly)},
+		{"operator deletes operator's domain", "root", deleted(catalog.KindDomain, "asserted"), ""},
+		{"admin deletes domain", "bob", deleted(catalog.KindDomain, "claim-acme"), ""},
+		{"admin of a package deletes it", "bob", deleted(catalog.KindPackage, "joes"), ""},
+		{"admin adds route that can't be served", "bob", changed("file2", func(p *catalog.Package) {
+			p.Routes = []catalog.Route{{ID: "r", IncomingPath: "/a/{v}/{+v}"}}
+		}), "incoming-path-invalid-url-template"},
+		{"admin claims domain for collection", "bob", func(*catalog.View) catalog.Op {
+			return catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "new/*", Registry: "ghcr.io", Domain: "cr.acme.dev"}}
+		}, ""},
 		{"admin claims domain", "bob", func(*catalog.View) catalog.Op {
 			return catalog.Op{Domain: &catalog.Domain{ID: "d", Owner: "acme", Name: "x.acme.dev"}, IfVersion: new(uint64)}
 		}, ""},
 		{"admin adds verified domain", "bob", func(*catalog.View) catalog.Op {
 			return catalog.Op{Domain: &catalog.Domain{ID: "d", Owner: "acme", Name: "x.acme.dev", State: catalog.Verified}, IfVersion: new(uint64)}
 		}, string(catalog.CodeOperatorOnly)},
-		{"operator deletes user", "root", func(*catalog.View) catalog.Op {
-			return catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindUser, ID: "user-ann"}}
-		}, string(catalog.CodeOperationInvalid)},
+		{"operator deletes user", "root", deleted(catalog.KindUser, "user-ann"), string(catalog.CodeOperationInvalid)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			env := newTestEnv(t)
+			env.apply(catalog.Op{Domain: &catalog.Domain{ID: "asserted", Owner: "acme", Name: "op.acme.dev", State: catalog.Asserted}})
 			var id access.Identity
 			if tt.who != "" {
 				id = env.signIn(tt.who)
@@ -87,6 +99,10 @@ func TestEditPermissions(t *testing.T) {
 	}
 }
 
+func deleted(kind catalog.Kind, id string) func(*catalog.View) catalog.Op {
+	return func(*catalog.View) catalog.Op { return catalog.Op{Delete: &catalog.Ref{Kind: kind, ID: id}} }
+}
+
 func changed(id string, edit func(*catalog.Package)) func(*catalog.View) catalog.Op {
 	return func(v *catalog.View) catalog.Op {
 		p := *v.Package(id)
@@ -98,7 +114,7 @@ func changed(id string, edit func(*catalog.Package)) func(*catalog.View) catalog
 func TestEditClaimsNewDomains(t *testing.T) {
 	env := newTestEnv(t)
 	editor := NewEditor(env.api.opts)
-	noError(t, editor.Edit(t.Context(), env.signIn("bob"), "", catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}))
+	noError(t, editor.Edit(t.Context(), env.signIn("bob"), "request", catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}))
 	if c := env.catalog.View().Claim("acme", "new.acme.dev"); c == nil || c.State != catalog.Pending || c.Code == "" {
 		t.Errorf("got claim %+v, want a pending one with a code", c)
 	}
@@ -116,8 +132,15 @@ func TestEditClaimsNewDomains(t *testing.T) {
 			break
 		}
 	}
-	if entry == nil || entry.Actor.Name != "bob" || entry.Actor.SessionID != "session-bob" {
+	if entry == nil || entry.Actor.Name != "bob" || entry.Actor.SessionID != "session-bob" || entry.Actor.RequestID != "request" {
 		t.Errorf("got audit entry %+v, want one by bob's session", entry)
+	}
+	// The claims that are added have no number among the caller's operations.
+	wrong := filePackage("acme", "one.acme.dev", "two.acme.dev")
+	wrong.ID, wrong.Name, wrong.Routes = "wrong", "", nil
+	err = editor.Refused(env.signIn("bob"), deleted(catalog.KindPixel, "pixel")(nil), catalog.Op{Package: wrong})
+	if !errors.As(err, &refusal) || refusal[0].Op != 1 {
+		t.Errorf("got %v, want an error of the second operation", err)
 	}
 }
 
@@ -177,4 +200,18 @@ func TestOrganizationsPerUserAreLimited(t *testing.T) {
 	}
 	env.as("gil", "DELETE", "/v2/organizations/gils-0", "").expect(t, 204)
 	env.as("gil", "POST", "/v2/organizations", `{"name":"gils-2"}`).expect(t, 201)
+	env.api.opts.OrganizationsPerUser = 1
+	env.as("bob", "POST", "/v2/organizations", `{"name":"bobs"}`).expect(t, 201) // being an admin doesn't count
+}
+
+// Events belong to the ID.
+func TestEditCreatesDeletedObjectsWithTheirFormerID(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(deleted(catalog.KindPackage, "npm")(nil), deleted(catalog.KindPixel, "pixel2")(nil))
+	noError(t, NewEditor(env.api.opts).Edit(t.Context(), env.signIn("bob"), "",
+		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "@acme/ui", Type: catalog.NPM}},
+		catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "acme", Name: "blog"}}))
+	if view := env.catalog.View(); view.Package("npm") == nil || view.Pixel("pixel2") == nil {
+		t.Error("the package or the pixel has a new ID")
+	}
 }

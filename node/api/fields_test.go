@@ -57,6 +57,9 @@ func TestFieldsOfOtherTypesAreRejected(t *testing.T) {
 		{"POST", acme, `{"type":"file","name":"x","incoming_path":"/x","access_tokens":["a"]}`, "access_tokens"},
 		{"POST", acme, `{"type":"docker","name":"acme/x","backend_registry":"ghcr.io","repository_url":"https://pypi.org/simple/"}`, "repository_url"},
 		{"PUT", acme + "/file", `{"name":"rocket","backend_registry":"ghcr.io"}`, "backend_registry"},
+		{"PUT", acme + "/file", `{"name":"rocket","repository_name":"up/stream"}`, "repository_name"},
+		{"PUT", acme + "/file", `{"name":"rocket","mirrors":[]}`, "mirrors"},
+		{"POST", acme, `{"type":"npm","name":"x","outgoing_url":"https://o.example/"}`, "outgoing_url"},
 		{"PUT", acme + "/event", `{"name":"usage","restricted":true}`, "restricted"},
 		{"PUT", acme + "/file", `{"name":"rocket","id":"other"}`, "id"},
 		{"PATCH", "/v2/organizations/acme", `{"created_at":"2001-01-01T00:00:00Z"}`, "created_at"},
@@ -130,6 +133,13 @@ func TestFieldsAreStored(t *testing.T) {
 		{"/v1/networks", "/v1/networks/network", `"asn":64501,"network_type":"business","company":"Widgets","company_domain":"widgets.com","confidence":"low"`},
 		{"/v1/networks", "/v1/networks/network", `"cidr":"192.0.2.0/24","network_type":"hosting"`},
 		{"/v2/organizations/acme/invitations", "", `"role":"admin","email":"kim@acme.dev"`},
+		{acme + "/event/routes", acme + "/event/routes/er", `"incoming_path":"/beat"`},
+		{acme + "/file/notes", acme + "/file/notes/note", `"date":"2026-12-01","text":"Moved","shared":true`},
+		{"/v2/organizations/acme/members", "", `"username":"kay","role":"admin"`},
+		{"/v1/owners/acme/shares", "", `"package_id":"npm"`},
+		{"/v1/owners/acme/shares", "", `"segment_id":"segment"`},
+		{"/v1/owners/acme/segments", "", `"name":"Germany","query":"country=DE"`},
+		{"", acme + "/file", `"name":"rocket","installer":{"enabled":true,"program":"rk","main":true}`},
 		{"", "/v1/domains/claim-acme", `"hsts":3600`},
 	} {
 		for method, path := range map[string]string{"POST": tt.create, "PUT": tt.update} {
@@ -178,6 +188,32 @@ func TestFieldsThatFollowOthers(t *testing.T) {
 	env.api.opts.Now = func() time.Time { return now }
 	env.as("ann", "POST", acme+"/file/invitations", `{"role":"member"}`).expect(t, 201, `"expires_at":"`+now.AddDate(0, 0, 7).Format(time.RFC3339))
 	env.as("ann", "GET", acme+"/file/invitations", "").expect(t, 200, "!secret")
+	// Names that differ from the package's were chosen, and stay.
+	image, project := *env.catalog.View().Package("docker2"), *env.catalog.View().Package("python2")
+	image.Image = &catalog.Image{Name: "short", Registry: "ghcr.io", Repository: "acme/other", AlwaysProxy: true}
+	project.Index = &catalog.PythonProject{Project: "tires", RepositoryURL: defaultIndex}
+	env.apply(catalog.Op{Package: &image}, catalog.Op{Package: &project})
+	env.as("ann", "PUT", acme+"/docker2", `{"name":"acme/next","backend_registry":"ghcr.io"}`).expect(t, 200)
+	if got := env.catalog.View().Package("docker2").Image; got.PublicName() != "short" || !got.AlwaysProxy {
+		t.Errorf("got image %+v", got)
+	}
+	env.as("ann", "PUT", acme+"/python2", `{"name":"rims","repository_url":"https://pypi.org/simple/"}`).expect(t, 200, `"project":"tires"`)
+	env.as("ann", "PUT", acme+"/python2", `{"name":"rims","repository_url":""}`).expect(t, 422, "must not be empty")
+	made := env.as("ann", "POST", acme, `{"type":"docker","name":"mine","backend_registry":"ghcr.io","repository_name":"up/mine"}`).field(t, "id")
+	if name := env.catalog.View().Package(made).Image.PublicName(); name != "mine" {
+		t.Errorf("clients pull the new image as %s", name)
+	}
+	env.as("ann", "PATCH", "/v2/organizations/acme", `{"hide_front_page":true,"website":"https://acme.dev","description":"Makers"}`).expect(t, 200)
+	env.as("ann", "PATCH", "/v2/organizations/acme", `{}`).expect(t, 200, `"hide_front_page":true`, "https://acme.dev", "Makers")
+	env.as("ann", "GET", "/v2/users/ann/organizations", "").expect(t, 200,
+		`{"organization_id":"org-acme","organization_name":"acme","organization_description":"Makers","organization_website":"https://acme.dev","role":"owner"}`)
+	env.as("ann", "PUT", "/v2/organizations/acme", `{"name":"acme","billing_email":"b@acme.dev"}`).expect(t, 200, `"hide_front_page":true`, "!website")
+	for _, step := range [][2]string{{`,"public_domain":"dl.acme.dev"`, "dl.acme.dev"}, {"", "dl.acme.dev"}, {`,"public_domain":"acme.docker.base.test"`, "acme.docker.base.test"}} {
+		env.as("ann", "PUT", "/v2/collections/acme/collection", `{"pattern":"acme/*","backend_domain":"ghcr.io"`+step[0]+`}`).expect(t, 200, `"public_domain":"`+step[1])
+	}
+	for id, want := range map[string]string{"docker": `"acme.docker.base.test"`, "python": `"acme.gateway.base.test"`, "npm": "[]", "hackage": "[]"} {
+		env.as("ann", "GET", acme+"/"+id+"/domains", "").expect(t, 200, want)
+	}
 }
 
 func TestClaimsOfDomains(t *testing.T) {
@@ -194,4 +230,9 @@ func TestClaimsOfDomains(t *testing.T) {
 	env.as("bob", "GET", "/v1/domains", "").expect(t, 200, `"name":"get.acme.dev"`, `"name":"op.acme.dev"`, `!"name":"dl.acme.dev"`)
 	env.as("bob", "DELETE", "/v1/domains/"+env.catalog.View().Claim("acme", "op.acme.dev").ID, "").expect(t, 403, "only an operator")
 	env.as("ann", "POST", acme+"/file/transfer", `{"owner":"ann","domains":["op.acme.dev"]}`).expect(t, 422, "not a domain of the package")
+	again := env.as("root", "POST", acme+"/file/domains", `{"name":"op.acme.dev"}`).expect(t, 201).field(t, "id")
+	env.as("root", "DELETE", acme+"/file/domains/"+again, "").expect(t, 204)
+	env.as("root", "GET", "/v1/domains?owner=acme", "").expect(t, 200, "!op.acme.dev", "!globex")
+	added := env.as("root", "POST", "/v1/domains", `{"owner":"acme","name":"op.acme.dev"}`).expect(t, 201, `"state":"asserted"`).field(t, "id")
+	env.as("root", "DELETE", "/v1/domains/"+added, "").expect(t, 204)
 }

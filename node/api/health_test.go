@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 )
@@ -85,4 +87,18 @@ func TestHealth(t *testing.T) {
 	if own := ask("cid", "/v1/owners/acme/health?problems=true"); len(own.Domains) != 0 || len(own.Origins) != 1 || own.Problem != "" {
 		t.Errorf("got %+v, want only the problems of acme", own)
 	}
+}
+
+func TestHealthListsTheProblemsOfTheCaller(t *testing.T) {
+	env := newTestEnv(t)
+	var got problems.Scope
+	env.api.opts.Problems = func(_ context.Context, scope problems.Scope, _ time.Duration) (problems.List, bool) {
+		got = scope
+		return problems.List{{Title: "Broken"}}, scope.Cluster
+	}
+	env.as("cid", "GET", "/v1/owners/acme/health", "").expect(t, 200, "Broken", `"incomplete":true`, `{"name":"get.acme.dev","owner":"acme","state":"verified","serves":true`, "!globex")
+	if want := (problems.Scope{User: env.catalog.View().UserByName("cid"), Owner: "acme"}); got != want {
+		t.Errorf("got scope %+v, want %+v", got, want)
+	}
+	env.as("root", "GET", "/v1/health", "").expect(t, 200, "Broken", "!incomplete")
 }

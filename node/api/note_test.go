@@ -33,4 +33,5 @@ func TestNotes(t *testing.T) {
 		env.as("bob", "DELETE", one, "").expect(t, 204)
 		env.as("bob", "DELETE", one, "").expect(t, 404)
 	}
+	env.as("bob", "GET", "/v2/organizations/acme/notes", "").expect(t, 200, "Article", "!Mirror")
 }

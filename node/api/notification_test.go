@@ -1,9 +1,12 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/tallygate/tallygate/analytics/notify"
 )
 
 func TestNotifications(t *testing.T) {
@@ -30,5 +33,15 @@ func TestNotifications(t *testing.T) {
 		if !strings.Contains(text, `"recipient":"chat.example"`) || strings.Contains(text, "s3cret") {
 			t.Errorf("the response shows the whole URL, or not the host: %s", text)
 		}
+	}
+	hook := env.as("ann", http.MethodPost, path, `{"package_id":"file","channel":"webhook","address":"https://hook.example/","kinds":["new-company"]}`).
+		expect(t, http.StatusCreated, `"package_id":"file","kinds":["new-company"],"channel":"webhook"`, `"confirmed":true`, `"signing_key":"`).field(t, "id")
+	env.as("ann", http.MethodGet, path, "").expect(t, http.StatusOK, hook, `"segment_id":"segment"`, "!signing_key")
+	env.as("bob", http.MethodGet, "/v1/users/bob/notifications", "").expect(t, http.StatusOK, "!"+hook)
+	env.as("bob", http.MethodPost, "/v1/users/bob/notifications/"+hook+"/test", "").expect(t, http.StatusNotFound)
+	env.as("ann", http.MethodDelete, path+"/"+hook, "").expect(t, http.StatusNoContent)
+	env.as("ann", http.MethodDelete, path+"/"+hook, "").expect(t, http.StatusNotFound)
+	if e, ok := errors.AsType[*Error](notificationError(notify.ErrTooMany)); !ok || e.Status != http.StatusTooManyRequests {
+		t.Errorf("too many messages: got %+v", e)
 	}
 }

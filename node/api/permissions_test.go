@@ -342,6 +342,14 @@ func TestExplanationsHideRulesOfOtherOwners(t *testing.T) {
 	if got := ownRules(e, "acme"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
+	e.Owner, e.Candidates = "globex", e.Candidates[1:]
+	if got := ownRules(e, "acme"); !reflect.DeepEqual(got, want) {
+		t.Errorf("host of another owner: got %+v, want %+v", got, want)
+	}
+	env := newTestEnv(t)
+	env.as("ann", "POST", acme+"/file/routes", `{"incoming_path":"/m","outgoing_url":"https://o.example/","mirrors":[{"for":["CN"],"origin":"https://cn.example/"}]}`).expect(t, 201)
+	env.as("cid", "GET", "/v1/owners/acme/explain?client=CN&url=http://get.acme.dev/m", "").expect(t, 200,
+		`"location":"https://cn.example/"`, `"pattern":"/m","owner":"acme","package_id":"file","package":"rocket","matches":true,"wins":true`)
 }
 
 // cid has a permission for one package of joe, and kay for one of acme.
@@ -352,6 +360,15 @@ func TestPermissionsConcernOnePackage(t *testing.T) {
 	env.as("cid", "GET", "/v2/packages/joe/npm/hidden", "").expect(t, 404)
 	env.as("ann", "POST", acme+"/file/permissions", `{"username":"kay","permission_level":"admin"}`).expect(t, 204)
 	env.as("kay", "GET", acme+"/overview", "").expect(t, 200, "rocket", "!second")
+	env.as("kay", "GET", acme+"/file/rocket", "").expect(t, 200)
+	env.as("kay", "GET", acme+"?permission=admin", "").expect(t, 200, "rocket")
+	env.as("kay", "GET", acme+"?permission=owner", "").expect(t, 200, "!rocket")
+	env.as("cid", "GET", acme+"?permission=admin", "").expect(t, 200, `"results":[]`)
+	env.as("cid", "GET", "/v2/packages/joe/joes/permissions", "").expect(t, 200, `"username":"joe","permission_level":"owner"`, `"user_id":"user-bob","username":"bob","permission_level":"admin"`)
+	for query, want := range map[string]int{"": 422, "?package=rocket": 200, "?package=second": 422, "?package=file2": 422, "?package=file&filter=package=second": 422} {
+		env.as("kay", "GET", "/v1/reports/acme/totals"+query, "").expect(t, want)
+	}
+	env.as("kay", "DELETE", acme+"/file/invitations/invitation", "").expect(t, 404) // one of the organization
 	env.as("kay", "POST", "/v2/search", `{"query":""}`).expect(t, 200, "rocket", "!second", "!blog")
 	for _, path := range []string{"/v2/users/acme", "/v2/tracking-pixels/acme", "/v2/organizations/acme/members", "/v1/audit?owner=acme"} {
 		env.as("kay", "GET", path, "").expect(t, 404)

@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -20,11 +22,12 @@ const withdrawals = "/v1/releases/acme/file/withdrawals"
 func TestWithdrawAVersion(t *testing.T) {
 	env := newTestEnv(t)
 	for body, want := range map[string]string{
-		`{"version":"1.3","reason":"x"}`:                  "The nearest are 1.2, 1.1.",
-		`{"version":"1.2","reason":"x","previous":"0.9"}`: `\"0.9\" is unknown`,
-		`{"version":"1.2"}`:                               "reason: must not be empty",
-		`{"version":"1.2","reason":"a\nb"}`:               "reason: ",
-		`{"version":"1.2","reason":"x","dry_run":true}`:   `"previous":"1.1","weekly_downloads":5`,
+		`{"version":"1.3","reason":"x"}`:                     "The nearest are 1.2, 1.1.",
+		`{"version":"1.2","reason":"x","previous":"0.9"}`:    `\"0.9\" is unknown`,
+		`{"version":"1.2"}`:                                  "reason: must not be empty",
+		`{"version":"1.2","reason":"a\nb"}`:                  "reason: ",
+		`{"version":"1.1","previous":"v1.2","dry_run":true}`: `"previous":"1.2"`,
+		`{"version":"1.2","reason":"x","dry_run":true}`:      `"previous":"1.1","weekly_downloads":5`,
 	} {
 		if got := env.as("bob", "POST", withdrawals, body); !strings.Contains(got.Body.String(), want) || env.catalog.View().Package("file").Withdrawn != nil {
 			t.Errorf("%s: got %d %s, want %s", body, got.Code, got.Body, want)
@@ -86,5 +89,15 @@ func TestInstallerAndAdvisoriesAreKeptUnlessSent(t *testing.T) {
 	}
 	if got := put(`,"installer":{"enabled":false},"advisories":[]`); strings.Contains(got, "installer") || strings.Contains(got, "advisories") {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestReleasesHaveWithdrawnVersionsThatTheHostLacks(t *testing.T) {
+	p := *newTestEnv(t).catalog.View().Package("file")
+	p.Withdrawn = []catalog.Withdrawal{{Version: "0.9", Reason: "deleted"}, {Version: "0.8", Reason: "undone", UndoneAt: time.Now()}}
+	out, err := listReleases(&Call{Request: httptest.NewRequest("GET", "/", nil), api: shared, pkg: &p}, nil)
+	noError(t, err)
+	if list := out.Body; len(list) != 1 || list[0].Version != "0.9" || list[0].Withdrawn != "deleted" {
+		t.Errorf("got %+v, want only 0.9", list)
 	}
 }

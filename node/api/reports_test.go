@@ -10,12 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/counters"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // reports records queries and returns fixed results.
 type reports struct {
 	queries []report.Query
+	asked   []string // steps, dimensions and limits
 	err     error
 }
 
@@ -24,17 +27,20 @@ func (r *reports) Totals(_ context.Context, q report.Query) (report.Totals, erro
 	return report.Totals{Downloads: int64(len(r.queries))}, r.err
 }
 
-func (r *reports) Series(_ context.Context, q report.Query, _ report.Bucket) ([]report.Point, error) {
+func (r *reports) Series(_ context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
+	r.asked = append(r.asked, string(step))
 	r.queries = append(r.queries, q)
 	return []report.Point{{Time: q.From, Count: 1}}, r.err
 }
 
-func (r *reports) Top(_ context.Context, q report.Query, by report.Dimension, _ int) ([]report.Row, error) {
+func (r *reports) Top(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
+	r.asked = append(r.asked, fmt.Sprint(by, " ", limit))
 	r.queries = append(r.queries, q)
 	return []report.Row{{Key: "DE", Label: string(by), Count: 2}}, r.err
 }
 
-func (r *reports) Breakdown(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Part, error) {
+func (r *reports) Breakdown(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
+	r.asked = append(r.asked, fmt.Sprint(by, " ", limit))
 	r.queries = append(r.queries, q)
 	return []report.Part{{Key: "ACME", Downloads: 3}}, r.err
 }
@@ -43,7 +49,8 @@ func (r *reports) Coverage(context.Context, report.Query) (report.Coverage, erro
 	return report.Coverage{Company: 1, Hosting: 2, ISP: 3, Unknown: 4}, r.err
 }
 
-func (r *reports) Installations(_ context.Context, q report.Query, _ report.Bucket) (report.Installations, error) {
+func (r *reports) Installations(_ context.Context, q report.Query, step report.Bucket) (report.Installations, error) {
+	r.asked = append(r.asked, string(step))
 	r.queries = append(r.queries, q)
 	return report.Installations{Count: 5}, r.err
 }
@@ -59,7 +66,11 @@ func TestReportQueryParameters(t *testing.T) {
 		"?filter=package=rocket&filter=package!=npm":                "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{package [file] false } {package [npm] true }] false downloads",
 		"?package=npm&filter=country=DE&filter=client!=curl&filter=country=&filter=variable:plan=a=b": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC npm " +
 			"[{country [DE ] false } {client [curl] true } {variable:plan [a=b] false }] false downloads",
-		"?filter=type=download": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{type [download binary-download] false }] false downloads",
+		"?filter=type=download":  "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{type [download binary-download] false }] false downloads",
+		"?filter=type!=download": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{type [download binary-download] true }] false downloads",
+		"?tz=Pacific/Auckland":   "2026-10-29T00:00:00+13:00 2026-11-26T00:00:00+13:00 Pacific/Auckland  [] false downloads",
+		"?filter=package=&filter=package=11111111-1111-4111-8111-111111111111&filter=country=All+others": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  " +
+			"[{package [ 11111111-1111-4111-8111-111111111111] false } {country [All others] false }] false downloads",
 		"?filter=country=de&filter=platform=Darwin&filter=arch=x86_64&filter=sender=person": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  " +
 			"[{country [DE] false } {platform [macos] false } {arch [amd64] false } {sender [person] false }] false downloads",
 	}
@@ -78,8 +89,19 @@ func TestReportQueryParameters(t *testing.T) {
 		"?from=yesterday": "from", "?to=2026-13-01": "to", "?from=2026-11-02&to=2026-11-01": "to", "?from=2000-01-01": "from", "?tz=Local": "tz", "?tz=Mars": "tz",
 		"?package=none": "package", "?package=private": "package", "?filter=country": "filter",
 		"?filter=package=none": "filter", "?filter=sender=human": "filter", "?filter=network_type!=home": "filter", "?filter=country=Germany": "filter", "?pakcage=rocket": "pakcage", "?country=DE": "country",
+		"?filter=country=D": "filter", "?from=2026-11-01T10:00:00Z&to=2026-11-01T10:00:00Z": "to",
 	} {
 		env.as("cid", "GET", "/v1/reports/acme/totals"+query, "").expect(t, http.StatusUnprocessableEntity, `"field":"`+field+`"`)
+	}
+	for address, want := range map[string]string{
+		"series?step=week&compare=true": "[week week]", "installations?step=month": "[month]", "top?by=city&limit=7&compare=true": "[city 7 city 7]",
+		"top?by=city": "[city 100]", "breakdown?by=arch&limit=9": "[arch 9]",
+	} {
+		*env.reports = reports{}
+		env.as("cid", "GET", "/v1/reports/acme/"+address+"&pixel=pixel&from=2025-12-31&to=2026-02-28", "").expect(t, http.StatusOK, `"zone":"UTC","months":3`)
+		if got := fmt.Sprint(env.reports.asked); got != want || env.reports.queries[0].PixelID != "pixel" {
+			t.Errorf("%s: got %s for %+v, want %s for the pixel", address, got, env.reports.queries, want)
+		}
 	}
 }
 
@@ -89,10 +111,12 @@ func TestReportCompare(t *testing.T) {
 	period := func(q report.Query) string { return q.From.Format(time.RFC3339) + " " + q.To.Format(time.RFC3339) }
 	for address, want := range map[string]string{
 		// Clocks were set back on 25 October: days stay days.
-		"totals?from=2026-10-25&to=2026-10-25&tz=Europe/Berlin": "2026-10-24T00:00:00+02:00 2026-10-25T00:00:00+02:00",
-		"totals?from=2026-11-24&to=2026-11-24":                  "2026-11-23T00:00:00Z 2026-11-23T15:00:00Z", // until now
-		"series?from=2026-11-24&to=2026-11-24":                  "2026-11-23T00:00:00Z 2026-11-24T00:00:00Z",
-		"top?by=country&from=2026-11-01&to=2026-11-02":          "2026-10-30T00:00:00Z 2026-11-01T00:00:00Z",
+		"totals?from=2026-10-25&to=2026-10-25&tz=Europe/Berlin":    "2026-10-24T00:00:00+02:00 2026-10-25T00:00:00+02:00",
+		"totals?from=2026-11-24&to=2026-11-24":                     "2026-11-23T00:00:00Z 2026-11-23T15:00:00Z", // until now
+		"series?from=2026-11-24&to=2026-11-24":                     "2026-11-23T00:00:00Z 2026-11-24T00:00:00Z",
+		"totals?from=2026-11-01T10:00:00Z&to=2026-11-01T12:00:00Z": "2026-11-01T08:00:00Z 2026-11-01T10:00:00Z",
+		"top?by=country&from=2026-11-24&to=2026-11-24":             "2026-11-23T00:00:00Z 2026-11-23T15:00:00Z",
+		"top?by=country&from=2026-11-01&to=2026-11-02":             "2026-10-30T00:00:00Z 2026-11-01T00:00:00Z",
 	} {
 		env.reports.queries = nil
 		got := env.as("cid", "GET", "/v1/reports/acme/"+address+"&compare=true", "")
@@ -111,7 +135,7 @@ func TestReportCompare(t *testing.T) {
 
 func TestCompanyReportsHaveCoverage(t *testing.T) {
 	env := newTestEnv(t)
-	for address, has := range map[string]bool{"breakdown?by=company": true, "top?by=company": true, "top?by=country": false} {
+	for address, has := range map[string]bool{"breakdown?by=company": true, "top?by=company": true, "top?by=country": false, "top?by=company&measure=unique_origins": false} {
 		got := env.as("cid", "GET", "/v1/reports/acme/"+address, "")
 		if got.Code != http.StatusOK || strings.Contains(got.Body.String(), `"coverage":{"company":1,"hosting":2,"isp":3,"unknown":4}`) != has {
 			t.Errorf("%s: %d %s", address, got.Code, got.Body)
@@ -135,6 +159,7 @@ func TestReportErrors(t *testing.T) {
 		{"top?by=city", fmt.Errorf("%w: start later", report.ErrExpired), http.StatusUnprocessableEntity, "start later"},
 		{"totals?filter=country=UK", nil, http.StatusUnprocessableEntity, "use GB"},
 		{"totals?country!=DE", nil, http.StatusUnprocessableEntity, "filter=country!=DE"},
+		{"totals?compare=true", report.ErrMemory, http.StatusServiceUnavailable, report.ErrMemory.Error()},
 		{"top?by=variable:edition", errors.New("disk"), http.StatusServiceUnavailable, "try again later"},
 	} {
 		env.reports.err = c.err
@@ -148,12 +173,14 @@ func TestReportErrors(t *testing.T) {
 func TestSegmentsWithoutAnEffectAreRefused(t *testing.T) {
 	env := newTestEnv(t)
 	for query, want := range map[string]string{
-		"country=DE&client!=pip":      `"query":"country=DE&client!=pip"`,
-		"package=skates&compare=year": `"query":"compare=year&package=python"`,
-		"packages=skates":             `did you mean \"package\"`,
-		"package=scates":              "no package with this ID or name",
-		"period=7d":                   "contains no filter",
-		"country=%zz":                 "not a URL query",
+		"country=DE&client!=pip":                                 `"query":"country=DE&client!=pip"`,
+		"package=skates&compare=year":                            `"query":"compare=year&package=python"`,
+		"packages=skates":                                        `did you mean \"package\"`,
+		"package=&package!=11111111-1111-4111-8111-111111111111": `"query":"package=&package!=1111`,
+		"package!=wheels":                                        `"query":"package%21=python2"`,
+		"package=scates":                                         "no package with this ID or name",
+		"period=7d":                                              "contains no filter",
+		"country=%zz":                                            "not a URL query",
 	} {
 		body, _ := json.Marshal(map[string]string{"name": query, "query": query})
 		if got := env.as("ann", "POST", "/v1/owners/acme/segments", string(body)); !strings.Contains(got.Body.String(), want) {
@@ -194,4 +221,9 @@ func TestPublicCounts(t *testing.T) {
 	} {
 		env.as("bob", step.method, step.path, step.body).expect(t, step.status, step.want)
 	}
+	counter := env.api.opts.Counters(env.catalog.View().Package("file"))[0]
+	day := time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
+	counter.History, counter.Waits = &counters.History{Read: day, Total: 7, Versions: map[string]int64{"1.2": 5}, Problem: "late"}, day.Add(time.Hour)
+	env.api.opts.Counters = func(*catalog.Package) []counters.Counter { return []counters.Counter{counter} }
+	env.as("bob", "GET", path, "").expect(t, 200, `"total":7,"versions":{"1.2":5},"read_at":"2026-11-24T00:00:00Z","problem":"late","waits_until":"2026-11-24T01:00:00Z"`)
 }
