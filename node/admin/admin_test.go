@@ -207,6 +207,17 @@ func TestSessionsAreRejectedFromOtherSites(t *testing.T) {
 	if w := f.do(f.api.Remote(), "POST", "/v1/apply?name=c.yaml", goodFile, "Cookie", cookie, "Sec-Fetch-Site", "cross-site"); w.Code != 403 {
 		t.Errorf("cross-site request: got status %d, want 403", w.Code)
 	}
+	f.api.opts.Origin = "https://gate.example"
+	for origin, want := range map[string]int{"https://gate.example": 200, "https://other.example": 403} {
+		if w := f.do(f.api.Remote(), "POST", "/v1/apply", goodFile, "Cookie", cookie, "Origin", origin); w.Code != want {
+			t.Errorf("from %s through a proxy: got status %d, want %d", origin, w.Code, want)
+		}
+	}
+	for secret, want := range map[string]int{session: 200, "": 401} {
+		if w := f.do(f.api.Session(secret), "GET", "/v1/status", "", "Cookie", cookie); w.Code != want {
+			t.Errorf("for a page with the session %q: got status %d, want %d", secret, w.Code, want)
+		}
+	}
 }
 
 func TestMetricsRequireATokenThroughAProxy(t *testing.T) {
@@ -293,6 +304,8 @@ func TestInvalidRequests(t *testing.T) {
 		"delete a missing certificate":    {"DELETE", "/v1/certificates/x.test", "", 404, "no certificate was uploaded"},
 		"invalid certificate":             {"POST", "/v1/certificates", `{"domain":"x.test"}`, 422, "invalid certificate"},
 		"renewal without an issuer":       {"POST", "/v1/certificates/x.test/renew", `{"revoke":true}`, 422, "set --acme-directory"},
+		"credential of a missing owner":   {"POST", "/v1/credentials", `{"owner":"nobody","registry":"ghcr.io","username":"kim","password":"x"}`, 422, "nobody"},
+		"body above 1 MiB":                {"POST", "/v1/tokens", strings.Repeat(" ", 1<<20) + "{}", 400, "too large"},
 		"pixels of a missing owner":       {"GET", "/v1/pixels?owner=nobody", "", 404, "nobody"},
 	}
 	for name, tt := range tests {
@@ -308,6 +321,11 @@ func TestApplyExplainExportPixels(t *testing.T) {
 	f.apply(`{owner: orbit, organizations: [{name: orbit}], pixels: [{name: own, id: py, domains: [px.orbit.test]}]}`, 200) // it prunes nothing
 	f.expect("GET", "/v1/explain?format=text&url=http://acme.gateway.base.test/dl/1.2.tgz", "", 200, "https://origin.example/1.2.tgz", "✓ template", "version = 1.2")
 	f.expect("GET", "/v1/export", "", 200, "/dl/{version}.tgz")
+	f.expect("POST", "/v1/apply?owner=acme", `packages: [{name: m, type: file, routes: [{incoming_path: /m, outgoing_url: "https://o.example/", mirrors: [{for: [CN], origin: "https://cn.example/"}]}]}]`, 200)
+	f.expect("GET", "/v1/explain?client=CN&method=head&url=http://acme.gateway.base.test/m", "", 200, `"method": "HEAD"`, `"location": "https://cn.example/"`)
+	if got, want := f.do(f.api.Local(), "POST", "/v1/apply", goodFile).Header().Get("X-Catalog-Version"), fmt.Sprint(f.api.opts.Catalog.View().Version()); got != want {
+		t.Errorf("got catalog version %s, want %s", got, want)
+	}
 	f.expect("GET", "/v1/pixels", "", 200, "https://px.orbit.test/a.png?x-pxid=py")
 	w := f.do(f.api.Local(), "GET", "/v1/pixels?owner=acme", "")
 	var list struct{ Pixels []Pixel }
@@ -344,7 +362,7 @@ func TestReadiness(t *testing.T) {
 		t.Errorf("/readyz: got status %d, want 200", w.Code)
 	}
 	f.ready = append(f.ready, Check{Name: "recording", Message: "disk full"})
-	if w := f.do(f.api.Remote(), "GET", "/readyz", ""); w.Code != 503 || !strings.Contains(w.Body.String(), "disk full") {
+	if w := f.do(f.api.Remote(), "GET", "/readyz", ""); w.Code != 503 || !strings.Contains(w.Body.String(), "disk full") || !strings.Contains(w.Body.String(), `"ready": false`) {
 		t.Errorf("/readyz with a failed check: got %d %s, want 503 with its message", w.Code, w.Body)
 	}
 	if w := f.do(f.api.Remote(), "GET", "/healthz", ""); w.Code != 200 {

@@ -89,6 +89,7 @@ func TestCommandsAreAtomicAndIdempotent(t *testing.T) {
 		{"delete a known version", `{"ops":[{"delete":{"kind":"pixel","id":"x"},"if_version":2}]}`, 200, "", 3},
 		{"two objects, one invalid", `{"ops":[{"pixel":{"id":"y","owner":"acme","name":"y"}},{"pixel":{"id":"z","owner":"nobody","name":"z"}}]}`, 422, "nobody", 0},
 		{"no operations", `{}`, 422, "at least one", 0},
+		{"version of another change", `{"ops":[{"delete":{"kind":"package","id":"p"},"if_version":2}]}`, 409, "", 0},
 		{"user", `{"ops":[{"user":{"id":"u","name":"eve","operator":true}}]}`, 422, "ops[0]", 0},
 		{"token", `{"ops":[{"token":{"id":"t","user_id":"u","name":"t","hash":"00"}}]}`, 422, "their own API operations", 0},
 		{"delete a node", `{"ops":[{"delete":{"kind":"node","id":"n"}}]}`, 422, "their own API operations", 0},
@@ -108,6 +109,10 @@ func TestCommandsAreAtomicAndIdempotent(t *testing.T) {
 	}
 	if v := f.api.opts.Catalog.View(); v.Version() != 3 || v.Pixel("y") != nil {
 		t.Errorf("got version %d, want 3 without a part of a rejected command", v.Version())
+	}
+	f.expect("POST", "/v1/commands", `{"actor":{"kind":"user","name":"eve"},"time":"2001-01-01T00:00:00Z","ops":[{"pixel":{"id":"y","owner":"acme","name":"y"}}]}`, 200)
+	if got := f.expect("GET", "/v1/audit?id=y", "", 200, `"kind":"local"`); strings.Contains(got, "2001-") {
+		t.Errorf("the caller chose the time: %s", got)
 	}
 }
 
@@ -160,5 +165,21 @@ func TestNoTokenApproves(t *testing.T) {
 	f := newFixture(t)
 	if w := f.as(f.token(AllScopes...), "POST", "/v1/commands", `{"ops":[{"approve":{}}]}`); w.Code != 403 || !strings.Contains(w.Body.String(), "a person must do this") {
 		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+}
+
+func TestOnlyAdminsApplyAndExport(t *testing.T) {
+	f := newFixture(t)
+	f.apply(goodFile, 200)
+	kim := f.tokenOf("kim")
+	f.apply(`pixels: [{owner: kim, name: diary}]`, 200)
+	for role, may := range map[string]bool{"member": false, "admin": true} {
+		f.expect("POST", "/v2/organizations/acme/members", `{"username":"kim","role":"`+role+`"}`, 201)
+		if w := f.as(kim, "POST", "/v1/apply?dry_run=true", `pixels: [{owner: acme, name: new}]`); (w.Code == 200) != may {
+			t.Errorf("apply as %s: got %d %s", role, w.Code, w.Body)
+		}
+		if got := f.as(kim, "GET", "/v1/export", "").Body.String(); strings.Contains(got, "rocket") != may || !strings.Contains(got, "diary") {
+			t.Errorf("export as %s: got %s", role, got)
+		}
 	}
 }

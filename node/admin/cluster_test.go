@@ -34,6 +34,12 @@ func (*fakeCluster) Members(context.Context) []cluster.Member {
 }
 
 func (*fakeCluster) Remove(_ context.Context, node string, force bool) (*catalog.Node, string, error) {
+	if node == "n2" {
+		return &catalog.Node{ID: "id2", Name: node, State: catalog.NodeLeft}, "5 events", nil
+	}
+	if node != "" {
+		return nil, "", cluster.ErrUnknownMember
+	}
 	return nil, "", refusal("remove", node, force)
 }
 
@@ -54,6 +60,8 @@ func (*fakeCluster) Backup(_ context.Context, w io.Writer, o cluster.BackupOptio
 func TestOperationsOnTheCluster(t *testing.T) {
 	f := newFixture(t)
 	f.expect("GET", "/v1/cluster", "", 200, `"leader": "b"`, `"problem": "no quorum"`, "\n  \"catalog_version\": 77")
+	f.expect("POST", "/v1/cluster/remove", `{"node":"n2"}`, 200, `"id": "id2"`, `"name": "n2"`, `"state": "left"`, `"lost": "5 events"`)
+	f.expect("POST", "/v1/cluster/remove", `{"node":"n3"}`, 404, "tallygate members")
 	for body, force := range map[string]string{`{}`: "false]", `{"force":true}`: "true]"} {
 		f.expect("POST", "/v1/cluster/leave", body, 409, "[leave "+force)
 		f.expect("POST", "/v1/cluster/key/rotate", body, 409, "[rotate "+force)
@@ -90,7 +98,7 @@ func TestCredentials(t *testing.T) {
 	f.expect("POST", path, start+`"password":"`+strings.Repeat("x", maxPassword)+`"}`, 200)
 	first := f.api.opts.Catalog.View().CredentialFor("acme", "ghcr.io")
 	f.expect("POST", path, start+`"password":"drawer","token_host":"tokens.example","serve_private":true}`, 200, first.ID)
-	list := f.expect("GET", path, "", 200, `"username": "kim"`, `"token_host": "tokens.example"`, `"serve_private": true`)
+	list := f.expect("GET", path, "", 200, `"owner": "acme"`, `"registry": "ghcr.io"`, `"username": "kim"`, `"token_host": "tokens.example"`, `"serve_private": true`)
 	if sealed := string(f.api.opts.Catalog.View().Credential(first.ID).Sealed); sealed != "reward" || strings.Contains(list, "drawer") {
 		t.Errorf("the catalog has %q, and the list is %s", sealed, list)
 	}

@@ -3,6 +3,8 @@ package admin
 import (
 	"strings"
 	"testing"
+
+	"github.com/tallygate/tallygate/routing/container"
 )
 
 func TestApplyRejectsRedirectLoops(t *testing.T) {
@@ -47,12 +49,34 @@ func TestRoutesWithoutHTTPSAreWarnedOf(t *testing.T) {
 		`outgoing_url: "http://old.example/{v}", failover_origins: ["https://new.example/{v}"]`: false,
 		`outgoing_url: "https://new.example/{v}"`:                                               false,
 		`outgoing_url: "http://192.0.2.1/{v}"`:                                                  false,
+		`outgoing_url: "http://files/{v}"`:                                                      false,
+		`outgoing_url: "http://old.example/{v}", failover_origins: ["http://new.example/{v}"]`:  true,
 		`outgoing_url: "http://files.internal/{v}"`:                                             false,
 		`outgoing_url: null`:                                                                    false,
 	} {
 		w := f.do(f.api.Local(), "POST", "/v1/apply?name=catalog.yaml", "organizations: [{name: acme}]\npackages: [{owner: acme, name: cli, type: file, incoming_path: \"/{v}\", "+origin+"}]\n")
 		if body := w.Body.String(); w.Code != 200 || strings.Contains(body, "without HTTPS") != warned {
 			t.Errorf("%s: got %d %s, want a warning: %v", origin, w.Code, body, warned)
+		}
+	}
+}
+
+func TestExplanationHasTheProblemsOfItsRegistry(t *testing.T) {
+	f := newFixture(t)
+	f.apply(goodFile, 200)
+	f.apply(`{owner: acme, packages: [{name: app, type: docker, backend_registry: docker.io, repository_name: app}], collections: [{pattern: "tools/*", backend_domain: quay.io}]}`, 200)
+	f.api.opts.RegistryProblems = func() []container.Problem {
+		return []container.Problem{
+			{Registry: "registry-1.docker.io", Detail: "for all"}, {Registry: "registry-1.docker.io", Owner: "acme", Detail: "for acme"},
+			{Registry: "registry-1.docker.io", Owner: "orbit", Detail: "for orbit"}, {Registry: "quay.io", Detail: "for tools"},
+		}
+	}
+	for url, want := range map[string][]string{
+		"docker.base.test/v2/app/manifests/1": {"for all", "for acme"}, "docker.base.test/v2/tools/a/manifests/1": {"for tools"},
+		"docker.base.test/v2/none/manifests/1": nil, "gateway.base.test/dl/1.tgz": nil,
+	} {
+		if got := f.expect("GET", "/v1/explain?format=text&url=https://acme."+url, "", 200, want...); strings.Count(got, "\n! ") != len(want) {
+			t.Errorf("%s: got %s, want only the problems %q", url, got, want)
 		}
 	}
 }

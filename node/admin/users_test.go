@@ -2,10 +2,12 @@ package admin
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -40,6 +42,7 @@ func TestUsers(t *testing.T) {
 		{"update", "PATCH", "/v1/users/kim", `{"email":"k@example.org","password":"another long one"}`, 200, "k@example.org"},
 		{"reset", "POST", "/v1/users/kim/reset", ``, 200, "/sign-in/link?secret="},
 		{"reset missing user", "POST", "/v1/users/lou/reset", ``, 404, "user not found"},
+		{"operator", "POST", "/v1/users", `{"name":"max","operator":true}`, 201, `"operator": true`},
 	} {
 		t.Run(test.name, func(*testing.T) { f.expect(test.method, test.path, test.body, test.status, test.want) })
 	}
@@ -76,6 +79,7 @@ func TestDisablingAUserNamesOrganizationsWithoutAnOwner(t *testing.T) {
 		words := strings.Fields(member)
 		f.expect("POST", "/v2/organizations/"+words[0]+"/members", `{"username":"`+words[1]+`","role":"`+words[2]+`"}`, 201)
 	}
+	f.expect("PATCH", "/v1/users/lou", `{"email":"lou@example.org"}`, 200) // a login that isn't disabled
 	for _, step := range [][]string{{"kim", "alone"}, {"lou", "both", "guest"}} {
 		var user KnownUser
 		noError(t, json.Unmarshal([]byte(f.expect("PATCH", "/v1/users/"+step[0], `{"disabled":true}`, 200)), &user))
@@ -100,4 +104,20 @@ func TestTokenExpires(t *testing.T) {
 	f := newFixture(t)
 	f.expect("POST", "/v1/tokens", `{"name":"ci","scopes":["sql"],"expires_at":"2101-01-01T00:00:00Z"}`, 200)
 	f.expect("GET", "/v1/tokens", "", 200, `"name": "ci"`, `"user": "operator"`, `"sql"`, `"expires_at": "2101-01-01T00:00:00Z"`)
+}
+
+func TestUsersAreListedWithHowTheySignIn(t *testing.T) {
+	f := newFixture(t)
+	session := func(id string, pending bool) catalog.Op {
+		return catalog.Op{Session: &catalog.Session{ID: id, UserID: "u", Hash: access.Hash(id), ExpiresAt: time.Now().Add(time.Hour), Pending: pending}}
+	}
+	for _, confirmed := range []bool{false, true} {
+		result, err := f.api.opts.Catalog.Propose(t.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "node", Operator: true},
+			catalog.Op{User: &catalog.User{ID: "u", Name: "kim"}},
+			catalog.Op{Login: &catalog.Login{ID: "u", Factor: &catalog.Factor{Sealed: []byte("x"), Confirmed: confirmed}, Identity: &catalog.Identity{Issuer: "https://id.example", Subject: "1"}}},
+			session("a", false), session("b", false), session("c", true)))
+		noError(t, err)
+		noError(t, result.Err())
+		f.expect("GET", "/v1/users", "", 200, `"password": false`, fmt.Sprint(`"second_factor": `, confirmed), `"identity": "https://id.example"`, `"sessions": 2`)
+	}
 }
