@@ -74,6 +74,9 @@ func TestInvalidArguments(t *testing.T) {
 		"address without a token":  {[]string{"status", "--addr", "http://127.0.0.1:1"}, []string{"--token"}},
 		"address that isn't a URL": {[]string{"status", "--addr", "gate:8090", "--token", "t"}, []string{"must be a URL"}},
 		"apply without a file":     {[]string{"apply"}, []string{"--file"}},
+		"query without a value":    {[]string{"get", "audit", "--query", "owner"}, []string{"NAME=VALUE"}},
+		"too many arguments":       {[]string{"get", "package", "a", "b", "c"}, []string{"takes OWNER [PACKAGE], but got 3 arguments"}},
+		"object that is read-only": {[]string{"create", "audit"}, []string{"read-only"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -226,6 +229,12 @@ func TestPassphraseOfEarlierRelease(t *testing.T) {
 			if code, _, stderr := runCLI(t, "restore", file, "--passphrase-file", passphrase, "--data-dir", filepath.Join(dir, "data")); code != 0 {
 				t.Error(stderr)
 			}
+			if code, _, stderr := runCLI(t, "restore", file, "--passphrase-file", tempFile(t, "wrong", `"`+secret+`"`), "--data-dir", t.TempDir()); code != exitRefused || !strings.Contains(stderr, "is in quotes") {
+				t.Errorf("wrong passphrase: exit code %d: %s", code, stderr)
+			}
+			if code, _, stderr := runCLI(t, "export", "--file", file, "--passphrase-file", passphrase); code != 0 && used == secret {
+				t.Errorf("export: %s", stderr)
+			}
 		})
 	}
 }
@@ -283,6 +292,28 @@ func TestBackupFiles(t *testing.T) {
 	info, err := os.Stat(file)
 	noError(t, err)
 	if text, _ := os.ReadFile(file); !bytes.Contains(text, []byte(`"passphrase":"hush"}`)) || info.Mode().Perm() != 0o600 {
+		t.Errorf("got %s with the mode %v", text, info.Mode())
+	}
+}
+
+// The file is the only copy of the spare key.
+func TestAptKeysNeverReplaceAFile(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if !bytes.Contains(body, []byte(`"force":true`)) {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+		}
+		fmt.Fprintf(w, "%q", body)
+	}))
+	defer node.Close()
+	run, file := runner(t, node.URL), filepath.Join(t.TempDir(), "spare")
+	run(exitRefused, "apt-keys", "acme", "--new-spare", file)
+	run(exitRefused, "apt-keys", "acme", "--new-spare", file, "--force", "--sign-with", file+".missing")
+	run(exitDone, "apt-keys", "acme", "--new-spare", file, "--force", "--sign-with", tempFile(t, "key", "mine"))
+	run(exitRefused, "apt-keys", "other", "--new-spare", file, "--force")
+	info, err := os.Stat(file)
+	noError(t, err)
+	if text, _ := os.ReadFile(file); string(text) != `{"owner":"acme","key":"mine","force":true}`+"\n" || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %s with the mode %v", text, info.Mode())
 	}
 }

@@ -39,10 +39,12 @@ func TestImportKeysOfFiles(t *testing.T) {
 		file, key string
 		continues []string
 	}{
-		"plain":                   {text, key(text), grown},
-		"compressed":              {zip(text), key(text), append(grown, key(zip(text)))},
-		"compressed line by line": {zip("{}\n", "{}\n"), key(text), append(grown, key(zip("{}\n", "{}\n")))},
-		"damaged":                 {zip(text)[:24], key(zip(text)[:24]), nil},
+		"plain":                           {text, key(text), grown},
+		"compressed":                      {zip(text), key(text), append(grown, key(zip(text)))},
+		"compressed line by line":         {zip("{}\n", "{}\n"), key(text), append(grown, key(zip("{}\n", "{}\n")))},
+		"damaged":                         {zip(text)[:24], key(zip(text)[:24]), nil},
+		"imported without its line break": {"{ }\n{}", key("{ }\n{}"), []string{key("{ }"), key("{ }\n")}},
+		"the same with CR LF":             {"{ }\r\n{}", key("{ }\r\n{}"), []string{key("{ }")}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got http.Header
@@ -104,6 +106,7 @@ func TestImportRequest(t *testing.T) {
 		"format flag":             {[]string{file("b", "id\n"), "--format", "csv"}, "", "/v2/acme/import", "", "id\n"},
 		"standard input":          {[]string{"-"}, "{}", "/v2/acme/import", "none", "{}"},
 		"own key":                 {[]string{"-", "--key", "k"}, "{}", "/v2/acme/import", "k", "{}"},
+		"own key for a file":      {[]string{file("c", "{}"), "--key", "k"}, "", "/v2/acme/import", "k", "{}"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -252,6 +255,8 @@ func TestImportContentType(t *testing.T) {
 	for _, tt := range []struct{ body, format, media, encoding string }{
 		{"{}\n", "auto", lines, ""},
 		{"", "auto", lines, ""},
+		{"[{}]\n", "auto", lines, ""},
+		{"{}\n", "csv", table, ""},
 		{"\uFEFF{}\n", "auto", lines, ""},
 		{"id,time\n", "auto", table, ""},
 		{"\xFF\xFEi\x00d\x00", "auto", table, ""},

@@ -150,6 +150,18 @@ packages:
 	if code != 0 || strings.Count(stderr, "both match acme.gateway.gateway.localhost/a") != 1 {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
+	for _, tt := range []struct {
+		args, want string
+		code       int
+	}{
+		{"--format nginx --base-domain new.test,old.test --file " + file, "acme.gateway.new.test", exitDone},
+		{"--file " + file, "incoming_path: /a", exitDone},
+		{"--file " + tempFile(t, "wrong.yaml", "packages: [{owner: nobody, name: a, type: npm}]"), "", exitRefused},
+	} {
+		if code, stdout, stderr := runCLI(t, strings.Fields("export "+tt.args)...); code != tt.code || !strings.Contains(stdout, tt.want) {
+			t.Errorf("%s: got exit code %d, want %d with %q: %s%s", tt.args, code, tt.code, tt.want, stdout, stderr)
+		}
+	}
 }
 
 func TestFieldsFromFiles(t *testing.T) {
@@ -235,7 +247,12 @@ func TestObjectsByName(t *testing.T) {
 	run := runner(t, url)
 	run(0, "create", "organization", "name=acme")
 	run(0, "create", "package", "acme", "type=file", "name=rocket", "incoming_path=/dl/{v}", "outgoing_url:=null")
-	run(0, "create", "pixel", "acme", "name=home")
+	rocket := store.View().PackageByName("acme", catalog.File, "rocket").ID
+	run(0, "create", "pixel", "acme", "name=home", "package_id="+rocket)
+	for _, date := range []string{"2026-11-01", "2026-11-02"} {
+		run(0, "create", "note", "acme", "rocket", "text=Moved", "shared=True", "date="+date)
+	}
+	run(exitUsage, "delete", "note", "acme", "rocket", "Moved") // two have the name
 	run(0, "create", "collection", "acme", "pattern=tools/*", "backend_domain=ghcr.io")
 	for _, object := range [][]string{{"pixel", "acme", "home"}, {"collection", "acme", "tools/*"}, {"route", "acme", "rocket", "/dl/{v}"}} {
 		name := object[len(object)-1]
@@ -247,11 +264,24 @@ func TestObjectsByName(t *testing.T) {
 	if got := run(0, "get", "route", "acme", "rocket", "/dl/{v}", "-o", "yaml"); !strings.Contains(got, `latest_version: "1.10"`) {
 		t.Errorf("got updated route %s", got)
 	}
-	run(0, "update", "pixel", "acme", "home", "name=start")
+	if got := run(0, "update", "pixel", "acme", "home", "name=start"); !strings.Contains(got, "rocket") {
+		t.Errorf("the pixel has lost its package: %s", got)
+	}
 	run(1, "get", "pixel", "acme", "home")
 	run(0, "delete", "pixel", "acme", "start")
 	run(0, "delete", "collection", "acme", "tools/*")
 	if n := store.View().Count(catalog.KindPixel) + store.View().Count(catalog.KindCollection); n != 0 {
 		t.Errorf("%d objects were not deleted", n)
+	}
+}
+
+func TestUpdateOverwritesNoOtherChange(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"7"`)
+		fmt.Fprintf(w, `{"company":%q}`, r.Header.Get("If-Match")+r.Header.Get("Prefer"))
+	}))
+	defer node.Close()
+	if got := runner(t, node.URL)(0, "update", "network", "n", "company=x"); !strings.Contains(got, `"7"handling=strict`) {
+		t.Errorf("got %s, want the ETag and strict handling", got)
 	}
 }

@@ -31,6 +31,10 @@ func TestRequestsOfCommands(t *testing.T) {
 		users         = `{"users":[{"name":"kim","email":"kim@example.org","password":true,"second_factor":true,"sessions":2},{"name":"lou","operator":true,"disabled":true}]}`
 		domains       = `{"results":[{"id":"d1","name":"a.test","owner":"acme"}],"name":"a.test","todo":"Add it.","records":[{"type":"TXT","name":"_t.a.test","value":"code"}]}`
 		notifications = "/v1/users/operator/notifications"
+		rocket        = "11111111-1111-4111-8111-111111111111"
+		withdrawal    = "POST /v1/releases/acme/" + rocket + `/withdrawals {"version":"1.2","reason":"bad"`
+		plan          = `{"previous":"1.1","files":["a.tgz"],"tags":["1.2"],"weekly_downloads":5,"continues":["caches"]}`
+		health        = `{"needs_attention":[],"origins":[{"origin":"o.test","state":"down","owners":["acme"],"packages":2,"collections":1,"since":"2026-11-24T12:00:00Z","error":"refused"}]}`
 		address       = `{"name":"get.acme.org","done":%t,"checks":[{"title":"Name","state":"done"}]}`
 	)
 	for _, tt := range []struct {
@@ -106,6 +110,43 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "setup get.acme.org", requests: "GET /v1/address", output: "missing answer", code: exitUsage}, // nobody has accepted the terms
 		{args: "setup --wait 0s", answer: fmt.Sprintf(address, false), requests: "GET /v1/address", output: "not all checks pass", code: exitRefused},
 		{args: "setup --local", requests: `PUT /v1/address …"local":true…`},
+		{args: "setup --local get.acme.org", code: exitUsage},
+		{args: "setup", stdin: "get.acme.org\ny\n", answer: `{"done":true,"checks":[{"state":"done"}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","lets_encrypt":true}; GET /v1/address`},
+		{args: "setup get.acme.org --no-lets-encrypt -o json", requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","lets_encrypt":false}; GET /v1/address`},
+		{args: "setup get.acme.org -o json", answer: `{"issues":true}`, requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org"}; GET /v1/address`},
+		{args: "setup --ip 192.0.2.7", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","ip":"192.0.2.7"}; GET /v1/address`},
+		{args: "setup", stdin: "192.0.2.7\n", answer: `{"name":"a.org","done":true,"checks":[{}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"a.org","ip":"192.0.2.7"}; GET /v1/address`},
+		{
+			args: "setup --wait 0s", answer: `{"name":"get.a.org","zone":"a.org","records":[{"type":"A","name":"get","value":"192.0.2.7"}],"checks":[{"name":"name","title":"Name","todo":"Add it."}]}`,
+			requests: "GET /v1/address", output: "domain a.org, add: TYPE NAME VALUE A get 192.0.2.7 Name: Add it.", code: exitRefused,
+		},
+		{args: "withdraw acme " + rocket + " 1.2 --reason bad", stdin: "Yes\n", answer: plan, requests: withdrawal + `,"dry_run":true}; ` + withdrawal + `,"previous":"1.1"}`, output: "1.2 is withdrawn"},
+		{args: "withdraw acme " + rocket + " 1.2 --reason bad", stdin: "\n", answer: plan, requests: withdrawal + `,"dry_run":true}`, output: "nothing was stopped", code: exitRefused},
+		{args: "withdraw acme " + rocket + " 1.2 --reason bad --yes --previous 1.0", answer: plan, requests: withdrawal + `,"previous":"1.0"}`},
+		{args: "withdraw acme " + rocket + " 1.2 --reason bad --yes --dry-run", answer: plan, requests: withdrawal + `,"dry_run":true}`, output: "a.tgz 1.2 5 downloads in the last seven days It can't stop: caches"},
+		{args: "withdraw acme rocket 1.2 --yes", output: "missing --reason", code: exitUsage},
+		{args: "withdraw acme rocket 1.2 --undo", output: "a token can't do this", code: exitRefused},
+		{args: "releases acme " + rocket, answer: `[{"version":"1.2","tags":["a","b"],"withdrawn":"bad","advisories":["A-1"]}]`, requests: "GET /v1/releases/acme/" + rocket, output: "1.2 - 2 withdrawn: bad; affected by A-1"},
+		{args: "health", answer: `{"problem":"a task hangs"}`, requests: "GET /v1/health?problems=true", output: "This node: a task hangs."},
+		{args: "health acme --all", answer: health, requests: "GET /v1/owners/acme/health", output: "o.test down acme used by 2 packages and 1 collection, failing since 2026-11-24T12:00:00Z: refused"},
+		{args: "members", answer: `{"problem":"no quorum","members":[{"name":"a","self":true,"region":"eu","catalog_version":7,"catalog_lag":2,"round_trip_ms":1.5}]}`, requests: "GET /v1/cluster", output: "a* eu 7 2 1.5 ms - - - - tallygate: no quorum"},
+		{args: "status", answer: `{"checks":[{"name":"drain","message":"drained"}],"needs_attention":[]}`, requests: "GET /v1/status", output: "check drain: drained"},
+		{args: "explain a.test -o yaml", requests: "GET /v1/explain?client=&method=GET&url=a.test", output: "id: x1"},
+		{args: "sql -", stdin: "from events", requests: `POST /v1/sql {"format":"table","query":"from events"}`},
+		{args: "profile heap --for 999ms --file -", code: exitUsage},
+		{args: "profile trace --file -", requests: "GET /debug/pprof/trace?seconds=30", output: "go tool trace"},
+		{args: "user sign-in-link kim", answer: `{"listener_url":"http://own"}`, requests: `POST /v1/sign-in-links {"user":"kim"}`, output: "the node's own: http://own"},
+		{args: "user list", answer: `{"users":[{"name":"lou","operator":true,"disabled":true,"identity":"id.test"}]}`, requests: "GET /v1/users", output: "lou yes id.test 0 disabled"},
+		{args: "credential set --registry ghcr.io --username kim", stdin: "hush", code: exitUsage},
+		{args: "domain list --owner acme", answer: domains, requests: "GET /v1/domains?name=&owner=acme&per_page=1000", output: "a.test acme"},
+		{args: "domain check b.test --owner acme", requests: "GET /v1/domains?name=b.test&owner=acme&per_page=1000", output: "not found", code: exitRefused},
+		{args: "certificate list", answer: `{"certificates":[{"owner":"acme","source":"own","not_after":"2027-01-02T03:04:00Z","warning":"no issuer"}]}`, requests: "GET /v1/certificates", output: "acme own 2027-01-02 03:04 served; no issuer"},
+		{args: "certificate renew a.test", answer: `{"serial":"7","nodes":[{"current":true}]}`, requests: "POST …", output: "now uses certificate 7"},
+		{args: "notifications create --segment s --channel webhook --webhook-stdin", stdin: "https://c.test", answer: `{"signing_key":"k1"}`, requests: "POST " + notifications + ` {"segment_id":"s",…`, output: "requests: k1"},
+		{args: "notifications create --owner acme", code: exitUsage},
+		{args: "notifications create --owner acme --channel slack", stdin: "https://c.test", code: exitUsage},
+		{args: "notifications list", answer: `{"results":[{"kinds":["a"],"problem":"gone"},{"kinds":["b"],"confirmed":true}]}`, requests: "GET …", output: "a gone (no longer available) b -"},
+		{args: "import - --owner acme", answer: `{"id":"i","status":"done","error_log_sample":[{"type":"artifact-not-found"}]}`, requests: "POST /v2/acme/import?progress=true", output: "create the missing packages", code: exitRefused},
 	} {
 		requests, answer = nil, tt.answer
 		code, stdout, stderr := runWithInput(t, tt.stdin, append(strings.Fields(tt.args), "--addr", node.URL, "--token", "t")...)
@@ -116,5 +157,17 @@ func TestRequestsOfCommands(t *testing.T) {
 		if got := strings.Join(requests, "; "); !regexp.MustCompile(pattern).MatchString(got) {
 			t.Errorf("%s: got requests %s, want %s", tt.args, got, tt.requests)
 		}
+	}
+}
+
+func TestDomainsOfAllPagesAreListed(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, map[string]string{
+			"": `{"results":[` + strings.Repeat(`{"name":"a.test"},`, 999) + `{"name":"b.test","owner":"acme"}]}`, "b.test acme": `{"results":[{"name":"c.test"}]}`,
+		}[r.FormValue("after")])
+	}))
+	defer node.Close()
+	if got := strings.Count(runner(t, node.URL)(0, "domain", "list"), ".test"); got != 1001 {
+		t.Errorf("got %d domains, want 1001", got)
 	}
 }

@@ -71,6 +71,9 @@ func TestErrorsOfProxiesAreNamed(t *testing.T) {
 		"plain HTTP is redirected":         {301, "text/html", "", "https://gate.acme.test/v1/status; use the final URL in --addr"},
 		"a page asks to sign in":           {200, "text/html", "<html>", "let requests below /v1/ and /v2/ pass"},
 		"the node refuses the request":     {413, "application/problem+json", `{"title":"the file is too large"}`, "tallygate: the file is too large"},
+		"an issuer fails":                  {502, "application/problem+json", `{"title":"not renewed"}`, "tallygate: not renewed"},
+		"a query needs too long":           {504, "application/json", `{"message":"too slow"}`, "tallygate: too slow"},
+		"the node limits requests":         {429, "text/plain", "Too many", "429 Too Many Requests: Too many"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
