@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -89,6 +90,10 @@ func TestImportWaitsForReportsOnlyOnRequest(t *testing.T) {
 			t.Errorf("%q: got %+v", query, i)
 		}
 	}
+	env.handler.opts.Reported = func(context.Context, func(done, total uint64)) bool { return false }
+	if i := env.importBody("/v2/packages/acme/rocket/import?progress=true", "", nil); i.Reported {
+		t.Errorf("with reports that are behind: got %+v", i)
+	}
 }
 
 func TestImportOfASilentClientEnds(t *testing.T) {
@@ -98,5 +103,30 @@ func TestImportOfASilentClientEnds(t *testing.T) {
 	defer silent.Close()
 	if status, _, text := env.ask("POST", "/v2/acme/import", "ada", nil, body); status != http.StatusBadRequest {
 		t.Errorf("got %d %s, want 400", status, text)
+	}
+}
+
+func TestRunningImportIsNotStartedAgain(t *testing.T) {
+	env := newTestEnv(t)
+	const path, line = "/v2/packages/acme/rocket/import", `{"$time":"2026-10-05T08:30:00Z"}` + "\n"
+	key := map[string]string{KeyHeader: "october"}
+	body, more := io.Pipe()
+	var first sync.WaitGroup
+	first.Go(func() { env.ask("POST", path, "ada", key, io.MultiReader(strings.NewReader(line), body)) })
+	defer first.Wait()
+	defer more.Close()
+	env.awaitRunning(1)
+	if status, _, text := env.ask("POST", path, "ada", key, strings.NewReader(line)); status != http.StatusConflict {
+		t.Errorf("got %d %s, want 409", status, text)
+	}
+}
+
+func TestNodeThatCannotRecordRefusesImports(t *testing.T) {
+	env := newTestEnv(t)
+	env.handler.opts.Imports = nil
+	for user, want := range map[string]int{"ada": http.StatusServiceUnavailable, "eve": http.StatusNotFound} {
+		if status, _, text := env.ask("POST", "/v2/acme/import", user, nil, nil); status != want {
+			t.Errorf("%s: got %d %s, want %d", user, status, text, want)
+		}
 	}
 }

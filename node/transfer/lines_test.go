@@ -124,6 +124,16 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 		`1.10|https://acme.org/docs|Reader 5" (b)|DE|50.94|6.96|{a=1}`+"\n1.10" {
 		t.Errorf("got rows\n%s", got)
 	}
+	// Without a header, the names of columns are values, which may be addresses.
+	for name, want := range map[string]string{"Plan 2 (x)": "Plan 2 (x)", "203.0.113.7": "column 3", "2001:db8::7": "column 3", "20301137": "column 3", strings.Repeat("x", 65): "column 3"} {
+		if got := columnName(2, name); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+	const row = `{"id":"j%d","time":"2026-11-02 09:30:00","package":"rocket","channel":"stable","empty":null}` + "\n"
+	if i := env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil); len(i.Warnings) != 1 || !strings.HasSuffix(i.Warnings[0].Message, ": channel (2)") {
+		t.Errorf("lines of an export: got %+v", i)
+	}
 }
 
 // The values are as spreadsheets with German settings, word processors and PowerShell write them.

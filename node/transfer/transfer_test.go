@@ -281,6 +281,8 @@ func TestErrorsOfInvalidLines(t *testing.T) {
 		`[{"$time":1795521600},{"$time":1795521600}]`: "`jq -c '.[]'`",
 		`{`: "`jq -c .`", `{"$time":1795521600}{"$time":1795521600}{"$time":1795521600}`: "each line must be one JSON object", `"x"`: "each line must be one JSON object",
 		`{"$time":1795521600,"$version":{}}`: "at byte 32 of the line",
+		"id,time\n,2026-11-02 09:30:00":      "id is missing", "id,time\n" + strings.Repeat("x", 129) + ",2026-11-02 09:30:00": "longer than 128 bytes",
+		"id,time,gpc\n1,2026-11-02 09:30:00,maybe": "must be true or false",
 	} {
 		i := env.importBody("/v2/packages/acme/p-file/import", line+"\n", nil)
 		if len(i.Errors) != 1 || !strings.Contains(i.Errors[0].Message, want) {
@@ -339,6 +341,7 @@ func TestCompressedBody(t *testing.T) {
 
 func TestPermissions(t *testing.T) {
 	env := newTestEnv(t)
+	env.apply(catalog.Op{Pixel: &catalog.Pixel{ID: "x-other", Owner: "other", Name: "theirs"}})
 	const dates = "?start_date=2026-11-01&end_date=2026-11-02"
 	id := env.importBody("/v2/packages/acme/p-npm/import", "", nil).ID
 	paths := []struct {
@@ -350,6 +353,7 @@ func TestPermissions(t *testing.T) {
 		{"POST", "/v2/packages/acme/nothing/import", 401, 404, 403, 404, 404, "write"},
 		{"POST", "/v2/packages/acme/p-other/import", 401, 404, 403, 404, 404, "write"},
 		{"POST", "/v2/tracking-pixels/acme/docs/import", 401, 404, 403, 200, 200, "write"},
+		{"POST", "/v2/tracking-pixels/acme/x-other/import", 401, 404, 403, 404, 404, "write"},
 		{"POST", "/v2/acme/import", 401, 404, 403, 200, 200, "write"},
 		{"POST", "/v2/nobody/import", 401, 404, 404, 404, 404, "write"},
 		{"GET", "/v2/imports/acme", 401, 404, 200, 200, 200, "read or write"},
@@ -548,6 +552,8 @@ func TestExportQueries(t *testing.T) {
 		{"packages/acme/aggregates?" + dates + "&breakdown=by-shoe-size", 400, "breakdown", 0},
 		{"packages/acme/aggregates?" + dates + "&rollup=hourly", 400, "rollup", 0},
 		{"packages/acme/company-rollup?" + dates, 200, "company_name,company_domain", 1},
+		{"packages/acme/company-rollup?start_date=2026-11-01", 200, "company_name", 1},
+		{"packages/acme/company-rollup?end_date=soon", 400, "end_date is not a date", 0},
 	}
 	for _, tt := range tests {
 		status, _, body := env.ask("GET", "/v2/"+tt.path, "bob", nil, nil)
@@ -654,6 +660,12 @@ func TestExportsSelectWhatWasAskedFor(t *testing.T) {
 		{"bob", "packages/acme/events?counted=true&", "application/x-ndjson", exports.Query{Scope: exports.Packages, Format: exports.NDJSON, CountedOnly: true}},
 		{"bob", "packages/acme/events?bots=false&", "application/vnd.apache.parquet", exports.Query{Scope: exports.Packages, Format: exports.Parquet, NoBots: true}},
 		{"bob", "packages/acme/events?query=p-file&", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-file"}}},
+		{"bob", "packages/acme/events?query=nothing+ROCK*&", "text/csv, application/x-ndjson", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-file"}}},
+		{"eve", "packages/acme/left-pad/events?", "", exports.Query{PackageIDs: []string{"p-npm"}}},
+		{"bob", "packages/acme/aggregates?rollup=weekly,&", "", exports.Query{
+			Kind: exports.Aggregates, Scope: exports.Packages, Format: exports.NDJSON, Rollups: []exports.Rollup{"weekly"}, Kept: true,
+			Breakdowns: slices.DeleteFunc(slices.Clone(exports.Breakdowns()), func(b exports.Breakdown) bool { return b == exports.ByDoNotTrack }),
+		}},
 		{"eve", "packages/acme/events?", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-npm"}}},
 		{"eve", "packages/acme/events?query=rocket&", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{}}},
 		{"eve", "packages/acme/company-rollup?", "", exports.Query{Kind: exports.Companies, Packages: true, PackageIDs: []string{"p-npm"}}},
@@ -670,6 +682,11 @@ func TestExportsSelectWhatWasAskedFor(t *testing.T) {
 		want.From, want.To = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), time.Date(2026, 11, 3, 0, 0, 0, 0, time.UTC)
 		if status, _, _ := env.ask("GET", "/v2/"+tt.path+dates, tt.user, map[string]string{"Accept": tt.accept}, nil); status != http.StatusOK || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s by %s: got status %d for %+v, want %+v", tt.path, tt.user, status, got, want)
+		}
+	}
+	for _, path := range []string{"packages/acme/rocket/events?", "packages/acme/docs/events?", "tracking-pixels/acme/events?", "companies/acme/widgets.com/events?", "imports/acme?"} {
+		if status, _, _ := env.ask("GET", "/v2/"+path+dates, "eve", nil, nil); status != http.StatusNotFound {
+			t.Errorf("%s with access to another package: got status %d, want 404", path, status)
 		}
 	}
 	for err, want := range map[error]string{exports.ErrBusy: "503 30", exports.ErrDisabled: "503 30", store.ErrUnavailable: "503 30", report.ErrMemory: "503 ", exports.ErrQuery: "400 ", io.ErrClosedPipe: "500 "} {
@@ -695,5 +712,35 @@ func TestColumnsOfARow(t *testing.T) {
 		if e.SourceID != pseudonym("a") || e.EndpointID != pseudonym("b") || e.SourceID == e.EndpointID {
 			t.Errorf("%s: got the pseudonyms %x and %x", row, e.SourceID, e.EndpointID)
 		}
+	}
+}
+
+func TestTypesAndClientsOfImportedEvents(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(
+		catalog.Op{Package: &catalog.Package{ID: "p-image", Owner: "acme", Name: "docs", Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "docs"}}},
+		catalog.Op{Package: &catalog.Package{ID: "p-event", Owner: "acme", Name: "usage", Type: catalog.Event}})
+	for fields, want := range map[string]string{
+		`"$package":"docs"`: event.ManifestFetch, `"$package":"usage"`: event.Custom, `"$package":"rocket"`: event.BinaryDownload,
+		`"$package":"rocket","$type":"download"`: event.BinaryDownload, `"$package":"usage","$type":"download"`: "download",
+	} {
+		if e := env.decode(`{"$time":"2026-11-01",` + fields + `}`); e.Type != want {
+			t.Errorf("%s: got type %s, want %s", fields, e.Type, want)
+		}
+	}
+	e := env.decode(`{"$time":"2026-11-01","$package":"rocket","$headers":{"User-Agent":"Googlebot/2.1","Referer":"https://a.example/"}}`)
+	if !e.Bot || e.Referer != "https://a.example/" || e.Sender != event.Automation {
+		t.Errorf("got %+v, want a bot with its referrer", e)
+	}
+	if e = env.decode(`{"$time":"2026-11-01","$package":"docs","$user_agent":"docker/24.0.7 go/go1.20.10 os/linux arch/arm64"}`); e.ClientVersion+" "+e.Platform+" "+e.Arch != "24.0.7 linux arm64" || e.ClientClass == "" {
+		t.Errorf("got %+v, want the version, platform and class of the client", e)
+	}
+
+	// A package and a pixel can have the same name.
+	i := env.importBody("/v2/acme/import", `{"$time":"2026-11-01","$package":"docs"}
+{"$time":"2026-11-01","$pixel":"docs"}
+{"$time":"2026-11-01","$package":"docs","$pixel":"docs"}`, nil)
+	if got := env.query("SELECT package_id FROM events ORDER BY 1"); got != "p-image\np-npm" || i.Failed != 1 {
+		t.Errorf("got events of %q after %+v", got, i)
 	}
 }
