@@ -32,3 +32,13 @@ func TestTildeInPathsIsTheHomeDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestSecretsInTheEnvironmentStayAsTheyAre(t *testing.T) {
+	const typed = ` " a b " `
+	for name, want := range map[string]string{"TALLYGATE_REGION": "a b", "TALLYGATE_ADMIN_TOKEN": typed, "TALLYGATE_TOKEN": typed, "TALLYGATE_PASSPHRASE": typed, "OTHER": typed} {
+		t.Setenv(name, typed)
+		if TidyEnvironment(); os.Getenv(name) != want {
+			t.Errorf("%s: got %q, want %q", name, os.Getenv(name), want)
+		}
+	}
+}
