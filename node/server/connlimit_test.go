@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -48,4 +49,18 @@ func TestConnectionsAboveTheLimitAreRejected(t *testing.T) {
 	if resp := ask(t, dial(t, s)); resp.StatusCode != http.StatusOK {
 		t.Errorf("after connections were closed: got status %d, want 200", resp.StatusCode)
 	}
+}
+
+func TestRejectionsAreExplainedOnlyWithoutTLS(t *testing.T) {
+	limit := NewConnLimit(0)
+	plain := start(t, Options{Handler: hello(), ConnLimit: limit})
+	secure := start(t, Options{Handler: hello(), ConnLimit: limit, Certificates: newFiles(t).files})
+	for s, want := range map[*Server]string{plain: fullAnswer, secure: ""} {
+		conn := dial(t, s)
+		if got, err := io.ReadAll(conn); err != nil || string(got) != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+		conn.Close()
+	}
+	wait(t, func() bool { return len(limit.explaining) == 0 }) // so that later clients get an explanation, too
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -25,29 +26,32 @@ func TestCheckFiles(t *testing.T) {
 	})
 	futureCert, futureKey := a.issue(t, "get.acme.org", func(c *x509.Certificate) { c.NotBefore = time.Now().Add(30 * time.Minute) })
 	namelessCert, namelessKey := a.issue(t, "", func(c *x509.Certificate) { c.DNSNames = nil })
+	addressCert, addressKey := a.issue(t, "", func(c *x509.Certificate) { c.DNSNames, c.IPAddresses = nil, []net.IP{net.IPv6loopback} })
 
 	tests := map[string]struct {
 		cert, key []byte // nil: no file
 		inKey     bool   // the error is in the key's file
 		message   string // "": the files are valid
 	}{
-		"certificate and key":                {certPEM, keyPEM, false, ""},
-		"chain":                              {slices.Concat(certPEM, authorityPEM), keyPEM, false, ""},
-		"both in one file":                   {slices.Concat(keyPEM, certPEM), slices.Concat(keyPEM, certPEM), false, ""},
-		"text around the certificate":        {slices.Concat([]byte("subject=get.acme.org\n"), certPEM), keyPEM, false, ""},
-		"missing certificate file":           {nil, keyPEM, false, "doesn't exist; check the path"},
-		"missing key file":                   {certPEM, nil, true, "doesn't exist; check the path"},
-		"key instead of certificate":         {keyPEM, keyPEM, false, "contains no PEM certificate; use a PEM file with the server's certificate"},
-		"certificate instead of key":         {certPEM, certPEM, true, "contains no PEM private key; use the file that begins with"},
-		"truncated certificate":              {truncated(certPEM), keyPEM, false, "contains an invalid certificate"},
-		"truncated key":                      {certPEM, truncated(keyPEM), true, "doesn't belong to the certificate in"},
-		"key of another certificate":         {certPEM, otherKey, true, "use the certificate and key that were created together"},
-		"chain in the wrong order":           {slices.Concat(otherCert, certPEM), keyPEM, false, "put the server's certificate first"},
-		"encrypted key":                      {certPEM, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte{1}}), true, "decrypt it with: openssl pkey"},
-		"encrypted key in the legacy format": {certPEM, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}, Bytes: []byte{1}}), true, "decrypt it with: openssl pkey"},
-		"expired certificate":                {expiredCert, expiredKey, false, "expired on"},
-		"certificate that isn't valid yet":   {futureCert, futureKey, false, "is not valid before"},
-		"certificate without names":          {namelessCert, namelessKey, false, "has no host in its subject alternative names"},
+		"certificate and key":                 {certPEM, keyPEM, false, ""},
+		"chain":                               {slices.Concat(certPEM, authorityPEM), keyPEM, false, ""},
+		"both in one file":                    {slices.Concat(keyPEM, certPEM), slices.Concat(keyPEM, certPEM), false, ""},
+		"text around the certificate":         {slices.Concat([]byte("subject=get.acme.org\n"), certPEM), keyPEM, false, ""},
+		"missing certificate file":            {nil, keyPEM, false, "doesn't exist; check the path"},
+		"missing key file":                    {certPEM, nil, true, "doesn't exist; check the path"},
+		"key instead of certificate":          {keyPEM, keyPEM, false, "contains no PEM certificate; use a PEM file with the server's certificate"},
+		"certificate instead of key":          {certPEM, certPEM, true, "contains no PEM private key; use the file that begins with"},
+		"truncated certificate":               {truncated(certPEM), keyPEM, false, "contains an invalid certificate"},
+		"truncated key":                       {certPEM, truncated(keyPEM), true, "doesn't belong to the certificate in"},
+		"key of another certificate":          {certPEM, otherKey, true, "use the certificate and key that were created together"},
+		"chain in the wrong order":            {slices.Concat(otherCert, certPEM), keyPEM, false, "put the server's certificate first"},
+		"encrypted key":                       {certPEM, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte{1}}), true, "decrypt it with: openssl pkey"},
+		"encrypted key in the legacy format":  {certPEM, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}, Bytes: []byte{1}}), true, "decrypt it with: openssl pkey"},
+		"expired certificate":                 {expiredCert, expiredKey, false, "expired on"},
+		"certificate that isn't valid yet":    {futureCert, futureKey, false, "is not valid before"},
+		"certificate without names":           {namelessCert, namelessKey, false, "has no host in its subject alternative names"},
+		"certificate for an IP address":       {addressCert, addressKey, false, ""},
+		"chain without the key's certificate": {slices.Concat(certPEM, authorityPEM), otherKey, true, "created together"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -139,7 +143,7 @@ func TestMissingIssuer(t *testing.T) {
 	for _, tt := range []struct {
 		cert []byte
 		want string
-	}{{leaf, "test authority"}, {slices.Concat(leaf, issuer), ""}} {
+	}{{leaf, "test authority"}, {slices.Concat(leaf, leaf), "test authority"}, {slices.Concat(leaf, issuer), ""}} {
 		pair, err := CheckPair("c", "k", tt.cert, key, time.Now())
 		noError(t, err)
 		if got := MissingIssuer(pair); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {

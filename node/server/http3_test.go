@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -54,6 +55,13 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 		t.Fatalf("the port is still in use: %v", err)
 	}
 	packets.Close()
+	// Clients may reach the listener at another port.
+	for host, want := range map[string]string{"get.acme.org": "443", "get.acme.org:444": "444"} {
+		w := httptest.NewRecorder()
+		if s.udp.announce(hello()).ServeHTTP(w, httptest.NewRequest("GET", "https://"+host+"/", nil)); w.Header().Get("Alt-Svc") != `h3=":`+want+`"; ma=86400` {
+			t.Errorf("%s: got %v", host, w.Header())
+		}
+	}
 }
 
 func dialUDP(t *testing.T, s *Server, config *tls.Config) (*quic.Conn, error) {

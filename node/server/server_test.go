@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -164,6 +165,7 @@ func TestConnectionClosesAfterAnAmbiguousRequest(t *testing.T) {
 		"GET / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx":                     "200, closes: true",
 		"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n":   "200, closes: true",
 		"GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n":                            "200, closes: true",
+		"GET / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n":                      "200, closes: false",
 		"GET / HTTP/1.1\r\nHost: a\r\nX: " + strings.Repeat("x", 60<<10) + "\r\n\r\n": "200, closes: false",
 		"GET / HTTP/1.1\r\nHost: a\r\nX: " + strings.Repeat("x", 70<<10) + "\r\n\r\n": "431, closes: true",
 	} {
@@ -233,5 +235,17 @@ func TestDrainClosesKeepAliveConnectionsFirst(t *testing.T) {
 	// The only connection is closed, so the drain ends before Patience is over.
 	if err := <-drained; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestServerThatIsDrainedBeforeItServesFreesItsPort(t *testing.T) {
+	s := New(Options{Network: "tcp", Address: "127.0.0.1:0", Logger: quiet()})
+	noError(t, s.Bind())
+	noError(t, s.Drain(t.Context()))
+	if s.Listening() || !errors.Is(s.listener.Close(), net.ErrClosed) {
+		t.Error("the server still listens")
+	}
+	if err := s.Serve(t.Context()); !errors.Is(err, suture.ErrDoNotRestart) {
+		t.Errorf("got %v, want no restart", err)
 	}
 }

@@ -272,6 +272,14 @@ func TestChangedCertificateIsReloaded(t *testing.T) {
 	if got, _ := s.files.GetCertificate(nil); got.Leaf.SerialNumber.String() != future {
 		t.Error("the certificate is not used once it is valid")
 	}
+	// Someone appends the issuer to the file, and then the clock is set back.
+	file, err := os.OpenFile(s.cert, os.O_APPEND|os.O_WRONLY, 0)
+	noError(t, err)
+	noError(t, errors.Join(pem.Encode(file, &pem.Block{Type: "CERTIFICATE", Bytes: s.root.Raw}), file.Close()))
+	s.clock.pass(-time.Millisecond)
+	if got, _ := s.files.GetCertificate(nil); len(got.Certificate) != 2 {
+		t.Error("the appended issuer is not used")
+	}
 }
 
 // metricValue returns the value of a counter or gauge without labels.
