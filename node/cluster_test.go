@@ -91,11 +91,21 @@ func TestDeadNodeCanBeRemovedIfItsEventsAreCopied(t *testing.T) {
 func TestDescribeLastCopy(t *testing.T) {
 	for want, only := range map[string]analytics.LastCopy{
 		"": {},
-		"node a has 1 batch of events that no other node has stored": {Batches: 1},
-		"node a has the last complete copy of 140 events":            {Batches: 3, Stored: true, Events: 140},
+		"node a has 1 batch of events that no other node has stored":                                                         {Batches: 1},
+		"node a has the last complete copy of 140 events":                                                                    {Batches: 3, Stored: true, Events: 140},
+		"node a has the last copy of the daily totals in its database and 2 batches of events that no other node has stored": {Batches: 2, Stored: true},
+		"node a can't open its spool, which may have events that no other node has stored":                                   {Unopened: true},
+		"node a has a database from before --no-analytics, which may have events that no other node has":                     {Unused: true},
 	} {
 		if lost, _ := describe("a", only, nil); lost != want {
 			t.Errorf("%+v: got %q, want %q", only, lost, want)
+		}
+	}
+	for want, only := range map[string]analytics.LastCopy{
+		"wait until c runs": {Batches: 1, Awaited: "c"}, "b has copied them (it can't if its --retention": {Stored: true, Events: 1}, "b has copied them (it can't for days": {Stored: true},
+	} {
+		if _, remedy := describe("a", only, []cluster.Member{{Name: "b"}}); !strings.Contains(remedy, want) {
+			t.Errorf("%+v: got the remedy %q, want %q in it", only, remedy, want)
 		}
 	}
 }

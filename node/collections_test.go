@@ -65,6 +65,15 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 			t.Errorf("Missing(%v) = %t, want %t", pulled, got, want)
 		}
 	}
+	// Someone creates the package first, and a node that is behind doesn't know yet.
+	behind := store.View()
+	own := &catalog.Package{ID: "own", Owner: "acme", Name: "acme/own", Type: catalog.Docker, Image: &catalog.Image{Registry: "quay.io", Repository: "acme/own"}}
+	store.Apply(catalog.NewCommand(time.Now(), localOperator, catalog.Op{Package: own}))
+	noError(t, collected{catalog: staleCatalog{store, func() *catalog.View { return behind }}, ids: c.ids}.Create(t.Context(), firstPull(col, "acme/own")))
+	store.Apply(catalog.NewCommand(time.Now(), localOperator, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "own"}}))
+	if id := c.ID(col, "acme/own"); id != "own" {
+		t.Errorf("pulls of a deleted package are recorded for %s, want its former ID", id)
+	}
 }
 
 func firstPull(col *catalog.Collection, repository string) container.FirstPull {

@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/base64"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -85,7 +86,11 @@ func TestCredentialsAreThoseOfOwnerAndRegistry(t *testing.T) {
 	if got, _ := v.Credential("acme", "registry-1.docker.io"); got != want {
 		t.Errorf("stored credential under an alias: got %+v, want %+v", got, want)
 	}
-	if got, ok := v.Credential("acme", "quay.io"); ok {
+	n.propose(catalog.Op{Credential: &catalog.Credential{ID: "c", Owner: "acme", Registry: "quay.io", Username: "kim", Sealed: []byte("with a key that was lost")}})
+	if got, ok := (vault{view: v.view, sealer: v.sealer, fault: n.unreadable}).Credential("acme", "quay.io"); ok || !strings.Contains(n.log.String(), "cannot decrypt a stored password") {
+		t.Errorf("unreadable password: got %+v, want none and a warning", got)
+	}
+	if got, ok := v.Credential("acme", "ghcr.io"); ok {
 		t.Errorf("another registry gets the credential %+v", got)
 	}
 	cr, ok := v.Credential("acme", "registry.example")
@@ -111,4 +116,25 @@ func TestCredentialsAreThoseOfOwnerAndRegistry(t *testing.T) {
 
 func basic(user, password string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+}
+
+func TestAdminCertificateIsOnlyOrderedWithoutAFile(t *testing.T) {
+	for tls, want := range map[*config.AdminTLS]string{nil: "", {Certificate: "cert.pem"}: "", {}: "gate.example"} {
+		n := &Node{settings: &config.Settings{AdminTLS: tls, SignIn: config.SignIn{Origin: "https://gate.example:8443"}}}
+		if got := n.hostNames().Admin; got != want {
+			t.Errorf("%+v: got the host %q, want %q", tls, got, want)
+		}
+	}
+}
+
+func TestPathsOfTheBaseDomain(t *testing.T) {
+	base := http.NewServeMux()
+	for _, pattern := range []string{"/status", "/healthz", "/readyz", "/installs-badge/{id}", "/other"} {
+		base.Handle(pattern, http.NotFoundHandler())
+	}
+	for path, want := range map[string]bool{"/status": true, "/healthz": true, "/readyz": true, "/installs-badge/p": true, "/my-badge/p": false, "/assets/app.tgz": false, "/other": false} {
+		if baseServes(base, httptest.NewRequest("GET", path, nil)) != want {
+			t.Errorf("%s: got %t", path, !want)
+		}
+	}
 }

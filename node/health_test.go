@@ -1,14 +1,19 @@
 package node
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -64,6 +69,29 @@ func TestHealthChecks(t *testing.T) {
 		client.CloseIdleConnections()
 		if n.Status().Ready == drained || n.vitals().Ready == drained {
 			t.Errorf("drained: %t, but ready in the status: %t, for other nodes: %t", drained, n.Status().Ready, n.vitals().Ready)
+		}
+	}
+	if err := n.operations.Drain(t.Context(), "unknown", true); !errors.Is(err, cluster.ErrUnknownMember) {
+		t.Errorf("draining an unknown node: got %v", err)
+	}
+	if err := n.operations.Drain(t.Context(), n.id, true); err != nil || !n.draining.Load() {
+		t.Errorf("the node didn't drain itself: %v", err)
+	}
+	for address, want := range map[string]bool{n.GatewayAddress(): true, n.GatewayTLSAddress(): true, n.AdminAddress(): false} {
+		if n.isGatewayPort(portText(address)) != want {
+			t.Errorf("%s is a port of the gateway: got %t", address, !want)
+		}
+	}
+
+	var recording analytics.Status
+	noError(t, json.Unmarshal([]byte(`{"clock":"stepped","streams":[{"error":"all read"},{"error":"stuck","pending":1},{"error":"again","pending":1}]}`), &recording))
+	recording.Store = &analytics.StoreStatus{MissingFiles: 1}
+	faults := n.observed(&recording).Faults
+	for _, want := range []problems.Fault{
+		{Kind: problems.StoreFails, Detail: "stuck"}, {Kind: problems.ClockDoubted, Detail: "stepped"}, {Kind: problems.ArchiveDamaged, Detail: "1 file is missing or damaged"},
+	} {
+		if got := slices.DeleteFunc(slices.Clone(faults), func(f problems.Fault) bool { return f.Kind != want.Kind }); len(got) != 1 || got[0].Detail != want.Detail {
+			t.Errorf("got faults %+v, want %+v", got, want)
 		}
 	}
 }

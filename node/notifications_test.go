@@ -1,13 +1,15 @@
 package node
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -29,7 +31,9 @@ func TestFailingDomains(t *testing.T) {
 
 func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 	t.Parallel()
-	n := startTestNode(t, func(c *config.Config) { c.CheckFiles = true })
+	n := startTestNode(t)
+	// A leader that checks no files sets the results only once.
+	awaitText(t, "false", func() string { return fmt.Sprint(n.origins.FileChecks().Changed.IsZero()) })
 	refusal := func(id, host string) origin.Refusal {
 		return origin.Refusal{PackageID: id, Origin: host, Status: http.StatusTooManyRequests, Answer: "answered 429", Since: time.Now()}
 	}
@@ -54,6 +58,32 @@ func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 		}
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%v: got %v, %v, want %s", subject, got, err, want)
+		}
+	}
+
+	refused := refusal("agent", "b.example")
+	refused.Failover, refused.Retry = true, refused.Since.Add(time.Hour)
+	n.origins.SetFileChecks(origin.FileChecks{Changed: time.Now(), Refusals: []origin.Refusal{refused}})
+	want := report.Failure{PackageID: "agent", Origin: "b.example", Status: refused.Status, Since: refused.Since, Answer: refused.Answer, Retry: refused.Retry, Failover: true}
+	for subject, count := range map[[2]string]int{{"acme", "agent"}: 1, {"acme", "rocket"}: 0, {"orbit", ""}: 0} {
+		list, err := originReports{n.analytics.Reports(), n.Node}.Failures(t.Context(), report.Query{Owner: subject[0], PackageID: subject[1], From: time.Now().Add(-time.Hour), To: time.Now()}, 10)
+		if err != nil || len(list) != count {
+			t.Errorf("%v: got %+v, %v; want %d failures", subject, list, err, count)
+		} else if count == 1 {
+			if want.Last = list[0].Last; list[0] != want {
+				t.Errorf("got %+v, want %+v", list[0], want)
+			}
+		}
+	}
+}
+
+func TestOnlyLastingProblemsCauseMessages(t *testing.T) {
+	since := time.Now()
+	for silent, list := range map[bool]problems.List{false: {{Notify: true, Since: since}}, true: {{Notify: true}, {Since: since}}} {
+		for _, p := range list {
+			if got := failureOf(p); got.Silent != silent || !got.Since.Equal(p.Since) {
+				t.Errorf("%+v: got %+v", p, got)
+			}
 		}
 	}
 }

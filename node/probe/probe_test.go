@@ -151,5 +151,10 @@ func TestSingleNodeProbesItselfLessOften(t *testing.T) {
 		if n := tenRounds(); n != 20 {
 			t.Errorf("with another node: got %d probes, want 20", n)
 		}
+		targets = targets[:1]
+		p.ask = func(context.Context, Target) error { probes.Add(1); return errors.New("refused") }
+		if n := tenRounds(); n != 20 {
+			t.Errorf("alone and down: got %d probes, want 20", n)
+		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 
@@ -78,6 +79,11 @@ func TestRequestsAndTheirOriginsAreOneTrace(t *testing.T) {
 	if err := proto.Unmarshal(body, &got); err != nil {
 		t.Fatal(err)
 	}
+	for _, want := range []string{`"eu1"`, `"eu"`, `"1.2"`, `"get.acme.test"`, `"/file"`} {
+		if !strings.Contains(got.String(), want) {
+			t.Errorf("the spans lack %s", want)
+		}
+	}
 	byName := map[string]*spans.Span{}
 	for _, s := range got.ResourceSpans[0].ScopeSpans[0].Spans {
 		byName[s.Name] = s
@@ -140,5 +146,17 @@ func TestTracingIsOffWithoutACollector(t *testing.T) {
 	}
 	if err := tracer.Close(t.Context()); err != nil {
 		t.Error(err)
+	}
+	collect(t)
+	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT")+"/v1/traces")
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "")
+	t.Setenv("OTEL_TRACES_SAMPLER", "always_off")
+	if tracer, err = New(t.Context(), Node{}, slog.New(slog.DiscardHandler)); tracer == nil {
+		t.Fatalf("no tracer for a collector of traces only: %v", err)
+	}
+	defer tracer.Close(t.Context())
+	w := httptest.NewRecorder()
+	if tracer.Handler("gateway", mux).ServeHTTP(w, httptest.NewRequest("GET", "/", nil)); w.Code != http.StatusNotFound {
+		t.Errorf("a request that isn't sampled: got status %d, want the handler's", w.Code)
 	}
 }

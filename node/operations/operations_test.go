@@ -1,0 +1,23 @@
+package operations
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/unmatched"
+)
+
+func TestUnmatchedRequestsOfAllNodesAreAdded(t *testing.T) {
+	now := time.Now()
+	insights := map[string]insight{}
+	for i := range unmatchedRows {
+		insights[fmt.Sprint(i)] = insight{Unmatched: []unmatched.Row{
+			{Host: "a.test", Path: "/x", Count: 2, Last: now.Add(-time.Duration(i))}, {Host: fmt.Sprint("b", i), Path: "/x", Count: 1},
+		}}
+	}
+	want := unmatched.Row{Host: "a.test", Path: "/x", Count: 2 * unmatchedRows, Last: now}
+	if rows := allUnmatched(insights); len(rows) != unmatchedRows || rows[0] != want {
+		t.Errorf("got %v, want %d rows that begin with %v", rows, unmatchedRows, want)
+	}
+}
