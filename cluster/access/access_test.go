@@ -214,3 +214,14 @@ func TestTokenUseIsRecordedRarely(t *testing.T) {
 		}
 	})
 }
+
+func TestSignInsAreCountedByResult(t *testing.T) {
+	m := newMetrics(nil)
+	for err, result := range map[error]string{
+		nil: "ok", ErrBusy: "wait", &WaitError{}: "wait", ErrRefused: "refused", ErrUnknownSecret: "refused", &RefusedError{}: "refused", errNoSealer: "error",
+	} {
+		if m.signIn(byFactor, err); !m.signIns.DeleteLabelValues("factor", result) {
+			t.Errorf("%v isn't counted as %s", err, result)
+		}
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -78,6 +80,10 @@ func TestGuessingTheCurrentPasswordIsSlowedDown(t *testing.T) {
 	}
 	mustWait(t, err)
 	tc.signIn(c, "kim") // signing in isn't delayed
+	other := tc.signIn(c, "kim").Secret
+	for range devicePace.free + 1 { // nor are other sessions, and correct passwords don't count
+		noError(t, c.BeginFactor(t.Context(), home, other, testPassword))
+	}
 }
 
 func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
@@ -116,6 +122,15 @@ func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
 	if _, ok := c.Session(kim); !ok {
 		t.Error("the current session ended")
 	}
+	noError(t, c.EndSession(t.Context(), kim, "")) // there are no others
+	other = tc.signIn(c, "kim").Secret
+	noError(t, c.EndSession(t.Context(), other, own.Session.ID))
+	if c.May(kim, catalog.ScopeRead) || !c.May(other, catalog.ScopeRead) {
+		t.Error("ending a session by its ID must end that one and no other")
+	}
+	if _, err := c.NewOwnToken(t.Context(), home, kim, "", "ci", own.Scopes, time.Time{}); !errors.Is(err, ErrNoSession) {
+		t.Errorf("ended session: got %v, want %v", err, ErrNoSession)
+	}
 }
 
 func TestNewOwnTokenRejectsInvalidFields(t *testing.T) {
@@ -142,6 +157,8 @@ func TestNewOwnTokenRejectsInvalidFields(t *testing.T) {
 	if _, err := c.NewOwnToken(t.Context(), home, session, "", strings.Repeat("x", 300), []catalog.Scope{catalog.ScopeRead}, time.Time{}); err == nil {
 		t.Error("a name of 300 characters was accepted")
 	}
+	_, err := c.NewOwnToken(t.Context(), home, session, "", "ci", nil, time.Time{})
+	mustRejectField(t, err, "scopes", "must not be empty")
 }
 
 func TestRevokedTokenIsInvalidOnEveryNode(t *testing.T) {
@@ -203,8 +220,11 @@ func TestReset(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := c.Reset(t.Context(), nodeActor, "kim"); err != nil {
-		t.Fatal(err)
+	first, _ := c.Token(token)
+	_, err = c.NewToken(t.Context(), first.Actor(""), "kim", "made by ci", first.Token.Scopes, time.Time{})
+	noError(t, err)
+	if _, expires, err := c.Reset(t.Context(), nodeActor, "kim"); err != nil || !expires.Equal(tc.clock.at.Add(LinkLifetime)) {
+		t.Fatal(expires, err)
 	}
 	if login := tc.store.View().Login(user.ID); login.Password != "" || login.Factor != nil || login.Email == "" {
 		t.Errorf("got %+v, want only the e-mail address", login)
@@ -212,8 +232,8 @@ func TestReset(t *testing.T) {
 	if _, ok := c.Session(session); ok {
 		t.Error("the session is still valid")
 	}
-	if _, ok := c.Token(token); ok {
-		t.Error("the token is still valid")
+	if n := tc.store.View().Count(catalog.KindToken); n != 0 {
+		t.Errorf("%d tokens are left", n)
 	}
 	if _, _, err := c.Reset(t.Context(), nodeActor, "nobody"); !errors.Is(err, ErrNoUser) {
 		t.Errorf("unknown user: got %v, want %v", err, ErrNoUser)
@@ -261,10 +281,14 @@ func TestJoinCreatesUserAndMembershipAtomically(t *testing.T) {
 	if n := tc.store.View().Count(catalog.KindUser); n != users {
 		t.Errorf("rejected invitations created %d users", n-users)
 	}
-	opened, err := c.Join(t.Context(), home, secret, "lou", testPassword)
+	opened, err := c.Join(t.Context(), home, secret, " Lou ", testPassword)
 	if err != nil {
 		t.Fatal(err)
 	}
+	if view := tc.store.View(); c.device(view, view.UserByName("lou"), opened.Device) == "" || view.UserByName("lou").Operator {
+		t.Error("the browser must be known, and the user no operator")
+	}
+	tc.signIn(c, "lou")
 	id, ok := c.Session(opened.Secret)
 	if !ok || id.User.Name != "lou" || tc.store.View().Role(id.User.ID, invitation.Organization) != catalog.RoleAdmin {
 		t.Errorf("got %+v, want a session of lou, an admin", id)
@@ -374,5 +398,100 @@ func TestAnUnlockedScreenCreatesNoToken(t *testing.T) {
 	}
 	if _, err := c.NewOwnToken(t.Context(), home, session, testPassword, "ci", read, time.Time{}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestInvitationIsUsedOnce(t *testing.T) {
+	tc := newTestCluster(t)
+	c, slow := tc.node(), &interleaved{local: tc.store}
+	kim := tc.user(c, "kim")
+	session, secret := tc.signIn(c, "kim").Secret, invite(tc, c, catalog.RoleMember)
+	org := tc.store.View().Organization("acme0")
+	tc.put(c, catalog.Op{Membership: &catalog.Membership{ID: "m", OrganizationID: org.ID, UserID: kim.ID, Role: catalog.RoleOwner}})
+	mustRejectField(t, c.Accept(t.Context(), session, secret), "", "already a member of acme0")
+	for range sourcePace.free + 1 { // mistakes with a valid link cause no delay
+		_, err := c.Join(t.Context(), home, secret, "kim", testPassword)
+		mustRejectField(t, err, "name", "already taken")
+	}
+	slow.before = func() { _, _ = c.Join(t.Context(), home, secret, "lou", testPassword) }
+	late := tc.node(func(o *Options) { o.Catalog = slow })
+	for range sourcePace.free + 1 {
+		if _, err := late.Join(t.Context(), home, secret, "max", testPassword); !errors.Is(err, ErrUnknownSecret) {
+			t.Fatalf("got %v, want %v", err, ErrUnknownSecret)
+		}
+	}
+	_, err := late.Join(t.Context(), home, secret, "max", testPassword)
+	mustWait(t, err)
+}
+
+func TestAccount(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	kim := tc.user(c, "kim")
+	tc.factor(c, tc.signIn(c, "kim").Secret)
+	view := tc.store.View()
+	login := *view.Login(kim.ID)
+	login.Identity = &catalog.Identity{Issuer: "https://id.test", Subject: "1"}
+	tc.put(c, catalog.Op{Login: &login})
+	want := Account{
+		User: kim, Email: "kim@example.org", Provider: "https://id.test", HasPassword: true, NeedsCurrent: true, Factor: true, Recovery: recoveryCodes,
+		Scopes: []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite, catalog.ScopeExport, catalog.ScopeSQL},
+	}
+	tc.clock.at = tc.clock.at.Add(SessionIdle - time.Minute) // the first session is about to expire
+	var session string
+	for i := range 3 {
+		tc.clock.at = tc.clock.at.Add(time.Second)
+		link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
+		noError(t, err)
+		session, _, err = c.Redeem(t.Context(), link, "browser")
+		noError(t, err)
+		name, expires := fmt.Sprint("ci", i), tc.clock.at.Add(time.Hour)
+		secret, err := c.NewOwnToken(t.Context(), home, session, "", name, want.Scopes[:2], expires)
+		noError(t, err)
+		id, _ := c.Session(session)
+		token := tc.store.View().TokenByHash(Hash(secret))
+		if token.Name != name || len(token.Scopes) != 2 || !token.ExpiresAt.Equal(expires) || id.Session.UserAgent != "browser" {
+			t.Errorf("got %+v and %+v", token, id.Session)
+		}
+		want.Session, want.Sessions, want.Tokens = id.Session, slices.Insert(want.Sessions, 0, id.Session), slices.Insert(want.Tokens, 0, token)
+	}
+	if a, _ := c.Account(session); !a.JustSignedIn {
+		t.Error("JustSignedIn is false")
+	}
+	tc.pending(c, "kim")
+	tc.clock.at = tc.clock.at.Add(PendingLifetime - time.Second)
+	if a, _ := c.Account(session); len(a.Sessions) != 3 {
+		t.Errorf("got %d sessions, want 3 without the expired and the pending one", len(a.Sessions))
+	}
+	tc.clock.at = tc.clock.at.Add(freshLink)
+	if got, err := c.Account(session); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
+	}
+	mustRejectField(t, c.RemoveFactor(t.Context(), home, session, "", ""), "current", "not your current password")
+}
+
+func TestApprovingNeedsThePassword(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.operator(c, "kim")
+	session := tc.signIn(c, "kim").Secret
+	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}, time.Time{})
+	noError(t, err)
+	byToken, _, err := c.RedeemToken(t.Context(), token, "")
+	noError(t, err)
+	tc.put(c, catalog.Op{Package: &catalog.Package{ID: "p", Owner: "kim", Name: "sdk", Type: catalog.NPM, Withdrawn: []catalog.Withdrawal{{Version: "1", Reason: "Broken"}}}})
+	approve := func(session, password string) error {
+		return c.Approve(t.Context(), home, session, password, catalog.Op{Approve: &catalog.Approval{PackageID: "p", Version: "1"}})
+	}
+	mustRejectField(t, approve(session, ""), "current", "not your current password")
+	mustRejectField(t, approve(byToken, testPassword), "", "Sign in as a person")
+	if err := approve("ended", testPassword); !errors.Is(err, ErrNoSession) {
+		t.Errorf("got %v, want %v", err, ErrNoSession)
+	}
+	noError(t, approve(session, testPassword))
+
+	noError(t, c.BeginFactor(t.Context(), home, session, testPassword))
+	if a, err := c.Account(byToken); err != nil || !a.ByToken || a.Enrol != nil {
+		t.Errorf("got %+v, %v; a token must not see the secret of the second factor", a, err)
 	}
 }

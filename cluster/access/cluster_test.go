@@ -162,3 +162,11 @@ func mustWait(t *testing.T, err error) time.Duration {
 	}
 	return wait.After
 }
+
+// noError ends the test at an error.
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

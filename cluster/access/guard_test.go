@@ -268,3 +268,60 @@ func TestBusyAddressLosesItsFailedAttempts(t *testing.T) {
 		tc.signIn(c, "kim")
 	}
 }
+
+func TestDelaysDoubleUpToTheMaximum(t *testing.T) {
+	clock := newTestCluster(t).clock
+	g := newGuard(clock.now)
+	for want, attempt := range map[string]func(account string) (*try, error){
+		"5 [1s 2s 4s 8s 16s 32s 1m4s 2m8s 4m16s 5m0s]":  func(a string) (*try, error) { return g.password(a, home.Source, "") },
+		"10 [1s 2s 4s 8s 16s 32s 1m0s 1m0s 1m0s 1m0s]":  func(a string) (*try, error) { return g.password(a, home.Source, "known") },
+		"10 [1s 2s 4s 8s 16s 32s 1m4s 2m8s 4m16s 5m0s]": func(a string) (*try, error) { return g.code(a, "known") },
+		"5 [1s 2s 4s 8s 16s 32s 1m0s 1m0s 1m0s 1m0s]":   func(a string) (*try, error) { return g.recovery(a, home.Source) },
+	} {
+		var waits []time.Duration
+		admitted := 0
+		for len(waits) < 10 && admitted < 100 {
+			if _, err := attempt("kim"); err != nil {
+				waits = append(waits, mustWait(t, err))
+				_, err = attempt(fmt.Sprint("lou", len(waits)))
+				noError(t, err)
+				clock.at = clock.at.Add(waits[len(waits)-1])
+			} else {
+				admitted++
+			}
+		}
+		if got := fmt.Sprint(admitted-9, waits); got != want { // the free attempts, without those between the waits
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestOnlyWrongPasswordsAndCodesCount(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	tc.user(c, "kim")
+	for range 2 { // signing in clears the mistakes
+		for range pairPace.free - 1 {
+			_, _ = c.SignIn(t.Context(), home, "kim", "typo")
+		}
+		tc.signIn(c, "kim")
+	}
+	c.passwords.waiting.Store(hashWaiters)
+	for range pairPace.free + 1 {
+		if _, err := c.SignIn(t.Context(), home, "kim", testPassword); !errors.Is(err, ErrBusy) {
+			t.Fatalf("got %v, want %v", err, ErrBusy)
+		}
+	}
+	c.passwords.waiting.Store(0)
+	_, recovery := tc.factor(c, tc.signIn(c, "kim").Secret)
+	isolated, pending := tc.node(func(o *Options) { o.Catalog = leaderless{tc.store} }), tc.pending(c, "kim")
+	for _, code := range recovery {
+		if _, err := isolated.SecondFactor(t.Context(), home, pending, code); fmt.Sprint(err) != "no leader" {
+			t.Fatalf("got %v, want no leader", err)
+		}
+	}
+	for _, code := range recovery {
+		_, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), code)
+		noError(t, err)
+	}
+}

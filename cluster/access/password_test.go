@@ -109,6 +109,7 @@ func TestCheckPassword(t *testing.T) {
 		"short": false, "aaaaaaaaaaaaaaaa": false, "abababababababab": false, "kimkimkimkim1": false, "tallygate-2026": false,
 		"password1234!": false, "qwertyuiopasdf": false, "123456789012345": false, "\xff\xfe long enough surely": false,
 		strings.Repeat("lang ", 300): false, "correct horse battery": true, "日本語のとても長いパスワードです": true, "kim likes long walks": true,
+		"KimKimKimKim12": false, "elevenchärs": false, "twelve chars": true, "abcdabcdabcd": false, "abcdeabcdeab": true,
 	} {
 		err := checkPassword("kim", password)
 		if (err == nil) != ok {
@@ -259,6 +260,9 @@ func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
 	if user, ok := c.Pending(pending); !ok || user.Name != "kim" {
 		t.Errorf("got pending user %v, want kim", user)
 	}
+	if _, ok := c.Pending(first.Secret); ok {
+		t.Error("a complete session is pending")
+	}
 	if _, err := c.Account(pending); !errors.Is(err, ErrNoSession) {
 		t.Errorf("Account of a pending session: got %v, want %v", err, ErrNoSession)
 	}
@@ -278,8 +282,20 @@ func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
 	if opened.Secret == pending {
 		t.Error("the session has the secret of the pending one")
 	}
-	if id, ok := c.Session(opened.Secret); !ok || id.User.Name != "kim" {
-		t.Errorf("got %+v, want a session of kim", id)
+	if id, ok := c.Session(opened.Secret); !ok || id.User.Name != "kim" || id.Session.Method != catalog.SignInByPassword {
+		t.Errorf("got %+v, want a session of kim by password", id)
+	}
+	if opened.Device == "" || !opened.DeviceExpires.Equal(tc.clock.at.Add(DeviceLifetime)) {
+		t.Errorf("got %+v, want a known browser", opened)
+	}
+	want := Opened{Pending: true, Expires: tc.clock.at.Add(PendingLifetime)} // the password alone makes no browser known
+	got, _ := c.SignIn(t.Context(), home, "kim", testPassword)
+	if want.Secret = got.Secret; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	noError(t, c.RemoveFactor(t.Context(), home, opened.Secret, testPassword, ""))
+	if _, err := c.SecondFactor(t.Context(), home, got.Secret, recovery[0]); !errors.Is(err, ErrUnknownSecret) {
+		t.Errorf("after the factor was removed: got %v, want %v", err, ErrUnknownSecret)
 	}
 	if _, ok := c.Pending(pending); ok {
 		t.Error("the pending session still exists")
@@ -291,6 +307,9 @@ func TestUsedCodeIsRejectedOnEveryNode(t *testing.T) {
 	c, otherNode := tc.node(), tc.node()
 	tc.user(c, "kim")
 	secret, _ := tc.factor(c, tc.signIn(c, "kim").Secret)
+	if _, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), tc.code(secret)); !errors.Is(err, ErrRefused) {
+		t.Errorf("code of the setup: got %v, want %v", err, ErrRefused)
+	}
 	tc.clock.at = tc.clock.at.Add(time.Minute)
 	code := tc.code(secret)
 	if _, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), code); err != nil {

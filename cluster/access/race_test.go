@@ -2,7 +2,9 @@ package access
 
 import (
 	"context"
+	"errors"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -82,5 +84,41 @@ func TestPasswordChangeEndsConcurrentSignIns(t *testing.T) {
 				t.Error("a session that was opened during the change is still valid")
 			}
 		})
+	}
+}
+
+func TestSignInsRace(t *testing.T) {
+	tc := newTestCluster(t)
+	c, slow := tc.node(), &interleaved{local: tc.store}
+	late := tc.node(func(o *Options) { o.Catalog = slow })
+	kim := tc.user(c, "kim")
+	tc.signIn(c, "kim")
+	tc.clock.at = tc.clock.at.Add(SessionIdle)
+	slow.before = func() { tc.signIn(c, "kim") } // deletes the expired session first
+	session := tc.signIn(late, "kim").Secret
+
+	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
+	noError(t, err)
+	slow.before = func() { _, _, _ = c.Redeem(t.Context(), link, "") }
+	if _, _, err := late.Redeem(t.Context(), link, ""); !errors.Is(err, ErrUnknownSecret) {
+		t.Errorf("link: got %v, want %v", err, ErrUnknownSecret)
+	}
+
+	secret, _ := tc.factor(c, session)
+	tc.clock.at = tc.clock.at.Add(time.Minute)
+	slow.before = func() { _, _ = c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), tc.code(secret)) }
+	if _, err := late.SecondFactor(t.Context(), home, tc.pending(c, "kim"), tc.code(secret)); !errors.Is(err, ErrRefused) {
+		t.Errorf("code: got %v, want %v", err, ErrRefused)
+	}
+
+	slow.before = func() { noError(t, c.SignOut(t.Context(), session)) }
+	noError(t, late.SignOut(t.Context(), session))
+
+	slow.before = func() { noError(t, tc.disable(c, "kim", true)) }
+	if err := late.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("")}); err == nil || !tc.store.View().IsDisabled(kim.ID) {
+		t.Errorf("got %v; a concurrent change must not enable the user again", err)
+	}
+	if stillSufficient(&catalog.Login{Identity: &catalog.Identity{}}, &catalog.Login{}) {
+		t.Error("an identity that was unlinked during the sign-in is accepted")
 	}
 }

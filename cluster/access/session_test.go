@@ -21,8 +21,8 @@ func TestSessionSecretRotates(t *testing.T) {
 	}
 	tc.clock.at = tc.clock.at.Add(RotateAfter)
 	next, ok := c.Rotate(t.Context(), first)
-	if !ok || next.Secret == first {
-		t.Fatal("the secret didn't change")
+	if !ok || next.Secret == first || !next.Expires.Equal(tc.clock.at.Add(SessionLifetime-RotateAfter)) {
+		t.Fatalf("got %+v, %t; want another secret with the same expiry", next, ok)
 	}
 	for _, secret := range []string{first, next.Secret} {
 		if _, ok := c.Session(secret); !ok {
@@ -101,6 +101,9 @@ func TestSessionsExpire(t *testing.T) {
 	if _, ok := c.Session(used); ok {
 		t.Error("the active session is valid after SessionLifetime")
 	}
+	if _, ok := c.Rotate(t.Context(), unused); ok {
+		t.Error("an expired session got a new secret")
+	}
 	// The next sign-in deletes expired sessions.
 	tc.signIn(c, "kim")
 	if n := tc.store.View().Count(catalog.KindSession); n != 1 {
@@ -121,8 +124,17 @@ func TestSessionsStayValidWithoutALeader(t *testing.T) {
 	if _, ok := isolated.Session(secret); !ok {
 		t.Error("the session ended")
 	}
-	if isolated.unwritten.Load() <= tc.clock.at.Unix() {
-		t.Error("the next request would try to rotate again, and wait for the missing leader")
+	if isolated.SignOut(t.Context(), secret) == nil {
+		t.Error("signing out reports success, but the session is still valid")
+	}
+	isolated.catalog = tc.store
+	if _, ok := isolated.Rotate(t.Context(), secret); ok {
+		t.Error("the next request tries to rotate again, and would wait for a missing leader")
+	}
+	tc.clock.at = tc.clock.at.Add(rotatePause)
+	isolated.postponed(catalog.Refusal{{}}) // another request was faster
+	if _, ok := isolated.Rotate(t.Context(), secret); !ok {
+		t.Error("the secret didn't change after the pause")
 	}
 }
 
@@ -188,6 +200,11 @@ func TestOnlyOperatorTokensOpenSessions(t *testing.T) {
 	}
 	if n := tc.store.View().Count(catalog.KindSession); n != 0 {
 		t.Errorf("%d sessions were created", n)
+	}
+	token, err = c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeWrite}, time.Time{})
+	noError(t, err)
+	if _, _, err := c.RedeemToken(t.Context(), token, ""); !errors.Is(err, ErrUnknownSecret) {
+		t.Errorf("without the scope read: got %v, want %v", err, ErrUnknownSecret)
 	}
 }
 
@@ -270,7 +287,7 @@ func TestLostCookieIsSentAgain(t *testing.T) {
 					t.Fatalf("signed out %s after the response was lost", pause)
 				}
 				again, ok := next.Rotate(t.Context(), old)
-				if !ok || !late && again.Secret != lost.Secret {
+				if !ok || !late && again != lost {
 					t.Fatalf("after %s, the browser gets %q, %v; want the lost secret", pause, again.Secret, ok)
 				}
 				if _, ok := next.Session(again.Secret); !ok {
@@ -445,5 +462,33 @@ func TestPauseOfAWrongClockDoesNotStopRotation(t *testing.T) {
 	tc.clock.at = start.Add(RotateAfter)
 	if _, ok := c.Rotate(t.Context(), secret); !ok {
 		t.Error("the session wasn't rotated after the clock was corrected")
+	}
+}
+
+func TestConfirmationsAreOfTheLatestSecret(t *testing.T) {
+	stored := time.Unix(100, 0)
+	session := func(hash string, rotated int64) *catalog.Session {
+		return &catalog.Session{ID: "s", Hash: hash, RotatedAt: time.Unix(rotated, 0), Meta: catalog.Meta{UpdatedAt: stored}}
+	}
+	var c Confirmations
+	var before *catalog.Session
+	for i, tt := range []struct {
+		name  string
+		after *catalog.Session
+		want  int64 // the row of the confirmation, or the stored time
+	}{
+		{"rotated", session("a", 100), 100},
+		{"confirmed", session("a", 99), 1},
+		{"stored again", session("a", 99), 1},
+		{"rotated and confirmed", session("b", 99), 3},
+		{"rotated again", session("c", 100), 100},
+		{"confirmed again", session("c", 99), 5},
+		{"deleted", nil, 100},
+	} {
+		c.Commit([]catalog.Change{{Kind: catalog.KindSession, ID: "s", Before: before, After: tt.after}}, time.Unix(int64(i), 0))
+		if got := c.of(session("", 0)).Unix(); got != tt.want {
+			t.Errorf("%s: got %d, want %d", tt.name, got, tt.want)
+		}
+		before = tt.after
 	}
 }

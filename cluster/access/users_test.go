@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,6 +70,7 @@ func TestLastOperatorStays(t *testing.T) {
 	if err := c.ChangeLogin(t.Context(), lou.Actor(""), "lou", LoginChange{Disabled: new(true)}); err != nil {
 		t.Fatalf("one of two operators: %v", err)
 	}
+	tc.user(c, "ann") // can sign in, but is no operator
 	var refused *FieldError
 	if err := c.ChangeLogin(t.Context(), kim.Actor(""), "kim", LoginChange{Disabled: new(true)}); !errors.As(err, &refused) {
 		t.Errorf("the last operator: got %v, want a refusal", err)
@@ -86,6 +88,9 @@ func TestLastOperatorStays(t *testing.T) {
 	}
 	if LocksOut(view, Local.Actor(""), demotion) {
 		t.Error("the node's socket is refused")
+	}
+	if !LocksOut(view, actorOf(kim.User), demotion) {
+		t.Error("the last operator may give up the role in a session")
 	}
 }
 
@@ -108,6 +113,10 @@ func TestTokenEndsWithItsCreatorUnlessThatManagesTheCluster(t *testing.T) {
 		if _, valid := c.Token(secret); valid != want {
 			t.Errorf("scope %s: the new token is valid: %t, want %t", scope, valid, want)
 		}
+	}
+	creator := &catalog.Token{UserID: "kim", Scopes: []catalog.Scope{catalog.ScopeCluster}}
+	if !EndsWith(&catalog.Token{UserID: "kim"}, creator, false) || EndsWith(&catalog.Token{UserID: "lou"}, creator, false) {
+		t.Error("a former operator's token must end with its creator, and another user's must not")
 	}
 }
 
@@ -186,5 +195,36 @@ func TestRecoveryCodesAreShownIfTheCleanupFails(t *testing.T) {
 	recovery, err := tc.node(func(o *Options) { o.Catalog = withoutCleanup{slow} }).ConfirmFactor(t.Context(), session, tc.code(secret))
 	if err != nil || len(recovery) == 0 {
 		t.Errorf("got %d recovery codes, %v", len(recovery), err)
+	}
+	// An operator must learn that a session is left.
+	slow.before = func() { tc.pending(c, "kim") }
+	err = tc.node(func(o *Options) { o.Catalog = withoutCleanup{slow} }).ChangeLogin(t.Context(), Local.Actor(""), "kim", LoginChange{Password: new(testPassword)})
+	if err == nil || !strings.Contains(err.Error(), "still valid") {
+		t.Errorf("got %v, want an error about the session", err)
+	}
+}
+
+func TestOperatorChangesALogin(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	kim := tc.user(c, "kim")
+	_, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "lou", Password: "short"})
+	mustRejectField(t, err, "password", "too short")
+	mustRejectField(t, c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Password: new("kimkimkimkim12")}), "password", "too easy")
+	session := tc.signIn(c, "kim").Secret
+	link := func() {
+		login := *tc.store.View().Login(kim.ID)
+		login.Identity = &catalog.Identity{Issuer: "https://id.test", Subject: "1"}
+		tc.put(c, catalog.Op{Login: &login})
+	}
+	link()
+	noError(t, c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("new@example.org")}))
+	if a, err := c.Account(session); err != nil || a.Email != "new@example.org" || a.Provider != "" || !a.HasPassword {
+		t.Errorf("got %+v, %v; want the new address without the identity", a, err)
+	}
+	link()
+	_, _, err = c.Reset(t.Context(), nodeActor, "kim") // on a node without the provider
+	if login := tc.store.View().Login(kim.ID); err != nil || login.Email != "" || login.Identity != nil {
+		t.Errorf("after a reset: got %+v, %v", login, err)
 	}
 }
