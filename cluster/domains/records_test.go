@@ -25,6 +25,8 @@ func TestRecordsTarget(t *testing.T) {
 		"old.acme.org. 60 IN CNAME pages.example.com.", "pages.example.com. 60 IN A 203.0.113.8",
 		"dangling.acme.org. 60 IN CNAME gone.example.com.",
 		"text.acme.org. 60 IN TXT hello",
+		"eu.gw.example.org. 60 IN CNAME gw.example.org.", "upper.acme.org. 60 IN CNAME GW.Example.org.",
+		"into.acme.org. 60 IN CNAME a.loop.org.", "evil.acme.org. 60 IN CNAME evilgw.example.org.",
 		"a.loop.org. 60 IN CNAME b.loop.org.", "b.loop.org. 60 IN CNAME a.loop.org.",
 	)
 	z.fail["broken.acme.org"], z.fail["closed.acme.org"] = dns.RcodeServerFailure, dns.RcodeRefused
@@ -50,6 +52,10 @@ func TestRecordsTarget(t *testing.T) {
 		"REFUSED":                            {"closed.acme.org", catalog.RecordUnknown, "refused to answer for closed.acme.org (REFUSED)"},
 		"IP address":                         {"192.0.2.1", catalog.RecordWrong, "only an operator can add it"},
 		"name with the base domain's ending": {"evilgw.example.org", catalog.RecordMissing, "doesn't exist"},
+		"alias in upper case":                {"upper.acme.org", catalog.RecordRight, ""},
+		"alias for a loop":                   {"into.acme.org", catalog.RecordUnknown, "with a loop"},
+		"alias for a similar name":           {"evil.acme.org", catalog.RecordWrong, "doesn't exist"},
+		"gateway's host, not at a node":      {"eu.gw.example.org", catalog.RecordWrong, "points to 192.0.2.1"},
 		"localhost":                          {"get.localhost", catalog.RecordRight, ""},
 	}
 	for name, tt := range tests {
@@ -74,6 +80,10 @@ func TestNextNameServerIsAskedAfterAFailure(t *testing.T) {
 	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown || !strings.Contains(got.Text, "did not answer for get.acme.org (timeout)") {
 		t.Errorf("got %+v, want a timeout", got)
 	}
+	r.resolver = patientResolver()
+	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown || !strings.Contains(got.Text, "--dns-resolver") {
+		t.Errorf("without servers: got %+v", got)
+	}
 }
 
 func TestRecordsProof(t *testing.T) {
@@ -88,6 +98,7 @@ func TestRecordsProof(t *testing.T) {
 		"code with extra quotes":      {[]string{at + `get.acme.org. 60 IN TXT "\"secret\""`}, catalog.RecordRight, ""},
 		"code and another record":     {[]string{at + "get.acme.org. 60 IN TXT old", at + "get.acme.org. 60 IN TXT secret"}, catalog.RecordRight, ""},
 		"response that needs TCP":     {[]string{at + "get.acme.org. 60 IN TXT secret" + strings.Repeat(" "+strings.Repeat("x", 250), 6), at + "get.acme.org. 60 IN TXT secret"}, catalog.RecordRight, ""},
+		"code with spaces":            {[]string{at + `get.acme.org. 60 IN TXT " secret "`}, catalog.RecordRight, ""},
 		"wrong code":                  {[]string{at + "get.acme.org. 60 IN TXT other"}, catalog.RecordWrong, `contains "other" instead of the code`},
 		"record of another owner":     {[]string{"_tallygate-challenge-mallory.get.acme.org. 60 IN TXT secret"}, catalog.RecordMissing, "the name doesn't exist"},
 		"record at the parent domain": {[]string{at + "acme.org. 60 IN TXT secret"}, catalog.RecordMissing, "is missing (the name doesn't exist)"},

@@ -129,6 +129,11 @@ func TestFirstVerifierOwnsTheDomain(t *testing.T) {
 	if s := v.checkAfter(a, time.Hour); s != catalog.Pending || !strings.Contains(v.status(a).Summary, "another owner is served") {
 		t.Error(s, v.status(a).Summary)
 	}
+	v.checkAfter(m, 0)
+	v.checkAfter(a, firstPause)
+	if view := v.store.View(); !view.DomainCheck(a).Next.After(v.now) || view.DomainCheck(m).Next.IsZero() {
+		t.Error("the claims cause checks without a pause")
+	}
 }
 
 // A verified owner only loses a domain to another one when its own record has disappeared, because the
@@ -148,6 +153,11 @@ func TestNewZoneOwnerReplacesTheOldClaim(t *testing.T) {
 	if s := v.checkAfter(old, time.Second); s != catalog.Failing {
 		t.Fatal(s)
 	}
+	v.zones.set(t, rightRecord)
+	if v.checkAfter(next, time.Hour); v.state(old) != catalog.Failing {
+		t.Fatal("a claim without a proof ended the old one")
+	}
+	v.zones.set(t, rightRecord, v.proofOf(next))
 	if s := v.checkAfter(next, time.Hour); s != catalog.Verified || v.state(old) != catalog.Lost {
 		t.Fatalf("the new claim is %s, and the old one %s", s, v.state(old))
 	}

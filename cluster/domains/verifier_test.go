@@ -27,7 +27,14 @@ func TestDomainStates(t *testing.T) {
 		}
 	}
 	want("new", v.state(id), catalog.Pending, "Set the records below")
-	want("without records", v.checkAfter(id, 0), catalog.Pending, "the name doesn't exist")
+	if s := v.status(id); s.Serves || s.Shown != "" || s.CheckedAt != nil || s.NextCheckAt != nil || s.ServesUntil != nil || s.Certificate.State != "none" {
+		t.Errorf("new: got %+v", s)
+	}
+	v.zones.fail["get.acme.org"], v.zones.fail["_tallygate-challenge-acme.get.acme.org"] = dns.RcodeRefused, dns.RcodeRefused
+	want("name server refuses", v.checkAfter(id, 0), catalog.Pending, "Not served yet: its records could not be read")
+	clear(v.zones.fail)
+	want("before the next check", v.checkAfter(id, time.Second), catalog.Pending, "REFUSED")
+	want("without records", v.checkAfter(id, time.Hour), catalog.Pending, "(the name doesn't exist); the TXT record")
 	v.zones.set(t, rightRecord)
 	want("without the TXT record", v.checkAfter(id, time.Hour), catalog.Pending, "is missing (the name doesn't exist)")
 	v.zones.set(t, rightRecord, v.proofOf(id))
@@ -46,8 +53,14 @@ func TestDomainStates(t *testing.T) {
 	want("name server fails after the grace period", v.checkAfter(id, 72*time.Hour), catalog.Failing, "SERVFAIL")
 	delete(v.zones.fail, "get.acme.org")
 	want("after the grace period", v.checkAfter(id, 7*time.Hour), catalog.Lost, "No longer served")
+	if s := v.status(id); s.Serves || s.ServesUntil != nil {
+		t.Errorf("after the grace period: got %+v", s)
+	}
 	v.zones.set(t, rightRecord, v.proofOf(id))
 	want("records restored", v.checkAfter(id, 7*time.Hour), catalog.Verified, "Served.")
+	if last := v.store.View().DomainCheck(id); !last.FailingSince.IsZero() || last.Misses != 0 {
+		t.Errorf("records restored: got %+v", last)
+	}
 }
 
 func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
@@ -126,6 +139,11 @@ func TestUnprovedClaimExpires(t *testing.T) {
 		v.checkAfter(id, 0)
 	}
 	v.checkAfter(idle, 29*24*time.Hour)
+	for _, id := range []string{used, proved} {
+		if s := v.status(id); strings.Contains(s.Todo, "this claim ends") {
+			t.Errorf("%s: the status announces an expiry: %s", id, s.Todo)
+		}
+	}
 	if s := v.status(idle); !strings.Contains(s.Todo, "this claim ends on 31 December 2026") {
 		t.Errorf("the status doesn't announce the expiry: %s", s.Todo)
 	}
@@ -135,13 +153,10 @@ func TestUnprovedClaimExpires(t *testing.T) {
 		t.Errorf("got %s while the name server fails, want %s", s, catalog.Pending)
 	}
 	clear(v.zones.fail)
-	for _, id := range []string{idle, used, proved} {
-		v.checkClaim(t.Context(), 1, id)
-	}
 	v.mu.Lock()
 	v.now = v.now.Add(7 * time.Hour)
 	v.mu.Unlock()
-	for _, id := range []string{idle, used, proved} {
+	for _, id := range []string{idle, used, proved, idle} {
 		v.checkClaim(t.Context(), 1, id)
 	}
 	view := v.store.View()
@@ -150,6 +165,14 @@ func TestUnprovedClaimExpires(t *testing.T) {
 	}
 	if view.Domain(used) == nil || view.Domain(proved) == nil {
 		t.Error("a claim that is proved or used by a package was deleted")
+	}
+	for state, expires := range map[catalog.DomainState]bool{catalog.Pending: true, catalog.Lost: true, catalog.Failing: false, catalog.Asserted: false} {
+		for name, inUse := range map[string]bool{"idle.acme.org": false, "used.acme.org": true} {
+			d := &catalog.Domain{Owner: "acme", Name: name, State: state}
+			if got := !expiryOf(view, d).IsZero(); got != (expires && !inUse) {
+				t.Errorf("%s, %s: expires: %t", name, state, got)
+			}
+		}
 	}
 }
 
@@ -170,9 +193,12 @@ func TestDomainAddedByOperatorIsCheckedUntilItsRecordIsRight(t *testing.T) {
 	due(true, "a while after the leader's start")
 	v.checkAfter("set", 0)
 	due(false, "just checked")
-	if s := v.status("set"); !s.Serves || !strings.Contains(s.Summary, "its DNS records don't lead here") {
+	if s := v.status("set"); !s.Serves || !strings.Contains(s.Summary, "its DNS records don't lead here") ||
+		s.Todo != "Point get.acme.org to gw.example.org." || len(s.Records) != 1 || s.Records[0].Type != "CNAME" || s.NextCheckAt != nil {
 		t.Errorf("without a record: got %+v", s)
 	}
+	v.now = v.now.Add(firstPause)
+	due(true, "after the pause")
 	v.zones.set(t, rightRecord)
 	v.checkAfter("set", time.Hour)
 	if s := v.status("set"); !strings.Contains(s.Summary, "An operator added it") || s.Records[0].Outcome != catalog.RecordRight {
@@ -209,6 +235,10 @@ func TestDomainEqualToTheBaseDomainIsNotServed(t *testing.T) {
 	v.apply(catalog.Op{Domain: &catalog.Domain{ID: "hidden", Owner: "acme", Name: base, State: catalog.Asserted}})
 	if s := v.status("hidden"); s.Serves || !strings.Contains(s.Summary+s.Todo, "--base-domain") {
 		t.Errorf("got %+v, want a domain that isn't served, with the reason", s)
+	}
+	v.apply(catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: base}})
+	if s := v.status("hidden"); !s.Serves {
+		t.Errorf("as the gateway's address: got %+v", s)
 	}
 }
 
@@ -293,6 +323,11 @@ func TestCheckOverwritesNoChangeThatCameMeanwhile(t *testing.T) {
 	if s := v.checkAfter(id, 0); s != catalog.Pending {
 		t.Errorf("the changed claim is %s", s)
 	}
+	v.zones.set(t)
+	v.now = v.now.Add(2 * unprovedTime)
+	if v.checkClaim(t.Context(), 1, id); v.store.View().Domain(id) == nil {
+		t.Error("the changed claim has expired")
+	}
 }
 
 // Only a missing proof shows that the zone has changed hands.
@@ -306,5 +341,25 @@ func TestFailingDomainWithItsProofIsKept(t *testing.T) {
 	v.zones.set(t, rightRecord, v.proofOf(old), v.proofOf(next))
 	if s := v.checkAfter(next, 0); s != catalog.Pending || v.state(old) != catalog.Failing {
 		t.Errorf("the new claim is %s, and the old one %s", s, v.state(old))
+	}
+}
+
+func TestRequestedCheckIsStoredUnlessTheLastIsRecent(t *testing.T) {
+	v := newTestVerifier(t)
+	id := v.claim("acme", "get.acme.org")
+	v.checkAfter(id, 0)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	noError(t, v.Check(ended, id))
+	v.now = v.now.Add(recentTime)
+	for range 2 { // the second request joins the first
+		err := v.Check(ended, id)
+		if last := v.store.View().DomainCheck(id); err == nil || !last.Next.IsZero() || last.Misses != 1 || !last.Proof.Missed() {
+			t.Errorf("got %+v, %v; want a request with the last findings", last, err)
+		}
+	}
+	before := v.store.View().Version()
+	if v.checkClaim(ended, 1, id); v.store.View().Version() != before {
+		t.Error("an interrupted check was stored")
 	}
 }
