@@ -41,11 +41,14 @@ packages:
         shared: true
     public_counts: [github.com/acme/rocket, npm: "@acme/rocket"]
     hidden_public_counts: [docker.io/rocket]
-  - {name: plain, type: docker, backend_registry: docker.io, mirrors: [{for: [CN], origin: cn.example/acme-cn/plain}]}
+  - {name: plain, type: docker, backend_registry: docker.io, serve_with_stored_credentials: true, mirrors: [{for: [CN], origin: cn.example/acme-cn/plain}]}
   - {name: other/plain, type: docker, backend_registry: docker.io}
   - name: rocket-cli
     type: file
     domains: [get.acme.org, dl.acme.org]
+    installer: {program: rkt, main: true, files: {linux/amd64: none}}
+    advisories: [{id: A-1, affected: "< 1.2", fixed: "1.2", summary: Explodes, severity: high, url: "https://acme.org/a-1", published: 2026-01-02}]
+    withdrawn: [{version: "1.1", reason: Explodes, previous: "1.0"}]
     routes:
       - incoming_path: /dl/{version}/{platform}.tgz
         outgoing_url: https://origin.example/releases/{version}/{platform}.tgz
@@ -66,6 +69,7 @@ packages:
   - name: Rocket.Py
     type: python
     repository_url: https://pypi.org/simple/
+    plain_http: true
     failover_indexes: [https://mirror.example/simple/]
     mirrors: [{for: [CN], origin: https://cn.example/simple/}]
   - name: wheels
@@ -94,12 +98,13 @@ packages:
 domains:
   - {name: later.acme.org, state: pending}
   - {owner: beep, name: beep.example}
+  - {name: dl.acme.org, hsts: 4320h}
 pixels:
   - {name: home, id: px-1, package: docker/rocket, domains: [px.acme.org]}
   - {name: readme, package: rocket-cli}
   - {name: lonely}
 collections:
-  - {id: all, pattern: "acme/{a, b}/**", public_domain: img.acme.org, backend_domain: quay.io, type: docker, always_proxy: true, plain_http: true, allow_private_pulls: true}
+  - {id: all, pattern: "acme/{a, b}/**", public_domain: img.acme.org, backend_domain: quay.io, type: docker, always_proxy: true, plain_http: true, allow_private_pulls: true, token_host: auth.quay.io}
   - {pattern: "tools/*", backend_domain: quay.io}
 networks:
   - {asn: 64500, network_type: isp}

@@ -104,7 +104,19 @@ func TestEntriesThatContradictEachOtherOrTheCatalog(t *testing.T) {
 		"packages: [{name: a, type: hackage}]\npixels: [{name: x, package: a}]":     "has several packages named",
 		"packages: [{name: a, type: hackage}]\npixels: [{name: x, package: npm/a}]": "",
 		"domains: [{name: x.org, hsts: 1ms}]":                                       "hsts",
+
+		"packages: [{name: x, type: event, incoming_path: /a, routes: []}]":                     "also has routes",
+		"packages: [{name: x, type: python, mirrors: [{origin: 'https://a.example/simple/'}]}]": "list the clients",
+		"packages: [{name: x, type: event, access_tokens: [a, a]}]":                             "",
+		"pixels: [{name: x, package: a, package_id: package-a}]":                                "can't be used together",
+		"pixels: [{name: x, package: b}]":                                                       "acme has no package named",
 	})
+	w.opts.Check = func(cmd *catalog.Command) []*catalog.Error {
+		return []*catalog.Error{{Op: len(cmd.Ops) - 1, Field: "name", Message: "reserved for " + cmd.Actor.Kind}}
+	}
+	checkProblems(t, w, map[string]string{"pixels: [{name: x}, {name: z}]": "pixels[1].name: reserved for local"})
+	w.opts.Prune = true
+	checkProblems(t, w, map[string]string{"organizations: [{name: acme}]": "deleting domain acme/acme.org: reserved"})
 }
 
 func TestPlanFailsIfTheCatalogChangedMeanwhile(t *testing.T) {

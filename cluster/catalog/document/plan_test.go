@@ -1,7 +1,10 @@
 package document
 
 import (
+	"encoding/json"
 	"fmt"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -60,6 +63,24 @@ func TestExportRoundTrip(t *testing.T) {
 	if strings.Contains(first, "secret") {
 		t.Error("the export contains a token")
 	}
+	// Plans compare what is exported, so they don't notice a key that exports lack.
+	for _, key := range regexp.MustCompile(`[ {]([a-z_]+):\s`).FindAllStringSubmatch(fullFile, -1) {
+		if !strings.Contains(first, " "+key[1]+":") && !strings.Contains("access_tokens npm rocket", key[1]) {
+			t.Errorf("the export lacks the key %s", key[1])
+		}
+	}
+	content := func(w *testCatalog) string {
+		v := w.store.View()
+		all, err := json.Marshal([]any{
+			v.Organization("acme"), v.UserByName("wile"), v.Claim("acme", "dl.acme.org"), v.Claim("acme", "later.acme.org").State, v.Claim("beep", "beep.example"),
+			slices.Collect(v.Packages()), slices.Collect(v.Collections()), slices.Collect(v.Pixels()), v.Count(catalog.KindNetwork),
+		})
+		noError(t, err)
+		return regexp.MustCompile(`"(id|other)-\d+"`).ReplaceAllString(string(all), "ID")
+	}
+	if got, want := content(other), content(w); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
 }
 
 func TestObjectsKeepTheirIDs(t *testing.T) {
@@ -116,6 +137,14 @@ func TestDiffShowsHSTS(t *testing.T) {
 	if !strings.Contains(diff, "hsts: 4320h0m0s") || strings.Contains(diff, "order") {
 		t.Error(diff)
 	}
+	w.applyUnchanged(`{domains: [{owner: acme, name: get.acme.org, hsts: 4320h, state: pending}]}`)
+	w.apply(`{packages: [{owner: acme, name: a, id: a, type: npm, domains: [get.acme.org]}], organizations: [{name: beta}]}`)
+	if hsts := w.store.View().Claim("acme", "get.acme.org").HSTS; hsts != 4320*3600 {
+		t.Errorf("a package on the domain changed HSTS to %d", hsts)
+	}
+	checkProblems(t, w, map[string]string{
+		`{owner: beta, packages: [{name: a, id: a, type: npm, domains: [get.acme.org]}], domains: [{name: get.acme.org}]}`: "can't change while",
+	})
 }
 
 func TestPackagesAreRenamedByID(t *testing.T) {
@@ -147,7 +176,7 @@ packages:
   - {owner: acme, name: a, type: docker, backend_registry: r.example, public_name: y}
   - {owner: acme, name: b, type: docker, backend_registry: r.example, public_name: z}
   - {owner: beep, name: a, type: docker, backend_registry: r.example, public_name: x, domains: [a.example]}
-pixels: [{owner: acme, name: p, package: a}]
+pixels: [{owner: acme, name: p, package: a}, {owner: beep, name: p, package: a}, {owner: beep, name: q, domains: [a.example]}]
 `)
 	v := w.store.View()
 	if v.ServingDomain("a.example").Owner != "beep" || v.PackageByName("acme", catalog.NPM, "c") != nil {
@@ -281,6 +310,13 @@ func TestNewDomainsOfUsersArePending(t *testing.T) {
 	if len(problems) != 1 || !strings.Contains(problems[0], "catalog.yaml:1:50: domains[0].state: ") {
 		t.Errorf("got problems %q", problems)
 	}
+	for _, actor := range []catalog.Actor{{Kind: "user", ID: "wile", Operator: true}, {Kind: "local"}, {Kind: "node"}} {
+		w.opts.Actor = actor
+		plan, problems := w.plan(`{domains: [{owner: acme, name: b.example}]}`)
+		if plan == nil || plan.Empty() || plan.Ops[0].Domain.State != catalog.Asserted || plan.Commands(0, w.newID)[0].Actor != actor {
+			t.Errorf("%+v doesn't assert the pending domain: %q", actor, problems)
+		}
+	}
 }
 
 func TestCommandsStayWithinTheSizeLimit(t *testing.T) {
@@ -302,6 +338,11 @@ func TestCommandsStayWithinTheSizeLimit(t *testing.T) {
 		if result, _ := w.store.Apply(cmd); result.Err() != nil {
 			t.Error(result.Err())
 		}
+	}
+	large := &Plan{Changes: []Change{{After: &catalog.Package{LongDescription: strings.Repeat("a", catalog.MaxCommandBytes/5)}}}}
+	large.Changes, large.completed, large.from = slices.Repeat(large.Changes, 5), slices.Repeat(plan.Ops[1:2], 5), []int{0, 1, 2, 3, 4}
+	if cmds := large.Commands(0, w.newID); len(cmds) != 3 {
+		t.Errorf("got %d commands for five large operations, want 3", len(cmds))
 	}
 }
 
@@ -362,6 +403,11 @@ func TestNotesAreKeptIfTheFileHasNone(t *testing.T) {
 	w.apply(with)
 	w.applyUnchanged(with)
 	w.applyUnchanged(without)
+	note := func() catalog.Note { return w.store.View().Organization("acme").Notes[0] }
+	first := note()
+	if w.apply(strings.Replace(with, "name: acme, notes", "name: acme, website: acme.org, notes", 1)); note().ID != first.ID {
+		t.Error("the note has another ID")
+	}
 	if diff := w.apply(strings.ReplaceAll(with, ", shared: true", "")); !strings.Contains(diff, "+   notes: 2026-11-30 b\n-   notes: 2026-11-30 b (shared)\n") && !strings.Contains(diff, "-   notes: 2026-11-30 b (shared)") {
 		t.Errorf("got\n%s", diff)
 	}
@@ -415,6 +461,13 @@ packages:
 	if after[2].Kind != catalog.CatchAllRoute {
 		t.Errorf("/docs/* has the kind %q, want a catch-all", after[2].Kind)
 	}
+	w.opts.Now = now.Add(time.Hour)
+	w.apply(strings.NewReplacer("/docs/*", "/manual/*", "'%s'", "'^/new/(?<v>.*)$', domain: a.example", "routes:", "domains: [a.example]\n    routes:").Replace(file))
+	for i, r := range w.store.View().PackageByName("acme", catalog.File, "cli").Routes {
+		if kept := i == 1; (r.ID == before[i].ID) != kept || r.CreatedAt.Equal(now) != kept || r.CreatedAt.IsZero() {
+			t.Errorf("routes of another domain or kind must be new: before %+v\nafter  %+v", before[i], r)
+		}
+	}
 }
 
 // Installers skip files that are newer than a certain age.
@@ -450,7 +503,63 @@ packages:
 	w.applyUnchanged(two)
 	w.apply(two + "    website: https://acme.example\n")
 	checkLines(t, times(), first, second, "2020-02-03T03:05:06Z")
+	w.apply(strings.Replace(two, "example/skates-1.1", "example/rebuilt/skates-1.1", 1))
+	third := w.opts.Now.Format(time.RFC3339)
+	checkLines(t, times(), first, third, "2020-02-03T03:05:06Z")
+	w.store = catalog.NewStore()
+	w.apply(one)
+	checkLines(t, times(), third)
 
 	_, problems := w.plan(strings.Replace(one, `version: "1.0"`, `version: "1.0", upload_time: yesterday`, 1))
 	checkLines(t, problems, `catalog.yaml:8:69: packages[0].files[0].upload_time: is not a time such as 2026-11-30T09:05:00Z`)
+}
+
+func TestPruneKeepsOnlyImagesThatACollectionMayHaveCreated(t *testing.T) {
+	w := newTestCatalog(t)
+	w.opts.Owner = "acme"
+	const collections = "collections: [{pattern: a/*, backend_domain: r.example}, {pattern: b/*, backend_domain: r.example, public_domain: b.example}]\n"
+	w.apply(collections + `
+organizations: [{name: acme}, {name: beta}]
+networks: [{asn: 1, network_type: isp}, {asn: 2, network_type: isp}]
+packages:
+  - {name: a/kept, type: docker, backend_registry: r.example}
+  - {name: b/kept, type: docker, backend_registry: r.example, domains: [b.example]}
+  - {name: a/registry, type: docker, backend_registry: other.example}
+  - {name: a/domain, type: docker, backend_registry: r.example, domains: [b.example]}
+  - {name: b/none, type: docker, backend_registry: r.example}
+  - {name: b/two, type: docker, backend_registry: r.example, domains: [b.example, c.example]}
+  - {name: a/owner, type: docker, backend_registry: r.example, owner: beta}
+`)
+	w.applyUnchanged("networks: [{asn: 1, network_type: isp}]")
+	w.opts.Prune = true
+	got := strings.Split(w.apply(collections+"organizations: [{name: beta}]"), "\n")
+	slices.Sort(got)
+	checkLines(t, got[1:],
+		"- domain acme/c.example", "- package acme/docker/a/domain", "- package acme/docker/a/registry", "- package acme/docker/b/none",
+		"- package acme/docker/b/two", "- package beta/docker/a/owner", "0 to create, 0 to update, 6 to delete, 4 unchanged")
+	if w.apply("networks: [{asn: 1, network_type: isp}]"); w.store.View().Count(catalog.KindNetwork) != 1 {
+		t.Error("the other network wasn't pruned")
+	}
+}
+
+// Their counts are stored by ID.
+func TestRecreatedObjectsGetTheirIDsAgain(t *testing.T) {
+	w := newTestCatalog(t)
+	const file = "{owner: acme, organizations: [{name: acme}], packages: [{name: a, type: npm}], pixels: [{name: a}]}"
+	w.opts.Prune = true
+	w.apply(file)
+	before := w.export()
+	w.apply("organizations: [{name: acme}]")
+	if w.apply(file); w.export() != before {
+		t.Errorf("got\n%s\nwant\n%s", w.export(), before)
+	}
+}
+
+func TestExportKeepsEveryText(t *testing.T) {
+	for _, text := range []string{" a\nb", "\ta\nb", "\na", "a\n\n", "a\n", "a\r\nb", "a\n \nb", "e\u0301\nb", "a\u00a0\nb", `"\`, "null", "1.10", "a #b", "a: b"} {
+		doc, _ := Parse("catalog.yaml", []byte("organizations:\n  - name: acme\n    description: "+scalar(text, "    ")+"\n"))
+		if len(doc.Problems) > 0 || doc.Organizations[0].Description != text {
+			t.Errorf("%q: got %+v, %v", text, doc.Organizations, doc.Problems)
+		}
+	}
 }

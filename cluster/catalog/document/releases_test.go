@@ -22,6 +22,11 @@ func TestInstallerAndAdvisoriesAreKeptIfTheFileHasNone(t *testing.T) {
 	for _, file := range []string{with, rocketWith(""), rocketWith("installer: true"), w.export()} {
 		w.applyUnchanged(file)
 	}
+	w.apply(rocketWith("installer: {program: rkt, main: true}, apt: true"))
+	w.applyUnchanged(rocketWith("installer: {program: rkt}"))
+	if diff := w.apply(rocketWith("apt: false")); !strings.Contains(diff, "-   apt: true") {
+		t.Errorf("got\n%s", diff)
+	}
 	w.apply(rocketWith("installer: false, advisories: []"))
 	if file := w.export(); strings.Contains(file, "installer") || strings.Contains(file, "advisories") {
 		t.Errorf("they were not removed:\n%s", file)
