@@ -122,6 +122,18 @@ func TestRejectedProviderSignIns(t *testing.T) {
 	if n := tc.store.View().Count(catalog.KindSession); n != 0 {
 		t.Errorf("%d sessions were created", n)
 	}
+	if err := tc.disable(c, "lou", true); err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.recognise(t.Context(), home, claims{Issuer: "i", Subject: "2", Email: "lou@example.org", EmailVerified: true})
+	mustRefuse(t, err, "No user has")
+	mustRefuse(t, tokenRejected("token", &oidc.TokenExpiredError{}), "clocks")
+	for text, want := range map[string]looseBoolean{`"true"`: true, `"false"`: false, "false": false} {
+		var got looseBoolean
+		if err := json.Unmarshal([]byte(text), &got); err != nil || got != want {
+			t.Errorf("email_verified %s: got %t, %v", text, got, err)
+		}
+	}
 }
 
 func TestProviderSignInRequiresSecondFactor(t *testing.T) {
@@ -181,6 +193,10 @@ func TestForgedProviderResponses(t *testing.T) {
 		{name: "another sign-in's nonce", kept: func(k string) string { return changed(k, func(e *pendingSignIn) { e.Nonce = "x" }) }, want: "a different sign-in"},
 		{name: "invented code", answer: func(v url.Values) { v.Set("code", "x") }, want: "has expired at the identity provider"},
 		{name: "error from the provider", answer: func(v url.Values) { v.Set("error", "access_denied") }, want: "“access_denied”"},
+		{name: "no nonce", kept: func(k string) string { return changed(k, func(e *pendingSignIn) { e.Nonce = "" }) }, want: "started in another browser"},
+		{name: "error with the provider's issuer", answer: func(v url.Values) {
+			v["iss"], v["error"], v["error_description"] = []string{p.Server.URL}, []string{"server_error"}, []string{"Out\x1b of\norder"}
+		}, want: "“Out of order”. Try again. If"},
 		{name: "too late", later: PendingSignInLifetime, want: "took too long"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -198,6 +214,9 @@ func TestForgedProviderResponses(t *testing.T) {
 			tc.clock.at = tc.clock.at.Add(test.later)
 			_, _, err = c.FinishProvider(t.Context(), home, kept, answer)
 			mustRefuse(t, err, test.want)
+			if problem := c.ProviderProblem(); problem != "" {
+				t.Errorf("one user's failure is shown as everybody's: %s", problem)
+			}
 		})
 	}
 	if n := tc.store.View().Count(catalog.KindSession); n != 0 {
@@ -241,6 +260,9 @@ func TestProviderIsDiscoveredAgainAfterAFailure(t *testing.T) {
 		t.Fatal("no error while the provider is unavailable")
 	}
 	unavailable = false
+	if _, _, err := c.BeginProvider(t.Context(), "/"); err != nil || c.ProviderProblem() != "" {
+		t.Errorf("got %v, problem %q", err, c.ProviderProblem())
+	}
 	if _, err := p.signIn(c, "kim"); err != nil {
 		t.Fatal(err)
 	}
@@ -285,7 +307,9 @@ func TestProviderErrorsNameTheCauseAndTheRemedy(t *testing.T) {
 			token, 400, `{"error":"redirect_uri_mismatch","error_description":"Bad Request"}`,
 			"rejects the gateway’s request", "redirect_uri_mismatch", "application's settings",
 		},
-		"gateway timeout": {token, 504, "upstream timed out", "returned an error", "504 Gateway Timeout for a token: upstream timed out", ""},
+		"wrong secret with status 400":  {token, 400, `{"error":"invalid_client"}`, "client secret", "invalid_client", ""},
+		"unknown error with status 401": {token, 401, `{"error":"access_denied"}`, "client secret", "access_denied", ""},
+		"gateway timeout":               {token, 504, "upstream timed out", "returned an error", "504 Gateway Timeout for a token: upstream timed out", ""},
 		"provider without OpenID Connect": {
 			token, 200, `{"access_token":"a","token_type":"Bearer"}`,
 			"isn’t valid", "sent no ID token", "scope openid",
