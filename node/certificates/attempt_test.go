@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -367,5 +369,57 @@ func TestOrderWithoutACertificateIsReplaced(t *testing.T) {
 	tc.lead(t, issuer).scanAndWait()
 	if !tc.store.find("get.acme.org").valid() {
 		t.Error(tc.store.failing("get.acme.org"))
+	}
+}
+
+func TestFailureIsReportedWithTheNextAttempt(t *testing.T) {
+	const name = "get.acme.org"
+	tc := newTestCluster(t)
+	tc.now = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
+	tc.domain(t, "acme", name, catalog.Verified)
+	later := tc.now.Add(time.Hour)
+	for _, tt := range []struct {
+		state state
+		want  string
+	}{
+		{state{Attempts: 1, At: tc.now, Resume: tc.now}, ""},
+		{state{Attempts: 1, At: tc.now.Add(-jobTime), Resume: tc.now}, "after 1 attempt; next attempt due"},
+		{state{Attempts: 2, At: tc.now, Resume: later, Error: "why"}, "after 2 attempts; next attempt at 2030-01-01T13:00:00Z: why"},
+		{state{Next: later}, "since the domain was added again; next attempt at 2030"},
+	} {
+		op, err := sealOp(tc.catalog.View(), tc.store.opts.Sealer, statePrefix+name, tt.state)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tc.put(t, op)
+		list := tc.store.List()
+		if tt.want == "" && len(list) > 0 || tt.want != "" && (len(list) != 1 || list[0].Owner != "acme" || !strings.Contains(list[0].Problem, tt.want)) {
+			t.Errorf("%+v: got %+v, want %q", tt.state, list, tt.want)
+		}
+	}
+}
+
+func TestStateOfAWrongClockIsMovedAsAWhole(t *testing.T) {
+	at := func(s int64) state {
+		return state{At: time.Unix(s, 0), Next: time.Unix(s+1, 0), Resume: time.Unix(s+2, 0), Validations: []time.Time{time.Unix(s-1, 0)}}
+	}
+	if got := at(100).earlier(time.Minute); !reflect.DeepEqual(got, at(40)) || !(state{}).earlier(time.Minute).Resume.IsZero() {
+		t.Errorf("got %+v, want %+v", got, at(40))
+	}
+}
+
+func TestKeyFromBeforeALeakIsNotStored(t *testing.T) {
+	const name = "get.acme.org"
+	tc := newTestCluster(t)
+	issuer := newFakeACME(t, tc)
+	tc.domain(t, "acme", name, catalog.Verified)
+	tm := tc.lead(t, issuer)
+	tm.scanAndWait()
+	o, _ := tm.begin(tc.catalog.View(), name, state{})
+	if _, err := tm.scheduleRevocation(t.Context(), issuer.issued[0].Raw); err != nil {
+		t.Fatal(err)
+	}
+	if err := tm.issue(t.Context(), o); err == nil || !strings.Contains(err.Error(), "older than the request") {
+		t.Errorf("got %v, want a refusal of the key", err)
 	}
 }

@@ -143,3 +143,37 @@ func TestShortLimitOfTheAccountStaysShort(t *testing.T) {
 		t.Error(tm.i.store.failing("a.acme.org"))
 	}
 }
+
+func TestErrorsOfIssuers(t *testing.T) {
+	for _, tt := range []struct {
+		problem        acme.Problem
+		final, forgets bool
+	}{
+		{acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: 403}, true, true},
+		{acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: 403, Resource: acme.Authorization{}}, true, false},
+		{acme.Problem{Type: acme.ProblemTypeMalformed, Status: 400}, true, true},
+		{acme.Problem{Type: acme.ProblemTypeBadNonce, Status: 400}, false, false},
+		{acme.Problem{Status: 429}, false, false},
+		{acme.Problem{Status: 500}, false, false},
+	} {
+		a := &authority{known: new(acme.Account)}
+		if a.checkAccount(tt.problem); isFinal(tt.problem) != tt.final || (a.known == nil) != tt.forgets {
+			t.Errorf("%+v: final: %t, account: %v", tt, isFinal(tt.problem), a.known)
+		}
+	}
+}
+
+func TestLongestLimitOfTheFirstFreeIssuerCounts(t *testing.T) {
+	tc := newTestCluster(t)
+	tm := tc.lead(t, newFakeACME(t, tc), newFakeACME(t, tc))
+	for _, tt := range []struct {
+		issuer      int
+		scope       string
+		hours, want time.Duration
+	}{{0, "", 3, 0}, {1, "", 5, 3}, {0, ".acme.org", 1, 3}, {0, "get.acme.org", 9, 5}} {
+		tm.authorities[tt.issuer].addLimit(tt.scope, limit{until: tc.now.Add(tt.hours * time.Hour)}, tc.now)
+		if got := max(tm.limitedUntil(tc.catalog.View(), "get.acme.org").Sub(tc.now), 0); got != tt.want*time.Hour {
+			t.Errorf("%+v: limited for %s", tt, got)
+		}
+	}
+}

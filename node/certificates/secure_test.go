@@ -30,6 +30,11 @@ func TestRedirectsToHTTPS(t *testing.T) {
 		"pip":                               {"GET", "http://get.acme.org/simple/", "pip/26.0", "", "https://get.acme.org/simple/"},
 		"curl, which follows no redirects":  {"GET", "http://get.acme.org/a", "curl/8.14.1", "", ""},
 		"image client":                      {"GET", "http://get.acme.org/v2/", "docker/29", "", ""},
+		"image client, without the slash":   {"GET", "http://get.acme.org/v2", "docker/29", "", ""},
+		"file below /v2.0":                  {"GET", "http://get.acme.org/v2.0/a", browser, "", "https://get.acme.org/v2.0/a"},
+		"no user agent":                     {"GET", "http://get.acme.org/a", "", "", ""},
+		"HTTPS":                             {"GET", "https://get.acme.org/a", browser, "", ""},
+		"HTTPS in capitals":                 {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: HTTPS", ""},
 		"POST":                              {"POST", "http://get.acme.org/a", browser, "", ""},
 		"HTTPS at a proxy":                  {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: https", ""},
 		"HTTPS at the first of two proxies": {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: https,http", ""},
@@ -53,6 +58,18 @@ func TestRedirectsToHTTPS(t *testing.T) {
 				t.Errorf("Access-Control-Allow-Origin: * is sent: %v, want %v", allowed, tt.want != "")
 			}
 		})
+	}
+	r, response := httptest.NewRequest("GET", "http://get.acme.org:80/a", nil), httptest.NewRecorder()
+	r.Header.Set("User-Agent", browser)
+	tc.store.Redirects(func() string { return "443" }, served).ServeHTTP(response, r)
+	if got := response.Header().Get("Location"); got != "https://get.acme.org/a" {
+		t.Errorf("with the default port: got %q", got)
+	}
+	if r.ProtoMinor = 0; redirectable(r) {
+		t.Error("HTTP/1.0 is redirected")
+	}
+	if tc.now = tc.now.Add(2 * time.Hour); tc.store.Secure("get.acme.org") {
+		t.Error("clients are sent to an expired certificate")
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -113,9 +115,18 @@ func TestUploadedCertificateIsServedOnEveryNode(t *testing.T) {
 	expectSerial(t, tc.otherStore, "get.acme.org", first)
 	expectSerial(t, tc.otherStore, "GET.acme.ORG", first)
 
+	certPEM, keyPEM := certtest.New(t, tc.now.Add(time.Hour), "get.acme.org")
+	put, _, _ := tc.store.Put("get.acme.org", certPEM, keyPEM)
+	remove, _ := tc.store.Delete("GET.acme.org")
 	second := tc.upload(t, "get.acme.org", "get.acme.org")
 	expectSerial(t, tc.store, "get.acme.org", second)
 	expectSerial(t, tc.otherStore, "get.acme.org", second)
+	for _, late := range []catalog.Op{put, remove} {
+		result, _ := tc.catalog.Apply(catalog.NewCommand(tc.now, catalog.Actor{Kind: "node", Operator: true}, late))
+		if len(result.Errors) != 1 || result.Errors[0].Code != catalog.CodeVersionMismatch {
+			t.Errorf("a change of the first certificate: got %v, want a conflict", result.Err())
+		}
+	}
 
 	op, ok := tc.store.Delete("get.acme.org")
 	if !ok {
@@ -157,6 +168,14 @@ func TestCertificateIsNotServedForTheNextOwner(t *testing.T) {
 	if list := tc.otherStore.List(); len(list) != 1 || list[0].Owner != "acme" || !strings.Contains(list[0].Problem, "not acme's any more") {
 		t.Errorf("got list %+v", list)
 	}
+	const host = "kim.docker.base.test"
+	tc.put(t, catalog.Op{User: &catalog.User{ID: "kim", Name: "kim"}})
+	expectSerial(t, tc.store, host, tc.upload(t, host, host))
+	tc.put(t, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindUser, ID: "kim"}})
+	expectAlert(t, tc.store, host)
+	if first := tc.store.firstUploaded(); !first.IsZero() {
+		t.Errorf("the metric shows the expiry %s of a certificate that isn't served", first)
+	}
 }
 
 // An operator may upload the certificate before the domain is verified.
@@ -194,6 +213,14 @@ func TestCertificateFollowsARenamedOwner(t *testing.T) {
 		t.Fatalf("got owner %s, want acme-inc", now.Owner)
 	}
 	expectSerial(t, tc.otherStore, "get.acme.org", serial)
+	leaf, list := tc.store.Present("get.acme.org").Leaf, tc.store.List()
+	want := Info{
+		Domain: "get.acme.org", Owner: "acme-inc", Kind: "own", Names: []string{"get.acme.org"}, Serial: serial, NotBefore: leaf.NotBefore, NotAfter: leaf.NotAfter,
+		UpdatedAt: tc.catalog.View().SecretByName(ownPrefix + "get.acme.org").UpdatedAt, Warning: list[0].Warning, Problem: "expires soon; upload a new one",
+	}
+	if !reflect.DeepEqual(list, []Info{want}) {
+		t.Errorf("got %+v, want %+v", list, want)
+	}
 }
 
 // If the admin pages were served at an owner's domain, browsers would keep the session cookie for
@@ -208,6 +235,9 @@ func TestOnlyServesOneHost(t *testing.T) {
 	expectSerial(t, only, "ADMIN.test", admin)
 	expectAlert(t, only, "get.evil.org")
 	expectAlert(t, only, "")
+	pair := tc.store.Present("admin.test")
+	tc.store.opts.Files = files{pair}
+	expectSerial(t, only, "", admin)
 }
 
 func TestHandshakeWithoutNameGetsACertificate(t *testing.T) {
@@ -238,6 +268,22 @@ func TestExpiredCertificateIsTheLastChoice(t *testing.T) {
 	expectSerial(t, tc.store, "a.acme.org", exact)
 	wild := tc.upload(t, "*.acme.org", "*.acme.org")
 	expectSerial(t, tc.store, "a.acme.org", wild)
+	if info, ok := tc.store.Of("*.acme.org"); !ok || info.Serial != wild {
+		t.Errorf("got %+v, want the wildcard", info)
+	}
+	if first := tc.store.firstUploaded(); !first.After(tc.now) {
+		t.Errorf("the metric shows the expiry %s of the replaced certificate", first)
+	}
+	tc.now = tc.now.Add(2 * time.Hour) // both are expired now
+	other, err := parsePair(certtest.New(t, tc.now.Add(time.Hour), "other.example"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tc.store.opts.Files = files{other}
+	expectSerial(t, tc.store, "a.acme.org", exact)
+	if first := tc.store.firstUploaded(); !first.Equal(tc.store.Present("a.acme.org").Leaf.NotAfter) {
+		t.Errorf("the metric shows %s, want the first expiry", first)
+	}
 }
 
 // files has the certificate of --gateway-tls-cert.
@@ -308,6 +354,7 @@ func TestPutRejectsUnusableCertificates(t *testing.T) {
 		"no certificate":                     {"get.acme.org", nil, keyPEM, "certificate", "contains no PEM certificate"},
 		"no key":                             {"get.acme.org", certPEM, nil, "key", "contains no PEM private key"},
 		"certificate above MaxPEMBytes":      {"get.acme.org", make([]byte, MaxPEMBytes+1), keyPEM, "certificate", "the limit is"},
+		"key above MaxPEMBytes":              {"get.acme.org", certPEM, make([]byte, MaxPEMBytes+1), "key", "the limit is"},
 		"certificate and key swapped":        {"get.acme.org", keyPEM, certPEM, "certificate", "contains no PEM certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -336,26 +383,30 @@ func TestNamesOwner(t *testing.T) {
 	tc := newTestCluster(t)
 	tc.domain(t, "acme", "get.acme.org", catalog.Asserted)
 	tc.domain(t, "acme", "pending.acme.org", catalog.Pending)
-	names := Names{Base: "base.test", Admin: "admin.test"}
+	tc.domain(t, "acme", "earlier.base.test", catalog.Asserted)
+	names := Names{Base: "base.test", Former: []string{"old.base.test", "test"}, Admin: "admin.test"}
 	for host, want := range map[string]struct {
 		owner        string
 		ours, serves bool
 	}{
-		"get.acme.org":             {"acme", false, true},
-		"pending.acme.org":         {"", false, false},
-		"unknown.org":              {"", false, false},
-		"acme.docker.base.test":    {"acme", false, true},
-		"acme.gateway.base.test":   {"acme", false, true},
-		"nobody.docker.base.test":  {"nobody", false, false},
-		"x.acme.docker.base.test":  {"", true, false},
-		"*.docker.base.test":       {"", true, false},
-		"base.test":                {"", true, true},
-		"static.base.test":         {"", true, true},
-		"www.base.test":            {"", true, false},
-		"admin.test":               {"", true, true},
-		"get.acme.org.base.test":   {"", true, false},
-		"evilbase.test":            {"", false, false},
-		"acme.docker.base.test.io": {"", false, false},
+		"get.acme.org":              {"acme", false, true},
+		"pending.acme.org":          {"", false, false},
+		"unknown.org":               {"", false, false},
+		"acme.docker.base.test":     {"acme", false, true},
+		"acme.gateway.base.test":    {"acme", false, true},
+		"nobody.docker.base.test":   {"nobody", false, false},
+		"x.acme.docker.base.test":   {"", true, false},
+		"*.docker.base.test":        {"", true, false},
+		"base.test":                 {"", true, true},
+		"static.base.test":          {"", true, true},
+		"www.base.test":             {"", true, false},
+		"admin.test":                {"", true, true},
+		"get.acme.org.base.test":    {"", true, false},
+		"evilbase.test":             {"", true, false},
+		"eviltest":                  {"", false, false},
+		"earlier.base.test":         {"acme", false, true},
+		"acme.docker.old.base.test": {"acme", false, true},
+		"acme.docker.base.test.io":  {"", false, false},
 	} {
 		owner, ours, serves := names.Owner(tc.catalog.View(), host)
 		if owner != want.owner || ours != want.ours || serves != want.serves {
@@ -380,5 +431,23 @@ func TestRenewalIsDueAfterTwoThirdsOfTheLifetime(t *testing.T) {
 	from := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	if at := (facts{from: from, to: from.Add(90 * 24 * time.Hour)}).renewal(); !at.Equal(from.Add(60 * 24 * time.Hour)) {
 		t.Errorf("got %s, want 60 days after %s", at, from)
+	}
+}
+
+func TestReplacedCertificateIsNotReported(t *testing.T) {
+	tc := newTestCluster(t)
+	tc.upload(t, "a.acme.org", "a.acme.org")
+	tc.now = tc.now.Add(2 * time.Hour)
+	if got := tc.store.Failing(); !slices.Equal(got, []string{"a.acme.org"}) {
+		t.Errorf("got %q, want the expired one", got)
+	}
+	certPEM, keyPEM := certtest.New(t, tc.now.AddDate(1, 0, 0), "*.acme.org")
+	op, info, err := tc.store.Put("*.Acme.org", certPEM, keyPEM)
+	if err != nil || !info.WarnAt().Equal(info.NotAfter.Add(-14*24*time.Hour)) {
+		t.Fatalf("got %v and a warning at %s, want it 14 days before %s", err, info.WarnAt(), info.NotAfter)
+	}
+	tc.put(t, op)
+	if troubled, valid := tc.store.Troubled(); len(troubled) > 0 || valid != 1 || len(tc.store.Failing()) > 0 {
+		t.Errorf("got %+v, %q and %d valid ones; want only a valid one", troubled, tc.store.Failing(), valid)
 	}
 }
