@@ -50,6 +50,7 @@ func TestRolesDecideWhoMayChangeMembers(t *testing.T) {
 		"a user creates an organization":                       {asUser("new"), []Op{org("fresh"), {Membership: &Membership{ID: "z", OrganizationID: "org-fresh", UserID: "user-new", Role: RoleOwner}}}, ""},
 		"a user creates an organization for another user":      {asUser("new"), []Op{org("fresh"), {Membership: &Membership{ID: "z", OrganizationID: "org-fresh", UserID: "user-other", Role: RoleOwner}}}, CodeForbidden},
 		"a user changes an organization and becomes its owner": {asUser("new"), []Op{org("empty"), {Membership: &Membership{ID: "z", OrganizationID: "org-empty", UserID: "user-new", Role: RoleOwner}}}, CodeForbidden},
+		"the user of one of two owners is deleted":             {operator(), []Op{second, remove(KindUser, "user-owner")}, ""},
 		"a member leaves":                                      {asUser("member"), []Op{leave("member")}, ""},
 		"a member adds a member":                               {asUser("member"), []Op{member("new", RoleMember)}, CodeForbidden},
 		"a member promotes itself to admin":                    {asUser("member"), []Op{member("member", RoleAdmin)}, CodeForbidden},

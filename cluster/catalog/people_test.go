@@ -28,9 +28,14 @@ func TestCountsOfADeletedOwnerContinueForTheSamePeople(t *testing.T) {
 			again, owned("user-owner"), owned("user-other"), remove(KindMembership, "m2-user-owner"),
 		}, true},
 		"an admin who had left before": {[]Op{remove(KindMembership, "m-admin")}, []Op{again, owned("user-admin")}, false},
-		"nobody yet":                   {nil, []Op{again}, false},
-		"an operator for others":       {[]Op{boss, bossOwned}, []Op{again, owned("boss"), owned("user-other")}, false},
-		"an operator who owned it":     {[]Op{boss, bossOwned}, []Op{again, owned("boss")}, true},
+		"others, with a former owner as admin": {nil, []Op{
+			again, owned("user-other"), {Membership: &Membership{ID: "m2", OrganizationID: "org-2", UserID: "user-owner", Role: RoleAdmin}},
+		}, false},
+		"others, and both have no address": {[]Op{{Login: &Login{ID: "user-owner"}}, {Login: &Login{ID: "user-other"}}}, []Op{again, owned("user-other")}, false},
+		"only operators":                   {[]Op{boss, bossOwned, remove(KindMembership, "m-owner"), remove(KindMembership, "m-admin")}, []Op{again}, true},
+		"nobody yet":                       {nil, []Op{again}, false},
+		"an operator for others":           {[]Op{boss, bossOwned}, []Op{again, owned("boss"), owned("user-other")}, false},
+		"an operator who owned it":         {[]Op{boss, bossOwned}, []Op{again, owned("boss")}, true},
 		"the same people, twice": {nil, []Op{
 			again, owned("user-owner"), remove(KindOrganization, "org-2"),
 			{Organization: &Organization{ID: "org-3", Name: "acme"}},

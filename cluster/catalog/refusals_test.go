@@ -713,3 +713,25 @@ func TestLimitsAreExact(t *testing.T) {
 		}
 	}
 }
+
+func TestFormsOfHostsAndTemplates(t *testing.T) {
+	for host, ok := range map[string]bool{"[::1]": true, "[::1]:5000": true, "a.dev:x": false, "[192.0.2.1]": false, "[fe80::1%eth0]": false, "[::1:5000": false} {
+		if err := checkHostPort(host); (err == nil) != ok {
+			t.Errorf("%s: got %v", host, err)
+		}
+	}
+	for literal, ok := range map[string]bool{"%2f%A9": true, "%g0": false, "%0G": false, "%2": false} {
+		if (checkLiteral(literal) == nil) != ok || isVariableName("a_"+literal) != ok {
+			t.Errorf("%s: want valid=%t", literal, ok)
+		}
+	}
+	for modifier, ok := range map[string]bool{":9999": true, ":10000": false, ":": false, ":1x": false, "*1": false} {
+		if isModifier(modifier) != ok {
+			t.Errorf("%s: want valid=%t", modifier, ok)
+		}
+	}
+	s := withSamples(t)
+	for _, source := range []string{":rocket", "npm:", "npm:a b"} {
+		refuse(t, s, []Code{CodeTextInvalid}, putWith(pkg("acme", "x"), func(p *Package) { p.PublicCounts = []string{source} }))
+	}
+}

@@ -185,6 +185,8 @@ func TestAccessToOnePackageOfAnOrganization(t *testing.T) {
 		{"admin", grant("new", RoleAdmin), ""},
 		{"other", taken, ""},
 		{"admin", grant("member", RoleAdmin), ""},
+		{"admin", grant("admin", RoleMember), ""},
+		{"admin", changed(func(p *Package) { p.Routes = []Route{{ID: "r", IncomingPath: "/new"}} }), ""}, // a permission takes nothing from an admin
 		{"admin", remove(KindMembership, "m-member"), ""},
 		{"member", put(rocket), CodeForbidden}, // the permission ended with the membership
 	} {
@@ -217,6 +219,9 @@ func TestOnlyOperatorsChangeWhatTheClusterKeeps(t *testing.T) {
 		{"keeping plain HTTP of a collection", Op{Collection: v.Collection("col-1")}, accepted, ""},
 		{"widening a collection", Op{Collection: edited(v.Collection("col-1"), func(c *Collection) { c.Pattern = "**" })}, CodeOperatorOnly, "pattern"},
 	})
+	plain := v.Collection("col-1")
+	mustApply(t, s, Op{Collection: edited(plain, func(c *Collection) { c.PlainHTTP = false })})
+	checkCases(t, s, asUser("ann"), []refusalCase{{"enabling plain HTTP of a collection", Op{Collection: plain}, CodeOperatorOnly, "plain_http"}})
 }
 
 func TestMembersChangeNothingOfTheirOrganization(t *testing.T) {
@@ -283,6 +288,9 @@ func TestInvitationToAPackageGivesWhatItOffers(t *testing.T) {
 			t.Errorf("an invitation by %q: want valid=%t", by, want)
 		}
 	}
+	checkCases(t, s, operator(), []refusalCase{{"by an operator", take("other", rocket, RoleMember), accepted, ""}})
+	mustApply(t, s, remove(KindInvitation, "to-rocket"))
+	checkCases(t, s, asUser("new"), []refusalCase{{"revoked", take("new", rocket, RoleMember), CodeInvitationInvalid, "invitation_id"}})
 }
 
 func TestHigherRoleOfOrganizationAndPackageCounts(t *testing.T) {

@@ -16,4 +16,11 @@ func TestMistakesInSegmentsAndShares(t *testing.T) {
 		{"a link to an unknown segment", Op{Share: &Share{ID: "s", Owner: "acme", SegmentID: "g", Hash: hash}}, CodeNotFound, "segment_id"},
 		{"a link without a secret", Op{Share: &Share{ID: "s", Owner: "acme", PackageID: "python"}}, CodeHashInvalid, "hash"},
 	})
+	s := withEveryKind(t)
+	link := s.View().Share("share-package")
+	mustApply(t, s, put(pkg(link.Owner, "another")))
+	checkCases(t, s, operator(), []refusalCase{
+		{"an unchanged link", Op{Share: link}, accepted, ""},
+		{"a link to another package", Op{Share: edited(link, func(l *Share) { l.PackageID = pkg(l.Owner, "another").ID })}, CodeOperationInvalid, "package_id"},
+	})
 }

@@ -187,3 +187,13 @@ func TestDomainKeepsTheNameThatItWasClaimedWith(t *testing.T) {
 		t.Errorf("got %+v, %v", w.store.View().Domain("px"), err)
 	}
 }
+
+func TestTransferTakesOnlyDomainsThatWereUsed(t *testing.T) {
+	w := newTransferTest(t)
+	op := w.moved("home")
+	op.Pixel.Domains = []string{"cr.acme.test"} // which beta has claimed, too
+	noError(t, w.apply(kim, op))
+	if v := w.store.View(); v.Domain("cr").Owner != "acme" || v.Domain("px").Owner != "acme" {
+		t.Errorf("got %+v and %+v, want domains of acme", v.Domain("cr"), v.Domain("px"))
+	}
+}

@@ -217,3 +217,23 @@ func TestOldestConfirmationsAreForgotten(t *testing.T) {
 		t.Errorf("%d files are confirmed, the first is %+v", len(p.Confirmed), p.Confirmed[0])
 	}
 }
+
+// A form that was opened before the withdrawal was undone sends it again.
+func TestOldCopyOfAnUndoneWithdrawalChangesNothing(t *testing.T) {
+	s := withSamples(t)
+	p := &Package{ID: "p", Owner: "acme", Name: "sdk", Type: NPM, Withdrawn: []Withdrawal{{Version: "1", Reason: "Broken"}}}
+	mustApply(t, s, put(p))
+	old := s.View().Package("p")
+	mustApply(t, s, Op{Approve: &Approval{PackageID: "p", Version: "1"}})
+	for _, tt := range []struct {
+		version   string
+		at        time.Time
+		withdrawn bool
+	}{{"1", old.Withdrawn[0].At, false}, {"1", old.Withdrawn[0].At.Add(time.Hour), true}, {"2", old.Withdrawn[0].At, true}} {
+		next := StoreAt(s.View())
+		mustApply(t, next, put(edited(old, func(p *Package) { p.Withdrawn = []Withdrawal{{Version: tt.version, Reason: "Broken", At: tt.at}} })))
+		if got := next.View().Package("p").Withdrawal(tt.version) != nil; got != tt.withdrawn {
+			t.Errorf("%+v: withdrawn: %t", tt, got)
+		}
+	}
+}

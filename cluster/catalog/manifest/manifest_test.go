@@ -394,3 +394,36 @@ func TestFilesOfReleasedVersionsAreRead(t *testing.T) {
 		})
 	}
 }
+
+func TestRulesOnSeveralDomains(t *testing.T) {
+	const python = `{"type": "python-v1", "package-id": "py", "package-name": "a", "file-name": "a-1.tar.gz", "version": "1", "backend-url": "https://o.example/a", `
+	const rules = `{"rules": [
+		{"type": "docker-v1", "domain": "a.example", "repository-name": "a/a", "registry": "http://r.example/", "package-id": "d", "always-proxy": false},
+		{"type": "docker-v1", "domain": "b.example", "repository-name": "a/a", "registry": "https://r.example", "package-id": "d"},
+		{"type": "docker-v2", "domain": "a.example", "pattern": "x/*", "registry": "http://r.example", "rule-id": "r"},
+		{"type": "catch-all-v1", "domain": "a.example", "package-id": "f", "redirect-target-domain": "http://a.example.org/"},
+		{"type": "catch-all-v1", "domain": "a.example", "package-id": "f", "redirect-target-domain": "http://a.example.org/"},
+		{"type": "catch-all-v1", "domain": "b.example", "package-id": "f", "redirect-target-domain": "b.example.org"},
+		{"type": "telemetry-v1", "domain": "a.example", "incoming-path": "/null", "package-id": "t", "access-tokens": null},
+		{"type": "telemetry-v1", "domain": "a.example", "incoming-path": "/a", "package-id": "t", "access-tokens": ["a"]},
+		{"type": "telemetry-v1", "domain": "a.example", "incoming-path": "/b", "package-id": "t", "access-tokens": ["b"]},
+		` + python + `"domain": "a.example", "backend-simple-index-url": "http://i.example/simple/"},
+		` + python + `"domain": "b.example", "backend-simple-index-url": "http://i.example/simple"}]}`
+	v := mustImport(t, rules)
+	routes, index := v.Package("f").Routes, v.Package("py").Index
+	for what, ok := range map[string]bool{
+		"plain HTTP":  v.Package("d").Image.PlainHTTP && !v.Package("d:docker").Image.PlainHTTP && v.Collection("r").PlainHTTP && index.PlainHTTP,
+		"proxy":       !v.Package("d").Image.AlwaysProxy,
+		"targets":     len(routes) == 2 && routes[0].Domain == "a.example" && *routes[0].OutgoingURL == "http://a.example.org/*",
+		"tokens":      v.Package("t").Events == nil && v.Package("t:event 2") != nil,
+		"Python file": len(index.Files) == 1 && index.Files[0].Domain == "",
+	} {
+		if !ok {
+			t.Errorf("wrong %s", what)
+		}
+	}
+	_, problems := apply(t, catalog.NewStore(), strings.Replace(rules, "i.example", "other.example", 1), Options{})
+	if len(problems) != 1 || !strings.Contains(problems[0], "use the same index") {
+		t.Errorf("two indexes: got %q", problems)
+	}
+}

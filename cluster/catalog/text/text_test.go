@@ -78,6 +78,8 @@ func TestByteOrderMarksAreRemoved(t *testing.T) {
 		"\uFEFF\uFEFFa":                          "a",
 		"a\r\uFEFFb\n\r\n\rc":                    "a\nb\n\n\nc",
 		"\xFF\xFEa\x00\n\x00\xFF\xFEb\x00\r\x00": "a\nb\n",
+		"\x00a\x00b":                             "ab",
+		"\x00\x00\xFE\xFF\x00\x00\x00a":          "a",
 		"\uFEFF":                                 "",
 		"":                                       "",
 		"a":                                      "a",
@@ -162,7 +164,7 @@ func TestIsAddress(t *testing.T) {
 }
 
 func TestQuotesAround(t *testing.T) {
-	for value, want := range map[string]bool{"“a”": true, "„a“": true, "«a»": true, `"a"`: false, "“a": false, "a”": false, "“": false, "": false} {
+	for value, want := range map[string]bool{"“a”": true, "„a“": true, "«a»": true, `"a"`: false, "“a": false, "éa”": false, "“aé": false, "a”": false, "“": false, "": false} {
 		if got := QuotesAround(value); got != want {
 			t.Errorf("%s: got %t", value, got)
 		}

@@ -196,3 +196,39 @@ func TestErrorsNameInvisibleCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesOfAMapping(t *testing.T) {
+	const anchors = "a: &a {n: 1, t: [a]}\nb: &b {<<: *a, n: 2}\nm: "
+	for mapping, want := range map[string]string{
+		"{n: 3, t: [x], b: 'TRUE'}": "3 [x] true",
+		"{n: ~, t: ~, b: ~}":        "0 [] false",
+		"{<<: *a, n: 3}":            "3 [a] false",
+		"{<<: [{n: 4}, *a]}":        "4 [a] false",
+		"{<<: x}":                   "merges keys and values, found text",
+		"{n: x}":                    `expected a number, found "x"`,
+		"{b: [x]}":                  "expected true or false, found a list",
+		"{t: [[x]]}":                "m.t[0]: expected text, found a list",
+		"{t: [~]}":                  "m.t[0]: is empty",
+		"{t: ['']}":                 "m.t[0]: is empty",
+	} {
+		var got string
+		r := &Reader{File: "f.yaml"}
+		r.Read([]byte(anchors+mapping), func(e Entry) {
+			m := r.Mapping(e.Value, e.Path)
+			b := m.Bool("b")
+			if got = fmt.Sprint(m.Number("n"), m.Texts("t"), b != nil && *b); m.Broken() {
+				got = fmt.Sprint(r.Problems)
+			}
+		})
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", mapping, got, want)
+		}
+	}
+}
+
+func TestLongListKeepsIndexesAndLines(t *testing.T) {
+	got, _ := entries(t, "f.yaml", "a:\n  - x\n  - "+strings.Repeat("y", pieceBytes)+"\n  - z\n")
+	if len(got) != 3 || got[2] != "0 a[2] z@4:5" {
+		t.Errorf("got %.20q", got)
+	}
+}
