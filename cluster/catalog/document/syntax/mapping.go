@@ -82,15 +82,19 @@ func (m *Mapping) merge(n *Node, depth int) {
 			m.merge(each, depth+1)
 		}
 	case n.Kind == yaml.MappingNode:
+		var merged []*Node // its own keys come first
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			key, value := Follow(n.Content[i]), n.Content[i+1]
 			switch {
 			case key.Kind != yaml.ScalarNode:
 			case key.Value == "<<" && key.Style == 0:
-				m.merge(value, depth+1)
+				merged = append(merged, value)
 			case m.find(key.Value) == nil:
 				m.pairs = append(m.pairs, pair{key: key, value: value})
 			}
+		}
+		for _, value := range merged {
+			m.merge(value, depth+1)
 		}
 	default:
 		m.report(n, m.Path, "\"<<\" merges keys and values, found "+kindOf(n), "give it an alias: \"<<: *name\"")

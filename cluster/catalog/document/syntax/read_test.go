@@ -204,6 +204,7 @@ func TestValuesOfAMapping(t *testing.T) {
 		"{n: ~, t: ~, b: ~}":        "0 [] false",
 		"{<<: *a, n: 3}":            "3 [a] false",
 		"{<<: [{n: 4}, *a]}":        "4 [a] false",
+		"{<<: *b}":                  "2 [a] false",
 		"{<<: x}":                   "merges keys and values, found text",
 		"{n: x}":                    `expected a number, found "x"`,
 		"{b: [x]}":                  "expected true or false, found a list",
