@@ -84,6 +84,9 @@ func Source(text string) (string, error) {
 		address = strings.TrimPrefix(strings.ToLower(host), "www.") + "/" + path
 		for _, p := range pages {
 			if rest, ok := strings.CutPrefix(address, p.prefix); ok {
+				if strings.HasSuffix(p.prefix, "/_/") { // an official image
+					rest = "library/" + rest
+				}
 				service, name = p.service, firstParts(p.service, rest)
 				break
 			}

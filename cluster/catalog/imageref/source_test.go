@@ -16,6 +16,7 @@ func TestSource(t *testing.T) {
 		"docker.io/acme/rocket:1.2":                                     "dockerhub:acme/rocket",
 		"https://hub.docker.com/r/acme/rocket/tags":                     "dockerhub:acme/rocket",
 		"https://hub.docker.com/_/nginx":                                "dockerhub:library/nginx",
+		"https://hub.docker.com/_/nginx/tags":                           "dockerhub:library/nginx",
 		"https://pypi.org/project/Acme_Rocket/1.0/":                     "pypi:acme-rocket",
 		"npm: rocket": "npm:rocket",
 		"https://www.npmjs.com/package/@acme/rocket/v/1.0.0": "npm:@acme/rocket",
