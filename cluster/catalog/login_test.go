@@ -79,7 +79,7 @@ func TestMistakesInLogins(t *testing.T) {
 		{"address with a name", operator(), Op{Login: &Login{ID: "u2", Email: "Lou <lou@example.org>"}}, "email", CodeTextInvalid},
 		{"identity chosen by the user", lou, Op{Login: &Login{ID: "u2", Identity: &Identity{Issuer: "https://id", Subject: "2"}}}, "identity", CodeOperatorOnly},
 		{"identity replaced by the user", kim, Op{Login: &Login{ID: "u1", Identity: &Identity{Issuer: "https://id", Subject: "2"}}}, "identity", CodeOperatorOnly},
-		{"address that is none", operator(), Op{Login: &Login{ID: "u2", Email: "lou"}}, "email", CodeTextInvalid},
+		{"address without a domain", operator(), Op{Login: &Login{ID: "u2", Email: "lou"}}, "email", CodeTextInvalid},
 		{"another user's identity", operator(), Op{Login: &Login{ID: "u2", Identity: &Identity{Issuer: "https://id", Subject: "1"}}}, "identity.subject", CodeDuplicate},
 		{"identity without a subject", operator(), Op{Login: &Login{ID: "u2", Identity: &Identity{Issuer: "https://id"}}}, "identity.subject", CodeFieldIsEmpty},
 		{"disabled by the user", lou, Op{Login: &Login{ID: "u2", Disabled: true}}, "disabled", CodeOperatorOnly},
