@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -235,8 +236,8 @@ func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
 		return []Command{{ID: "update-check-1", Label: "URL", Text: g.routeBase(p, route) + path, Hint: hint + "Use this URL in the updater of your program, such as Sparkle or electron-updater."}}
 	}
 	for _, name := range []string{"version", "platform"} {
-		if strings.Contains(route.IncomingPath, name) {
-			continue
+		if regexp.MustCompile(`\{[^}]*\b` + name + `\b|[?&]` + name + `=`).MatchString(route.IncomingPath) {
+			continue // a variable or parameter already has it
 		}
 		separator := "?"
 		if strings.Contains(route.IncomingPath, "?") {

@@ -93,6 +93,12 @@ func TestCommands(t *testing.T) {
 			"",
 		},
 		{
+			"possible Helm chart over HTTPS", secure,
+			catalog.Package{Owner: "a", Type: catalog.Docker, Image: &catalog.Image{Repository: "helm/b"}},
+			[]string{"docker pull a.docker.gw.example/helm/b", "helm pull oci://a.docker.gw.example/helm/b"},
+			"",
+		},
+		{
 			"update checks have a place among the three", secure,
 			catalog.Package{Owner: "a", Type: catalog.File, Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: "/feed/{channel}", OutgoingURL: &to}, {IncomingPath: "/1"}, {IncomingPath: "/2"}, {IncomingPath: "/3"}}},
 			[]string{"curl -i https://a.gateway.gw.example/1", "curl -i https://a.gateway.gw.example/2", "https://a.gateway.gw.example/feed/CHANNEL"},
@@ -119,6 +125,22 @@ func TestCommands(t *testing.T) {
 				t.Errorf("hint %q, want %q", hint, c.hint)
 			}
 		})
+	}
+}
+
+func TestUpdateChecksSendVersionAndPlatformOnce(t *testing.T) {
+	for path, want := range map[string]string{
+		"/check":                    "/check?version=$version&platform=$(uname -s)",
+		"/check/{version}":          "/check/$version?platform=$(uname -s)",
+		"/check{?platform,version}": "/check?platform=$(uname -s)&version=$version",
+		"/check?platform=linux":     "/check?platform=linux&version=$version",
+		"/version":                  "/version?version=$version&platform=$(uname -s)",
+		"/platform-tools/check":     "/platform-tools/check?version=$version&platform=$(uname -s)",
+	} {
+		got := Gateway{}.UpdateChecks(&catalog.Package{Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: path, Domain: "a.example"}}})[0].Text
+		if !strings.HasSuffix(got, `"http://a.example`+want+`")`) {
+			t.Errorf("%s: got %s, want the path %s", path, got, want)
+		}
 	}
 }
 
