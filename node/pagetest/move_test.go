@@ -109,6 +109,11 @@ func TestMoveImagesAndUndo(t *testing.T) {
 	s.as("kim").submit("/packages/moved", undo, http.StatusNotFound)
 }
 
+func TestMovesBeginWithAnOwnerOfImages(t *testing.T) {
+	s := open(t, nil).as(fake.Organizer) // whose first owner, comet, has none
+	equal(t, "owner", s.see("/packages/registry").fields(".move-form").Get("owner"), "orbit")
+}
+
 func TestHistories(t *testing.T) {
 	s := open(t, nil).as(fake.Organizer)
 	s.submit("/packages/access", url.Values{"package": {"p-site"}, "member": {"acme"}, "role": {"member"}}, http.StatusSeeOther).want("Access is given.")

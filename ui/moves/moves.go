@@ -114,7 +114,7 @@ func (s *handler) newPage(r *http.Request, user *catalog.User) (*movePage, error
 	view, owner := s.Catalog(), r.FormValue("owner")
 	if owner == "" {
 		owners := s.EditableOwners(user)
-		owner = owners[max(0, slices.IndexFunc(owners, func(name string) bool { return move.Places(view, name) != nil }))]
+		owner = owners[max(0, slices.IndexFunc(owners, func(name string) bool { return len(move.Places(view, name)) > 0 }))]
 	}
 	if !s.MayEdit(user, owner) {
 		return nil, page.ErrReadOnly
