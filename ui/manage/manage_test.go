@@ -2,16 +2,20 @@ package manage
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/notify"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/page"
 )
 
 func TestPagesOfAList(t *testing.T) {
@@ -114,5 +118,33 @@ func TestPythonProjectsKeepANameOfTheirOwn(t *testing.T) {
 	form := packageForm{Name: "new"}
 	if got := form.packageOf(base).Index.Project; got != "on-pypi" {
 		t.Errorf("got %s after renaming the package", got)
+	}
+}
+
+func TestRefusedNotificationsSayWhy(t *testing.T) {
+	for err, want := range map[error]page.Refused{
+		&notify.Mistake{Field: "kind", Message: "Select one."}: {Part: "new", Wrong: "kind", Message: "Select one."},
+		&notify.DeliveryError{Err: io.EOF}:                     {Part: "new", Wrong: "address", Message: "The message was not delivered: EOF."},
+		notify.ErrTooMany:                                      {Part: "new", Message: "You have sent too many messages. Try again in an hour."},
+	} {
+		if got := notificationRefused(err, "new"); !reflect.DeepEqual(got, &want) {
+			t.Errorf("%v: got %#v, want %#v", err, got, want)
+		}
+	}
+}
+
+func TestOwnedObjectsAreCountedUpToALimit(t *testing.T) {
+	for n, want := range map[int]string{0: "", 1: "1 pixel", 1000: "1,000 pixels", 1001: "1,000 or more pixels"} {
+		if got := quantity("pixel", "pixels", slices.Values(make([]int, n))); got != want {
+			t.Errorf("%d: got %q, want %q", n, got, want)
+		}
+	}
+}
+
+func TestExamplesOfPatterns(t *testing.T) {
+	for pattern, want := range map[string]string{"{ a, b}/{c,d}/**": "a/c/IMAGE", "{a,b/*": "{a,b/IMAGE"} {
+		if got := exampleImage(pattern); got != want {
+			t.Errorf("%s: got %s, want %s", pattern, got, want)
+		}
 	}
 }

@@ -51,3 +51,9 @@ func TestLocalHostsNeedNoHTTPS(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadableOwnersAreNotChosen(t *testing.T) {
+	if got := ChosenOwner(catalog.NewStore().View(), &catalog.User{Operator: true}, "\xff"); got != "" {
+		t.Errorf("got %q, want all owners", got)
+	}
+}

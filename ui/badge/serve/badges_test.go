@@ -473,6 +473,9 @@ func TestIncompleteCountsHaveAPlusSign(t *testing.T) {
 			}
 		}
 		expect("downloads: 42+")
+		reports.set(func(r *fakeReports) { r.downloads = []int64{45} })
+		time.Sleep(time.Minute)
+		expect("downloads: 45+")
 		partial.Store(false)
 		reports.set(func(r *fakeReports) { r.downloads = []int64{50} })
 		time.Sleep(time.Minute)

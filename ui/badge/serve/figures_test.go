@@ -71,3 +71,18 @@ func TestCountsSurviveACrash(t *testing.T) {
 		}
 	})
 }
+
+func TestQueuedCountsAreNotRemoved(t *testing.T) {
+	now := time.Now()
+	f := stopped(t, Options{Reports: &fakeReports{}, Now: func() time.Time { return now }}).figures
+	f.latest(key{"p1", installs})
+	now = now.Add(keepUnused + time.Second)
+	if f.sweep(); f.count.Load() != 1 {
+		t.Error("a count in the queue was removed")
+	}
+	f.refresh(t.Context(), <-f.queue)
+	f.dirty.Store(false)
+	if f.sweep(); f.count.Load() != 0 || !f.dirty.Load() {
+		t.Error("an unused count stays in memory or in the file")
+	}
+}
