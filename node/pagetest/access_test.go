@@ -81,8 +81,11 @@ func TestCookiesDependOnTheAddress(t *testing.T) {
 }
 
 func TestSignInLinksLeadUsersWithoutAPasswordToTheirAccount(t *testing.T) {
-	s := open(t, with(staffed, func(o *fake.World) { o.FirstRun = func() bool { return true } }))
-	for user, want := range map[string]string{"stranger": "/account", fake.Member: "/", fake.Operator: "/setup"} {
+	s := open(t, with(staffed, func(o *fake.World) { o.FirstRun = func() bool { return true } }, applying(
+		catalog.Op{User: &catalog.User{ID: "u8", Name: "second", Operator: true}},
+		catalog.Op{Login: &catalog.Login{ID: "u6", Identity: &catalog.Identity{Issuer: "https://id.example.org", Subject: "7"}}},
+	)))
+	for user, want := range map[string]string{"stranger": "/account", "reader": "/", "second": "/setup", fake.Member: "/", fake.Operator: "/setup"} {
 		link, _, err := s.opts.Access.NewSignInLink(t.Context(), catalog.Actor{Kind: "local"}, user)
 		if err != nil {
 			t.Fatal(err)
@@ -195,6 +198,8 @@ func TestThemeIsStoredInACookie(t *testing.T) {
 		t.Errorf("%s to %q", answer.Status, answer.Header.Get("Location"))
 	}
 	equal(t, "theme", theme(), "dark")
+	s.leadsTo(s.post("/theme", url.Values{"theme": {"light"}, "next": {"//other.example"}}), "/")
+	equal(t, "theme", theme(), "light")
 	equal(t, "invalid theme", s.post("/theme", url.Values{"theme": {`"><script>`}}).StatusCode, http.StatusBadRequest)
 }
 
@@ -205,6 +210,8 @@ func TestUnsupportedMethods(t *testing.T) {
 		t.Errorf("DELETE: %s", answer.Status)
 	}
 	equal(t, "HEAD", s.do(http.MethodHead, "/", "").StatusCode, http.StatusOK)
+	equal(t, "HEAD of nothing", s.do(http.MethodHead, "/nothing", "").StatusCode, http.StatusNotFound)
+	s.leadsTo(s.visitor().do(http.MethodHead, "/people", ""), "/sign-in?next=%2Fpeople")
 }
 
 // copiedCatalog is a node's copy of the catalog, which is older until the node refreshes it.

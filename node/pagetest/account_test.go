@@ -144,6 +144,7 @@ func TestSignInWithAnIdentityProvider(t *testing.T) {
 	// The pages are open under another name than the one to which the provider redirects.
 	const start = "/sign-in/openid?moved=1&next=%2Fpackages"
 	equal(t, "sent to", s.get("/sign-in/openid?next=/packages").Header.Get("Location"), "https://gate.example.org"+start)
+	s.leadsTo(s.get("/sign-in/openid?next=/"+strings.Repeat("x", 800)), "https://gate.example.org/sign-in/openid?moved=1&next=%2F") // too long for a cookie
 	abandoned := s.get(start).Cookies()[0].Name
 	for range 2 {
 		s.get(start)
@@ -193,12 +194,16 @@ func TestChangePassword(t *testing.T) {
 		d := s.submit("/account/password", url.Values{"current": {c.current}, "password": {c.password}}, http.StatusUnprocessableEntity)
 		equal(t, field+" is invalid", d.want(c.says).attr(field, "aria-invalid"), "true")
 	}
-	s.submit("/account/password", url.Values{"current": {fake.Password}, "password": {"a new long password"}}, http.StatusSeeOther).want("All other sessions have ended")
+	changed := s.post("/account/password", url.Values{"current": {fake.Password}, "password": {"a new long password"}})
+	equal(t, "the browser stays known", cookieNamed(changed, page.DeviceCookie) != nil, true)
+	s.see(changed.Header.Get("Location")).want("All other sessions have ended")
 	other.page("/account", http.StatusSeeOther)
 }
 
 func TestAuthenticatorApp(t *testing.T) {
 	s := open(t, nil).signIn("/sign-in", password(fake.Member, fake.Password))
+	s.submit("/account/factor", url.Values{"current": {fake.Password}}, http.StatusSeeOther)
+	s.submit("/account/factor/remove", url.Values{"cancel": {"yes"}}, http.StatusSeeOther).want("was not turned on")
 	d := s.submit("/account/factor", url.Values{"current": {fake.Password}}, http.StatusSeeOther)
 	equal(t, "length of the key, and QR codes", [2]int{len(d.text(".key")), len(d.all(".qr"))}, [2]int{39, 1})
 	s.submit("/account/factor/confirm", url.Values{"code": {"1"}}, http.StatusUnprocessableEntity)
@@ -285,4 +290,13 @@ func TestAccountFormsRequireASessionAndTheSameOrigin(t *testing.T) {
 		}
 	}
 	s.see("/account")
+}
+
+func TestSessionsFromTokensCannotChangeTheAccount(t *testing.T) {
+	s := open(t, nil).signIn("/sign-in", url.Values{"token": {fake.OperatorToken}})
+	form, changes := url.Values{"current": {fake.Password}, "password": {"a new long password"}, "token_name": {"ci"}, "scope": {"read"}, "days": {"30"}}, watchChanges(s)
+	for _, path := range []string{"/account/password", "/account/factor", "/account/tokens"} {
+		s.submit(path, form, http.StatusUnprocessableEntity).within("#refused").want("token")
+	}
+	equal(t, "changes", changes(), "")
 }

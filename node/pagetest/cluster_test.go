@@ -84,6 +84,8 @@ func TestActionsSolveProblems(t *testing.T) {
 	s.submit("/drain?node=gw-fra-1&node=gw-iad-1&node=gw-sin-1", nil, http.StatusConflict).want("No other node would take new clients")
 	s.submit("/drain?node=gw-fra-1&node=gw-iad-1", nil, http.StatusConflict) // the gateway of gw-sin-1 is down
 	s.submit("/drain?node=gone", nil, http.StatusNotFound)
+	s.page("/drain?node=gone", http.StatusNotFound)
+	s.submit("/credentials?id=gone", nil, http.StatusNotFound)
 	s.see(drain).want("Drain gw-iad-1?")
 	s.submit(drain, nil, http.StatusSeeOther)
 	s.page("/credentials?id=gone", http.StatusNotFound)
@@ -181,11 +183,15 @@ func TestSetupPageFollowsItsChecks(t *testing.T) {
 	s.leadsTo(signIn(fake.ReadingToken, "/"), "/")
 	s.leadsTo(signIn(fake.OperatorToken, "/people"), "/people")
 	s.leadsTo(signIn(fake.OperatorToken, "/"), "/setup")
+	equal(t, "checks without an address", s.get("/setup?seen=1", "HX-Request", "true").Header.Get("HX-Redirect"), "/setup")
 	poll := s.submit("/setup", url.Values{"name": {"get.acme.example"}}, http.StatusSeeOther).attr(".first-checks", "hx-get")
 	equal(t, "unchanged checks", s.get(poll, "HX-Request", "true").StatusCode, http.StatusNoContent)
 	equal(t, "changed checks", parsed(t, s.get("/setup?seen=1", "HX-Request", "true")).attr(".first-checks", "hx-get"), poll)
 	s.leadsTo(s.post("/setup", url.Values{"local": {"1"}}), "/") // from a page that was opened before
 	s.see("/setup").want("get.acme.example")
+	s.see("/setup?seen=1").within("h1") // the whole page, unless a script asks
+	refused := s.submit("/setup", url.Values{"name": {"no name"}}, http.StatusUnprocessableEntity).fields("main")
+	equal(t, "input of a refused change", [2]string{refused.Get("name"), refused.Get("lets_encrypt")}, [2]string{"no name", ""})
 	s.leadsTo(signIn(fake.OperatorToken, "/"), "/")
 }
 
@@ -222,5 +228,12 @@ func TestTheAddressIsUsedOnceItIsSet(t *testing.T) {
 	s.as(fake.Member) // now has the address
 	equal(t, "domain of a new collection", s.see("/collections/edit").fields("#collection-form").Get("domain"), "get.acme.example")
 	s.submit("/pixels", url.Values{"owner": {"acme"}, "name": {"blog"}}, http.StatusSeeOther).want("https://get.acme.example/a.png")
+	s.submit("/pixels", url.Values{"id": {"px-docs"}, "version": {strconv.FormatUint(s.view().Pixel("px-docs").Version, 10)}, "name": {"guide"}}, http.StatusSeeOther)
+	equal(t, "domains of a renamed pixel", len(s.view().Pixel("px-docs").Domains), 0)
+	equal(t, "domain of an older collection", s.see("/collections/edit?collection=c-acme").fields("#collection-form").Get("domain"), "")
+	equal(t, "domain that was cleared", s.submit("/collections/edit", url.Values{"owner": {"acme"}, "do": {"preview"}}, http.StatusOK).fields("#collection-form").Get("domain"), "")
+	for typ, want := range map[string]bool{"file": true, "npm": false, "hackage": false} {
+		equal(t, typ+" gets the domain", s.see("/packages/new?type="+typ).fields("#package-form").Get("domain") != "", want)
+	}
 	equal(t, "domain of another owner's package", s.as(fake.Organizer).see("/packages/new?type=file").fields("#package-form").Get("domain"), "")
 }

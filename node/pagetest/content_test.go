@@ -145,10 +145,7 @@ func record(r *fake.Recorder) func(*fake.World) {
 
 // shareWith lets a user read a package.
 func shareWith(userID, packageID string) func(*fake.World) {
-	return func(o *fake.World) {
-		v := o.Store.View()
-		o.Store.Must(catalog.Op{Permission: v.NewPermission(userID+packageID, v.Package(packageID), userID, catalog.RoleMember)})
-	}
+	return granting(userID, packageID, catalog.RoleMember)
 }
 
 // overlapping adds a package whose route matches the files of acme/agent, too.

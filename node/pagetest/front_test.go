@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,6 +63,7 @@ func TestFrontPageShowsPublicPackages(t *testing.T) {
 	if h := answer.Header(); answer.Code != 200 || !strings.HasPrefix(h.Get("Content-Type"), "text/html") || h.Get("Set-Cookie") != "" || h.Get("Cache-Control") != "public, max-age=60" {
 		t.Errorf("%d %v", answer.Code, h)
 	}
+	equal(t, "headers for caches and robots", [2]bool{slices.Contains(answer.Header().Values("Vary"), "Accept"), answer.Header().Get("X-Robots-Tag") == "noindex"}, [2]bool{true, true})
 	r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 	pages.Of("get.orbit.example", "orbit").ServeHTTP(w, r)
 	if !strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") {
@@ -154,5 +156,40 @@ func TestFrontPageCanBeDisabled(t *testing.T) {
 	store.Must(catalog.Op{Organization: &org})
 	if pages.Of("get.orbit.example", "orbit") != nil {
 		t.Error("the page is still served")
+	}
+}
+
+func TestFrontPageDependsOnThePackagesOfItsHost(t *testing.T) {
+	to := func(hosts ...string) (routes []catalog.Route) {
+		for i, host := range hosts {
+			routes = append(routes, catalog.Route{ID: fmt.Sprint(i), IncomingPath: fmt.Sprint("/", i, "/{name}"), OutgoingURL: new("https://" + host + "/{name}")})
+		}
+		return routes
+	}
+	check := func(domain string) []catalog.Route {
+		return []catalog.Route{{ID: "r", Kind: catalog.CheckRoute, IncomingPath: "/feed", OutgoingURL: new("https://feed.example/"), Domain: domain}}
+	}
+	const noOrigin = "the server that hosts the file. That"
+	for name, c := range map[string]struct {
+		p         catalog.Package
+		want, not string
+	}{
+		"a proxied image":          {catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "a.example", Repository: "a", AlwaysProxy: true}}, noOrigin, ""},
+		"an image over plain HTTP": {catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "a.example", Repository: "a", PlainHTTP: true}}, noOrigin, ""},
+		"many origins":             {catalog.Package{Type: catalog.File, Routes: to("a.example", "a.example", "b.example", "c.example", "d.example", "e.example", "f.example")}, "a.example, b.example, c.example, d.example or e.example.", ""},
+		"a Python project":         {catalog.Package{Type: catalog.Python, Index: &catalog.PythonProject{Project: "a", RepositoryURL: "https://pypi.org/simple/"}}, "pip install", "report installs"},
+		"update checks":            {catalog.Package{Type: catalog.File, Routes: check("a.comet.example")}, "check this host for updates", "feed"},
+		"those of another host":    {catalog.Package{Type: catalog.File, Routes: check("b.comet.example")}, noOrigin, "for updates"},
+	} {
+		store := fake.Sample().Store
+		c.p.ID, c.p.Name, c.p.Owner = "a", "a", "comet"
+		for _, host := range []string{"a.comet.example", "b.comet.example"} {
+			store.Must(catalog.Op{Domain: &catalog.Domain{ID: host, Name: host, Owner: "comet", State: catalog.Asserted}})
+			c.p.Domains = append(c.p.Domains, catalog.PackageDomain{ID: host, Name: host})
+		}
+		t.Run(name, func(t *testing.T) {
+			store.Must(catalog.Op{Package: &c.p})
+			parsed(t, browse(ui.NewFront(frontOptions(store.View), quiet).Of("a.comet.example", "comet")).Result()).within("main").want(c.want).lacks(c.not)
+		})
 	}
 }

@@ -185,6 +185,9 @@ func TestStreamsEnd(t *testing.T) {
 			p.Owner = fake.Member
 			o.Store.Must(catalog.Op{Package: &p})
 		}, end},
+		{"when the package is deleted", "/live?in=p-cli", func(o *fake.World, _ string, _ func()) {
+			o.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-cli"}})
+		}, end},
 		{"when the client disconnects", "/live", func(_ *fake.World, _ string, disconnect func()) { disconnect() }, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {

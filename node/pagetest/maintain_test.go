@@ -213,6 +213,10 @@ func TestEditRoutesWithoutScript(t *testing.T) {
 	v = s.submit("/packages/edit", v, http.StatusOK).fields("#package-form")
 	v["route_path"][before] = "/new/{version}"
 	v["route_url"][before] = "https://acme.example/{version}"
+	for _, missing := range []string{"-1", "x", strconv.Itoa(before + 1)} {
+		v.Set("do", "drop-route-"+missing)
+		equal(t, "routes after removing "+missing, s.submit("/packages/edit", v, http.StatusOK).fields("#package-form")["route_path"], v["route_path"])
+	}
 	v.Set("do", "drop-route-0")
 	v = s.submit("/packages/edit", v, http.StatusOK).fields("#package-form")
 	v.Set("sample", "/new/1.2")
@@ -243,6 +247,8 @@ func TestOriginsAreCheckedOnlyOnRequest(t *testing.T) {
 				return nil, nil
 			case "/fails":
 				return nil, errDisk
+			case "/invalid":
+				return nil, catalog.Refusal{{Field: "name", Message: "is missing"}}
 			}
 			return []draft.Finding{{Origin: "github.com", Found: true, Text: "Found " + sample + "."}}, nil
 		})
@@ -251,7 +257,7 @@ func TestOriginsAreCheckedOnlyOnRequest(t *testing.T) {
 	v.Set("sample", "/a")
 	s.submit("/packages/outlook", v, http.StatusOK).lacks("Found /a") // while typing
 	v.Set("do", "check")
-	for sample, want := range map[string]string{"https://x.example/a?b": "Found /a?b.", "": "Enter the path of a file", "/fails": "could not be checked"} {
+	for sample, want := range map[string]string{"https://x.example/a?b": "Found /a?b.", "": "Enter the path of a file", "/fails": "could not be checked", "/invalid": "Fill in the form first. Name: is missing."} {
 		v.Set("sample", sample)
 		for _, path := range []string{"/packages/outlook", "/packages/edit"} {
 			s.submit(path, v, http.StatusOK).within("#origin").want(want)
@@ -369,4 +375,50 @@ func TestBadgePreviewIsPrivate(t *testing.T) {
 		t.Errorf("headers: %v", h)
 	}
 	equal(t, "status", s.get("/badge/preview/elsewhere").StatusCode, http.StatusNotFound)
+}
+
+// After a conflict, the form has what a second attempt needs.
+func TestFormsCanBeSavedAgainAfterAConflict(t *testing.T) {
+	s := open(t, staffed).as(fake.Organizer)
+	collection, pixel := *s.view().Collection("c"), *s.view().Pixel("px")
+	collection.PrivatePulls = catalog.PrivatePulls{AllowPrivatePulls: true, TokenHost: "auth.example"} // the form lacks them
+	form := s.see("/collections/edit?collection=c").fields("#collection-form")
+	s.opts.Store.Must(catalog.Op{Collection: new(collection)})
+	form.Set("pattern", "tools/*")
+	form = s.submit("/collections/edit", form, http.StatusConflict).fields("#collection-form")
+	s.submit("/collections/edit", form, http.StatusSeeOther)
+	saved := s.view().Collection("c")
+	equal(t, "collection", []any{saved.Pattern, saved.PrivatePulls}, []any{"tools/*", collection.PrivatePulls})
+	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindCollection, ID: "c"}})
+	s.submit("/collections/edit", s.submit("/collections/edit", form, http.StatusConflict).fields("#collection-form"), http.StatusSeeOther).want("tools/*")
+
+	rename := submission{action: "/pixels", fields: "id=px&name=guide"}
+	path, form := rename.fill(s.see("/pixels?owner=orbit"))
+	s.opts.Store.Must(catalog.Op{Pixel: new(pixel)})
+	_, form = rename.fill(s.submit(path, form, http.StatusConflict))
+	s.submit(path, form, http.StatusSeeOther)
+	renamed := s.view().Pixel("px")
+	equal(t, "pixel", []any{renamed.Name, renamed.PackageID, renamed.Domains}, []any{"guide", "p-site", pixel.Domains})
+}
+
+func TestOperatorsWithoutOrganizationsCreatePackagesForUsers(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Store.Clear()
+		for org := range o.Store.View().Organizations() {
+			o.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindOrganization, ID: org.ID}})
+		}
+	}).as(fake.Operator)
+	for _, owner := range []string{"kim", "umbrella"} {
+		s.submit("/packages/new", url.Values{"id": {owner}, "owner": {owner}, "type": {"npm"}, "name": {"sdk"}}, http.StatusSeeOther)
+		equal(t, owner+" is an organization", s.view().Organization(owner) != nil, owner == "umbrella")
+	}
+}
+
+func TestWarningsAfterSavingNameOnlyVisiblePackages(t *testing.T) {
+	s := open(t, with(overlapping, shareWith("u3", "p-all"), editing("p-all", func(p *catalog.Package) {
+		p.Routes = []catalog.Route{{ID: "r", IncomingPath: "/ping"}}
+	})))
+	const path = "/packages/acme/file/everything?tab=settings&saved=true"
+	s.as(fake.Member).see(path).within(".notice").want("acme/agent")
+	s.as("kim").see(path).within("main").want("The changes are live").lacks("acme/agent")
 }

@@ -23,7 +23,7 @@ func copied(o *fake.World) {
 		o.Store.Must(catalog.Op{Package: &catalog.Package{ID: name, Owner: fake.Member, Name: name, Type: catalog.Docker, Image: image}})
 		o.Images.Digests["docker.io/acme/"+name] = map[string]string{"4.1": "a", "4.2": "b"}
 		o.Images.Digests["quay.io/inc/"+name] = map[string]string{"4.1": "a", "4.2": "b"}
-		o.Images.Pulls[name] = []report.Pulled{{Reference: "4.1", Pulls: 40}, {Reference: "4.2", Pulls: 1, Failed: 3}}
+		o.Images.Pulls[name] = []report.Pulled{{Reference: "4.1", Pulls: 30, Failed: 1}, {Reference: "4.2", Pulls: 1, Failed: 2}, {Pulls: 10}}
 	}
 	delete(o.Images.Digests["quay.io/inc/license"], "4.2")
 }
@@ -65,6 +65,7 @@ func TestMoveImagesAndUndo(t *testing.T) {
 	}
 
 	s.submit("/packages/registry", moveForm("move"), http.StatusUnprocessableEntity).want("no image was selected")
+	s.submit("/packages/registry", url.Values{"from": {"gcr.io"}, "to": {"quay.io"}}, http.StatusConflict).want("no longer at gcr.io")
 	s.visitor().readOnly().submit("/packages/registry", moveForm(""), http.StatusForbidden)
 	s.opts.Store.Fail = errDisk
 	s.submit("/packages/registry", moveForm("move", "alarm"), http.StatusServiceUnavailable)
@@ -106,6 +107,9 @@ func TestMoveImagesAndUndo(t *testing.T) {
 		t.Errorf("after undoing: %+v and %+v", image("alarm"), image("backup"))
 	}
 	s.see("/audit").want("Moved 3 images to quay.io", "Moved 2 images back to Docker Hub")
+	s.submit("/packages/moved", url.Values{"owner": {"acme"}, "move": {"1"}}, http.StatusNotFound)
+	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "alarm"}})
+	s.see("/packages/moved?" + undo.Encode()).want("dashboard").lacks("alarm")
 	s.as("kim").submit("/packages/moved", undo, http.StatusNotFound)
 }
 
@@ -147,6 +151,7 @@ func TestHistories(t *testing.T) {
 	s.page("/history?person=kim", http.StatusNotFound)
 	s.page("/history?person=kim&owner=nova", http.StatusForbidden)
 	s.as(fake.Member).page("/history?package=p-site", http.StatusForbidden) // it names the members
+	s.page("/history?person=kim&owner=orbit", http.StatusNotFound)
 	s.page("/history?domain=claim-get.orbit.example", http.StatusNotFound)
 	s.see(s.see("/account").link("History")).want("Created user acme")
 }

@@ -45,6 +45,11 @@ func TestSubscribeAndUnsubscribe(t *testing.T) {
 	secret := strings.Join([]string{user.ID, list[0].ID, list[0].Key}, ".")
 	visitor := s.visitor()
 	visitor.see("/notifications/unsubscribe?secret=" + secret) // as mail scanners do
+	equal(t, "form", visitor.see("/notifications/confirm?secret="+secret).within("main").attr("form", "action"), "/notifications/confirm")
+	visitor.submit("/notifications/confirm", url.Values{"secret": {secret}}, http.StatusOK).want("You are subscribed", "acme/server").lacks("s3cret")
+	s.opts.Store.Fail = cluster.ErrNoLeader
+	visitor.submit("/notifications/unsubscribe", url.Values{"secret": {secret}}, http.StatusServiceUnavailable)
+	s.opts.Store.Fail = nil
 	if len(s.opts.Manage.Notify.Of(user.ID)) != 1 {
 		t.Fatal("opening the link removed it")
 	}

@@ -125,6 +125,9 @@ func TestOldFormsKeepTheVariables(t *testing.T) {
 	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}}, http.StatusSeeOther)
 	equal(t, "variables", s.view().Organization("comet").VariableOverrides, map[string]string{"os name": "platform", "build": "version"})
 	equal(t, "hidden front page", s.view().Organization("comet").HideFrontPage, true)
+	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}, "as_version": {""}}, http.StatusSeeOther)
+	org := s.view().Organization("comet")
+	equal(t, "cleared fields", []any{org.VariableOverrides, org.HideFrontPage}, []any{map[string]string{"os name": "platform"}, false})
 }
 
 func TestPeopleAreSearched(t *testing.T) {
@@ -148,4 +151,17 @@ func TestAuditLog(t *testing.T) {
 	d = s.see("/audit?owner=comet&kind=pixel")
 	older := s.see(d.link("Older")).lacks("Older")
 	equal(t, "changes on both pages", [2]int{len(d.all("time")), len(older.all("time"))}, [2]int{50, 10})
+}
+
+func TestInvitationsOfFormerAdminsAreNotListed(t *testing.T) {
+	s := open(t, granting("u3", "p-server", catalog.RoleAdmin))
+	const path = "/packages/access?package=p-server"
+	s.as("kim").submit("/packages/access/invite", url.Values{"package": {"p-server"}, "role": {"member"}, "email": {"lou@example.org"}}, http.StatusOK)
+	s.as(fake.Member).see(path).want("lou@example.org")
+	s.submit("/packages/access", url.Values{"package": {"p-server"}, "member": {"kim"}, "role": {"member"}}, http.StatusSeeOther).lacks("lou@example.org")
+}
+
+func TestOperatorsStayOnThePageOfAnOrganizationThatTheyLeave(t *testing.T) {
+	s := open(t, applying(catalog.Op{Membership: &catalog.Membership{ID: "m", OrganizationID: "o1", UserID: "u1", Role: catalog.RoleMember}})).as(fake.Operator)
+	s.leadsTo(s.post("/organizations/orbit/members/remove", url.Values{"member": {fake.Operator}}), "/organizations/orbit?done=removed")
 }

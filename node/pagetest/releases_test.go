@@ -45,7 +45,9 @@ func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 			t.Errorf("%s: says that all are unknown: %v", path, got)
 		}
 	}
-	s.page("/releases?package=p-sdk", http.StatusNotFound)
+	for _, path := range []string{"/releases?package=p-sdk", "/releases/apt?package=p-cli", "/releases/installer?package=p-server"} {
+		s.page(path, http.StatusNotFound)
+	}
 
 	s = open(t, nil).as(fake.Operator)
 	s.see(agentReleases).want("haven’t been read from their host yet")
@@ -188,6 +190,8 @@ func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
 	if after := s.see(aptPath).texts("dd"); after[0] != before[1] || slices.Contains(before, after[1]) {
 		t.Errorf("the keys were %v, and are %v", before, after)
 	}
+	s.submit(aptPath, url.Values{"switch": {"off"}}, http.StatusSeeOther)
+	equal(t, "repository is on", s.agent().Apt, false)
 	open(t, withRepository).as(fake.Member).see(aptPath).want("sudo apt install acme-agent", "Left out: it is not a Debian package.")
 }
 

@@ -87,9 +87,12 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 	missing := func(o *fake.World) {
 		o.Manage.Origins = fake.Origins{{Origin: "github.com", Text: "The server has no file at this URL."}}
 	}
-	regional := func(o *fake.World) {
-		o.Problems = func(context.Context, problems.Scope) (problems.List, bool) {
-			return problems.List{{Check: problems.Origins, Host: "ghcr.io", Nodes: []string{"eu1"}, Title: "ghcr.io is down from eu1"}}, true
+	const server = "registry.acme.example/server:4.2"
+	problem := func(check problems.Check, host string, nodes ...string) func(*fake.World) {
+		return func(o *fake.World) {
+			o.Problems = func(context.Context, problems.Scope) (problems.List, bool) {
+				return problems.List{{Check: check, Host: host, Nodes: nodes, Title: host + " is down", Action: problems.Action{Label: "Repair it", Path: "/domains"}}}, true
+			}
 		}
 	}
 	for _, c := range []struct {
@@ -98,7 +101,16 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 		want   []string
 	}{
 		{"docker pull registry.acme.example/server:4.2", nil, []string{"server/manifests/4.2 This pull works.", "Packageacme/server", "Leads toghcr.io/acme/server", "Last served"}},
-		{"registry.acme.example/server:4.2", regional, []string{"there is a problem. ghcr.io is down from eu1."}},
+		{server, problem(problems.Origins, "ghcr.io", "eu1"), []string{"there is a problem. ghcr.io is down.", "Repair it"}},
+		{server, problem(problems.Origins, "ghcr.io"), []string{"This pull works."}}, // again
+		{server, problem(problems.Origins, "quay.io", "eu1"), []string{"This pull works."}},
+		{server, problem(problems.Certificates, "registry.acme.example"), []string{"there is a problem."}},
+		{server, problem(problems.Domains, "registry.acme.example"), []string{"there is a problem."}},
+		{server, problem(problems.Domains, "images.acme.example"), []string{"This pull works."}},
+		{server, problem(problems.Origins, "registry.acme.example"), []string{"This pull works."}},
+		{agent, with(missing, problem(problems.Origins, "github.com")), []string{"This download fails.", "Repair it"}},
+		{"docker pull nobody.docker.tallygate.example/server", nil, []string{"fails."}},
+		{"https://other.example/a", nil, []string{"doesn’t pass the gateway"}},
 		{"registry.acme.example/v2/server/manifests/4.2", nil, []string{"This pull works."}},
 		{"docker pull acme.docker.tallygate.example/acme/new", nil, []string{"This pull works."}}, // a collection
 		{"docker pull registry.acme.example/typo", nil, []string{"fails. No image or collection"}},
@@ -109,7 +121,7 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 		{strings.ReplaceAll(agent, "4.2.1", "4.2.0"), fake.Released, []string{"fails.", "withdrawn: Contains a stolen token"}},
 		{"curl -fsSL https://acme.gateway.tallygate.example/install/agent.sh | sh", fake.Released, []string{"This download works.", "acme/agent"}},
 		{"docker run --rm ghcr.io/acme/server", nil, []string{"doesn’t pass the gateway", "Use this instead: docker pull registry.acme.example/server"}},
-		{"npm i @acme/sdk", nil, []string{"Packageacme/@acme/sdk"}},
+		{"npm i @acme/sdk", nil, []string{"Packageacme/@acme/sdk", "only when it is reported"}},
 		{"docker pull orbit/worker", nil, []string{"Create a package for it"}}, // of another organization
 		{"https://get.orbit.example/x", nil, []string{"You don’t have access"}},
 	} {
@@ -124,4 +136,9 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 			t.Errorf("%q is answered like a URL: %s", name, d.text(".answer"))
 		}
 	}
+}
+
+func TestSearchListsAValueOfSeveralOwnersOnce(t *testing.T) {
+	d := open(t, nil).as(fake.Organizer).see("/search?q=cern").within("#main")
+	equal(t, "results", d.texts("a"), []string{"CERN"})
 }

@@ -115,6 +115,9 @@ func TestMembersQueryTheirData(t *testing.T) {
 			t.Errorf("wrong selection: %s", textOf(o))
 		}
 	}
+	shareWith("u5", "p-cli")(s.opts)
+	equal(t, "owners with two shared packages", s.see("/sql").within("main").texts("option"), d.within("main").texts("option"))
+	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPermission, ID: "u5p-cli"}})
 	if got := d.link("Failed requests"); !strings.Contains(got, "owner=nova") {
 		t.Errorf("link of an example: %s", got)
 	}
