@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/pagetest/fake"
+	"github.com/tallygate/tallygate/ui/figures"
 )
 
 // applying returns a change that applies operations.
@@ -58,7 +59,7 @@ func listing(d report.Dimension, rows ...report.Row) func(*fake.World) {
 	}
 }
 
-// A pageCase has texts that a page must have, in its text or [outline]. It must lack those that begin with "!".
+// A pageCase lists what a page must have in its text or [outline]. It must lack the texts that begin with "!".
 type pageCase struct {
 	name, user, path string
 	change           func(*fake.World)
@@ -227,6 +228,18 @@ func TestPagesWithStatistics(t *testing.T) {
 	domains := repeating(9, func(name string) catalog.Op {
 		return catalog.Op{Domain: &catalog.Domain{ID: name, Owner: "orbit", Name: name + ".example", State: catalog.Asserted}}
 	})
+	companies := make([]report.Row, 201)
+	for i := range companies {
+		name := fmt.Sprint("Firm ", i)
+		companies[i] = report.Row{Key: name, Label: name, Count: 1}
+	}
+	totals := func(now, before report.Totals) func(*fake.World) {
+		return func(o *fake.World) {
+			o.Reports.OnTotals = func(_ context.Context, q report.Query) (report.Totals, error) {
+				return map[bool]report.Totals{true: now, false: before}[fake.Now.Sub(q.To) < 24*time.Hour], nil
+			}
+		}
+	}
 	shared := applying(catalog.Op{Share: &catalog.Share{ID: "s", Owner: "orbit", PackageID: "p-site", Hash: access.Hash("site")}})
 	checkCases(t, []pageCase{
 		{"a segment of a package", fake.Organizer, "/segments?owner=orbit", segment("package=p-site"), []string{"Package orbit/site", "!All packages"}},
@@ -239,7 +252,62 @@ func TestPagesWithStatistics(t *testing.T) {
 		{"events of a package that others have now", fake.Member, "/panel/latest", transferred, []string{"acme/old-name", "!orbit"}},
 		{"its downloads", fake.Member, "/top/package", listing(report.ByPackage, report.Row{Key: "p-worker", Label: "old-name", Count: 9}), []string{"old-name", "!orbit"}},
 		{"a link shows no private note of an organization", "", "/shared/site", with(withNotes, shared), []string{"orbit/site", "!New website"}},
+		{"a line is drawn once", fake.Member, "/panel/series?by=client&line1=pip&line2=pip&line3=%FF", nil, []string{"series?by=client&line1=pip\n"}},
+		{"the rest gets no line", fake.Member, "/panel/series?by=client", listing(report.ByClient, report.Row{Key: report.Others, Count: 9}, report.Row{Key: "uv", Count: 1}), []string{"=uv\n", "!All+others\n", "!All+others&line"}},
+		{"senders are the default lines", fake.Member, "/?by=sender", nil, []string{"[*People and automation]", "!can’t be divided"}},
+		{"variables have no lines", fake.Member, "/?by=variable", nil, []string{"can’t be divided"}},
+		{"a package's link drops the lines of packages", fake.Member, "/panel/top/package?by=package&line1=p-cli", nil, []string{"(/packages/acme/python/acme-cli)"}},
+		{"one package is listed by version", fake.Member, "/?view=chart&package=p-cli", nil, []string{"# top-version", "# top-package"}},
+		{"many companies", fake.Member, "/companies", listing(report.ByCompany, companies...), []string{"Firm 199", "!Firm 200", "Only the 200"}},
+		{"views only in the previous period", fake.Member, "/panel/cards", totals(report.Totals{Downloads: 5}, report.Totals{Downloads: 5, Views: 70}), []string{"Views", "down 100%", "!Events"}},
+		{"unknown sources", fake.Member, "/panel/cards", totals(report.Totals{UniqueSources: report.Unknown}, report.Totals{UniqueSources: 9}), []string{"Unique sources", "!down"}},
+		{"unknown earlier sources", fake.Member, "/panel/cards", totals(report.Totals{UniqueSources: 9}, report.Totals{UniqueSources: report.Unknown}), []string{"Unique sources 9", "!from -1"}},
+		{"only events on the first day", fake.Member, "/panel/first-day", totals(report.Totals{Events: 4, Views: 9}, report.Totals{}), []string{"4 events today"}},
+		{"counts without latest events", fake.Member, "/", with(firstDay, func(o *fake.World) { o.Reports.OnLatest = nil }), []string{"14 downloads today"}},
+		{"a search among few packages", fake.Member, "/?q=acme", counted, []string{"{q=acme}"}},
 		{"a filter for two senders", fake.Member, "/panel/cards?sender=person&sender=automation", nil, []string{"By people", "![*By people"}},
 		{"a filter against a sender", fake.Member, "/panel/cards?sender!=person", nil, []string{"![*By people"}},
 	})
+}
+
+// fixedChanges has the same changes of senders and networks for all periods.
+type fixedChanges struct {
+	figures.Reports
+	senders, networks []report.Change
+}
+
+func (r fixedChanges) Changes(context.Context, report.Query, time.Time, time.Time, []report.Dimension, int) (map[report.Dimension]report.Changes, error) {
+	return map[report.Dimension]report.Changes{
+		report.BySender: {Compared: r.senders != nil, Rows: r.senders}, report.ByNetworkOwner: {Compared: true, Moved: r.networks},
+	}, nil
+}
+
+func TestDaysAroundAReleaseAreCompared(t *testing.T) {
+	const path = "/panel/series?in=p-agent&period=90d&step=day&release=4.2.1"
+	daily := func(key string, before, after int64) report.Change {
+		return report.Change{Row: report.Row{Key: key, Count: 7 * after}, Before: 7 * before}
+	}
+	changes := func(sender report.Change, networks ...report.Change) func(*fake.World) {
+		return with(brokenCI, func(o *fake.World) {
+			o.Figures.Reports = fixedChanges{o.Figures.Reports, []report.Change{sender}, networks}
+		})
+	}
+	networks := []report.Change{daily("", 0, 10), daily("Fell", 20, 0), {Row: report.Row{Key: "Tiny", Count: 1}}, daily("First", 0, 50), daily("Second", 0, 30), daily("Third", 0, 10)}
+	checkCases(t, []pageCase{
+		{"a rise", fake.Member, path, changes(daily(report.Person, 100, 200), networks...), []string{"Where downloads rose most", "+50", "+30", "Other networks", "+20", "!Fell", "!Tiny", "!Third"}},
+		{"one network has it all", fake.Member, path, changes(daily(report.Person, 50, 0), daily("Fell", 50, 0)), []string{"Where downloads fell most", "!Other networks"}},
+		{"no network is known", fake.Member, path, changes(daily(report.Person, 100, 200)), []string{"| 100 | 200 |", "!Where", "!Other networks"}},
+		{"no change", fake.Member, path, changes(daily(report.Person, 1000, 1001), networks...), []string{"| 1,000 | 1,001 |", "!Where"}},
+		{"no earlier days", fake.Member, path, with(brokenCI, func(o *fake.World) { o.Figures.Reports = fixedChanges{Reports: o.Figures.Reports} }), []string{"weren’t recorded"}},
+		{"a frame has no room", "", "/shared/agent?period=90d&embed=1", with(brokenCI, applying(
+			catalog.Op{Share: &catalog.Share{ID: "s", Owner: fake.Member, PackageID: "p-agent", Hash: access.Hash("agent")}},
+		)), []string{"4.2.1", "!Before and after", "!release="}},
+	})
+}
+
+func TestFilesNameNoPackageOfOthers(t *testing.T) {
+	s := open(t, listing(report.ByPackage, report.Row{Key: "p-worker", Count: 9})).as(fake.Member) // it was transferred
+	if file := read(t, s.get("/download/over/package").Body); !strings.Contains(file, ",p-worker,,") {
+		t.Errorf("got %s, want the ID without a name", file)
+	}
 }
