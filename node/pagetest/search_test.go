@@ -109,7 +109,7 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 		{server, problem(problems.Domains, "images.acme.example"), []string{"This pull works."}},
 		{server, problem(problems.Origins, "registry.acme.example"), []string{"This pull works."}},
 		{agent, with(missing, problem(problems.Origins, "github.com")), []string{"This download fails.", "Repair it"}},
-		{"docker pull nobody.docker.tallygate.example/server", nil, []string{"fails."}},
+		{"docker pull umbrella.docker.tallygate.example/server", nil, []string{"fails."}},
 		{"https://other.example/a", nil, []string{"doesn’t pass the gateway"}},
 		{"registry.acme.example/v2/server/manifests/4.2", nil, []string{"This pull works."}},
 		{"docker pull acme.docker.tallygate.example/acme/new", nil, []string{"This pull works."}}, // a collection
