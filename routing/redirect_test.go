@@ -28,6 +28,8 @@ func TestServeQuick(t *testing.T) {
 		"file":                          {host: "acme.gateway." + base, target: "/files/1/skates-linux.tar.gz", status: http.StatusFound},
 		"catch-all":                     {host: "go.acme.com", target: "/x", status: http.StatusFound},
 		"path with parent folders":      {host: "acme.gateway." + base, target: "/moved/../../x", status: http.StatusNotFound},
+		"catch-all with parent folders": {host: "go.acme.com", target: "/a/%2e%2E/../x", status: http.StatusNotFound},
+		"catch-all with apt's dot":      {host: "go.acme.com", target: "/./Packages", status: http.StatusFound},
 		"route without an outgoing URL": {host: "acme.gateway." + base, target: "/ping/1", status: http.StatusOK},
 		"events":                        {host: "acme.gateway." + base, target: "/collect/app", status: http.StatusOK},
 		"image":                         {host: "acme.docker." + base, target: "/v2/acme/app/manifests/latest"},

@@ -127,6 +127,9 @@ func (m *Match) Expand(i int) (location, host string, err error) {
 	if m.Rule.Kind == CatchAllRule {
 		out := &m.Rule.rest.catchAll.outs[i]
 		m.buf = out.append(m.buf[:0], m.Rule.rest.catchAll, m)
+		if template.LeavesFolder(m.buf) {
+			return "", out.host, template.ErrDotSegment
+		}
 		return string(m.buf), out.host, nil
 	}
 	out := &m.Rule.pattern.outs()[i]

@@ -383,6 +383,11 @@ func firstChars(s string, n int) string {
 	return s[:i]
 }
 
+// LeavesFolder reports whether a URL has a path that [Outgoing.Append] would refuse with [ErrDotSegment].
+func LeavesFolder(url []byte) bool {
+	return hasDotSegment(url) && hasDotSegment(bytes.ReplaceAll(url, []byte("/./"), []byte("/")))
+}
+
 // hasDotSegment reports whether a segment of a URL's path is "." or "..", including all encodings
 // that clients resolve (WHATWG URL, "single-dot URL path segment").
 func hasDotSegment(b []byte) bool {
