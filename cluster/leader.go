@@ -84,7 +84,11 @@ func (c *Cluster) Leaderless() error {
 		return nil
 	}
 	if away := c.unresponsive(func(n *catalog.Node) bool { return n.Voter }); len(away) > 0 {
-		return fmt.Errorf("%w. Start these voters again: %s. If they run at new addresses, restart this node with one of these in --join. Only if most voters are permanently lost, run `tallygate recover`", ErrNoLeader, strings.Join(away, ", "))
+		remedy := "Only if most voters are permanently lost, run `tallygate recover` on a remaining one"
+		if len(away) == len(c.Voters()) {
+			remedy = "Only if their data is permanently lost, make a `tallygate backup` of node " + c.opts.Name + ", and create a new cluster from it with `tallygate restore`"
+		}
+		return fmt.Errorf("%w. Start these voters again: %s. If they run at new addresses, restart this node with one of these in --join. %s", ErrNoLeader, strings.Join(away, ", "), remedy)
 	}
 	if c.votes(c.opts.NodeID) && c.raft.group() == nil && !c.othersHaveQuorum() {
 		return fmt.Errorf("%w. It can't elect one, because this node's vote is needed and its raft data is lost. Make a `tallygate backup` of this node, and create a new cluster from it with `tallygate restore`", ErrNoLeader)

@@ -26,6 +26,8 @@ const (
 	maxJoinRequest = 32 << 10 // bytes; the sender is not authenticated yet
 	maxJoinAnswer  = 4 << 20  // bytes; a thousand members need 200 KB
 	joinTimeout    = 15 * time.Second
+	// admitTimeout is shorter, so that the joining node learns why it wasn't admitted.
+	admitTimeout = joinTimeout - 3*time.Second
 )
 
 // joinEnvelope contains an encoded request and its proof, which covers these bytes, because
@@ -93,7 +95,7 @@ func (m *Mux) serveJoin(w http.ResponseWriter, r *http.Request) {
 	case h == nil:
 		h = fail(CodeUnavailable, "this node is not ready to admit others; try again")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), joinTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), admitTimeout)
 	defer cancel()
 	m.answer(w, r.WithContext(ctx), path, h)
 	if code := w.Header().Get(headerCode); code == CodeWrongKey {

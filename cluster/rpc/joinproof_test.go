@@ -21,7 +21,10 @@ func TestJoin(t *testing.T) {
 		Formats: Formats{Min: 1, Max: 2}, Clock: time.Now().UTC(),
 	}
 	request := JoinRequest{NodeID: "n", Name: "n", ClusterID: c.Key.ClusterID, CSR: []byte{9}, Clock: time.Now().UTC(), Voter: "auto"}
-	a.mux.HandleJoin(JoinFunc(a.ring, func(_ context.Context, in JoinRequest) (JoinAnswer, error) {
+	a.mux.HandleJoin(JoinFunc(a.ring, func(ctx context.Context, in JoinRequest) (JoinAnswer, error) {
+		if end, _ := ctx.Deadline(); time.Until(end) > admitTimeout {
+			t.Errorf("the handler may wait until %v, when the client has given up", end)
+		}
 		if !reflect.DeepEqual(in, request) {
 			t.Errorf("the handler got %+v, want %+v", in, request)
 		}
