@@ -22,7 +22,7 @@ type setupCommand struct {
 	Name        string        `arg:"" optional:"" help:"Domain at which people reach the gateway, such as get.example.org. The admin pages are then public at /admin. Without it, the command asks, or checks the one that is set."`
 	IP          string        `name:"ip" env:"-" help:"Public IP address for the DNS record, if the node doesn't know it." placeholder:"ADDR"`
 	LetsEncrypt *bool         `name:"lets-encrypt" env:"-" negatable:"" help:"Get certificates from Let's Encrypt, and accept its terms. Default: the command asks."`
-	Wait        time.Duration `env:"-" default:"15m" help:"How long to wait until all checks pass. 0s: check once." placeholder:"DURATION"`
+	Wait        time.Duration `env:"-" default:"15m" help:"How long to wait until all checks pass. 0s: check once, as with -o json or yaml, which print the result without failing." placeholder:"DURATION"`
 	Local       bool          `env:"-" help:"Remove the address and all former ones: the gateway is only used on this machine."`
 }
 
@@ -91,7 +91,7 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 	if len(s.Records) == 0 && s.Checks[0].State != address.Done {
 		ip, _ := question("What is the public IP address of this server? Your hosting provider or router shows it:")
 		if ip == "" {
-			return usage("the DNS record needs the public IP address of this server: run `tallygate setup --ip ADDR`")
+			return usage("the address is stored, but its DNS record needs the public IP address of this server: run `tallygate setup --ip ADDR`")
 		}
 		if err := set(address.Answer{Name: s.Name, IP: ip}); err != nil {
 			return err

@@ -160,7 +160,7 @@ func (o *Operations) httpsStep(ctx context.Context, host string) figures.Step {
 	switch {
 	case !o.opts.HTTPS && (host == "" || !o.opts.BehindProxy):
 		s.Detail = "Docker can’t pull images without HTTPS."
-		s.Todo = "Start the node with --gateway-tls-listen :443 --acme-directory letsencrypt, or with your own --gateway-tls-cert."
+		s.Todo = "Set the gateway’s address with `tallygate setup`, or start the node with --gateway-tls-listen :443 and a certificate."
 		return s
 	case host == "":
 		s.Detail, s.Todo = "Certificates are checked once a domain points to this gateway.", "Set up the domain first."
