@@ -231,8 +231,10 @@ func TestRepeatedBodiesWaitUntilTheFirstOneEndsOrDiffers(t *testing.T) {
 
 		sending := n.start(acme, logOf("birch", 50))
 		time.AfterFunc(9*time.Second, func() { fmt.Fprintln(sending, "later") })
-		n.send(acme, logOf("birch", 100), nil, 100+51+100)
-		sending.finish()
+		n.start(acme, logOf("birch", 100)).finish()
+		if sending.finish(); n.count() != 100+51+100 {
+			t.Errorf("got %d events, want both bodies", n.count())
+		}
 	})
 }
 
