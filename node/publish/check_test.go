@@ -184,4 +184,8 @@ func TestOriginsAreWatchedWhileAPackageCanFailOver(t *testing.T) {
 			t.Errorf("step %d: got %q, want %s", i, watched, step.want)
 		}
 	}
+	changes := f.apply("two at once", catalog.Op{Package: image}, remove("py"))
+	if failover.Commit(f.store.View(), changes); strings.Join(watched, " ") != "https://cn.example/v2/ https://registry-1.docker.io/v2/" {
+		t.Errorf("after two changes in one commit: got %q", watched)
+	}
 }

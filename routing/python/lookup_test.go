@@ -302,6 +302,25 @@ func TestFailoverToAnotherIndex(t *testing.T) {
 	})
 }
 
+// Two indexes may use the same ETag for different pages.
+func TestFailoverIndexIsNotAskedWithTheValidatorsOfAnother(t *testing.T) {
+	serve := func(page string) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "text/html")
+			w.Header().Set("Etag", `"1"`)
+			http.ServeContent(w, r, "", time.Time{}, strings.NewReader(page))
+		}
+	}
+	down := downHosts{"one.example": new(atomic.Bool)}
+	h := newHandler(t, Options{Transport: origins{"one.example": serve(pageA), "two.example": serve(pageB)}, Origins: down})
+	host := hostWith(xProject("https://two.example/mirror/"))
+	get(h, host)
+	down["one.example"].Store(true)
+	if got := doGet(h, host, "/simple/x/x-1.0.tar.gz").Header.Get("Location"); got != "https://two.example/mirror/x/x-1.0.tar.gz" {
+		t.Errorf("got %q, want the file of the second index", got)
+	}
+}
+
 func TestNotFoundFromFailoverIndexKeepsStalePage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		one, two := &index{page: pageA}, &index{}
