@@ -189,6 +189,10 @@ func (w *world) gatewayWires() []wire {
 		{alone, "manifest-owner", "orbit", alone.shows("/v2/packages/orbit"), `"owner":"orbit"`},
 		{first, "trusted-proxies", "127.0.0.1", w.downloadFrom("9.9.9.9", "country"), "CH"},
 		{first, "trusted-proxies", "127.0.0.1", w.gets(first, wiredHost, "/mirror/1", "X-Forwarded-For", "9.9.9.9"), "Location:[https://ch.example/1]"},
+		{first, "trusted-proxies", "127.0.0.1", func() string {
+			first.get(wiredHost, "/simple/py/", "X-Forwarded-For", "9.9.9.9")
+			return w.log.String()
+		}, "GET /swiss/py/"},
 		{first, "trusted-proxies", "127.0.0.1", w.gets(first, wiredHost, "/"), "through a proxy"},
 		{first, "events-per-source", "3", events, "limited after 1 requests"},
 		{first, "api-per-source", "1", requests, "at least 10: true"},

@@ -140,6 +140,7 @@ packages:
   - {id: p-rocket, name: rocket, type: file, public_counts: ["npm:rocket"], incoming_path: "/dl/{version}.tgz", outgoing_url: "https://origin.example/{version}.tgz"}
   - {name: own, type: file, domains: [get.acme.test], incoming_path: "/dl/{version}.tgz", outgoing_url: "https://origin.example/{version}.tgz"}
   - {name: mirrored, type: file, routes: [{incoming_path: "/mirror/{version}", outgoing_url: "https://origin.example/{version}", mirrors: [{for: [CH], origin: "https://ch.example/{version}"}]}]}
+  - {name: py, type: python, repository_url: "https://` + w.private + `/simple/", mirrors: [{for: [CH], origin: "https://` + w.private + `/swiss/"}]}
   - {name: telemetry, type: event, incoming_path: /events}
   - {name: app, type: docker, backend_registry: "` + w.private + `", repository_name: app, serve_with_stored_credentials: true}
 `)
