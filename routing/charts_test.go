@@ -39,23 +39,23 @@ func TestHelmCharts(t *testing.T) {
 		check(t, resp, http.StatusOK, "", "Cache-Control: public, max-age=60\nContent-Type: application/yaml\nX-Content-Type-Options: nosniff", "entries:")
 		etag := resp.Header.Get("Etag")
 		g.expect(t, map[string]string{
-			index:                                       "200 entries:" + event + "origin=o.test 200",
-			"HEAD " + index:                             "200 " + event + "origin=o.test 200",
-			index + "|If-None-Match: " + etag:           "304 " + event + "origin=o.test 304",
-			index + "/git.o.test/rocket-1.2.0.tgz":      "302 https://git.o.test/rocket-1.2.0.tgz" + event + "version=1.2.0 origin=git.o.test counted 302 {package_name:rocket}",
-			index + "/git.o.test/rocket-1.2.0.tgz.prov": "302 https://git.o.test/rocket-1.2.0.tgz.prov" + event + "version=1.2.0 origin=git.o.test 302",
-			index + "/go.acme.com/rocket-1.2.0.tgz":     "302 https://go.acme.com/rocket-1.2.0.tgz => ", // it counts there
-			index + "/old.test/rocket-1.1.0.tgz":        "410 # rocket 1.1.0 was withdrawn",
-			index + "/unlisted.test/x.tgz":              origin + index + "/unlisted.test/x.tgz" + event + "origin=o.test counted 302",
-			index + "|Via: 1.1 tallygate-helm":          origin + index + event + "origin=o.test 302", // another gateway changes the links itself
-			index + "?token=secret":                     origin + index + "?token=secret",
-			"POST " + index:                             "307 ",
-			"OPTIONS " + index + preflight:              "204  => ",
+			index:                                                           "200 entries:" + event + "origin=o.test 200",
+			"HEAD " + index:                                                 "200 " + event + "origin=o.test 200",
+			index + "|If-None-Match: " + etag:                               "304 " + event + "origin=o.test 304",
+			index + "/git.o.test/rocket-1.2.0.tgz":                          "302 https://git.o.test/rocket-1.2.0.tgz" + event + "version=1.2.0 origin=git.o.test counted 302 {package_name:rocket}",
+			index + "/git.o.test/rocket-1.2.0.tgz.prov":                     "302 https://git.o.test/rocket-1.2.0.tgz.prov" + event + "version=1.2.0 origin=git.o.test 302",
+			index + "/go.acme.com/rocket-1.2.0.tgz":                         "302 https://go.acme.com/rocket-1.2.0.tgz => ", // it counts there
+			index + "/old.test/rocket-1.1.0.tgz":                            "410 # rocket 1.1.0 was withdrawn",
+			index + "/unlisted.test/x.tgz":                                  origin + index + "/unlisted.test/x.tgz" + event + "origin=o.test counted 302",
+			index + "|Via: 1.1 tallygate-helm":                              origin + index + event + "origin=o.test 302", // another gateway changes the links itself
+			index + "?token=secret":                                         origin + index + "?token=secret",
+			"POST " + index:                                                 "307 ",
+			"OPTIONS " + index + preflight:                                  "204  => ",
 			"OPTIONS " + index + "/git.o.test/rocket-1.2.0.tgz" + preflight: "204  => ",
-			"/t/../index.yaml":                "404 ",
-			"/docs/index.yaml":                origin + "/docs/index.yaml" + event + "origin=o.test 302",
-			"/down/index.yaml":                origin + "/down/index.yaml",
-			"/down/index.yaml/git.test/x.tgz": "503 ",
+			"/t/../index.yaml":                                              "404 ",
+			"/docs/index.yaml":                                              origin + "/docs/index.yaml" + event + "origin=o.test 302",
+			"/down/index.yaml":                                              origin + "/down/index.yaml",
+			"/down/index.yaml/git.test/x.tgz":                               "503 ",
 		})
 	})
 }

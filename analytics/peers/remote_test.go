@@ -209,9 +209,15 @@ func TestReportsKeepTheirArgumentsOnOtherNodes(t *testing.T) {
 	remote := &Remote{Peers: List{{ID: "a", Analytics: true, Alive: true}}, Caller: importNodes{"a": (&Queries{Reports: echoReports{}}).Handlers()[PathReport]}}
 	for method := range reflect.TypeFor[Reports]().Methods() {
 		values := []any{
-			t.Context(), report.Query{Owner: "acme", From: day(1), To: day(2), Zone: zone}, report.Week, report.ByType, 3, day(3), day(4),
-			report.Span{From: day(5), To: day(6)}, report.Span{From: day(7), To: day(8)}, []report.Dimension{report.ByCountry},
-			[2]report.Dimension{report.ByType, report.ByPackage}, []string{"type"}, report.Cursor{Time: day(9)},
+			t.Context(),
+			report.Query{Owner: "acme", From: day(1), To: day(2), Zone: zone},
+			report.Week, report.ByType, 3, day(3), day(4),
+			report.Span{From: day(5), To: day(6)},
+			report.Span{From: day(7), To: day(8)},
+			[]report.Dimension{report.ByCountry},
+			[2]report.Dimension{report.ByType, report.ByPackage},
+			[]string{"type"},
+			report.Cursor{Time: day(9)},
 		}
 		var args []reflect.Value
 		for in := range method.Type.Ins() {
@@ -258,8 +264,12 @@ func TestNextNodeIsAskedOnlyIfItMayHelpAndNothingWasWritten(t *testing.T) {
 
 func TestStreamsOfReachableMembersAreRead(t *testing.T) {
 	nodes := List{
-		{ID: "self"}, {ID: "down", NATSAddress: "x"}, {ID: "hidden", Alive: true}, {ID: "leaving", NATSAddress: "x", Left: true, Alive: true},
-		{ID: "left", NATSAddress: "x", Left: true}, {ID: "removed", NATSAddress: "x", Removed: true, Alive: true},
+		{ID: "self"},
+		{ID: "down", NATSAddress: "x"},
+		{ID: "hidden", Alive: true},
+		{ID: "leaving", NATSAddress: "x", Left: true, Alive: true},
+		{ID: "left", NATSAddress: "x", Left: true},
+		{ID: "removed", NATSAddress: "x", Removed: true, Alive: true},
 	}
 	owner, err := spool.Open(spool.Options{Dir: t.TempDir(), Node: "self", MinFree: 1})
 	if err != nil {

@@ -67,8 +67,10 @@ func TestExplanationHasTheProblemsOfItsRegistry(t *testing.T) {
 	f.apply(`{owner: acme, packages: [{name: app, type: docker, backend_registry: docker.io, repository_name: app}], collections: [{pattern: "tools/*", backend_domain: quay.io}]}`, 200)
 	f.api.opts.RegistryProblems = func() []container.Problem {
 		return []container.Problem{
-			{Registry: "registry-1.docker.io", Detail: "for all"}, {Registry: "registry-1.docker.io", Owner: "acme", Detail: "for acme"},
-			{Registry: "registry-1.docker.io", Owner: "orbit", Detail: "for orbit"}, {Registry: "quay.io", Detail: "for tools"},
+			{Registry: "registry-1.docker.io", Detail: "for all"},
+			{Registry: "registry-1.docker.io", Owner: "acme", Detail: "for acme"},
+			{Registry: "registry-1.docker.io", Owner: "orbit", Detail: "for orbit"},
+			{Registry: "quay.io", Detail: "for tools"},
 		}
 	}
 	for url, want := range map[string][]string{

@@ -248,7 +248,7 @@ func TestPagesWithStatistics(t *testing.T) {
 		{"the last download", fake.Member, "/search?q=registry.acme.example/server", served, []string{"ago, version 4.2"}},
 		{"a search finds eight packages", fake.Organizer, "/search?q=n00", packages, []string{"orbit/n007", "!n008"}},
 		{"and eight domains", fake.Organizer, "/search?q=n00", domains, []string{"n007.example", "!n008"}},
-		{"the rest is no company", fake.Member, "/search?q=ther", listing(report.ByCompany, report.Row{Key: "Ether"}, report.Row{Key: report.Others}), []string{"(/companies/Ether)", "!" + report.Others}},
+		{"the rest is no company", fake.Member, "/search?q=the", listing(report.ByCompany, report.Row{Key: "Ether"}, report.Row{Key: report.Others}), []string{"(/companies/Ether)", "!" + report.Others}},
 		{"events of a package that others have now", fake.Member, "/panel/latest", transferred, []string{"acme/old-name", "!orbit"}},
 		{"its downloads", fake.Member, "/top/package", listing(report.ByPackage, report.Row{Key: "p-worker", Label: "old-name", Count: 9}), []string{"old-name", "!orbit"}},
 		{"a link shows no private note of an organization", "", "/shared/site", with(withNotes, shared), []string{"orbit/site", "!New website"}},

@@ -321,10 +321,10 @@ type difference struct{ Label, Now, Yours string }
 type fact struct{ Label, Value string }
 
 // conflict returns the differences to a version that someone else saved. If none is visible, it adds a message instead.
-func (m *mistakes) conflict(now, yours []fact) []difference {
+func (p *mistakes) conflict(now, yours []fact) []difference {
 	out := differences(now, yours)
 	if len(out) == 0 {
-		m.add("", "The form was sent twice, or someone else saved a change in the meantime. Your changes are still here: save again to keep them")
+		p.add("", "The form was sent twice, or someone else saved a change in the meantime. Your changes are still here: save again to keep them")
 	}
 	return out
 }
