@@ -164,7 +164,7 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 	if n.State == d.State {
 		return out, nil
 	}
-	// If it has left by itself, its events were copied or given up then. If it was replaced, it may still hand them over.
+	// `leave` has already checked the events of a node that ran it. A replaced node may still have unread events.
 	if c.opts.WouldLose != nil && (n.State == catalog.NodeMember || c.hasSuccessor(n)) {
 		var remedy string
 		if out.Lost, remedy = c.opts.WouldLose(ctx, n); out.Lost != "" && d.Keep {

@@ -182,7 +182,7 @@ func TestRepeatedRemovalSparesThePredecessor(t *testing.T) {
 	awaitStable(t, nodes, 3)
 }
 
-// Nobody gave up its events when it was replaced, and it can't hand them over after its removal.
+// Replacing a node doesn't check its events, and they can't be read after its removal.
 func TestReplacedNodeWithEventsMustBeForcedOut(t *testing.T) {
 	t.Parallel()
 	opts := testOptions(t, "n1")
@@ -198,7 +198,7 @@ func TestReplacedNodeWithEventsMustBeForcedOut(t *testing.T) {
 		t.Errorf("got %v, want a refusal because of its events", err)
 	}
 
-	// The events of a node that has left by itself were copied or given up then.
+	// `leave` has already checked the events of a node that ran it.
 	_, err := next.Leave(testContext(t), true)
 	noError(t, err)
 	_, _, err = leader.Remove(testContext(t), next.ID(), false)
