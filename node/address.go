@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"strconv"
@@ -15,15 +14,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/server"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 // newAddress returns the service for the name at which people reach the gateway.
 func (n *Node) newAddress() *address.Service {
 	return address.New(address.Options{
-		View: n.cluster.View, Served: n.servedAddress, Propose: n.cluster.Propose,
+		View: n.cluster.View, Propose: n.cluster.Propose,
 		BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Public: n.settings.DNS.Public,
-		Members: n.publicAddresses, Sources: source.New(n.settings.Proxies), Lookup: n.domains.Lookup, Listen: n.listenAt,
+		Members: n.publicAddresses, Lookup: n.domains.Lookup, Listen: n.listenAt,
 		Certificate: n.certificateOf, Issues: n.issuer.Issues, Order: n.issuer.Order, Authorities: n.settings.OriginCAs,
 	})
 }
@@ -67,14 +65,14 @@ type laterListener struct {
 }
 
 // newLaterListeners returns the listeners that no flag replaces, by port.
-func (n *Node) newLaterListeners(plain server.Options, secure http.Handler) map[int]*laterListener {
+func (n *Node) newLaterListeners(plain server.Options) map[int]*laterListener {
 	all := map[int]*laterListener{}
 	host, _, _ := net.SplitHostPort(n.settings.GatewayListen)
 	for _, port := range n.settings.LaterPorts {
 		opts := plain
 		opts.Name, opts.Address = "gateway-"+strconv.Itoa(port), net.JoinHostPort(host, strconv.Itoa(port))
 		if port == 443 {
-			opts.Handler, opts.Certificates, opts.Quick, opts.Patience = n.certs.StrictTransport(0, secure), n.certs, nil, 0
+			opts.Certificates, opts.Quick, opts.Patience = n.certs, nil, 0
 		}
 		all[port] = &laterListener{Server: server.New(opts), opened: make(chan struct{})}
 	}

@@ -70,7 +70,7 @@ func (n *Node) newSecureGateway(gateway http.Handler, connections *server.ConnLi
 	}
 	return server.New(server.Options{
 		Name: "gateway-tls", Network: "tcp", Address: tls.Listen, Certificates: n.certs,
-		Handler: n.certs.StrictTransport(tls.HSTS, gateway), Logger: n.component("gateway"), Hook: n.hookAt("gateway-tls "), ConnLimit: connections,
+		Handler: gateway, Logger: n.component("gateway"), Hook: n.hookAt("gateway-tls "), ConnLimit: connections,
 		HTTP3: tls.HTTP3, Balancers: n.settings.Balancers,
 	})
 }
@@ -169,12 +169,12 @@ func (n *Node) certificatesChanged(changes []catalog.Change) {
 	}
 }
 
-// plainGateway returns the handler for the gateway's HTTP listener.
-func (n *Node) plainGateway(gateway http.Handler) http.Handler {
-	if tls := n.settings.GatewayTLS; tls != nil && tls.Redirect {
-		gateway = n.certs.Redirects(func() string { return portText(n.GatewayTLSAddress()) }, gateway)
+// toHTTPS wraps a handler of the gateway to redirect HTTP to HTTPS, if --https-redirect is set.
+func (n *Node) toHTTPS(next http.Handler) http.Handler {
+	if tls := n.settings.GatewayTLS; tls == nil || !tls.Redirect {
+		return next
 	}
-	return n.address.Watch(n.issuer.Challenges(gateway))
+	return n.certs.Redirects(func() string { return portText(n.GatewayTLSAddress()) }, next)
 }
 
 func portText(address string) string {

@@ -4,17 +4,17 @@ import (
 	"context"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/metric"
-	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/credhelper"
 	"github.com/tallygate/tallygate/node/server"
+	"github.com/tallygate/tallygate/node/traces"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/collect"
@@ -58,7 +58,11 @@ func (n *Node) locate() func(*http.Request) catalog.Place {
 }
 
 // newGateway returns the handler for all requests to the gateway.
-func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func(*table.Host) http.Handler, unmatched *unmatched.Counter) (*routing.Gateway, error) {
+func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func(*table.Host) http.Handler, unmatched *unmatched.Counter, tracer *traces.Tracer) (*routing.Gateway, error) {
+	var hsts time.Duration
+	if tls := n.settings.GatewayTLS; tls != nil {
+		hsts = tls.HSTS
+	}
 	var limiter *collect.RateLimiter
 	if n.settings.EventsPerSource > 0 {
 		limiter = collect.NewRateLimiter(n.settings.EventsPerSource, collect.DefaultLimits().Objects) // at least one full body
@@ -78,6 +82,10 @@ func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func
 		Latest:         n.latest,
 		Releases:       n.releases,
 		Apt:            n.apt,
+		Reserved:       n.reserved,
+		Wrap:           func(routes http.Handler) http.Handler { return n.toHTTPS(tracer.Handler("gateway", routes)) },
+		HSTS:           hsts,
+		HasCertificate: n.certs.Secure,
 		Base:           base,
 		BaseServes:     func(r *http.Request) bool { return baseServes(base, r) },
 		Front:          front,
@@ -91,6 +99,28 @@ func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func
 		Logger:         n.logger,
 		Registerer:     n.registry,
 	})
+}
+
+// reserved implements [routing.Options].Reserved. Issuers get their challenges over HTTPS, too, because they follow
+// the redirect of a proxy in front.
+func (n *Node) reserved(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
+	n.address.Visit(r, client, at)
+	if h := n.issuer.Challenge(r); h != nil {
+		return h
+	}
+	if h := n.address.Handler(r, client, at, n.adminAtAddress); h != nil {
+		return n.toHTTPS(h)
+	}
+	return nil
+}
+
+// quickGateway returns the handler for redirects and events on the HTTP listener.
+// It is nil if requests are traced, or redirected to HTTPS first.
+func (n *Node) quickGateway(gateway *routing.Gateway, traced bool) server.Quick {
+	if tls := n.settings.GatewayTLS; traced || tls != nil && tls.Redirect {
+		return nil
+	}
+	return gateway.ServeQuick
 }
 
 // servers returns the node's listeners in the order in which they open. They close in reverse order.
@@ -223,17 +253,3 @@ func (v vault) Seal(plain []byte) ([]byte, error) {
 func (v vault) Open(sealed []byte) ([]byte, error) {
 	return v.sealer.Open(v.view(), clientTokenName, sealed)
 }
-
-// quickGateway returns the handler for redirects and events on the HTTP listener.
-// It is nil if requests are traced, or redirected to HTTPS first.
-func (n *Node) quickGateway(gateway *routing.Gateway, traced bool) server.Quick {
-	if tls := n.settings.GatewayTLS; traced || tls != nil && tls.Redirect {
-		return nil
-	}
-	return func(w http.ResponseWriter, r *http.Request) bool {
-		return !strings.HasPrefix(r.URL.Path, certificates.ChallengePath) && n.address.Passes(r) && gateway.ServeQuick(w, r)
-	}
-}
-
-// servedAddress returns the address in the routing table, which may be older than that in the catalog.
-func (n *Node) servedAddress() *catalog.Address { return n.publisher.Table().Address() }

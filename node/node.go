@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -101,6 +102,8 @@ type Node struct {
 	admin    *server.Server
 	adminTLS *server.Server // the same over HTTPS, or nil
 	socket   *server.Server
+
+	adminAtAddress http.Handler // the admin pages on the gateway's listeners; set before the node serves requests
 
 	stack *lifecycle.Stack // what must be stopped
 }

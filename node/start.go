@@ -93,7 +93,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.access = n.newAccess()
 	n.newReleases()
 
-	// The gateway: images, Python packages, the base domain's own pages, and redirects.
+	// The gateway's parts: images, Python packages, and the base domain's own pages.
 	index := n.newPythonIndex()
 	n.newContainers()
 	n.withdrawals = &withdraw.Sources{Lists: n.releases, Python: index.Files, Tags: n.images.Tags, Digest: n.images.Digest, Downloads: n.downloadsByVersion}
@@ -106,12 +106,6 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		return err
 	}
 	n.proxies = source.NewProxies(source.New(n.settings.Proxies), n.logger)
-	unmatched := new(unmatched.Counter)
-	redirects, err := n.newGateway(index, base, front, unmatched)
-	if err != nil {
-		return err
-	}
-	gateway := tracer.Handler("gateway", redirects)
 	n.supervise("routing actors", n.publisher, n.origins, n.newFileChecks())
 	n.supervise("cluster actors", n.cluster.Services()...)
 	n.supervise("access actors", n.access)
@@ -136,16 +130,19 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	close(n.issuing)
 
 	// The listeners. Those for operators get their handlers below, when the API exists.
-	var atAddress http.Handler
-	gateway = n.address.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { atAddress.ServeHTTP(w, r) }), gateway)
+	unmatched := new(unmatched.Counter)
+	gateway, err := n.newGateway(index, base, front, unmatched, tracer)
+	if err != nil {
+		return err
+	}
 	plain := server.Options{
 		Name: "gateway", Network: "tcp", Address: n.settings.GatewayListen,
-		Handler: n.plainGateway(gateway), Logger: n.component("gateway"), Hook: n.hookAt("gateway "), Patience: clientPatience, ConnLimit: connections,
-		Balancers: n.settings.Balancers, Quick: n.quickGateway(redirects, tracer != nil),
+		Handler: gateway, Logger: n.component("gateway"), Hook: n.hookAt("gateway "), Patience: clientPatience, ConnLimit: connections,
+		Balancers: n.settings.Balancers, Quick: n.quickGateway(gateway, tracer != nil),
 	}
 	n.gateway = server.New(plain)
-	n.secure = n.newSecureGateway(n.address.Watch(gateway), connections)
-	n.later = n.newLaterListeners(plain, n.address.Watch(gateway))
+	n.secure = n.newSecureGateway(gateway, connections)
+	n.later = n.newLaterListeners(plain)
 	n.admin = server.New(server.Options{
 		Name: "admin", Network: "tcp", Address: n.settings.AdminListen,
 		Logger: n.component("admin"), Hook: n.hookAt("admin "),
@@ -198,7 +195,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		return server.AbortStalled(tracer.Handler("admin", n.proxies.Handler(admin.Below(prefix, limited))))
 	}
 	remote := below(n.settings.SignIn.Prefix)
-	atAddress = below(address.AdminPath)
+	n.adminAtAddress = below(address.AdminPath)
 	n.admin.SetHandler(remote)
 	if n.adminTLS != nil {
 		n.adminTLS.SetHandler(remote)

@@ -52,8 +52,8 @@ type Origins interface {
 
 // Options are the dependencies and settings of a [Gateway].
 type Options struct {
-	// Table returns the current table without blocking. It is called once for each request. If it
-	// returns nil, the catalog is not loaded yet, and requests get 503.
+	// Table returns the current table without blocking. If it returns nil, the catalog is not loaded
+	// yet, and requests get 503.
 	Table func() *table.Table
 
 	Recorder Recorder // required
@@ -89,6 +89,19 @@ type Options struct {
 
 	// Apt has the indexes of apt repositories. Nil: none are served.
 	Apt *apt.Repositories
+
+	// Reserved returns the handler of a request that belongs to the cluster, such as one for the admin pages,
+	// or nil. It is asked about requests to the gateway's address and for paths under /.well-known/, also
+	// before there is a table; at is then nil. What it takes is neither counted nor logged. It may be nil.
+	Reserved func(r *http.Request, client source.Client, at *catalog.Address) http.Handler
+
+	// Wrap wraps the handler of all other requests, for example to trace them. It may be nil.
+	Wrap func(http.Handler) http.Handler
+
+	// HSTS is how long browsers must use only HTTPS for a host, unless its domain has another duration. It
+	// applies to the hosts that HasCertificate reports; if that is nil, to none.
+	HSTS           time.Duration
+	HasCertificate func(host string) bool
 
 	// Base serves the base domain's own pages (badges, status page). It may be nil. npm install
 	// events are not passed to it.
@@ -132,6 +145,7 @@ type Options struct {
 // Gateway is the handler of the gateway listener. It is safe for concurrent use.
 type Gateway struct {
 	opts    Options
+	routes  http.Handler // [Gateway.route] in Options.Wrap
 	source  *source.Resolver
 	logger  *slog.Logger
 	metrics *metrics
@@ -154,19 +168,27 @@ func New(opts Options) (*Gateway, error) {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
+	if opts.HasCertificate == nil {
+		opts.HasCertificate = func(string) bool { return false }
+	}
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	m, err := newMetrics(opts.Registerer)
 	if err != nil {
 		return nil, err
 	}
-	return &Gateway{
+	g := &Gateway{
 		opts:     opts,
 		source:   source.New(opts.TrustedProxies),
 		logger:   opts.Logger.With("component", "routing"),
 		metrics:  m,
 		repeats:  newRepeats(),
 		requests: sync.Pool{New: func() any { return new(request) }},
-	}, nil
+	}
+	g.routes = http.HandlerFunc(g.route)
+	if opts.Wrap != nil {
+		g.routes = opts.Wrap(g.routes)
+	}
+	return g, nil
 }
 
 // ErrUnavailable is returned by [Recorder.Store] if events can't be stored now, because the spool

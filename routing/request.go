@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -57,6 +58,51 @@ type request struct {
 
 // ServeHTTP serves a request. The status for a malformed request is never 5xx.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	t := g.opts.Table()
+	if r.TLS != nil {
+		g.strictTransport(t, w, source.Host(r.Host))
+	}
+	if h := g.reserved(t, r); h != nil {
+		h.ServeHTTP(w, r)
+		return
+	}
+	if t.HasAddress() {
+		// What origins send through the gateway must not run scripts: at the address they would have the
+		// session, and at hosts beside it they could set its cookies. The gateway's own pages replace this policy.
+		w.Header()["Content-Security-Policy"] = sandbox
+	}
+	g.routes.ServeHTTP(w, r)
+}
+
+// sandbox is a shared header value; nothing changes it.
+var sandbox = []string{"sandbox allow-downloads"}
+
+// strictTransport makes browsers use only HTTPS (RFC 6797, section 6.1) for a host that has its own
+// certificate. Subdomains are not included, because they may belong to others.
+func (g *Gateway) strictTransport(t *table.Table, w http.ResponseWriter, host string) {
+	if age := cmp.Or(t.HSTS(host), int64(g.opts.HSTS.Seconds())); age > 0 && g.opts.HasCertificate(host) {
+		w.Header().Set("Strict-Transport-Security", "max-age="+strconv.FormatInt(age, 10))
+	}
+}
+
+// reserved returns the handler that [Options].Reserved has for a request, or nil.
+func (g *Gateway) reserved(t *table.Table, r *http.Request) http.Handler {
+	if g.opts.Reserved == nil {
+		return nil
+	}
+	wellKnown := strings.HasPrefix(r.URL.Path, "/.well-known/")
+	if !wellKnown && !t.HasAddress() {
+		return nil
+	}
+	client := g.source.Resolve(r)
+	if !wellKnown && !t.IsAddress(client.Host) {
+		return nil
+	}
+	return g.opts.Reserved(r, client, t.Address())
+}
+
+// route serves a request with the routing table.
+func (g *Gateway) route(w http.ResponseWriter, r *http.Request) {
 	rq := g.begin(w, r)
 	// Deferred, because a handler aborts a response that has started with a panic.
 	defer g.served(rq)
@@ -64,7 +110,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // ServeQuick serves a request if it is for a redirect or brings events, and reports whether it
-// did. If not, it has no effect. It waits for nothing but the storage of the events.
+// did. If not, it has no effect. It waits for nothing but the storage of the events. It is for plain
+// HTTP, and bypasses [Options].Wrap.
 func (g *Gateway) ServeQuick(w http.ResponseWriter, r *http.Request) (served bool) {
 	rq := g.begin(w, r)
 	defer func() {
@@ -75,7 +122,7 @@ func (g *Gateway) ServeQuick(w http.ResponseWriter, r *http.Request) (served boo
 		}
 	}()
 	serve := g.find(rq)
-	if !rq.redirects && !rq.collects {
+	if !rq.redirects && !rq.collects || g.reserved(rq.table, r) != nil {
 		return false
 	}
 	served = true
@@ -177,7 +224,7 @@ func (g *Gateway) find(rq *request) server {
 	rq.client.Host = g.currentHost(t, rq.client.Host)
 	host := t.Host(rq.client.Host)
 	rq.table, rq.host = t, host
-	own := rq.client.Host != "" && rq.client.Host == t.BaseDomain() || t.Address().Has(rq.client.Host)
+	own := rq.client.Host != "" && rq.client.Host == t.BaseDomain() || t.IsAddress(rq.client.Host)
 	if own || g.acceptsInstalls(rq, host) {
 		if _, ok := npm.Match(rq.path); ok {
 			if own {
@@ -324,7 +371,7 @@ func (g *Gateway) currentHost(t *table.Table, host string) string {
 	for _, bases := range [...][]string{g.opts.FormerBases, t.FormerBases()} {
 		for _, former := range bases {
 			under, ok := strings.CutSuffix(host, former)
-			if ok && (under == "" && !t.Address().Has(host) || under == "static." || strings.HasSuffix(under, ".docker.") || strings.HasSuffix(under, ".gateway.")) {
+			if ok && (under == "" && !t.IsAddress(host) || under == "static." || strings.HasSuffix(under, ".docker.") || strings.HasSuffix(under, ".gateway.")) {
 				return under + t.BaseDomain()
 			}
 		}

@@ -21,35 +21,36 @@ import (
 	"github.com/tallygate/tallygate/node/program"
 )
 
-// ChallengePath is the path of HTTP-01 requests (RFC 8555, section 8.3).
-const ChallengePath = "/.well-known/acme-challenge/"
+// challengePath is the path of HTTP-01 requests (RFC 8555, section 8.3).
+const challengePath = "/.well-known/acme-challenge/"
 
 // token matches a token in base64url, with a limited length because anyone can send one.
 var token = regexp.MustCompile(`^[A-Za-z0-9_-]{1,256}$`)
 
-// Challenges responds to HTTP-01 requests before the gateway's handlers. The response only
+// Challenge returns the handler of an HTTP-01 request, or nil for other requests. The response only
 // depends on the token and the account's key, so every node can send it, even if its catalog is
 // outdated. It reveals nothing, because only the holder of the account's key can use it.
-func (i *Issuer) Challenges(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text, ok := strings.CutPrefix(r.URL.Path, ChallengePath)
-		if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead || !i.Issues() {
-			next.ServeHTTP(w, r)
-			return
-		}
-		if !token.MatchString(text) {
-			http.NotFound(w, r)
-			return
-		}
-		thumbprint, err := i.thumbprint(r.Context())
-		if err != nil {
-			http.Error(w, "no account", http.StatusServiceUnavailable)
-			return
-		}
-		i.metrics.challenges.WithLabelValues("http-01").Inc()
-		w.Header().Set("Content-Type", "application/octet-stream")
-		w.Write([]byte(text + "." + thumbprint)) //nolint:errcheck // the issuer has disconnected
-	})
+func (i *Issuer) Challenge(r *http.Request) http.Handler {
+	if !strings.HasPrefix(r.URL.Path, challengePath) || r.Method != http.MethodGet && r.Method != http.MethodHead || !i.Issues() {
+		return nil
+	}
+	return http.HandlerFunc(i.serveChallenge)
+}
+
+func (i *Issuer) serveChallenge(w http.ResponseWriter, r *http.Request) {
+	text := strings.TrimPrefix(r.URL.Path, challengePath)
+	if !token.MatchString(text) {
+		http.NotFound(w, r)
+		return
+	}
+	thumbprint, err := i.thumbprint(r.Context())
+	if err != nil {
+		http.Error(w, "no account", http.StatusServiceUnavailable)
+		return
+	}
+	i.metrics.challenges.WithLabelValues("http-01").Inc()
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Write([]byte(text + "." + thumbprint)) //nolint:errcheck // the issuer has disconnected
 }
 
 // thumbprint returns the thumbprint of the account's key. It asks the leader if this node doesn't

@@ -252,15 +252,17 @@ func TestEveryNodeAnswersHTTPChallenges(t *testing.T) {
 	outdated := tc.follower(leader, issuer)
 	freeze(outdated)
 	get := func(i *Issuer, method, path string) string {
-		w := httptest.NewRecorder()
-		next := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
-		i.Challenges(next).ServeHTTP(w, httptest.NewRequest(method, path, nil))
-		if w.Code != http.StatusOK {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, nil)
+		h := i.Challenge(r)
+		if h == nil {
+			return "no challenge"
+		}
+		if h.ServeHTTP(w, r); w.Code != http.StatusOK {
 			return fmt.Sprint(w.Code)
 		}
 		return w.Body.String()
 	}
-	if got := get(outdated, "GET", ChallengePath+"token"); got != "503" {
+	if got := get(outdated, "GET", challengePath+"token"); got != "503" {
 		t.Errorf("without an account: got %s, want 503", got)
 	}
 	if err := newTerm(t.Context(), leader, 1).makeAccount(); err != nil {
@@ -271,13 +273,13 @@ func TestEveryNodeAnswersHTTPChallenges(t *testing.T) {
 		node               *Issuer
 		method, path, want string
 	}{
-		{leader, "GET", ChallengePath + "to-K_3n", "to-K_3n." + account.thumbprint},
-		{outdated, "HEAD", ChallengePath + "token", "token." + account.thumbprint},
-		{leader, "GET", ChallengePath + "<script>", "404"},
-		{leader, "GET", ChallengePath + strings.Repeat("a", 257), "404"},
-		{leader, "POST", ChallengePath + "token", "418"},
-		{leader, "GET", "/token", "418"},
-		{tc.issuer(&leadership{}, "c"), "GET", ChallengePath + "token", "418"},
+		{leader, "GET", challengePath + "to-K_3n", "to-K_3n." + account.thumbprint},
+		{outdated, "HEAD", challengePath + "token", "token." + account.thumbprint},
+		{leader, "GET", challengePath + "<script>", "404"},
+		{leader, "GET", challengePath + strings.Repeat("a", 257), "404"},
+		{leader, "POST", challengePath + "token", "no challenge"},
+		{leader, "GET", "/token", "no challenge"},
+		{tc.issuer(&leadership{}, "c"), "GET", challengePath + "token", "no challenge"},
 	} {
 		if got := get(tt.node, tt.method, tt.path); got != tt.want {
 			t.Errorf("%s %s on %s: got %s, want %s", tt.method, tt.path, tt.node.opts.Self, got, tt.want)

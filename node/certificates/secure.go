@@ -1,11 +1,9 @@
 package certificates
 
 import (
-	"fmt"
 	"net"
 	"net/http"
 	"strings"
-	"time"
 )
 
 // Redirects redirects HTTP to HTTPS, for names for which this node has a valid certificate.
@@ -84,21 +82,4 @@ func (s *Store) Secure(host string) bool {
 		return true
 	}
 	return false
-}
-
-// StrictTransport makes browsers use only HTTPS (RFC 6797, section 6.1), for names that have
-// their own certificate. The duration is the default or the domain's own. Subdomains are not
-// included, because they may belong to others.
-func (s *Store) StrictTransport(usual time.Duration, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host, _, _ := splitHost(r.Host)
-		age := int64(usual.Seconds())
-		if d := s.opts.View().ServingDomain(host); d != nil && d.HSTS != 0 {
-			age = d.HSTS
-		}
-		if age > 0 && r.TLS != nil && s.Secure(host) {
-			w.Header().Set("Strict-Transport-Security", fmt.Sprintf("max-age=%d", age))
-		}
-		next.ServeHTTP(w, r)
-	})
 }

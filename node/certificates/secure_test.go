@@ -1,7 +1,6 @@
 package certificates
 
 import (
-	"crypto/tls"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -73,41 +72,6 @@ func TestRedirectsToHTTPS(t *testing.T) {
 	}
 }
 
-func TestStrictTransport(t *testing.T) {
-	tc := newTestCluster(t)
-	tc.domain(t, "acme", "get.acme.org", catalog.Asserted)
-	tc.upload(t, "get.acme.org", "get.acme.org")
-	for name, age := range map[string]int64{"own.acme.org": 60, "never.acme.org": -1} {
-		tc.put(t, catalog.Op{Domain: &catalog.Domain{ID: name, Owner: "acme", Name: name, State: catalog.Asserted, HSTS: age}})
-		tc.upload(t, name, name)
-	}
-	h := tc.store.StrictTransport(time.Hour, http.NotFoundHandler())
-	for name, tt := range map[string]struct {
-		host   string
-		secure bool
-		want   string
-	}{
-		"HTTPS":                       {"get.acme.org", true, "max-age=3600"},
-		"domain with its own max-age": {"own.acme.org", true, "max-age=60"},
-		"domain that disables it":     {"never.acme.org", true, ""},
-		"HTTP":                        {"get.acme.org", false, ""},
-		"host without certificate":    {"other.acme.org", true, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := httptest.NewRequest("GET", "/", nil)
-			r.Host, r.TLS = tt.host, nil
-			if tt.secure {
-				r.TLS = &tls.ConnectionState{}
-			}
-			response := httptest.NewRecorder()
-			h.ServeHTTP(response, r)
-			if got := response.Header().Get("Strict-Transport-Security"); got != tt.want {
-				t.Errorf("got %q, want %q", got, tt.want)
-			}
-		})
-	}
-}
-
 func TestNamesOfCertificateFilesUseHTTPS(t *testing.T) {
 	tc := newTestCluster(t)
 	tc.domain(t, "acme", "get.acme.org", catalog.Asserted)
@@ -131,12 +95,6 @@ func TestNamesOfCertificateFilesUseHTTPS(t *testing.T) {
 		tc.store.Redirects(func() string { return "443" }, http.NotFoundHandler()).ServeHTTP(response, r)
 		if response.Code != want {
 			t.Errorf("%s over HTTP: got status %d, want %d", host, response.Code, want)
-		}
-		r.TLS = &tls.ConnectionState{}
-		response = httptest.NewRecorder()
-		tc.store.StrictTransport(time.Hour, http.NotFoundHandler()).ServeHTTP(response, r)
-		if sent := response.Header().Get("Strict-Transport-Security") != ""; sent != (want == http.StatusFound) {
-			t.Errorf("%s over HTTPS: Strict-Transport-Security is sent: %v, want %v", host, sent, !sent)
 		}
 	}
 }

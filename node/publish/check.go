@@ -127,7 +127,7 @@ func repeated(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) 
 
 // reserved returns errors for new routes with a path that the gateway uses at its address.
 func (r Checker) reserved(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) {
-	if r.Table == nil || r.Table().Address().Host() == "" {
+	if r.Table == nil || !r.Table().HasAddress() {
 		return nil
 	}
 	routed := r.Table()

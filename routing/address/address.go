@@ -29,7 +29,6 @@ const AdminPath = "/admin"
 // Options configure a [Service].
 type Options struct {
 	View    func() *catalog.View
-	Served  func() *catalog.Address // that of the routing table, which is quicker to get; it may return nil
 	Propose func(context.Context, *catalog.Command) (catalog.Result, error)
 
 	// Settings of the node that take precedence.
@@ -38,7 +37,6 @@ type Options struct {
 	Public     []netip.Addr
 
 	Members func() []netip.Addr // addresses at which the nodes believe that clients reach them
-	Sources *source.Resolver
 
 	// Lookup returns the addresses of a name, or why it has none.
 	Lookup func(ctx context.Context, name string) ([]netip.Addr, catalog.DomainFinding)

@@ -2,6 +2,7 @@ package address
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -13,7 +14,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -76,12 +76,12 @@ func selfSigned() tls.Certificate {
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, store: catalog.NewStore(), dns: map[string][]string{}, cert: domains.Certificate{State: "none"}}
 	w.Service = New(Options{
-		View: w.store.View, Served: func() *catalog.Address { return w.store.View().Address() },
+		View: w.store.View,
 		Propose: func(_ context.Context, cmd *catalog.Command) (catalog.Result, error) {
 			result, _ := w.store.Apply(cmd)
 			return result, nil
 		},
-		BaseDomain: catalog.LocalBase, Members: func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("10.0.0.2")} }, Sources: source.New(nil),
+		BaseDomain: catalog.LocalBase, Members: func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("10.0.0.2")} },
 		Lookup: func(_ context.Context, name string) (ips []netip.Addr, _ catalog.DomainFinding) {
 			for _, ip := range w.dns[name] {
 				ips = append(ips, netip.MustParseAddr(ip))
@@ -101,11 +101,20 @@ func newWorld(t *testing.T) *world {
 			return client, nil
 		},
 	})
-	node := w.Watch(w.Handler(nil, http.NotFoundHandler()))
+	node := w.gateway(nil)
 	w.plain, w.secure = server{node, nil}, server{node, &tls.Config{Certificates: []tls.Certificate{selfSigned()}, SessionTicketsDisabled: true}}
 	w.servers = map[string]server{here + ":80": w.plain, here + ":443": w.secure}
 	w.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Organization: &catalog.Organization{ID: "b", Name: "beta"}})
 	return w
+}
+
+// gateway returns a handler that uses the service as a node does, and has no routes.
+func (w *world) gateway(admin http.HandlerFunc) http.Handler {
+	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		client, at := source.New(nil).Resolve(r), w.store.View().Address()
+		w.Visit(r, client, at)
+		cmp.Or(w.Handler(r, client, at, admin), http.NotFoundHandler()).ServeHTTP(out, r)
+	})
 }
 
 func (w *world) apply(ops ...catalog.Op) {
@@ -140,7 +149,7 @@ func domain(owner, name string) catalog.Op {
 func (w *world) visit(from, url string) {
 	r := httptest.NewRequest(http.MethodGet, url, nil)
 	r.RemoteAddr = from + ":50000"
-	w.Watch(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
+	w.gateway(nil).ServeHTTP(httptest.NewRecorder(), r)
 }
 
 func TestChecksSayWhatToChange(t *testing.T) {
@@ -217,7 +226,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 		"requests at both ports": {func(w *world) {
 			behindRouter(w)
 			w.visit("198.51.100.9", "http://"+name+"/")
-			w.Passes(&http.Request{Host: name, URL: new(url.URL), TLS: new(tls.ConnectionState), RemoteAddr: "198.51.100.9:1"})
+			w.visit("198.51.100.9", "https://"+name+"/")
 		}, "done done done waiting", "", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -249,7 +258,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 func TestRedirectsToHTTPSEnd(t *testing.T) {
 	w := newWorld(t)
 	w.set(Answer{Name: name})
-	h := w.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "admin ", r.URL.RequestURI()) }), nil)
+	h := w.gateway(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "admin ", r.URL.RequestURI()) })
 	for _, tt := range []struct {
 		method, path string
 		hidden       bool // a proxy passes all requests on over HTTP, and adds no header
@@ -416,32 +425,27 @@ func TestStatusFollowsAnswersAndFlags(t *testing.T) {
 	})
 }
 
-func TestOnlyTheAddressHasAdminPagesAndNothingElseRunsScripts(t *testing.T) {
+func TestOnlyTheAddressHasAdminPages(t *testing.T) {
 	w := newWorld(t)
-	h := w.Handler(
-		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "admin ", Arrived(r)) }),
-		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprint(w, "gateway ", w.Header().Get("Content-Security-Policy"))
-		}),
-	)
-	expect := func(url, want string, passes bool) {
+	h := w.gateway(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "admin ", Arrived(r)) })
+	expect := func(url, want string) {
 		t.Helper()
-		got, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "https://"+url, nil)
-		if h.ServeHTTP(got, r); got.Body.String() != want || w.Passes(r) != passes {
-			t.Errorf("%s: got %q, want %q; passes: %v", url, got.Body, want, w.Passes(r))
+		got := httptest.NewRecorder()
+		if h.ServeHTTP(got, httptest.NewRequest(http.MethodGet, "https://"+url, nil)); got.Body.String() != want {
+			t.Errorf("%s: got %q, want %q", url, got.Body, want)
 		}
 	}
-	const sandboxed = "gateway sandbox allow-downloads"
-	expect(name+"/admin", "gateway ", true)
+	const routed = "404 page not found\n"
+	expect(name+"/admin", routed)
 	w.set(Answer{Name: "old.acme.org"})
 	w.set(Answer{Name: name})
-	expect(name+"/admin/", "admin true", false)
-	expect("old.acme.org/admin", "admin true", false)
-	expect(name+"/administrator", sandboxed, true)
-	expect("other.acme.org/admin", sandboxed, false)
-	expect("other.acme.org"+probePath, sandboxed, false)
+	expect(name+"/admin/", "admin true")
+	expect("old.acme.org/admin", "admin true")
+	expect(name+"/administrator", routed)
+	expect("other.acme.org/admin", routed)
+	expect("other.acme.org"+probePath, routed)
 	w.opts.AdminURL = "https://admin.test"
-	expect(name+"/admin/", sandboxed, false)
+	expect(name+"/admin/", routed)
 }
 
 func TestReachOfLinksAndCommands(t *testing.T) {

@@ -50,36 +50,24 @@ func Reserved(flag string, a *catalog.Address, path string) bool {
 	return path == "/status" || path == "/healthz" || path == "/readyz" || isAdmin(path) && servesAdmin(flag, a)
 }
 
-// Handler serves the admin pages at the address and at former ones, and passes other requests to gateway.
-// admin gets paths that begin with [AdminPath].
-func (s *Service) Handler(admin, gateway http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		a := s.opts.Served()
-		if a.Host() == "" {
-			gateway.ServeHTTP(w, r)
-			return
-		}
-		client := s.opts.Sources.Resolve(r)
-		switch own := a.Has(client.Host); {
-		case own && r.URL.Path == probePath:
+// Handler returns the handler of a request for the admin pages or for the cluster's mark, at the address a or at
+// a former one. For other requests, it returns nil. admin gets paths that begin with [AdminPath]. a may be nil.
+func (s *Service) Handler(r *http.Request, client source.Client, a *catalog.Address, admin http.Handler) http.Handler {
+	switch {
+	case !a.Has(client.Host):
+	case r.URL.Path == probePath:
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Cache-Control", "no-store")
 			if !client.Secure && servesAdmin(s.opts.AdminURL, a) {
 				w.Header().Set(insecureHeader, "1")
 			}
 			_, _ = io.WriteString(w, s.mark()) // fails only if the client has gone
-		case own && isAdmin(r.URL.Path) && servesAdmin(s.opts.AdminURL, a):
-			overHTTPS(w, r, client, admin)
-		default:
-			// What origins send through the gateway must not run scripts: at the address they would have the
-			// session, and at hosts beside it they could set its cookies. The gateway's own pages replace this policy.
-			w.Header()["Content-Security-Policy"] = sandbox
-			gateway.ServeHTTP(w, r)
-		}
-	})
+		})
+	case isAdmin(r.URL.Path) && servesAdmin(s.opts.AdminURL, a):
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { overHTTPS(w, r, client, admin) })
+	}
+	return nil
 }
-
-// sandbox is a shared header value; nothing changes it.
-var sandbox = []string{"sandbox allow-downloads"}
 
 // redirected ends the query of a redirect to HTTPS. A proxy that doesn't report the scheme can look like a
 // browser, so only the request's return shows a loop.
@@ -108,29 +96,14 @@ func overHTTPS(w http.ResponseWriter, r *http.Request, client source.Client, adm
 	http.Redirect(w, r, target.String(), http.StatusFound)
 }
 
-// Watch notes the first requests from outside. Those of certificate issuers count too, so it goes before their
-// handler.
-func (s *Service) Watch(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.note(r)
-		next.ServeHTTP(w, r)
-	})
-}
-
-// Passes reports whether a redirect or an event can be served without [Service.Watch] and [Service.Handler].
-func (s *Service) Passes(r *http.Request) bool {
-	s.note(r)
-	return !isAdmin(r.URL.Path) && r.URL.Path != probePath || s.opts.Served().Host() == ""
-}
-
-// note remembers that a request from outside has arrived at the address. It keeps nothing of the client.
-func (s *Service) note(r *http.Request) {
-	name := s.opts.Served().Host()
-	if name == "" || s.wasVisited(name, false) && s.wasVisited(name, true) || r.URL.Path == probePath {
+// Visit remembers that a request from outside has arrived at the address a, which may be nil. It keeps nothing of
+// the client.
+func (s *Service) Visit(r *http.Request, client source.Client, a *catalog.Address) {
+	name := a.Host()
+	if name == "" || client.Authority != name || s.wasVisited(name, client.Secure) || r.URL.Path == probePath {
 		return
 	}
-	client := s.opts.Sources.Resolve(r)
-	if client.Authority == name && !s.wasVisited(name, client.Secure) && Public(client.Addr) && !slices.Contains(s.opts.Members(), client.Addr) {
+	if Public(client.Addr) && !slices.Contains(s.opts.Members(), client.Addr) {
 		s.visited[index(client.Secure)].Store(new(name))
 	}
 }

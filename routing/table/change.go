@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -106,7 +107,7 @@ func (c *change) overridesOf(owner string) map[string]string {
 // ownHosts creates the hosts that exist without rules.
 func (c *change) ownHosts() {
 	if base := c.t.base; base != "" {
-		if !c.t.address.Has(base) { // or it would hide the owner who is served there
+		if !c.t.IsAddress(base) { // or it would hide the owner who is served there
 			c.edit(base, "", func(*Host) {})
 		}
 		c.edit("static."+base, "", func(*Host) {})
@@ -182,13 +183,21 @@ func (h *Host) edit(step uint64) *Host {
 // assigned by an operator, and static.BASE and BASE not at all, unless BASE is the gateway's address.
 func (c *change) putDomain(d *catalog.Domain, in bool) {
 	serves := in && d.State.Serves()
-	if owner, kind, ok := c.t.ownHost(d.Name); ok && !c.t.address.Has(d.Name) {
+	if owner, kind, ok := c.t.ownHost(d.Name); ok && !c.t.IsAddress(d.Name) {
 		if owner == d.Owner || kind == StaticHost || kind == BaseHost {
 			return
 		}
 		serves = in && d.State == catalog.Asserted
 	}
-	c.edit(d.Name, d.Owner, func(h *Host) { h.serves = serves })
+	c.edit(d.Name, d.Owner, func(h *Host) {
+		h.serves = serves
+		if d.HSTS != 0 {
+			h.more = cmp.Or(h.more, new(hostMore))
+			if h.more.hsts = 0; in {
+				h.more.hsts = d.HSTS
+			}
+		}
+	})
 }
 
 // putPixel counts a pixel at its custom domains.

@@ -49,6 +49,23 @@ func (t *Table) Address() *catalog.Address {
 	return t.address
 }
 
+// HasAddress reports whether the gateway has an address. t may be nil.
+func (t *Table) HasAddress() bool { return t != nil && len(t.addresses) > 0 }
+
+// IsAddress reports whether a host is the gateway's address, or was. t may be nil.
+func (t *Table) IsAddress(host string) bool { return t != nil && slices.Contains(t.addresses, host) }
+
+// HSTS returns the [catalog.Domain.HSTS] of a host's domain, or 0. t may be nil.
+func (t *Table) HSTS(name string) int64 {
+	if t == nil {
+		return 0
+	}
+	if h := t.served(name); h != nil && h.more != nil {
+		return h.more.hsts
+	}
+	return 0
+}
+
 // BaseDomain returns the suffix of the cluster's own hosts.
 func (t *Table) BaseDomain() string { return t.base }
 
@@ -138,6 +155,7 @@ type hostMore struct {
 
 	private []privateRegistry // of images that allow private pulls
 	stored  int               // rules whose images are served with stored credentials
+	hsts    int64             // of the domain
 }
 
 // key returns the text by which a rule of [hostMore] is found.

@@ -129,7 +129,7 @@ func drawChange(t *rapid.T, src *fakeSource) catalog.Change {
 				state = catalog.Pending
 			}
 		}
-		put(&ch, src.domains, id, drop, &catalog.Domain{ID: id, Name: name, Owner: owner, State: state})
+		put(&ch, src.domains, id, drop, &catalog.Domain{ID: id, Name: name, Owner: owner, State: state, HSTS: rapid.Int64Range(-1, 2).Draw(t, "HSTS")})
 	case 1:
 		name := rapid.SampledFrom(lawOwners).Draw(t, "owner")
 		ch.Kind = catalog.KindOrganization
@@ -182,7 +182,7 @@ func describeTable(tab *Table, paths, queries []string) string {
 		}
 		rules := 0
 		h.rules(func(*Rule) bool { rules++; return true })
-		fmt.Fprintf(&b, "%s: %s %q pixels=%v images=%v python=%v rules=%d\n", host, h.Kind(), h.Owner(), h.HasPixels(), h.HasImages(), h.HasPython(), rules)
+		fmt.Fprintf(&b, "%s: %s %q pixels=%v images=%v python=%v rules=%d hsts=%d\n", host, h.Kind(), h.Owner(), h.HasPixels(), h.HasImages(), h.HasPython(), rules, tab.HSTS(host))
 		for _, name := range []string{"a/b", "a/c", "a/d", "b", "x/y/z"} {
 			fmt.Fprintf(&b, " image %s: %s\n", name, describe(h.Image(name)))
 		}

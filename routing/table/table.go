@@ -61,9 +61,10 @@ type Table struct {
 	opts Options
 	src  View
 
-	address *catalog.Address // may be nil
-	base    string
-	former  []string // base domains that the address has replaced
+	address   *catalog.Address // may be nil
+	addresses []string         // its name and the former ones
+	base      string
+	former    []string // base domains that the address has replaced
 
 	step  uint64                    // counts the updates since Build
 	hosts pages[hostSlot]           // by the hash of their name
@@ -95,6 +96,9 @@ func Build(src View, opts Options) (*Table, error) {
 	}
 	a := src.Address()
 	c := newChange(&Table{opts: opts, src: src, address: a, base: a.Base(opts.BaseDomain), former: a.FormerBases(opts.BaseDomain)})
+	if a.Host() != "" {
+		c.t.addresses = append([]string{a.Name}, a.Former...)
+	}
 	c.ownHosts()
 	for d := range src.Domains() {
 		c.putDomain(d, true)
@@ -187,7 +191,7 @@ func (t *Table) PackageByID(id string) *catalog.Package { return t.src.Package(i
 
 // Reserves reports whether the gateway itself serves a path on a host, before any route.
 func (t *Table) Reserves(host, path string) bool {
-	return t.address.Has(host) && t.opts.Reserved != nil && t.opts.Reserved(t.address, path)
+	return t.IsAddress(host) && t.opts.Reserved != nil && t.opts.Reserved(t.address, path)
 }
 
 // ownHost parses the name of one of the cluster's own hosts. ok is false for other names.
