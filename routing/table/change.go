@@ -278,7 +278,7 @@ func (c *change) putCollection(col *catalog.Collection, in bool) {
 	}
 	r := &Rule{
 		Kind: CollectionRule, Collection: col, Overrides: c.overridesOf(col.Owner),
-		rank: pattern.specificity(), rest: &restRule{image: pattern},
+		rank: pattern.specificity(), rest: &restRule{key: pattern.prefix, image: pattern},
 	}
 	c.edit(name, col.Owner, func(h *Host) { h.put(c.t.step, r, in) })
 }
@@ -320,10 +320,10 @@ func compilePackage(p *catalog.Package, overrides map[string]string) []*Rule {
 		}
 	}
 	if p.Image != nil {
-		rules = append(rules, &Rule{Kind: ImageRule})
+		rules = append(rules, &Rule{Kind: ImageRule, rest: &restRule{key: p.Image.PublicName()}})
 	}
 	if p.Index != nil {
-		rules = append(rules, &Rule{Kind: PythonRule})
+		rules = append(rules, &Rule{Kind: PythonRule, rest: &restRule{key: p.Index.Project}})
 	}
 	for _, r := range rules {
 		r.Package, r.Overrides = p, overrides

@@ -130,7 +130,7 @@ func compileCatchAll(route *catalog.Route) (*Rule, []error) {
 	if err != nil {
 		return nil, []error{fmt.Errorf("catch-all %q: %w", route.IncomingPath, err)}
 	}
-	return &Rule{Kind: CatchAllRule, ChosenFile: true, mirrors: uint8(len(route.Mirrors)), Route: route, rank: uint64(len(c.prefix)) << 32, rest: &restRule{catchAll: c}}, nil
+	return &Rule{Kind: CatchAllRule, ChosenFile: true, mirrors: uint8(len(route.Mirrors)), Route: route, rank: uint64(len(c.prefix)) << 32, rest: &restRule{key: c.prefix, catchAll: c}}, nil
 }
 
 // catchAllRule redirects everything under a path.

@@ -159,17 +159,7 @@ type hostMore struct {
 }
 
 // key returns the text by which a rule of [hostMore] is found.
-func (r *Rule) key() string {
-	switch r.Kind {
-	case ImageRule:
-		return r.Package.Image.PublicName()
-	case CollectionRule:
-		return r.rest.image.prefix
-	case PythonRule:
-		return r.Package.Index.Project
-	}
-	return r.rest.catchAll.prefix
-}
+func (r *Rule) key() string { return r.rest.key }
 
 func hashOfKey(k RuleKind, key string) uint64 { return nonZero(mix(uint64(k), hashOf(key))) }
 

@@ -112,6 +112,7 @@ func (r *patternRule) appendVars(vars []Var, c *template.Captures) []Var {
 
 // restRule has the data that only few rules need.
 type restRule struct {
+	key      string              // the name of an image or project, or the literal prefix of a collection or catch-all
 	outs     []template.Outgoing // if there are several
 	re       *regexpRule
 	catchAll *catchAllRule
