@@ -19,6 +19,9 @@ import (
 
 // Publisher builds and publishes tables. All methods except Serve are safe for concurrent use.
 type Publisher struct {
+	// Table returns the current table, or nil before the first one. It is one atomic load.
+	Table func() *table.Table
+
 	opts   table.Options
 	logger *slog.Logger
 	hook   func(point string)
@@ -53,11 +56,9 @@ func New(opts table.Options, logger *slog.Logger, reg prometheus.Registerer, hoo
 		wake: make(chan struct{}, 1), advanced: make(chan struct{}), rebuild: true,
 		metrics: newMetrics(reg),
 	}
+	p.Table = p.current.Load
 	return p
 }
-
-// Table returns the current table, or nil before the first one.
-func (p *Publisher) Table() *table.Table { return p.current.Load() }
 
 // Offer passes a new view and the changes since the previous one. With nil changes, the table is built from scratch.
 // Offer never waits. The queue is limited by what consensus can commit while a table is being built.
