@@ -437,7 +437,7 @@ func (g *Gateway) served(rq *request) {
 	if !rq.tracked {
 		g.metrics.untracked.Inc()
 	}
-	if rq.tracked && g.opts.Proxies != nil {
+	if rq.tracked && g.opts.Proxies != nil && source.Forwarded(rq.r) {
 		g.opts.Proxies.See(rq.r, rq.client.Addr)
 	}
 	if rq.status == http.StatusNotFound && rq.tracked && g.opts.Unmatched != nil {

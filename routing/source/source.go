@@ -34,8 +34,8 @@ func New(trusted []netip.Prefix) *Resolver {
 
 // Forwarded reports whether a request has a header that proxies add.
 func Forwarded(r *http.Request) bool {
-	for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "X-Real-Ip", "Forwarded", "Via"} {
-		if r.Header.Get(name) != "" {
+	for _, name := range [...]string{"X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "X-Real-Ip", "Forwarded", "Via"} {
+		if values := r.Header[name]; len(values) > 0 && values[0] != "" {
 			return true
 		}
 	}
