@@ -55,7 +55,7 @@ func (g *Gateway) checkUpdate(rq *request) {
 
 // installedVersion returns the version that an update check names, or "".
 func (rq *request) installedVersion() string {
-	e := &event.Event{UserAgent: variables.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent)}
+	e := &event.Event{UserAgent: event.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent)}
 	rq.setClient(e)
 	rq.setInstallation(e, &rq.match)
 	return strings.ReplaceAll(e.Version, " ", "+") // which programs forget to escape
@@ -151,7 +151,7 @@ func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 	}
 	rq.setVariables(e, &set, m.Rule.Overrides)
 	if e.Version == "" {
-		e.Version = variables.Cut(agentVersion(e, m.Rule), variables.MaxValue)
+		e.Version = event.Cut(agentVersion(e, m.Rule), variables.MaxValue)
 	}
 }
 

@@ -157,12 +157,12 @@ func (c *collector) addObject(o *collect.Object) {
 	}
 	if o.Domain != "" {
 		if e.Domain = source.Host(o.Domain); e.Domain == "" {
-			e.Domain = variables.Cut(o.Domain, 253)
+			e.Domain = event.Cut(o.Domain, 253)
 		}
 	}
 	o.UserAgent = cmp.Or(o.UserAgent, o.Headers.Get("User-Agent"))
 	if o.UserAgent != "" {
-		e.UserAgent = variables.Cut(o.UserAgent, maxUserAgent)
+		e.UserAgent = event.Cut(o.UserAgent, maxUserAgent)
 		c.rq.setClient(e)
 	}
 
@@ -173,7 +173,7 @@ func (c *collector) addObject(o *collect.Object) {
 	set.AddAll(c.match.Extra)
 	c.rq.setVariables(e, &set, c.match.Rule.Overrides)
 	if o.Version != "" {
-		e.Version = variables.Cut(o.Version, variables.MaxValue)
+		e.Version = event.Cut(o.Version, variables.MaxValue)
 	}
 
 	src := c.requestSource()

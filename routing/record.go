@@ -33,12 +33,14 @@ func (rq *clientRequest) fillEvent(e *event.Event, rule *table.Rule) {
 		ID:        event.NewID(rq.now),
 		Time:      rq.now.UTC(),
 		Domain:    rq.client.Host,
-		Path:      variables.Cut(rq.path, maxPath),
-		UserAgent: variables.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent),
-		Referer:   variables.Referer(first(rq.r.Header["Referer"])),
+		Path:      event.Cut(rq.path, maxPath),
+		UserAgent: event.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent),
 		Status:    http.StatusOK,
 		Node:      g.opts.Node,
 		Region:    g.opts.Region,
+	}
+	if referer := first(rq.r.Header["Referer"]); referer != "" {
+		e.Referer = variables.Referer(referer)
 	}
 	if rule != nil {
 		setRule(e, rule)

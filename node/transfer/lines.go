@@ -122,15 +122,15 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 	e := l.event(to, now)
 	e.Time, e.UniqueID = o.Time, o.UniqueID
 	if o.Type != "" {
-		e.Type = variables.Cut(o.Type, maxType)
+		e.Type = event.Cut(o.Type, maxType)
 		if e.PackageType != string(catalog.Event) {
 			e.Type = event.KnownType(e.Type)
 		}
 	}
 	e.Referer = variables.Referer(cmp.Or(o.Referrer, o.Headers.Get("Referer")))
-	e.UserAgent = variables.Cut(cmp.Or(o.UserAgent, o.Headers.Get("User-Agent")), maxUserAgent)
+	e.UserAgent = event.Cut(cmp.Or(o.UserAgent, o.Headers.Get("User-Agent")), maxUserAgent)
 	if o.Domain != "" {
-		e.Domain = cmp.Or(source.Host(o.Domain), variables.Cut(o.Domain, maxDomain))
+		e.Domain = cmp.Or(source.Host(o.Domain), event.Cut(o.Domain, maxDomain))
 	}
 	var set variables.Set
 	for _, v := range rest {
@@ -138,7 +138,7 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 	}
 	l.complete(e, &set)
 	if o.Version != "" {
-		e.Version = variables.Cut(o.Version, variables.MaxValue)
+		e.Version = event.Cut(o.Version, variables.MaxValue)
 	}
 	l.enrich(e, o.RemoteAddress, o.Headers)
 	return e, nil

@@ -223,10 +223,10 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 	e.UniqueID = "export:" + id
 	e.Time = when
 	if kind := r.get("type"); kind != "" {
-		e.Type = variables.Cut(kind, maxType)
+		e.Type = event.Cut(kind, maxType)
 	}
 	e.Referer = variables.Referer(r.get("referer"))
-	e.UserAgent = variables.Cut(r.get("user_agent"), maxUserAgent)
+	e.UserAgent = event.Cut(r.get("user_agent"), maxUserAgent)
 
 	set := r.variables()
 	r.lines.complete(e, &set)
@@ -234,7 +234,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 		if decimalComma.MatchString(v) {
 			v = decimalPoint(v)
 		}
-		e.Version = variables.Cut(v, variables.MaxValue)
+		e.Version = event.Cut(v, variables.MaxValue)
 	}
 	if p := r.get("platform"); p != "" {
 		variables.SetPlatform(e, p)
@@ -247,15 +247,15 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 	} else if country != "" { // a name, or a code of three letters
 		r.ignore(r.column["origin_country"])
 	}
-	e.State, e.City = variables.Cut(r.get("origin_state"), 128), variables.Cut(r.get("origin_city"), 128)
+	e.State, e.City = event.Cut(r.get("origin_state"), 128), event.Cut(r.get("origin_city"), 128)
 	if lat, lon := r.degrees("origin_latitude", 90), r.degrees("origin_longitude", 180); lat != nil && lon != nil {
 		e.Latitude, e.Longitude = *lat, *lon
 	}
-	e.NetworkType = cmp.Or(geo.NetworkType(r.get("origin_connection_type")), variables.Cut(r.get("origin_connection_type"), 64))
-	e.NetworkOwner = variables.Cut(r.get("origin_company"), 256)
+	e.NetworkType = cmp.Or(geo.NetworkType(r.get("origin_connection_type")), event.Cut(r.get("origin_connection_type"), 64))
+	e.NetworkOwner = event.Cut(r.get("origin_company"), 256)
 	if e.NetworkType != geo.Hosting && e.NetworkType != geo.ISP {
-		e.Company, e.CompanyDomain = e.NetworkOwner, variables.Cut(r.get("origin_domain"), maxDomain)
-		e.Confidence = variables.Cut(decimalPoint(r.get("confidence")), 32)
+		e.Company, e.CompanyDomain = e.NetworkOwner, event.Cut(r.get("origin_domain"), maxDomain)
+		e.Confidence = event.Cut(decimalPoint(r.get("confidence")), 32)
 	}
 	return e
 }

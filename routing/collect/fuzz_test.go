@@ -7,6 +7,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/variables"
 )
 
@@ -117,7 +118,7 @@ func checkValues(t *testing.T, name string, value any, got map[string]string) {
 	if name == "" {
 		return
 	}
-	if have, ok := got[name]; !ok || have != variables.Cut(leaf, variables.MaxValue) {
+	if have, ok := got[name]; !ok || have != event.Cut(leaf, variables.MaxValue) {
 		t.Fatalf("got %q = %q, %v; want %q", name, have, ok, leaf)
 	}
 }

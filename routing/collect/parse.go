@@ -272,7 +272,7 @@ func (p *parser) add(start int, name, value string) *Fault {
 	case len(p.object.Variables) == p.limits.Keys:
 		return p.tooLarge(start, "more than %d values in one object", p.limits.Keys)
 	}
-	value = variables.Cut(value, variables.MaxValue)
+	value = event.Cut(value, variables.MaxValue)
 	if p.bytes += len(name) + len(value); p.bytes > variables.MaxBytes {
 		return p.tooLarge(start, "more than %d bytes of names and values in one object", variables.MaxBytes)
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/klauspost/compress/s2"
 )
@@ -219,7 +218,7 @@ func appendEvent(dst []byte, e *Event) []byte {
 }
 
 func appendString(dst []byte, s string) []byte {
-	s = clip(s)
+	s = clip(s, MaxString)
 	dst = binary.AppendUvarint(dst, uint64(len(s)))
 	return append(dst, s...)
 }
@@ -227,7 +226,7 @@ func appendString(dst []byte, s string) []byte {
 func appendVariables(dst []byte, variables []Variable) []byte {
 	n, size := 0, 0
 	for _, v := range variables {
-		size += len(clip(v.Name)) + len(clip(v.Value))
+		size += len(clip(v.Name, MaxString)) + len(clip(v.Value, MaxString))
 		if n == MaxVariables || size > MaxVariableBytes {
 			break
 		}
@@ -239,18 +238,6 @@ func appendVariables(dst []byte, variables []Variable) []byte {
 		dst = appendString(dst, v.Value)
 	}
 	return dst
-}
-
-// clip truncates a string to MaxString between characters.
-func clip(s string) string {
-	if len(s) <= MaxString {
-		return s
-	}
-	cut := MaxString
-	for back := 0; back < utf8.UTFMax-1 && !utf8.RuneStart(s[cut]); back++ {
-		cut--
-	}
-	return s[:cut]
 }
 
 // DecodeBatch decodes the output of [AppendBatch], also of other versions of the program. The

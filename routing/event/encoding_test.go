@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 )
 
 // full returns an event with every field set, so that tests notice fields missing from the
@@ -246,5 +247,32 @@ func TestEncodingIsStable(t *testing.T) {
 	const want = "b098625d5b0f3bc16a2c4ad0220e8bc2a759f314a58e01b927c8a50511d34c2a"
 	if got := fmt.Sprintf("%x", sha256.Sum256(AppendBatch(nil, []*Event{full(t), {Bot: true}}))); got != want {
 		t.Errorf("got a batch with the digest %s, want %s; change it only for a new field", got, want)
+	}
+}
+
+func TestCut(t *testing.T) {
+	for _, tt := range []struct {
+		in   string
+		n    int
+		want string
+	}{
+		{"abc", 3, "abc"},
+		{"abcd", 3, "abc"},
+		{"aé", 2, "a"},
+		{"é", 1, ""},
+		{"a\xffb", 9, "a\uFFFDb"},
+		{"\x80\x80\x80", 2, "\uFFFD"},
+	} {
+		got := Cut(tt.in, tt.n)
+		if !utf8.ValidString(got) {
+			t.Errorf("Cut(%q, %d) = %q, which is not UTF-8", tt.in, tt.n, got)
+		}
+		if got != tt.want && tt.in[0] < 0x80 {
+			t.Errorf("Cut(%q, %d) = %q, want %q", tt.in, tt.n, got, tt.want)
+		}
+	}
+	s := strings.Repeat("a", 100)
+	if n := testing.AllocsPerRun(100, func() { Cut(s, 100) }); n != 0 {
+		t.Errorf("Cut allocates %v times for valid text, want none", n)
 	}
 }

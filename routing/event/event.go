@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // The types of events. Imports may have others.
@@ -132,6 +133,27 @@ type Event struct {
 type Variable struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
+}
+
+// Cut returns s as a field of at most n bytes: truncated between characters, and with invalid UTF-8
+// replaced, which columns can't store. It doesn't allocate if s needs no change.
+func Cut(s string, n int) string {
+	if len(s) <= n && utf8.ValidString(s) {
+		return s
+	}
+	// Twice, because the replacement of an invalid byte is longer than the byte. The copy releases a long text.
+	return strings.Clone(clip(strings.ToValidUTF8(clip(s, n), "\uFFFD"), n))
+}
+
+// clip truncates s to at most n bytes between characters.
+func clip(s string, n int) string {
+	if len(s) <= n {
+		return s
+	}
+	for back := 0; n > 0 && back < utf8.UTFMax-1 && !utf8.RuneStart(s[n]); back++ {
+		n--
+	}
+	return s[:n]
 }
 
 // NewID returns a UUID of version 7 (RFC 9562 section 5.7) for an event received at t: 48 bits of

@@ -114,7 +114,7 @@ func Read(r *http.Request, byID bool, now time.Time) (*Install, *collect.Fault) 
 // Fill sets the fields of e from the install event.
 func (in *Install) Fill(e *event.Event) {
 	e.Type = event.PackageInstall
-	e.Version = variables.Cut(in.Version, variables.MaxValue)
+	e.Version = event.Cut(in.Version, variables.MaxValue)
 	if in.platform != "" {
 		variables.SetPlatform(e, in.platform)
 	}
@@ -123,7 +123,7 @@ func (in *Install) Fill(e *event.Event) {
 	}
 	if in.node != "" {
 		// The script runs in Node.js and sends no User-Agent.
-		e.Client, e.ClientVersion, e.ClientClass = "node", variables.Cut(in.node, variables.MaxName), "client"
+		e.Client, e.ClientVersion, e.ClientClass = "node", event.Cut(in.node, variables.MaxName), "client"
 	}
 	var set variables.Set
 	set.AddAll(in.variables)

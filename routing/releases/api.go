@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/variables"
 	"github.com/tallygate/tallygate/routing/webapi"
 )
@@ -177,7 +178,7 @@ func readAdvisories(ctx context.Context, c *webapi.Client, p Project) (list []Ad
 		return nil, false, nil
 	}
 	clean := func(text string) string {
-		return variables.Cut(catalog.Cleaned(strings.Join(strings.Fields(text), " ")), 300)
+		return event.Cut(catalog.Cleaned(strings.Join(strings.Fields(text), " ")), 300)
 	}
 	for _, a := range slices.DeleteFunc(all, func(a gitHubAdvisory) bool { return !a.Withdrawn.IsZero() }) {
 		entry := Advisory{Advisory: catalog.Advisory{ID: clean(a.ID), Summary: clean(a.Summary), Severity: clean(a.Severity), Published: a.Published.UTC()}}

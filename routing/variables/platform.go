@@ -3,6 +3,8 @@ package variables
 import (
 	"cmp"
 	"strings"
+
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // maxPlatform is the length of the longest unknown platform name, in bytes.
@@ -91,7 +93,7 @@ func NormalizePlatform(name string) (platform, arch string) {
 	if s, a, ok := readPlatform(name); ok {
 		return s, a
 	}
-	return Cut(name, maxPlatform), ""
+	return event.Cut(name, maxPlatform), ""
 }
 
 // readPlatform parses a name in lower case. ok is false for unknown names.
@@ -121,7 +123,7 @@ func NormalizeArch(name string) string {
 	if s, ok := systems[name]; ok && s == "" {
 		return ""
 	}
-	return Cut(name, maxPlatform)
+	return event.Cut(name, maxPlatform)
 }
 
 // parts parses a name that consists of a system, an architecture and optionally an ABI. It

@@ -136,7 +136,7 @@ func (s *Set) ReadShape(e *event.Event, escapedPath string) {
 		}
 	}
 	if version != "" {
-		e.Version = Cut(version, MaxValue)
+		e.Version = event.Cut(version, MaxValue)
 	}
 	platform, arch := extensionSystems[extension], ""
 	for _, part := range []string{name, dir} {

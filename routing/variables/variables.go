@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -53,7 +52,7 @@ func (s *Set) Add(name, value string) {
 		s.dropped++
 		return
 	}
-	name, value = valid(name), Cut(WithoutClickIDs(value), MaxValue)
+	name, value = strings.ToValidUTF8(name, "\uFFFD"), event.Cut(WithoutClickIDs(value), MaxValue)
 	if s.bytes+len(name)+len(value) > MaxBytes {
 		s.dropped++
 		return
@@ -157,30 +156,6 @@ func SetPlatform(e *event.Event, name string) {
 	e.Arch = cmp.Or(arch, e.Arch)
 }
 
-// Cut truncates s to at most n bytes between characters, and replaces invalid UTF-8, which columns
-// can't store. It doesn't allocate if s needs no change.
-func Cut(s string, n int) string {
-	if len(s) <= n && utf8.ValidString(s) {
-		return s
-	}
-	// Cut twice, because the replacement of an invalid byte is longer than the byte.
-	return cut(valid(cut(s, n)), n)
-}
-
-func cut(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return strings.Clone(s[:n]) // releases the long text
-}
-
-func valid(s string) string {
-	return strings.ToValidUTF8(s, "\uFFFD")
-}
-
 // clickIDs are query parameters by which advertisers, newsletters and trackers mark a
 // single click or reader. They identify people, and make one page look like many, so they
 // are not recorded.
@@ -229,7 +204,7 @@ func WithoutClickIDs(url string) string {
 const maxReferer = 2048
 
 // Referer returns a referrer in the form in which it is recorded.
-func Referer(s string) string { return Cut(WithoutClickIDs(s), maxReferer) }
+func Referer(s string) string { return event.Cut(WithoutClickIDs(s), maxReferer) }
 
 // HasShape reports whether [Shape] can rate values of a variable with this name.
 func HasShape(name string) bool {

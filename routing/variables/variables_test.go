@@ -197,33 +197,6 @@ func TestSetLimits(t *testing.T) {
 	}
 }
 
-func TestCut(t *testing.T) {
-	for _, tt := range []struct {
-		in   string
-		n    int
-		want string
-	}{
-		{"abc", 3, "abc"},
-		{"abcd", 3, "abc"},
-		{"aé", 2, "a"},
-		{"é", 1, ""},
-		{"a\xffb", 9, "a\uFFFDb"},
-		{"\x80\x80\x80", 2, "\uFFFD"},
-	} {
-		got := Cut(tt.in, tt.n)
-		if !utf8.ValidString(got) {
-			t.Errorf("Cut(%q, %d) = %q, which is not UTF-8", tt.in, tt.n, got)
-		}
-		if got != tt.want && tt.in[0] < 0x80 {
-			t.Errorf("Cut(%q, %d) = %q, want %q", tt.in, tt.n, got, tt.want)
-		}
-	}
-	s := strings.Repeat("a", 100)
-	if n := testing.AllocsPerRun(100, func() { Cut(s, 100) }); n != 0 {
-		t.Errorf("Cut allocates %v times for valid text, want none", n)
-	}
-}
-
 func FuzzNormalizePlatform(f *testing.F) {
 	for name := range systems {
 		f.Add(name + "-x86_64")
