@@ -64,12 +64,7 @@ func (c *Cluster) unableToRead(view *catalog.View, format int) (names []string) 
 
 // CommonFormat returns the newest format of catalog commands that all members read. The catalog may
 // use an older one. It is updated after each change of the members.
-func (c *Cluster) CommonFormat() int {
-	if format := c.common.Load(); format > 0 {
-		return int(format)
-	}
-	return c.updateCommonFormat()
-}
+func (c *Cluster) CommonFormat() int { return int(c.common.Load()) }
 
 func (c *Cluster) updateCommonFormat() int {
 	view, format := c.View(), catalog.Format
@@ -77,6 +72,9 @@ func (c *Cluster) updateCommonFormat() int {
 		format--
 	}
 	c.common.Store(int32(format))
+	if c.opts.OnFormat != nil {
+		c.opts.OnFormat(int32(format))
+	}
 	return format
 }
 

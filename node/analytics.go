@@ -76,12 +76,7 @@ func (n *Node) analyticsCluster() *analytics.Cluster {
 				c.SetEvents(complete)
 			}
 		},
-		Format: func() int {
-			if c := n.joined.Load(); c != nil {
-				return c.CommonFormat()
-			}
-			return 1
-		},
+		Format: n.format.Load,
 		ClockAhead: func(ctx context.Context) (time.Duration, bool) {
 			if c := n.joined.Load(); c != nil {
 				return c.ClockOffset(ctx)

@@ -51,7 +51,7 @@ func (n *Node) openCluster() (err error) {
 			n.analytics.Identify(view, changes)
 			n.confirmed.Commit(changes, time.Now())
 		},
-		Serves: n.publisher.Wait,
+		OnFormat: n.format.Store, Serves: n.publisher.Wait,
 		Vitals: n.vitals, WouldLose: n.wouldLose, Unshared: n.analytics.Unshared,
 		Duties: append(duties,
 			cluster.Duty{Name: "certificates", Run: n.issueCertificates},

@@ -68,6 +68,7 @@ type Node struct {
 	// others, and explains them.
 	cluster    *cluster.Cluster
 	joined     atomic.Pointer[cluster.Cluster] // for analytics, which start earlier
+	format     atomic.Int32                    // that all members read; 0 until the cluster is open
 	publisher  *publish.Publisher
 	origins    *origin.Pool
 	latest     *latest.Versions

@@ -43,7 +43,7 @@ type Options struct {
 	// Format returns the newest format of catalog commands that all members of the cluster read.
 	// Events get no fields that older members don't know. It is called for each event. If nil, all
 	// members have this release.
-	Format func() int
+	Format func() int32
 
 	// MaxDelay is how long a batch waits for more events; default 5 ms. A batch that a caller of
 	// Store waits for is appended as soon as the previous one is, or up to a millisecond later if
@@ -268,7 +268,7 @@ func (r *Recorder) complete(e *event.Event) {
 	}
 	e.Node, e.Region = cmp.Or(e.Node, r.opts.Node), cmp.Or(e.Region, r.opts.Region)
 	if r.opts.Format != nil {
-		e.Restrict(r.opts.Format())
+		e.Restrict(int(r.opts.Format()))
 	}
 }
 
