@@ -44,6 +44,30 @@ func TestManyPullsShareOneFetchAndOneToken(t *testing.T) {
 	})
 }
 
+func TestCachedManifestsDoNotWaitForTheRegistry(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t"}`, "as t /manifests/1": "200 a"}
+		s.expect(getTag, "200 a")
+		s.answers = map[string]string{"r.test": "hang"}
+		time.Sleep(requirementTTL) // the gateway would ask again what the registry requires
+		start := time.Now()
+		if s.expect("GET manifests/"+sum("a"), "200 a after []"); time.Since(start) > 0 {
+			s.t.Errorf("the pull waited for %v", time.Since(start))
+		}
+	})
+}
+
+// The gateway also caches manifests of open registries, to learn the digests of tags.
+func TestOpenRegistriesAnswerForCachedManifests(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.answers["r.test"] = "200 a"
+		s.pkg.Image.AlwaysProxy = true
+		s.expect(getTag, "200 a")
+		s.pkg.Image.AlwaysProxy = false
+		s.expect(getTag, "302 https://r.test/v2/acme/app/manifests/1")
+	})
+}
+
 // Clients send many different Accept headers, which must not use up a registry's quota.
 func TestAcceptVariantsShareOneFetch(t *testing.T) {
 	scripted(t, catalog.Image{}, func(s *script) {

@@ -29,16 +29,14 @@
 //
 // A pull of a cached manifest passes these, in this order:
 //
-//   - handler: the endpoints of the API, the repository and the reference, and errors
-//   - pull: redirect, cached manifest or proxy
-//   - failover: the registries of an image, and which one is next
-//   - anonymous: what a registry requires, and its anonymous tokens
-//   - manifests: the cache
+//   - pull: from the path to the image's registries, and the choice of cache, redirect or proxy
+//   - manifests: the cache, and responses from it
 //   - record: the event, with the tag and platform of a digest
 //
-// Requests to registries are in shared (manifests for the cache), proxy (for one client), fetch,
-// transport and response; credentials in tokenserver, credentials, stored and header. Only images with
-// withdrawn versions pass withdrawn.
+// Requests to registries are in anonymous (what one requires, and its tokens), shared (manifests for
+// the cache), proxy (for one client), fetch, transport and response; credentials in tokenserver,
+// credentials, stored and header. failover chooses the next registry. Only images with withdrawn
+// versions pass withdrawn.
 package container
 
 import (
@@ -148,6 +146,15 @@ func New(opts Options) *Handler {
 		sources:          sources,
 		plainCredentials: opts.PlainCredentials,
 	}
+}
+
+// loggerFor returns the logger for a request. It discards everything if the client asks not to
+// be tracked.
+func (h *Handler) loggerFor(r *http.Request) *slog.Logger {
+	if source.OptedOut(r.Header) {
+		return slog.New(slog.DiscardHandler)
+	}
+	return h.logger
 }
 
 type metrics struct {

@@ -32,6 +32,38 @@ func (a *registryRequest) authenticated() bool {
 	return a.token.kind == tokenBearer || a.token.kind == tokenBasic || a.token.kind == tokenGateway
 }
 
+// outgoing returns the header for a request to a registry. It only forwards known fields: no
+// credentials, cookies or addresses of the client.
+func outgoing(r *http.Request, t target) http.Header {
+	out := make(http.Header, 8)
+	forward := func(name string) {
+		if value := joined(r.Header[name]); value != "" {
+			out[name] = []string{value}
+		}
+	}
+	switch t.kind {
+	case manifest, referrers, tags:
+		forward("Accept")
+	case blob:
+		// Servers may ignore Range. Requests for several ranges are always ignored, so that
+		// clients can't make a registry assemble them through the gateway.
+		if ranges := r.Header["Range"]; len(ranges) == 1 && !strings.Contains(ranges[0], ",") {
+			forward("Range")
+			forward("If-Range")
+		}
+	}
+	forward("If-None-Match")
+	forward("If-Modified-Since")
+	forward("User-Agent")
+	if out["User-Agent"] == nil {
+		out["User-Agent"] = []string{userAgent}
+	}
+	// Digests are for the uncompressed content.
+	out["Accept-Encoding"] = []string{"identity"}
+	out["Via"] = []string{origin.Via(r.Header)}
+	return out
+}
+
 // maxRedirects is how many redirects within a registry are followed for one request.
 const maxRedirects = 5
 

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,6 +55,8 @@ type cachedManifest struct {
 	header http.Header // for clients: content type and [forwardedHeaders]
 	length int64       // -1 if unknown
 	body   []byte      // nil for tags, whose manifest is cached by its digest, and after a HEAD request
+
+	needsToken bool // the registry required one, so clients can't be redirected to it
 }
 
 func newManifests() *manifests {
@@ -74,6 +77,15 @@ func keyOfManifest(ep endpoint, t target, accept string) manifestKey {
 		return manifestKey{endpoint: ep, reference: t.reference}
 	}
 	return manifestKey{ep, t.reference, normalAccept(accept)}
+}
+
+// joined returns the lines of a client's header as one list (RFC 9110 section 5.3), because registries are
+// known to read the first line only. It returns "" if that is too long to forward.
+func joined(lines []string) string {
+	if value := strings.Join(lines, ", "); len(value) <= maxForwarded {
+		return value
+	}
+	return ""
 }
 
 // normalAccept returns the types of an Accept header in a fixed order, because clients list the
@@ -125,7 +137,7 @@ func (m *manifests) keep(key manifestKey, h *cachedManifest) {
 		m.kept.Put(manifestKey{endpoint: key.endpoint, reference: h.digest}, h, publicTTL)
 	}
 	if !key.byDigest() {
-		m.kept.Put(key, &cachedManifest{digest: h.digest, header: h.header, length: h.length}, tagTTL)
+		m.kept.Put(key, &cachedManifest{digest: h.digest, header: h.header, length: h.length, needsToken: h.needsToken}, tagTTL)
 		m.known.Add(manifestKey{endpoint: key.endpoint, reference: key.reference}, struct{}{})
 	}
 }
@@ -141,3 +153,71 @@ func (m *manifests) has(key manifestKey) bool {
 
 // byDigest reports whether the key's reference is a digest.
 func (k manifestKey) byDigest() bool { return strings.IndexByte(k.reference, ':') >= 0 }
+
+// cached returns the requested manifest if it is in the cache and up to date, or nil.
+func (p *pull) cached(ep endpoint) *cachedManifest {
+	return p.handler.manifests.get(keyOfManifest(ep, p.target, joined(p.r.Header["Accept"])), p.r.Method == http.MethodGet, false)
+}
+
+// writeCached responds with a manifest from the cache, or one that was just fetched.
+func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) {
+	status := http.StatusOK
+	header := p.w.Header()
+	for name, values := range h.header {
+		if name == "Warning" && len(header[name]) > 0 {
+			values = append(values[:len(values):len(values)], header[name]...)
+		}
+		header[name] = values
+	}
+	if p.hasMirrors() {
+		header["Cache-Control"] = onlyClient
+	}
+	if unchanged(p.r.Header["If-None-Match"], h) {
+		status = http.StatusNotModified
+		delete(header, "Content-Type")
+	} else if h.length >= 0 {
+		header.Set("Content-Length", strconv.FormatInt(h.length, 10))
+	}
+	p.record(status, h.digest, ep)
+	p.handler.metrics.answers.WithLabelValues(p.target.kind.String(), outcome).Inc()
+	p.w.WriteHeader(status)
+	if status == http.StatusOK && p.r.Method == http.MethodGet {
+		_ = p.write(h.body) // an error affects only this client
+	}
+}
+
+// unchanged reports whether the client already has the manifest (RFC 9110 section 13.1.2).
+func unchanged(conditions []string, h *cachedManifest) bool {
+	etag := strings.TrimPrefix(h.header.Get("Etag"), "W/")
+	for _, line := range conditions {
+		if len(line) > maxForwarded {
+			continue
+		}
+		for tag := range strings.SplitSeq(line, ",") {
+			tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
+			if tag == "*" || tag != "" && tag == etag || h.digest != "" && tag == `"`+h.digest+`"` {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// onlyClient is for responses that differ by the client's country or network.
+var onlyClient = []string{"private"}
+
+// writeTimeout limits the time in which a client must accept one write: a chunk of a blob, a
+// manifest or a list.
+const writeTimeout = 60 * time.Second
+
+// write writes to the client with a deadline, so that one that stops reading doesn't occupy a
+// connection to a registry, or memory.
+func (p *pull) write(b []byte) error {
+	if !p.noDeadlines {
+		control := http.NewResponseController(p.w)
+		p.noDeadlines = control.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil
+		defer control.SetWriteDeadline(time.Time{}) //nolint:errcheck // the next write reports a closed connection
+	}
+	_, err := p.w.Write(b)
+	return err
+}

@@ -296,3 +296,21 @@ const (
 	maxErrorBody    = 64 << 10 // bytes read
 	maxErrorMessage = 512      // bytes passed on
 )
+
+// refusalFor returns the response to an error.
+func refusalFor(err error) *refusal {
+	var e *refusal
+	switch {
+	case errors.As(err, &e) && !errors.Is(err, errUnchecked) && !errors.Is(err, errNotPublic) && !errors.Is(err, errStored):
+		return e
+	case errors.Is(err, errNotPublic):
+		return refuse(http.StatusUnauthorized, codeUnauthorized, "this image is not public").because(err)
+	case errors.Is(err, errStored):
+		return refuse(http.StatusForbidden, codeDenied, "the registry of this image rejected the gateway's stored credentials; the image's owner must update them").because(err)
+	case errors.Is(err, errCredentials):
+		return refuse(http.StatusUnauthorized, codeUnauthorized, "the registry of this image rejected the credentials").because(err)
+	case errors.Is(err, errUnchecked):
+		return refuse(http.StatusUnauthorized, codeUnauthorized, "cannot check the credentials because the registry of this image is unavailable; try again later").because(err)
+	}
+	return unreachable(err)
+}

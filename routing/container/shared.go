@@ -21,6 +21,58 @@ type redirectError struct {
 
 func (e *redirectError) Error() string { return "registry redirects the manifest" }
 
+// serveShared responds with a public manifest: a cached one, or else from the first registry
+// that has it, or else a cached one that is no longer confirmed.
+func (p *pull) serveShared() error {
+	accept, body := p.onward.out.Get("Accept"), p.r.Method == http.MethodGet
+	large := false
+	allFailed, err := p.tryEach(p.r.Context(), func(ep endpoint, unreached error) error {
+		key := keyOfManifest(ep, p.target, accept)
+		if h := p.handler.manifests.get(key, body, false); h != nil {
+			p.writeCached(h, ep, "cached")
+			return nil
+		}
+		if _, large = p.handler.manifests.large.Get(key); large {
+			return nil
+		}
+		if unreached != nil {
+			return unreached
+		}
+		h, err := p.onward.share(p.r.Context(), ep, key, accept)
+		switch away, redirects := errors.AsType[*redirectError](err); {
+		case err == nil:
+			p.writeCached(h, ep, "proxied")
+		case redirects:
+			p.redirect(away.status, away.location, ep)
+		case errors.Is(err, errLarge):
+			large = true
+		default:
+			return err
+		}
+		return nil
+	})
+	if large {
+		return p.proxy()
+	}
+	if !allFailed {
+		return err
+	}
+	for _, ep := range p.upstream.endpoints {
+		if h := p.handler.manifests.get(keyOfManifest(ep, p.target, accept), body, true); h != nil {
+			p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
+			p.w.Header().Set("Warning", staleWarning)
+			p.writeCached(h, ep, "stale")
+			return nil
+		}
+	}
+	return err
+}
+
+// staleWarning marks a manifest that its registry could not confirm. The OCI distribution
+// specification (section Warnings) allows no other code than 299 and no agent but "-";
+// clients print the text.
+const staleWarning = `299 - "The registry did not confirm this manifest; it may be outdated."`
+
 // share gets a manifest from a registry, in one request for all clients that currently want it.
 func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKey, accept string) (*cachedManifest, error) {
 	// Forward only the client's headers that affect the response, because it is shared.
@@ -105,13 +157,16 @@ func (a *registryRequest) get(ctx context.Context, ep endpoint, key manifestKey)
 	if err != nil {
 		return nil, err
 	}
-	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: int64(len(body)), body: body}
+	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: int64(len(body)), body: body, needsToken: sentToken(resp)}
 	if computed, known := compute(digest, body); known && computed == digest {
 		a.handler.manifests.keep(key, h)
 	}
 	a.learn(ep, h)
 	return h, nil
 }
+
+// sentToken reports whether the request of a response had a token.
+func sentToken(resp *http.Response) bool { return resp.Request.Header["Authorization"] != nil }
 
 // readKept reads a manifest that is going to be cached.
 func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]byte, error) {
@@ -140,7 +195,7 @@ func (a *registryRequest) describe(ctx context.Context, ep endpoint, key manifes
 	if a.target.byDigest() {
 		digest = a.target.reference
 	}
-	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: resp.ContentLength}
+	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: resp.ContentLength, needsToken: sentToken(resp)}
 	if digest == "" {
 		return h, nil // it can only answer HEAD requests, and is not cached
 	}
@@ -238,7 +293,7 @@ func (a *registryRequest) byQuota(ctx context.Context, ep endpoint, key manifest
 	if computed, _ := compute(public.digest, body); computed != public.digest {
 		return nil, false
 	}
-	h := &cachedManifest{digest: public.digest, header: public.header, length: int64(len(body)), body: body}
+	h := &cachedManifest{digest: public.digest, header: public.header, length: int64(len(body)), body: body, needsToken: public.needsToken}
 	a.handler.manifests.keep(key, h)
 	a.learn(ep, h)
 	return h, true

@@ -39,6 +39,19 @@ type tokenRequest struct {
 	offline bool
 }
 
+// serveLogin responds to a request to the gateway's token server.
+func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request, host images) {
+	client := h.sources.Resolve(r)
+	if err := h.serveToken(w, r, host, client); err != nil {
+		e := refusalFor(err)
+		if e.status == http.StatusUnauthorized {
+			e.set("Www-Authenticate", basicChallenge(client))
+		}
+		h.loggerFor(r).DebugContext(r.Context(), "login refused", "status", e.status, "err", err)
+		e.write(w, r)
+	}
+}
+
 // serveToken responds to a request for a token.
 //
 // Without credentials, or if the scope contains no image that allows private pulls, it returns

@@ -80,10 +80,21 @@ func cutVersion(version, tag string) (before, after string, ok bool) {
 
 func isSeparator(r rune) bool { return r == '-' || r == '_' }
 
+// withdrawals returns the package if versions of it are withdrawn, and else nil.
+func (p *pull) withdrawals() *catalog.Package {
+	if pkg := p.rule.Package; pkg != nil && pkg.HasWithdrawals() {
+		return pkg
+	}
+	return nil
+}
+
 // avoidWithdrawn refuses the tags of withdrawn versions, and other tags with their digests. It changes a moving one into
 // the tag of the version before: registries that pull through would answer an error with what they have cached.
-func (p *pull) avoidWithdrawn(pkg *catalog.Package) error {
-	tag := p.target.reference
+func (p *pull) avoidWithdrawn() error {
+	pkg, tag := p.withdrawals(), p.target.reference
+	if pkg == nil {
+		return nil
+	}
 	if p.target.kind == tags {
 		p.upstream.alwaysProxy = true // for [pull.listedTags]
 		p.r.Header.Del("If-None-Match")
