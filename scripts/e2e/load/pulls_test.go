@@ -17,6 +17,7 @@ import (
 // clientPool is a set of clients of one node.
 type clientPool struct {
 	node       *harness.Node
+	url, host  string       // of the gateway, and the Host header
 	client     *http.Client // for the gateway
 	blobs      *http.Client // for the registry's storage
 	failed     atomic.Int64
@@ -32,6 +33,8 @@ func newClientPool(t *testing.T, n *harness.Node, connections int) *clientPool {
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &clientPool{
 		node:   n,
+		url:    "http://" + n.Gateway,
+		host:   "localhost",
 		client: &http.Client{Transport: gateway, CheckRedirect: noRedirects},
 		blobs:  &http.Client{Transport: storage},
 	}
@@ -39,11 +42,11 @@ func newClientPool(t *testing.T, n *harness.Node, connections int) *clientPool {
 
 // get requests a path from the gateway and follows a redirect. agent is the client's User-Agent.
 func (c *clientPool) get(path, agent string) ([]byte, error) {
-	req, err := http.NewRequest(http.MethodGet, "http://"+c.node.Gateway+path, nil)
+	req, err := http.NewRequest(http.MethodGet, c.url+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	req.Host = "localhost"
+	req.Host = c.host
 	req.Header.Set("User-Agent", agent)
 	req.Header.Set("Accept", "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json")
 	resp, err := c.client.Do(req)
