@@ -1,7 +1,6 @@
 package table
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -182,6 +181,9 @@ func (h *Host) edit(step uint64) *Host {
 // putDomain adds or removes an owner's claim on a name. Names below the base domain can only be
 // assigned by an operator, and static.BASE and BASE not at all, unless BASE is the gateway's address.
 func (c *change) putDomain(d *catalog.Domain, in bool) {
+	if d.HSTS != 0 {
+		c.t.withHSTS += delta(in)
+	}
 	serves := in && d.State.Serves()
 	if owner, kind, ok := c.t.ownHost(d.Name); ok && !c.t.IsAddress(d.Name) {
 		if owner == d.Owner || kind == StaticHost || kind == BaseHost {
@@ -189,25 +191,21 @@ func (c *change) putDomain(d *catalog.Domain, in bool) {
 		}
 		serves = in && d.State == catalog.Asserted
 	}
-	c.edit(d.Name, d.Owner, func(h *Host) {
-		h.serves = serves
-		if d.HSTS != 0 {
-			h.more = cmp.Or(h.more, new(hostMore))
-			if h.more.hsts = 0; in {
-				h.more.hsts = d.HSTS
-			}
-		}
-	})
+	c.edit(d.Name, d.Owner, func(h *Host) { h.serves = serves })
+}
+
+// delta returns what adding or removing an object does to a count.
+func delta(in bool) int32 {
+	if in {
+		return 1
+	}
+	return -1
 }
 
 // putPixel counts a pixel at its custom domains.
 func (c *change) putPixel(px *catalog.Pixel, in bool) {
-	by := int32(-1)
-	if in {
-		by = 1
-	}
 	for _, name := range px.Domains {
-		c.edit(name, px.Owner, func(h *Host) { h.pixels += by })
+		c.edit(name, px.Owner, func(h *Host) { h.pixels += delta(in) })
 	}
 }
 

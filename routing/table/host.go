@@ -57,11 +57,11 @@ func (t *Table) IsAddress(host string) bool { return t != nil && slices.Contains
 
 // HSTS returns the [catalog.Domain.HSTS] of a host's domain, or 0. t may be nil.
 func (t *Table) HSTS(name string) int64 {
-	if t == nil {
+	if t == nil || t.withHSTS == 0 {
 		return 0
 	}
-	if h := t.served(name); h != nil && h.more != nil {
-		return h.more.hsts
+	if d := t.src.ServingDomain(name); d != nil {
+		return d.HSTS
 	}
 	return 0
 }
@@ -155,7 +155,6 @@ type hostMore struct {
 
 	private []privateRegistry // of images that allow private pulls
 	stored  int               // rules whose images are served with stored credentials
-	hsts    int64             // of the domain
 }
 
 // key returns the text by which a rule of [hostMore] is found.
@@ -377,10 +376,7 @@ func (h *Host) HasPrivateImages() bool {
 // countPrivate adds or removes a rule of a private image. It doesn't change the list of earlier
 // hosts.
 func (m *hostMore) countPrivate(r *Rule, in bool) {
-	by := -1
-	if in {
-		by = 1
-	}
+	by := int(delta(in))
 	if r.Kind == ImageRule && r.Package.Image.ServeStored || r.Kind == CollectionRule && r.Collection.ServeStored {
 		m.stored += by
 	}

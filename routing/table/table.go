@@ -66,6 +66,8 @@ type Table struct {
 	base      string
 	former    []string // base domains that the address has replaced
 
+	withHSTS int32 // number of domains that set their own
+
 	step  uint64                    // counts the updates since Build
 	hosts pages[hostSlot]           // by the hash of their name
 	npm   pages[[]*catalog.Package] // packages of type npm by the hash of their name, the oldest first
@@ -82,6 +84,7 @@ type View interface {
 	Collections() iter.Seq[*catalog.Collection]
 	CollectionsOf(owner string) iter.Seq[*catalog.Collection]
 	Domains() iter.Seq[*catalog.Domain]
+	ServingDomain(name string) *catalog.Domain
 	Installer(owner, domain, name string) *catalog.Package
 	AptPackages(ownerAndDomain ...string) []*catalog.Package
 	Pixel(id string) *catalog.Pixel
