@@ -44,7 +44,7 @@ func TestManyPullsShareOneFetchAndOneToken(t *testing.T) {
 	})
 }
 
-func TestCachedManifestsDoNotWaitForTheRegistry(t *testing.T) {
+func TestCachedDigestDoesNotWaitForItsRegistry(t *testing.T) {
 	scripted(t, catalog.Image{}, func(s *script) {
 		s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t"}`, "as t /manifests/1": "200 a"}
 		s.expect(getTag, "200 a")

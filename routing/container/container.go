@@ -35,8 +35,8 @@
 //
 // Requests to registries are in anonymous (what one requires, and its tokens), shared (manifests for
 // the cache), proxy (for one client), fetch, transport and response; credentials in tokenserver,
-// credentials, stored and header. failover chooses the next registry. Only images with withdrawn
-// versions pass withdrawn.
+// credentials, stored and header. failover chooses the next registry, and registries knows the public
+// ones. Only images with withdrawn versions pass withdrawn.
 package container
 
 import (

@@ -13,47 +13,6 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// registry contains data about a public registry that its responses don't have.
-type registry struct {
-	host      string // of the registry API
-	namespace string // of repositories with one segment
-}
-
-var dockerHub = registry{host: "registry-1.docker.io", namespace: "library"}
-
-// registries contains the known data of registries by their common names. Names that are not
-// listed are hosts.
-var registries = map[string]registry{
-	"docker.io":               dockerHub,
-	"index.docker.io":         dockerHub,
-	"registry.docker.io":      dockerHub,
-	"registry.hub.docker.com": dockerHub,
-	"registry-1.docker.io":    dockerHub,
-	"mirror.gcr.io":           {host: "mirror.gcr.io", namespace: "library"}, // a cache of Docker Hub
-}
-
-// RegistryHost returns the host of a registry's API by its common name, as [Origins] uses it.
-func RegistryHost(name string) string { return resolve(name, "", false).host }
-
-// tokenHosts are the token servers of public registries that use another host for them. Credentials
-// may be sent there.
-var tokenHosts = map[string]string{
-	dockerHub.host:              "auth.docker.io",
-	"registry.gitlab.com":       "gitlab.com",
-	"registry.digitalocean.com": "api.digitalocean.com",
-}
-
-// officialCopy returns where a pull-through mirror of Docker Hub has an official image: with its whole name, such as
-// library/alpine. Registries to which somebody copied it may have it as alpine. It returns false for other images.
-func officialCopy(image *catalog.Image, copied endpoint) (endpoint, bool) {
-	first := resolve(image.Registry, image.Repository, false)
-	if first.host != dockerHub.host || image.Repository == first.repository || copied.repository != image.Repository {
-		return endpoint{}, false
-	}
-	copied.repository = first.repository
-	return copied, true
-}
-
 // addMirrors puts the registries that are for the client before the general ones. They never get
 // credentials.
 func (p *pull) addMirrors() {

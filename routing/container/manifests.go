@@ -39,6 +39,8 @@ type manifests struct {
 	known  *lru.Cache[manifestKey, struct{}]    // existing tags, for any accepted types
 	large  *origin.Cache[manifestKey, struct{}] // too large to cache
 	closed *lru.Cache[endpoint, time.Time]      // when repositories turned out not to be public
+
+	needToken *lru.Cache[endpoint, struct{}] // repositories whose last manifest took one, so that clients aren't redirected
 }
 
 // manifestKey is a manifest by digest, or by tag and accepted types, on which the registry's
@@ -55,8 +57,6 @@ type cachedManifest struct {
 	header http.Header // for clients: content type and [forwardedHeaders]
 	length int64       // -1 if unknown
 	body   []byte      // nil for tags, whose manifest is cached by its digest, and after a HEAD request
-
-	needsToken bool // the registry required one, so clients can't be redirected to it
 }
 
 func newManifests() *manifests {
@@ -68,6 +68,8 @@ func newManifests() *manifests {
 		known:  must(lru.New[manifestKey, struct{}](maxTagged)),
 		large:  newCache[manifestKey, struct{}](1024, 0),
 		closed: must(lru.New[endpoint, time.Time](maxRepositories)),
+
+		needToken: must(lru.New[endpoint, struct{}](maxRepositories)),
 	}
 }
 
@@ -137,7 +139,7 @@ func (m *manifests) keep(key manifestKey, h *cachedManifest) {
 		m.kept.Put(manifestKey{endpoint: key.endpoint, reference: h.digest}, h, publicTTL)
 	}
 	if !key.byDigest() {
-		m.kept.Put(key, &cachedManifest{digest: h.digest, header: h.header, length: h.length, needsToken: h.needsToken}, tagTTL)
+		m.kept.Put(key, &cachedManifest{digest: h.digest, header: h.header, length: h.length}, tagTTL)
 		m.known.Add(manifestKey{endpoint: key.endpoint, reference: key.reference}, struct{}{})
 	}
 }

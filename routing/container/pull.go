@@ -169,9 +169,9 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 // serve redirects the client to the registry if that is known to work, or else acts as a proxy.
 func (p *pull) serve() error {
 	first, shared := p.upstream.endpoints[0], p.target.kind == manifest && !p.private
-	if shared {
-		// Before any question to the registry, which may hang.
-		if h := p.cached(first); h != nil && h.needsToken {
+	if shared && p.handler.manifests.needToken.Contains(first) {
+		// Before mayRedirect, which may have to ask a registry that hangs.
+		if h := p.cached(first); h != nil {
 			p.writeCached(h, first, "cached")
 			return nil
 		}

@@ -139,6 +139,11 @@ func (a *registryRequest) request(ctx context.Context, ep endpoint, key manifest
 		discard(resp)
 		return nil, err
 	}
+	if resp.Request.Header["Authorization"] != nil {
+		a.handler.manifests.needToken.Add(ep, struct{}{})
+	} else {
+		a.handler.manifests.needToken.Remove(ep)
+	}
 	return resp, nil
 }
 
@@ -157,16 +162,13 @@ func (a *registryRequest) get(ctx context.Context, ep endpoint, key manifestKey)
 	if err != nil {
 		return nil, err
 	}
-	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: int64(len(body)), body: body, needsToken: sentToken(resp)}
+	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: int64(len(body)), body: body}
 	if computed, known := compute(digest, body); known && computed == digest {
 		a.handler.manifests.keep(key, h)
 	}
 	a.learn(ep, h)
 	return h, nil
 }
-
-// sentToken reports whether the request of a response had a token.
-func sentToken(resp *http.Response) bool { return resp.Request.Header["Authorization"] != nil }
 
 // readKept reads a manifest that is going to be cached.
 func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]byte, error) {
@@ -195,7 +197,7 @@ func (a *registryRequest) describe(ctx context.Context, ep endpoint, key manifes
 	if a.target.byDigest() {
 		digest = a.target.reference
 	}
-	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: resp.ContentLength, needsToken: sentToken(resp)}
+	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: resp.ContentLength}
 	if digest == "" {
 		return h, nil // it can only answer HEAD requests, and is not cached
 	}
@@ -293,7 +295,7 @@ func (a *registryRequest) byQuota(ctx context.Context, ep endpoint, key manifest
 	if computed, _ := compute(public.digest, body); computed != public.digest {
 		return nil, false
 	}
-	h := &cachedManifest{digest: public.digest, header: public.header, length: int64(len(body)), body: body, needsToken: public.needsToken}
+	h := &cachedManifest{digest: public.digest, header: public.header, length: int64(len(body)), body: body}
 	a.handler.manifests.keep(key, h)
 	a.learn(ep, h)
 	return h, true
