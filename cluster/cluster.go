@@ -92,7 +92,7 @@ type Cluster struct {
 	replacedBy   chan error    // see Replaced; capacity 1
 	woken        chan struct{} // wakes the watch
 	watched      signal        // after each check of the watch
-	common       atomic.Int32  // see CommonFormat
+	common       atomic.Int32  // see CommonFormat; 0: not known yet
 	joinAgain    chan struct{}
 	renewNow     chan struct{}
 
@@ -183,7 +183,9 @@ func Open(opts Options) (_ *Cluster, err error) {
 	if err := c.endCreation(); err != nil {
 		return nil, err
 	}
-	c.updateCommonFormat()
+	if c.Known() {
+		c.updateCommonFormat()
+	}
 	return c, nil
 }
 

@@ -57,8 +57,8 @@ type Options struct {
 	// everything may have changed. It must be fast, and must not call Propose or Close. May be nil.
 	OnCommit func(view *catalog.View, changes []catalog.Change)
 
-	// OnFormat is called with [Cluster.CommonFormat] before Open returns, and whenever that may have changed. It
-	// must be fast. May be nil.
+	// OnFormat is called with [Cluster.CommonFormat] whenever that may have changed, and before Open returns if
+	// the node has a catalog. It must be fast. May be nil.
 	OnFormat func(format int32)
 
 	// Serves returns when this node serves the catalog's version. Propose waits for it. May be nil.

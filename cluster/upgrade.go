@@ -64,7 +64,12 @@ func (c *Cluster) unableToRead(view *catalog.View, format int) (names []string) 
 
 // CommonFormat returns the newest format of catalog commands that all members read. The catalog may
 // use an older one. It is updated after each change of the members.
-func (c *Cluster) CommonFormat() int { return int(c.common.Load()) }
+func (c *Cluster) CommonFormat() int {
+	if format := c.common.Load(); format > 0 {
+		return int(format)
+	}
+	return c.updateCommonFormat()
+}
 
 func (c *Cluster) updateCommonFormat() int {
 	view, format := c.View(), catalog.Format

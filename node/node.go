@@ -68,7 +68,7 @@ type Node struct {
 	// others, and explains them.
 	cluster    *cluster.Cluster
 	joined     atomic.Pointer[cluster.Cluster] // for analytics, which start earlier
-	format     atomic.Int32                    // that all members read; 0 until the cluster is open
+	format     atomic.Int32                    // the newest catalog format that all members read; 0 until it is known
 	publisher  *publish.Publisher
 	origins    *origin.Pool
 	latest     *latest.Versions
