@@ -82,7 +82,7 @@ func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func
 		Latest:         n.latest,
 		Releases:       n.releases,
 		Apt:            n.apt,
-		Reserved:       n.reserved,
+		Intercept:      n.intercept,
 		Wrap:           func(routes http.Handler) http.Handler { return n.toHTTPS(tracer.Handler("gateway", routes)) },
 		HSTS:           hsts,
 		HasCertificate: n.certs.Secure,
@@ -101,9 +101,9 @@ func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func
 	})
 }
 
-// reserved implements [routing.Options].Reserved. Issuers get their challenges over HTTPS, too, because they follow
+// intercept implements [routing.Options].Intercept. Issuers get their challenges over HTTPS, too, because they follow
 // the redirect of a proxy in front.
-func (n *Node) reserved(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
+func (n *Node) intercept(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
 	n.address.Visit(r, client, at)
 	if h := n.issuer.Challenge(r); h != nil {
 		return h

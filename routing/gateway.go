@@ -90,10 +90,10 @@ type Options struct {
 	// Apt has the indexes of apt repositories. Nil: none are served.
 	Apt *apt.Repositories
 
-	// Reserved returns the handler of a request that belongs to the cluster, such as one for the admin pages,
-	// or nil. It is asked about requests to the gateway's address and for paths under /.well-known/, also
-	// before there is a table; at is then nil. What it takes is neither counted nor logged. It may be nil.
-	Reserved func(r *http.Request, client source.Client, at *catalog.Address) http.Handler
+	// Intercept returns the handler of a request that belongs to the cluster, such as one for the admin pages,
+	// or nil. It is called, maybe twice, for requests to the gateway's address and for paths under /.well-known/.
+	// at is nil without an address or a table. Requests that it handles are not counted or logged. It may be nil.
+	Intercept func(r *http.Request, client source.Client, at *catalog.Address) http.Handler
 
 	// Wrap wraps the handler of all other requests, for example to trace them. It may be nil.
 	Wrap func(http.Handler) http.Handler

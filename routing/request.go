@@ -62,13 +62,13 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.TLS != nil {
 		g.strictTransport(t, w, source.Host(r.Host))
 	}
-	if h := g.reserved(t, r); h != nil {
+	if h := g.intercept(t, r); h != nil {
 		h.ServeHTTP(w, r)
 		return
 	}
 	if t.HasAddress() {
-		// What origins send through the gateway must not run scripts: at the address they would have the
-		// session, and at hosts beside it they could set its cookies. The gateway's own pages replace this policy.
+		// What origins send through the gateway must not run scripts: at the address they could use the
+		// session, and at neighbouring hosts they could set its cookies. The gateway's own pages replace this policy.
 		w.Header()["Content-Security-Policy"] = sandbox
 	}
 	g.routes.ServeHTTP(w, r)
@@ -85,9 +85,9 @@ func (g *Gateway) strictTransport(t *table.Table, w http.ResponseWriter, host st
 	}
 }
 
-// reserved returns the handler that [Options].Reserved has for a request, or nil.
-func (g *Gateway) reserved(t *table.Table, r *http.Request) http.Handler {
-	if g.opts.Reserved == nil {
+// intercept returns the handler that [Options].Intercept has for a request, or nil.
+func (g *Gateway) intercept(t *table.Table, r *http.Request) http.Handler {
+	if g.opts.Intercept == nil {
 		return nil
 	}
 	wellKnown := strings.HasPrefix(r.URL.Path, "/.well-known/")
@@ -98,7 +98,7 @@ func (g *Gateway) reserved(t *table.Table, r *http.Request) http.Handler {
 	if !wellKnown && !t.IsAddress(client.Host) {
 		return nil
 	}
-	return g.opts.Reserved(r, client, t.Address())
+	return g.opts.Intercept(r, client, t.Address())
 }
 
 // route serves a request with the routing table.
@@ -110,8 +110,8 @@ func (g *Gateway) route(w http.ResponseWriter, r *http.Request) {
 }
 
 // ServeQuick serves a request if it is for a redirect or brings events, and reports whether it
-// did. If not, it has no effect. It waits for nothing but the storage of the events. It is for plain
-// HTTP, and bypasses [Options].Wrap.
+// did. If not, it has written and recorded nothing. It waits for nothing but the storage of the
+// events. It is for plain HTTP, and bypasses [Options].Wrap.
 func (g *Gateway) ServeQuick(w http.ResponseWriter, r *http.Request) (served bool) {
 	rq := g.begin(w, r)
 	defer func() {
@@ -122,7 +122,7 @@ func (g *Gateway) ServeQuick(w http.ResponseWriter, r *http.Request) (served boo
 		}
 	}()
 	serve := g.find(rq)
-	if !rq.redirects && !rq.collects || g.reserved(rq.table, r) != nil {
+	if !rq.redirects && !rq.collects || g.intercept(rq.table, r) != nil {
 		return false
 	}
 	served = true

@@ -108,7 +108,7 @@ func (i *Issuer) solvers(term uint64, names []string) map[string]acmez.Solver {
 	return all
 }
 
-// stateless solves HTTP-01, which needs no state. See [Issuer.Challenges].
+// stateless solves HTTP-01, which needs no state. See [Issuer.Challenge].
 type stateless struct{}
 
 func (stateless) Present(context.Context, acme.Challenge) error { return nil }

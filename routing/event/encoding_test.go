@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 )
 
 // full returns an event with every field set, so that tests notice fields missing from the
@@ -261,13 +260,10 @@ func TestCut(t *testing.T) {
 		{"aé", 2, "a"},
 		{"é", 1, ""},
 		{"a\xffb", 9, "a\uFFFDb"},
-		{"\x80\x80\x80", 2, "\uFFFD"},
+		{"\x80\x80\x80", 2, ""},
+		{"\x80\x80\x80", 3, "\uFFFD"},
 	} {
-		got := Cut(tt.in, tt.n)
-		if !utf8.ValidString(got) {
-			t.Errorf("Cut(%q, %d) = %q, which is not UTF-8", tt.in, tt.n, got)
-		}
-		if got != tt.want && tt.in[0] < 0x80 {
+		if got := Cut(tt.in, tt.n); got != tt.want {
 			t.Errorf("Cut(%q, %d) = %q, want %q", tt.in, tt.n, got, tt.want)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-func TestReservedRequestsPassNoRoute(t *testing.T) {
+func TestInterceptedRequestsPassNoRoute(t *testing.T) {
 	noTable := func(o *routing.Options) { o.Table = func() *table.Table { return nil } }
 	noAddress := withCatalog(t, testCatalog())
 	address := withCatalog(t, append(testCatalog(), catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "go.acme.com"}}))
@@ -33,7 +33,7 @@ func TestReservedRequestsPassNoRoute(t *testing.T) {
 		{address, "dl.acme.com/.well-known/own", "418  "},
 	} {
 		g := newTestGateway(t, tt.catalog, func(o *routing.Options) {
-			o.Reserved = func(r *http.Request, _ source.Client, _ *catalog.Address) http.Handler {
+			o.Intercept = func(r *http.Request, _ source.Client, _ *catalog.Address) http.Handler {
 				if r.URL.Path != "/own" && r.URL.Path != "/.well-known/own" {
 					return nil
 				}
@@ -71,7 +71,7 @@ func TestStrictTransport(t *testing.T) {
 		url, want string
 	}{
 		{time.Hour, "https://go.acme.com/", "max-age=3600"},
-		{time.Hour, "https://go.acme.com/.well-known/reserved", "max-age=3600"},
+		{time.Hour, "https://go.acme.com/.well-known/intercepted", "max-age=3600"},
 		{time.Hour, "https://OWN.acme.com.:8443/", "max-age=60"},
 		{time.Hour, "https://never.acme.com/", ""},
 		{time.Hour, "https://plain.acme.com/", ""},
@@ -81,7 +81,7 @@ func TestStrictTransport(t *testing.T) {
 	} {
 		g := newTestGateway(t, withCatalog(t, ops), func(o *routing.Options) {
 			o.HSTS, o.HasCertificate = tt.usual, func(host string) bool { return host != "plain.acme.com" }
-			o.Reserved = func(*http.Request, source.Client, *catalog.Address) http.Handler { return http.NotFoundHandler() }
+			o.Intercept = func(*http.Request, source.Client, *catalog.Address) http.Handler { return http.NotFoundHandler() }
 		})
 		w := httptest.NewRecorder()
 		g.ServeHTTP(w, httptest.NewRequest("GET", tt.url, nil))
