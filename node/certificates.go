@@ -206,16 +206,16 @@ func (n *Node) newSecureAdmin() (*server.Server, error) {
 	if tls == nil {
 		return nil, nil
 	}
-	source := n.certs.Only(n.adminHost())
+	certs := n.certs.Only(n.adminHost())
 	if tls.Certificate != "" {
 		files, err := server.OpenFiles(server.FilesOptions{Certificate: tls.Certificate, Key: tls.Key, Logger: n.component("admin")})
 		if err != nil {
 			return nil, err
 		}
-		source = files
+		certs = files
 	}
 	return server.New(server.Options{
-		Name: "admin-tls", Network: "tcp", Address: tls.Listen, Certificates: source,
+		Name: "admin-tls", Network: "tcp", Address: tls.Listen, Certificates: certs,
 		Logger: n.component("admin"), Hook: n.hookAt("admin-tls "),
 	}), nil
 }

@@ -94,7 +94,7 @@ type Node struct {
 	releases      *releases.Lists
 	apt           *apt.Repositories
 	releaseReader *releases.Reader
-	withdrawals   *withdraw.Sources
+	withdrawals   *withdraw.Finder
 	counters      counters.Options
 
 	gateway  *server.Server

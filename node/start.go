@@ -96,7 +96,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	// The gateway's parts: images, Python packages, and the base domain's own pages.
 	index := n.newPythonIndex()
 	n.newContainers()
-	n.withdrawals = &withdraw.Sources{Lists: n.releases, Python: index.Files, Tags: n.images.Tags, Digest: n.images.Digest, Downloads: n.downloadsByVersion}
+	n.withdrawals = &withdraw.Finder{Lists: n.releases, Python: index.Files, Tags: n.images.Tags, Digest: n.images.Digest, Downloads: n.downloadsByVersion}
 	regions, err := n.newRegions()
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ type Options struct {
 	Moves   moves.Options
 	Operate operate.Options
 
-	Releases *withdraw.Sources
+	Releases *withdraw.Finder
 	Apt      *apt.Repositories
 
 	// Templates are those of [ParseTemplates], which a test may watch. Nil: a shared set.
@@ -61,7 +61,7 @@ func New(opts Options) http.Handler {
 	opts.Figures.Lookup = func(ctx context.Context, user *catalog.User, text string) *manage.Answer {
 		return manage.Lookup(ctx, s, opts.Manage, user, text)
 	}
-	about := &releases.Pages{Site: s, Sources: opts.Releases, Apt: opts.Apt, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
+	about := &releases.Pages{Site: s, Finder: opts.Releases, Apt: opts.Apt, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
 	opts.Figures.Releases = about.Listed
 	if opts.Releases != nil {
 		opts.Figures.Lists = opts.Releases.Lists

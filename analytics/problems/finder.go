@@ -30,11 +30,11 @@ const (
 const (
 	// patience is how long callers wait for new observations while those of the last minute would do.
 	patience = 200 * time.Millisecond
-	// readTimeout limits how long one source is read.
+	// readTimeout limits how long one check runs.
 	readTimeout = 30 * time.Second
 )
 
-// Options are the sources of a [Finder].
+// Options are the dependencies of a [Finder].
 type Options struct {
 	View         func() *catalog.View
 	Cluster      func(ctx context.Context) Cluster                     // asks all nodes
@@ -61,13 +61,13 @@ type Finder struct {
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
-	mu      sync.Mutex // guards the state of all sources
+	mu      sync.Mutex // guards the state of all checks
 	reading sync.WaitGroup
 
-	nodes    source[nodeFacts]
-	failures source[failureFacts]
-	hosts    source[hostFacts]
-	releases source[releaseFacts]
+	nodes    cachedCheck[nodeFacts]
+	failures cachedCheck[failureFacts]
+	hosts    cachedCheck[hostFacts]
+	releases cachedCheck[releaseFacts]
 }
 
 // New returns a finder. It reads nothing until it is asked.
@@ -77,10 +77,10 @@ func New(opts Options) *Finder {
 	}
 	f := &Finder{opts: opts}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
-	f.nodes = source[nodeFacts]{f: f, read: f.readNodes}
-	f.failures = source[failureFacts]{f: f, read: func(ctx context.Context, _ failureFacts) failureFacts { return f.readFailures(ctx, Scope{}) }}
-	f.hosts = source[hostFacts]{f: f, read: f.readHosts, ofCatalog: true}
-	f.releases = source[releaseFacts]{f: f, read: f.readReleases, ofCatalog: true}
+	f.nodes = cachedCheck[nodeFacts]{f: f, read: f.readNodes}
+	f.failures = cachedCheck[failureFacts]{f: f, read: func(ctx context.Context, _ failureFacts) failureFacts { return f.readFailures(ctx, Scope{}) }}
+	f.hosts = cachedCheck[hostFacts]{f: f, read: f.readHosts, ofCatalog: true}
+	f.releases = cachedCheck[releaseFacts]{f: f, read: f.readReleases, ofCatalog: true}
 	return f
 }
 
@@ -217,8 +217,8 @@ func (f *Finder) question(maxAge time.Duration) question {
 	return question{time.Now(), maxAge, f.opts.View().Version()}
 }
 
-// source keeps the result of a check, and runs it once for all callers.
-type source[T any] struct {
+// cachedCheck keeps the result of a check, and runs it once for all callers.
+type cachedCheck[T any] struct {
 	f         *Finder
 	read      func(ctx context.Context, last T) T
 	ofCatalog bool // the result holds until the catalog changes, or for slowAge
@@ -231,7 +231,7 @@ type source[T any] struct {
 }
 
 // answers reports whether the value is new enough. Finder.mu is held.
-func (s *source[T]) answers(q question) bool {
+func (s *cachedCheck[T]) answers(q question) bool {
 	age := q.asked.Sub(s.began)
 	switch {
 	case s.began.IsZero():
@@ -245,7 +245,7 @@ func (s *source[T]) answers(q question) bool {
 }
 
 // start runs the check unless its value answers q. It returns nil in that case, and after Close.
-func (s *source[T]) start(q question) <-chan struct{} {
+func (s *cachedCheck[T]) start(q question) <-chan struct{} {
 	s.f.mu.Lock()
 	defer s.f.mu.Unlock()
 	if s.answers(q) || s.f.ctx.Err() != nil {
@@ -259,7 +259,7 @@ func (s *source[T]) start(q question) <-chan struct{} {
 	return s.running
 }
 
-func (s *source[T]) run(value T) {
+func (s *cachedCheck[T]) run(value T) {
 	began, version := time.Now(), s.f.opts.View().Version()
 	defer func() {
 		if p := recover(); p != nil { // it must not end the downloads
@@ -276,7 +276,7 @@ func (s *source[T]) run(value T) {
 }
 
 // get returns a value that answers q, or else the last one and false.
-func (s *source[T]) get(ctx context.Context, q question) (value T, ok bool) {
+func (s *cachedCheck[T]) get(ctx context.Context, q question) (value T, ok bool) {
 	s.f.mu.Lock()
 	usable := q.maxAge != Fresh && !s.began.IsZero() && q.asked.Sub(s.began) < slowAge
 	s.f.mu.Unlock()

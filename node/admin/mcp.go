@@ -82,7 +82,7 @@ func (a *API) mountMCP() {
 		"description": "totals: headline counts. series: counts over time. top: most frequent values of a dimension, such as versions or countries. " +
 			"breakdown: the same with all measures, first and last day. coverage: how many requests have a known company",
 	}
-	add("report", "Count downloads, views, events or unique origins of an owner or package. To explain a change, call top with compare for several dimensions.",
+	add("report", "Count downloads, views, events or unique sources (unique_origins) of an owner or package. To explain a change, call top with compare for several dimensions.",
 		properties, []string{"owner", "report"}, root,
 		func(in arguments) (string, string, any) {
 			path := "/v1/reports/" + url.PathEscape(in.take("owner")) + "/" + url.PathEscape(in.take("report"))

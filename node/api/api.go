@@ -68,7 +68,7 @@ type Options struct {
 	Counters func(*catalog.Package) []counters.Counter
 
 	// Releases know the versions of packages. Nil: there are no such operations.
-	Releases *withdraw.Sources
+	Releases *withdraw.Finder
 
 	// Document adds operations of other packages to /openapi.json. It may be nil.
 	Document func(*huma.OpenAPI)

@@ -40,8 +40,8 @@ func (a *API) releases() {
 }
 
 func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
-	sources, list := c.api.opts.Releases, []PackageRelease{}
-	found, err := sources.Releases(c.Context(), c.pkg)
+	finder, list := c.api.opts.Releases, []PackageRelease{}
+	found, err := finder.Releases(c.Context(), c.pkg)
 	if err != nil {
 		c.Warn("the host didn't answer, so releases may be missing")
 	}
@@ -50,7 +50,7 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 			found = append(found, withdraw.Release{Version: w.Version})
 		}
 	}
-	known := sources.Lists.Of(c.pkg)[0]
+	known := finder.Lists.Of(c.pkg)[0]
 	for _, r := range found {
 		shown := PackageRelease{Release: r, Withdrawn: cmp.Or(withdraw.Of(c.pkg, r.Version), new(catalog.Withdrawal)).Reason}
 		for _, advisory := range known.Security(r.Version).Advisories {
@@ -62,13 +62,13 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 }
 
 func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withdraw.Plan], error) {
-	b, sources := in.Body, c.api.opts.Releases
-	plan, err := sources.Plan(c.Context(), c.pkg, b.Version)
+	b, finder := in.Body, c.api.opts.Releases
+	plan, err := finder.Plan(c.Context(), c.pkg, b.Version)
 	if err != nil {
 		return nil, invalid("unknown-version", "", err.Error())
 	}
 	if b.Previous != "" && len(plan.Unanswered) == 0 {
-		if _, err := sources.Plan(c.Context(), c.pkg, b.Previous); err != nil {
+		if _, err := finder.Plan(c.Context(), c.pkg, b.Previous); err != nil {
 			return nil, invalid("unknown-version", "", err.Error())
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // downloaded knows two versions of every package, by their downloads.
-var downloaded = &withdraw.Sources{Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) {
+var downloaded = &withdraw.Finder{Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) {
 	return map[string]int64{"1.1": 3, "1.2": 5}, nil
 }}
 

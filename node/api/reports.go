@@ -42,7 +42,7 @@ type Period struct {
 	To   time.Time `json:"to" doc:"End of the period (exclusive)"`
 	Zone string    `json:"zone"`
 
-	Months int `json:"months" doc:"Calendar months (UTC) in the period. Pseudonyms change every month, so a unique origin is counted once in each"`
+	Months int `json:"months" doc:"Calendar months (UTC) in the period. Pseudonyms change every month, so a unique source is counted once in each"`
 }
 
 // TotalsReport has the main figures.
@@ -108,7 +108,7 @@ func (a *API) reports() {
 	if a.opts.Reports == nil {
 		return
 	}
-	mountReport(a, "totals", "getReportTotals", "Count downloads, views, events, unique origins and companies", func(ctx context.Context, in *ReportQuery, q report.Query) (out TotalsReport, err error) {
+	mountReport(a, "totals", "getReportTotals", "Count downloads, views, events, unique sources and companies", func(ctx context.Context, in *ReportQuery, q report.Query) (out TotalsReport, err error) {
 		out.Period = periodOf(q)
 		if out.Totals, err = a.opts.Reports.Totals(ctx, q); err == nil && in.Compare {
 			q = previous(q, a.opts.Now())

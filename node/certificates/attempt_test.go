@@ -83,8 +83,8 @@ func TestCertificateThatCannotBeStoredIsKept(t *testing.T) {
 	for range 12 {
 		scan()
 	}
-	if f := i.store.find("get.acme.org"); f.source != "acme" || len(issuer.issued) != 1 {
-		t.Errorf("got kind %s after %d orders, want acme after one", f.source, len(issuer.issued))
+	if f := i.store.find("get.acme.org"); f.kind != "acme" || len(issuer.issued) != 1 {
+		t.Errorf("got kind %s after %d orders, want acme after one", f.kind, len(issuer.issued))
 	}
 }
 
@@ -354,7 +354,7 @@ func TestIssuedCertificateIsDownloadedAgain(t *testing.T) {
 	tm := tc.lead(t, issuer)
 	tm.scanAndWait()
 	if f := tm.i.store.find("get.acme.org"); !f.valid() || len(issuer.issued) != 1 {
-		t.Errorf("got kind %s and %d certificates, want acme and one", f.source, len(issuer.issued))
+		t.Errorf("got kind %s and %d certificates, want acme and one", f.kind, len(issuer.issued))
 	}
 }
 

@@ -219,8 +219,8 @@ func TestOtherNodesAskTheLeader(t *testing.T) {
 		pass(patience / 2) // an election
 		run(t, leader)
 		for range 3 {
-			if f := <-served; f.source != "acme" {
-				t.Errorf("a handshake got a certificate of the kind %s", f.source)
+			if f := <-served; f.kind != "acme" {
+				t.Errorf("a handshake got a certificate of the kind %s", f.kind)
 			}
 		}
 		expectOrders(t, issuer, "for three handshakes", host)

@@ -137,8 +137,8 @@ func TestCertificatesOfEarlierVersionsAreUsed(t *testing.T) {
 		tc.put(t, op)
 	}
 	tm.scanAndWait()
-	if f := tm.i.store.find("get.acme.org"); f.source != "acme" || len(issuer.issued) > 0 {
-		t.Errorf("got kind %s and %d new certificates, want acme and none", f.source, len(issuer.issued))
+	if f := tm.i.store.find("get.acme.org"); f.kind != "acme" || len(issuer.issued) > 0 {
+		t.Errorf("got kind %s and %d new certificates, want acme and none", f.kind, len(issuer.issued))
 	}
 	if tc.catalog.View().SecretByName("certificates/lock/issue_cert_get.acme.org") != nil {
 		t.Error("the lock of the earlier version wasn't deleted")
@@ -198,8 +198,8 @@ func TestHostsGetTheirOwnCertificatesBeforeTheWildcardExpires(t *testing.T) {
 				tc.now = tc.now.Add(day)
 				tm.scanAndWait()
 				for _, host := range []string{"rockets.docker.base.test", "rockets.gateway.base.test"} {
-					if f := tm.i.store.find(host); f.source != "acme" {
-						t.Fatalf("%s has no valid certificate on %s (%s)", host, tc.now, f.source)
+					if f := tm.i.store.find(host); f.kind != "acme" {
+						t.Fatalf("%s has no valid certificate on %s (%s)", host, tc.now, f.kind)
 					}
 				}
 			}

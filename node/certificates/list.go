@@ -253,7 +253,7 @@ func (s *Store) Of(name string) (Info, bool) {
 	if f.pair == nil {
 		return info, false
 	}
-	served := infoOf(name, "", f.source, f.pair, time.Time{})
+	served := infoOf(name, "", f.kind, f.pair, time.Time{})
 	served.Problem = info.Problem
 	return served, true
 }

@@ -77,7 +77,7 @@ func splitHost(text string) (host, port string, given bool) {
 
 // Secure reports whether this node has a valid certificate for a name.
 func (s *Store) Secure(host string) bool {
-	switch s.current(host).source {
+	switch s.current(host).kind {
 	case "own", "acme", "files":
 		return true
 	}

@@ -138,11 +138,11 @@ func NewStore(opts Options) *Store {
 
 // found is a certificate for a name.
 type found struct {
-	source string // as in the label of metrics
-	pair   *tls.Certificate
+	kind string // as in the label of metrics
+	pair *tls.Certificate
 }
 
-func (f found) valid() bool { return f.pair != nil && f.source != "expired" }
+func (f found) valid() bool { return f.pair != nil && f.kind != "expired" }
 
 // GetCertificate is a [server.Certificates]. If there is no certificate for the name, it
 // returns neither one nor an error, which ends the handshake with the alert unrecognized_name
@@ -156,12 +156,12 @@ func (s *Store) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, er
 	f := s.choose(hello.Context(), name)
 	if f.pair == nil && name == "" {
 		var err error
-		f.source = "self-signed"
+		f.kind = "self-signed"
 		if f.pair, err = s.unnamed(); err != nil {
 			return nil, err
 		}
 	}
-	s.metrics.handshakes.WithLabelValues(f.source).Inc()
+	s.metrics.handshakes.WithLabelValues(f.kind).Inc()
 	return f.pair, nil
 }
 
@@ -246,7 +246,7 @@ func (s *Store) file(name string) (pair *tls.Certificate, coversName bool) {
 // more helpful for a client than an alert.
 func (s *Store) find(name string) found {
 	if name == "" {
-		return found{source: "none"}
+		return found{kind: "none"}
 	}
 	view, now := s.opts.View(), s.opts.Now()
 	var expired *tls.Certificate
@@ -260,7 +260,7 @@ func (s *Store) find(name string) found {
 	if expired != nil {
 		return found{"expired", expired}
 	}
-	return found{source: "none"}
+	return found{kind: "none"}
 }
 
 // candidates returns the certificates that may be used for a name, the best first.

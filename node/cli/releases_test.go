@@ -55,7 +55,7 @@ func TestConfirmAReplacedFile(t *testing.T) {
 	noError(t, err)
 	server := &http.Server{Handler: admin.New(admin.Options{
 		Options: api.Options{
-			Catalog: c, Logger: slog.New(slog.DiscardHandler), Releases: &withdraw.Sources{Lists: lists},
+			Catalog: c, Logger: slog.New(slog.DiscardHandler), Releases: &withdraw.Finder{Lists: lists},
 			Check: func(*catalog.View, *catalog.Command) []*catalog.Error { return nil },
 		},
 		Access: access.New(c, nil), SQL: noTables{}, Pages: http.NotFoundHandler(), Gatherer: prometheus.NewRegistry(),

@@ -128,7 +128,7 @@ func (c *Checker) Run(ctx context.Context, _ uint64) error {
 				c.opts.Logger.Debug("cannot read which files to check", "err", err)
 			} else {
 				select {
-				case origins.updates <- c.sources(ctx):
+				case origins.updates <- c.fileSets(ctx):
 				case <-ctx.Done():
 				}
 			}
@@ -232,9 +232,9 @@ func (c *Checker) match(ctx context.Context, f *file, m *table.Match) bool {
 	return true
 }
 
-// sources returns the most downloaded files of each package at each of its origins.
-func (c *Checker) sources(ctx context.Context) (list []*source) {
-	known := map[sourceKey]*source{}
+// fileSets returns the most downloaded files of each package at each of its origins.
+func (c *Checker) fileSets(ctx context.Context) (list []*fileSet) {
+	known := map[fileSetKey]*fileSet{}
 	var m table.Match
 	for _, f := range c.files {
 		if !c.match(ctx, f, &m) {
@@ -255,10 +255,10 @@ func (c *Checker) sources(ctx context.Context) (list []*source) {
 				continue
 			}
 			scheme, _, _ := strings.Cut(location, "://")
-			k := sourceKey{f.PackageID, origin.Key(origin.At(scheme, host))}
+			k := fileSetKey{f.PackageID, origin.Key(origin.At(scheme, host))}
 			s := known[k]
 			if s == nil {
-				s = &source{packageID: k.packageID, origin: k.origin, mirror: mirror}
+				s = &fileSet{packageID: k.packageID, origin: k.origin, mirror: mirror}
 				known[k], list = s, append(list, s)
 			}
 			s.failover, s.mirror = s.failover || urls > 1, s.mirror && mirror

@@ -341,7 +341,7 @@ func TestWhichFilesAreRequestedWhere(t *testing.T) {
 		t.Errorf("got %d files, among them %+v", len(tc.files), f)
 	}
 	var got []string
-	for _, s := range tc.sources(t.Context()) {
+	for _, s := range tc.fileSets(t.Context()) {
 		got = append(got, strings.ReplaceAll(fmt.Sprint(s.files, s.others[0], s.failover, s.mirror), "https://", ""))
 	}
 	if want := []string{
@@ -349,6 +349,6 @@ func TestWhichFilesAreRequestedWhere(t *testing.T) {
 		"[b.test/1 b.test/2 b.test/3] [] true false",
 		"[m.test/2 m.test/3 m.test/4] [a.test/2 b.test/2] true true",
 	}; !slices.Equal(got, want) {
-		t.Errorf("got sources %q, want %q", got, want)
+		t.Errorf("got file sets %q, want %q", got, want)
 	}
 }

@@ -33,8 +33,8 @@ const (
 	originsAtOnce = 16
 )
 
-// source is a package's files at one origin.
-type source struct {
+// fileSet is a package's files at one origin.
+type fileSet struct {
 	packageID string
 	origin    string     // see [origin.Key]
 	files     []string   // URLs, most downloaded first, at most errorsToRefuse
@@ -53,42 +53,42 @@ type source struct {
 	refusal *origin.Refusal
 }
 
-// replaceable reports whether another origin may have a file that the source lacks.
-func (s *source) replaceable() bool {
+// replaceable reports whether another origin may have a file that the file set lacks.
+func (s *fileSet) replaceable() bool {
 	return slices.ContainsFunc(s.others, func(urls []string) bool { return len(urls) > 0 })
 }
 
-type sourceKey struct{ packageID, origin string }
+type fileSetKey struct{ packageID, origin string }
 
 // origins finds origins that refuse files. Only run uses its state.
 type origins struct {
-	pool    *origin.Pool
-	view    func() *catalog.View
-	logger  *slog.Logger
-	sources map[sourceKey]*source
-	hosts   map[string]time.Time // when a host may be asked for the next file
-	updates chan []*source       // the sources of the latest downloads
+	pool     *origin.Pool
+	view     func() *catalog.View
+	logger   *slog.Logger
+	fileSets map[fileSetKey]*fileSet
+	hosts    map[string]time.Time // when a host may be asked for the next file
+	updates  chan []*fileSet      // the file sets of the latest downloads
 }
 
 func newOrigins(o *Options) *origins {
 	return &origins{
-		pool: o.Origins, view: o.View, logger: o.Logger, sources: map[sourceKey]*source{},
-		hosts: map[string]time.Time{}, updates: make(chan []*source),
+		pool: o.Origins, view: o.View, logger: o.Logger, fileSets: map[fileSetKey]*fileSet{},
+		hosts: map[string]time.Time{}, updates: make(chan []*fileSet),
 	}
 }
 
 // requested is the outcome of one request.
 type requested struct {
-	source  *source
+	fileSet *fileSet
 	url     string
 	answer  origin.Answer
 	err     error
-	lacking bool // the source lacks the file, and other origins can replace it
+	lacking bool // the file set lacks the file, and other origins can replace it
 }
 
-// request returns a function that requests the next file of a source. The function doesn't use the
+// request returns a function that requests the next file of a file set. The function doesn't use the
 // state of o, so it may run at any time.
-func (o *origins) request(ctx context.Context, s *source) func() requested {
+func (o *origins) request(ctx context.Context, s *fileSet) func() requested {
 	i := s.file % len(s.files)
 	files, others, mirror, compare := s.files, s.others, s.mirror, s.refusal == nil && s.replaceable()
 	served := func(url string) bool {
@@ -96,7 +96,7 @@ func (o *origins) request(ctx context.Context, s *source) func() requested {
 		return err == nil && a.Served()
 	}
 	return func() requested {
-		r := requested{source: s, url: files[i]}
+		r := requested{fileSet: s, url: files[i]}
 		r.answer, r.err = origin.RequestFile(ctx, o.pool.Transport(), r.url)
 		if compare && r.err == nil && r.answer.Missing() {
 			r.lacking = slices.ContainsFunc(others[i], served)
@@ -124,7 +124,7 @@ func (o *origins) run(ctx context.Context) {
 			go func() { done <- request() }()
 		}
 		wait := singleInterval
-		for _, s := range o.sources {
+		for _, s := range o.fileSets {
 			wait = min(wait, time.Until(s.next))
 		}
 		select {
@@ -137,14 +137,14 @@ func (o *origins) run(ctx context.Context) {
 		case list := <-o.updates:
 			o.update(list, time.Now())
 		case at := <-o.pool.Suspects():
-			for _, s := range o.sources {
+			for _, s := range o.fileSets {
 				if s.origin == at && (s.refusal == nil || s.refusal.Status == 0 || s.refusal.Status >= 500) {
 					s.next = time.Time{}
 				}
 			}
 		case r := <-done:
 			running--
-			r.source.running = false
+			r.fileSet.running = false
 			if ctx.Err() == nil && o.answered(r, time.Now()) {
 				o.publish()
 			}
@@ -152,10 +152,10 @@ func (o *origins) run(ctx context.Context) {
 	}
 }
 
-// due returns the source to request a file from, or nil. An error is confirmed without regard to
+// due returns the file set to request a file from, or nil. An error is confirmed without regard to
 // hostInterval.
-func (o *origins) due(now time.Time) (due *source) {
-	for _, s := range o.sources {
+func (o *origins) due(now time.Time) (due *fileSet) {
+	for _, s := range o.fileSets {
 		confirms := s.errors > 0 && s.refusal == nil
 		if s.running || s.next.After(now) || !confirms && o.hosts[s.origin].After(now) {
 			continue
@@ -170,14 +170,14 @@ func (o *origins) due(now time.Time) (due *source) {
 	return due
 }
 
-// update replaces the sources, but keeps their state. Refusals that the previous leader found apply
+// update replaces the file sets, but keeps their state. Refusals that the previous leader found apply
 // until the first request.
-func (o *origins) update(list []*source, now time.Time) {
+func (o *origins) update(list []*fileSet, now time.Time) {
 	known := o.pool.FileChecks()
-	next := make(map[sourceKey]*source, len(list))
+	next := make(map[fileSetKey]*fileSet, len(list))
 	for _, s := range list {
-		k := sourceKey{s.packageID, s.origin}
-		old := o.sources[k]
+		k := fileSetKey{s.packageID, s.origin}
+		old := o.fileSets[k]
 		if old == nil {
 			old = s
 			i := slices.IndexFunc(known.Refusals, func(r origin.Refusal) bool { return r.PackageID == s.packageID && r.Origin == s.origin })
@@ -192,14 +192,14 @@ func (o *origins) update(list []*source, now time.Time) {
 		old.files, old.others, old.failover, old.mirror = s.files, s.others, s.failover, s.mirror
 		next[k] = old
 	}
-	o.sources = next
+	o.fileSets = next
 	maps.DeleteFunc(o.hosts, func(_ string, t time.Time) bool { return t.Before(now) })
 	o.publish()
 }
 
 // answered records the result of a request, and reports whether other nodes need it.
 func (o *origins) answered(r requested, now time.Time) (changed bool) {
-	s, a := r.source, r.answer
+	s, a := r.fileSet, r.answer
 	switch {
 	case errors.Is(r.err, origin.ErrTimeout) && o.pool.Responds(s.origin):
 		a.Silent = true // for this file
@@ -244,7 +244,7 @@ func (o *origins) answered(r requested, now time.Time) (changed bool) {
 }
 
 // served records a response that isn't a refusal.
-func (o *origins) served(s *source, a *origin.Answer, now time.Time) (changed bool) {
+func (o *origins) served(s *fileSet, a *origin.Answer, now time.Time) (changed bool) {
 	interval := singleInterval
 	if s.failover {
 		interval = originInterval
@@ -280,7 +280,7 @@ func (o *origins) served(s *source, a *origin.Answer, now time.Time) (changed bo
 // publish updates the results of this node, which the others copy.
 func (o *origins) publish() {
 	checks := origin.FileChecks{Changed: time.Now().UTC()}
-	for _, s := range o.sources {
+	for _, s := range o.fileSets {
 		checks.Origins = append(checks.Origins, s.origin)
 		if s.refusal != nil {
 			checks.Refusals = append(checks.Refusals, *s.refusal)

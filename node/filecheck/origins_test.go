@@ -43,9 +43,9 @@ func newTestOrigins(t *testing.T) *testOrigins {
 	return o
 }
 
-// source returns a source with files of a package on the server.
-func (o *testOrigins) source(packageID string, paths ...string) *source {
-	s := &source{packageID: packageID, origin: o.server.URL, failover: true}
+// fileSet returns a file set with files of a package on the server.
+func (o *testOrigins) fileSet(packageID string, paths ...string) *fileSet {
+	s := &fileSet{packageID: packageID, origin: o.server.URL, failover: true}
 	for _, path := range paths {
 		s.files = append(s.files, o.server.URL+path)
 	}
@@ -105,7 +105,7 @@ func TestOriginThatRefusesAFileIsAvoided(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			o := newTestOrigins(t)
 			o.answer = respond(200, "")
-			o.update([]*source{o.source("p", "/1.2/linux.tgz"), o.source("q", "/other")}, o.now)
+			o.update([]*fileSet{o.fileSet("p", "/1.2/linux.tgz"), o.fileSet("q", "/other")}, o.now)
 			o.after(time.Minute)
 			o.serves("p", true)
 			o.answer = func(w http.ResponseWriter, r *http.Request) {
@@ -134,17 +134,17 @@ func TestMirrorIsAvoidedUntilItHasTheFiles(t *testing.T) {
 			w.WriteHeader(http.StatusNotFound)
 		}
 	}
-	mirror := o.source("p", "/1.2/linux.tgz", "/1.3/linux.tgz")
+	mirror := o.fileSet("p", "/1.2/linux.tgz", "/1.3/linux.tgz")
 	mirror.mirror, mirror.others = true, [][]string{{o.server.URL + "/general/1.2"}, {o.server.URL + "/general/1.3"}}
-	o.update([]*source{mirror, o.source("q", "/1.3/linux.tgz")}, o.now)
+	o.update([]*fileSet{mirror, o.fileSet("q", "/1.3/linux.tgz")}, o.now)
 	o.after(3 * originInterval)
 	o.serves("p", false)
 	o.serves("q", true)
 	// The next leader can't reach the general origin.
-	o.sources = map[sourceKey]*source{}
-	mirror = o.source("p", "/1.2/linux.tgz", "/1.3/linux.tgz")
+	o.fileSets = map[fileSetKey]*fileSet{}
+	mirror = o.fileSet("p", "/1.2/linux.tgz", "/1.3/linux.tgz")
 	mirror.mirror, mirror.others = true, [][]string{{"http://127.0.0.1:1/"}, {"http://127.0.0.1:1/"}}
-	o.update([]*source{mirror}, o.now)
+	o.update([]*fileSet{mirror}, o.now)
 	o.after(originInterval)
 	o.serves("p", false)
 	missing = ""
@@ -169,7 +169,7 @@ func TestMirrorWithoutAFileIsAvoidedAfterTheStart(t *testing.T) {
 	if err := tc.update(t.Context(), tc.now); err != nil {
 		t.Fatal(err)
 	}
-	o.update(tc.sources(t.Context()), o.now)
+	o.update(tc.fileSets(t.Context()), o.now)
 	o.after(hostInterval)
 	o.serves("p", false)
 }
@@ -203,7 +203,7 @@ func TestOriginIsAvoidedIfAFailoverHasItsFiles(t *testing.T) {
 			if err := tc.update(t.Context(), tc.now); err != nil {
 				t.Fatal(err)
 			}
-			o.update(tc.sources(t.Context()), o.now)
+			o.update(tc.fileSets(t.Context()), o.now)
 			o.after(hostInterval)
 			o.serves("p", tt.serves)
 			if !o.pool.Serves("p", tc.origin.URL) {
@@ -236,7 +236,7 @@ func TestOriginIsKeptAfterOtherErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			o := newTestOrigins(t)
 			o.answer = answer
-			o.update([]*source{o.source("p", "/1.2/linux.tgz", "/1.2/mac.tgz")}, o.now)
+			o.update([]*fileSet{o.fileSet("p", "/1.2/linux.tgz", "/1.2/mac.tgz")}, o.now)
 			for range 60 {
 				o.after(time.Minute)
 				o.serves("p", true)
@@ -251,7 +251,7 @@ func TestOriginIsKeptAfterOtherErrors(t *testing.T) {
 func TestRetryAfterAppliesToOnePackage(t *testing.T) {
 	o := newTestOrigins(t)
 	o.answer = respond(429, "", "Retry-After", "1200")
-	o.update([]*source{o.source("p", "/a"), o.source("q", "/b")}, o.now)
+	o.update([]*fileSet{o.fileSet("p", "/a"), o.fileSet("q", "/b")}, o.now)
 	o.after(hostInterval)
 	o.serves("p", false)
 	o.serves("q", false)
@@ -273,9 +273,9 @@ func TestRequestRatePerHostIsLimited(t *testing.T) {
 	o := newTestOrigins(t)
 	for name, answer := range map[string]http.HandlerFunc{"serves": respond(200, ""), "refuses": respond(429, "")} {
 		o.answer, o.requests = answer, nil
-		var list []*source
+		var list []*fileSet
 		for i := range 200 {
-			list = append(list, o.source(fmt.Sprint(name, i), fmt.Sprint("/", i)))
+			list = append(list, o.fileSet(fmt.Sprint(name, i), fmt.Sprint("/", i)))
 		}
 		o.update(list, o.now)
 		o.after(time.Hour)
@@ -287,7 +287,7 @@ func TestRequestRatePerHostIsLimited(t *testing.T) {
 
 func TestPausesGrowWithRepeatedFailures(t *testing.T) {
 	o := newTestOrigins(t)
-	o.update([]*source{o.source("p", "/a")}, o.now)
+	o.update([]*fileSet{o.fileSet("p", "/a")}, o.now)
 	var pauses []time.Duration
 	for range 4 {
 		o.answer = respond(429, "")
@@ -309,11 +309,11 @@ func TestPausesGrowWithRepeatedFailures(t *testing.T) {
 func TestRefusalsSurviveAChangeOfTheLeader(t *testing.T) {
 	o := newTestOrigins(t)
 	o.answer = respond(503, "")
-	o.update([]*source{o.source("p", "/a")}, o.now)
+	o.update([]*fileSet{o.fileSet("p", "/a")}, o.now)
 	o.after(time.Minute)
 	o.serves("p", false)
 	o.origins = newOrigins(&Options{View: o.view, Origins: o.pool, Logger: o.logger})
-	o.update([]*source{o.source("p", "/a")}, o.now)
+	o.update([]*fileSet{o.fileSet("p", "/a")}, o.now)
 	o.serves("p", false)
 	o.answer = respond(200, "")
 	o.after(time.Minute)
@@ -326,8 +326,8 @@ func TestLongestPauses(t *testing.T) {
 	} {
 		o := newTestOrigins(t)
 		o.answer = answer
-		s := o.source("p", "/a")
-		o.update([]*source{s}, o.now)
+		s := o.fileSet("p", "/a")
+		o.update([]*fileSet{s}, o.now)
 		var pause time.Duration
 		for range 12 {
 			o.answered(o.request(t.Context(), s)(), o.now)
@@ -378,7 +378,7 @@ func TestRefusalsAreConfirmedAndKeptAcrossUpdates(t *testing.T) {
 	} {
 		o := newTestOrigins(t)
 		o.answer = tt.answer
-		update := func() { o.update([]*source{o.source("p", "/a?key=1", "/b?key=1", "/c?key=1")}, o.now) }
+		update := func() { o.update([]*fileSet{o.fileSet("p", "/a?key=1", "/b?key=1", "/c?key=1")}, o.now) }
 		start, last := o.now, len(tt.paths)-1
 		for range 10 {
 			update()
@@ -397,8 +397,8 @@ func TestRefusalsAreConfirmedAndKeptAcrossUpdates(t *testing.T) {
 		}
 
 		// The next leader takes it over for this package and origin only.
-		o.sources = nil
-		o.update([]*source{o.source("q", "/a"), {packageID: "p", origin: "other.test", files: []string{"https://other.test/a"}}}, o.now)
+		o.fileSets = nil
+		o.update([]*fileSet{o.fileSet("q", "/a"), {packageID: "p", origin: "other.test", files: []string{"https://other.test/a"}}}, o.now)
 		if list := o.pool.FileChecks().Refusals; len(list) > 0 {
 			t.Errorf("got refusals %+v of others", list)
 		}

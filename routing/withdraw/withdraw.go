@@ -26,8 +26,8 @@ const patience = 3 * time.Second
 // maxLookups is how many digests are requested at once.
 const maxLookups = 16
 
-// Sources know the versions of packages. The functions return when their context ends.
-type Sources struct {
+// Finder finds the versions of packages. Its functions return when their context ends.
+type Finder struct {
 	Lists  *releases.Lists
 	Python func(context.Context, *catalog.Package) ([]python.File, error)
 	Tags   func(context.Context, *catalog.Package) ([]string, error)
@@ -104,12 +104,12 @@ func (v versions) sorted(p *catalog.Package) (list []Release) {
 }
 
 // Releases returns the releases that the hosts of a package list, the highest first. With an error, it may return some.
-func (s *Sources) Releases(ctx context.Context, p *catalog.Package) ([]Release, error) {
+func (s *Finder) Releases(ctx context.Context, p *catalog.Package) ([]Release, error) {
 	found, err := s.listed(ctx, p)
 	return found.sorted(p), err
 }
 
-func (s *Sources) listed(ctx context.Context, p *catalog.Package) (found versions, err error) {
+func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	found = versions{}
@@ -184,7 +184,7 @@ func (e *UnknownError) Error() string {
 }
 
 // Plan returns what withdrawing a version would do, or an [*UnknownError]. One source that knows it is enough.
-func (s *Sources) Plan(ctx context.Context, p *catalog.Package, version string) (*Plan, error) {
+func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (*Plan, error) {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var week, year map[string]int64
@@ -251,7 +251,7 @@ func (s *Sources) Plan(ctx context.Context, p *catalog.Package, version string) 
 }
 
 // digests returns the digests of all tags, or nil: with only some, nodes wouldn't look for the others.
-func (s *Sources) digests(ctx context.Context, p *catalog.Package, tags []string) map[string]string {
+func (s *Finder) digests(ctx context.Context, p *catalog.Package, tags []string) map[string]string {
 	if len(tags) == 0 || len(tags) > catalog.MaxWithdrawnTags {
 		return nil
 	}

@@ -56,7 +56,7 @@ func TestPlans(t *testing.T) {
 				}
 				return strings.Contains(tt.down, source)
 			}
-			s := &Sources{
+			s := &Finder{
 				Tags: func(ctx context.Context, _ *catalog.Package) ([]string, error) {
 					if hangs(ctx, "host") {
 						return nil, ctx.Err()
@@ -134,7 +134,7 @@ func TestReleasesOfAllHostsAreMerged(t *testing.T) {
 		store.Save(t.Context(), 1, catalog.ReleaseLists+"https://b.test/o/r", &releases.List{Releases: []releases.Release{
 			{Tag: "v1.10", Published: now.Add(time.Hour), Files: []releases.File{{Name: "a", Size: 1}}},
 		}})
-		s := &Sources{Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil }}
+		s := &Finder{Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil }}
 		s.Lists = releases.NewLists(store, func(_ context.Context, q releases.Question) (time.Duration, error) {
 			if q.Project == "https://a.test/o/r" || !q.Urgent {
 				return 0, releases.ErrNotLeader
@@ -158,7 +158,7 @@ func TestReleasesOfAllHostsAreMerged(t *testing.T) {
 
 func TestPythonReleaseIsAsOldAsItsFirstFile(t *testing.T) {
 	first := time.Unix(1800000000, 0)
-	s := &Sources{Python: func(context.Context, *catalog.Package) ([]python.File, error) {
+	s := &Finder{Python: func(context.Context, *catalog.Package) ([]python.File, error) {
 		return []python.File{{Name: "a", Version: "1", Size: 5, Uploaded: first.Add(time.Hour)}, {Name: "b", Version: "1", Uploaded: first}, {Name: "c", Version: "1"}}, nil
 	}}
 	want := []Release{{Version: "1", Published: first, Files: []File{{Name: "a", Size: 5}, {Name: "b"}, {Name: "c"}}}}
@@ -173,7 +173,7 @@ func TestPlansHaveOnlyDigestsThatAreCompleteAndFit(t *testing.T) {
 		err        error
 	}{{catalog.MaxWithdrawnTags, catalog.MaxWithdrawnTags, nil}, {catalog.MaxWithdrawnTags + 1, 0, nil}, {1, 0, context.DeadlineExceeded}} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &Sources{
+			s := &Finder{
 				Tags: func(context.Context, *catalog.Package) (list []string, _ error) {
 					for i := range tt.tags {
 						list = append(list, fmt.Sprint("1.0-os", i))

@@ -48,8 +48,8 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 		}
 		data.Main = *data.Installer.Main
 	}
-	all, err := s.Sources.Releases(r.Context(), f.Package)
-	k := s.Sources.Lists.Of(&p)[0]
+	all, err := s.Finder.Releases(r.Context(), f.Package)
+	k := s.Finder.Lists.Of(&p)[0]
 	latest := k.Latest(nil)
 	if latest == nil {
 		data.Missing = whyMissing(&p, len(all), err)
@@ -134,7 +134,7 @@ func (s *Pages) formula(ctx context.Context, k releases.Known, r *releases.Relea
 		case err != nil || os == "" || cpu == "" || system.Libc == "musl":
 		case f.SHA256 == "":
 			out.Incomplete = true
-			_ = s.Sources.Lists.Ask(ctx, releases.Question{Project: k.Project, Tag: r.Tag, File: f.Name}, 0) // for the next visit
+			_ = s.Finder.Lists.Ask(ctx, releases.Question{Project: k.Project, Tag: r.Tag, File: f.Name}, 0) // for the next visit
 		default:
 			out.Files = append(out.Files, formulaFile{"OS." + os + "? && Hardware::CPU." + cpu + "?", s.Gateway.FileURL(k.Package, k.Project.URL(r, f)), f.SHA256})
 		}

@@ -14,12 +14,12 @@ const marked = 10
 
 // Listed returns the releases that the host of a package lists, the highest first, for the pages with statistics.
 func (s *Pages) Listed(ctx context.Context, p *catalog.Package) (list []figures.Release) {
-	all, _ := s.Sources.Releases(ctx, p) // the list of releases says why some are missing
+	all, _ := s.Finder.Releases(ctx, p) // the list of releases says why some are missing
 	latest := s.latest(p, all)
 	for i, r := range all {
 		list = append(list, figures.Release{
 			Release: r, Latest: slices.Contains(latest, r.Version), Withdrawn: withdraw.Of(p, r.Version) != nil,
-			Vulnerable: i < marked && len(s.Sources.Lists.Security(p, r.Version).Advisories) > 0,
+			Vulnerable: i < marked && len(s.Finder.Lists.Security(p, r.Version).Advisories) > 0,
 		})
 	}
 	return list

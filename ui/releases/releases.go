@@ -35,7 +35,7 @@ var Templates embed.FS
 // Pages are the pages, with what they use.
 type Pages struct {
 	*page.Site
-	Sources *withdraw.Sources
+	Finder  *withdraw.Finder
 	Apt     *apt.Repositories
 	Reports figures.Reports
 	Manage  manage.Options
@@ -124,7 +124,7 @@ func (s *Pages) vulnerableInstallations(ctx context.Context, p *catalog.Package)
 
 // isVulnerable reports whether an advisory affects a version as it was recorded.
 func (s *Pages) isVulnerable(p *catalog.Package, version string) bool {
-	return s.Sources.Lists.Security(p, problems.Comparable(p, version)).Verdict == releases.Affected
+	return s.Finder.Lists.Security(p, problems.Comparable(p, version)).Verdict == releases.Affected
 }
 
 type listPage struct {
@@ -164,7 +164,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		return err
 	}
 	p, data := f.Package, listPage{frame: f, ByVersion: s.ByVersion(r, user, f.Package), Columns: 2}
-	all, err := s.Sources.Releases(r.Context(), p)
+	all, err := s.Finder.Releases(r.Context(), p)
 	data.Missing = whyMissing(p, len(all), err)
 	for _, stop := range p.Withdrawn { // its host may have deleted it
 		if stop.UndoneAt.IsZero() && !slices.ContainsFunc(all, func(r withdraw.Release) bool { return withdraw.Covers(p, stop.Version, r.Version) }) {
@@ -213,7 +213,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 			data.Older++
 			continue
 		}
-		row.Security = s.Sources.Lists.Security(p, release.Version)
+		row.Security = s.Finder.Lists.Security(p, release.Version)
 		row.Unknown = row.Security.Verdict == releases.Unknown
 		data.Known = data.Known || !row.Unknown
 		data.Rows, data.Dated, data.Unknown = append(data.Rows, row), data.Dated || row.Day != "", data.Unknown || row.Unknown
@@ -275,7 +275,7 @@ func whyMissing(p *catalog.Package, listed int, err error) string {
 
 // latest returns the versions that clients get if they name none: one for each product. Images have a tag for it.
 func (s *Pages) latest(p *catalog.Package, all []withdraw.Release) (versions []string) {
-	for _, k := range s.Sources.Lists.Of(p) {
+	for _, k := range s.Finder.Lists.Of(p) {
 		if r := k.Latest(nil); r != nil && p.Type == catalog.File {
 			versions = append(versions, r.Version())
 		}

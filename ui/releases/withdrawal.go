@@ -68,7 +68,7 @@ func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog
 		return page.ErrReadOnly
 	}
 	data, status := withdrawPage{frame: f, Reason: r.PostFormValue("reason")}, page.StatusOf(no)
-	if data.Plan, err = s.Sources.Plan(r.Context(), f.Package, version); err != nil {
+	if data.Plan, err = s.Finder.Plan(r.Context(), f.Package, version); err != nil {
 		data.Unknown, status = err.Error(), http.StatusUnprocessableEntity
 	} else {
 		data.Risky = s.isVulnerable(f.Package, data.Plan.Previous)
@@ -82,7 +82,7 @@ func (s *Pages) withdraw(_ http.ResponseWriter, r *http.Request, user *catalog.U
 		return "", err
 	}
 	const nothing = "Nothing was stopped."
-	plan, err := s.Sources.Plan(r.Context(), p, r.FormValue("version"))
+	plan, err := s.Finder.Plan(r.Context(), p, r.FormValue("version"))
 	if err != nil {
 		return "", &page.Refused{Message: nothing} // the page says why
 	}
@@ -225,7 +225,7 @@ func (s *Pages) replacement(w http.ResponseWriter, r *http.Request, user *catalo
 	defer cancel()
 	data := replacementsPage{frame: f}
 	data.Account = s.account(r)
-	for _, replaced := range problems.Unconfirmed(f.Package, s.Sources.Lists.Of(f.Package)) {
+	for _, replaced := range problems.Unconfirmed(f.Package, s.Finder.Lists.Of(f.Package)) {
 		title, detail := s.Manage.Notify.DescribeReplaced(ctx, f.Package, replaced)
 		data.Files = append(data.Files, replacedFile{replaced, title, detail})
 	}

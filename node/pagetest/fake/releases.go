@@ -25,9 +25,9 @@ func (w *World) Secrets() *webapi.Store {
 	}
 }
 
-// sources has a Python index and a registry with a few versions. No leader reads lists of releases.
-func (w *World) sources() *withdraw.Sources {
-	return &withdraw.Sources{
+// finder has a Python index and a registry with a few versions. No leader reads lists of releases.
+func (w *World) finder() *withdraw.Finder {
+	return &withdraw.Finder{
 		Lists: releases.NewLists(w.Secrets(), func(_ context.Context, q releases.Question) (time.Duration, error) {
 			if w.Store.View().SecretByName(catalog.ReleaseLists+string(q.Project)) == nil {
 				return 0, releases.ErrNotLeader

@@ -200,7 +200,7 @@ func Sample() *World {
 		Moves:   moves.Options{Registries: w.Images, Reports: w.Images},
 		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}},
 
-		Releases: w.sources(),
+		Releases: w.finder(),
 		Apt:      apt.New(w.Secrets()),
 	}
 	w.Operate.Problems = problems.New(problems.Options{
