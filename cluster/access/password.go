@@ -111,22 +111,22 @@ type hasher struct {
 }
 
 const (
-	hashPlaces  = 2
+	hashSlots   = 2
 	hashWaiters = 64
 	hashWait    = 5 * time.Second
 )
 
 func newHasher(c cost) *hasher {
-	h := &hasher{cost: c, unknown: make(chan struct{}, hashPlaces), known: make(chan struct{}, 1)}
+	h := &hasher{cost: c, unknown: make(chan struct{}, hashSlots), known: make(chan struct{}, 1)}
 	h.dummy = passwordHash{cost: c, salt: make([]byte, saltBytes), sum: make([]byte, hashBytes)}
 	return h
 }
 
 // in waits for a slot and calls f. Errors: [ErrBusy], the context's.
 func (h *hasher) in(ctx context.Context, known bool, f func()) error {
-	places := h.unknown
+	slots := h.unknown
 	if known {
-		places = h.known
+		slots = h.known
 	} else {
 		if h.waiting.Add(1) > hashWaiters {
 			h.waiting.Add(-1)
@@ -137,13 +137,13 @@ func (h *hasher) in(ctx context.Context, known bool, f func()) error {
 	patience := time.NewTimer(hashWait)
 	defer patience.Stop()
 	select {
-	case places <- struct{}{}:
+	case slots <- struct{}{}:
 	case <-patience.C:
 		return ErrBusy
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { <-places }()
+	defer func() { <-slots }()
 	f()
 	return nil
 }

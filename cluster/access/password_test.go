@@ -131,8 +131,8 @@ func TestConcurrentHashesAreLimited(t *testing.T) {
 			go func() { ended <- h.in(context.Background(), false, func() { <-hold }) }()
 		}
 		synctest.Wait()
-		if n := len(h.unknown); n != hashPlaces {
-			t.Errorf("%d passwords are hashed at once, want %d", n, hashPlaces)
+		if n := len(h.unknown); n != hashSlots {
+			t.Errorf("%d passwords are hashed at once, want %d", n, hashSlots)
 		}
 		if err := h.in(context.Background(), false, func() {}); !errors.Is(err, ErrBusy) {
 			t.Errorf("with a full queue: got %v, want %v", err, ErrBusy)
@@ -144,16 +144,16 @@ func TestConcurrentHashesAreLimited(t *testing.T) {
 		}
 		time.Sleep(hashWait)
 		synctest.Wait()
-		if n := len(ended); n != hashWaiters-hashPlaces {
-			t.Errorf("%d waiting calls timed out, want %d", n, hashWaiters-hashPlaces)
+		if n := len(ended); n != hashWaiters-hashSlots {
+			t.Errorf("%d waiting calls timed out, want %d", n, hashWaiters-hashSlots)
 		}
-		for range hashWaiters - hashPlaces {
+		for range hashWaiters - hashSlots {
 			if err := <-ended; !errors.Is(err, ErrBusy) {
 				t.Errorf("after hashWait: got %v, want %v", err, ErrBusy)
 			}
 		}
 		close(hold)
-		for range hashPlaces {
+		for range hashSlots {
 			if err := <-ended; err != nil {
 				t.Error(err)
 			}

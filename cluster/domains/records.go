@@ -91,7 +91,7 @@ func (r *records) target(ctx context.Context, name string) catalog.DomainFinding
 	if len(there.addresses) == 0 {
 		return there.none(name)
 	}
-	var own places
+	var own addressReply
 	if !r.isGateway(name) {
 		own = r.addresses(ctx, r.base)
 	}
@@ -117,7 +117,7 @@ func (r *records) target(ctx context.Context, name string) catalog.DomainFinding
 }
 
 // way returns the aliases as the end of a sentence, or "".
-func (p places) way() string {
+func (p addressReply) way() string {
 	if len(p.aliases) == 0 {
 		return ""
 	}
@@ -125,7 +125,7 @@ func (p places) way() string {
 }
 
 // none returns why a name has no addresses.
-func (p places) none(name string) catalog.DomainFinding {
+func (p addressReply) none(name string) catalog.DomainFinding {
 	switch end := p.end(name); {
 	case p.failure != "":
 		return finding(catalog.RecordUnknown, "%s", p.failure)
@@ -142,13 +142,13 @@ func (r *records) isGateway(name string) bool {
 	return name == r.base || strings.HasSuffix(name, "."+r.base)
 }
 
-// places returns a name's IPv4 and IPv6 addresses.
-type places struct {
+// addressReply has a name's IPv4 and IPv6 addresses.
+type addressReply struct {
 	reply
 	addresses []netip.Addr
 }
 
-func (r *records) addresses(ctx context.Context, name string) (p places) {
+func (r *records) addresses(ctx context.Context, name string) (p addressReply) {
 	for _, qtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		got := r.resolver.lookup(ctx, name, qtype)
 		for _, rr := range got.records {

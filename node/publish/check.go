@@ -36,14 +36,14 @@ func (r Checker) Check(view *catalog.View, cmd *catalog.Command) []*catalog.Erro
 	return slices.Concat(Unroutable(view, cmd), repeated(view, cmd), mistyped(view, cmd), r.loops(view, cmd), r.reserved(view, cmd), releases.Check(cmd))
 }
 
-// place identifies a route of a package.
-type place struct {
+// routeKey identifies a route of a package.
+type routeKey struct {
 	kind         catalog.RouteKind
 	path, domain string
 }
 
-func placeOf(r *catalog.Route) place {
-	return place{cmp.Or(r.Kind, catalog.TemplateRoute), r.IncomingPath, r.Domain}
+func keyOf(r *catalog.Route) routeKey {
+	return routeKey{cmp.Or(r.Kind, catalog.TemplateRoute), r.IncomingPath, r.Domain}
 }
 
 // storedRoutes returns a function that reports whether a package has a route already, with
@@ -53,13 +53,13 @@ func storedRoutes(view *catalog.View, p *catalog.Package) func(*catalog.Route) b
 	if was == nil || was.Type != p.Type {
 		return func(*catalog.Route) bool { return false }
 	}
-	stored := make(map[place][]*catalog.Route, len(was.Routes))
+	stored := make(map[routeKey][]*catalog.Route, len(was.Routes))
 	for i := range was.Routes {
-		at := placeOf(&was.Routes[i])
+		at := keyOf(&was.Routes[i])
 		stored[at] = append(stored[at], &was.Routes[i])
 	}
 	return func(r *catalog.Route) bool {
-		return slices.ContainsFunc(stored[placeOf(r)], func(o *catalog.Route) bool { return slices.Equal(r.Origins(), o.Origins()) })
+		return slices.ContainsFunc(stored[keyOf(r)], func(o *catalog.Route) bool { return slices.Equal(r.Origins(), o.Origins()) })
 	}
 }
 
@@ -102,10 +102,10 @@ func repeated(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) 
 			continue
 		}
 		stored := storedRoutes(view, p)
-		first := make(map[place]*catalog.Route, len(p.Routes))
+		first := make(map[routeKey]*catalog.Route, len(p.Routes))
 		for i := range p.Routes {
 			r := &p.Routes[i]
-			at := placeOf(r)
+			at := keyOf(r)
 			other := first[at]
 			if other == nil {
 				first[at] = r

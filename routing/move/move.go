@@ -1,4 +1,4 @@
-// Package move moves images to another registry: it plans their new places, checks that the registry
+// Package move moves images to another registry: it plans their new locations, checks that the registry
 // has what clients pull, and finds past moves in the audit log to undo them. Its callers decide who
 // may do that, and apply the operations.
 package move
@@ -28,15 +28,15 @@ func RegistryName(location string) string {
 	return host
 }
 
-// Place is a registry, or an account at one, with the number of an owner's images there.
-type Place struct {
+// Prefix is a registry, or an account at one, with the number of an owner's images there.
+type Prefix struct {
 	Name   string // "ghcr.io/acme"
 	Images int64
 }
 
-// Places returns where an owner's images are, the largest place first. A whole registry is only listed
+// Prefixes returns where an owner's images are, the largest prefix first. A whole registry is only listed
 // if no account has all of its images.
-func Places(view *catalog.View, owner string) []Place {
+func Prefixes(view *catalog.View, owner string) []Prefix {
 	counts := map[string]int64{}
 	for p := range view.PackagesOf(owner) {
 		if p.Image == nil {
@@ -52,29 +52,29 @@ func Places(view *catalog.View, owner string) []Place {
 			delete(counts, registry)
 		}
 	}
-	places := slicesx.Map(slices.Sorted(maps.Keys(counts)), func(name string) Place { return Place{name, counts[name]} })
-	slices.SortStableFunc(places, func(a, b Place) int { return cmp.Compare(b.Images, a.Images) })
-	return places
+	prefixes := slicesx.Map(slices.Sorted(maps.Keys(counts)), func(name string) Prefix { return Prefix{name, counts[name]} })
+	slices.SortStableFunc(prefixes, func(a, b Prefix) int { return cmp.Compare(b.Images, a.Images) })
+	return prefixes
 }
 
-// At returns an owner's images at a place, by name.
-func At(view *catalog.View, owner, place string) (list []*catalog.Package) {
+// At returns an owner's images under a prefix, by name.
+func At(view *catalog.View, owner, prefix string) (list []*catalog.Package) {
 	for p := range view.PackagesOf(owner) {
-		if p.Image != nil && strings.HasPrefix(Location(p.Image), place+"/") {
+		if p.Image != nil && strings.HasPrefix(Location(p.Image), prefix+"/") {
 			list = append(list, p)
 		}
 	}
 	return list
 }
 
-// Plan moves images from one place to another.
+// Plan moves images from one prefix to another.
 type Plan struct {
 	From, To string // such as docker.io/acme and ghcr.io/acme-inc; without an account in To, repositories keep their names
 
 	scheme string // as given with To; may be empty
 }
 
-// NewPlan reads the new place as people type it.
+// NewPlan reads the new prefix as people type it.
 func NewPlan(from, to string) (Plan, error) {
 	plan := Plan{From: from, To: strings.ToLower(strings.TrimSpace(to))}
 	if scheme, rest, ok := strings.Cut(plan.To, "://"); ok && (scheme == "http" || scheme == "https") {
@@ -92,7 +92,7 @@ func NewPlan(from, to string) (Plan, error) {
 	return plan, nil
 }
 
-// Moved returns a package with its image at the new place. Clients use the same name as before.
+// Moved returns a package with its image under the new prefix. Clients use the same name as before.
 func (plan Plan) Moved(p *catalog.Package) *catalog.Package {
 	moved, image := *p, *p.Image
 	moved.Image = &image

@@ -39,7 +39,7 @@ func (c *images) apply(request string, ops ...catalog.Op) {
 
 func TestPlacesOfImages(t *testing.T) {
 	view := newImages(t, "ghcr.io/acme/a", "quay.io/acme/b", "quay.io/acme/c", "quay.io/acme-inc/d").View()
-	if got, want := move.Places(view, "acme"), []move.Place{{"quay.io", 3}, {"quay.io/acme", 2}, {"ghcr.io/acme", 1}, {"quay.io/acme-inc", 1}}; !reflect.DeepEqual(got, want) {
+	if got, want := move.Prefixes(view, "acme"), []move.Prefix{{"quay.io", 3}, {"quay.io/acme", 2}, {"ghcr.io/acme", 1}, {"quay.io/acme-inc", 1}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if got := move.At(view, "acme", "quay.io/acme"); len(got) != 2 || got[0].Name != "b" || got[1].Name != "c" {
@@ -108,7 +108,7 @@ func TestUndoBringsBackImagesThatWereNotChangedSince(t *testing.T) {
 
 func TestMovesAreSeparateAndEndWithATransfer(t *testing.T) {
 	c := newImages(t, "docker.io/acme/a", "docker.io/acme/b", "docker.io/c")
-	if got, want := move.Places(c.View(), "acme"), []move.Place{{"docker.io", 3}, {"docker.io/acme", 2}}; !reflect.DeepEqual(got, want) {
+	if got, want := move.Prefixes(c.View(), "acme"), []move.Prefix{{"docker.io", 3}, {"docker.io/acme", 2}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	for _, id := range []string{"a", "b"} {

@@ -68,7 +68,7 @@ func Register(mux *http.ServeMux, site *page.Site, editor manage.Editor, opts Op
 type movePage struct {
 	page.Layout
 	Owner, From, To string
-	Places          []move.Place
+	Prefixes        []move.Prefix
 	Recent          []*move.Move
 	Until           time.Time // end of the time to undo a move that is made now
 	Wrong           string    // about To
@@ -114,18 +114,18 @@ func (s *handler) newPage(r *http.Request, user *catalog.User) (*movePage, error
 	view, owner := s.Catalog(), r.FormValue("owner")
 	if owner == "" {
 		owners := s.EditableOwners(user)
-		owner = owners[max(0, slices.IndexFunc(owners, func(name string) bool { return len(move.Places(view, name)) > 0 }))]
+		owner = owners[max(0, slices.IndexFunc(owners, func(name string) bool { return len(move.Prefixes(view, name)) > 0 }))]
 	}
 	if !s.MayEdit(user, owner) {
 		return nil, page.ErrReadOnly
 	}
 	data := &movePage{
 		Layout: s.layout(r, user, owner), Owner: owner, From: r.FormValue("from"), To: r.FormValue("to"),
-		Places: move.Places(view, owner), Recent: move.Recent(view, owner, s.Now()), Until: s.Now().Add(move.UndoTime).UTC(),
+		Prefixes: move.Prefixes(view, owner), Recent: move.Recent(view, owner, s.Now()), Until: s.Now().Add(move.UndoTime).UTC(),
 	}
 	data.Total = int64(len(move.At(view, owner, data.From)))
-	if data.Total > 0 && !slices.ContainsFunc(data.Places, func(p move.Place) bool { return p.Name == data.From }) {
-		data.Places = append(data.Places, move.Place{Name: data.From, Images: data.Total})
+	if data.Total > 0 && !slices.ContainsFunc(data.Prefixes, func(p move.Prefix) bool { return p.Name == data.From }) {
+		data.Prefixes = append(data.Prefixes, move.Prefix{Name: data.From, Images: data.Total})
 	}
 	return data, nil
 }
