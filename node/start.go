@@ -166,7 +166,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 
 	// The API and the admin pages, which use it.
 	n.prober = probe.New(probe.Options{
-		Targets: n.gatewayTargets, BaseDomain: n.settings.BaseDomain, Balancers: n.settings.Balancers, OnRound: regions.Note, Logger: n.component("probe"),
+		Targets: n.gatewayTargets, BaseDomain: n.settings.BaseDomain, Balancers: n.settings.Balancers, OnRound: regions.Record, Logger: n.component("probe"),
 	})
 	n.operations = n.newOperations(unmatched)
 	n.newProblems()

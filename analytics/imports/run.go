@@ -53,7 +53,7 @@ func (r *run) serve() error {
 	}
 	if d, ok := r.body.decoder.(Summarizer); ok {
 		for _, l := range d.Summary() {
-			r.note(l)
+			r.addLog(l)
 		}
 	}
 	return nil
@@ -109,10 +109,10 @@ func (r *run) add(series string, next record, stored bool) {
 			r.pending.Missing++
 		}
 		next.problem.Line = next.line
-		r.note(*next.problem)
+		r.addLog(*next.problem)
 	}
 	if r.state.Status == Importing && r.state.end() == r.state.From {
-		r.publish(r.snapshot()) // other bodies are compared with these lines before any is stored
+		r.share(r.snapshot()) // other bodies are compared with these lines before any is stored
 	}
 }
 
@@ -128,8 +128,8 @@ func (r *run) sample(l Log) {
 	}
 }
 
-// note adds an entry to the state and the log, up to the limits.
-func (r *run) note(l Log) {
+// addLog adds an entry to the state and the log, up to the limits.
+func (r *run) addLog(l Log) {
 	r.sample(l)
 	switch {
 	case r.state.Logged < maxLogged || l.Type == Progress && r.state.Logged < 2*maxLogged:
@@ -145,7 +145,7 @@ func (r *run) note(l Log) {
 func (r *run) progress() {
 	i := r.snapshot()
 	r.reported = i.UpdatedAt
-	r.note(Log{
+	r.addLog(Log{
 		Type: Progress, Class: Info, Line: i.Lines, Events: &i.Imported, Failed: &i.Failed,
 		Message: fmt.Sprintf("%s imported, %d failed", text.Count(i.Imported, "event", "events"), i.Failed),
 	})
@@ -160,7 +160,7 @@ func (r *run) store() error {
 	registered := r.state.Status == Importing
 	if registered && (len(r.batch) > 0 || r.m.opts.Now().Sub(r.saved) >= saveEvery) {
 		i := r.snapshot()
-		r.publish(i)
+		r.share(i)
 		// A body with the same hash gets the same series, even if a power failure undoes this.
 		if err := r.save(i, !r.q.hashed()); err != nil {
 			return errors.Join(err, event.ErrUnavailable)
@@ -180,7 +180,7 @@ func (r *run) store() error {
 		if r.reported = cmp.Or(r.reported, r.state.UpdatedAt); r.state.UpdatedAt.Sub(r.reported) >= reportEvery {
 			r.progress()
 		}
-		r.publish(r.snapshot())
+		r.share(r.snapshot())
 	}
 	return nil
 }
@@ -231,8 +231,8 @@ func (r *run) snapshot() *Import {
 	return &i
 }
 
-// publish makes a snapshot visible to others.
-func (r *run) publish(i *Import) {
+// share makes a snapshot visible to others.
+func (r *run) share(i *Import) {
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
 	r.m.imports[i.ID] = i
@@ -252,7 +252,7 @@ func (r *run) save(i *Import, durable bool) error {
 func (m *Manager) end(r *run, err error) Import {
 	if err != nil {
 		r.state.Status = Aborted
-		r.note(Log{Type: Progress, Class: Failure, Line: r.body.line, Message: reason(err)})
+		r.addLog(Log{Type: Progress, Class: Failure, Line: r.body.line, Message: reason(err)})
 	} else {
 		r.state.Status = Done
 		r.progress()

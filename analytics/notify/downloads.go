@@ -131,13 +131,13 @@ func (s *Service) unusual(about subject, at time.Time, u *Unusual) Message {
 	u.Day, u.Measure = at.Format(time.DateOnly), string(s.query(about, at, at).Measure)
 	switch {
 	case u.Usual == 0:
-		m.Title = about.name + ": " + counted(u.Count, u.Measure) + ", usually none"
+		m.Title = about.name + ": " + countInWords(u.Count, u.Measure) + ", usually none"
 	case u.Count > u.Usual:
 		m.Title = about.name + ": " + percentage(u.Count, u.Usual) + " more " + u.Measure + " than usual"
 	default:
 		m.Title = about.name + ": " + percentage(u.Count, u.Usual) + " fewer " + u.Measure + " than usual"
 	}
-	m.Text = fmt.Sprintf("%s on %s. Usual on a %s: %s.", counted(u.Count, u.Measure), at.Format("Monday, 2 January 2006"), at.Weekday(), display.Number(u.Usual))
+	m.Text = fmt.Sprintf("%s on %s. Usual on a %s: %s.", countInWords(u.Count, u.Measure), at.Format("Monday, 2 January 2006"), at.Weekday(), display.Number(u.Usual))
 	for i, moved := range u.Moved {
 		if i == 0 {
 			m.Text += "\n\nChanged most since the week before:"

@@ -98,7 +98,7 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 		row.Label = cmp.Or(row.Label, "unknown")
 		sum.Top = append(sum.Top, Count{row.Label, row.Count})
 	}
-	count := counted(sum.Count, sum.Measure)
+	count := countInWords(sum.Count, sum.Measure)
 	m.Title = about.name + ": " + count + " " + p.when
 	m.Text = count + " from " + p.from.Format("2 January") + " to " + last.Format("2 January 2006") + change(sum.Count, sum.Previous, p.before) + "." +
 		table(heading, sum.Top)
@@ -126,8 +126,8 @@ func (s *Service) days(ctx context.Context, q report.Query) ([]int64, error) {
 	return days, err
 }
 
-// counted returns a number of downloads or events in words.
-func counted(n int64, measure string) string {
+// countInWords returns a number of downloads or events in words.
+func countInWords(n int64, measure string) string {
 	if n == 0 {
 		return "No " + measure
 	}

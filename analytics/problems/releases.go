@@ -33,7 +33,7 @@ type packageFacts struct {
 	replaced []releases.Replacement
 
 	lists     []*releases.List // with the advisories
-	counted   time.Time        // zero: not counted
+	countedAt time.Time        // zero: not counted
 	versions  []string         // vulnerable and downloaded, as they were recorded
 	downloads int64
 	companies int64
@@ -53,7 +53,7 @@ func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts rel
 		}
 		switch old := before[p.ID]; {
 		case !advised:
-		case old.p == p && slices.Equal(old.lists, pf.lists) && time.Since(old.counted) < countsAge:
+		case old.p == p && slices.Equal(old.lists, pf.lists) && time.Since(old.countedAt) < countsAge:
 			pf = old
 		default:
 			facts.err = cmp.Or(facts.err, f.countVulnerable(ctx, &pf, known))
@@ -107,7 +107,7 @@ func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []
 		}
 		pf.companies = totals.Companies
 	}
-	pf.counted = time.Now()
+	pf.countedAt = time.Now()
 	return nil
 }
 

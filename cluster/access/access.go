@@ -274,7 +274,7 @@ func (c *Control) identityOf(view *catalog.View, t *catalog.Token) (Identity, bo
 	if user == nil {
 		return Identity{}, false
 	}
-	c.uses.note(t, c.now())
+	c.uses.record(t, c.now())
 	return Identity{User: user, Token: t}, true
 }
 
@@ -383,7 +383,7 @@ type uses struct {
 	ids map[string]bool
 }
 
-func (u *uses) note(t *catalog.Token, now time.Time) {
+func (u *uses) record(t *catalog.Token, now time.Time) {
 	if now.Sub(t.LastUsedAt) < catalog.UseInterval {
 		return
 	}

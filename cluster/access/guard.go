@@ -123,15 +123,15 @@ func (g *guard) wait(t tally, p pace) time.Duration {
 	return max(0, t[len(t)-1].Add(delay).Sub(g.now()))
 }
 
-// counted is a count that an attempt increases.
-type counted struct {
+// counter is a count that an attempt increases.
+type counter struct {
 	key string
 	pace
 }
 
 // admit counts an attempt before it is made, so that concurrent ones are counted too. A
 // rejected one isn't counted, so that waiting always helps. Error: *WaitError.
-func (g *guard) admit(counts ...counted) (*try, error) {
+func (g *guard) admit(counts ...counter) (*try, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var wait time.Duration
@@ -156,7 +156,7 @@ func (g *guard) admit(counts ...counted) (*try, error) {
 // known for the account, or empty.
 func (g *guard) password(account string, source netip.Addr, device string) (*try, error) {
 	if device != "" {
-		return g.admit(counted{"device/" + account + "/" + device, devicePace})
+		return g.admit(counter{"device/" + account + "/" + device, devicePace})
 	}
 	all := "account/" + account
 	g.mu.Lock()
@@ -167,29 +167,29 @@ func (g *guard) password(account string, source netip.Addr, device string) (*try
 	g.mu.Unlock()
 	from := sourceKey(source)
 	return g.admit(
-		counted{"pair/" + account + "/" + from, p},
-		counted{"source/" + from, sourcePace},
-		counted{all, pace{}},
+		counter{"pair/" + account + "/" + from, p},
+		counter{"source/" + from, sourcePace},
+		counter{all, pace{}},
 	)
 }
 
 // code admits an attempt to enter a code of the second factor, after the correct password.
 func (g *guard) code(account, device string) (*try, error) {
 	if device != "" {
-		return g.admit(counted{"code/" + account + "/" + device, codePace})
+		return g.admit(counter{"code/" + account + "/" + device, codePace})
 	}
-	return g.admit(counted{"code/" + account, codePace})
+	return g.admit(counter{"code/" + account, codePace})
 }
 
 // recovery admits an attempt with a recovery code, after a correct password. 80 bits can't be
 // guessed; the limit only reduces the load on the cluster.
 func (g *guard) recovery(account string, source netip.Addr) (*try, error) {
-	return g.admit(counted{"recovery/" + account + "/" + sourceKey(source), recoveryPace})
+	return g.admit(counter{"recovery/" + account + "/" + sourceKey(source), recoveryPace})
 }
 
 // admitUnknown admits an attempt by someone without an account.
 func (g *guard) admitUnknown(source netip.Addr) (*try, error) {
-	return g.admit(counted{"source/" + sourceKey(source), sourcePace})
+	return g.admit(counter{"source/" + sourceKey(source), sourcePace})
 }
 
 // succeeded deletes the attempts of a user who has signed in: those of the source with this

@@ -197,7 +197,7 @@ func TestNumberOfCountsIsLimited(t *testing.T) {
 	tc := newTestCluster(t)
 	g := newGuard(tc.clock.now)
 	for i := range guardedMax + 1000 {
-		g.admit(counted{fmt.Sprint(i), pairPace}) //nolint:errcheck // the first attempt of each key is free
+		g.admit(counter{fmt.Sprint(i), pairPace}) //nolint:errcheck // the first attempt of each key is free
 	}
 	if n := g.count.Len(); n > guardedMax {
 		t.Errorf("%d counts are kept, want at most %d", n, guardedMax)

@@ -146,7 +146,7 @@ func (o *origins) run(ctx context.Context) {
 			running--
 			r.fileSet.running = false
 			if ctx.Err() == nil && o.answered(r, time.Now()) {
-				o.publish()
+				o.share()
 			}
 		}
 	}
@@ -194,7 +194,7 @@ func (o *origins) update(list []*fileSet, now time.Time) {
 	}
 	o.fileSets = next
 	maps.DeleteFunc(o.hosts, func(_ string, t time.Time) bool { return t.Before(now) })
-	o.publish()
+	o.share()
 }
 
 // answered records the result of a request, and reports whether other nodes need it.
@@ -277,8 +277,8 @@ func (o *origins) served(s *fileSet, a *origin.Answer, now time.Time) (changed b
 	return false
 }
 
-// publish updates the results of this node, which the others copy.
-func (o *origins) publish() {
+// share updates the results of this node, which the others copy.
+func (o *origins) share() {
 	checks := origin.FileChecks{Changed: time.Now().UTC()}
 	for _, s := range o.fileSets {
 		checks.Origins = append(checks.Origins, s.origin)

@@ -57,7 +57,7 @@ func (o *testOrigins) after(d time.Duration) {
 	for end := o.now.Add(d); !o.now.After(end); o.now = o.now.Add(time.Second) {
 		for s := o.due(o.now); s != nil; s = o.due(o.now) {
 			if o.answered(o.request(o.t.Context(), s)(), o.now) {
-				o.publish()
+				o.share()
 			}
 		}
 	}

@@ -76,7 +76,7 @@ type Prober struct {
 	opts   Options
 	client *http.Client
 	known  atomic.Pointer[map[string]Gateway]
-	ask    func(context.Context, Target) error // sends one probe; replaced in tests
+	send   func(context.Context, Target) error // sends one probe; replaced in tests
 }
 
 // New returns a prober without results.
@@ -87,7 +87,7 @@ func New(opts Options) *Prober {
 		Transport:     &http.Transport{DisableKeepAlives: true, DialContext: opts.dial},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	p.ask = p.get
+	p.send = p.get
 	p.known.Store(&map[string]Gateway{})
 	return p
 }
@@ -156,7 +156,7 @@ func (p *Prober) round(ctx context.Context) {
 	}
 	known := maps.Clone(p.Gateways())
 	maps.DeleteFunc(known, func(id string, _ Gateway) bool { return !asked[id] })
-	p.publish(known)
+	p.share(known)
 	for range asked {
 		a := <-answers
 		if ctx.Err() != nil {
@@ -172,7 +172,7 @@ func (p *Prober) round(ctx context.Context) {
 		}
 		g.Checked, g.Err = now, a.err
 		known[a.id] = g
-		p.publish(known)
+		p.share(known)
 	}
 }
 
@@ -188,7 +188,7 @@ func (p *Prober) logChange(a answer) {
 	}
 }
 
-func (p *Prober) publish(known map[string]Gateway) {
+func (p *Prober) share(known map[string]Gateway) {
 	shown := maps.Clone(known)
 	p.known.Store(&shown)
 }
@@ -200,11 +200,11 @@ func (p *Prober) check(ctx context.Context, t Target) error {
 	if t.Gone {
 		return errGone
 	}
-	if p.ask(ctx, t) == nil {
+	if p.send(ctx, t) == nil {
 		return nil
 	}
 	_ = loop.Sleep(ctx, again)
-	return p.ask(ctx, t)
+	return p.send(ctx, t)
 }
 
 func (p *Prober) get(ctx context.Context, t Target) error {

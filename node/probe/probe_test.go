@@ -81,7 +81,7 @@ func TestStateChangesAfterTwoFailedAttempts(t *testing.T) {
 			Targets: func() []Target { return []Target{{ID: "a", Address: "a:80"}} },
 			OnRound: func(time.Time, map[string]Gateway) { rounds++ },
 		})
-		p.ask = func(context.Context, Target) error {
+		p.send = func(context.Context, Target) error {
 			if failures.Add(-1) >= 0 {
 				return errors.New("refused")
 			}
@@ -136,7 +136,7 @@ func TestSingleNodeProbesItselfLessOften(t *testing.T) {
 		targets := []Target{{ID: "a", Address: "a", Self: true}}
 		var probes atomic.Int32
 		p := New(Options{Targets: func() []Target { return targets }})
-		p.ask = func(context.Context, Target) error { probes.Add(1); return nil }
+		p.send = func(context.Context, Target) error { probes.Add(1); return nil }
 		tenRounds := func() int32 {
 			for range 10 {
 				p.round(t.Context())
@@ -152,7 +152,7 @@ func TestSingleNodeProbesItselfLessOften(t *testing.T) {
 			t.Errorf("with another node: got %d probes, want 20", n)
 		}
 		targets = targets[:1]
-		p.ask = func(context.Context, Target) error { probes.Add(1); return errors.New("refused") }
+		p.send = func(context.Context, Target) error { probes.Add(1); return errors.New("refused") }
 		if n := tenRounds(); n != 20 {
 			t.Errorf("alone and down: got %d probes, want 20", n)
 		}

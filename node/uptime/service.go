@@ -86,8 +86,8 @@ func (s *Service) regions(gateways map[string]probe.Gateway) (others, own map[st
 	return others, own
 }
 
-// Note records the results of a round of probes.
-func (s *Service) Note(now time.Time, gateways map[string]probe.Gateway) {
+// Record records the results of a round of probes.
+func (s *Service) Record(now time.Time, gateways map[string]probe.Gateway) {
 	others, own := s.regions(gateways)
 	var looks []Look
 	for region, g := range others {
@@ -96,7 +96,7 @@ func (s *Service) Note(now time.Time, gateways map[string]probe.Gateway) {
 	for region, g := range own {
 		looks = append(looks, Look{Region: region, Own: true, Up: g.Up})
 	}
-	s.opts.Log.Note(now, looks)
+	s.opts.Log.Record(now, looks)
 }
 
 // Service returns the state for the page. The first caller after a period without requests

@@ -82,8 +82,8 @@ type Look struct {
 	Up     bool // at least one gateway responded
 }
 
-// Note adds the results of a round of probes. It saves the current day once a minute.
-func (l *Log) Note(now time.Time, looks []Look) {
+// Record adds the results of a round of probes. It saves the current day once a minute.
+func (l *Log) Record(now time.Time, looks []Look) {
 	now = now.UTC()
 	day, minute := now.Format(layout), now.Hour()*60+now.Minute()
 	l.mu.Lock()

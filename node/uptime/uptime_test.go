@@ -52,7 +52,7 @@ func TestLogIsSaved(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir)
 	for second := range 180 {
-		l.Note(at("16 23:58:00").Add(time.Duration(second)*time.Second), []Look{{Region: "eu", Up: second != 30}})
+		l.Record(at("16 23:58:00").Add(time.Duration(second)*time.Second), []Look{{Region: "eu", Up: second != 30}})
 	}
 	if saved := open(t, dir).Since(""); len(saved) != 1 {
 		t.Errorf("after a crash: got records %v, want the previous day", saved)
@@ -73,10 +73,10 @@ func TestLogIsSaved(t *testing.T) {
 		t.Errorf("got records %v since today, want one", records)
 	}
 
-	if l.Note(at("17 00:00:00").AddDate(0, 0, Days-1), nil); len(l.Since("2026-12-17")) != 1 {
+	if l.Record(at("17 00:00:00").AddDate(0, 0, Days-1), nil); len(l.Since("2026-12-17")) != 1 {
 		t.Error("a day that is shown was deleted")
 	}
-	l.Note(at("17 00:00:00").AddDate(0, 0, Days+1), nil)
+	l.Record(at("17 00:00:00").AddDate(0, 0, Days+1), nil)
 	if files, _ := filepath.Glob(filepath.Join(dir, "2026-12-16.json")); len(files)+len(l.Since("")) > 0 {
 		t.Errorf("after %d days, files %v and records %v still exist", Days+1, files, l.Since(""))
 	}
@@ -87,7 +87,7 @@ func TestMerge(t *testing.T) {
 	saw := func(own bool, up ...bool) []Record {
 		l := open(t, t.TempDir())
 		for i, u := range up {
-			l.Note(now.Add(time.Duration(i)*time.Minute), []Look{{Region: "eu", Own: own, Up: u}})
+			l.Record(now.Add(time.Duration(i)*time.Minute), []Look{{Region: "eu", Own: own, Up: u}})
 		}
 		return l.Since("")
 	}
@@ -144,7 +144,7 @@ func TestStateOfRegions(t *testing.T) {
 			opts:   Options{Log: open(t, t.TempDir()), Members: func() []cluster.Member { return members }, Gateways: func() map[string]probe.Gateway { return gateways }},
 			wanted: make(chan struct{}, 1), fresh: make(chan struct{}),
 		}
-		s.Note(time.Now(), gateways)
+		s.Record(time.Now(), gateways)
 		if state := s.Service(t.Context()); state != nil {
 			t.Errorf("while the actor stalls: got %+v", state)
 		}
@@ -176,7 +176,7 @@ func TestRecordsOfOtherNodesCountOnThePage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		other := open(t, dir)
-		other.Note(time.Now(), []Look{{Region: "eu", Own: true, Up: true}, {Region: "eu"}})
+		other.Record(time.Now(), []Look{{Region: "eu", Own: true, Up: true}, {Region: "eu"}})
 		other.Save()
 		s := &Service{
 			opts: Options{Log: open(t, t.TempDir()), Members: func() []cluster.Member { return nil }, Gateways: func() map[string]probe.Gateway { return nil }},

@@ -103,11 +103,11 @@ func (s *Service) Status(ctx context.Context) (Status, error) {
 	}
 	status.LetsEncrypt, status.FixedIP = a.LetsEncrypt, len(s.opts.Public) > 0
 	status.Zone, _ = publicsuffix.EffectiveTLDPlusOne(a.Name) // Parse has checked it
-	c := &checker{Service: s, name: a.Name, want: s.wanted(a)}
+	c := &checker{Service: s, name: a.Name, expected: s.wanted(a)}
 	status.Checks = c.run(ctx)
-	status.Records = records(a.Name, status.Zone, c.want)
+	status.Records = records(a.Name, status.Zone, c.expected)
 	if host := defaultHost(view, a.Name); host != "" && a.Base(s.opts.BaseDomain) == a.Name {
-		status.Records = append(status.Records, records("*."+a.Name, status.Zone, c.want)...)
+		status.Records = append(status.Records, records("*."+a.Name, status.Zone, c.expected)...)
 		if status.Checks[0].State == Done {
 			status.Checks = append(status.Checks, c.hosts(ctx, host))
 		}
@@ -185,8 +185,8 @@ func defaultHost(view *catalog.View, base string) string {
 // checker makes the checks of one status.
 type checker struct {
 	*Service
-	name string
-	want []netip.Addr // where the name must point
+	name     string
+	expected []netip.Addr // where the name must point
 
 	// anonymous makes handshakes without the name first. A node then answers before it has a certificate, and
 	// orders none.
@@ -312,7 +312,7 @@ func (c *checker) resolved(plain, secure []reply) Check {
 	check := Check{Name: "name", Title: "Name", State: Failed}
 	var right, wrong []netip.Addr
 	for i, r := range plain {
-		if slices.Contains(c.want, r.ip) || Public(r.ip) && (r.ours || secure[i].ours || slices.Contains(c.opts.Members(), r.ip)) {
+		if slices.Contains(c.expected, r.ip) || Public(r.ip) && (r.ours || secure[i].ours || slices.Contains(c.opts.Members(), r.ip)) {
 			right = append(right, r.ip)
 		} else {
 			wrong = append(wrong, r.ip)
@@ -328,12 +328,12 @@ func (c *checker) resolved(plain, secure []reply) Check {
 	case len(right) > 0:
 		check.Text = fmt.Sprintf("%s also points to %s, where this gateway doesn’t answer. Some clients and certificate issuers go there.", c.name, list(wrong))
 		check.Todo = fmt.Sprintf("At your DNS provider, delete the %s record with %s.", recordType(wrong[0]), wrong[0])
-		if slices.ContainsFunc(right, netip.Addr.Is4) && wrong[0].Is6() && !hasIPv6() && !slices.Contains(c.want, right[0]) {
+		if slices.ContainsFunc(right, netip.Addr.Is4) && wrong[0].Is6() && !hasIPv6() && !slices.Contains(c.expected, right[0]) {
 			check.State, check.Text, check.Todo = Done, c.name+" points to "+list(right)+".", "" // a CDN, whose IPv6 addresses this node can't try
 		}
-	case len(c.want) > 0:
+	case len(c.expected) > 0:
 		check.Text = fmt.Sprintf("%s points to %s, not to this gateway.", c.name, list(wrong))
-		check.Todo = fmt.Sprintf("At your DNS provider, change the record to %s. If it has a proxy option, turn that off.", list(c.want))
+		check.Todo = fmt.Sprintf("At your DNS provider, change the record to %s. If it has a proxy option, turn that off.", list(c.expected))
 	case visited:
 		check.State, check.Text = Done, c.name+" points to "+list(wrong)+"."
 	default:

@@ -27,7 +27,7 @@ import (
 
 // Server is a handler of downloads, for images or package indexes.
 type Server interface {
-	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, note func(*table.Rule, func(*event.Event)))
+	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
 }
 
 // Origins checks the origins of packages.

@@ -42,8 +42,8 @@ type facts struct {
 // maxOrigins is the maximum number of named origins.
 const maxOrigins = 5
 
-// note records what a package adds to the facts.
-func (f *facts) note(p *catalog.Package) {
+// add records what a package adds to the facts.
+func (f *facts) add(p *catalog.Package) {
 	f.npm = f.npm || p.Type == catalog.NPM
 	f.events = f.events || p.Type == catalog.Event
 	if f.org == nil || !installable(p) {

@@ -168,7 +168,7 @@ func (p *Pages) content(view *catalog.View, host, owner string) *content {
 		if here == nil {
 			continue
 		}
-		f.note(here)
+		f.add(here)
 		f.checks = f.checks || slices.ContainsFunc(pkg.Routes, func(r catalog.Route) bool {
 			return r.Kind == catalog.CheckRoute && (r.Domain == "" || r.Domain == host)
 		})

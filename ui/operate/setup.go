@@ -19,7 +19,7 @@ type setupPage struct {
 	address.Status
 	Refused *page.Refused
 
-	Ask      bool   // shows the question
+	ShowForm bool   // shows the question
 	Typed    string // in its field
 	AskTerms bool   // no flag names an issuer
 	Seen     string // identifies the checks that the browser has
@@ -47,7 +47,7 @@ func (s *handler) setupPage(w http.ResponseWriter, r *http.Request, user *catalo
 		w.WriteHeader(http.StatusNoContent) // screen readers would read the same text again
 		return nil
 	}
-	data.Ask = data.Name == "" || r.URL.Query().Has("change") || no.At("name")
+	data.ShowForm = data.Name == "" || r.URL.Query().Has("change") || no.At("name")
 	data.OpensAdmin = s.Origin == ""
 	data.AskTerms = !data.Issues || data.LetsEncrypt
 	visited, _ := address.Parse(source.Host(r.Host))

@@ -142,7 +142,7 @@ type listPage struct {
 	Older            int64  // releases that aren't among the rows
 	Missing          string // why there is no list, or only a part
 	Total            int64  // downloads of all versions
-	Counted          bool   // the downloads could be read
+	HasCounts        bool   // the downloads could be read
 	Dated            bool   // a row has a date
 	Known, Unknown   bool   // whether it is vulnerable, for some row
 }
@@ -198,7 +198,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		return err
 	})
 	data.Attention = s.Attention(ctx, user, "", p)
-	data.Counted, data.Count, data.All = reports.Wait() == nil, int64(len(all)), data.At("all", "1")
+	data.HasCounts, data.Count, data.All = reports.Wait() == nil, int64(len(all)), data.At("all", "1")
 	for _, d := range downloads {
 		data.Total += d.Count
 	}

@@ -95,7 +95,7 @@ type withdrawnPage struct {
 	frame
 	Withdrawal *catalog.Withdrawal
 	Notice     page.Command // to publish
-	Counted    bool         // the downloads could be read
+	HasCounts  bool         // the downloads could be read
 	Total      report.Part  // downloads of all time
 	Days       []report.Point
 	Lists      []downloaders
@@ -115,9 +115,9 @@ func (s *Pages) withdrawn(w http.ResponseWriter, r *http.Request, f frame, stop 
 	p, data := f.Package, withdrawnPage{frame: f, Withdrawal: stop}
 	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
 	defer cancel()
-	data.Counted, data.Account = s.countWithdrawn(ctx, &data) == nil, s.account(r)
+	data.HasCounts, data.Account = s.countWithdrawn(ctx, &data) == nil, s.account(r)
 	text := "We withdrew " + p.Name + " " + stop.Version + " on " + stop.At.UTC().Format("2 January 2006, 15:04 MST") + ".\n" + page.Sentence("", "Reason: "+stop.Reason) + "\n"
-	if data.Counted && data.Total.Downloads > 0 {
+	if data.HasCounts && data.Total.Downloads > 0 {
 		text += "It was downloaded " + display.Plural(data.Total.Downloads, "time", "times") + ", first on " + data.Total.First.Format("2 January 2006") +
 			" and last on " + data.Total.Last.Format("2 January 2006") + ".\n"
 	}

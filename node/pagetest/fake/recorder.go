@@ -30,8 +30,8 @@ func (r *Recorder) Take() []string {
 	return slices.DeleteFunc(list, func(q string) bool { return strings.HasPrefix(q, "Series month") && strings.Contains(q, " ..2") })
 }
 
-// note records a query, and returns it.
-func (r *Recorder) note(method string, q report.Query, arguments ...any) report.Query {
+// record records a query, and returns it.
+func (r *Recorder) record(method string, q report.Query, arguments ...any) report.Query {
 	words := []string{method}
 	for _, a := range arguments {
 		words = append(words, fmt.Sprint(a))
@@ -64,55 +64,55 @@ func span(from, to time.Time) string {
 
 // Totals implements figures.Reports.
 func (r *Recorder) Totals(ctx context.Context, q report.Query) (report.Totals, error) {
-	return r.Reports.Totals(ctx, r.note("Totals", q))
+	return r.Reports.Totals(ctx, r.record("Totals", q))
 }
 
 // Series implements figures.Reports.
 func (r *Recorder) Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
-	return r.Reports.Series(ctx, r.note("Series", q, step), step)
+	return r.Reports.Series(ctx, r.record("Series", q, step), step)
 }
 
 // Top implements figures.Reports.
 func (r *Recorder) Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
-	return r.Reports.Top(ctx, r.note("Top", q, by, limit), by, limit)
+	return r.Reports.Top(ctx, r.record("Top", q, by, limit), by, limit)
 }
 
 // Changes implements figures.Reports.
 func (r *Recorder) Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error) {
-	return r.Reports.Changes(ctx, r.note("Changes", q, by, limit, span(from, to)), from, to, by, limit)
+	return r.Reports.Changes(ctx, r.record("Changes", q, by, limit, span(from, to)), from, to, by, limit)
 }
 
 // Latest implements figures.Reports.
 func (r *Recorder) Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error) {
-	return r.Reports.Latest(ctx, r.note("Latest", q, limit), limit)
+	return r.Reports.Latest(ctx, r.record("Latest", q, limit), limit)
 }
 
 // Stack implements figures.Reports.
 func (r *Recorder) Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {
-	return r.Reports.Stack(ctx, r.note("Stack", q, step, by, limit), step, by, limit)
+	return r.Reports.Stack(ctx, r.record("Stack", q, step, by, limit), step, by, limit)
 }
 
 // Breakdown implements figures.Reports.
 func (r *Recorder) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
-	return r.Reports.Breakdown(ctx, r.note("Breakdown", q, by, limit), by, limit)
+	return r.Reports.Breakdown(ctx, r.record("Breakdown", q, by, limit), by, limit)
 }
 
 // Pairs implements figures.Reports.
 func (r *Recorder) Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error) {
-	return r.Reports.Pairs(ctx, r.note("Pairs", q, by, limit), by, limit)
+	return r.Reports.Pairs(ctx, r.record("Pairs", q, by, limit), by, limit)
 }
 
 // Coverage implements figures.Reports.
 func (r *Recorder) Coverage(ctx context.Context, q report.Query) (report.Coverage, error) {
-	return r.Reports.Coverage(ctx, r.note("Coverage", q))
+	return r.Reports.Coverage(ctx, r.record("Coverage", q))
 }
 
 // Events implements figures.Reports.
 func (r *Recorder) Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
-	return r.Reports.Events(ctx, r.note("Events", q, columns, before.ID, limit), columns, before, limit)
+	return r.Reports.Events(ctx, r.record("Events", q, columns, before.ID, limit), columns, before, limit)
 }
 
 // Installations implements figures.Reports.
 func (r *Recorder) Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error) {
-	return r.Reports.Installations(ctx, r.note("Installations", q, step), step)
+	return r.Reports.Installations(ctx, r.record("Installations", q, step), step)
 }
