@@ -220,6 +220,15 @@ func (g Gateway) FileURL(p *catalog.Package, location string) string {
 	return location
 }
 
+// checkVariables are the values that an update check sends.
+var checkVariables = []struct {
+	name   string
+	inPath *regexp.Regexp // matches a path that has it as a variable or parameter
+}{
+	{"version", regexp.MustCompile(`\{[^}]*\bversion\b|[?&]version=`)},
+	{"platform", regexp.MustCompile(`\{[^}]*\bplatform\b|[?&]platform=`)},
+}
+
 // UpdateChecks returns how a program asks for its newest version, first in a shell and then in other
 // languages, or none if the package has no route for it.
 func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
@@ -235,15 +244,15 @@ func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
 		}
 		return []Command{{ID: "update-check-1", Label: "URL", Text: g.routeBase(p, route) + path, Hint: hint + "Use this URL in the updater of your program, such as Sparkle or electron-updater."}}
 	}
-	for _, name := range []string{"version", "platform"} {
-		if regexp.MustCompile(`\{[^}]*\b` + name + `\b|[?&]` + name + `=`).MatchString(route.IncomingPath) {
-			continue // a variable or parameter already has it
+	for _, v := range checkVariables {
+		if v.inPath.MatchString(route.IncomingPath) {
+			continue
 		}
 		separator := "?"
 		if strings.Contains(route.IncomingPath, "?") {
 			separator = "&"
 		}
-		route.IncomingPath += separator + name + "={" + name + "}"
+		route.IncomingPath += separator + v.name + "={" + v.name + "}"
 	}
 	path, hint := example(route, map[string]string{"version": "~V", "platform": "~P"})
 	url := g.routeBase(p, route) + path

@@ -121,9 +121,12 @@ type formulaFile struct{ Condition, URL, SHA256 string }
 // brewSystems has Homebrew's words for its systems.
 var brewSystems = map[string]string{"darwin": "mac", "linux": "linux", "arm64": "arm", "amd64": "intel"}
 
+// brewWord matches a word in the name of a formula.
+var brewWord = regexp.MustCompile(`[a-z0-9]+`)
+
 // formula returns the formula with the files that the installer uses. It has the leader compute missing digests.
 func (s *Pages) formula(ctx context.Context, k releases.Known, r *releases.Release) (out formula) {
-	words := regexp.MustCompile(`[a-z0-9]+`).FindAllString(strings.ToLower(k.Package.Name), -1)
+	words := brewWord.FindAllString(strings.ToLower(k.Package.Name), -1)
 	out.Name = strings.Join(words, "-")
 	for _, word := range words {
 		out.Class += strings.ToUpper(word[:1]) + word[1:]
