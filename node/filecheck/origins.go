@@ -53,7 +53,7 @@ type fileSet struct {
 	refusal *origin.Refusal
 }
 
-// replaceable reports whether another origin may have a file that the file set lacks.
+// replaceable reports whether another origin may have a file that this one lacks.
 func (s *fileSet) replaceable() bool {
 	return slices.ContainsFunc(s.others, func(urls []string) bool { return len(urls) > 0 })
 }
@@ -83,7 +83,7 @@ type requested struct {
 	url     string
 	answer  origin.Answer
 	err     error
-	lacking bool // the file set lacks the file, and other origins can replace it
+	lacking bool // the origin lacks the file, and other origins can replace it
 }
 
 // request returns a function that requests the next file of a file set. The function doesn't use the

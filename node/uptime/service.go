@@ -86,7 +86,7 @@ func (s *Service) regions(gateways map[string]probe.Gateway) (others, own map[st
 	return others, own
 }
 
-// Record records the results of a round of probes.
+// Record adds the results of a round of probes to the log.
 func (s *Service) Record(now time.Time, gateways map[string]probe.Gateway) {
 	others, own := s.regions(gateways)
 	var looks []Look

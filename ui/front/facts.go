@@ -42,7 +42,7 @@ type facts struct {
 // maxOrigins is the maximum number of named origins.
 const maxOrigins = 5
 
-// add records what a package adds to the facts.
+// add includes a package in the facts.
 func (f *facts) add(p *catalog.Package) {
 	f.npm = f.npm || p.Type == catalog.NPM
 	f.events = f.events || p.Type == catalog.Event

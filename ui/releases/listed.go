@@ -14,7 +14,7 @@ const marked = 10
 
 // Listed returns the releases that the host of a package lists, the highest first, for the pages with statistics.
 func (s *Pages) Listed(ctx context.Context, p *catalog.Package) (list []figures.Release) {
-	all, _ := s.Finder.Releases(ctx, p) // the list of releases says why some are missing
+	all, _ := s.Finder.Releases(ctx, p) // the Releases page shows the error
 	latest := s.latest(p, all)
 	for i, r := range all {
 		list = append(list, figures.Release{

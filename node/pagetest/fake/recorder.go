@@ -30,7 +30,7 @@ func (r *Recorder) Take() []string {
 	return slices.DeleteFunc(list, func(q string) bool { return strings.HasPrefix(q, "Series month") && strings.Contains(q, " ..2") })
 }
 
-// record records a query, and returns it.
+// record saves a query, and returns it.
 func (r *Recorder) record(method string, q report.Query, arguments ...any) report.Query {
 	words := []string{method}
 	for _, a := range arguments {
