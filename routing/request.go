@@ -35,8 +35,8 @@ type clientRequest struct {
 	status  int
 }
 
-// place is where a request is served.
-type place struct {
+// destination is where a request is served.
+type destination struct {
 	table     *table.Table
 	host      *table.Host // nil for unknown hosts and the base domain
 	redirects bool        // by a rule, to an origin
@@ -46,7 +46,7 @@ type place struct {
 // request is the state of a request. It is reused, so it must not be used after ServeHTTP returns.
 type request struct {
 	clientRequest
-	place
+	destination
 	match table.Match
 
 	// download is the event of a redirect. It is reused because it would be a fifth of a request's
@@ -463,7 +463,7 @@ const maxKeptParams = 256
 // release makes the memory of a request available for the next one.
 func (g *Gateway) release(rq *request) {
 	g.metrics.inFlight.Add(-1)
-	rq.clientRequest, rq.place = clientRequest{}, place{}
+	rq.clientRequest, rq.destination = clientRequest{}, destination{}
 	if cap(rq.match.Extra) > maxKeptParams {
 		// Don't keep the memory for a very long query.
 		rq.match = table.Match{}

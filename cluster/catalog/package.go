@@ -434,16 +434,16 @@ func (p *PythonProject) checked(c *checker, pkg, before *Package) *PythonProject
 
 	if c.count("index.files", len(p.Files), MaxPythonFiles, "files", "remove old ones, or serve them from a package index with repository_url") {
 		project.Files = slices.Clone(p.Files)
-		type place struct{ domain, name string }
-		seen := make(map[place]bool)
+		type fileKey struct{ domain, name string }
+		seen := make(map[fileKey]bool)
 		for i := range project.Files {
 			f := &project.Files[i]
 			f.Domain = pkg.onDomain(c, at("index.files", i, "domain"), f.Domain)
 			f.check(c, i)
-			if seen[place{f.Domain, f.FileName}] {
+			if seen[fileKey{f.Domain, f.FileName}] {
 				c.fail(at("index.files", i, "file_name"), CodeDuplicate, "%s is listed twice", quoted(f.FileName))
 			}
-			seen[place{f.Domain, f.FileName}] = true
+			seen[fileKey{f.Domain, f.FileName}] = true
 		}
 	}
 	return &project
