@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -104,6 +105,27 @@ func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 		t.Errorf("all members read format %d, want %d", format, catalog.Format)
 	}
 	awaitStable(t, nodes, 3)
+}
+
+func TestChangesOfTheCommonFormatAreReported(t *testing.T) {
+	t.Parallel()
+	var first, second atomic.Int32
+	opts := testOptions(t, "n1")
+	opts.OnFormat = first.Store
+	n1 := start(t, opts)
+	if format := first.Load(); format != catalog.Format {
+		t.Errorf("a single node starts with format %d, want %d", format, catalog.Format)
+	}
+	opts = joinOptions(t, n1, "n2", "eu")
+	opts.OnFormat = second.Store
+	n2 := start(t, opts)
+	eventually(t, "both nodes to report a format", func() error {
+		n2.announce(func(m *membership.Meta) { m.Formats[1] = 2 })
+		if first.Load() != 2 || second.Load() != catalog.Format { // n2 only pretends to the other
+			return fmt.Errorf("got the formats %d and %d", first.Load(), second.Load())
+		}
+		return nil
+	})
 }
 
 // A change of routes never waits for an upgrade. After one, it raises the format for its audit entry.

@@ -277,6 +277,9 @@ func (w *world) nameWires() []wire {
 		{first, "dns-resolver", w.resolver, func() string { first.post("/v1/domains/d-failing/check", ""); return w.log.String() }, "failing.acme.test."},
 		{first, "dns-resolver", w.resolver, w.log.String, "SOA _acme-challenge."},
 		{first, "acme-directory", w.url + "/acme", w.log.String, "POST /acme/order"},
+		{first, "acme-directory", w.url + "/acme", func() string { // after the redirect of a proxy
+			return send(w.t, nil, "GET", "https://"+first.GatewayTLSAddress()+"/.well-known/acme-challenge/tok3n", "", "Host", "get.acme.test").String()
+		}, "tok3n."},
 		{first, "acme-email", "certificates@example.org", w.log.String, `"contact":["mailto:certificates@example.org"]`},
 		{first, "acme-credentials", w.file(w.url + "/acme account-7 c2VjcmV0"), w.log.String, `"kid":"account-7"`},
 		{first, "acme-dns-hook", w.file("#!/bin/sh\necho $1 $2 >>" + hookLog + "\nexit 1\n"), content(hookLog), "present _acme-challenge."},
