@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/bucket"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/cluster/loop"
 )
 
 // LastCopy describes the events that would be lost with a node. The zero value means none.
@@ -59,7 +60,7 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 				only.Stored, only.Events = !a.catchUp.TotalsAreIn(ctx, stored, other), 0
 			}
 		}
-		if only.Batches == 0 && (!only.Stored || only.Unreadable) || !pause(ctx) {
+		if only.Batches == 0 && (!only.Stored || only.Unreadable) || loop.Sleep(ctx, 100*time.Millisecond) != nil {
 			break
 		}
 	}
@@ -90,15 +91,6 @@ func (a *Analytics) HandOver(ctx context.Context) (resume func()) {
 	resume = a.recorder.Refuse()
 	_ = a.recorder.Flush(ctx) // what it can't write wasn't acknowledged
 	return resume
-}
-
-func pause(ctx context.Context) bool {
-	select {
-	case <-time.After(100 * time.Millisecond):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // copyElsewhere reports whether another live node has a complete copy of the events.
@@ -180,7 +172,7 @@ func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
 			recorded.Gaps = has.Gaps
 			break
 		}
-		if !pause(waiting) {
+		if loop.Sleep(waiting, 100*time.Millisecond) != nil {
 			return nil, errors.New("events are missing: " + missing)
 		}
 	}

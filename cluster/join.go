@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -65,7 +66,7 @@ func (c *Cluster) keepJoined(ctx context.Context) error {
 		}
 		// The node that rejected the request may have an outdated catalog, so retry after a
 		// second.
-		if !sleep(ctx, time.Second) {
+		if loop.Sleep(ctx, time.Second) != nil {
 			return ctx.Err()
 		}
 	}
@@ -79,7 +80,7 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 		if len(seeds) == 0 {
 			if !c.Known() && len(c.opts.Join) == 0 {
 				c.awaitContact()
-				if !sleep(ctx, joinFirst) {
+				if loop.Sleep(ctx, joinFirst) != nil {
 					return ctx.Err()
 				}
 				continue
@@ -118,7 +119,7 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 			logged = true
 			c.log.Warn("no member of the cluster has admitted this node yet; retrying", "known", c.Known(), "err", errors.Join(failed...))
 		}
-		if !sleep(ctx, pause) {
+		if loop.Sleep(ctx, pause) != nil {
 			return ctx.Err()
 		}
 	}
@@ -189,7 +190,7 @@ func (c *Cluster) recheck() {
 	if c.leaving.Load() {
 		return // it would join again
 	}
-	poke(c.joinAgain)
+	loop.Wake(c.joinAgain)
 }
 
 // seeds returns the addresses at which other members may run: those in --join and the last known

@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/durable"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -376,7 +377,7 @@ func (c *Cluster) dataKeys(ctx context.Context, term uint64) error {
 		if err := c.rewrap(ctx, term); err != nil && ctx.Err() == nil && !errors.Is(err, errOtherGeneration) {
 			c.log.Warn("cannot encrypt the data keys with the new cluster key", "err", err)
 		}
-		if !sleep(ctx, 5*time.Second) {
+		if loop.Sleep(ctx, 5*time.Second) != nil {
 			return ctx.Err()
 		}
 	}

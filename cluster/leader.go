@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -225,7 +226,7 @@ func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, loca
 func (c *Cluster) whileElectable(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for led := time.Now(); sleep(ctx, retryMax); {
+		for led := time.Now(); loop.Sleep(ctx, retryMax) == nil; {
 			timeout := proposeTimeout
 			if c.withoutQuorum() {
 				timeout = cmp.Or(c.opts.patience, stuckTimeout)

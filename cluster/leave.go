@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -76,7 +77,7 @@ func (c *Cluster) AwaitStaying(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	for pause := cmp.Or(c.opts.patience, departTimeout+reportTimeout); sleep(ctx, pause); pause = searchEvery {
+	for pause := cmp.Or(c.opts.patience, departTimeout+reportTimeout); loop.Sleep(ctx, pause) == nil; pause = searchEvery {
 		asking, cancel := context.WithTimeout(ctx, reportTimeout)
 		err := c.recheckIfRefused(c.Refresh(asking))
 		cancel()
@@ -288,7 +289,7 @@ func (c *Cluster) awaitSecondVoter(ctx context.Context, group *consensus.Consens
 				return nil
 			}
 		}
-		if !sleep(ctx, retryFirst) {
+		if loop.Sleep(ctx, retryFirst) != nil {
 			return rpc.Errorf(rpc.CodeUnavailable, "no other node could replace it as a voter yet; see the log of %s", leaving.Name)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/durable"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -59,7 +60,7 @@ func (c *Cluster) refreshForBackup(ctx context.Context) error {
 	ctx, cancel = c.whileElectable(ctx)
 	defer cancel()
 	for {
-		if err := c.Refresh(ctx); err == nil || !retryable(err) || !sleep(ctx, retryMax) {
+		if err := c.Refresh(ctx); err == nil || !retryable(err) || loop.Sleep(ctx, retryMax) != nil {
 			return err
 		}
 	}

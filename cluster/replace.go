@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus/voters"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -139,7 +140,7 @@ const searchEvery = 2 * time.Second
 // searchEmpty contacts the addresses of members that are away. An empty node without --join may run
 // there, which has no other way to find the cluster.
 func (c *Cluster) searchEmpty(ctx context.Context) error {
-	for c.await(ctx, c.missesMembers) && sleep(ctx, searchEvery) {
+	for c.await(ctx, c.missesMembers) && loop.Sleep(ctx, searchEvery) == nil {
 		if !c.Known() || c.leaving.Load() {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -68,7 +69,7 @@ func (c *Cluster) RotateKey(ctx context.Context, force bool) error {
 		if cl := c.View().Cluster(); cl != nil && cl.KeyGeneration >= begun.Generation && cl.Rotation == nil {
 			return nil
 		}
-		if !sleep(ctx, rotateEvery) {
+		if loop.Sleep(ctx, rotateEvery) != nil {
 			return fmt.Errorf("the rotation continues in the background (%w); it is waiting for: %s", ctx.Err(), strings.Join(c.lagging(), ", "))
 		}
 	}
@@ -197,7 +198,7 @@ func (c *Cluster) completeAuthorities(ctx context.Context) error {
 		if err := c.fetchAuthorities(ctx); err != nil && ctx.Err() == nil {
 			c.log.Warn("cannot get the key of the certificate authority from another voter; retrying", "err", err)
 		}
-		sleep(ctx, watchEvery)
+		_ = loop.Sleep(ctx, watchEvery)
 	}
 	return ctx.Err()
 }
@@ -335,7 +336,7 @@ func (c *Cluster) useGeneration(generation int) error {
 	if err != nil {
 		return err
 	}
-	defer poke(c.renewNow) // to get a certificate of that generation's authority
+	defer loop.Wake(c.renewNow) // to get a certificate of that generation's authority
 	return c.setKey(using)
 }
 
@@ -387,7 +388,7 @@ func (c *Cluster) driveRotation(ctx context.Context, term uint64) error {
 		if err := c.advanceRotation(ctx, term, cl); err != nil && ctx.Err() == nil {
 			c.log.Warn("cluster key rotation waiting", "stage", string(cl.Rotation.Stage), "err", err)
 		}
-		sleep(ctx, rotateEvery)
+		_ = loop.Sleep(ctx, rotateEvery)
 	}
 	return ctx.Err()
 }

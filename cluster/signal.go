@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"sync"
-	"time"
 )
 
 // signal wakes all goroutines that wait for a change. The zero value is ready for use.
@@ -45,23 +44,5 @@ func (s *signal) await(ctx context.Context, condition func() bool) bool {
 		case <-ctx.Done():
 			return false
 		}
-	}
-}
-
-// poke sends on a channel of capacity 1, unless it is full: one message is sufficient for all changes.
-func poke(ch chan<- struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
-}
-
-// sleep waits, and returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -49,7 +50,7 @@ func (w *watch) serve(ctx context.Context) error {
 }
 
 // wake triggers a check by the watch.
-func (c *Cluster) wake() { poke(c.woken) }
+func (c *Cluster) wake() { loop.Wake(c.woken) }
 
 // await waits until a condition about nodes or keys is true, and returns false if ctx ends first.
 // Tasks that are rarely needed use it instead of a timer, so that an idle node sleeps.

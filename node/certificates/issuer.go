@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -149,12 +150,7 @@ func (i *Issuer) Issues() bool { return len(i.directories()) > 0 }
 func (i *Issuer) Order(ctx context.Context, name string) { _ = i.obtain(ctx, name) }
 
 // Wake makes the leader check for due certificates, after a domain has changed.
-func (i *Issuer) Wake() {
-	select {
-	case i.wake <- struct{}{}:
-	default:
-	}
-}
+func (i *Issuer) Wake() { loop.Wake(i.wake) }
 
 // propose commits operations in the term, and returns once this node's catalog has them.
 func (i *Issuer) propose(ctx context.Context, term uint64, ops ...catalog.Op) (catalog.Result, error) {
