@@ -149,7 +149,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	storeDir := filepath.Join(o.Dir, "analytics")
 	a.clock = clock.Open(clock.Options{File: filepath.Join(o.Dir, "clock.json"), Last: lastWrite(storeDir), Ahead: c.ClockAhead, Logger: o.Logger})
 	a.services = append(a.services, service{"clock", a.clock.Serve})
-	if a.salts, err = enrich.OpenGuardedSalts(filepath.Join(o.Dir, "salts"), o.Logger, a.clock.Time); err != nil {
+	if a.salts, err = enrich.OpenSalts(filepath.Join(o.Dir, "salts"), o.Logger, a.clock.Time); err != nil {
 		return nil, err
 	}
 	a.geo = geo.Open(geo.Options{Country: o.Country.File, ASN: o.ASN.File, Logger: o.Logger, Registerer: o.Registerer})

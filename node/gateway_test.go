@@ -36,7 +36,7 @@ func TestVaultMayRead(t *testing.T) {
 	token("reads", "wile", catalog.ScopeRead)
 	token("writes", "wile", catalog.ScopeWrite)
 	token("operates", "root", catalog.ScopeRead)
-	v := vault{view: store.View, access: access.New(store, nil)}
+	v := vault{view: store.View, access: access.New(access.Options{Catalog: store})}
 	expect := func(when, token string, want map[string]bool) {
 		t.Helper()
 		for owner, may := range want {

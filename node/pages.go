@@ -250,7 +250,7 @@ func (n *Node) newAccess() *access.Control {
 			RedirectURL: func() string { return n.publicURL() + "/sign-in/openid/return" },
 		})
 	}
-	return access.NewControl(opts)
+	return access.New(opts)
 }
 
 // secureCookies reports whether browsers reach the admin pages over TLS, possibly through a

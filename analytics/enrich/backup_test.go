@@ -52,7 +52,7 @@ func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
 			if !slices.Equal(files, tt.files) {
 				t.Errorf("files %v, want %v", files, tt.files)
 			}
-			s, err := openSalts(dir, nil, func() time.Time { return tt.now })
+			s, err := openSalts(dir, nil, nil, func() time.Time { return tt.now })
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -72,7 +72,7 @@ func TestLocate(t *testing.T) {
 
 func enricher(t testing.TB) *Enricher {
 	t.Helper()
-	salts, err := OpenSalts(t.TempDir(), nil)
+	salts, err := OpenSalts(t.TempDir(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

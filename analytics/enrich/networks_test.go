@@ -104,7 +104,7 @@ func TestEnrichWithDatabasesAndOperatorNetworks(t *testing.T) {
 			isp, []*catalog.Network{{CIDR: "198.51.100.0/28", Type: catalog.Business}}, with("business", "Example AG", "", "", ""),
 		},
 	}
-	salts, err := OpenSalts(t.TempDir(), nil)
+	salts, err := OpenSalts(t.TempDir(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -82,21 +82,16 @@ type SaltStatus struct {
 	Local bool `json:"local"`
 }
 
-// OpenSalts reads or creates the current month's salt in dir. The logger may be nil.
-func OpenSalts(dir string, log *slog.Logger) (*Salts, error) {
-	return openSalts(dir, log, time.Now)
+// OpenSalts reads or creates the current month's salt in dir. Salts are destroyed by clock, or by the system's
+// if it is nil. The logger may be nil.
+func OpenSalts(dir string, log *slog.Logger, clock Clock) (*Salts, error) {
+	return openSalts(dir, log, clock, time.Now)
 }
 
-// OpenGuardedSalts is [OpenSalts] for a node whose clock may be wrong. Salts are destroyed by clock.
-func OpenGuardedSalts(dir string, log *slog.Logger, clock Clock) (*Salts, error) {
-	return openSaltsBy(clock, dir, log, time.Now)
-}
-
-func openSalts(dir string, log *slog.Logger, now func() time.Time) (*Salts, error) {
-	return openSaltsBy(func(now time.Time) (time.Time, error) { return now, nil }, dir, log, now)
-}
-
-func openSaltsBy(clock Clock, dir string, log *slog.Logger, now func() time.Time) (*Salts, error) {
+func openSalts(dir string, log *slog.Logger, clock Clock, now func() time.Time) (*Salts, error) {
+	if clock == nil {
+		clock = func(now time.Time) (time.Time, error) { return now, nil }
+	}
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	s := &Salts{dir: dir, log: log.With("component", "salts"), now: now, clock: clock, changed: make(chan struct{}, 1)}
 	err := os.MkdirAll(dir, 0o700)

@@ -20,7 +20,7 @@ import (
 // saltsAt opens salts with a clock that the test sets.
 func saltsAt(t *testing.T, dir string, now *time.Time) *Salts {
 	t.Helper()
-	s, err := openSalts(dir, nil, func() time.Time { return *now })
+	s, err := openSalts(dir, nil, nil, func() time.Time { return *now })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,13 +95,13 @@ func TestSaltsAreKeptWhileTheClockMayBeWrong(t *testing.T) {
 	for _, wrong := range []time.Time{right.AddDate(2, 0, 0), time.Unix(0, 0)} {
 		dir, now := t.TempDir(), right
 		guard := clock.Open(clock.Options{Last: right})
-		s, err := openSaltsBy(guard.Time, dir, nil, func() time.Time { return now })
+		s, err := openSalts(dir, nil, guard.Time, func() time.Time { return now })
 		if err != nil {
 			t.Fatal(err)
 		}
 		salt := s.Backup()["2026-11"]
 		s.current(wrong)
-		if s, err = openSaltsBy(guard.Time, dir, nil, func() time.Time { return now }); err != nil {
+		if s, err = openSalts(dir, nil, guard.Time, func() time.Time { return now }); err != nil {
 			t.Fatal(err)
 		}
 		if again := s.Backup()["2026-11"]; !bytes.Equal(again, salt) {
@@ -122,7 +122,7 @@ func TestSaltsOfEarlierVersionsAreRead(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "vault", "salt-2026-11"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := openSalts(dir, nil, func() time.Time { return time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC) })
+	s, err := openSalts(dir, nil, nil, func() time.Time { return time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func TestNodesAdoptTheSaltOfTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // it is 1 January 2000
 		dir := t.TempDir()
 		restarted := func() *Salts { return saltsAt(t, dir, new(time.Now())) }
-		s, err := OpenSalts(dir, nil)
+		s, err := OpenSalts(dir, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -193,7 +193,7 @@ func TestNodesAdoptTheSaltOfTheCluster(t *testing.T) {
 func TestJoiningNodesGetTheSaltWithoutWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		s, err := openSalts(t.TempDir(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})), time.Now)
+		s, err := openSalts(t.TempDir(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})), nil, time.Now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +217,7 @@ func TestSaltsChangeEachMonth(t *testing.T) {
 	dir := t.TempDir()
 	at := time.Date(2026, 11, 30, 23, 59, 59, 0, time.UTC)
 	now := func() time.Time { return at }
-	s, err := openSalts(dir, nil, now)
+	s, err := openSalts(dir, nil, nil, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +238,7 @@ func TestSaltsChangeEachMonth(t *testing.T) {
 	defer held.Close()
 	before := sum(s.current(at))
 
-	again, err := openSalts(dir, nil, now)
+	again, err := openSalts(dir, nil, nil, now)
 	if err != nil || sum(again.current(at)) != before {
 		t.Errorf("the salt changed after a restart, %v", err)
 	}
@@ -256,7 +256,7 @@ func TestSaltsChangeEachMonth(t *testing.T) {
 func TestSaltIsReplacedAfterTheClockIsCorrected(t *testing.T) {
 	dir := t.TempDir()
 	right := time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC)
-	s, err := openSalts(dir, nil, func() time.Time { return right.AddDate(3, 0, 0) })
+	s, err := openSalts(dir, nil, nil, func() time.Time { return right.AddDate(3, 0, 0) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -281,12 +281,12 @@ func TestDamagedSaltsAreReplaced(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, saltPrefix+name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s, err := OpenSalts(dir, nil)
+		s, err := OpenSalts(dir, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		expectFiles(t, dir, saltPrefix+name)
-		again, err := OpenSalts(dir, nil)
+		again, err := OpenSalts(dir, nil, nil)
 		if err != nil || len(s.salt) != saltBytes || sum(again.current(time.Now())) != sum(s.current(time.Now())) {
 			t.Errorf("the new salt isn't kept: %v", err)
 		}
@@ -323,7 +323,7 @@ func TestTheSaltOfTheClusterIsKnownFirstAndKept(t *testing.T) {
 
 func TestSaltsAreKeptUntilTheGuardedClockLeavesTheirMonth(t *testing.T) {
 	dir, now := t.TempDir(), time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC)
-	s, err := openSaltsBy(func(time.Time) (time.Time, error) { return now, nil }, dir, nil, func() time.Time { return now })
+	s, err := openSalts(dir, nil, func(time.Time) (time.Time, error) { return now, nil }, func() time.Time { return now })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -351,7 +351,7 @@ func TestSaltChangesEvenIfTheDiskFails(t *testing.T) {
 	if err := s.cleanUp(at); err != nil {
 		t.Fatal(err)
 	}
-	again, err := openSalts(dir, nil, func() time.Time { return at })
+	again, err := openSalts(dir, nil, nil, func() time.Time { return at })
 	if err != nil || sum(again.current(at)) != december {
 		t.Errorf("the new salt wasn't written: %v", err)
 	}

@@ -49,7 +49,7 @@ func (c *saltCluster) setAway(id string, away bool) {
 
 func (c *saltCluster) add(id string) *enrich.Salts {
 	c.t.Helper()
-	local, err := enrich.OpenSalts(c.t.TempDir(), nil)
+	local, err := enrich.OpenSalts(c.t.TempDir(), nil, nil)
 	if err != nil {
 		c.t.Fatal(err)
 	}

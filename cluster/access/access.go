@@ -86,13 +86,8 @@ type Control struct {
 	unwritten atomic.Int64 // Unix seconds until which sessions aren't rotated, since the cluster couldn't be changed
 }
 
-// New returns a Control with only a catalog. If now is nil, it uses time.Now.
-func New(c Catalog, now func() time.Time) *Control {
-	return NewControl(Options{Catalog: c, Now: now})
-}
-
-// NewControl returns a Control.
-func NewControl(opts Options) *Control {
+// New returns a Control.
+func New(opts Options) *Control {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}

@@ -27,7 +27,7 @@ func (c *clock) now() time.Time { return c.at }
 func newControl(t *testing.T) (*Control, *clock) {
 	t.Helper()
 	c := &clock{time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)}
-	return New(local{catalog.NewStore()}, c.now), c
+	return New(Options{Catalog: local{catalog.NewStore()}, Now: c.now}), c
 }
 
 var nodeActor = catalog.Actor{Kind: "node", Operator: true}
@@ -183,7 +183,7 @@ func TestNoSignInLinkForDisabledUser(t *testing.T) {
 func TestTokenUseIsRecordedRarely(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := catalog.NewStore()
-		c := New(local{store}, nil)
+		c := New(Options{Catalog: local{store}})
 		secret, err := c.NewToken(t.Context(), catalog.Actor{Kind: "node"}, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
 		if err != nil {
 			t.Fatal(err)

@@ -63,7 +63,7 @@ func (tc *testCluster) node(change ...func(*Options)) *Control {
 	for _, c := range change {
 		c(&opts)
 	}
-	c := NewControl(opts)
+	c := New(opts)
 	c.passwords = newHasher(cheapCost)
 	return c
 }

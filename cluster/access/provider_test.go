@@ -552,7 +552,7 @@ func FuzzErrands(f *testing.F) {
 		if err != nil || answer.Get("state") == "x" {
 			return // this state is valid
 		}
-		c := NewControl(Options{Catalog: local{catalog.NewStore()}, Provider: NewProvider(ProviderOptions{Issuer: "http://127.0.0.1:1", RedirectURL: func() string { return "" }})})
+		c := New(Options{Catalog: local{catalog.NewStore()}, Provider: NewProvider(ProviderOptions{Issuer: "http://127.0.0.1:1", RedirectURL: func() string { return "" }})})
 		if _, _, err := c.FinishProvider(t.Context(), home, kept, answer); err == nil {
 			t.Fatalf("%q with %q signs in", kept, query)
 		}
@@ -562,7 +562,7 @@ func FuzzErrands(f *testing.F) {
 func TestProviderReturnsToTheCurrentAddress(t *testing.T) {
 	p := newIdentityProvider(t)
 	at := "https://old.example.org/admin/sign-in/openid/return"
-	c := NewControl(Options{Provider: NewProvider(ProviderOptions{
+	c := New(Options{Provider: NewProvider(ProviderOptions{
 		Issuer: p.Server.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret,
 		RedirectURL: func() string { return at }, Client: &http.Client{Transport: p.Client.Transport},
 	})})

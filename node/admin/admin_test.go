@@ -57,7 +57,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	c := local{catalog.NewStore()}
-	f := &fixture{t: t, access: access.New(c, nil), ready: []Check{{Name: "catalog", OK: true}}}
+	f := &fixture{t: t, access: access.New(access.Options{Catalog: c}), ready: []Check{{Name: "catalog", OK: true}}}
 	built := func() *table.Table {
 		built, err := table.Build(c.View(), table.Options{BaseDomain: "base.test"})
 		if err != nil {

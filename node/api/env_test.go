@@ -157,7 +157,7 @@ func fill(tb testing.TB, in access.Catalog) {
 // newTestEnvWith returns an environment with a filled catalog.
 func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 	env := &testEnv{tb: tb, catalog: in, reports: &reports{}}
-	control := access.New(env.catalog, nil)
+	control := access.New(access.Options{Catalog: env.catalog})
 	routes := func() *table.Table {
 		built, err := table.Build(env.catalog.View(), table.Options{BaseDomain: base})
 		if err != nil {

@@ -37,7 +37,7 @@ func publicAPI(t *testing.T) (store *catalog.Store, url string) {
 	if r.Err() != nil {
 		t.Fatal(r.Err())
 	}
-	control := access.New(localCatalog{store}, nil)
+	control := access.New(access.Options{Catalog: localCatalog{store}})
 	server := httptest.NewServer(api.New(api.Options{
 		AdminURL: "https://gate.example/admin", // its links have a path that requests to the node lack
 		Catalog:  localCatalog{store}, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler),

@@ -58,7 +58,7 @@ func TestConfirmAReplacedFile(t *testing.T) {
 			Catalog: c, Logger: slog.New(slog.DiscardHandler), Releases: &withdraw.Finder{Lists: lists},
 			Check: func(*catalog.View, *catalog.Command) []*catalog.Error { return nil },
 		},
-		Access: access.New(c, nil), SQL: noTables{}, Pages: http.NotFoundHandler(), Gatherer: prometheus.NewRegistry(),
+		Access: access.New(access.Options{Catalog: c}), SQL: noTables{}, Pages: http.NotFoundHandler(), Gatherer: prometheus.NewRegistry(),
 	}).Local()}
 	go server.Serve(socket)
 	defer server.Close()

@@ -233,7 +233,7 @@ func TestChangesAreVisibleOnOtherNodesAtOnce(t *testing.T) {
 	late.copied.Store(late.Store.View())
 	there := open(t, func(o *fake.World) {
 		o.Catalog = late.View
-		o.Access = access.NewControl(access.Options{Catalog: late, Refresh: late.refresh, Now: fake.Clock, Logger: quiet})
+		o.Access = access.New(access.Options{Catalog: late, Refresh: late.refresh, Now: fake.Clock, Logger: quiet})
 	})
 	there.client = here.client
 	if r := here.post("/people/organizations", url.Values{"name": {"balanced"}}); r.StatusCode != http.StatusSeeOther {

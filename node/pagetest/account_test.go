@@ -178,7 +178,7 @@ func TestSignInWithAnIdentityProvider(t *testing.T) {
 }
 
 func TestWithoutAnIdentityProvider(t *testing.T) {
-	s := open(t, func(o *fake.World) { o.Access = access.New(o.Store, nil) })
+	s := open(t, func(o *fake.World) { o.Access = access.New(access.Options{Catalog: o.Store}) })
 	s.page("/sign-in/openid", http.StatusNotFound)
 	s.page("/sign-in/openid/return?state=x", http.StatusNotFound)
 	s.see("/sign-in").lacks("Sign in with 127")

@@ -66,7 +66,7 @@ func newTestEnv(t *testing.T) *testEnv {
 	t.Cleanup(func() { _ = env.store.Close(context.Background()) })
 	env.imports, err = imports.Open(imports.Options{Dir: t.TempDir(), Store: env.put})
 	noError(t, err)
-	salts, err := enrich.OpenSalts(t.TempDir(), nil)
+	salts, err := enrich.OpenSalts(t.TempDir(), nil, nil)
 	noError(t, err)
 	env.handler = New(Options{
 		View: env.catalog.View, Imports: env.imports, Expired: env.store.Expired, Enricher: enrich.New(salts, nil), Clients: client.New(),

@@ -54,8 +54,6 @@ type response struct {
 
 const found = "found"
 
-func (r *response) redirects() bool { return r.code == found || r.code[0] == '3' }
-
 // image is a repository, or several that a collection matches.
 type image struct {
 	about      string

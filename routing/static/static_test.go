@@ -102,7 +102,7 @@ func (c caddy) respond(method, uri string) (status int, location string) {
 		if at == nil {
 			continue
 		}
-		if r.redirects() {
+		if r.code == found || r.code[0] == '3' {
 			location = string(re.ExpandString(nil, group.ReplaceAllString(r.text, "$${$1}"), uri, at))
 		}
 		if r.code == found {

@@ -124,7 +124,7 @@ func (sealer) Open(_ *catalog.View, _ string, sealed []byte) ([]byte, error) { r
 
 // Control returns the access control over the catalog, with an identity provider.
 func (s *Store) Control(provider access.ProviderOptions) *access.Control {
-	return access.NewControl(access.Options{
+	return access.New(access.Options{
 		Catalog: s, Sealer: sealer{}, Now: Clock, Logger: slog.New(slog.DiscardHandler), Provider: access.NewProvider(provider),
 	})
 }
