@@ -20,7 +20,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// patience is how long sources are waited for, because a withdrawal is urgent.
+// patience is how long origins and reports are waited for, because a withdrawal is urgent.
 const patience = 3 * time.Second
 
 // maxLookups is how many digests are requested at once.
@@ -168,7 +168,7 @@ func (p *Plan) Withdrawal(reason string) catalog.Withdrawal {
 	return catalog.Withdrawal{Version: p.Version, Reason: reason, Previous: p.Previous, Digests: p.digests}
 }
 
-// UnknownError is returned for a version that no source knows.
+// UnknownError is returned for a version that is found nowhere.
 type UnknownError struct {
 	Version    string
 	Nearest    []string
@@ -183,7 +183,7 @@ func (e *UnknownError) Error() string {
 	return strings.Join(append([]string{fmt.Sprintf("Version %.80q is unknown.", e.Version), known}, e.Unanswered...), " ")
 }
 
-// Plan returns what withdrawing a version would do, or an [*UnknownError]. One source that knows it is enough.
+// Plan returns what withdrawing a version would do, or an [*UnknownError]. One list that has it is enough.
 func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (*Plan, error) {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
