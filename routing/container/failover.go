@@ -30,6 +30,7 @@ func (p *pull) addMirrors() {
 		mirrors = append(mirrors, copied)
 	}
 	p.upstream.mirrors, p.upstream.endpoints = slices.Concat(mirrors, p.upstream.mirrors), slices.Concat(mirrors, p.upstream.endpoints)
+	p.upstream.all = p.upstream.endpoints
 }
 
 // How long it is known whether a mirror has something. Digests stay there longer than tags.

@@ -44,6 +44,29 @@ func TestRegistriesThatAreDownAreSkippedUnlessAllAre(t *testing.T) {
 	})
 }
 
+func TestCachedManifestsOutliveARegistryThatIsDown(t *testing.T) {
+	for name, failover := range map[string]map[string]string{
+		"the failover lacks the image":     {},
+		"an open failover lacks the image": {"f.test/v2/": "200", "f.test/v2/acme/app/manifests/2": "200 b"},
+		"the failover hangs":               {"f.test": "hang"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scripted(t, catalog.Image{FailoverRegistries: []string{"f.test"}}, func(s *script) {
+				s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t"}`, "as t /manifests/1": "200 a"}
+				s.expect(getTag, "200 a")
+				s.answers, s.down["r.test"] = failover, true
+				s.expect("GET manifests/"+sum("a"), "200 a after []")
+				s.expect(getTag, "200 stale a")
+				time.Sleep(publicTTL)
+				s.ask("GET manifests/2") // shows whether the failover is open
+				s.expect("GET manifests/"+sum("a"), "200 stale a")
+				s.expect(getTag, "200 stale a")
+				s.expect("GET blobs/"+sum("a"), "50")
+			})
+		})
+	}
+}
+
 func TestClientsAreOnlyRedirectedToAMirrorThatHasTheImage(t *testing.T) {
 	image := catalog.Image{Registry: "docker.io", Repository: "alpine", Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "m.test"}}}
 	scripted(t, image, func(s *script) {

@@ -156,9 +156,23 @@ func (m *manifests) has(key manifestKey) bool {
 // byDigest reports whether the key's reference is a digest.
 func (k manifestKey) byDigest() bool { return strings.IndexByte(k.reference, ':') >= 0 }
 
-// cached returns the requested manifest if it is in the cache and up to date, or nil.
-func (p *pull) cached(ep endpoint) *cachedManifest {
-	return p.handler.manifests.get(keyOfManifest(ep, p.target, joined(p.r.Header["Accept"])), p.r.Method == http.MethodGet, false)
+// serveCached responds with the manifest if it is up to date in the cache, and reports whether it did. It asks no
+// registry, because one may hang. It leaves registries without tokens alone, to which clients are redirected.
+func (p *pull) serveCached() bool {
+	for _, ep := range p.upstream.all {
+		first := ep == p.upstream.endpoints[0] // that is up; it decides what a tag is
+		if (first || p.target.byDigest()) && p.handler.manifests.needToken.Contains(ep) {
+			key := keyOfManifest(ep, p.target, joined(p.r.Header["Accept"]))
+			if h := p.handler.manifests.get(key, p.r.Method == http.MethodGet, false); h != nil {
+				p.writeCached(h, ep, "cached")
+				return true
+			}
+		}
+		if first {
+			break
+		}
+	}
+	return false
 }
 
 // writeCached responds with a manifest from the cache, or one that was just fetched.

@@ -141,6 +141,7 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		w.Header().Set("Vary", "Authorization")
 		p.private = p.onward.authenticated()
 	}
+	p.upstream.all = registries.endpoints
 	if p.private {
 		w.Header().Set("Cache-Control", "private, no-store")
 		p.upstream.endpoints = registries.endpoints[:1]
@@ -169,12 +170,8 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 // serve redirects the client to the registry if that is known to work, or else acts as a proxy.
 func (p *pull) serve() error {
 	first, shared := p.upstream.endpoints[0], p.target.kind == manifest && !p.private
-	if shared && p.handler.manifests.needToken.Contains(first) {
-		// Before mayRedirect, which may have to ask a registry that hangs.
-		if h := p.cached(first); h != nil {
-			p.writeCached(h, first, "cached")
-			return nil
-		}
+	if shared && p.serveCached() {
+		return nil
 	}
 	redirect, err := p.mayRedirect(first)
 	if redirect && slices.Contains(p.upstream.mirrors, first) && !p.has(first) {
@@ -182,7 +179,7 @@ func (p *pull) serve() error {
 		return p.serve()
 	}
 	if redirect && p.unavailable != nil && !p.has(first) {
-		return p.unavailable
+		return p.serveStale(p.unavailable)
 	}
 	if redirect {
 		p.open = true
@@ -232,6 +229,7 @@ func (p *pull) redirect(status int, location string, ep endpoint) {
 // upstream contains the registries of a rule's images.
 type upstream struct {
 	endpoints        []endpoint // in the order of preference, never empty
+	all              []endpoint // with those that are down; their manifests may be cached
 	mirrors          []endpoint // those that may lack images which the next ones have
 	owner            string
 	alwaysProxy      bool

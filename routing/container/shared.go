@@ -57,15 +57,30 @@ func (p *pull) serveShared() error {
 	if !allFailed {
 		return err
 	}
-	for _, ep := range p.upstream.endpoints {
-		if h := p.handler.manifests.get(keyOfManifest(ep, p.target, accept), body, true); h != nil {
-			p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
-			p.w.Header().Set("Warning", staleWarning)
-			p.writeCached(h, ep, "stale")
-			return nil
+	return p.serveStale(err)
+}
+
+// serveStale responds with a cached manifest that no registry could confirm because of err. Without one, it
+// returns err.
+func (p *pull) serveStale(err error) error {
+	h, ep := p.stale(p.r.Method == http.MethodGet)
+	if h == nil {
+		return err
+	}
+	p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
+	p.w.Header().Set("Warning", staleWarning)
+	p.writeCached(h, ep, "stale")
+	return nil
+}
+
+// stale returns the requested manifest from the cache, also an outdated one, and its registry. It returns nil if there is none.
+func (p *pull) stale(body bool) (*cachedManifest, endpoint) {
+	for _, ep := range p.upstream.all {
+		if h := p.handler.manifests.get(keyOfManifest(ep, p.target, joined(p.r.Header["Accept"])), body, true); h != nil && p.target.kind == manifest {
+			return h, ep
 		}
 	}
-	return err
+	return nil, endpoint{}
 }
 
 // staleWarning marks a manifest that its registry could not confirm. The OCI distribution
