@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -206,6 +207,33 @@ func TestAWrongAddressLocksNobodyOut(t *testing.T) {
 	open(public+"/setup?change", nil, `value="get.amce.org"`)
 	signIn("listener_url", "Sign out")
 	open(listener+"/setup", url.Values{"name": {"get.acme.org"}}, "Point get.acme.org here")
+}
+
+func TestRequestsOverHTTPAtTheAddress(t *testing.T) {
+	t.Parallel()
+	issuer, _ := servePrivately(t, http.NotFound)
+	n := startTestNode(t, withoutAddress, noStore, func(c *config.Config) {
+		c.HTTPSRedirect, c.ACMEDirectory, c.Proxies = true, []string{"https://" + issuer}, []string{"127.0.0.1"}
+	})
+	upload(n, "get.acme.org")
+	n.must(http.MethodPut, "/v1/address", `{"name": "get.acme.org"}`)
+	n.apply(strings.Replace(addressCatalog, " type: ", " domains: [get.acme.org], type: ", 1))
+
+	client := newClient() // n.get sends "Connection: close", which avoids the listener's quick path
+	defer client.CloseIdleConnections()
+	for _, path := range []string{"/1.2.tgz", "/admin/"} {
+		got := send(t, client, "GET", "http://"+n.GatewayAddress()+path, "", "Host", "get.acme.org:8080")
+		got.expect(t, http.StatusFound, "https://get.acme.org:"+portText(n.GatewayTLSAddress())+path)
+	}
+
+	// A challenge isn't redirected, and shows that port 80 is open. The test reads the field because the checks of
+	// the address would connect to a public IP address.
+	awaitText(t, "tok3n.", func() string {
+		return n.get("get.acme.org", "/.well-known/acme-challenge/tok3n", "X-Forwarded-For", "198.51.100.9").text
+	})
+	if reflect.ValueOf(n.address).Elem().FieldByName("visited").Index(0).IsZero() {
+		t.Error("the challenge doesn't count as a request from outside")
+	}
 }
 
 // The test can't have port 80, so it lets the node open another one.

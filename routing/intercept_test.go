@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -58,6 +59,19 @@ func TestInterceptedRequestsPassNoRoute(t *testing.T) {
 		if quick := g.ServeQuick(httptest.NewRecorder(), r); quick != redirected {
 			t.Errorf("%s: ServeQuick answers: %v, want %v", tt.url, quick, redirected)
 		}
+	}
+}
+
+func TestInterceptSeesTheHostThatAProxyForwards(t *testing.T) {
+	ops := append(testCatalog(), catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "go.acme.com"}})
+	g := newTestGateway(t, withCatalog(t, ops), func(o *routing.Options) {
+		o.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")} // of httptest's requests
+		o.Intercept = func(*http.Request, source.Client, *catalog.Address) http.Handler { return http.NotFoundHandler() }
+	})
+	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "http://backend.test/admin", nil)
+	r.Header.Set("X-Forwarded-Host", "go.acme.com")
+	if g.ServeHTTP(w, r); w.Code != http.StatusNotFound {
+		t.Errorf("got status %d, want the 404 of the intercepting handler", w.Code)
 	}
 }
 

@@ -68,6 +68,29 @@ func TestOpenRegistriesAnswerForCachedManifests(t *testing.T) {
 	})
 }
 
+func TestRegistryThatStopsRequiringTokensGetsRedirects(t *testing.T) {
+	scripted(t, catalog.Image{AlwaysProxy: true}, func(s *script) {
+		s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t"}`, "as t /manifests/1": "200 a"}
+		s.expect(getTag, "200 a")
+		s.answers = map[string]string{"r.test": "200 a"}
+		time.Sleep(requirementTTL)
+		s.expect(getTag, "200 a")
+		s.pkg.Image.AlwaysProxy = false
+		s.expect(getTag, "302 https://r.test/v2/acme/app/manifests/1")
+	})
+}
+
+func TestCachedManifestIsOnlyForEqualRequests(t *testing.T) {
+	for _, other := range []string{asUser, "|Accept: c/d"} { // the latter is a second line, as Docker sends them
+		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+			s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t"}`, "as t /manifests/1": "200 a"}
+			s.expect(getTag+"|Accept: a/b", "200 a")
+			s.answers["as t /manifests/1"], s.answers["as user /manifests/1"] = "200 b", "200 b"
+			s.expect(getTag+"|Accept: a/b"+other, "200 b")
+		})
+	}
+}
+
 // Clients send many different Accept headers, which must not use up a registry's quota.
 func TestAcceptVariantsShareOneFetch(t *testing.T) {
 	scripted(t, catalog.Image{}, func(s *script) {

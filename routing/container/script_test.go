@@ -99,7 +99,7 @@ func (s *script) ask(request string) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(method, "https://get.test"+path, nil)
 	for _, line := range lines[1:] {
 		name, value, _ := strings.Cut(line, ": ")
-		r.Header.Set(name, value)
+		r.Header.Add(name, value)
 	}
 	s.serve(w, r, fakeHost{"app": {Kind: table.ImageRule, Package: s.pkg}}, func(_ *table.Rule, fill func(*event.Event)) {
 		var e event.Event
