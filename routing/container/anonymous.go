@@ -198,8 +198,13 @@ func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnsw
 	switch resp.StatusCode {
 	case http.StatusOK:
 		return readToken(resp.Body)
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusBadRequest:
+	case http.StatusUnauthorized, http.StatusForbidden:
 		return tokenAnswer{}, errNotPublic
+	case http.StatusNotFound, http.StatusBadRequest:
+		// A web page is from a proxy that has lost the token server.
+		if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+			return tokenAnswer{}, errNotPublic
+		}
 	case http.StatusTooManyRequests:
 		e := refuse(http.StatusTooManyRequests, codeTooMany, "too many requests to the registry of this image")
 		e.retryAfter(resp)

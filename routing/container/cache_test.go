@@ -91,6 +91,67 @@ func TestCachedManifestIsOnlyForEqualRequests(t *testing.T) {
 	}
 }
 
+func TestWhatOneClientLearnsOfATagHoldsDuringAnOutage(t *testing.T) {
+	const (
+		indexes    = "|Accept: " + ociIndex + ", " + dockerIndex
+		containerd = getTag + indexes + ", */*"
+		skopeo     = getTag + indexes + ", a/b"
+		old        = getTag + "|Accept: a/b" // gets one platform's manifest
+		index      = "|Content-Type: " + ociIndex
+	)
+	type step struct{ request, answer string }
+	for name, tt := range map[string]struct {
+		before        []step
+		request, want string
+	}{
+		"another client has pulled it":   {[]step{{containerd, "200 a" + index}}, skopeo, "200 stale a"},
+		"it has moved":                   {[]step{{skopeo, "200 a" + index}, {containerd, "200 b" + index}}, skopeo, "200 stale b"},
+		"only the new digest is known":   {[]step{{skopeo, "200 a" + index}, {headTag + indexes, "200 b" + index}}, skopeo, "503"},
+		"it was deleted":                 {[]step{{skopeo, "200 a" + index}, {containerd, "404"}}, skopeo, "503"},
+		"the client accepts no index":    {[]step{{containerd, "200 a" + index}}, old, "503"},
+		"an old client got one platform": {[]step{{old, "200 amd64|Content-Type: a/b"}}, skopeo, "503"},
+		"an old client got 404":          {[]step{{skopeo, "200 a" + index}, {old, "404"}}, skopeo, "200 stale a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scripted(t, catalog.Image{}, func(s *script) {
+				for _, step := range tt.before {
+					s.answers["/manifests/1"] = step.answer
+					s.expect(step.request, step.answer[:3])
+					time.Sleep(tagTTL)
+				}
+				s.answers["/manifests/1"] = "503"
+				s.expect(tt.request, tt.want)
+				time.Sleep(staleTagLimit)
+				s.expect(tt.request, "503")
+			})
+		})
+	}
+}
+
+func TestCachedTagOutlivesFaultsOfItsRegistry(t *testing.T) {
+	for name, fault := range map[string]map[string]string{
+		"it hangs":                          {"r.test": "hang"},
+		"it times out":                      {"r.test": "408"},
+		"a proxy has lost its token server": {"r.test": withToken, "/token": "404 <html>|Content-Type: text/html; charset=utf-8"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scripted(t, catalog.Image{}, func(s *script) {
+				s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t"}`, "as t /manifests/1": "200 a"}
+				if w := s.expect(getTag, "200 a"); w.Header().Get("Vary") != "Accept" {
+					s.t.Errorf("got the header %v, want Vary: Accept", w.Header())
+				}
+				s.answers = fault
+				time.Sleep(requirementTTL)
+				start := time.Now()
+				if s.expect(getTag, "200 stale a"); time.Since(start) > staleAfter {
+					s.t.Errorf("the pull waited for %v", time.Since(start))
+				}
+				time.Sleep(wholeTimeout) // for the request that goes on
+			})
+		})
+	}
+}
+
 // Clients send many different Accept headers, which must not use up a registry's quota.
 func TestAcceptVariantsShareOneFetch(t *testing.T) {
 	scripted(t, catalog.Image{}, func(s *script) {
@@ -341,7 +402,7 @@ func TestOnlyPublicResponsesMayBeStoredByOthers(t *testing.T) {
 			scripted(t, image, func(s *script) {
 				s.answers = map[string]string{"/v2/": "403", "m.test": "200 mirrored", "r.test": "200 a|Cache-Control: public|Last-Modified: then", "/tags/list": "200 {}|Cache-Control: public|Last-Modified: then"}
 				w := s.expect(request+tt.as, "200")
-				if h := w.Header(); h.Get("Cache-Control") != tt.want || h.Get("Vary") != "Authorization" || h.Get("Last-Modified") != "then" || w.Body.String() == "mirrored" {
+				if h := w.Header(); h.Get("Cache-Control") != tt.want || h.Get("Vary") != "Accept, Authorization" || h.Get("Last-Modified") != "then" || w.Body.String() == "mirrored" {
 					s.t.Errorf("%s, %+v: got %v %s", request, tt, h, w.Body)
 				}
 			})

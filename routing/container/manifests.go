@@ -36,7 +36,7 @@ const (
 type manifests struct {
 	kept   *origin.Cache[manifestKey, *cachedManifest]
 	loads  origin.Flights[string, *cachedManifest]
-	known  *lru.Cache[manifestKey, struct{}]    // existing tags, for any accepted types
+	known  *lru.Cache[manifestKey, tagAnswer]   // tags that exist or existed, for any accepted types
 	large  *origin.Cache[manifestKey, struct{}] // too large to cache
 	closed *lru.Cache[endpoint, time.Time]      // when repositories turned out not to be public
 
@@ -59,13 +59,20 @@ type cachedManifest struct {
 	body   []byte      // nil for tags, whose manifest is cached by its digest, and after a HEAD request
 }
 
+// tagAnswer is what a registry last said about a tag to a client that accepts every image index. Other clients
+// may get one platform's manifest instead, or 404.
+type tagAnswer struct {
+	manifest *cachedManifest // nil if the tag was deleted
+	at       time.Time       // zero if no such client has asked
+}
+
 func newManifests() *manifests {
 	return &manifests{
 		kept: origin.NewCache(origin.CacheOptions[manifestKey, *cachedManifest]{
 			Limit: maxKeptBytes,
 			Size:  func(_ manifestKey, h *cachedManifest) int64 { return int64(len(h.body)) + keptOverhead },
 		}),
-		known:  must(lru.New[manifestKey, struct{}](maxTagged)),
+		known:  must(lru.New[manifestKey, tagAnswer](maxTagged)),
 		large:  newCache[manifestKey, struct{}](1024, 0),
 		closed: must(lru.New[endpoint, time.Time](maxRepositories)),
 
@@ -110,6 +117,13 @@ func normalAccept(accept string) string {
 // is true, the response may be older, because the registry can't be reached.
 func (m *manifests) get(key manifestKey, body, stale bool) *cachedManifest {
 	e := m.kept.Entry(key)
+	if stale && !key.byDigest() {
+		// Clients differ in the types that they accept, and another one may have seen the tag later.
+		last, _ := m.known.Peek(key.anyType())
+		if last.at.After(e.Checked) && (last.manifest == nil || strings.Contains(key.accept, last.manifest.header.Get("Content-Type"))) {
+			e.Value, e.Checked = last.manifest, last.at
+		}
+	}
 	if at, private := m.closed.Get(key.endpoint); e.Value == nil || private && !e.Checked.After(at) {
 		return nil
 	}
@@ -139,8 +153,21 @@ func (m *manifests) keep(key manifestKey, h *cachedManifest) {
 		m.kept.Put(manifestKey{endpoint: key.endpoint, reference: h.digest}, h, publicTTL)
 	}
 	if !key.byDigest() {
-		m.kept.Put(key, &cachedManifest{digest: h.digest, header: h.header, length: h.length}, tagTTL)
-		m.known.Add(manifestKey{endpoint: key.endpoint, reference: key.reference}, struct{}{})
+		tag := &cachedManifest{digest: h.digest, header: h.header, length: h.length}
+		m.kept.Put(key, tag, tagTTL)
+		if key.acceptsIndexes() {
+			m.known.Add(key.anyType(), tagAnswer{tag, time.Now()})
+		} else {
+			m.known.ContainsOrAdd(key.anyType(), tagAnswer{})
+		}
+	}
+}
+
+// forget removes a manifest that its registry no longer has.
+func (m *manifests) forget(key manifestKey) {
+	m.kept.Remove(key)
+	if key.acceptsIndexes() && m.known.Contains(key.anyType()) {
+		m.known.Add(key.anyType(), tagAnswer{nil, time.Now()})
 	}
 }
 
@@ -150,7 +177,15 @@ func (m *manifests) has(key manifestKey) bool {
 	if m.get(key, false, false) != nil && m.get(key, true, false) == nil {
 		return false // a HEAD response has just changed its digest, and the new manifest is not cached
 	}
-	return m.get(key, true, true) != nil || m.known.Contains(manifestKey{endpoint: key.endpoint, reference: key.reference})
+	return m.get(key, true, true) != nil || m.known.Contains(key.anyType())
+}
+
+func (k manifestKey) anyType() manifestKey {
+	return manifestKey{endpoint: k.endpoint, reference: k.reference}
+}
+
+func (k manifestKey) acceptsIndexes() bool {
+	return strings.Contains(k.accept, ociIndex) && strings.Contains(k.accept, dockerIndex)
 }
 
 // byDigest reports whether the key's reference is a digest.
@@ -221,6 +256,9 @@ func unchanged(conditions []string, h *cachedManifest) bool {
 
 // onlyClient is for responses that differ by the client's country or network.
 var onlyClient = []string{"private"}
+
+// varyAccept is for tags, which a registry may resolve to an image index or to one platform's manifest.
+var varyAccept = []string{"Accept"}
 
 // writeTimeout limits the time in which a client must accept one write: a chunk of a blob, a
 // manifest or a list.

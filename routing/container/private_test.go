@@ -478,7 +478,7 @@ func TestPullWithBasicAuthAndNoLogin(t *testing.T) {
 	v.pushDirect(t, "acme/secret:1", image(t))
 	g := newSecureGateway(t, host(v.privateImage("", "acme/secret")))
 	resp := g.doTLS(t, http.MethodGet, "/v2/acme/secret/manifests/1", "Authorization", basicHeader("alice", "secret"))
-	if resp.StatusCode != http.StatusOK || resp.Header.Get("Cache-Control") != "private, no-store" || resp.Header.Get("Vary") != "Authorization" {
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("Cache-Control") != "private, no-store" || resp.Header.Get("Vary") != "Accept, Authorization" {
 		t.Errorf("got %s %v, want 200 and a response that isn't cached", resp.Status, resp.Header)
 	}
 }

@@ -134,11 +134,14 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 	if t.kind == tags || t.kind == referrers {
 		p.onward.query = r.URL.RawQuery
 	}
+	if t.kind == manifest && !t.byDigest() {
+		w.Header()["Vary"] = varyAccept
+	}
 	if registries.mayNeedCredentials() {
 		if err := p.present(); err != nil {
 			return err
 		}
-		w.Header().Set("Vary", "Authorization")
+		w.Header().Set("Vary", "Accept, Authorization")
 		p.private = p.onward.authenticated()
 	}
 	p.upstream.all = registries.endpoints
@@ -204,6 +207,8 @@ func (p *pull) mayRedirect(ep endpoint) (bool, error) {
 		return false, nil
 	case (p.target.kind == tags || p.target.kind == referrers) && ep.repository != p.target.name:
 		return false, nil
+	case p.target.kind == manifest && p.handler.manifests.needToken.Contains(ep):
+		return false, nil // the next request to the registry shows whether that has changed
 	}
 	d, err := p.handler.anonymous.of(p.r.Context(), ep)
 	if err == nil && d.access == accessOpen {

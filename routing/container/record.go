@@ -240,9 +240,13 @@ func (m *metadataCache) add(ep endpoint, digest, tag, contentType string, body [
 // isImageIndex reports whether a manifest of this type lists others.
 func isImageIndex(contentType string) bool {
 	kind, _, _ := mime.ParseMediaType(contentType)
-	return kind == "application/vnd.oci.image.index.v1+json" ||
-		kind == "application/vnd.docker.distribution.manifest.list.v2+json"
+	return kind == ociIndex || kind == dockerIndex
 }
+
+const (
+	ociIndex    = "application/vnd.oci.image.index.v1+json"
+	dockerIndex = "application/vnd.docker.distribution.manifest.list.v2+json"
+)
 
 // platformName returns the name of an operating system in events: Go's name, except for macos. It
 // is "" for unknown ones.

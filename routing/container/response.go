@@ -137,7 +137,7 @@ func refusalOf(resp *http.Response, t target, ep endpoint) *refusal {
 		code, message = codeUnavailable, "the registry of this image is unavailable"
 	case status == http.StatusLoopDetected: // reported by another gateway, which is not down
 		code, message = codeUnavailable, "the registry of this image redirects back to this gateway"
-	case status < 400, status >= 500:
+	case status < 400, status >= 500, status == http.StatusRequestTimeout:
 		status, code, message = http.StatusBadGateway, codeUnavailable, fmt.Sprintf("the registry of this image returned status %d", status)
 	}
 

@@ -21,6 +21,10 @@ type redirectError struct {
 
 func (e *redirectError) Error() string { return "registry redirects the manifest" }
 
+// staleAfter is how long a client waits for a registry if an older answer is cached. The request goes on for
+// the next clients.
+const staleAfter = 5 * time.Second
+
 // serveShared responds with a public manifest: a cached one, or else from the first registry
 // that has it, or else a cached one that is no longer confirmed.
 func (p *pull) serveShared() error {
@@ -38,7 +42,16 @@ func (p *pull) serveShared() error {
 		if unreached != nil {
 			return unreached
 		}
-		h, err := p.onward.share(p.r.Context(), ep, key, accept)
+		ctx, cancel := context.WithTimeoutCause(p.r.Context(), staleAfter, origin.ErrSlow)
+		defer cancel()
+		h, err := p.onward.share(ctx, ep, key, accept)
+		if errors.Is(err, origin.ErrSlow) {
+			// With withdrawals, the cached manifest may be another than the one that was checked.
+			if p.withdrawals() == nil && p.serveStale(err) == nil {
+				return nil
+			}
+			h, err = p.onward.share(p.r.Context(), ep, key, accept)
+		}
 		switch away, redirects := errors.AsType[*redirectError](err); {
 		case err == nil:
 			p.writeCached(h, ep, "proxied")
@@ -236,7 +249,7 @@ func (a *registryRequest) usable(resp *http.Response, ep endpoint, key manifestK
 		}
 		return &redirectError{resp.StatusCode, location}
 	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusGone:
-		a.handler.manifests.kept.Remove(key)
+		a.handler.manifests.forget(key)
 	}
 	if resp.StatusCode != http.StatusOK {
 		e := refusalOf(resp, a.target, ep)
