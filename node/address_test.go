@@ -226,6 +226,9 @@ func TestRequestsOverHTTPAtTheAddress(t *testing.T) {
 		got.expect(t, http.StatusFound, "https://get.acme.org:"+portText(n.GatewayTLSAddress())+path)
 	}
 
+	// After a redirect, a proxy that hides the scheme passes the request on as before.
+	send(t, client, "GET", "http://"+n.GatewayAddress()+"/admin/?from=http", "", "Host", "get.acme.org").expect(t, http.StatusForbidden, "X-Forwarded-Proto")
+
 	// A challenge isn't redirected, and shows that port 80 is open. The test reads the field because the checks of
 	// the address would connect to a public IP address.
 	awaitText(t, "tok3n.", func() string {

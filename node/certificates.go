@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/server"
+	"github.com/tallygate/tallygate/routing/source"
 )
 
 // newCertificates returns the store of certificates for the HTTPS listeners.
@@ -171,10 +172,10 @@ func (n *Node) certificatesChanged(changes []catalog.Change) {
 
 // toHTTPS wraps a handler of the gateway to redirect HTTP to HTTPS, if --https-redirect is set.
 func (n *Node) toHTTPS(next http.Handler) http.Handler {
-	if tls := n.settings.GatewayTLS; tls == nil || !tls.Redirect {
+	if !n.settings.HTTPSRedirect {
 		return next
 	}
-	return n.certs.Redirects(func() string { return portText(n.GatewayTLSAddress()) }, next)
+	return n.certs.Redirects(source.New(n.settings.Proxies), func() string { return portText(n.httpsAddress()) }, next)
 }
 
 func portText(address string) string {

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -59,10 +58,6 @@ func (n *Node) locate() func(*http.Request) catalog.Place {
 
 // newGateway returns the handler for all requests to the gateway.
 func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func(*table.Host) http.Handler, unmatched *unmatched.Counter, tracer *traces.Tracer) (*routing.Gateway, error) {
-	var hsts time.Duration
-	if tls := n.settings.GatewayTLS; tls != nil {
-		hsts = tls.HSTS
-	}
 	var limiter *collect.RateLimiter
 	if n.settings.EventsPerSource > 0 {
 		limiter = collect.NewRateLimiter(n.settings.EventsPerSource, collect.DefaultLimits().Objects) // at least one full body
@@ -84,7 +79,7 @@ func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func
 		Apt:            n.apt,
 		Intercept:      n.intercept,
 		Wrap:           func(routes http.Handler) http.Handler { return n.toHTTPS(tracer.Handler("gateway", routes)) },
-		HSTS:           hsts,
+		HSTS:           n.settings.HSTS,
 		HasCertificate: n.certs.Secure,
 		Base:           base,
 		BaseServes:     func(r *http.Request) bool { return baseServes(base, r) },
@@ -108,16 +103,17 @@ func (n *Node) intercept(r *http.Request, client source.Client, at *catalog.Addr
 	if h := n.issuer.Challenge(r); h != nil {
 		return h
 	}
-	if h := n.address.Handler(r, client, at, n.adminAtAddress); h != nil {
-		return n.toHTTPS(h)
+	h := n.address.Handler(r, client, at, n.adminAtAddress)
+	if h != nil && client.Authority != client.Host {
+		return n.toHTTPS(h) // knows the port; without one, the admin pages redirect, and notice loops
 	}
-	return nil
+	return h
 }
 
 // quickGateway returns the handler for redirects and events on the HTTP listener.
 // It is nil if requests are traced, or redirected to HTTPS first.
 func (n *Node) quickGateway(gateway *routing.Gateway, traced bool) server.Quick {
-	if tls := n.settings.GatewayTLS; traced || tls != nil && tls.Redirect {
+	if traced || n.settings.HTTPSRedirect {
 		return nil
 	}
 	return gateway.ServeQuick

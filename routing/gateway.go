@@ -99,7 +99,7 @@ type Options struct {
 	Wrap func(http.Handler) http.Handler
 
 	// HSTS is how long browsers must use only HTTPS for a host, unless its domain has another duration. It
-	// applies to the hosts that HasCertificate reports; if that is nil, to none.
+	// applies behind a trusted proxy, and to the hosts that HasCertificate reports, which may be nil.
 	HSTS           time.Duration
 	HasCertificate func(host string) bool
 

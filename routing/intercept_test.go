@@ -104,3 +104,21 @@ func TestStrictTransport(t *testing.T) {
 		}
 	}
 }
+
+func TestStrictTransportBehindAProxy(t *testing.T) {
+	g := newTestGateway(t, func(o *routing.Options) { o.HSTS = time.Hour })
+	for _, tt := range []struct{ peer, url, proto, want string }{
+		{"10.0.0.1", "http://go.acme.com/a", "https", "max-age=3600"},
+		{"10.0.0.1", "http://go.acme.com/a", "http", ""},
+		{"192.0.2.1", "http://go.acme.com/a", "https", ""},
+	} {
+		r := httptest.NewRequest("GET", tt.url, nil)
+		r.RemoteAddr, r.Header = tt.peer+":1", http.Header{"X-Forwarded-For": {"192.0.2.7"}, "X-Forwarded-Proto": {tt.proto}}
+		usual, quick := httptest.NewRecorder(), httptest.NewRecorder()
+		g.ServeHTTP(usual, r)
+		g.ServeQuick(quick, r)
+		if got := usual.Header().Get("Strict-Transport-Security"); got != tt.want || quick.Header().Get("Strict-Transport-Security") != tt.want {
+			t.Errorf("%+v: got %q, and from ServeQuick %v", tt, got, quick.Header())
+		}
+	}
+}

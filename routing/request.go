@@ -59,8 +59,8 @@ type request struct {
 // ServeHTTP serves a request. The status for a malformed request is never 5xx.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	t := g.opts.Table()
-	if r.TLS != nil {
-		g.strictTransport(t, w, source.Host(r.Host))
+	if r.TLS != nil || source.Forwarded(r) {
+		g.strictTransport(t, w, r, g.source.Resolve(r))
 	}
 	if h := g.intercept(t, r); h != nil {
 		h.ServeHTTP(w, r)
@@ -78,9 +78,13 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 var sandbox = []string{"sandbox allow-downloads"}
 
 // strictTransport makes browsers use only HTTPS (RFC 6797, section 6.1) for a host that has its own
-// certificate. Subdomains are not included, because they may belong to others.
-func (g *Gateway) strictTransport(t *table.Table, w http.ResponseWriter, host string) {
-	if age := cmp.Or(t.HSTS(host), int64(g.opts.HSTS.Seconds())); age > 0 && g.opts.HasCertificate(host) {
+// certificate, here or at a trusted proxy. Subdomains are not included, because they may belong to others.
+func (g *Gateway) strictTransport(t *table.Table, w http.ResponseWriter, r *http.Request, client source.Client) {
+	if !client.Secure {
+		return
+	}
+	age := cmp.Or(t.HSTS(client.Host), int64(g.opts.HSTS.Seconds()))
+	if age > 0 && (g.source.Trusted(source.Peer(r.RemoteAddr)) || g.opts.HasCertificate(client.Host)) {
 		w.Header().Set("Strict-Transport-Security", "max-age="+strconv.FormatInt(age, 10))
 	}
 }
@@ -126,6 +130,7 @@ func (g *Gateway) ServeQuick(w http.ResponseWriter, r *http.Request) (served boo
 		return false
 	}
 	served = true
+	g.strictTransport(rq.table, w, r, rq.client)
 	serve(g, rq)
 	return true
 }

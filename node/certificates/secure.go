@@ -4,43 +4,48 @@ import (
 	"net"
 	"net/http"
 	"strings"
+
+	"github.com/tallygate/tallygate/routing/source"
 )
 
 // Redirects redirects HTTP to HTTPS, for names for which this node has a valid certificate.
-// Port returns the port of the HTTPS listener, for requests whose Host contains a port; others
-// are redirected to the default port.
+// port returns the port of the HTTPS listener, for requests whose Host contains a port; others
+// are redirected to the default port. While it returns "", nothing is redirected.
 //
 // It doesn't redirect: methods other than GET and HEAD, because clients would drop the body;
 // the image API, because a client that uses it over HTTP was configured to ("insecure
-// registries"); HTTP/1.0 and clients that don't follow redirects by default, which would save
-// an empty file; and requests that a proxy has received over HTTPS. Issuers' challenges are
-// answered earlier.
-func (s *Store) Redirects(port func() string, next http.Handler) http.Handler {
+// registries"); health checks; HTTP/1.0 and clients that don't follow redirects by default, which
+// would save an empty file; and requests that a proxy has received over HTTPS. Issuers' challenges
+// are answered earlier.
+func (s *Store) Redirects(sources *source.Resolver, port func() string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, given := splitHost(r.Host)
-		if !redirectable(r) || !s.Secure(host) {
+		if !redirectable(r, sources) || !s.Secure(host) || port() == "" {
 			next.ServeHTTP(w, r)
 			return
 		}
-		target := host
-		if given {
-			if p := port(); p != "443" {
-				target = net.JoinHostPort(host, p)
-			}
+		if p := port(); given && p != "443" {
+			host = net.JoinHostPort(host, p)
+		}
+		uri := r.RequestURI // as it was sent, because an origin may distinguish "%2F" from "/"
+		if !strings.HasPrefix(uri, "/") {
+			uri = r.URL.RequestURI()
 		}
 		w.Header().Set("Access-Control-Allow-Origin", "*") // otherwise scripts of web pages can't follow the redirect
 		// Browsers cache permanent redirects, which would break the name if its certificate is lost.
-		http.Redirect(w, r, "https://"+target+r.URL.RequestURI(), http.StatusFound)
+		http.Redirect(w, r, "https://"+host+uri, http.StatusFound)
 	})
 }
 
-func redirectable(r *http.Request) bool {
-	switch {
-	case r.TLS != nil, r.Method != http.MethodGet && r.Method != http.MethodHead, !r.ProtoAtLeast(1, 1):
+func redirectable(r *http.Request, sources *source.Resolver) bool {
+	// The version of HTTP and the use of TLS are the proxy's, if it tells the client's scheme.
+	proxied := sources.Trusted(source.Peer(r.RemoteAddr)) && len(r.Header["X-Forwarded-Proto"]) > 0
+	switch path := r.URL.Path; {
+	case r.Method != http.MethodGet && r.Method != http.MethodHead, !proxied && (r.TLS != nil || !r.ProtoAtLeast(1, 1)):
 		return false
-	case r.URL.Path == "/v2" || strings.HasPrefix(r.URL.Path, "/v2/"):
+	case path == "/v2", strings.HasPrefix(path, "/v2/"), path == "/healthz", path == "/readyz":
 		return false
-	case forwardedFromHTTPS(r.Header), r.RequestURI == "*", !strings.HasPrefix(r.URL.Path, "/"):
+	case forwardedFromHTTPS(r.Header), r.RequestURI == "*", !strings.HasPrefix(path, "/"):
 		return false
 	}
 	return !ignoresRedirects(r.UserAgent())

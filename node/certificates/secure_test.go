@@ -1,15 +1,21 @@
 package certificates
 
 import (
+	"crypto/tls"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
+	"github.com/tallygate/tallygate/routing/source"
 )
+
+// sources trusts no peer of [httptest.NewRequest].
+var sources = source.New([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")})
 
 func TestRedirectsToHTTPS(t *testing.T) {
 	tc := newTestCluster(t)
@@ -17,7 +23,7 @@ func TestRedirectsToHTTPS(t *testing.T) {
 	tc.domain(t, "acme", "plain.acme.org", catalog.Asserted)
 	tc.upload(t, "get.acme.org", "get.acme.org")
 	served := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
-	h := tc.store.Redirects(func() string { return "8443" }, served)
+	h := tc.store.Redirects(sources, func() string { return "8443" }, served)
 	const browser = "Mozilla/5.0"
 	for name, tt := range map[string]struct {
 		method, url, agent, proto, want string
@@ -34,6 +40,7 @@ func TestRedirectsToHTTPS(t *testing.T) {
 		"no user agent":                     {"GET", "http://get.acme.org/a", "", "", ""},
 		"HTTPS":                             {"GET", "https://get.acme.org/a", browser, "", ""},
 		"HTTPS in capitals":                 {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: HTTPS", ""},
+		"health check":                      {"GET", "http://get.acme.org/readyz", "kube-probe/1.34", "", ""},
 		"POST":                              {"POST", "http://get.acme.org/a", browser, "", ""},
 		"HTTPS at a proxy":                  {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: https", ""},
 		"HTTPS at the first of two proxies": {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: https,http", ""},
@@ -60,12 +67,23 @@ func TestRedirectsToHTTPS(t *testing.T) {
 	}
 	r, response := httptest.NewRequest("GET", "http://get.acme.org:80/a", nil), httptest.NewRecorder()
 	r.Header.Set("User-Agent", browser)
-	tc.store.Redirects(func() string { return "443" }, served).ServeHTTP(response, r)
+	tc.store.Redirects(sources, func() string { return "443" }, served).ServeHTTP(response, r)
 	if got := response.Header().Get("Location"); got != "https://get.acme.org/a" {
 		t.Errorf("with the default port: got %q", got)
 	}
-	if r.ProtoMinor = 0; redirectable(r) {
+	if r.ProtoMinor = 0; redirectable(r, sources) {
 		t.Error("HTTP/1.0 is redirected")
+	}
+	r.RemoteAddr, r.TLS = "10.0.0.1:1", new(tls.ConnectionState)
+	if r.Header.Set("X-Forwarded-Proto", "http"); !redirectable(r, sources) {
+		t.Error("HTTP at a trusted proxy isn't redirected if that uses HTTP/1.0 and TLS")
+	}
+	for port, want := range map[string]string{"443": "https://get.acme.org/a%2Fb|c", "": ""} {
+		r, response := httptest.NewRequest("GET", "/a%2Fb|c", nil), httptest.NewRecorder()
+		r.Host, r.Header = "get.acme.org", http.Header{"User-Agent": {browser}}
+		if tc.store.Redirects(sources, func() string { return port }, served).ServeHTTP(response, r); response.Header().Get("Location") != want {
+			t.Errorf("with the port %q: got %v, want the location %q", port, response.Header(), want)
+		}
 	}
 	if tc.now = tc.now.Add(2 * time.Hour); tc.store.Secure("get.acme.org") {
 		t.Error("clients are sent to an expired certificate")
@@ -92,7 +110,7 @@ func TestNamesOfCertificateFilesUseHTTPS(t *testing.T) {
 		r.Host = host
 		r.Header.Set("User-Agent", "Mozilla/5.0")
 		response := httptest.NewRecorder()
-		tc.store.Redirects(func() string { return "443" }, http.NotFoundHandler()).ServeHTTP(response, r)
+		tc.store.Redirects(sources, func() string { return "443" }, http.NotFoundHandler()).ServeHTTP(response, r)
 		if response.Code != want {
 			t.Errorf("%s over HTTP: got status %d, want %d", host, response.Code, want)
 		}

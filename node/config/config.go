@@ -36,7 +36,7 @@ type Config struct {
 	GatewayTLSKey    string `name:"gateway-tls-key" help:"PEM private key for --gateway-tls-cert." placeholder:"FILE"`
 
 	HTTPSRedirect bool          `name:"https-redirect" help:"Redirect HTTP to HTTPS for hosts that have a certificate. Container clients and clients known not to follow redirects are exempt."`
-	HSTS          time.Duration `name:"hsts" default:"0s" help:"How long browsers must use only HTTPS (Strict-Transport-Security), for hosts that have a certificate. 0s: disabled." placeholder:"DURATION"`
+	HSTS          time.Duration `name:"hsts" default:"0s" help:"How long browsers must use only HTTPS (Strict-Transport-Security), for hosts that have a certificate, here or at a trusted proxy. 0s: disabled." placeholder:"DURATION"`
 
 	HTTP3         bool     `name:"http3" env:"TALLYGATE_HTTP3,TALLYGATE_HTTP_3" help:"Also serve HTTP/3, on the UDP port of --gateway-tls-listen."`
 	ProxyProtocol []string `name:"proxy-protocol" help:"Load balancers that send the client address to the public listeners with the PROXY protocol, version 1 or 2. Connections from them must start with its header." placeholder:"CIDR"`
@@ -148,9 +148,11 @@ type Settings struct {
 	GatewayListen     string
 	GatewayTLS        *GatewayTLS // nil: off
 	LaterPorts        []int       // opened once the gateway has an address: 80, 443
-	MaxConnections    int         // 0: derived from the open file limit
-	EventsPerSource   int         // per second; 0: no limit
-	RequestsPerSource int         // API requests per second; 0: no limit
+	HTTPSRedirect     bool
+	HSTS              time.Duration // 0: none
+	MaxConnections    int           // 0: derived from the open file limit
+	EventsPerSource   int           // per second; 0: no limit
+	RequestsPerSource int           // API requests per second; 0: no limit
 
 	OrganizationsPerUser int // 0: no limit
 
@@ -263,7 +265,7 @@ func (c *Config) Validate() (*Settings, error) {
 	}
 	v.socket("data-dir", c.DataDir)
 	s.GatewayTLS = v.gatewayTLS(c)
-	s.LaterPorts = laterPorts(c)
+	s.LaterPorts, s.HTTPSRedirect, s.HSTS = laterPorts(c), c.HTTPSRedirect, c.HSTS
 	s.AdminTLS = v.adminTLS(c)
 	s.Cluster = v.cluster(c)
 	s.SignIn = v.signIn(c)

@@ -21,8 +21,6 @@ type GatewayTLS struct {
 	Listen      string
 	Certificate string // path of a PEM file; empty: only the cluster's certificates are used
 	Key         string // path of a PEM file; empty if Certificate is
-	Redirect    bool
-	HSTS        time.Duration // 0: none
 	HTTP3       bool
 }
 
@@ -31,15 +29,19 @@ type GatewayTLS struct {
 // the node already receives traffic.
 func (v *validator) gatewayTLS(c *Config) *GatewayTLS {
 	const listen, cert, key = "gateway-tls-listen", "gateway-tls-cert", "gateway-tls-key"
+	if c.HSTS < 0 {
+		v.wrong("hsts", c.HSTS.String(), "must not be negative; use a duration such as 720h, or 0s to disable it")
+	}
 	if c.GatewayTLSListen == "" || c.GatewayTLSListen == "off" || c.GatewayTLSListen == "auto" {
 		const unused = "has no effect because the HTTPS listener is off; set --" + listen + ", for example to :8443"
-		if c.HTTPSRedirect {
+		later := slices.Contains(laterPorts(c), 443)
+		if c.HTTPSRedirect && !later {
 			v.wrong("https-redirect", "true", unused)
 		}
 		if c.HTTP3 {
 			v.wrong("http3", "true", unused)
 		}
-		if c.HSTS != 0 {
+		if c.HSTS > 0 && !later && len(c.Proxies) == 0 {
 			v.wrong("hsts", c.HSTS.String(), unused)
 		}
 		v.unused(unused, map[string]string{cert: c.GatewayTLSCert, key: c.GatewayTLSKey})
@@ -49,12 +51,7 @@ func (v *validator) gatewayTLS(c *Config) *GatewayTLS {
 		Listen:      v.address(listen, c.GatewayTLSListen),
 		Certificate: c.GatewayTLSCert,
 		Key:         c.GatewayTLSKey,
-		Redirect:    c.HTTPSRedirect,
-		HSTS:        c.HSTS,
 		HTTP3:       c.HTTP3,
-	}
-	if c.HSTS < 0 {
-		v.wrong("hsts", c.HSTS.String(), "must not be negative; use a duration such as 720h, or 0s to disable it")
 	}
 	v.pair(cert, s.Certificate, key, s.Key)
 	return s
