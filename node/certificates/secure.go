@@ -19,12 +19,13 @@ import (
 // are answered earlier.
 func (s *Store) Redirects(sources *source.Resolver, port func() string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host, _, given := splitHost(r.Host)
-		if !redirectable(r, sources) || !s.Secure(host) || port() == "" {
+		client := sources.Resolve(r)
+		host := client.Host
+		if client.Secure || !redirectable(r, sources) || !s.Secure(host) || port() == "" {
 			next.ServeHTTP(w, r)
 			return
 		}
-		if p := port(); given && p != "443" {
+		if p := port(); client.Authority != host && p != "443" {
 			host = net.JoinHostPort(host, p)
 		}
 		uri := r.RequestURI // as it was sent, because an origin may distinguish "%2F" from "/"
@@ -38,10 +39,10 @@ func (s *Store) Redirects(sources *source.Resolver, port func() string, next htt
 }
 
 func redirectable(r *http.Request, sources *source.Resolver) bool {
-	// The version of HTTP and the use of TLS are the proxy's, if it tells the client's scheme.
-	proxied := sources.Trusted(source.Peer(r.RemoteAddr)) && len(r.Header["X-Forwarded-Proto"]) > 0
+	// The version of HTTP is the proxy's, if it tells the client's scheme.
+	proxied := sources.Trusted(source.Peer(r.RemoteAddr)) && len(r.Header["X-Forwarded-Proto"])+len(r.Header["Forwarded"]) > 0
 	switch path := r.URL.Path; {
-	case r.Method != http.MethodGet && r.Method != http.MethodHead, !proxied && (r.TLS != nil || !r.ProtoAtLeast(1, 1)):
+	case r.Method != http.MethodGet && r.Method != http.MethodHead, !proxied && !r.ProtoAtLeast(1, 1):
 		return false
 	case path == "/v2", strings.HasPrefix(path, "/v2/"), path == "/healthz", path == "/readyz":
 		return false
@@ -69,15 +70,6 @@ func ignoresRedirects(agent string) bool {
 		}
 	}
 	return agent == ""
-}
-
-// splitHost returns the canonical host name and the port of a Host header.
-func splitHost(text string) (host, port string, given bool) {
-	host = text
-	if h, p, err := net.SplitHostPort(text); err == nil {
-		host, port, given = h, p, true
-	}
-	return strings.ToLower(strings.TrimSuffix(host, ".")), port, given
 }
 
 // Secure reports whether this node has a valid certificate for a name.

@@ -74,9 +74,15 @@ func TestRedirectsToHTTPS(t *testing.T) {
 	if r.ProtoMinor = 0; redirectable(r, sources) {
 		t.Error("HTTP/1.0 is redirected")
 	}
-	r.RemoteAddr, r.TLS = "10.0.0.1:1", new(tls.ConnectionState)
-	if r.Header.Set("X-Forwarded-Proto", "http"); !redirectable(r, sources) {
-		t.Error("HTTP at a trusted proxy isn't redirected if that uses HTTP/1.0 and TLS")
+	r.RemoteAddr, r.Host, r.TLS = "10.0.0.1:1", "upstream.acme.org", new(tls.ConnectionState)
+	for _, header := range []http.Header{
+		{"X-Forwarded-Proto": {"http"}, "X-Forwarded-Host": {"get.acme.org"}}, {"Forwarded": {"for=192.0.2.1;proto=http;host=get.acme.org"}},
+	} {
+		r.Header, response = header, httptest.NewRecorder()
+		r.Header.Set("User-Agent", browser)
+		if h.ServeHTTP(response, r); response.Header().Get("Location") != "https://get.acme.org/a" {
+			t.Errorf("%v from a trusted proxy that uses HTTP/1.0 and TLS: got %v", header, response.Header())
+		}
 	}
 	for port, want := range map[string]string{"443": "https://get.acme.org/a%2Fb|c", "": ""} {
 		r, response := httptest.NewRequest("GET", "/a%2Fb|c", nil), httptest.NewRecorder()
