@@ -121,10 +121,6 @@ func (a *anonymousAuth) probe(ctx context.Context, known *origin.Cache[endpoint,
 	})
 }
 
-// anyManifest is the Accept of requests to which the type of the manifest doesn't matter.
-const anyManifest = "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, " +
-	"application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json, */*"
-
 // token returns an anonymous token. It returns errNotPublic if the token server requires
 // credentials.
 func (a *anonymousAuth) token(ctx context.Context, ep endpoint, d authRequirement) (string, error) {

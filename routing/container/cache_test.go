@@ -94,8 +94,9 @@ func TestCachedManifestIsOnlyForEqualRequests(t *testing.T) {
 func TestWhatOneClientLearnsOfATagHoldsDuringAnOutage(t *testing.T) {
 	const (
 		indexes    = "|Accept: " + ociIndex + ", " + dockerIndex
-		containerd = getTag + indexes + ", */*"
-		skopeo     = getTag + indexes + ", a/b"
+		all        = indexes + ", application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
+		containerd = getTag + all + ", */*"
+		skopeo     = getTag + all + ", a/b"
 		old        = getTag + "|Accept: a/b" // gets one platform's manifest
 		index      = "|Content-Type: " + ociIndex
 	)
@@ -104,13 +105,14 @@ func TestWhatOneClientLearnsOfATagHoldsDuringAnOutage(t *testing.T) {
 		before        []step
 		request, want string
 	}{
-		"another client has pulled it":   {[]step{{containerd, "200 a" + index}}, skopeo, "200 stale a"},
-		"it has moved":                   {[]step{{skopeo, "200 a" + index}, {containerd, "200 b" + index}}, skopeo, "200 stale b"},
-		"only the new digest is known":   {[]step{{skopeo, "200 a" + index}, {headTag + indexes, "200 b" + index}}, skopeo, "503"},
-		"it was deleted":                 {[]step{{skopeo, "200 a" + index}, {containerd, "404"}}, skopeo, "503"},
-		"the client accepts no index":    {[]step{{containerd, "200 a" + index}}, old, "503"},
-		"an old client got one platform": {[]step{{old, "200 amd64|Content-Type: a/b"}}, skopeo, "503"},
-		"an old client got 404":          {[]step{{skopeo, "200 a" + index}, {old, "404"}}, skopeo, "200 stale a"},
+		"another client has pulled it":               {[]step{{containerd, "200 a" + index}}, skopeo, "200 stale a"},
+		"it has moved":                               {[]step{{skopeo, "200 a" + index}, {containerd, "200 b" + index}}, skopeo, "200 stale b"},
+		"only the new digest is known":               {[]step{{skopeo, "200 a" + index}, {headTag + all, "200 b" + index}}, skopeo, "503"},
+		"it was deleted":                             {[]step{{skopeo, "200 a" + index}, {containerd, "404"}}, skopeo, "503"},
+		"the client accepts no index":                {[]step{{containerd, "200 a" + index}}, old, "503"},
+		"an old client got one platform":             {[]step{{old, "200 amd64|Content-Type: a/b"}}, skopeo, "503"},
+		"a client that accepts only indexes got 404": {[]step{{skopeo, "200 a"}, {getTag + indexes, "404"}}, skopeo, "200 stale a"},
+		"an old client got 404":                      {[]step{{skopeo, "200 a" + index}, {old, "404"}}, skopeo, "200 stale a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scripted(t, catalog.Image{}, func(s *script) {

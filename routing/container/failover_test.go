@@ -2,6 +2,7 @@ package container
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,6 +63,46 @@ func TestCachedManifestsOutliveARegistryThatIsDown(t *testing.T) {
 				s.expect("GET manifests/"+sum("a"), "200 stale a")
 				s.expect(getTag, "200 stale a")
 				s.expect("GET blobs/"+sum("a"), "50")
+			})
+		})
+	}
+}
+
+// Each step has the answers of the registry and of the one beside it, which is a mirror or a failover.
+func TestTagsWithSeveralRegistriesDuringFaults(t *testing.T) {
+	type step struct{ registry, beside, want string } // "HEAD answer/GET answer" if they differ
+	mirror := catalog.Image{Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "f.test"}}}
+	failover := catalog.Image{FailoverRegistries: []string{"f.test"}}
+	for name, tt := range map[string]struct {
+		image catalog.Image
+		steps []step
+	}{
+		"the newest answer counts":          {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 new", "200 new"}, {"down", "503", "200 stale new"}}},
+		"a deleted tag stays deleted":       {mirror, []step{{"404", "200 old", "200 old"}, {"200 new", "down", "200 new"}, {"404", "down", "404"}, {"503", "down", "503"}}},
+		"the failover comes before a copy":  {failover, []step{{"200 old", "404", "200 old"}, {"hang", "200 new", "200 new"}}},
+		"a slow mirror hides no refusal":    {mirror, []step{{"200 old", "404", "200 old"}, {"401", "hang", "401"}}},
+		"one registry confirms another's":   {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 old/429", "200 stale old"}}},
+		"a copy is withdrawn":               {failover, []step{{"200 bad", "404", "200 bad"}, {"down", "200 new/429", "50"}}},
+		"a lagging failover has it still":   {failover, []step{{"200 old", "404", "200 old"}, {"200 new/429", "200 bad", "429"}}},
+		"a withdrawal adds no long waiting": {failover, []step{{"200 old", "404", "200 old"}, {"hang", "hang", "200 stale old"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scripted(t, tt.image, func(s *script) {
+				for _, step := range tt.steps {
+					for host, answer := range map[string]string{"r.test": step.registry, "f.test": step.beside} {
+						head, get, differ := strings.Cut(answer, "/")
+						if s.down[host] = answer == "down"; !differ {
+							get = head
+						}
+						s.answers["HEAD "+host+"/v2/acme/app/manifests/latest"], s.answers["GET "+host+"/v2/acme/app/manifests/latest"] = head, get
+					}
+					start := time.Now()
+					if s.expect("GET manifests/latest|Accept: "+anyManifest, step.want); strings.Contains(step.want, "stale") && time.Since(start) > 5*staleAfter {
+						s.t.Errorf("the pull waited for %v", time.Since(start))
+					}
+					s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.4.2", Digests: map[string]string{"1.4.2": sum("bad")}}}
+					time.Sleep(2 * wholeTimeout)
+				}
 			})
 		})
 	}

@@ -59,7 +59,18 @@ type cachedManifest struct {
 	body   []byte      // nil for tags, whose manifest is cached by its digest, and after a HEAD request
 }
 
-// tagAnswer is what a registry last said about a tag to a client that accepts every image index. Other clients
+const (
+	ociIndex    = "application/vnd.oci.image.index.v1+json"
+	dockerIndex = "application/vnd.docker.distribution.manifest.list.v2+json"
+)
+
+// imageTypes are the types of manifests that today's clients accept.
+var imageTypes = []string{ociIndex, dockerIndex, "application/vnd.oci.image.manifest.v1+json", "application/vnd.docker.distribution.manifest.v2+json"}
+
+// anyManifest is the Accept of requests to which the type of the manifest doesn't matter.
+var anyManifest = strings.Join(imageTypes, ", ") + ", */*"
+
+// tagAnswer is what a registry last said about a tag to a client that accepts all [imageTypes]. Other clients
 // may get one platform's manifest instead, or 404.
 type tagAnswer struct {
 	manifest *cachedManifest // nil if the tag was deleted
@@ -118,11 +129,7 @@ func normalAccept(accept string) string {
 func (m *manifests) get(key manifestKey, body, stale bool) *cachedManifest {
 	e := m.kept.Entry(key)
 	if stale && !key.byDigest() {
-		// Clients differ in the types that they accept, and another one may have seen the tag later.
-		last, _ := m.known.Peek(key.anyType())
-		if last.at.After(e.Checked) && (last.manifest == nil || strings.Contains(key.accept, last.manifest.header.Get("Content-Type"))) {
-			e.Value, e.Checked = last.manifest, last.at
-		}
+		e = m.last(key)
 	}
 	if at, private := m.closed.Get(key.endpoint); e.Value == nil || private && !e.Checked.After(at) {
 		return nil
@@ -134,6 +141,17 @@ func (m *manifests) get(key manifestKey, body, stale bool) *cachedManifest {
 		return m.kept.Entry(manifestKey{endpoint: key.endpoint, reference: e.Value.digest}).Value
 	}
 	return e.Value
+}
+
+// last returns the last answer of a registry for a tag that fits the key's types, also one to another client. Its
+// value is nil if the tag was deleted.
+func (m *manifests) last(key manifestKey) origin.Entry[*cachedManifest] {
+	e := m.kept.Entry(key)
+	other, _ := m.known.Peek(key.anyType())
+	if other.at.After(e.Checked) && (other.manifest == nil || strings.Contains(key.accept, other.manifest.header.Get("Content-Type"))) {
+		e.Value, e.Checked = other.manifest, other.at
+	}
+	return e
 }
 
 // confirm updates the time of a cached manifest that its registry still returns to everyone. It
@@ -155,7 +173,7 @@ func (m *manifests) keep(key manifestKey, h *cachedManifest) {
 	if !key.byDigest() {
 		tag := &cachedManifest{digest: h.digest, header: h.header, length: h.length}
 		m.kept.Put(key, tag, tagTTL)
-		if key.acceptsIndexes() {
+		if key.acceptsAll() {
 			m.known.Add(key.anyType(), tagAnswer{tag, time.Now()})
 		} else {
 			m.known.ContainsOrAdd(key.anyType(), tagAnswer{})
@@ -166,7 +184,7 @@ func (m *manifests) keep(key manifestKey, h *cachedManifest) {
 // forget removes a manifest that its registry no longer has.
 func (m *manifests) forget(key manifestKey) {
 	m.kept.Remove(key)
-	if key.acceptsIndexes() && m.known.Contains(key.anyType()) {
+	if key.acceptsAll() && m.known.Contains(key.anyType()) {
 		m.known.Add(key.anyType(), tagAnswer{nil, time.Now()})
 	}
 }
@@ -184,8 +202,8 @@ func (k manifestKey) anyType() manifestKey {
 	return manifestKey{endpoint: k.endpoint, reference: k.reference}
 }
 
-func (k manifestKey) acceptsIndexes() bool {
-	return strings.Contains(k.accept, ociIndex) && strings.Contains(k.accept, dockerIndex)
+func (k manifestKey) acceptsAll() bool {
+	return !slices.ContainsFunc(imageTypes, func(t string) bool { return !strings.Contains(k.accept, t) })
 }
 
 // byDigest reports whether the key's reference is a digest.
@@ -199,8 +217,7 @@ func (p *pull) serveCached() bool {
 		if (first || p.target.byDigest()) && p.handler.manifests.needToken.Contains(ep) {
 			key := keyOfManifest(ep, p.target, joined(p.r.Header["Accept"]))
 			if h := p.handler.manifests.get(key, p.r.Method == http.MethodGet, false); h != nil {
-				p.writeCached(h, ep, "cached")
-				return true
+				return p.writeCached(h, ep, "cached") == nil
 			}
 		}
 		if first {
@@ -211,7 +228,10 @@ func (p *pull) serveCached() bool {
 }
 
 // writeCached responds with a manifest from the cache, or one that was just fetched.
-func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) {
+func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) error {
+	if err := p.compareWithChecked(h.digest); err != nil {
+		return err
+	}
 	status := http.StatusOK
 	header := p.w.Header()
 	for name, values := range h.header {
@@ -235,6 +255,16 @@ func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) {
 	if status == http.StatusOK && p.r.Method == http.MethodGet {
 		_ = p.write(h.body) // an error affects only this client
 	}
+	return nil
+}
+
+// compareWithChecked returns an error if a tag has another digest than when it was checked for withdrawals, for
+// example at a failover that lags behind.
+func (p *pull) compareWithChecked(digest string) error {
+	if p.checked == "" || digest == "" || digest == p.checked {
+		return nil
+	}
+	return refuse(http.StatusServiceUnavailable, codeUnavailable, "this tag is changing, or the registries of this image disagree about it; try again")
 }
 
 // unchanged reports whether the client already has the manifest (RFC 9110 section 13.1.2).

@@ -125,6 +125,9 @@ func (p *pull) learnFrom(resp *http.Response, ep endpoint, body []byte, empty bo
 			return err
 		}
 	}
+	if err := p.compareWithChecked(digest); err != nil {
+		return err
+	}
 	if p.target.byDigest() && digestOf(resp) == "" {
 		resp.Header.Set("Docker-Content-Digest", p.target.reference) // clients continue by digest
 	}

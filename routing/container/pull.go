@@ -117,6 +117,9 @@ type pull struct {
 	// unreached is the error of the first endpoint if it has already failed for this request.
 	unreached error
 
+	// checked is the digest of the requested tag, if it was compared with withdrawn versions.
+	checked string
+
 	// noDeadlines is true once w has turned out to have none.
 	noDeadlines bool
 }

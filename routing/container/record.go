@@ -243,11 +243,6 @@ func isImageIndex(contentType string) bool {
 	return kind == ociIndex || kind == dockerIndex
 }
 
-const (
-	ociIndex    = "application/vnd.oci.image.index.v1+json"
-	dockerIndex = "application/vnd.docker.distribution.manifest.list.v2+json"
-)
-
 // platformName returns the name of an operating system in events: Go's name, except for macos. It
 // is "" for unknown ones.
 func platformName(os string) string {

@@ -21,10 +21,6 @@ type redirectError struct {
 
 func (e *redirectError) Error() string { return "registry redirects the manifest" }
 
-// staleAfter is how long a client waits for a registry if an older answer is cached. The request goes on for
-// the next clients.
-const staleAfter = 5 * time.Second
-
 // serveShared responds with a public manifest: a cached one, or else from the first registry
 // that has it, or else a cached one that is no longer confirmed.
 func (p *pull) serveShared() error {
@@ -33,8 +29,7 @@ func (p *pull) serveShared() error {
 	allFailed, err := p.tryEach(p.r.Context(), func(ep endpoint, unreached error) error {
 		key := keyOfManifest(ep, p.target, accept)
 		if h := p.handler.manifests.get(key, body, false); h != nil {
-			p.writeCached(h, ep, "cached")
-			return nil
+			return p.writeCached(h, ep, "cached")
 		}
 		if _, large = p.handler.manifests.large.Get(key); large {
 			return nil
@@ -42,19 +37,10 @@ func (p *pull) serveShared() error {
 		if unreached != nil {
 			return unreached
 		}
-		ctx, cancel := context.WithTimeoutCause(p.r.Context(), staleAfter, origin.ErrSlow)
-		defer cancel()
-		h, err := p.onward.share(ctx, ep, key, accept)
-		if errors.Is(err, origin.ErrSlow) {
-			// With withdrawals, the cached manifest may be another than the one that was checked.
-			if p.withdrawals() == nil && p.serveStale(err) == nil {
-				return nil
-			}
-			h, err = p.onward.share(p.r.Context(), ep, key, accept)
-		}
+		h, err := p.await(p.r.Context(), ep, key, accept)
 		switch away, redirects := errors.AsType[*redirectError](err); {
 		case err == nil:
-			p.writeCached(h, ep, "proxied")
+			return p.writeCached(h, ep, "proxied")
 		case redirects:
 			p.redirect(away.status, away.location, ep)
 		case errors.Is(err, errLarge):
@@ -73,27 +59,61 @@ func (p *pull) serveShared() error {
 	return p.serveStale(err)
 }
 
+// staleAfter is how long a client waits for a registry if an older answer is cached. The request goes on for
+// the next clients.
+const staleAfter = 5 * time.Second
+
+// await fetches a manifest for the cache. It gives up after [staleAfter] if there is an older one to fall back on.
+func (p *pull) await(ctx context.Context, ep endpoint, key manifestKey, accept string) (*cachedManifest, error) {
+	brief, cancel := context.WithTimeoutCause(ctx, staleAfter, origin.ErrSlow)
+	defer cancel()
+	h, err := p.onward.share(brief, ep, key, accept)
+	if errors.Is(err, origin.ErrSlow) {
+		if older, _ := p.stale(p.onward.method == http.MethodGet); older == nil {
+			return p.onward.share(ctx, ep, key, accept)
+		}
+	}
+	return h, err
+}
+
 // serveStale responds with a cached manifest that no registry could confirm because of err. Without one, it
 // returns err.
 func (p *pull) serveStale(err error) error {
 	h, ep := p.stale(p.r.Method == http.MethodGet)
-	if h == nil {
+	if h == nil || p.compareWithChecked(h.digest) != nil {
 		return err
 	}
 	p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
 	p.w.Header().Set("Warning", staleWarning)
-	p.writeCached(h, ep, "stale")
-	return nil
+	return p.writeCached(h, ep, "stale")
 }
 
-// stale returns the requested manifest from the cache, also an outdated one, and its registry. It returns nil if there is none.
-func (p *pull) stale(body bool) (*cachedManifest, endpoint) {
+// stale returns the requested manifest from the cache, also an outdated one, and its registry. For a tag, the
+// newest answer of all registries counts. It returns nil if there is none.
+func (p *pull) stale(body bool) (h *cachedManifest, from endpoint) {
+	t, cache := p.target, p.handler.manifests
+	if t.kind != manifest {
+		return nil, from
+	}
+	if !t.byDigest() {
+		var newest time.Time
+		for _, ep := range p.upstream.all {
+			key := keyOfManifest(ep, t, joined(p.r.Header["Accept"]))
+			if at := cache.last(key).Checked; at.After(newest) {
+				newest, h, from = at, cache.get(key, false, true), ep
+			}
+		}
+		if h == nil || !body {
+			return h, from
+		}
+		t.reference = h.digest
+	}
 	for _, ep := range p.upstream.all {
-		if h := p.handler.manifests.get(keyOfManifest(ep, p.target, joined(p.r.Header["Accept"])), body, true); h != nil && p.target.kind == manifest {
+		if h := cache.get(keyOfManifest(ep, t, ""), body, true); h != nil {
 			return h, ep
 		}
 	}
-	return nil, endpoint{}
+	return nil, from
 }
 
 // staleWarning marks a manifest that its registry could not confirm. The OCI distribution

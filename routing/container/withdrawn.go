@@ -144,6 +144,7 @@ func (p *pull) avoidWithdrawn() error {
 		}
 		return denied(w)
 	}
+	p.checked = digest
 	return nil
 }
 
@@ -245,7 +246,7 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 	}
 	accept := p.onward.out.Get("Accept")
 	allFailed, err := p.tryEach(ctx, func(ep endpoint, _ error) error {
-		h, err := p.onward.share(ctx, ep, keyOfManifest(ep, p.target, accept), accept)
+		h, err := p.await(ctx, ep, keyOfManifest(ep, p.target, accept), accept)
 		if err == nil {
 			digest = h.digest
 		} else if errors.As(err, new(*redirectError)) {
