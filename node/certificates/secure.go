@@ -1,15 +1,15 @@
 package certificates
 
 import (
-	"net"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/source"
 )
 
 // Redirects redirects HTTP to HTTPS, for names for which this node has a valid certificate.
-// port returns the port of the HTTPS listener, for requests whose Host contains a port; others
+// port returns the port of the HTTPS listener, for requests whose Host has another port than 80; others
 // are redirected to the default port. While it returns "", nothing is redirected.
 //
 // It doesn't redirect: methods other than GET and HEAD, because clients would drop the body;
@@ -20,13 +20,14 @@ import (
 func (s *Store) Redirects(sources *source.Resolver, port func() string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		client := sources.Resolve(r)
-		host := client.Host
-		if client.Secure || !redirectable(r, sources) || !s.Secure(host) || port() == "" {
+		if !redirectable(r) || !s.Secure(client.Host) || port() == "" {
 			next.ServeHTTP(w, r)
 			return
 		}
-		if p := port(); client.Authority != host && p != "443" {
-			host = net.JoinHostPort(host, p)
+		given := (&url.URL{Host: client.Authority}).Port()
+		host := strings.TrimSuffix(client.Authority, ":"+given)
+		if p := port(); given != "" && given != "80" && p != "443" {
+			host += ":" + p
 		}
 		uri := r.RequestURI // as it was sent, because an origin may distinguish "%2F" from "/"
 		if !strings.HasPrefix(uri, "/") {
@@ -38,11 +39,9 @@ func (s *Store) Redirects(sources *source.Resolver, port func() string, next htt
 	})
 }
 
-func redirectable(r *http.Request, sources *source.Resolver) bool {
-	// The version of HTTP is the proxy's, if it tells the client's scheme.
-	proxied := sources.Trusted(source.Peer(r.RemoteAddr)) && len(r.Header["X-Forwarded-Proto"])+len(r.Header["Forwarded"]) > 0
+func redirectable(r *http.Request) bool {
 	switch path := r.URL.Path; {
-	case r.Method != http.MethodGet && r.Method != http.MethodHead, !proxied && !r.ProtoAtLeast(1, 1):
+	case r.TLS != nil, r.Method != http.MethodGet && r.Method != http.MethodHead, !r.ProtoAtLeast(1, 1):
 		return false
 	case path == "/v2", strings.HasPrefix(path, "/v2/"), path == "/healthz", path == "/readyz":
 		return false

@@ -1,7 +1,6 @@
 package certificates
 
 import (
-	"crypto/tls"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -30,6 +29,7 @@ func TestRedirectsToHTTPS(t *testing.T) {
 	}{
 		"browser":                           {"GET", "http://get.acme.org/a?b=c%20d", browser, "", "https://get.acme.org/a?b=c%20d"},
 		"another port":                      {"GET", "http://get.acme.org:8080/a", browser, "", "https://get.acme.org:8443/a"},
+		"the default port":                  {"GET", "http://get.acme.org:80/a", browser, "", "https://get.acme.org/a"},
 		"uppercase host":                    {"HEAD", "http://GET.acme.org./a", browser, "", "https://get.acme.org/a"},
 		"path with two slashes":             {"GET", "http://get.acme.org//evil.org/a", browser, "", "https://get.acme.org//evil.org/a"},
 		"pip":                               {"GET", "http://get.acme.org/simple/", "pip/26.0", "", "https://get.acme.org/simple/"},
@@ -65,23 +65,23 @@ func TestRedirectsToHTTPS(t *testing.T) {
 			}
 		})
 	}
-	r, response := httptest.NewRequest("GET", "http://get.acme.org:80/a", nil), httptest.NewRecorder()
+	r, response := httptest.NewRequest("GET", "http://get.acme.org:8080/a", nil), httptest.NewRecorder()
 	r.Header.Set("User-Agent", browser)
 	tc.store.Redirects(sources, func() string { return "443" }, served).ServeHTTP(response, r)
 	if got := response.Header().Get("Location"); got != "https://get.acme.org/a" {
 		t.Errorf("with the default port: got %q", got)
 	}
-	if r.ProtoMinor = 0; redirectable(r, sources) {
+	if r.ProtoMinor = 0; redirectable(r) {
 		t.Error("HTTP/1.0 is redirected")
 	}
-	r.RemoteAddr, r.Host, r.TLS = "10.0.0.1:1", "upstream.acme.org", new(tls.ConnectionState)
+	r.RemoteAddr, r.Host, r.ProtoMinor = "10.0.0.1:1", "upstream.acme.org", 1
 	for _, header := range []http.Header{
 		{"X-Forwarded-Proto": {"http"}, "X-Forwarded-Host": {"get.acme.org"}}, {"Forwarded": {"for=192.0.2.1;proto=http;host=get.acme.org"}},
 	} {
 		r.Header, response = header, httptest.NewRecorder()
 		r.Header.Set("User-Agent", browser)
 		if h.ServeHTTP(response, r); response.Header().Get("Location") != "https://get.acme.org/a" {
-			t.Errorf("%v from a trusted proxy that uses HTTP/1.0 and TLS: got %v", header, response.Header())
+			t.Errorf("%v from a trusted proxy: got %v", header, response.Header())
 		}
 	}
 	for port, want := range map[string]string{"443": "https://get.acme.org/a%2Fb|c", "": ""} {
