@@ -167,6 +167,16 @@ func (a *anonymousAuth) expire(ep endpoint, d authRequirement, value string) {
 	}
 }
 
+// expireOld is [anonymousAuth.expire] for a refusal that may have another cause. It keeps a new token, so that
+// requests that always fail don't flood the token server. It reports whether another token is worth a try.
+func (a *anonymousAuth) expireOld(ep endpoint, d authRequirement, value string) bool {
+	if e := a.tokens.Entry(tokenKey{ep, d.realm, d.service}); e.Value == value && time.Since(e.Checked) < deniedFor {
+		return false
+	}
+	a.expire(ep, d, value)
+	return true
+}
+
 // fetchToken requests a token, according to the token specification of the registry project:
 // GET realm?service=…&scope=….
 func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnswer, error) {
@@ -197,8 +207,7 @@ func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnsw
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return tokenAnswer{}, errNotPublic
 	case http.StatusNotFound, http.StatusBadRequest:
-		// A web page is from a proxy that has lost the token server.
-		if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+		if !isPage(resp) {
 			return tokenAnswer{}, errNotPublic
 		}
 	case http.StatusTooManyRequests:

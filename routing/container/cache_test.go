@@ -108,6 +108,7 @@ func TestWhatOneClientLearnsOfATagHoldsDuringAnOutage(t *testing.T) {
 		"another client has pulled it":               {[]step{{containerd, "200 a" + index}}, skopeo, "200 stale a"},
 		"it has moved":                               {[]step{{skopeo, "200 a" + index}, {containerd, "200 b" + index}}, skopeo, "200 stale b"},
 		"only the new digest is known":               {[]step{{skopeo, "200 a" + index}, {headTag + all, "200 b" + index}}, skopeo, "503"},
+		"the client accepts anything":                {[]step{{getTag + "|Accept: */*", "200 a"}, {containerd, "200 b" + index}}, getTag + "|Accept: */*", "200 stale b"},
 		"it was deleted":                             {[]step{{skopeo, "200 a" + index}, {containerd, "404"}}, skopeo, "503"},
 		"the client accepts no index":                {[]step{{containerd, "200 a" + index}}, old, "503"},
 		"an old client got one platform":             {[]step{{old, "200 amd64|Content-Type: a/b"}}, skopeo, "503"},
@@ -133,6 +134,7 @@ func TestWhatOneClientLearnsOfATagHoldsDuringAnOutage(t *testing.T) {
 func TestCachedTagOutlivesFaultsOfItsRegistry(t *testing.T) {
 	for name, fault := range map[string]map[string]string{
 		"it hangs":                          {"r.test": "hang"},
+		"it shows a maintenance page":       {"r.test": "200 <html>|Content-Type: text/html"},
 		"it times out":                      {"r.test": "408"},
 		"a proxy has lost its token server": {"r.test": withToken, "/token": "404 <html>|Content-Type: text/html; charset=utf-8"},
 	} {
@@ -150,6 +152,19 @@ func TestCachedTagOutlivesFaultsOfItsRegistry(t *testing.T) {
 				}
 				time.Sleep(wholeTimeout) // for the request that goes on
 			})
+		})
+	}
+}
+
+func TestTokenThatEndsEarlyIsReplacedOnce(t *testing.T) {
+	for _, status := range []string{"400", "403"} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t", "expires_in": 3600}`, "as t /manifests/1": "200 a"}
+			s.expect(headTag, "200 after [HEAD]")
+			time.Sleep(time.Minute)
+			s.answers = map[string]string{"/token": `200 {"token": "u", "expires_in": 3600}`, "as t /manifests/1": status, "as u /manifests/1": "200 a", "/manifests/2": status}
+			s.expect(headTag, "200 after [HEAD HEAD]")
+			s.expect("HEAD manifests/2", status+" after [HEAD]")
 		})
 	}
 }

@@ -86,8 +86,17 @@ func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Respo
 			authorization = "Bearer " + token
 		}
 		resp, err := a.send(ctx, ep, 0, authorization)
-		if err != nil || resp.StatusCode != http.StatusUnauthorized {
-			return resp, err
+		if err != nil {
+			return nil, err
+		}
+		// Some registries, such as Amazon's, don't answer 401 to a token that they no longer accept.
+		refused := resp.StatusCode == http.StatusBadRequest || resp.StatusCode == http.StatusForbidden
+		if refused && token != "" && try == 1 && a.handler.anonymous.expireOld(ep, d, token) {
+			discard(resp)
+			continue
+		}
+		if resp.StatusCode != http.StatusUnauthorized {
+			return resp, nil
 		}
 		discard(resp)
 		if try == 2 {

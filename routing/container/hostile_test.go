@@ -153,8 +153,9 @@ func TestHostileRegistries(t *testing.T) {
 		{name: "malformed Docker-Content-Digest", respond: send(response(okHeader+"Docker-Content-Digest: <script>\r\n", goodManifest)), status: 200, body: goodManifest, header: map[string]string{"Docker-Content-Digest": goodDigest}},
 		{name: "unrequested compression", respond: send(response(okHeader+"Content-Encoding: gzip\r\n", "\x1f\x8b")), status: 502},
 		{name: "partial manifest", respond: send(response("HTTP/1.1 206 Partial Content\r\nContent-Range: bytes 0-1/9\r\n", "{}")), status: 502},
+		{name: "HTML page", respond: send(response("HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n", "<html>")), status: 502},
 		{
-			name: "HTML page", respond: send(response("HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nSet-Cookie: a=b\r\nRefresh: 0;url=//evil.example\r\n", "<script>")), status: 200, body: "<script>",
+			name: "SVG image", respond: send(response("HTTP/1.1 200 OK\r\nContent-Type: image/svg+xml\r\nSet-Cookie: a=b\r\nRefresh: 0;url=//evil.example\r\n", "<script>")), status: 200, body: "<script>",
 			header: map[string]string{"Content-Type": "application/octet-stream", "X-Content-Type-Options": "nosniff", "Set-Cookie": "", "Refresh": ""},
 		},
 		{

@@ -148,7 +148,8 @@ func (m *manifests) get(key manifestKey, body, stale bool) *cachedManifest {
 func (m *manifests) last(key manifestKey) origin.Entry[*cachedManifest] {
 	e := m.kept.Entry(key)
 	other, _ := m.known.Peek(key.anyType())
-	if other.at.After(e.Checked) && (other.manifest == nil || strings.Contains(key.accept, other.manifest.header.Get("Content-Type"))) {
+	fits := other.manifest == nil || strings.Contains(key.accept, "*/*") || strings.Contains(key.accept, other.manifest.header.Get("Content-Type"))
+	if fits && other.at.After(e.Checked) {
 		e.Value, e.Checked = other.manifest, other.at
 	}
 	return e

@@ -24,6 +24,9 @@ func (t target) checked(resp *http.Response) error {
 	if encoding := resp.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return badAnswer("its manifest has the unsupported encoding %.32q", encoding)
 	}
+	if isPage(resp) {
+		return badAnswer("it sent a web page instead of a manifest")
+	}
 	if got := digestOf(resp); t.byDigest() && got != "" && sameAlgorithm(got, t.reference) && got != t.reference {
 		return badAnswer("it has %.80q for this digest", got)
 	}
@@ -31,6 +34,12 @@ func (t target) checked(resp *http.Response) error {
 		return badAnswer("its manifest has %d bytes", resp.ContentLength)
 	}
 	return nil
+}
+
+// isPage reports whether a response is a web page, as proxies send for a server that is in maintenance or lost.
+func isPage(resp *http.Response) bool {
+	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	return kind == "text/html"
 }
 
 // verify returns the digest of a manifest, or an error if it is not the requested one. It also sets
