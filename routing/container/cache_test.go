@@ -146,11 +146,13 @@ func TestCachedTagOutlivesFaultsOfItsRegistry(t *testing.T) {
 				}
 				s.answers = fault
 				time.Sleep(requirementTTL)
+				s.expect(getTag, "200 stale a")
+				s.sent, s.down["r.test"] = nil, true
 				start := time.Now()
-				if s.expect(getTag, "200 stale a"); time.Since(start) > staleAfter {
-					s.t.Errorf("the pull waited for %v", time.Since(start))
+				if s.expect(getTag, "200 stale a after []"); time.Since(start) > 0 {
+					s.t.Errorf("the pull waited for %v, although the registry is known to be down", time.Since(start))
 				}
-				time.Sleep(wholeTimeout) // for the request that goes on
+				s.expect("GET manifests/2", "50")
 			})
 		})
 	}

@@ -78,7 +78,7 @@ func (p *pull) prefer() {
 	var down error
 	for _, ep := range p.upstream.endpoints {
 		switch {
-		case p.handler.origins.Up(origin.At(ep.scheme, ep.host)):
+		case p.isUp(ep):
 			up = append(up, ep)
 		case down == nil && !slices.Contains(p.upstream.mirrors, ep):
 			down = refuse(http.StatusBadGateway, codeUnavailable, "the registry "+ep.host+" is down, and the next one doesn't have this")
@@ -88,6 +88,8 @@ func (p *pull) prefer() {
 		p.upstream.endpoints, p.unavailable = up, down
 	}
 }
+
+func (p *pull) isUp(ep endpoint) bool { return p.handler.origins.Up(origin.At(ep.scheme, ep.host)) }
 
 // tryEach calls try for one endpoint after the other, until it succeeds or its error is the response
 // to the client. A mirror may lack an image that the next registry has, and the next one may have

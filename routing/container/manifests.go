@@ -230,7 +230,7 @@ func (p *pull) serveCached() bool {
 
 // writeCached responds with a manifest from the cache, or one that was just fetched.
 func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) error {
-	if err := p.compareWithChecked(h.digest); err != nil {
+	if err := p.recheck(h.digest); err != nil {
 		return err
 	}
 	status := http.StatusOK
@@ -257,15 +257,6 @@ func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) error
 		_ = p.write(h.body) // an error affects only this client
 	}
 	return nil
-}
-
-// compareWithChecked returns an error if a tag has another digest than when it was checked for withdrawals, for
-// example at a failover that lags behind.
-func (p *pull) compareWithChecked(digest string) error {
-	if p.checked == "" || digest == "" || digest == p.checked {
-		return nil
-	}
-	return refuse(http.StatusServiceUnavailable, codeUnavailable, "this tag is changing, or the registries of this image disagree about it; try again")
 }
 
 // unchanged reports whether the client already has the manifest (RFC 9110 section 13.1.2).
@@ -305,4 +296,13 @@ func (p *pull) write(b []byte) error {
 	}
 	_, err := p.w.Write(b)
 	return err
+}
+
+// recheck returns an error if a tag has changed to a withdrawn image since it was checked. A failover that lags
+// behind can also have one.
+func (p *pull) recheck(digest string) error {
+	if p.checked == "" || digest == "" || digest == p.checked {
+		return nil
+	}
+	return p.refuseWithdrawn(digest)
 }

@@ -125,7 +125,7 @@ func (p *pull) learnFrom(resp *http.Response, ep endpoint, body []byte, empty bo
 			return err
 		}
 	}
-	if err := p.compareWithChecked(digest); err != nil {
+	if err := p.recheck(digest); err != nil {
 		return err
 	}
 	if p.target.byDigest() && digestOf(resp) == "" {

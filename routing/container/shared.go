@@ -13,6 +13,9 @@ import (
 // forwarded.
 var errLarge = errors.New("manifest is too large to keep")
 
+// errDown is why a registry was not asked.
+var errDown = errors.New("the registry is down")
+
 // redirectError is a registry's redirect of a manifest, which is forwarded to the client.
 type redirectError struct {
 	status   int
@@ -25,6 +28,10 @@ func (e *redirectError) Error() string { return "registry redirects the manifest
 // that has it, or else a cached one that is no longer confirmed.
 func (p *pull) serveShared() error {
 	accept, body := p.onward.out.Get("Accept"), p.r.Method == http.MethodGet
+	// A registry that is down is asked only now and then, if there is a copy. With several, prefer has decided.
+	if only := p.upstream.all[0]; len(p.upstream.all) == 1 && !p.isUp(only) && p.serveStale(errDown) == nil {
+		return nil
+	}
 	large := false
 	allFailed, err := p.tryEach(p.r.Context(), func(ep endpoint, unreached error) error {
 		key := keyOfManifest(ep, p.target, accept)
@@ -37,7 +44,7 @@ func (p *pull) serveShared() error {
 		if unreached != nil {
 			return unreached
 		}
-		h, err := p.await(p.r.Context(), ep, key, accept)
+		h, err := p.onward.share(p.r.Context(), ep, key, accept)
 		switch away, redirects := errors.AsType[*redirectError](err); {
 		case err == nil:
 			return p.writeCached(h, ep, "proxied")
@@ -59,28 +66,11 @@ func (p *pull) serveShared() error {
 	return p.serveStale(err)
 }
 
-// staleAfter is how long a client waits for a registry if an older answer is cached. The request goes on for
-// the next clients.
-const staleAfter = 5 * time.Second
-
-// await fetches a manifest for the cache. It gives up after [staleAfter] if there is an older one to fall back on.
-func (p *pull) await(ctx context.Context, ep endpoint, key manifestKey, accept string) (*cachedManifest, error) {
-	brief, cancel := context.WithTimeoutCause(ctx, staleAfter, origin.ErrSlow)
-	defer cancel()
-	h, err := p.onward.share(brief, ep, key, accept)
-	if errors.Is(err, origin.ErrSlow) {
-		if older, _ := p.stale(p.onward.method == http.MethodGet); older == nil {
-			return p.onward.share(ctx, ep, key, accept)
-		}
-	}
-	return h, err
-}
-
 // serveStale responds with a cached manifest that no registry could confirm because of err. Without one, it
 // returns err.
 func (p *pull) serveStale(err error) error {
 	h, ep := p.stale(p.r.Method == http.MethodGet)
-	if h == nil || p.compareWithChecked(h.digest) != nil {
+	if h == nil || p.recheck(h.digest) != nil {
 		return err
 	}
 	p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
@@ -97,10 +87,12 @@ func (p *pull) stale(body bool) (h *cachedManifest, from endpoint) {
 	}
 	if !t.byDigest() {
 		var newest time.Time
+		own, _ := upstreamOf(p.rule, t.name)
 		for _, ep := range p.upstream.all {
 			key := keyOfManifest(ep, t, joined(p.r.Header["Accept"]))
-			if at := cache.last(key).Checked; at.After(newest) {
-				newest, h, from = at, cache.get(key, false, true), ep
+			// Mirrors and failovers may drop a tag that still exists.
+			if last := cache.last(key); last.Checked.After(newest) && (last.Value != nil || ep == own.endpoints[0]) {
+				newest, h, from = last.Checked, cache.get(key, false, true), ep
 			}
 		}
 		if h == nil || !body {

@@ -148,6 +148,17 @@ func (p *pull) avoidWithdrawn() error {
 	return nil
 }
 
+// refuseWithdrawn returns an error if the requested tag must not have a digest. It is a failure of the registry, so
+// that the next one is tried.
+func (p *pull) refuseWithdrawn(digest string) error {
+	for _, w := range comparedWith(p.rule.Package, p.target.reference) {
+		if same, err := p.tagsWith(w, digest); err != nil || len(same) > 0 {
+			return cmp.Or[error](err, refuse(http.StatusServiceUnavailable, codeUnavailable, "a registry of this image has a withdrawn version under this tag; try again"))
+		}
+	}
+	return nil
+}
+
 // tagsWith returns the tags of a withdrawn version that have a digest, the shortest first. Withdrawals from catalog
 // files, or while the registry was down, may have no digests: the registry is then asked for the likely tags.
 func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, err error) {
@@ -246,7 +257,7 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 	}
 	accept := p.onward.out.Get("Accept")
 	allFailed, err := p.tryEach(ctx, func(ep endpoint, _ error) error {
-		h, err := p.await(ctx, ep, keyOfManifest(ep, p.target, accept), accept)
+		h, err := p.onward.share(ctx, ep, keyOfManifest(ep, p.target, accept), accept)
 		if err == nil {
 			digest = h.digest
 		} else if errors.As(err, new(*redirectError)) {
