@@ -128,7 +128,7 @@ func (a *anonymousAuth) token(ctx context.Context, ep endpoint, d authRequiremen
 	value, ok := a.tokens.Get(key)
 	if !ok {
 		var err error
-		if value, err = a.loadToken(ctx, key); err != nil {
+		if value, err = a.tokens.Load(ctx, key, a.newToken(key)); err != nil {
 			return "", err
 		}
 	}
@@ -138,8 +138,8 @@ func (a *anonymousAuth) token(ctx context.Context, ep endpoint, d authRequiremen
 	return value, nil
 }
 
-func (a *anonymousAuth) loadToken(ctx context.Context, key tokenKey) (string, error) {
-	return a.tokens.Load(ctx, key, func(ctx context.Context) (string, time.Duration, error) {
+func (a *anonymousAuth) newToken(key tokenKey) origin.Fetch[string] {
+	return func(ctx context.Context) (string, time.Duration, error) {
 		start := time.Now()
 		answer, err := a.fetchToken(ctx, key)
 		switch {
@@ -156,7 +156,7 @@ func (a *anonymousAuth) loadToken(ctx context.Context, key tokenKey) (string, er
 		lifetime := answer.lifetime()
 		lifetime -= max(lifetime/10, min(lifetime/2, 5*time.Second))
 		return answer.value(), lifetime - time.Since(start), nil
-	})
+	}
 }
 
 // expire removes a token that a registry no longer accepts, unless it was already replaced.
@@ -167,14 +167,15 @@ func (a *anonymousAuth) expire(ep endpoint, d authRequirement, value string) {
 	}
 }
 
-// expireOld is [anonymousAuth.expire] for a refusal that may have another cause. It keeps a new token, so that
-// requests that always fail don't flood the token server. It reports whether another token is worth a try.
-func (a *anonymousAuth) expireOld(ep endpoint, d authRequirement, value string) bool {
-	if e := a.tokens.Entry(tokenKey{ep, d.realm, d.service}); e.Value == value && time.Since(e.Checked) < deniedFor {
-		return false
+// renew replaces a token after a refusal that may have another cause, and reports whether there is another one. The
+// token stays if that fails, or if it is new: requests that always fail must not flood the token server.
+func (a *anonymousAuth) renew(ctx context.Context, ep endpoint, d authRequirement, value string) bool {
+	key := tokenKey{ep, d.realm, d.service}
+	e := a.tokens.Entry(key)
+	if e.Value == value && time.Since(e.Checked) >= deniedFor {
+		e, _ = a.tokens.Refresh(ctx, key, e, 0, origin.Forever, a.newToken(key))
 	}
-	a.expire(ep, d, value)
-	return true
+	return e.Value != value && e.Value != ""
 }
 
 // fetchToken requests a token, according to the token specification of the registry project:

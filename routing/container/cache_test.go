@@ -107,9 +107,11 @@ func TestWhatOneClientLearnsOfATagHoldsDuringAnOutage(t *testing.T) {
 	}{
 		"another client has pulled it":               {[]step{{containerd, "200 a" + index}}, skopeo, "200 stale a"},
 		"it has moved":                               {[]step{{skopeo, "200 a" + index}, {containerd, "200 b" + index}}, skopeo, "200 stale b"},
-		"only the new digest is known":               {[]step{{skopeo, "200 a" + index}, {headTag + all, "200 b" + index}}, skopeo, "503"},
+		"only the new digest is known":               {[]step{{skopeo, "200 a" + index}, {headTag + all, "200 b" + index}}, skopeo, "200 stale a"},
 		"the client accepts anything":                {[]step{{getTag + "|Accept: */*", "200 a"}, {containerd, "200 b" + index}}, getTag + "|Accept: */*", "200 stale b"},
 		"it was deleted":                             {[]step{{skopeo, "200 a" + index}, {containerd, "404"}}, skopeo, "503"},
+		"a proxy has lost the registry":              {[]step{{skopeo, "200 a" + index}, {containerd, "404|Content-Type: text/plain"}}, skopeo, "200 stale a"},
+		"an Accept is malformed":                     {[]step{{skopeo, "200 a" + index}, {getTag + strings.ReplaceAll(all, ",", ";"), "200 amd64"}}, skopeo, "200 stale a"},
 		"the client accepts no index":                {[]step{{containerd, "200 a" + index}}, old, "503"},
 		"an old client got one platform":             {[]step{{old, "200 amd64|Content-Type: a/b"}}, skopeo, "503"},
 		"a client that accepts only indexes got 404": {[]step{{skopeo, "200 a"}, {getTag + indexes, "404"}}, skopeo, "200 stale a"},
@@ -147,12 +149,6 @@ func TestCachedTagOutlivesFaultsOfItsRegistry(t *testing.T) {
 				s.answers = fault
 				time.Sleep(requirementTTL)
 				s.expect(getTag, "200 stale a")
-				s.sent, s.down["r.test"] = nil, true
-				start := time.Now()
-				if s.expect(getTag, "200 stale a after []"); time.Since(start) > 0 {
-					s.t.Errorf("the pull waited for %v, although the registry is known to be down", time.Since(start))
-				}
-				s.expect("GET manifests/2", "50")
 			})
 		})
 	}
@@ -167,6 +163,10 @@ func TestTokenThatEndsEarlyIsReplacedOnce(t *testing.T) {
 			s.answers = map[string]string{"/token": `200 {"token": "u", "expires_in": 3600}`, "as t /manifests/1": status, "as u /manifests/1": "200 a", "/manifests/2": status}
 			s.expect(headTag, "200 after [HEAD HEAD]")
 			s.expect("HEAD manifests/2", status+" after [HEAD]")
+			time.Sleep(time.Minute)
+			s.answers["/token"] = "503"
+			s.expect("HEAD manifests/2", status+" after [HEAD]")
+			s.expect(headTag, "200 after [HEAD]")
 		})
 	}
 }

@@ -30,7 +30,6 @@ func (p *pull) addMirrors() {
 		mirrors = append(mirrors, copied)
 	}
 	p.upstream.mirrors, p.upstream.endpoints = slices.Concat(mirrors, p.upstream.mirrors), slices.Concat(mirrors, p.upstream.endpoints)
-	p.upstream.all = p.upstream.endpoints
 }
 
 // How long it is known whether a mirror has something. Digests stay there longer than tags.
@@ -69,8 +68,8 @@ func (p *pull) has(ep endpoint) bool {
 	return err == nil && found
 }
 
-// prefer removes the endpoints that are down, unless all are.
-func (p *pull) prefer() {
+// prefer removes the endpoints that are down, unless all are. own is the image's own registry.
+func (p *pull) prefer(own endpoint) {
 	if len(p.upstream.endpoints) == 1 {
 		return
 	}
@@ -78,7 +77,7 @@ func (p *pull) prefer() {
 	var down error
 	for _, ep := range p.upstream.endpoints {
 		switch {
-		case p.isUp(ep):
+		case p.handler.origins.Up(origin.At(ep.scheme, ep.host)):
 			up = append(up, ep)
 		case down == nil && !slices.Contains(p.upstream.mirrors, ep):
 			down = refuse(http.StatusBadGateway, codeUnavailable, "the registry "+ep.host+" is down, and the next one doesn't have this")
@@ -86,10 +85,11 @@ func (p *pull) prefer() {
 	}
 	if len(up) > 0 {
 		p.upstream.endpoints, p.unavailable = up, down
+		if !slices.Contains(up, own) {
+			p.upstream.ownIfDown = []endpoint{own}
+		}
 	}
 }
-
-func (p *pull) isUp(ep endpoint) bool { return p.handler.origins.Up(origin.At(ep.scheme, ep.host)) }
 
 // tryEach calls try for one endpoint after the other, until it succeeds or its error is the response
 // to the client. A mirror may lack an image that the next registry has, and the next one may have

@@ -77,15 +77,16 @@ func TestTagsWithSeveralRegistriesDuringFaults(t *testing.T) {
 		image catalog.Image
 		steps []step
 	}{
-		"the newest answer counts":         {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 new", "200 new"}, {"down", "503", "200 stale new"}}},
-		"a deleted tag stays deleted":      {mirror, []step{{"404", "200 old", "200 old"}, {"200 new", "down", "200 new"}, {"404", "down", "404"}, {"503", "down", "503"}}},
-		"the failover comes before a copy": {failover, []step{{"200 old", "404", "200 old"}, {"hang", "200 new", "200 new"}}},
-		"a slow mirror hides no refusal":   {mirror, []step{{"200 old", "404", "200 old"}, {"401", "hang", "401"}}},
-		"one registry confirms another's":  {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 old/429", "200 stale old"}}},
-		"a copy is withdrawn":              {failover, []step{{"200 bad", "404", "200 bad"}, {"down", "200 new/429", "50"}}},
-		"a lagging failover has it still":  {failover, []step{{"200 old", "404", "200 old"}, {"200 new/429", "200 bad", "429"}}},
-		"a mirror has dropped the tag":     {mirror, []step{{"404", "200 old", "200 old"}, {"200 old", "404", "200 old"}, {"503", "404", "200 stale old"}}},
-		"it moves after the check":         {failover, []step{{"200 old", "404", "200 old"}, {"200 new/200 newer", "404", "200 newer"}}},
+		"a failover that is down brings nothing back": {failover, []step{{"503", "200 old", "200 old"}, {"401", "down", "502"}}},
+		"the failover's later copy counts":            {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 new", "200 new"}, {"down", "503", "200 stale new"}}},
+		"a deleted tag stays deleted":                 {mirror, []step{{"404", "200 old", "200 old"}, {"200 new", "down", "200 new"}, {"404", "down", "404"}, {"503", "down", "503"}}},
+		"the failover comes before a copy":            {failover, []step{{"200 old", "404", "200 old"}, {"hang", "200 new", "200 new"}}},
+		"a slow mirror hides no refusal":              {mirror, []step{{"200 old", "404", "200 old"}, {"401", "hang", "401"}}},
+		"one registry confirms another's":             {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 old/429", "200 stale old"}}},
+		"a copy is withdrawn":                         {failover, []step{{"200 bad", "404", "200 bad"}, {"down", "200 new/429", "50"}}},
+		"a lagging failover has it still":             {failover, []step{{"200 old", "404", "200 old"}, {"200 new/429", "200 bad", "429"}}},
+		"a mirror has dropped the tag":                {mirror, []step{{"404", "200 old", "200 old"}, {"200 old", "404", "200 old"}, {"503", "404", "200 stale old"}}},
+		"it moves after the check":                    {failover, []step{{"200 old", "404", "200 old"}, {"200 new/200 newer", "404", "200 newer"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scripted(t, tt.image, func(s *script) {

@@ -91,7 +91,7 @@ func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Respo
 		}
 		// Some registries, such as Amazon's, don't answer 401 to a token that they no longer accept.
 		refused := resp.StatusCode == http.StatusBadRequest || resp.StatusCode == http.StatusForbidden
-		if refused && token != "" && try == 1 && a.handler.anonymous.expireOld(ep, d, token) {
+		if refused && token != "" && try == 1 && a.handler.anonymous.renew(ctx, ep, d, token) {
 			discard(resp)
 			continue
 		}

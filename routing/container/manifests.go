@@ -143,14 +143,14 @@ func (m *manifests) get(key manifestKey, body, stale bool) *cachedManifest {
 	return e.Value
 }
 
-// last returns the last answer of a registry for a tag that fits the key's types, also one to another client. Its
-// value is nil if the tag was deleted.
+// last returns the entry of a tag for an outage. Another client's later answer replaces it, if that manifest is
+// cached and accepted, or the tag was deleted.
 func (m *manifests) last(key manifestKey) origin.Entry[*cachedManifest] {
 	e := m.kept.Entry(key)
 	other, _ := m.known.Peek(key.anyType())
-	fits := other.manifest == nil || strings.Contains(key.accept, "*/*") || strings.Contains(key.accept, other.manifest.header.Get("Content-Type"))
-	if fits && other.at.After(e.Checked) {
-		e.Value, e.Checked = other.manifest, other.at
+	if h := other.manifest; other.at.After(e.Checked) && (h == nil || (key.accepts("*/*") || key.accepts(h.header.Get("Content-Type"))) &&
+		m.kept.Entry(manifestKey{endpoint: key.endpoint, reference: h.digest}).Value != nil) {
+		e.Value, e.Checked = h, other.at
 	}
 	return e
 }
@@ -182,10 +182,10 @@ func (m *manifests) keep(key manifestKey, h *cachedManifest) {
 	}
 }
 
-// forget removes a manifest that its registry no longer has.
-func (m *manifests) forget(key manifestKey) {
+// forget removes a manifest that its registry no longer has. If that is certain, a tag is gone for all clients.
+func (m *manifests) forget(key manifestKey, certain bool) {
 	m.kept.Remove(key)
-	if key.acceptsAll() && m.known.Contains(key.anyType()) {
+	if certain && key.acceptsAll() && m.known.Contains(key.anyType()) {
 		m.known.Add(key.anyType(), tagAnswer{nil, time.Now()})
 	}
 }
@@ -203,29 +203,33 @@ func (k manifestKey) anyType() manifestKey {
 	return manifestKey{endpoint: k.endpoint, reference: k.reference}
 }
 
+func (k manifestKey) accepts(kind string) bool {
+	return slices.Contains(strings.Split(k.accept, ","), kind)
+}
+
 func (k manifestKey) acceptsAll() bool {
-	return !slices.ContainsFunc(imageTypes, func(t string) bool { return !strings.Contains(k.accept, t) })
+	return !slices.ContainsFunc(imageTypes, func(t string) bool { return !k.accepts(t) })
 }
 
 // byDigest reports whether the key's reference is a digest.
 func (k manifestKey) byDigest() bool { return strings.IndexByte(k.reference, ':') >= 0 }
 
+// cached returns the requested manifest from the cache of a registry, or nil. If stale is true, it may be outdated.
+func (p *pull) cached(ep endpoint, stale bool) *cachedManifest {
+	return p.handler.manifests.get(keyOfManifest(ep, p.target, joined(p.r.Header["Accept"])), p.r.Method == http.MethodGet, stale)
+}
+
 // serveCached responds with the manifest if it is up to date in the cache, and reports whether it did. It asks no
 // registry, because one may hang. It leaves registries without tokens alone, to which clients are redirected.
 func (p *pull) serveCached() bool {
-	for _, ep := range p.upstream.all {
-		first := ep == p.upstream.endpoints[0] // that is up; it decides what a tag is
-		if (first || p.target.byDigest()) && p.handler.manifests.needToken.Contains(ep) {
-			key := keyOfManifest(ep, p.target, joined(p.r.Header["Accept"]))
-			if h := p.handler.manifests.get(key, p.r.Method == http.MethodGet, false); h != nil {
-				return p.writeCached(h, ep, "cached") == nil
-			}
+	from := func(ep endpoint) bool {
+		if !p.handler.manifests.needToken.Contains(ep) {
+			return false
 		}
-		if first {
-			break
-		}
+		h := p.cached(ep, false)
+		return h != nil && p.writeCached(h, ep, "cached") == nil
 	}
-	return false
+	return from(p.upstream.endpoints[0]) || p.target.byDigest() && slices.ContainsFunc(p.upstream.ownIfDown, from)
 }
 
 // writeCached responds with a manifest from the cache, or one that was just fetched.

@@ -147,13 +147,12 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		w.Header().Set("Vary", "Accept, Authorization")
 		p.private = p.onward.authenticated()
 	}
-	p.upstream.all = registries.endpoints
 	if p.private {
 		w.Header().Set("Cache-Control", "private, no-store")
 		p.upstream.endpoints = registries.endpoints[:1]
 	} else if p.hasMirrors() || len(registries.endpoints) > 1 {
 		p.addMirrors()
-		p.prefer()
+		p.prefer(registries.endpoints[0])
 	}
 	var err error
 	if pkg := rule.Package; pkg != nil && len(pkg.Withdrawn) > 0 {
@@ -237,7 +236,7 @@ func (p *pull) redirect(status int, location string, ep endpoint) {
 // upstream contains the registries of a rule's images.
 type upstream struct {
 	endpoints        []endpoint // in the order of preference, never empty
-	all              []endpoint // with those that are down; their manifests may be cached
+	ownIfDown        []endpoint // the image's own registry, if endpoints lacks it; its manifests may be cached
 	mirrors          []endpoint // those that may lack images which the next ones have
 	owner            string
 	alwaysProxy      bool

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/origin"
@@ -12,9 +14,6 @@ import (
 // errLarge is returned for a manifest that is too large to be cached. Each client's request is then
 // forwarded.
 var errLarge = errors.New("manifest is too large to keep")
-
-// errDown is why a registry was not asked.
-var errDown = errors.New("the registry is down")
 
 // redirectError is a registry's redirect of a manifest, which is forwarded to the client.
 type redirectError struct {
@@ -28,10 +27,6 @@ func (e *redirectError) Error() string { return "registry redirects the manifest
 // that has it, or else a cached one that is no longer confirmed.
 func (p *pull) serveShared() error {
 	accept, body := p.onward.out.Get("Accept"), p.r.Method == http.MethodGet
-	// A registry that is down is asked only now and then, if there is a copy. With several, prefer has decided.
-	if only := p.upstream.all[0]; len(p.upstream.all) == 1 && !p.isUp(only) && p.serveStale(errDown) == nil {
-		return nil
-	}
 	large := false
 	allFailed, err := p.tryEach(p.r.Context(), func(ep endpoint, unreached error) error {
 		key := keyOfManifest(ep, p.target, accept)
@@ -69,43 +64,14 @@ func (p *pull) serveShared() error {
 // serveStale responds with a cached manifest that no registry could confirm because of err. Without one, it
 // returns err.
 func (p *pull) serveStale(err error) error {
-	h, ep := p.stale(p.r.Method == http.MethodGet)
-	if h == nil || p.recheck(h.digest) != nil {
-		return err
-	}
-	p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
-	p.w.Header().Set("Warning", staleWarning)
-	return p.writeCached(h, ep, "stale")
-}
-
-// stale returns the requested manifest from the cache, also an outdated one, and its registry. For a tag, the
-// newest answer of all registries counts. It returns nil if there is none.
-func (p *pull) stale(body bool) (h *cachedManifest, from endpoint) {
-	t, cache := p.target, p.handler.manifests
-	if t.kind != manifest {
-		return nil, from
-	}
-	if !t.byDigest() {
-		var newest time.Time
-		own, _ := upstreamOf(p.rule, t.name)
-		for _, ep := range p.upstream.all {
-			key := keyOfManifest(ep, t, joined(p.r.Header["Accept"]))
-			// Mirrors and failovers may drop a tag that still exists.
-			if last := cache.last(key); last.Checked.After(newest) && (last.Value != nil || ep == own.endpoints[0]) {
-				newest, h, from = last.Checked, cache.get(key, false, true), ep
-			}
-		}
-		if h == nil || !body {
-			return h, from
-		}
-		t.reference = h.digest
-	}
-	for _, ep := range p.upstream.all {
-		if h := cache.get(keyOfManifest(ep, t, ""), body, true); h != nil {
-			return h, ep
+	for _, ep := range slices.Concat(p.upstream.endpoints, p.upstream.ownIfDown) {
+		if h := p.cached(ep, true); h != nil && p.target.kind == manifest && p.recheck(h.digest) == nil {
+			p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
+			p.w.Header().Set("Warning", staleWarning)
+			return p.writeCached(h, ep, "stale")
 		}
 	}
-	return nil, from
+	return err
 }
 
 // staleWarning marks a manifest that its registry could not confirm. The OCI distribution
@@ -261,7 +227,8 @@ func (a *registryRequest) usable(resp *http.Response, ep endpoint, key manifestK
 		}
 		return &redirectError{resp.StatusCode, location}
 	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusGone:
-		a.handler.manifests.forget(key)
+		// Only a registry answers in JSON, not a proxy that has lost it.
+		a.handler.manifests.forget(key, strings.Contains(resp.Header.Get("Content-Type"), "json"))
 	}
 	if resp.StatusCode != http.StatusOK {
 		e := refusalOf(resp, a.target, ep)

@@ -265,8 +265,10 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 		}
 		return err
 	})
-	if h, _ := p.stale(false); allFailed && h != nil {
-		return h.digest, nil
+	for _, ep := range p.upstream.endpoints {
+		if h := p.handler.manifests.get(keyOfManifest(ep, p.target, accept), false, true); allFailed && h != nil {
+			return h.digest, nil
+		}
 	}
 	return digest, err
 }
