@@ -31,7 +31,8 @@ const (
 	maxRepositories       = 16384
 
 	tokenTimeout    = 15 * time.Second
-	defaultLifetime = time.Minute // if a token server specifies none, according to the token specification
+	renewWait       = 3 * time.Second // for a token that may not help
+	defaultLifetime = time.Minute     // if a token server specifies none, according to the token specification
 	longestLifetime = time.Hour
 	deniedFor       = 10 * time.Second // before asking again for a token of a private repository
 	maxTokens       = 4096             // usually of 1 to 4 KiB each
@@ -173,7 +174,13 @@ func (a *anonymousAuth) renew(ctx context.Context, ep endpoint, d authRequiremen
 	key := tokenKey{ep, d.realm, d.service}
 	e := a.tokens.Entry(key)
 	if e.Value == value && time.Since(e.Checked) >= deniedFor {
-		e, _ = a.tokens.Refresh(ctx, key, e, 0, origin.Forever, a.newToken(key))
+		e, _ = a.tokens.Refresh(ctx, key, e, 0, renewWait, func(ctx context.Context) (string, time.Duration, error) {
+			token, lifetime, err := a.newToken(key)(ctx)
+			if token == "" {
+				err = cmp.Or(err, errNotPublic)
+			}
+			return token, lifetime, err
+		})
 	}
 	return e.Value != value && e.Value != ""
 }

@@ -164,7 +164,7 @@ func TestTokenThatEndsEarlyIsReplacedOnce(t *testing.T) {
 			s.expect(headTag, "200 after [HEAD HEAD]")
 			s.expect("HEAD manifests/2", status+" after [HEAD]")
 			time.Sleep(time.Minute)
-			s.answers["/token"] = "503"
+			s.answers["/token"] = map[string]string{"400": "403", "403": "503"}[status]
 			s.expect("HEAD manifests/2", status+" after [HEAD]")
 			s.expect(headTag, "200 after [HEAD]")
 		})

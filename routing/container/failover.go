@@ -39,6 +39,25 @@ const (
 	maxHas       = 20_000 // about 5 MB
 )
 
+// mayLack reports whether the first endpoint must be asked before a client is redirected to it, because another one
+// may have what it lacks.
+func (p *pull) mayLack(first endpoint) bool {
+	return p.unavailable != nil || len(p.upstream.endpoints) > 1 && slices.Contains(p.upstream.mirrors, first)
+}
+
+// serveFromNext continues without the first endpoint, which lacks what was requested.
+func (p *pull) serveFromNext() error {
+	u := &p.upstream
+	switch {
+	case len(u.ownIfDown) == 0 && !slices.Contains(u.mirrors, u.endpoints[0]):
+		return p.unavailable
+	case len(u.endpoints) == 1:
+		return p.serveStale(p.unavailable)
+	}
+	u.endpoints = u.endpoints[1:]
+	return p.serve()
+}
+
 // has reports whether an open mirror has the requested manifest or blob. A client that is redirected
 // there couldn't return to the next registry.
 func (p *pull) has(ep endpoint) bool {

@@ -77,16 +77,17 @@ func TestTagsWithSeveralRegistriesDuringFaults(t *testing.T) {
 		image catalog.Image
 		steps []step
 	}{
-		"a failover that is down brings nothing back": {failover, []step{{"503", "200 old", "200 old"}, {"401", "down", "502"}}},
-		"the failover's later copy counts":            {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 new", "200 new"}, {"down", "503", "200 stale new"}}},
-		"a deleted tag stays deleted":                 {mirror, []step{{"404", "200 old", "200 old"}, {"200 new", "down", "200 new"}, {"404", "down", "404"}, {"503", "down", "503"}}},
-		"the failover comes before a copy":            {failover, []step{{"200 old", "404", "200 old"}, {"hang", "200 new", "200 new"}}},
-		"a slow mirror hides no refusal":              {mirror, []step{{"200 old", "404", "200 old"}, {"401", "hang", "401"}}},
-		"one registry confirms another's":             {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 old/429", "200 stale old"}}},
-		"a copy is withdrawn":                         {failover, []step{{"200 bad", "404", "200 bad"}, {"down", "200 new/429", "50"}}},
-		"a lagging failover has it still":             {failover, []step{{"200 old", "404", "200 old"}, {"200 new/429", "200 bad", "429"}}},
-		"a mirror has dropped the tag":                {mirror, []step{{"404", "200 old", "200 old"}, {"200 old", "404", "200 old"}, {"503", "404", "200 stale old"}}},
-		"it moves after the check":                    {failover, []step{{"200 old", "404", "200 old"}, {"200 new/200 newer", "404", "200 newer"}}},
+		"a failover that is down brings nothing back":      {failover, []step{{"503", "200 old", "200 old"}, {"401", "down", "502"}}},
+		"the failover's later copy counts":                 {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 new", "200 new"}, {"down", "503", "200 stale new"}}},
+		"a deleted tag stays deleted":                      {mirror, []step{{"404", "200 old", "200 old"}, {"200 new", "down", "200 new"}, {"404", "down", "404"}, {"503", "down", "503"}}},
+		"the failover comes before a copy":                 {failover, []step{{"200 old", "404", "200 old"}, {"hang", "200 new", "200 new"}}},
+		"a slow mirror hides no refusal":                   {mirror, []step{{"200 old", "404", "200 old"}, {"401", "hang", "401"}}},
+		"one registry confirms another's":                  {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 old/429", "200 stale old"}}},
+		"a copy is withdrawn, and the check had no digest": {failover, []step{{"200 bad", "404", "200 bad"}, {"down", "200 new|Docker-Content-Digest: /429", "502"}}},
+		"a copy is withdrawn":                              {failover, []step{{"200 bad", "404", "200 bad"}, {"down", "200 new/429", "50"}}},
+		"a lagging failover has it still":                  {failover, []step{{"200 old", "404", "200 old"}, {"200 new/429", "200 bad", "429"}}},
+		"a mirror has dropped the tag":                     {mirror, []step{{"404", "200 old", "200 old"}, {"200 old", "404", "200 old"}, {"503", "404", "200 stale old"}}},
+		"it moves after the check":                         {failover, []step{{"200 old", "404", "200 old"}, {"200 new/200 newer", "404", "200 newer"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scripted(t, tt.image, func(s *script) {
@@ -103,6 +104,20 @@ func TestTagsWithSeveralRegistriesDuringFaults(t *testing.T) {
 					time.Sleep(2 * wholeTimeout)
 				}
 			})
+		})
+	}
+}
+
+func TestOpenRegistriesLackTheImageOfOneThatIsDown(t *testing.T) {
+	for want, image := range map[string]catalog.Image{
+		"502": {Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "f.test"}}},
+		"302 https://g.test/v2/acme/app/manifests/1": {FailoverRegistries: []string{"f.test", "g.test"}},
+	} {
+		scripted(t, image, func(s *script) {
+			s.answers = map[string]string{"f.test/v2/": "200", "f.test/v2/acme/app/manifests/2": "200 b", "g.test": "200 a"}
+			s.down["r.test"] = true
+			s.expect("GET manifests/2", "302 https://f.test/")
+			s.expect(getTag, want)
 		})
 	}
 }

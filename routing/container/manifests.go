@@ -305,7 +305,7 @@ func (p *pull) write(b []byte) error {
 // recheck returns an error if a tag has changed to a withdrawn image since it was checked. A failover that lags
 // behind can also have one.
 func (p *pull) recheck(digest string) error {
-	if p.checked == "" || digest == "" || digest == p.checked {
+	if pkg := p.rule.Package; pkg == nil || len(pkg.Withdrawn) == 0 || p.target.byDigest() || digest == "" || digest == p.checked {
 		return nil
 	}
 	return p.refuseWithdrawn(digest)

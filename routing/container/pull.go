@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/distribution/reference"
@@ -179,12 +178,8 @@ func (p *pull) serve() error {
 		return nil
 	}
 	redirect, err := p.mayRedirect(first)
-	if redirect && slices.Contains(p.upstream.mirrors, first) && !p.has(first) {
-		p.upstream.endpoints = p.upstream.endpoints[1:]
-		return p.serve()
-	}
-	if redirect && p.unavailable != nil && !p.has(first) {
-		return p.serveStale(p.unavailable)
+	if redirect && p.mayLack(first) && !p.has(first) {
+		return p.serveFromNext()
 	}
 	if redirect {
 		p.open = true
