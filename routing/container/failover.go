@@ -48,13 +48,15 @@ func (p *pull) mayLack(first endpoint) bool {
 // serveFromNext continues without the first endpoint, which lacks what was requested.
 func (p *pull) serveFromNext() error {
 	u := &p.upstream
+	down := len(u.ownIfDown()) > 0
 	switch {
-	case len(u.ownIfDown) == 0 && !slices.Contains(u.mirrors, u.endpoints[0]):
+	case !down && !slices.Contains(u.mirrors, u.endpoints[0]):
 		return p.unavailable
 	case len(u.endpoints) == 1:
 		return p.serveStale(p.unavailable)
 	}
 	u.endpoints = u.endpoints[1:]
+	u.alwaysProxy = u.alwaysProxy || down && p.checked != "" // a redirect would avoid [pull.recheck]
 	return p.serve()
 }
 
@@ -87,8 +89,8 @@ func (p *pull) has(ep endpoint) bool {
 	return err == nil && found
 }
 
-// prefer removes the endpoints that are down, unless all are. own is the image's own registry.
-func (p *pull) prefer(own endpoint) {
+// prefer removes the endpoints that are down, unless all are.
+func (p *pull) prefer() {
 	if len(p.upstream.endpoints) == 1 {
 		return
 	}
@@ -104,10 +106,15 @@ func (p *pull) prefer(own endpoint) {
 	}
 	if len(up) > 0 {
 		p.upstream.endpoints, p.unavailable = up, down
-		if !slices.Contains(up, own) {
-			p.upstream.ownIfDown = []endpoint{own}
-		}
 	}
+}
+
+// ownIfDown returns the image's own registry if [pull.prefer] has removed it. Its manifests may be cached.
+func (s *upstream) ownIfDown() []endpoint {
+	if slices.Contains(s.endpoints, s.own) {
+		return nil
+	}
+	return []endpoint{s.own}
 }
 
 // tryEach calls try for one endpoint after the other, until it succeeds or its error is the response

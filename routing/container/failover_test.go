@@ -207,3 +207,26 @@ func TestRedirectsOfListsKeepTheirQuery(t *testing.T) {
 		s.expect("GET referrers/"+sum("a")+"?artifactType=x", "200 filtered")
 	})
 }
+
+func TestSecondFailoverIsCheckedForWithdrawals(t *testing.T) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"f.test", "g.test"}}, func(s *script) {
+		s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.4.2", Digests: map[string]string{"1.4.2": sum("bad")}}}
+		s.answers, s.down["r.test"] = map[string]string{"f.test": "200 good", "g.test": "200 bad"}, true
+		s.expect("GET manifests/sha256:"+strings.Repeat("0", 64), "302 https://f.test/")
+		s.mirrored.Put("https://f.test/v2/acme/app/manifests/latest", false, hasTagTTL) // after one failed request
+		s.expect("GET manifests/latest", "502")
+	})
+}
+
+func TestOwnCopyComesBeforeThatOfAnotherClient(t *testing.T) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"f.test"}}, func(s *script) {
+		containerd, skopeo := getTag+"|Accept: "+anyManifest, getTag+"|Accept: a/b, "+anyManifest
+		s.answers["r.test/v2/acme/app/manifests/1"] = "200 old"
+		s.expect(containerd, "200 old")
+		s.answers = map[string]string{"/manifests/1": "503", "f.test/v2/acme/app/manifests/1": "200 new"}
+		s.expect(skopeo, "200 new")
+		time.Sleep(tagTTL)
+		s.answers = map[string]string{"/manifests/1": "503"}
+		s.expect(skopeo, "200 stale new")
+	})
+}

@@ -214,11 +214,6 @@ func (k manifestKey) acceptsAll() bool {
 // byDigest reports whether the key's reference is a digest.
 func (k manifestKey) byDigest() bool { return strings.IndexByte(k.reference, ':') >= 0 }
 
-// cached returns the requested manifest from the cache of a registry, or nil. If stale is true, it may be outdated.
-func (p *pull) cached(ep endpoint, stale bool) *cachedManifest {
-	return p.handler.manifests.get(keyOfManifest(ep, p.target, joined(p.r.Header["Accept"])), p.r.Method == http.MethodGet, stale)
-}
-
 // serveCached responds with the manifest if it is up to date in the cache, and reports whether it did. It asks no
 // registry, because one may hang. It leaves registries without tokens alone, to which clients are redirected.
 func (p *pull) serveCached() bool {
@@ -226,10 +221,10 @@ func (p *pull) serveCached() bool {
 		if !p.handler.manifests.needToken.Contains(ep) {
 			return false
 		}
-		h := p.cached(ep, false)
+		h := p.handler.manifests.get(keyOfManifest(ep, p.target, joined(p.r.Header["Accept"])), p.r.Method == http.MethodGet, false)
 		return h != nil && p.writeCached(h, ep, "cached") == nil
 	}
-	return from(p.upstream.endpoints[0]) || p.target.byDigest() && slices.ContainsFunc(p.upstream.ownIfDown, from)
+	return from(p.upstream.endpoints[0]) || p.target.byDigest() && slices.ContainsFunc(p.upstream.ownIfDown(), from)
 }
 
 // writeCached responds with a manifest from the cache, or one that was just fetched.

@@ -129,6 +129,7 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 	if !ok {
 		return refuse(http.StatusNotFound, codeNameUnknown, "repository name not known to registry")
 	}
+	registries.own = registries.endpoints[0]
 	p := &pull{
 		handler: h, w: w, r: r, target: t, rule: rule, recordEvent: record, upstream: registries,
 		onward: registryRequest{handler: h, target: t, method: r.Method, owner: registries.owner},
@@ -151,7 +152,7 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		p.upstream.endpoints = registries.endpoints[:1]
 	} else if p.hasMirrors() || len(registries.endpoints) > 1 {
 		p.addMirrors()
-		p.prefer(registries.endpoints[0])
+		p.prefer()
 	}
 	var err error
 	if pkg := rule.Package; pkg != nil && len(pkg.Withdrawn) > 0 {
@@ -231,7 +232,7 @@ func (p *pull) redirect(status int, location string, ep endpoint) {
 // upstream contains the registries of a rule's images.
 type upstream struct {
 	endpoints        []endpoint // in the order of preference, never empty
-	ownIfDown        []endpoint // the image's own registry, if endpoints lacks it; its manifests may be cached
+	own              endpoint   // the image's own registry; set for requests of clients
 	mirrors          []endpoint // those that may lack images which the next ones have
 	owner            string
 	alwaysProxy      bool

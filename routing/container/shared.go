@@ -64,14 +64,28 @@ func (p *pull) serveShared() error {
 // serveStale responds with a cached manifest that no registry could confirm because of err. Without one, it
 // returns err.
 func (p *pull) serveStale(err error) error {
-	for _, ep := range slices.Concat(p.upstream.endpoints, p.upstream.ownIfDown) {
-		if h := p.cached(ep, true); h != nil && p.target.kind == manifest && p.recheck(h.digest) == nil {
-			p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
-			p.w.Header().Set("Warning", staleWarning)
-			return p.writeCached(h, ep, "stale")
+	h, ep := p.stale(slices.Concat(p.upstream.endpoints, p.upstream.ownIfDown()), p.r.Method == http.MethodGet)
+	if h == nil || p.target.kind != manifest || p.recheck(h.digest) != nil {
+		return err
+	}
+	p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
+	p.w.Header().Set("Warning", staleWarning)
+	return p.writeCached(h, ep, "stale")
+}
+
+// stale returns the requested manifest, also an outdated one, from the first registry that has answered such a client.
+// Otherwise, it returns what the image's own registry has answered another client, or nil.
+func (p *pull) stale(endpoints []endpoint, body bool) (other *cachedManifest, from endpoint) {
+	for _, ep := range endpoints {
+		key := keyOfManifest(ep, p.target, joined(p.r.Header["Accept"]))
+		switch h := p.handler.manifests.get(key, body, true); {
+		case h != nil && p.handler.manifests.kept.Entry(key).Value != nil:
+			return h, ep
+		case ep == p.upstream.own:
+			other, from = h, ep
 		}
 	}
-	return err
+	return other, from
 }
 
 // staleWarning marks a manifest that its registry could not confirm. The OCI distribution

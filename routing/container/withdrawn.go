@@ -265,10 +265,8 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 		}
 		return err
 	})
-	for _, ep := range p.upstream.endpoints {
-		if h := p.handler.manifests.get(keyOfManifest(ep, p.target, accept), false, true); allFailed && h != nil {
-			return h.digest, nil
-		}
+	if h, _ := p.stale(p.upstream.endpoints, false); allFailed && h != nil {
+		return h.digest, nil
 	}
 	return digest, err
 }
