@@ -68,9 +68,9 @@ func TestCachedManifestsOutliveARegistryThatIsDown(t *testing.T) {
 	}
 }
 
-// Each step has the answers of the registry and of the one beside it, which is a mirror or a failover.
+// Each step has the answers of the registry, and of its mirror or failover.
 func TestTagsWithSeveralRegistriesDuringFaults(t *testing.T) {
-	type step struct{ registry, beside, want string } // "HEAD answer/GET answer" if they differ
+	type step struct{ registry, other, want string } // "HEAD answer/GET answer" if they differ
 	mirror := catalog.Image{Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "f.test"}}}
 	failover := catalog.Image{FailoverRegistries: []string{"f.test"}}
 	for name, tt := range map[string]struct {
@@ -92,7 +92,7 @@ func TestTagsWithSeveralRegistriesDuringFaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scripted(t, tt.image, func(s *script) {
 				for _, step := range tt.steps {
-					for host, answer := range map[string]string{"r.test": step.registry, "f.test": step.beside} {
+					for host, answer := range map[string]string{"r.test": step.registry, "f.test": step.other} {
 						head, get, differ := strings.Cut(answer, "/")
 						if s.down[host] = answer == "down"; !differ {
 							get = head
