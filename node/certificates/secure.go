@@ -20,7 +20,9 @@ import (
 func (s *Store) Redirects(sources *source.Resolver, port func() string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		client := sources.Resolve(r)
-		if !redirectable(r) || !s.Secure(client.Host) || port() == "" {
+		// Apache replaces Host and tells no scheme, so the client may be using HTTPS already.
+		unsure := client.Host != source.Host(r.Host) && r.Header["X-Forwarded-Proto"] == nil && r.Header["Forwarded"] == nil
+		if unsure || !redirectable(r) || !s.Secure(client.Host) || port() == "" {
 			next.ServeHTTP(w, r)
 			return
 		}

@@ -84,6 +84,10 @@ func TestRedirectsToHTTPS(t *testing.T) {
 			t.Errorf("%v from a trusted proxy: got %v", header, response.Header())
 		}
 	}
+	r.Header, response = http.Header{"X-Forwarded-Host": {"get.acme.org"}, "User-Agent": {browser}}, httptest.NewRecorder()
+	if h.ServeHTTP(response, r); response.Code != http.StatusTeapot {
+		t.Errorf("a proxy that tells the host but no scheme: got status %d", response.Code)
+	}
 	for port, want := range map[string]string{"443": "https://get.acme.org/a%2Fb|c", "": ""} {
 		r, response := httptest.NewRequest("GET", "/a%2Fb|c", nil), httptest.NewRecorder()
 		r.Host, r.Header = "get.acme.org", http.Header{"User-Agent": {browser}}
