@@ -181,6 +181,7 @@ func (a *anonymousAuth) renew(ctx context.Context, ep endpoint, d authRequiremen
 			}
 			return token, lifetime, err
 		})
+		a.tokens.Update(key, func(e *origin.Entry[string]) { e.Checked = time.Now() }) // also after a failure
 	}
 	return e.Value != value && e.Value != ""
 }

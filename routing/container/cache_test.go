@@ -110,6 +110,7 @@ func TestWhatOneClientLearnsOfATagHoldsDuringAnOutage(t *testing.T) {
 		"only the new digest is known":               {[]step{{skopeo, "200 a" + index}, {headTag + all, "200 b" + index}}, skopeo, "200 stale a"},
 		"the client accepts anything":                {[]step{{getTag + "|Accept: */*", "200 a"}, {containerd, "200 b" + index}}, getTag + "|Accept: */*", "200 stale b"},
 		"it was deleted":                             {[]step{{skopeo, "200 a" + index}, {containerd, "404"}}, skopeo, "503"},
+		"this client has got 404":                    {[]step{{skopeo, "200 a" + index}, {skopeo, "404|Content-Type: text/plain"}}, skopeo, "503"},
 		"a proxy has lost the registry":              {[]step{{skopeo, "200 a" + index}, {containerd, "404|Content-Type: text/plain"}}, skopeo, "200 stale a"},
 		"an Accept is malformed":                     {[]step{{skopeo, "200 a" + index}, {getTag + strings.ReplaceAll(all, ",", ";"), "200 amd64"}}, skopeo, "200 stale a"},
 		"the client accepts no index":                {[]step{{containerd, "200 a" + index}}, old, "503"},
@@ -167,6 +168,11 @@ func TestTokenThatEndsEarlyIsReplacedOnce(t *testing.T) {
 			s.answers["/token"] = map[string]string{"400": "403", "403": "503"}[status]
 			s.expect("HEAD manifests/2", status+" after [HEAD]")
 			s.expect(headTag, "200 after [HEAD]")
+			s.answers["/token"] = "hang" // and isn't asked again so soon
+			start := time.Now()
+			if s.expect("HEAD manifests/2", status); time.Since(start) >= renewWait {
+				s.t.Errorf("the request waited for %v", time.Since(start))
+			}
 		})
 	}
 }

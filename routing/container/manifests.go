@@ -81,7 +81,12 @@ func newManifests() *manifests {
 	return &manifests{
 		kept: origin.NewCache(origin.CacheOptions[manifestKey, *cachedManifest]{
 			Limit: maxKeptBytes,
-			Size:  func(_ manifestKey, h *cachedManifest) int64 { return int64(len(h.body)) + keptOverhead },
+			Size: func(_ manifestKey, h *cachedManifest) int64 {
+				if h == nil {
+					return keptOverhead
+				}
+				return int64(len(h.body)) + keptOverhead
+			},
 		}),
 		known:  must(lru.New[manifestKey, tagAnswer](maxTagged)),
 		large:  newCache[manifestKey, struct{}](1024, 0),
@@ -184,9 +189,12 @@ func (m *manifests) keep(key manifestKey, h *cachedManifest) {
 
 // forget removes a manifest that its registry no longer has. If that is certain, a tag is gone for all clients.
 func (m *manifests) forget(key manifestKey, certain bool) {
-	m.kept.Remove(key)
-	if certain && key.acceptsAll() && m.known.Contains(key.anyType()) {
+	switch m.kept.Remove(key); {
+	case !m.known.Contains(key.anyType()):
+	case certain && key.acceptsAll():
 		m.known.Add(key.anyType(), tagAnswer{nil, time.Now()})
+	default:
+		m.kept.Put(key, nil, 0) // so that no earlier answer to another client takes its place
 	}
 }
 
