@@ -121,12 +121,12 @@ func normalAccept(accept string) string {
 		types[i] = strings.TrimSpace(types[i])
 	}
 	slices.Sort(types)
-	joined := strings.Join(slices.Compact(types), ",")
-	if len(joined) > 1<<10 {
-		sum := sha256.Sum256([]byte(joined))
+	list := strings.Join(slices.Compact(types), ",")
+	if len(list) > 1<<10 {
+		sum := sha256.Sum256([]byte(list))
 		return hex.EncodeToString(sum[:])
 	}
-	return joined
+	return list
 }
 
 // get returns a cached response, or nil. body is true if the manifest itself is needed. If stale
@@ -134,7 +134,7 @@ func normalAccept(accept string) string {
 func (m *manifests) get(key manifestKey, body, stale bool) *cachedManifest {
 	e := m.kept.Entry(key)
 	if stale && !key.byDigest() {
-		e = m.last(key)
+		e = m.latest(key, e)
 	}
 	if at, private := m.closed.Get(key.endpoint); e.Value == nil || private && !e.Checked.After(at) {
 		return nil
@@ -143,21 +143,31 @@ func (m *manifests) get(key manifestKey, body, stale bool) *cachedManifest {
 	case !stale && !now.Before(e.Until), !key.byDigest() && now.Sub(e.Checked) >= staleTagLimit:
 		return nil
 	case body && !key.byDigest():
-		return m.kept.Entry(manifestKey{endpoint: key.endpoint, reference: e.Value.digest}).Value
+		return m.withDigest(key.endpoint, e.Value.digest)
 	}
 	return e.Value
 }
 
-// last returns the entry of a tag for an outage. Another client's later answer replaces it, if that manifest is
+// latest returns the entry of a tag for an outage. Another client's later answer replaces e, if that manifest is
 // cached and accepted, or the tag was deleted.
-func (m *manifests) last(key manifestKey) origin.Entry[*cachedManifest] {
-	e := m.kept.Entry(key)
+func (m *manifests) latest(key manifestKey, e origin.Entry[*cachedManifest]) origin.Entry[*cachedManifest] {
 	other, _ := m.known.Peek(key.anyType())
-	if h := other.manifest; other.at.After(e.Checked) && (h == nil || (key.accepts("*/*") || key.accepts(h.header.Get("Content-Type"))) &&
-		m.kept.Entry(manifestKey{endpoint: key.endpoint, reference: h.digest}).Value != nil) {
-		e.Value, e.Checked = h, other.at
+	if !other.at.After(e.Checked) {
+		return e
 	}
+	if h := other.manifest; h != nil {
+		accepted := key.accepts("*/*") || key.accepts(h.header.Get("Content-Type"))
+		if !accepted || m.withDigest(key.endpoint, h.digest) == nil {
+			return e
+		}
+	}
+	e.Value, e.Checked = other.manifest, other.at
 	return e
+}
+
+// withDigest returns the cached manifest with a digest, however old, or nil.
+func (m *manifests) withDigest(ep endpoint, digest string) *cachedManifest {
+	return m.kept.Entry(manifestKey{endpoint: ep, reference: digest}).Value
 }
 
 // confirm updates the time of a cached manifest that its registry still returns to everyone. It
@@ -222,6 +232,11 @@ func (k manifestKey) acceptsAll() bool {
 // byDigest reports whether the key's reference is a digest.
 func (k manifestKey) byDigest() bool { return strings.IndexByte(k.reference, ':') >= 0 }
 
+// manifestKey returns the key of the manifest that the client requests, at one registry.
+func (p *pull) manifestKey(ep endpoint) manifestKey {
+	return keyOfManifest(ep, p.target, joined(p.r.Header["Accept"]))
+}
+
 // serveCached responds with the manifest if it is up to date in the cache, and reports whether it did. It asks no
 // registry, because one may hang. It leaves registries without tokens alone, to which clients are redirected.
 func (p *pull) serveCached() bool {
@@ -229,7 +244,7 @@ func (p *pull) serveCached() bool {
 		if !p.handler.manifests.needToken.Contains(ep) {
 			return false
 		}
-		h := p.handler.manifests.get(keyOfManifest(ep, p.target, joined(p.r.Header["Accept"])), p.r.Method == http.MethodGet, false)
+		h := p.handler.manifests.get(p.manifestKey(ep), p.r.Method == http.MethodGet, false)
 		return h != nil && p.writeCached(h, ep, "cached") == nil
 	}
 	return from(p.upstream.endpoints[0]) || p.target.byDigest() && slices.ContainsFunc(p.upstream.ownIfDown(), from)

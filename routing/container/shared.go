@@ -77,7 +77,7 @@ func (p *pull) serveStale(err error) error {
 // Otherwise, it returns what the image's own registry has answered another client, or nil.
 func (p *pull) stale(endpoints []endpoint, body bool) (other *cachedManifest, from endpoint) {
 	for _, ep := range endpoints {
-		key := keyOfManifest(ep, p.target, joined(p.r.Header["Accept"]))
+		key := p.manifestKey(ep)
 		switch h := p.handler.manifests.get(key, body, true); {
 		case h != nil && p.handler.manifests.kept.Entry(key).Value != nil:
 			return h, ep
