@@ -46,6 +46,8 @@ const (
 	archiveRewrite = 24 * time.Hour
 	// archiveGrace is how long a replaced file is kept for running queries.
 	archiveGrace = time.Hour
+	// archiveFolder is the name of [Store.ArchiveDir].
+	archiveFolder = "parquet"
 	// nullOwner is Hive's name for NULL.
 	nullOwner = "__HIVE_DEFAULT_PARTITION__"
 )
@@ -91,7 +93,7 @@ func (a *archive) lacks(day int64) bool {
 
 // ArchiveDir returns the directory of the Parquet files. Other programs may read those in
 // [Store.Archived].
-func (s *Store) ArchiveDir() string { return filepath.Join(s.opts.Dir, "parquet") }
+func (s *Store) ArchiveDir() string { return filepath.Join(s.opts.Dir, archiveFolder) }
 
 // readArchive reads the recorded files.
 func readArchive(ctx context.Context, conn *sql.Conn) (*archive, error) {

@@ -30,7 +30,10 @@ const (
 	// Each checkpoint creates a row group. If up to four adjacent groups fit into one group fewer,
 	// of 122,880 rows each, DuckDB rewrites them with all their rows in memory.
 	checkpointRows = 100_000
-	patience       = time.Minute // before failing checkpoints are logged
+	// A smaller log is merged at this age. If it is damaged, the spool then still has its events, and
+	// the files that it has replaced still exist (archiveGrace).
+	checkpointAge = 30 * time.Minute
+	patience      = time.Minute // before failing checkpoints are logged
 )
 
 // Serve maintains the database until ctx ends. Writes work without it.
@@ -144,7 +147,7 @@ func (s *Store) shutDown() bool {
 
 // maintain merges the log into the file if necessary.
 func (s *Store) maintain(ctx context.Context) {
-	if fileSize(s.Path()+".wal") < checkpointQuiet || s.mu.LockContext(ctx) != nil {
+	if fileSize(s.logPath()) == 0 || s.mu.LockContext(ctx) != nil {
 		return
 	}
 	defer s.mu.Unlock()
@@ -155,15 +158,18 @@ func (s *Store) maintain(ctx context.Context) {
 // being written, so failures are only logged if they last longer than writing such a file. The
 // caller holds mu.
 func (s *Store) checkpoint(ctx context.Context) {
-	size := fileSize(s.Path() + ".wal")
-	if s.closed || s.writer == nil || size < checkpointQuiet || !s.logIsFull() && time.Since(s.written) < quietTime {
+	size := fileSize(s.logPath())
+	large := size >= checkpointQuiet && (s.logIsFull() || time.Since(s.written) >= quietTime)
+	old := size > 0 && time.Since(s.merged) >= checkpointAge
+	if s.closed || s.writer == nil || !large && !old {
 		return
 	}
+
 	start := time.Now()
 	err := runUnlessLost(func() error { return run(ctx, s.writer, "CHECKPOINT") })
 	switch now := time.Now(); {
 	case err == nil:
-		s.unmerged = time.Time{}
+		s.merged, s.unmerged = now, time.Time{}
 		s.logged = 0
 		s.metrics.checkpoint.Observe(now.Sub(start).Seconds())
 		s.log.Debug("checkpoint", "elapsed", now.Sub(start), "bytes", size)
@@ -183,6 +189,7 @@ type Status struct {
 	Events         int64     // with those of expired days that wait in a file for the end of their month
 	Oldest, Newest time.Time // zero without events
 	Bytes          int64     // of the file and its log
+	FirstDay       time.Time // with totals or events; zero without both
 
 	// Archived describes the Parquet files. Missing counts those that are recorded but missing
 	// or incomplete.
@@ -212,12 +219,15 @@ func (s *Store) Status(ctx context.Context) (Status, error) {
 	}
 	var rows int64
 	var oldest, newest *time.Time
+	var firstDay sql.NullTime
 	// Don't use the view, which would read all files.
-	err := db.QueryRowContext(ctx, `SELECT count(*) - (SELECT count(*) FROM archive_gone), min(time), max(time) FROM events_raw`).Scan(&rows, &oldest, &newest)
+	err := db.QueryRowContext(ctx, `SELECT count(*) - (SELECT count(*) FROM archive_gone), min(time), max(time),
+		(SELECT min(day) FROM (`+knownDays+`)) FROM events_raw`).Scan(&rows, &oldest, &newest, &firstDay)
 	if err != nil {
 		return st, fmt.Errorf("count events: %w", err)
 	}
 	st.Events += rows
+	st.FirstDay = firstDay.Time
 	if oldest != nil && newest != nil {
 		st.cover(*oldest, *newest)
 	}
@@ -232,7 +242,7 @@ func (st *Status) cover(oldest, newest time.Time) {
 	st.Newest = timex.Latest(st.Newest, newest)
 }
 
-func (s *Store) bytes() int64 { return fileSize(s.Path()) + fileSize(s.Path()+".wal") }
+func (s *Store) bytes() int64 { return fileSize(s.Path()) + fileSize(s.logPath()) }
 
 func fileSize(path string) int64 {
 	st, err := os.Stat(path)

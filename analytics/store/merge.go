@@ -34,7 +34,7 @@ func (s *Store) Merge(ctx context.Context, path string) error {
 	defer done()
 	err := s.addTo(ctx, path)
 	if err == nil {
-		err = s.writeSurplus(ctx, path)
+		err = s.finishCopy(ctx, path)
 	}
 	if _, logErr := os.Stat(path + ".wal"); err == nil && logErr == nil {
 		err = errors.New("the copy has changes outside its file")
@@ -55,23 +55,14 @@ func (s *Store) addTo(ctx context.Context, path string) error {
 	if err := run(ctx, conn, "ATTACH "+literal(path)+" AS "+mergedName); err != nil {
 		return err
 	}
-	if err = s.addTables(ctx); err == nil {
+	err = s.inTransaction(ctx, func(conn *sql.Conn) error { return s.addTables(ctx, conn) })
+	if err == nil {
 		err = run(ctx, conn, "CHECKPOINT "+mergedName)
 	}
 	return errors.Join(err, run(context.WithoutCancel(ctx), conn, "DETACH "+mergedName))
 }
 
-// addTables has a connection of its own, so that the copy can be detached after any failure.
-func (s *Store) addTables(ctx context.Context) error {
-	db := s.instance()
-	if db == nil {
-		return ErrUnavailable
-	}
-	conn, err := begin(ctx, db, "BEGIN")
-	if err != nil {
-		return err
-	}
-	defer discard(ctx, conn)
+func (s *Store) addTables(ctx context.Context, conn *sql.Conn) error {
 	if err := s.chooseExpiredDays(ctx, conn); err != nil {
 		return err
 	}
@@ -86,8 +77,7 @@ func (s *Store) addTables(ctx context.Context) error {
 		`INSERT INTO merged.unreadable FROM unreadable ANTI JOIN merged.unreadable o USING (incarnation, sequence)`,
 		// Deleted packages keep their last names. An empty table is filled from the rows and totals later.
 		`INSERT INTO merged.names FROM names n WHERE EXISTS (FROM merged.names) AND NOT EXISTS (FROM merged.names o
-			WHERE (o.owner, o.package_id, o.package, o.pixel_id, o.pixel) IS NOT DISTINCT FROM (n.owner, n.package_id, n.package, n.pixel_id, n.pixel))`,
-		"COMMIT")
+			WHERE (o.owner, o.package_id, o.package, o.pixel_id, o.pixel) IS NOT DISTINCT FROM (n.owner, n.package_id, n.package, n.pixel_id, n.pixel))`)
 }
 
 // chooseExpiredDays decides about the days that have expired in one of the databases. Where ours are better, it
@@ -124,8 +114,7 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	if chosen, err := column[int](ctx, conn, `SELECT 1 FROM choices WHERE ours LIMIT 1`); err != nil || len(chosen) == 0 {
 		return err
 	}
-	tables, err := column[string](ctx, conn, `SELECT table_name FROM duckdb_columns() WHERE database_name = current_database() AND column_name = 'day'
-		AND (starts_with(table_name, 'rollup_') OR table_name IN ('rolled_days', 'unrolled_days', 'fold_edges'))`)
+	tables, err := dayTables(ctx, conn)
 	if err != nil {
 		return err
 	}
@@ -177,17 +166,16 @@ func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
 	return run(ctx, conn, statements...)
 }
 
-// writeSurplus opens the copy as a store, and writes the rows of its table surplus.
-func (s *Store) writeSurplus(ctx context.Context, path string) (err error) {
-	merged, err := Open(Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, merged.Close(context.WithoutCancel(ctx))) }()
-	db := merged.instance()
-	if db == nil {
-		return merged.Err()
-	}
+// finishCopy opens the copy as a store, and writes the rows that addTo has found.
+func (s *Store) finishCopy(ctx context.Context, path string) error {
+	return with(ctx, Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads}, func(merged *Store) error {
+		return merged.writeSurplus(ctx)
+	})
+}
+
+// writeSurplus writes the rows of the table surplus like late events, and drops it.
+func (s *Store) writeSurplus(ctx context.Context) error {
+	db := s.instance()
 	var end int64
 	if err := db.QueryRowContext(ctx, `SELECT coalesce(max(rowid) + 1, 0) FROM surplus`).Scan(&end); err != nil {
 		return err
@@ -197,7 +185,7 @@ func (s *Store) writeSurplus(ctx context.Context, path string) (err error) {
 		if err != nil {
 			return err
 		}
-		_, err = merged.apply(ctx, func(w *write) {
+		_, err = s.apply(ctx, func(w *write) {
 			w.result.Rows = rows
 			for i := range rows {
 				w.rows = append(w.rows, &rows[i])

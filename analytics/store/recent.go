@@ -20,8 +20,8 @@ type Day struct {
 	archive *archive // when it was listed
 }
 
-// errMoved is returned by [Store.WriteDay] if the events may be in archive files by now.
-var errMoved = errors.New("the archive files have changed meanwhile")
+// ErrMoved is returned by [Store.WriteDay] if the events may be in archive files by now.
+var ErrMoved = errors.New("the archive files have changed meanwhile")
 
 // RecentDays returns the days that, together with the archive files, have each event once. It leaves out
 // months of owners in whose files rows have changed: late events of these, and the changed rows,
@@ -75,7 +75,7 @@ func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64,
 		return err
 	})
 	if err == nil && s.archive.Load() != day.archive {
-		err = errMoved
+		err = ErrMoved
 	}
 	return rows, err
 }

@@ -63,7 +63,7 @@ func TestDaysAreWrittenByOwnerUntilTheyAreArchived(t *testing.T) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
-	if _, err := s.WriteDay(t.Context(), days[0], file); !errors.Is(err, errMoved) {
+	if _, err := s.WriteDay(t.Context(), days[0], file); !errors.Is(err, ErrMoved) {
 		t.Errorf("after archiving: %v", err)
 	}
 	// The file of this day would have fewer events than before, although its totals are unchanged.

@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-
-	"github.com/tallygate/tallygate/cluster/durable"
 )
 
 // A node that lacks events which are no longer in any stream copies the whole database of
@@ -29,76 +27,126 @@ var ErrSnapshot = errors.New("the copy of the database is incomplete")
 // incomplete copy could replace a complete store.
 var ErrMissing = errors.New("archive files are missing on this node")
 
+// snapshotDiskError is [ErrDisk] with the space that a snapshot needs.
+type snapshotDiskError struct {
+	dir   string
+	bytes int64
+}
+
+func (e snapshotDiskError) Error() string {
+	return fmt.Sprintf("the disk is too full for a temporary copy of the statistics; %s needs about %d MB of free space", e.dir, e.bytes/1e6)
+}
+
+func (snapshotDiskError) Unwrap() error { return ErrDisk }
+
 // Contents describes a snapshot.
 type Contents struct {
 	Rows int64  `json:"rows"`
 	Hash string `json:"hash"` // see [Store.Hash]
+
+	Summary Summary `json:"summary,omitzero"` // zero from nodes of earlier releases
 }
 
 // Snapshot writes a consistent copy of the database to a new file and returns its path and
 // contents. The caller removes it. Writes continue, but the write-ahead log isn't merged into
 // the database until the copy is finished. The disk must have space for a second database.
 func (s *Store) Snapshot(ctx context.Context) (path string, c Contents, err error) {
+	return s.snapshot(ctx, true)
+}
+
+// SnapshotOfReadable is [Store.Snapshot] without the events of missing files, if there are any. It is for
+// backups, which replace no store.
+func (s *Store) SnapshotOfReadable(ctx context.Context) (path string, c Contents, err error) {
+	return s.snapshot(ctx, false)
+}
+
+// snapshotBytes estimates the size of a snapshot. Rows take about twice as much space in it as in files.
+func (s *Store) snapshotBytes() int64 {
+	size := s.bytes()
+	for _, f := range s.Archived() {
+		size += 2 * f.Bytes
+	}
+	return size
+}
+
+func (s *Store) snapshot(ctx context.Context, whole bool) (path string, c Contents, err error) {
 	ctx, done := s.Disposable(ctx)
 	defer done()
 	defer func() {
 		if err != nil && errors.Is(context.Cause(ctx), ErrDisk) {
-			err = errors.Join(ErrDisk, err)
+			needed := s.snapshotBytes() + 2*s.opts.MinFree
+			err = snapshotDiskError{s.opts.Dir, needed}
 		}
 	}()
-	conn, err := s.Conn(ctx)
-	if err != nil {
-		return "", c, err
-	}
-	defer conn.Close()
-	id := uuid.New()
-	name := fmt.Sprintf("copy_%x", id[:8])
-	path = filepath.Join(s.ExportDir(), name+".duckdb")
-	defer func(path string) { // the result is empty after an error
-		if err != nil {
-			err = errors.Join(fmt.Errorf("snapshot: %w", err), removeAll(path))
+
+	path, err = s.writeDatabase(ctx, func(conn *sql.Conn, to string) (err error) {
+		if whole && s.Partial() {
+			return ErrMissing
 		}
-	}(path)
-	if err := s.empty(ctx, path); err != nil {
-		return "", c, err
-	}
-	if _, err := conn.ExecContext(ctx, "ATTACH "+literal(path)+" AS "+name); err != nil {
-		return "", c, err
-	}
-	if c, err = s.copyTo(ctx, name); err == nil {
-		err = run(ctx, conn, "CHECKPOINT "+name)
-	}
-	if err = errors.Join(err, run(context.WithoutCancel(ctx), conn, "DETACH "+name)); err != nil {
-		return "", c, err
+		if c, err = contents(ctx, conn, "events_all"); err != nil {
+			return err
+		}
+		if c.Summary, err = summarize(ctx, conn); err != nil {
+			return err
+		}
+		if err := copyTables(ctx, conn, to); err != nil {
+			return err
+		}
+		return unarchive(ctx, conn, to)
+	})
+	if err != nil {
+		return "", c, fmt.Errorf("snapshot: %w", err)
 	}
 	return path, c, nil
 }
 
-// copyTo fills an attached database in one transaction. It has a connection of its own, so that the
-// database can be detached after any failure.
-func (s *Store) copyTo(ctx context.Context, name string) (c Contents, err error) {
+// writeDatabase creates a database in [Store.ExportDir] and returns its path. fill gets a transaction of
+// the store, and the name under which the new database is attached.
+func (s *Store) writeDatabase(ctx context.Context, fill func(conn *sql.Conn, to string) error) (_ string, err error) {
+	conn, err := s.Conn(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+
+	id := uuid.New()
+	name := fmt.Sprintf("copy_%x", id[:8])
+	path := filepath.Join(s.ExportDir(), name+".duckdb")
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, removeAll(path))
+		}
+	}()
+	if err := s.empty(ctx, path); err != nil {
+		return "", err
+	}
+
+	if err := run(ctx, conn, "ATTACH "+literal(path)+" AS "+name); err != nil {
+		return "", err
+	}
+	err = s.inTransaction(ctx, func(conn *sql.Conn) error { return fill(conn, name) })
+	if err == nil {
+		err = run(ctx, conn, "CHECKPOINT "+name)
+	}
+	return path, errors.Join(err, run(context.WithoutCancel(ctx), conn, "DETACH "+name))
+}
+
+// inTransaction runs f with a connection of its own, so that a database can be detached after any failure.
+func (s *Store) inTransaction(ctx context.Context, f func(conn *sql.Conn) error) error {
 	db := s.instance()
 	if db == nil {
-		return c, ErrUnavailable
+		return ErrUnavailable
 	}
 	conn, err := begin(ctx, db, "BEGIN")
 	if err != nil {
-		return c, err
+		return err
 	}
 	defer discard(ctx, conn)
-	if s.Partial() {
-		return c, ErrMissing
+
+	if err := f(conn); err != nil {
+		return err
 	}
-	if c, err = contents(ctx, conn, "events_all"); err != nil {
-		return c, err
-	}
-	if err := copyTables(ctx, conn, name); err != nil {
-		return c, err
-	}
-	if err := unarchive(ctx, conn, name); err != nil {
-		return c, err
-	}
-	return c, run(context.WithoutCancel(ctx), conn, "COMMIT")
+	return run(context.WithoutCancel(ctx), conn, "COMMIT")
 }
 
 // empty creates a database of this version without rows. COPY FROM DATABASE would create the
@@ -136,9 +184,12 @@ func copyTables(ctx context.Context, conn *sql.Conn, to string) error {
 	return nil
 }
 
+// IncomingFolder is the name of [Store.IncomingDir].
+const IncomingFolder = "incoming"
+
 // IncomingDir returns the directory for received copies. It is on the same file system as the
 // database.
-func (s *Store) IncomingDir() string { return filepath.Join(s.opts.Dir, "incoming") }
+func (s *Store) IncomingDir() string { return filepath.Join(s.opts.Dir, IncomingFolder) }
 
 // Receive durably writes a copy into the directory for copies and returns its path. It deletes
 // the remains of earlier attempts.
@@ -150,12 +201,7 @@ func (s *Store) Receive(r io.Reader) (path string, err error) {
 		return "", fmt.Errorf("receive database: %w", err)
 	}
 	path = filepath.Join(s.IncomingDir(), filepath.Base(s.Path()))
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return "", fmt.Errorf("receive database: %w", err)
-	}
-	_, err = io.Copy(f, r)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err := writeSynced(path, r); err != nil {
 		return "", errors.Join(fmt.Errorf("receive database: %w", err), os.RemoveAll(s.IncomingDir()))
 	}
 	return path, nil
@@ -173,7 +219,7 @@ func (s *Store) Verify(ctx context.Context, path string, expected Contents) (_ [
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
-	if got != expected {
+	if got.Rows != expected.Rows || got.Hash != expected.Hash {
 		return nil, fmt.Errorf("%w: %d rows of hash %s, not %d of %s", ErrSnapshot, got.Rows, got.Hash, expected.Rows, expected.Hash)
 	}
 	if err := migrate(ctx, db); err != nil {
@@ -232,17 +278,7 @@ func (s *Store) Restore(ctx context.Context, path string, accept func() error) e
 			return errors.Join(fmt.Errorf("restore: %w", err), s.reopen(ctx))
 		}
 	}
-	// A remaining log would be applied to the new file.
-	err := removeAll(s.Path() + ".wal")
-	if err == nil {
-		err = os.Rename(path, s.Path())
-	}
-	if err == nil {
-		err = durable.SyncDir(s.opts.Dir) // the previous database needs the files
-	}
-	if err == nil {
-		err = emptyDir(s.ArchiveDir()) // the copy has the rows of files in its table
-	}
+	err := replaceDatabase(path, s.opts.Dir)
 	if err != nil {
 		err = fmt.Errorf("restore: %w", err)
 	}

@@ -192,8 +192,8 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 		"truncated":       {whole[:len(whole)/2], contents},
 		"empty":           {nil, contents},
 		"other data":      {bytes.Repeat([]byte("x"), len(whole)), contents},
-		"other row count": {whole, Contents{contents.Rows + 1, contents.Hash}},
-		"other hash":      {whole, Contents{contents.Rows, "0-0-0"}},
+		"other row count": {whole, Contents{Rows: contents.Rows + 1, Hash: contents.Hash}},
+		"other hash":      {whole, Contents{Rows: contents.Rows, Hash: "0-0-0"}},
 	} {
 		received, err := to.Receive(bytes.NewReader(c.data))
 		if err != nil {

@@ -121,6 +121,7 @@ type Store struct {
 	closed        bool
 	written       time.Time // of the last write
 	logged        int       // events written since the last checkpoint
+	merged        time.Time // of the last checkpoint, or of the start
 	unmerged      time.Time // when checkpoints started to fail, or when that was last logged
 }
 
@@ -153,6 +154,7 @@ func Open(o Options) (*Store, error) {
 	o.Dir = dir
 	s := &Store{mu: make(semaphore, 1), heavy: make(semaphore, max(1, o.MemoryLimit/100_000_000)), late: map[int64]time.Time{}, moving: noMonth, opts: o, log: o.Logger.With("component", "store")}
 	s.started = time.Now()
+	s.merged = s.started
 	s.pace = pace{attempts: map[int64]attempt{}, rows: o.RollRows}
 	s.renewScratch()
 	for _, d := range []string{o.Dir, s.spillDir(), s.ExportDir(), s.ArchiveDir()} {
@@ -202,7 +204,7 @@ func (s *Store) open() (err error) {
 		}
 	}
 	_, absent := os.Stat(s.Path())
-	db, err := s.connect(ctx, s.Path())
+	db, err := s.connectOrRepair(ctx)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -116,7 +115,7 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 // logIsFull reports whether DuckDB's log must be merged into the file, even if writes have to wait. The
 // caller holds mu.
 func (s *Store) logIsFull() bool {
-	log, err := os.Stat(filepath.Join(s.opts.Dir, DatabaseFile+".wal"))
+	log, err := os.Stat(s.logPath())
 	return s.logged >= checkpointRows || err == nil && log.Size() >= checkpointLimit
 }
 

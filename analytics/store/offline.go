@@ -1,0 +1,112 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/durable"
+)
+
+// A restore works on the directories of stores that no node has open.
+
+// ErrUnreadable is returned by [AddTo] if the store can't be opened, or its rows can't be read.
+var ErrUnreadable = errors.New("the event database can't be read")
+
+// with opens a store, calls f, and closes it. Unlike [Open], it fails if the database isn't available.
+func with(ctx context.Context, o Options, f func(*Store) error) error {
+	s, err := Open(o)
+	if err != nil {
+		return err
+	}
+	if err = s.Err(); err == nil {
+		err = f(s)
+	}
+	return errors.Join(err, s.Close(context.WithoutCancel(ctx)))
+}
+
+// Unpack makes a snapshot the database in o.Dir, which must have none. It checks and upgrades it.
+func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected Contents) error {
+	return with(ctx, o, func(s *Store) error {
+		path, err := s.Receive(snapshot)
+		if err != nil {
+			return err
+		}
+		if _, err := s.Verify(ctx, path, expected); err != nil {
+			return err
+		}
+		return s.Restore(ctx, path, ctx.Err)
+	})
+}
+
+// AddTo adds what the store in o.Dir has to the one in another directory, which has all its rows in its
+// database. Both must be on the same file system. Of a day that has expired in one of them, the version with more
+// events is kept. After an error other than [ErrUnreadable], the other store is lost.
+func AddTo(ctx context.Context, o Options, other string) error {
+	o.Retention = time.Nanosecond // a retention would prefer rows to greater totals
+	opened := false
+	err := with(ctx, o, func(s *Store) error {
+		if _, err := s.Hash(ctx); err != nil { // reads every row
+			return err
+		}
+		opened = true
+
+		if err := errors.Join(os.RemoveAll(s.IncomingDir()), os.Mkdir(s.IncomingDir(), 0o700)); err != nil {
+			return err
+		}
+		outside, inside := filepath.Join(other, DatabaseFile), filepath.Join(s.IncomingDir(), DatabaseFile)
+		if err := os.Rename(outside, inside); err != nil {
+			return err
+		}
+		if err := s.Merge(ctx, inside); err != nil {
+			return err
+		}
+		return errors.Join(os.Rename(inside, outside), os.RemoveAll(s.IncomingDir()))
+	})
+
+	damaged := err != nil && !opened && ctx.Err() == nil && mayBeDamage(err) && !errors.Is(err, ErrVersion)
+	if damaged {
+		return fmt.Errorf("%w: %w", ErrUnreadable, err)
+	}
+	return err
+}
+
+// Summarize returns what the store in o.Dir has.
+func Summarize(ctx context.Context, o Options) (summary Summary, err error) {
+	err = with(ctx, o, func(s *Store) error {
+		summary, err = s.Summary(ctx)
+		return err
+	})
+	return summary, err
+}
+
+// Install moves the database of one directory, which has all its rows in it, to another one on the same file
+// system. A store there must have been closed properly. After a crash, that has either its old rows or the new ones.
+func Install(from, to string) error {
+	if _, err := os.Stat(filepath.Join(from, DatabaseFile+".wal")); err == nil {
+		return errors.New("the restored database has changes outside its file")
+	}
+	return replaceDatabase(filepath.Join(from, DatabaseFile), to)
+}
+
+// replaceDatabase makes a copy the database in a directory.
+func replaceDatabase(copied, dir string) error {
+	path := filepath.Join(dir, DatabaseFile)
+	if err := os.RemoveAll(path + ".wal"); err != nil { // it would be applied to the new file
+		return err
+	}
+	if err := os.Rename(copied, path); err != nil {
+		return err
+	}
+	if err := durable.SyncDir(dir); err != nil { // the previous database needs its files until then
+		return err
+	}
+
+	// The copy has the rows of files in its table.
+	files := filepath.Join(dir, archiveFolder)
+	return errors.Join(os.RemoveAll(files), os.Mkdir(files, 0o700))
+}

@@ -1,0 +1,52 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+)
+
+// A store can be rebuilt from its rows, except for the totals of expired days and the last names of deleted
+// packages. These are copied as a database without rows, which is upgraded like any other (rebuild.go).
+
+// TotalsStamp returns 16 hexadecimal digits that change with the content of [Store.WriteTotals].
+func (s *Store) TotalsStamp(ctx context.Context) (stamp string, err error) {
+	err = s.read(ctx, func(conn *sql.Conn) error {
+		return conn.QueryRowContext(ctx, `SELECT format('{:016x}', hash(
+			(SELECT sum(hash(day, downloads, views, events)) FROM rolled_days LEFT JOIN rollup_owner_hours USING (day) WHERE expired),
+			(SELECT sum(hash(names)) FROM names)))`).Scan(&stamp)
+	})
+	return stamp, err
+}
+
+// WriteTotals writes the totals of expired days and the names to a new file, and returns its path. The
+// caller removes it.
+func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
+	ctx, done := s.Disposable(ctx)
+	defer done()
+
+	path, err = s.writeDatabase(ctx, func(conn *sql.Conn, to string) error {
+		tables, err := dayTables(ctx, conn)
+		if err != nil {
+			return err
+		}
+		statements := []string{"INSERT INTO " + to + ".names FROM names"}
+		for _, table := range tables {
+			statements = append(statements, "INSERT INTO "+to+"."+table+" BY NAME FROM "+table+" WHERE day IN ("+expiredDays+")")
+		}
+		return run(ctx, conn, statements...)
+	})
+	if err != nil {
+		return "", fmt.Errorf("copy the totals of expired days: %w", err)
+	}
+	return path, nil
+}
+
+// expiredDays selects the days of which only totals are left.
+const expiredDays = `SELECT day FROM rolled_days WHERE expired`
+
+// dayTables returns the tables with the totals of days, and with their state.
+func dayTables(ctx context.Context, conn *sql.Conn) ([]string, error) {
+	return column[string](ctx, conn, `SELECT table_name FROM duckdb_columns() WHERE database_name = current_database() AND column_name = 'day'
+		AND (starts_with(table_name, 'rollup_') OR table_name IN ('rolled_days', 'unrolled_days', 'fold_edges'))`)
+}

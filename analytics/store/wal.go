@@ -1,0 +1,131 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/duckdb/duckdb-go/v2"
+
+	"github.com/tallygate/tallygate/cluster/durable"
+)
+
+// DuckDB opens a database whose write-ahead log ends early, but not one whose log has wrong bytes, as a
+// power failure leaves them. The log has rows together with their positions in the streams. So the store
+// can do without its end: the readers continue at the last positions that remain.
+
+func (s *Store) logPath() string { return s.Path() + ".wal" }
+
+// connectOrRepair opens the database. If only its log prevents that, it keeps a copy of the log, and
+// continues with the part before the damage.
+func (s *Store) connectOrRepair(ctx context.Context) (*sql.DB, error) {
+	db, damage := s.connect(ctx, s.Path())
+	if damage == nil || fileSize(s.logPath()) == 0 || !mayBeDamage(damage) {
+		return db, damage
+	}
+
+	aside := s.logPath() + ".damaged-" + time.Now().UTC().Format("20060102T150405.000Z")
+	if err := os.Rename(s.logPath(), aside); err != nil {
+		return nil, errors.Join(damage, err)
+	}
+
+	length, err := s.intactLength(aside)
+	if err == nil {
+		err = copyBeginning(aside, s.logPath(), length)
+	}
+	if err == nil {
+		db, err = s.connect(ctx, s.Path())
+	}
+	if err != nil {
+		// The log wasn't the cause, and may be needed when that is removed.
+		return nil, errors.Join(damage, os.Rename(aside, s.logPath()))
+	}
+
+	s.log.Error("moved the damaged log of the event database aside; its last events are read again from the spools",
+		"file", aside, "bytes", fileSize(aside), "kept_bytes", length, "err", damage)
+	return db, nil
+}
+
+// intactLength returns the longest beginning of a damaged log with which the database opens. DuckDB doesn't
+// always say where the damage is, so this tries it out. It fails if the database doesn't open without the log.
+func (s *Store) intactLength(log string) (int64, error) {
+	try := func(length int64) error {
+		if err := copyBeginning(log, s.logPath(), length); err != nil {
+			return err
+		}
+		// For reading only, so that DuckDB doesn't merge the log.
+		connector, err := duckdb.NewConnector(s.dsn(s.Path())+"&access_mode=read_only", nil)
+		if err != nil {
+			return err
+		}
+		return connector.Close()
+	}
+	if err := try(0); err != nil {
+		return 0, err
+	}
+
+	intact, damaged := int64(0), fileSize(log)
+	for damaged-intact > 1 {
+		middle := (intact + damaged) / 2
+		switch err := try(middle); {
+		case err == nil:
+			intact = middle
+		case mayBeDamage(err):
+			damaged = middle
+		default:
+			return 0, err
+		}
+	}
+	return intact, nil
+}
+
+// passingCauses are in the errors of DuckDB that say nothing about the content of its files.
+var passingCauses = []string{
+	"Out of Memory", "Cannot allocate memory", "No space left", "Disk quota exceeded", "Too many open files",
+	"Permission denied", "Read-only file system", "Could not set lock", "configure database",
+}
+
+// mayBeDamage reports whether an error may come from the content of a file. DuckDB has no
+// type for such errors, and doesn't always name the log in them.
+func mayBeDamage(err error) bool {
+	for _, cause := range passingCauses {
+		if strings.Contains(err.Error(), cause) {
+			return false
+		}
+	}
+	return true
+}
+
+// copyBeginning replaces a file by the first bytes of another one. Without any, it removes the file.
+func copyBeginning(from, to string, length int64) error {
+	if length == 0 {
+		return durable.Remove(to)
+	}
+
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+
+	if err := writeSynced(to, io.LimitReader(in, length)); err != nil {
+		return fmt.Errorf("copy the intact part of the log: %w", err)
+	}
+	return durable.SyncDir(filepath.Dir(to))
+}
+
+// writeSynced creates or replaces a file, and syncs it.
+func writeSynced(path string, from io.Reader) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, from)
+	return errors.Join(err, f.Sync(), f.Close())
+}

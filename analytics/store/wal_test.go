@@ -1,0 +1,114 @@
+package store
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+)
+
+// crashed returns the directory of a store as a crash leaves it: message 1 is in the database file, and
+// messages 2 to 21 are in its log.
+func crashed(t *testing.T) (dir string, messages []Message) {
+	t.Helper()
+	for i := range 21 {
+		messages = append(messages, message(uint64(i+1), pullOf("img", byte(i+1), time.Now())))
+	}
+	s := open(t, Options{})
+	mustWrite(t, s, messages[0])
+	s = restart(t, s)
+	for _, m := range messages[1:] {
+		mustWrite(t, s, m)
+	}
+
+	dir = t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(s.opts.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	return dir, messages
+}
+
+func changeFile(t *testing.T, path string, change func([]byte) []byte) []byte {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content = change(content)
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return content
+}
+
+func TestDamagedLogCostsOnlyWhatTheSpoolRepeats(t *testing.T) {
+	for name, c := range map[string]struct {
+		damage    func(log []byte) []byte
+		leastRows int
+	}{
+		"zeros after its end":   {func(log []byte) []byte { return append(log, make([]byte, 4096)...) }, 21},
+		"zeros in its last row": {func(log []byte) []byte { clear(log[len(log)-100:]); return log }, 20},
+		"a wrong bit near its end": {
+			func(log []byte) []byte { log[bytes.LastIndex(log, []byte("manifest-fetch"))] ^= 1; return log }, 20,
+		},
+		"a lost page before its last": {func(log []byte) []byte { clear(log[len(log)-8192 : len(log)-4096]); return log }, 15},
+		"only zeros":                  {func(log []byte) []byte { clear(log); return log }, 1},
+		"other data":                  {func(log []byte) []byte { return bytes.Repeat([]byte("text"), 2000) }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, messages := crashed(t)
+			changeFile(t, filepath.Join(dir, DatabaseFile+".wal"), c.damage)
+
+			s := open(t, Options{Dir: dir})
+			if err := s.Err(); err != nil {
+				t.Fatal(err)
+			}
+			rows, _ := strconv.Atoi(query(t, s, "SELECT count(*) FROM events"))
+			if rows < c.leastRows {
+				t.Errorf("%d rows are left, want at least %d", rows, c.leastRows)
+			}
+
+			mustWrite(t, s, messages...)
+			expectRows(t, restart(t, s), "SELECT count(*), count(DISTINCT id) FROM events", "21,21")
+		})
+	}
+}
+
+func TestDamagedLogIsKept(t *testing.T) {
+	dir, _ := crashed(t)
+	log := changeFile(t, filepath.Join(dir, DatabaseFile+".wal"), func(log []byte) []byte { return append(log, make([]byte, 4096)...) })
+	open(t, Options{Dir: dir})
+
+	aside, _ := filepath.Glob(filepath.Join(dir, "*.damaged-*"))
+	if len(aside) != 1 || fileSize(aside[0]) != int64(len(log)) {
+		t.Errorf("got the copies %q, want one of %d bytes", aside, len(log))
+	}
+}
+
+func TestLogOfADamagedDatabaseStaysInPlace(t *testing.T) {
+	dir, _ := crashed(t)
+	size := fileSize(filepath.Join(dir, DatabaseFile+".wal"))
+	changeFile(t, filepath.Join(dir, DatabaseFile), func(file []byte) []byte { clear(file[:12288]); return file })
+
+	s := open(t, Options{Dir: dir})
+	aside, _ := filepath.Glob(filepath.Join(dir, "*.damaged-*"))
+	if s.Err() == nil || len(aside) > 0 || fileSize(s.logPath()) != size {
+		t.Errorf("got %v, the copies %q and a log of %d bytes, want an error and %d bytes", s.Err(), aside, fileSize(s.logPath()), size)
+	}
+}
+
+// The spool keeps events for some days only, so a quiet node must not leave them in the log.
+func TestSmallLogIsMergedWhenItIsOld(t *testing.T) {
+	s := open(t, Options{})
+	mustWrite(t, s, message(1, pullOf("img", 1, time.Now())))
+	if s.maintain(t.Context()); fileSize(s.logPath()) == 0 {
+		t.Fatal("a new log was merged")
+	}
+
+	s.merged = time.Now().Add(-checkpointAge)
+	if s.maintain(t.Context()); fileSize(s.logPath()) > 0 {
+		t.Error("an old log wasn't merged")
+	}
+}
