@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +50,29 @@ var eventColumns = []column{
 	{name: "endpoint_id", expression: "endpoint_id::VARCHAR"},
 	{name: "origin_state", expression: "state"},
 	{name: "mtc_quota_exceeded", expression: "'false'", raw: "false", json: true},
+}
+
+// ownColumns follow in Parquet and NDJSON. With them, an import brings the rows back as they were.
+var ownColumns = []column{
+	{name: "counted", expression: "counted::VARCHAR", raw: "counted", json: true},
+	{name: "uncounted", expression: "uncounted"},
+	{name: "bot", expression: "bot::VARCHAR", raw: "bot", json: true},
+	{name: "sender", expression: "sender"},
+	{name: "arch", expression: "arch"},
+	{name: "domain", expression: "domain"},
+	{name: "path", expression: "path"},
+	{name: "reference", expression: "reference"},
+	{name: "digest", expression: "digest"},
+	{name: "client", expression: "client"},
+	{name: "client_version", expression: "client_version"},
+	{name: "client_class", expression: "client_class"},
+	{name: "page", expression: "page"},
+	{name: "asn", expression: "asn::VARCHAR", raw: "asn::BIGINT", json: true}, // Spark has no unsigned numbers
+	{name: "network_owner", expression: "network_owner"},
+	{name: "status", expression: "status::VARCHAR", raw: "status", json: true},
+	{name: "origin_host", expression: "origin_host"},
+	{name: "node", expression: "node"},
+	{name: "region", expression: "region"},
 }
 
 // confidence converts the column to a number from 0 to 1. Imported events may already have a
@@ -163,11 +187,15 @@ func (x *export) parquet(ctx context.Context) error {
 	return x.copyParquet(ctx, &s)
 }
 
-// columns are those of the query, or the hosted service's.
+// columns are those of the query, or the hosted service's. CSV has no others, because its consumers load it by position.
 func (x *export) columns() ([]column, error) {
-	if len(x.q.Columns) == 0 {
+	if len(x.q.Columns) == 0 && x.q.Format == CSV {
 		return eventColumns, nil
 	}
+	if len(x.q.Columns) == 0 {
+		return slices.Concat(eventColumns, ownColumns), nil
+	}
+
 	columns := make([]column, len(x.q.Columns))
 	for i, name := range x.q.Columns {
 		text, err := report.EventText(name)

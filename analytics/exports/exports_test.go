@@ -120,7 +120,7 @@ func TestEventColumns(t *testing.T) {
 	if err := json.Unmarshal([]byte(line), &object); err != nil {
 		t.Fatal(err)
 	}
-	if object["origin_latitude"] != 48.1 || object["dnt"] != false || object["pixel"] != nil || object["variables"].(map[string]any)["a"] != `x"y` || len(object) != len(eventColumns) {
+	if object["origin_latitude"] != 48.1 || object["dnt"] != false || object["pixel"] != nil || object["variables"].(map[string]any)["a"] != `x"y` || len(object) != len(eventColumns)+len(ownColumns) {
 		t.Errorf("object %v", object)
 	}
 }

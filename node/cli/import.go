@@ -28,7 +28,7 @@ import (
 
 type importCommand struct {
 	remote
-	File    string `arg:"" predictor:"file" help:"File with one JSON event per line, or a CSV export of events. It can be compressed with gzip. - reads standard input."`
+	File    string `arg:"" predictor:"file" help:"File with one JSON event per line, or an export of events as CSV or Parquet. Text can be compressed with gzip. - reads standard input."`
 	Owner   string `env:"-" required:"" help:"Organization or user that the events belong to." placeholder:"OWNER"`
 	Package string `env:"-" xor:"target" help:"Name or ID of the package for all events. Default: $$package or $$tracking_pixel in each JSON event, or the columns of a CSV file." placeholder:"PACKAGE"`
 	Pixel   string `env:"-" xor:"target" help:"Name or ID of the tracking pixel for all events." placeholder:"PIXEL"`
@@ -37,7 +37,7 @@ type importCommand struct {
 	output
 }
 
-func (c *importCommand) Run(ctx context.Context, env *environment) error {
+func (c *importCommand) Run(ctx context.Context, env *environment) (err error) {
 	body, err := c.open(env)
 	if err != nil {
 		return err
@@ -51,6 +51,15 @@ func (c *importCommand) Run(ctx context.Context, env *environment) error {
 			file = io.NewSectionReader(f, 0, info.Size())
 			from, size = wholeFile{file}, file.Size()
 		}
+	}
+	isParquet, from := sniffParquet(file, from)
+	if isParquet {
+		var lines *parquetLines
+		if lines, err = parquetAsLines(file, from); err != nil {
+			return err
+		}
+		defer func() { err = cmp.Or(lines.failure(), err) }()
+		from, size = lines, -1
 	}
 	watched, bar := sending(env, from, size, "importing")
 	in := bufio.NewReaderSize(watched, 64<<10)
@@ -66,7 +75,7 @@ func (c *importCommand) Run(ctx context.Context, env *environment) error {
 	defer done()
 	key := c.Key
 	var header []string
-	if file != nil && key == "" {
+	if file != nil && key == "" && !isParquet { // the rows of an export have IDs, and never count twice
 		var earlier []string
 		if key, earlier, err = c.keys(ctx, file); err != nil {
 			return err

@@ -99,6 +99,10 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 	now := l.h.opts.Now()
 	objects, fault := collect.Parse(line, nil, l.limits, now)
 	if fault != nil || len(objects) != 1 {
+		// With its variables, a row of our own exports can have more keys than an event.
+		if r := l.exportedRow(line); r != nil && r.own && json.Valid(line) {
+			return r.decode()
+		}
 		return nil, undecodable(noObject(line, len(objects), fault))
 	}
 	o := &objects[0]
@@ -417,7 +421,7 @@ var otherFormats = []struct{ magic, contains, message string }{
 	{"PK\x03\x04", "opendocument.spreadsheet", saveAsCSV},
 	{"PK\x03\x04", "", "this is a zip archive: unpack it and import the files in it"},
 	{"\xd0\xcf\x11\xe0", "", saveAsCSV}, // Excel before 2007
-	{"PAR1", "", "this is a Parquet file: convert it to CSV or to lines of JSON"},
+	{"PAR1", "", "this is a Parquet file: import it with `tallygate import`, or send the export as lines of JSON (format=ndjson)"},
 	{"\x28\xb5\x2f\xfd", "", "this file is compressed with zstd: decompress it, or use gzip"},
 	{"\xfd7zX", "", "this file is compressed with xz: decompress it, or use gzip"},
 	{"BZh9", "", "this file is compressed with bzip2: decompress it, or use gzip"},

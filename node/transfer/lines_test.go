@@ -87,6 +87,9 @@ func TestFormatDetection(t *testing.T) {
 	}
 }
 
+// tableWarnings are those about each table without Tallygate's own columns.
+const tableWarnings = "0 " + comparedWithImports + "\n0 " + lacksOwnColumns + "\n"
+
 func TestWarningsAboutTableValues(t *testing.T) {
 	env := newTestEnv(t)
 	i := env.importBody("/v2/acme/import", `Downloads of May;;;;;;;;
@@ -107,7 +110,7 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 	for _, l := range append(i.Warnings, i.Errors...) {
 		fmt.Fprintf(&messages, "%d %s\n", l.Line, l.Message)
 	}
-	if want := `0 ignored unknown columns, with the number of their values: Channel (2)
+	if want := tableWarnings + `0 ignored unknown columns, with the number of their values: Channel (2)
 4 ignored variables: not a JSON object (rows like this: 1)
 4 ignored origin_latitude: not a number of degrees (rows like this: 1)
 4 ignored origin_country: not a country code of two letters (rows like this: 1)
@@ -131,7 +134,7 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 		}
 	}
 	const row = `{"id":"j%d","time":"2026-11-02 09:30:00","package":"rocket","channel":"stable","empty":null}` + "\n"
-	if i := env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil); len(i.Warnings) != 1 || !strings.HasSuffix(i.Warnings[0].Message, ": channel (2)") {
+	if i := env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil); len(i.Warnings) != 3 || !strings.HasSuffix(i.Warnings[2].Message, ": channel (2)") {
 		t.Errorf("lines of an export: got %+v", i)
 	}
 }
@@ -152,7 +155,7 @@ r7;2026-11-02 09:30:00;rocket;1`+"\x00.\x001\x000\x00"+`;;
 	for _, l := range append(i.Warnings, i.Errors...) {
 		fmt.Fprintf(&messages, "%d %s\n", l.Line, l.Message)
 	}
-	if want := `3 skipped because the client asked not to be tracked
+	if want := tableWarnings + `3 skipped because the client asked not to be tracked
 4 a spreadsheet rounded the id: import the original file
 5 a spreadsheet changed the version to a date: import the original file
 6 a spreadsheet changed the version to a date: import the original file

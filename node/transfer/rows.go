@@ -29,11 +29,13 @@ import (
 // another table with such columns. The hosted service exports some rows twice; rows with the same
 // id count once. The file has no client addresses. Its pseudonyms are kept.
 type rows struct {
-	lines  *lines // of the same body
-	table  *imports.Rows
-	fields []string
-	column map[string]int // by name in an events export
-	zone   *time.Location // of times without an offset; nil: UTC
+	lines   *lines // of the same body
+	table   *imports.Rows
+	fields  []string
+	column  map[string]int // by name in an events export
+	zone    *time.Location // of times without an offset; nil: UTC
+	own     bool           // it has columns of Tallygate; see exported.go
+	decoded bool           // at least one row
 
 	unknown []int           // columns that aren't imported
 	ignored map[int]ignored // by column
@@ -84,6 +86,7 @@ func isHeader(fields []string) bool {
 func newRows(l *lines, table *imports.Rows) *rows {
 	r := &rows{lines: l, table: table, column: findColumns(table.Header), ignored: map[int]ignored{}}
 	_, r.zone = columnZone(table.Header[r.column["time"]])
+	r.own = findOwnColumns(table.Header, r.column)
 	known := slicesx.Set(slices.Collect(maps.Values(r.column)))
 	for i := range table.Header {
 		if !known[i] {
@@ -181,7 +184,7 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 		return nil, undecodable("a spreadsheet changed the version to a date: import the original file")
 	}
 	r.lines.refresh()
-	to, problem := r.belongs(r.get("package"), r.get("pixel"))
+	to, problem := r.artifact()
 	if problem != nil {
 		return nil, problem
 	}
@@ -190,7 +193,13 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 			r.ignore(i)
 		}
 	}
-	return r.row(to, id, when), nil
+
+	r.decoded = true
+	e := r.row(to, id, when)
+	if r.own {
+		r.keepOwnColumns(e)
+	}
+	return e, nil
 }
 
 // Patterns of long numbers, and of versions such as 1.10 and 1-2, after English and German spreadsheets have changed them.
@@ -200,6 +209,14 @@ var (
 )
 
 const months = `(Jan|Feb|Mar|Mär|Mrz|Apr|May|Mai|Jun|Jul|Aug|Sep|Oct|Okt|Nov|Dec|Dez)`
+
+// artifact returns the artifact of the current row. Its IDs survive a rename, and its names a move to another cluster.
+func (r *rows) artifact() (artifact, *imports.Log) {
+	if to, problem := r.belongs(r.get("package_id"), r.get("pixel_id")); problem == nil && (to.pixel != nil || r.get("pixel") == "") {
+		return to, nil
+	}
+	return r.belongs(r.get("package"), r.get("pixel"))
+}
 
 // belongs returns the artifact of a row's event, from the path or from the columns.
 func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
@@ -356,6 +373,13 @@ func (r *rows) Summary() (list []imports.Log) {
 	}
 	if len(unknown) > 0 {
 		warn(0, "ignored unknown columns, with the number of their values: "+strings.Join(unknown, ", "))
+	}
+
+	if r.decoded && !r.own {
+		warn(0, lacksOwnColumns)
+	}
+	if r.decoded {
+		warn(0, comparedWithImports)
 	}
 	return list
 }
