@@ -62,10 +62,7 @@ type Options struct {
 	// database before they move to Parquet files. Zero means 2; negative means all.
 	Retention    time.Duration
 	ArchiveAfter int
-	// ArchiveURL is a bucket that gets a copy of all events, and ArchiveCredentials its
-	// credentials file: see [bucket.Open]. If empty, no copy is made.
-	ArchiveURL         string
-	ArchiveCredentials string
+	Archive      Archive
 
 	// Country and ASN are network databases in any format that [geo] supports. Either may have no
 	// file, and both may have the same. Those with a URL are updated automatically.
@@ -89,6 +86,14 @@ type Options struct {
 	// Fault is called at named steps, such as "recorder append", for tests that make them panic or
 	// stall. It may be nil.
 	Fault func(step string)
+}
+
+// Archive configures the continuous backup; see [bucket.ArchiveOptions].
+type Archive struct {
+	URL, Credentials string // see [bucket.Open]; without a URL, no copy is made
+	Passphrase       string
+	Catalog          bucket.Catalog
+	OnRound          func()
 }
 
 // Analytics records a node's events and answers queries.
@@ -213,13 +218,25 @@ func Open(o Options) (_ *Analytics, err error) {
 		return nil, err
 	}
 	a.manager = peers.NewManager(managed)
-	if o.ArchiveURL != "" {
-		to, err := bucket.Open(o.ArchiveURL, o.ArchiveCredentials)
+	if o.Archive.URL != "" {
+		to, err := bucket.Open(o.Archive.URL, o.Archive.Credentials)
 		if err != nil {
 			return nil, err
 		}
 		a.archive = bucket.NewArchive(bucket.ArchiveOptions{
-			Destination: to, Node: o.NodeID, Database: database, Store: a.store, Retention: o.Retention, Clock: a.clock.Time, Logger: o.Logger, Registerer: o.Registerer,
+			Destination: to,
+			Node:        o.NodeID,
+			Database:    database,
+			Dir:         storeDir,
+			Store:       a.store,
+			Retention:   o.Retention,
+			Clock:       a.clock.Time,
+			Passphrase:  o.Archive.Passphrase,
+			Catalog:     o.Archive.Catalog,
+			Salts:       a.salts.Backup,
+			OnRound:     o.Archive.OnRound,
+			Logger:      o.Logger,
+			Registerer:  o.Registerer,
 		})
 		a.services = append(a.services, service{"ship", a.archive.Serve})
 	}
@@ -248,6 +265,23 @@ func (a *Analytics) Recorder() *recorder.Recorder { return a.recorder }
 
 // Salts returns the salts of this month and, once known, the next, for a backup.
 func (a *Analytics) Salts() map[string][]byte { return a.salts.Backup() }
+
+// backupPatience is how long a backup waits for the newest events to be stored.
+const backupPatience = 10 * time.Second
+
+// OpenCopy returns a copy of a store for a backup: of this node's, or of another analytics node's. It has the events
+// that were acknowledged before, unless they are slow to arrive. The caller must close it.
+func (a *Analytics) OpenCopy(ctx context.Context) (*peers.Copy, error) {
+	if a.peers == nil {
+		return nil, peers.ErrNoStore
+	}
+
+	waiting, cancel := context.WithTimeout(ctx, backupPatience)
+	defer cancel()
+	_, _ = a.AwaitRecorded(waiting) // a backup without the newest events is better than none
+
+	return peers.OpenCopy(ctx, a.catchUp, a.caller, a.peers.Nodes(), a.self)
+}
 
 // Enricher adds data derived from the source of a request. It is a routing.Enricher.
 func (a *Analytics) Enricher() *enrich.Enricher { return a.enricher }

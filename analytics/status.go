@@ -34,6 +34,8 @@ type StoreStatus struct {
 	Bytes  int64     `json:"bytes"` // on disk, without files of old events
 	Error  string    `json:"error,omitempty"`
 
+	FirstDay time.Time `json:"first_day,omitzero"` // with events or totals
+
 	// Files of old events, and their rows. MissingFiles are recorded, but don't exist or are
 	// damaged.
 	Files        int   `json:"files,omitempty"`
@@ -56,7 +58,7 @@ func (a *Analytics) Status(ctx context.Context) Status {
 	if a.store != nil {
 		s, err := a.store.Status(ctx)
 		st.Store = &StoreStatus{
-			Events: s.Events, Oldest: s.Oldest, Newest: s.Newest, Bytes: s.Bytes, Error: text(err),
+			Events: s.Events, Oldest: s.Oldest, Newest: s.Newest, Bytes: s.Bytes, Error: text(err), FirstDay: s.FirstDay,
 			Files: s.Archived.Files, FileEvents: s.Archived.Rows, FileBytes: s.Archived.Bytes, MissingFiles: s.Archived.Missing,
 		}
 		if a.archive != nil {

@@ -42,7 +42,7 @@ func (n *Node) openAnalytics() (err error) {
 		SpoolBytes:  n.settings.SpoolMaxBytes,
 		StoreMemory: n.settings.AnalyticsMemory,
 		Retention:   n.settings.Retention, ArchiveAfter: n.settings.ArchiveAfter,
-		ArchiveURL: n.settings.ArchiveURL, ArchiveCredentials: n.settings.ArchiveCredentials,
+		Archive: n.archiveOptions(),
 		NATSURL: n.settings.NATS.URL, NATSCredentials: n.settings.NATS.Credentials, NATSReplicas: n.settings.NATS.Replicas,
 		NATSCertificate: n.settings.NATS.Certificate, NATSKey: n.settings.NATS.Key,
 		Cluster:    n.analyticsCluster(),

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -11,17 +10,13 @@ import (
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/problems"
-	"github.com/tallygate/tallygate/cluster/durable"
 	"github.com/tallygate/tallygate/cluster/trust"
 	"github.com/tallygate/tallygate/node/certificates"
+	"github.com/tallygate/tallygate/node/datadir"
 )
 
-const (
-	// lastBackupFile has the time of the last backup that this node wrote.
-	lastBackupFile = "last-backup"
-	// lossShown is how long lost events are a problem.
-	lossShown = time.Hour
-)
+// lossShown is how long lost events are a problem.
+const lossShown = time.Hour
 
 // newProblems creates the finder of problems.
 func (n *Node) newProblems() {
@@ -107,22 +102,17 @@ func (n *Node) observed(recording *analytics.Status) (o problems.Observed) {
 		}
 		o.Faults = append(o.Faults, f)
 	}
-	if text, err := os.ReadFile(filepath.Join(n.settings.DataDir, lastBackupFile)); err == nil {
-		o.Backup, _ = time.Parse(time.RFC3339, strings.TrimSpace(string(text))) // a damaged file means none
+	o.Backup, o.StatisticsBackup = datadir.LastBackup(n.settings.DataDir)
+	if s := recording.Store; s != nil {
+		o.FirstDay, o.LastEvent = s.FirstDay, s.Newest
 	}
 	return o
 }
 
 // storeRemedy says what to do if the analytics database can't be used.
 func (n *Node) storeRemedy() string {
-	return "If the file is damaged, stop the node, move the folder " + filepath.Join(n.settings.DataDir, "analytics") + " away, and start it"
-}
-
-// noteBackup records that a backup was written. A full disk must not make the backup fail.
-func (n *Node) noteBackup() {
-	if err := durable.WriteFile(filepath.Join(n.settings.DataDir, lastBackupFile), []byte(time.Now().UTC().Format(time.RFC3339)+"\n")); err != nil {
-		n.logger.Warn("cannot record the time of the backup", "err", err)
-	}
+	return "If the file is damaged, stop the node, and run `tallygate restore --statistics-only` with your backup or archive. " +
+		"If you have neither, or another analytics node has the events, move the folder " + filepath.Join(n.settings.DataDir, "analytics") + " away instead"
 }
 
 // certificateState returns the certificates that need a person, and the domains that depend on them.

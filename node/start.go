@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/node/lifecycle"
 	"github.com/tallygate/tallygate/node/probe"
 	"github.com/tallygate/tallygate/node/publish"
+	"github.com/tallygate/tallygate/node/restore"
 	"github.com/tallygate/tallygate/node/server"
 	"github.com/tallygate/tallygate/node/traces"
 	"github.com/tallygate/tallygate/node/version"
@@ -52,6 +53,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		return err
 	}
 	n.stack.Push("data directory", func(context.Context) error { return lock.Close() })
+	if err := restore.CheckFinished(dir); err != nil {
+		return err
+	}
 	if err := portsFree(n.settings); err != nil {
 		return err
 	}
@@ -187,7 +191,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	api = admin.New(admin.Options{
 		Options: n.apiOptions(), Transfer: transfers,
 		Access: n.access, Routes: n.routes(), SQL: n.analytics.SQL(),
-		Status: n.Status, Ready: n.Ready, Pages: pages, Cluster: clusterAdmin{n.cluster, n}, Sealer: n.cluster.Sealer(), Apt: n.apt, Certificates: n.certs, Served: n.served, RegistryProblems: n.registryProblems, OriginTransport: n.origins.Transport(), Session: n.sessionSecret,
+		Status: n.Status, Ready: n.Ready, Pages: pages, Cluster: clusterAdmin{n.cluster, n}, Backups: backups{n}, Sealer: n.cluster.Sealer(), Apt: n.apt, Certificates: n.certs, Served: n.served, RegistryProblems: n.registryProblems, OriginTransport: n.origins.Transport(), Session: n.sessionSecret,
 		Gatherer: n.registry, Address: n.address, BaseURL: n.publicURL, ListenerURL: n.adminURL, Origin: n.settings.SignIn.Origin,
 	})
 	limited := admin.Limit(n.settings.RequestsPerSource, n.settings.Proxies, api.Remote())

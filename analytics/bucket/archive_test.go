@@ -33,6 +33,20 @@ func (m *fakeArchive) ExportDir() string                               { return 
 func (m *fakeArchive) Archived() []store.ArchivedFile                  { return m.list }
 func (m *fakeArchive) RecentDays(context.Context) ([]store.Day, error) { return nil, nil }
 
+func (m *fakeArchive) Summary(context.Context) (store.Summary, error) { return store.Summary{}, nil }
+func (m *fakeArchive) TotalsStamp(context.Context) (string, error)    { return "0123456789abcdef", nil }
+
+func (m *fakeArchive) WriteTotals(context.Context) (string, error) {
+	path := filepath.Join(m.dir, "totals")
+	return path, os.WriteFile(path, []byte("totals"), 0o600)
+}
+
+// eventFiles returns the files of an archive, without those that only a restore reads.
+func eventFiles(t *testing.T, dir string) []string {
+	t.Helper()
+	return slices.DeleteFunc(listFiles(t, dir), func(name string) bool { return strings.HasPrefix(name, restoreDir) })
+}
+
 func (m *fakeArchive) add(t *testing.T, n int, size int) {
 	t.Helper()
 	name := fmt.Sprintf("owner=acme/month=2026-%02d/01a20f0a-4ea3-7f26-bf1b-%012d.parquet", n%12+1, n)
@@ -82,7 +96,7 @@ func (h *hookedDestination) Replace(ctx context.Context, name string, from io.Re
 
 func newArchive(t *testing.T, to Destination, node string, s Store, retention time.Duration) *Archive {
 	return NewArchive(ArchiveOptions{
-		Destination: to, Node: node, Store: s, Retention: retention, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Destination: to, Node: node, Dir: t.TempDir(), Store: s, Retention: retention, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
 }
 
@@ -90,7 +104,10 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	s3, _ := newBucket(t)
 	writes, fail := 0, ""
 	to := &hookedDestination{s3, func(name string) error {
-		if writes++; fail != "" && strings.Contains(name, fail) {
+		if name != listFile {
+			writes++
+		}
+		if fail != "" && strings.Contains(name, fail) {
 			return errTest
 		}
 		return nil
@@ -293,10 +310,9 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 		if err := a.Sync(t.Context()); err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
-		list, err := to.List(t.Context(), "")
-		delete(list, claimFile)
-		if err != nil || len(list) != files {
-			t.Errorf("%s: %d files, want %d: %v, %v", what, len(list), files, list, err)
+		list := slices.DeleteFunc(eventFiles(t, dir), func(name string) bool { return name == claimFile })
+		if len(list) != files {
+			t.Errorf("%s: %d files, want %d: %v", what, len(list), files, list)
 		}
 		expectEvents(t, what, dir, int(sequence))
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -22,11 +23,10 @@ const firstDatabase = "00000000"
 // if there is none, the next one gets a new ID. A copy that replaces the database keeps the ID, because it
 // has all events of the earlier one.
 func DatabaseID(dir, database string) (string, error) {
-	path := filepath.Join(dir, "database.id")
 	_, err := os.Stat(filepath.Join(dir, database))
 	switch {
 	case err == nil:
-		id, err := os.ReadFile(path)
+		id, err := os.ReadFile(filepath.Join(dir, idFile))
 		if err == nil {
 			return string(id), nil
 		}
@@ -37,32 +37,40 @@ func DatabaseID(dir, database string) (string, error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("open the events database: %w", err)
 	}
-	id := make([]byte, 4)
-	rand.Read(id) //nolint:errcheck // crypto/rand.Read never fails since Go 1.24
+	return NewDatabaseID(dir)
+}
+
+// NewDatabaseID gives the database in a directory a new ID, so that its files replace none in an archive.
+func NewDatabaseID(dir string) (string, error) {
+	random := make([]byte, 4)
+	rand.Read(random) //nolint:errcheck // crypto/rand.Read never fails since Go 1.24
+	id := hex.EncodeToString(random)
+
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
-	if err := durable.WriteFile(path, []byte(hex.EncodeToString(id))); err != nil {
+	if err := durable.WriteFile(filepath.Join(dir, idFile), []byte(id)); err != nil {
 		return "", fmt.Errorf("save the ID of the events database: %w", err)
 	}
-	return hex.EncodeToString(id), nil
+	return id, nil
 }
 
-// databaseSuffix ends the names of files whose database isn't the first one of its bucket.
-var databaseSuffix = regexp.MustCompile(`-[0-9a-f]{8}\.parquet$`)
+// idFile is next to the database.
+const idFile = "database.id"
 
-// named returns the name in the bucket of a file of this node's database.
-func (a *Archive) named(path string) string {
-	return strings.TrimSuffix(path, ".parquet") + a.suffix
-}
+// databaseSuffix is before the extension in the names of files whose database isn't the first one of its archive.
+var databaseSuffix = regexp.MustCompile(`(-[0-9a-f]{8})\.[a-z]+$`)
 
-// owns reports whether a file in the bucket is of this node's present database.
-func (a *Archive) owns(name string) bool {
-	if a.suffix == plainSuffix {
-		return !databaseSuffix.MatchString(name)
+// suffixOf returns the suffix of the database to which a file belongs. It is empty for the first one.
+func suffixOf(name string) string {
+	if m := databaseSuffix.FindStringSubmatch(name); m != nil {
+		return m[1]
 	}
-	return strings.HasSuffix(name, a.suffix)
+	return ""
 }
 
-// plainSuffix ends the names of files of the first database of a bucket.
-const plainSuffix = ".parquet"
+// withSuffix returns the name of a database's file in the archive.
+func withSuffix(name, suffix string) string {
+	extension := path.Ext(name)
+	return strings.TrimSuffix(name, extension) + suffix + extension
+}

@@ -59,7 +59,7 @@ func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 				a := newArchive(t, to, "n1", m, 0)
 				a.opts.Database = cmp.Or(database, a.opts.Database)
 				must(t, a.Sync(t.Context()))
-				return listFiles(t, dir)
+				return eventFiles(t, dir)
 			}
 			before := run(lost, 7)
 			if len(before) != 3 {
@@ -102,8 +102,8 @@ func TestMonthsExpireByATrustedClock(t *testing.T) {
 	} {
 		a := newArchive(t, to, "n1", m, tt.retention)
 		a.opts.Clock = func(time.Time) (time.Time, error) { return tt.now, tt.doubt }
-		if must(t, a.Sync(t.Context())); len(listFiles(t, dir)) != tt.files {
-			t.Errorf("%+v: files %q", tt, listFiles(t, dir))
+		if must(t, a.Sync(t.Context())); len(eventFiles(t, dir)) != tt.files {
+			t.Errorf("%+v: files %q", tt, eventFiles(t, dir))
 		}
 	}
 }

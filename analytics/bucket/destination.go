@@ -4,6 +4,7 @@
 //	owner=acme/date=2026-11-23/events.parquet    a finished day: see [Export]
 //	owner=acme/month=2026-08/UUID.parquet        an old month: see [Archive]
 //	_recent/owner=acme/…                         events that have no such file yet
+//	_restore/…                                   what else a restore needs: see [OpenBackup]
 //
 // The destination itself holds the state, so that a node which was interrupted or replaced
 // lists it and continues. Files are replaced as a whole, and only those below _recent: other
@@ -63,7 +64,7 @@ func Open(address, credentialsFile string) (Destination, error) {
 		return openBucket(address, credentialsFile)
 	}
 	if err := os.MkdirAll(address, 0o750); err != nil {
-		return nil, fmt.Errorf("export destination: %w", allow(address, err))
+		return nil, fmt.Errorf("create the directory for events: %w", allow(address, err))
 	}
 	return directory(address), nil
 }
@@ -126,13 +127,25 @@ func (d directory) List(_ context.Context, prefix string) (map[string]Object, er
 // unfinished begins the names of files that are being written to a directory.
 const unfinished = ".new-"
 
-// Add links the file to its name. Unlike a rename, that fails if the name exists.
 func (d directory) Add(ctx context.Context, name string, from io.ReaderAt, size int64) error {
-	err := d.write(ctx, name, from, size, os.Link)
+	err := d.write(ctx, name, from, size, linkNew)
 	if errors.Is(err, fs.ErrExist) {
 		return ErrExists
 	}
 	return err
+}
+
+// linkNew gives a file a name that must not exist. File systems without hard links, such as many network shares,
+// can't check that in the same step.
+func linkNew(old, name string) error {
+	err := os.Link(old, name)
+	if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EPERM) {
+		return err
+	}
+	if _, err := os.Lstat(name); err == nil {
+		return fs.ErrExist
+	}
+	return os.Rename(old, name)
 }
 
 func (d directory) Replace(ctx context.Context, name string, from io.ReaderAt, size int64) error {

@@ -182,7 +182,7 @@ func (e *Export) Once(ctx context.Context) error {
 		days[day.Format(time.DateOnly)] = true
 		for _, owner := range owners {
 			names[e.name(owner, day)] = true
-			files = append(files, recentFile{e.name(owner, day), time.Time{}, func(f *os.File) (int64, error) { return e.write(ctx, f, owner, day) }})
+			files = append(files, recentFile{e.name(owner, day), func(f *os.File) (int64, error) { return e.write(ctx, f, owner, day) }})
 		}
 	}
 	if err := replaceRecent(ctx, e.opts.Destination, e.opts.Dir, files, func(name string) bool { return exported(dateOf(name)) }); err != nil {

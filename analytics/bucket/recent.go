@@ -17,21 +17,17 @@ const (
 	// recentInterval is how often they are replaced. If one attempt fails, the next still keeps
 	// them less than an hour behind.
 	recentInterval = 20 * time.Minute
-	// clockSkew is how much the clocks of a node and of a service may differ.
-	clockSkew = time.Hour
 	// recentRetry is when they are replaced again after an error.
 	recentRetry = 5 * time.Minute
 )
 
 // recentFile is a file below _recent.
 type recentFile struct {
-	name    string    // as it would be without _recent
-	changed time.Time // its events haven't changed later; zero: unknown
-	write   func(to *os.File) (rows int64, err error)
+	name  string // as it would be without _recent
+	write func(to *os.File) (rows int64, err error)
 }
 
-// replaceRecent deletes the files that are obsolete, and replaces those of the list whose events
-// have changed.
+// replaceRecent deletes the files that are obsolete, and replaces those of the list.
 func replaceRecent(ctx context.Context, to Destination, dir string, files []recentFile, obsolete func(name string) bool) error {
 	listed := map[string]bool{}
 	for _, f := range files {
@@ -44,10 +40,7 @@ func replaceRecent(ctx context.Context, to Destination, dir string, files []rece
 	errs := []error{err}
 	for _, f := range files {
 		name := recentDir + f.name
-		old, exists := present[name]
-		if exists && !f.changed.IsZero() && old.Modified.After(f.changed.Add(clockSkew)) {
-			continue
-		}
+		_, exists := present[name]
 		rows, _, err := put(ctx, to.Replace, dir, name, f.write)
 		if err == nil && rows == 0 && exists {
 			err = to.Remove(ctx, name)

@@ -3,7 +3,6 @@ package peers
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -225,8 +224,7 @@ func (c *CatchUp) attempt(ctx context.Context, from Other, reason string) (copie
 	start := time.Now()
 	err = c.copyFrom(ctx, from)
 	c.update(func(s *CatchUpStatus) { s.From = "" })
-	f, _ := errors.AsType[*Failure](err)
-	busy := f != nil && f.Code == codeCopying
+	busy := isCopying(err)
 	if busy && !c.queued {
 		c.log.Info("another node is already copying that database; waiting", "peer", from.ID)
 	}

@@ -20,6 +20,12 @@ const (
 	codeCopying = "copying"
 )
 
+// isCopying reports whether a request for a copy failed only because another one is being made.
+func isCopying(err error) bool {
+	f, ok := errors.AsType[*Failure](err)
+	return ok && f.Code == codeCopying
+}
+
 // copyHead comes before the file.
 type copyHead struct {
 	Contents store.Contents `json:"contents"`
@@ -141,20 +147,22 @@ func (c *CatchUp) Handlers() map[string]http.Handler {
 			return c.opts.Store.DayTotals(ctx, before)
 		}),
 		PathCopy: handle(func(ctx context.Context, _ struct{}, w io.Writer) (any, error) {
-			select {
-			case c.copies <- struct{}{}:
-				defer func() { <-c.copies }()
-			default:
-				return nil, &Failure{Code: codeCopying, Message: "sending a copy of the database to another node"}
-			}
-			return nil, c.serve(ctx, w)
+			return nil, c.serve(ctx, w, c.opts.Store.Snapshot)
 		}),
 	}
 }
 
-func (c *CatchUp) serve(ctx context.Context, w io.Writer) (err error) {
+// serve writes a copy of the store, unless it is writing another one.
+func (c *CatchUp) serve(ctx context.Context, w io.Writer, snapshot func(context.Context) (string, store.Contents, error)) (err error) {
+	select {
+	case c.copies <- struct{}{}:
+		defer func() { <-c.copies }()
+	default:
+		return &Failure{Code: codeCopying, Message: "sending a copy of the database to another node"}
+	}
+
 	gaps := c.opts.Gaps.List() // a copy of another store may fill them after the snapshot
-	path, contents, err := c.opts.Store.Snapshot(ctx)
+	path, contents, err := snapshot(ctx)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/timex"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -21,8 +20,6 @@ const (
 	// renewalOverdue is the remaining lifetime of a node's certificate at which its renewal has failed.
 	// It lives for a month, and is renewed in the last third.
 	renewalOverdue = 7 * 24 * time.Hour
-	// backupOverdue is the age of the last backup at which daily backups have clearly stopped.
-	backupOverdue = 7 * 24 * time.Hour
 	// enoughDisk is the free space in bytes that is enough on a disk of any size.
 	enoughDisk = 20e9
 )
@@ -47,8 +44,15 @@ type Node struct {
 
 // Observed is what a node reports about itself. Nodes of earlier releases report nothing.
 type Observed struct {
-	Faults []Fault   `json:"faults,omitempty"`
-	Backup time.Time `json:"backup,omitzero"` // when it last wrote one
+	Faults []Fault `json:"faults,omitempty"`
+
+	// Backup is when it last copied the catalog to a backup or archive, and StatisticsBackup the statistics.
+	Backup           time.Time `json:"backup,omitzero"`
+	StatisticsBackup time.Time `json:"statistics_backup,omitzero"`
+
+	// FirstDay and LastEvent are the bounds of what its store has. They are zero without a store.
+	FirstDay  time.Time `json:"first_day,omitzero"`
+	LastEvent time.Time `json:"last_event,omitzero"`
 }
 
 type nodeFacts struct {
@@ -97,13 +101,6 @@ func (c *Cluster) since(n *Node) time.Time {
 func (c *Cluster) voters() (all, up int) {
 	votes := func(n *Node) bool { return n.Role != cluster.RoleReplica }
 	return len(c.named(votes)), len(c.named(func(n *Node) bool { return votes(n) && n.responds() }))
-}
-
-func (c *Cluster) lastBackup() (last time.Time) {
-	for i := range c.Nodes {
-		last = timex.Latest(last, c.Nodes[i].Backup)
-	}
-	return last
 }
 
 // clockOffsets returns how far the clock of each node is ahead of most others, by name. The reports compare
@@ -163,17 +160,7 @@ func (v viewer) nodeProblems(c *nodeFacts) (list List) {
 			list = append(list, p)
 		}
 	}
-	// The node that makes the backups may be one that didn't answer.
-	all := len(c.named(func(n *Node) bool { return n.Report == nil })) == 0
-	if last := c.lastBackup(); all && !last.IsZero() && v.now.Sub(last) > backupOverdue {
-		list = append(list, Problem{
-			Check: Backups, Kind: "backup-old", Severity: Warning, Since: last.Add(backupOverdue),
-			Title: "The last backup is " + count(int(v.now.Sub(last).Hours()/24), "day", "days") + " old",
-			Cause: "No node has written one since " + v.moment(last) + ".", Effect: "Downloads continue, but later changes can’t be restored.",
-			Action: Action{Text: "Run `tallygate backup` every day."},
-		})
-	}
-	return list
+	return append(list, v.backupProblems(&c.Cluster)...)
 }
 
 func (v viewer) leaderProblems(c *Cluster) List {

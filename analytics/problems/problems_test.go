@@ -42,6 +42,12 @@ type world struct {
 	hang         chan struct{}   // they answer when it is closed; nil: at once
 }
 
+// storeOn makes a node an analytics node with statistics of some time.
+func (w *world) storeOn(i int, age time.Duration) {
+	n := w.node(i)
+	n.Analytics, n.FirstDay, n.LastEvent = true, now.Add(-age), now
+}
+
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, store: catalog.NewStore()}
 	image := func(owner, name string, failover ...string) catalog.Op {
@@ -371,7 +377,7 @@ func TestProblems(t *testing.T) {
 				w.node(2).Faults = []Fault{{Kind: ArchiveFails, Detail: "denied"}, {Kind: "new", Detail: "x"}}
 			},
 			"warning new: There is a problem on us1 | Its effect on downloads is unknown. | Show us1\n" +
-				"warning archive-fails: Old events of eu1 and us1 can’t be copied to the archive bucket | Downloads continue. | Show eu1",
+				"warning archive-fails: The archive of eu1 and us1 can’t be updated | Downloads continue, but a restore would lack the latest events. | Show eu1",
 		},
 		"a change is on its way": {
 			func(w *world) {
@@ -389,6 +395,26 @@ func TestProblems(t *testing.T) {
 		"backups have stopped": {
 			func(w *world) { w.node(0).Backup = now.Add(-8 * day) },
 			"warning backup-old: The last backup is 8 days old | Downloads continue, but later changes can’t be restored. | ",
+		},
+		"a week of statistics is on one disk": {func(w *world) { w.storeOn(0, 7*day) }, ""},
+		"more than a week is": {
+			func(w *world) { w.storeOn(0, 8*day) },
+			"warning statistics-on-one-disk: Statistics of 8 days exist on one disk only | Downloads continue, but these statistics are lost if that disk fails. | ",
+		},
+		"backups have only the catalog": {
+			func(w *world) {
+				w.storeOn(0, 90*day)
+				w.node(0).Backup, w.node(0).StatisticsBackup = now, now.Add(-9*day)
+			},
+			"warning statistics-on-one-disk: Statistics of 9 days exist on one disk only | Downloads continue, but these statistics are lost if that disk fails. | ",
+		},
+		"another node backs the statistics up": {func(w *world) { w.storeOn(0, 90*day); w.node(1).StatisticsBackup = now.Add(-day) }, ""},
+		"another node has the statistics":      {func(w *world) { w.storeOn(0, 90*day); w.storeOn(1, 90*day) }, ""},
+		"no event is newer than their backup": {
+			func(w *world) {
+				w.storeOn(0, 90*day)
+				w.node(0).LastEvent, w.node(0).StatisticsBackup = now.Add(-20*day), now.Add(-9*day)
+			}, "",
 		},
 		"a password is refused": {
 			func(w *world) { w.refusePassword(-day) },

@@ -1,5 +1,5 @@
-// Package backup writes the whole catalog of a cluster to one file, and restores it as the
-// initial state of a new cluster.
+// Package backup writes the whole catalog of a cluster to one file, alone or with the statistics,
+// and restores it as the initial state of a new cluster.
 //
 // # What is in a backup
 //
@@ -8,7 +8,7 @@
 // credentials, TLS keys) in encrypted form. The data keys that decrypt the secrets are added
 // under a passphrase (Argon2id, RFC 9106), because the cluster key that encrypts them in the
 // catalog is lost with its cluster. Attachments, which are secrets that other parts of the node
-// keep outside the catalog, are encrypted with the data keys. A backup contains no events.
+// keep outside the catalog, are encrypted with the data keys. This part contains no events.
 //
 // # Without a passphrase
 //
@@ -32,6 +32,8 @@
 //
 // It is written and read as a stream. No content is returned before the whole file was read and
 // the checksum, the seal and the catalog's own digest were verified.
+//
+// A file with the statistics has format 2, and contains one of format 1; see [Full].
 //
 // # Restore
 //
@@ -107,17 +109,25 @@ func Write(w io.Writer, view *catalog.View, sealer *keys.Sealer, opts Options) (
 	return h, nil
 }
 
+// CheckPassphrase returns the error that [Write] would return for these [Options].
+func CheckPassphrase(passphrase string, noPassphrase bool) error {
+	switch {
+	case passphrase == "" && !noPassphrase:
+		return fmt.Errorf("%w; without one, its secrets (registry passwords, TLS keys) can't be restored, and changes to the file can't be detected", ErrNoPassphrase)
+	case passphrase != "" && noPassphrase:
+		return errors.New("a passphrase can't be used with --no-passphrase")
+	case passphrase != "":
+		return keys.CheckPassphrase(passphrase)
+	}
+	return nil
+}
+
 func write(w io.Writer, view *catalog.View, sealer *keys.Sealer, h Header, opts Options) error {
 	var dataKeys map[string][]byte
-	switch {
-	case opts.Passphrase == "" && !opts.NoPassphrase:
-		return fmt.Errorf("%w; without one, its secrets (registry passwords, TLS keys) can't be restored, and changes to the file can't be detected", ErrNoPassphrase)
-	case opts.Passphrase != "" && opts.NoPassphrase:
-		return errors.New("a passphrase can't be used with --no-passphrase")
-	case h.Sealed:
-		if err := keys.CheckPassphrase(opts.Passphrase); err != nil {
-			return err // before the catalog is written
-		}
+	if err := CheckPassphrase(opts.Passphrase, opts.NoPassphrase); err != nil {
+		return err // before the catalog is written
+	}
+	if h.Sealed {
 		var err error
 		if dataKeys, err = sealer.DataKeys(view); err != nil {
 			return err

@@ -17,7 +17,7 @@ import (
 
 const (
 	magic  = "tgbackup"
-	format = 1
+	format = 1 // of a catalog alone
 
 	maxHeaderBytes = 64 << 10
 	maxSealBytes   = 4 << 20 // some 60,000 data keys

@@ -54,11 +54,8 @@ func read(r io.Reader, passphrase string) (*Backup, error) {
 	if err := b.readHeader(in); err != nil {
 		return nil, err
 	}
-	switch {
-	case b.Sealed && passphrase == "":
-		return nil, fmt.Errorf("%w required: set TALLYGATE_PASSPHRASE or --passphrase-file to the one that the backup was made with", keys.ErrPassphrase)
-	case !b.Sealed && passphrase != "":
-		return nil, fmt.Errorf("%w; check that it is the right file, or restore it without a passphrase", ErrUnsealed)
+	if err := checkSealed(b.Sealed, passphrase); err != nil {
+		return nil, err
 	}
 	if err := b.readSnapshot(in); err != nil {
 		return nil, err
@@ -82,6 +79,17 @@ func read(r io.Reader, passphrase string) (*Backup, error) {
 	return b, b.unseal(sealed, sum, passphrase)
 }
 
+// checkSealed returns an error unless there is a passphrase exactly if the file needs one.
+func checkSealed(sealed bool, passphrase string) error {
+	switch {
+	case sealed && passphrase == "":
+		return fmt.Errorf("%w required: set TALLYGATE_PASSPHRASE or --passphrase-file to the one that the backup was made with", keys.ErrPassphrase)
+	case !sealed && passphrase != "":
+		return fmt.Errorf("%w; check that it is the right file, or restore it without a passphrase", ErrUnsealed)
+	}
+	return nil
+}
+
 func (b *Backup) readHeader(in io.Reader) error {
 	var start [len(magic) + 1]byte
 	if err := readFull(in, start[:]); err != nil {
@@ -91,8 +99,8 @@ func (b *Backup) readHeader(in io.Reader) error {
 		return fmt.Errorf("%w: it is not a backup file; check the path, and unpack the file if it is compressed", ErrDamaged)
 	}
 	if f := start[len(magic)]; f != format {
-		if f > format {
-			return fmt.Errorf("%w: format %d, but this version reads up to %d; install a newer version", ErrFormat, f, format)
+		if f > fullFormat {
+			return fmt.Errorf("%w: format %d, but this version reads up to %d; install a newer version", ErrFormat, f, fullFormat)
 		}
 		return fmt.Errorf("%w: format %d", ErrDamaged, f)
 	}

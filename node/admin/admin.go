@@ -49,6 +49,7 @@ type Options struct {
 	Transfer Transfer
 
 	Cluster Cluster
+	Backups Backups
 
 	Sealer Sealer // of stored passwords
 	Apt    *apt.Repositories

@@ -77,7 +77,7 @@ func newFixture(t *testing.T) *fixture {
 			}
 			return ""
 		},
-		Certificates: certificates.NewStore(certificates.Options{View: c.View}), Cluster: &fakeCluster{view: c.View}, Sealer: reverser{},
+		Certificates: certificates.NewStore(certificates.Options{View: c.View}), Backups: &fakeBackups{}, Cluster: &fakeCluster{view: c.View}, Sealer: reverser{},
 		Gatherer: prometheus.NewRegistry(),
 		BaseURL:  func() string { return "http://admin.test" },
 	})

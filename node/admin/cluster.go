@@ -2,9 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/base64"
-	"errors"
-	"io"
 	"net/http"
 	"net/http/pprof"
 	"runtime"
@@ -13,9 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/welcome"
 	"github.com/tallygate/tallygate/routing/address"
@@ -32,7 +27,6 @@ type Cluster interface {
 	// lost because of force.
 	Remove(ctx context.Context, node string, force bool) (gone *catalog.Node, lost string, err error)
 	RotateKey(ctx context.Context, force bool) error
-	Backup(ctx context.Context, w io.Writer, o cluster.BackupOptions) (backup.Header, error)
 
 	// SetDraining drains this node, or makes it accept new clients again.
 	SetDraining(on bool)
@@ -123,45 +117,6 @@ func (a *API) cluster(r *api.Call, _ *none) (ClusterStatus, error) {
 		}
 	}
 	return s, nil
-}
-
-// BackupFailed is the trailer with the reason why a backup is incomplete.
-const BackupFailed = "X-Backup-Failed"
-
-func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
-	var in struct {
-		Passphrase   string `json:"passphrase"`
-		NoPassphrase bool   `json:"no_passphrase"`
-	}
-	if err := readJSON(r, &in); err != nil {
-		return err
-	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Trailer", BackupFailed)
-	begun := &begun{w: w}
-	_, err := a.opts.Cluster.Backup(r.Context(), begun, cluster.BackupOptions{Passphrase: in.Passphrase, NoPassphrase: in.NoPassphrase})
-	switch {
-	case err == nil:
-		return nil
-	case begun.any:
-		w.Header().Set(BackupFailed, base64.StdEncoding.EncodeToString([]byte(err.Error())))
-		a.opts.Logger.Error("backup interrupted", "err", err)
-		return nil
-	case errors.Is(err, backup.ErrNoPassphrase), errors.Is(err, keys.ErrPassphrase):
-		return &api.Error{Status: http.StatusUnprocessableEntity, Title: "the backup failed", Message: err.Error()}
-	}
-	return err
-}
-
-// begun records whether anything was written.
-type begun struct {
-	w   io.Writer
-	any bool
-}
-
-func (b *begun) Write(p []byte) (int, error) {
-	b.any = true
-	return b.w.Write(p)
 }
 
 // Check is one condition of readiness.

@@ -2,16 +2,13 @@ package admin
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -49,14 +46,6 @@ func (*fakeCluster) Leave(_ context.Context, force bool) (string, error) {
 	return "", refusal("leave", force)
 }
 
-func (*fakeCluster) Backup(_ context.Context, w io.Writer, o cluster.BackupOptions) (backup.Header, error) {
-	if o.Passphrase == "" && !o.NoPassphrase {
-		return backup.Header{}, backup.ErrNoPassphrase
-	}
-	fmt.Fprint(w, "begun with ", o.Passphrase)
-	return backup.Header{}, errors.New("disk failed")
-}
-
 func TestOperationsOnTheCluster(t *testing.T) {
 	f := newFixture(t)
 	f.expect("GET", "/v1/cluster", "", 200, `"leader": "b"`, `"problem": "no quorum"`, "\n  \"catalog_version\": 77")
@@ -71,12 +60,6 @@ func TestOperationsOnTheCluster(t *testing.T) {
 		if f.expect("POST", "/v1/cluster/drain", body, 200, fmt.Sprint(want)); f.api.opts.Cluster.(*fakeCluster).draining != want {
 			t.Errorf("%s: draining is %t", body, !want)
 		}
-	}
-	f.expect("POST", "/v1/cluster/backup", `{}`, 422, "passphrase")
-	f.expect("POST", "/v1/cluster/backup", `{"passphrase":"hush"}`, 200, "begun with hush")
-	trailer := f.do(f.api.Local(), "POST", "/v1/cluster/backup", `{"no_passphrase":true}`).Result().Trailer.Get(BackupFailed)
-	if trailer != base64.StdEncoding.EncodeToString([]byte("disk failed")) {
-		t.Errorf("an incomplete backup has the trailer %q", trailer)
 	}
 }
 

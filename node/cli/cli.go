@@ -100,8 +100,8 @@ type grammar struct {
 		Show   keyShowCommand   `cmd:"" help:"Print the cluster key of a node on this machine, for nodes that join."`
 		Rotate keyRotateCommand `cmd:"" help:"Replace the cluster key without downtime."`
 	} `cmd:"" help:"Manage the cluster key."`
-	Backup  backupCommand  `cmd:"" help:"Back up the catalog to a file."`
-	Restore restoreCommand `cmd:"" help:"Create a new cluster from a backup."`
+	Backup  backupCommand  `cmd:"" help:"Back up the catalog and the statistics to a file."`
+	Restore restoreCommand `cmd:"" help:"Create a new cluster from a backup file or an archive."`
 	Recover recoverCommand `cmd:"" help:"Recover a cluster from one voter after the majority is permanently lost."`
 	Version versionCommand `cmd:"" help:"Print the version."`
 

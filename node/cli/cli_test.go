@@ -277,7 +277,7 @@ func TestBackupFiles(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Trailer", admin.BackupFailed)
 		body, _ := io.ReadAll(r.Body)
-		if _, _ = w.Write(body); bytes.Contains(body, []byte("true")) {
+		if _, _ = w.Write(body); bytes.Contains(body, []byte(`"no_passphrase":true`)) {
 			w.Header().Set(admin.BackupFailed, "ZGlzaw==")
 		}
 	}))
@@ -291,8 +291,29 @@ func TestBackupFiles(t *testing.T) {
 	run(exitRefused, "backup", file, "--no-passphrase")
 	info, err := os.Stat(file)
 	noError(t, err)
-	if text, _ := os.ReadFile(file); !bytes.Contains(text, []byte(`"passphrase":"hush"}`)) || info.Mode().Perm() != 0o600 {
+	if text, _ := os.ReadFile(file); !bytes.Contains(text, []byte(`"passphrase":"hush",`)) || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %s with the mode %v", text, info.Mode())
+	}
+}
+
+// A node of an earlier release refuses fields that it doesn't know.
+func TestBackupOfAnOlderNode(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte("statistics")) || bytes.Contains(body, []byte("no_salt")) {
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(http.StatusBadRequest)
+			io.WriteString(w, `{"message":"json: unknown field \"statistics\""}`)
+		}
+	}))
+	defer node.Close()
+	t.Setenv("TALLYGATE_PASSPHRASE", "correct horse battery")
+
+	run := runner(t, node.URL)
+	if got := run(exitDone, "backup", "-"); !strings.Contains(got, "no statistics, because the node runs an older version") {
+		t.Errorf("got %s", got)
+	}
+	if got := run(exitRefused, "backup", "-", "--no-salt"); !strings.Contains(got, "can't leave out the salt") {
+		t.Errorf("--no-salt: got %s", got)
 	}
 }
 

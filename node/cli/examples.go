@@ -91,6 +91,17 @@ With these two flags, "tallygate run" checks for updates once a day.`
 func (backupCommand) Help() string {
 	return `Examples:
 
-  TALLYGATE_PASSPHRASE=… tallygate backup catalog.backup
-  TALLYGATE_PASSPHRASE=… tallygate restore --data-dir new catalog.backup`
+  TALLYGATE_PASSPHRASE=… tallygate backup tallygate.backup
+  tallygate backup - --passphrase-file passphrase | ssh other.example.org 'cat >tallygate.backup'
+
+While the backup is made, one analytics node needs free disk space for a copy of its
+statistics: up to twice the size of the folder analytics in its data directory.`
+}
+
+func (restoreCommand) Help() string {
+	return `Examples:
+
+  TALLYGATE_PASSPHRASE=… tallygate restore tallygate.backup --dry-run
+  TALLYGATE_PASSPHRASE=… tallygate restore tallygate.backup
+  tallygate restore https://s3.example.org/bucket/prefix --archive-credentials credentials --passphrase-file passphrase`
 }

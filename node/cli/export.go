@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/node/restore"
 	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/static"
 	"github.com/tallygate/tallygate/routing/table"
@@ -62,7 +64,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 		_, err = io.Copy(w, answer.Body)
 		return err
 	}
-	view, err := c.readFile()
+	view, err := c.readFile(ctx)
 	if err != nil {
 		return err
 	}
@@ -81,21 +83,21 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 }
 
 // readFile returns the catalog in a backup or catalog file.
-func (c *exportCommand) readFile() (*catalog.View, error) {
-	data, err := os.ReadFile(c.File)
+func (c *exportCommand) readFile(ctx context.Context) (*catalog.View, error) {
+	// A backup may be large, and the file a pipe.
+	f, err := os.Open(c.File)
 	if err != nil {
 		return nil, err
 	}
-	if backup.Is(data) {
-		secret, _, err := c.read()
-		if err != nil {
-			return nil, err
-		}
-		b, err := backup.Read(bytes.NewReader(data), secret)
-		if err != nil {
-			return nil, err
-		}
-		return b.View(), nil
+	defer f.Close()
+	in := bufio.NewReader(f)
+	if start, _ := in.Peek(in.Size()); backup.Is(start) {
+		return c.readBackup(ctx, in)
+	}
+
+	data, err := io.ReadAll(in)
+	if err != nil {
+		return nil, err
 	}
 	store := catalog.NewStore()
 	doc, _ := document.Parse(filepath.Base(c.File), data)
@@ -112,4 +114,16 @@ func (c *exportCommand) readFile() (*catalog.View, error) {
 		}
 	}
 	return store.View(), nil
+}
+
+func (c *exportCommand) readBackup(ctx context.Context, file io.Reader) (_ *catalog.View, err error) {
+	s := restore.Source{Location: "-", Stdin: file}
+	if s.Passphrase, s.FormerPassphrase, err = c.read(); err != nil {
+		return nil, err
+	}
+	b, err := restore.ReadCatalog(ctx, s)
+	if err != nil {
+		return nil, explainRestore(ctx, err, s.Passphrase)
+	}
+	return b.View(), nil
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/keys"
 )
 
 // Export configures the daily export of events.
@@ -74,19 +76,70 @@ func (v *validator) days(field, value string) time.Duration {
 	return time.Duration(n) * 24 * time.Hour
 }
 
-// bucket checks the URL of a bucket and the path of its credentials file.
-func (v *validator) bucket(address, credentials string) (string, string) {
-	if address == "" {
-		if credentials != "" {
-			v.wrong("archive-credentials", credentials, "requires --archive-url")
-		}
-		return "", ""
+// archive checks the flags of the continuous backup, and returns its passphrase.
+func (v *validator) archive(c *Config) (passphrase string) {
+	const address, credentials, passphraseFile = "archive-url", "archive-credentials", "archive-passphrase-file"
+	if c.ArchiveURL == "" {
+		v.unused("requires --"+address, map[string]string{credentials: c.ArchiveCredentials, passphraseFile: c.ArchivePassphraseFile})
+		return ""
 	}
-	if !isBucketURL(address) {
-		v.wrong("archive-url", address, "must be the URL of a bucket, such as https://s3.example.com/bucket/prefix?region=eu-west-1")
+
+	isDirectory := filepath.IsAbs(c.ArchiveURL)
+	switch {
+	case !isDirectory && !isBucketURL(c.ArchiveURL):
+		v.wrong(address, c.ArchiveURL, "must be an absolute path or the URL of a bucket, such as /mnt/backup/tallygate or https://s3.example.com/bucket/prefix?region=eu-west-1")
+	case isDirectory && isWithin(c.ArchiveURL, c.DataDir):
+		v.wrong(address, c.ArchiveURL, "is in --data-dir, and would be lost with it; choose a directory on another disk")
+	case isDirectory && filepath.Clean(c.ArchiveURL) == filepath.Clean(c.ExportTo):
+		v.wrong(address, c.ArchiveURL, "is also --export-to, so each event would be there twice; choose another directory")
 	}
-	v.readable("archive-credentials", credentials)
-	return address, credentials
+	v.readable(credentials, c.ArchiveCredentials)
+	if c.ArchivePassphraseFile == "" {
+		return ""
+	}
+
+	data, err := os.ReadFile(c.ArchivePassphraseFile)
+	if err != nil {
+		v.wrong(passphraseFile, c.ArchivePassphraseFile, unreadable(err))
+		return ""
+	}
+	passphrase = Passphrase(data)
+	if err := keys.CheckPassphrase(passphrase); err != nil {
+		v.wrong(passphraseFile, c.ArchivePassphraseFile, "the "+err.Error())
+	} else if Quoted(passphrase) {
+		v.warn(passphraseFile, c.ArchivePassphraseFile, "the passphrase "+inQuotes+removeQuotes)
+	}
+	return passphrase
+}
+
+// Passphrase returns the passphrase in a file: its first line.
+func Passphrase(data []byte) string {
+	line, _, _ := strings.Cut(text.Secret(data), "\n")
+	return strings.TrimSuffix(line, "\r")
+}
+
+// isWithin reports whether an absolute path is a directory, or below it.
+func isWithin(path, dir string) bool {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return false
+	}
+	below, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(below)
+}
+
+// AnalyticsMemory returns the bytes of a value of --analytics-memory, as `tallygate run` does.
+func AnalyticsMemory(value string) (int64, error) {
+	v := &validator{}
+	bytes := v.analyticsMemory(value)
+	return bytes, errors.Join(v.errs...)
+}
+
+func (v *validator) analyticsMemory(value string) int64 {
+	if value == "auto" {
+		return analyticsShare(MachineMemory())
+	}
+	return v.size("analytics-memory", value, leastAnalyticsMemory)
 }
 
 // Geo configures the databases that map IP addresses to countries and networks. Their

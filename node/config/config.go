@@ -115,10 +115,11 @@ type Config struct {
 	SpoolMaxBytes   string `name:"spool-max-bytes" default:"auto" help:"Maximum size of the event spool, such as 10GB or 10Gi. When it is full, clients that send events get an error, and other events are dropped and counted. auto: a quarter of the disk, at most 10GB." placeholder:"SIZE"`
 	AnalyticsMemory string `name:"analytics-memory" default:"auto" help:"Memory for storing events and for queries, such as 512MB or 512Mi. Queries that need more use temporary files or fail. auto: a quarter of the memory of the machine or its cgroup, at most 1GB." placeholder:"SIZE"`
 
-	Retention          string `name:"retention" default:"400d" help:"How many days to keep individual events, or 0 to keep them forever. Daily totals are always kept." placeholder:"DAYS"`
-	ArchiveAfter       int    `name:"archive-after" default:"2" help:"Number of full months to keep in the database besides the current one. Older months are moved to Parquet files. -1: never." placeholder:"MONTHS"`
-	ArchiveURL         string `name:"archive-url" help:"S3-compatible bucket for a copy of all events as Parquet files: https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. Use a different prefix for each node." placeholder:"URL"`
-	ArchiveCredentials string `name:"archive-credentials" help:"AWS credentials file for --archive-url. The default profile is used." placeholder:"FILE"`
+	Retention             string `name:"retention" default:"400d" help:"How many days to keep individual events, or 0 to keep them forever. Daily totals are always kept." placeholder:"DAYS"`
+	ArchiveAfter          int    `name:"archive-after" default:"2" help:"Number of full months to keep in the database besides the current one. Older months are moved to Parquet files. -1: never." placeholder:"MONTHS"`
+	ArchiveURL            string `name:"archive-url" help:"Directory or S3-compatible bucket for a continuous backup, with all events as Parquet files: /PATH or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. Use a different one for each node." placeholder:"URL"`
+	ArchiveCredentials    string `name:"archive-credentials" help:"AWS credentials file for --archive-url. The default profile is used." placeholder:"FILE"`
+	ArchivePassphraseFile string `name:"archive-passphrase-file" help:"File with a passphrase in its first line. With it, --archive-url also gets the catalog and the month's salt, encrypted." placeholder:"FILE"`
 
 	ExportTo          string `name:"export-to" help:"Where to export the events of each day, one file per owner: an absolute directory path or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. The leader does this, so set it on all voters." placeholder:"DIR|URL"`
 	ExportCredentials string `name:"export-credentials" help:"AWS credentials file for a bucket in --export-to. The default profile is used." placeholder:"FILE"`
@@ -186,8 +187,9 @@ type Settings struct {
 
 	Retention          time.Duration // of individual events; 0: forever
 	ArchiveAfter       int           // months; 0: the store's default, negative: never
-	ArchiveURL         string        // empty: none
+	ArchiveURL         string        // directory or URL of a bucket; empty: none
 	ArchiveCredentials string        // path of a file
+	ArchivePassphrase  string        // empty: the archive gets no catalog
 
 	Export Export
 	Mail   *Mail // nil: no e-mail
@@ -314,16 +316,15 @@ func (c *Config) Validate() (*Settings, error) {
 	s.SpoolSync = v.sync("spool-sync", c.SpoolSync)
 	s.Retention = v.days("retention", c.Retention)
 	s.ArchiveAfter = c.ArchiveAfter
-	s.ArchiveURL, s.ArchiveCredentials = v.bucket(c.ArchiveURL, c.ArchiveCredentials)
+	s.ArchiveURL, s.ArchiveCredentials = c.ArchiveURL, c.ArchiveCredentials
+	s.ArchivePassphrase = v.archive(c)
 	s.Export = v.export(c)
 	s.Mail = v.mail(c)
 	s.NATS = v.nats(c)
 	if s.SpoolMaxBytes = spoolShare(diskSize(c.DataDir)); c.SpoolMaxBytes != "auto" {
 		s.SpoolMaxBytes = v.size("spool-max-bytes", c.SpoolMaxBytes, leastSpoolBytes)
 	}
-	if s.AnalyticsMemory = analyticsShare(MachineMemory()); c.AnalyticsMemory != "auto" {
-		s.AnalyticsMemory = v.size("analytics-memory", c.AnalyticsMemory, leastAnalyticsMemory)
-	}
+	s.AnalyticsMemory = v.analyticsMemory(c.AnalyticsMemory)
 	if err := s.LogLevel.UnmarshalText([]byte(c.LogLevel)); err != nil {
 		v.wrong("log-level", c.LogLevel, "must be debug, info, warn or error")
 	}

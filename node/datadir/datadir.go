@@ -1,5 +1,5 @@
-// Package datadir locks and identifies a node's data directory, and restores or recovers the
-// cluster in that of a stopped node.
+// Package datadir locks and identifies a node's data directory, and recovers the cluster in that of
+// a stopped node.
 package datadir
 
 import (
@@ -10,14 +10,17 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/google/uuid"
 
-	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/durable"
+)
+
+const (
+	lockFile = "node.lock"
+	idFile   = "node.id"
 )
 
 // Lock prevents a second process from using a data directory, because two nodes that write one
@@ -26,7 +29,7 @@ func Lock(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the data directory: %w", err)
 	}
-	f, err := durable.Lock(filepath.Join(dir, "node.lock"))
+	f, err := durable.Lock(filepath.Join(dir, lockFile))
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return nil, fmt.Errorf("%s is in use by another node; stop it, or choose another --data-dir", dir)
 	}
@@ -38,7 +41,7 @@ func Lock(dir string) (*os.File, error) {
 
 // NodeID returns the ID of the node, which is created at the first start and never changes.
 func NodeID(dir string) (string, error) {
-	path := filepath.Join(dir, "node.id")
+	path := filepath.Join(dir, idFile)
 	data, err := os.ReadFile(path)
 	if err == nil {
 		id, err := uuid.Parse(strings.TrimSpace(string(data)))
@@ -57,39 +60,21 @@ func NodeID(dir string) (string, error) {
 	return id.String(), durable.WriteFile(path, []byte(id.String()+"\n"))
 }
 
+// HasNodeID reports whether a node has been started in a directory, or restored there.
+func HasNodeID(dir string) bool { return exists(filepath.Join(dir, idFile)) }
+
 // SaltAttachment is the prefix of salts among a backup's attachments. The month follows.
 const SaltAttachment = "salt/"
-
-// Restore creates the data directory of the first node of a new cluster from a backup. It sets Dir, NodeID and
-// Attachments of the options. hasSalt reports whether visitors of this month will be recognized.
-func Restore(dir string, o cluster.RestoreOptions) (made *cluster.Restored, hasSalt bool, err error) {
-	o.Attachments = func(attachments map[string][]byte) (err error) {
-		salts := map[string][]byte{}
-		for name, salt := range attachments {
-			if month, ok := strings.CutPrefix(name, SaltAttachment); ok {
-				salts[month] = salt
-			}
-		}
-		hasSalt, err = enrich.RestoreSalts(filepath.Join(dir, "salts"), salts, time.Now())
-		return err
-	}
-	err = offline(dir, func(id string) error {
-		// A spool copied from an old node would keep events for that cluster's nodes.
-		if err := os.Remove(filepath.Join(dir, "spool", "readers.json")); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		o.Dir, o.NodeID = dir, id
-		made, err = cluster.Restore(o)
-		return err
-	})
-	return made, hasSalt, err
-}
 
 // Recover turns the stopped voter in a data directory into a cluster of one node. lost has the names or IDs of
 // all other voters, and join has addresses where they may run. The state of the voter's log is also returned with
 // an error, if it could be read.
 func Recover(dir string, lost, join []string) (state *cluster.LogState, err error) {
-	err = offline(dir, func(id string) error {
+	err = Change(dir, func() error {
+		id, err := NodeID(dir)
+		if err != nil {
+			return err
+		}
 		if s, err := cluster.Inspect(dir, id, nil); err == nil {
 			state = &s
 		}
@@ -106,18 +91,29 @@ func HasAllEvents(dir string) bool {
 	return missing == nil && errors.Is(complete, fs.ErrNotExist)
 }
 
-// offline changes the data directory of a stopped node. Files that root creates there are given
-// to the directory's owner, who runs the node.
-func offline(dir string, do func(nodeID string) error) error {
+// Change changes the data directory of a stopped node. Files that root creates there are given to the
+// directory's owner, who runs the node. If do fails and leaves nothing, neither does Change.
+func Change(dir string, do func() error) error {
+	lockPath := filepath.Join(dir, lockFile)
+	hadDir, hadLock := exists(dir), exists(lockPath)
 	lock, err := Lock(dir)
 	if err != nil {
 		return err
 	}
-	id, err := NodeID(dir)
-	if err == nil {
-		err = do(id)
+
+	err = errors.Join(do(), giveToOwner(dir))
+	if err != nil && !hadLock {
+		_ = os.Remove(lockPath) // the error of do is the one that matters
 	}
-	return errors.Join(err, giveToOwner(dir), lock.Close())
+	if err != nil && !hadDir {
+		_ = os.Remove(dir) // fails unless it is empty
+	}
+	return errors.Join(err, lock.Close())
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 func giveToOwner(dir string) error {

@@ -1,19 +1,12 @@
 package datadir
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
-	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/backup"
-	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/keys"
-	"github.com/tallygate/tallygate/cluster/keys/keystest"
 )
 
 func write(t *testing.T, path, text string) {
@@ -36,7 +29,7 @@ func TestDirectoryOfARunningNodeIsNotChanged(t *testing.T) {
 		t.Errorf("others can read the directory: %v, %v", info, err)
 	}
 	_, second := Lock(dir)
-	_, _, restore := Restore(dir, cluster.RestoreOptions{})
+	restore := Change(dir, func() error { return nil })
 	_, recovery := Recover(dir, nil, nil)
 	for name, err := range map[string]error{"second node": second, "restore": restore, "recovery": recovery} {
 		if err == nil || !strings.Contains(err.Error(), "in use by another node") {
@@ -73,23 +66,5 @@ func TestHasAllEvents(t *testing.T) {
 		if write(t, filepath.Join(dir, "analytics", step.file), ""); HasAllEvents(dir) != step.want {
 			t.Errorf("with %s: got %t", step.file, !step.want)
 		}
-	}
-}
-
-func TestRestoreForgetsTheReadersOfTheOldCluster(t *testing.T) {
-	dir := t.TempDir()
-	readers := filepath.Join(dir, "spool", "readers.json")
-	write(t, readers, "{}")
-	var file bytes.Buffer
-	salts := map[string][]byte{SaltAttachment + time.Now().UTC().Format("2006-01"): bytes.Repeat([]byte{7}, 32)}
-	sealer := keys.NewSealer(keystest.New(t).Ring(t, "first", true))
-	if _, err := backup.Write(&file, catalog.NewStore().View(), sealer, backup.Options{Passphrase: "correct horse battery", Now: time.Now(), Attachments: salts}); err != nil {
-		t.Fatal(err)
-	}
-	if _, hasSalt, err := Restore(dir, cluster.RestoreOptions{Backup: &file, Passphrase: "correct horse battery"}); err != nil || !hasSalt {
-		t.Errorf("got %v, has the month's salt: %t", err, hasSalt)
-	}
-	if _, err := os.Stat(readers); err == nil {
-		t.Error("the spool still keeps events for the old nodes")
 	}
 }

@@ -101,8 +101,7 @@ func TestRestoreKeepsCredentialsAndCertificates(t *testing.T) {
 	}
 }
 
-// A client counts as one visitor before and after a restore, although the backup doesn't have the
-// salts.
+// A client counts as one visitor before and after a restore.
 func TestRestoreKeepsVisitorIDs(t *testing.T) {
 	t.Parallel()
 	n := harness.StartNode(t)
@@ -126,9 +125,6 @@ packages: [{owner: acme, name: cli, type: file, domains: [get.acme.test], incomi
 	restored := &harness.Node{Dir: t.TempDir()}
 	if out, err := restored.Try("restore", file, "--passphrase-file", passphrase); err != nil {
 		t.Fatalf("%v: %s", err, out)
-	}
-	if err := os.CopyFS(filepath.Join(restored.Dir, "analytics"), os.DirFS(filepath.Join(n.Dir, "analytics"))); err != nil {
-		t.Fatal(err)
 	}
 	restored = harness.StartNodeWith(t, harness.NodeOptions{Dir: restored.Dir})
 	download(restored)

@@ -1,0 +1,413 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/store"
+)
+
+// round is one attempt to bring the archive up to date. The node may die at any step, so the list is
+// right after each of them:
+//
+//  1. Files that the list lacks are written.
+//  2. The list gets them. It loses obsolete files, and the checksums of the days that step 4 replaces.
+//  3. Obsolete files are deleted. Until then, other programs see their rows twice.
+//  4. The files of days that have changed are replaced.
+//  5. The list gets their checksums, and the time at which the round began.
+type round struct {
+	*Archive
+	began time.Time
+
+	claimed    claim
+	succession Succession
+	suffix     string            // of the names of this database's files
+	present    map[string]Object // at the beginning
+	earlier    *fileList         // empty if there was none
+	list       fileList
+
+	months          []store.ArchivedFile
+	current         map[string]bool // names of the files that the database has now
+	copied, pending int             // files of months
+}
+
+func (r *round) run(ctx context.Context) error {
+	if err := r.begin(ctx); err != nil {
+		return err
+	}
+
+	// Events are copied without these, and the other way round.
+	secretsErr := r.copySecrets(ctx)
+	return errors.Join(r.copyEvents(ctx), secretsErr)
+}
+
+// begin claims the prefix, and reads what it has.
+func (r *round) begin(ctx context.Context) (err error) {
+	if r.succession, err = ReadSuccession(r.opts.Dir); err != nil {
+		return err
+	}
+	if r.claimed, err = r.claim(ctx, &r.succession); err != nil {
+		return err
+	}
+	if r.claimed.Database != r.opts.Database {
+		r.suffix = "-" + r.opts.Database
+	}
+
+	r.earlier, err = readList(ctx, r.opts.Destination)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errListDamaged) {
+		r.earlier, err = new(fileList), nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the list of the archive: %w", err)
+	}
+	if r.present, err = listObjects(ctx, r.opts.Destination); err != nil {
+		return err
+	}
+
+	r.list = *r.earlier
+	r.list.Format, r.list.FirstDatabase = listFormat, r.claimed.Database
+	return nil
+}
+
+func (r *round) copyEvents(ctx context.Context) error {
+	days, err := r.copyMonths(ctx)
+	if err != nil {
+		return err // obsolete files stay until their replacements exist
+	}
+	// After the days were listed: one that has expired and is missing there is in the totals.
+	if err := r.copyTotals(ctx); err != nil {
+		return err
+	}
+
+	added, changed := r.divide(days)
+	addErr := r.copyDays(ctx, added)
+	if errors.Is(addErr, store.ErrMoved) || addErr != nil && r.earlier.Time.IsZero() {
+		return addErr
+	}
+
+	obsolete, err := r.listTheRest(ctx, addErr == nil)
+	if err != nil {
+		return err
+	}
+	if !r.earlier.Time.IsZero() && (len(obsolete)+len(changed) > 0 || addErr != nil) {
+		if err := r.saveList(ctx); err != nil {
+			return err
+		}
+	}
+
+	removeErr := r.remove(ctx, obsolete)
+	if err := errors.Join(addErr, r.copyDays(ctx, changed)); err != nil {
+		return errors.Join(err, removeErr)
+	}
+	return errors.Join(r.finish(ctx), removeErr)
+}
+
+// copyMonths copies the files of months that the archive lacks. It returns the days that have the other events.
+func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
+	for {
+		r.months = r.opts.Store.Archived()
+		r.copied, r.pending = 0, len(r.months)
+		r.current, r.list.Files = map[string]bool{}, map[string]listedFile{}
+
+		var errs []error
+		for _, f := range r.months {
+			if err := r.copyMonth(ctx, f); err != nil {
+				errs = append(errs, fmt.Errorf("copy %s: %w", f.Path, err))
+			}
+		}
+		if len(errs) > 0 {
+			return nil, errors.Join(errs...)
+		}
+
+		// Events may have moved from the days to new files meanwhile.
+		days, err := r.opts.Store.RecentDays(ctx)
+		if err != nil || slices.Equal(r.months, r.opts.Store.Archived()) {
+			return days, err
+		}
+	}
+}
+
+// copyMonth copies a file unless the archive has it. Files of months never change and their names are never
+// reused, so a copy of the same size is correct.
+func (r *round) copyMonth(ctx context.Context, f store.ArchivedFile) (err error) {
+	name := withSuffix(f.Path, r.suffix)
+	r.current[name] = true
+	if f.Missing {
+		return nil // the archive's copy may be the only one
+	}
+
+	local := filepath.Join(r.opts.Store.ArchiveDir(), filepath.FromSlash(f.Path))
+	object, exists := r.present[name]
+	listed := r.earlier.Files[name]
+	switch {
+	case !exists || object.Size != f.Bytes:
+		if listed, err = r.upload(ctx, name, local); err != nil {
+			return err
+		}
+		r.metrics.files.Inc()
+		r.metrics.bytes.Add(float64(f.Bytes))
+		r.log.Info("archive file copied to the bucket", "file", f.Path, "bytes", f.Bytes)
+	case !listed.matches(object):
+		if listed, err = describeFile(local); err != nil {
+			return err
+		}
+	}
+
+	r.known[name], r.list.Files[name] = true, listed
+	r.copied++
+	r.pending--
+	return nil
+}
+
+// copyTotals copies the totals of expired days, unless the archive has them as they are.
+func (r *round) copyTotals(ctx context.Context) (err error) {
+	stamp, err := r.opts.Store.TotalsStamp(ctx)
+	if err != nil {
+		return err
+	}
+	name := withSuffix(restoreDir+"totals-"+stamp+".duckdb", r.suffix)
+	r.current[name] = true
+	if listed := r.earlier.Files[name]; listed.matches(r.present[name]) {
+		r.list.Files[name] = listed
+		return nil
+	}
+
+	local, err := r.opts.Store.WriteTotals(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(local)) }()
+
+	r.list.Files[name], err = r.upload(ctx, name, local)
+	return err
+}
+
+// divide returns the days without a listed file, and those whose file must be replaced. It lists the files that exist.
+func (r *round) divide(days []store.Day) (added, changed []store.Day) {
+	for _, day := range days {
+		name := r.dayName(day)
+		r.current[name], r.known[name] = true, true
+
+		object, exists := r.present[name]
+		listed, isListed := r.earlier.Files[name]
+		switch {
+		case !exists || !isListed:
+			added = append(added, day)
+		case listed.matches(object) && object.writtenAfter(day.Changed):
+			r.list.Files[name] = listed
+		default:
+			r.list.Files[name] = listedFile{}
+			changed = append(changed, day)
+		}
+	}
+	return added, changed
+}
+
+// clockSkew is how much the clocks of a node and of a service may differ.
+const clockSkew = time.Hour
+
+// writtenAfter reports whether a file is certainly newer than a time. It is false for the zero time.
+func (o Object) writtenAfter(t time.Time) bool {
+	return !t.IsZero() && o.Modified.After(t.Add(clockSkew))
+}
+
+func (r *round) dayName(day store.Day) string { return recentDir + withSuffix(day.Path, r.suffix) }
+
+// copyDays writes the files of days. A day that fails doesn't hold up the others.
+func (r *round) copyDays(ctx context.Context, days []store.Day) error {
+	var errs []error
+	for _, day := range days {
+		name := r.dayName(day)
+		write := func(f *os.File) (int64, error) { return r.opts.Store.WriteDay(ctx, day, f.Name()) }
+		keep := func(ctx context.Context, name string, from io.ReaderAt, size int64) error {
+			listed, err := r.uploadFrom(ctx, name, from, size)
+			if err == nil {
+				r.list.Files[name] = listed
+			}
+			return err
+		}
+
+		_, _, err := put(ctx, keep, r.opts.Store.ExportDir(), name, write)
+		if errors.Is(err, store.ErrMoved) || err != nil && ctx.Err() != nil {
+			return err
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("write %s: %w", name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// upload copies a local file, and returns its entry for the list.
+func (r *round) upload(ctx context.Context, name, local string) (listedFile, error) {
+	f, err := os.Open(local)
+	if err != nil {
+		return listedFile{}, err
+	}
+	defer f.Close()
+
+	info, err := f.Stat()
+	if err != nil {
+		return listedFile{}, err
+	}
+	return r.uploadFrom(ctx, name, f, info.Size())
+}
+
+func (r *round) uploadFrom(ctx context.Context, name string, from io.ReaderAt, size int64) (listedFile, error) {
+	if err := r.opts.Destination.Replace(ctx, name, from, size); err != nil {
+		return listedFile{}, err
+	}
+	r.present[name] = Object{Size: size}
+	return describe(copyOf(io.NewSectionReader(from, 0, size)))
+}
+
+func describeFile(local string) (listedFile, error) {
+	f, err := os.Open(local)
+	if err != nil {
+		return listedFile{}, err
+	}
+	defer f.Close()
+	return describe(copyOf(f))
+}
+
+func copyOf(from io.Reader) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := io.Copy(w, from)
+		return err
+	}
+}
+
+// listTheRest decides about the files that the round doesn't write. It returns those that are obsolete, and lists
+// the others: an unreadable or new database knows no files, and the archive may have the only copy. whole tells
+// whether the archive has a file for each day.
+func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string, err error) {
+	superseded := r.superseded()
+	whole = whole && !slices.ContainsFunc(r.months, func(f store.ArchivedFile) bool { return f.Missing || !f.Current })
+
+	for name, object := range r.present {
+		if _, listed := r.list.Files[name]; listed || !isListable(name) {
+			continue
+		}
+		listed := r.earlier.Files[name]
+		if listed.SHA256 != "" && !listed.matches(object) {
+			listed = listedFile{} // a node that had lost the prefix may have replaced it
+		}
+
+		remove := !r.current[name] && superseded(name)
+		if whole && !remove {
+			if remove, err = r.wasRestored(ctx, name, listed); err != nil {
+				return nil, err
+			}
+		}
+		if remove {
+			obsolete = append(obsolete, name)
+		} else {
+			r.list.Files[name] = listed
+		}
+	}
+	return obsolete, nil
+}
+
+// superseded returns a function that reports whether the content of a file that the database doesn't have is in
+// other files, or has expired.
+func (r *round) superseded() func(name string) bool {
+	// An owner's month is always rewritten as a whole. While it waits for that, its days aren't written.
+	rewritten, waiting := map[string]bool{}, map[string]bool{}
+	for _, f := range r.months {
+		month := path.Dir(f.Path)
+		rewritten[month] = rewritten[month] || !f.Missing
+		waiting[month] = waiting[month] || !f.Current
+	}
+	now, doubt := r.opts.Clock(time.Now())
+
+	return func(name string) bool {
+		own := suffixOf(name) == r.suffix
+		if totalsFile.MatchString(name) {
+			return own
+		}
+
+		month := monthDir(name)
+		start, err := time.Parse("month=2006-01", path.Base(month))
+		expired := err == nil && doubt == nil && r.opts.Retention > 0 && now.Sub(start.AddDate(0, 1, 0)) > r.opts.Retention
+		if dayFile.MatchString(name) && waiting[month] {
+			return expired
+		}
+		return expired || r.known[name] || own && rewritten[month]
+	}
+}
+
+// monthDir returns the owner's and the month's folder of a file of events.
+func monthDir(name string) string {
+	month := path.Dir(name)
+	return path.Base(path.Dir(month)) + "/" + path.Base(month)
+}
+
+// wasRestored reports whether a restore has read a file, as it is now, into this database.
+func (r *round) wasRestored(ctx context.Context, name string, listed listedFile) (_ bool, err error) {
+	restored, ok := r.succession.Files[name]
+	if !ok || r.succession.Database != r.opts.Database {
+		return false, nil
+	}
+	if listed.SHA256 == "" {
+		listed, err = describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, name, w) })
+	}
+	return err == nil && listed.SHA256 == restored, err
+}
+
+// remove deletes files. If that fails, the next round finds them again.
+func (r *round) remove(ctx context.Context, names []string) error {
+	var errs []error
+	for _, name := range names {
+		errs = append(errs, r.opts.Destination.Remove(ctx, name))
+	}
+	return errors.Join(errs...)
+}
+
+// saveList writes the list, unless a restored node has taken the prefix over during the round.
+func (r *round) saveList(ctx context.Context) error {
+	c, err := readClaim(ctx, r.opts.Destination)
+	if err != nil {
+		return err
+	}
+	if err := c.check(r.opts.Node); err != nil {
+		return err
+	}
+	return writeList(ctx, r.opts.Destination, &r.list)
+}
+
+// finish writes the list of a complete round.
+func (r *round) finish(ctx context.Context) (err error) {
+	if r.list.Summary, err = r.opts.Store.Summary(ctx); err != nil {
+		return err
+	}
+	r.list.Time = r.began.UTC()
+	if err := r.saveList(ctx); err != nil {
+		return err
+	}
+
+	if !r.claimed.Listed {
+		r.claimed.Listed = true
+		if err := r.claimed.write(ctx, r.opts.Destination); err != nil {
+			return err
+		}
+	}
+
+	// The succession stays until a round finds none of its files.
+	for name := range r.succession.Files {
+		if _, left := r.present[name]; left {
+			return nil
+		}
+	}
+	if len(r.succession.Files) == 0 {
+		return nil
+	}
+	return Succession{}.Save(r.opts.Dir)
+}

@@ -1,0 +1,94 @@
+package bucket
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/keys"
+)
+
+// Catalog is the configuration of the cluster.
+type Catalog interface {
+	// State returns the ID of the cluster, and a text that changes with the catalog.
+	State(ctx context.Context) (cluster, digest string, err error)
+	// Backup writes the catalog as an encrypted backup, without salts.
+	Backup(ctx context.Context, w io.Writer, passphrase string) error
+}
+
+// saltPrefix begins the names of salts. The month follows. Each is an object of its own, so that it can be deleted
+// when its month ends, and the rest can be kept.
+const saltPrefix = restoreDir + "salt-"
+
+// copySecrets brings the catalog and the salts up to date. They are written again after each start, because the
+// passphrase may have changed.
+func (r *round) copySecrets(ctx context.Context) error {
+	var salts map[string][]byte
+	if r.opts.Salts != nil {
+		salts = r.opts.Salts()
+	}
+
+	// Also without a passphrase: the node may have had one.
+	var errs []error
+	for name := range r.present {
+		if month, ok := strings.CutPrefix(name, saltPrefix); ok && salts[month] == nil {
+			errs = append(errs, r.opts.Destination.Remove(ctx, name))
+		}
+	}
+	if r.opts.Passphrase == "" {
+		return errors.Join(errs...)
+	}
+
+	errs = append(errs, r.copyCatalog(ctx))
+	for month, salt := range salts {
+		errs = append(errs, r.copySalt(ctx, saltPrefix+month, salt))
+	}
+	return errors.Join(errs...)
+}
+
+// hasSecret reports whether the archive has what this process has written under a name.
+func (r *round) hasSecret(name, digest string) bool {
+	_, exists := r.present[name]
+	return exists && r.secrets[name] == digest
+}
+
+func (r *round) copyCatalog(ctx context.Context) error {
+	cluster, digest, err := r.opts.Catalog.State(ctx)
+	if err != nil {
+		return fmt.Errorf("copy the catalog: %w", err)
+	}
+
+	// A restore creates another cluster, whose catalog may be the older one.
+	name := restoreDir + "catalog-" + cluster + ".backup"
+	if !r.hasSecret(name, digest) {
+		write := func(f *os.File) (int64, error) { return 1, r.opts.Catalog.Backup(ctx, f, r.opts.Passphrase) }
+		if _, _, err := put(ctx, r.opts.Destination.Replace, r.opts.Store.ExportDir(), name, write); err != nil {
+			return fmt.Errorf("copy the catalog: %w", err)
+		}
+		r.secrets[name] = digest
+	}
+
+	r.list.Catalog, r.list.CatalogTime = name, r.began.UTC()
+	return nil
+}
+
+func (r *round) copySalt(ctx context.Context, name string, salt []byte) error {
+	digest := fmt.Sprintf("%x", sha256.Sum256(salt))
+	if r.hasSecret(name, digest) {
+		return nil
+	}
+
+	sealed, err := keys.SealForPassphrase(r.opts.Passphrase, name, salt)
+	if err != nil {
+		return err
+	}
+	if err := replaceBytes(ctx, r.opts.Destination, name, sealed); err != nil {
+		return err
+	}
+	r.secrets[name] = digest
+	return nil
+}

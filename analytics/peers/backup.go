@@ -1,0 +1,99 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/loop"
+)
+
+// ErrNoStore is returned by [OpenCopy] if there is no store to ask.
+var ErrNoStore = errors.New("no analytics node answers")
+
+// CopyInfo describes a copy of a store in a backup. Later versions must be able to read its JSON.
+type CopyInfo struct {
+	Contents store.Contents `json:"contents"`
+	Bytes    int64          `json:"bytes"`
+	Node     string         `json:"node"`            // name of the node that made it
+	Lacks    string         `json:"lacks,omitempty"` // events that its store was known to lack
+}
+
+// Copy is the database file of a snapshot, as it arrives. Reading fails if it is cut short.
+type Copy struct {
+	CopyInfo
+	io.ReadCloser
+}
+
+// copySource is a store that can be copied.
+type copySource struct {
+	node, lacks string
+	serve       func(ctx context.Context, w io.Writer) error
+}
+
+// OpenCopy returns the copy that analytics nodes make for each other, of the nearest store that can make one.
+// Complete stores come first. own is nil on a node without a store.
+func OpenCopy(ctx context.Context, own *CatchUp, caller Caller, nodes []Peer, self string) (*Copy, error) {
+	var errs []error
+	for _, source := range copySources(own, caller, nodes, self) {
+		copied, err := source.open(ctx)
+		for isCopying(err) && loop.Sleep(ctx, pollInterval) == nil {
+			copied, err = source.open(ctx)
+		}
+		if err == nil {
+			return copied, nil
+		}
+		errs = append(errs, fmt.Errorf("node %s can't copy them: %w", source.node, err))
+	}
+	if len(errs) == 0 {
+		return nil, ErrNoStore
+	}
+	return nil, errors.Join(errs...)
+}
+
+func copySources(own *CatchUp, caller Caller, nodes []Peer, self string) []copySource {
+	var complete, incomplete []copySource
+	add := func(s copySource) {
+		if s.lacks == "" {
+			complete = append(complete, s)
+		} else {
+			incomplete = append(incomplete, s)
+		}
+	}
+
+	if own != nil {
+		name := self
+		if i := slices.IndexFunc(nodes, func(p Peer) bool { return p.ID == self }); i >= 0 {
+			name = nodes[i].label()
+		}
+		add(copySource{name, own.Lacks(), func(ctx context.Context, w io.Writer) error {
+			return own.serve(ctx, w, own.opts.Store.SnapshotOfReadable)
+		}})
+	}
+	for _, p := range Nearest(nodes, self) {
+		source := copySource{node: p.label(), serve: func(ctx context.Context, w io.Writer) error {
+			_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, nil, w)
+			return err
+		}}
+		if p.Incomplete {
+			source.lacks = "events that it has yet to get from other nodes"
+		}
+		add(source)
+	}
+	return append(complete, incomplete...)
+}
+
+// open waits until the store has made its copy.
+func (s copySource) open(ctx context.Context) (*Copy, error) {
+	copied, w := io.Pipe()
+	go func() { w.CloseWithError(s.serve(ctx, w)) }() // ends when copied is closed
+
+	var head copyHead
+	if err := readHead(copied, &head); err != nil {
+		return nil, errors.Join(err, copied.Close())
+	}
+	return &Copy{CopyInfo{head.Contents, head.Size, s.node, s.lacks}, copied}, nil
+}

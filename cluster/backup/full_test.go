@@ -1,0 +1,112 @@
+package backup_test
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/keys"
+)
+
+// fullBackup returns a file with a database that can't be compressed, and that database.
+func fullBackup(t *testing.T, passphrase string, size int) (file, database []byte) {
+	t.Helper()
+	database = make([]byte, size)
+	rand.NewChaCha8([32]byte{1}).Read(database)
+
+	var b bytes.Buffer
+	noError(t, backup.WriteFull(&b, passphrase, backup.Full{
+		Catalog: []byte("ada@example.org"), Description: []byte("3 events"), Database: bytes.NewReader(database),
+	}))
+	return b.Bytes(), database
+}
+
+// readFull returns the parts of a file, one after the other.
+func readFull(file []byte, passphrase string) (string, error) {
+	f, err := backup.OpenFull(bytes.NewReader(file), passphrase)
+	if err != nil {
+		return "", err
+	}
+	database, err := io.ReadAll(f.Database)
+	return string(f.Catalog) + string(f.Description) + string(database), err
+}
+
+func TestFullBackupsAreReadAsTheyWereWritten(t *testing.T) {
+	for _, secret := range []string{passphrase, ""} {
+		file, database := fullBackup(t, secret, 600_000)
+		if !backup.IsFull(bufio.NewReader(bytes.NewReader(file))) || !backup.Is(file) {
+			t.Errorf("passphrase %q: the file isn't recognized", secret)
+		}
+		if got, err := readFull(file, secret); err != nil || got != "ada@example.org3 events"+string(database) {
+			t.Errorf("passphrase %q: got %d bytes, %v", secret, len(got), err)
+		}
+		if readable := bytes.Contains(file, database[1000:1100]); readable != (secret == "") {
+			t.Errorf("passphrase %q: the database is readable: %t", secret, readable)
+		}
+	}
+}
+
+func TestFullBackupsNeedTheirPassphrase(t *testing.T) {
+	encrypted, _ := fullBackup(t, passphrase, 10)
+	plain, _ := fullBackup(t, "", 10)
+	for name, c := range map[string]struct {
+		file       []byte
+		passphrase string
+		want       error
+	}{
+		"a wrong one":                 {encrypted, "another passphrase", keys.ErrPassphrase},
+		"none":                        {encrypted, "", keys.ErrPassphrase},
+		"one for a file that has not": {plain, passphrase, backup.ErrUnsealed},
+	} {
+		if _, err := readFull(c.file, c.passphrase); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+func TestDamagedFullBackupsAreRefused(t *testing.T) {
+	refused := func(what string, file []byte, secret string) {
+		t.Helper()
+		if _, err := readFull(file, secret); !errors.Is(err, backup.ErrDamaged) || !strings.Contains(err.Error(), "copy") {
+			t.Errorf("%s, passphrase %q: got %v", what, secret, err)
+		}
+	}
+
+	small, _ := fullBackup(t, "", 100)
+	for length := range small {
+		refused("cut", small[:length], "")
+	}
+
+	for _, secret := range []string{passphrase, ""} {
+		file, _ := fullBackup(t, secret, 200_000)
+		refused("cut in the middle", file[:len(file)/2], secret)
+		refused("without its last byte", file[:len(file)-1], secret)
+		refused("with more after its end", append(bytes.Clone(file), "\nwarning\n"...), secret)
+		for _, at := range []int{9, len(file) / 2, len(file) - 1} {
+			changed := bytes.Clone(file)
+			changed[at] ^= 1
+			refused("with a wrong bit", changed, secret)
+		}
+	}
+}
+
+// A client that misses the node's error, as behind a proxy that drops trailers, must not get a file that looks whole.
+func TestFailedFullBackupsAreIncomplete(t *testing.T) {
+	for _, secret := range []string{passphrase, ""} {
+		var file bytes.Buffer
+		failure := errors.New("the analytics node has stopped")
+		database := io.MultiReader(bytes.NewReader(make([]byte, 1<<20)), iotest.ErrReader(failure))
+		if err := backup.WriteFull(&file, secret, backup.Full{Database: database}); !errors.Is(err, failure) {
+			t.Fatalf("got %v", err)
+		}
+		if _, err := readFull(file.Bytes(), secret); !errors.Is(err, backup.ErrDamaged) {
+			t.Errorf("passphrase %q: got %v", secret, err)
+		}
+	}
+}

@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/node/api"
+)
+
+// Backups writes backups.
+type Backups interface {
+	// OpenStatistics returns a copy of the statistics, which may take long to make. The caller must close it.
+	OpenStatistics(ctx context.Context) (*peers.Copy, error)
+	// Write writes a backup of the catalog, with the statistics unless they are nil.
+	Write(ctx context.Context, w io.Writer, r BackupRequest, statistics *peers.Copy) error
+}
+
+// BackupRequest is the body of a request for a backup.
+type BackupRequest struct {
+	Passphrase   string `json:"passphrase"`
+	NoPassphrase bool   `json:"no_passphrase"`
+
+	Statistics bool `json:"statistics,omitempty"` // add all events and totals
+	NoSalt     bool `json:"no_salt,omitempty"`    // leave out the key of this month's pseudonyms
+}
+
+const (
+	// BackupFailed is the trailer with the reason why a backup is incomplete.
+	BackupFailed = "X-Backup-Failed"
+	// BackupStatistics is the header of a backup with statistics. It has their [peers.CopyInfo] as JSON in base64.
+	BackupStatistics = "X-Backup-Statistics"
+)
+
+func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
+	var in BackupRequest
+	if err := readJSON(r, &in); err != nil {
+		return err
+	}
+	if err := backup.CheckPassphrase(in.Passphrase, in.NoPassphrase); err != nil {
+		return &api.Error{Status: http.StatusUnprocessableEntity, Title: "the backup failed", Message: err.Error()}
+	}
+
+	var statistics *peers.Copy
+	if in.Statistics {
+		var err error
+		if statistics, err = a.openStatistics(w, r); err != nil {
+			a.opts.Logger.Warn("the backup has only the catalog", "err", err)
+			w.Header().Add("Warning", "299 - "+strconv.QuoteToASCII("the backup has no statistics: "+err.Error()))
+		} else {
+			defer statistics.Close()
+		}
+	}
+
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Trailer", BackupFailed)
+	begun := &begun{w: w}
+	err := a.opts.Backups.Write(r.Context(), begun, in, statistics)
+	if err == nil || !begun.any {
+		return err
+	}
+	w.Header().Set(BackupFailed, base64.StdEncoding.EncodeToString([]byte(err.Error())))
+	a.opts.Logger.Error("backup interrupted", "err", err)
+	return nil
+}
+
+// backupHeartbeat is how often a client that asks for progress gets the status 102 while the statistics are
+// copied. Proxies end requests that are silent for a minute.
+const backupHeartbeat = 10 * time.Second
+
+// openStatistics waits for a copy of the statistics, and describes it in the response's header.
+func (a *API) openStatistics(w http.ResponseWriter, r *api.Call) (*peers.Copy, error) {
+	var statistics *peers.Copy
+	opened := make(chan error, 1)
+	go func() {
+		var err error
+		statistics, err = a.opts.Backups.OpenStatistics(r.Context())
+		opened <- err
+	}()
+
+	heartbeat := time.NewTicker(backupHeartbeat)
+	defer heartbeat.Stop()
+	for {
+		select {
+		case <-heartbeat.C:
+			if r.URL.Query().Get("progress") == "true" {
+				w.WriteHeader(http.StatusProcessing)
+			}
+		case err := <-opened:
+			if err != nil {
+				return nil, err
+			}
+			info, err := json.Marshal(statistics.CopyInfo)
+			if err != nil {
+				return nil, errors.Join(err, statistics.Close())
+			}
+			w.Header().Set(BackupStatistics, base64.StdEncoding.EncodeToString(info))
+			return statistics, nil
+		}
+	}
+}
+
+// begun records whether anything was written.
+type begun struct {
+	w   io.Writer
+	any bool
+}
+
+func (b *begun) Write(p []byte) (int, error) {
+	b.any = true
+	return b.w.Write(p)
+}

@@ -1,0 +1,56 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/analytics/peers"
+)
+
+// fakeBackups writes the request, and fails if it has no passphrase.
+type fakeBackups struct{ noStore bool }
+
+func (b *fakeBackups) OpenStatistics(context.Context) (*peers.Copy, error) {
+	if b.noStore {
+		return nil, peers.ErrNoStore
+	}
+	return &peers.Copy{CopyInfo: peers.CopyInfo{Node: "oslo"}, ReadCloser: io.NopCloser(strings.NewReader(""))}, nil
+}
+
+func (*fakeBackups) Write(_ context.Context, w io.Writer, r BackupRequest, statistics *peers.Copy) error {
+	fmt.Fprintf(w, "passphrase %s, salt %t, statistics %t", r.Passphrase, !r.NoSalt, statistics != nil)
+	if r.NoPassphrase {
+		return errors.New("disk failed")
+	}
+	return nil
+}
+
+func TestBackups(t *testing.T) {
+	const path, complete = "/v1/cluster/backup", `{"passphrase":"long enough","statistics":true,"no_salt":true}`
+	f := newFixture(t)
+	f.expect("POST", path, `{}`, 422, "passphrase")
+	f.expect("POST", path, `{"passphrase":"hush"}`, 422, "too short")
+	f.expect("POST", path, `{"passphrase":"long enough"}`, 200, "passphrase long enough, salt true, statistics false")
+	f.expect("POST", path, complete, 200, "salt false, statistics true")
+
+	info, _ := base64.StdEncoding.DecodeString(f.do(f.api.Local(), "POST", path, complete).Header().Get(BackupStatistics))
+	if !strings.Contains(string(info), `"node":"oslo"`) {
+		t.Errorf("the statistics are described as %q", info)
+	}
+
+	trailer := f.do(f.api.Local(), "POST", path, `{"no_passphrase":true}`).Result().Trailer.Get(BackupFailed)
+	if trailer != base64.StdEncoding.EncodeToString([]byte("disk failed")) {
+		t.Errorf("an incomplete backup has the trailer %q", trailer)
+	}
+
+	f.api.opts.Backups = &fakeBackups{noStore: true}
+	answer := f.do(f.api.Local(), "POST", path, complete)
+	if warning := answer.Header().Get("Warning"); answer.Code != 200 || !strings.Contains(warning, "no analytics node answers") {
+		t.Errorf("without an analytics node: status %d, warning %q", answer.Code, warning)
+	}
+}

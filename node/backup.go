@@ -1,0 +1,105 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/node/datadir"
+)
+
+// backups puts the catalog, the salts and the statistics together. It implements [admin.Backups].
+type backups struct{ n *Node }
+
+func (b backups) OpenStatistics(ctx context.Context) (*peers.Copy, error) {
+	return b.n.analytics.OpenCopy(ctx)
+}
+
+func (b backups) Write(ctx context.Context, w io.Writer, r admin.BackupRequest, statistics *peers.Copy) error {
+	o := cluster.BackupOptions{Passphrase: r.Passphrase, NoPassphrase: r.NoPassphrase, Attachments: map[string][]byte{}}
+	if !r.NoSalt {
+		for month, salt := range b.n.analytics.Salts() {
+			o.Attachments[datadir.SaltAttachment+month] = salt
+		}
+	}
+
+	var err error
+	if statistics == nil {
+		_, err = b.n.cluster.Backup(ctx, w, o)
+	} else {
+		err = b.writeFull(ctx, w, o, statistics)
+	}
+	if err == nil {
+		b.n.noteCopy(datadir.Copied{Catalog: true, Statistics: statistics != nil})
+	}
+	return err
+}
+
+// writeFull takes the catalog after the statistics, so that it has the packages of all events.
+func (b backups) writeFull(ctx context.Context, w io.Writer, o cluster.BackupOptions, statistics *peers.Copy) error {
+	var catalog bytes.Buffer
+	if _, err := b.n.cluster.Backup(ctx, &catalog, o); err != nil {
+		return err
+	}
+	description, err := json.Marshal(statistics.CopyInfo)
+	if err != nil {
+		return err
+	}
+	return backup.WriteFull(w, o.Passphrase, backup.Full{Catalog: catalog.Bytes(), Description: description, Database: statistics})
+}
+
+// noteCopy records that a backup was written. A full disk must not make the backup fail.
+func (n *Node) noteCopy(copied datadir.Copied) {
+	if err := datadir.NoteBackup(n.settings.DataDir, copied, time.Now()); err != nil {
+		n.logger.Warn("cannot record the time of the backup", "err", err)
+	}
+}
+
+// archiveOptions returns the settings of the continuous backup.
+func (n *Node) archiveOptions() analytics.Archive {
+	s := n.settings
+	return analytics.Archive{
+		URL:         s.ArchiveURL,
+		Credentials: s.ArchiveCredentials,
+		Passphrase:  s.ArchivePassphrase,
+		Catalog:     archivedCatalog{n},
+		OnRound:     func() { n.noteCopy(datadir.Copied{Catalog: s.ArchivePassphrase != "", Statistics: true}) },
+	}
+}
+
+// archivedCatalog gives the archive the catalog. It implements [bucket.Catalog].
+type archivedCatalog struct{ n *Node }
+
+// joinPatience is how long the archive waits for the catalog. It starts before the node has joined its cluster.
+const joinPatience = time.Minute
+
+func (a archivedCatalog) State(ctx context.Context) (clusterID, digest string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, joinPatience)
+	defer cancel()
+	hasCatalog := func() bool {
+		c := a.n.joined.Load()
+		return c != nil && c.Known() && c.View().Cluster() != nil
+	}
+	if loop.Until(ctx, 50*time.Millisecond, hasCatalog) != nil {
+		return "", "", errNotJoined
+	}
+
+	view := a.n.joined.Load().View()
+	return view.Cluster().ClusterID, fmt.Sprintf("%x", view.Digest()), nil
+}
+
+func (a archivedCatalog) Backup(ctx context.Context, w io.Writer, passphrase string) error {
+	_, err := a.n.joined.Load().Backup(ctx, w, cluster.BackupOptions{Passphrase: passphrase})
+	return err
+}
+
+func (n *Node) noteBackup() { n.noteCopy(datadir.Copied{Catalog: true}) }

@@ -1,0 +1,175 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/config"
+)
+
+// passphrase reads the passphrase of a backup from a file or the environment. A flag
+// would show it to other users of the machine.
+type passphrase struct {
+	PassphraseFile string `name:"passphrase-file" aliases:"archive-passphrase-file" env:"TALLYGATE_PASSPHRASE_FILE" help:"File with the backup's passphrase in its first line. Default: the value of $$TALLYGATE_PASSPHRASE." placeholder:"FILE"`
+}
+
+// read returns the passphrase, and the one that earlier releases read. They differ if it was saved with a
+// byte order mark or in UTF-16, or if a variable ends with a line break.
+func (p *passphrase) read() (secret, former string, err error) {
+	if p.PassphraseFile == "" {
+		former = os.Getenv("TALLYGATE_PASSPHRASE")
+		return text.SecretVariable(former), former, nil
+	}
+	data, err := os.ReadFile(p.PassphraseFile)
+	line, _, _ := strings.Cut(string(data), "\n")
+	return config.Passphrase(data), strings.TrimSuffix(line, "\r"), err
+}
+
+type backupCommand struct {
+	remote
+	passphrase
+	File         string `arg:"" help:"File to create, which must not exist, or - for standard output."`
+	CatalogOnly  bool   `env:"-" help:"Leave out the statistics."`
+	NoSalt       bool   `env:"-" help:"Leave out the key of this month's pseudonyms, so that the file can be kept for long. After a restore, this month's visitors are counted again."`
+	NoPassphrase bool   `env:"-" help:"Don't encrypt the backup. To restore its secrets, you need the current cluster.key."`
+}
+
+func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
+	secret, _, err := c.read()
+	if err != nil {
+		return err
+	}
+	if secret == "" && !c.NoPassphrase {
+		return usage("a backup needs a passphrase to protect its secrets: set TALLYGATE_PASSPHRASE or --passphrase-file, or use --no-passphrase")
+	}
+	if config.Quoted(secret) && !c.NoPassphrase {
+		fmt.Fprintln(env.stderr, "warning: the passphrase", config.QuotesKept)
+	}
+
+	f, err := createOutput(env, c.File, os.O_EXCL)
+	if errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("%s already exists, and backups are never overwritten; choose another name, such as tallygate-$(date -I).backup", c.File)
+	}
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, f.discard())
+		}
+	}()
+
+	answer, err := c.request(ctx, env, admin.BackupRequest{Passphrase: secret, NoPassphrase: c.NoPassphrase, Statistics: !c.CatalogOnly, NoSalt: c.NoSalt})
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+
+	size, err := receiveBackup(env, f, answer)
+	if err != nil {
+		return fmt.Errorf("the backup failed: %w", err)
+	}
+	if err := f.Close(); err != nil {
+		return err
+	}
+
+	fmt.Fprintf(f.messages, "%s: %s\n", f.name, bytesText(size))
+	c.describe(f.messages, env.stderr, answer.Header)
+	return nil
+}
+
+// request returns the response when the node begins to send the backup.
+func (c *backupCommand) request(ctx context.Context, env *environment, r admin.BackupRequest) (*http.Response, error) {
+	if r.Statistics && stdoutIsTerminal(env.stderr) {
+		defer afterAWhile(env, "copying the statistics on an analytics node")()
+	}
+	send := func(r admin.BackupRequest) (*http.Response, error) {
+		body, err := json.Marshal(r)
+		if err != nil {
+			return nil, err
+		}
+		return c.send(ctx, "POST", "/v1/cluster/backup", url.Values{"progress": {"true"}}, bytes.NewReader(body))
+	}
+
+	answer, err := send(r)
+	refused, ok := errors.AsType[*api.Error](err)
+	if !ok || !strings.Contains(refused.Message, "unknown field") {
+		return answer, err
+	}
+
+	// The node is of an earlier release.
+	if r.NoSalt && !r.NoPassphrase {
+		return nil, errors.New("the node runs an older version, which can't leave out the salt; upgrade it, or use another node")
+	}
+	if r.Statistics {
+		fmt.Fprintln(env.stderr, "warning: the backup has no statistics, because the node runs an older version; upgrade it, or use another node")
+	}
+	return send(admin.BackupRequest{Passphrase: r.Passphrase, NoPassphrase: r.NoPassphrase})
+}
+
+func receiveBackup(env *environment, to io.Writer, answer *http.Response) (size int64, err error) {
+	body, bar := sending(env, answer.Body, -1, "writing")
+	defer bar.Clear() //nolint:errcheck // fails only if the terminal is closed
+
+	if size, err = io.Copy(to, body); err != nil {
+		return 0, err
+	}
+	if failed := answer.Trailer.Get(admin.BackupFailed); failed != "" {
+		why, _ := base64.StdEncoding.DecodeString(failed)
+		return 0, errors.New(string(why))
+	}
+	return size, nil
+}
+
+// describe says what the file has.
+func (c *backupCommand) describe(w, warnings io.Writer, header http.Header) {
+	var copied peers.CopyInfo
+	encoded, _ := base64.StdEncoding.DecodeString(header.Get(admin.BackupStatistics))
+	if json.Unmarshal(encoded, &copied) != nil {
+		fmt.Fprintln(w, "it has the catalog, and no statistics")
+		return
+	}
+
+	summary := copied.Contents.Summary
+	summary.Events = copied.Contents.Rows
+	fmt.Fprintf(w, "copying the statistics took %s of temporary disk space on node %s\n", bytesText(copied.Bytes), copied.Node)
+	fmt.Fprintln(w, "it has the catalog and the statistics:", statisticsText(summary))
+	warnOfLack(warnings, copied.Lacks)
+}
+
+func warnOfLack(w io.Writer, lacks string) {
+	if lacks != "" {
+		fmt.Fprintln(w, "warning: the statistics are incomplete; their node lacked", lacks)
+	}
+}
+
+// statisticsText describes a store, such as "9 downloads and 12 events from 2026-01-05 to 2026-12-26".
+func statisticsText(s store.Summary) string {
+	events := display.Plural(s.Events, "event", "events")
+	if s.First.IsZero() {
+		return events
+	}
+
+	described := fmt.Sprintf("%s and %s from %s to %s", display.Plural(s.Downloads, "download", "downloads"), events,
+		s.First.Format(time.DateOnly), s.Last.Format(time.DateOnly))
+	if s.ExpiredDays > 0 {
+		described += ", with the totals of " + display.Plural(s.ExpiredDays, "expired day", "expired days")
+	}
+	return described
+}

@@ -1,0 +1,194 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+
+	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/node/config"
+	"github.com/tallygate/tallygate/node/restore"
+)
+
+type restoreCommand struct {
+	passphrase
+	Backup         string `arg:"" predictor:"file" help:"Backup file, - for standard input, or the directory or URL that a node had in --archive-url."`
+	DataDir        string `name:"data-dir" default:"${data}" help:"Data directory for the first node of the new cluster." placeholder:"DIR"`
+	DryRun         bool   `env:"-" help:"Read the whole backup and say what it has. Change nothing."`
+	Replace        bool   `env:"-" xor:"catalog" help:"Replace the catalog in the data directory, and merge its events with the backup's. The old catalog and keys are moved to replaced-TIME there."`
+	StatisticsOnly bool   `env:"-" xor:"catalog" help:"Keep the catalog in the data directory, and only merge its events with the backup's."`
+	SkipDamaged    bool   `env:"-" help:"Restore an archive without its damaged or missing files."`
+	OldKeyFile     string `name:"old-key-file" env:"-" help:"cluster.key of the original cluster, for a backup without a passphrase." placeholder:"FILE"`
+
+	ArchiveCredentials string `name:"archive-credentials" help:"AWS credentials file for an archive in a bucket. The default profile is used." placeholder:"FILE"`
+	AnalyticsMemory    string `name:"analytics-memory" default:"auto" help:"Memory for restoring the statistics, as for tallygate run." placeholder:"SIZE"`
+}
+
+func (c *restoreCommand) Run(ctx context.Context, env *environment) error {
+	secret, former, err := c.read()
+	if err != nil {
+		return err
+	}
+	memory, err := config.AnalyticsMemory(c.AnalyticsMemory)
+	if err != nil {
+		return err
+	}
+
+	steps := &stepBars{env: env, begun: time.Now()}
+	source := restore.Source{
+		Location:         c.Backup,
+		Stdin:            env.stdin,
+		Passphrase:       secret,
+		FormerPassphrase: former,
+		OldKeyFile:       c.OldKeyFile,
+		Credentials:      c.ArchiveCredentials,
+		StatisticsOnly:   c.StatisticsOnly,
+		SkipDamaged:      c.SkipDamaged,
+		Progress:         steps.show,
+	}
+
+	if c.DryRun {
+		contents, err := restore.Check(ctx, source)
+		steps.clear()
+		if err != nil {
+			return explainRestore(ctx, err, secret)
+		}
+		c.describeCheck(env, contents)
+		return nil
+	}
+
+	result, err := restore.Run(ctx, source, restore.Target{Dir: c.DataDir, Replace: c.Replace, Memory: memory})
+	steps.clear()
+	if err != nil {
+		return explainRestore(ctx, err, secret)
+	}
+	c.describeRestore(env, result)
+	return nil
+}
+
+// explainRestore adds the likely cause to an error about the passphrase.
+func explainRestore(ctx context.Context, err error, secret string) error {
+	switch {
+	case ctx.Err() != nil:
+		return errors.New("interrupted; run the same command again")
+	case errors.Is(err, keys.ErrPassphrase) && config.Quoted(secret):
+		return fmt.Errorf("%w; the passphrase %s", err, config.QuotesKept)
+	case errors.Is(err, keys.ErrPassphrase) && secret != "":
+		return fmt.Errorf("%w; if the backup got its passphrase from docker --env-file, quotes around it there are part of it", err)
+	}
+	return errors.New(err.Error()) // as one message, although it may wrap several errors
+}
+
+func (c *restoreCommand) describeCheck(env *environment, contents *restore.Contents) {
+	describeContents(env, contents)
+	if contents.Catalog != nil && len(contents.Salts) == 0 {
+		fmt.Fprintln(env.stdout, "salt: none")
+	}
+
+	if len(contents.Skipped) == 0 {
+		fmt.Fprintln(env.stdout, "the backup is intact; nothing was changed")
+	}
+}
+
+// describeContents says what a backup has, and when that was up to date.
+func describeContents(env *environment, c *restore.Contents) {
+	if c.Catalog == nil {
+		fmt.Fprintln(env.stdout, "catalog: none")
+	} else {
+		var packages int64
+		for range c.Catalog.View().Packages() {
+			packages++
+		}
+		fmt.Fprintf(env.stdout, "catalog: %s (version %d), as of %s\n", display.Plural(packages, "package", "packages"), c.Catalog.Version, momentText(c.CatalogTime))
+	}
+
+	switch s := c.Statistics; {
+	case s == nil:
+		fmt.Fprintln(env.stdout, "statistics: none")
+	case s.Time.IsZero():
+		if s.Events > 0 {
+			fmt.Fprintln(env.stdout, "statistics:", statisticsText(s.Summary))
+		}
+		fmt.Fprintln(env.stderr, "warning: an earlier release wrote this archive: it has no totals of expired days, and missing files can't be noticed")
+	default:
+		fmt.Fprintf(env.stdout, "statistics: %s, as of %s\n", statisticsText(s.Summary), momentText(s.Time))
+		warnOfLack(env.stderr, s.Lacks)
+	}
+
+	for _, damage := range c.Skipped {
+		fmt.Fprintln(env.stderr, "warning: skipped:", damage)
+	}
+}
+
+// momentText returns a time with its age.
+func momentText(t time.Time) string {
+	return fmt.Sprintf("%s (%s ago)", t.Local().Format(time.DateTime+" MST"), display.Duration(max(time.Since(t), time.Second).Round(time.Second)))
+}
+
+func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
+	describeContents(env, &r.Contents)
+	note := func(format string, args ...any) { fmt.Fprintf(env.stderr, "tallygate: "+format+"\n", args...) }
+
+	if r.SetAside != "" {
+		note("the database in the data directory can't be read, and was moved to %s", r.SetAside)
+	}
+	if r.Catalog == nil {
+		c.describeStatisticsAlone(env.stdout, r)
+		return
+	}
+
+	for _, lost := range r.Lost {
+		note("%s", lost)
+	}
+	switch {
+	case !r.HasStore:
+		note("this backup has no statistics. To keep those of an old analytics node, restore with --replace into its data directory instead. " +
+			"To add those of an archive, restore that with --statistics-only")
+	case !r.HasSalt:
+		note("the backup has no salt for this month, so this month's visitors will be counted again. "+
+			"To prevent that, copy salts from the old data directory to %s before you start the node", c.DataDir)
+	}
+	note("changes after %s are undone: withdraw versions, revoke tokens and disable users again if you did so since then",
+		r.CatalogTime.Local().Format(time.DateTime+" MST"))
+	note("if the original cluster still runs, start this one without --acme-directory and --archive-url, " +
+		"or it takes over the account at the certificate issuer and the archive")
+	fmt.Fprintf(env.stdout, "restored the backup; start the new cluster with: tallygate run --data-dir %s\n", c.DataDir)
+}
+
+func (c *restoreCommand) describeStatisticsAlone(w io.Writer, r *restore.Result) {
+	if r.HasCatalog {
+		fmt.Fprintf(w, "restored the statistics, and kept the catalog; start the node with: tallygate run --data-dir %s\n", c.DataDir)
+		return
+	}
+	fmt.Fprintf(w, "restored only the statistics. Reports need the catalog that has their packages, so restore a backup file, too: tallygate restore FILE --data-dir %s\n", c.DataDir)
+}
+
+// stepBars shows the progress of steps that follow each other.
+type stepBars struct {
+	env   *environment
+	begun time.Time
+	step  string
+	bar   *progressbar.ProgressBar
+}
+
+func (s *stepBars) show(step string, done, total int64, inBytes bool) {
+	if time.Since(s.begun) < barDelay {
+		return
+	}
+	if step != s.step {
+		s.clear()
+		s.step, s.bar = step, newBar(s.env, total, step, inBytes)
+	}
+	_ = s.bar.Set64(done) // fails only if the terminal is gone
+}
+
+func (s *stepBars) clear() {
+	if s.bar != nil {
+		_ = s.bar.Clear()
+	}
+}

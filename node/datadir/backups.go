@@ -1,0 +1,42 @@
+package datadir
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/durable"
+)
+
+// These files have the times at which the node last copied the catalog and the statistics.
+const (
+	lastCatalogFile    = "last-backup"
+	lastStatisticsFile = "last-backup-of-statistics"
+)
+
+// Copied says what a backup has.
+type Copied struct{ Catalog, Statistics bool }
+
+// NoteBackup records the time of a backup.
+func NoteBackup(dir string, copied Copied, at time.Time) error {
+	text := []byte(at.UTC().Format(time.RFC3339) + "\n")
+	var errs []error
+	for name, has := range map[string]bool{lastCatalogFile: copied.Catalog, lastStatisticsFile: copied.Statistics} {
+		if has {
+			errs = append(errs, durable.WriteFile(filepath.Join(dir, name), text))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// LastBackup returns the times of [NoteBackup]. They are zero if there is none, or its file is damaged.
+func LastBackup(dir string) (catalog, statistics time.Time) {
+	read := func(name string) time.Time {
+		text, _ := os.ReadFile(filepath.Join(dir, name))
+		at, _ := time.Parse(time.RFC3339, strings.TrimSpace(string(text)))
+		return at
+	}
+	return read(lastCatalogFile), read(lastStatisticsFile)
+}
