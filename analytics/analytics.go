@@ -278,7 +278,10 @@ func (a *Analytics) OpenCopy(ctx context.Context) (*peers.Copy, error) {
 
 	waiting, cancel := context.WithTimeout(ctx, backupPatience)
 	defer cancel()
-	_, _ = a.AwaitRecorded(waiting) // a backup without the newest events is better than none
+	// A backup without the newest events is better than none.
+	if a.recorder.Flush(waiting) == nil {
+		_, _ = a.AwaitRecorded(waiting)
+	}
 
 	return peers.OpenCopy(ctx, a.catchUp, a.caller, a.peers.Nodes(), a.self)
 }

@@ -338,6 +338,7 @@ func (w *world) eventWires() []wire {
 	keys := func(id string) string {
 		return w.file("[default]\naws_access_key_id = " + id + "\naws_secret_access_key = secret\n")
 	}
+	archive := w.t.TempDir()
 	natsCert, natsKey := certtest.Files(t, time.Now().Add(time.Hour), "client.example")
 	return []wire{
 		{first, "geo-country", filepath.Join(databases, "places.mmdb"), w.files(databases), "places.mmdb"},
@@ -347,8 +348,11 @@ func (w *world) eventWires() []wire {
 		{first, "retention", "123d", w.gets(first, wiredHost, "/"), "For 123 days"},
 		{first, "archive-after", "1", first.shows("/v1/status"), `"file_events": `},
 		{first, "archive-url", w.url + "/cold/oslo?region=r", w.log.String, " /cold/"},
-		{first, "archive-url", w.url + "/cold/oslo?region=r", w.gets(first, wiredHost, "/"), "in a storage bucket"},
+		{first, "archive-url", w.url + "/cold/oslo?region=r", w.gets(first, wiredHost, "/"), "also in a backup"},
 		{first, "archive-credentials", keys("ARCHIVIST"), w.log.String, "Credential=ARCHIVIST/"},
+		{alone, "analytics", "true", alone.shows("/v1/status"), `"store": {`},
+		{alone, "archive-url", archive, w.files(archive), "_tallygate.json"},
+		{alone, "archive-passphrase-file", w.file("correct horse battery\n"), w.files(filepath.Join(archive, "_restore")), "catalog-"},
 		{first, "export-to", exports, w.files(exports), "owner=acme"},
 		{first, "export-to", exports, w.gets(first, wiredHost, "/"), "exported every day"},
 		{first, "export-format", "ndjson", w.files(filepath.Join(exports, "owner=acme", "date="+w.day(-4).Format(time.DateOnly))), "events.ndjson"},

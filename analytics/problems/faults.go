@@ -73,7 +73,7 @@ var faultTexts = map[string]faultText{
 		check: Statistics, title: "Statistics are incomplete on NODES", public: "Statistics are incomplete", local: true,
 		remedy: "Keep all nodes running until the events are copied.",
 	},
-	ArchiveDamaged:  {check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may lack these events.", remedy: "Copy the files back from another analytics node or the archive bucket."},
+	ArchiveDamaged:  {check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may lack these events.", remedy: "Copy the files back from another analytics node or the archive."},
 	ProxyUntrusted:  {check: Statistics, title: "Clients of NODES can’t be told apart", effect: "Downloads continue, but their sources, countries and companies are wrong."},
 	NetworkDatabase: {check: Statistics, title: "A network database of NODES must be replaced", remedy: "Run `tallygate geo update`."},
 	ClockDoubted:    {check: Clocks, title: "Old data isn’t deleted on NODES", remedy: "Check the machine’s clock."},

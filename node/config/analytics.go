@@ -93,6 +93,9 @@ func (v *validator) archive(c *Config) (passphrase string) {
 	case isDirectory && filepath.Clean(c.ArchiveURL) == filepath.Clean(c.ExportTo):
 		v.wrong(address, c.ArchiveURL, "is also --export-to, so each event would be there twice; choose another directory")
 	}
+	if !c.Analytics {
+		v.warn(address, c.ArchiveURL, "has no effect with --no-analytics; set it on an analytics node")
+	}
 	v.readable(credentials, c.ArchiveCredentials)
 	if c.ArchivePassphraseFile == "" {
 		return ""

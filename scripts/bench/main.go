@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -84,13 +85,15 @@ func (b *bench) run(only string) error {
 		{"overload", b.overload},
 		{"size", b.catalogSize},
 		{"growth", b.growth},
+		{"backup", b.backups},
 		{"start", b.startAndIdle},
 	}
 	var names []string
 	done := false
 	for _, part := range parts {
 		names = append(names, part.name)
-		if only != part.name && (only != "" || part.name == "size" || part.name == "growth") { // these take ten minutes each
+		onRequest := slices.Contains([]string{"size", "growth", "backup"}, part.name) // these take ten minutes each
+		if only != part.name && (only != "" || onRequest) {
 			continue
 		}
 		if err := part.run(); err != nil {

@@ -14,7 +14,7 @@ import (
 type Recording struct {
 	Retention time.Duration // of events; zero: forever
 	Exported  bool          // events are copied to files that are never deleted automatically
-	Archived  bool          // events are also in a bucket, with the same retention
+	Archived  bool          // events are also in the archive, with the same retention
 	Located   bool          // places or networks are looked up
 	Proxied   bool          // clients connect to a proxy or load balancer
 }
@@ -117,7 +117,7 @@ func (f *facts) kept() answer {
 	}
 	a := answer{Question: "For how long?", Text: []string{text}}
 	if f.Archived {
-		a.Text = append(a.Text, "The same records are also in a storage bucket, for the same time.")
+		a.Text = append(a.Text, "The same records are also in a backup, for the same time.")
 	}
 	if f.Exported {
 		a.Text = append(a.Text, "Records are also exported every day to files, which are not deleted automatically.")

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+)
+
+// backupMemory is small, so that it shows if memory grows with the events.
+const backupMemory = "--analytics-memory=256MB"
+
+// backups measures backups and restores of a year with a million events, and with ten million.
+func (b *bench) backups() error {
+	for _, events := range []int{1_000_000, 10_000_000} {
+		fmt.Printf("%d events, %s\n", events, backupMemory)
+		if err := b.backUp(events); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *bench) backUp(events int) error {
+	dir, err := os.MkdirTemp("", "tallygate-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	file, archive, passphrase := filepath.Join(dir, "backup"), filepath.Join(dir, "archive"), filepath.Join(dir, "passphrase")
+	if err := os.WriteFile(passphrase, []byte("correct horse battery"), 0o600); err != nil {
+		return err
+	}
+
+	m, err := b.startWithHistory(events)
+	if err != nil {
+		return err
+	}
+	defer m.stop()
+
+	start := time.Now()
+	m.measure("backup", func() error { return m.run("backup", file, "--passphrase-file", passphrase) })
+	elapsed := time.Since(start)
+	info, err := os.Stat(file)
+	if err = errors.Join(m.err, err); err != nil {
+		return err
+	}
+	fmt.Printf("  backup: %v, %v of CPU time, %d MB of memory in the node, a file of %d MB\n",
+		elapsed.Round(100*time.Millisecond), m.costs[0].cpu.Round(100*time.Millisecond), m.costs[0].memory/1e6, info.Size()/1e6)
+
+	if err := m.fillArchive("--archive-url", archive, "--archive-passphrase-file", passphrase); err != nil {
+		return err
+	}
+	for _, source := range []string{file, archive} {
+		if err := b.restore(source, passphrase, filepath.Join(dir, "restored")); err != nil {
+			return err
+		}
+	}
+	return b.redirectsDuringBackups(m.process, passphrase, max(b.duration, elapsed))
+}
+
+// startWithHistory starts a node with a year of events, whose totals are computed and whose old months are in files.
+func (b *bench) startWithHistory(events int) (*meter, error) {
+	node, err := startNode(b.binary, 2)
+	if err != nil {
+		return nil, err
+	}
+	node.halt()
+
+	m := &meter{process: node}
+	fill := exec.Command("go", "run", "./scripts/synthetic", "-data-dir", node.dir, "-events", strconv.Itoa(events), "-days", "365", "-packages", "50")
+	fill.Stderr = os.Stderr
+	err = fill.Run()
+	if err == nil {
+		err = errors.Join(node.start(2), m.awaitIdle())
+	}
+	if err == nil {
+		node.halt() // the memory of that work isn't the backup's
+		err = node.start(2, backupMemory)
+	}
+	if err != nil {
+		node.stop()
+		return nil, err
+	}
+	return m, nil
+}
+
+// fillArchive restarts the node with an archive, and waits for its first round.
+func (m *meter) fillArchive(flags ...string) error {
+	m.halt()
+	start := time.Now()
+	if err := m.start(2, append(flags, backupMemory)...); err != nil {
+		return err
+	}
+
+	for time.Since(start) < 30*time.Minute {
+		var status struct {
+			Recording struct {
+				Store struct {
+					Bucket struct{ Updated, Error string }
+				}
+			}
+		}
+		if err := m.call("GET", "/v1/status", nil, &status); err != nil {
+			return err
+		}
+		archive := status.Recording.Store.Bucket
+		if archive.Error != "" {
+			return errors.New(archive.Error)
+		}
+		if archive.Updated != "" {
+			memory, err := m.peak()
+			fmt.Printf("  first round of the archive: %v, %d MB of memory in the node\n", time.Since(start).Round(100*time.Millisecond), memory/1e6)
+			return err
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+	return errors.New("the archive's first round takes more than half an hour")
+}
+
+func (b *bench) restore(source, passphrase, dir string) error {
+	defer os.RemoveAll(dir)
+	cmd := exec.Command(b.binary, "restore", source, "--passphrase-file", passphrase, "--data-dir", dir, backupMemory)
+	start := time.Now()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("restore: %w\n%s", err, out)
+	}
+
+	peak := cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss << 10
+	fmt.Printf("  restore of the %s: %v, %d MB of memory\n", filepath.Base(source), time.Since(start).Round(100*time.Millisecond), peak/1e6)
+	return nil
+}
+
+// redirectsDuringBackups compares the latency of redirects while one backup follows the other with that without any.
+func (b *bench) redirectsDuringBackups(node *process, passphrase string, duration time.Duration) error {
+	const path = "/dl/1.2/linux.tgz"
+	var ratios []float64
+	var without, during sample
+	for range b.rounds {
+		var err error
+		if without, err = load(node, path, "", duration); err != nil {
+			return err
+		}
+
+		ctx, stop := context.WithCancel(context.Background())
+		ended := make(chan error)
+		go func() {
+			var err error
+			for err == nil && ctx.Err() == nil {
+				backup := node.cli("backup", "-", "--passphrase-file", passphrase)
+				backup.Stdout = io.Discard
+				err = backup.Run()
+			}
+			ended <- err
+		}()
+		during, err = load(node, path, "", duration)
+		stop()
+		if err = errors.Join(err, <-ended); err != nil {
+			return err
+		}
+		ratios = append(ratios, float64(during.P99)/float64(without.P99))
+	}
+	fmt.Printf("  redirects during backups: p99 %v, %v without, ratio %.2f\n", during.P99, without.P99, median(ratios))
+	return nil
+}
