@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"path/filepath"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
@@ -32,16 +33,15 @@ func (b backups) Write(ctx context.Context, w io.Writer, r admin.BackupRequest, 
 		}
 	}
 
-	var err error
-	if statistics == nil {
-		_, err = b.n.cluster.Backup(ctx, w, o)
-	} else {
-		err = b.writeFull(ctx, w, o, statistics)
+	if statistics != nil {
+		return b.writeFull(ctx, w, o, statistics)
 	}
-	if err == nil {
-		b.n.noteCopy(datadir.Copied{Catalog: true, Statistics: statistics != nil})
-	}
+	_, err := b.n.cluster.Backup(ctx, w, o)
 	return err
+}
+
+func (b backups) Saved(withStatistics bool) {
+	b.n.noteCopy(datadir.Copied{Catalog: true, Statistics: withStatistics})
 }
 
 // writeFull takes the catalog after the statistics, so that it has the packages of all events.
@@ -72,7 +72,11 @@ func (n *Node) archiveOptions() analytics.Archive {
 		Credentials: s.ArchiveCredentials,
 		Passphrase:  s.ArchivePassphrase,
 		Catalog:     archivedCatalog{n},
-		OnRound:     func() { n.noteCopy(datadir.Copied{Catalog: s.ArchivePassphrase != "", Statistics: true}) },
+		OnRound: func() {
+			// The "one disk only" problem stays if the archive is on that disk.
+			elsewhere := !filepath.IsAbs(s.ArchiveURL) || !datadir.SameDisk(s.DataDir, s.ArchiveURL)
+			n.noteCopy(datadir.Copied{Catalog: s.ArchivePassphrase != "", Statistics: elsewhere})
+		},
 	}
 }
 

@@ -32,6 +32,7 @@ type Store interface {
 	WriteDay(ctx context.Context, day store.Day, file string) (rows int64, err error)
 	ExportDir() string
 
+	Positions(ctx context.Context) ([]store.Position, error)
 	TotalsStamp(ctx context.Context) (string, error)
 	WriteTotals(ctx context.Context) (path string, err error)
 	Summary(ctx context.Context) (store.Summary, error)
@@ -140,7 +141,7 @@ func (a *Archive) Sync(ctx context.Context) error {
 	status.Files, status.Pending = r.copied, r.pending
 	switch {
 	case err == nil:
-		status.Updated, status.Error = time.Now(), ""
+		status.Updated, status.Error = time.Now(), r.loss()
 	case !errors.Is(err, store.ErrMoved):
 		status.Error = err.Error()
 		a.metrics.failures.Inc()

@@ -33,8 +33,9 @@ func (m *fakeArchive) ExportDir() string                               { return 
 func (m *fakeArchive) Archived() []store.ArchivedFile                  { return m.list }
 func (m *fakeArchive) RecentDays(context.Context) ([]store.Day, error) { return nil, nil }
 
-func (m *fakeArchive) Summary(context.Context) (store.Summary, error) { return store.Summary{}, nil }
-func (m *fakeArchive) TotalsStamp(context.Context) (string, error)    { return "0123456789abcdef", nil }
+func (m *fakeArchive) Summary(context.Context) (store.Summary, error)      { return store.Summary{}, nil }
+func (m *fakeArchive) Positions(context.Context) ([]store.Position, error) { return nil, nil }
+func (m *fakeArchive) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
 
 func (m *fakeArchive) WriteTotals(context.Context) (string, error) {
 	path := filepath.Join(m.dir, "totals")

@@ -2,17 +2,13 @@ package bucket
 
 import (
 	"bytes"
-	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
-	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -37,17 +33,25 @@ type Backup struct {
 	// Progress gets the number of files that a step has done. It may be nil.
 	Progress func(step string, done, total int)
 
-	from    Destination
-	claim   claim
-	list    *fileList
-	fetched map[string]listedFile
+	// StreamsExist is true if the store will read the spools of the archive's node again; see [store.Copies.Until].
+	StreamsExist bool
+
+	from     Destination
+	claim    claim
+	list     *fileList
+	fetched  map[string]listedFile
+	taken    map[string]string // SHA-256 of the files whose whole content was restored
+	catalogs map[string]Object
 }
 
 // OpenBackup reads the list of the archive at an address; see [Open].
 func OpenBackup(ctx context.Context, address, credentialsFile string) (*Backup, error) {
-	b := &Backup{from: directory(address), fetched: map[string]listedFile{}}
+	b := &Backup{from: directory(address), fetched: map[string]listedFile{}, taken: map[string]string{}}
 	if !filepath.IsAbs(address) {
 		bucket, err := openBucket(address, credentialsFile)
+		if errors.Is(err, ErrURL) {
+			return nil, errors.New("the URL of an archive must be like https://HOST/BUCKET/PREFIX?region=REGION")
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -62,7 +66,7 @@ func OpenBackup(ctx context.Context, address, credentialsFile string) (*Backup, 
 	case err == nil:
 		return b, nil
 	case errors.Is(err, fs.ErrNotExist) && errors.Is(claimErr, fs.ErrNotExist):
-		return nil, fmt.Errorf("there is no archive: %s is missing; use the directory or URL that the node had in --archive-url", claimFile)
+		return nil, fmt.Errorf("there is no archive: %s is missing; name a backup file, or the directory or URL that the node had in --archive-url", claimFile)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%w: %s is missing, so it was removed, or the node never finished its first copy", ErrDamaged, listFile)
 	case errors.Is(err, errListDamaged):
@@ -89,7 +93,11 @@ func (b *Backup) readList(ctx context.Context) (*fileList, error) {
 	if err != nil {
 		return nil, err
 	}
-	for name := range objects {
+	b.catalogs = map[string]Object{}
+	for name, object := range objects {
+		if catalogFile.MatchString(name) {
+			b.catalogs[name] = object
+		}
 		if _, listed := list.Files[name]; !listed && isListable(name) {
 			list.Files[name] = listedFile{}
 		}
@@ -104,6 +112,29 @@ func (b *Backup) Time() time.Time { return b.list.Time }
 // Summary returns what the node had at that time.
 func (b *Backup) Summary() store.Summary { return b.list.Summary }
 
+// HasEarlierEvents reports whether the archive has files of a database that its node doesn't have. They may have
+// more events than [Backup.Summary] says.
+func (b *Backup) HasEarlierEvents() bool {
+	for name := range b.list.Files {
+		if suffixOf(name) != b.list.Suffix && !b.list.Time.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// OtherCatalogs returns when the catalogs of earlier clusters were written, by their names. If the archive's node was
+// restored from an old file, they have changes that its own lacks.
+func (b *Backup) OtherCatalogs() map[string]time.Time {
+	others := map[string]time.Time{}
+	for name, object := range b.catalogs {
+		if name != b.list.Catalog {
+			others[name] = object.Modified
+		}
+	}
+	return others
+}
+
 // Catalog returns the backup of the catalog, and when it was last up to date. It is nil if the archive has none.
 func (b *Backup) Catalog(ctx context.Context) ([]byte, time.Time, error) {
 	if b.list.Catalog == "" {
@@ -114,10 +145,11 @@ func (b *Backup) Catalog(ctx context.Context) ([]byte, time.Time, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%w: %s is missing; --statistics-only restores the rest", ErrDamaged, b.list.Catalog)
 	}
+	b.taken[b.list.Catalog] = fmt.Sprintf("%x", sha256.Sum256(content.Bytes()))
 	return content.Bytes(), b.list.CatalogTime, err
 }
 
-// Salts returns the salts that the archive has, by month. The passphrase must have opened the catalog.
+// Salts returns the salts that belong to the catalog, by month. The passphrase must have opened that.
 func (b *Backup) Salts(ctx context.Context, passphrase string) (map[string][]byte, error) {
 	objects, err := b.from.List(ctx, restoreDir)
 	if err != nil {
@@ -126,8 +158,8 @@ func (b *Backup) Salts(ctx context.Context, passphrase string) (map[string][]byt
 
 	salts := map[string][]byte{}
 	for name := range objects {
-		month, ok := strings.CutPrefix(name, saltPrefix)
-		if !ok {
+		month, cluster, ok := parseSaltName(name)
+		if !ok || catalogPrefix+cluster+catalogSuffix != b.list.Catalog {
 			continue
 		}
 		sealed, err := b.from.Read(ctx, name)
@@ -149,12 +181,9 @@ func (b *Backup) Salts(ctx context.Context, passphrase string) (map[string][]byt
 
 // Succession returns what the node needs that gets the result of [Backup.Rebuild], except the ID of its database.
 func (b *Backup) Succession() Succession {
-	s := Succession{Files: map[string]string{}}
+	s := Succession{Files: b.taken}
 	if b.claim.Node != "" {
 		s.Nodes = []string{b.claim.Node}
-	}
-	for name, f := range b.fetched {
-		s.Files[name] = f.SHA256
 	}
 	return s
 }
@@ -162,172 +191,6 @@ func (b *Backup) Succession() Succession {
 // Check reads all files of events and totals, and compares them with the list.
 func (b *Backup) Check(ctx context.Context) error {
 	return b.fetch(ctx, func(_ string, write func(io.Writer) error) error { return write(io.Discard) })
-}
-
-// Rebuild makes a store from the files of events and totals, below the empty directory o.Dir. It returns the
-// directory of the store.
-func (b *Backup) Rebuild(ctx context.Context, o store.Options) (dir string, err error) {
-	root := o.Dir
-	storeOf := func(name string) string { return filepath.Join(root, "database"+suffixOf(name)) }
-	local := func(name string) string {
-		return filepath.Join(storeOf(name), store.IncomingFolder, filepath.FromSlash(name))
-	}
-	if err := b.fetch(ctx, func(name string, write func(io.Writer) error) error { return createFile(local(name), write) }); err != nil {
-		return "", err
-	}
-
-	// Each database that has written to the archive becomes a store of its own.
-	events, sizes := map[string][]string{}, map[string]int64{}
-	for name, f := range b.fetched {
-		dir := storeOf(name)
-		if !totalsFile.MatchString(name) {
-			events[dir] = append(events[dir], name)
-		} else if dir, err = placeTotals(local(name), dir); err != nil {
-			return "", err
-		}
-		sizes[dir] += f.Bytes
-	}
-	largestFirst := slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Compare(sizes[b], sizes[a]) })
-	if len(largestFirst) == 0 {
-		return "", fmt.Errorf("%w: it has no file of events", ErrDamaged)
-	}
-
-	for _, o.Dir = range largestFirst {
-		if err := b.rebuildOne(ctx, o, events[o.Dir]); err != nil {
-			return "", err
-		}
-	}
-
-	// Adding rows to a store is slow, so the others are added to the largest.
-	for _, o.Dir = range largestFirst[1:] {
-		if err := errors.Join(store.AddTo(ctx, o, largestFirst[0]), os.RemoveAll(o.Dir)); err != nil {
-			return "", err
-		}
-	}
-	return largestFirst[0], nil
-}
-
-// placeTotals makes a file of totals the database in a directory, and returns that. An interrupted round may have
-// left a second one, which gets a directory of its own.
-func placeTotals(file, dir string) (string, error) {
-	if _, err := os.Stat(filepath.Join(dir, store.DatabaseFile)); err == nil {
-		dir += "-" + filepath.Base(file)
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			return "", err
-		}
-	}
-	return dir, os.Rename(file, filepath.Join(dir, store.DatabaseFile))
-}
-
-// rebuildOne makes a store from the files of one database, and removes them.
-func (b *Backup) rebuildOne(ctx context.Context, o store.Options, names []string) error {
-	// By month, so that reports can skip most of the table. A month's file is newer than those of its days.
-	slices.SortFunc(names, func(a, b string) int {
-		return cmp.Or(strings.Compare(filepath.Base(monthDir(a)), filepath.Base(monthDir(b))), compareFiles(a, b))
-	})
-
-	done := 0
-	err := store.Rebuild(ctx, o, names, func(name string, damage error) error {
-		done++
-		b.progress("storing events", done, len(names))
-		if damage == nil {
-			return nil
-		}
-		delete(b.fetched, name)
-		return b.damaged(fmt.Errorf("%s can't be read: %w", name, damage))
-	})
-	return errors.Join(err, os.RemoveAll(filepath.Join(o.Dir, store.IncomingFolder)))
-}
-
-// compareFiles orders the files of a month: those of the whole month, newest first, then the days in their order.
-func compareFiles(a, b string) int {
-	if dayFile.MatchString(a) && dayFile.MatchString(b) {
-		return strings.Compare(filepath.Base(a), filepath.Base(b))
-	}
-	return strings.Compare(b, a) // owner= is after _recent, and names of months begin with their time
-}
-
-func createFile(path string, write func(io.Writer) error) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(write(f), f.Close())
-}
-
-// keeper stores what write writes.
-type keeper func(name string, write func(io.Writer) error) error
-
-// fetch reads the listed files. If the list has changed meanwhile, its node still runs, and may have replaced
-// or deleted files. Then it reads those of the new list that it lacks.
-func (b *Backup) fetch(ctx context.Context, keep keeper) error {
-	for {
-		damage, err := b.fetchListed(ctx, keep)
-		if err != nil {
-			return err
-		}
-
-		again, err := b.readList(ctx)
-		if err != nil {
-			return fmt.Errorf("read the archive: %w", err)
-		}
-		unchanged := again.Time.Equal(b.list.Time) && maps.Equal(again.Files, b.list.Files)
-		if unchanged {
-			return b.damaged(damage...)
-		}
-		b.list = again
-	}
-}
-
-// fetchListed reads the listed files that aren't fetched yet, and returns what is wrong with them.
-func (b *Backup) fetchListed(ctx context.Context, keep keeper) (damage []error, err error) {
-	maps.DeleteFunc(b.fetched, func(name string, f listedFile) bool { return b.list.Files[name] != f })
-
-	for i, name := range slices.Sorted(maps.Keys(b.list.Files)) {
-		b.progress("reading files", i, len(b.list.Files))
-		if _, ok := b.fetched[name]; ok {
-			continue
-		}
-
-		var got listedFile
-		var end lastBytes
-		err := keep(name, func(to io.Writer) (err error) {
-			got, err = describe(func(sum io.Writer) error { return b.from.Get(ctx, name, io.MultiWriter(to, sum, &end)) })
-			return err
-		})
-
-		want := b.list.Files[name]
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			damage = append(damage, fmt.Errorf("%s is missing", name))
-		case err != nil:
-			return nil, fmt.Errorf("read %s: %w", name, err)
-		case want.SHA256 != "" && got.Bytes != want.Bytes:
-			damage = append(damage, fmt.Errorf("%s has %d bytes, not %d", name, got.Bytes, want.Bytes))
-		case want.SHA256 != "" && got != want:
-			damage = append(damage, fmt.Errorf("%s has a wrong checksum", name))
-		case !totalsFile.MatchString(name) && string(end) != parquetEnd:
-			damage = append(damage, fmt.Errorf("%s is cut off", name))
-		default:
-			b.fetched[name] = got
-		}
-	}
-	return damage, ctx.Err()
-}
-
-const parquetEnd = "PAR1"
-
-// lastBytes keeps the end of what is written to it.
-type lastBytes []byte
-
-func (l *lastBytes) Write(b []byte) (int, error) {
-	const n = len(parquetEnd)
-	*l = append(*l, b[max(0, len(b)-n):]...)
-	*l = (*l)[max(0, len(*l)-n):]
-	return len(b), nil
 }
 
 // damaged returns the error for damaged files, or nil if there are none or they are skipped.
@@ -340,7 +203,7 @@ func (b *Backup) damaged(damage ...error) error {
 	if len(damage) > 1 {
 		others = ", and " + text.Count(len(damage)-1, "other file is", "other files are") + " missing or damaged"
 	}
-	return fmt.Errorf("%w: %w%s; put intact copies there, or restore the rest with --skip-damaged", ErrDamaged, damage[0], others)
+	return fmt.Errorf("%w: %w%s. If its node still runs, remove damaged files, and it writes them again within 20 minutes. Otherwise, put intact copies there, or restore the rest with --skip-damaged", ErrDamaged, damage[0], others)
 }
 
 func (b *Backup) progress(step string, done, total int) {

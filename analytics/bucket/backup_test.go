@@ -74,6 +74,12 @@ func restored(t *testing.T, dir string) (*store.Store, *Backup) {
 	t.Helper()
 	b, err := OpenBackup(t.Context(), dir, "")
 	must(t, err)
+	return rebuilt(t, b), b
+}
+
+func rebuilt(t *testing.T, b *Backup) *store.Store {
+	t.Helper()
+	var err error
 	o := store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20}
 	o.Dir, err = b.Rebuild(t.Context(), o)
 	must(t, err)
@@ -81,7 +87,7 @@ func restored(t *testing.T, dir string) (*store.Store, *Backup) {
 	s, err := store.Open(o)
 	must(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
-	return s, b
+	return s
 }
 
 func expectRestored(t *testing.T, what, dir, want string) {
@@ -146,6 +152,49 @@ func TestRestoredStoreContinuesItsStreams(t *testing.T) {
 	again.download("p", daysAgo(2), "corrected")
 	if got, want := figures(t, s), daysAgo(2).Format(time.DateOnly)+" p 1; rows: 2"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// Events arrive during a round: one for a day whose file is already written, then one for the next file.
+func TestSpoolRepeatsWhatARoundHasMissed(t *testing.T) {
+	h := newHistory(t, "n1", store.Options{})
+	fill := func(h *history, days ...int) {
+		for _, day := range days {
+			h.download("p", daysAgo(day), "")
+		}
+	}
+	fill(h, 2, 1)
+	to, dir := newDirectory(t)
+	hooked := &hookedDestination{to, func(name string) error {
+		if dayFile.MatchString(name) && h.sequence == 2 {
+			fill(h, 2, 1)
+		}
+		return nil
+	}}
+	must(t, newArchive(t, hooked, "n1", h, 0).Sync(t.Context()))
+
+	b, err := OpenBackup(t.Context(), dir, "")
+	must(t, err)
+	b.StreamsExist = true
+	again := &history{Store: rebuilt(t, b), t: t, node: "n1"}
+	fill(again, 2, 1, 2, 1)
+	if got, want := figures(t, again.Store), figures(t, h.Store); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestMonthThatWaitsForItsRewriteIsRestored(t *testing.T) {
+	h := newHistory(t, "n1", store.Options{})
+	h.download("p", daysAgo(200), "corrected")
+	h.age()
+	h.download("p", daysAgo(200), "corrected")
+	h.download("p", daysAgo(200), "")
+	to, dir := newDirectory(t)
+	must(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+
+	expectRestored(t, "with late events", dir, figures(t, h.Store))
+	if files := eventFiles(t, dir); len(files) != 2 {
+		t.Errorf("other programs see %q, want the claim and the month's file", files)
 	}
 }
 
@@ -338,6 +387,25 @@ func TestNodeRestoredFromAFileReplacesNothing(t *testing.T) {
 	expectRestored(t, "both databases", dir, daysAgo(1).Format(time.DateOnly)+" p 3; rows: 1 2 3")
 }
 
+func TestLossOfAnOnlyCopyIsNotForgotten(t *testing.T) {
+	_, dir, names := archiveOfEachKind(t)
+	a := successor(t, dir, "n2", newHistory(t, "n2", store.Options{}), Succession{Nodes: []string{"n1"}})
+	must(t, a.Sync(t.Context()))
+
+	must(t, errors.Join(os.Remove(filepath.Join(dir, names["month"])), os.Truncate(filepath.Join(dir, names["totals"]), 100)))
+	must(t, a.Sync(t.Context()))
+	if err := check(t.Context(), dir); !errors.Is(err, ErrDamaged) || !strings.Contains(a.Status().Error, "has lost 2 files") {
+		t.Errorf("got %v, and the status %+v", err, a.Status())
+	}
+
+	// As the message says.
+	must(t, errors.Join(os.Remove(filepath.Join(dir, names["totals"])), os.Remove(filepath.Join(dir, listFile))))
+	must(t, a.Sync(t.Context()))
+	if err := check(t.Context(), dir); err != nil || a.Status().Error != "" {
+		t.Errorf("got %v, and the status %+v", err, a.Status())
+	}
+}
+
 func TestFilesWrittenAfterTheRestoreAreKept(t *testing.T) {
 	former, dir, _ := archiveOfEachKind(t)
 	s, b := restored(t, dir)
@@ -349,10 +417,13 @@ func TestFilesWrittenAfterTheRestoreAreKept(t *testing.T) {
 }
 
 // fakeCatalog writes its version.
-type fakeCatalog struct{ version, writes int }
+type fakeCatalog struct {
+	cluster         string
+	version, writes int
+}
 
 func (c *fakeCatalog) State(context.Context) (string, string, error) {
-	return "c1", fmt.Sprint(c.version), nil
+	return c.cluster, fmt.Sprint(c.version), nil
 }
 
 func (c *fakeCatalog) Backup(_ context.Context, w io.Writer, passphrase string) error {
@@ -364,7 +435,7 @@ func (c *fakeCatalog) Backup(_ context.Context, w io.Writer, passphrase string) 
 func TestCatalogAndSalts(t *testing.T) {
 	const passphrase = "long enough"
 	to, dir := newDirectory(t)
-	catalog, salts := &fakeCatalog{}, map[string][]byte{"2026-11": []byte("of November")}
+	catalog, salts := &fakeCatalog{cluster: "c1"}, map[string][]byte{"2026-11": []byte("of November")}
 	a := newArchive(t, to, "n1", &fakeArchive{dir: t.TempDir()}, 0)
 	a.opts.Catalog, a.opts.Salts = catalog, func() map[string][]byte { return salts }
 
@@ -384,7 +455,7 @@ func TestCatalogAndSalts(t *testing.T) {
 
 	a.opts.Passphrase = passphrase
 	expect("with one", "version 0 for long enough", salts)
-	if sealed, err := to.Read(t.Context(), saltPrefix+"2026-11"); err != nil || strings.Contains(string(sealed), "November") {
+	if sealed, err := to.Read(t.Context(), saltName("2026-11", "c1")); err != nil || strings.Contains(string(sealed), "November") {
 		t.Errorf("the salt is stored as %q, %v", sealed, err)
 	}
 	if must(t, a.Sync(t.Context())); catalog.writes != 1 {
@@ -393,6 +464,12 @@ func TestCatalogAndSalts(t *testing.T) {
 
 	catalog.version, salts = 1, map[string][]byte{"2026-12": []byte("of December")}
 	expect("in the next month", "version 1 for long enough", salts)
+
+	catalog.cluster, salts = "c2", map[string][]byte{"2026-12": []byte("of another cluster")}
+	expect("after a restore from a file", "version 1 for long enough", salts)
+	if b, err := OpenBackup(t.Context(), dir, ""); err != nil || len(b.OtherCatalogs()) != 1 || !slices.Contains(listFiles(t, dir), saltName("2026-12", "c1")) {
+		t.Errorf("the earlier catalog or its salt is gone: %q, %v", listFiles(t, dir), err)
+	}
 
 	a.opts.Passphrase, salts = "", map[string][]byte{"2027-01": []byte("of January")}
 	expect("after the passphrase was removed", "version 1 for long enough", nil)

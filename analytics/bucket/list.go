@@ -29,7 +29,7 @@ const (
 // The names of the files that a list can have.
 var (
 	monthFile   = regexp.MustCompile(`^owner=[^/]+/month=\d{4}-\d{2}/[0-9a-f-]{36}(-[0-9a-f]{8})?\.parquet$`)
-	dayFile     = regexp.MustCompile(`^_recent/owner=[^/]+/month=\d{4}-\d{2}/\d{4}-\d{2}-\d{2}(-[0-9a-f]{8})?\.parquet$`)
+	dayFile     = regexp.MustCompile(`^_(recent|restore)/owner=[^/]+/month=\d{4}-\d{2}/\d{4}-\d{2}-\d{2}(-[0-9a-f]{8})?\.parquet$`)
 	totalsFile  = regexp.MustCompile(`^_restore/totals-[0-9a-f]{16}(-[0-9a-f]{8})?\.duckdb$`)
 	catalogFile = regexp.MustCompile(`^_restore/catalog-[^/]+\.backup$`)
 )
@@ -44,6 +44,10 @@ type fileList struct {
 	Format  int           `json:"format"`
 	Time    time.Time     `json:"time"`
 	Summary store.Summary `json:"summary"` // of the node's store at that time
+
+	// The files of the database with this suffix have every event up to these positions.
+	Suffix    string           `json:"suffix,omitempty"`
+	Positions []store.Position `json:"positions,omitempty"`
 
 	// FirstDatabase is that of the claim, in case the claim is removed.
 	FirstDatabase string `json:"first_database"`

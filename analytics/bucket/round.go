@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"time"
@@ -34,6 +33,8 @@ type round struct {
 	earlier    *fileList         // empty if there was none
 	list       fileList
 
+	positions       []store.Position // of the store, before any file was written
+	lost            []string         // files that only the archive had
 	months          []store.ArchivedFile
 	current         map[string]bool // names of the files that the database has now
 	copied, pending int             // files of months
@@ -78,6 +79,11 @@ func (r *round) begin(ctx context.Context) (err error) {
 }
 
 func (r *round) copyEvents(ctx context.Context) error {
+	var err error
+	if r.positions, err = r.opts.Store.Positions(ctx); err != nil {
+		return err
+	}
+
 	days, err := r.copyMonths(ctx)
 	if err != nil {
 		return err // obsolete files stay until their replacements exist
@@ -219,7 +225,13 @@ func (o Object) writtenAfter(t time.Time) bool {
 	return !t.IsZero() && o.Modified.After(t.Add(clockSkew))
 }
 
-func (r *round) dayName(day store.Day) string { return recentDir + withSuffix(day.Path, r.suffix) }
+// dayName returns the name of a day's file. Other programs get no day that repeats rows of a month's file.
+func (r *round) dayName(day store.Day) string {
+	if day.Corrects {
+		return restoreDir + withSuffix(day.Path, r.suffix)
+	}
+	return recentDir + withSuffix(day.Path, r.suffix)
+}
 
 // copyDays writes the files of days. A day that fails doesn't hold up the others.
 func (r *round) copyDays(ctx context.Context, days []store.Day) error {
@@ -285,83 +297,6 @@ func copyOf(from io.Reader) func(io.Writer) error {
 	}
 }
 
-// listTheRest decides about the files that the round doesn't write. It returns those that are obsolete, and lists
-// the others: an unreadable or new database knows no files, and the archive may have the only copy. whole tells
-// whether the archive has a file for each day.
-func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string, err error) {
-	superseded := r.superseded()
-	whole = whole && !slices.ContainsFunc(r.months, func(f store.ArchivedFile) bool { return f.Missing || !f.Current })
-
-	for name, object := range r.present {
-		if _, listed := r.list.Files[name]; listed || !isListable(name) {
-			continue
-		}
-		listed := r.earlier.Files[name]
-		if listed.SHA256 != "" && !listed.matches(object) {
-			listed = listedFile{} // a node that had lost the prefix may have replaced it
-		}
-
-		remove := !r.current[name] && superseded(name)
-		if whole && !remove {
-			if remove, err = r.wasRestored(ctx, name, listed); err != nil {
-				return nil, err
-			}
-		}
-		if remove {
-			obsolete = append(obsolete, name)
-		} else {
-			r.list.Files[name] = listed
-		}
-	}
-	return obsolete, nil
-}
-
-// superseded returns a function that reports whether the content of a file that the database doesn't have is in
-// other files, or has expired.
-func (r *round) superseded() func(name string) bool {
-	// An owner's month is always rewritten as a whole. While it waits for that, its days aren't written.
-	rewritten, waiting := map[string]bool{}, map[string]bool{}
-	for _, f := range r.months {
-		month := path.Dir(f.Path)
-		rewritten[month] = rewritten[month] || !f.Missing
-		waiting[month] = waiting[month] || !f.Current
-	}
-	now, doubt := r.opts.Clock(time.Now())
-
-	return func(name string) bool {
-		own := suffixOf(name) == r.suffix
-		if totalsFile.MatchString(name) {
-			return own
-		}
-
-		month := monthDir(name)
-		start, err := time.Parse("month=2006-01", path.Base(month))
-		expired := err == nil && doubt == nil && r.opts.Retention > 0 && now.Sub(start.AddDate(0, 1, 0)) > r.opts.Retention
-		if dayFile.MatchString(name) && waiting[month] {
-			return expired
-		}
-		return expired || r.known[name] || own && rewritten[month]
-	}
-}
-
-// monthDir returns the owner's and the month's folder of a file of events.
-func monthDir(name string) string {
-	month := path.Dir(name)
-	return path.Base(path.Dir(month)) + "/" + path.Base(month)
-}
-
-// wasRestored reports whether a restore has read a file, as it is now, into this database.
-func (r *round) wasRestored(ctx context.Context, name string, listed listedFile) (_ bool, err error) {
-	restored, ok := r.succession.Files[name]
-	if !ok || r.succession.Database != r.opts.Database {
-		return false, nil
-	}
-	if listed.SHA256 == "" {
-		listed, err = describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, name, w) })
-	}
-	return err == nil && listed.SHA256 == restored, err
-}
-
 // remove deletes files. If that fails, the next round finds them again.
 func (r *round) remove(ctx context.Context, names []string) error {
 	var errs []error
@@ -388,7 +323,7 @@ func (r *round) finish(ctx context.Context) (err error) {
 	if r.list.Summary, err = r.opts.Store.Summary(ctx); err != nil {
 		return err
 	}
-	r.list.Time = r.began.UTC()
+	r.list.Time, r.list.Suffix, r.list.Positions = r.began.UTC(), r.suffix, r.positions
 	if err := r.saveList(ctx); err != nil {
 		return err
 	}
@@ -398,6 +333,10 @@ func (r *round) finish(ctx context.Context) (err error) {
 		if err := r.claimed.write(ctx, r.opts.Destination); err != nil {
 			return err
 		}
+	}
+
+	if err := r.removeRestoredCatalog(ctx); err != nil {
+		return err
 	}
 
 	// The succession stays until a round finds none of its files.

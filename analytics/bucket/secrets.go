@@ -20,9 +20,22 @@ type Catalog interface {
 	Backup(ctx context.Context, w io.Writer, passphrase string) error
 }
 
-// saltPrefix begins the names of salts. The month follows. Each is an object of its own, so that it can be deleted
-// when its month ends, and the rest can be kept.
-const saltPrefix = restoreDir + "salt-"
+// A restore creates another cluster, whose catalog may be the older one and whose salts may differ. So these have the
+// ID of their cluster in their names. Each salt is an object of its own, which is deleted when its month ends.
+const (
+	catalogPrefix = restoreDir + "catalog-"
+	catalogSuffix = ".backup"
+	saltPrefix    = restoreDir + "salt-"
+)
+
+func saltName(month, cluster string) string { return saltPrefix + month + "." + cluster }
+
+// parseSaltName is the reverse of saltName.
+func parseSaltName(name string) (month, cluster string, ok bool) {
+	rest, isSalt := strings.CutPrefix(name, saltPrefix)
+	month, cluster, ok = strings.Cut(rest, ".")
+	return month, cluster, isSalt && ok
+}
 
 // copySecrets brings the catalog and the salts up to date. They are written again after each start, because the
 // passphrase may have changed.
@@ -35,7 +48,7 @@ func (r *round) copySecrets(ctx context.Context) error {
 	// Also without a passphrase: the node may have had one.
 	var errs []error
 	for name := range r.present {
-		if month, ok := strings.CutPrefix(name, saltPrefix); ok && salts[month] == nil {
+		if month, _, ok := parseSaltName(name); ok && salts[month] == nil {
 			errs = append(errs, r.opts.Destination.Remove(ctx, name))
 		}
 	}
@@ -43,9 +56,13 @@ func (r *round) copySecrets(ctx context.Context) error {
 		return errors.Join(errs...)
 	}
 
-	errs = append(errs, r.copyCatalog(ctx))
+	cluster, digest, err := r.opts.Catalog.State(ctx)
+	if err != nil {
+		return errors.Join(append(errs, fmt.Errorf("copy the catalog: %w", err))...)
+	}
+	errs = append(errs, r.copyCatalog(ctx, catalogPrefix+cluster+catalogSuffix, digest))
 	for month, salt := range salts {
-		errs = append(errs, r.copySalt(ctx, saltPrefix+month, salt))
+		errs = append(errs, r.copySalt(ctx, saltName(month, cluster), salt))
 	}
 	return errors.Join(errs...)
 }
@@ -56,14 +73,7 @@ func (r *round) hasSecret(name, digest string) bool {
 	return exists && r.secrets[name] == digest
 }
 
-func (r *round) copyCatalog(ctx context.Context) error {
-	cluster, digest, err := r.opts.Catalog.State(ctx)
-	if err != nil {
-		return fmt.Errorf("copy the catalog: %w", err)
-	}
-
-	// A restore creates another cluster, whose catalog may be the older one.
-	name := restoreDir + "catalog-" + cluster + ".backup"
+func (r *round) copyCatalog(ctx context.Context, name, digest string) error {
 	if !r.hasSecret(name, digest) {
 		write := func(f *os.File) (int64, error) { return 1, r.opts.Catalog.Backup(ctx, f, r.opts.Passphrase) }
 		if _, _, err := put(ctx, r.opts.Destination.Replace, r.opts.Store.ExportDir(), name, write); err != nil {

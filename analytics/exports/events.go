@@ -54,6 +54,8 @@ var eventColumns = []column{
 
 // ownColumns follow in Parquet and NDJSON. With them, an import brings the rows back as they were.
 var ownColumns = []column{
+	{name: "package_name", expression: "package"}, // another cluster has other IDs
+	{name: "pixel_name", expression: "pixel"},
 	{name: "counted", expression: "counted::VARCHAR", raw: "counted", json: true},
 	{name: "uncounted", expression: "uncounted"},
 	{name: "bot", expression: "bot::VARCHAR", raw: "bot", json: true},

@@ -51,7 +51,7 @@ func (v viewer) singleCopy(c *Cluster) List {
 		return nil
 	}
 
-	cause := "No backup or archive has them, and " + only.Name + " is the only analytics node."
+	cause := "No backup has them, nor an archive on another disk, and " + only.Name + " is the only analytics node."
 	if !copied.IsZero() {
 		cause = "The last backup with statistics is from " + v.moment(copied) + ", and " + only.Name + " is the only analytics node."
 	}

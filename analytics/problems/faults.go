@@ -77,7 +77,7 @@ var faultTexts = map[string]faultText{
 	ProxyUntrusted:  {check: Statistics, title: "Clients of NODES can’t be told apart", effect: "Downloads continue, but their sources, countries and companies are wrong."},
 	NetworkDatabase: {check: Statistics, title: "A network database of NODES must be replaced", remedy: "Run `tallygate geo update`."},
 	ClockDoubted:    {check: Clocks, title: "Old data isn’t deleted on NODES", remedy: "Check the machine’s clock."},
-	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would lack the latest events.", remedy: "Check --archive-url and its credentials."},
+	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would lack the latest events.", remedy: "Check the directory or bucket of --archive-url."},
 	ExportFails:     {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},
 }
 

@@ -8,26 +8,48 @@ import (
 	"slices"
 )
 
+// Copies are the files from which [Rebuild] makes a store. They may be from different moments. So a row may be in
+// several of them, of which the first counts, or may have been replaced or have expired since its file was written.
+type Copies struct {
+	// Paths are below [IncomingFolder], and have the folders of archive files.
+	Paths []string
+
+	// Until has positions up to which the files have every row. Set it if the streams still exist. The store then
+	// ends there, because it would get later rows a second time. Otherwise, it has all rows of the files.
+	Until []Position
+
+	// Read is called after each file, with whether all its rows were taken, or with the error if it is damaged.
+	// An error of Read ends the work.
+	Read func(path string, whole bool, damage error) error
+}
+
 // Rebuild fills a store from copies of its archive files and of its recent days. o.Dir may have the result of
-// [Store.WriteTotals] as its database. The paths are below [IncomingFolder], and have the folders of
-// archive files. read is called after each file, with the error if it is damaged; an error of read ends the work.
-//
-// The files may be from different moments. So a row may be in several of them, of which the first counts,
-// or may have been replaced or have expired since its file was written.
-func Rebuild(ctx context.Context, o Options, paths []string, read func(path string, damage error) error) error {
+// [Store.WriteTotals] as its database.
+func Rebuild(ctx context.Context, o Options, c Copies) error {
 	err := with(ctx, o, func(s *Store) error {
-		for _, path := range paths {
-			err := s.insertFile(ctx, filepath.Join(s.IncomingDir(), filepath.FromSlash(path)))
+		for _, p := range c.Until {
+			if _, err := s.writer.ExecContext(ctx, `INSERT INTO offsets VALUES ($1, $2::UUID, $3, now()::TIMESTAMP)`, p.Node, p.Incarnation, p.Sequence); err != nil {
+				return err
+			}
+		}
+
+		for _, path := range c.Paths {
+			whole, err := s.insertFile(ctx, filepath.Join(s.IncomingDir(), filepath.FromSlash(path)), c.Until != nil)
 			if err != nil && (ctx.Err() != nil || !mayBeDamage(err)) {
 				return err
 			}
-			if err := read(path, err); err != nil {
+			if err := c.Read(path, whole, err); err != nil {
 				return err
 			}
 		}
 
 		if err := s.setAsideCorrections(ctx); err != nil {
 			return err
+		}
+		if c.Until == nil {
+			if err := run(ctx, s.writer, positionsOfRows); err != nil {
+				return err
+			}
 		}
 		return run(ctx, s.writer, derivedFromRows...)
 	})
@@ -39,13 +61,14 @@ func Rebuild(ctx context.Context, o Options, paths []string, read func(path stri
 	return with(ctx, o, func(s *Store) error { return s.writeSurplus(ctx) })
 }
 
-// insertFile adds the rows of a file that the table lacks.
-func (s *Store) insertFile(ctx context.Context, name string) error {
+// insertFile adds the rows of a file that the table lacks. With cut, it leaves out those after the store's
+// positions, and reports whether there were none.
+func (s *Store) insertFile(ctx context.Context, name string, cut bool) (whole bool, err error) {
 	file := "read_parquet(" + literal(name) + ", hive_partitioning = true, hive_types = {'owner': 'VARCHAR', 'month': 'VARCHAR'})"
 
 	columns, err := column[string](ctx, s.writer, "SELECT column_name FROM (DESCRIBE FROM "+file+")")
 	if err != nil {
-		return err
+		return false, err
 	}
 	version := int64(schemaVersion)
 	if !slices.Contains(columns, addedColumns[0]) {
@@ -55,16 +78,32 @@ func (s *Store) insertFile(ctx context.Context, name string) error {
 	// With a constant period, DuckDB compares the file with a small part of the table.
 	var oldest, newest sql.NullInt64
 	if err := s.writer.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM "+file).Scan(&oldest, &newest); err != nil {
-		return err
+		return false, err
 	}
 	stored := "SELECT incarnation, sequence, position FROM events_raw WHERE time BETWEEN " + timestamp(oldest.Int64) + " AND " + timestamp(newest.Int64)
 
-	// A join keeps no order and may hold whole rows, so it only finds the numbers of those to leave out.
-	return run(ctx, s.writer,
-		`CREATE OR REPLACE TEMP TABLE repeated AS SELECT file_row_number AS row FROM `+file+` f SEMI JOIN (`+stored+`) s
-			ON f.incarnation::UUID = s.incarnation AND f.sequence::UBIGINT = s.sequence AND f.position = s.position`,
-		`INSERT INTO events_raw BY NAME SELECT `+fromFile(version)+` FROM `+file+`
-			WHERE file_row_number NOT IN (FROM repeated) AND time::DATE NOT IN (`+expiredDays+`)`)
+	// A join may hold whole rows, so it only finds the numbers of those to leave out.
+	err = run(ctx, s.writer, `CREATE OR REPLACE TEMP TABLE left_out AS SELECT file_row_number AS row FROM `+file+` f SEMI JOIN (`+stored+`) s
+		ON f.incarnation::UUID = s.incarnation AND f.sequence::UBIGINT = s.sequence AND f.position = s.position`)
+	if err != nil {
+		return false, err
+	}
+
+	var later int64
+	if cut {
+		// A row with a unique ID stays: it may have replaced an earlier one, and counts once if it comes again.
+		res, err := s.writer.ExecContext(ctx, `INSERT INTO left_out SELECT file_row_number FROM `+file+` f
+			LEFT JOIN offsets o ON f.incarnation::UUID = o.incarnation WHERE f.unique_id IS NULL AND f.sequence > coalesce(o.sequence, 0)`)
+		if err == nil {
+			later, err = res.RowsAffected()
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+
+	return later == 0, run(ctx, s.writer, `INSERT INTO events_raw BY NAME SELECT `+fromFile(version)+` FROM `+file+`
+		WHERE file_row_number NOT IN (FROM left_out) AND time::DATE NOT IN (`+expiredDays+`)`)
 }
 
 // setAsideCorrections moves rows to the table surplus until no two with the same unique ID are left. Writing
@@ -89,11 +128,13 @@ func (s *Store) setAsideCorrections(ctx context.Context) error {
 	return run(ctx, s.writer, statements...)
 }
 
+// positionsOfRows lets each stream continue after its last row.
+const positionsOfRows = `INSERT INTO offsets SELECT stream, incarnation, max(sequence), now()::TIMESTAMP
+	FROM (SELECT stream, incarnation, sequence FROM events_raw UNION ALL SELECT stream, incarnation, sequence FROM surplus) GROUP BY stream, incarnation`
+
 // derivedFromRows fills the tables that writes would have kept up to date.
 var derivedFromRows = []string{
 	`INSERT INTO unrolled_days SELECT DISTINCT time::DATE FROM events_raw`,
-	`INSERT INTO offsets SELECT stream, incarnation, max(sequence), now()::TIMESTAMP
-		FROM (SELECT stream, incarnation, sequence FROM events_raw UNION ALL SELECT stream, incarnation, sequence FROM surplus) GROUP BY stream, incarnation`,
 	`INSERT INTO names SELECT *, owner, package, pixel FROM (
 		SELECT DISTINCT owner, package_id, package, pixel_id, pixel FROM events_raw EXCEPT SELECT owner, package_id, package, pixel_id, pixel FROM names)`,
 	`DROP TABLE unique_ids`,

@@ -15,6 +15,9 @@ import (
 type Day struct {
 	Path    string    // like an archive file's, with the date as its name
 	Changed time.Time // its events haven't changed later; zero: unknown
+	// Corrects is true if the files of its month still have rows that were changed or replaced. So the day
+	// may repeat rows of these files, until they are rewritten, usually after a day.
+	Corrects bool
 
 	rows    string   // condition
 	archive *archive // when it was listed
@@ -23,9 +26,8 @@ type Day struct {
 // ErrMoved is returned by [Store.WriteDay] if the events may be in archive files by now.
 var ErrMoved = errors.New("the archive files have changed meanwhile")
 
-// RecentDays returns the days that, together with the archive files, have each event once. It leaves out
-// months of owners in whose files rows have changed: late events of these, and the changed rows,
-// are in the files when they have been rewritten, usually after a day.
+// RecentDays returns the days that, together with the archive files, have all events. See [Day.Corrects] for
+// when they have one twice.
 func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 	a := s.archive.Load()
 	if a == nil {
@@ -49,13 +51,18 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 			if err := rows.Scan(&p.owner, &day, &built); err != nil {
 				return err
 			}
-			if p.month = monthOf(day); !changed[p] {
-				d := Day{Path: path.Join(p.dir(), time.UnixMicro(day).UTC().Format(time.DateOnly)+".parquet"), rows: p.between(day, day+microDay), archive: a}
-				if built.Valid && !moved[p] {
-					d.Changed = time.UnixMicro(built.Int64)
-				}
-				list = append(list, d)
+
+			p.month = monthOf(day)
+			d := Day{
+				Path:     path.Join(p.dir(), time.UnixMicro(day).UTC().Format(time.DateOnly)+".parquet"),
+				Corrects: changed[p],
+				rows:     p.between(day, day+microDay),
+				archive:  a,
 			}
+			if built.Valid && !moved[p] {
+				d.Changed = time.UnixMicro(built.Int64)
+			}
+			list = append(list, d)
 			return nil
 		})
 	})

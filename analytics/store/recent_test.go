@@ -33,8 +33,8 @@ func TestRecentDaysExcludeArchivedMonths(t *testing.T) {
 	again := *old
 	again.ID = [16]byte{2}
 	mustWrite(t, s, message(2, &again))
-	if n := recent(); n != 0 || query(t, s, "SELECT count(*) FROM events_raw") != "1" {
-		t.Errorf("%d recent days after an archived event was replaced, want 0", n)
+	if days, err := s.RecentDays(t.Context()); err != nil || len(days) != 1 || !days[0].Corrects {
+		t.Errorf("after an archived event was replaced: got %+v, %v, want one day that corrects its month", days, err)
 	}
 }
 

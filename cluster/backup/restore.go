@@ -83,7 +83,7 @@ func read(r io.Reader, passphrase string) (*Backup, error) {
 func checkSealed(sealed bool, passphrase string) error {
 	switch {
 	case sealed && passphrase == "":
-		return fmt.Errorf("%w required: set TALLYGATE_PASSPHRASE or --passphrase-file to the one that the backup was made with", keys.ErrPassphrase)
+		return fmt.Errorf("%w required: set TALLYGATE_PASSPHRASE to the one that the backup was made with, or --passphrase-file to a file with it in the first line", keys.ErrPassphrase)
 	case !sealed && passphrase != "":
 		return fmt.Errorf("%w; check that it is the right file, or restore it without a passphrase", ErrUnsealed)
 	}

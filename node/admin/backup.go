@@ -21,6 +21,8 @@ type Backups interface {
 	OpenStatistics(ctx context.Context) (*peers.Copy, error)
 	// Write writes a backup of the catalog, with the statistics unless they are nil.
 	Write(ctx context.Context, w io.Writer, r BackupRequest, statistics *peers.Copy) error
+	// Saved records that a backup exists.
+	Saved(withStatistics bool)
 }
 
 // BackupRequest is the body of a request for a backup.
@@ -30,6 +32,19 @@ type BackupRequest struct {
 
 	Statistics bool `json:"statistics,omitempty"` // add all events and totals
 	NoSalt     bool `json:"no_salt,omitempty"`    // leave out the key of this month's pseudonyms
+
+	// Confirm is true if the client will tell when it has saved the file. Otherwise, the backup counts when it is sent.
+	Confirm bool `json:"confirm,omitempty"`
+}
+
+// BackupSaved is the body with which a client confirms a backup.
+type BackupSaved struct {
+	Statistics bool `json:"statistics"`
+}
+
+func (a *API) backupSaved(_ *api.Call, in *BackupSaved) (*BackupSaved, error) {
+	a.opts.Backups.Saved(in.Statistics)
+	return in, nil
 }
 
 const (
@@ -61,9 +76,12 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Trailer", BackupFailed)
-	begun := &begun{w: w}
-	err := a.opts.Backups.Write(r.Context(), begun, in, statistics)
-	if err == nil || !begun.any {
+	out := &backupWriter{w: w}
+	err := a.opts.Backups.Write(r.Context(), out, in, statistics)
+	if err == nil && !in.Confirm {
+		a.opts.Backups.Saved(statistics != nil)
+	}
+	if err == nil || !out.begun {
 		return err
 	}
 	w.Header().Set(BackupFailed, base64.StdEncoding.EncodeToString([]byte(err.Error())))
@@ -107,13 +125,18 @@ func (a *API) openStatistics(w http.ResponseWriter, r *api.Call) (*peers.Copy, e
 	}
 }
 
-// begun records whether anything was written.
-type begun struct {
-	w   io.Writer
-	any bool
+// backupStall is how long a client may take nothing. A store makes one copy at a time, so a reader that hangs
+// would hold up later backups, and other nodes that catch up.
+const backupStall = 5 * time.Minute
+
+// backupWriter writes a backup to a client.
+type backupWriter struct {
+	w     http.ResponseWriter
+	begun bool
 }
 
-func (b *begun) Write(p []byte) (int, error) {
-	b.any = true
+func (b *backupWriter) Write(p []byte) (int, error) {
+	b.begun = true
+	_ = http.NewResponseController(b.w).SetWriteDeadline(time.Now().Add(backupStall)) // all our listeners support it
 	return b.w.Write(p)
 }

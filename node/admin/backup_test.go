@@ -13,7 +13,12 @@ import (
 )
 
 // fakeBackups writes the request, and fails if it has no passphrase.
-type fakeBackups struct{ noStore bool }
+type fakeBackups struct {
+	noStore bool
+	saved   []bool
+}
+
+func (b *fakeBackups) Saved(withStatistics bool) { b.saved = append(b.saved, withStatistics) }
 
 func (b *fakeBackups) OpenStatistics(context.Context) (*peers.Copy, error) {
 	if b.noStore {
@@ -52,5 +57,22 @@ func TestBackups(t *testing.T) {
 	answer := f.do(f.api.Local(), "POST", path, complete)
 	if warning := answer.Header().Get("Warning"); answer.Code != 200 || !strings.Contains(warning, "no analytics node answers") {
 		t.Errorf("without an analytics node: status %d, warning %q", answer.Code, warning)
+	}
+}
+
+// The client's disk may be full.
+func TestBackupCountsWhenItIsConfirmed(t *testing.T) {
+	f := newFixture(t)
+	backups := f.api.opts.Backups.(*fakeBackups)
+	f.expect("POST", "/v1/cluster/backup", `{"passphrase":"long enough"}`, 200)
+	f.expect("POST", "/v1/cluster/backup", `{"passphrase":"long enough","statistics":true,"confirm":true}`, 200)
+	f.expect("POST", "/v1/cluster/backup", `{"no_passphrase":true,"statistics":true}`, 200)
+	if got := fmt.Sprint(backups.saved); got != "[false]" {
+		t.Errorf("before the confirmation: got %s", got)
+	}
+
+	f.expect("POST", "/v1/cluster/backup/saved", `{"statistics":true}`, 200)
+	if got := fmt.Sprint(backups.saved); got != "[false true]" {
+		t.Errorf("after it: got %s", got)
 	}
 }

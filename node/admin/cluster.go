@@ -89,6 +89,7 @@ func (a *API) mountCluster() {
 		return map[string]int{"key_generation": a.opts.Cluster.View().Cluster().KeyGeneration}, nil
 	})
 	a.handleStream("POST /v1/cluster/backup", catalog.ScopeCluster, a.backup)
+	handle(a, "POST /v1/cluster/backup/saved", catalog.ScopeCluster, a.backupSaved)
 }
 
 // forced is the body of operations that may lose events.

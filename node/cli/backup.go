@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/durable"
 	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/config"
@@ -37,8 +40,12 @@ func (p *passphrase) read() (secret, former string, err error) {
 		return text.SecretVariable(former), former, nil
 	}
 	data, err := os.ReadFile(p.PassphraseFile)
+	if err != nil {
+		return "", "", err
+	}
+
 	line, _, _ := strings.Cut(string(data), "\n")
-	return config.Passphrase(data), strings.TrimSuffix(line, "\r"), err
+	return config.Passphrase(data), strings.TrimSuffix(line, "\r"), nil
 }
 
 type backupCommand struct {
@@ -62,10 +69,7 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
 		fmt.Fprintln(env.stderr, "warning: the passphrase", config.QuotesKept)
 	}
 
-	f, err := createOutput(env, c.File, os.O_EXCL)
-	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%s already exists, and backups are never overwritten; choose another name, such as tallygate-$(date -I).backup", c.File)
-	}
+	f, err := c.create(env)
 	if err != nil {
 		return err
 	}
@@ -75,7 +79,13 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
 		}
 	}()
 
-	answer, err := c.request(ctx, env, admin.BackupRequest{Passphrase: secret, NoPassphrase: c.NoPassphrase, Statistics: !c.CatalogOnly, NoSalt: c.NoSalt})
+	answer, err := c.request(ctx, env, admin.BackupRequest{
+		Passphrase:   secret,
+		NoPassphrase: c.NoPassphrase,
+		Statistics:   !c.CatalogOnly,
+		NoSalt:       c.NoSalt,
+		Confirm:      true,
+	})
 	if err != nil {
 		return err
 	}
@@ -85,19 +95,63 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
 	if err != nil {
 		return fmt.Errorf("the backup failed: %w", err)
 	}
-	if err := f.Close(); err != nil {
+	if err := c.keep(f); err != nil {
 		return err
 	}
+
+	// A node of an earlier release doesn't know this request, and has counted the backup already.
+	saved := admin.BackupSaved{Statistics: answer.Header.Get(admin.BackupStatistics) != ""}
+	_ = c.ask(ctx, "POST", "/v1/cluster/backup/saved", nil, saved, &saved)
 
 	fmt.Fprintf(f.messages, "%s: %s\n", f.name, bytesText(size))
 	c.describe(f.messages, env.stderr, answer.Header)
 	return nil
 }
 
+// partialSuffix ends the name of a backup until it is complete, so that a killed command leaves nothing that looks like one.
+const partialSuffix = ".partial"
+
+func (c *backupCommand) create(env *environment) (*outputFile, error) {
+	if c.File == "-" {
+		return createOutput(env, c.File, os.O_EXCL)
+	}
+	if err := c.checkName(); err != nil {
+		return nil, err
+	}
+	if err := os.Remove(c.File + partialSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return createOutput(env, c.File+partialSuffix, os.O_EXCL)
+}
+
+func (c *backupCommand) checkName() error {
+	if _, err := os.Lstat(c.File); err != nil {
+		return nil //nolint:nilerr // creating the file reports other causes
+	}
+	return fmt.Errorf("%s already exists, and backups are never overwritten; choose another name, such as tallygate-$(date -I).backup, or - for standard output", c.File)
+}
+
+// keep closes a complete backup, and gives it its name.
+func (c *backupCommand) keep(f *outputFile) error {
+	if err := f.Close(); err != nil || c.File == "-" {
+		return err
+	}
+	if err := c.checkName(); err != nil {
+		return err
+	}
+	if err := os.Rename(f.name, c.File); err != nil {
+		return err
+	}
+
+	f.name = c.File
+	_ = durable.SyncDir(filepath.Dir(c.File)) // some network file systems can't
+	return nil
+}
+
 // request returns the response when the node begins to send the backup.
 func (c *backupCommand) request(ctx context.Context, env *environment, r admin.BackupRequest) (*http.Response, error) {
 	if r.Statistics && stdoutIsTerminal(env.stderr) {
-		defer afterAWhile(env, "copying the statistics on an analytics node")()
+		defer afterAWhile(env, "waiting for an analytics node to copy the statistics; it makes one copy at a time")()
 	}
 	send := func(r admin.BackupRequest) (*http.Response, error) {
 		body, err := json.Marshal(r)

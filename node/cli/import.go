@@ -119,6 +119,9 @@ func (c *importCommand) open(env *environment) (io.ReadCloser, error) {
 	if c.File == "-" {
 		return io.NopCloser(env.stdin), nil
 	}
+	if info, err := os.Stat(c.File); err == nil && info.IsDir() {
+		return nil, usage("%s is a directory; import its files one by one, or, if it is an archive, run `tallygate restore --statistics-only` with it", c.File)
+	}
 	return os.Open(c.File)
 }
 

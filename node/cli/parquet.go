@@ -104,10 +104,10 @@ func spill(pipe io.Reader) (_ *io.SectionReader, release func(), err error) {
 
 // parquetColumn is a leaf of the schema. A map has two: its keys, then its values.
 type parquetColumn struct {
-	name            string
-	isKey, isValue  bool
-	unit            time.Duration // of a timestamp; else zero
-	isText, isOther bool          // isOther: a list or a structure, which no export has
+	name           string
+	isKey, isValue bool
+	unit           time.Duration // of a timestamp; else zero
+	isText         bool
 }
 
 func parquetColumns(schema *parquet.Schema) ([]parquetColumn, error) {
@@ -117,7 +117,9 @@ func parquetColumns(schema *parquet.Schema) ([]parquetColumn, error) {
 		c := parquetColumn{name: path[0]}
 		inMap := len(path) == 3 && path[1] == "key_value"
 		c.isKey, c.isValue = inMap && path[2] == "key", inMap && path[2] == "value"
-		c.isOther = len(path) > 1 && !inMap
+		if len(path) > 1 && !c.isKey && !c.isValue {
+			return nil, fmt.Errorf("the column %s of the Parquet file is a list or a structure, so another program has changed the export; import the original file", c.name)
+		}
 
 		leaf, _ := schema.Lookup(path...) // it is one of the schema's
 		if logical := leaf.Node.Type().LogicalType(); logical != nil {
@@ -180,7 +182,6 @@ func parquetObject(row parquet.Row, columns []parquetColumn) map[string]any {
 	var keys []parquet.Value
 	row.Range(func(i int, values []parquet.Value) bool {
 		switch c := columns[i]; {
-		case c.isOther:
 		case c.isKey:
 			keys = values
 		case c.isValue:
@@ -211,6 +212,11 @@ func (c parquetColumn) value(v parquet.Value) any {
 	case c.unit != 0:
 		perSecond := int64(time.Second / c.unit)
 		return time.Unix(v.Int64()/perSecond, v.Int64()%perSecond*int64(c.unit)).UTC().Format(time.RFC3339Nano)
+	case kind == parquet.Int96: // Spark's times: the nanoseconds of the day, and the Julian day
+		const julian1970 = 2_440_588
+		parts := v.Int96()
+		nanos := int64(parts[1])<<32 | int64(parts[0])
+		return time.Unix(0, nanos).UTC().AddDate(0, 0, int(parts[2])-julian1970).Format(time.RFC3339Nano)
 	case kind == parquet.Boolean:
 		return v.Boolean()
 	case kind == parquet.Int32:

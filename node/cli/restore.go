@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -30,6 +32,9 @@ type restoreCommand struct {
 }
 
 func (c *restoreCommand) Run(ctx context.Context, env *environment) error {
+	if c.Backup == "-" && c.PassphraseFile == "/dev/stdin" {
+		return usage("the backup and the passphrase can't both come from standard input; set TALLYGATE_PASSPHRASE")
+	}
 	secret, former, err := c.read()
 	if err != nil {
 		return err
@@ -76,6 +81,8 @@ func explainRestore(ctx context.Context, err error, secret string) error {
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("interrupted; run the same command again")
+	case errors.Is(err, syscall.ENOSPC), strings.Contains(err.Error(), "No space left"):
+		return fmt.Errorf("the disk is full (%s); a restore needs free space for a copy of all statistics, which is about three times the size of the backup", err.Error())
 	case errors.Is(err, keys.ErrPassphrase) && config.Quoted(secret):
 		return fmt.Errorf("%w; the passphrase %s", err, config.QuotesKept)
 	case errors.Is(err, keys.ErrPassphrase) && secret != "":
@@ -85,42 +92,52 @@ func explainRestore(ctx context.Context, err error, secret string) error {
 }
 
 func (c *restoreCommand) describeCheck(env *environment, contents *restore.Contents) {
-	describeContents(env, contents)
+	c.describeContents(env, contents, "statistics")
 	if contents.Catalog != nil && len(contents.Salts) == 0 {
-		fmt.Fprintln(env.stdout, "salt: none")
+		fmt.Fprintln(env.stdout, "salt: none, so a restored node counts the month's visitors again")
 	}
 
-	if len(contents.Skipped) == 0 {
-		fmt.Fprintln(env.stdout, "the backup is intact; nothing was changed")
+	if len(contents.Skipped) > 0 {
+		fmt.Fprintln(env.stdout, "a restore would lack the events of the skipped files; nothing was changed")
+		return
 	}
+	fmt.Fprintln(env.stdout, "the backup is intact; nothing was changed")
 }
 
 // describeContents says what a backup has, and when that was up to date.
-func describeContents(env *environment, c *restore.Contents) {
-	if c.Catalog == nil {
+func (c *restoreCommand) describeContents(env *environment, b *restore.Contents, statistics string) {
+	switch {
+	case c.StatisticsOnly:
+	case b.Catalog == nil:
 		fmt.Fprintln(env.stdout, "catalog: none")
-	} else {
+	default:
 		var packages int64
-		for range c.Catalog.View().Packages() {
+		for range b.Catalog.View().Packages() {
 			packages++
 		}
-		fmt.Fprintf(env.stdout, "catalog: %s (version %d), as of %s\n", display.Plural(packages, "package", "packages"), c.Catalog.Version, momentText(c.CatalogTime))
+		fmt.Fprintf(env.stdout, "catalog: %s (version %d), as of %s\n", display.Plural(packages, "package", "packages"), b.Catalog.Version, momentText(b.CatalogTime))
 	}
 
-	switch s := c.Statistics; {
+	switch s := b.Statistics; {
 	case s == nil:
 		fmt.Fprintln(env.stdout, "statistics: none")
 	case s.Time.IsZero():
 		if s.Events > 0 {
-			fmt.Fprintln(env.stdout, "statistics:", statisticsText(s.Summary))
+			fmt.Fprintln(env.stdout, statistics+":", statisticsText(s.Summary))
 		}
 		fmt.Fprintln(env.stderr, "warning: an earlier release wrote this archive: it has no totals of expired days, and missing files can't be noticed")
 	default:
-		fmt.Fprintf(env.stdout, "statistics: %s, as of %s\n", statisticsText(s.Summary), momentText(s.Time))
+		fmt.Fprintf(env.stdout, "%s: %s; backed up at %s\n", statistics, statisticsText(s.Summary), momentText(s.Time))
 		warnOfLack(env.stderr, s.Lacks)
+		if s.MayHaveMore {
+			fmt.Fprintln(env.stdout, "a restore may find more events, because the archive also has files of an earlier database")
+		}
 	}
 
-	for _, damage := range c.Skipped {
+	for name, written := range b.OtherCatalogs {
+		fmt.Fprintf(env.stderr, "tallygate: the archive also has the catalog of an earlier cluster, as of %s. To use that, restore the file %s with --replace\n", momentText(written), name)
+	}
+	for _, damage := range b.Skipped {
 		fmt.Fprintln(env.stderr, "warning: skipped:", damage)
 	}
 }
@@ -131,7 +148,11 @@ func momentText(t time.Time) string {
 }
 
 func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
-	describeContents(env, &r.Contents)
+	statistics := "statistics"
+	if r.Merged {
+		statistics = "statistics, merged with those of the data directory"
+	}
+	c.describeContents(env, &r.Contents, statistics)
 	note := func(format string, args ...any) { fmt.Fprintf(env.stderr, "tallygate: "+format+"\n", args...) }
 
 	if r.SetAside != "" {

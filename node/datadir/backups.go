@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/durable"
@@ -39,4 +40,10 @@ func LastBackup(dir string) (catalog, statistics time.Time) {
 		return at
 	}
 	return read(lastCatalogFile), read(lastStatisticsFile)
+}
+
+// SameDisk reports whether a directory is on the file system of the statistics, as it is while its own disk isn't mounted.
+func SameDisk(dir, other string) bool {
+	var ours, theirs syscall.Stat_t
+	return syscall.Stat(filepath.Join(dir, "analytics"), &ours) == nil && syscall.Stat(other, &theirs) == nil && ours.Dev == theirs.Dev
 }

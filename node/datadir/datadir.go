@@ -125,7 +125,10 @@ func giveToOwner(dir string) error {
 	if !ok || os.Geteuid() != 0 || owner.Uid == 0 {
 		return nil
 	}
-	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+
+	// The directory may be a link to another disk. With a slash, that is followed.
+	give := func(path string, _ fs.DirEntry, err error) error {
 		return errors.Join(err, os.Lchown(path, int(owner.Uid), int(owner.Gid)))
-	})
+	}
+	return filepath.WalkDir(dir+"/", give)
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/bucket"
@@ -36,12 +37,15 @@ type Result struct {
 	Lost       []string // secrets that can't be decrypted, with the consequence and the remedy
 	HasSalt    bool     // this month's visitors will be recognized
 	HasStore   bool     // the directory has statistics, from the backup or from before
+	Merged     bool     // the statistics include those that it had
 	SetAside   string   // where its unreadable database was moved, if it had one
 	HasCatalog bool     // the directory has a catalog, from the backup or from before
 }
 
-// stagingFolder exists in a data directory while a restore reads its backup.
+// stagingFolder exists in a data directory, or in its folder for the store, while a restore reads its backup.
 const stagingFolder = "restore.tmp"
+
+const storeFolder = "analytics"
 
 // CheckFinished returns an error if a node must not start, because it would create an empty cluster in place of
 // the one whose restore was interrupted. Otherwise, it removes what that has left.
@@ -50,7 +54,11 @@ func CheckFinished(dir string) error {
 	if exists(staging) && !datadir.HasNodeID(dir) {
 		return fmt.Errorf("restoring a backup into %s was interrupted; run `tallygate restore` again, or remove %s to start without the backup", dir, staging)
 	}
-	return os.RemoveAll(staging)
+	return removeStaging(dir)
+}
+
+func removeStaging(dir string) error {
+	return errors.Join(os.RemoveAll(filepath.Join(dir, stagingFolder)), os.RemoveAll(filepath.Join(dir, storeFolder, stagingFolder)))
 }
 
 // Run restores a backup. Its catalog begins a new cluster, and its statistics are merged with those that the
@@ -65,8 +73,11 @@ func Run(ctx context.Context, from Source, to Target) (*Result, error) {
 	r := &run{
 		backup:   b,
 		Target:   to,
-		storeDir: filepath.Join(to.Dir, "analytics"),
+		storeDir: filepath.Join(to.Dir, storeFolder),
 		staging:  filepath.Join(to.Dir, stagingFolder),
+	}
+	if exists(r.storeDir) {
+		r.staging = filepath.Join(r.storeDir, stagingFolder) // it may be on another disk
 	}
 	if err := datadir.Change(to.Dir, func() error { return r.restore(ctx) }); err != nil {
 		return nil, err
@@ -100,7 +111,7 @@ func (r *run) restore(ctx context.Context) (err error) {
 		}
 	}
 
-	if err := errors.Join(os.RemoveAll(r.staging), os.Mkdir(r.staging, 0o700)); err != nil {
+	if err := errors.Join(removeStaging(r.Dir), os.Mkdir(r.staging, 0o700)); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(r.staging), durable.SyncDir(r.Dir)) }()
@@ -125,6 +136,7 @@ func (r *run) stageStatistics(ctx context.Context) (err error) {
 	in := func(dir string) store.Options { return store.Options{Dir: dir, MemoryLimit: r.Memory} }
 
 	if b.archive != nil {
+		b.archive.StreamsExist = exists(filepath.Join(r.Dir, "spool"))
 		r.staged, err = b.archive.Rebuild(ctx, in(r.staging))
 		b.describeArchive()
 	} else {
@@ -137,13 +149,16 @@ func (r *run) stageStatistics(ctx context.Context) (err error) {
 
 	if exists(r.storeDir) {
 		b.Progress("merging with the events in "+r.Dir, 0, -1, false)
+		hadStore := exists(filepath.Join(r.storeDir, store.DatabaseFile))
 		err := store.AddTo(ctx, in(r.storeDir), r.staged)
+		r.result.Merged = hadStore && err == nil
 		r.unreadable = errors.Is(err, store.ErrUnreadable)
 		if err != nil && !r.unreadable {
 			return err
 		}
 	}
 
+	b.Statistics.MayHaveMore = false
 	b.Statistics.Summary, err = store.Summarize(ctx, in(r.staged))
 	return err
 }
@@ -186,8 +201,7 @@ func (r *run) installAll() error {
 func (r *run) installStatistics() (err error) {
 	succession := r.succession()
 	if r.unreadable {
-		r.result.SetAside = r.storeDir + ".damaged-" + time.Now().UTC().Format("20060102T150405Z")
-		if err := os.Rename(r.storeDir, r.result.SetAside); err != nil {
+		if err := r.setStoreAside(); err != nil {
 			return err
 		}
 	}
@@ -211,6 +225,29 @@ func (r *run) installStatistics() (err error) {
 
 	if made := r.backup.Statistics.Time; !made.IsZero() {
 		return datadir.NoteBackup(r.Dir, datadir.Copied{Statistics: true}, made)
+	}
+	return nil
+}
+
+// setStoreAside moves the files of the store to a folder beside them. Its directory stays, which may be a mount point.
+func (r *run) setStoreAside() error {
+	const prefix = "damaged-"
+	entries, err := os.ReadDir(r.storeDir)
+	if err != nil {
+		return err
+	}
+	r.result.SetAside = filepath.Join(r.storeDir, prefix+time.Now().UTC().Format("20060102T150405Z"))
+	if err := os.Mkdir(r.result.SetAside, 0o700); err != nil {
+		return err
+	}
+
+	for _, e := range entries {
+		if e.Name() == stagingFolder || strings.HasPrefix(e.Name(), prefix) {
+			continue
+		}
+		if err := os.Rename(filepath.Join(r.storeDir, e.Name()), filepath.Join(r.result.SetAside, e.Name())); err != nil {
+			return err
+		}
 	}
 	return nil
 }

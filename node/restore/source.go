@@ -47,7 +47,10 @@ type Contents struct {
 	Salts       map[string][]byte
 
 	Statistics *Statistics // nil: none
-	Skipped    []error     // damaged files of an archive
+
+	// Of an archive:
+	Skipped       []error              // damaged files
+	OtherCatalogs map[string]time.Time // see [bucket.Backup.OtherCatalogs]
 }
 
 // Statistics describes the statistics in a backup.
@@ -55,6 +58,7 @@ type Statistics struct {
 	store.Summary           // without days if an earlier release made the copy
 	Time          time.Time // when they were up to date; zero for the archive of an earlier release
 	Lacks         string    // events that the store was known to lack
+	MayHaveMore   bool      // than the summary says, in the files of an earlier database
 }
 
 // opened is a backup that was read up to its statistics.
@@ -214,7 +218,11 @@ func (b *opened) openArchive(ctx context.Context) (err error) {
 	if err != nil || upToDate.IsZero() {
 		return err
 	}
-	if err := b.readCatalog(bytes.NewReader(catalog)); err != nil {
+	err = b.readCatalog(bytes.NewReader(catalog))
+	if errors.Is(err, backup.ErrDamaged) {
+		return fmt.Errorf("the catalog in the archive is damaged (%s); --statistics-only restores the rest", err.Error())
+	}
+	if err != nil {
 		return fmt.Errorf("the catalog in the archive: %w", err)
 	}
 	b.CatalogTime = upToDate
@@ -224,8 +232,8 @@ func (b *opened) openArchive(ctx context.Context) (err error) {
 
 // describeArchive updates the contents. The node of an archive may finish a round while it is read.
 func (b *opened) describeArchive() {
-	b.Statistics = &Statistics{Summary: b.archive.Summary(), Time: b.archive.Time()}
-	b.Skipped = b.archive.Skipped
+	b.Statistics = &Statistics{Summary: b.archive.Summary(), Time: b.archive.Time(), MayHaveMore: b.archive.HasEarlierEvents()}
+	b.Skipped, b.OtherCatalogs = b.archive.Skipped, b.archive.OtherCatalogs()
 }
 
 // watchedReader reports how much was read, and ends with its context.

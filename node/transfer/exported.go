@@ -17,7 +17,7 @@ import (
 // The warnings about tables of events.
 const (
 	lacksOwnColumns = "the file doesn't say which requests counted, and has no sender, architecture or domain: " +
-		"HEAD requests and checksums in it become downloads. Tallygate's exports as Parquet or JSON lines have all that"
+		"HEAD requests and checksums in it become downloads, also where they replace imported rows with the same id. Tallygate's exports as Parquet or JSON lines have all that"
 	comparedWithImports = "rows are compared only with imported ones: if the file has events that this cluster has recorded itself, they count twice"
 )
 
@@ -46,7 +46,7 @@ var ownTexts = map[string]func(*event.Event) *string{
 
 // otherOwnColumns are read by keepOwnColumns, or follow from the package and from the import itself.
 var otherOwnColumns = []string{
-	"counted", "countable", "bot", "asn", "status", "package_id", "pixel_id",
+	"counted", "countable", "bot", "asn", "status", "package_id", "pixel_id", "package_name", "pixel_name",
 	"owner", "package_type", "unique_id", "stream", "incarnation", "sequence", "position",
 }
 

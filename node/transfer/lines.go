@@ -421,7 +421,7 @@ var otherFormats = []struct{ magic, contains, message string }{
 	{"PK\x03\x04", "opendocument.spreadsheet", saveAsCSV},
 	{"PK\x03\x04", "", "this is a zip archive: unpack it and import the files in it"},
 	{"\xd0\xcf\x11\xe0", "", saveAsCSV}, // Excel before 2007
-	{"PAR1", "", "this is a Parquet file: import it with `tallygate import`, or send the export as lines of JSON (format=ndjson)"},
+	{"PAR1", "", "this is a Parquet file: give it to `tallygate import` without further compression, or send the export as lines of JSON (format=ndjson)"},
 	{"\x28\xb5\x2f\xfd", "", "this file is compressed with zstd: decompress it, or use gzip"},
 	{"\xfd7zX", "", "this file is compressed with xz: decompress it, or use gzip"},
 	{"BZh9", "", "this file is compressed with bzip2: decompress it, or use gzip"},

@@ -212,10 +212,27 @@ const months = `(Jan|Feb|Mar|Mär|Mrz|Apr|May|Mai|Jun|Jul|Aug|Sep|Oct|Okt|Nov|De
 
 // artifact returns the artifact of the current row. Its IDs survive a rename, and its names a move to another cluster.
 func (r *rows) artifact() (artifact, *imports.Log) {
-	if to, problem := r.belongs(r.get("package_id"), r.get("pixel_id")); problem == nil && (to.pixel != nil || r.get("pixel") == "") {
+	if to, ok := r.belongsBy("package_id", "pixel_id"); ok {
 		return to, nil
 	}
-	return r.belongs(r.get("package"), r.get("pixel"))
+	to, problem := r.belongs(r.get("package"), r.get("pixel"))
+	if problem == nil {
+		return to, nil
+	}
+	if to, ok := r.belongsBy("package_name", "pixel_name"); ok {
+		return to, nil
+	}
+	return to, problem
+}
+
+// belongsBy looks the artifact up by two columns that only some tables have.
+func (r *rows) belongsBy(packageColumn, pixelColumn string) (_ artifact, ok bool) {
+	lacksPixel := r.get("pixel") != "" && r.get(pixelColumn) == ""
+	if !r.has(packageColumn) || lacksPixel {
+		return artifact{}, false
+	}
+	to, problem := r.belongs(r.get(packageColumn), r.get(pixelColumn))
+	return to, problem == nil
 }
 
 // belongs returns the artifact of a row's event, from the path or from the columns.

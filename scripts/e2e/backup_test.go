@@ -306,7 +306,7 @@ func TestNodeWithoutAnalyticsRelaysTheStatistics(t *testing.T) {
 	}
 }
 
-// A node records requests of many kinds. Each of its exports is imported into a node that has only its catalog.
+// A node records requests of many kinds. Each of its exports is imported into a node that has the same catalog file.
 func TestOwnExportsComeBackAsTheyWere(t *testing.T) {
 	t.Parallel()
 	original := harness.StartNodeWith(t, harness.NodeOptions{Env: []string{"TALLYGATE_ADMIN_TOKEN=" + backupToken}})
@@ -328,7 +328,7 @@ func TestOwnExportsComeBackAsTheyWere(t *testing.T) {
 	original.Run("import", writeTemp(t, "pulls", fmt.Sprintf(pull+pull, now-10, now-9)), "--owner", "acme")
 	original.AwaitEvents()
 
-	const rows = "SELECT * EXCLUDE (unique_id) FROM events ORDER BY id"
+	const rows = "SELECT * EXCLUDE (unique_id, package_id) FROM events ORDER BY id"
 	want := fmt.Sprint(original.SQL(rows))
 	if reasons := original.Count("SELECT count(DISTINCT uncounted)::INTEGER FROM events"); reasons != 5 {
 		t.Fatalf("rows don't count for %d reasons, want 5: %s", reasons, want)
@@ -349,15 +349,11 @@ func TestOwnExportsComeBackAsTheyWere(t *testing.T) {
 		content, _ := os.ReadFile(path)
 		files["the archive"] = append(files["the archive"], string(content))
 	}
-	catalog := original.Run("backup", "-", "--catalog-only", "--no-passphrase")
 
 	for name, contents := range files {
 		t.Run(name, func(t *testing.T) {
-			n := &harness.Node{Dir: t.TempDir()}
-			if _, err := n.TryWithInput(catalog, "restore", "-"); err != nil {
-				t.Fatal(err)
-			}
-			n = harness.StartNodeWith(t, harness.NodeOptions{Dir: n.Dir})
+			n := harness.StartNode(t)
+			n.Apply(yearCatalog)
 
 			for _, content := range contents {
 				n.Run("import", writeTemp(t, "export", content), "--owner", "acme")
