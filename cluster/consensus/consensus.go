@@ -3,7 +3,8 @@
 //
 // It doesn't validate commands; [catalog.Store.Apply] does. Nodes outside the group get
 // committed commands from package replication, which [Options].OnApplied feeds. Package voters
-// decides which nodes belong to the group.
+// decides which nodes belong to the group. corrections.go has all that this package corrects in
+// the library's behavior.
 //
 // Files, all under Options.Dir:
 //
@@ -110,10 +111,12 @@ type Options struct {
 	Logger     *slog.Logger          // nil: discarded
 	Registerer prometheus.Registerer // nil: no metrics are registered
 
-	recovering   bool                              // set by Recover
-	wrapLog      func(raft.LogStore) raft.LogStore // for tests that simulate faults
-	stallTimeout time.Duration                     // shorter in tests; default: stallTimeout
-	lease        time.Duration                     // longer in tests that must keep their leader; default: leaderLease
+	// StallTimeout is how long a leader may be unable to write before it gives up. Default: 10 s.
+	StallTimeout time.Duration
+
+	recovering bool                              // set by Recover
+	wrapLog    func(raft.LogStore) raft.LogStore // for tests that simulate faults
+	lease      time.Duration                     // longer in tests that must keep their leader; default: leaderLease
 }
 
 // maxProposals limits the proposals in progress. Further callers wait; no command is dropped.
@@ -128,12 +131,13 @@ type Consensus struct {
 	id      raft.ServerID
 	log     *slog.Logger
 	raft    *raft.Raft
-	trans   transport
+	trans   *transport
 	fsm     *fsm
 	files   *files
 	metrics *metrics
 	slots   chan struct{} // one for each of raft's futures in progress
 	lead    leadership
+	commits commitWatch
 
 	removing  sync.Mutex    // held while a member is removed
 	appliedIn atomic.Uint64 // the last term in which AwaitApplied has succeeded
@@ -193,6 +197,7 @@ func Open(opts Options) (*Consensus, error) {
 	c.fsm.goLive()
 	c.work.Go(c.compact)
 	c.work.Go(c.watchLeader)
+	c.work.Go(c.watchCommits)
 	if c.joining > 0 {
 		c.work.Go(c.awaitJoined)
 	} else {
@@ -280,9 +285,12 @@ func (c *Consensus) start(opts Options) (err error) {
 	if err != nil {
 		return fmt.Errorf("list raft snapshots in %s: %w", f.snapshots.dir, err)
 	}
-	log := &logStore{LogStore: f.store, snapshots: f.snapshots.SnapshotStore, stallTimeout: cmp.Or(opts.stallTimeout, stallTimeout)}
+	log := &logStore{LogStore: f.store, snapshots: f.snapshots.SnapshotStore, stallTimeout: cmp.Or(opts.StallTimeout, stallTimeout)}
 	if opts.wrapLog != nil {
 		log.LogStore = opts.wrapLog(f.store)
+	}
+	if len(found) > 0 {
+		log.base.Store(&entryID{found[0].Index, found[0].Term})
 	}
 	state := &stableStore{StableStore: f.store, log: c.log, closing: c.closing}
 	if conf.NoSnapshotRestoreOnStart, err = c.resume(opts.Known, found); err != nil {
@@ -353,7 +361,9 @@ func (c *Consensus) within(ctx context.Context, wait func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		defer func() { <-c.slots }()
-		done <- wait()
+		err := wait()
+		c.commits.observe(err)
+		done <- err
 	}()
 	select {
 	case err := <-done:

@@ -81,7 +81,10 @@ func openFiles(dir string, logger *slog.Logger) (_ *files, err error) {
 		return nil, fmt.Errorf("open raft snapshots in %s: %w", f.root, err)
 	}
 	f.snapshots = &snapshotStore{SnapshotStore: store, dir: filepath.Join(f.root, "snapshots"), log: f.store}
-	return f, f.checkComplete()
+	if err := f.checkComplete(); err != nil {
+		return f, err
+	}
+	return f, f.alignLog()
 }
 
 // Close closes the files that are open.

@@ -110,27 +110,31 @@ func (c *Consensus) watchLeader() {
 // ErrNoSuccessor is returned by TransferLeadership when no other voter took over.
 var ErrNoSuccessor = errors.New("no other voter became leader")
 
-// TransferLeadership makes one of the given voters the leader, or any if none are given, those
-// that respond first. If it fails, this node remains the leader. Errors: [ErrNotLeader],
-// [ErrNoSuccessor], [ErrClosed], ctx's.
+// TransferLeadership makes one of the given voters the leader, or any if none are given. It tries
+// each at most once, and only if it responds and has the whole log. If it fails, this node remains
+// the leader. Errors: [ErrNotLeader], [ErrNoSuccessor], [ErrClosed], ctx's.
 func (c *Consensus) TransferLeadership(ctx context.Context, to ...string) error {
 	if c.raft.State() != raft.Leader {
 		return ErrNotLeader
 	}
-	unreachable := c.Unreachable()
-	var first, last []Server
-	for _, s := range c.Servers() {
-		switch {
-		case !s.Voter || s.ID == string(c.id) || len(to) > 0 && !slices.Contains(to, s.ID):
-		case slices.Contains(unreachable, s.ID):
-			last = append(last, s)
-		default:
-			first = append(first, s)
-		}
-	}
+
+	candidates := slices.DeleteFunc(c.Servers(), func(s Server) bool {
+		wanted := len(to) == 0 || slices.Contains(to, s.ID)
+		return !s.Voter || s.ID == string(c.id) || !wanted
+	})
+
 	failed := ErrNoSuccessor
-	for _, s := range slices.Concat(first, last, first, last) { // on a busy machine, one attempt may take too long
-		err := c.within(ctx, func() error {
+	for len(candidates) > 0 {
+		i, err := c.awaitSuccessor(ctx, candidates)
+		if errors.Is(err, errSilent) {
+			return fmt.Errorf("%w: %w", failed, err)
+		}
+		if err != nil {
+			return err
+		}
+
+		s := candidates[i]
+		err = c.within(ctx, func() error {
 			return c.raft.LeadershipTransferToServer(raft.ServerID(s.ID), raft.ServerAddress(s.Address)).Error()
 		})
 		if c.raft.State() != raft.Leader {
@@ -140,7 +144,66 @@ func (c *Consensus) TransferLeadership(ctx context.Context, to ...string) error 
 		if ctx.Err() != nil || errors.Is(err, ErrClosed) {
 			return err
 		}
+
 		failed = fmt.Errorf("%w: %s: %w", failed, s.ID, err)
+		candidates = slices.Delete(candidates, i, i+1)
 	}
 	return failed
+}
+
+// ConfirmLeadership returns when this node's catalog has every change that any leader had
+// acknowledged before the call (Ongaro's thesis, section 6.4). A leader that was frozen or cut off
+// may not know of its successor, so a majority of the voters must accept a request that was sent
+// after the call began. Errors: those of [Consensus.AwaitApplied].
+func (c *Consensus) ConfirmLeadership(ctx context.Context) error {
+	began := time.Now()
+	own, _ := c.Leadership()
+	if err := c.AwaitApplied(ctx); err != nil {
+		return err
+	}
+
+	// This sends heartbeats at once. It is no proof, because it also counts members without a vote,
+	// and responses to earlier heartbeats.
+	if err := c.within(ctx, func() error { return c.raft.VerifyLeader().Error() }); err != nil {
+		return err
+	}
+
+	return c.awaitResponses(ctx, own, func() bool {
+		voters, confirmed := 0, 0
+		for _, s := range c.Servers() {
+			if !s.Voter {
+				continue
+			}
+			voters++
+			if s.ID == string(c.id) || c.trans.responses.of(s.ID).accepted.After(began) {
+				confirmed++
+			}
+		}
+		return confirmed > voters/2
+	})
+}
+
+// awaitResponses waits until a condition about the responses of other members is true. Errors:
+// [ErrNotLeader] unless this node has the leadership own all the time, [ErrClosed], ctx's cause.
+func (c *Consensus) awaitResponses(ctx context.Context, own Leadership, condition func() bool) error {
+	for {
+		responded := c.trans.responses.next()
+		met := condition()
+		now, changed := c.Leadership()
+		if now != own || own.Leader != string(c.id) {
+			return ErrNotLeader
+		}
+		if met {
+			return nil
+		}
+
+		select {
+		case <-responded:
+		case <-changed:
+		case <-c.closing:
+			return ErrClosed
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }

@@ -26,7 +26,6 @@ func TestWhichEntriesTheLogDeletes(t *testing.T) {
 	}{
 		"compaction with one snapshot": {both[:1], 1, 6, 1, 10},
 		"compaction":                   {both, 1, 6, 5, 10},
-		"snapshot of the leader":       {both, 1, 10, 8, 10},
 		"entries of the leader":        {both, 9, 10, 1, 8},
 	} {
 		l := &logStore{LogStore: raft.NewInmemStore(), snapshots: listedSnapshots{list: tt.snapshots}}
@@ -37,9 +36,6 @@ func TestWhichEntriesTheLogDeletes(t *testing.T) {
 		first, _ := l.FirstIndex()
 		if last, _ := l.LastIndex(); first != tt.first || last != tt.last {
 			t.Errorf("%s: entries %d to %d remain, want %d to %d", name, first, last, tt.first, tt.last)
-		}
-		if l.startsAfter(7, 2) != (first == 8) || l.startsAfter(7, 1) || l.startsAfter(0, 1) {
-			t.Errorf("%s: the log starts after the wrong snapshot", name)
 		}
 	}
 }

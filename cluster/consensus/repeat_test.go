@@ -62,8 +62,8 @@ func TestMemberKeepsEntriesAfterASnapshotFromTheLeader(t *testing.T) {
 	if err := leader.trans.InstallSnapshot(follower.id, follower.trans.LocalAddr(), &request, &response, data); err != nil || !response.Success {
 		t.Fatalf("install the snapshot: %+v, %v", response, err)
 	}
-	if first, err := follower.files.store.FirstIndex(); err != nil || first != meta.Index+1 {
-		t.Fatalf("the log starts at %d, want %d: %v", first, meta.Index+1, err)
+	if err := follower.files.store.GetLog(meta.Index+1, new(raft.Log)); err != nil {
+		t.Fatalf("the entry after the snapshot: %v", err)
 	}
 	propose(t, leader.Consensus, organization(3))
 	awaitAgreement(t, members)

@@ -26,7 +26,7 @@ func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 	disks := make([]hungLog, 3)
 	members := newGroup(t, 3, func(i int) func(*Options) {
 		return func(o *Options) {
-			o.stallTimeout = 2 * time.Second
+			o.StallTimeout = 2 * time.Second
 			o.wrapLog = func(l raft.LogStore) raft.LogStore { disks[i].LogStore = l; return &disks[i] }
 		}
 	})

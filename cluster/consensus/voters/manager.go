@@ -182,11 +182,16 @@ func (m *Manager) candidates() []Candidate {
 	return members
 }
 
-// failed makes the planner skip a candidate for a while, longer each time.
+// failed makes the planner skip a candidate for a while. For a future voter, that is longer each time.
 func (m *Manager) failed(step Step) {
+	if step.Action == Transfer { // changes wait during each attempt, and another voter may respond
+		m.failures[step.NodeID] = &failure{pause: minRetry, until: m.now().Add(minRetry)}
+		return
+	}
 	if step.Action != AddNonvoter && step.Action != Promote {
 		return
 	}
+
 	f := m.failures[step.NodeID]
 	if f == nil {
 		f = &failure{pause: minRetry / 2}

@@ -159,6 +159,10 @@ func TestManagerTakesStepsInOrder(t *testing.T) {
 		"a leader that must not vote transfers leadership": {"*a@r1:n +b@r1 +c@r1 +d@r1", time.Millisecond, func(s *fakeCluster) {
 			s.fails["transfer b"] = errors.New("not now")
 		}, []string{"transfer b"}},
+		"after a failed transfer, another voter is tried, and then none for a while": {"*a@r1:q +b@r1 +c@r1", minRetry - time.Second, func(s *fakeCluster) {
+			s.fails["transfer b"] = errors.New("no response")
+			s.fails["transfer c"] = errors.New("no response")
+		}, []string{"transfer b", "transfer c"}},
 		"a failed promotion is not retried at once": {"*a@r1 +b@r1 c@r1", 8 * time.Second, func(s *fakeCluster) {
 			s.fails["promote c"] = errors.New("no")
 			s.fails["remove b"] = errors.New("no") // until then, b makes the number of voters even

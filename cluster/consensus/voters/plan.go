@@ -56,7 +56,7 @@ type Candidate struct {
 	Never      bool // it must not be a voter (--voter never), or is leaving
 	Compatible bool // it can read the format of the catalog's commands
 	Draining   bool // it is about to stop, so it must not become a voter or the leader
-	Resting    bool // it recently failed to become a voter, so it is skipped for a while
+	Resting    bool // it recently failed to become a voter or the leader, so it is skipped for a while
 
 	Marked bool // the catalog lists it as a voter
 	Open   bool // it announced that raft is running

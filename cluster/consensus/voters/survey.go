@@ -269,7 +269,7 @@ func (s *survey) best() *node {
 
 // successor returns the voter that should become the leader next, or nil.
 func (s *survey) successor(voters []*node) *node {
-	alive := slices.DeleteFunc(slices.Clone(voters), func(v *node) bool { return !v.alive() || s.removalReason(v) != none })
+	alive := slices.DeleteFunc(slices.Clone(voters), func(v *node) bool { return !v.alive() || v.member.Resting || s.removalReason(v) != none })
 	if len(alive) == 0 {
 		return nil
 	}

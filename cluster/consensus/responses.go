@@ -1,0 +1,69 @@
+package consensus
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// response is what a member has last accepted from this node as its leader. The times are those at
+// which the requests were sent, because a response may be old when it is read.
+type response struct {
+	accepted   time.Time // any request
+	replicated time.Time // a request that isn't a heartbeat
+	index      uint64    // of the last entry that the member had then
+}
+
+// responses has the latest response of each member. The zero value is ready for use.
+type responses struct {
+	mu      sync.Mutex // guards the fields below
+	members map[string]response
+	changed chan struct{} // nil if nobody waits
+}
+
+// record notes that a member has accepted a request.
+func (r *responses) record(id string, req *raft.AppendEntriesRequest, sent time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	latest := r.members[id]
+	if sent.After(latest.accepted) {
+		latest.accepted = sent
+	}
+	if index := lastEntryOf(req); index > 0 {
+		latest.replicated, latest.index = sent, index
+	}
+	if r.members == nil {
+		r.members = make(map[string]response)
+	}
+	r.members[id] = latest
+
+	if r.changed != nil {
+		close(r.changed)
+		r.changed = nil
+	}
+}
+
+// of returns a member's latest response, or the zero value.
+func (r *responses) of(id string) response {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.members[id]
+}
+
+// next returns a channel that the next response closes.
+func (r *responses) next() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.changed == nil {
+		r.changed = make(chan struct{})
+	}
+	return r.changed
+}
+
+// lastEntryOf returns the index up to which a member that accepts a request has the leader's log. It
+// is zero for a heartbeat.
+func lastEntryOf(req *raft.AppendEntriesRequest) uint64 {
+	return req.PrevLogEntry + uint64(len(req.Entries))
+}
