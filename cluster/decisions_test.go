@@ -175,8 +175,8 @@ func TestOnlyMembersMayConnectAndGossip(t *testing.T) {
 	_, err = c.issue("unknown", nil)
 	wantError(t, err, "is not a member")
 
-	// A catalog must come from a voter.
-	_, deltas := fetcher{c}.Deltas(t.Context(), replication.Peer{ID: "demoted"}, replication.DeltasRequest{})
+	// Only a voter is trusted as one.
+	_, deltas := fetcher{c}.Deltas(t.Context(), replication.Peer{ID: "demoted", Voter: true}, replication.DeltasRequest{})
 	_, snapshot := fetcher{c}.Snapshot(t.Context(), replication.Peer{ID: "demoted"})
 	if !errors.Is(deltas, errNoVoter) || !errors.Is(snapshot, errNoVoter) {
 		t.Errorf("fetching from a nonvoter: %v and %v", deltas, snapshot)

@@ -172,8 +172,8 @@ func (b broadcasts) Broadcast(key string, payload []byte) error {
 	return b.c.gossip.Broadcast(kindCatalog, key, payload)
 }
 
-// fetcher implements [replication.Fetch]. It only trusts voters: the catalog, or the leader that
-// admitted this node, lists them, and the connection proves the peer's identity.
+// fetcher implements [replication.Fetch]. Only voters are trusted without a signature: the catalog, or the
+// leader that admitted this node, lists them, and the connection proves the peer's identity.
 type fetcher struct{ c *Cluster }
 
 var errNoVoter = errors.New("the peer is not a voter")
@@ -192,11 +192,11 @@ func (f fetcher) Peers() []replication.Peer {
 	return peers
 }
 
-func (f fetcher) Deltas(ctx context.Context, voter replication.Peer, req replication.DeltasRequest) (out replication.DeltasAnswer, err error) {
-	if !f.c.votes(voter.ID) {
+func (f fetcher) Deltas(ctx context.Context, peer replication.Peer, req replication.DeltasRequest) (out replication.DeltasAnswer, err error) {
+	if peer.Voter && !f.c.votes(peer.ID) {
 		return out, errNoVoter
 	}
-	err = f.c.client.Call(ctx, rpc.Peer{ID: voter.ID}, replication.DeltasPath, req, &out)
+	err = f.c.client.Call(ctx, rpc.Peer{ID: peer.ID}, replication.DeltasPath, req, &out)
 	return out, f.c.recheckIfRefused(err)
 }
 

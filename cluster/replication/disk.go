@@ -17,9 +17,6 @@ import (
 )
 
 const (
-	// syncAfter is how long after a write the log is synced. Deltas are not synced separately,
-	// because peers still have those that a power failure destroys.
-	syncAfter = time.Second
 	// compactAt is the minimum size at which the log is replaced by a snapshot. For a large
 	// catalog, the limit is half the size of the snapshot.
 	compactAt = 16 << 20
@@ -37,8 +34,8 @@ const (
 //	replica/log-V             the deltas after version V
 //	replica.damaged-TIME/…    files that could not be read
 //
-// V has 20 digits. One goroutine writes the files, so the node never waits for them. Disk errors
-// are reported and retried; meanwhile the node serves from memory.
+// V has 20 digits. One goroutine writes the files, so that the node can stop waiting for them, see
+// [disk.await]. Disk errors are reported and retried; meanwhile the node serves from memory.
 //
 // A nil disk stores nothing.
 type disk struct {
@@ -48,6 +45,7 @@ type disk struct {
 	metrics *replicaMetrics
 
 	changed chan struct{} // capacity 1
+	stepped chan struct{} // capacity 1; the writer has made progress
 	closing chan struct{}
 	writer  sync.WaitGroup
 	log     diskFile // only used by the writer; nil after a failure
@@ -58,6 +56,10 @@ type disk struct {
 	stale   bool          // a snapshot of view must replace the files
 	size    int64         // bytes of deltas since the latest snapshot
 	limit   int64         // of size
+	queued  uint64        // number of views, including the one from the start
+	synced  uint64        // how many of them survive a power failure
+	lagging error         // why changes don't wait for the disk, or nil
+	slowAt  time.Time     // when the disk last caught up after it was slow
 }
 
 const (
@@ -80,6 +82,7 @@ func (d *disk) store(view *catalog.View, deltas []*Delta) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.view, d.pending = view, append(d.pending, deltas...)
+	d.queued++
 	for _, delta := range deltas {
 		d.size += int64(delta.size())
 	}
@@ -91,8 +94,14 @@ func (d *disk) store(view *catalog.View, deltas []*Delta) {
 
 // run is the writer. It has no timer while the files are up to date.
 func (d *disk) run() {
-	var syncDue, quiet <-chan time.Time
-	for err := d.write(); ; {
+	// A process that was killed may have left names that aren't durable, and the directory may be new.
+	err := errors.Join(d.files.SyncDir(d.dir), d.files.SyncDir(filepath.Dir(d.dir)))
+	if err == nil {
+		err = d.write()
+	}
+
+	var quiet <-chan time.Time
+	for {
 		if err != nil {
 			d.fail(err)
 			select {
@@ -103,14 +112,10 @@ func (d *disk) run() {
 				return
 			}
 		}
+
 		select {
 		case <-d.changed:
 			err, quiet = d.write(), time.After(quietAfter)
-			if syncDue == nil {
-				syncDue = time.After(syncAfter)
-			}
-		case <-syncDue:
-			err, syncDue = d.log.Sync(), nil
 		case <-quiet:
 			d.mu.Lock()
 			d.stale = d.stale || d.size >= d.limit/16
@@ -122,24 +127,40 @@ func (d *disk) run() {
 	}
 }
 
-// write brings the files up to date, without syncing the log.
-func (d *disk) write() error {
+// write brings the files up to date and syncs them.
+func (d *disk) write() (err error) {
 	d.mu.Lock()
 	view, deltas, stale := d.view, d.pending, d.stale
+	queued, synced := d.queued, d.synced
 	d.pending, d.stale = nil, false
 	if stale {
 		d.size = 0
 	}
 	d.mu.Unlock()
-	if stale {
-		return d.replaceFiles(view)
+
+	began := time.Now()
+	switch {
+	case stale:
+		err = d.replaceFiles(view)
+	case queued > synced:
+		err = d.appendLog(deltas)
 	}
+	if err != nil {
+		return err
+	}
+
+	d.confirm(queued, time.Since(began))
+	return nil
+}
+
+// appendLog adds deltas to the log, with one sync for all.
+func (d *disk) appendLog(deltas []*Delta) error {
 	for _, delta := range deltas {
 		if _, err := d.log.Write(appendRecord(nil, delta.Encode())); err != nil {
 			return err
 		}
 	}
-	return nil
+	return d.log.Sync()
 }
 
 // replaceFiles writes a snapshot and begins its log. Both are durable before older files are
@@ -152,9 +173,12 @@ func (d *disk) replaceFiles(view *catalog.View) error {
 	if err := d.writeSnapshot(snapshot, view); err != nil {
 		return errors.Join(err, d.files.Remove(d.path(unfinishedName)))
 	}
+	loop.Wake(d.stepped)
 	if err := d.beginLog(view); err != nil {
 		return err
 	}
+	loop.Wake(d.stepped)
+
 	entries, err := os.ReadDir(d.dir)
 	for _, e := range entries {
 		name := e.Name()
@@ -170,6 +194,7 @@ func (d *disk) writeSnapshot(name string, view *catalog.View) error {
 	if err != nil {
 		return err
 	}
+	file = steppingFile{file, d.stepped}
 	if err := errors.Join(WriteSnapshot(file, view), file.Sync(), file.Close()); err != nil {
 		return err
 	}
@@ -217,7 +242,8 @@ func (d *disk) fail(err error) {
 	_ = d.closeLog() // the first error was logged
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.stale, d.pending = true, nil
+	d.stale, d.pending, d.lagging = true, nil, err
+	loop.Wake(d.stepped)
 }
 
 // close stops the writer, writes what is left and syncs it.

@@ -182,12 +182,12 @@ func crashAtEveryStep(t *testing.T, powerFails bool) {
 				durable uint64 // the version that is safe afterwards
 			}{
 				{d.write, 0},
-				{func() error { return errors.Join(h.writeAll(d, 0, 5), d.log.Sync()) }, 5},
-				{func() error { return h.writeAll(d, 5, 10) }, 5},
+				{func() error { return h.writeAll(d, 0, 5) }, 5},
+				{func() error { return h.writeAll(d, 5, 10) }, 10},
 				{func() error { return h.writeSnapshot(d, 10) }, 10},
-				{func() error { return errors.Join(h.writeAll(d, 10, 15), d.log.Sync()) }, 15},
+				{func() error { return h.writeAll(d, 10, 15) }, 15},
 				{func() error { return h.writeSnapshot(d, 15) }, 15},
-				{func() error { return h.writeAll(d, 15, 17) }, 15},
+				{func() error { return h.writeAll(d, 15, 17) }, 17},
 				{func() error { return h.writeSnapshot(d, 20) }, 20}, // a gap, as after a snapshot from the leader
 				{func() error { return errors.Join(h.writeAll(d, 20, 25), d.closeLog()) }, 25},
 			} {
@@ -424,7 +424,7 @@ func TestChangesAreSyncedAndThenNothingIsWritten(t *testing.T) {
 		r := mustOpen(t, Options{Dir: dir, files: files})
 		synctest.Wait()
 		h.commitAll(t, r, 20)
-		advance(syncAfter)
+		synctest.Wait()
 		left := files.left
 		advance(time.Hour)
 		if files.left != left {
@@ -496,10 +496,14 @@ func TestReplicaWorksWhileTheDiskIsFull(t *testing.T) {
 		if n := value(r.metrics.disk); n < 2 {
 			t.Errorf("%v failures counted, want at least 2", n)
 		}
+		if err := r.DiskErr(); err == nil || !strings.Contains(err.Error(), "no space left") {
+			t.Errorf("got the problem %v, want the disk's error", err)
+		}
 		files.set(false)
 		h.commitAll(t, r, 15)
 		advance(15 * time.Second)
 		h.commitAll(t, r, 20)
+		noError(t, r.DiskErr())
 		if len(published) != 21 {
 			t.Errorf("published versions %v, want all 21", published)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -17,6 +18,8 @@ const (
 	fetchBytes = 4 << 20
 	// stallTimeout aborts a snapshot when no data arrives any more.
 	stallTimeout = 15 * time.Second
+	// maxMembers is how many members without a vote are asked in one fetch.
+	maxMembers = 3
 )
 
 // errNoPeers is returned if there was no voter to fetch from.
@@ -30,13 +33,13 @@ type Peer struct {
 	Version uint64 // of its catalog, as it last announced; zero: unknown
 }
 
-// Fetch asks voters. Connections must prove that the peer is one.
+// Fetch asks other members. Connections must prove who the peer is.
 type Fetch interface {
 	// Peers returns the members that are alive, without this node, nearest first.
 	Peers() []Peer
 	// Deltas calls [Server.Deltas]. It fails when the peer stops sending, not because a slow
 	// link takes long.
-	Deltas(ctx context.Context, voter Peer, req DeltasRequest) (DeltasAnswer, error)
+	Deltas(ctx context.Context, peer Peer, req DeltasRequest) (DeltasAnswer, error)
 	// Snapshot returns what [Server.Snapshot] writes.
 	Snapshot(ctx context.Context, voter Peer) (io.ReadCloser, error)
 }
@@ -49,33 +52,99 @@ type fetched struct {
 	more   bool // the peer has further deltas
 	latest bool // a voter knows nothing newer
 	err    error
+
+	unproven bool // the peer has no vote, so only signatures prove the deltas
 }
 
 // fetch gets the changes after a version. It gets a snapshot if snapshot is true or no voter has
-// these changes any more. It runs concurrently with Serve and shares no state with it.
-func (r *Replica) fetch(ctx context.Context, version uint64, snapshot bool) (got fetched) {
-	voters := slices.DeleteFunc(slices.Clone(r.opts.Fetch.Peers()), func(p Peer) bool { return !p.Voter })
+// these changes any more. If the voters provide nothing, it asks other members. It runs concurrently
+// with Serve and shares no state with it.
+func (r *Replica) fetch(ctx context.Context, version uint64, snapshot bool) fetched {
+	var voters, members []Peer
+	for _, p := range r.opts.Fetch.Peers() {
+		if p.Voter {
+			voters = append(voters, p)
+		} else if p.Version > version {
+			members = append(members, p)
+		}
+	}
 	slices.SortStableFunc(voters, func(a, b Peer) int {
 		return cmp.Or(compareBool(a.Leader, b.Leader), compareBool(b.Version > version, a.Version > version))
 	})
-	result, least := "nothing", max(version, 1)
-	if !snapshot {
-		least = version + 1
-		got, snapshot = r.fetchDeltas(ctx, version, voters)
-		if len(got.deltas) > 0 {
-			result = "deltas"
-		}
-	}
+
+	var got fetched
 	if snapshot {
-		got = r.fetchSnapshot(ctx, least, voters)
-		if got.view != nil {
-			result = "snapshot"
+		got = r.fetchSnapshot(ctx, max(version, 1), voters)
+	} else {
+		got = r.fetchChanges(ctx, version, voters, members)
+	}
+
+	r.metrics.fetches.WithLabelValues(got.result()).Inc()
+	return got
+}
+
+// result returns the label of a fetch in metrics.
+func (got fetched) result() string {
+	switch {
+	case got.err != nil:
+		return "error"
+	case got.view != nil:
+		return "snapshot"
+	case len(got.deltas) > 0:
+		return "deltas"
+	}
+	return "nothing"
+}
+
+// fetchChanges gets what follows a version: a voter's deltas, or else a voter's snapshot, or else
+// another member's signed deltas.
+func (r *Replica) fetchChanges(ctx context.Context, version uint64, voters, members []Peer) fetched {
+	got, behind := r.fetchDeltas(ctx, version, voters)
+	if behind {
+		got = r.fetchSnapshot(ctx, version+1, voters)
+	}
+	if got.view != nil || len(got.deltas) > 0 {
+		return got
+	}
+
+	if signed, ok := r.fetchSigned(ctx, version, members); ok {
+		return signed
+	}
+	return got
+}
+
+// fetchSigned asks a few members for the signed deltas after a version. They are chosen at random,
+// so that those that lack a signature, or send a wrong one, don't hide the others.
+func (r *Replica) fetchSigned(ctx context.Context, version uint64, members []Peer) (got fetched, ok bool) {
+	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+	for _, peer := range members[:min(len(members), maxMembers)] {
+		answer, err := r.opts.Fetch.Deltas(ctx, peer, DeltasRequest{From: version + 1, MaxBytes: fetchBytes})
+		if err != nil {
+			r.logger.Debug("cannot fetch signed catalog changes", "peer", peer.ID, "err", err)
+			continue
+		}
+
+		got = deltasOf(peer, answer, version)
+		if len(got.deltas) > 0 {
+			return got, true
 		}
 	}
-	if got.err != nil {
-		result = "error"
+	return fetched{}, false
+}
+
+// deltasOf returns the deltas of an answer that follow a version without a gap.
+func deltasOf(peer Peer, answer DeltasAnswer, version uint64) fetched {
+	got := fetched{peer: peer.ID, unproven: !peer.Voter}
+	for _, b := range answer.Deltas {
+		d, err := DecodeDelta(b)
+		if err != nil || d.Command == nil || d.Version != version+1 {
+			break
+		}
+		got.deltas = append(got.deltas, d)
+		version++
 	}
-	r.metrics.fetches.WithLabelValues(result).Inc()
+
+	got.more = answer.Version > version
 	return got
 }
 
@@ -104,16 +173,9 @@ func (r *Replica) fetchDeltas(ctx context.Context, version uint64, voters []Peer
 			continue
 		}
 		got.err = nil
-		var deltas []*Delta
-		for _, b := range answer.Deltas {
-			d, err := DecodeDelta(b)
-			if err != nil || d.Version != version+1+uint64(len(deltas)) {
-				break
-			}
-			deltas = append(deltas, d)
-		}
-		if n := uint64(len(deltas)); n > 0 {
-			return fetched{peer: peer.ID, deltas: deltas, more: answer.Version > version+n}, false
+		found := deltasOf(peer, answer, version)
+		if len(found.deltas) > 0 {
+			return found, false
 		}
 		if answer.Version <= version {
 			got.latest = true

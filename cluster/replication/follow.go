@@ -1,8 +1,10 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -43,6 +45,7 @@ var (
 type follower struct {
 	replica *Replica
 	waiting map[uint64]*Delta // gossiped and not verified, because earlier ones are missing
+	heads   map[uint64]*Delta // verified, of versions that this node doesn't have yet
 	head    uint64            // the newest forwarded head
 	delta   uint64            // the newest forwarded delta, on voters
 
@@ -132,6 +135,9 @@ func (f *follower) announcedHead(d *Delta) {
 	switch err := d.verify(f.replica.opts.ClusterID, f.replica.View()); {
 	case err == nil:
 		f.head = d.Version
+		if len(f.heads) < maxAhead {
+			f.heads[d.Version] = d
+		}
 		f.recordAnnounced(d.Version)
 		f.forward(d)
 	case errors.Is(err, ErrSigner): // it may have become a voter since
@@ -193,17 +199,18 @@ func (f *follower) applyWaiting() {
 			delete(f.waiting, d.Version) // what comes after an invalid one is fetched
 		}
 	}
-	for v := range f.waiting {
-		if v <= f.replica.View().Version() {
-			delete(f.waiting, v)
-		}
-	}
+
+	version := f.replica.View().Version()
+	applied := func(v uint64, _ *Delta) bool { return v <= version }
+	maps.DeleteFunc(f.waiting, applied)
+	maps.DeleteFunc(f.heads, applied)
 	f.plan()
 }
 
 // apply applies consecutive deltas, counts and logs the result, and returns how many were applied.
-func (f *follower) apply(run []*Delta, gossiped bool) int {
-	n, err := f.replica.advance(run, gossiped)
+// If they are unproven, they don't come from a voter, and each needs a valid signature.
+func (f *follower) apply(run []*Delta, unproven bool) int {
+	n, err := f.replica.advance(run, unproven)
 	if n > 0 {
 		f.backoff, f.failures = 0, 0
 		f.replica.metrics.deltas.WithLabelValues(resultApplied).Add(float64(n))
@@ -227,7 +234,7 @@ func (f *follower) apply(run []*Delta, gossiped bool) int {
 
 // advance applies consecutive deltas to the view. It stops at the first
 // invalid one, and never serves an invalid state.
-func (r *Replica) advance(run []*Delta, gossiped bool) (applied int, err error) {
+func (r *Replica) advance(run []*Delta, unproven bool) (applied int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	view := r.View()
@@ -236,7 +243,7 @@ func (r *Replica) advance(run []*Delta, gossiped bool) (applied int, err error) 
 	}
 	var changes []catalog.Change
 	for _, d := range run {
-		if gossiped {
+		if unproven {
 			if err = d.verify(r.opts.ClusterID, view); err != nil {
 				err = errors.Join(errForged, err)
 				break
@@ -343,7 +350,8 @@ func (f *follower) applyFetched(got fetched) {
 		got.deltas = got.deltas[1:]
 	}
 	if len(got.deltas) > 0 && !f.replica.voting.Load() && !f.stalled {
-		progress = f.apply(got.deltas, false) == len(got.deltas)
+		f.addSignatures(got.deltas)
+		progress = f.apply(got.deltas, got.unproven) == len(got.deltas)
 		f.more = progress && got.more
 	}
 	if progress || f.replica.View().Version() > version {
@@ -360,6 +368,23 @@ func (f *follower) applyFetched(got fetched) {
 		f.replica.logger.Debug("cannot fetch catalog changes", "peer", got.peer, "err", got.err)
 	}
 	f.applyWaiting()
+}
+
+// addSignatures gives fetched deltas the signatures that gossip has brought for them, so that other
+// members can get them from this node. Voters other than the leader send none.
+func (f *follower) addSignatures(deltas []*Delta) {
+	for i, d := range deltas {
+		gossiped := cmp.Or(f.heads[d.Version], f.waiting[d.Version])
+		if gossiped == nil || len(d.Signature) > 0 {
+			continue
+		}
+
+		signed := *d
+		signed.Term, signed.Leader, signed.Signature = gossiped.Term, gossiped.Leader, gossiped.Signature
+		if signed.verify(f.replica.opts.ClusterID, f.replica.View()) == nil {
+			deltas[i] = &signed
+		}
+	}
 }
 
 // install sets the view to a voter's snapshot. If mismatch is true, the state here may be wrong, and a
@@ -380,8 +405,7 @@ func (r *Replica) install(view *catalog.View, mismatch bool, from string) bool {
 	default:
 		r.logger.Info("catalog loaded from a voter's snapshot", "peer", from, "version", view.Version(), "was", at.Version())
 	}
-	r.deltas.reset()
-	r.disk.store(view, nil)
+	r.keepSnapshot(view)
 	r.store = catalog.StoreAt(view)
 	r.setView(view, nil)
 	return true

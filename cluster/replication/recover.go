@@ -30,8 +30,8 @@ func openDisk(root string, files fileSystem, recent *Log, logger *slog.Logger, m
 	}
 	d := &disk{
 		dir: filepath.Join(root, "replica"), files: files, logger: logger, metrics: m,
-		changed: make(chan struct{}, 1), closing: make(chan struct{}),
-		view: catalog.NewStore().View(), limit: compactAt,
+		changed: make(chan struct{}, 1), stepped: make(chan struct{}, 1), closing: make(chan struct{}),
+		view: catalog.NewStore().View(), limit: compactAt, queued: 1,
 	}
 	if err := d.recover(recent); err != nil {
 		return nil, fmt.Errorf("open replica in %s: %w", d.dir, err)

@@ -3,7 +3,7 @@
 //
 // A [Delta] is a command that raft committed, with the version and digest of the catalog after it.
 // The leader signs and gossips small ones. Of large ones and bursts it announces only the newest
-// version, and nodes fetch the deltas, or a snapshot, from a voter.
+// version, and nodes fetch the deltas, or a snapshot, from a voter. Any member provides signed deltas.
 //
 //   - [Replica] has the catalog that the node serves. On voters, [Replica.Commit] updates it;
 //     other nodes apply deltas strictly in order.
@@ -62,6 +62,7 @@ type Replica struct {
 	metrics *replicaMetrics
 	deltas  *Log
 	inbox   chan message
+	disk    *disk // nil if nothing is stored
 
 	view   atomic.Pointer[catalog.View] // stored while mu is held
 	heard  atomic.Uint64                // the newest version announced to this node, or served
@@ -69,9 +70,9 @@ type Replica struct {
 	term   atomic.Uint64                // in which this node is the leader, or zero
 	wake   chan struct{}                // the leader has something to gossip
 
-	mu    sync.Mutex     // one change of the view at a time; guards store and disk
-	store *catalog.Store // at the view, or ahead of it while deltas are checked
-	disk  *disk          // nil if nothing is stored
+	mu     sync.Mutex     // one change of the view at a time; guards the fields below
+	store  *catalog.Store // at the view, or ahead of it while deltas are checked
+	closed bool
 }
 
 // message is a gossiped message or an announcement.
@@ -117,6 +118,7 @@ func Open(opts Options) (*Replica, error) {
 		}
 		start = r.disk.view
 		r.disk.writer.Go(r.disk.run)
+		r.disk.await() // a process that was killed may have written changes without syncing them
 	}
 	r.view.Store(start)
 	r.store = catalog.StoreAt(start)
@@ -220,8 +222,7 @@ func (r *Replica) Commit(view *catalog.View, changes []catalog.Change, deltas []
 		if complete {
 			r.logger.Warn("replaced this node's catalog with that of the consensus group", "version", view.Version(), "was", at.Version())
 		}
-		r.deltas.reset() // they belong to another history
-		r.disk.store(view, nil)
+		r.keepSnapshot(view)
 		changes = nil
 	}
 	r.store = catalog.StoreAt(view)
@@ -232,11 +233,29 @@ func (r *Replica) Commit(view *catalog.View, changes []catalog.Change, deltas []
 
 // keep stores the deltas that led to a view, on disk and for peers. mu is held.
 func (r *Replica) keep(deltas []*Delta, view *catalog.View) {
-	r.disk.store(view, deltas)
+	r.save(view, deltas)
 	for _, d := range deltas {
 		r.deltas.add(d)
 	}
 }
+
+// keepSnapshot stores a view to which the known deltas don't lead. mu is held.
+func (r *Replica) keepSnapshot(view *catalog.View) {
+	r.deltas.reset()
+	r.save(view, nil)
+}
+
+// save makes a view durable before it is served, as long as the disk works. mu is held.
+func (r *Replica) save(view *catalog.View, deltas []*Delta) {
+	if r.closed {
+		return
+	}
+	r.disk.store(view, deltas)
+	r.disk.await()
+}
+
+// DiskErr returns why a power failure could take away changes that the node serves, or nil.
+func (r *Replica) DiskErr() error { return r.disk.problem() }
 
 // Resume makes the node get changes by gossip and from peers until the next Commit, because it
 // isn't a voter or raft has lost the leader.
@@ -269,7 +288,7 @@ func (r *Replica) Follow() { r.Lead(0) }
 // Serve gossips, applies and fetches changes until ctx ends, and returns its error.
 func (r *Replica) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	f := &follower{replica: r, waiting: make(map[uint64]*Delta), fetched: make(chan fetched, 1)}
+	f := &follower{replica: r, waiting: make(map[uint64]*Delta), heads: make(map[uint64]*Delta), fetched: make(chan fetched, 1)}
 	defer f.calls.Wait()
 	defer cancel()
 	l := newLeader(r)
@@ -299,7 +318,10 @@ func (r *Replica) Close() error {
 	r.metrics.Unregister()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	disk := r.disk
-	r.disk = nil
-	return disk.close()
+	if r.closed {
+		return nil
+	}
+
+	r.closed = true
+	return r.disk.close()
 }

@@ -30,7 +30,7 @@ type DeltasRequest struct {
 	From     uint64 `json:"from"`      // the first version
 	MaxBytes int    `json:"max_bytes"` // of all deltas together; one delta may be larger
 	// Unsigned accepts deltas without a signature, because the certificate proves that the peer
-	// is a voter. Nodes of earlier releases can't: they only get what the leader has signed.
+	// is a voter. Without it, the answer ends before the first delta that the leader hasn't signed.
 	Unsigned bool `json:"unsigned,omitempty"`
 	Seals    bool `json:"seals,omitempty"` // voters of earlier releases ask for signatures, and do without
 }
