@@ -414,8 +414,8 @@ func (c *Cluster) registerHandlers() {
 	deltas := replication.NewServer(c.deltas, c.replica.View)
 	m := c.mux
 	m.Handle(replication.DeltasPath, rpc.Func(0, func(ctx context.Context, req replication.DeltasRequest) (replication.DeltasAnswer, error) {
-		if group := c.raft.group(); group != nil && req.From == onlyVersion {
-			return c.leaderVersion(ctx, group)
+		if req.From == onlyVersion {
+			return c.leaderVersion(ctx, c.raft.group())
 		}
 		return deltas.Deltas(ctx, req)
 	}))

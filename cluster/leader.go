@@ -269,6 +269,14 @@ func (c *Cluster) TransferLeadership(ctx context.Context) error {
 	return nil
 }
 
+// CommitErr returns why no change succeeds although this node is the leader, or nil.
+func (c *Cluster) CommitErr() error {
+	if group := c.raft.group(); group != nil {
+		return group.Stuck()
+	}
+	return nil
+}
+
 // stuckAfter is how long a duty may take to end before it is reported.
 const stuckAfter = 10 * time.Second
 

@@ -7,9 +7,11 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // Options configure this node's part of the cluster.
@@ -85,6 +87,9 @@ type Options struct {
 	// Shorter in tests:
 	settle, stable time.Duration // of voters.Planner
 	patience       time.Duration // instead of stuckTimeout
+	stall          time.Duration // see consensus.Options.StallTimeout
+
+	wrapTransport func(*rpc.RaftTransport) raft.Transport // for tests that simulate faults
 
 	clockError time.Duration // added to the time that other nodes see
 }
@@ -113,6 +118,11 @@ var (
 	// ErrLate is returned by Propose if the leader didn't respond until the context ended. The
 	// command may still take effect.
 	ErrLate = errors.New("the leader did not confirm the change in time. It may still be applied, so check before you repeat it")
+	// ErrNotServed is returned by Propose if the leader has applied the command, and the context ended
+	// before this node served the change.
+	ErrNotServed = errors.New("the change was applied, but this node does not serve it yet")
+	// ErrOutdated is returned by CatchUp.
+	ErrOutdated = errors.New("this node can't confirm that its catalog is up to date")
 	// ErrClosed is returned after Close was called.
 	ErrClosed = errors.New("the cluster is closed")
 	// ErrNotJoined is returned by a node that has never joined a cluster.

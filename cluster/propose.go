@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
-	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -57,8 +55,8 @@ type decision struct {
 //
 // When ctx ends first, the command may still take effect; it is safe to propose it again under
 // the same ID. Without a deadline, ctx gets one of 15 s, and more for a large command, but 3 s
-// while too few voters respond to elect a leader. Errors: [ErrNoLeader], [ErrLate], [ErrClosed],
-// [ErrNotJoined], [consensus.ErrTooLarge], ctx's.
+// while too few voters respond to elect a leader. Errors: [ErrNoLeader], [ErrLate], [ErrNotServed],
+// [ErrClosed], [ErrNotJoined], [consensus.ErrTooLarge], ctx's.
 func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -75,53 +73,16 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 	if err != nil {
 		return result, err
 	}
-	if err := c.progress.wait(ctx, result.Version); err != nil {
-		return result, fmt.Errorf("the change was applied, but has not reached this node yet: %w", err)
+
+	if len(result.Errors) > 0 {
+		// Callers explain a rejection by the catalog that caused it. It stands even if that doesn't arrive.
+		_ = c.progress.wait(ctx, result.Version)
+		return result, nil
 	}
-	if c.opts.Serves != nil && len(result.Errors) == 0 {
-		if err := c.opts.Serves(ctx, result.Version); err != nil {
-			return result, fmt.Errorf("the change was applied, but this node does not serve it yet: %w", err)
-		}
+	if err := c.awaitServed(ctx, result.Version); err != nil {
+		return result, fmt.Errorf("%w (%w)", ErrNotServed, err)
 	}
 	return result, nil
-}
-
-// onlyVersion is where a request for deltas starts if it asks only for the newest version.
-const onlyVersion = math.MaxUint64
-
-// Refresh waits until this node has all changes that the leader had confirmed when it was called.
-// Errors: [ErrNoLeader], that of an unreachable leader, ctx's.
-func (c *Cluster) Refresh(ctx context.Context) error {
-	if group := c.raft.group(); group != nil && c.leads() {
-		return group.AwaitApplied(ctx)
-	}
-	_, _, changed := c.leader.now()
-	if c.Leader() == "" {
-		return ErrNoLeader
-	}
-	var latest replication.DeltasAnswer
-	if err := c.askVoters(ctx, changed, func(ctx context.Context, peer rpc.Peer) error {
-		return c.client.Call(ctx, peer, replication.DeltasPath, replication.DeltasRequest{From: onlyVersion}, &latest)
-	}); err != nil {
-		return err
-	}
-	c.replica.Announce(latest.Version, nil, c.Leader())
-	return c.progress.wait(ctx, latest.Version)
-}
-
-// leaderVersion answers the request of [Cluster.Refresh]. The caller may not know of an election yet, so a follower asks
-// its leader. That node leads, or follows the leader of a later term, so requests can't go in a circle.
-func (c *Cluster) leaderVersion(ctx context.Context, group *consensus.Consensus) (latest replication.DeltasAnswer, err error) {
-	switch id, _ := group.Leader(); id {
-	case "":
-		err = consensus.ErrNotLeader
-	case c.opts.NodeID:
-		err = group.AwaitApplied(ctx)
-		latest.Version = c.View().Version()
-	default:
-		err = c.client.Call(ctx, rpc.Peer{ID: id}, replication.DeltasPath, replication.DeltasRequest{From: onlyVersion}, &latest)
-	}
-	return latest, proposalError(err)
 }
 
 // ProposeAs proposes a command of a duty once. It fails with [consensus.ErrNotLeader] unless this

@@ -41,6 +41,17 @@ func (c *Cluster) AwaitView(ctx context.Context, version uint64) error {
 	return c.progress.wait(ctx, version)
 }
 
+// awaitServed returns when the node answers requests by a version of the catalog, or ctx's error.
+func (c *Cluster) awaitServed(ctx context.Context, version uint64) error {
+	if err := c.progress.wait(ctx, version); err != nil || c.opts.Serves == nil {
+		return err
+	}
+	return c.opts.Serves(ctx, version)
+}
+
+// DiskErr returns why a power failure could take away changes that this node serves, or nil.
+func (c *Cluster) DiskErr() error { return c.replica.DiskErr() }
+
 // viewChanged is called by the replica for each new view, one call at a time.
 func (c *Cluster) viewChanged(view *catalog.View, changes []catalog.Change) {
 	if view.Version() == 0 {

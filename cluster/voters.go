@@ -39,16 +39,26 @@ func (s *raftMember) open(join bool) error {
 	if s.group() != nil {
 		return nil
 	}
+	return s.start(join)
+}
+
+// start starts raft, which isn't running. mu is held.
+func (s *raftMember) start(join bool) error {
 	c := s.c
 	voterState := &voterState{c: c}
 	transport := rpc.NewRaftTransport(c.mux, c.client, c.opts.NodeID, c.address, consensus.NewLogger(c.log))
-	group, err := consensus.Open(consensus.Options{
+	opts := consensus.Options{
 		Dir: c.opts.Dir, NodeID: c.opts.NodeID, Store: catalog.NewStore(), Known: c.replica.View(),
 		OnApplied: voterState.applied, OnCommit: voterState.committed,
 		Transport: transport,
-		Join:      join,
-		Logger:    c.opts.Logger, Registerer: c.opts.Registerer,
-	})
+		Join:      join, StallTimeout: c.opts.stall,
+		Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+	}
+	if c.opts.wrapTransport != nil {
+		opts.Transport = c.opts.wrapTransport(transport)
+	}
+
+	group, err := consensus.Open(opts)
 	if err != nil {
 		return errors.Join(err, transport.Close())
 	}
@@ -70,20 +80,13 @@ func (s *raftMember) open(join bool) error {
 func (s *raftMember) leave(forget bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var err error
-	if group := s.group(); group != nil {
-		s.stop()
-		s.work.Wait()
-		end := group.Suspend
-		if forget {
-			end = group.Close
-		}
-		err = end()
-		s.current.Store(nil)
-		s.c.replica.Follow()
-		s.c.replica.Resume()
-		s.c.announceRole()
+
+	end := (*consensus.Consensus).Suspend
+	if forget {
+		end = (*consensus.Consensus).Close
 	}
+	err := s.halt(end)
+
 	if forget {
 		err = errors.Join(err, consensus.Remove(s.c.opts.Dir), s.c.ring.DropAuthority())
 	}
@@ -91,6 +94,45 @@ func (s *raftMember) leave(forget bool) error {
 		return fmt.Errorf("leave the consensus group: %w", err)
 	}
 	return nil
+}
+
+// halt stops raft with end, if it runs. mu is held.
+func (s *raftMember) halt(end func(*consensus.Consensus) error) error {
+	group := s.group()
+	if group == nil {
+		return nil
+	}
+
+	s.stop()
+	s.work.Wait()
+	err := end(group)
+
+	s.current.Store(nil)
+	s.c.replica.Follow()
+	s.c.replica.Resume()
+	s.c.announceRole()
+	return err
+}
+
+// restartIfWedged starts raft again with the same files if nothing else lets this node accept changes.
+// The node serves its catalog meanwhile. If raft doesn't start, the node continues like a voter that lost its log.
+func (s *raftMember) restartIfWedged() {
+	group := s.group()
+	if group == nil || !errors.Is(group.Stuck(), consensus.ErrWedged) {
+		return
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.group() != group {
+		return // this node has lost its vote in the meantime
+	}
+
+	s.c.log.Error("restarting raft on this node", "err", consensus.ErrWedged)
+	stopped := s.halt((*consensus.Consensus).Close)
+	if err := errors.Join(stopped, s.start(true)); err != nil {
+		s.c.log.Error("cannot restart raft; restart this node", "err", err)
+	}
 }
 
 // dropUnusable deletes files of an earlier membership with which this node can't join the group of a

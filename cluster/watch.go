@@ -64,6 +64,7 @@ func (w *watch) check() {
 	if view.Version() == 0 {
 		return
 	}
+	c.raft.restartIfWedged()
 	c.updateCommonFormat()
 	for n := range view.Nodes() {
 		if !n.Voter && n.Unseated > w.demoted[n.ID] {

@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/replication"
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+// onlyVersion is where a request for deltas starts if it asks only for the newest version.
+const onlyVersion = math.MaxUint64
+
+// CatchUp waits until this node serves all changes that the cluster had confirmed when it was called.
+// Call it before you decide on a change by [Cluster.View]: on an old catalog, there may seem to be
+// nothing to do. Like [Cluster.Propose], it waits up to 15 s for an election, and 3 s while too few
+// voters respond. Errors: [ErrOutdated] with the cause and the remedy, ctx's.
+func (c *Cluster) CatchUp(ctx context.Context) error {
+	waiting, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	waiting, cancel = c.whileElectable(waiting)
+	defer cancel()
+
+	var version uint64
+	err := c.askLeader(waiting, func() (err error) {
+		version, err = c.confirmedVersion(waiting)
+		return err
+	}, func(ctx context.Context, peer rpc.Peer) (err error) {
+		version, err = c.askVersion(ctx, peer)
+		return c.recheckIfRefused(err)
+	})
+	if err != nil {
+		return c.outdated(ctx, err)
+	}
+
+	c.replica.Announce(version, nil, c.Leader())
+	if err := c.awaitServed(waiting, version); err != nil {
+		return c.outdated(ctx, fmt.Errorf("it has version %d, and the leader %d", c.View().Version(), version))
+	}
+	return nil
+}
+
+// outdated returns the error of [Cluster.CatchUp] for a caller with the context ctx.
+func (c *Cluster) outdated(ctx context.Context, cause error) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ctx.Err()
+	}
+	if err := c.Leaderless(); err != nil {
+		return fmt.Errorf("%w: %w", ErrOutdated, err)
+	}
+
+	if errors.Is(cause, ErrLate) { // its text is about a change
+		cause = errors.New("the leader did not respond in time")
+	}
+	return fmt.Errorf("%w: %w; try again, or use another node", ErrOutdated, cause)
+}
+
+// Refresh is like [Cluster.CatchUp] for callers that can do without: it asks once, and doesn't wait
+// for an election. Errors: [ErrNoLeader], that of an unreachable leader, ctx's.
+func (c *Cluster) Refresh(ctx context.Context) error {
+	if c.leads() {
+		_, err := c.confirmedVersion(ctx)
+		return err
+	}
+
+	_, _, changed := c.leader.now()
+	if c.Leader() == "" {
+		return ErrNoLeader
+	}
+	var version uint64
+	err := c.askVoters(ctx, changed, func(ctx context.Context, peer rpc.Peer) (err error) {
+		version, err = c.askVersion(ctx, peer)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	c.replica.Announce(version, nil, c.Leader())
+	return c.progress.wait(ctx, version)
+}
+
+// confirmedVersion returns the catalog's version if a majority confirms that this node is the leader.
+// Errors: those of [consensus.Consensus.ConfirmLeadership].
+func (c *Cluster) confirmedVersion(ctx context.Context) (uint64, error) {
+	group := c.raft.group()
+	if group == nil {
+		return 0, consensus.ErrNotLeader
+	}
+	if err := group.ConfirmLeadership(ctx); err != nil {
+		return 0, err
+	}
+	return c.View().Version(), nil
+}
+
+// askVersion asks a voter for the leader's version.
+func (c *Cluster) askVersion(ctx context.Context, voter rpc.Peer) (uint64, error) {
+	var latest replication.DeltasAnswer
+	err := c.client.Call(ctx, voter, replication.DeltasPath, replication.DeltasRequest{From: onlyVersion}, &latest)
+	return latest.Version, err
+}
+
+// leaderVersion answers the request of askVersion. The caller may not know of an election yet, so a follower asks
+// its leader. That node leads, or follows the leader of a later term, so requests can't go in a circle.
+func (c *Cluster) leaderVersion(ctx context.Context, group *consensus.Consensus) (latest replication.DeltasAnswer, err error) {
+	if group == nil {
+		return latest, errNotLeader
+	}
+
+	switch id, _ := group.Leader(); id {
+	case "":
+		err = consensus.ErrNotLeader
+	case c.opts.NodeID:
+		latest.Version, err = c.confirmedVersion(ctx)
+	default:
+		latest.Version, err = c.askVersion(ctx, rpc.Peer{ID: id})
+	}
+	return latest, proposalError(err)
+}

@@ -1,0 +1,144 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+func TestCatchUpWaitsForAnElection(t *testing.T) {
+	t.Parallel()
+	nodes := threeVoters(t)
+	leader := awaitLeader(t, nodes)
+	edge := joinWithoutVote(t, leader, "edge")
+	leader.write("acme")
+	leader.stop()
+
+	for _, n := range append(others(nodes, leader), edge) {
+		noError(t, n.CatchUp(t.Context()))
+		if n.View().Organization("acme") == nil {
+			t.Errorf("%s lacks a confirmed change", n.opts.Name)
+		}
+	}
+}
+
+func TestNodeThatIsCutOffCannotCatchUp(t *testing.T) {
+	t.Parallel()
+	voter := start(t, testOptions(t, "n1"))
+	edge := joinWithoutVote(t, voter, "edge")
+	edge.stop()
+	voter.write("acme")
+	voter.stop()
+
+	edge = edge.restart(func(o *Options) { o.patience = time.Millisecond })
+	err := edge.CatchUp(t.Context())
+	if !errors.Is(err, ErrOutdated) || !errors.Is(err, ErrNoLeader) || strings.Contains(err.Error(), "applied") {
+		t.Errorf("got %v, want an error about the missing leader", err)
+	}
+	if _, err := edge.leaderVersion(t.Context(), nil); err == nil {
+		t.Error("a node without a vote passes its own version off as the leader's")
+	}
+}
+
+func TestRejectedChangeIsNotCalledApplied(t *testing.T) {
+	t.Parallel()
+	voter := start(t, testOptions(t, "n1"))
+	edge := joinWithoutVote(t, voter, "edge")
+	edge.stop()
+	voter.write("acme")
+	edge = start(t, edge.opts, "catalog replica") // it gets no change
+
+	propose := func(name string) (rejected bool, err error) {
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		result, err := edge.Propose(ctx, organization(name))
+		return result.Err() != nil, err
+	}
+	eventually(t, "a rejection", func() error {
+		rejected, err := propose("acme")
+		if rejected && err != nil || !rejected && err == nil {
+			t.Fatalf("a taken name: rejected is %v, with the error %v", rejected, err)
+		}
+		return err
+	})
+	eventually(t, "a change that is applied elsewhere", holds(func() bool {
+		_, err := propose(fmt.Sprint("org-", time.Now().UnixMilli()))
+		return errors.Is(err, ErrNotServed)
+	}))
+}
+
+func TestReturningNodeGetsChangesFromANodeWithoutAVote(t *testing.T) {
+	t.Parallel()
+	voter := start(t, testOptions(t, "n1"))
+	neighbor, away := joinWithoutVote(t, voter, "neighbor"), joinWithoutVote(t, voter, "away")
+	awaitStable(t, []*node{voter, neighbor, away}, 1)
+	away.stop()
+	voter.write("acme")
+	noError(t, neighbor.CatchUp(t.Context()))
+	voter.stop()
+
+	away = away.restart(nil)
+	eventually(t, "the change", holds(func() bool { return away.View().Organization("acme") != nil }))
+}
+
+// endlessHandover is a transport on which a request to take over hangs until it is closed.
+type endlessHandover struct {
+	*rpc.RaftTransport
+	asked  *atomic.Bool
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (e *endlessHandover) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error {
+	e.asked.Store(true)
+	<-e.closed
+	return io.ErrClosedPipe
+}
+
+func (e *endlessHandover) Close() error {
+	e.once.Do(func() { close(e.closed) })
+	return e.RaftTransport.Close()
+}
+
+func TestLeaderThatRefusesAllChangesRecovers(t *testing.T) {
+	t.Parallel()
+	var asked atomic.Bool
+	var nodes []*node
+	for _, name := range []string{"n1", "n2", "n3"} {
+		opts := testOptions(t, name)
+		if len(nodes) > 0 {
+			opts = joinOptions(t, nodes[0], name, "eu")
+		}
+		opts.stall = 2 * time.Second
+		opts.wrapTransport = func(trans *rpc.RaftTransport) raft.Transport {
+			return &endlessHandover{RaftTransport: trans, asked: &asked, closed: make(chan struct{})}
+		}
+		nodes = append(nodes, start(t, opts))
+	}
+	awaitStable(t, nodes, 3)
+
+	var leader *node
+	eventually(t, "a transfer that hangs", holds(func() bool {
+		leader = awaitLeader(t, nodes)
+		_ = leader.TransferLeadership(t.Context()) // it fails
+		return asked.Load()
+	}))
+	wedged := leader.raft.group()
+
+	leader.write("acme")
+	if leader.raft.group() == wedged && leader.leads() {
+		t.Error("the leader accepted a change without a restart of raft")
+	}
+	awaitStable(t, nodes, 3)
+	noError(t, leader.CommitErr())
+}
