@@ -80,6 +80,14 @@ type clusterAdmin struct {
 // SetDraining implements [admin.Cluster].
 func (a clusterAdmin) SetDraining(on bool) { a.n.setDraining(on) }
 
+// Remove implements [admin.Cluster]. In an old catalog, the name may belong to a node that is removed already.
+func (a clusterAdmin) Remove(ctx context.Context, node string, force bool) (gone *catalog.Node, lost string, err error) {
+	if err := a.CatchUp(ctx); err != nil {
+		return nil, "", err
+	}
+	return a.Cluster.Remove(ctx, node, force)
+}
+
 // Backup implements [admin.Cluster]. It adds the salts, which aren't in the catalog.
 func (a clusterAdmin) Backup(ctx context.Context, w io.Writer, o cluster.BackupOptions) (backup.Header, error) {
 	o.Attachments = map[string][]byte{}

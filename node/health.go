@@ -47,6 +47,12 @@ func (n *Node) Ready() []admin.Check {
 	if err := n.cluster.StuckDuties(); err != nil {
 		checks = append(checks, admin.Check{Name: "duties", OK: true, Message: err.Error()})
 	}
+	if err := n.cluster.CommitErr(); err != nil {
+		checks = append(checks, admin.Check{Name: "changes", OK: true, Message: err.Error() + "; downloads continue. Check the disks of the voters, and the network between them"})
+	}
+	if err := n.cluster.DiskErr(); err != nil {
+		checks = append(checks, admin.Check{Name: "catalog-disk", OK: true, Message: "the catalog is served from memory: " + err.Error() + ". Check the node's disk"})
+	}
 	if err := n.analytics.StoreErr(); err != nil {
 		checks = append(checks, admin.Check{Name: "analytics", OK: true, Message: err.Error() + "; downloads and recording continue. " + n.storeRemedy()})
 	}

@@ -62,6 +62,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 	opts := ui.Options{
 		Options: page.Options{
 			Catalog:  n.cluster.View,
+			CatchUp:  n.cluster.CatchUp,
 			Access:   n.access,
 			API:      parts.api,
 			Secure:   n.secureCookies(),
@@ -222,7 +223,7 @@ func (n *Node) recording() front.Recording {
 // apiOptions returns the parts of the node that the API answers from.
 func (n *Node) apiOptions() api.Options {
 	return api.Options{
-		Catalog: n.cluster, Check: n.routes().Check,
+		Catalog: n.cluster, CatchUp: n.cluster.CatchUp, Check: n.routes().Check,
 		Table: n.publisher.Table, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Problems: n.problems.List, Reports: n.analytics.Reports(),
 		Domains: n.domains, Notifications: n.notify, Counters: counters.New(n.counters).Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
 		Releases: n.withdrawals, Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.publicURL, Version: version.Version, Logger: n.component("api"),

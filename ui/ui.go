@@ -90,7 +90,7 @@ func New(opts Options) http.Handler {
 		}
 	}
 	guard.SetDenyHandler(s.Handler(func(_ http.ResponseWriter, r *http.Request) error { return page.OtherSite(r) }))
-	return page.WithHeaders(guard.Handler(s.NeedCookies(mux)))
+	return page.WithHeaders(guard.Handler(s.NeedCookies(catchUp(s, mux))))
 }
 
 // templates are parsed once, because executing them doesn't change them.

@@ -45,6 +45,9 @@ const (
 	maxApplyOps = 2000
 )
 
+// PartlyApplied is the title of the error for a large file of which a later command was rejected.
+const PartlyApplied = "the first part of the file was applied, and the rest was rejected"
+
 // ApplyOptions has the file to apply, and the actor.
 type ApplyOptions struct {
 	Catalog    access.Catalog
@@ -80,6 +83,8 @@ type Applied struct {
 // *api.Error lists the first ones. A large file is applied in several commands, each of them atomic.
 // If one is rejected because the catalog has changed, the problem says so, and applying the
 // file again continues from there.
+//
+// It plans on this node's catalog, so the caller must have caught up with the leader.
 func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	if o.Now.IsZero() {
 		o.Now = time.Now()
@@ -109,10 +114,20 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 			return applied, err
 		}
 		// This node's catalog was behind, so plan again.
-		if err := loop.Until(ctx, 5*time.Millisecond, func() bool { return o.Catalog.View().Version() >= behind }); err != nil {
+		if !o.awaitVersion(ctx, behind) {
 			return nil, err
 		}
 	}
+}
+
+// replanWait is how long a rejected file waits for the catalog that it conflicts with.
+const replanWait = 2 * time.Second
+
+// awaitVersion reports whether this node gets a version of the catalog in time.
+func (o *ApplyOptions) awaitVersion(ctx context.Context, version uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, replanWait)
+	defer cancel()
+	return loop.Until(ctx, 5*time.Millisecond, func() bool { return o.Catalog.View().Version() >= version }) == nil
 }
 
 // refuse returns errors for changes that the catalog accepts, but that this operation doesn't allow.
@@ -171,11 +186,13 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 			return nil, 0, err
 		}
 		if len(result.Errors) > 0 {
-			first := done == len(cmd.Ops)
-			if first && result.Version > view.Version() && onlyMismatches(result.Errors) {
+			rejected, first := api.Rejected(result.Errors), done == len(cmd.Ops)
+			if !first {
+				rejected.Title = PartlyApplied
+			} else if result.Version > view.Version() && onlyMismatches(result.Errors) {
 				behind = result.Version
 			}
-			return nil, behind, api.Rejected(result.Errors)
+			return nil, behind, rejected
 		}
 		applied.Version = result.Version
 	}

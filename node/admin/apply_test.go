@@ -151,6 +151,9 @@ func TestApplyGivesUpIfOthersKeepChangingTheCatalog(t *testing.T) {
 		if err == nil || !slices.Equal(c.sizes, tt.want) {
 			t.Errorf("got %v after commands of %d operations, want an error after %d", err, c.sizes, tt.want)
 		}
+		if partly := strings.Contains(fmt.Sprint(err), PartlyApplied); partly != (tt.accepts > 0) {
+			t.Errorf("got %v after %d accepted commands", err, tt.accepts)
+		}
 	}
 }
 

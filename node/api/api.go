@@ -33,6 +33,10 @@ import (
 type Options struct {
 	Catalog access.Catalog
 
+	// CatchUp waits until Catalog has all changes that the cluster has confirmed, or returns why it can't.
+	// Nil: it always has them.
+	CatchUp func(context.Context) error
+
 	// Identify returns the sender of a request, or the zero value if it is anonymous.
 	Identify func(*http.Request) access.Identity
 

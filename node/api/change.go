@@ -305,10 +305,13 @@ func (c *Call) warnIgnored(kind string, names []string) {
 }
 
 // strict reports whether the caller prefers an error to ignored fields.
-func (c *Call) strict() bool {
+func (c *Call) strict() bool { return c.prefers("handling=strict") }
+
+// prefers reports whether the header Prefer has a preference.
+func (c *Call) prefers(preference string) bool {
 	return slices.ContainsFunc(c.Header.Values("Prefer"), func(v string) bool {
 		return slices.ContainsFunc(strings.Split(v, ","), func(p string) bool {
-			return strings.EqualFold(strings.TrimSpace(p), "handling=strict")
+			return strings.EqualFold(strings.TrimSpace(p), preference)
 		})
 	})
 }

@@ -245,7 +245,9 @@ func clusterError(err error) *Error {
 		return &Error{Status: http.StatusConflict, Title: "the cluster refused", Message: refused.Reason}
 	case errors.Is(err, cluster.ErrUnknownMember):
 		return &Error{Status: http.StatusNotFound, Title: err.Error(), Message: "`tallygate members` lists the nodes"}
-	case errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrLate), errors.Is(err, cluster.ErrNotJoined):
+	case errors.Is(err, cluster.ErrNotServed):
+		return &Error{Status: http.StatusServiceUnavailable, Title: "this node is behind the cluster", Message: err.Error()}
+	case errors.Is(err, cluster.ErrOutdated), errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrLate), errors.Is(err, cluster.ErrNotJoined):
 		return &Error{Status: http.StatusServiceUnavailable, Title: "the configuration can't be changed right now", Message: err.Error()}
 	case errors.Is(err, syscall.ENOSPC):
 		return &Error{Status: http.StatusInsufficientStorage, Title: "the configuration can't be saved", Message: "the disk of this node is full; free some space (downloads continue)"}

@@ -231,6 +231,11 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 	if !id.Known() {
 		return c, NotSignedIn()
 	}
+	if err := c.catchUp(); err != nil {
+		return c, err
+	}
+
+	id = c.Caller
 	seen, scope := true, op.scope
 	switch op.subject {
 	case ofOwner, ofPackage:

@@ -47,14 +47,23 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 	answer, err := c.send(ctx, "POST", "/v1/apply", query, bytes.NewReader(data), header...)
 	done()
 	if err != nil {
-		if refused, ok := errors.AsType[*api.Error](err); ok && len(refused.Errors) > 0 {
-			return errors.Join(err, errors.New("nothing was applied"))
-		}
-		return err
+		return withOutcome(err)
 	}
 	defer answer.Body.Close()
 	_, err = io.Copy(env.stdout, answer.Body)
 	return err
+}
+
+// withOutcome adds what became of a file to the error with which a node has rejected it.
+func withOutcome(err error) error {
+	refused, ok := errors.AsType[*api.Error](err)
+	switch {
+	case !ok || len(refused.Errors) == 0:
+		return err
+	case refused.Title == admin.PartlyApplied:
+		return errors.Join(err, errors.New("apply the file again to continue"))
+	}
+	return errors.Join(err, errors.New("nothing was applied"))
 }
 
 // read returns the name and the content of the file, unless it is too large for any node.

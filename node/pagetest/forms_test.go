@@ -1,6 +1,7 @@
 package pagetest
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -149,6 +150,7 @@ var submissions = map[string][]submission{
 
 // TestForms submits forms, and compares the responses and the changes of the catalog with testdata/forms. A form that
 // is accepted is also submitted a second time, and before that by people without the right, and without a leader.
+// It must never succeed on an outdated catalog.
 func TestForms(t *testing.T) {
 	for group, list := range submissions {
 		t.Run(group, func(t *testing.T) {
@@ -162,7 +164,9 @@ func TestForms(t *testing.T) {
 }
 
 func (c submission) run(t *testing.T) string {
-	s := open(t, with(staffed, withNotes)).as(c.user)
+	var outdated error
+	catchUp := func(w *fake.World) { w.CatchUp = func(context.Context) error { return outdated } }
+	s := open(t, with(staffed, withNotes, catchUp)).as(c.user)
 	action, values := c.fill(s.see(c.page))
 	others := []*site{s.visitor(), s.visitor().as("stranger"), s.visitor().as("reader"), s.visitor().readOnly()}
 	changes := watchChanges(s)
@@ -184,6 +188,11 @@ func (c submission) run(t *testing.T) string {
 		return first
 	}
 	equal(t, c.name+" without a leader", leaderless, http.StatusServiceUnavailable)
+
+	outdated = cluster.ErrOutdated // by this node's catalog, there may be nothing left to do
+	equal(t, c.name+" again on an outdated catalog", s.post(action, values).StatusCode, http.StatusServiceUnavailable)
+	outdated = nil
+
 	return fmt.Sprintf("%s%sagain: %s%svisitor, stranger, reader, read-only token: %v\n", first, made, describe(s, s.post(action, values)), changes(), statuses)
 }
 

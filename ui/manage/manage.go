@@ -103,6 +103,10 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 
 // change applies a form's operations as the signed-in user. See [Editor.Edit].
 func (s *handler) change(r *http.Request, ops ...catalog.Op) error {
+	if err := page.Outdated(r); err != nil {
+		return err
+	}
+
 	id, _ := s.Access.Session(s.Session(r))
 	return s.opts.Editor.Edit(r.Context(), id, catalog.NewID(), ops...)
 }

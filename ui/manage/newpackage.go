@@ -248,10 +248,14 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 		}
 		return page.SeeOther(w, r, display.URL(display.PackagePath(p), q))
 	}
-	if now := s.Catalog().PackageByName(p.Owner, p.Type, p.Name); f.Version == 0 && now != nil && len(differences(packageFacts(now), packageFacts(p))) == 0 {
-		// The same form was sent twice.
+
+	now := s.Catalog().PackageByName(p.Owner, p.Type, p.Name)
+	rejected := errors.As(err, new(catalog.Refusal)) // after other errors, the catalog may be outdated
+	sentTwice := rejected && f.Version == 0 && now != nil && len(differences(packageFacts(now), packageFacts(p))) == 0
+	if sentTwice {
 		return page.SeeOther(w, r, display.PackagePath(now))
 	}
+
 	refused := s.readRefusal(err)
 	data.Mistakes = refused.Mistakes
 	if refused.Conflict {

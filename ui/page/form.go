@@ -2,6 +2,7 @@ package page
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -107,6 +108,20 @@ func Unavailable(err error) error {
 		Detail: "It has no leader that this node can reach. Downloads continue. Try again in a moment.",
 		Err:    err,
 	}
+}
+
+type outdatedKey struct{}
+
+// WithOutdated returns a request for which [Outdated] returns err.
+func WithOutdated(r *http.Request, err error) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), outdatedKey{}, err))
+}
+
+// Outdated returns why the catalog may be too old for the form of a request, or nil. Only forms that
+// show their input again are submitted in that case. They must change nothing.
+func Outdated(r *http.Request) error {
+	err, _ := r.Context().Value(outdatedKey{}).(error)
+	return err
 }
 
 // SecretPage shows a new secret, such as a token or link. See [Site.ShowSecret].

@@ -25,6 +25,10 @@ type Options struct {
 	Catalog func() *catalog.View // returns the latest view
 	Access  *access.Control
 
+	// CatchUp waits until Catalog has all changes that the cluster has confirmed, or returns why it can't.
+	// Nil: it always has them.
+	CatchUp func(context.Context) error
+
 	// API returns the node's HTTP API for the user of a session. See [Site.Ask].
 	API func(session string) http.Handler
 

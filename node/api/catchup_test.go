@@ -1,0 +1,39 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+func TestNoChangeIsPlannedOnAnOutdatedCatalog(t *testing.T) {
+	env := newTestEnv(t)
+	env.api.opts.CatchUp = func(context.Context) error { return cluster.ErrOutdated }
+	before := env.catalog.View().Version()
+
+	for _, op := range env.api.operations {
+		right, want := rights[op.id], op.status
+		if op.method != http.MethodGet && op.id != "search" {
+			want = http.StatusServiceUnavailable
+		}
+		env.as("root", op.method, right.path, right.body).expect(t, want)
+		env.as("root", op.method, right.path, right.body, "Prefer", "handling=strict, "+PreferCurrent).expect(t, http.StatusServiceUnavailable, "up to date")
+	}
+	if got := env.catalog.View().Version(); got != before {
+		t.Errorf("%d changes were made", got-before)
+	}
+}
+
+func TestRightsAreThoseOfTheLeadersCatalog(t *testing.T) {
+	env := newTestEnv(t)
+	env.api.opts.CatchUp = func(context.Context) error {
+		for token := range env.catalog.View().Tokens() {
+			env.apply(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindToken, ID: token.ID}})
+		}
+		return nil
+	}
+	env.as("ann", http.MethodPatch, "/v2/organizations/acme", `{}`).expect(t, http.StatusUnauthorized)
+}

@@ -1,0 +1,46 @@
+package ui
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// localForms are the patterns of forms that plan no change of the catalog, or that must work without a leader.
+// Signing in and out gets the changes that it needs itself.
+var localForms = []string{
+	"POST /sign-in", "POST /sign-in/code", "POST /sign-in/link", "POST /sign-out", "POST /theme",
+	"POST /sql", "POST /panel/sql", "POST /sql/file", "POST /packages/outlook",
+	"POST /drain", "POST /cluster/{node}/drain", "POST /steps/networks",
+}
+
+// keptForms are the patterns of forms that show their input again if it can't be saved, see [page.Outdated].
+var keptForms = []string{"POST /packages/new", "POST /packages/edit", "POST /collections/edit", "POST /pixels", "POST /domains"}
+
+// catchUp gives forms the leader's catalog before they run. They decide by this node's copy what to
+// change. On an old one, they would find nothing to do, and report success.
+func catchUp(s *page.Site, mux *http.ServeMux) http.Handler {
+	if s.CatchUp == nil {
+		return mux
+	}
+
+	return s.Handler(func(w http.ResponseWriter, r *http.Request) error {
+		if r.Method != http.MethodPost {
+			mux.ServeHTTP(w, r)
+			return nil
+		}
+
+		var err error
+		_, pattern := mux.Handler(r)
+		if pattern != "/" && !slices.Contains(localForms, pattern) {
+			err = s.CatchUp(r.Context())
+		}
+		if err != nil && !slices.Contains(keptForms, pattern) {
+			return page.Unavailable(err)
+		}
+
+		mux.ServeHTTP(w, page.WithOutdated(r, err))
+		return nil
+	})
+}
