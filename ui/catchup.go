@@ -16,7 +16,10 @@ var localForms = []string{
 }
 
 // keptForms are the patterns of forms that show their input again if it can't be saved, see [page.Outdated].
-var keptForms = []string{"POST /packages/new", "POST /packages/edit", "POST /collections/edit", "POST /pixels", "POST /domains"}
+var keptForms = []string{
+	"POST /packages/new", "POST /packages/edit", "POST /collections/edit", "POST /pixels", "POST /domains",
+	"POST /releases/withdraw", "POST /releases/installer",
+}
 
 // catchUp gives forms the leader's catalog before they run. They decide by this node's copy what to
 // change. On an old one, they would find nothing to do, and report success.

@@ -18,7 +18,12 @@ func (c *Call) catchUp() error {
 	if opts.CatchUp == nil || !c.mayChangeCatalog() && !c.prefers(PreferCurrent) {
 		return nil
 	}
-	if err := opts.CatchUp(c.Context()); err != nil {
+
+	err := opts.CatchUp(c.Context())
+	if err != nil && c.op.withoutLeader != "" {
+		return &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: c.op.withoutLeader}
+	}
+	if err != nil {
 		return err
 	}
 

@@ -15,12 +15,15 @@ func TestNoChangeIsPlannedOnAnOutdatedCatalog(t *testing.T) {
 	before := env.catalog.View().Version()
 
 	for _, op := range env.api.operations {
-		right, want := rights[op.id], op.status
+		right, want, reason := rights[op.id], op.status, "up to date"
+		if op.id == "withdrawVersion" {
+			reason = "Nothing was stopped"
+		}
 		if op.method != http.MethodGet && op.id != "search" {
 			want = http.StatusServiceUnavailable
 		}
 		env.as("root", op.method, right.path, right.body).expect(t, want)
-		env.as("root", op.method, right.path, right.body, "Prefer", "handling=strict, "+PreferCurrent).expect(t, http.StatusServiceUnavailable, "up to date")
+		env.as("root", op.method, right.path, right.body, "Prefer", "handling=strict, "+PreferCurrent).expect(t, http.StatusServiceUnavailable, reason)
 	}
 	if got := env.catalog.View().Version(); got != before {
 		t.Errorf("%d changes were made", got-before)

@@ -56,6 +56,9 @@ type operation struct {
 	// check returns an error for requests that these rules admit but that can't succeed. It may be nil.
 	check func(*Call) error
 
+	// withoutLeader replaces the usual message if the node can't get the leader's catalog. It may be empty.
+	withoutLeader string
+
 	ours bool // not in the reference
 }
 

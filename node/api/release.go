@@ -35,7 +35,7 @@ func (a *API) releases() {
 	register(a, operation{method: http.MethodGet, subject: ofPackage, path: path, id: "getReleases", summary: "List the releases of a package", tag: tag, ours: true}, listReleases)
 	register(a, operation{
 		method: http.MethodPost, subject: ofPackage, path: path + "/withdrawals", id: "withdrawVersion", tag: tag, ours: true,
-		summary: "Withdraw a version. Only a person can undo that, on the package's page or on a node",
+		summary: "Withdraw a version. Only a person can undo that, on the package's page or on a node", withoutLeader: notWithdrawn,
 	}, withdrawVersion)
 }
 
@@ -61,6 +61,12 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 	return &output[[]PackageRelease]{Body: list}, nil
 }
 
+// Messages about a withdrawal that failed.
+const (
+	meanwhile    = " Until then, delete the version at its host."
+	notWithdrawn = "Nothing was stopped, because the cluster has no leader that this node can reach. Repeat this when it has one." + meanwhile
+)
+
 func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withdraw.Plan], error) {
 	b, finder := in.Body, c.api.opts.Releases
 	plan, err := finder.Plan(c.Context(), c.pkg, b.Version)
@@ -79,10 +85,9 @@ func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withd
 		p.Withdrawn = []catalog.Withdrawal{plan.Withdrawal(b.Reason)} // the catalog adds it
 		return nil, nil
 	})
-	const meanwhile = " Until then, delete the version at its host."
 	switch refused, _ := errors.AsType[*Error](err); {
 	case errors.Is(err, cluster.ErrNoLeader):
-		err = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: "Nothing was stopped, because the cluster has no leader. Repeat this when it has one." + meanwhile}
+		err = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: notWithdrawn}
 	case refused != nil && refused.Code == string(catalog.CodeCommandFormat):
 		refused.Message = "Nothing was stopped, because some nodes run an older version. Upgrade or remove them, and repeat this; `tallygate members` lists them." + meanwhile
 	}

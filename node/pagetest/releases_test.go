@@ -258,3 +258,16 @@ func TestOldReleasesAreFoldedUnlessTheyMatter(t *testing.T) {
 	equal(t, "last rows", d.within(".releases").within("tbody").texts("th")[9:], []string{"5.0.0", "4.2.1", "0.9.0 withdrawn"})
 	s.see(d.link("2 more releases")).within(".releases").want("1.0.0")
 }
+
+func TestNoWithdrawalIsConfirmedByAnOutdatedCatalog(t *testing.T) {
+	var outdated error
+	s := open(t, with(fake.Released, func(w *fake.World) { w.CatchUp = func(context.Context) error { return outdated } })).as(fake.Member)
+	path, form := s.see(agentReleases).link("Withdraw 4.2.1…"), url.Values{"reason": {"Broken"}}
+
+	outdated = errors.New("no leader")
+	s.submit(path, form, http.StatusServiceUnavailable).want("Nothing was stopped.")
+	outdated = nil
+	s.submit(path, form, http.StatusSeeOther)
+	outdated = errors.New("no leader")
+	s.submit(path, form, http.StatusServiceUnavailable).lacks("is withdrawn")
+}

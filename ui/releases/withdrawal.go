@@ -21,6 +21,10 @@ import (
 
 // save stores a changed copy of a package. nothing is the sentence for a failure.
 func (s *Pages) save(r *http.Request, p *catalog.Package, nothing string) error {
+	if err := page.Outdated(r); err != nil {
+		return s.refused(err, nothing)
+	}
+
 	id, _ := s.Access.Session(s.Session(r))
 	err := s.Manage.Editor.Edit(r.Context(), id, catalog.NewID(), catalog.Op{Package: p, IfVersion: new(p.Version)})
 	if err == nil {
@@ -62,6 +66,9 @@ func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog
 	}
 	version := strings.TrimSpace(r.FormValue("version"))
 	if stop := withdraw.Of(f.Package, version); stop != nil {
+		if err := page.Outdated(r); err != nil { // the withdrawal may have been undone
+			return page.Unavailable(err)
+		}
 		return s.withdrawn(w, r, f, stop)
 	}
 	if !f.MayEdit {
