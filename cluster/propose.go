@@ -80,7 +80,7 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 		return result, nil
 	}
 	if err := c.awaitServed(ctx, result.Version); err != nil {
-		return result, fmt.Errorf("%w (%s)", ErrNotServed, err.Error()) // callers take ErrNoLeader to mean that nothing was done
+		return result, fmt.Errorf("%w (%w)", ErrNotServed, err)
 	}
 	return result, nil
 }

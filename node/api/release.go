@@ -86,7 +86,7 @@ func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withd
 		return nil, nil
 	})
 	switch refused, _ := errors.AsType[*Error](err); {
-	case errors.Is(err, cluster.ErrNoLeader):
+	case errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrNotServed):
 		err = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: notWithdrawn}
 	case refused != nil && refused.Code == string(catalog.CodeCommandFormat):
 		refused.Message = "Nothing was stopped, because some nodes run an older version. Upgrade or remove them, and repeat this; `tallygate members` lists them." + meanwhile
