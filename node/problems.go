@@ -49,6 +49,8 @@ func (n *Node) observed(recording *analytics.Status) (o problems.Observed) {
 		}
 	}
 	addErr(problems.NotReady, n.cluster.Ready(), "")
+	addErr(problems.LeaderStuck, n.cluster.CommitErr(), "")
+	addErr(problems.CatalogUnsynced, n.cluster.DiskErr(), "")
 	addErr(problems.RecordingStopped, n.analytics.Ready(), "")
 	addErr(problems.StoreFails, n.analytics.StoreErr(), n.storeRemedy())
 	if err := n.exportErr.Load(); err != nil {

@@ -304,6 +304,9 @@ func (manifestImport) String() string { return "manifest import" }
 
 // Serve applies the manifest. After an error, the supervisor waits and tries again.
 func (m manifestImport) Serve(ctx context.Context) error {
+	if err := m.n.cluster.CatchUp(ctx); err != nil {
+		return fmt.Errorf("import %s: %w", m.n.settings.Manifest, err)
+	}
 	if err := m.n.importManifest(ctx); err != nil {
 		return err
 	}

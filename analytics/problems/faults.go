@@ -25,6 +25,8 @@ const (
 	HTTPSClosed      = "https-closed"
 	CertificateFile  = "certificate-file"
 	DutyHangs        = "duty-hangs"
+	LeaderStuck      = "leader-stuck"
+	CatalogUnsynced  = "catalog-unsynced"
 	SignInFails      = "sign-in-fails"
 	RecordingStopped = "recording-stopped"
 	EventsLost       = "events-lost"
@@ -59,6 +61,14 @@ var faultTexts = map[string]faultText{
 	CertificateFile: {check: Certificates, critical: true, title: "The certificate file of NODES must be replaced", effect: "Downloads over HTTPS fail once it has expired.", remedy: "Replace the file of --gateway-tls-cert."},
 	DutyHangs:       {check: Changes, title: "A task of the leader hangs on NODES", remedy: "Restart the node."},
 	SignInFails:     {check: Changes, title: "Sign-in with the identity provider fails on NODES", remedy: "Check the provider and the node’s settings for it."},
+	LeaderStuck: {
+		check: Changes, title: "The leader, NODES, can’t commit changes", effect: "Downloads continue, but the configuration can’t be changed.",
+		remedy: "If this lasts, check the disks of the voters, and the network between them.",
+	},
+	CatalogUnsynced: {
+		check: Changes, title: "The catalog isn’t saved in time on NODES", remedy: "Check the node’s disk.",
+		effect: "Downloads continue. After a power failure, the node may serve an older catalog until it reaches another node.",
+	},
 	RecordingStopped: {
 		check: Statistics, title: "Recording stopped on NODES", public: "Some downloads aren’t counted",
 		effect: "Downloads continue, but new events are lost until this is fixed.", remedy: "Check the node’s disk, and --spool-max-bytes.",

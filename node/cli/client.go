@@ -29,6 +29,7 @@ type remote struct {
 	Token   string `name:"token" help:"API token for --addr." placeholder:"TOKEN"`
 
 	warnings io.Writer // for warnings of the node; nil: not shown
+	changing bool      // the command decides on a change by what it reads, so it needs the leader's catalog
 }
 
 // AfterApply is called before the command runs.
@@ -67,6 +68,9 @@ func (c *remote) do(ctx context.Context, method, path string, query url.Values, 
 		req.Header.Set("Authorization", "Bearer "+c.Token)
 	}
 	req.Header.Set("Prefer", "handling=strict") // reject unknown fields instead of ignoring them
+	if c.changing {
+		req.Header.Add("Prefer", api.PreferCurrent)
+	}
 	for i := 0; i+1 < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}

@@ -55,6 +55,7 @@ type domainCheckCommand struct {
 }
 
 func (c *domainCheckCommand) Run(ctx context.Context, env *environment) error {
+	c.changing = true
 	list, err := c.domains(ctx, c.Name, c.Owner)
 	if err != nil {
 		return err
@@ -85,6 +86,7 @@ type domainRemoveCommand struct {
 }
 
 func (c *domainRemoveCommand) Run(ctx context.Context, _ *environment) error {
+	c.changing = true
 	list, err := c.domains(ctx, c.Name, c.Owner)
 	if err != nil {
 		return err

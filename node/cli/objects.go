@@ -102,6 +102,7 @@ type createCommand struct {
 }
 
 func (c *createCommand) Run(ctx context.Context, env *environment) error {
+	c.changing = true
 	words, fields, err := readFields(c.Names, c.File, env.stdin)
 	if err != nil {
 		return err
@@ -137,6 +138,7 @@ type updateCommand struct {
 // Run updates only the given fields. It never overwrites changes that others make to the
 // remaining fields at the same time.
 func (c *updateCommand) Run(ctx context.Context, env *environment) error {
+	c.changing = true
 	words, fields, err := readFields(c.Names, c.File, env.stdin)
 	if err != nil {
 		return err
@@ -184,6 +186,7 @@ type deleteCommand struct {
 }
 
 func (c *deleteCommand) Run(ctx context.Context, _ *environment) error {
+	c.changing = true
 	t, err := parseTarget(c.Kind, c.Names, true, true)
 	if err != nil {
 		return err

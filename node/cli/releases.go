@@ -108,6 +108,7 @@ type confirmCommand struct {
 }
 
 func (c *confirmCommand) Run(ctx context.Context, env *environment) error {
+	c.changing = true
 	var all []api.PackageRelease
 	if err := c.releases(ctx, http.MethodGet, "", nil, &all); err != nil {
 		return err
