@@ -105,5 +105,3 @@ func (a archivedCatalog) Backup(ctx context.Context, w io.Writer, passphrase str
 	_, err := a.n.joined.Load().Backup(ctx, w, cluster.BackupOptions{Passphrase: passphrase})
 	return err
 }
-
-func (n *Node) noteBackup() { n.noteCopy(datadir.Copied{Catalog: true}) }

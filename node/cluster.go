@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
 	"strconv"
@@ -13,11 +12,9 @@ import (
 
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/rpc"
-	"github.com/tallygate/tallygate/node/datadir"
 	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/node/version"
 )
@@ -86,19 +83,6 @@ func (a clusterAdmin) Remove(ctx context.Context, node string, force bool) (gone
 		return nil, "", err
 	}
 	return a.Cluster.Remove(ctx, node, force)
-}
-
-// Backup implements [admin.Cluster]. It adds the salts, which aren't in the catalog.
-func (a clusterAdmin) Backup(ctx context.Context, w io.Writer, o cluster.BackupOptions) (backup.Header, error) {
-	o.Attachments = map[string][]byte{}
-	for month, salt := range a.n.analytics.Salts() {
-		o.Attachments[datadir.SaltAttachment+month] = salt
-	}
-	header, err := a.Cluster.Backup(ctx, w, o)
-	if err == nil {
-		a.n.noteBackup()
-	}
-	return header, err
 }
 
 // announce publishes the ports of this node's listeners to the other nodes.
