@@ -45,11 +45,12 @@ type Options struct {
 	// members have this release.
 	Format func() int32
 
-	// MaxDelay is how long a batch waits for more events; default 5 ms. A batch that a caller of
-	// Store waits for is appended as soon as the previous one is, or up to a millisecond later if
-	// there are several callers.
+	// MaxDelay is how long a batch waits for more events; default 100 ms, because each batch costs a
+	// sync. A batch that a caller of Store waits for is appended as soon as the previous one is, or up
+	// to a millisecond later if there are several callers.
 	MaxDelay time.Duration
-	// MaxBatch is the number of events in a full batch; default 256.
+	// MaxBatch is the number of events in a full batch; default 1,024. A disk that takes 20 ms for
+	// a sync then records 50,000 events a second.
 	MaxBatch int
 	// MaxBytes limits the size of the queue; default 8 MiB, about 25,000 events. When it is
 	// reached, Record drops and counts events.
@@ -137,8 +138,8 @@ type batch struct {
 
 // New returns a recorder; it publishes while [Recorder.Serve] runs.
 func New(o Options) *Recorder {
-	o.MaxDelay = cmp.Or(o.MaxDelay, 5*time.Millisecond)
-	o.MaxBatch = cmp.Or(o.MaxBatch, 256)
+	o.MaxDelay = cmp.Or(o.MaxDelay, 100*time.Millisecond)
+	o.MaxBatch = cmp.Or(o.MaxBatch, 1024)
 	o.MaxBytes = cmp.Or(o.MaxBytes, 8<<20)
 	o.AppendTimeout = cmp.Or(o.AppendTimeout, 3*time.Second)
 	o.StoreTimeout = cmp.Or(o.StoreTimeout, 10*time.Second)

@@ -128,7 +128,7 @@ func TestRecordedEventsAreAppendedTogetherAfterADelay(t *testing.T) {
 		spool := &fakeSpool{}
 		r := started(t, Options{Spool: spool, Node: "n1", Region: "eu"})
 		record(r, 2)
-		time.Sleep(4 * time.Millisecond)
+		time.Sleep(99 * time.Millisecond)
 		record(r, 1) // doesn't delay the others
 		synctest.Wait()
 		if got := spool.sizes(); len(got) != 0 {
@@ -153,14 +153,14 @@ func TestFullBatchesAreAppendedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
 		r := started(t, Options{Spool: spool})
-		record(r, 256+10)
+		record(r, 1024+10)
 		synctest.Wait()
-		if got := spool.sizes(); !slices.Equal(got, []int{256}) {
-			t.Fatalf("batches of %v, want one of 256", got)
+		if got := spool.sizes(); !slices.Equal(got, []int{1024}) {
+			t.Fatalf("batches of %v, want one of 1024", got)
 		}
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond)
 		synctest.Wait()
-		if got := spool.sizes(); !slices.Equal(got, []int{256, 10}) {
+		if got := spool.sizes(); !slices.Equal(got, []int{1024, 10}) {
 			t.Errorf("batches of %v", got)
 		}
 	})
@@ -217,7 +217,7 @@ func TestStoreCallsShareMessagesOnAFastSpool(t *testing.T) {
 func TestStoreSplitsLargeBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
-		r := started(t, Options{Spool: spool})
+		r := started(t, Options{Spool: spool, MaxBatch: 256})
 		events := make([]*event.Event, 1000)
 		for i := range events {
 			events[i] = eventAt(fmt.Sprint(i))
