@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 const (
-	// The number of unanswered checks after which the server is restarted.
+	// The number of failed checks after which the server is restarted, and of timeouts after which
+	// writes are rejected.
 	maxSilence = 3
 	// The number of failed starts after which the files are treated as damaged and set aside, if
 	// the disk has space.
@@ -29,20 +33,16 @@ func (s *Spool) Serve(ctx context.Context) error {
 		wait := checkInterval
 		if run := s.running.Load(); run == nil {
 			wait = s.restart(ctx)
-		} else if err := s.inspect(ctx, run); err == nil {
+		} else if err := s.inspect(ctx, run); err == nil || run.waitsForDisk(err) {
 			silent = 0
 		} else if ctx.Err() == nil {
 			silent++
-			if silent >= maxSilence || errors.Is(err, errUnanswered) {
-				silent = 0
-				s.log.Error("the spool is not working; restarting it", "err", err)
-				s.block(fmt.Errorf("%w: %w", ErrBroken, err))
-				s.lifecycle.Lock()
-				s.stop()
-				s.lifecycle.Unlock()
-				wait = 0
+			if silent >= maxSilence || errors.Is(err, ErrBroken) {
+				silent, wait = 0, 0
+				s.abandon(err)
 			}
 		}
+
 		select {
 		case <-time.After(wait):
 		case <-s.check:
@@ -53,6 +53,19 @@ func (s *Spool) Serve(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// abandon stops a server that doesn't work.
+func (s *Spool) abandon(cause error) {
+	s.log.Error("the spool is not working; restarting it", "err", cause)
+	if !errors.Is(cause, ErrBroken) {
+		cause = fmt.Errorf("%w: %w", ErrBroken, cause)
+	}
+	s.block(cause)
+
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	s.stop()
 }
 
 // restart tries to start the server and returns how long to wait before the next check.
@@ -71,7 +84,8 @@ func (s *Spool) restart(ctx context.Context) time.Duration {
 		s.log.Error("cannot start the spool; retrying", "err", err)
 	}
 	s.failures++
-	if s.opts.URL == "" && s.failures%maxFailures == 0 {
+	slow := errors.Is(err, context.DeadlineExceeded)
+	if s.opts.URL == "" && !slow && s.failures%maxFailures == 0 {
 		if err := s.startError(); err != nil {
 			s.log.Error("cannot start the spool; keeping its files", "err", err)
 		} else {
@@ -81,34 +95,46 @@ func (s *Spool) restart(ctx context.Context) time.Duration {
 	return min(time.Duration(s.failures)*200*time.Millisecond, 5*time.Second)
 }
 
-// errUnanswered is the error if the server responds to checks, but doesn't acknowledge messages.
-var errUnanswered = errors.New("writing to the spool timed out")
-
-// inspect removes old messages from the stream and decides whether it accepts new ones.
+// inspect removes old messages from the stream and decides whether it accepts new ones. If the error
+// wraps [ErrBroken], only a restart helps.
 func (s *Spool) inspect(ctx context.Context, run *session) error {
 	if err := s.checkSpace(s.minStartSpace()); err != nil {
 		s.block(err)
 		return nil
 	}
-	if s.silent.Load() || run.server != nil && !run.server.JetStreamEnabled() {
-		return errUnanswered
+	if err := run.failure(); err != nil {
+		return err
 	}
-	if time.Since(s.inspected) < idleInterval && s.idle() {
+	if time.Since(s.inspected) < idleInterval && run.timeouts.Load() == 0 && s.idle() {
 		return nil
 	}
 	s.inspected = time.Time{}
+	if err := run.ledger.sync(); err != nil {
+		s.warnOfLedger(err)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
+	acknowledged := s.last.Load()
 	stream, err := run.js.Stream(ctx, s.stream)
 	if err != nil {
 		return fmt.Errorf("inspect stream: %w", err)
 	}
 	state := stream.CachedInfo().State
+	if run.server != nil && state.LastSeq < acknowledged {
+		return run.fail(errCut)
+	}
+	if run.timeouts.Load() > 0 {
+		if err := run.writeError(s.stream); err != nil {
+			return run.fail(err)
+		}
+	}
+
 	limit, err := s.limit(state)
 	if err != nil {
 		return err
 	}
-	removed, err := s.retain(ctx, stream, state, limit)
+	removed, err := s.retain(ctx, run, stream, state, limit)
 	if err != nil {
 		s.log.Error("cannot delete stored events from the spool", "err", err)
 	}
@@ -119,6 +145,8 @@ func (s *Spool) inspect(ctx context.Context, run *session) error {
 		}
 		state = info.State
 	}
+
+	s.markDamagedEnd(ctx, run, stream, state)
 	s.observe(ctx, stream, state)
 	switch {
 	case !full(state, limit):
@@ -130,6 +158,26 @@ func (s *Spool) inspect(ctx context.Context, run *session) error {
 		s.block(fmt.Errorf("%w: %d MiB of events are waiting for an analytics node, and the limit is %d MiB; start an analytics node, or increase --spool-max-bytes", ErrFull, state.Bytes>>20, limit>>20))
 	}
 	return nil
+}
+
+// markDamagedEnd appends an empty batch if readers wait for a last message that can't be read. They
+// notice a gap only at the message after it.
+func (s *Spool) markDamagedEnd(ctx context.Context, run *session, stream jetstream.Stream, state jetstream.StreamState) {
+	s.mu.Lock()
+	stored, _ := s.slowest()
+	awaited := s.pendingAfter(stored) > 0 && state.LastSeq == s.state.LastSeq
+	s.mu.Unlock()
+	if !awaited {
+		return
+	}
+
+	_, err := stream.GetMsg(ctx, state.LastSeq)
+	if !errors.Is(err, jetstream.ErrMsgNotFound) {
+		return
+	}
+	if _, err := s.store(ctx, run, uuid.NewString(), event.AppendBatch(nil, nil)); err != nil {
+		s.log.Debug("cannot mark the damaged end of the spool", "err", err)
+	}
 }
 
 // idleInterval is the time between requests to the server while the spool is idle.

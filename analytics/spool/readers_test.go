@@ -95,7 +95,7 @@ func TestDroppedMessagesAreCountedAfterARestart(t *testing.T) {
 	s.saveReaders() // so that only the count changes
 	stream := mustStream(t, s)
 	for upTo := uint64(1); upTo <= 2; upTo++ {
-		if err := s.remove(t.Context(), stream, mustStream(t, s).CachedInfo().State, upTo); err != nil {
+		if err := s.remove(t.Context(), s.running.Load(), stream, mustStream(t, s).CachedInfo().State, upTo); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -141,7 +141,7 @@ func TestOldMessagesAreRemovedAfterAllReadersStoredThem(t *testing.T) {
 	}{{71 * time.Hour, nil, 2, 1}, {73 * time.Hour, errors.New("the clock may be wrong"), 2, 1}, {73 * time.Hour, nil, 0, 1}, {73 * time.Hour, nil, 2, 3}} {
 		s.opts.Clock = func(now time.Time) (time.Time, error) { return now.Add(c.age), c.doubt }
 		s.SetPosition("slow", c.stored)
-		if _, err := s.retain(t.Context(), stream, info.State, s.opts.MaxBytes); err != nil {
+		if _, err := s.retain(t.Context(), s.running.Load(), stream, info.State, s.opts.MaxBytes); err != nil {
 			t.Fatal(err)
 		}
 		if info, err = stream.Info(t.Context()); err != nil || info.State.FirstSeq != c.first {
@@ -172,7 +172,7 @@ func TestMessagesAreRemovedOnlyAsFarAsNecessary(t *testing.T) {
 		s.SetPosition("slow", c.slow)
 		stream := mustStream(t, s)
 		state := stream.CachedInfo().State
-		removed, err := s.retain(t.Context(), stream, state, int64(c.limit*float64(state.Bytes)))
+		removed, err := s.retain(t.Context(), s.running.Load(), stream, state, int64(c.limit*float64(state.Bytes)))
 		first, readers := mustStream(t, s).CachedInfo().State.FirstSeq, s.Status().Readers
 		if err != nil || removed != (c.first > 1) || first != c.first || readers[0].Dropped != 0 || readers[1].Dropped != c.dropped {
 			t.Errorf("%+v: removed %v, %v, first %d, readers %+v", c, removed, err, first, readers)

@@ -3,6 +3,8 @@ package spool
 import (
 	"context"
 	"fmt"
+	"maps"
+	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -43,7 +45,7 @@ func full(state jetstream.StreamState, limit int64) bool {
 }
 
 // retain removes messages by the rules above and reports whether it has removed any.
-func (s *Spool) retain(ctx context.Context, stream jetstream.Stream, state jetstream.StreamState, limit int64) (bool, error) {
+func (s *Spool) retain(ctx context.Context, run *session, stream jetstream.Stream, state jetstream.StreamState, limit int64) (bool, error) {
 	s.mu.Lock()
 	all, known := s.slowest()
 	one := s.fastest()
@@ -53,7 +55,7 @@ func (s *Spool) retain(ctx context.Context, stream jetstream.Stream, state jetst
 	}
 	if all >= state.FirstSeq {
 		if float64(state.Bytes) > highWater*float64(limit) {
-			return true, s.remove(ctx, stream, state, min(all, excess(state, lowWater*float64(limit))))
+			return true, s.remove(ctx, run, stream, state, min(all, excess(state, lowWater*float64(limit))))
 		}
 		now, err := s.opts.Clock(time.Now())
 		if err == nil && now.Sub(state.FirstTime) > s.opts.MaxAge && time.Since(s.aged) > ageInterval {
@@ -62,11 +64,11 @@ func (s *Spool) retain(ctx context.Context, stream jetstream.Stream, state jetst
 			if err != nil || upTo < state.FirstSeq {
 				return false, err
 			}
-			return true, s.remove(ctx, stream, state, upTo)
+			return true, s.remove(ctx, run, stream, state, upTo)
 		}
 	}
 	if full(state, limit) && one >= state.FirstSeq {
-		return true, s.remove(ctx, stream, state, min(one, excess(state, highWater*float64(limit))))
+		return true, s.remove(ctx, run, stream, state, min(one, excess(state, highWater*float64(limit))))
 	}
 	return false, nil
 }
@@ -80,7 +82,15 @@ func excess(state jetstream.StreamState, size float64) uint64 {
 
 // remove deletes messages up to and including a sequence, and counts them for each reader that
 // lacks them.
-func (s *Spool) remove(ctx context.Context, stream jetstream.Stream, state jetstream.StreamState, upTo uint64) error {
+func (s *Spool) remove(ctx context.Context, run *session, stream jetstream.Stream, state jetstream.StreamState, upTo uint64) error {
+	// First, so that no reader takes the missing messages for damage.
+	metadata := map[string]string{}
+	maps.Copy(metadata, stream.CachedInfo().Config.Metadata)
+	metadata[deletedKey] = strconv.FormatUint(upTo, 10)
+	if _, err := s.configure(ctx, run, metadata); err != nil {
+		return err
+	}
+
 	if err := stream.Purge(ctx, jetstream.WithPurgeSequence(upTo+1)); err != nil {
 		return fmt.Errorf("purge up to %d: %w", upTo, err)
 	}

@@ -25,16 +25,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/durable"
 )
-
-// session is one run of the embedded server, or of a connection to others.
-type session struct {
-	server      *server.Server // nil for external servers
-	servers     string         // their URL
-	conn        *nats.Conn
-	js          jetstream.JetStream
-	incarnation string
-}
 
 func (s *Spool) storeDir() string { return filepath.Join(s.opts.Dir, "nats") }
 
@@ -47,12 +39,11 @@ func (s *Spool) start(ctx context.Context) (err error) {
 		s.block(err)
 		return err
 	}
-	s.silent.Store(false)
 	run := &session{incarnation: uuid.NewString()}
 	defer func() {
 		if err != nil {
 			s.running.Store(nil)
-			run.stop()
+			s.stopSession(run)
 			s.block(fmt.Errorf("%w: %w", ErrBroken, err))
 		}
 	}()
@@ -83,7 +74,7 @@ func (s *Spool) start(ctx context.Context) (err error) {
 		return err
 	}
 	s.running.Store(run)
-	if err := s.inspect(ctx, run); err != nil {
+	if err := s.inspect(ctx, run); err != nil && !run.waitsForDisk(err) {
 		return err
 	}
 	s.failures = 0
@@ -103,7 +94,7 @@ func (s *Spool) startServer(run *session) error {
 		// its own.
 		JetStreamMaxStore:  math.MaxInt64 / 2,
 		JetStreamMaxMemory: 64 << 20,
-		SyncAlways:         s.opts.Sync.Always,
+		SyncAlways:         s.opts.Sync.always(),
 		SyncInterval:       s.opts.Sync.Interval,
 	}
 	if s.opts.Listen != "" {
@@ -111,15 +102,23 @@ func (s *Spool) startServer(run *session) error {
 			return err
 		}
 	}
+	if err := s.dropDoubtfulIndex(); err != nil {
+		return err
+	}
+
 	srv, err := server.NewServer(opts)
 	if err != nil {
 		return fmt.Errorf("create server: %w", err)
 	}
 	run.server = srv
+	if opts.SyncAlways {
+		run.blocks = s.newBlocks()
+	}
 	if p, ok := opts.CustomClientAuthentication.(*authenticator); ok {
 		p.server = srv
 	}
 	log := newServerLog(s.log)
+	run.log = log
 	srv.SetLoggerV2(log, false, false, false)
 	srv.Start()
 	// A server that has given up, for example because the disk is read-only, never becomes ready.
@@ -238,64 +237,19 @@ func (s *Spool) listen(opts *server.Options) error {
 	return nil
 }
 
-// openStream creates or opens the stream and begins a new incarnation.
-func (s *Spool) openStream(ctx context.Context, run *session) (state jetstream.StreamState, err error) {
-	var segments []Segment
-	stream, err := run.js.Stream(ctx, s.stream)
-	switch {
-	case errors.Is(err, jetstream.ErrStreamNotFound):
-	case err != nil:
-		return state, fmt.Errorf("open stream: %w", err)
-	default:
-		info := stream.CachedInfo()
-		state = info.State
-		if segments, err = Segments(info.Config.Metadata); err != nil {
-			s.log.Error("the spool's history was lost; analytics nodes read it from the start", "err", err)
-			segments = nil
-		}
-	}
-	segments = advance(segments, state, run.incarnation)
-	config := jetstream.StreamConfig{
-		Name:       s.stream,
-		Subjects:   []string{s.subject},
-		Storage:    jetstream.FileStorage,
-		Retention:  jetstream.LimitsPolicy,
-		Discard:    jetstream.DiscardNew, // never delete the oldest: retention.go decides what to delete
-		MaxBytes:   s.opts.MaxBytes,
-		Replicas:   s.opts.Replicas,
-		Duplicates: duplicateWindow,
-		Metadata:   map[string]string{segmentsKey: formatSegments(segments)},
-	}
-	_, err = run.js.CreateOrUpdateStream(ctx, config)
-	if refused, ok := errors.AsType[*jetstream.APIError](err); ok {
-		switch refused.ErrorCode {
-		case 10047, 10122: // JetStream reserves MaxBytes, within the limits of the server and the account
-			return state, fmt.Errorf("the NATS server can't reserve %d MiB for this node's events; lower --spool-max-bytes, "+
-				"or raise max_file_store or the account's limits there: %w", s.opts.MaxBytes>>20, err)
-		case 10065:
-			return state, fmt.Errorf("another stream has the subject %s; give the nodes a NATS account of their own: %w", s.subject, err)
-		}
-	}
-	if err != nil {
-		return state, fmt.Errorf("create stream: %w", err)
-	}
-	return state, nil
-}
-
-func (run *session) stop() {
-	if run.conn != nil {
-		run.conn.Close()
-	}
-	if run.server != nil {
-		run.server.Shutdown()
-		run.server.WaitForShutdown()
-	}
-}
-
 // stop ends the current session. The caller holds lifecycle.
 func (s *Spool) stop() {
 	if run := s.running.Swap(nil); run != nil {
-		run.stop()
+		s.stopSession(run)
+	}
+}
+
+func (s *Spool) stopSession(run *session) {
+	if err := run.stop(); err != nil {
+		s.warnOfLedger(err)
+	}
+	if run.server != nil {
+		_ = os.Remove(s.runningPath()) // else the next start only takes longer
 	}
 }
 
@@ -342,7 +296,7 @@ func (s *Spool) startError() error {
 	}
 	// Free space doesn't mean that files can be written: there are inodes, quotas and read-only mounts.
 	probe := filepath.Join(s.opts.Dir, "probe")
-	if err := errors.Join(os.MkdirAll(probe, 0o700), os.WriteFile(filepath.Join(probe, "file"), make([]byte, 64<<10), 0o600), os.RemoveAll(probe)); err != nil {
+	if err := errors.Join(os.MkdirAll(probe, 0o700), durable.WriteFile(filepath.Join(probe, "file"), make([]byte, 64<<10)), os.RemoveAll(probe)); err != nil {
 		return err
 	}
 	if s.opts.Listen != "" {

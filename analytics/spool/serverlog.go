@@ -25,6 +25,9 @@ type serverLog struct {
 	log    *slog.Logger
 	gaveUp atomic.Pointer[error] // why the server has not started; reported by the caller
 	runs   atomic.Bool           // it has started
+	// lacksFile is set once a file of messages has disappeared. Readers can't pass it until the server
+	// is restarted, and only its log tells.
+	lacksFile atomic.Bool
 
 	mu   sync.Mutex // guards said
 	said map[string]*lineLimit
@@ -44,7 +47,13 @@ func (l *serverLog) Noticef(format string, v ...any) { l.print(slog.LevelDebug, 
 func (l *serverLog) Debugf(format string, v ...any)  { l.print(slog.LevelDebug, format, v) }
 func (l *serverLog) Tracef(format string, v ...any)  { l.print(slog.LevelDebug, format, v) }
 func (l *serverLog) Warnf(format string, v ...any)   { l.print(slog.LevelWarn, format, v) }
-func (l *serverLog) Errorf(format string, v ...any)  { l.print(slog.LevelError, format, v) }
+
+func (l *serverLog) Errorf(format string, v ...any) {
+	if strings.HasSuffix(fmt.Sprintf(format, v...), "message block data missing") {
+		l.lacksFile.Store(true)
+	}
+	l.print(slog.LevelError, format, v)
+}
 
 // Fatalf doesn't end the process, because a node without a spool still serves downloads.
 func (l *serverLog) Fatalf(format string, v ...any) {

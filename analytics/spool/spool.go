@@ -8,7 +8,7 @@
 // which restarts or repeats if the disk or the end of a file was lost. So each start of the
 // server creates a new incarnation at the next sequence, whether or not anything was lost. That
 // takes one entry in the stream's metadata, and ensures that a new event never has the position
-// of an old one. See [Segment].
+// of an old one. See [Segment]. [History] tells readers which messages were lost.
 package spool
 
 import (
@@ -25,12 +25,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/durable"
-	"github.com/tallygate/tallygate/cluster/loop"
 	"github.com/tallygate/tallygate/cluster/metric"
 )
 
@@ -39,8 +37,8 @@ var (
 	// ErrFull is returned if the stream has reached MaxBytes, or the disk has less than MinFree
 	// left. Writing resumes when readers have stored events or the disk has space.
 	ErrFull = errors.New("the spool is full")
-	// ErrBroken is returned if the server doesn't run or doesn't respond. It is restarted
-	// automatically.
+	// ErrBroken is returned if the server doesn't run or doesn't respond. [Spool.Serve] restarts it,
+	// or waits for its disk.
 	ErrBroken = errors.New("the spool is not working")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("the spool is closed")
@@ -94,7 +92,7 @@ type Options struct {
 	Fault func(step string)
 }
 
-// Timeouts. Publishing to a working spool takes much less than a millisecond.
+// Timeouts. Publishing to a working spool takes as long as one sync.
 const (
 	minAge        = 72 * time.Hour
 	checkInterval = time.Second
@@ -124,7 +122,6 @@ type Spool struct {
 	fault   atomic.Pointer[error]   // why writes are rejected, or nil
 	last    atomic.Uint64           // last sequence that we know of
 	opened  atomic.Bool             // the stream was opened at least once
-	silent  atomic.Bool             // the server did not respond to a publish
 	written atomic.Int64            // bytes since the disk was checked
 	check   chan struct{}           // capacity 1; check the health now
 
@@ -239,90 +236,6 @@ func (s *Spool) block(err error) {
 	}
 }
 
-// incarnationHeader contains the incarnation of each message. The stream's metadata has it for
-// ranges.
-const incarnationHeader = "Tallygate-Incarnation"
-
-// IncarnationOf returns the incarnation that a message was appended in.
-func IncarnationOf(header nats.Header) string { return header.Get(incarnationHeader) }
-
-// Append adds one batch and returns its sequence once JetStream has written it: to the disk
-// with [Sync.Always], else to the operating system's cache. After an error, the batch may be stored
-// or not. If it is appended again with the same ID, it counts once.
-func (s *Spool) Append(ctx context.Context, batchID string, payload []byte) (uint64, error) {
-	if err := s.Writable(); err != nil {
-		return 0, err
-	}
-	run := s.running.Load()
-	if run == nil {
-		return 0, ErrBroken
-	}
-	if s.written.Add(int64(len(payload))) > roomInterval {
-		s.written.Store(0)
-		// Only half of MinFree, because Serve may be freeing space.
-		if err := s.checkSpace(s.opts.MinFree / 2); err != nil {
-			s.block(err)
-			loop.Wake(s.check)
-			return 0, err
-		}
-	}
-	s.mu.Lock()
-	again := s.uncertain == batchID
-	s.mu.Unlock()
-	if again {
-		if sequence, ok := s.storedLast(ctx, run, batchID); ok {
-			return sequence, nil
-		}
-	}
-	msg := &nats.Msg{Subject: s.subject, Data: payload, Header: nats.Header{incarnationHeader: {run.incarnation}}}
-	ack, err := run.js.PublishMsg(ctx, msg, jetstream.WithMsgID(batchID), jetstream.WithExpectStream(s.stream), jetstream.WithRetryAttempts(0))
-	if err != nil {
-		s.mu.Lock()
-		s.uncertain = batchID
-		s.mu.Unlock()
-		if fault := publishFault(err); fault != nil {
-			s.block(fault)
-		}
-		if errors.Is(err, context.DeadlineExceeded) {
-			// After a failed write, the server doesn't respond to any publish until it is
-			// restarted, even if the disk has space again.
-			s.silent.Store(true)
-			s.block(fmt.Errorf("%w: writing to it timed out", ErrBroken))
-		}
-		loop.Wake(s.check)
-		return 0, fmt.Errorf("publish batch: %w", err)
-	}
-	s.last.Store(ack.Sequence)
-	return ack.Sequence, nil
-}
-
-// storedLast reports whether the stream ends with the batch. With one caller
-// that repeats a batch until it succeeds, nothing else can follow it.
-func (s *Spool) storedLast(ctx context.Context, run *session, batchID string) (uint64, bool) {
-	stream, err := run.js.Stream(ctx, s.stream)
-	if err != nil {
-		return 0, false
-	}
-	msg, err := stream.GetLastMsgForSubject(ctx, s.subject)
-	if err != nil || msg.Header.Get(jetstream.MsgIDHeader) != batchID {
-		return 0, false
-	}
-	return msg.Sequence, true
-}
-
-// publishFault returns an error if it would be useless to retry immediately.
-func publishFault(err error) error {
-	var api *jetstream.APIError
-	switch {
-	case errors.As(err, &api) && (api.ErrorCode == 10077 || api.ErrorCode == 10023 || api.ErrorCode == 10047):
-		// Maximum bytes exceeded; insufficient resources; storage exceeded.
-		return fmt.Errorf("%w: %w", ErrFull, err)
-	case errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrNoStreamResponse), errors.Is(err, nats.ErrConnectionClosed):
-		return fmt.Errorf("%w: %w", ErrBroken, err)
-	}
-	return nil
-}
-
 // Addr returns the address that the server listens on, or "".
 func (s *Spool) Addr() string {
 	run := s.running.Load()
@@ -393,27 +306,4 @@ func (b lagCollector) Collect(c chan<- prometheus.Metric) {
 	for _, r := range b.spool.Status().Readers {
 		c <- prometheus.MustNewConstMetric(lagDesc, prometheus.GaugeValue, float64(r.Behind), r.Node)
 	}
-}
-
-// Sync sets when the stream's files are synced to disk. The zero value means the server's
-// default of two minutes: acknowledged messages survive a crash of the process, but not a power
-// failure.
-type Sync struct {
-	Always   bool          // before each acknowledgement; about 4,000 batches a second here
-	Interval time.Duration // else; zero: two minutes
-}
-
-// ParseSync reads --spool-sync: "always", a duration from 1s up, or nothing.
-func ParseSync(s string) (Sync, error) {
-	switch s {
-	case "":
-		return Sync{}, nil
-	case "always":
-		return Sync{Always: true}, nil
-	}
-	d, err := time.ParseDuration(s)
-	if err != nil || d < time.Second {
-		return Sync{}, fmt.Errorf("spool sync %q is neither \"always\" nor a duration of at least 1s", s)
-	}
-	return Sync{Interval: d}, nil
 }

@@ -163,18 +163,6 @@ func TestRepeatedBatchIsFoundAfterTheDuplicateWindow(t *testing.T) {
 	}
 }
 
-// After a failed write, the server responds to checks, but to no message.
-func TestServerRestartsAfterATimeout(t *testing.T) {
-	s := open(t, Options{})
-	before := s.Status().Incarnation
-	if _, err := publishWithin(0, s, "a", 10); err == nil || !errors.Is(s.Writable(), ErrBroken) {
-		t.Fatalf("%v, writable: %v", err, s.Writable())
-	}
-	serve(t, s)
-	until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
-	mustPublish(t, s, "a")
-}
-
 func TestOpenRejectsUsedDirectoriesAndInvalidNodes(t *testing.T) {
 	dir := t.TempDir()
 	open(t, Options{Dir: dir})
@@ -516,7 +504,7 @@ func TestAdvanceSegments(t *testing.T) {
 }
 
 func TestParseSync(t *testing.T) {
-	for text, want := range map[string]Sync{"": {}, "always": {Always: true}, "1s": {Interval: time.Second}} {
+	for text, want := range map[string]Sync{"": {}, "always": {}, "1s": {Interval: time.Second}} {
 		if got, err := ParseSync(text); err != nil || got != want {
 			t.Errorf("%q: got %+v, %v", text, got, err)
 		}
@@ -529,11 +517,14 @@ func TestParseSync(t *testing.T) {
 }
 
 func TestOptionsReachTheServer(t *testing.T) {
-	for _, want := range []Sync{{Always: true, Interval: time.Minute}, {Interval: time.Second}} {
+	for want, always := range map[Sync]bool{{}: true, {Interval: time.Second}: false} {
 		s := open(t, Options{Sync: want, MaxBytes: 5 << 20})
 		server, stream := s.running.Load().server.JetStreamConfig(), mustStream(t, s).CachedInfo().Config
-		if got := (Sync{server.SyncAlways, server.SyncInterval}); got != want || stream.MaxBytes != 5<<20 || stream.Discard != jetstream.DiscardNew {
-			t.Errorf("sync %+v, want %+v; stream %+v", got, want, stream)
+		if server.SyncAlways != always || !always && server.SyncInterval != want.Interval {
+			t.Errorf("server %+v, want %+v", server, want)
+		}
+		if stream.MaxBytes != 5<<20 || stream.Discard != jetstream.DiscardNew {
+			t.Errorf("stream %+v", stream)
 		}
 	}
 }

@@ -1,0 +1,87 @@
+package spool
+
+import (
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// With an index of its files, the server starts without verifying them. When it then loads a file, it
+// believes the sequence of a message before it checks the checksum, and allocates memory for every
+// sequence up to that one (indexCacheBuf in nats-server 2.15). So one wrong bit can take all memory,
+// after each start. Without the index, the server reads all files at its start, and cuts off the
+// damaged part.
+
+// runningPath is a file that exists while the server runs, and after it has crashed.
+func (s *Spool) runningPath() string { return filepath.Join(s.opts.Dir, "running") }
+
+// dropDoubtfulIndex removes the index after a crash, which such a bit may have caused, or if a file
+// that is about to be loaded has one. Removing it always would delay every start of a large spool.
+func (s *Spool) dropDoubtfulIndex() error {
+	files := s.newBlocks()
+	_, err := os.Stat(s.runningPath())
+	crashed := err == nil
+
+	if crashed || s.unreadFileIsDoubtful(files) {
+		if err := os.RemoveAll(filepath.Join(files.dir, "index.db")); err != nil {
+			return err
+		}
+	}
+	return os.WriteFile(s.runningPath(), nil, 0o600)
+}
+
+// unreadFileIsDoubtful checks the files that a known reader still needs, and the recent ones, in
+// which the server looks for the IDs of batches.
+func (s *Spool) unreadFileIsDoubtful(files *blocks) bool {
+	s.mu.Lock()
+	stored, _ := s.slowest()
+	s.mu.Unlock()
+
+	numbers, _ := blockNumbers(files.dir) // the server reports a directory that it can't read
+	for _, number := range slices.Backward(numbers) {
+		data, readErr := os.ReadFile(files.path(number))
+		info, statErr := os.Stat(files.path(number))
+		first, plausible := scanSequences(data)
+		if readErr != nil || statErr != nil || !plausible {
+			return true
+		}
+
+		earlierAreRead := first > 0 && first <= stored
+		if earlierAreRead && time.Since(info.ModTime()) > duplicateWindow {
+			break
+		}
+	}
+	return false
+}
+
+// A record in a file begins with its length in 32 bits and its sequence in 64, both little-endian and
+// with flags in their highest bits.
+const (
+	recordHead   = 12
+	lengthMask   = 1<<31 - 1
+	sequenceMask = 1<<62 - 1
+	// maxLeap is more than the number of messages in a file.
+	maxLeap = 1 << 20
+)
+
+// scanSequences returns the first sequence of a file, and whether no later one is far ahead of it.
+func scanSequences(data []byte) (first uint64, plausible bool) {
+	for len(data) >= recordHead {
+		length := int(binary.LittleEndian.Uint32(data) & lengthMask)
+		sequence := binary.LittleEndian.Uint64(data[4:]) & sequenceMask
+		if length < recordHead || length > len(data) {
+			break // the server notices that
+		}
+
+		if first == 0 {
+			first = sequence
+		}
+		if sequence > first+maxLeap {
+			return first, false
+		}
+		data = data[length:]
+	}
+	return first, true
+}

@@ -1,0 +1,105 @@
+package spool
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/google/uuid"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// A damaged ledger must not make up a loss.
+func TestEveryWrongBitOfTheLedgerIsNoticed(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "ledger")
+	want := History{Segments: []Segment{{uuid.NewString(), 3}}, Deleted: 2, Cuts: []Cut{{uuid.NewString(), 3, 9, 3}}}
+	l, err := createLedger(path, "stream", want, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(l.record(12345), l.close()); err != nil {
+		t.Fatal(err)
+	}
+	if got, acknowledged, err := readLedger(path, "stream"); err != nil || acknowledged != 12345 || !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %+v, %d, %v", got, acknowledged, err)
+	}
+	if _, _, err := readLedger(path, "of another node"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("ledger of another stream: %v", err)
+	}
+
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range data {
+		data[i] ^= 1 << (i % 8)
+		if _, _, err := parseLedger(data, "stream"); err == nil {
+			t.Errorf("a wrong bit in byte %d wasn't noticed", i)
+		}
+		data[i] ^= 1 << (i % 8)
+	}
+}
+
+func FuzzLedger(f *testing.F) {
+	f.Add(ledgerHead(7, 0))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if h, _, err := parseLedger(data, "stream"); err == nil && len(h.Segments) == 0 {
+			t.Error("accepted a ledger without segments")
+		}
+	})
+}
+
+func TestSpoolWorksWithoutItsLedger(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "acknowledged"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	mustPublish(t, open(t, Options{Dir: dir}), "a")
+}
+
+func TestCutsAreKeptUntilTheMessageAfterThemIsDeleted(t *testing.T) {
+	h := History{Segments: []Segment{{"a", 1}, {"b", 10}}, Deleted: 2}
+	h.Cuts = h.cutsAfter(6, 15)
+	want := []Cut{{"a", 7, 10, 7}, {"b", 10, 16, 7}}
+	if got := h.begin(jetstream.StreamState{FirstSeq: 3, LastSeq: 6}, "c").Cuts; !reflect.DeepEqual(got, want) {
+		t.Errorf("cuts %v, want %v", got, want)
+	}
+
+	h.Deleted = 7
+	if got := h.begin(jetstream.StreamState{FirstSeq: 8, LastSeq: 9}, "c").Cuts; got != nil {
+		t.Errorf("cuts %v, want none", got)
+	}
+}
+
+// If the running server cuts its last file off, it uses sequences again that readers may have passed.
+func TestStreamThatGoesBackGetsANewIncarnation(t *testing.T) {
+	for name, publishFirst := range map[string]bool{"found by a check": false, "found by a message": true} {
+		t.Run(name, func(t *testing.T) {
+			s := open(t, Options{})
+			mustPublish(t, s, "a")
+			before := s.Status().Incarnation
+			s.acknowledge(s.running.Load(), 5)
+			if publishFirst {
+				if _, err := publish(t, s, "b", 100); !errors.Is(err, errCut) {
+					t.Errorf("got %v, want %v", err, errCut)
+				}
+			}
+
+			serve(t, s)
+			until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
+			sequence := mustPublish(t, s, "b")
+			msg, err := mustStream(t, s).GetMsg(t.Context(), sequence)
+			if err != nil || IncarnationOf(msg.Header) == before {
+				t.Errorf("message %d is not in the new incarnation: %v", sequence, err)
+			}
+
+			h, err := ReadHistory(mustStream(t, s).CachedInfo().Config.Metadata, 1)
+			if err != nil || len(h.Cuts) != 1 || h.Cuts[0].Incarnation != before || h.Cuts[0].To != 6 {
+				t.Errorf("cuts %v, %v", h.Cuts, err)
+			}
+		})
+	}
+}
