@@ -3,7 +3,7 @@
 // at any time.
 //
 // This file has the way of a message to the store. A reader connects and finds its position in
-// session.go, and recovers from failures in reader.go.
+// session.go, counts missing messages in loss.go, and recovers from failures in reader.go.
 package ingest
 
 import (
@@ -175,6 +175,9 @@ func (r *Reader) committed(part []received, rows []store.Row) {
 		s.Sequence, s.Pending, s.Updated, s.Error = last.message.Sequence, last.pending, now, ""
 		s.Events += int64(len(rows))
 		s.Unreadable += int64(unreadable)
+		if unreadable > 0 {
+			s.Destroyed, s.DestroyedAt = s.Destroyed+int64(unreadable), now
+		}
 	})
 	loop.Wake(r.stored)
 	if feed := r.opts.Feed; feed != nil && feed.subscribed.Load() > 0 {

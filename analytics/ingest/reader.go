@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -45,8 +44,8 @@ type Options struct {
 	Store  Store   // used after a failure there; default: Writer
 	Feed   *Feed   // nil: none
 
-	// Ahead is the number of messages to prefetch during a transaction; default 128, which take
-	// about 11 MB with 256 events each.
+	// Ahead is the number of messages to prefetch during a transaction; default 128. A message has
+	// up to about 1,000 packed events.
 	Ahead int
 
 	Logger  *slog.Logger // nil: discarded
@@ -70,23 +69,14 @@ type Reader struct {
 	// gap is the sequence at which messages were missing. They are considered lost if they are
 	// still missing after a reconnect. Used only by Serve.
 	gap uint64
-	// lost is the sequence after the last messages that were counted as lost, and offsets has the stored positions at the
-	// start of the session. Used only by Serve.
-	lost    uint64
+	// counted has the losses that an earlier session has found. Used only by Serve.
+	counted map[Gap]bool
+	// offsets has the stored positions at the start of the session, and deleted is [spool.History.Deleted]
+	// at that time. Used only by Serve.
 	offsets map[[16]byte]uint64
+	deleted uint64
 
 	batch []byte // the last one, unpacked; used only by Serve
-}
-
-// Gap is a range of a stream that was skipped because its messages no longer exist.
-type Gap struct {
-	Node string `json:"node"`
-	// Incarnation is that of the message after the range. Its position will pass the range, whereas those
-	// of earlier incarnations stay where they are. If it is empty, the gap may be in any.
-	Incarnation string `json:"incarnation,omitempty"`
-	// From is the first sequence and To the one after the last.
-	From uint64 `json:"from"`
-	To   uint64 `json:"to"`
 }
 
 // Status describes how far a stream has been read. Counts are since the start.
@@ -99,6 +89,11 @@ type Status struct {
 	Unreadable int64     `json:"unreadable"` // messages set aside because they can't be decoded
 	Updated    time.Time `json:"updated,omitzero"`
 	Error      string    `json:"error,omitempty"` // why reading has stopped
+
+	// Destroyed is the part of Lost and Unreadable that the spool hasn't deleted on purpose, so a damaged
+	// file or a power failure took it. DestroyedAt is when the last of these messages was noticed.
+	Destroyed   int64     `json:"destroyed,omitempty"`
+	DestroyedAt time.Time `json:"destroyed_at,omitzero"`
 
 	// Segments are the stream's incarnations when it was last opened, or nil if it hasn't been opened yet.
 	Segments []spool.Segment `json:"-"`
@@ -115,11 +110,12 @@ func New(o Options) *Reader {
 		o.Metrics = NewMetrics(nil)
 	}
 	return &Reader{
-		opts:   o,
-		log:    o.Logger.With("component", "ingest", "stream", o.Stream),
-		status: Status{Node: o.Node},
-		stored: make(chan struct{}, 1),
-		wake:   make(chan struct{}, 1),
+		opts:    o,
+		log:     o.Logger.With("component", "ingest", "stream", o.Stream),
+		status:  Status{Node: o.Node},
+		counted: map[Gap]bool{},
+		stored:  make(chan struct{}, 1),
+		wake:    make(chan struct{}, 1),
 	}
 }
 
@@ -170,34 +166,6 @@ func (r *Reader) Serve(ctx context.Context) error {
 		}
 		failures++
 	}
-}
-
-// countLost counts messages that the stream no longer has, unless an earlier session has done so.
-func (r *Reader) countLost(from, to uint64) {
-	if from == to || r.lost == to {
-		return
-	}
-	r.lost = to
-	n := to - from
-	r.opts.Metrics.lost.Add(float64(n))
-	r.update(func(s *Status) { s.Lost += int64(n) })
-	r.log.Error("events are missing from a node's stream; they are lost unless another analytics node has them", "sequence", from, "messages", n)
-}
-
-// reportGap reports the messages before one of an incarnation that are skipped and aren't stored. Another node may
-// have them.
-func (r *Reader) reportGap(incarnation [16]byte, from, to uint64) error {
-	g := Gap{Node: r.opts.Node, From: max(from, r.offsets[incarnation]+1), To: to}
-	if incarnation != [16]byte{} {
-		g.Incarnation = uuid.UUID(incarnation).String()
-	}
-	if r.opts.Gap == nil || g.From >= g.To {
-		return nil
-	}
-	if err := r.opts.Gap(g); err != nil {
-		return fmt.Errorf("record what is missing: %w", err)
-	}
-	return nil
 }
 
 // maxMessageTries is how often a single message is tried before it is set aside, if the store is
@@ -277,7 +245,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	set := metric.NewSet("ingest")
 	m := &Metrics{
 		events:     set.Counter("events_total", "Events stored."),
-		lost:       set.Counter("lost_messages_total", "Messages that were deleted from a stream before they were read."),
+		lost:       set.Counter("lost_messages_total", "Messages that were deleted from a stream, or destroyed by damage, before they were read."),
 		unreadable: set.Counter("unreadable_messages_total", "Messages set aside because they are not valid batches of events."),
 		delay:      set.Histogram("delay_seconds", "Time from an event until it was stored, for the last event of each transaction.", 0.005, 2, 14),
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,23 +46,22 @@ func (r *Reader) session(ctx context.Context) error {
 		return fmt.Errorf("open stream: %w", err)
 	}
 	info := stream.CachedInfo()
-	segments, err := spool.Segments(info.Config.Metadata)
+	history, err := spool.ReadHistory(info.Config.Metadata, info.State.FirstSeq)
 	if err != nil {
 		return err
 	}
+	segments := history.Segments
+	r.deleted = history.Deleted
 	if r.offsets, err = r.opts.Store.Offsets(setup, r.opts.Node); err != nil {
 		return fmt.Errorf("read position: %w", err)
 	}
+
 	start := locate(segments, info.State.FirstSeq, r.offsets)
-	segment := segmentAt(segments, start.next)
-	skipped := min(start.next-start.missing, segment.First)
-	if len(r.offsets) == 0 {
-		skipped = 1
-	}
-	if err := r.reportGap(incarnationOf(segment), skipped, start.next); err != nil {
+	if err := r.skipBeginning(history, info.State.FirstSeq, start); err != nil {
 		return err
 	}
-	r.countLost(start.next-start.missing, start.next)
+	r.countCuts(history.Cuts, start)
+
 	consumer, err := stream.CreateConsumer(setup, jetstream.ConsumerConfig{
 		DeliverPolicy:     jetstream.DeliverByStartSequencePolicy,
 		OptStartSeq:       start.next,
@@ -115,7 +115,11 @@ func locate(segments []spool.Segment, first uint64, stored map[[16]byte]uint64) 
 	if len(segments) > 0 && segments[0].First > p.next {
 		return p // messages of incarnations that the stream no longer lists
 	}
+	reached := max(lastStored(segments, stored), 0)
 	for i, seg := range segments {
+		if i < reached {
+			continue // reading has passed what it lacks of these
+		}
 		end := uint64(math.MaxUint64)
 		if i+1 < len(segments) {
 			end = segments[i+1].First - 1
@@ -138,6 +142,16 @@ func locate(segments []spool.Segment, first uint64, stored map[[16]byte]uint64) 
 		return p
 	}
 	return p
+}
+
+// lastStored returns the index of the last segment of which a message is stored, or -1.
+func lastStored(segments []spool.Segment, stored map[[16]byte]uint64) int {
+	for i, seg := range slices.Backward(segments) {
+		if stored[incarnationOf(seg)] > 0 {
+			return i
+		}
+	}
+	return -1
 }
 
 // Unread returns how many messages of a stream a store still has to read, like [locate].

@@ -50,6 +50,7 @@ func TestReadingContinuesAfterTheLastStoredMessage(t *testing.T) {
 		"messages expired after a disk failure":           {segments(c, 10), 12, stored{a: 900, b: 6}, startPosition{12, 5}},
 		"messages without a segment":                      {segments(c, 10), 3, stored{a: 9}, startPosition{3, 0}},
 		"two restarts without a reader":                   {segments(a, 1, b, 10, c, 20), 1, stored{a: 9}, startPosition{10, 0}},
+		"the end of an older incarnation was skipped":     {segments(a, 1, b, 10), 1, stored{a: 4, b: 11}, startPosition{12, 0}},
 		"lost messages, nothing stored":                   {segments(c, 4), 4, stored{}, startPosition{4, 0}},
 	}
 	for name, test := range tests {
@@ -126,7 +127,7 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 	batch := event.AppendPacked(nil, event.AppendBatch(nil, []*event.Event{{Path: "/a"}}))
 	publish(3, batch, 1)
 	publish(1, []byte("damaged"))
-	if gaps, st := read(); !slices.Equal(gaps, []Gap{gap(1, 2)}) || st.Events != 2 || st.Unreadable != 1 || st.Lost != 0 || len(events) != 2 {
+	if gaps, st := read(); !slices.Equal(gaps, []Gap{gap(1, 2)}) || st.Events != 2 || st.Unreadable != 1 || st.Lost != 1 || len(events) != 2 {
 		t.Errorf("gaps %v, status %+v, %d events in the feed", gaps, st, len(events))
 	}
 	publish(5, batch, 2, 3, 4, 5, 7, 8)

@@ -1,0 +1,102 @@
+package ingest
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/analytics/spool"
+)
+
+// Messages can be missing at three places of a stream. At the beginning, the stream starts after the
+// reader's position. In the middle, a message has a higher sequence than expected. At the end, there
+// is no trace in the stream, so its owner lists them as cuts.
+
+// Gap is a range of a stream that was skipped because its messages no longer exist.
+type Gap struct {
+	Node string `json:"node"`
+	// Incarnation is that of the message after the range. Its position will pass the range, whereas those
+	// of earlier incarnations stay where they are. If it is empty, the gap may be in any.
+	Incarnation string `json:"incarnation,omitempty"`
+	// From is the first sequence and To the one after the last.
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+}
+
+// skipBeginning reports and counts the messages that the store lacks before the stream's first.
+func (r *Reader) skipBeginning(history spool.History, first uint64, start startPosition) error {
+	segment := segmentAt(history.Segments, start.next)
+	from := start.next - start.missing
+
+	skipped := min(from, segment.First)
+	if len(r.offsets) == 0 {
+		skipped = 1
+	}
+	if err := r.reportGap(incarnationOf(segment), skipped, start.next); err != nil {
+		return err
+	}
+
+	// For a reader that is new to the stream, deleted messages aren't lost, but destroyed ones are.
+	isNew := start.missing == 0 && lastStored(history.Segments, r.offsets) < 0
+	if isNew && start.next == first {
+		from = max(history.Deleted, newest(r.offsets, first)) + 1
+	}
+	r.countLost(from, start.next)
+	return nil
+}
+
+// countCuts counts the messages that the stream has lost at its end before the store got them.
+func (r *Reader) countCuts(cuts []spool.Cut, start startPosition) {
+	for _, cut := range cuts {
+		passed := start.next-start.missing > cut.Next
+		if passed {
+			continue
+		}
+
+		stored := r.offsets[incarnationOf(spool.Segment{Incarnation: cut.Incarnation})]
+		lost := Gap{Incarnation: cut.Incarnation, From: max(cut.From, stored+1), To: cut.To}
+		r.count(lost, lost.From)
+	}
+}
+
+// countLost counts a range of messages that the stream no longer has.
+func (r *Reader) countLost(from, to uint64) {
+	r.count(Gap{From: from, To: to}, max(from, r.deleted+1))
+}
+
+// count counts and logs missing messages, unless an earlier session has done so. Those from the
+// sequence destroyedFrom on weren't deleted on purpose.
+func (r *Reader) count(lost Gap, destroyedFrom uint64) {
+	if lost.From >= lost.To || r.counted[lost] {
+		return
+	}
+	r.counted[lost] = true
+
+	n := lost.To - lost.From
+	r.opts.Metrics.lost.Add(float64(n))
+	r.update(func(s *Status) {
+		s.Lost += int64(n)
+		if destroyedFrom < lost.To {
+			s.Destroyed += int64(lost.To - destroyedFrom)
+			s.DestroyedAt = time.Now()
+		}
+	})
+	r.log.Error("events are missing from a node's stream; they are lost unless another analytics node has them", "sequence", lost.From, "messages", n)
+}
+
+// reportGap reports the messages before one of an incarnation that are skipped and aren't stored. Another node may
+// have them.
+func (r *Reader) reportGap(incarnation [16]byte, from, to uint64) error {
+	g := Gap{Node: r.opts.Node, From: max(from, r.offsets[incarnation]+1), To: to}
+	if incarnation != [16]byte{} {
+		g.Incarnation = uuid.UUID(incarnation).String()
+	}
+	if r.opts.Gap == nil || g.From >= g.To {
+		return nil
+	}
+	if err := r.opts.Gap(g); err != nil {
+		return fmt.Errorf("record what is missing: %w", err)
+	}
+	return nil
+}
