@@ -329,7 +329,7 @@ func (s *Spool) saveReaders() {
 	text, err := json.Marshal(s.readers)
 	s.mu.Unlock()
 	if err == nil {
-		err = durable.Replace(s.readersPath(), text, false)
+		err = durable.Replace(s.readersPath(), text, true)
 	}
 	if err != nil {
 		s.log.Warn("cannot save the positions of analytics nodes", "err", err)
