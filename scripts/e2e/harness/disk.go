@@ -77,7 +77,7 @@ func NewDisk(t *testing.T) *Disk {
 	if err := os.Truncate(d.image, 1<<30); err != nil { // sparse
 		t.Fatal(err)
 	}
-	Command(t, "mkfs.ext4", "-q", d.image)
+	Command(t, "mkfs.ext4", "-q", "-J", "size=8", "-N", "4096", d.image) // small tables are quick to copy
 	d.mount()
 	t.Cleanup(func() {
 		if err := syscall.Unmount(d.Dir, syscall.MNT_DETACH); err != nil {
@@ -89,7 +89,7 @@ func NewDisk(t *testing.T) *Disk {
 
 func (d *Disk) mount() {
 	d.t.Helper()
-	Command(d.t, "mount", "-o", "loop", d.image, d.Dir)
+	Command(d.t, "mount", "-o", "loop,noinit_itable", d.image, d.Dir)
 }
 
 // Fail makes the kernel treat the disk as broken: it becomes read-only.
@@ -101,16 +101,23 @@ func (d *Disk) Fail() {
 // Repair checks and remounts the disk, as an operator would. No process may use it.
 func (d *Disk) Repair() {
 	d.t.Helper()
-	Command(d.t, "umount", d.Dir)
-	// The mount namespace of another test may still hold the failed file system. Mounting the same
-	// image would return that one, so use a copy.
-	Command(d.t, "cp", "--sparse=always", d.image, d.image+".repaired")
-	d.image += ".repaired"
+	d.detach()
 	// Its exit code isn't zero if it corrected something.
 	if out, err := exec.Command("e2fsck", "-f", "-y", d.image).CombinedOutput(); err != nil {
 		d.t.Logf("e2fsck: %v\n%s", err, out)
 	}
 	d.mount()
+}
+
+// detach unmounts the disk. Another mount namespace may still hold the file system, and mounting the
+// same image would return that one, so detach replaces the image by a copy.
+func (d *Disk) detach() {
+	d.t.Helper()
+	Command(d.t, "umount", d.Dir)
+	Command(d.t, "cp", "--sparse=always", d.image, d.image+".copy")
+	if err := os.Rename(d.image+".copy", d.image); err != nil {
+		d.t.Fatal(err)
+	}
 }
 
 // writeLimits are the files that limit the writes of a control group to a disk, for cgroup v1 and

@@ -1,0 +1,48 @@
+package harness
+
+import (
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// EXT4_IOC_SHUTDOWN stops a file system at once. With EXT4_GOING_FLAGS_NOLOGFLUSH, it writes neither
+// cached data nor its journal; see the kernel's documentation of ext4.
+const (
+	ext4Shutdown   = 0x8004587d
+	ext4NoLogFlush = 2
+)
+
+// CutPower ends nodes at the same moment, and leaves only what has reached the disk of each. Afterwards,
+// the disks are mounted again and the nodes can start.
+func CutPower(disks map[*Node]*Disk) {
+	// After SIGKILL, a node can't react to its failing disk, but a sync in progress is still cut short.
+	for n := range disks {
+		n.process.signal(syscall.SIGKILL)
+	}
+	for _, d := range disks {
+		d.shutDown()
+	}
+	for n := range disks {
+		n.Kill() // waits until it has exited
+	}
+
+	for _, d := range disks {
+		d.detach()
+		d.mount() // replays the journal
+	}
+}
+
+func (d *Disk) shutDown() {
+	d.t.Helper()
+	dir, err := os.Open(d.Dir)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	defer dir.Close()
+
+	if err := unix.IoctlSetPointerInt(int(dir.Fd()), ext4Shutdown, ext4NoLogFlush); err != nil {
+		d.t.Fatalf("shut down the file system at %s: %v", d.Dir, err)
+	}
+}
