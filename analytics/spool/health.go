@@ -105,13 +105,16 @@ func (s *Spool) inspect(ctx context.Context, run *session) error {
 	if err := run.failure(); err != nil {
 		return err
 	}
-	if time.Since(s.inspected) < idleInterval && run.timeouts.Load() == 0 && s.idle() {
-		return nil
-	}
-	s.inspected = time.Time{}
+
 	if err := run.ledger.sync(); err != nil {
 		s.warnOfLedger(err)
 	}
+
+	undisturbed := run.timeouts.Load() == 0 && s.idle()
+	if undisturbed && time.Since(s.inspected) < idleInterval {
+		return nil
+	}
+	s.inspected = time.Time{}
 
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()

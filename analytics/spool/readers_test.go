@@ -236,3 +236,18 @@ func TestStatusHasTheOldestMessageThatNoReaderHas(t *testing.T) {
 		}
 	}
 }
+
+func TestOldMessagesAreFoundAlthoughSomeAreMissing(t *testing.T) {
+	s := open(t, Options{})
+	for _, id := range []string{"a", "b", "c", "d", "e"} {
+		mustPublish(t, s, id)
+	}
+	if err := mustStream(t, s).DeleteMsg(t.Context(), 3); err != nil {
+		t.Fatal(err)
+	}
+
+	stream := mustStream(t, s)
+	if got, err := olderThan(t.Context(), stream, stream.CachedInfo().State, time.Now().Add(time.Hour), 5); err != nil || got != 5 {
+		t.Errorf("got %d, %v, want 5", got, err)
+	}
+}

@@ -27,6 +27,8 @@ const (
 	fullMargin = 1 << 20
 	// How often messages are removed by age.
 	ageInterval = 10 * time.Minute
+	// Removing messages takes several syncs, so a slow disk needs longer than for a check.
+	removeTimeout = 20 * time.Second
 )
 
 // limit returns the current size limit of the stream in bytes: MaxBytes, or less to leave MinFree
@@ -83,6 +85,9 @@ func excess(state jetstream.StreamState, size float64) uint64 {
 // remove deletes messages up to and including a sequence, and counts them for each reader that
 // lacks them.
 func (s *Spool) remove(ctx context.Context, run *session, stream jetstream.Stream, state jetstream.StreamState, upTo uint64) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
+	defer cancel()
+
 	// First, so that no reader takes the missing messages for damage.
 	metadata := map[string]string{}
 	maps.Copy(metadata, stream.CachedInfo().Config.Metadata)
@@ -118,7 +123,7 @@ func olderThan(ctx context.Context, stream jetstream.Stream, state jetstream.Str
 	lo, hi := state.FirstSeq, min(upTo, state.LastSeq)+1 // the first message that isn't older is in [lo, hi]
 	for lo < hi {
 		mid := lo + (hi-lo)/2
-		msg, err := stream.GetMsg(ctx, mid)
+		msg, err := stream.GetMsg(ctx, mid, jetstream.WithGetMsgSubject(">")) // or the next one, if it was destroyed
 		if err != nil {
 			return 0, fmt.Errorf("find messages by age: %w", err)
 		}
