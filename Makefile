@@ -120,7 +120,7 @@ e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy e2e conformance $(TOOLS)/re
 	go test -count=1 -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
 
 .PHONY: chaos
-chaos: build setup-test ## The long cluster tests: kills, cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
+chaos: build setup-test ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
 	go test -count=1 -timeout 60m -v ./scripts/e2e/cluster -long -seed $(SEED) -artifacts -outputdir $(CURDIR)/bin
 
 .PHONY: soak
