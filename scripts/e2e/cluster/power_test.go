@@ -1,12 +1,15 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -160,8 +163,8 @@ func TestPowerCutsAroundSnapshotsLoseNothing(t *testing.T) {
 
 	// The log is kept back to the older of two snapshots, and a node takes one when it stops.
 	start := time.Now()
-	for _, changes := range []int{100, keptEntries + 100} {
-		c.witness.writeQuickly(others, changes)
+	for _, changes := range []int64{100, keptEntries + 100} {
+		fillLog(t, others, changes)
 		for _, m := range others {
 			m.Stop()
 			m.Start()
@@ -184,6 +187,33 @@ func TestPowerCutsAroundSnapshotsLoseNothing(t *testing.T) {
 	c.witness.awaitProgress(10)
 	c.verify()
 	report(t, "a voter received a snapshot between power cuts, after %v: %s", time.Since(start).Round(time.Second), c.witness)
+}
+
+// fillLog adds at least n entries to raft's log, with commands that don't make the catalog grow.
+func fillLog(t *testing.T, nodes []*member, n int64) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+	defer cancel()
+
+	var sent, confirmed atomic.Int64
+	var clients sync.WaitGroup
+	for i := range 64 {
+		clients.Go(func() {
+			for confirmed.Load() < n && ctx.Err() == nil {
+				command := fmt.Sprintf(`{"ops":[{"organization":{"id":"filler-%[1]d","name":"filler-%[1]d","description":"%[2]d"}}]}`, i, sent.Add(1))
+				if _, err := nodes[i%len(nodes)].api(ctx, http.MethodPost, "/v1/commands", command); err != nil {
+					time.Sleep(100 * time.Millisecond) // an election, or the limit of requests
+					continue
+				}
+				confirmed.Add(1)
+			}
+		})
+	}
+	clients.Wait()
+
+	if got := confirmed.Load(); got < n {
+		t.Fatalf("only %d of %d commands were confirmed", got, n)
+	}
 }
 
 // snapshots returns the directories of a voter's snapshots. Those of unfinished ones end in ".tmp".

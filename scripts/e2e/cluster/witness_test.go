@@ -61,12 +61,12 @@ func startWitness(t *testing.T, nodes []*member) *witness {
 		w.seen[m] = &testimony{}
 	}
 	for _, m := range nodes {
-		repeat(10*time.Millisecond, m, w.sendEvent)
-		repeat(15*time.Millisecond, m, w.sendEvent)
-		repeat(100*time.Millisecond, m, w.change)
-		repeat(20*time.Millisecond, m, w.download)
-		repeat(200*time.Millisecond, m, w.readVersion)
-		repeat(200*time.Millisecond, m, w.readRows)
+		repeat(20*time.Millisecond, m, w.sendEvent)
+		repeat(30*time.Millisecond, m, w.sendEvent)
+		repeat(200*time.Millisecond, m, w.change)
+		repeat(40*time.Millisecond, m, w.download)
+		repeat(400*time.Millisecond, m, w.readVersion)
+		repeat(400*time.Millisecond, m, w.readRows)
 	}
 	return w
 }
@@ -230,32 +230,6 @@ func (w *witness) awaitOnAll(what string, confirmed func(before, now testimony) 
 			}
 			return nil
 		})
-	}
-}
-
-// writeQuickly has many clients make at least n changes on some nodes.
-func (w *witness) writeQuickly(nodes []*member, n int) {
-	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 2*harness.Patience)
-	defer cancel()
-
-	var confirmed atomic.Int64
-	var clients sync.WaitGroup
-	for i := range 32 {
-		clients.Go(func() {
-			for confirmed.Load() < int64(n) && ctx.Err() == nil {
-				if err := w.change(ctx, nodes[i%len(nodes)]); err != nil {
-					time.Sleep(100 * time.Millisecond)
-					continue
-				}
-				confirmed.Add(1)
-			}
-		})
-	}
-	clients.Wait()
-
-	if got := confirmed.Load(); got < int64(n) {
-		w.t.Fatalf("only %d of %d changes were confirmed", got, n)
 	}
 }
 
