@@ -37,7 +37,7 @@ func ParseSync(s string) (Sync, error) {
 	return Sync{Interval: d}, nil
 }
 
-// writtenBack is the age at which the operating system has long written a file to disk by itself.
+// writtenBack is the age after which a file is certainly on disk, even without a sync.
 const writtenBack = time.Hour
 
 // syncFiles syncs the spool's directories and recent files. The server syncs neither the directories
