@@ -44,10 +44,8 @@ type Options struct {
 	// records events and keeps them in the spool.
 	Store bool
 
-	// SpoolSync is --spool-sync: "always", or how often the spool is flushed
-	// to the disk, such as "10s"; empty: the default of two minutes. An
-	// acknowledged event always survives the end of the process; only with
-	// "always" it survives a power cut.
+	// SpoolSync is --spool-sync: "always" (the default), or the time between syncs of the spool, such
+	// as "10s". Only with "always" does an acknowledged event survive a power failure.
 	SpoolSync string
 
 	// SpoolBytes limits the size of the spool, and MinFree is the disk space that it leaves free.

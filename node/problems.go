@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/problems"
 	"github.com/tallygate/tallygate/cluster/trust"
 	"github.com/tallygate/tallygate/node/certificates"
@@ -76,6 +77,11 @@ func (n *Node) observed(recording *analytics.Status) (o problems.Observed) {
 		add(problems.EventsLost, display.Plural(recording.Recorder.Dropped, "event was", "events were")+" dropped since the node started, the last at "+at.UTC().Format("15:04 MST"), "")
 	}
 	for _, stream := range recording.Streams {
+		if time.Since(stream.DestroyedAt) < lossShown {
+			o.Faults = append(o.Faults, n.destroyedEvents(stream))
+		}
+	}
+	for _, stream := range recording.Streams {
 		if stream.Error != "" && stream.Pending > 0 && n.analytics.StoreErr() == nil {
 			add(problems.StoreFails, stream.Error, "")
 			break
@@ -109,6 +115,22 @@ func (n *Node) observed(recording *analytics.Status) (o problems.Observed) {
 		o.FirstDay, o.LastEvent = s.FirstDay, s.Newest
 	}
 	return o
+}
+
+// destroyedEvents describes the events that a node's spool lost before this node read them. The count
+// starts again when this node has copied events from another one.
+func (n *Node) destroyedEvents(stream ingest.Status) problems.Fault {
+	name := stream.Node
+	if owner := n.cluster.View().NodeByID(stream.Node); owner != nil {
+		name = owner.Name
+	}
+
+	return problems.Fault{
+		Kind: problems.EventsLost,
+		Detail: "a damaged file or a power failure destroyed " + display.Plural(stream.Destroyed, "batch", "batches") +
+			" of events in the spool of " + name,
+		Remedy: "Check the disk of " + name + ", and that its --spool-sync is always",
+	}
 }
 
 // storeRemedy says what to do if the analytics database can't be used.

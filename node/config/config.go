@@ -111,7 +111,7 @@ type Config struct {
 	GeoASNURL     string `name:"geo-asn-url" help:"URL to download --geo-asn from, in the same way." placeholder:"URL"`
 
 	Analytics       bool   `name:"analytics" default:"true" negatable:"" help:"Store events in DuckDB on this node and answer queries."`
-	SpoolSync       string `name:"spool-sync" default:"2m" help:"When to sync the event spool to disk: always (survives a power failure, but is slower) or an interval. With either, acknowledged events survive a crash of the process." placeholder:"always|DURATION"`
+	SpoolSync       string `name:"spool-sync" default:"always" help:"When to sync the event spool to disk: always, before an event is acknowledged, or at an interval. With an interval, acknowledged events survive a crash of the process, but not a power failure." placeholder:"always|DURATION"`
 	SpoolMaxBytes   string `name:"spool-max-bytes" default:"auto" help:"Maximum size of the event spool, such as 10GB or 10Gi. When it is full, clients that send events get an error, and other events are dropped and counted. auto: a quarter of the disk, at most 10GB." placeholder:"SIZE"`
 	AnalyticsMemory string `name:"analytics-memory" default:"auto" help:"Memory for storing events and for queries, such as 512MB or 512Mi. Queries that need more use temporary files or fail. auto: a quarter of the memory of the machine or its cgroup, at most 1GB." placeholder:"SIZE"`
 
