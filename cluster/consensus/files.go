@@ -76,6 +76,9 @@ func openFiles(dir string, logger *slog.Logger) (_ *files, err error) {
 	if err := f.migrateLog(logger); err != nil {
 		return nil, err
 	}
+	if err := f.removeUnfinishedSnapshots(); err != nil {
+		return nil, err
+	}
 	store, err := raft.NewFileSnapshotStoreWithLogger(f.root, keptSnapshots, NewLogger(logger))
 	if err != nil {
 		return nil, fmt.Errorf("open raft snapshots in %s: %w", f.root, err)
@@ -85,6 +88,21 @@ func openFiles(dir string, logger *slog.Logger) (_ *files, err error) {
 		return f, err
 	}
 	return f, f.alignLog()
+}
+
+// removeUnfinishedSnapshots deletes the snapshots that a crash has interrupted. raft would only warn of them, at each start.
+func (f *files) removeUnfinishedSnapshots() error {
+	dir := filepath.Join(f.root, "snapshots")
+	entries, _ := os.ReadDir(dir) // raft creates the directory, or reports why it can't
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) != ".tmp" {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
+			return fmt.Errorf("delete an unfinished raft snapshot: %w", err)
+		}
+	}
+	return nil
 }
 
 // Close closes the files that are open.

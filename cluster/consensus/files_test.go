@@ -125,6 +125,17 @@ func TestOpenFallsBackToThePreviousSnapshot(t *testing.T) {
 	}
 }
 
+func TestOpenRemovesAnUnfinishedSnapshot(t *testing.T) {
+	dir, digest := newDataDir(t, 1)
+	unfinished := filepath.Join(dir, "raft", "snapshots", "9-99-1.tmp")
+	noError(t, os.Mkdir(unfinished, 0o700))
+
+	got := open(t, dir).Status().Digest
+	if _, err := os.Stat(unfinished); err == nil || got != digest {
+		t.Errorf("the folder exists: %t; digest %s, want %s", err == nil, got, digest)
+	}
+}
+
 // With many writers, raft keeps fewer entries than are written between two snapshots.
 func TestPreviousSnapshotIsUsableAfterManyWrites(t *testing.T) {
 	dir := t.TempDir()
