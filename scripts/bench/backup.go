@@ -62,7 +62,7 @@ func (b *bench) backUp(events int) error {
 			return err
 		}
 	}
-	return b.redirectsDuringBackups(m.process, passphrase, max(b.duration, elapsed.Round(time.Second)))
+	return b.redirectsDuringBackups(m.process, passphrase, max(b.duration, elapsed))
 }
 
 // startWithHistory starts a node with a year of events, whose totals are computed and whose old months are in files.

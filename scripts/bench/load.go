@@ -33,7 +33,7 @@ func load(p *process, path, script string, duration time.Duration) (sample, erro
 }
 
 func loadWith(p *process, connections int, path, script string, duration time.Duration) (sample, error) {
-	args := []string{"-t1", "-c" + strconv.Itoa(connections), "-d" + duration.String(), "--latency", "-H", "Host: get.acme.test"}
+	args := []string{"-t1", "-c" + strconv.Itoa(connections), "-d" + strconv.Itoa(int(duration.Seconds())), "--latency", "-H", "Host: get.acme.test"}
 	if script != "" {
 		f, err := tempFile(script)
 		if err != nil {
