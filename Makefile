@@ -101,7 +101,7 @@ test e2e e2e-full chaos soak conformance: export TALLYGATE_E2E_BINARY := $(CURDI
 # machine. Long tests, and those with helm or Caddy, which take minutes to build, are listed as skipped; e2e-full runs them.
 .PHONY: test
 test: setup-test build $(NODE_MODULES) $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Unit and end-to-end tests, with the real binary and real clients
-	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./node/pagetest ./scripts/e2e/... ./...
+	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./ui/pagetest ./scripts/e2e/... ./...
 
 .PHONY: e2e
 e2e: setup-test build $(NODE_MODULES) $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Only the end-to-end tests, also the long ones
@@ -116,7 +116,7 @@ e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy e2e conformance $(TOOLS)/re
 	go test -count=1 -timeout 60m $$(go list ./... | grep -v /scripts/e2e)
 	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
 	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full
-	VERSITYGW=$(TOOLS)/versitygw go test -count=1 -v ./analytics/bucket
+	VERSITYGW=$(TOOLS)/versitygw go test -count=1 -v ./analytics/transfer/bucket
 	go test -count=1 -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
 
 .PHONY: chaos
@@ -169,7 +169,7 @@ race: $(NODE_MODULES) setup-test ## Unit tests under the race detector
 	go test -race -timeout 25m $$(go list ./... | grep -v /scripts/)
 
 .PHONY: mutants
-mutants: setup-test $(TOOLS)/gremlins ## Small faults that no test catches, in the lines that differ from BASE (main). PACKAGE=routing/template takes a whole package
+mutants: setup-test $(TOOLS)/gremlins ## Small faults that no test catches, in the lines that differ from BASE (main). PACKAGE=routing/table/template takes a whole package
 	scripts/mutants.sh $(TOOLS)/gremlins $(BASE) $(PACKAGE)
 
 .PHONY: fuzz

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/bucket"
-	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/peers"
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // LastCopy describes the events that would be lost with a node. The zero value means none.

@@ -8,10 +8,10 @@ import (
 	mathrand "math/rand/v2"
 	"testing"
 
-	"github.com/tallygate/tallygate/analytics/bucket"
-	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/routing/event"
 )
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/bucket"
 	"github.com/tallygate/tallygate/analytics/enrich"
-	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 )
 
 // Status describes recording and storage for operators.

@@ -12,16 +12,16 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
-	"github.com/tallygate/tallygate/analytics/bucket"
-	"github.com/tallygate/tallygate/analytics/exports"
-	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
-	"github.com/tallygate/tallygate/cluster/loop"
-	"github.com/tallygate/tallygate/node/transfer"
-	"github.com/tallygate/tallygate/routing/client"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/node/api/transfer"
+	"github.com/tallygate/tallygate/routing/event/useragent"
 )
 
 // errNotJoined is returned until this node has joined the cluster. Analytics start earlier, to record the
@@ -224,7 +224,7 @@ func (n *Node) newTransfer() (*transfer.Handler, error) {
 	return transfer.New(transfer.Options{
 		View: n.cluster.View, Imports: n.imports,
 		States: all, Exports: n.analytics.Exports(), Expired: n.analytics.Expired, Reported: n.analytics.Reported,
-		Enricher: n.analytics.Enricher(), Clients: client.New(),
+		Enricher: n.analytics.Enricher(), Clients: useragent.New(),
 		Node: n.settings.Name, Region: n.settings.Region, Logger: n.component("transfer"),
 	}), nil
 }

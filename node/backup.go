@@ -13,8 +13,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/backup"
-	"github.com/tallygate/tallygate/cluster/loop"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/node/datadir"
 )
 

@@ -10,15 +10,19 @@ import (
 // mayImport has the folders of this module that each folder may import, in addition to itself. For a
 // package, the entry with the longest matching path applies.
 var mayImport = map[string][]string{
-	"cluster":   {"cluster/catalog"},                                                          // the nodes, their catalog and who may change it
-	"routing":   {"cluster"},                                                                  // answers requests; records through an interface of its own
-	"analytics": {"cluster", "routing"},                                                       // stores and reports events
-	"ui":        {"cluster", "routing", "analytics"},                                          // the pages
-	"node":      {"cluster", "routing", "analytics", "ui", "node/welcome", "scripts/browser"}, // puts the parts together; tests of pages use a browser
-	"scripts":   {"node/welcome"},                                                             // drives the built binary from outside; the demo prints the node's welcome text
+	"cluster":   {"cluster/catalog", "cluster/lib"},                        // the nodes, their catalog and who may change it
+	"routing":   {"cluster"},                                               // answers requests; records through an interface of its own
+	"analytics": {"cluster", "routing"},                                    // stores and reports events
+	"ui":        {"cluster", "routing", "analytics"},                       // the pages
+	"node":      {"cluster", "routing", "analytics", "ui", "node/welcome"}, // puts the parts together
+	"scripts":   {"node/welcome"},                                          // drives the built binary from outside; the demo prints the node's welcome text
 
-	"node/welcome":    {}, // only text
-	"cluster/catalog": {}, // the replicated state: deterministic, no I/O
+	"cluster/lib":     {},                                                                // helpers for all
+	"cluster/catalog": {"cluster/lib/text", "cluster/lib/slicesx", "cluster/lib/syntax"}, // the replicated state: deterministic, no I/O
+	"node/welcome":    {},                                                                // only text
+
+	// Tests of whole pages use the real API and a browser.
+	"ui/pagetest": {"cluster", "routing", "analytics", "ui", "node/api", "scripts/browser"},
 }
 
 func TestImportBoundaries(t *testing.T) {

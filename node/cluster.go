@@ -13,10 +13,10 @@ import (
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/cluster/rpc"
-	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/node/version"
+	"github.com/tallygate/tallygate/routing/table/publish"
 )
 
 // clientPatience is how long a stop waits for the gateway's clients to disconnect.

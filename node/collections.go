@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/durable"
-	"github.com/tallygate/tallygate/routing/container"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
 // maxCollected is the maximum number of an organization's images up to which collections add packages. More

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/container"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
 // localCatalog is a catalog without consensus.

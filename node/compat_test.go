@@ -14,7 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/node/compat"
+	"github.com/tallygate/tallygate/node/internal/compat"
 )
 
 func TestNodeInterfacesAreCompatible(t *testing.T) {

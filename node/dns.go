@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/domains"
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/nameserver"
+	"github.com/tallygate/tallygate/routing/domains"
 )
 
 // serveNames starts the DNS server, if it is enabled.

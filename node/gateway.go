@@ -9,17 +9,17 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
 	"github.com/tallygate/tallygate/node/config"
-	"github.com/tallygate/tallygate/node/credhelper"
+	"github.com/tallygate/tallygate/node/internal/credhelper"
+	"github.com/tallygate/tallygate/node/internal/traces"
 	"github.com/tallygate/tallygate/node/server"
-	"github.com/tallygate/tallygate/node/traces"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/client"
-	"github.com/tallygate/tallygate/routing/collect"
-	"github.com/tallygate/tallygate/routing/container"
-	"github.com/tallygate/tallygate/routing/helm"
-	"github.com/tallygate/tallygate/routing/python"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/helm"
+	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/unmatched"
@@ -66,7 +66,7 @@ func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func
 		Table:          n.publisher.Table,
 		Recorder:       n.analytics.Recorder(),
 		Enricher:       n.analytics.Enricher(),
-		Clients:        client.New(),
+		Clients:        useragent.New(),
 		Origins:        n.origins,
 		Locate:         n.locate(),
 		Containers:     n.images,

@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/config"
-	"github.com/tallygate/tallygate/routing/container"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
 func TestVaultMayRead(t *testing.T) {

@@ -14,13 +14,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/trust"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/trust"
+	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/node/config"
-	"github.com/tallygate/tallygate/node/probe"
+	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/node/version"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/analytics"
-	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/node/config"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/config"
 )
 

@@ -20,29 +20,29 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/analytics"
-	"github.com/tallygate/tallygate/analytics/counters"
-	"github.com/tallygate/tallygate/analytics/imports"
-	"github.com/tallygate/tallygate/analytics/notify"
-	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/access"
-	"github.com/tallygate/tallygate/cluster/domains"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/config"
-	"github.com/tallygate/tallygate/node/lifecycle"
+	"github.com/tallygate/tallygate/node/internal/lifecycle"
 	"github.com/tallygate/tallygate/node/nameserver"
-	"github.com/tallygate/tallygate/node/operations"
-	"github.com/tallygate/tallygate/node/probe"
-	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/node/server"
+	"github.com/tallygate/tallygate/node/status/operations"
+	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/routing/apt"
-	"github.com/tallygate/tallygate/routing/container"
-	"github.com/tallygate/tallygate/routing/latest"
+	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/routing/source"
-	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/routing/table/publish"
 )
 
 // Node is a node of the cluster. Call Start and Stop, or Run for both.
@@ -95,7 +95,7 @@ type Node struct {
 	apt           *apt.Repositories
 	releaseReader *releases.Reader
 	withdrawals   *withdraw.Finder
-	counters      counters.Options
+	counters      publiccounts.Options
 
 	gateway  *server.Server
 	secure   *server.Server         // the gateway over HTTPS, or nil

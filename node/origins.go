@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/alerts/filecheck"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
-	"github.com/tallygate/tallygate/node/filecheck"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 

@@ -9,20 +9,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/counters"
-	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/analytics/enrich/geo"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/operations"
-	"github.com/tallygate/tallygate/node/probe"
-	"github.com/tallygate/tallygate/node/publish"
-	"github.com/tallygate/tallygate/node/transfer"
-	"github.com/tallygate/tallygate/node/uptime"
+	"github.com/tallygate/tallygate/node/api/transfer"
+	"github.com/tallygate/tallygate/node/status/operations"
+	"github.com/tallygate/tallygate/node/status/probe"
+	"github.com/tallygate/tallygate/node/status/uptime"
 	"github.com/tallygate/tallygate/node/version"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/routing/draft"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/table/publish"
+	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/badge/serve"
@@ -80,7 +80,7 @@ func (n *Node) newPages(parts pageParts) (http.Handler, error) {
 			Exports:  n.analytics.Exports(),
 			Live:     n.analytics,
 			Setup:    n.operations,
-			Counters: counters.New(n.counters).Of, CountersOff: !n.settings.PublicCounts,
+			Counters: publiccounts.New(n.counters).Of, CountersOff: !n.settings.PublicCounts,
 		},
 		Manage: manage.Options{
 			Editor:    api.NewEditor(api.Options{Catalog: n.cluster, Check: n.routes().Check, BaseDomain: n.settings.BaseDomain}),
@@ -225,7 +225,7 @@ func (n *Node) apiOptions() api.Options {
 	return api.Options{
 		Catalog: n.cluster, CatchUp: n.cluster.CatchUp, Check: n.routes().Check,
 		Table: n.publisher.Table, Locate: n.analytics.Enricher().Locate, Origins: n.origins.Health, Problem: n.cluster.StuckDuties, Problems: n.problems.List, Reports: n.analytics.Reports(),
-		Domains: n.domains, Notifications: n.notify, Counters: counters.New(n.counters).Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
+		Domains: n.domains, Notifications: n.notify, Counters: publiccounts.New(n.counters).Of, OrganizationsPerUser: n.settings.OrganizationsPerUser,
 		Releases: n.withdrawals, Document: transfer.Document, BaseDomain: n.settings.BaseDomain, AdminURL: n.settings.SignIn.AdminURL, Site: n.publicURL, Version: version.Version, Logger: n.component("api"),
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/ingest"
-	"github.com/tallygate/tallygate/analytics/problems"
-	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
 )

@@ -8,15 +8,15 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
-	"github.com/tallygate/tallygate/routing/apt"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/webapi"
 )
 
 const (
@@ -39,7 +39,7 @@ func (n *Node) newReleases() {
 		Store: store, API: api, Pages: origin.KeepPauses(relay{n}), Files: n.origins.Transport(),
 		OnRequest: !n.settings.PublicCounts, Logger: store.Logger,
 	})
-	n.counters = counters.Options{
+	n.counters = publiccounts.Options{
 		Store: store, Transport: api, Releases: n.releaseReader.All, Off: !n.settings.PublicCounts, Logger: n.component("public counts"),
 	}
 	n.releases = releases.NewLists(store, n.askForReleases)
@@ -87,7 +87,7 @@ func (n *Node) readCounters(ctx context.Context, term uint64) error {
 	if err := n.awaitStart(ctx); err != nil {
 		return err
 	}
-	return counters.New(n.counters).Run(ctx, term)
+	return publiccounts.New(n.counters).Run(ctx, term)
 }
 
 // releasesAnswer is the leader's answer to a [releases.Question].

@@ -65,7 +65,7 @@ func settingNames(t *testing.T) (names []string) {
 	for field := range reflect.TypeFor[config.Config]().Fields() {
 		names = append(names, field.Tag.Get("name"))
 	}
-	for _, pattern := range []string{"*.go", "config/*.go", "traces/*.go"} {
+	for _, pattern := range []string{"*.go", "config/*.go", "internal/traces/*.go"} {
 		files, err := filepath.Glob(pattern)
 		noError(t, err)
 		for _, file := range files {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -61,7 +61,7 @@ func benchGateway(tb testing.TB) *routing.Gateway {
 	g, err := routing.New(routing.Options{
 		Table:          func() *table.Table { return t },
 		Recorder:       &discardRecorder{},
-		Clients:        client.New(),
+		Clients:        useragent.New(),
 		Origins:        origins{},
 		TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
 		Node:           "node-1",

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/helm"
+	"github.com/tallygate/tallygate/routing/protocol/helm"
 )
 
 // withCharts returns an option for Helm repositories at /charts/ of each host. Their charts are on git.HOST.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/client"
+	"github.com/tallygate/tallygate/routing/event/useragent"
 )
 
 func TestUpdateChecks(t *testing.T) { synctest.Test(t, testUpdateChecks) }
@@ -31,7 +31,7 @@ func testUpdateChecks(t *testing.T) {
 			http.NotFound(w, r)
 		}
 	})
-	g := newTestGateway(t, lookups, func(o *routing.Options) { o.Clients = client.New() }, withRocket(t, catalog.Package{Website: "https://acme.org", Routes: []catalog.Route{
+	g := newTestGateway(t, lookups, func(o *routing.Options) { o.Clients = useragent.New() }, withRocket(t, catalog.Package{Website: "https://acme.org", Routes: []catalog.Route{
 		{IncomingPath: "/dl/{version}/{platform}.tgz", OutgoingURL: new("https://git.test/acme/rocket/releases/download/v{version}/{platform}.tgz")},
 		{Kind: catalog.CheckRoute, IncomingPath: "/check"},
 		{Kind: catalog.CheckRoute, IncomingPath: "/check/{channel}/{version}"},

@@ -18,14 +18,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/metric"
-	"github.com/tallygate/tallygate/routing/apt"
-	"github.com/tallygate/tallygate/routing/client"
-	"github.com/tallygate/tallygate/routing/collect"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/helm"
-	"github.com/tallygate/tallygate/routing/latest"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/unmatched"
@@ -36,9 +36,9 @@ type Part interface {
 	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
 }
 
-// Clients recognizes clients by their User-Agent, like [client.Recognizer].
+// Clients recognizes clients by their User-Agent, like [useragent.Recognizer].
 type Clients interface {
-	Recognize(userAgent string) client.Client
+	Recognize(userAgent string) useragent.Client
 }
 
 // Origins provides the health of origins, like [origin.Pool]. It must not block.

@@ -21,9 +21,9 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/latest"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -173,16 +173,16 @@ func (n *enricher) Enrich(e *event.Event, src routing.Source) {
 
 type clients struct{}
 
-func (clients) Recognize(ua string) client.Client {
+func (clients) Recognize(ua string) useragent.Client {
 	switch {
 	case strings.HasPrefix(ua, "curl/"):
-		return client.Client{Name: "curl", Version: ua[5:], Platform: "linux", Arch: "amd64", Class: client.Tool}
+		return useragent.Client{Name: "curl", Version: ua[5:], Platform: "linux", Arch: "amd64", Class: useragent.Tool}
 	case strings.HasPrefix(ua, "pip/"):
-		return client.Client{Name: "pip", Class: client.Tool, Extra: []event.Variable{{Name: "ci", Value: "true"}, {Name: "python", Value: "3.12"}}}
+		return useragent.Client{Name: "pip", Class: useragent.Tool, Extra: []event.Variable{{Name: "ci", Value: "true"}, {Name: "python", Value: "3.12"}}}
 	case strings.Contains(ua, "bot"):
-		return client.Client{Name: "Examplebot", Class: client.Bot, Bot: true}
+		return useragent.Client{Name: "Examplebot", Class: useragent.Bot, Bot: true}
 	}
-	return client.Client{}
+	return useragent.Client{}
 }
 
 type origins map[string]bool // true: down

@@ -7,11 +7,11 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/npm"
-	"github.com/tallygate/tallygate/routing/pixel"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/protocol/npm"
+	"github.com/tallygate/tallygate/routing/protocol/pixel"
 	"github.com/tallygate/tallygate/routing/table"
-	"github.com/tallygate/tallygate/routing/template"
-	"github.com/tallygate/tallygate/routing/variables"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // index serves a request with Options.Python.

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"net/http"
 
-	"github.com/tallygate/tallygate/routing/client"
+	"github.com/tallygate/tallygate/cluster/lib/stacktrace"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/stacktrace"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/table"
-	"github.com/tallygate/tallygate/routing/variables"
 )
 
 // Limits of an event's columns, in bytes.
@@ -61,9 +61,9 @@ func setRule(e *event.Event, rule *table.Rule) {
 }
 
 // setClient sets the client of e from the User-Agent, and returns it.
-func (rq *clientRequest) setClient(e *event.Event) client.Client {
+func (rq *clientRequest) setClient(e *event.Event) useragent.Client {
 	if rq.gateway.opts.Clients == nil {
-		return client.Client{}
+		return useragent.Client{}
 	}
 	c := rq.gateway.opts.Clients.Recognize(e.UserAgent)
 	e.Client, e.ClientVersion, e.ClientClass = c.Name, c.Version, string(c.Class)
@@ -133,7 +133,7 @@ func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
 		}
 		g.opts.Enricher.Enrich(e, *src)
 	}
-	e.Sender = client.Sender(e)
+	e.Sender = useragent.Sender(e)
 }
 
 // merge adds extra variables to list, unless it has one with the same name.

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/helm"
-	"github.com/tallygate/tallygate/routing/latest"
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/helm"
+	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
-	"github.com/tallygate/tallygate/routing/variables"
 )
 
 // redirect redirects the client to the first of a route's origins that is up, and records it. It

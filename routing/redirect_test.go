@@ -13,8 +13,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -218,7 +218,7 @@ func (origin) Enrich(e *event.Event, _ routing.Source) {
 // oneMachine returns an option for real clients at one address, whose clock a test moves.
 func oneMachine(now *time.Time) func(*routing.Options) {
 	return func(o *routing.Options) {
-		o.Enricher, o.Clients, o.Now = origin{}, client.New(), func() time.Time { return *now }
+		o.Enricher, o.Clients, o.Now = origin{}, useragent.New(), func() time.Time { return *now }
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
-	"github.com/tallygate/tallygate/routing/client"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/variables"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
 // repeats remembers recent downloads, because some programs fetch a file several times, or only parts of
@@ -150,11 +150,11 @@ func (r *repeats) fold(e *event.Event, h http.Header, file, query string) (start
 		}
 		exclude(event.SamePull)
 	case !e.Countable:
-	case takeOver[e.Client], isPart && e.ClientClass == string(client.Browser): // some use the name of the browser
+	case takeOver[e.Client], isPart && e.ClientClass == string(useragent.Browser): // some use the name of the browser
 		if r.seen(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime, false) {
 			exclude(event.SamePull)
 		}
-	case e.ClientClass == string(client.Browser):
+	case e.ClientClass == string(useragent.Browser):
 		r.seen(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime, true)
 	}
 	return false

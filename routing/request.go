@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/container"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/latest"
-	"github.com/tallygate/tallygate/routing/npm"
-	"github.com/tallygate/tallygate/routing/pixel"
-	"github.com/tallygate/tallygate/routing/python"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/npm"
+	"github.com/tallygate/tallygate/routing/protocol/pixel"
+	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )

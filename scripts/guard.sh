@@ -27,9 +27,9 @@ measure() { # FOLDER FILE
 		routing/table ^BenchmarkMatch$/^rules=100$/^packages=1000$
 		routing/table ^BenchmarkCompile$
 		cluster/catalog ^BenchmarkSnapshot$/^packages=1000$/^restore$ 100x
-		routing/client ^BenchmarkRecognize$
+		routing/event/useragent ^BenchmarkRecognize$
 		routing/event ^BenchmarkAppendBatch256$
-		routing/container ^Benchmark(Redirect|ManifestWithToken)$
+		routing/protocol/container ^Benchmark(Redirect|ManifestWithToken)$
 		analytics/enrich ^BenchmarkEnrich$
 		analytics/recorder ^BenchmarkRecord$
 		analytics/store ^BenchmarkDisk$ 1x

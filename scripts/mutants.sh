@@ -21,7 +21,7 @@ lines=()
 if [ $# -eq 0 ]; then
 	mapfile -t packages < <(git diff --name-only --diff-filter=d "$base" -- '*.go' ':!*_test.go' ':!scripts' | xargs -r dirname | sort -u)
 	lines=(--diff "$base")
-	[ ${#packages[@]} -gt 0 ] || echo "mutants: no changes since ${base:0:8}; PACKAGE=routing/template takes a whole package"
+	[ ${#packages[@]} -gt 0 ] || echo "mutants: no changes since ${base:0:8}; PACKAGE=routing/table/template takes a whole package"
 fi
 
 # A mutant's time limit is a multiple of the first run's time, which a cached result would spoil.
@@ -32,7 +32,7 @@ export GIT_CONFIG_COUNT=2 GIT_CONFIG_KEY_0=diff.context GIT_CONFIG_VALUE_0=0 GIT
 missed=0
 for package in "${packages[@]}"; do
 	if ! compgen -G "$package/*.go" >/dev/null; then
-		echo "mutants: $package is not a package; give its folder, such as routing/template" >&2
+		echo "mutants: $package is not a package; give its folder, such as routing/table/template" >&2
 		exit 2
 	fi
 	echo "== $package"

@@ -10,7 +10,7 @@
 // and change it with the same rules as the API. They decide only who sees which owner: operators see
 // all, others their own. Other packages count the events and interpret the routes.
 //
-// The tests of whole pages need the real API, so they are in node/pagetest.
+// The tests of whole pages need the real API, so they are in ui/pagetest.
 package ui
 
 import (
@@ -23,8 +23,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/apt"
-	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/front"
 	"github.com/tallygate/tallygate/ui/manage"

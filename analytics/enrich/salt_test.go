@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/clock"
+	"github.com/tallygate/tallygate/analytics/store/clock"
 )
 
 // saltsAt opens salts with a clock that the test sets.

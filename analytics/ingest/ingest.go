@@ -21,7 +21,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/routing/event"
 )
 

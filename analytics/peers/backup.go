@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // ErrNoStore is returned by [OpenCopy] if there is no store to ask.

@@ -16,11 +16,11 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/tallygate/tallygate/analytics/exports"
-	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
-	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // Gaps records, in a file next to the store, which parts of streams were skipped because they

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
 )
 
 // Imports returns the imports of all reachable nodes. An import runs on the node that received

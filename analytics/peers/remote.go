@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
 )
 
 // Reports returns statistics. *report.Reader implements it for this node's store.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster/timex"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 // Stores with the same messages can differ in days that have expired: one may have dropped late events of such a day, or

@@ -21,7 +21,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
 	"github.com/tallygate/tallygate/routing/event"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Conditions for counted rows of events_all. Package event decides whether a request may count,

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/routing/event"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Rollups are totals of full days (UTC), computed from the rows of the view events with the

@@ -15,7 +15,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // A reader is an analytics node. [Spool.AddReader] and [Spool.RemoveReader] maintain the list of

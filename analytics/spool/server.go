@@ -24,8 +24,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/tallygate/tallygate/cluster/catalog/text"
-	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 func (s *Spool) storeDir() string { return filepath.Join(s.opts.Dir, "nats") }

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // Sync sets when the stream's files are synced to disk.

@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // MaxQuery is the maximum length of a statement in bytes.

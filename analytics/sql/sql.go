@@ -16,8 +16,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Errors that callers check for. Statements that are not allowed return a [*Refused]. Statements

@@ -14,7 +14,7 @@ import (
 
 	"github.com/duckdb/duckdb-go/v2"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // appendJSON writes a value of a column with the given type as JSON. Numbers of any size are

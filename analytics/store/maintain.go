@@ -13,9 +13,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/cluster/loop"
-	"github.com/tallygate/tallygate/cluster/metric"
-	"github.com/tallygate/tallygate/cluster/timex"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 const (

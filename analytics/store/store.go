@@ -25,10 +25,10 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/analytics/clock"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster/durable"
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/analytics/store/clock"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 var (

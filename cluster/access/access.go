@@ -20,7 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
 )
 
 // Catalog reads and changes the cluster's replicated state.

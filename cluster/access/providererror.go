@@ -13,7 +13,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/cluster/lib/trust"
 )
 
 // RefusedError is a failed sign-in at the identity provider.

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unique"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // PackageType is the type of a package, which determines the protocol.

@@ -375,7 +375,7 @@ func regexpSize(re *syntax.Regexp) int {
 }
 
 // A template is an RFC 6570 URI template. The catalog only parses it into literal text and
-// variables. Package routing/template matches and expands templates.
+// variables. Package routing/table/template matches and expands templates.
 type template []templatePart
 
 // templatePart is literal text, or an expression with at least one variable.

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftwal "github.com/hashicorp/raft-wal"
 
-	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // migrateBytes is how much of the old log is copied in one transaction.

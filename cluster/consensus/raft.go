@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/tallygate/tallygate/cluster/loglimit"
+	"github.com/tallygate/tallygate/cluster/lib/loglimit"
 )
 
 // Timeouts of the group. Followers notice a lost leader after one to three heartbeat timeouts.

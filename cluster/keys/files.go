@@ -14,8 +14,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // keyringFiles are the files of a keyring; see the package's documentation.

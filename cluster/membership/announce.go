@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // SetMeta changes the metadata that this node announces, except the catalog's version and digest,

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Errors of Join, for each seed.

@@ -65,7 +65,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/cluster/loglimit"
+	"github.com/tallygate/tallygate/cluster/lib/loglimit"
 )
 
 // ErrClosed is returned after Close.

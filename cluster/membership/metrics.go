@@ -3,7 +3,7 @@ package membership
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
 )
 
 // metrics are the metrics of a [Membership].

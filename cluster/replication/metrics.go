@@ -3,7 +3,7 @@ package replication
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
 )
 
 // Results of gossiped and fetched deltas.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 const (

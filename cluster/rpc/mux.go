@@ -31,8 +31,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/keys"
-	"github.com/tallygate/tallygate/cluster/loglimit"
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loglimit"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // Limits of the cluster port. A handshake takes about a millisecond and a few tens of kilobytes,

@@ -16,8 +16,8 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/tallygate/tallygate/cluster/catalog/text"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // Timeouts of the RPC server. Clients ping far more often, so a connection that is silent for so

@@ -19,14 +19,14 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/tallygate/tallygate/analytics/counters"
-	"github.com/tallygate/tallygate/analytics/notify"
-	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/routing/table"
-	"github.com/tallygate/tallygate/routing/withdraw"
 )
 
 // Options configure an [API].
@@ -69,7 +69,7 @@ type Options struct {
 	Problems func(context.Context, problems.Scope, time.Duration) (list problems.List, complete bool)
 
 	// Counters returns the public download counters of a package.
-	Counters func(*catalog.Package) []counters.Counter
+	Counters func(*catalog.Package) []publiccounts.Counter
 
 	// Releases know the versions of packages. Nil: there are no such operations.
 	Releases *withdraw.Finder

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/domains"
+	"github.com/tallygate/tallygate/routing/domains"
 )
 
 // Domains checks the DNS records of domains. See [domains.Verifier].

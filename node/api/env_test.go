@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/counters"
-	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/domains"
-	"github.com/tallygate/tallygate/node/publish"
+	"github.com/tallygate/tallygate/routing/domains"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/table"
-	"github.com/tallygate/tallygate/routing/webapi"
+	"github.com/tallygate/tallygate/routing/table/publish"
 )
 
 // local is a catalog without consensus.
@@ -174,7 +174,7 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		},
 		Table:    routes,
 		Releases: downloaded,
-		Counters: counters.New(counters.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
+		Counters: publiccounts.New(publiccounts.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
 		Reports:  env.reports, Notifications: notify.New(notify.Options{
 			View: in.View, Propose: in.Propose, Sealer: plainSealer{}, Actor: catalog.Actor{Kind: "node", Operator: true},
 			Transport: webhooks{}, BaseURL: func() string { return "https://gate.example" }, Logger: slog.New(slog.DiscardHandler),

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
 // downloaded knows two versions of every package, by their downloads.

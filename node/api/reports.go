@@ -15,12 +15,12 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 // Reports provides statistics. *report.Reader implements it.
@@ -338,7 +338,7 @@ type PublicCount struct {
 	WaitsTo  *Time            `json:"waits_until,omitempty" doc:"When the service accepts requests again, if its limit delays the first reading"`
 }
 
-func showCounter(c counters.Counter) PublicCount {
+func showCounter(c publiccounts.Counter) PublicCount {
 	out := PublicCount{ID: c.ID(), Service: c.Name, URL: c.Page(), Hidden: c.Hidden, Versions: c.Versions, Problem: c.Problem}
 	if !c.Read.IsZero() {
 		out.ReadAt = new(Time(c.Read))
@@ -363,7 +363,7 @@ func (a *API) publicCounts() {
 		if p == nil {
 			return nil, notFound()
 		}
-		page, next := pageOf(slices.Values(a.opts.Counters(p)), func(c counters.Counter) string { return c.ID() }, *in)
+		page, next := pageOf(slices.Values(a.opts.Counters(p)), func(c publiccounts.Counter) string { return c.ID() }, *in)
 		return listed(c, page, next, showCounter), nil
 	})
 
@@ -382,7 +382,7 @@ func (a *API) publicCounts() {
 		Source string `json:"source" doc:"Repository or package, such as github.com/acme/rocket, docker.io/acme/rocket, npm:rocket, or the address of its page"`
 	},
 	) ([]catalog.Op, error) {
-		s, err := counters.Add(p, b.Source)
+		s, err := publiccounts.Add(p, b.Source)
 		if err != nil {
 			return nil, invalid(catalog.CodeTextInvalid, "source", err.Error())
 		}
@@ -399,7 +399,7 @@ func (a *API) publicCounts() {
 			return nil, notFound()
 		}
 		_, err = shown.edit(c, func(p *catalog.Package) ([]catalog.Op, error) {
-			if !counters.Remove(p, id) {
+			if !publiccounts.Remove(p, id) {
 				return nil, notFound()
 			}
 			return nil, nil

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -223,7 +223,7 @@ func TestPublicCounts(t *testing.T) {
 	}
 	counter := env.api.opts.Counters(env.catalog.View().Package("file"))[0]
 	day := time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
-	counter.History, counter.Waits = &counters.History{Read: day, Total: 7, Versions: map[string]int64{"1.2": 5}, Problem: "late"}, day.Add(time.Hour)
-	env.api.opts.Counters = func(*catalog.Package) []counters.Counter { return []counters.Counter{counter} }
+	counter.History, counter.Waits = &publiccounts.History{Read: day, Total: 7, Versions: map[string]int64{"1.2": 5}, Problem: "late"}, day.Add(time.Hour)
+	env.api.opts.Counters = func(*catalog.Package) []publiccounts.Counter { return []publiccounts.Counter{counter} }
 	env.as("bob", "GET", path, "").expect(t, 200, `"total":7,"versions":{"1.2":5},"read_at":"2026-11-24T00:00:00Z","problem":"late","waits_until":"2026-11-24T01:00:00Z"`)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/mholt/acmez/v3"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/cluster/lib/trust"
 )
 
 // get orders a certificate if it is still due when a slot is free.

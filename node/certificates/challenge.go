@@ -18,7 +18,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/program"
+	"github.com/tallygate/tallygate/node/internal/program"
 )
 
 // challengePath is the path of HTTP-01 requests (RFC 8555, section 8.3).

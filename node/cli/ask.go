@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/catalog/text"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/node/api/admin"
 )
 
 type sqlCommand struct {

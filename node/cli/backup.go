@@ -16,13 +16,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster/catalog/text"
-	"github.com/tallygate/tallygate/cluster/durable"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/node/config"
 )
 

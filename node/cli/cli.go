@@ -19,7 +19,7 @@ import (
 	"github.com/posener/complete"
 	"golang.org/x/term"
 
-	"github.com/tallygate/tallygate/cluster/trust"
+	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/version"

@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/node/config"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/node/datadir"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/tallygate/tallygate/node/compat"
+	"github.com/tallygate/tallygate/node/internal/compat"
 )
 
 func TestCommandLineInterfacesAreCompatible(t *testing.T) {

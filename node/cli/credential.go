@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/tallygate/tallygate/cluster/catalog/text"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/node/api/admin"
 )
 
 type credentialSetCommand struct {

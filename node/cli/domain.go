@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/catalog/text"
-	"github.com/tallygate/tallygate/cluster/domains"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/domains"
 )
 
 type domainAddCommand struct {

@@ -18,11 +18,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/node/restore"
-	"github.com/tallygate/tallygate/routing/container"
-	"github.com/tallygate/tallygate/routing/static"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/datadir/restore"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/tools/serverconfig"
 )
 
 type exportCommand struct {
@@ -39,7 +39,7 @@ func (c *exportCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 	if c.Format != "catalog" {
-		for _, d := range static.Differences(out.String()) {
+		for _, d := range serverconfig.Differences(out.String()) {
 			fmt.Fprintln(env.stderr, "tallygate:", d)
 		}
 	}
@@ -79,7 +79,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 	if c.Format == "catalog" {
 		return document.Export(view, w)
 	}
-	return static.Write(ctx, w, t, static.Options{Format: c.Format, TokenServer: container.TokenServers(http.DefaultTransport)})
+	return serverconfig.Write(ctx, w, t, serverconfig.Options{Format: c.Format, TokenServer: container.TokenServers(http.DefaultTransport)})
 }
 
 // readFile returns the catalog in a backup or catalog file.

@@ -20,10 +20,10 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/tallygate/tallygate/analytics/imports"
-	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/transfer"
+	"github.com/tallygate/tallygate/node/api/transfer"
 )
 
 type importCommand struct {

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 type getCommand struct {

@@ -13,8 +13,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/publish"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/table/publish"
 )
 
 type localCatalog struct{ store *catalog.Store }

@@ -18,8 +18,8 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api/admin"
 )
 
 // output selects the output format: a table for people, or JSON or YAML with the API's

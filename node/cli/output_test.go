@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/node/api/admin"
 )
 
 func TestCompletion(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/routing/apt"
-	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
 // ofPackage are the first arguments of the commands about releases.

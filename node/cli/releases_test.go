@@ -15,11 +15,11 @@ import (
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/admin"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/webapi"
-	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
 type plainSealer struct{}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/config"
-	"github.com/tallygate/tallygate/node/restore"
+	"github.com/tallygate/tallygate/node/datadir/restore"
 )
 
 type restoreCommand struct {

@@ -19,7 +19,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/coreos/go-systemd/v22/journal"
 
-	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/node"
 	"github.com/tallygate/tallygate/node/config"
 )

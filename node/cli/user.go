@@ -11,9 +11,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/cluster/catalog/text"
-	"github.com/tallygate/tallygate/node/admin"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/routing/address"
 )
 

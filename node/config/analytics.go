@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/geo"
-	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // Export configures the daily export of events.

@@ -12,8 +12,8 @@ import (
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
-	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // File is a configuration file: a YAML mapping of flag names to values. Environment

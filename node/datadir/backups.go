@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/durable"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // These files have the times at which the node last copied the catalog and the statistics.

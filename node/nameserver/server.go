@@ -21,8 +21,8 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/cluster/metric"
-	"github.com/tallygate/tallygate/routing/stacktrace"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+	"github.com/tallygate/tallygate/cluster/lib/stacktrace"
 )
 
 // Options configure a [Server].

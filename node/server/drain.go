@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/loop"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // SetDraining makes every response close its connection (RFC 9112, section 9.6; for HTTP/2 a

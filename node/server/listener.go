@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tallygate/tallygate/routing/stacktrace"
+	"github.com/tallygate/tallygate/cluster/lib/stacktrace"
 )
 
 // listener accepts the connections of a server, up to its limit.

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/domains"
+	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/source"
 )
 

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/domains"
+	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/source"
 )
 

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // Status is the address, and what is left to do until people reach the gateway there.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // checkHost returns an error unless all addresses of a host are public. The proxy connects to

@@ -27,7 +27,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/tallygate/tallygate/cluster/metric"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
 )
 
 // connectTimeout is the time limit for the TCP connection, and also for the TLS handshake.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/variables"
+	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
 // Verdict is whether a version has a vulnerability. Greater ones are graver.

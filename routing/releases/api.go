@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/variables"
-	"github.com/tallygate/tallygate/routing/webapi"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
 // apis returns the URLs at which the host's API may be, and the path of the repository there.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/webapi"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
 // pages is a transport with a body for each URL, without its query. A number as the body is a status.

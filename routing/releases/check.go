@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/install"
+	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
 // normalSystem returns the name by which [Known.Choose] finds a system. One without a C library stands for both.

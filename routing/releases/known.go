@@ -13,11 +13,11 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/install"
 	"github.com/tallygate/tallygate/routing/origin"
-	"github.com/tallygate/tallygate/routing/webapi"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
 // Lists returns the lists that the leader has stored. It is safe for concurrent use. A nil Lists has none.

@@ -21,8 +21,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/install"
-	"github.com/tallygate/tallygate/routing/webapi"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

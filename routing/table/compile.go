@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/template"
-	"github.com/tallygate/tallygate/routing/variables"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // ErrOutgoing is wrapped by CheckRoute's errors about outgoing URLs.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/template"
-	"github.com/tallygate/tallygate/routing/variables"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // Explanation is the answer to "which rule serves this URL, and why?"

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
-	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // Host returns a host by its normalized name (lower case, no port, no trailing dot), or nil if

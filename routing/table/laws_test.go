@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // TestMain makes up for the fifth of its draws that rapid takes with -short: these are cheap.

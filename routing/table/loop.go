@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // Limits of a search for loops.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/template"
-	"github.com/tallygate/tallygate/routing/variables"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // ErrNoOrigin is returned by [Match.Location] if the rule has no such origin.

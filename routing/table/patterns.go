@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // A host's templates, regular expressions and event rules are found by tuple space search

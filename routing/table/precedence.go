@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // class is the position of a rule's kind among rules with equally long literal beginnings.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // Limits for regular expressions. RE2 takes time proportional to the length of the path times the

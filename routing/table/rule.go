@@ -3,7 +3,7 @@ package table
 import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/template"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // RuleKind is the part of the gateway that serves a rule.

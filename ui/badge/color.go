@@ -10,7 +10,7 @@ import (
 
 	"github.com/mazznoer/csscolorparser"
 
-	"github.com/tallygate/tallygate/cluster/catalog/text"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // shieldsColors are the color names of shields.io, with aliases.

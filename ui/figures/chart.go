@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/explain"
 )
 
 // chart is a time series. The server draws all of it as SVG. The browser draws its lines again, with a cursor.

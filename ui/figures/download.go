@@ -13,11 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/analytics/explain"
-	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // fileLinks are the URLs of a panel's data as files; empty: none.

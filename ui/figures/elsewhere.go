@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/counters"
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -30,11 +30,11 @@ type elsewhere struct {
 
 // publicRow is the gateway, or a service.
 type publicRow struct {
-	line                      // its slot is zero if it isn't on the chart
-	Counter *counters.Counter // nil: the gateway
-	Known   bool              // Count is known for at least one day of the period
-	Read    string            // date of the last reading; empty: never
-	Waits   string            // until when the service accepts no requests; empty: it does
+	line                          // its slot is zero if it isn't on the chart
+	Counter *publiccounts.Counter // nil: the gateway
+	Known   bool                  // Count is known for at least one day of the period
+	Read    string                // date of the last reading; empty: never
+	Waits   string                // until when the service accepts no requests; empty: it does
 }
 
 // Versions returns the counts of the most downloaded versions, as text.
@@ -57,7 +57,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	if _, err := s.EditablePackage(st.user, st.pkg.ID); err == nil && !s.opts.CountersOff {
 		p.Edit = display.URL("/public-counts", [][2]string{{"in", st.pkg.ID}, {"next", st.href()}})
 	}
-	list := slices.DeleteFunc(s.opts.Counters(st.pkg), func(c counters.Counter) bool { return c.Hidden })
+	list := slices.DeleteFunc(s.opts.Counters(st.pkg), func(c publiccounts.Counter) bool { return c.Hidden })
 	if len(list) == 0 {
 		if p.Edit == "" {
 			return nil
@@ -94,7 +94,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 
 // byBucket returns the counts of a history by bucket, or -1 where they are unknown. Its days are in UTC,
 // so one belongs to the bucket with its noon.
-func byBucket(h *counters.History, starts []time.Time, to time.Time) (counts []int64, known bool) {
+func byBucket(h *publiccounts.History, starts []time.Time, to time.Time) (counts []int64, known bool) {
 	counts = slices.Repeat([]int64{report.Unknown}, len(starts))
 	for i, n := range h.Days {
 		noon := h.First.AddDate(0, 0, i).Add(12 * time.Hour)
@@ -126,7 +126,7 @@ func (p *elsewhere) draw(st state) {
 type countersPage struct {
 	page.Layout
 	Package  *catalog.Package
-	Counters []counters.Counter
+	Counters []publiccounts.Counter
 	Typed    string // in the field for a new one
 	Next     string // URL to return to
 	No       *page.Refused

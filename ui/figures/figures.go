@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/counters"
-	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/manage"
@@ -38,7 +38,7 @@ type Options struct {
 	Lists *releases.Lists
 
 	// Counters returns the public download counters of a package. Nil: none.
-	Counters func(p *catalog.Package) []counters.Counter
+	Counters func(p *catalog.Package) []publiccounts.Counter
 
 	// CountersOff means that no public counts are read, so counters can't be added.
 	CountersOff bool

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/counters"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 )
 
 func TestStagesOfCompanies(t *testing.T) {
@@ -38,7 +38,7 @@ func TestSparklinesBeginBeforeTheFirstCount(t *testing.T) {
 }
 
 func TestPublicCountsBelongToTheBucketOfTheirNoon(t *testing.T) {
-	history := &counters.History{First: time.Date(2026, 11, 15, 0, 0, 0, 0, time.UTC), Days: []int64{1, 2, -1, 8, 16}}
+	history := &publiccounts.History{First: time.Date(2026, 11, 15, 0, 0, 0, 0, time.UTC), Days: []int64{1, 2, -1, 8, 16}}
 	for period, want := range map[string][]int64{
 		"from=2026-11-16&to=2026-11-18&step=day":                     {2, -1, 8},
 		"from=2026-11-16&to=2026-11-18&step=day&tz=America/New_York": {2, -1, 8},

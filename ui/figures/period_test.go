@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
 )
 
 var noon = time.Date(2026, 11, 24, 12, 30, 0, 0, time.UTC)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/explain"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
-	"github.com/tallygate/tallygate/cluster/domains"
+	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

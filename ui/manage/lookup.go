@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/draft"
-	"github.com/tallygate/tallygate/routing/paste"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/routing/table"
-	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/routing/tools/draft"
+	"github.com/tallygate/tallygate/routing/tools/paste"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

@@ -12,13 +12,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/domains"
-	"github.com/tallygate/tallygate/routing/draft"
+	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/ui/badge"
 	"github.com/tallygate/tallygate/ui/page"
 )

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/analytics/notify"
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

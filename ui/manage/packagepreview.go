@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/draft"
-	"github.com/tallygate/tallygate/routing/paste"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/tools/draft"
+	"github.com/tallygate/tallygate/routing/tools/paste"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

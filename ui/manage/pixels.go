@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/pixel"
+	"github.com/tallygate/tallygate/routing/protocol/pixel"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

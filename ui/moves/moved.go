@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/move"
+	"github.com/tallygate/tallygate/routing/tools/move"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

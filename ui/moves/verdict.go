@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/routing/move"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/routing/tools/move"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

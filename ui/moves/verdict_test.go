@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/move"
+	"github.com/tallygate/tallygate/routing/tools/move"
 )
 
 func TestVerdictsInWords(t *testing.T) {

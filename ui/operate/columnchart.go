@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/sql"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/history"
-	"github.com/tallygate/tallygate/routing/move"
+	"github.com/tallygate/tallygate/cluster/catalog/history"
+	"github.com/tallygate/tallygate/routing/tools/move"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/analytics/display"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tallygate/tallygate/analytics/geo"
+	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/apt"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/page"
 )

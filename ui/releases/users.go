@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/adoption"
-	"github.com/tallygate/tallygate/analytics/display"
-	"github.com/tallygate/tallygate/analytics/problems"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/adoption"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/withdraw"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/ui/page"
 )
 

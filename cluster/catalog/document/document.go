@@ -22,7 +22,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 // Problem is an error in a file, with its position and a fix. Its Error reads "FILE:LINE:COLUMN: PATH: MESSAGE; FIX".

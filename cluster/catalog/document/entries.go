@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 // entry is a mapping in the file that is read into one of the catalog's types, whose fields

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 // defaultIndex hosts Python packages without a repository_url and files.

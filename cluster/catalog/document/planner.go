@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 // planner compares a document with a view.

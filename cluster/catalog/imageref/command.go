@@ -5,7 +5,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/tallygate/tallygate/cluster/catalog/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // tools contains programs with subcommands that pull images.

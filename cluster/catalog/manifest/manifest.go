@@ -16,7 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
-	"github.com/tallygate/tallygate/cluster/catalog/document/syntax"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 // DefaultOwner is the default of [Options.Owner].

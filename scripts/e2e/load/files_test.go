@@ -44,7 +44,7 @@ func TestFilesOfAPull(t *testing.T) {
 
 // afterTheRow are the files by which a store tells the spool how far it has read. They run after a row is
 // stored, and at most four times a second for all events together.
-var afterTheRow = []string{"analytics/ingest/reader.go", "analytics/ingest/session.go", "analytics/spool/readers.go", "cluster/loop/loop.go"}
+var afterTheRow = []string{"analytics/ingest/reader.go", "analytics/ingest/session.go", "analytics/spool/readers.go", "cluster/lib/loop/loop.go"}
 
 // filesOfPulls returns the files with code that runs for nearly every pull. Two nodes run for the same
 // time, and only one gets the pulls, so that what timers run cancels out.

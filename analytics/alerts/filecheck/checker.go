@@ -1,0 +1,399 @@
+// Package filecheck finds files that clients are redirected to but that don't exist. The gateway
+// answers with the redirect and never learns whether the download worked.
+//
+// The leader requests the files that several clients downloaded lately from their origins. It
+// records failures, and their end, as events. So every node can show them, and the next leader
+// continues from there.
+//
+// A false alarm is worse than a late one. Only a repeated 404 or 410 counts, and an origin that
+// answered before and hasn't for a while. The checks know nothing of a client's request but its path:
+// files whose URL also depends on query parameters are left out.
+//
+// It also finds origins that currently refuse such files, for example because a quota is exceeded, so
+// that clients are sent to the next one.
+package filecheck
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/helm"
+	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Options configure a [Checker].
+type Options struct {
+	View     func() *catalog.View
+	Table    func() *table.Table
+	Reports  Reports
+	Recorder Recorder
+	Origins  *origin.Pool
+	Latest   *latest.Versions // as the gateway's
+	Logger   *slog.Logger
+}
+
+// Reports is implemented by [report.Reader].
+type Reports interface {
+	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
+	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
+}
+
+// Recorder stores events.
+type Recorder interface{ Record(e *event.Event) }
+
+const (
+	period   = 24 * time.Hour // of the downloads whose files are checked
+	maxFiles = 500            // checked files, most downloaded first
+	pace     = 500 * time.Millisecond
+
+	checkInterval   = time.Hour       // of a file that exists
+	confirmInterval = time.Minute     // between the first 404 and the second check
+	recheckInterval = 5 * time.Minute // of a missing file, and of an origin that doesn't answer
+	recordInterval  = 6 * time.Hour   // of a lasting failure; must be shorter than the period of the pages
+	settled         = 5 * time.Minute // after which a recorded event is in the reports
+
+	// An origin is down after this many requests without a response, over at least this time.
+	failuresToDown = 3
+	silenceToDown  = 15 * time.Minute
+
+	maxPath = 1024 // bytes; events may have longer paths in part only
+)
+
+// Checker checks files while this node is the leader. Only [Checker.Run] uses its state.
+type Checker struct {
+	opts    Options
+	clients *useragent.Recognizer
+	files   []*file // most downloaded first
+	hosts   map[string]*host
+}
+
+// file is a file to which clients are redirected.
+type file struct {
+	report.Redirect
+	target
+	next    time.Time // check
+	missing time.Time // first 404 in a row, or zero
+	existed bool      // in an earlier check
+
+	status   int       // recorded failure, or zero
+	recorded time.Time // when status was recorded
+}
+
+// target is where clients are redirected to.
+type target struct {
+	location string // URL; empty if unknown
+	host     string
+	failover bool // the route has other origins, which are used while this one is down
+	anything bool // the route matches any path, so clients may have made it up
+}
+
+// host is an origin.
+type host struct {
+	answered time.Time // last response
+	silent   time.Time // first request without a response since then, or zero
+	failures int       // requests without a response since then
+	next     time.Time // request
+}
+
+// New returns a checker.
+func New(o Options) *Checker { return &Checker{opts: o, clients: useragent.New()} }
+
+// Run checks files until ctx ends.
+func (c *Checker) Run(ctx context.Context, _ uint64) error {
+	c.files, c.hosts = nil, map[string]*host{}
+	origins := newOrigins(&c.opts)
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { origins.run(ctx) })
+	var update time.Time
+	for {
+		if now := time.Now(); !now.Before(update) {
+			if err := c.update(ctx, now); err != nil {
+				c.opts.Logger.Debug("cannot read which files to check", "err", err)
+			} else {
+				select {
+				case origins.updates <- c.fileSets(ctx):
+				case <-ctx.Done():
+				}
+			}
+			// Reading takes at most a hundredth of the time.
+			elapsed := time.Since(now)
+			update = now.Add(elapsed + min(max(100*elapsed, time.Minute), time.Hour))
+		}
+		if f := c.due(time.Now()); f != nil {
+			c.check(ctx, f, time.Now())
+		}
+		next := update
+		for _, f := range c.files {
+			next = timex.Earliest(next, f.next)
+		}
+		if loop.Sleep(ctx, max(pace, time.Until(next))) != nil {
+			return ctx.Err()
+		}
+	}
+}
+
+// update reads which files to check, and which of them are recorded as missing.
+func (c *Checker) update(ctx context.Context, now time.Time) error {
+	q := report.Query{From: now.Add(-period)}
+	redirects, err := c.opts.Reports.Redirects(ctx, q, maxFiles)
+	if err != nil {
+		return err
+	}
+	failures, err := c.opts.Reports.Failures(ctx, q, maxFiles)
+	if err != nil {
+		return err
+	}
+	type key struct{ packageID, path string }
+	known := make(map[key]*file, len(c.files))
+	for _, f := range c.files {
+		known[key{f.PackageID, f.Path}] = f
+	}
+	files := make(map[key]*file, len(redirects))
+	c.files = c.files[:0:0]
+	add := func(r report.Redirect) *file {
+		k := key{r.PackageID, r.Path}
+		f := files[k]
+		if f == nil {
+			if f = known[k]; f == nil {
+				f = &file{Redirect: r, next: now}
+			}
+			files[k], c.files = f, append(c.files, f)
+		}
+		return f
+	}
+	for _, r := range redirects {
+		add(r).Redirect = r
+	}
+	for _, r := range failures {
+		if r.Path == "" {
+			continue
+		}
+		f := add(report.Redirect{PackageID: r.PackageID, Path: r.Path, Domain: r.Domain})
+		if f.status == 0 && now.Sub(f.recorded) > settled { // recorded by another leader, or its end was lost
+			f.status, f.missing, f.recorded, f.next = r.Status, r.Since, r.Last, now
+			if f.status == unavailable {
+				f.missing = time.Time{}
+			}
+		}
+	}
+	for _, f := range c.files {
+		switch {
+		case f.host == "": // new; due needs its host
+			f.target = c.locate(ctx, f)
+		case f.status != 0 && c.locate(ctx, f) != f.target:
+			f.next = now // so that a corrected route ends the failure soon
+		}
+	}
+	return nil
+}
+
+// due returns the file to check next, or nil.
+func (c *Checker) due(now time.Time) (due *file) {
+	for _, f := range c.files {
+		if h := c.hosts[f.host]; !f.next.After(now) && (due == nil || f.next.Before(due.next)) && (h == nil || !h.next.After(now)) {
+			due = f
+		}
+	}
+	return due
+}
+
+// match finds the route of a file. It returns false if the URL isn't known from the path.
+func (c *Checker) match(ctx context.Context, f *file, m *table.Match) bool {
+	h := c.opts.Table().Host(f.Domain)
+	if h == nil || len(f.Path) > maxPath || strings.Contains(f.Path, "/"+helm.File+"/") || // a chart, whose URL is in the index
+		!h.Match(f.Path, "", m) || m.Rule.Package == nil || m.Rule.Package.ID != f.PackageID || m.Rule.Route == nil {
+		return false
+	}
+	// Other variables are from the query, which may decide where clients are redirected to.
+	known := slices.Concat(m.Vars, c.clients.Recognize(f.UserAgent).Extra, []event.Variable{{Name: variables.PackageName}})
+	for _, name := range f.Variables {
+		if !slices.ContainsFunc(known, func(v event.Variable) bool { return v.Name == name }) {
+			return false
+		}
+	}
+	_, _ = c.opts.Latest.Resolve(ctx, m) // without a version, clients are redirected to "latest" itself
+	return true
+}
+
+// fileSets returns the most downloaded files of each package at each of its origins.
+func (c *Checker) fileSets(ctx context.Context) (list []*fileSet) {
+	known := map[fileSetKey]*fileSet{}
+	var m table.Match
+	for _, f := range c.files {
+		if !c.match(ctx, f, &m) {
+			continue
+		}
+		urls := len(m.Rule.Route.Origins())
+		general := make([]string, urls-len(m.Rule.Route.Mirrors))
+		for i := range general {
+			general[i], _, _ = m.Expand(i) // an empty URL serves nothing
+		}
+		for i := range urls {
+			mirror, others := i >= len(general), general
+			if !mirror {
+				others = general[i+1:]
+			}
+			location, host, err := m.Expand(i)
+			if err != nil || mirror && (f.status != 0 || !f.missing.IsZero()) {
+				continue
+			}
+			scheme, _, _ := strings.Cut(location, "://")
+			k := fileSetKey{f.PackageID, origin.Key(origin.At(scheme, host))}
+			s := known[k]
+			if s == nil {
+				s = &fileSet{packageID: k.packageID, origin: k.origin, mirror: mirror}
+				known[k], list = s, append(list, s)
+			}
+			s.failover, s.mirror = s.failover || urls > 1, s.mirror && mirror
+			if len(s.files) < errorsToRefuse && !slices.Contains(s.files, location) {
+				s.files, s.others = append(s.files, location), append(s.others, others)
+			}
+		}
+	}
+	return list
+}
+
+// locate returns where clients of a file are redirected to.
+func (c *Checker) locate(ctx context.Context, f *file) (to target) {
+	var m table.Match
+	if !c.match(ctx, f, &m) {
+		return to
+	}
+	location, origin, err := m.Location(0)
+	if err != nil {
+		return to
+	}
+	first, _, _ := strings.Cut(strings.TrimPrefix(m.Rule.Route.IncomingPath, "/"), "/")
+	return target{location, origin, m.Origins() > 1, m.Rule.Kind == table.RegexpRule || strings.ContainsAny(first, "{*")}
+}
+
+// check requests a file from its origin, and records a change.
+func (c *Checker) check(ctx context.Context, f *file, now time.Time) {
+	f.next = now.Add(checkInterval)
+	if to := c.locate(ctx, f); to != f.target {
+		f.target = to
+		if f.status == 0 {
+			f.missing, f.existed = time.Time{}, false
+		}
+	}
+	if f.location == "" {
+		c.record(f, 0, now, now)
+		return
+	}
+	status, err := origin.FileStatus(ctx, c.opts.Origins.Transport(), f.location)
+	switch {
+	case ctx.Err() != nil:
+		return
+	case origin.Unreachable(err):
+		f.next = now // when the origin may be asked again
+		c.recordNoResponse(f.host, now)
+		return
+	case err != nil: // The request wasn't sent, for example because the address is private.
+		return
+	}
+	c.answered(f.host, now)
+	switch {
+	case status == http.StatusNotFound || status == http.StatusGone:
+		if f.missing.IsZero() {
+			f.missing, f.next = now, now.Add(confirmInterval)
+		} else if f.existed || f.status != 0 || !f.anything {
+			f.next = now.Add(recheckInterval)
+			c.record(f, status, f.missing, now)
+		}
+	case status >= 200 && status < 300 || status == http.StatusRequestedRangeNotSatisfiable: // an empty file has no first byte
+		f.missing, f.existed = time.Time{}, true
+		c.record(f, 0, now, now)
+	default: // This may only concern the gateway.
+		if f.status == 0 {
+			f.missing = time.Time{}
+		}
+		if status == http.StatusTooManyRequests {
+			c.hosts[f.host].next = now.Add(checkInterval)
+		}
+	}
+}
+
+// answered records a response of an origin.
+func (c *Checker) answered(name string, now time.Time) {
+	c.hosts[name] = &host{answered: now}
+	for _, f := range c.files {
+		if f.host == name && f.status == unavailable {
+			c.record(f, 0, now, now)
+			f.next = now
+		}
+	}
+}
+
+// recordNoResponse records a request without a response. If the origin is down, it records its files
+// as unavailable.
+func (c *Checker) recordNoResponse(name string, now time.Time) {
+	h := c.hosts[name]
+	if h == nil {
+		h = &host{}
+		c.hosts[name] = h
+	}
+	if h.failures++; h.failures == 1 {
+		h.silent = now
+	}
+	h.next = now.Add(min(time.Duration(h.failures)*recheckInterval, checkInterval))
+	if h.answered.IsZero() || h.failures < failuresToDown || now.Sub(h.silent) < silenceToDown {
+		return
+	}
+	// If no other origin answers either, the fault may be in the network of this node.
+	var other *file
+	answer := false
+	for _, f := range c.files {
+		if o := c.hosts[f.host]; o != nil && o != h && !o.answered.IsZero() {
+			other, answer = f, answer || o.answered.After(h.silent)
+		}
+	}
+	if other != nil && !answer {
+		other.next = now
+		return
+	}
+	for _, f := range c.files {
+		if f.host == name && !f.failover {
+			c.record(f, unavailable, h.silent, now)
+		}
+	}
+}
+
+// unavailable is the recorded status of files whose origin doesn't respond.
+const unavailable = http.StatusBadGateway
+
+// record stores a failure, or with status 0 its end, unless it is known.
+func (c *Checker) record(f *file, status int, since, now time.Time) {
+	if status == f.status && (status == 0 || now.Sub(f.recorded) < recordInterval) {
+		return
+	}
+	p := c.opts.View().Package(f.PackageID)
+	if p == nil {
+		return
+	}
+	f.status, f.recorded = status, now
+	e := &event.Event{
+		Type: event.FileCheck, Uncounted: event.Check, Time: now.UTC(), Status: status, OriginHost: f.host, UserAgent: origin.CheckAgent,
+		Owner: p.Owner, PackageID: p.ID, Package: p.Name, PackageType: string(p.Type), Domain: f.Domain, Path: f.Path,
+	}
+	if status != 0 {
+		e.Variables = []event.Variable{{Name: report.Since, Value: since.UTC().Format(time.DateTime)}}
+	}
+	c.opts.Recorder.Record(e)
+}

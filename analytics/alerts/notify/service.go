@@ -1,0 +1,218 @@
+// Package notify tells people about their packages by e-mail and webhook.
+//
+// Each message is stored in the catalog before it is sent, and removed after it was delivered. If
+// the leader fails in between, the next one sends the message again with the same ID.
+package notify
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/trust"
+	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// Options are what the service uses.
+type Options struct {
+	View      func() *catalog.View
+	Propose   func(ctx context.Context, cmd *catalog.Command) (catalog.Result, error)
+	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
+	Sealer    Sealer
+	Actor     catalog.Actor // the node, as an operator
+
+	Mail      *Mail             // nil: no e-mail
+	Transport http.RoundTripper // for webhooks; refuses private addresses unless the operator allows them
+	BaseURL   func() string     // of the admin pages, without a trailing slash
+
+	Reports  Reports
+	Releases *releases.Lists // nil: none are read
+
+	// Failures reads which origins currently fail, for all packages at once. Example returns a failure
+	// for previews.
+	Failures func(ctx context.Context) (FailuresOf, error)
+	Example  func(owner, packageID string) Failure
+
+	// Domains returns an owner's domains that are about to fail, or only those of one package.
+	Domains func(owner, packageID string) []Failure
+
+	// Cluster returns the problems of the nodes. Origin is a key that stays the same, and Since may be zero.
+	Cluster func(ctx context.Context) ([]Failure, error)
+
+	// Filters returns the filters of a segment.
+	Filters func(query string) []report.Filter
+
+	// Complete returns an error while events are missing from reports.
+	Complete func(ctx context.Context) error
+
+	Logger *slog.Logger
+	Now    func() time.Time // nil: time.Now
+}
+
+// Sealer encrypts subscriptions.
+type Sealer interface {
+	Seal(view *catalog.View, name string, plain []byte) (sealed []byte, err error)
+	Open(view *catalog.View, name string, sealed []byte) (plain []byte, err error)
+}
+
+// Reports returns statistics. See [report.Reader].
+type Reports interface {
+	Totals(ctx context.Context, q report.Query) (report.Totals, error)
+	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
+	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
+	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)
+	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
+}
+
+// FailuresOf returns the origins that fail for an owner's packages, or only for one of them.
+type FailuresOf func(owner, packageID string) ([]Failure, error)
+
+// Failure is an origin from which downloads fail, or a domain that is about to fail.
+type Failure struct {
+	Origin string // host
+	Since  time.Time
+	Title  string // "ghcr.io has been unavailable since 22:30 UTC."
+	Detail string // effects and remedy
+	Silent bool   // it gets no message, but the problem of an earlier one isn't over
+}
+
+// Service has the subscriptions, and sends their messages. It is safe for concurrent use.
+type Service struct {
+	opts   Options
+	logger *slog.Logger
+	client *http.Client
+	mailer *mailer // nil: no e-mail
+
+	mu     sync.Mutex             // guards manual
+	manual map[string][]time.Time // when users sent messages by hand in the last hour
+}
+
+// New returns a service.
+func New(opts Options) *Service {
+	if opts.Now == nil {
+		opts.Now = time.Now
+	}
+	s := &Service{
+		opts: opts, logger: opts.Logger, manual: make(map[string][]time.Time),
+		client: &http.Client{
+			Transport:     opts.Transport,
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
+	if opts.Mail != nil {
+		s.mailer = newMailer(opts.Mail, opts.BaseURL)
+	}
+	return s
+}
+
+// SendsMail reports whether this node can send e-mail.
+func (s *Service) SendsMail() bool { return s.opts.Mail != nil }
+
+// LinkProblem returns why the links in messages don't work everywhere, with the remedy, or "".
+func (s *Service) LinkProblem() string {
+	base := s.opts.BaseURL()
+	remedy := " until an operator sets its address at " + base + "/setup, or with --admin-url"
+	switch address.ReachIn(base) {
+	case address.OwnMachine:
+		return "Links in this message only work on the gateway’s own machine" + remedy
+	case address.OwnNetwork:
+		return "Links in this message only work in the gateway’s own network" + remedy
+	}
+	return ""
+}
+
+// DeliveryError is returned for a message that was not delivered.
+type DeliveryError struct{ Err error }
+
+func (e *DeliveryError) Error() string { return "not delivered: " + trust.Explain(e.Err.Error()) }
+func (e *DeliveryError) Unwrap() error { return e.Err }
+
+// Limits for the time to send one message. Mail servers delay their greeting on purpose, to put off spammers.
+const (
+	sendTimeout = 20 * time.Second
+	mailTimeout = time.Minute
+)
+
+// send delivers one message.
+func (s *Service) send(ctx context.Context, sub *Subscription, m Message) error {
+	timeout := sendTimeout
+	if sub.Channel == Email {
+		timeout = mailTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if notice := s.LinkProblem(); notice != "" && sub.Channel != Webhook {
+		m.Text += "\n\n" + notice
+	}
+	var err error
+	switch {
+	case sub.Channel != Email:
+		err = s.post(ctx, sub, m)
+	case s.mailer == nil:
+		err = errors.New("this node can't send e-mail; set --smtp-url on all nodes")
+	case sub.Automatic:
+		err = s.mailer.send(ctx, sub, m, s.opts.BaseURL()+m.Path, "")
+	default:
+		err = s.mailer.send(ctx, sub, m, s.opts.BaseURL()+m.Path, s.link("unsubscribe", sub))
+	}
+	if err != nil {
+		return &DeliveryError{err}
+	}
+	return nil
+}
+
+// ErrTooMany is returned to users who sent too many messages by hand.
+var ErrTooMany = errors.New("too many messages; try again in an hour")
+
+// maxByHand is how many messages a user can send by hand in an hour, on each node. They may go to
+// addresses that were not confirmed.
+const maxByHand = 10
+
+// Test sends a test message, or another request to confirm the address. If the message arrives at a
+// webhook that was turned off, it is turned on again. Errors: [*DeliveryError],
+// [ErrTooMany], [ErrNotFound], a [*Mistake] if the user is disabled.
+func (s *Service) Test(ctx context.Context, userID, id string) error {
+	sub, err := s.Get(userID, id)
+	if err != nil {
+		return err
+	}
+	if err := s.sendByHand(ctx, sub); err != nil || sub.Channel == Email {
+		return err
+	}
+	return s.Confirm(ctx, sub)
+}
+
+func (s *Service) sendByHand(ctx context.Context, sub *Subscription) error {
+	view := s.opts.View()
+	if view.IsDisabled(sub.UserID) {
+		return errDisabled
+	}
+	about, ok := sub.subject(view)
+	if !ok {
+		return ErrNotFound
+	}
+	now := s.opts.Now()
+	s.mu.Lock()
+	for user, times := range s.manual {
+		times = slices.DeleteFunc(times, func(t time.Time) bool { return now.Sub(t) > time.Hour })
+		if s.manual[user] = times; len(times) == 0 {
+			delete(s.manual, user)
+		}
+	}
+	allowed := len(s.manual[sub.UserID]) < maxByHand
+	if allowed {
+		s.manual[sub.UserID] = append(s.manual[sub.UserID], now)
+	}
+	s.mu.Unlock()
+	if !allowed {
+		return ErrTooMany
+	}
+	return s.send(ctx, sub, s.byHand(sub, about))
+}

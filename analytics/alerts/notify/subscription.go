@@ -1,0 +1,427 @@
+package notify
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+// Channel is how messages reach their recipient.
+type Channel string
+
+// Channels. All except Email are webhooks, which differ in their request body.
+const (
+	Email   Channel = "email"
+	Webhook Channel = "webhook"
+	Slack   Channel = "slack"
+	Discord Channel = "discord"
+	Teams   Channel = "teams"
+)
+
+// Channels returns all channels in the order of menus.
+func Channels() []Channel { return []Channel{Email, Slack, Discord, Teams, Webhook} }
+
+// Subscription is a user's request for messages about one package, one segment, or all packages of an
+// owner.
+type Subscription struct {
+	ID        string    `json:"id"`
+	UserID    string    `json:"user_id"`
+	PackageID string    `json:"package_id,omitempty"` // one of the three is set
+	SegmentID string    `json:"segment_id,omitempty"`
+	OwnerID   string    `json:"owner_id,omitempty"` // of an organization or user
+	Channel   Channel   `json:"channel"`
+	Address   string    `json:"address"` // e-mail address, or URL of the webhook, which is a secret
+	Kinds     []Kind    `json:"kinds"`
+	Key       string    `json:"key"` // authorizes the links in messages
+	CreatedAt time.Time `json:"created_at"`
+
+	// SigningKey signs the requests to a program's webhook. Subscriptions of earlier releases have none.
+	SigningKey string `json:"signing_key,omitempty"`
+
+	// Automatic is set if no user asked for it. It carries messages about releases to an owner who has no
+	// subscription, and is deleted when they are delivered.
+	Automatic bool `json:"automatic,omitempty"`
+
+	// Confirmed is set once the recipient has confirmed an e-mail address. Until then, it gets
+	// only the request to do so. A webhook is confirmed until it returns 410 Gone, and again by a
+	// test message that arrives.
+	Confirmed bool `json:"confirmed"`
+
+	// Week, Month and the days are the periods in which the last messages of these kinds were due.
+	Week         time.Time `json:"week"`
+	Month        time.Time `json:"month,omitzero"`
+	DownloadsDay time.Time `json:"downloads_day,omitzero"`
+	CompaniesDay time.Time `json:"companies_day,omitzero"`
+
+	// Failing has the origins and domains that a message was sent about, and when.
+	Failing map[string]time.Time `json:"failing,omitempty"`
+
+	// Recovered has those of them that a message was sent about because they work again.
+	Recovered map[string]bool `json:"recovered,omitempty"`
+
+	// Unusual is when there were last unusually many ("more") or few downloads ("fewer").
+	Unusual map[string]time.Time `json:"unusual,omitempty"`
+
+	// Pending are the messages that were not delivered yet. They are stored before they are sent,
+	// so that the next leader sends them with the same ID.
+	Pending []Message `json:"pending,omitempty"`
+
+	// Problem explains why the last delivery failed. It is empty if it succeeded.
+	Problem string `json:"problem,omitempty"`
+
+	version uint64
+}
+
+// Subscriptions are secrets of the catalog: addresses and URLs of webhooks are encrypted, and nodes
+// of earlier releases replicate them without knowing their contents.
+//
+// Earlier releases drop fields that they don't know when they lead. So they must not find subscriptions
+// that need them: each release with new fields stores these under another prefix.
+var secretPrefixes = []string{"notifications/", "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"}
+
+// secretName returns the name of the subscription's secret. It never changes.
+func (sub *Subscription) secretName() string {
+	prefix := secretPrefixes[0]
+	if sub.SegmentID != "" || slices.ContainsFunc(sub.Kinds, func(k Kind) bool { return k != OriginFailure && k != WeeklySummary }) {
+		prefix = secretPrefixes[1]
+	}
+	if sub.SigningKey != "" {
+		prefix = secretPrefixes[2]
+	}
+	if sub.Automatic {
+		prefix = secretPrefixes[3]
+	}
+	if slices.Contains(sub.Kinds, ClusterProblem) {
+		prefix = secretPrefixes[4]
+	}
+	return prefix + sub.UserID + "/" + sub.ID
+}
+
+// secret returns the secret of a user's subscription, or nil.
+func secret(view *catalog.View, userID, id string) *catalog.Secret {
+	for _, prefix := range secretPrefixes {
+		if s := view.SecretByName(prefix + userID + "/" + id); s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// maxPerUser is the maximum number of subscriptions of one user.
+const maxPerUser = 50
+
+// ErrNotFound is returned for a subscription that doesn't exist.
+var ErrNotFound = errors.New("no such subscription")
+
+// Mistake is an invalid field of a new subscription.
+type Mistake struct {
+	Field   string // "about", "channel", "address", "kind"
+	Message string // a sentence with the remedy
+}
+
+func (m *Mistake) Error() string { return m.Message }
+
+var errDisabled = &Mistake{"", "The user is disabled and gets no messages. An operator can enable the user again."}
+
+// subject is what a subscription is about.
+type subject struct {
+	name      string // acme/rocket or acme
+	owner     string
+	packageID string
+	path      string // of its page
+	filters   string // of a segment
+	events    bool   // it has events instead of downloads
+}
+
+// subject returns what the subscription is about, or false if it doesn't exist or the user may no
+// longer see it.
+func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
+	user := view.User(sub.UserID)
+	if user == nil {
+		return subject{}, false
+	}
+	if sub.PackageID != "" {
+		p := view.Package(sub.PackageID)
+		if p == nil || !view.MaySee(user, p) {
+			return subject{}, false
+		}
+		return subject{name: display.PackageName(p), owner: p.Owner, packageID: p.ID, path: display.PackagePath(p), events: p.Type == catalog.Event}, true
+	}
+	if sub.SegmentID != "" {
+		segment := view.Segment(sub.SegmentID)
+		if segment == nil || !user.Operator && view.Role(user.ID, segment.Owner) == "" {
+			return subject{}, false
+		}
+		path := "/?owner=" + url.QueryEscape(segment.Owner) + "&" + segment.Query
+		return subject{name: segment.Name + " (" + segment.Owner + ")", owner: segment.Owner, path: path, filters: segment.Query}, true
+	}
+	owner, ownerID := "", sub.ownerNow(view)
+	if org := view.OrganizationByID(ownerID); org != nil {
+		owner = org.Name
+	} else if u := view.User(ownerID); u != nil {
+		owner = u.Name
+	}
+	if owner == "" || !user.Operator && view.Role(user.ID, owner) == "" {
+		return subject{}, false
+	}
+	return subject{name: owner, owner: owner, path: "/?owner=" + url.QueryEscape(owner)}, true
+}
+
+// ownerNow returns the ID of the owner of the packages that the subscription is for. If its user was
+// converted to an organization, that has them.
+func (sub *Subscription) ownerNow(view *catalog.View) string {
+	if view.User(sub.OwnerID) != nil {
+		if org := view.ConvertedTo(sub.OwnerID, sub.CreatedAt); org != nil {
+			return org.ID
+		}
+	}
+	return sub.OwnerID
+}
+
+// query returns the query for the downloads or events in a time.
+func (s *Service) query(about subject, from, to time.Time) report.Query {
+	q := report.Query{Owner: about.owner, PackageID: about.packageID, From: from, To: to, Measure: report.Downloads}
+	if about.filters != "" {
+		q.Filters = s.opts.Filters(about.filters)
+	}
+	if about.events {
+		q.Measure = report.Events
+	}
+	return q
+}
+
+// About returns the name of the package or owner, or "" if the user may no longer see it.
+func (s *Service) About(sub *Subscription) string {
+	about, _ := sub.subject(s.opts.View())
+	return about.name
+}
+
+// PossibleKinds returns the kinds of messages about the subject, in the order of forms.
+func (sub *Subscription) PossibleKinds(view *catalog.View) []Kind {
+	return slices.DeleteFunc(Kinds(), func(k Kind) bool { return !sub.allows(view, k) })
+}
+
+// allows reports whether the subscription can get messages of a kind now.
+func (sub *Subscription) allows(view *catalog.View, k Kind) bool {
+	if k == ClusterProblem {
+		user := view.User(sub.UserID)
+		return user != nil && user.Operator && sub.OwnerID != ""
+	}
+	return sub.SegmentID == "" || k.ofSegments()
+}
+
+// Recipient returns the address as it may be shown. Only the host of a webhook isn't secret.
+func (sub *Subscription) Recipient() string {
+	if sub.Channel == Email {
+		return sub.Address
+	}
+	if u, err := url.Parse(sub.Address); err == nil {
+		return u.Host
+	}
+	return ""
+}
+
+// read decrypts a subscription.
+func (s *Service) read(view *catalog.View, secret *catalog.Secret) (*Subscription, error) {
+	if secret == nil {
+		return nil, ErrNotFound
+	}
+	sub := &Subscription{version: secret.Version}
+	return sub, s.open(view, secret, sub)
+}
+
+// open decrypts and decodes a secret.
+func (s *Service) open(view *catalog.View, secret *catalog.Secret, into any) error {
+	plain, err := s.opts.Sealer.Open(view, secret.Name, secret.Sealed)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(plain, into)
+}
+
+// list returns the subscriptions of a user, or of all users if owner is "". It skips those that this
+// node can't decrypt.
+func (s *Service) list(owner string) (list []*Subscription) {
+	view := s.opts.View()
+	for _, prefix := range secretPrefixes {
+		for secret := range view.Secrets(prefix + owner) {
+			sub, err := s.read(view, secret)
+			if err != nil {
+				s.logger.Warn("cannot read a subscription", "subscription", secret.ID, "err", err)
+				continue
+			}
+			list = append(list, sub)
+		}
+	}
+	return list
+}
+
+// Of returns a user's subscriptions, oldest first.
+func (s *Service) Of(userID string) []*Subscription {
+	list := slices.DeleteFunc(s.list(userID+"/"), func(sub *Subscription) bool { return sub.Automatic })
+	slices.SortStableFunc(list, func(a, b *Subscription) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	return list
+}
+
+// Get returns a subscription of a user. Error: [ErrNotFound].
+func (s *Service) Get(userID, id string) (*Subscription, error) {
+	view := s.opts.View()
+	return s.read(view, secret(view, userID, id))
+}
+
+// save returns the command that stores a subscription, unless it was changed in the meantime.
+func (s *Service) save(sub *Subscription) (*catalog.Command, error) {
+	return s.seal(sub.ID, sub.secretName(), sub.version, sub)
+}
+
+// seal returns the command that stores a value as a secret, if that still has a version.
+func (s *Service) seal(id, name string, version uint64, value any) (*catalog.Command, error) {
+	plain, err := json.Marshal(value)
+	if err != nil {
+		return nil, err
+	}
+	sealed, err := s.opts.Sealer.Seal(s.opts.View(), name, plain)
+	if err != nil {
+		return nil, err
+	}
+	return s.command(catalog.Op{Secret: &catalog.Secret{ID: id, Name: name, Sealed: sealed}, IfVersion: &version}), nil
+}
+
+func (s *Service) command(op catalog.Op) *catalog.Command {
+	return catalog.NewCommand(s.opts.Now(), s.opts.Actor, op)
+}
+
+func (s *Service) propose(ctx context.Context, cmd *catalog.Command) error {
+	result, err := s.opts.Propose(ctx, cmd)
+	return errors.Join(err, result.Err())
+}
+
+// Subscribe stores a new subscription, and sets its ID. An e-mail address first gets a message
+// that asks for confirmation. Errors: [*Mistake], [*DeliveryError], [ErrTooMany], those of
+// Options.Propose.
+func (s *Service) Subscribe(ctx context.Context, sub *Subscription) error {
+	if err := s.check(sub); err != nil {
+		return err
+	}
+	now := s.opts.Now().UTC()
+	sub.ID, sub.Key, sub.CreatedAt, sub.version = catalog.NewID(), rand.Text(), now, 0
+	sub.Week = weekOf(now)
+	sub.Month, sub.DownloadsDay, sub.CompaniesDay = monthOf(now), now.Truncate(day), now.Truncate(day)
+	sub.Confirmed = sub.Channel != Email
+	if sub.Channel == Webhook {
+		sub.SigningKey = newSigningKey()
+	}
+	if !sub.Confirmed {
+		if err := s.sendByHand(ctx, sub); err != nil {
+			return err
+		}
+	}
+	cmd, err := s.save(sub)
+	if err != nil {
+		return err
+	}
+	return s.propose(ctx, cmd)
+}
+
+func (s *Service) check(sub *Subscription) error {
+	view := s.opts.View()
+	if view.IsDisabled(sub.UserID) {
+		return errDisabled
+	}
+	if _, ok := sub.subject(view); !ok {
+		return &Mistake{"about", "Choose a package, segment or organization that you can see."}
+	}
+	if sub.SegmentID != "" && slices.ContainsFunc(sub.Kinds, func(k Kind) bool { return !k.ofSegments() }) {
+		return &Mistake{"kind", "Messages about failures are not available for a segment. Subscribe to a package or an organization."}
+	}
+	if slices.Contains(sub.Kinds, ClusterProblem) && !sub.allows(view, ClusterProblem) {
+		return &Mistake{"kind", "Only operators get messages about the cluster, with a notification for all packages of an owner."}
+	}
+	if len(sub.Kinds) == 0 {
+		return &Mistake{"kind", "Select at least one kind of message."}
+	}
+	for _, k := range sub.Kinds {
+		if !slices.Contains(Kinds(), k) {
+			return &Mistake{"kind", fmt.Sprintf("%q is not a kind of message. Use one or more of %v.", k, Kinds())}
+		}
+	}
+	sub.Address = strings.TrimSpace(sub.Address)
+	switch {
+	case !slices.Contains(Channels(), sub.Channel):
+		return &Mistake{"channel", "Choose where to send the messages."}
+	case sub.Channel == Email && s.opts.Mail == nil:
+		return &Mistake{"channel", "This gateway can’t send e-mail yet. An operator can set --smtp-url, or you can use a webhook."}
+	case sub.Channel == Email:
+		if !text.IsAddress(sub.Address) || len(sub.Address) > catalog.MaxNameBytes {
+			return &Mistake{"address", "Enter an e-mail address, such as kim@example.org."}
+		}
+	default:
+		u, err := url.Parse(sub.Address)
+		if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || len(sub.Address) > catalog.MaxLongTextBytes {
+			return &Mistake{"address", "Enter the URL of the webhook. It starts with https://."}
+		}
+	}
+	if len(s.Of(sub.UserID)) >= maxPerUser {
+		return &Mistake{"", "You have the maximum number of notifications. Remove one first."}
+	}
+	return nil
+}
+
+// Unsubscribe deletes a subscription. It succeeds if none exists.
+func (s *Service) Unsubscribe(ctx context.Context, userID, id string) error {
+	secret := secret(s.opts.View(), userID, id)
+	if secret == nil {
+		return nil
+	}
+	return s.propose(ctx, s.command(deletion(secret.ID)))
+}
+
+func deletion(id string) catalog.Op {
+	return catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSecret, ID: id}}
+}
+
+// link returns the URL of a page for the recipient of a message, who may not have an account.
+func (s *Service) link(action string, sub *Subscription) string {
+	return s.opts.BaseURL() + "/notifications/" + action + "?secret=" + strings.Join([]string{sub.UserID, sub.ID, sub.Key}, ".")
+}
+
+// BySecret returns the subscription for the secret of a link in a message. Error: [ErrNotFound].
+func (s *Service) BySecret(secret string) (*Subscription, error) {
+	parts := strings.Split(secret, ".")
+	if len(parts) != 3 {
+		return nil, ErrNotFound
+	}
+	sub, err := s.Get(parts[0], parts[1])
+	if err != nil {
+		return nil, err
+	}
+	if sub.Automatic || subtle.ConstantTimeCompare([]byte(sub.Key), []byte(parts[2])) != 1 {
+		return nil, ErrNotFound
+	}
+	return sub, nil
+}
+
+// Confirm starts the messages of a subscription, if they are off.
+func (s *Service) Confirm(ctx context.Context, sub *Subscription) error {
+	if sub.Confirmed {
+		return nil
+	}
+	sub.Confirmed, sub.Problem = true, ""
+	cmd, err := s.save(sub)
+	if err != nil {
+		return err
+	}
+	return s.propose(ctx, cmd)
+}

@@ -1,0 +1,199 @@
+package notify
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf16"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+// body returns the request body of a channel.
+func body(c Channel, m Message, details, unsubscribe string) any {
+	switch c {
+	case Slack: // https://docs.slack.dev/messaging/formatting-message-text
+		escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace
+		return map[string]any{
+			"text": "*" + escape(m.Title) + "*\n" + escape(m.Text) + "\n<" + details + "|Details> · <" + unsubscribe + "|Unsubscribe>",
+		}
+	case Discord: // https://docs.discord.com/developers/resources/webhook#execute-webhook
+		return map[string]any{
+			"content":          discordText(m, details, unsubscribe),
+			"allowed_mentions": map[string]any{"parse": []string{}}, // a name such as @everyone notifies nobody
+		}
+	case Teams: // a flow that posts the adaptive card of a webhook request
+		block := func(text string, more map[string]any) map[string]any {
+			b := map[string]any{"type": "TextBlock", "text": text, "wrap": true}
+			maps.Copy(b, more)
+			return b
+		}
+		open := func(title, to string) map[string]any {
+			return map[string]any{"type": "Action.OpenUrl", "title": title, "url": to}
+		}
+		return map[string]any{"type": "message", "attachments": []any{map[string]any{
+			"contentType": "application/vnd.microsoft.card.adaptive",
+			"content": map[string]any{
+				"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.4",
+				"body": []any{
+					block(m.Title, map[string]any{"weight": "Bolder", "size": "Medium"}),
+					block(strings.ReplaceAll(m.Text, "\n", "\n\n"), nil), // Markdown joins single lines
+				},
+				"actions": []any{open("Details", details), open("Unsubscribe", unsubscribe)},
+			},
+		}}}
+	}
+	m.Path = ""
+	return struct {
+		Message
+		URL         string `json:"url"`
+		Unsubscribe string `json:"unsubscribe_url"`
+	}{m, details, unsubscribe}
+}
+
+// statusError is returned if a webhook rejects a message.
+type statusError struct {
+	code   int
+	reason string        // as the webhook says, or empty
+	wait   time.Duration // as the webhook asks, or zero
+}
+
+func (e *statusError) Error() string {
+	text := strings.TrimSpace(fmt.Sprintf("the webhook returned status %d %s", e.code, http.StatusText(e.code)))
+	if e.reason != "" {
+		text += ": " + e.reason
+	}
+	return text
+}
+
+// plainReason matches a few words without digits. Users choose the URL, so they must not get to read other
+// responses, such as pages, addresses or keys.
+var plainReason = regexp.MustCompile(`^[A-Za-z][A-Za-z _.,'-]{0,79}$`)
+
+// reason returns why a chat refuses a message, or "". Slack sends a code as text, Discord and Mattermost a
+// message in JSON, and Teams an error with a code.
+func reason(status int, body []byte) string {
+	if status/100 != 4 {
+		return ""
+	}
+	var refusal struct {
+		Message string
+		Error   struct{ Code string }
+	}
+	_ = json.Unmarshal(body, &refusal) // other responses leave the fields empty
+	return slicesx.Find([]string{refusal.Message, refusal.Error.Code, strings.TrimSpace(string(body))}, plainReason.MatchString)
+}
+
+// discordLimit is how many characters a message may have.
+const discordLimit = 2000
+
+// discordText returns a message within the limit, with its links. Only the text is shortened, except for very
+// long titles and the link to a segment with many filters.
+func discordText(m Message, details, unsubscribe string) string {
+	title := "**" + shorten(m.Title, discordLimit/4) + "**\n"
+	links := "\n[Details](<" + details + ">) · [Unsubscribe](<" + unsubscribe + ">)"
+	if characters(links) > discordLimit/2 {
+		links = "\n[Unsubscribe](<" + unsubscribe + ">)"
+	}
+	return title + shorten(m.Text, discordLimit-characters(title)-characters(links)) + links
+}
+
+// characters returns the length of a text in UTF-16, which is never less than what chats count.
+func characters(text string) int { return len(utf16.Encode([]rune(text))) }
+
+// shorten returns a text with at most limit characters.
+func shorten(text string, limit int) string {
+	if characters(text) <= limit {
+		return text
+	}
+	length := 1 // of the ellipsis
+	for i, r := range text {
+		if length += utf16.RuneLen(r); length > limit {
+			return text[:i] + "…"
+		}
+	}
+	return text
+}
+
+// keyPrefix begins the signing keys of Standard Webhooks.
+const keyPrefix = "whsec_"
+
+func newSigningKey() string {
+	key := make([]byte, 32)
+	rand.Read(key) //nolint:errcheck // never fails
+	return keyPrefix + base64.StdEncoding.EncodeToString(key)
+}
+
+// sign returns the signature of a request (https://www.standardwebhooks.com).
+func sign(key, id, sent string, body []byte) (string, error) {
+	secret, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(key, keyPrefix))
+	if err != nil {
+		return "", fmt.Errorf("read the signing key: %w", err)
+	}
+	mac := hmac.New(sha256.New, secret)
+	mac.Write([]byte(id + "." + sent + "."))
+	mac.Write(body)
+	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil)), nil
+}
+
+// post sends a message to a webhook. Its errors don't contain the URL, which is a secret.
+func (s *Service) post(ctx context.Context, sub *Subscription, m Message) error {
+	data, err := json.Marshal(body(sub.Channel, m, s.opts.BaseURL()+m.Path, s.link("unsubscribe", sub)))
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, sub.Address, bytes.NewReader(data))
+	if err != nil {
+		return errors.New("the URL is invalid")
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("User-Agent", "tallygate")
+	req.Header.Set("Webhook-Id", m.ID)
+	if sub.SigningKey != "" {
+		sent := strconv.FormatInt(s.opts.Now().Unix(), 10)
+		signature, err := sign(sub.SigningKey, m.ID, sent, data)
+		if err != nil {
+			return err
+		}
+		req.Header.Set("Webhook-Timestamp", sent)
+		req.Header.Set("Webhook-Signature", signature)
+	}
+	resp, err := s.client.Do(req)
+	if err != nil {
+		var sent *url.Error
+		switch {
+		case errors.Is(err, origin.ErrPrivateAddress), errors.Is(err, origin.ErrUnresolved):
+			return errors.New("the webhook has a private address; an operator can allow it with --allow-private-origins")
+		case errors.As(err, &sent):
+			return sent.Err
+		}
+		return err
+	}
+	defer resp.Body.Close()                                    //nolint:errcheck // nothing depends on it
+	answer, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // also keeps the connection for the next message
+	if resp.StatusCode < 200 || resp.StatusCode > 299 {
+		return &statusError{resp.StatusCode, reason(resp.StatusCode, answer), origin.RetryAfter(resp)}
+	}
+	if sub.Channel != Webhook && undelivered.Match(answer) {
+		return errors.New("the chat's response says that the message wasn't delivered, or is a web page; check the webhook's URL")
+	}
+	return nil
+}
+
+// undelivered matches failures with status 200: those of Teams' connectors and Slack's API, and pages.
+var undelivered = regexp.MustCompile(`(?i)^\s*(?:webhook message delivery failed|\{\s*"ok"\s*:\s*false|<!doctype html|<html)`)

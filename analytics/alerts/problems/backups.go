@@ -1,0 +1,73 @@
+package problems
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+)
+
+// backupOverdue is the age of the last backup at which daily backups have clearly stopped.
+const backupOverdue = 7 * 24 * time.Hour
+
+// backupProblems returns at most one problem, because one backup solves both kinds.
+func (v viewer) backupProblems(c *Cluster) List {
+	// The node that makes the backups may be one that didn't answer.
+	if slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Report == nil }) {
+		return nil
+	}
+	if list := v.singleCopy(c); list != nil {
+		return list
+	}
+
+	last := c.lastBackup()
+	if last.IsZero() || v.now.Sub(last) <= backupOverdue {
+		return nil
+	}
+	return List{{
+		Check: Backups, Kind: "backup-old", Severity: Warning, Since: last.Add(backupOverdue),
+		Title:  "The last backup is " + count(int(v.now.Sub(last).Hours()/24), "day", "days") + " old",
+		Cause:  "No node has written one since " + v.moment(last) + ".",
+		Effect: "Downloads continue, but later changes can’t be restored.",
+		Action: Action{Text: "Run `tallygate backup` every day."},
+	}}
+}
+
+// singleCopy returns the problem of statistics that have had no second copy for more than a week.
+func (v viewer) singleCopy(c *Cluster) List {
+	stores := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return !n.Analytics })
+	if len(stores) != 1 || stores[0].FirstDay.IsZero() {
+		return nil
+	}
+	only := stores[0]
+
+	var copied time.Time
+	for i := range c.Nodes {
+		copied = timex.Latest(copied, c.Nodes[i].StatisticsBackup)
+	}
+	since := timex.Latest(copied, only.FirstDay)
+	nothingNew := !copied.IsZero() && !only.LastEvent.After(copied)
+	if v.now.Sub(since) <= backupOverdue || nothingNew {
+		return nil
+	}
+
+	cause := "No backup has them, nor an archive on another disk, and " + only.Name + " is the only analytics node."
+	if !copied.IsZero() {
+		cause = "The last backup with statistics is from " + v.moment(copied) + ", and " + only.Name + " is the only analytics node."
+	}
+	return List{{
+		Check: Backups, Kind: "statistics-on-one-disk", Severity: Warning, Since: since.Add(backupOverdue),
+		Title:  "Statistics of " + count(int(v.now.Sub(since).Hours()/24), "day", "days") + " exist on one disk only",
+		Cause:  cause,
+		Effect: "Downloads continue, but these statistics are lost if that disk fails.",
+		Action: Action{Text: "Run `tallygate backup FILE` every day, and keep the file on another machine."},
+		Nodes:  []string{only.Name},
+	}}
+}
+
+func (c *Cluster) lastBackup() (last time.Time) {
+	for i := range c.Nodes {
+		last = timex.Latest(last, c.Nodes[i].Backup)
+	}
+	return last
+}

@@ -1,0 +1,277 @@
+package problems
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+const (
+	// grace is how long a node may be away or behind, as it is during a restart.
+	grace = time.Minute
+	// renewalOverdue is the remaining lifetime of a node's certificate at which its renewal has failed.
+	// It lives for a month, and is renewed in the last third.
+	renewalOverdue = 7 * 24 * time.Hour
+	// enoughDisk is the free space in bytes that is enough on a disk of any size.
+	enoughDisk = 20e9
+)
+
+// Cluster is the state of all nodes, as one of them sees it.
+type Cluster struct {
+	Nodes      []Node
+	Leaderless error     // see [cluster.Cluster.Leaderless]
+	Started    time.Time // of the node that asked
+}
+
+// Node is a member with what it and others have observed.
+type Node struct {
+	cluster.Member
+	Observed
+	Origins []origin.Health
+
+	// Gateway is why the last request to its gateway failed, or nil. It has failed since GatewaySince.
+	Gateway      error
+	GatewaySince time.Time
+}
+
+// Observed is what a node reports about itself. Nodes of earlier releases report nothing.
+type Observed struct {
+	Faults []Fault `json:"faults,omitempty"`
+
+	// Backup is when it last copied the catalog to a backup or archive, and StatisticsBackup the statistics.
+	Backup           time.Time `json:"backup,omitzero"`
+	StatisticsBackup time.Time `json:"statistics_backup,omitzero"`
+
+	// FirstDay and LastEvent are the bounds of what its store has. They are zero without a store.
+	FirstDay  time.Time `json:"first_day,omitzero"`
+	LastEvent time.Time `json:"last_event,omitzero"`
+}
+
+type nodeFacts struct {
+	Cluster
+	at   time.Time
+	uses map[string]*Use // of the origins that fail, by [hostOf]
+
+	elsewhere map[string]reach // of the origins that are down for some nodes
+}
+
+func (f *Finder) readNodes(ctx context.Context, last nodeFacts) nodeFacts {
+	facts := nodeFacts{Cluster: f.opts.Cluster(ctx), at: f.opts.Now()}
+	facts.Nodes = slices.DeleteFunc(facts.Nodes, func(n Node) bool { return n.State == cluster.StateLeft })
+	facts.uses = failingUses(f.opts.View(), &facts)
+	facts.elsewhere = f.tryElsewhere(ctx, &facts, last.elsewhere)
+	return facts
+}
+
+// named returns the names of the nodes that meet a condition.
+func (c *Cluster) named(meets func(*Node) bool) (names []string) {
+	for i := range c.Nodes {
+		if meets(&c.Nodes[i]) {
+			names = append(names, c.Nodes[i].Name)
+		}
+	}
+	return names
+}
+
+// responds reports whether the other nodes hear from it.
+func (n *Node) responds() bool {
+	return n.State == cluster.StateAlive || n.State == cluster.StateDraining
+}
+
+// serves reports whether it takes new clients.
+func (n *Node) serves() bool { return n.State == cluster.StateAlive && n.Gateway == nil }
+
+// since returns when the node got its state. Nothing is known of the time before the asking node started.
+func (c *Cluster) since(n *Node) time.Time {
+	if n.Since == nil {
+		return c.Started
+	}
+	return *n.Since
+}
+
+// voters returns the numbers of all voters, and of those that respond.
+func (c *Cluster) voters() (all, up int) {
+	votes := func(n *Node) bool { return n.Role != cluster.RoleReplica }
+	return len(c.named(votes)), len(c.named(func(n *Node) bool { return votes(n) && n.responds() }))
+}
+
+// clockOffsets returns how far the clock of each node is ahead of most others, by name. The reports compare
+// it with the asking node, whose own clock may be the wrong one.
+func (c *Cluster) clockOffsets() map[string]time.Duration {
+	offsets := map[string]time.Duration{}
+	var all []time.Duration
+	for i := range c.Nodes {
+		if n := &c.Nodes[i]; n.Report != nil {
+			offsets[n.Name] = time.Duration(n.Report.ClockOffset * float64(time.Millisecond))
+			all = append(all, offsets[n.Name])
+		}
+	}
+	if len(all) > 2 {
+		slices.Sort(all)
+		for name := range offsets {
+			offsets[name] -= all[len(all)/2]
+		}
+	}
+	return offsets
+}
+
+// NodePath returns the path of a node's page.
+func NodePath(name string) string { return "/cluster/" + url.PathEscape(name) }
+
+// onNodes returns an action that a person takes on the machines of nodes.
+func onNodes(names []string, text string) Action {
+	return Action{Text: text, Label: "Show " + names[0], Path: NodePath(names[0])}
+}
+
+// EventDelay returns the age of the oldest event of a node that no analytics node has stored.
+func EventDelay(r *cluster.Report) time.Duration {
+	if r == nil || r.Vitals.Unshipped == 0 || r.Vitals.OldestUnshipped.IsZero() {
+		return 0
+	}
+	return max(0, r.Time.Sub(r.Vitals.OldestUnshipped))
+}
+
+const continues = "Downloads continue."
+
+func (v viewer) nodeProblems(c *nodeFacts) (list List) {
+	if !v.Cluster {
+		return nil
+	}
+	list = append(v.leaderProblems(&c.Cluster), v.faultProblems(&c.Cluster)...)
+	if !v.operator() {
+		return list
+	}
+	offsets := c.clockOffsets()
+	for i := range c.Nodes {
+		n := &c.Nodes[i]
+		for _, p := range append(v.reachProblems(&c.Cluster, n), v.reportProblems(n, offsets[n.Name])...) {
+			if p.Nodes, p.node = []string{n.Name}, n.Name; p.Action.Path == "" {
+				p.Action = onNodes(p.Nodes, p.Action.Text)
+			}
+			p.Severity, p.Effect = cmp.Or(p.Severity, Warning), cmp.Or(p.Effect, continues)
+			list = append(list, p)
+		}
+	}
+	return append(list, v.backupProblems(&c.Cluster)...)
+}
+
+func (v viewer) leaderProblems(c *Cluster) List {
+	if !errors.Is(c.Leaderless, cluster.ErrNoLeader) {
+		return nil
+	}
+	p := Problem{
+		Check: Changes, Kind: "no-leader", Severity: Warning, Title: "The configuration can’t be changed",
+		Cause: "The cluster has no leader.", Effect: continues, Action: Action{Text: "Try again later, or tell an operator."},
+	}
+	if v.operator() {
+		// The rest of the error is the remedy.
+		p.Action.Text = sentence(strings.TrimLeft(strings.TrimPrefix(c.Leaderless.Error(), cluster.ErrNoLeader.Error()), ".; "))
+		if p.Nodes = c.named(func(n *Node) bool { return n.Role != cluster.RoleReplica && !n.State.Present() }); len(p.Nodes) > 0 {
+			p.Action = onNodes(p.Nodes, p.Action.Text)
+		}
+	}
+	return List{p}
+}
+
+// reachProblems returns the problem of a node that clients or other nodes don't reach.
+func (v viewer) reachProblems(c *Cluster, n *Node) List {
+	since := c.since(n)
+	settled := v.now.Sub(since) >= grace
+	switch {
+	case !n.State.Present() && settled:
+		p := Problem{
+			Check: Downloads, Kind: "node-down", Since: since, Title: n.Name + " doesn’t respond", Cause: "It hasn’t been heard from since " + v.moment(since) + ".",
+			Action: Action{Text: "Start it again, or remove it with `tallygate remove`.", Label: "How to restart it", Path: NodePath(n.Name), Obvious: true},
+		}
+		if n.State == cluster.StateStopped {
+			p.Cause = "It was stopped at " + v.moment(since) + "."
+		}
+		others := c.named(func(o *Node) bool { return o.serves() && o.Region == n.Region })
+		if len(others) == 0 {
+			others = c.named((*Node).serves)
+		}
+		p.Effect = some(others) + verb(others, " answers", " answer") + " its downloads."
+		if len(others) == 0 {
+			p.Severity, p.Effect, p.blocks = Critical, "No other node takes new clients.", "those from "+n.Name
+		}
+		if all, up := c.voters(); n.Role != cluster.RoleReplica && up > all/2 {
+			p.Effect += " Changes are possible until " + count(up-all/2, "more voter fails.", "more voters fail.")
+		}
+		return List{p}
+	case n.responds() && n.Gateway != nil && v.now.Sub(n.GatewaySince) >= grace:
+		p := Problem{
+			Check: Downloads, Kind: "gateway-down", Since: n.GatewaySince, Title: "The gateway of " + n.Name + " doesn’t respond",
+			Cause: "Since " + v.moment(n.GatewaySince) + ": " + n.Gateway.Error() + ".", Effect: "It is drained, so new clients use other nodes.",
+			Action: Action{Text: "Check its log, and that the other nodes can reach the gateway’s port."},
+		}
+		if n.State != cluster.StateDraining {
+			p.Severity, p.Effect, p.blocks = Critical, "Downloads fail for clients that are sent to it.", "those from "+n.Name
+		}
+		return List{p}
+	case n.responds() && n.Report == nil && settled:
+		return List{{
+			Check: Downloads, Kind: "node-slow", Title: n.Name + " can’t be checked", Cause: "It runs, but didn’t answer within a second.",
+			Effect: "Its downloads may be slow.", Action: Action{Text: "Check its load, and that the other nodes can reach its cluster port."},
+		}}
+	}
+	return nil
+}
+
+// reportProblems returns the problems that the figures of a node show.
+func (v viewer) reportProblems(n *Node, offset time.Duration) (list List) {
+	r := n.Report
+	if r == nil {
+		return nil
+	}
+	add := func(check Check, kind, title, cause, effect, action string) {
+		list = append(list, Problem{Check: check, Kind: kind, Title: title, Cause: cause, Effect: effect, Action: Action{Text: action}})
+	}
+	stopped := slices.ContainsFunc(n.Faults, func(f Fault) bool { return f.Kind == RecordingStopped })
+	if free := r.Vitals.DiskFree; free < min(r.Vitals.DiskTotal/10, enoughDisk) {
+		add(Disks, "disk-low", "The disk of "+n.Name+" is almost full", "Only "+display.Bytes(free)+" of "+display.Bytes(r.Vitals.DiskTotal)+" are free.",
+			"Downloads continue, but aren’t counted once it is full.", "Free some space, or enlarge the disk.")
+	}
+	if delay := EventDelay(r); delay > grace && !stopped {
+		add(Statistics, "events-wait", "Events of "+n.Name+" aren’t stored", "The oldest has waited for "+display.Duration(delay)+".",
+			"Downloads continue, and are counted later.", "Check that an analytics node runs and can reach this one.")
+	}
+	if offset.Abs() > max(time.Second, time.Duration(n.RoundTrip*float64(time.Millisecond))) {
+		direction := " ahead of"
+		if offset < 0 {
+			direction = " behind"
+		}
+		add(Clocks, "clock-offset", "The clock of "+n.Name+" is wrong", "It is "+display.Duration(offset.Abs())+direction+" the others.",
+			"Downloads continue, but are recorded with the wrong time.", "Turn on time synchronization (NTP) on all nodes.")
+	}
+	if r.Diverged {
+		add(Changes, "diverged", "The configuration of "+n.Name+" has diverged", "Its raft state differs from the configuration that it served.", "It may serve other routes than the rest.",
+			"Save a copy of its data directory for a bug report, remove the node, and let it join again with an empty one.")
+	}
+	if n.CatalogLag > 0 && v.missesOldChange(n.CatalogVersion) {
+		add(Changes, "catalog-behind", n.Name+" serves an outdated configuration", "It lacks "+count(int(min(n.CatalogLag, 1<<30)), "change", "changes")+".",
+			"Its downloads follow the earlier routes.", "Check that it can reach the cluster port of the other nodes.")
+	}
+	if at := r.CertificateExpires; !at.IsZero() && at.Sub(v.now) < renewalOverdue {
+		add(Certificates, "node-certificate", "The cluster certificate of "+n.Name+" wasn’t renewed", "It is valid until "+v.moment(at)+".",
+			"Downloads continue, but the node needs it to talk to the others.", "Check its clock, and that it can reach the leader.")
+	}
+	return list
+}
+
+// missesOldChange reports whether a version of the catalog lacks a change that should have arrived by now.
+func (v viewer) missesOldChange(version uint64) bool {
+	for e := range v.view.AuditBefore(0) {
+		if e.Version <= version || v.now.Sub(e.Time) > grace {
+			return e.Version > version
+		}
+	}
+	return false
+}

@@ -1,0 +1,163 @@
+package problems
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+const (
+	vulnerableDays = 7    // of the downloads that make a vulnerable version a problem
+	maxVersions    = 1000 // whose downloads are read
+	maxLinked      = 50   // versions in the filter of a link
+
+	// countsAge is how long the downloads of a package with advisories are kept. Each needs queries of its own.
+	countsAge = 5 * time.Minute
+)
+
+type releaseFacts struct {
+	packages []packageFacts // those with advisories or replaced files
+	err      error
+}
+
+type packageFacts struct {
+	p        *catalog.Package
+	replaced []releases.Replacement
+
+	lists     []*releases.List // with the advisories
+	countedAt time.Time        // zero: not counted
+	versions  []string         // vulnerable and downloaded, as they were recorded
+	downloads int64
+	companies int64
+}
+
+func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts releaseFacts) {
+	before := make(map[string]packageFacts, len(last.packages))
+	for _, pf := range last.packages {
+		before[pf.p.ID] = pf
+	}
+	for p := range f.opts.View().Packages() {
+		known, advised := f.opts.Releases.Of(p), false
+		pf := packageFacts{p: p, replaced: Unconfirmed(p, known)}
+		for _, k := range known {
+			advisories, _ := k.Advisories()
+			pf.lists, advised = append(pf.lists, k.List), advised || len(advisories) > 0
+		}
+		switch old := before[p.ID]; {
+		case !advised:
+		case old.p == p && slices.Equal(old.lists, pf.lists) && time.Since(old.countedAt) < countsAge:
+			pf = old
+		default:
+			facts.err = cmp.Or(facts.err, f.countVulnerable(ctx, &pf, known))
+		}
+		if advised || len(pf.replaced) > 0 {
+			facts.packages = append(facts.packages, pf)
+		}
+	}
+	return facts
+}
+
+// Unconfirmed returns the files of a package that were replaced, unless a person has confirmed that or withdrawn
+// their version.
+func Unconfirmed(p *catalog.Package, known []releases.Known) (list []releases.Replacement) {
+	for _, k := range known {
+		list = append(list, slices.DeleteFunc(k.Unconfirmed(), func(r releases.Replacement) bool {
+			return slices.Contains(list, r) || p.Withdrawal(r.Release.Version()) != nil
+		})...)
+	}
+	return list
+}
+
+// Comparable returns a recorded version of a package in the form for which advisories are looked up.
+func Comparable(p *catalog.Package, version string) string {
+	if p.Type == catalog.Docker {
+		if version = container.VersionOf(version); strings.Count(version, ".") < 2 && !releases.IsPreRelease(version) {
+			version += ".9999" // a tag such as 1.4 moves on to the repair
+		}
+	}
+	return version
+}
+
+func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []releases.Known) error {
+	end := f.opts.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, 1)
+	q := report.Query{Owner: pf.p.Owner, PackageID: pf.p.ID, From: end.AddDate(0, 0, -vulnerableDays), To: end, Measure: report.Downloads}
+	rows, err := f.opts.Reports.Top(ctx, q, report.ByVersion, maxVersions)
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		affected := func(k releases.Known) bool { return k.Security(Comparable(pf.p, row.Key)).Verdict == releases.Affected }
+		if row.Count > 0 && slices.ContainsFunc(known, affected) {
+			pf.versions, pf.downloads = append(pf.versions, row.Key), pf.downloads+row.Count
+		}
+	}
+	if len(pf.versions) > 0 {
+		q.Filters = []report.Filter{{Dimension: report.ByVersion, Values: pf.versions}}
+		totals, err := f.opts.Reports.Totals(ctx, q)
+		if err != nil {
+			return err
+		}
+		pf.companies = totals.Companies
+	}
+	pf.countedAt = time.Now()
+	return nil
+}
+
+func (v viewer) releaseProblems(facts releaseFacts) (list List) {
+	for _, pf := range facts.packages {
+		if len(pf.replaced)+len(pf.versions) == 0 || !v.sees(pf.p.ID) {
+			continue
+		}
+		p := v.view.Package(pf.p.ID)
+		if len(pf.replaced) > 0 {
+			list = append(list, v.replacedProblem(p, pf.replaced))
+		}
+		if len(pf.versions) > 0 {
+			list = append(list, vulnerableProblem(p, pf))
+		}
+	}
+	return list
+}
+
+func (v viewer) replacedProblem(p *catalog.Package, replaced []releases.Replacement) Problem {
+	first := replaced[0]
+	problem := Problem{
+		Check: Releases, Kind: "file-replaced", Severity: Critical, Since: first.File.Replaced, Packages: []string{p.ID},
+		Title: first.File.Name + " of " + first.Release.Version() + " was replaced after its release",
+		Cause: "The file of " + display.PackageName(p) + " got another content at " + v.moment(first.File.Replaced) + ".", Effect: "Install scripts refuse it.",
+		Action: Action{Text: "An admin must confirm the new content, or withdraw the version.", Label: "Details", Path: display.URL("/releases/confirm", [][2]string{{"package", p.ID}})},
+		blocks: "replaced files",
+	}
+	if len(replaced) > 1 {
+		problem.Cause += " " + count(len(replaced)-1, "other file was", "other files were") + " replaced, too."
+	}
+	if v.mayEdit(p) {
+		problem.Action.Label, problem.Action.Obvious = "Confirm…", true
+	}
+	return problem
+}
+
+func vulnerableProblem(p *catalog.Package, pf packageFacts) Problem {
+	var query [][2]string
+	for _, version := range pf.versions[:min(len(pf.versions), maxLinked)] {
+		query = append(query, [2]string{"version", version})
+	}
+	effect := verb(pf.versions, "It was", "They were") + " downloaded " + display.Plural(pf.downloads, "time", "times") + " in the last 7 days"
+	if pf.companies > 0 {
+		effect += ", also by " + display.Plural(pf.companies, "company", "companies")
+	}
+	return Problem{
+		Check: Releases, Kind: "vulnerable-downloads", Severity: Warning, Packages: []string{p.ID},
+		Title: display.PackageName(p) + " " + some(pf.versions) + verb(pf.versions, " has", " have") + " a known vulnerability",
+		Cause: "A security advisory affects " + verb(pf.versions, "this version.", "these versions."), Effect: effect + ".",
+		Action: Action{Text: "Ask their users to upgrade, or withdraw them.", Label: "See who uses them", Path: display.URL("/top/company", append(query, [2]string{"in", p.ID})), Obvious: true},
+	}
+}

@@ -1,0 +1,302 @@
+package publiccounts
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// Channel is a service that publishes download counts.
+type Channel struct {
+	Key    string // in the IDs of counters
+	Name   string
+	Counts string // what the service counts, as sentences
+	Totals bool   // it publishes totals instead of the counts of days
+
+	page string // URL of public pages, without the name
+	api  string // URL of the API
+	read func(ctx context.Context, c *client, of string, h *History, now time.Time) error
+}
+
+var (
+	gitHub = &Channel{
+		Key: "github", Name: "GitHub releases", page: "https://github.com/", api: "https://api.github.com",
+		Counts: "Requests for files of releases, without source code archives, checksums, signatures and the feeds of updaters. GitHub may list only the newest 1,000 releases. It publishes totals, so days are known from the first reading on.",
+		Totals: true, read: countGitHub,
+	}
+	dockerHub = &Channel{
+		Key: "dockerhub", Name: "Docker Hub", page: "https://hub.docker.com/r/", api: "https://hub.docker.com",
+		Counts: "Requests for manifests, including those of mirrors and automated checks. Docker Hub publishes a total, so days are known from the first reading on.",
+		Totals: true, read: readDockerHub,
+	}
+	pypi = &Channel{
+		Key: "pypi", Name: "PyPI", page: "https://pypi.org/project/", api: "https://pypistats.org",
+		Counts: "Downloads of files from PyPI, without known mirrors, as published by pypistats.org.",
+		read:   readPyPI,
+	}
+	npm = &Channel{
+		Key: "npm", Name: "npm", page: "https://www.npmjs.com/package/", api: "https://api.npmjs.org",
+		Counts: "Downloads of package archives from the npm registry, including those of mirrors and build servers.",
+		read:   readNPM,
+	}
+	homebrew = &Channel{
+		Key: "homebrew", Name: "Homebrew", page: "https://formulae.brew.sh/formula/", api: "https://formulae.brew.sh/api/formula",
+		Counts: brewCounts, read: readHomebrew,
+	}
+	homebrewCask = &Channel{
+		Key: "homebrew-cask", Name: "Homebrew Cask", page: "https://formulae.brew.sh/cask/", api: "https://formulae.brew.sh/api/cask",
+		Counts: brewCounts, read: readHomebrew,
+	}
+	crates = &Channel{
+		Key: "crates", Name: "crates.io", page: "https://crates.io/crates/", api: "https://crates.io",
+		Counts: "Downloads of crate files, including those of mirrors and build servers.",
+		Totals: true, read: readCrates,
+	}
+)
+
+const brewCounts = "Installs by people who let Homebrew collect analytics. Homebrew publishes sums of 30, 90 and 365 days, which are divided evenly among the days."
+
+// channels are all channels.
+var channels = []*Channel{gitHub, dockerHub, pypi, npm, homebrew, homebrewCask, crates}
+
+// maxParts is the number of files whose last count is stored. The downloads of older ones are no longer counted.
+const maxParts = 20_000
+
+var errEmpty = errors.New("nothing to count")
+
+// countGitHub counts the downloads of all files of releases. A file that is replaced gets a new ID and
+// starts at zero, and a deleted one is no longer listed, so each is compared with its own last count.
+func countGitHub(ctx context.Context, c *client, of string, h *History, now time.Time) error {
+	list, err := c.releases(ctx, c.Client, releases.Project("https://github.com/"+of))
+	if err != nil {
+		return err
+	}
+	parts := map[int64]int64{}
+	for _, r := range list {
+		for _, a := range r.Files {
+			parts[a.ID] = a.Downloads
+		}
+	}
+	if h.Read.IsZero() && len(parts) > 0 {
+		if former := c.former(parts); former != nil {
+			*h = *former
+		}
+	}
+	clear(parts)
+	added, versions, all := int64(0), map[string]int64{}, h.Versions == nil
+	for _, r := range list {
+		for _, a := range r.Files {
+			last, known := h.Parts[a.ID]
+			if _, twice := parts[a.ID]; twice {
+				continue // a release was published while the pages were read
+			}
+			parts[a.ID] = max(a.Downloads, last)
+			if !isDownload(a.Name) {
+				continue
+			}
+			// An older asset that wasn't listed last time, such as that of a hidden release, was counted before.
+			if known || h.Read.IsZero() || a.Uploaded.After(h.Read) || r.Published.After(h.Read) {
+				added += parts[a.ID] - last
+				versions[r.Tag] += parts[a.ID] - last
+			}
+			if all && known {
+				versions[r.Tag] += last
+			}
+		}
+	}
+	if ids := slices.Sorted(maps.Keys(parts)); len(ids) > maxParts {
+		for _, id := range ids[:len(ids)-maxParts] {
+			delete(parts, id)
+		}
+	}
+	h.count(added, now)
+	h.Parts = parts
+	for tag, n := range versions {
+		h.version(tag, h.Versions[tag]+n)
+	}
+	if h.Total == 0 && len(parts) == 0 {
+		return errEmpty
+	}
+	return nil
+}
+
+// isDownload reports whether the gateway would count a file of a release. GitHub also counts the checks for
+// updates that read a .zsync file, and the parts of the file that it describes.
+func isDownload(name string) bool {
+	path := "/1.0/" + url.PathEscape(name) // a release is a version, whatever its tag
+	return name == "" || event.FileReason(path, "") == "" && variables.IsArtifact(path, "", "", false) && !strings.HasSuffix(name, ".zsync")
+}
+
+// readDockerHub reads the total of a repository.
+//
+// https://docs.docker.com/reference/api/hub/latest/
+func readDockerHub(ctx context.Context, c *client, of string, h *History, now time.Time) error {
+	var repository struct {
+		Pulls *int64 `json:"pull_count"`
+	}
+	_, err := c.Get(ctx, "/v2/repositories/"+of+"/", &repository)
+	if errors.Is(err, webapi.ErrMissing) { // that path is deprecated
+		_, err = c.Get(ctx, "/v2/namespaces/"+strings.Replace(of, "/", "/repositories/", 1), &repository)
+	}
+	if err == nil && repository.Pulls == nil {
+		err = webapi.ErrFormat
+	}
+	if err != nil {
+		return err
+	}
+	h.count(max(*repository.Pulls-h.Total, 0), now)
+	return nil
+}
+
+// readPyPI reads the last 180 days, which is all that pypistats.org keeps.
+//
+// https://pypistats.org/api/
+func readPyPI(ctx context.Context, c *client, of string, h *History, _ time.Time) error {
+	var answer struct {
+		Data []struct {
+			Category  string `json:"category"`
+			Date      string `json:"date"`
+			Downloads int64  `json:"downloads"`
+		} `json:"data"`
+	}
+	if _, err := c.Get(ctx, "/api/packages/"+url.PathEscape(of)+"/overall?mirrors=false", &answer); err != nil {
+		return err
+	}
+	for _, d := range answer.Data {
+		if t, err := time.Parse(time.DateOnly, d.Date); err == nil && d.Category == "without_mirrors" {
+			h.set(t, d.Downloads)
+		}
+	}
+	return nil
+}
+
+// npmDays is how far back npm answers: 18 months.
+const npmDays = 540
+
+// readNPM reads the days up to yesterday. The count of a day is published after its end, and is zero
+// before, in rare cases for weeks, so the last month is read again.
+//
+// https://github.com/npm/registry/blob/main/docs/download-counts.md
+func readNPM(ctx context.Context, c *client, of string, h *History, now time.Time) error {
+	from := now.Add(-npmDays * day)
+	from = timex.Latest(from, h.Read.Add(-30*day))
+	var answer struct {
+		Downloads []struct {
+			Day       string `json:"day"`
+			Downloads int64  `json:"downloads"`
+		} `json:"downloads"`
+	}
+	period := from.UTC().Format(time.DateOnly) + ":" + now.Add(-day).UTC().Format(time.DateOnly)
+	if _, err := c.Get(ctx, "/downloads/range/"+period+"/"+strings.ReplaceAll(url.PathEscape(of), "%2F", "/"), &answer); err != nil {
+		return err
+	}
+	list := answer.Downloads
+	for len(list) > 0 && list[len(list)-1].Downloads == 0 && len(answer.Downloads)-len(list) < 2 {
+		list = list[:len(list)-1] // perhaps not published yet
+	}
+	for _, d := range list {
+		if t, err := time.Parse(time.DateOnly, d.Day); err == nil {
+			h.set(t, d.Downloads)
+		}
+	}
+	return nil
+}
+
+// readHomebrew reads the installs of the last 30, 90 and 365 days. The last 30 days always add up to what
+// Homebrew publishes for them; older ones are only filled in where they are unknown.
+//
+// https://formulae.brew.sh/docs/api/
+func readHomebrew(ctx context.Context, c *client, of string, h *History, now time.Time) error {
+	var answer struct {
+		Analytics struct {
+			Install map[string]map[string]int64 `json:"install"` // by period and command, such as "rocket --HEAD"
+		} `json:"analytics"`
+		Generated string `json:"generated_date"`
+	}
+	if _, err := c.Get(ctx, "/"+url.PathEscape(of)+".json", &answer); err != nil {
+		return err
+	}
+	if answer.Analytics.Install == nil {
+		return webapi.ErrFormat
+	}
+	end := now.Truncate(day)
+	if t, err := time.Parse(time.DateOnly, answer.Generated); err == nil && t.Before(end) {
+		end = t
+	}
+	sum := func(period string) (n int64) {
+		for _, count := range answer.Analytics.Install[period] {
+			n += count
+		}
+		return n
+	}
+	month, quarter, year := sum("30d"), sum("90d"), sum("365d")
+	h.spread(month, end.Add(-30*day), end, true)
+	if quarter > month {
+		h.spread(quarter-month, end.Add(-90*day), end.Add(-30*day), false)
+	}
+	if year > quarter && quarter > 0 {
+		h.spread(year-quarter, end.Add(-365*day), end.Add(-90*day), false)
+	}
+	return nil
+}
+
+// readCrates reads the total, the counts of versions, and the last 90 days, which is all that crates.io
+// publishes. Days without downloads are left out there, and the present one isn't complete.
+//
+// https://crates.io/data-access
+func readCrates(ctx context.Context, c *client, of string, h *History, now time.Time) error {
+	var about struct {
+		Crate struct {
+			Downloads *int64 `json:"downloads"`
+		} `json:"crate"`
+		Versions []struct {
+			Number    string `json:"num"`
+			Downloads int64  `json:"downloads"`
+		} `json:"versions"`
+	}
+	path := "/api/v1/crates/" + url.PathEscape(of)
+	if _, err := c.Get(ctx, path, &about); err != nil {
+		return err
+	}
+	if about.Crate.Downloads == nil {
+		return webapi.ErrFormat
+	}
+	type dated struct {
+		Date      string `json:"date"`
+		Downloads int64  `json:"downloads"`
+	}
+	var recent struct {
+		Latest []dated `json:"version_downloads"` // of the latest five versions, one by one
+		Meta   struct {
+			Others []dated `json:"extra_downloads"`
+		} `json:"meta"`
+	}
+	if _, err := c.Get(ctx, path+"/downloads", &recent); err != nil {
+		return err
+	}
+	days, first := map[time.Time]int64{}, now
+	for _, d := range append(recent.Latest, recent.Meta.Others...) {
+		if t, err := time.Parse(time.DateOnly, d.Date); err == nil {
+			days[t] += d.Downloads
+			first = timex.Earliest(first, t)
+		}
+	}
+	for t := first; t.Before(now.Truncate(day)); t = t.Add(day) {
+		h.set(t, days[t])
+	}
+	h.Total = max(h.Total, *about.Crate.Downloads)
+	for _, v := range about.Versions {
+		h.version(v.Number, max(v.Downloads, h.Versions[v.Number]))
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package publiccounts
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+)
+
+// History is what a public counter has shown.
+type History struct {
+	// Read is the time of the last successful reading, or zero.
+	Read time.Time `json:"read,omitzero"`
+
+	// Tried is the time of the last reading, and Problem explains why it failed, or is empty.
+	Tried   time.Time `json:"tried,omitzero"`
+	Problem string    `json:"problem,omitempty"`
+
+	// Total is the count since the counter exists. It never falls. Zero: the channel has none.
+	Total int64 `json:"total,omitempty"`
+
+	// Days are the downloads of each day (UTC) from First on, or -1 where they are unknown.
+	First time.Time `json:"first,omitzero"`
+	Days  []int64   `json:"days,omitempty"`
+
+	// Parts are the last counts that add up to a total: those of release assets, by ID.
+	Parts map[int64]int64 `json:"parts,omitempty"`
+
+	// Versions are the counts of versions, if the channel publishes them.
+	Versions map[string]int64 `json:"versions,omitempty"`
+
+	// Until is when a channel accepts requests again. Only the history of a channel itself has it.
+	Until time.Time `json:"until,omitzero"`
+}
+
+const day = 24 * time.Hour
+
+// maxDays limits the length of a history. It is longer than any service has existed.
+const maxDays = 50 * 366
+
+// at returns the place of a day, and extends the history if needed. It is nil if the day is out of range.
+func (h *History) at(t time.Time) *int64 {
+	t = t.UTC().Truncate(day)
+	if len(h.Days) == 0 {
+		h.First = t
+	}
+	i := int(t.Sub(h.First) / day)
+	if i > maxDays || len(h.Days)-i > maxDays {
+		return nil
+	}
+	for ; i < 0; i++ {
+		h.First, h.Days = h.First.Add(-day), slices.Insert(h.Days, 0, -1)
+	}
+	i = int(t.Sub(h.First) / day)
+	for len(h.Days) <= i {
+		h.Days = append(h.Days, -1)
+	}
+	return &h.Days[i]
+}
+
+// set stores the downloads of a day.
+func (h *History) set(t time.Time, n int64) {
+	if d := h.at(t); d != nil {
+		*d = max(n, 0)
+	}
+}
+
+// spread divides downloads evenly among the days in [from, to). Unless it replaces them, known days stay.
+func (h *History) spread(n int64, from, to time.Time, replace bool) {
+	days := int64(to.Sub(from) / day)
+	for i := range days {
+		if d := h.at(from.Add(time.Duration(i) * day)); d != nil && (replace || *d < 0) {
+			*d = n*(i+1)/days - n*i/days
+		}
+	}
+}
+
+// count adds downloads since the last reading. They are spread evenly over the time until now.
+func (h *History) count(n int64, now time.Time) {
+	h.Total += n
+	span, counted := now.Sub(h.Read), int64(0)
+	if h.Read.IsZero() || span <= 0 {
+		return // downloads of unknown days
+	}
+	for t := h.Read; t.Before(now); {
+		next := t.UTC().Truncate(day).Add(day)
+		next = timex.Earliest(next, now)
+		until := int64(float64(n) * (float64(next.Sub(h.Read)) / float64(span)))
+		if next.Equal(now) {
+			until = n
+		}
+		if d := h.at(t); d != nil {
+			*d = max(*d, 0) + until - counted
+		}
+		t, counted = next, until
+	}
+}
+
+// maxVersions limits the number of versions with a count.
+const maxVersions = 2000
+
+func (h *History) version(name string, n int64) {
+	if h.Versions == nil {
+		h.Versions = map[string]int64{}
+	}
+	if _, known := h.Versions[name]; known || len(h.Versions) < maxVersions {
+		h.Versions[name] = n
+	}
+}
+
+// Between returns the known downloads of the days in [from, to), and whether there are any.
+func (h *History) Between(from, to time.Time) (n int64, known bool) {
+	for i, d := range h.Days {
+		if t := h.First.Add(time.Duration(i) * day); d >= 0 && !t.Before(from) && t.Before(to) {
+			n, known = n+d, true
+		}
+	}
+	return n, known
+}

@@ -1,0 +1,295 @@
+// Package publiccounts reads the public download counts of packages from the services that publish them:
+// GitHub, Docker Hub, PyPI, npm, Homebrew and crates.io. They are never added to the gateway's own
+// counts, because each service counts something else, and a redirected download counts in both places.
+//
+// The leader reads each counter once a day and stores its history in the catalog, as a secret, which
+// nodes of earlier releases replicate without knowing its contents. So every node can show it, it
+// outlives --retention and the package, and the next leader continues from there.
+package publiccounts
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// Options configure a [Reader].
+type Options struct {
+	Store     *webapi.Store
+	Transport http.RoundTripper
+	Logger    *slog.Logger
+
+	// Off prevents all requests. Counters that were read before are still shown.
+	Off bool
+
+	// Releases reads all releases of a project, like [releases.Reader.All].
+	Releases func(context.Context, *webapi.Client, releases.Project) ([]releases.Release, error)
+
+	Now  func() time.Time  // nil: time.Now
+	Pace time.Duration     // between requests to a service; zero: two seconds
+	APIs map[string]string // URLs that replace those of channels, by key
+}
+
+const (
+	interval = day       // between readings of a counter
+	retry    = time.Hour // after an error that may not last
+
+	// pace keeps within the lowest known limits: 30 requests per minute at pypistats.org, and at npm
+	// some 40 in a row.
+	pace = 2 * time.Second
+
+	manyRequests = 45 // of the 60 that GitHub allows per hour without a token
+
+	minPause = 5 * time.Second // between two updates of the list of counters
+)
+
+// client sends the requests of one reading.
+type client struct {
+	*webapi.Client
+	releases func(context.Context, *webapi.Client, releases.Project) ([]releases.Release, error)
+
+	// former returns the history of a repository under its former name, which has any of the assets, or nil.
+	former func(assets map[int64]int64) *History
+}
+
+// Reader reads and returns counters.
+type Reader struct {
+	opts Options
+
+	// The others are only used by Run, which is the leader's duty.
+	sources []Source
+	version uint64               // of the catalog that sources are from
+	after   map[string]time.Time // when to try again, by the ID of a counter or the key of a channel
+	last    map[string]time.Time // when a request was sent, by the key of a channel
+}
+
+// New returns a reader.
+func New(o Options) *Reader {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Pace == 0 {
+		o.Pace = pace
+	}
+	return &Reader{opts: o}
+}
+
+// Run reads counters until ctx ends.
+func (r *Reader) Run(ctx context.Context, term uint64) error {
+	if r.opts.Off {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	// A cluster that starts may change its leader a few times.
+	if err := loop.Sleep(ctx, 5*r.opts.Pace); err != nil {
+		return err
+	}
+	r.begin()
+	for next := (time.Time{}); ctx.Err() == nil; {
+		if began := time.Now(); !began.Before(next) {
+			r.update()
+			next = time.Now().Add(max(minPause, 100*time.Since(began))) // there may be a million packages
+		}
+		if s, h := r.due(); h != nil {
+			r.read(ctx, term, s, h)
+		} else if err := loop.Sleep(ctx, time.Until(next)); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// begin forgets what this node knew when it was the leader before. Limits are still valid.
+func (r *Reader) begin() {
+	r.sources, r.version, r.after, r.last = nil, 0, map[string]time.Time{}, map[string]time.Time{}
+	for _, c := range channels {
+		if h, err := r.history(c.Key); err == nil {
+			r.after[c.Key] = h.Until
+		}
+	}
+}
+
+// update lists the counters of all packages. New ones are first, because someone may wait for them.
+func (r *Reader) update() {
+	view := r.opts.Store.View()
+	if view.Version() == r.version {
+		return
+	}
+	r.version = view.Version()
+	var fresh, known []Source
+	seen := map[string]bool{}
+	for p := range view.Packages() {
+		for _, s := range Sources(p) {
+			switch id := s.ID(); {
+			case seen[id]:
+				continue
+			case view.SecretByName(catalog.PublicCounts+id) == nil:
+				fresh = append(fresh, s)
+			default:
+				known = append(known, s)
+			}
+			seen[s.ID()] = true
+		}
+	}
+	r.sources = append(fresh, known...)
+}
+
+// due returns a counter to read, with its history, or nil.
+func (r *Reader) due() (Source, *History) {
+	now := r.opts.Now()
+	for _, s := range r.sources {
+		if now.Before(r.after[s.ID()]) || now.Before(r.after[s.Key]) {
+			continue
+		}
+		h, _ := r.history(s.ID())
+		if next := h.Tried.Add(interval); now.Before(next) {
+			r.after[s.ID()] = next
+			continue
+		}
+		return s, h
+	}
+	return Source{}, nil
+}
+
+// read reads a counter and stores the result.
+func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
+	now := r.opts.Now().UTC().Truncate(time.Second)
+	c := &client{
+		Client: &webapi.Client{
+			Transport: r.opts.Transport, API: s.api, Now: r.opts.Now,
+			Wait: func(ctx context.Context) error { return r.wait(ctx, s.Key) },
+		},
+		releases: r.opts.Releases,
+		former:   func(assets map[int64]int64) *History { return r.former(s, assets) },
+	}
+	if url := r.opts.APIs[s.Key]; url != "" {
+		c.API = url
+	}
+	if s.Channel == gitHub {
+		c.Token = r.opts.Store.GitHubToken()
+	}
+	r.after[s.ID()] = now.Add(retry)
+	problem := h.Problem
+	err := s.read(ctx, c, s.Of, h, now)
+	if !c.Until.IsZero() && c.Refused == nil {
+		r.after[s.Key] = c.Until
+	}
+	var limit *webapi.LimitError
+	var refused *webapi.RefusedError
+	switch {
+	case ctx.Err() != nil:
+		return
+	case errors.As(err, &limit) && c.Refused != nil:
+		r.after[s.ID()] = limit.Until // with the token, others can be read
+		return
+	case errors.As(err, &limit):
+		delete(r.after, s.ID()) // that of the channel applies
+		r.opts.Logger.Info("a service limits requests for public download counts", "service", s.Name, "until", limit.Until)
+		r.save(ctx, term, s.Key, &History{Until: limit.Until})
+		if c.Token != "" || c.Requests < manyRequests {
+			return
+		}
+		// The next attempt would use up the limit again, and no other counter would be read.
+		h.Problem = "This repository needs more requests than GitHub allows without a token. Ask an operator to set one."
+	case err == nil:
+		h.Read, h.Problem = now, ""
+	case errors.Is(err, errEmpty):
+		h.Read, h.Problem = now, "No release has files."
+	case errors.Is(err, webapi.ErrMissing):
+		h.Problem = "Not found at " + s.service() + ". Check the name."
+	default:
+		r.opts.Logger.Warn("cannot read public download counts; trying again in an hour", "service", s.Name, "of", s.Of, "err", err)
+		h, _ = r.history(s.ID()) // a part may have been read
+		h.Problem = s.service() + " can’t be reached. The next attempt is within an hour."
+		switch {
+		case errors.Is(err, webapi.ErrToken):
+			h.Problem = "GitHub rejects the token. Ask an operator to replace it."
+		case errors.As(err, &refused) && refused.Reason != "" && refused.Status < http.StatusInternalServerError:
+			h.Problem = s.service() + " refuses the request: " + refused.Reason
+		case errors.Is(err, webapi.ErrFormat):
+			h.Problem = s.service() + " sent an error. The next attempt is within an hour."
+		}
+		if h.Problem != problem {
+			r.save(ctx, term, s.ID(), h)
+		}
+		return
+	}
+	h.Tried = now
+	r.save(ctx, term, s.ID(), h)
+}
+
+// former returns the history of a repository that has any of the assets: GitHub keeps their IDs when the
+// repository is renamed. It is nil if there is none.
+func (r *Reader) former(s Source, assets map[int64]int64) *History {
+	for secret := range r.opts.Store.View().Secrets(catalog.PublicCounts + gitHub.Key + ":") {
+		id := strings.TrimPrefix(secret.Name, catalog.PublicCounts)
+		if h, err := r.history(id); err == nil && id != s.ID() {
+			for asset := range h.Parts {
+				if _, ok := assets[asset]; ok {
+					return h
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// wait waits until the next request to a channel may be sent.
+func (r *Reader) wait(ctx context.Context, key string) error {
+	err := loop.Sleep(ctx, time.Until(r.last[key].Add(r.opts.Pace)))
+	r.last[key] = time.Now()
+	return err
+}
+
+// save stores a history. If it can't, the counter is read again in an hour.
+func (r *Reader) save(ctx context.Context, term uint64, id string, h *History) {
+	if err := r.opts.Store.Save(ctx, term, catalog.PublicCounts+id, h); err != nil && ctx.Err() == nil {
+		r.opts.Logger.Warn("cannot store public download counts; trying again in an hour", "of", id, "err", err)
+	}
+}
+
+// history returns the history of a counter, or the limit of a channel. It is empty if none is stored.
+func (r *Reader) history(id string) (*History, error) {
+	h := new(History)
+	if err := r.opts.Store.Load(catalog.PublicCounts+id, h); err != nil {
+		return new(History), err
+	}
+	return h, nil
+}
+
+// Counter is a source of a package with its history.
+type Counter struct {
+	Source
+	*History
+	Hidden bool // by people; it is no longer read
+
+	// Waits is when the service accepts requests again, if the counter was never read because of a limit.
+	Waits time.Time
+}
+
+// Of returns the counters of a package, without those that are never read. It is safe for concurrent use.
+func (r *Reader) Of(p *catalog.Package) (list []Counter) {
+	for _, s := range all(p) {
+		h, err := r.history(s.ID())
+		if err != nil {
+			r.opts.Logger.Warn("cannot decrypt public download counts", "service", s.Name, "of", s.Of, "err", err)
+		}
+		c := Counter{Source: s, History: h, Hidden: slices.Contains(p.HiddenPublicCounts, s.ID())}
+		if limit, err := r.history(s.Key); err == nil && h.Tried.IsZero() && limit.Until.After(r.opts.Now()) {
+			c.Waits, h.Problem = limit.Until, ""
+		}
+		if !r.opts.Off || !h.Tried.IsZero() {
+			list = append(list, c)
+		}
+	}
+	return list
+}

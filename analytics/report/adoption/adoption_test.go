@@ -1,0 +1,107 @@
+package adoption
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
+)
+
+var now = time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)
+
+// takeover has 100 downloads a day. 2.3 came out 100 days ago, 2.4 came out 28 days ago, and they took these at once.
+type takeover [2]int64
+
+func (t takeover) Stack(context.Context, report.Query, report.Bucket, report.Dimension, int) ([]report.ValueSeries, error) {
+	list := []report.ValueSeries{{Key: "2.2"}, {Key: "2.3"}, {Key: "2.4"}}
+	for ago := year; ago > 0; ago-- {
+		counts := []int64{100, 0, 0}
+		if ago <= 28 {
+			counts = []int64{0, 100 - t[1], t[1]}
+		} else if ago <= 100 {
+			counts = []int64{100 - t[0], t[0], 0}
+		}
+		for i, n := range counts {
+			list[i].Counts = append(list[i].Counts, n)
+		}
+	}
+	return list, nil
+}
+
+func released(version string, ago int) withdraw.Release {
+	return withdraw.Release{Version: version, Published: now.AddDate(0, 0, -ago)}
+}
+
+var dated = []withdraw.Release{released("3.0.0-rc.1", 2), released("2.4.1", 9), released("2.4.0", 28), released("2.3.0", 100), released("2.2.0", 500)}
+
+func TestSpread(t *testing.T) {
+	for _, tt := range []struct {
+		counts takeover
+		listed []withdraw.Release
+		want   string
+	}{
+		{takeover{64, 66}, dated, "66% of downloads get 2.4, 4 weeks after its release. 2.3 spread equally fast."},
+		{takeover{30, 66}, dated, "66% of downloads get 2.4, 4 weeks after its release. 2.3 had 30% by then."},
+		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0"}, {Version: "2.3.0"}}, "66% of downloads get 2.4, 4 weeks after its release. 2.3 had 30% by then."},
+		{takeover{30, 66}, []withdraw.Release{{Version: "2.2.0"}}, "0% of downloads get 2.2. "}, // it is older than the downloads
+		{takeover{70, 60}, dated, "60% of downloads get 2.4, 4 weeks after its release. 2.3 had 70% by then."},
+		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), {Version: "2.2.0"}}, "66% of downloads get 2.4, 4 weeks after its release. "},     // 2.2 has no date
+		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.2.0", 500)}, "66% of downloads get 2.4, 4 weeks after its release. "}, // and here no counts
+		{takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, " "},
+		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, "34% of downloads get 2.3, 6 months after its release. "},
+		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 3)}, "66% of downloads get 2.4, 3 days after its release. "},
+		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 0)}, " "},                                                                             // too few downloads
+		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.3.0", 50)}, "66% of downloads get 2.4, 4 weeks after its release. "}, // 2.3 had less time
+	} {
+		headline, detail, err := Spread(t.Context(), tt.counts, report.Query{}, tt.listed, now)
+		if got := headline + " " + detail; got != tt.want || err != nil {
+			t.Errorf("got %q, %v, want %q", got, err, tt.want)
+		}
+	}
+}
+
+func TestEstablished(t *testing.T) {
+	if got := Established(dated, nil, now); got != "2.3.0" {
+		t.Errorf("by dates: %q, want 2.3.0", got)
+	}
+	if got := Established([]withdraw.Release{released("3.0.0-rc.1", 99), released("2.4.0", 89), released("2.3.0", 91)}, nil, now); got != "2.3.0" {
+		t.Errorf("around 90 days: %q, want 2.3.0", got)
+	}
+	weeks := []report.ValueSeries{{Key: "2.4.0", Counts: []int64{0, 9}}, {Key: "v2.3.0", Counts: []int64{9, 1}}}
+	if got := Established([]withdraw.Release{{Version: "2.4.0"}, {Version: "2.3.0", Tags: []string{"v2.3.0"}}}, weeks, now); got != "2.3.0" {
+		t.Errorf("by downloads: %q, want 2.3.0", got)
+	}
+}
+
+func TestUsersShowTheirGravestVersion(t *testing.T) {
+	pairs := []report.Pair{{Keys: [2]string{"A", "1.0"}, Count: 9}, {Keys: [2]string{"B", "1.0"}, Count: 8, Last: now}, {Keys: [2]string{"B", "1.1"}, Count: 2}, {Keys: [2]string{"B", "0.9"}, Count: 1}}
+	var got string
+	for _, u := range Users(pairs, func(v string) Concern {
+		return map[string]Concern{"1.0": Replaced, "1.1": Vulnerable, "0.9": Vulnerable}[v]
+	}) {
+		got += fmt.Sprintln(u.Company, u.Version, u.Others, u.Downloads, u.Last.Day())
+	}
+	if want := "B 1.1 2 11 24\nA 1.0 0 9 1\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestChartsShowTheNewestVersions(t *testing.T) {
+	downloads := []report.Row{{Key: "1.7", Count: 4000}, {Key: "latest", Count: 900}, {Key: "1.9", Count: 300}, {Key: "1.10", Count: 200}, {Key: "99.0", Count: 1}}
+	if got, want := fmt.Sprint(Notable(downloads, 2)), "[1.10 1.9 1.7 latest 99.0]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestLinesAreMinorVersionsIfThereIsOneMajor(t *testing.T) {
+	downloads := []report.Row{{Key: "v1.9.2", Count: 5}, {Key: "latest", Count: 4}, {Key: "1.10.0", Count: 3}, {Key: "1.9.1", Count: 2}, {Key: "2.0.0"}}
+	for count, want := range []string{"[1.10 1.9] 1.9", "[2 1] 1"} {
+		downloads[4].Count = int64(count)
+		if lines, of := Lines(downloads); fmt.Sprint(lines, " ", of("1.9.7")) != want {
+			t.Errorf("got %v and %s, want %s", lines, of("1.9.7"), want)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package explain
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+)
+
+// Text is one or more sentences, in parts so that pages can link names.
+type Text []Part
+
+// Part is some words. If they name the cause or the release, Dimension is that of the cause or [report.ByVersion].
+type Part struct {
+	Words     string
+	Dimension report.Dimension
+}
+
+// String returns the text without links.
+func (t Text) String() string {
+	var b strings.Builder
+	for _, p := range t {
+		b.WriteString(p.Words)
+	}
+	return b.String()
+}
+
+func plain(words string) Text { return Text{{Words: words}} }
+
+// Total returns only the headline about a total, for counts that can't be divided by days and values.
+// noun is as in [Input].
+func Total(noun string, now, before int64) Result {
+	noun = cmp.Or(noun, "downloads")
+	switch {
+	case now == 0 && before == 0:
+		return Result{}
+	case before == 0:
+		return Result{Headline: plain(display.Plural(now, strings.TrimSuffix(noun, "s"), noun) + ", after none before.")}
+	case now == 0:
+		return Result{Headline: plain("No " + noun + ", after " + display.Number(before) + " before.")}
+	}
+	return Result{Steady: IsSteady(now, before), Headline: plain(display.Capital(noun) + moved(float64(now), float64(before)) + ".")}
+}
+
+// moved returns the predicate for a change: " fell by 7%".
+func moved(now, before float64) string {
+	percent := int64(math.Round(100 * math.Abs(now-before) / max(before, 1)))
+	switch {
+	case now == before || IsSteady(int64(now), int64(before)):
+		return " are steady"
+	case now == 0:
+		return " stopped"
+	case now >= 10*before:
+		return " rose from " + display.Number(int64(before)) + " to " + display.Number(int64(now))
+	case now > before:
+		return " rose by " + display.Number(percent) + "%"
+	}
+	return " fell by " + display.Number(min(percent, 99)) + "%"
+}
+
+// finding is a result before it has a text.
+type finding struct {
+	Result
+	total, people value
+	subject       value   // the cause, or else the total
+	share         float64 // of the change: that of the sender, or else of the value
+	step          *step   // of the subject; may be nil
+}
+
+var prepositions = map[report.Dimension]string{Package: " of ", Network: " from ", Country: " in ", Client: " with "}
+
+func (f finding) worded(in Input) Result {
+	r, noun := f.Result, cmp.Or(in.Noun, "downloads")
+	all := display.Capital(noun)
+	who := map[string]string{"": all, People: all + " by people", Automation: "Automated " + noun}[f.Sender]
+	name := Text{{Words: prepositions[f.Dimension]}, {f.subject.name, f.Dimension}}
+	total, share := all+moved(f.total.now, f.total.before), ", most of it"
+	if f.share >= 0.95 {
+		share = ", all of it"
+	}
+	did := plain(moved(f.subject.now, f.subject.before) + ".")
+	if s := f.step; s != nil {
+		r.Release = &s.release
+		did = Text{
+			{Words: moved(s.after, s.before) + " when "},
+			{s.release.Version, report.ByVersion},
+			{Words: " came out on " + s.release.Time.In(in.First.Location()).Format("2 Jan") + "."},
+		}
+	}
+
+	than := ""
+	switch {
+	case f.Steady:
+		r.Headline = plain(total + ".")
+	case f.step != nil && f.Dimension == "":
+		if f.Sender == Automation {
+			who = "Automation"
+		}
+		if r.Headline = slices.Concat(plain(who), did); in.Than != "" {
+			than = " compared with " + in.Than
+		}
+	case f.Sender != "":
+		r.Headline = plain(total + share + map[string]string{People: " by people.", Automation: " automation."}[f.Sender])
+	case f.Dimension == Package:
+		r.Headline = plain(total + share + " " + f.subject.name + ".")
+	case f.Dimension != "":
+		r.Headline = plain(total + share + name.String() + ".")
+	default:
+		r.Headline, r.Details = plain(total+"."), plain("No single cause.")
+	}
+	if f.Dimension == Package && f.Sender == People {
+		r.Details = slices.Concat(plain(all), name, plain(" by people"), did)
+	} else if f.Dimension != "" {
+		r.Details = slices.Concat(plain(who), name, did)
+	}
+
+	p := f.people
+	if f.Sender == People || p.before+p.now == 0 || p.before+p.now == f.total.before+f.total.now || f.Steady && p.steady() {
+		return r
+	}
+	if len(r.Details) > 0 {
+		r.Details = append(r.Details, Part{Words: " "})
+	}
+	r.Details = append(r.Details, Part{Words: all + " by people" + moved(p.now, p.before) + than + "."})
+	return r
+}

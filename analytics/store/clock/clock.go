@@ -1,0 +1,176 @@
+// Package clock decides whether this machine's clock may be used to delete data, or to finish a day. After a resume, an empty
+// battery or a wrong setting, a clock can be years ahead for a moment, and everything would be too old.
+package clock
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+)
+
+const (
+	// maxStep is how far the clock may go forward or back while the node is off, or at once. It is two
+	// days, and some slack.
+	maxStep = 50 * time.Hour
+	// maxAhead is how far the clock may be ahead of the other nodes', because data expires by days.
+	maxAhead = time.Hour
+	// patience is how long the node must run before it deletes data by a clock in doubt. In the meantime,
+	// an operator can set the clock.
+	patience = 24 * time.Hour
+	// maxShift is how far the clock may go forward or back before no day is finished by it, until the
+	// node has run for settling. A clock that is hours ahead would end the present day.
+	maxShift = time.Hour
+	settling = time.Hour
+
+	checkInterval = time.Minute
+	saveInterval  = 10 * time.Minute
+)
+
+// ErrDoubt is returned by [Guard.Time] while the clock may be wrong. Its text is for operators.
+var ErrDoubt = errors.New("this machine's clock may be wrong")
+
+// Options of a [Guard].
+type Options struct {
+	// File keeps the state over restarts. If it is empty, nothing is kept.
+	File string
+	// Last is when the node last ran, in case the file doesn't exist yet. Zero: unknown.
+	Last time.Time
+	// Ahead returns how far this node's clock is ahead of the other nodes' median. known is false if no
+	// other node responds. It may be nil.
+	Ahead func(ctx context.Context) (off time.Duration, known bool)
+
+	Logger *slog.Logger // nil: discarded
+}
+
+// Guard watches the clock. It is safe for concurrent use.
+type Guard struct {
+	opts  Options
+	log   *slog.Logger
+	start time.Time // with the monotonic clock, which nobody can set
+
+	mu      sync.Mutex
+	state   state
+	ahead   time.Duration // of the other nodes, if positive
+	checked time.Duration // running time at the last check
+	saved   time.Duration // running time when the state was last saved
+	settled time.Duration // running time at which a change of the clock is long ago
+	doubt   error
+}
+
+// state is saved, because a machine may be switched off every night.
+type state struct {
+	Time   time.Time     `json:"time"`   // what the clock should show
+	Waited time.Duration `json:"waited"` // running time since the clock is in doubt
+}
+
+// Open reads the state. Without one, the clock is considered right.
+func Open(o Options) *Guard {
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	g := &Guard{opts: o, log: o.Logger.With("component", "clock"), start: time.Now()}
+	g.state.Time = o.Last
+	if o.File != "" {
+		if err := durable.ReadJSON(o.File, &g.state); err != nil {
+			g.log.Warn("cannot read when this node last ran", "err", err)
+		}
+	}
+	if g.state.Time.IsZero() {
+		g.state.Time = g.start
+	}
+	return g
+}
+
+// Serve compares the clock with those of other nodes, and counts the running time, until ctx ends.
+func (g *Guard) Serve(ctx context.Context) error {
+	for range loop.NowAndEvery(ctx, checkInterval) {
+		if g.opts.Ahead != nil {
+			off, known := g.opts.Ahead(ctx)
+			g.mu.Lock()
+			if known && off > maxAhead {
+				g.ahead = off
+			} else if known {
+				g.ahead = 0
+			}
+			g.mu.Unlock()
+		}
+		_, _ = g.Time(time.Now()) // it logs the error
+	}
+	return ctx.Err()
+}
+
+// Time returns the time by which data may be deleted: now or, if that is earlier, the other nodes' time. If it
+// has changed by more than two days, the clock may be wrong, and Time returns an [ErrDoubt] until the node has
+// run for a day.
+func (g *Guard) Time(now time.Time) (time.Time, error) { return g.after(time.Since(g.start), now) }
+
+// Settled is like [Guard.Time], for data that can't be changed once a day is over. It also returns an
+// [ErrDoubt] if the clock has changed by more than an hour within the last hour of running time.
+func (g *Guard) Settled(now time.Time) (time.Time, error) {
+	return g.settledAfter(time.Since(g.start), now)
+}
+
+func (g *Guard) settledAfter(running time.Duration, now time.Time) (time.Time, error) {
+	now, err := g.after(running, now)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err == nil && running < g.settled {
+		err = fmt.Errorf("%w: it has just changed by more than %v, or the node was off; no day ends for %v", ErrDoubt, maxShift, (g.settled - running).Round(time.Minute))
+	}
+	return now, err
+}
+
+// Doubt returns why nothing may be deleted now, or nil.
+func (g *Guard) Doubt() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.doubt
+}
+
+// after is [Guard.Time] after some running time.
+func (g *Guard) after(running time.Duration, now time.Time) (time.Time, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now = now.Round(0).Add(-g.ahead)
+	passed := max(running-g.checked, 0)
+	g.checked += passed
+	g.state.Time = g.state.Time.Add(passed)
+	doubted := g.doubt != nil
+	step := now.Sub(g.state.Time)
+	if step.Abs() > maxShift {
+		g.settled = running + settling
+	}
+	if step.Abs() <= maxStep || g.state.Waited+passed >= patience {
+		g.state, g.doubt = state{Time: now}, nil
+	} else {
+		g.state.Waited += passed
+		g.doubt = fmt.Errorf("%w: it went from %s to %s; if that is wrong, set it within %v", ErrDoubt,
+			g.state.Time.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime), (patience - g.state.Waited).Round(time.Minute))
+	}
+	if doubted != (g.doubt != nil) || g.checked-g.saved >= saveInterval || g.saved == 0 {
+		g.save()
+	}
+	switch {
+	case g.doubt != nil && !doubted:
+		g.log.Warn("old data is kept for a day of running time", "err", g.doubt)
+	case g.doubt == nil && doubted:
+		g.log.Info("old data is deleted again", "time", now)
+	}
+	return now, g.doubt
+}
+
+// save writes the state. The caller holds mu.
+func (g *Guard) save() {
+	g.saved = max(g.checked, 1)
+	if g.opts.File == "" {
+		return
+	}
+	if err := durable.WriteJSON(g.opts.File, g.state); err != nil {
+		g.log.Warn("cannot save when this node last ran; retrying", "err", err)
+	}
+}

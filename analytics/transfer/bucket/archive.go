@@ -1,0 +1,157 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+)
+
+const (
+	archiveInterval = recentInterval
+	archiveRetry    = 5 * time.Minute
+	// movedRetry is the pause after a round that met a move of events to files, as there are many after a restore.
+	movedRetry = 10 * time.Second
+)
+
+// Store has the events. *store.Store is one.
+type Store interface {
+	ArchiveDir() string
+	Archived() []store.ArchivedFile
+	// RecentDays returns the days of owners whose events are in no archive file, and WriteDay writes
+	// the events of one to a file in ExportDir.
+	RecentDays(ctx context.Context) ([]store.Day, error)
+	WriteDay(ctx context.Context, day store.Day, file string) (rows int64, err error)
+	ExportDir() string
+
+	Positions(ctx context.Context) ([]store.Position, error)
+	TotalsStamp(ctx context.Context) (string, error)
+	WriteTotals(ctx context.Context) (path string, err error)
+	Summary(ctx context.Context) (store.Summary, error)
+}
+
+// ArchiveOptions configure an [Archive].
+type ArchiveOptions struct {
+	Destination Destination
+	Node        string // whose files they are
+	Database    string // [DatabaseID] of the store
+	Dir         string // of the store, where a [Succession] may be
+	Store       Store
+	Retention   time.Duration // how long events are kept; zero means forever
+	// Clock returns the time by which data may be deleted, or an error while it is in doubt; see
+	// [clock.Guard]. Default: the clock's.
+	Clock func(now time.Time) (time.Time, error)
+
+	// Passphrase encrypts the catalog and the salts. If it is empty, they aren't copied.
+	Passphrase string
+	Catalog    Catalog                  // required with a passphrase
+	Salts      func() map[string][]byte // those in use, by month; nil: none
+
+	// OnRound is called when the archive is up to date. It may be nil.
+	OnRound func()
+
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer // nil: no metrics
+}
+
+// Archive is the continuous backup of a node. It copies all events of the store, with all columns: the
+// Parquet files of old months, with the same names as on disk, and the days that are still in the database.
+// It adds what [OpenBackup] needs to bring the node back.
+//
+// If the database was lost or restored, the archive may have the only copy of some events. So the files of
+// the next database have names of their own, and replace none of the earlier ones.
+type Archive struct {
+	opts    ArchiveOptions
+	log     *slog.Logger
+	metrics struct{ files, bytes, failures prometheus.Counter }
+
+	// Used by Sync alone:
+	known   map[string]bool   // files that this node's database has had since the start
+	secrets map[string]string // digests of the catalog and the salts that were written since the start, by name
+
+	mu     sync.Mutex
+	status ArchiveStatus
+}
+
+// ArchiveStatus is the state of the copy.
+type ArchiveStatus struct {
+	Files   int       `json:"files"`            // complete files of months in the bucket
+	Pending int       `json:"pending"`          // missing ones
+	Updated time.Time `json:"updated,omitzero"` // last time that nothing was missing since the start
+	Error   string    `json:"error,omitempty"`  // of the last attempt
+}
+
+// NewArchive returns an archive. It doesn't connect.
+func NewArchive(o ArchiveOptions) *Archive {
+	if o.Clock == nil {
+		o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
+	}
+	o.Database = cmp.Or(o.Database, firstDatabase)
+	a := &Archive{opts: o, log: o.Logger.With("component", "ship"), known: map[string]bool{}, secrets: map[string]string{}}
+
+	set := metric.NewSet("ship")
+	set.GaugeFunc("pending_files", "Archive files not copied to the bucket yet.", func() float64 { return float64(a.Status().Pending) })
+	a.metrics.files = set.Counter("files_total", "Archive files copied to the bucket.")
+	a.metrics.bytes = set.Counter("bytes_total", "Bytes of archive files copied to the bucket.")
+	a.metrics.failures = set.Counter("failures_total", "Failed attempts to copy archive files to the bucket.")
+	set.MustRegister(o.Registerer)
+	return a
+}
+
+// Serve copies until ctx ends.
+func (a *Archive) Serve(ctx context.Context) error {
+	for {
+		err := a.Sync(ctx)
+
+		pause := archiveInterval
+		switch {
+		case errors.Is(err, store.ErrMoved):
+			pause = movedRetry
+		case err != nil && ctx.Err() == nil:
+			a.log.Warn("cannot copy events to the archive; retrying", "err", err)
+			pause = archiveRetry
+		}
+		if loop.Sleep(ctx, pause) != nil {
+			return ctx.Err()
+		}
+	}
+}
+
+// Status returns the present state.
+func (a *Archive) Status() ArchiveStatus {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.status
+}
+
+// Sync brings the archive up to date. It is not safe for concurrent use.
+func (a *Archive) Sync(ctx context.Context) error {
+	r := &round{Archive: a, began: time.Now(), pending: len(a.opts.Store.Archived())}
+	err := r.run(ctx)
+
+	status := a.Status()
+	status.Files, status.Pending = r.copied, r.pending
+	switch {
+	case err == nil:
+		status.Updated, status.Error = time.Now(), r.loss()
+	case !errors.Is(err, store.ErrMoved):
+		status.Error = err.Error()
+		a.metrics.failures.Inc()
+	}
+	if err == nil && a.opts.OnRound != nil {
+		a.opts.OnRound()
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.status = status
+	return err
+}

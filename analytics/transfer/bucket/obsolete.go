@@ -1,0 +1,127 @@
+package bucket
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+// listTheRest decides about the files that the round doesn't write. It returns those that are obsolete, and lists
+// the others: a new database knows no files, and the archive may have the only copy. whole tells whether the archive
+// has a file for each day.
+func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string, err error) {
+	superseded := r.superseded()
+	whole = whole && !slices.ContainsFunc(r.months, func(f store.ArchivedFile) bool { return f.Missing })
+
+	for name, listed := range r.theRest() {
+		remove := !r.current[name] && superseded(name)
+		if whole && !remove {
+			if remove, err = r.wasRestored(ctx, name, listed); err != nil {
+				return nil, err
+			}
+		}
+		if remove {
+			obsolete = append(obsolete, name)
+			continue
+		}
+
+		// A file that is lost stays in the list, so that no restore calls the archive complete.
+		r.list.Files[name] = listed
+		if listed.SHA256 != "" && !listed.matches(r.present[name]) {
+			r.lost = append(r.lost, name)
+		}
+	}
+	return obsolete, nil
+}
+
+// theRest returns the files that the list lacks so far: those that exist, and those that should.
+func (r *round) theRest() map[string]listedFile {
+	rest := map[string]listedFile{}
+	for name := range r.present {
+		if isListable(name) {
+			rest[name] = listedFile{}
+		}
+	}
+	for name, listed := range r.earlier.Files {
+		if listed.SHA256 != "" {
+			rest[name] = listed
+		}
+	}
+	for name := range r.list.Files {
+		delete(rest, name)
+	}
+	return rest
+}
+
+// loss describes the files that the archive has lost and the node can't write again, or returns "".
+func (r *round) loss() string {
+	if len(r.lost) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the archive has lost %s that this node can't write again, such as %s. Put intact copies there, or remove the damaged ones and %s to do without them",
+		text.Count(len(r.lost), "file", "files"), slices.Min(r.lost), listFile)
+}
+
+// superseded returns a function that reports whether the content of a file that the database doesn't have is in
+// other files, or has expired.
+func (r *round) superseded() func(name string) bool {
+	rewritten := map[string]bool{} // an owner's month is always rewritten as a whole
+	for _, f := range r.months {
+		month := path.Dir(f.Path)
+		rewritten[month] = rewritten[month] || !f.Missing
+	}
+	now, doubt := r.opts.Clock(time.Now())
+
+	return func(name string) bool {
+		own := suffixOf(name) == r.suffix
+		if totalsFile.MatchString(name) {
+			return own
+		}
+
+		month := monthDir(name)
+		start, err := time.Parse("month=2006-01", path.Base(month))
+		expired := err == nil && doubt == nil && r.opts.Retention > 0 && now.Sub(start.AddDate(0, 1, 0)) > r.opts.Retention
+		return expired || r.known[name] || own && rewritten[month]
+	}
+}
+
+// monthDir returns the owner's and the month's folder of a file of events.
+func monthDir(name string) string {
+	month := path.Dir(name)
+	return path.Base(path.Dir(month)) + "/" + path.Base(month)
+}
+
+// wasRestored reports whether a restore has read a file, as it is now, into this database.
+func (r *round) wasRestored(ctx context.Context, name string, listed listedFile) (_ bool, err error) {
+	restored, ok := r.succession.Files[name]
+	if !ok || r.succession.Database != r.opts.Database {
+		return false, nil
+	}
+	if listed.SHA256 == "" {
+		listed, err = describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, name, w) })
+	}
+	return err == nil && listed.SHA256 == restored, err
+}
+
+// removeRestoredCatalog deletes the catalog from which this cluster was restored, once the list names another.
+func (r *round) removeRestoredCatalog(ctx context.Context) error {
+	for name := range r.present {
+		if !catalogFile.MatchString(name) || name == r.list.Catalog {
+			continue
+		}
+		restored, err := r.wasRestored(ctx, name, listedFile{})
+		if err == nil && restored {
+			err = r.opts.Destination.Remove(ctx, name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

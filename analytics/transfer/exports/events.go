@@ -1,0 +1,210 @@
+package exports
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	query "github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+)
+
+// column is a column of an events export. The expression returns text, or NULL if unknown.
+type column struct {
+	name, expression string
+	raw              string // for Parquet; default: the expression
+	json             bool   // the text is JSON
+}
+
+// eventColumns are the columns of the hosted service's export. Their order matters, because
+// consumers load them by position. There, confidence is a number. In the store, it is one of three
+// words.
+var eventColumns = []column{
+	{name: "id", expression: "id::VARCHAR"},
+	{name: "type", expression: "type"},
+	{name: "package", expression: "package_id"},
+	{name: "pixel", expression: "pixel_id"},
+	{name: "version", expression: "version"},
+	{name: "time", expression: "strftime(time, '%Y-%m-%d %H:%M:%S.%f')", raw: "time"},
+	{name: "referer", expression: "referer"},
+	{name: "user_agent", expression: "user_agent"},
+	{name: "platform", expression: "platform"},
+	{name: "variables", expression: "CASE WHEN variables IS NULL THEN '{}' ELSE to_json(variables)::VARCHAR END", json: true},
+	{name: "origin_id", expression: "origin_id::VARCHAR"},
+	{name: "origin_latitude", expression: "latitude::VARCHAR", raw: "latitude", json: true},
+	{name: "origin_longitude", expression: "longitude::VARCHAR", raw: "longitude", json: true},
+	{name: "origin_country", expression: "country"},
+	{name: "origin_city", expression: "city"},
+	{name: "origin_postal", expression: "NULL::VARCHAR"},
+	{name: "origin_connection_type", expression: "network_type"},
+	{name: "origin_company", expression: "company"},
+	{name: "origin_domain", expression: "company_domain"},
+	{name: "dnt", expression: "'false'", raw: "false", json: true}, // always false, because requests with Do Not Track are not recorded
+	{name: "confidence", expression: confidence + "::VARCHAR", raw: confidence, json: true},
+	{name: "endpoint_id", expression: "endpoint_id::VARCHAR"},
+	{name: "origin_state", expression: "state"},
+	{name: "mtc_quota_exceeded", expression: "'false'", raw: "false", json: true},
+}
+
+// ownColumns follow in Parquet and NDJSON. With them, an import brings the rows back as they were.
+var ownColumns = []column{
+	{name: "package_name", expression: "package"}, // another cluster has other IDs
+	{name: "pixel_name", expression: "pixel"},
+	{name: "counted", expression: "counted::VARCHAR", raw: "counted", json: true},
+	{name: "uncounted", expression: "uncounted"},
+	{name: "bot", expression: "bot::VARCHAR", raw: "bot", json: true},
+	{name: "sender", expression: "sender"},
+	{name: "arch", expression: "arch"},
+	{name: "domain", expression: "domain"},
+	{name: "path", expression: "path"},
+	{name: "reference", expression: "reference"},
+	{name: "digest", expression: "digest"},
+	{name: "client", expression: "client"},
+	{name: "client_version", expression: "client_version"},
+	{name: "client_class", expression: "client_class"},
+	{name: "page", expression: "page"},
+	{name: "asn", expression: "asn::VARCHAR", raw: "asn::BIGINT", json: true}, // Spark has no unsigned numbers
+	{name: "network_owner", expression: "network_owner"},
+	{name: "status", expression: "status::VARCHAR", raw: "status", json: true},
+	{name: "origin_host", expression: "origin_host"},
+	{name: "node", expression: "node"},
+	{name: "region", expression: "region"},
+}
+
+// confidence converts the column to a number from 0 to 1. Imported events may already have a
+// number.
+const confidence = "CASE confidence WHEN 'high' THEN 0.9 WHEN 'medium' THEN 0.6 WHEN 'low' THEN 0.3 ELSE try_cast(confidence AS DOUBLE) END"
+
+// EventHeader is the header of an events export.
+func EventHeader() string {
+	return slicesx.Join(eventColumns, ",", func(c column) string { return c.name })
+}
+
+// sortKey is text whose order is that of time and ID. Events without an ID come last.
+const sortKey = "strftime(time, '%Y%m%d%H%M%S%f') || coalesce(id::VARCHAR, '~')"
+
+// events writes single events, ordered by time.
+func (x *export) events(ctx context.Context) error {
+	columns, err := x.columns()
+	if err != nil {
+		return err
+	}
+	passes, err := x.passes(ctx)
+	if err != nil {
+		return err
+	}
+	enc, err := query.NewEncoder(x.q.Format, x.w)
+	if err != nil {
+		return err
+	}
+	expressions, names := make([]string, len(columns)), make([]query.Column, len(columns))
+	for i, c := range columns {
+		expressions[i], names[i].Name = c.expression, c.name
+	}
+	if err := enc.Begin(names); err != nil {
+		return err
+	}
+	cells := make([]any, len(columns))
+	for _, sp := range passes {
+		q := *x.q
+		q.From, q.To = sp.from, sp.to
+		var s statement
+		s.Add("SELECT " + sortKey + ", " + strings.Join(expressions, ", "))
+		s.from(&q)
+		err := x.eachSorted(ctx, &s, func(values []sql.NullString) error {
+			x.rows++
+			for i, v := range values[1:] {
+				switch {
+				case !v.Valid:
+					cells[i] = nil
+				case x.q.Format == NDJSON && columns[i].json:
+					cells[i] = json.RawMessage(v.String)
+				case x.q.Format == CSV && len(x.q.Columns) > 0: // chosen on a page, by a person
+					cells[i] = x.text(report.Cell(v.String))
+				default:
+					cells[i] = x.text(v.String)
+				}
+			}
+			return enc.Row(cells)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return enc.End()
+}
+
+// span is a period, [from, to).
+type span struct{ from, to time.Time }
+
+// A pass has up to passWindows windows of [Options.Rows] rows. Each pass may have to read all rows, so
+// in a large export it has up to one passShare-th of them instead.
+const (
+	passWindows = 100
+	passShare   = 8
+)
+
+// passes divides the query's period into spans of whole days that are sorted one after the other. So a
+// large export starts to send early, and needs less disk space.
+func (x *export) passes(ctx context.Context) (passes []span, err error) {
+	var s statement
+	s.Add("SELECT date_trunc('day', time)::TIMESTAMP AS day, count(*), (sum(count(*)) OVER ())::BIGINT FROM events_recorded")
+	s.where(x.q)
+	s.Add(" GROUP BY day ORDER BY day")
+	var held int64 // rows of the last pass
+	err = x.each(ctx, &s, func(rows *sql.Rows) error {
+		var day time.Time
+		var n, total int64
+		if err := rows.Scan(&day, &n, &total); err != nil {
+			return fmt.Errorf("export: %w", err)
+		}
+		if len(passes) == 0 {
+			passes = append(passes, span{x.q.From, x.q.To})
+		} else if held+n > max(passWindows*x.opts.Rows, total/passShare) {
+			passes[len(passes)-1].to = day
+			passes, held = append(passes, span{day, x.q.To}), 0
+		}
+		held += n
+		return nil
+	})
+	return passes, err
+}
+
+// parquet writes the events in the order of the store, which is almost by time. Sorting would need
+// memory for all rows.
+func (x *export) parquet(ctx context.Context) error {
+	columns, err := x.columns()
+	if err != nil {
+		return err
+	}
+	var s statement
+	s.Add("SELECT " + slicesx.Join(columns, ", ", func(c column) string { return cmp.Or(c.raw, c.expression) + " AS " + c.name }))
+	s.from(x.q)
+	return x.copyParquet(ctx, &s)
+}
+
+// columns are those of the query, or the hosted service's. CSV has no others, because its consumers load it by position.
+func (x *export) columns() ([]column, error) {
+	if len(x.q.Columns) == 0 && x.q.Format == CSV {
+		return eventColumns, nil
+	}
+	if len(x.q.Columns) == 0 {
+		return slices.Concat(eventColumns, ownColumns), nil
+	}
+
+	columns := make([]column, len(x.q.Columns))
+	for i, name := range x.q.Columns {
+		text, err := report.EventText(name)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrQuery, err)
+		}
+		columns[i] = column{name: name, expression: text, raw: name, json: name == "variables"}
+	}
+	return columns, nil
+}

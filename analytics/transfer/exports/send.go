@@ -1,0 +1,72 @@
+package exports
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+)
+
+// outbox is a file between an export and its reader. A slow reader would otherwise keep the export's
+// transaction open, which blocks others, and the database's log grows.
+type outbox struct {
+	file *os.File
+
+	mu      sync.Mutex // guards the fields below
+	written int64
+	ended   bool          // nothing more is written
+	changed chan struct{} // capacity 1
+}
+
+func newOutbox(dir string) (*outbox, error) {
+	f, err := os.CreateTemp(dir, "send-*")
+	if err != nil {
+		return nil, fmt.Errorf("export: %w", err)
+	}
+	return &outbox{file: f, changed: make(chan struct{}, 1)}, nil
+}
+
+func (o *outbox) Write(b []byte) (int, error) {
+	n, err := o.file.Write(b)
+	o.update(n, false)
+	return n, err
+}
+
+func (o *outbox) update(n int, ended bool) {
+	o.mu.Lock()
+	o.written, o.ended = o.written+int64(n), o.ended || ended
+	o.mu.Unlock()
+	loop.Wake(o.changed)
+}
+
+// send copies to w what is written, until that has ended.
+func (o *outbox) send(ctx context.Context, w io.Writer) error {
+	for sent := int64(0); ; {
+		o.mu.Lock()
+		written, ended := o.written, o.ended
+		o.mu.Unlock()
+		if sent < written {
+			// Parts are small, so that the context is checked often.
+			n, err := io.Copy(w, io.NewSectionReader(o.file, sent, min(written-sent, 1<<20)))
+			if sent += n; err != nil {
+				return err
+			}
+		} else if ended {
+			return nil
+		} else {
+			select {
+			case <-o.changed:
+			case <-ctx.Done():
+			}
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (o *outbox) close() error { return errors.Join(o.file.Close(), os.Remove(o.file.Name())) }

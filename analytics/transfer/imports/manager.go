@@ -1,0 +1,293 @@
+package imports
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// Options of a [Manager]. Zero values take the defaults.
+type Options struct {
+	Dir string // used only by this manager; created if missing
+
+	// Store returns once the events are durable. After an error, they may be stored or not.
+	Store func(ctx context.Context, events []*event.Event) error
+
+	Running int // imports at once, on all nodes; default 15
+	// MaxEvents and MaxBytes limit a batch; default 256 events, and lines of 128 KiB. All running
+	// imports together must leave enough of the recorder's memory for requests.
+	MaxEvents, MaxBytes int
+	// Patience is how long to wait for a full spool; default 30 s.
+	Patience time.Duration
+	// Keep is the number of imports whose state is kept, for each owner and target; default 1,000.
+	Keep int
+
+	Now        func() time.Time
+	Logger     *slog.Logger          // nil: discarded
+	Registerer prometheus.Registerer // nil: no metrics
+}
+
+// Manager runs imports. It is safe for concurrent use.
+type Manager struct {
+	opts    Options
+	log     *slog.Logger
+	metrics *metrics
+	key     []byte // of tags and marks
+
+	mu      sync.Mutex // guards the fields below
+	imports map[string]*Import
+	running map[string]*run
+	slots   map[*run]time.Time // start of each import, including those without an ID yet
+	stopped bool
+
+	others Others // nil: none
+}
+
+// Others provides the imports of other nodes that can be reached.
+type Others interface {
+	// Running is [Manager.Running] of all of them together.
+	Running(ctx context.Context, before time.Time) int
+	// Matching is [Manager.Matching] of each of them. It returns an error, with what the others know,
+	// if a node that may know more doesn't respond.
+	Matching(ctx context.Context, q Request, first []byte) ([]Match, error)
+}
+
+// Join makes the imports of other nodes known. Call it before the first import.
+func (m *Manager) Join(o Others) { m.others = o }
+
+// Running returns the number of running imports that started before the given time.
+func (m *Manager) Running(before time.Time) (n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, begun := range m.slots {
+		if begun.Before(before) {
+			n++
+		}
+	}
+	return n
+}
+
+// Open reads the states of imports in o.Dir. Those that were running when the process ended become
+// aborted.
+func Open(o Options) (*Manager, error) {
+	o.Running = cmp.Or(o.Running, 15)
+	o.MaxEvents = cmp.Or(o.MaxEvents, 256)
+	o.MaxBytes = cmp.Or(o.MaxBytes, 128<<10)
+	o.Patience = cmp.Or(o.Patience, 30*time.Second)
+	o.Keep = cmp.Or(o.Keep, 1000)
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("open imports: %w", err)
+	}
+	m := &Manager{
+		opts: o, log: o.Logger.With("component", "imports"), metrics: newMetrics(o.Registerer),
+		imports: map[string]*Import{}, running: map[string]*run{}, slots: map[*run]time.Time{},
+	}
+	var err error
+	if m.key, err = readKey(filepath.Join(o.Dir, "tag.key")); err != nil {
+		return nil, fmt.Errorf("open imports: %w", err)
+	}
+	if err := m.load(); err != nil {
+		return nil, fmt.Errorf("open imports: %w", err)
+	}
+	return m, nil
+}
+
+// Run imports a body. It returns the import's state, together with an error if the import had
+// started: [ErrTooMany], [ErrRunning], [ErrOtherBody], [ErrDiverged], [ErrBody], [ErrAborted],
+// [ErrStopped], ctx's, or [event.ErrUnavailable] if the events can't be stored.
+func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decoder) (Import, error) {
+	r := &run{m: m, q: &q, ended: make(chan struct{})}
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	defer r.cancel(nil)
+	r.body = &reader{ctx: r.ctx, records: body, decoder: decode, hash: sha256.New()}
+	if err := m.acquireSlot(ctx, r); err != nil {
+		m.metrics.refused.Inc()
+		return Import{}, err
+	}
+	defer m.releaseSlot(r)
+	if q.Interrupt != nil {
+		stop := context.AfterFunc(r.ctx, q.Interrupt)
+		defer stop()
+	}
+	_, err := r.body.peek(0) // waits for the client: it has no id yet
+	if format := FormatError(""); errors.As(err, &format) {
+		return Import{}, format
+	}
+	repeated, err := r.resume()
+	if err != nil {
+		return Import{ID: r.conflict}, err
+	}
+	if repeated != nil {
+		repeated.Warnings = append(slices.Clone(repeated.Warnings), Log{
+			Type: Progress, Class: Warning,
+			Message: "this file was already imported on " + repeated.UpdatedAt.Format(time.DateOnly) + ", so nothing was added; to import it again, use another key",
+		})
+		return *repeated, nil
+	}
+	m.metrics.running.Inc()
+	defer m.metrics.running.Dec()
+	err = r.serve()
+	if err == nil && q.Size != nil {
+		r.state.Size = q.Size()
+	}
+	return m.end(r, err), err
+}
+
+// Stop ends all imports and rejects new ones. Events that were already read are stored; a
+// stopping node can't wait for the rest.
+func (m *Manager) Stop() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopped = true
+	for r := range m.slots {
+		r.cancel(ErrStopped)
+	}
+}
+
+// acquireSlot takes a slot, unless the maximum number of imports is running.
+func (m *Manager) acquireSlot(ctx context.Context, r *run) error {
+	now := time.Now()
+	m.mu.Lock()
+	if m.stopped {
+		m.mu.Unlock()
+		return ErrStopped
+	}
+	before := len(m.slots)
+	if before < m.opts.Running {
+		m.slots[r] = now
+	}
+	m.mu.Unlock()
+	if before < m.opts.Running && m.others != nil {
+		before += m.others.Running(ctx, now)
+	}
+	if before >= m.opts.Running {
+		m.releaseSlot(r)
+		return ErrTooMany
+	}
+	return nil
+}
+
+func (m *Manager) releaseSlot(r *run) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.slots, r)
+}
+
+// Get returns one import, without its spans.
+func (m *Manager) Get(owner, id string) (Import, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	i := m.imports[id]
+	if i == nil || i.Owner != owner {
+		return Import{}, ErrNotFound
+	}
+	return withoutSpans(*i), nil
+}
+
+// withoutSpans leaves out what only [Manager.Matching] needs, and can be most of a state.
+func withoutSpans(i Import) Import {
+	i.Spans = nil
+	return i
+}
+
+// List returns at most limit imports of an owner, the newest first, beginning after the one with
+// the ID after. If states are given, it returns only imports in one of them. They have no spans.
+func (m *Manager) List(owner string, states []Status, after string, limit int) []Import {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	list := []Import{}
+	for _, i := range m.imports {
+		if i.Owner == owner && (len(states) == 0 || slices.Contains(states, i.Status)) {
+			list = append(list, withoutSpans(*i))
+		}
+	}
+	slices.SortFunc(list, newestFirst)
+	if last := m.imports[after]; last != nil {
+		at, _ := slices.BinarySearchFunc(list, *last, newestFirst)
+		if at < len(list) && list[at].ID == after {
+			at++
+		}
+		list = list[at:]
+	}
+	return list[:min(len(list), limit)]
+}
+
+func newestFirst(a, b Import) int {
+	return cmp.Or(b.CreatedAt.Compare(a.CreatedAt), strings.Compare(b.ID, a.ID))
+}
+
+// Abort ends an import, or returns ErrNotFound if the owner has none with this ID. Events that
+// are already stored are kept. It has no effect on an import that isn't running.
+func (m *Manager) Abort(owner, id string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	i := m.imports[id]
+	if i == nil || i.Owner != owner {
+		return ErrNotFound
+	}
+	if r := m.running[id]; r != nil {
+		r.cancel(ErrAborted)
+	}
+	return nil
+}
+
+// Log writes the log of an import, one JSON object a line.
+func (m *Manager) Log(owner, id string, w io.Writer) error {
+	if _, err := m.Get(owner, id); err != nil {
+		return err
+	}
+	f, err := os.Open(m.logPath(id))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.Copy(w, f)
+	return err
+}
+
+type metrics struct {
+	running prometheus.Gauge
+	imports *prometheus.CounterVec
+	events  prometheus.Counter
+	failed  prometheus.Counter
+	refused prometheus.Counter
+	retries prometheus.Counter
+}
+
+func newMetrics(reg prometheus.Registerer) *metrics {
+	set := metric.NewSet("imports")
+	m := &metrics{
+		running: set.Gauge("running", "Imports in progress."),
+		imports: set.CounterVec("total", "Finished imports, by outcome.", "outcome"),
+		events:  set.Counter("events_total", "Imported events that were stored."),
+		failed:  set.Counter("failed_lines_total", "Lines that could not be imported."),
+		refused: set.Counter("refused_total", "Imports rejected because too many were running."),
+		retries: set.Counter("retries_total", "Failed attempts to write a batch of imported events to the spool. They are retried."),
+	}
+	set.MustRegister(reg)
+	return m
+}

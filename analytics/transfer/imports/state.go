@@ -1,0 +1,156 @@
+package imports
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+)
+
+// The state of an import is ID.json, its log ID.ndjson.
+
+func (m *Manager) statePath(id string) string { return filepath.Join(m.opts.Dir, id+".json") }
+func (m *Manager) logPath(id string) string   { return filepath.Join(m.opts.Dir, id+".ndjson") }
+
+// readKey reads the key for tags and marks, or creates one.
+func readKey(path string) ([]byte, error) {
+	key, err := os.ReadFile(path)
+	if err == nil && len(key) == 32 {
+		return key, nil
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	key = make([]byte, 32)
+	rand.Read(key) //nolint:errcheck // crypto/rand.Read never fails since Go 1.24
+	return key, durable.Replace(path, key, true)
+}
+
+// saved is the content of a state file.
+type saved struct {
+	*Import
+	Tags []byte `json:"tags,omitempty"`
+}
+
+// save writes the state, then new log entries. A crash in between loses some of these. If
+// sync is set, the state survives a power failure.
+func (m *Manager) save(i *Import, log []Log, sync bool) error {
+	data, err := json.Marshal(saved{i, i.tags})
+	if err != nil {
+		return err
+	}
+	if err := durable.Replace(m.statePath(i.ID), data, sync); err != nil {
+		return err
+	}
+	if len(log) == 0 {
+		return nil
+	}
+	var lines []byte
+	for _, l := range log {
+		line, err := json.Marshal(l)
+		if err != nil {
+			return err
+		}
+		lines = append(append(lines, line...), '\n')
+	}
+	f, err := os.OpenFile(m.logPath(i.ID), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(lines)
+	return errors.Join(err, f.Close())
+}
+
+// load reads all states.
+func (m *Manager) load() error {
+	entries, err := os.ReadDir(m.opts.Dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), ".") && !e.IsDir() {
+			_ = os.Remove(filepath.Join(m.opts.Dir, e.Name())) // of a write that was cut short; harmless
+			continue
+		}
+		id, ok := strings.CutSuffix(e.Name(), ".json")
+		if !ok || uuid.Validate(id) != nil {
+			continue
+		}
+		data, err := os.ReadFile(m.statePath(id))
+		if err != nil {
+			return err
+		}
+		var i Import
+		state := saved{Import: &i}
+		if err := json.Unmarshal(data, &state); err != nil || i.ID != id {
+			// An unreadable state must not prevent the node from starting.
+			m.log.Error("moved the unreadable state file of an import aside", "file", e.Name())
+			if err := os.Rename(m.statePath(id), m.statePath(id)+".damaged"); err != nil {
+				return err
+			}
+			continue
+		}
+		i.tags = state.Tags
+		if i.Status == Importing {
+			i.Status = Aborted
+			i.doubt()
+			l := Log{Type: Progress, Class: Failure, Line: i.Lines, Message: stopped}
+			if len(i.Errors) < maxSamples {
+				i.Errors = append(i.Errors, l)
+			}
+			i.Logged++
+			if err := m.save(&i, []Log{l}, true); err != nil {
+				return fmt.Errorf("import %s: %w", id, err)
+			}
+		}
+		m.imports[id] = &i
+	}
+	m.forget()
+	return nil
+}
+
+// forget removes the oldest imports beyond the limit, and expired tags of earlier releases. The caller
+// holds mu, or is the only user.
+func (m *Manager) forget() {
+	for _, i := range m.imports {
+		if i.tags != nil && i.Status == Aborted && m.opts.Now().Sub(i.UpdatedAt) >= resendWindow {
+			i.tags = nil
+			if err := m.save(i, nil, false); err != nil {
+				m.log.Warn("cannot save the state of an import", "err", err)
+			}
+		}
+	}
+	if len(m.imports) <= m.opts.Keep {
+		return
+	}
+	groups := map[[2]string][]*Import{} // so that nobody's imports push out those of others
+	for _, i := range m.imports {
+		groups[[2]string{i.Owner, i.Target}] = append(groups[[2]string{i.Owner, i.Target}], i)
+	}
+	var oldest []*Import
+	for _, list := range groups {
+		if len(list) > m.opts.Keep {
+			slices.SortFunc(list, func(a, b *Import) int { return newestFirst(*a, *b) })
+			oldest = append(oldest, list[m.opts.Keep:]...)
+		}
+	}
+	for _, i := range oldest {
+		if m.running[i.ID] != nil {
+			continue
+		}
+		delete(m.imports, i.ID)
+		for _, path := range []string{m.statePath(i.ID), m.logPath(i.ID)} {
+			if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+				m.log.Warn("cannot delete a file of an old import", "err", err)
+			}
+		}
+	}
+}

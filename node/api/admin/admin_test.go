@@ -1,0 +1,481 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/certificates"
+	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/table/publish"
+	"github.com/tallygate/tallygate/routing/tools/serverconfig"
+)
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// local is a catalog without consensus.
+type local struct{ store *catalog.Store }
+
+func (l local) View() *catalog.View { return l.store.View() }
+func (l local) Propose(_ context.Context, cmd *catalog.Command) (catalog.Result, error) {
+	result, _ := l.store.Apply(cmd)
+	return result, nil
+}
+
+// fixture is the API of a node without other parts.
+type fixture struct {
+	t      *testing.T
+	api    *API
+	access *access.Control
+	ready  []Check
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	c := local{catalog.NewStore()}
+	f := &fixture{t: t, access: access.New(access.Options{Catalog: c}), ready: []Check{{Name: "catalog", OK: true}}}
+	built := func() *table.Table {
+		built, err := table.Build(c.View(), table.Options{BaseDomain: "base.test"})
+		if err != nil {
+			t.Error(err)
+		}
+		return built
+	}
+	f.api = New(Options{
+		Options: api.Options{Catalog: c, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler)},
+		Access:  f.access, Routes: publish.Checker{Table: built},
+		SQL: &sql.Runner{}, Status: func() Status { return Status{Name: "n1"} },
+		Ready: func() []Check { return f.ready },
+		Pages: http.NotFoundHandler(),
+		Session: func(r *http.Request) string {
+			if c, err := r.Cookie("session"); err == nil {
+				return c.Value
+			}
+			return ""
+		},
+		Certificates: certificates.NewStore(certificates.Options{View: c.View}), Backups: &fakeBackups{}, Cluster: &fakeCluster{view: c.View}, Sealer: reverser{},
+		Gatherer: prometheus.NewRegistry(),
+		BaseURL:  func() string { return "http://admin.test" },
+	})
+	return f
+}
+
+// do sends a request to h, which is the API's Local or Remote handler.
+func (f *fixture) do(h http.Handler, method, target, body string, headers ...string) *httptest.ResponseRecorder {
+	f.t.Helper()
+	r := httptest.NewRequest(method, target, strings.NewReader(body))
+	for i := 0; i+1 < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r)
+	return w
+}
+
+// expect sends a request to the socket. It fails unless the response has the status, and all that is wanted.
+func (f *fixture) expect(method, target, body string, status int, wanted ...string) string {
+	f.t.Helper()
+	w := f.do(f.api.Local(), method, target, body)
+	if w.Code != status || slices.ContainsFunc(wanted, func(want string) bool { return !strings.Contains(w.Body.String(), want) }) {
+		f.t.Errorf("%s %s %.200s: got %d %s, want %d with %q", method, target, body, w.Code, w.Body, status, wanted)
+	}
+	return w.Body.String()
+}
+
+func (f *fixture) apply(file string, status int, wanted ...string) string {
+	f.t.Helper()
+	return f.expect("POST", "/v1/apply?name=c.yaml", file, status, wanted...)
+}
+
+// as sends a request with a token.
+func (f *fixture) as(token, method, target, body string) *httptest.ResponseRecorder {
+	f.t.Helper()
+	return f.do(f.api.Remote(), method, target, body, "Authorization", "Bearer "+token)
+}
+
+// tokenOf creates a user, and returns a token with all scopes.
+func (f *fixture) tokenOf(user string) string {
+	f.t.Helper()
+	f.expect("POST", "/v1/users", `{"name":"`+user+`"}`, 201)
+	var made Token
+	noError(f.t, json.Unmarshal([]byte(f.expect("POST", "/v1/tokens", `{"name":"all","user":"`+user+`"}`, 200)), &made))
+	return made.Secret
+}
+
+func (f *fixture) token(scopes ...catalog.Scope) string {
+	f.t.Helper()
+	secret, err := f.access.NewToken(f.t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, "test", scopes, time.Time{})
+	noError(f.t, err)
+	return secret
+}
+
+const goodFile = `
+organizations: [{name: acme}]
+packages:
+  - {owner: acme, name: rocket, type: file, routes: [{incoming_path: "/dl/{version}.tgz", outgoing_url: "https://origin.example/{version}.tgz"}]}
+pixels: [{owner: acme, name: docs, id: px}]
+`
+
+func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
+	f := newFixture(t)
+	operations := map[catalog.Scope][]string{
+		catalog.ScopeRead: {
+			"GET /v1/export", "GET /v1/status", "GET /v1/explain", "GET /v1/pixels", "GET /v1/users", "GET /v1/tokens", "GET /v1/credentials", "GET /v1/certificates",
+			"GET /v1/cluster", "GET /v1/address",
+		},
+		catalog.ScopeWrite: {
+			"POST /v1/apply", "POST /v1/commands", "POST /v1/credentials", "DELETE /v1/credentials/{id}", "POST /v1/apt-keys",
+			"POST /v1/certificates", "POST /v1/certificates/{domain}/renew", "DELETE /v1/certificates/{domain}",
+		},
+		catalog.ScopeSQL: {"POST /v1/sql"},
+		catalog.ScopeCluster: {
+			"GET /debug/pprof/{name}", "POST /v1/sign-in-links", "POST /v1/tokens", "DELETE /v1/tokens/{id}", "PUT /v1/address",
+			"POST /v1/users", "PATCH /v1/users/{name}", "POST /v1/users/{name}/reset",
+			"POST /v1/cluster/drain", "POST /v1/cluster/leave", "POST /v1/cluster/remove", "POST /v1/cluster/key/rotate", "POST /v1/cluster/backup",
+			"POST /v1/cluster/backup/saved",
+		},
+	}
+	forMembers := []string{"POST /v1/apply", "GET /v1/export", "POST /v1/sql"}
+	member := f.tokenOf("kim")
+	for scope, patterns := range operations {
+		with, without := f.token(scope), f.token(slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool { return s == scope })...)
+		for _, pattern := range patterns {
+			method, path, _ := strings.Cut(pattern, " ")
+			if w := f.do(f.api.Remote(), method, path, ""); w.Code != 401 || w.Header().Get("WWW-Authenticate") == "" {
+				t.Errorf("%s without a token: got status %d, want 401", pattern, w.Code)
+			}
+			if w := f.as(without, method, path, ""); w.Code != 403 {
+				t.Errorf("%s without the scope %s: got status %d, want 403", pattern, scope, w.Code)
+			}
+			if w := f.as(member, method, path, ""); (w.Code == 403) == slices.Contains(forMembers, pattern) {
+				t.Errorf("%s by a user who is no operator: got status %d", pattern, w.Code)
+			}
+			if pattern == "GET /v1/address" {
+				continue // needs a node
+			}
+			if w := f.as(with, method, path, ""); w.Code == 401 || w.Code >= 500 || w.Code == 403 {
+				t.Errorf("%s with the scope %s: got %d %s", pattern, scope, w.Code, w.Body)
+			}
+		}
+	}
+	files, err := filepath.Glob("*.go")
+	noError(t, err)
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		noError(t, err)
+		for _, m := range regexp.MustCompile(`handle(?:\(a, |Stream\()"([^"]+)"`).FindAllStringSubmatch(string(source), -1) {
+			if !strings.Contains(fmt.Sprintf("%q", operations), `"`+m[1]+`"`) {
+				t.Errorf("%s is missing in this test", m[1])
+			}
+		}
+	}
+}
+
+func TestSessionsAreRejectedFromOtherSites(t *testing.T) {
+	f := newFixture(t)
+	link, _, err := f.access.NewSignInLink(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName)
+	noError(t, err)
+	session, _, err := f.access.Redeem(t.Context(), link, "")
+	noError(t, err)
+	cookie := "session=" + session
+	if w := f.do(f.api.Remote(), "POST", "/v1/apply?name=c.yaml", goodFile, "Cookie", cookie, "Sec-Fetch-Site", "same-origin"); w.Code != 200 {
+		t.Errorf("same-origin request: %d %s", w.Code, w.Body)
+	}
+	if w := f.do(f.api.Remote(), "POST", "/v1/apply?name=c.yaml", goodFile, "Cookie", cookie, "Sec-Fetch-Site", "cross-site"); w.Code != 403 {
+		t.Errorf("cross-site request: got status %d, want 403", w.Code)
+	}
+	f.api.opts.Origin = "https://gate.example"
+	for origin, want := range map[string]int{"https://gate.example": 200, "https://other.example": 403} {
+		if w := f.do(f.api.Remote(), "POST", "/v1/apply", goodFile, "Cookie", cookie, "Origin", origin); w.Code != want {
+			t.Errorf("from %s through a proxy: got status %d, want %d", origin, w.Code, want)
+		}
+	}
+	for secret, want := range map[string]int{session: 200, "": 401} {
+		if w := f.do(f.api.Session(secret), "GET", "/v1/status", "", "Cookie", cookie); w.Code != want {
+			t.Errorf("for a page with the session %q: got status %d, want %d", secret, w.Code, want)
+		}
+	}
+}
+
+func TestMetricsRequireATokenThroughAProxy(t *testing.T) {
+	f := newFixture(t)
+	f.api.opts.Origin = "https://gate.example.org"
+	token := "Bearer " + f.token(catalog.ScopeRead)
+	for _, tt := range []struct {
+		name, target string
+		headers      []string
+		want         int
+	}{
+		{"direct", "http://127.0.0.1:8090/metrics", nil, http.StatusOK},
+		{"direct over TLS", "https://gate.example.org/metrics", nil, http.StatusOK},
+		{"proxy with X-Forwarded-For", "http://127.0.0.1:8090/metrics", []string{"X-Forwarded-For", "192.0.2.1"}, http.StatusUnauthorized},
+		{"proxy with Forwarded", "http://127.0.0.1:8090/metrics", []string{"Forwarded", "for=192.0.2.1"}, http.StatusUnauthorized},
+		{"proxy without headers", "http://gate.example.org/metrics", nil, http.StatusUnauthorized},
+		{"proxy, with a token", "http://gate.example.org/metrics", []string{"Authorization", token}, http.StatusOK},
+		{"proxy, with a token without the scope", "http://gate.example.org/metrics", []string{"Authorization", "Bearer " + f.token(catalog.ScopeSQL)}, http.StatusForbidden},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if got := f.do(f.api.Remote(), http.MethodGet, tt.target, "", tt.headers...); got.Code != tt.want {
+				t.Errorf("got status %d, want %d", got.Code, tt.want)
+			}
+		})
+	}
+}
+
+func TestErrorsInFilesHaveLines(t *testing.T) {
+	f := newFixture(t)
+	w := f.do(f.api.Local(), "POST", "/v1/apply?name=wrong.yaml", `
+organizations: [{name: acme}]
+packages:
+  - {owner: acme, name: a, type: nonsense}
+  - {owner: acme, name: b, type: file, domains: [x.base.test], routes: [{incoming_path: "/b"}]}
+`)
+	if w.Code != http.StatusUnprocessableEntity || w.Header().Get("Content-Type") != "application/problem+json" {
+		t.Fatalf("got %d %s, want 422 application/problem+json", w.Code, w.Header().Get("Content-Type"))
+	}
+	var p api.Error
+	noError(t, json.Unmarshal(w.Body.Bytes(), &p))
+	lines := map[int]bool{}
+	for _, e := range p.Errors {
+		if e.File != "wrong.yaml" || e.Message == "" {
+			t.Errorf("got %+v, want an error with file and message", e)
+		}
+		lines[e.Line] = true
+	}
+	if !lines[4] || !lines[5] || p.RequestID == "" {
+		t.Errorf("got %+v, want errors in lines 4 and 5, and a request ID", p)
+	}
+}
+
+func TestUnservableRouteIsRejected(t *testing.T) {
+	newFixture(t).apply(`
+organizations: [{name: acme}]
+packages:
+  - {owner: acme, name: a, type: file, routes: [{incoming_path: "/a/{v}/{+v}", outgoing_url: "https://origin.example/{v}"}]}
+`, 422, `"line":4`, "routes[0].incoming_path")
+}
+
+func TestInvalidRequests(t *testing.T) {
+	f := newFixture(t)
+	tests := map[string]struct {
+		method, target, body string
+		status               int
+		want                 string
+	}{
+		"unknown operation":               {"GET", "/v1/nothing", "", 404, "not part of this API"},
+		"apply with an unknown format":    {"POST", "/v1/apply?format=toml", "", 400, "catalog or manifest"},
+		"invalid boolean":                 {"POST", "/v1/apply?dry_run=maybe", "", 400, "true or false"},
+		"explain without a URL":           {"GET", "/v1/explain", "", 400, "url"},
+		"SQL with an unknown format":      {"POST", "/v1/sql", `{"query":"select 1","format":"xls"}`, 422, "xls"},
+		"SQL without JSON":                {"POST", "/v1/sql", `select 1`, 400, "JSON"},
+		"SQL without analytics":           {"POST", "/v1/sql", `{"query":"select 1"}`, 404, "analytics is disabled"},
+		"token without a name":            {"POST", "/v1/tokens", `{}`, 422, "name"},
+		"token with an unknown scope":     {"POST", "/v1/tokens", `{"name":"x","scopes":["root"]}`, 422, "root"},
+		"token with a past expiry":        {"POST", "/v1/tokens", `{"name":"x","expires_at":"2001-01-01T00:00:00Z"}`, 422, "must be in the future"},
+		"unknown field":                   {"POST", "/v1/tokens", `{"nam":"x"}`, 400, "nam"},
+		"sign-in link for a missing user": {"POST", "/v1/sign-in-links", `{"user":"nobody"}`, 422, "nobody"},
+		"token of a missing user":         {"POST", "/v1/tokens", `{"name":"x","user":"nobody"}`, 422, "no user is named nobody"},
+		"revoke a missing token":          {"DELETE", "/v1/tokens/x", "", 404, "no token has the ID x"},
+		"export in an unknown format":     {"GET", "/v1/export?format=toml", "", 400, "not a format"},
+		"explain for an invalid client":   {"GET", "/v1/explain?url=x.test&client=%21", "", 400, "client is invalid"},
+		"delete a missing certificate":    {"DELETE", "/v1/certificates/x.test", "", 404, "no certificate was uploaded"},
+		"invalid certificate":             {"POST", "/v1/certificates", `{"domain":"x.test"}`, 422, "invalid certificate"},
+		"renewal without an issuer":       {"POST", "/v1/certificates/x.test/renew", `{"revoke":true}`, 422, "set --acme-directory"},
+		"credential of a missing owner":   {"POST", "/v1/credentials", `{"owner":"nobody","registry":"ghcr.io","username":"kim","password":"x"}`, 422, "nobody"},
+		"body above 1 MiB":                {"POST", "/v1/tokens", strings.Repeat(" ", 1<<20) + "{}", 400, "too large"},
+		"pixels of a missing owner":       {"GET", "/v1/pixels?owner=nobody", "", 404, "nobody"},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(*testing.T) { f.expect(tt.method, tt.target, tt.body, tt.status, tt.want) })
+	}
+}
+
+func TestApplyExplainExportPixels(t *testing.T) {
+	f := newFixture(t)
+	f.expect("POST", "/v1/apply?name=c.yaml&dry_run=true", goodFile, 200, "+ package acme/file/rocket")
+	f.expect("GET", "/v1/pixels?owner=acme", "", 404)
+	f.apply(goodFile, 200)
+	f.apply(`{owner: orbit, organizations: [{name: orbit}], pixels: [{name: own, id: py, domains: [px.orbit.test]}]}`, 200) // it prunes nothing
+	f.expect("GET", "/v1/explain?format=text&url=http://acme.gateway.base.test/dl/1.2.tgz", "", 200, "https://origin.example/1.2.tgz", "✓ template", "version = 1.2")
+	f.expect("GET", "/v1/export", "", 200, "/dl/{version}.tgz")
+	f.expect("POST", "/v1/apply?owner=acme", `packages: [{name: m, type: file, routes: [{incoming_path: /m, outgoing_url: "https://o.example/", mirrors: [{for: [CN], origin: "https://cn.example/"}]}]}]`, 200)
+	f.expect("GET", "/v1/explain?client=CN&method=head&url=http://acme.gateway.base.test/m", "", 200, `"method": "HEAD"`, `"location": "https://cn.example/"`)
+	if got, want := f.do(f.api.Local(), "POST", "/v1/apply", goodFile).Header().Get("X-Catalog-Version"), fmt.Sprint(f.api.opts.Catalog.View().Version()); got != want {
+		t.Errorf("got catalog version %s, want %s", got, want)
+	}
+	f.expect("GET", "/v1/pixels", "", 200, "https://px.orbit.test/a.png?x-pxid=py")
+	w := f.do(f.api.Local(), "GET", "/v1/pixels?owner=acme", "")
+	var list struct{ Pixels []Pixel }
+	if err := json.Unmarshal(w.Body.Bytes(), &list); err != nil || len(list.Pixels) != 1 {
+		t.Fatalf("got %v, %s; want one pixel", err, w.Body)
+	}
+	if p := list.Pixels[0]; p.URL != "https://static.base.test/a.png?x-pxid=px" || !strings.Contains(p.HTML, "<img") || !strings.Contains(p.SPA, "px") {
+		t.Errorf("got pixel %+v", p)
+	}
+}
+
+func TestOverlappingRoutesCauseWarnings(t *testing.T) {
+	f := newFixture(t)
+	f.apply(`{organizations: [{name: acme}], packages: [{owner: acme, name: rocket, type: file, routes: [{incoming_path: "/dl/{file}"}]}]}`, 200)
+	f.apply(`
+packages:
+  - {owner: acme, name: orbit, type: file, routes: [{incoming_path: "/dl/{file}"}]}
+  - {owner: acme, name: special, type: file, routes: [{incoming_path: "/dl/rocket-{version}.tgz"}]}
+`, 200, "warning", "/dl/{file}", "/dl/rocket-{version}.tgz", "acme/rocket", "acme/special")
+	got := f.do(f.api.Local(), "GET", "/v1/export", "").Header()["Warning"]
+	if len(got) != 1 || !strings.Contains(got[0], "template of acme/rocket serves it") {
+		t.Errorf("export: got warnings %q, want one about rocket and orbit", got)
+	}
+	for _, format := range serverconfig.Formats {
+		if w := f.as(f.tokenOf(format), "GET", "/v1/export?format="+format, ""); w.Code != 200 || strings.Contains(fmt.Sprint(w.Header(), w.Body), "acme") {
+			t.Errorf("export as %s by a stranger: got %d %s", format, w.Code, w.Body)
+		}
+	}
+}
+
+func TestReadiness(t *testing.T) {
+	f := newFixture(t)
+	if w := f.do(f.api.Remote(), "GET", "/readyz", ""); w.Code != 200 {
+		t.Errorf("/readyz: got status %d, want 200", w.Code)
+	}
+	f.ready = append(f.ready, Check{Name: "recording", Message: "disk full"})
+	if w := f.do(f.api.Remote(), "GET", "/readyz", ""); w.Code != 503 || !strings.Contains(w.Body.String(), "disk full") || !strings.Contains(w.Body.String(), `"ready": false`) {
+		t.Errorf("/readyz with a failed check: got %d %s, want 503 with its message", w.Code, w.Body)
+	}
+	if w := f.do(f.api.Remote(), "GET", "/healthz", ""); w.Code != 200 {
+		t.Errorf("/healthz with a failed check: got status %d, want 200", w.Code)
+	}
+}
+
+func TestRateLimitPerAddress(t *testing.T) {
+	h := Limit(1, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	// rejected returns how many of a hundred requests are rejected. Ten are allowed at once, and one more per
+	// second.
+	rejected := func(remote, path, client string) (count int) {
+		for range 100 {
+			r := httptest.NewRequest("GET", path, nil)
+			r.RemoteAddr = remote
+			if client != "" {
+				r.Header.Set("X-Forwarded-For", client)
+			}
+			w := httptest.NewRecorder()
+			h.ServeHTTP(w, r)
+			if w.Code == http.StatusTooManyRequests && w.Header().Get("Retry-After") != "" {
+				count++
+			}
+		}
+		return count
+	}
+	for _, tt := range []struct {
+		name, remote, path, client string
+		limited                    bool
+	}{
+		{"remote client", "203.0.113.1:1", "/v2/search", "", true},
+		{"same client, other path", "203.0.113.1:1", "/v1/status", "", true},
+		{"X-Forwarded-For without a trusted proxy", "203.0.113.2:1", "/v2/search", "203.0.113.3", true},
+		{"client behind a trusted proxy", "10.0.0.1:1", "/v2/search", "203.0.113.4", true},
+		{"another client behind it", "10.0.0.1:1", "/v2/search", "127.0.0.1", false},
+		{"health check", "10.0.0.1:1", "/healthz", "203.0.113.5", false},
+		{"static file", "203.0.113.6:1", "/static/app.js", "", false},
+		{"client on this machine", "127.0.0.1:1", "/v2/search", "", false},
+	} {
+		if got := rejected(tt.remote, tt.path, tt.client); (got > 0) != tt.limited {
+			t.Errorf("%s: %d of 100 requests were rejected; want a limit: %v", tt.name, got, tt.limited)
+		}
+	}
+}
+
+func TestManyErrorsAreCounted(t *testing.T) {
+	f := newFixture(t)
+	for name, tt := range map[string]struct {
+		entry string
+		count int
+	}{
+		"few":          {"{owner: acme, name: p%d, type: dokcer}", 21},
+		"unknown type": {"{owner: acme, name: p%d, type: dokcer}", 2500},
+		"syntax":       {"{owner: acme, name: p%d, type: ]}", 2500},
+		"catalog":      {"{owner: nobody, name: p%d, type: npm}", 2500},
+	} {
+		var file strings.Builder
+		file.WriteString("organizations: [{name: acme}]\npackages:\n")
+		for i := range tt.count {
+			fmt.Fprintf(&file, "  - "+tt.entry+"\n", i)
+		}
+		var p api.Error
+		noError(t, json.Unmarshal(f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", file.String()).Body.Bytes(), &p))
+		if p.Title != fmt.Sprint(tt.count, " errors in the file") || len(p.Errors) != 21 {
+			t.Fatalf("%s: got %q with %d lines, want %d errors in 21 lines", name, p.Title, len(p.Errors), tt.count)
+		}
+		if p.Errors[0].Line != 3 || p.Errors[19].Line != 22 || p.Errors[20].Message != fmt.Sprintf("and %d more", tt.count-20) {
+			t.Errorf("%s: got %v, want lines 3 to 22 and the number of the others", name, p.Errors)
+		}
+	}
+}
+
+func TestLargeFilesAreRefused(t *testing.T) {
+	r := httptest.NewRequest(http.MethodPost, "/v1/apply", iotest.ErrReader(errors.New("the file was read")))
+	r.ContentLength = 600e6
+	w := httptest.NewRecorder()
+	newFixture(t).api.Local().ServeHTTP(w, r)
+	if w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "512 MiB; split it") {
+		t.Errorf("got %d %s, want 413 with limit and remedy", w.Code, w.Body)
+	}
+	f := newFixture(t)
+	if w := f.as(f.tokenOf("kim"), "POST", "/v1/apply", strings.Repeat("#", maxOwnersBytes+1)); w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "ask an operator") {
+		t.Errorf("by a user who is no operator: got %d %s, want 413", w.Code, w.Body)
+	}
+	const limit = 2 << 20
+	for _, size := range []int{0, limit, limit + 1} { // unknown to the reader
+		data, err := ReadFile(strings.NewReader(strings.Repeat("x", size)), -1, limit)
+		if (err != nil) != (size > limit) || err == nil && len(data) != size {
+			t.Errorf("%d bytes: got %d, %v", size, len(data), err)
+		}
+	}
+}
+
+func TestNoTokenChangesAptKeys(t *testing.T) {
+	f := newFixture(t)
+	w := f.do(f.api.Remote(), "POST", "/v1/apt-keys", `{"owner":"acme"}`, "Authorization", "Bearer "+f.token(catalog.ScopeWrite))
+	if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "a person must do this") {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+}
+
+func TestRedirectsStayBelowThePrefix(t *testing.T) {
+	h := Below("/gate", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Hx-Redirect", r.URL.Path)
+		http.Redirect(w, r, r.FormValue("to"), http.StatusSeeOther)
+	}))
+	for target, want := range map[string]string{
+		"/gate": "/gate/ ", "/gate/a?to=/b": "/gate/b /gate/a", "/gateway?to=/b": "/gate/b /gate/gateway", "/a?to=https://id.example/": "https://id.example/ /gate/a",
+	} {
+		w := httptest.NewRecorder()
+		if h.ServeHTTP(w, httptest.NewRequest("GET", target, nil)); w.Header().Get("Location")+" "+w.Header().Get("Hx-Redirect") != want {
+			t.Errorf("%s: got %v, want %s", target, w.Header(), want)
+		}
+	}
+}

@@ -1,0 +1,453 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/document"
+	"github.com/tallygate/tallygate/cluster/catalog/manifest"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/table/publish"
+	"github.com/tallygate/tallygate/routing/tools/serverconfig"
+)
+
+const (
+	// MaxApplyBytes is the maximum size of a catalog file. 100,000 packages take about 30 MB.
+	MaxApplyBytes = 512 << 20
+
+	// maxOwnersBytes is the maximum size of files from users who aren't operators, because
+	// applying one needs 50 times its size in memory.
+	maxOwnersBytes = 8 << 20
+
+	// maxMistakes is the number of errors of a file that are listed.
+	maxMistakes = 20
+
+	// uploadTime is the maximum duration of an upload.
+	uploadTime = 10 * time.Minute
+
+	// maxApplyOps is the maximum number of operations in one command, so that a large file doesn't become one
+	// raft entry that blocks all others.
+	maxApplyOps = 2000
+)
+
+// PartlyApplied is the title of the error for a large file of which a later command was rejected.
+const PartlyApplied = "the first part of the file was applied, and the rest was rejected"
+
+// ApplyOptions has the file to apply, and the actor.
+type ApplyOptions struct {
+	Catalog    access.Catalog
+	BaseDomain string                                                 // its names can't be claimed
+	Check      func(*catalog.View, *catalog.Command) []*catalog.Error // as in [api.Options]. Default: that of a [publish.Checker]
+
+	Name     string // of the file, for messages
+	Data     []byte
+	Manifest bool   // the file is a gateway manifest instead of a catalog file
+	Owner    string // default for entries
+	Prune    bool
+	DryRun   bool
+	Actor    catalog.Actor
+	Now      time.Time // zero: now
+
+	// Progress, if not nil, is called after each change with the number done and the total.
+	Progress func(done, total int)
+
+	// Users allows the file to create and change users.
+	Users bool
+
+	// Owns is [document.PlanOptions].Owns.
+	Owns func(owner string) bool
+}
+
+// Applied has the changes that were applied or, in a dry run, would be.
+type Applied struct {
+	Plan    *document.Plan
+	Version uint64 // of the catalog that contains the changes
+}
+
+// Apply makes the catalog match a file. If the file has errors, nothing is applied, and the
+// *api.Error lists the first ones. A large file is applied in several commands, each of them atomic.
+// If one is rejected because the catalog has changed, the problem says so, and applying the
+// file again continues from there.
+//
+// It plans on this node's catalog, so the caller must have caught up with the leader.
+func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
+	if o.Now.IsZero() {
+		o.Now = time.Now()
+	}
+	var doc *document.Document
+	if o.Manifest {
+		doc, _ = manifest.Parse(o.Name, o.Data, manifest.Options{Owner: o.Owner})
+	} else {
+		doc, _ = document.Parse(o.Name, o.Data)
+	}
+	// The plan reports the errors of reading the file again, in the file's order and together
+	// with those of the catalog.
+	for _, k := range doc.Packages {
+		if k.Installer != nil {
+			k.Installer.Files = releases.NormalSystems(k.Installer.Files)
+		}
+	}
+	options := document.PlanOptions{
+		Prune: o.Prune, Includes: table.PatternTakes, Owner: o.Owner, NewID: catalog.NewID, Now: o.Now.UTC(), Actor: o.Actor, Owns: o.Owns,
+	}
+	if c, ok := o.Catalog.(interface{ CommonFormat() int }); ok {
+		options.Format = c.CommonFormat()
+	}
+	for attempt := 0; ; attempt++ {
+		applied, behind, err := o.apply(ctx, doc, options)
+		if behind == 0 || attempt == maxReplans {
+			return applied, err
+		}
+		// This node's catalog was behind, so plan again.
+		if !o.awaitVersion(ctx, behind) {
+			return nil, err
+		}
+	}
+}
+
+// replanWait is how long a rejected file waits for the catalog that it conflicts with.
+const replanWait = 2 * time.Second
+
+// awaitVersion reports whether this node gets a version of the catalog in time.
+func (o *ApplyOptions) awaitVersion(ctx context.Context, version uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, replanWait)
+	defer cancel()
+	return loop.Until(ctx, 5*time.Millisecond, func() bool { return o.Catalog.View().Version() >= version }) == nil
+}
+
+// refuse returns errors for changes that the catalog accepts, but that this operation doesn't allow.
+func (o *ApplyOptions) refuse(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
+	errs := catalog.CheckReserved(view, cmd, o.BaseDomain)
+	for i := range cmd.Ops {
+		if u := cmd.Ops[i].User; u != nil && !o.Users {
+			errs = append(errs, &catalog.Error{
+				Code: catalog.CodeForbidden, Op: i, Kind: catalog.KindUser, Object: u.Name,
+				Message: "differs from the file, but your token can't change users; remove users from the file, or use a token with the scope cluster",
+			})
+		}
+	}
+	if access.LocksOut(view, cmd.Actor, cmd.Ops...) {
+		errs = append(errs, &catalog.Error{Code: catalog.CodeForbidden, Message: "no operator would be left who can sign in; first make a user with a password an operator"})
+	}
+	return errs
+}
+
+// maxReplans is how often a file is planned again because of concurrent changes.
+const maxReplans = 5
+
+// apply plans the document against the current catalog and applies it. If behind isn't zero, nothing was
+// applied because this node's catalog was outdated, and the caller has to wait for this version.
+func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, options document.PlanOptions) (_ *Applied, behind uint64, _ error) {
+	view, check := o.Catalog.View(), o.Check
+	switch {
+	case o.Manifest:
+		check = publish.Unroutable // a manifest that another gateway serves is accepted as it is
+	case check == nil:
+		check = publish.Checker{}.Check
+	}
+	options.Check = func(cmd *catalog.Command) []*catalog.Error {
+		unserved := check(view, cmd)
+		if len(unserved) > 0 {
+			unserved = api.WithoutRepeats(unserved, catalog.ValidateOps(view, cmd.Actor, cmd.Time, cmd.Ops))
+		}
+		return append(o.refuse(view, cmd), unserved...)
+	}
+	plan, problems := doc.Plan(view, options)
+	if len(problems) > 0 {
+		return nil, 0, mistakes(problems)
+	}
+	applied := &Applied{Plan: plan, Version: view.Version()}
+	if o.DryRun {
+		return applied, 0, nil
+	}
+	done := 0
+	for _, cmd := range plan.Commands(maxApplyOps, catalog.NewID) {
+		if o.Progress != nil {
+			o.Progress(min(done, len(plan.Ops)), len(plan.Ops))
+		}
+		done += len(cmd.Ops)
+		result, err := o.Catalog.Propose(ctx, cmd)
+		if err != nil {
+			return nil, 0, err
+		}
+		if len(result.Errors) > 0 {
+			rejected, first := api.Rejected(result.Errors), done == len(cmd.Ops)
+			if !first {
+				rejected.Title = PartlyApplied
+			} else if result.Version > view.Version() && onlyMismatches(result.Errors) {
+				behind = result.Version
+			}
+			return nil, behind, rejected
+		}
+		applied.Version = result.Version
+	}
+	return applied, 0, nil
+}
+
+func onlyMismatches(errs []*catalog.Error) bool {
+	return !slices.ContainsFunc(errs, func(e *catalog.Error) bool { return e.Code != catalog.CodeVersionMismatch })
+}
+
+// ProgressHeader shows the progress of long operations, as DONE/TOTAL, in 102 responses (RFC
+// 2518, section 10.1) before the final one.
+const ProgressHeader = "X-Progress"
+
+func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
+	q := c.URL.Query()
+	flags := map[string]bool{}
+	for _, name := range []string{"prune", "dry_run", "color", "progress"} {
+		if value := q.Get(name); value != "" {
+			on, err := strconv.ParseBool(value)
+			if err != nil {
+				return &api.Error{Status: http.StatusBadRequest, Title: "wrong " + name, Message: "use true or false"}
+			}
+			flags[name] = on
+		}
+	}
+	format := q.Get("format")
+	if format != "" && format != "catalog" && format != "manifest" {
+		return &api.Error{Status: http.StatusBadRequest, Title: "unknown format " + strconv.Quote(format), Message: "use catalog or manifest"}
+	}
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTime)) // if it isn't supported, no deadline is needed
+	limit := int64(MaxApplyBytes)
+	var owns func(owner string) bool // nil if the caller may change the whole catalog
+	if !c.Caller.Operator() {
+		limit = maxOwnersBytes
+		owns = func(owner string) bool {
+			return c.Caller.Role(a.opts.Catalog.View(), owner).Includes(catalog.RoleAdmin)
+		}
+	}
+	data, err := ReadFile(c.Body, c.ContentLength, limit)
+	if err != nil {
+		return err
+	}
+	select {
+	case a.applying <- struct{}{}:
+		defer func() { <-a.applying }()
+	case <-c.Context().Done():
+		return c.Context().Err()
+	}
+	applied, err := Apply(c.Context(), ApplyOptions{
+		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check,
+		Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
+		Prune: flags["prune"], DryRun: flags["dry_run"], Users: c.Caller.May(catalog.ScopeCluster), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
+		Progress: func(done, total int) {
+			if flags["progress"] { // some clients mistake a 102 for the response
+				w.Header().Set(ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))
+				w.WriteHeader(http.StatusProcessing)
+			}
+		},
+	})
+	w.Header().Del(ProgressHeader)
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	// Clients can use this to check whether another node already has the change.
+	w.Header().Set("X-Catalog-Version", strconv.FormatUint(applied.Version, 10))
+	if err := applied.Plan.WriteDiff(w, flags["color"]); err != nil {
+		return err
+	}
+	a.warn(w, applied.Plan)
+	if !flags["dry_run"] && a.opts.Routes.Table() != nil {
+		a.opts.Routes.WarnOfLoops(w, a.opts.Catalog.View(), owns, time.Now().Add(maxWarnTime))
+	}
+	return nil
+}
+
+// ReadFile reads a file to apply. size is negative if it is unknown. A file that exceeds the limit
+// is refused without reading it, if its size shows that. Errors are of type *api.Error.
+func ReadFile(r io.Reader, size, limit int64) ([]byte, error) {
+	var parts [][]byte // a growing buffer would need twice the limit to refuse a file
+	for read := int64(0); max(size, read) <= limit; {
+		part, err := io.ReadAll(io.LimitReader(r, 1<<20))
+		if err != nil {
+			return nil, &api.Error{Status: http.StatusBadRequest, Title: "cannot read the file", Message: err.Error()}
+		}
+		if len(part) == 0 {
+			return bytes.Join(parts, nil), nil
+		}
+		parts, read = append(parts, part), read+int64(len(part))
+	}
+	message := fmt.Sprintf("the limit is %d MiB; split it, and apply each part without --prune", limit>>20)
+	if limit < MaxApplyBytes {
+		message += ", or ask an operator to apply it"
+	}
+	return nil, &api.Error{Status: http.StatusRequestEntityTooLarge, Code: "body-too-large", Title: "the file is too large", Message: message}
+}
+
+// maxWarnTime limits the search for redirect loops.
+const maxWarnTime = time.Second
+
+// warn returns warnings about routes of changed packages that overlap with others. This isn't an error,
+// because the more specific route applies.
+func (a *API) warn(w io.Writer, plan *document.Plan) {
+	t := a.opts.Routes.Table()
+	if t == nil {
+		return
+	}
+	var changed []*catalog.Package
+	for _, change := range plan.Changes {
+		if p, ok := change.After.(*catalog.Package); ok && p != nil {
+			changed = append(changed, p)
+		}
+	}
+	conflicts, complete := t.Conflicts(changed...)
+	for _, c := range conflicts {
+		fmt.Fprintln(w, "warning:", c)
+	}
+	if !complete {
+		fmt.Fprintln(w, "warning: more routes may overlap; `tallygate explain URL` shows which route serves a URL")
+	}
+	for _, p := range changed {
+		for i := range p.Routes {
+			if onlyPlainHTTP(&p.Routes[i]) {
+				fmt.Fprintf(w, "warning: %s of %s/%s leads to an address without HTTPS, which browsers, apt and others refuse after an HTTPS request; use https:// if the host has it, or add an origin that does\n",
+					p.Routes[i].IncomingPath, p.Owner, p.Name)
+			}
+		}
+	}
+}
+
+var withoutVariables = strings.NewReplacer("{", "", "}", "", "%", "")
+
+// onlyPlainHTTP reports whether a route leads to hosts on the internet, none of which has HTTPS.
+func onlyPlainHTTP(r *catalog.Route) bool {
+	if r.OutgoingURL == nil {
+		return false
+	}
+	return !slices.ContainsFunc(append([]string{*r.OutgoingURL}, r.FailoverOrigins...), func(to string) bool {
+		if !strings.HasPrefix(strings.ToLower(to), "http:") {
+			return true
+		}
+		u, err := url.Parse(withoutVariables.Replace(to))
+		if err != nil {
+			return true
+		}
+		name := u.Hostname()
+		_, err = netip.ParseAddr(name)
+		_, last, dotted := strings.Cut(name[max(0, strings.LastIndexByte(name, '.')):], ".")
+		return err == nil || !dotted || slices.Contains([]string{"localhost", "local", "internal", "lan", "arpa", "test"}, last)
+	})
+}
+
+// mistakes returns an error with the first errors of a file, and the number of the others.
+func mistakes(problems []*document.Problem) error {
+	total := len(problems) + problems[len(problems)-1].More
+	p := &api.Error{Status: http.StatusUnprocessableEntity, Title: strconv.Itoa(total) + " errors in the file"}
+	if total == 1 {
+		p.Title = "an error in the file"
+	}
+	for _, m := range problems[:min(len(problems), maxMistakes)] {
+		p.Errors = append(p.Errors, api.FieldError{
+			File: m.File, Line: m.Line, Column: m.Column, Field: m.Path, Message: m.Message, Fix: m.Fix,
+		})
+	}
+	if more := total - len(p.Errors); more > 0 {
+		p.Errors = append(p.Errors, api.FieldError{
+			Message: fmt.Sprintf("and %d more", more), Fix: fmt.Sprintf("fix these %d, then apply the file again to see the next", len(p.Errors)),
+		})
+	}
+	return p
+}
+
+// export writes the catalog as a file for apply, or as the configuration of another web server. For
+// users who aren't operators, it contains what they could apply.
+func (a *API) export(w http.ResponseWriter, c *api.Call) error {
+	view := a.opts.Catalog.View()
+	var owners []string
+	if !c.Caller.Operator() {
+		owners = append(access.Organizations(view, c.Caller.User, catalog.RoleAdmin), c.Caller.User.Name)
+	}
+	format := c.URL.Query().Get("format")
+	if format == "" || format == "catalog" {
+		w.Header().Set("Content-Type", "application/yaml")
+		if t := a.opts.Routes.Table(); t != nil {
+			for _, text := range t.ExportWarnings(owners) {
+				c.Warn(text)
+			}
+		}
+		return document.Export(view, w, owners...)
+	}
+	if !slices.Contains(serverconfig.Formats, format) {
+		return &api.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("format: %q is not a format; use catalog, %s", format, strings.Join(serverconfig.Formats, " or "))}
+	}
+	t := a.opts.Routes.Table()
+	if t == nil {
+		return &api.Error{Status: http.StatusServiceUnavailable, Message: "the node is still starting; try again in a moment"}
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	return serverconfig.Write(c.Context(), w, t, serverconfig.Options{Format: format, Owners: owners, TokenServer: container.TokenServers(a.opts.OriginTransport)})
+}
+
+// commandResult is the response to a command.
+type commandResult struct {
+	ID      string `json:"id"`
+	Version uint64 `json:"version"` // of the catalog that contains the changes
+}
+
+// command applies operations on catalog objects, either all or none. It is for programs that
+// manage many objects and must be able to retry. A caller that sends an ID may repeat the
+// request until it gets a response; the command takes effect once (among the latest
+// [catalog.RememberedCommands]).
+func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err error) {
+	if cmd.ID == "" {
+		cmd.ID = catalog.NewID()
+	}
+	cmd.Format, cmd.Time, cmd.Actor = catalog.FormatOf(cmd.Ops), time.Now().UTC(), c.Actor()
+	var refused []*catalog.Error
+	for i := range cmd.Ops {
+		if cmd.Ops[i].Approve != nil && cmd.Actor.Kind != access.Local.Actor("").Kind {
+			return out, &api.Error{
+				Status: http.StatusForbidden, Title: "a person must do this",
+				Message: "use the package's page, which asks for your password, or the command line on a node",
+			}
+		}
+		if ref, _ := cmd.Ops[i].Target(); !slices.Contains(configurable, ref.Kind) {
+			refused = append(refused, &catalog.Error{
+				Code: catalog.CodeOperationInvalid, Op: i, Field: fmt.Sprintf("ops[%d]", i),
+				Message: fmt.Sprintf("must create, update or delete one of %v; other kinds have their own API operations", configurable),
+			})
+		}
+	}
+	view := a.opts.Catalog.View()
+	ops, _, errs := catalog.Transfers(view, cmd.Ops)
+	cmd.Ops, refused = ops, append(refused, errs...)
+	refused = append(refused, a.public.Unserved(view, cmd)...)
+	if len(refused) > 0 {
+		return out, api.Rejected(refused)
+	}
+	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
+	if err != nil {
+		return out, err
+	}
+	if len(result.Errors) > 0 {
+		e := api.Rejected(result.Errors)
+		if slices.ContainsFunc(result.Errors, func(e *catalog.Error) bool { return e.Code == catalog.CodeVersionMismatch }) {
+			e.Status = http.StatusConflict // another change was first
+		}
+		return out, e
+	}
+	return commandResult{cmd.ID, result.Version}, nil
+}
+
+// configurable has the kinds of objects that commands may create, update and delete.
+var configurable = []catalog.Kind{
+	catalog.KindOrganization, catalog.KindPackage, catalog.KindDomain, catalog.KindPixel, catalog.KindCollection,
+	catalog.KindNetwork,
+}

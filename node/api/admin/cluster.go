@@ -1,0 +1,254 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/http/pprof"
+	"runtime"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/welcome"
+	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/ui/figures"
+)
+
+// Cluster manages the cluster. The node implements it with a [cluster.Cluster].
+type Cluster interface {
+	Members(ctx context.Context) []cluster.Member
+	Leaderless() error
+	View() *catalog.View
+	// Remove removes another node. lost describes the events that no other node has, which are
+	// lost because of force.
+	Remove(ctx context.Context, node string, force bool) (gone *catalog.Node, lost string, err error)
+	RotateKey(ctx context.Context, force bool) error
+
+	// SetDraining drains this node, or makes it accept new clients again.
+	SetDraining(on bool)
+	// Leave removes this node from the cluster and stops the process. lost is as for Remove.
+	Leave(ctx context.Context, force bool) (lost string, err error)
+}
+
+// ClusterStatus is the state of the cluster as one node sees it.
+type ClusterStatus struct {
+	ID             string           `json:"id"`
+	Leader         string           `json:"leader,omitempty"`  // name, or empty
+	Problem        string           `json:"problem,omitempty"` // why the configuration can't be changed now
+	CatalogVersion uint64           `json:"catalog_version"`   // the newest that any member has
+	KeyGeneration  int              `json:"key_generation"`
+	RotationStage  string           `json:"rotation_stage,omitempty"` // trust or use, while the key is rotated
+	Members        []cluster.Member `json:"members"`
+}
+
+// Timings of operations on the cluster.
+const (
+	membersTimeout = 2 * time.Second
+	rotateTimeout  = 2 * time.Minute
+	leaveTimeout   = time.Minute // also of a removal
+)
+
+func (a *API) mountCluster() {
+	handle(a, "GET /v1/cluster", catalog.ScopeRead, a.cluster)
+	handle(a, "POST /v1/cluster/drain", catalog.ScopeCluster, func(_ *api.Call, in *struct {
+		Off bool `json:"off"`
+	},
+	) (map[string]bool, error) {
+		a.opts.Cluster.SetDraining(!in.Off)
+		return map[string]bool{"draining": !in.Off}, nil
+	})
+	handle(a, "POST /v1/cluster/leave", catalog.ScopeCluster, func(c *api.Call, in *forced) (map[string]any, error) {
+		ctx, cancel := context.WithTimeout(c.Context(), leaveTimeout)
+		defer cancel()
+		lost, err := a.opts.Cluster.Leave(ctx, in.Force)
+		return map[string]any{"left": true, "lost": lost}, err
+	})
+	handle(a, "POST /v1/cluster/remove", catalog.ScopeCluster, func(c *api.Call, in *struct {
+		Node string `json:"node"`
+		forced
+	},
+	) (map[string]string, error) {
+		ctx, cancel := context.WithTimeout(c.Context(), leaveTimeout)
+		defer cancel()
+		node, lost, err := a.opts.Cluster.Remove(ctx, in.Node, in.Force)
+		if err != nil {
+			return nil, err
+		}
+		return map[string]string{"id": node.ID, "name": node.Name, "state": string(node.State), "lost": lost}, nil
+	})
+	handle(a, "POST /v1/cluster/key/rotate", catalog.ScopeCluster, func(c *api.Call, in *forced) (map[string]int, error) {
+		ctx, cancel := context.WithTimeout(c.Context(), rotateTimeout)
+		defer cancel()
+		if err := a.opts.Cluster.RotateKey(ctx, in.Force); err != nil {
+			return nil, err
+		}
+		return map[string]int{"key_generation": a.opts.Cluster.View().Cluster().KeyGeneration}, nil
+	})
+	a.handleStream("POST /v1/cluster/backup", catalog.ScopeCluster, a.backup)
+	handle(a, "POST /v1/cluster/backup/saved", catalog.ScopeCluster, a.backupSaved)
+}
+
+// forced is the body of operations that may lose events.
+type forced struct {
+	Force bool `json:"force"`
+}
+
+func (a *API) cluster(r *api.Call, _ *none) (ClusterStatus, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), membersTimeout)
+	defer cancel()
+	c := a.opts.Cluster
+	s := ClusterStatus{CatalogVersion: c.View().Version(), Members: c.Members(ctx)}
+	if cl := c.View().Cluster(); cl != nil {
+		s.ID, s.KeyGeneration = cl.ClusterID, cl.KeyGeneration
+		if cl.Rotation != nil {
+			s.RotationStage = string(cl.Rotation.Stage)
+		}
+	}
+	if err := c.Leaderless(); err != nil {
+		s.Problem = err.Error()
+	}
+	for _, m := range s.Members {
+		s.CatalogVersion = max(s.CatalogVersion, m.CatalogVersion)
+		if m.Role == cluster.RoleLeader {
+			s.Leader = m.Name
+		}
+	}
+	return s, nil
+}
+
+// Check is one condition of readiness.
+type Check struct {
+	Name    string `json:"name"`
+	OK      bool   `json:"ok"`                // if false, clients should use another node
+	Message string `json:"message,omitempty"` // the problem and the remedy
+}
+
+// Readiness is the response of /readyz.
+type Readiness struct {
+	Ready  bool    `json:"ready"`
+	Checks []Check `json:"checks"`
+}
+
+// Status is the status of a node.
+type Status struct {
+	Name       string           `json:"name"`
+	ID         string           `json:"id"`
+	Region     string           `json:"region"`
+	Version    string           `json:"version"`
+	Started    time.Time        `json:"started"`
+	Gateway    string           `json:"gateway"`               // bound addresses
+	GatewayTLS string           `json:"gateway_tls,omitempty"` // empty: off
+	Admin      string           `json:"admin"`
+	Ready      bool             `json:"ready"`
+	Checks     []Check          `json:"checks"`
+	Raft       Raft             `json:"raft"`
+	Catalog    Catalog          `json:"catalog"`
+	Recording  analytics.Status `json:"recording"`
+
+	// PublicName is the name at which people reach the gateway. It is omitted until one is set.
+	PublicName string `json:"public_name,omitempty"`
+
+	// Listeners are all open ports.
+	Listeners []welcome.Listener `json:"listeners,omitempty"`
+
+	// Steps are the first steps after the installation. They are omitted if all are done.
+	Steps []figures.Step `json:"first_steps,omitempty"`
+
+	// NeedsAttention has all problems of the cluster. The two fields below have some of this node only.
+	NeedsAttention problems.List `json:"needs_attention"`
+
+	// Registries has problems of registries that owners have to fix.
+	Registries []container.Problem `json:"registries,omitempty"`
+
+	// Problems are further ones that operators have to fix, each with the remedy.
+	Problems []string `json:"problems,omitempty"`
+
+	ResidentBytes int64  `json:"resident_bytes"`
+	Limits        Limits `json:"limits"`
+	Goroutines    int    `json:"goroutines"`
+}
+
+// Limits has a node's size limits in bytes.
+type Limits struct {
+	Memory    int64 `json:"memory"`    // of the machine or the cgroup; 0: unknown
+	Go        int64 `json:"go"`        // GOMEMLIMIT
+	Analytics int64 `json:"analytics"` // --analytics-memory
+	Spool     int64 `json:"spool"`     // --spool-max-bytes
+}
+
+// Raft is the state of consensus as this node sees it.
+type Raft struct {
+	State        string `json:"state"`
+	Term         uint64 `json:"term"`
+	AppliedIndex uint64 `json:"applied_index"`
+	CommitIndex  uint64 `json:"commit_index"`
+	Problem      string `json:"problem,omitempty"` // why the configuration can't be changed now
+}
+
+// Catalog has the version and size of the replicated state.
+type Catalog struct {
+	Version       uint64 `json:"version"`
+	Digest        string `json:"digest"`
+	Organizations int    `json:"organizations"`
+	Packages      int    `json:"packages"`
+}
+
+// healthz reports that the process is running. It checks nothing else.
+func (a *API) healthz(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Write([]byte("ok\n")) //nolint:errcheck // the client has disconnected
+}
+
+// readyz reports whether the node should receive traffic, and which condition fails.
+func (a *API) readyz(w http.ResponseWriter, r *http.Request) {
+	checks := a.opts.Ready()
+	code := http.StatusOK
+	for _, c := range checks {
+		if !c.OK {
+			code = http.StatusServiceUnavailable
+		}
+	}
+	if address.Arrived(r) {
+		checks = []Check{} // their messages have paths, addresses and errors, and anybody can ask there
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(code)
+	if err := writeJSON(w, Readiness{Ready: code == http.StatusOK, Checks: checks}); err != nil {
+		a.opts.Logger.Debug("cannot send readiness response", "err", err)
+	}
+}
+
+// Sampling rates for waiting times while a profile is recorded: one in this many contended
+// locks, and one sample for this many nanoseconds spent blocked. Otherwise, sampling is
+// disabled and costs nothing.
+const (
+	mutexFraction = 10
+	blockRate     = 10_000
+)
+
+// profile returns a profile of the node in the format of `go tool pprof`: cpu, heap, allocs,
+// goroutine, mutex, block, threadcreate, and trace for `go tool trace`. With ?seconds=N it
+// covers the next N seconds.
+func profile(w http.ResponseWriter, c *api.Call) error {
+	switch name := c.PathValue("name"); name {
+	case "cpu", "profile": // the latter is its name in tools that know net/http/pprof
+		pprof.Profile(w, c.Request)
+	case "trace":
+		pprof.Trace(w, c.Request)
+	case "mutex":
+		before := runtime.SetMutexProfileFraction(mutexFraction)
+		defer runtime.SetMutexProfileFraction(before)
+		pprof.Handler(name).ServeHTTP(w, c.Request)
+	case "block":
+		runtime.SetBlockProfileRate(blockRate)
+		defer runtime.SetBlockProfileRate(0)
+		pprof.Handler(name).ServeHTTP(w, c.Request)
+	default:
+		pprof.Handler(name).ServeHTTP(w, c.Request)
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package admin
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// Sealer encrypts passwords for the catalog.
+type Sealer interface {
+	Seal(view *catalog.View, name string, plain []byte) (sealed []byte, err error)
+}
+
+// Credential has the visible data of a credential for a registry. The password can't be read.
+type Credential struct {
+	ID           string    `json:"id"`
+	Owner        string    `json:"owner,omitempty"` // empty for the operator's
+	Registry     string    `json:"registry"`
+	Username     string    `json:"username"`
+	TokenHost    string    `json:"token_host,omitempty"`
+	ServePrivate bool      `json:"serve_private,omitempty"`
+	CreatedAt    time.Time `json:"created_at,omitzero"`
+	UpdatedAt    time.Time `json:"updated_at,omitzero"`
+	Version      uint64    `json:"version,omitempty"` // of the catalog that changed it last
+}
+
+// NewCredential is the request body to set a credential.
+type NewCredential struct {
+	Credential
+	Password string `json:"password"`
+}
+
+// maxPassword is the maximum length of a password in bytes.
+const maxPassword = 4 << 10
+
+func credentialOf(cr *catalog.Credential) Credential {
+	return Credential{
+		ID: cr.ID, Owner: cr.Owner, Registry: cr.Registry, Username: cr.Username, TokenHost: cr.TokenHost,
+		ServePrivate: cr.ServePrivate, CreatedAt: cr.CreatedAt, UpdatedAt: cr.UpdatedAt, Version: cr.Version,
+	}
+}
+
+func (a *API) mountCredentials() {
+	handle(a, "GET /v1/credentials", catalog.ScopeRead, func(*api.Call, *none) (map[string]any, error) {
+		return map[string]any{"credentials": slicesx.Map(slices.Collect(a.opts.Catalog.View().Credentials()), credentialOf)}, nil
+	})
+	handle(a, "POST /v1/credentials", catalog.ScopeWrite, a.setCredential)
+	handle(a, "DELETE /v1/credentials/{id}", catalog.ScopeWrite, a.remove(catalog.KindCredential))
+}
+
+// setCredential stores an owner's credential for a registry and replaces the current one. The password is
+// encrypted on this node.
+func (a *API) setCredential(c *api.Call, in *NewCredential) (out Credential, err error) {
+	e := &api.Error{Status: http.StatusUnprocessableEntity, Title: "invalid credential"}
+	switch {
+	case in.Password == "":
+		e.Errors = append(e.Errors, api.FieldError{Field: "password", Message: "must not be empty"})
+	case len(in.Password) > maxPassword:
+		e.Errors = append(e.Errors, api.FieldError{Field: "password", Message: "is longer than 4096 bytes"})
+	}
+	if in.ID != "" {
+		e.Errors = append(e.Errors, api.FieldError{Field: "id", Message: "must not be set; credentials are identified by owner and registry"})
+	}
+	if e.Errors != nil {
+		return out, e
+	}
+	view := a.opts.Catalog.View()
+	stored := &catalog.Credential{
+		ID: catalog.NewID(), Owner: in.Owner, Registry: in.Registry, Username: in.Username,
+		TokenHost: in.TokenHost, ServePrivate: in.ServePrivate,
+	}
+	var version uint64 // version to replace, so that the second of two concurrent changes gets an error
+	if before := view.CredentialFor(in.Owner, in.Registry); before != nil {
+		stored.ID, version = before.ID, before.Version
+	}
+	stored.Sealed, err = a.opts.Sealer.Seal(view, stored.SealedName(), []byte(in.Password))
+	switch {
+	case errors.Is(err, keys.ErrNoKey):
+		return out, &api.Error{Status: http.StatusServiceUnavailable, Title: "cannot encrypt the password yet", Message: noKeyYet}
+	case err != nil:
+		return out, err
+	}
+	if err := a.propose(c, catalog.Op{Credential: stored, IfVersion: &version}); err != nil {
+		return out, err
+	}
+	if now := a.opts.Catalog.View().Credential(stored.ID); now != nil {
+		stored = now
+	}
+	return credentialOf(stored), nil
+}
+
+const noKeyYet = "the cluster has no encryption key before it elects its first leader; try again in a moment"
+
+// changeAptKeys makes or replaces the keys of an owner's apt repositories, and returns the new spare key. Only the
+// socket may, because neither a token nor a session shows that a person is there.
+func (a *API) changeAptKeys(c *api.Call, in *apt.KeyChange) (string, error) {
+	if c.Actor().Kind != "local" {
+		return "", &api.Error{Status: http.StatusForbidden, Title: "a person must do this", Message: "use the package's page, which asks for your password, or the command line on a node"}
+	}
+	op, spare, err := a.opts.Apt.ChangeKeys(*in)
+	if refusal, ok := errors.AsType[releases.Refusal](err); ok {
+		return "", &api.Error{Status: http.StatusUnprocessableEntity, Title: "no key was changed", Message: string(refusal)}
+	}
+	if err != nil {
+		return "", err
+	}
+	return spare, a.propose(c, op)
+}

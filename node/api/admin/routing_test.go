@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/routing/protocol/container"
+)
+
+func TestApplyRejectsRedirectLoops(t *testing.T) {
+	const packages = `organizations: [{name: acme}]
+packages:
+  - {owner: acme, name: there, type: file, domains: [get.acme.test], incoming_path: "/dl/{version}", outgoing_url: "https://%s/{version}"}
+  - {owner: acme, name: back, type: file, domains: [dl.acme.test], incoming_path: "/{version}", outgoing_url: "https://get.acme.test/dl/{version}"}
+  - {owner: acme, name: own, type: file, incoming_path: "/{version}", outgoing_url: "https://acme.gateway.base.test/{version}"}
+`
+	f := newFixture(t)
+	f.apply(strings.Replace(packages, "%s", "dl.acme.test", 1)+"  - {owner: acme, name: x, type: dokcer}\n", 422,
+		`"line":3`, "get.acme.test/dl/x → dl.acme.test/x → get.acme.test/dl/x",
+		`"line":4`, "dl.acme.test/x → get.acme.test/dl/x → dl.acme.test/x",
+		`"line":5`, "acme.gateway.base.test/x → acme.gateway.base.test/x", "outgoing_url", "dokcer")
+	valid := strings.Replace(packages[:strings.Index(packages, "  - {owner: acme, name: own")], "%s", "origin.example", 1)
+	f.apply(valid, 200)
+	f.apply(strings.Replace(valid, "origin.example", "dl.acme.test", 1), 422, "dl.acme.test/x → get.acme.test/dl/x")
+	f.expect("POST", "/v1/commands", `{"ops":[{"package":{"id":"p","owner":"acme","type":"file","name":"p","routes":[{"id":"r","incoming_path":"/{v}","outgoing_url":"https://acme.gateway.base.test/{v}"}]}}]}`, 422, "redirects back")
+}
+
+func TestDeletionThatCausesALoopIsAWarning(t *testing.T) {
+	const packages = `organizations: [{name: acme}]
+packages:
+  - {owner: acme, name: all, type: file, domains: [get.acme.test], kind: catch-all, incoming_path: "/*", outgoing_url: "https://get.acme.test/files/*"}
+`
+	f := newFixture(t)
+	for _, step := range []struct{ file, want string }{
+		{packages + `  - {owner: acme, name: files, type: file, domains: [get.acme.test], kind: catch-all, incoming_path: "/files/*", outgoing_url: "https://origin.example/*"}` + "\n", ""},
+		{packages, "warning: /* of acme/all redirects back to itself: get.acme.test/"},
+	} {
+		w := f.do(f.api.Local(), "POST", "/v1/apply?name=catalog.yaml&prune=true", step.file)
+		if body := w.Body.String(); w.Code != 200 || !strings.Contains(body, step.want) || step.want == "" && strings.Contains(body, "redirects back") {
+			t.Errorf("got %d %s, want 200 with %q", w.Code, body, step.want)
+		}
+	}
+}
+
+func TestRoutesWithoutHTTPSAreWarnedOf(t *testing.T) {
+	f := newFixture(t)
+	for origin, warned := range map[string]bool{
+		`outgoing_url: "http://old.example/{v}"`:                                                true,
+		`outgoing_url: "http://old.example/{v}", failover_origins: ["https://new.example/{v}"]`: false,
+		`outgoing_url: "https://new.example/{v}"`:                                               false,
+		`outgoing_url: "http://192.0.2.1/{v}"`:                                                  false,
+		`outgoing_url: "http://files/{v}"`:                                                      false,
+		`outgoing_url: "http://old.example/{v}", failover_origins: ["http://new.example/{v}"]`:  true,
+		`outgoing_url: "http://files.internal/{v}"`:                                             false,
+		`outgoing_url: null`:                                                                    false,
+	} {
+		w := f.do(f.api.Local(), "POST", "/v1/apply?name=catalog.yaml", "organizations: [{name: acme}]\npackages: [{owner: acme, name: cli, type: file, incoming_path: \"/{v}\", "+origin+"}]\n")
+		if body := w.Body.String(); w.Code != 200 || strings.Contains(body, "without HTTPS") != warned {
+			t.Errorf("%s: got %d %s, want a warning: %v", origin, w.Code, body, warned)
+		}
+	}
+}
+
+func TestExplanationHasTheProblemsOfItsRegistry(t *testing.T) {
+	f := newFixture(t)
+	f.apply(goodFile, 200)
+	f.apply(`{owner: acme, packages: [{name: app, type: docker, backend_registry: docker.io, repository_name: app}], collections: [{pattern: "tools/*", backend_domain: quay.io}]}`, 200)
+	f.api.opts.RegistryProblems = func() []container.Problem {
+		return []container.Problem{
+			{Registry: "registry-1.docker.io", Detail: "for all"},
+			{Registry: "registry-1.docker.io", Owner: "acme", Detail: "for acme"},
+			{Registry: "registry-1.docker.io", Owner: "orbit", Detail: "for orbit"},
+			{Registry: "quay.io", Detail: "for tools"},
+		}
+	}
+	for url, want := range map[string][]string{
+		"docker.base.test/v2/app/manifests/1": {"for all", "for acme"}, "docker.base.test/v2/tools/a/manifests/1": {"for tools"},
+		"docker.base.test/v2/none/manifests/1": nil, "gateway.base.test/dl/1.tgz": nil,
+	} {
+		if got := f.expect("GET", "/v1/explain?format=text&url=https://acme."+url, "", 200, want...); strings.Count(got, "\n! ") != len(want) {
+			t.Errorf("%s: got %s, want only the problems %q", url, got, want)
+		}
+	}
+}

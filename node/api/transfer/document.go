@@ -1,0 +1,115 @@
+package transfer
+
+import (
+	"net/http"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+)
+
+const (
+	importsTag = "Imports"
+	exportsTag = "Exports"
+	jsonMedia  = "application/json"
+)
+
+// Document adds imports and exports to the API's OpenAPI document, with the schemas of their responses.
+func Document(api *huma.OpenAPI) {
+	d := document{api: api}
+	for _, into := range []struct{ path, id, of string }{
+		{"/v2/packages/{owner}/{id}/import", "importPackageEvents", "of one package"},
+		{"/v2/tracking-pixels/{owner}/{id}/import", "importTrackingPixelEvents", "of one tracking pixel"},
+		{"/v2/{owner}/import", "importEvents", "of several packages and tracking pixels, which each line specifies"},
+	} {
+		op := d.add(http.MethodPost, into.path, into.id, importsTag, "Import events "+into.of, http.StatusOK, reflect.TypeFor[Import](),
+			headerParam(KeyHeader, "Idempotency key. Sending the body again with the same key resumes an interrupted import and never counts events twice"),
+			headerParam(ContinuesHeader, "Keys of earlier bodies that this one begins with, separated by commas: their lines are passed over. A key of a body that ended within a line is followed by "+imports.CutLine),
+			queryParam(progressParam, "true: respond when reports include the events. Until then, responses with status 102 show the progress", []string{"true", "false"}))
+		op.RequestBody = &huma.RequestBody{
+			Required: true, Description: "One JSON event per line, or a CSV export of events. Can be compressed with gzip",
+			Content: map[string]*huma.MediaType{"application/x-ndjson": textBody(), "text/csv": textBody()},
+		}
+	}
+	d.add(http.MethodGet, "/v2/imports/{owner}", "getImports", importsTag, "List imports, newest first", http.StatusOK, reflect.TypeFor[importPage](),
+		queryParam("status", "Return only imports in this state. Can be repeated", nil), queryParam("after", "Return only imports after this one, to get the next page", nil), queryParam("per_page", "Imports per page", nil))
+	d.add(http.MethodGet, "/v2/imports/{owner}/{id}", "getImport", importsTag, "Get an import", http.StatusOK, reflect.TypeFor[Import]())
+	d.add(http.MethodGet, "/v2/imports/{owner}/{id}/log", "getImportLog", importsTag, "Get all errors and warnings of an import", http.StatusOK, nil)
+	d.add(http.MethodPost, "/v2/imports/{owner}/{id}/abort", "abortImport", importsTag, "Stop an import. Events already imported are kept", http.StatusNoContent, nil)
+
+	period := []*huma.Param{
+		queryParam("start_date", "First day, such as 2026-11-24 (UTC)", nil), queryParam("end_date", "Last day (inclusive)", nil),
+		queryParam("format", "Format of the export, instead of the Accept header", []string{string(exports.CSV), string(exports.NDJSON), string(exports.Parquet)}),
+		queryParam("counted", "true: only events that reports count", nil), queryParam("bots", "false: exclude bots", nil),
+	}
+	packages := queryParam("query", "Return only packages that match one of these: an ID, a name with * as a wildcard, or type:TYPE", nil)
+	for _, e := range []struct {
+		path, id, summary string
+		more              []*huma.Param
+	}{
+		{"/v2/packages/{owner}/events", "exportPackagesEvents", "Export the events of an owner's packages", []*huma.Param{packages}},
+		{"/v2/packages/{owner}/{id}/events", "exportEvents", "Export the events of one package or tracking pixel", nil},
+		{"/v2/tracking-pixels/{owner}/events", "exportTrackingPixelsEvents", "Export the events of an owner's tracking pixels", nil},
+		{"/v2/companies/{owner}/{domain}/events", "exportCompanyEvents", "Export the events of one company", nil},
+		{"/v2/packages/{owner}/company-rollup", "exportCompanyRollup", "Export companies with their counts", []*huma.Param{packages}},
+		{"/v2/packages/{owner}/aggregates", "exportAggregates", "Export counts by period and breakdown", []*huma.Param{
+			packages, queryParam("rollup", "One or more periods", slicesx.Strings(exports.Rollups())), queryParam("breakdown", "One or more breakdowns. Default: all", slicesx.Strings(exports.Breakdowns())),
+		}},
+	} {
+		op := d.add(http.MethodGet, e.path, e.id, exportsTag, e.summary, http.StatusOK, nil, append(e.more, period...)...)
+		op.Responses["200"].Content = map[string]*huma.MediaType{}
+		for _, f := range []exports.Format{exports.CSV, exports.NDJSON, exports.Parquet} {
+			op.Responses["200"].Content[f.ContentType()] = textBody()
+		}
+	}
+}
+
+// refusal has the fields of an [api.Error] that these operations set.
+type refusal struct {
+	Code    string `json:"code"`
+	Message string `json:"message"`
+}
+
+type document struct{ api *huma.OpenAPI }
+
+func (d document) add(method, path, id, tag, summary string, status int, answer reflect.Type, params ...*huma.Param) *huma.Operation {
+	op := &huma.Operation{Method: method, Path: path, OperationID: id, Tags: []string{tag}, Summary: summary, Responses: map[string]*huma.Response{}}
+	for scheme := range d.api.Components.SecuritySchemes {
+		op.Security = append(op.Security, map[string][]string{scheme: {}})
+	}
+	for segment := range strings.SplitSeq(path, "/") {
+		if name := strings.Trim(segment, "{}"); name != segment {
+			op.Parameters = append(op.Parameters, &huma.Param{Name: name, In: "path", Required: true, Schema: &huma.Schema{Type: huma.TypeString}})
+		}
+	}
+	op.Parameters = append(op.Parameters, params...)
+	done := &huma.Response{Description: http.StatusText(status)}
+	if answer != nil {
+		done.Content = map[string]*huma.MediaType{jsonMedia: {Schema: d.api.Components.Schemas.Schema(answer, true, id)}}
+	}
+	op.Responses[strconv.Itoa(status)] = done
+	op.Responses["default"] = &huma.Response{Description: "Error", Content: map[string]*huma.MediaType{
+		jsonMedia: {Schema: d.api.Components.Schemas.Schema(reflect.TypeFor[refusal](), true, "Refusal")},
+	}}
+	d.api.AddOperation(op)
+	return op
+}
+
+func textBody() *huma.MediaType { return &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString}} }
+
+func headerParam(name, doc string) *huma.Param {
+	return &huma.Param{Name: name, In: "header", Description: doc, Schema: &huma.Schema{Type: huma.TypeString}}
+}
+
+func queryParam(name, doc string, values []string) *huma.Param {
+	s := &huma.Schema{Type: huma.TypeString}
+	for _, v := range values {
+		s.Enum = append(s.Enum, v)
+	}
+	return &huma.Param{Name: name, In: "query", Description: doc, Schema: s}
+}

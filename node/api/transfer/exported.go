@@ -1,0 +1,122 @@
+package transfer
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+)
+
+// Tallygate's exports as Parquet and JSON lines, the view events and the files of the archive say what was decided
+// about each request. An import keeps that, because it can't decide again: the method, the headers and the address
+// are gone.
+
+// The warnings about tables of events.
+const (
+	lacksOwnColumns = "the file doesn't say which requests counted, and has no sender, architecture or domain: " +
+		"HEAD requests and checksums in it become downloads, also where they replace imported rows with the same id. Tallygate's exports as Parquet or JSON lines have all that"
+	comparedWithImports = "rows are compared only with imported ones: if the file has events that this cluster has recorded itself, they count twice"
+)
+
+// ownTexts are the columns that are copied to a field as they are.
+var ownTexts = map[string]func(*event.Event) *string{
+	"uncounted":      func(e *event.Event) *string { return &e.Uncounted },
+	"sender":         func(e *event.Event) *string { return &e.Sender },
+	"version":        func(e *event.Event) *string { return &e.Version },
+	"platform":       func(e *event.Event) *string { return &e.Platform },
+	"arch":           func(e *event.Event) *string { return &e.Arch },
+	"domain":         func(e *event.Event) *string { return &e.Domain },
+	"path":           func(e *event.Event) *string { return &e.Path },
+	"reference":      func(e *event.Event) *string { return &e.Reference },
+	"digest":         func(e *event.Event) *string { return &e.Digest },
+	"client":         func(e *event.Event) *string { return &e.Client },
+	"client_version": func(e *event.Event) *string { return &e.ClientVersion },
+	"client_class":   func(e *event.Event) *string { return &e.ClientClass },
+	"page":           func(e *event.Event) *string { return &e.Page },
+	"network_owner":  func(e *event.Event) *string { return &e.NetworkOwner },
+	"origin_company": func(e *event.Event) *string { return &e.Company },
+	"origin_domain":  func(e *event.Event) *string { return &e.CompanyDomain },
+	"origin_host":    func(e *event.Event) *string { return &e.OriginHost },
+	"node":           func(e *event.Event) *string { return &e.Node },
+	"region":         func(e *event.Event) *string { return &e.Region },
+}
+
+// otherOwnColumns are read by keepOwnColumns, or follow from the package and from the import itself.
+var otherOwnColumns = []string{
+	"counted", "countable", "bot", "asn", "status", "package_id", "pixel_id", "package_name", "pixel_name",
+	"owner", "package_type", "unique_id", "stream", "incarnation", "sequence", "position",
+}
+
+// findOwnColumns adds Tallygate's own columns to those that were found, if the table is one of its exports.
+// In other tables, a column such as client may have an address.
+func findOwnColumns(header []string, found map[string]int) (own bool) {
+	index := func(name string) int {
+		return slices.IndexFunc(header, func(h string) bool { return text.Letters(h) == text.Letters(name) })
+	}
+	if index("counted") < 0 && index("uncounted") < 0 {
+		return false
+	}
+
+	names := slices.Clone(otherOwnColumns)
+	for name := range ownTexts {
+		names = append(names, name)
+	}
+	for _, name := range names {
+		if i := index(name); i >= 0 {
+			found[name] = i
+		}
+	}
+	return true
+}
+
+// confidenceWords undoes the conversion of exports.
+var confidenceWords = map[string]string{"0.9": "high", "0.6": "medium", "0.3": "low"}
+
+// keepOwnColumns replaces what was derived for an event by the values of the current row.
+func (r *rows) keepOwnColumns(e *event.Event) {
+	derivedReason := e.Uncounted
+	e.Uncounted = ""
+	for name, field := range ownTexts {
+		if r.has(name) {
+			*field(e) = event.Cut(r.get(name), variables.MaxValue)
+		}
+	}
+
+	if r.has("variables") {
+		set := r.variables() // without those that follow from the User-Agent
+		e.Variables = set.List()
+	}
+	if bot, err := strconv.ParseBool(r.get("bot")); err == nil {
+		e.Bot = bot
+	}
+	if asn, err := strconv.ParseUint(r.get("asn"), 10, 32); err == nil {
+		e.ASN = uint32(asn)
+	}
+	if status, err := strconv.ParseUint(r.get("status"), 10, 16); err == nil {
+		e.Status = int(status)
+	}
+	if r.has("confidence") {
+		confidence := event.Cut(decimalPoint(r.get("confidence")), 32)
+		e.Confidence = cmp.Or(confidenceWords[confidence], confidence)
+	}
+
+	// A further request of a pull stays uncounted, whether or not the file has the first one.
+	counted, err := strconv.ParseBool(r.get("counted"))
+	uncounted := err == nil && !counted
+	switch {
+	case uncounted && r.get("countable") == "true": // as the archive has it
+		e.Uncounted = event.SamePull
+	case uncounted:
+		e.Uncounted = cmp.Or(e.Uncounted, derivedReason, event.Head)
+	}
+	e.Countable = e.Uncounted == "" || e.Uncounted == event.Bot
+}
+
+// has reports whether the table has a column.
+func (r *rows) has(name string) bool {
+	_, ok := r.column[name]
+	return ok
+}

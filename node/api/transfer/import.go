@@ -1,0 +1,436 @@
+package transfer
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// KeyHeader identifies a body, so that a repeated one is recognized on any node
+// (draft-ietf-httpapi-idempotency-key-header).
+const KeyHeader = "Idempotency-Key"
+
+// ContinuesHeader has keys of earlier bodies that this one begins with, separated by commas:
+// see [imports.Request].
+const ContinuesHeader = "Tallygate-Continues"
+
+const maxKey = 255 // bytes of a key
+
+func (h *Handler) importRoutes() {
+	h.handle("POST /v2/packages/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
+		return h.importInto(w, r, artifact{pkg: packageOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))})
+	})
+	h.handle("POST /v2/tracking-pixels/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
+		return h.importInto(w, r, artifact{pixel: pixelOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))})
+	})
+	h.handle("POST /v2/{owner}/import", func(w http.ResponseWriter, r *http.Request) error { return h.importInto(w, r, artifact{}) })
+	h.handle("GET /v2/imports/{owner}", h.listImports)
+	h.handle("GET /v2/imports/{owner}/{id}", h.getImport)
+	h.handle("GET /v2/imports/{owner}/{id}/log", h.importLog)
+	h.handle("POST /v2/imports/{owner}/{id}/abort", h.abortImport)
+}
+
+// An Import is the state of an import as in responses.
+type Import struct {
+	ID       string         `json:"id"`
+	Owner    string         `json:"owner"`
+	Target   string         `json:"target,omitempty"` // see [imports.Import]
+	Status   imports.Status `json:"status"`
+	Total    int64          `json:"events_total"`
+	Imported int64          `json:"events_successfully_imported"`
+	Failed   int64          `json:"events_failed_to_import"`
+	Errors   []imports.Log  `json:"error_log_sample"`
+	Warnings []imports.Log  `json:"warning_log_sample"`
+	Size     int64          `json:"size,omitempty"`              // bytes of the body, decompressed, once it is done
+	Reported bool           `json:"events_in_reports,omitempty"` // known only after [progressParam]
+	Created  time.Time      `json:"created_at"`
+	Updated  time.Time      `json:"updated_at"`
+}
+
+type importPage struct {
+	Imports []Import `json:"event_imports"`
+}
+
+func importOf(i imports.Import) Import {
+	return Import{
+		ID: i.ID, Owner: i.Owner, Target: i.Target, Status: i.Status, Total: i.Total, Imported: i.Imported, Failed: i.Failed, Size: i.Size,
+		Errors: append([]imports.Log{}, i.Errors...), Warnings: append([]imports.Log{}, i.Warnings...), Created: i.CreatedAt, Updated: i.UpdatedAt,
+	}
+}
+
+// importInto imports a body for one artifact, or for several of an owner.
+func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact) error {
+	view, owner := h.opts.View(), r.PathValue("owner")
+
+	if err := h.admit(r, to.pkg, catalog.ScopeWrite, catalog.RoleAdmin); err != nil {
+		return err
+	}
+	if r.PathValue("id") != "" && !to.known() {
+		return notFound("the owner has no package or tracking pixel with this ID")
+	}
+	q := imports.Request{Owner: owner, Former: view.NamesOf(owner)[1:], Target: to.name(), Key: strings.TrimSpace(r.Header.Get(KeyHeader))}
+	if len(q.Key) > maxKey {
+		return refuse(http.StatusUnprocessableEntity, "invalid-key", KeyHeader+" is longer than 255 bytes")
+	}
+	q.Since = map[string]time.Time{}
+	for _, name := range view.NamesOf(owner) {
+		if since := view.IDs().Since(name); !since.IsZero() {
+			q.Since[name] = since
+		}
+	}
+	if !to.known() {
+		q.Artifacts = artifactsOf(view, owner)
+	}
+	control := http.NewResponseController(w)
+	body := &deadlineReader{r: r.Body, control: control, timeout: h.opts.IdleTimeout}
+	q.Interrupt = body.interrupt
+	if text := r.Header.Get(ContinuesHeader); text != "" {
+		q.Continues = strings.Split(text, ",")
+	}
+	in, err := h.upload(r.Header, body, owner, to)
+	if err != nil {
+		return err
+	}
+	q.Size = func() int64 { return in.size }
+	state, err := h.opts.Imports.Run(r.Context(), q, in, in)
+	reported := err == nil && r.URL.Query().Get(progressParam) == "true" && h.awaitReports(w, r)
+	var format imports.FormatError
+	switch {
+	case err == nil, errors.Is(err, imports.ErrAborted):
+		answer := importOf(state)
+		answer.Reported = reported
+		writeJSON(w, http.StatusOK, answer)
+	case errors.As(err, &format):
+		return refuse(http.StatusUnsupportedMediaType, "unsupported-format", format.Error())
+	case errors.Is(err, imports.ErrTooMany):
+		return refuse(http.StatusUnprocessableEntity, "too-many-active-imports", imports.ErrTooMany.Error())
+	case errors.Is(err, imports.ErrRunning):
+		return refuse(http.StatusConflict, "already-running", imports.ErrRunning.Error()+", or one of the same log: "+state.ID+"; try again when it has finished")
+	case errors.Is(err, imports.ErrOtherBody):
+		return refuse(http.StatusUnprocessableEntity, "invalid-key", imports.ErrOtherBody.Error()+"; use a new key for each file, or tallygate import without --key")
+	case errors.Is(err, imports.ErrDiverged):
+		return refuse(http.StatusUnprocessableEntity, "different-file", imports.ErrDiverged.Error()+": "+state.ID+"; if that import was interrupted, "+
+			"finish it first; to import all lines of this file, including those in common, send it with a new "+KeyHeader+" or --key")
+	case errors.Is(err, imports.ErrAway):
+		return nodeAway()
+	case errors.Is(err, event.ErrUnavailable):
+		w.Header().Set("Retry-After", "10")
+		if state.ID == "" { // it had not started
+			return refuse(http.StatusServiceUnavailable, "unavailable", "the node is stopping or can't store events; send the same request again, to any node")
+		}
+		writeJSON(w, http.StatusServiceUnavailable, importOf(state))
+	case errors.Is(err, imports.ErrBody), errors.Is(err, context.Canceled): // the idle timeout cancels the request
+		if state.ID == "" { // it had not started
+			return refuse(http.StatusBadRequest, "incomplete-body", imports.ErrBody.Error()+", or shorter than what was already imported with its key; send all of it again")
+		}
+		writeJSON(w, http.StatusBadRequest, importOf(state))
+	default:
+		return err
+	}
+	return nil
+}
+
+// nodeAway returns the response for [imports.ErrAway].
+func nodeAway() error {
+	return tryLater(10, "unavailable", "a node that may know an earlier import is not responding, so events might count twice; "+
+		"try again when it runs, or ten minutes after it stopped")
+}
+
+// progressParam is a parameter of imports. If it is true, the response arrives when reports
+// include the events, and responses with status 102 show the progress before. Clients must ask
+// for it, since some take a 102 for the response.
+const progressParam = "progress"
+
+// awaitReports waits until reports include what was imported, and returns whether they do.
+func (h *Handler) awaitReports(w http.ResponseWriter, r *http.Request) bool {
+	if h.opts.Reported == nil {
+		return false
+	}
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // the body's deadline would end the request
+	defer w.Header().Del(admin.ProgressHeader)
+	return h.opts.Reported(r.Context(), func(done, total uint64) {
+		w.Header().Set(admin.ProgressHeader, fmt.Sprintf("%d/%d", done, total))
+		w.WriteHeader(http.StatusProcessing)
+	})
+}
+
+// artifactsOf returns [imports.Request.Artifacts]: a hash of all artifacts that lines can refer to.
+func artifactsOf(view *catalog.View, owner string) string {
+	h := sha256.New()
+	for p := range view.PackagesOf(owner) {
+		fmt.Fprintf(h, "package %q %q\n", p.ID, p.Name)
+	}
+	for p := range view.PixelsOf(owner) {
+		fmt.Fprintf(h, "pixel %q %q\n", p.ID, p.Name)
+	}
+	return hex.EncodeToString(h.Sum(nil)[:16])
+}
+
+// upload returns the reader of a body. It detects the format from the content, and only uses the headers for the
+// character encoding.
+func (h *Handler) upload(header http.Header, body io.Reader, owner string, to artifact) (*upload, error) {
+	u := &upload{from: body, lines: &lines{h: h, owner: owner, to: to, limits: importLimits()}}
+	switch strings.ToLower(strings.TrimSpace(header.Get("Content-Encoding"))) {
+	case "", "identity":
+	case "gzip", "x-gzip":
+		u.zipped = true
+	default:
+		return nil, refuse(http.StatusUnsupportedMediaType, "unsupported-encoding", "Content-Encoding must be gzip or absent")
+	}
+	media, params, err := mime.ParseMediaType(header.Get("Content-Type"))
+	if err != nil && header.Get("Content-Type") != "" {
+		media = "invalid"
+	}
+	switch media {
+	case "", "text/csv", "text/tab-separated-values", "application/vnd.ms-excel", "application/ndjson", "application/x-ndjson", "application/jsonl", "application/json", "text/plain",
+		"application/octet-stream", "application/gzip", "application/x-gzip", "application/x-www-form-urlencoded": // the last is curl's default
+		u.charset = params["charset"]
+		return u, nil
+	}
+	return nil, refuse(http.StatusUnsupportedMediaType, "unsupported-media-type", "Content-Type must be application/x-ndjson, or text/csv for an export of events")
+}
+
+// deadlineReader sets a new deadline for each read of a body, because the whole body may take hours.
+type deadlineReader struct {
+	r       io.Reader
+	control *http.ResponseController
+	timeout time.Duration
+	stopped atomic.Bool
+	err     error // is repeated, because a request's body returns io.EOF after it has broken off
+}
+
+func (p *deadlineReader) Read(b []byte) (n int, err error) {
+	if p.err != nil {
+		return 0, p.err
+	}
+	if p.stopped.Load() {
+		return 0, context.Canceled
+	}
+	// Without support for deadlines, reads still end when the client disconnects.
+	_ = p.control.SetReadDeadline(time.Now().Add(p.timeout))
+	if p.stopped.Load() {
+		return 0, context.Canceled // the deadline that was just set would undo the interruption
+	}
+	n, p.err = p.r.Read(b)
+	return n, p.err
+}
+
+// interrupt ends the current read and all later ones.
+func (p *deadlineReader) interrupt() {
+	p.stopped.Store(true)
+	_ = p.control.SetReadDeadline(time.Unix(1, 0)) // otherwise, the read ends by its own deadline
+}
+
+// admit returns an error unless the caller may use the imports of the owner in a request, or those of
+// one package.
+func (h *Handler) admit(r *http.Request, p *catalog.Package, scope catalog.Scope, role catalog.Role) error {
+	err := permit(h.opts.View(), identityOf(r.Context()), r.PathValue("owner"), p, scope, role)
+	if err == nil && h.opts.Imports == nil {
+		return refuse(http.StatusServiceUnavailable, "unavailable", "this node can't record events right now")
+	}
+	return err
+}
+
+// stateError returns the response if the state of an import can't be read, or nil for nil.
+func (h *Handler) stateError(w http.ResponseWriter, r *http.Request, err error) error {
+	switch {
+	case errors.Is(err, imports.ErrNotFound):
+		return notFound(imports.ErrNotFound.Error())
+	case err == nil || r.Context().Err() != nil: // the client has disconnected
+		return err
+	}
+	h.opts.Logger.Warn("cannot read the state of imports", "request_id", w.Header().Get("X-Request-Id"), "err", err)
+	if errors.Is(err, imports.ErrAway) {
+		return nodeAway()
+	}
+	return refuse(http.StatusServiceUnavailable, "unavailable", "a node that may have this import is not responding; try again later")
+}
+
+// ownerNames returns the names of the owner in a request, the current one first.
+func (h *Handler) ownerNames(r *http.Request) []string {
+	return h.opts.View().NamesOf(r.PathValue("owner"))
+}
+
+// find returns the import in a request, if the caller has the scope and role. It may have begun before
+// its owner was renamed.
+func (h *Handler) find(w http.ResponseWriter, r *http.Request, scope catalog.Scope, role catalog.Role) (i imports.Import, err error) {
+	if err := h.admit(r, nil, scope, role); err != nil {
+		return i, err
+	}
+	for _, owner := range h.ownerNames(r) {
+		if i, err = h.opts.States.Get(r.Context(), owner, r.PathValue("id")); !errors.Is(err, imports.ErrNotFound) {
+			break
+		}
+	}
+	if err == nil && len(h.theirs([]imports.Import{i})) == 0 {
+		err = imports.ErrNotFound
+	}
+	return i, h.stateError(w, r, err)
+}
+
+// theirs leaves out the imports of other people who had an owner's name before.
+func (h *Handler) theirs(list []imports.Import) []imports.Import {
+	ids := h.opts.View().IDs()
+	return slices.DeleteFunc(list, func(i imports.Import) bool { return i.CreatedAt.Before(ids.Since(i.Owner)) })
+}
+
+// The number of imports per page.
+const (
+	defaultPage = 30
+	maxPage     = 100
+)
+
+func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
+	scope := catalog.ScopeRead
+	if identityOf(r.Context()).May(catalog.ScopeWrite) { // tallygate import needs the list to find what a log had before
+		scope = catalog.ScopeWrite
+	}
+	if err := h.admit(r, nil, scope, catalog.RoleMember); err != nil {
+		return err
+	}
+	query := r.URL.Query()
+	limit := defaultPage
+	if text := query.Get("per_page"); text != "" {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 1 {
+			return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "per_page must be a number of at least 1")
+		}
+		limit = min(n, maxPage)
+	}
+	var states []imports.Status
+	for _, list := range query["status"] {
+		for _, s := range strings.Split(list, ",") {
+			switch status := imports.Status(s); status {
+			case imports.Importing, imports.Done, imports.Aborted:
+				states = append(states, status)
+			default:
+				return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "status must be importing, done or aborted")
+			}
+		}
+	}
+	after := query.Get("after")
+	if after != "" && uuid.Validate(after) != nil {
+		return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "after must be the ID of an import")
+	}
+	found, err := h.opts.States.List(r.Context(), h.ownerNames(r), states, after, limit)
+	if err != nil {
+		return h.stateError(w, r, err)
+	}
+	writeJSON(w, http.StatusOK, importPage{slicesx.Map(h.theirs(found), importOf)})
+	return nil
+}
+
+func (h *Handler) getImport(w http.ResponseWriter, r *http.Request) error {
+	i, err := h.find(w, r, catalog.ScopeRead, catalog.RoleMember)
+	if err == nil {
+		writeJSON(w, http.StatusOK, importOf(i))
+	}
+	return err
+}
+
+func (h *Handler) importLog(w http.ResponseWriter, r *http.Request) error {
+	i, err := h.find(w, r, catalog.ScopeRead, catalog.RoleMember)
+	if err != nil {
+		return err
+	}
+	return h.stateError(w, r, exports.Respond(w, r, h.opts.Logger, func() { w.Header().Set("Content-Type", "application/x-ndjson") },
+		func(out io.Writer) error { return h.opts.States.Log(r.Context(), i.Owner, i.ID, out) }))
+}
+
+func (h *Handler) abortImport(w http.ResponseWriter, r *http.Request) error {
+	i, err := h.find(w, r, catalog.ScopeWrite, catalog.RoleAdmin)
+	if err != nil {
+		return err
+	}
+	if err = h.opts.States.Abort(r.Context(), i.Owner, i.ID); err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return h.stateError(w, r, err)
+}
+
+// artifact is the package or pixel of an event, or neither if it is unknown.
+type artifact struct {
+	pkg   *catalog.Package
+	pixel *catalog.Pixel
+}
+
+func (a artifact) name() string {
+	switch {
+	case a.pkg != nil:
+		return "package " + a.pkg.ID
+	case a.pixel != nil:
+		return "pixel " + a.pixel.ID
+	}
+	return ""
+}
+
+// known reports whether the artifact is known.
+func (a artifact) known() bool { return a.pkg != nil || a.pixel != nil }
+
+// packageOf returns a package of the owner by its ID, or by its name if that is unique.
+func packageOf(view *catalog.View, owner, id string) *catalog.Package {
+	if p := view.Package(id); p != nil && p.Owner == owner {
+		return p
+	}
+	var found *catalog.Package
+	for p := range view.PackagesOf(owner) {
+		if p.Name == id {
+			if found != nil {
+				return nil
+			}
+			found = p
+		}
+	}
+	return found
+}
+
+// pixelOf returns a pixel of the owner by its ID or name.
+func pixelOf(view *catalog.View, owner, id string) *catalog.Pixel {
+	if p := view.Pixel(id); p != nil && p.Owner == owner {
+		return p
+	}
+	return view.PixelByName(owner, id)
+}
+
+// mark sets the owner, the artifact and the default type of an event.
+func (a artifact) mark(e *event.Event, view *catalog.View) {
+	switch {
+	case a.pkg != nil:
+		e.Owner, e.PackageID, e.Package, e.PackageType = a.pkg.Owner, a.pkg.ID, a.pkg.Name, string(a.pkg.Type)
+		switch a.pkg.Type {
+		case catalog.Docker:
+			e.Type = event.ManifestFetch
+		case catalog.NPM:
+			e.Type = event.PackageInstall
+		case catalog.Event:
+			e.Type = event.Custom
+		default:
+			e.Type = event.BinaryDownload
+		}
+	case a.pixel != nil:
+		e.Owner, e.PixelID, e.Pixel = a.pixel.Owner, a.pixel.ID, a.pixel.Name
+		if p := view.Package(a.pixel.PackageID); a.pixel.PackageID != "" && p != nil {
+			e.PackageID, e.Package, e.PackageType = p.ID, p.Name, string(p.Type)
+		}
+		e.Type = event.PixelFetch
+	}
+}

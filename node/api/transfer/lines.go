@@ -1,0 +1,442 @@
+package transfer
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// Maximum lengths of an event's columns in bytes, as on the gateway.
+const (
+	maxUserAgent = 1024
+	maxDomain    = 253
+	maxType      = 64
+)
+
+// importLimits are the limits of a line. Events may have any time in the past.
+func importLimits() collect.Limits {
+	l := collect.DefaultLimits()
+	l.Bytes, l.Objects = imports.MaxRecord, 2
+	l.Past = 200 * 365 * 24 * time.Hour
+	return l
+}
+
+// lines decodes lines of JSON to events. It implements [imports.Decoder] for one body, and is not safe for
+// concurrent use.
+type lines struct {
+	h      *Handler
+	owner  string
+	to     artifact // if unknown, each line contains it
+	limits collect.Limits
+
+	view      *catalog.View
+	overrides map[string]string
+	found     map[string]artifact // by the IDs and names in lines; at most maxFound
+
+	exported *rows // decodes lines of an export; nil until there is one
+}
+
+// maxFound is the maximum number of cached artifacts for one body.
+const maxFound = 4096
+
+func undecodable(why string) *imports.Log {
+	return &imports.Log{Type: imports.FailedToDecode, Class: imports.Failure, Message: why}
+}
+
+const expired = "the event is older than --retention, and the totals of its day are final"
+
+// noObject returns why a line is not exactly one JSON object.
+func noObject(line []byte, objects int, fault *collect.Fault) string {
+	const rule = "each line must be one JSON object"
+	switch line = bytes.TrimSpace(line); {
+	case len(line) == 1 && line[0] == '{':
+		return rule + ", but this one continues on the next line; use `jq -c .` to put each object on one line"
+	case len(line) > 0 && line[0] == '[':
+		return rule + ", not an array; " + splitArray
+	case fault == nil || objects > 1 || len(line) > 0 && line[0] != '{':
+		return rule
+	}
+	return fmt.Sprintf("%s, at byte %d of the line", fault.Reason, fault.At+1)
+}
+
+// element returns the object in a line of an array that has one object per line: without the
+// comma after it, and without the bracket of the array.
+func element(line []byte) []byte {
+	line = bytes.TrimSpace(bytes.TrimSuffix(line, []byte(",")))
+	if bytes.HasPrefix(line, []byte("[")) != bytes.HasSuffix(line, []byte("]")) {
+		line = bytes.TrimSpace(bytes.Trim(line, "[]"))
+	}
+	return line
+}
+
+// Decode implements [imports.Decoder]. Its messages never quote the line.
+func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
+	if line = element(line); len(line) == 0 {
+		return nil, imports.Skip
+	}
+	now := l.h.opts.Now()
+	objects, fault := collect.Parse(line, nil, l.limits, now)
+	if fault != nil || len(objects) != 1 {
+		// With its variables, a row of our own exports can have more keys than an event.
+		if r := l.exportedRow(line); r != nil && r.own && json.Valid(line) {
+			return r.decode()
+		}
+		return nil, undecodable(noObject(line, len(objects), fault))
+	}
+	o := &objects[0]
+	if o.Time.IsZero() {
+		if r := l.exportedRow(line); r != nil {
+			return r.decode()
+		}
+		return nil, undecodable("$time is missing")
+	}
+	if l.h.opts.Expired(o.Time) {
+		return nil, undecodable(expired)
+	}
+	if problem := optedOut(append(o.Headers["Dnt"], o.Headers["Sec-Gpc"]...)...); problem != nil {
+		return nil, problem
+	}
+	l.refresh()
+	to, rest, problem := l.artifact(o.Variables)
+	if problem != nil {
+		return nil, problem
+	}
+	e := l.event(to, now)
+	e.Time, e.UniqueID = o.Time, o.UniqueID
+	if o.Type != "" {
+		e.Type = event.Cut(o.Type, maxType)
+		if e.PackageType != string(catalog.Event) {
+			e.Type = event.KnownType(e.Type)
+		}
+	}
+	e.Referer = variables.Referer(cmp.Or(o.Referrer, o.Headers.Get("Referer")))
+	e.UserAgent = event.Cut(cmp.Or(o.UserAgent, o.Headers.Get("User-Agent")), maxUserAgent)
+	if o.Domain != "" {
+		e.Domain = cmp.Or(source.Host(o.Domain), event.Cut(o.Domain, maxDomain))
+	}
+	var set variables.Set
+	for _, v := range rest {
+		set.Add(v.Name, v.Value)
+	}
+	l.complete(e, &set)
+	if o.Version != "" {
+		e.Version = event.Cut(o.Version, variables.MaxValue)
+	}
+	l.enrich(e, o.RemoteAddress, o.Headers)
+	return e, nil
+}
+
+// exportedRow returns the decoder of a line that has the columns of an events export: those of the API
+// as NDJSON, or of the view events in SQL. It returns nil for other lines.
+func (l *lines) exportedRow(line []byte) *rows {
+	var object map[string]any
+	dec := json.NewDecoder(bytes.NewReader(line))
+	dec.UseNumber()
+	if dec.Decode(&object) != nil {
+		return nil
+	}
+	header := slices.Sorted(maps.Keys(object))
+	if l.exported == nil || !slices.Equal(header, l.exported.table.Header) {
+		if !isHeader(header) {
+			return nil
+		}
+		l.exported = newRows(l, &imports.Rows{Header: header})
+	}
+	r := l.exported
+	r.fields = r.fields[:0]
+	for _, name := range header {
+		r.fields = append(r.fields, valueText(object[name]))
+	}
+	return r
+}
+
+// Summary implements [imports.Summarizer].
+func (l *lines) Summary() []imports.Log {
+	if l.exported == nil {
+		return nil
+	}
+	return l.exported.Summary()
+}
+
+// optedOut returns why a line isn't imported if its client asked not to be tracked, or may
+// have: these are the values of Do Not Track and Global Privacy Control.
+func optedOut(values ...string) *imports.Log {
+	for _, v := range values {
+		switch strings.ToLower(strings.TrimSpace(v)) { // spreadsheets translate true and false
+		case "", "0", "f", "false", "n", "no", "off", "falsch", "nein", "faux", "falso":
+		case "1", "t", "true", "y", "yes", "on", "wahr", "ja", "vrai", "verdadero", "vero":
+			l := undecodable("skipped because the client asked not to be tracked")
+			l.Class = imports.Warning
+			return l
+		default:
+			return undecodable("Do Not Track (DNT) must be true or false")
+		}
+	}
+	return nil
+}
+
+// refresh updates the view of the catalog, and clears cached data if it has changed.
+func (l *lines) refresh() {
+	view := l.h.opts.View()
+	if view == l.view {
+		return
+	}
+	l.view, l.found, l.overrides = view, map[string]artifact{}, nil
+	if org := view.Organization(l.owner); org != nil {
+		l.overrides = org.VariableOverrides
+	}
+}
+
+// artifact returns the artifact of a line's event, and the variables that don't refer to it.
+func (l *lines) artifact(vars []event.Variable) (to artifact, rest []event.Variable, problem *imports.Log) {
+	var pkg, px string
+	rest = vars[:0]
+	for _, v := range vars {
+		switch v.Name {
+		case "$package":
+			pkg = v.Value
+		case "$pixel", "$tracking_pixel":
+			px = v.Value
+		default:
+			rest = append(rest, v)
+		}
+	}
+	switch {
+	case l.to.known():
+		return l.to, rest, nil // given in the path
+	case pkg == "" && px == "":
+		return to, nil, undecodable("$package or $tracking_pixel is required")
+	case pkg != "" && px != "":
+		return to, nil, undecodable("$package and $tracking_pixel can't be used together")
+	}
+	if to = l.lookUp(pkg, px); to.known() {
+		return to, rest, nil
+	}
+	problem = &imports.Log{Type: imports.ArtifactNotFound, Class: imports.Failure}
+	if pkg != "" {
+		problem.Message, problem.PackageID = "the owner has no package with this ID or name", loggableID(pkg)
+	} else {
+		problem.Message, problem.PixelID = "the owner has no tracking pixel with this ID or name", loggableID(px)
+	}
+	return to, nil, problem
+}
+
+// lookUp returns an artifact by its ID or name.
+func (l *lines) lookUp(pkg, px string) artifact {
+	key := "p" + pkg
+	if px != "" {
+		key = "x" + px
+	}
+	to, ok := l.found[key]
+	if ok {
+		return to
+	}
+	if pkg != "" {
+		to.pkg = packageOf(l.view, l.owner, pkg)
+	} else {
+		to.pixel = pixelOf(l.view, l.owner, px)
+	}
+	if len(l.found) < maxFound {
+		l.found[key] = to
+	}
+	return to
+}
+
+// loggableID returns an ID that may be logged: a UUID of a version that can't contain an address.
+// Any other text in a line could contain one.
+func loggableID(id string) string {
+	u, err := uuid.Parse(id)
+	if err != nil || len(id) != 36 || u.Variant() != uuid.RFC4122 || u.Version() != 4 && u.Version() != 7 {
+		return ""
+	}
+	return strings.ToLower(id)
+}
+
+// event returns a new event of an artifact.
+func (l *lines) event(to artifact, now time.Time) *event.Event {
+	e := &event.Event{ID: event.NewID(now), Node: l.h.opts.Node, Region: l.h.opts.Region}
+	to.mark(e, l.view)
+	return e
+}
+
+// complete recognizes the client, and fills columns from variables.
+func (l *lines) complete(e *event.Event, set *variables.Set) {
+	if l.h.opts.Clients != nil && e.UserAgent != "" {
+		c := l.h.opts.Clients.Recognize(e.UserAgent)
+		e.Client, e.ClientVersion, e.ClientClass = c.Name, c.Version, string(c.Class)
+		e.Platform, e.Arch, e.Bot = c.Platform, c.Arch, c.Bot
+		for _, v := range c.Extra {
+			set.Add(v.Name, v.Value)
+		}
+	}
+	e.Variables = set.List()
+	if len(e.Variables) > 0 {
+		variables.Fill(e, l.overrides)
+	}
+	e.Page = cmp.Or(e.Page, e.Referer)
+	e.SetCountable(nil, nil)
+}
+
+// enrich adds data about the address. The address isn't used afterwards.
+func (l *lines) enrich(e *event.Event, addr netip.Addr, h http.Header) {
+	if l.h.opts.Enricher != nil {
+		l.h.opts.Enricher.Enrich(e, event.Source{Addr: addr, Header: h})
+	}
+	e.Sender = useragent.Sender(e)
+}
+
+// upload is the body of an import: lines of JSON or a table. Its content shows the format and
+// the compression. It is examined when the first record is read, because a client may send
+// nothing for a while.
+type upload struct {
+	from    io.Reader
+	zipped  bool   // declared as gzip
+	charset string // empty if not declared
+	lines   *lines
+	size    int64 // bytes read, decompressed
+
+	imports.Records // nil until opened
+	imports.Decoder
+}
+
+// Next implements [imports.Records].
+func (u *upload) Next() (record []byte, line int64, err error) {
+	if u.Records == nil {
+		if err := u.open(); err != nil {
+			return nil, 0, err
+		}
+	}
+	return u.Records.Next()
+}
+
+// Summary implements [imports.Summarizer].
+func (u *upload) Summary() []imports.Log {
+	if s, ok := u.Decoder.(imports.Summarizer); ok {
+		return s.Summary()
+	}
+	return nil
+}
+
+func (u *upload) open() error {
+	in := bufio.NewReader(u.from)
+	for range 2 { // a compressed file may be compressed again on its way
+		head, err := in.Peek(2)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if len(head) == 0 || !u.zipped && string(head) != "\x1f\x8b" {
+			break
+		}
+		z, err := gzip.NewReader(in)
+		if err != nil {
+			return err
+		}
+		in, u.zipped = bufio.NewReader(z), false
+	}
+	if message := otherFormat(in); message != "" {
+		return imports.FormatError(message)
+	}
+	decoded, err := text.NewReader(&counter{in, &u.size}, u.charset)
+	if err != nil {
+		return imports.FormatError(err.Error())
+	}
+	body := bufio.NewReaderSize(decoded, imports.Buffer)
+	if imports.StartsWithLongArray(body) {
+		return imports.FormatError(fmt.Sprintf("this is a JSON array in one line, but a line has at most %d bytes; %s", imports.MaxRecord, splitArray))
+	}
+	if looksLikeJSON(body, 1) {
+		u.Records, u.Decoder = imports.NewLines(body), u.lines
+	} else if table := imports.NewRows(body, isHeader); table != nil {
+		u.Records, u.Decoder = table, newRows(u.lines, table)
+	} else if looksLikeJSON(body, body.Buffered()) {
+		u.Records, u.Decoder = imports.NewLines(body), u.lines
+	} else {
+		u.Records, u.Decoder = imports.NewLines(body), rejectLines{}
+	}
+	return nil
+}
+
+// counter counts the bytes that were read.
+type counter struct {
+	r io.Reader
+	n *int64
+}
+
+func (c *counter) Read(b []byte) (int, error) {
+	n, err := c.r.Read(b)
+	*c.n += int64(n)
+	return n, err
+}
+
+// looksLikeJSON reports whether a line in the next n bytes begins like an object or array.
+func looksLikeJSON(r *bufio.Reader, n int) bool {
+	head, _ := r.Peek(n) // the first record returns the same error
+	for line := range bytes.Lines(head) {
+		if line = bytes.TrimSpace(line); len(line) > 0 && (line[0] == '{' || line[0] == '[') {
+			return true
+		}
+	}
+	return false
+}
+
+// rejectLines rejects all lines of a text that is neither JSON nor a table of events.
+type rejectLines struct{}
+
+func (rejectLines) Decode([]byte) (*event.Event, *imports.Log) {
+	return nil, undecodable("each line must be one JSON object; a table needs a header with at least the columns id and time")
+}
+
+const (
+	saveAsCSV  = "this is a spreadsheet: save it as CSV"
+	splitArray = "use `jq -c '.[]'` to put each object on one line"
+)
+
+// otherFormats are formats that people try to import: their first four bytes, what else their
+// beginning contains, and the message.
+var otherFormats = []struct{ magic, contains, message string }{
+	{"PK\x03\x04", "[Content_Types].xml", saveAsCSV},
+	{"PK\x03\x04", "xl/", saveAsCSV},
+	{"PK\x03\x04", "opendocument.spreadsheet", saveAsCSV},
+	{"PK\x03\x04", "", "this is a zip archive: unpack it and import the files in it"},
+	{"\xd0\xcf\x11\xe0", "", saveAsCSV}, // Excel before 2007
+	{"PAR1", "", "this is a Parquet file: give it to `tallygate import` without further compression, or send the export as lines of JSON (format=ndjson)"},
+	{"\x28\xb5\x2f\xfd", "", "this file is compressed with zstd: decompress it, or use gzip"},
+	{"\xfd7zX", "", "this file is compressed with xz: decompress it, or use gzip"},
+	{"BZh9", "", "this file is compressed with bzip2: decompress it, or use gzip"},
+}
+
+// otherFormat returns the message for a body that isn't text.
+func otherFormat(in *bufio.Reader) string {
+	magic, _ := in.Peek(4) // the first record returns the same error
+	for _, f := range otherFormats {
+		if string(magic) != f.magic {
+			continue
+		}
+		if head, _ := in.Peek(in.Size()); bytes.Contains(head, []byte(f.contains)) {
+			return f.message
+		}
+	}
+	return ""
+}

@@ -1,0 +1,278 @@
+// Package restore checks backups, and brings them into the data directory of a stopped node. A backup is a file of
+// `tallygate backup`, or the archive of --archive-url.
+//
+// All of a backup is read and checked in a folder of its own first, so that one which is refused changes nothing.
+package restore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/enrich"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/node/datadir"
+)
+
+// Target is the data directory into which a backup is restored.
+type Target struct {
+	Dir     string
+	Replace bool  // replace the catalog that it has; see [cluster.RestoreOptions]
+	Memory  int64 // for the statistics, in bytes; zero: the store's default
+}
+
+// Result describes a finished restore.
+type Result struct {
+	Contents // with what the directory has now in the summary of the statistics
+
+	Lost       []string // secrets that can't be decrypted, with the consequence and the remedy
+	HasSalt    bool     // this month's visitors will be recognized
+	HasStore   bool     // the directory has statistics, from the backup or from before
+	Merged     bool     // the statistics include those that it had
+	SetAside   string   // where its unreadable database was moved, if it had one
+	HasCatalog bool     // the directory has a catalog, from the backup or from before
+}
+
+// stagingFolder exists in a data directory, or in its folder for the store, while a restore reads its backup.
+const stagingFolder = "restore.tmp"
+
+const storeFolder = "analytics"
+
+// CheckFinished returns an error if a node must not start, because it would create an empty cluster in place of
+// the one whose restore was interrupted. Otherwise, it removes what that has left.
+func CheckFinished(dir string) error {
+	staging := filepath.Join(dir, stagingFolder)
+	if exists(staging) && !datadir.HasNodeID(dir) {
+		return fmt.Errorf("restoring a backup into %s was interrupted; run `tallygate restore` again, or remove %s to start without the backup", dir, staging)
+	}
+	return removeStaging(dir)
+}
+
+func removeStaging(dir string) error {
+	return errors.Join(os.RemoveAll(filepath.Join(dir, stagingFolder)), os.RemoveAll(filepath.Join(dir, storeFolder, stagingFolder)))
+}
+
+// Run restores a backup. Its catalog begins a new cluster, and its statistics are merged with those that the
+// directory has. An interrupted run can be repeated.
+func Run(ctx context.Context, from Source, to Target) (*Result, error) {
+	b, err := from.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer b.close() //nolint:errcheck // it was only read
+
+	r := &run{
+		backup:   b,
+		Target:   to,
+		storeDir: filepath.Join(to.Dir, storeFolder),
+		staging:  filepath.Join(to.Dir, stagingFolder),
+	}
+	if exists(r.storeDir) {
+		r.staging = filepath.Join(r.storeDir, stagingFolder) // it may be on another disk
+	}
+	if err := datadir.Change(to.Dir, func() error { return r.restore(ctx) }); err != nil {
+		return nil, err
+	}
+
+	r.result.Contents = b.Contents
+	r.result.HasStore = exists(filepath.Join(r.storeDir, store.DatabaseFile))
+	r.result.HasCatalog = cluster.CheckRestore(to.Dir, false) != nil
+	if from.StatisticsOnly {
+		r.result.Catalog = nil
+	}
+	return &r.result, nil
+}
+
+// run is one restore.
+type run struct {
+	Target
+	backup            *opened
+	storeDir, staging string
+
+	staged     string // directory of the store that replaces the one in storeDir; empty: none
+	unreadable bool   // the store in storeDir
+	result     Result
+}
+
+func (r *run) restore(ctx context.Context) (err error) {
+	withCatalog := r.backup.Catalog != nil && !r.backup.StatisticsOnly
+	if withCatalog {
+		if err := cluster.CheckRestore(r.Dir, r.Replace); err != nil {
+			return err
+		}
+	}
+
+	if err := errors.Join(removeStaging(r.Dir), os.Mkdir(r.staging, 0o700)); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(r.staging), durable.SyncDir(r.Dir)) }()
+	if r.backup.Statistics != nil {
+		if err := r.stageStatistics(ctx); err != nil {
+			return err
+		}
+	}
+
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if !withCatalog {
+		return r.installStatistics()
+	}
+	return r.installAll()
+}
+
+// stageStatistics makes a store with the statistics of the backup and those of the directory.
+func (r *run) stageStatistics(ctx context.Context) (err error) {
+	b := r.backup
+	in := func(dir string) store.Options { return store.Options{Dir: dir, MemoryLimit: r.Memory} }
+
+	if b.archive != nil {
+		b.archive.StreamsExist = exists(filepath.Join(r.Dir, "spool"))
+		r.staged, err = b.archive.Rebuild(ctx, in(r.staging))
+		b.describeArchive()
+	} else {
+		r.staged = r.staging
+		err = store.Unpack(ctx, in(r.staged), b.database, b.copied.Contents)
+	}
+	if err != nil {
+		return err
+	}
+
+	if exists(r.storeDir) {
+		b.Progress("merging with the events in "+r.Dir, 0, -1, false)
+		hadStore := exists(filepath.Join(r.storeDir, store.DatabaseFile))
+		err := store.AddTo(ctx, in(r.storeDir), r.staged)
+		r.result.Merged = hadStore && err == nil
+		r.unreadable = errors.Is(err, store.ErrUnreadable)
+		if err != nil && !r.unreadable {
+			return err
+		}
+	}
+
+	b.Statistics.MayHaveMore = false
+	b.Statistics.Summary, err = store.Summarize(ctx, in(r.staged))
+	return err
+}
+
+// installAll creates the cluster. Until the statistics are in place, too, it keeps a node from starting.
+func (r *run) installAll() error {
+	id, err := datadir.NodeID(r.Dir)
+	if err != nil {
+		return err
+	}
+
+	b := r.backup
+	made, err := cluster.Restore(cluster.RestoreOptions{
+		Dir:        r.Dir,
+		NodeID:     id,
+		Backup:     bytes.NewReader(b.catalog),
+		Passphrase: b.Passphrase,
+		OldKeyFile: b.OldKeyFile,
+		Replace:    r.Replace,
+		Attachments: func(map[string][]byte) (err error) {
+			// The spool would keep events for the nodes of the old cluster.
+			if err := os.RemoveAll(filepath.Join(r.Dir, "spool", "readers.json")); err != nil {
+				return err
+			}
+			if r.result.HasSalt, err = enrich.RestoreSalts(filepath.Join(r.Dir, "salts"), b.Salts, time.Now()); err != nil {
+				return err
+			}
+			return r.installStatistics()
+		},
+	})
+	if err != nil {
+		return err
+	}
+
+	r.result.Lost = made.Lost
+	return datadir.NoteBackup(r.Dir, datadir.Copied{Catalog: true}, b.CatalogTime)
+}
+
+// installStatistics puts the staged store in place, if there is one, and lets the node continue the archive.
+func (r *run) installStatistics() (err error) {
+	succession := r.succession()
+	if r.unreadable {
+		if err := r.setStoreAside(); err != nil {
+			return err
+		}
+	}
+	if err := os.MkdirAll(r.storeDir, 0o700); err != nil {
+		return err
+	}
+	if r.staged == "" {
+		return succession.Save(r.storeDir)
+	}
+
+	// The archive may have events that are newer than the backup. Files of the same names would replace them.
+	if succession.Database, err = bucket.NewDatabaseID(r.storeDir); err != nil {
+		return err
+	}
+	if err := store.Install(r.staged, r.storeDir); err != nil {
+		return err
+	}
+	if err := succession.Save(r.storeDir); err != nil {
+		return err
+	}
+
+	if made := r.backup.Statistics.Time; !made.IsZero() {
+		return datadir.NoteBackup(r.Dir, datadir.Copied{Statistics: true}, made)
+	}
+	return nil
+}
+
+// setStoreAside moves the files of the store to a folder beside them. Its directory stays, which may be a mount point.
+func (r *run) setStoreAside() error {
+	const prefix = "damaged-"
+	entries, err := os.ReadDir(r.storeDir)
+	if err != nil {
+		return err
+	}
+	r.result.SetAside = filepath.Join(r.storeDir, prefix+time.Now().UTC().Format("20060102T150405Z"))
+	if err := os.Mkdir(r.result.SetAside, 0o700); err != nil {
+		return err
+	}
+
+	for _, e := range entries {
+		if e.Name() == stagingFolder || strings.HasPrefix(e.Name(), prefix) {
+			continue
+		}
+		if err := os.Rename(filepath.Join(r.storeDir, e.Name()), filepath.Join(r.result.SetAside, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// succession returns the nodes whose archive the restored one may take over, and the files that it has read there.
+func (r *run) succession() (s bucket.Succession) {
+	if r.backup.archive != nil {
+		s = r.backup.archive.Succession()
+	}
+	if r.backup.Catalog != nil {
+		for node := range r.backup.Catalog.View().Nodes() {
+			s.Nodes = append(s.Nodes, node.ID)
+		}
+	}
+
+	// The catalog and the statistics may be restored one after the other. A damaged file is replaced.
+	earlier, _ := bucket.ReadSuccession(r.storeDir)
+	s.Nodes = slices.Compact(slices.Sorted(slices.Values(append(s.Nodes, earlier.Nodes...))))
+	if r.staged == "" {
+		s.Database, s.Files = earlier.Database, earlier.Files
+	}
+	return s
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

@@ -1,0 +1,195 @@
+package restore
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/keys/keystest"
+	"github.com/tallygate/tallygate/node/datadir"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+const passphrase = "correct horse battery"
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)))
+}
+
+// storeWith opens the store in a directory, and adds a download for each of these messages of one stream.
+func storeWith(t *testing.T, dir string, sequences ...uint64) *store.Store {
+	t.Helper()
+	s, err := store.Open(store.Options{Dir: dir, Threads: 1})
+	must(t, err)
+	t.Cleanup(func() { s.Close(context.Background()) })
+
+	for _, sequence := range sequences {
+		at := time.Date(2026, 3, int(sequence), 0, 0, 0, 0, time.UTC)
+		e := &event.Event{ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Countable: true}
+		_, err := s.Write(t.Context(), []store.Message{{Node: "n1", Incarnation: [16]byte{1}, Sequence: sequence, Events: []*event.Event{e}}})
+		must(t, err)
+	}
+	return s
+}
+
+// catalogBackup returns a backup with this month's salt.
+func catalogBackup(t *testing.T) []byte {
+	t.Helper()
+	var file bytes.Buffer
+	salts := map[string][]byte{datadir.SaltAttachment + time.Now().UTC().Format("2006-01"): bytes.Repeat([]byte{7}, 32)}
+	sealer := keys.NewSealer(keystest.New(t).Ring(t, "first", true))
+	_, err := backup.Write(&file, catalog.NewStore().View(), sealer, backup.Options{Passphrase: passphrase, Now: time.Now(), Attachments: salts})
+	must(t, err)
+	return file.Bytes()
+}
+
+// fullBackup returns a backup with the downloads of messages 1 and 2.
+func fullBackup(t *testing.T) []byte {
+	t.Helper()
+	path, contents, err := storeWith(t, t.TempDir(), 1, 2).Snapshot(t.Context())
+	must(t, err)
+	database, err := os.Open(path)
+	must(t, err)
+	defer database.Close()
+	description, err := json.Marshal(peers.CopyInfo{Contents: contents})
+	must(t, err)
+
+	var file bytes.Buffer
+	must(t, backup.WriteFull(&file, passphrase, backup.Full{Catalog: catalogBackup(t), Description: description, Database: database}))
+	return file.Bytes()
+}
+
+func from(file []byte) Source {
+	return Source{Location: "-", Stdin: bytes.NewReader(file), Passphrase: passphrase, FormerPassphrase: passphrase}
+}
+
+// filesOf returns the files and folders below a directory, with their contents.
+func filesOf(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		content, _ := os.ReadFile(path)
+		files[path] = string(content)
+		return err
+	}))
+	return files
+}
+
+func TestRestoreForgetsTheReadersOfTheOldCluster(t *testing.T) {
+	dir := t.TempDir()
+	readers := filepath.Join(dir, "spool", "readers.json")
+	write(t, readers, "{}")
+
+	r, err := Run(t.Context(), from(catalogBackup(t)), Target{Dir: dir})
+	must(t, err)
+	if !r.HasSalt || !r.HasCatalog || r.HasStore || r.Statistics != nil {
+		t.Errorf("got %+v", r)
+	}
+	if exists(readers) {
+		t.Error("the spool still keeps events for the old nodes")
+	}
+}
+
+func TestRefusedBackupsChangeNothing(t *testing.T) {
+	file, parent := fullBackup(t), t.TempDir()
+	used := filepath.Join(parent, "used")
+	_, err := Run(t.Context(), from(file), Target{Dir: used})
+	must(t, err)
+	write(t, filepath.Join(used, "spool", "readers.json"), "{}")
+	must(t, os.Mkdir(filepath.Join(parent, "empty"), 0o700))
+	before := filesOf(t, parent)
+
+	cut := file[:len(file)-1]
+	for _, name := range []string{"used", "empty", "new"} {
+		if _, err := Run(t.Context(), from(cut), Target{Dir: filepath.Join(parent, name), Replace: true}); !errors.Is(err, backup.ErrDamaged) {
+			t.Errorf("into the %s directory: got %v", name, err)
+		}
+	}
+	if _, err := Run(t.Context(), from(file), Target{Dir: used}); err == nil || !strings.Contains(err.Error(), "add --replace") {
+		t.Errorf("without Replace: got %v", err)
+	}
+	if !maps.Equal(filesOf(t, parent), before) {
+		t.Error("the directories have changed")
+	}
+
+	if _, err := Check(t.Context(), from(cut)); !errors.Is(err, backup.ErrDamaged) {
+		t.Errorf("check of a cut file: got %v", err)
+	}
+	if c, err := Check(t.Context(), from(file)); err != nil || c.Statistics.Downloads != 2 || len(c.Salts) != 1 {
+		t.Errorf("check: got %+v, %v", c, err)
+	}
+}
+
+func TestEventsOfTheDirectoryAreKept(t *testing.T) {
+	dir := t.TempDir()
+	storeDir := filepath.Join(dir, "analytics")
+	id, err := bucket.DatabaseID(storeDir, store.DatabaseFile)
+	must(t, err)
+	s := storeWith(t, storeDir, 2, 3)
+	_, err = s.Archive(t.Context(), time.Now().AddDate(1, 0, 0))
+	must(t, errors.Join(err, s.Close(t.Context())))
+
+	r, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
+	must(t, err)
+	if summary, err := storeWith(t, storeDir).Summary(t.Context()); err != nil || summary.Downloads != 3 || r.Statistics.Summary != summary {
+		t.Errorf("got %+v, %v, and the result says %+v", summary, err, r.Statistics)
+	}
+	if next, err := bucket.DatabaseID(storeDir, store.DatabaseFile); err != nil || next == id {
+		t.Errorf("the database would replace the files of the earlier one in an archive: %v", err)
+	}
+}
+
+func TestStatisticsReplaceADamagedDatabase(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "analytics", store.DatabaseFile), strings.Repeat("damaged", 5000))
+	write(t, filepath.Join(dir, "cluster.key"), "stays")
+
+	source := from(fullBackup(t))
+	source.StatisticsOnly = true
+	r, err := Run(t.Context(), source, Target{Dir: dir})
+	must(t, err)
+	if key, _ := os.ReadFile(filepath.Join(dir, "cluster.key")); string(key) != "stays" || r.Catalog != nil {
+		t.Error("the catalog was replaced")
+	}
+	if r.Statistics.Downloads != 2 || !exists(filepath.Join(r.SetAside, store.DatabaseFile)) {
+		t.Errorf("got %+v", r)
+	}
+}
+
+func TestNodeDoesNotStartInPlaceOfAnInterruptedRestore(t *testing.T) {
+	dir := t.TempDir()
+	left := filepath.Join(dir, stagingFolder, store.DatabaseFile)
+	write(t, left, "half")
+	if err := CheckFinished(dir); err == nil || !strings.Contains(err.Error(), "run `tallygate restore` again") {
+		t.Errorf("in a new directory: got %v", err)
+	}
+
+	_, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir})
+	must(t, err)
+	write(t, left, "half")
+	if err := CheckFinished(dir); err != nil || exists(left) {
+		t.Errorf("in the directory of a node: got %v; the remains exist: %t", err, exists(left))
+	}
+}

@@ -1,0 +1,255 @@
+package restore
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/node/datadir"
+)
+
+// Source says where a backup is, and how to open it.
+type Source struct {
+	// Location is a backup file, the directory or URL of an archive, or - for Stdin.
+	Location string
+	Stdin    io.Reader
+
+	// FormerPassphrase is tried for a catalog's backup if Passphrase is wrong. Earlier releases read some files differently.
+	Passphrase, FormerPassphrase string
+
+	OldKeyFile  string // of the original cluster, for a backup without a passphrase; may be empty
+	Credentials string // path of the file for a bucket; may be empty
+
+	StatisticsOnly bool // ignore the catalog
+	SkipDamaged    bool // see [bucket.Backup]
+
+	// Progress gets how much of a step is done, in bytes or in files. total is -1 if it is unknown. It may be nil.
+	Progress func(step string, done, total int64, inBytes bool)
+}
+
+// Contents is what a backup has.
+type Contents struct {
+	Catalog     *backup.Backup // nil: none
+	CatalogTime time.Time      // when it was up to date
+	Salts       map[string][]byte
+
+	Statistics *Statistics // nil: none
+
+	// Of an archive:
+	Skipped       []error              // damaged files
+	OtherCatalogs map[string]time.Time // see [bucket.Backup.OtherCatalogs]
+}
+
+// Statistics describes the statistics in a backup.
+type Statistics struct {
+	store.Summary           // without days if an earlier release made the copy
+	Time          time.Time // when they were up to date; zero for the archive of an earlier release
+	Lacks         string    // events that the store was known to lack
+	MayHaveMore   bool      // than the summary says, in the files of an earlier database
+}
+
+// opened is a backup that was read up to its statistics.
+type opened struct {
+	Source
+	Contents
+
+	catalog []byte // as [backup.Read] takes it
+
+	// One of them has the statistics, if there are any.
+	archive  *bucket.Backup
+	database io.Reader
+	copied   peers.CopyInfo // describes database
+
+	close func() error
+}
+
+// Check reads a backup to its end, and returns what it has. It writes nothing.
+func Check(ctx context.Context, s Source) (*Contents, error) {
+	b, err := s.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer b.close() //nolint:errcheck // it was only read
+
+	switch {
+	case b.archive != nil:
+		err = b.archive.Check(ctx)
+		b.describeArchive()
+	case b.database != nil:
+		_, err = io.Copy(io.Discard, b.database)
+	}
+	return &b.Contents, err
+}
+
+// ReadCatalog returns the catalog in a backup file, without reading its statistics.
+func ReadCatalog(ctx context.Context, s Source) (*backup.Backup, error) {
+	b, err := s.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return b.Catalog, b.close()
+}
+
+// isArchive reports whether a location is that of an archive, and not a file.
+func isArchive(location string) bool {
+	info, err := os.Stat(location)
+	if err != nil {
+		return strings.Contains(location, "://")
+	}
+	return info.IsDir() && location != "-"
+}
+
+func (s Source) open(ctx context.Context) (*opened, error) {
+	b := &opened{Source: s, close: func() error { return nil }}
+	if b.Progress == nil {
+		b.Progress = func(string, int64, int64, bool) {}
+	}
+
+	open := b.openFile
+	if isArchive(s.Location) {
+		open = b.openArchive
+	}
+	err := open(ctx)
+	if err == nil && s.StatisticsOnly && b.Statistics == nil {
+		err = errors.New("the backup has no statistics; restore its catalog without --statistics-only")
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.close())
+	}
+	return b, nil
+}
+
+func (b *opened) openFile(ctx context.Context) error {
+	from, size := b.Stdin, int64(-1)
+	if b.Location != "-" {
+		f, err := os.Open(b.Location)
+		if err != nil {
+			return err
+		}
+		from, b.close = f, f.Close
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			size = info.Size()
+		}
+	}
+	in := bufio.NewReader(&watchedReader{ctx: ctx, from: from, report: func(done int64) { b.Progress("reading", done, size, true) }})
+
+	if !backup.IsFull(in) {
+		return b.readCatalog(in)
+	}
+	full, err := backup.OpenFull(in, b.Passphrase)
+	if err != nil {
+		return err
+	}
+	if err := b.readCatalog(bytes.NewReader(full.Catalog)); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(full.Description, &b.copied); err != nil {
+		return fmt.Errorf("%w: the description of its statistics is invalid; copy the file again", backup.ErrDamaged)
+	}
+
+	b.database = full.Database
+	b.Statistics = &Statistics{Summary: b.copied.Contents.Summary, Time: b.CatalogTime, Lacks: b.copied.Lacks}
+	b.Statistics.Events = b.copied.Contents.Rows
+	return nil
+}
+
+// readCatalog reads and checks a backup of the catalog alone.
+func (b *opened) readCatalog(from io.Reader) (err error) {
+	// It is kept, because the cluster reads it again. Something that is no backup is refused by its first bytes.
+	var content bytes.Buffer
+	b.Catalog, err = backup.Read(io.TeeReader(from, &content), b.Passphrase)
+	if errors.Is(err, keys.ErrPassphrase) && b.FormerPassphrase != b.Passphrase {
+		b.Passphrase = b.FormerPassphrase
+		b.Catalog, err = backup.Read(bytes.NewReader(content.Bytes()), b.Passphrase)
+	}
+	if err != nil {
+		return err
+	}
+	b.catalog, b.CatalogTime = content.Bytes(), b.Catalog.Created
+
+	b.Salts = map[string][]byte{}
+	for name, salt := range b.Catalog.Attachments {
+		if month, ok := strings.CutPrefix(name, datadir.SaltAttachment); ok {
+			b.Salts[month] = salt
+		}
+	}
+
+	if b.OldKeyFile == "" {
+		return nil
+	}
+	key, err := keys.ReadKey(b.OldKeyFile)
+	if err != nil {
+		return err
+	}
+	return b.Catalog.Unlock(key)
+}
+
+func (b *opened) openArchive(ctx context.Context) (err error) {
+	address := b.Location
+	if !strings.Contains(address, "://") {
+		if address, err = filepath.Abs(address); err != nil {
+			return err
+		}
+	}
+	if b.archive, err = bucket.OpenBackup(ctx, address, b.Credentials); err != nil {
+		return err
+	}
+	b.archive.SkipDamaged = b.SkipDamaged
+	b.archive.Progress = func(step string, done, total int) { b.Progress(step, int64(done), int64(total), false) }
+	b.describeArchive()
+	if b.StatisticsOnly {
+		return nil
+	}
+
+	catalog, upToDate, err := b.archive.Catalog(ctx)
+	if err != nil || upToDate.IsZero() {
+		return err
+	}
+	err = b.readCatalog(bytes.NewReader(catalog))
+	if errors.Is(err, backup.ErrDamaged) {
+		return fmt.Errorf("the catalog in the archive is damaged (%s); --statistics-only restores the rest", err.Error())
+	}
+	if err != nil {
+		return fmt.Errorf("the catalog in the archive: %w", err)
+	}
+	b.CatalogTime = upToDate
+	b.Salts, err = b.archive.Salts(ctx, b.Passphrase)
+	return err
+}
+
+// describeArchive updates the contents. The node of an archive may finish a round while it is read.
+func (b *opened) describeArchive() {
+	b.Statistics = &Statistics{Summary: b.archive.Summary(), Time: b.archive.Time(), MayHaveMore: b.archive.HasEarlierEvents()}
+	b.Skipped, b.OtherCatalogs = b.archive.Skipped, b.archive.OtherCatalogs()
+}
+
+// watchedReader reports how much was read, and ends with its context.
+type watchedReader struct {
+	ctx    context.Context
+	from   io.Reader
+	done   int64
+	report func(done int64)
+}
+
+func (r *watchedReader) Read(b []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := r.from.Read(b)
+	r.done += int64(n)
+	r.report(r.done)
+	return n, err
+}

@@ -1,0 +1,406 @@
+// Package domains determines who owns a domain name: it checks whether DNS records prove a
+// claim and point clients to this gateway, and describes what to change.
+//
+// The leader performs the checks, as one of its duties. Their results are in the catalog, so
+// that every node can show them and the next leader can continue.
+//
+// A claim is proved by a TXT record whose name contains the owner's and whose value is unique
+// to the claim. So a name that still points here because of a forgotten CNAME can't be taken
+// over: only someone who can change its zone can claim it.
+package domains
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+)
+
+// Options configure a [Verifier].
+type Options struct {
+	View func() *catalog.View
+
+	// Propose commits a command from any node, and ProposeAs only while this node is the leader in
+	// the term. Shown waits until this node's catalog has a version.
+	Propose   func(ctx context.Context, cmd *catalog.Command) (catalog.Result, error)
+	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
+	Shown     func(ctx context.Context, version uint64) error
+
+	Resolver *Resolver
+	Base     string              // the node's base domain, in canonical form; see [catalog.Address.Base]
+	Members  func() []netip.Addr // addresses of the cluster's nodes; if nil, only those of Base
+
+	// Answers reports whether the cluster answers at the gateway's address or a former one, wherever that points.
+	// It may be nil.
+	Answers func(ctx context.Context, name string) bool
+
+	// Certificate returns the certificate of a name. It may be nil.
+	Certificate func(name string) Certificate
+
+	// Grace is how long a domain is served after its DNS records disappear.
+	Grace time.Duration
+
+	Now        func() time.Time // nil: time.Now
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer // may be nil
+}
+
+// Limits of the checks.
+const (
+	workers   = 16               // concurrent checks
+	lookTime  = 45 * time.Second // timeout for one name
+	scanPause = time.Minute      // maximum time between two scheduled passes
+	leastScan = 200 * time.Millisecond
+)
+
+// Verifier checks the DNS records of domains, as a duty of the leader, and provides the results
+// on every node.
+type Verifier struct {
+	opts  Options
+	wake  chan struct{}
+	looks *prometheus.CounterVec
+}
+
+// New returns a verifier.
+func New(opts Options) *Verifier {
+	if opts.Now == nil {
+		opts.Now = time.Now
+	}
+	if opts.Logger == nil {
+		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+	set := metric.NewSet("domains")
+	v := &Verifier{
+		opts: opts, wake: make(chan struct{}, 1),
+		looks: set.CounterVec("checks_total", "DNS checks of domains by this node as the leader, by the resulting state.", "state"),
+	}
+	set.MustRegister(opts.Registerer)
+	return v
+}
+
+// base returns the gateway's own name.
+func (v *Verifier) base() string { return v.opts.View().Address().Base(v.opts.Base) }
+
+func (v *Verifier) records() *records {
+	return &records{resolver: v.opts.Resolver, base: v.base(), members: v.opts.Members}
+}
+
+// Committed makes the leader start the checks that are due after claims have changed or a check
+// was requested.
+func (v *Verifier) Committed(changes []catalog.Change) {
+	if !slices.ContainsFunc(changes, func(c catalog.Change) bool {
+		asked, _ := c.After.(*catalog.DomainCheck)
+		return c.Kind == catalog.KindDomain || asked != nil && asked.Next.IsZero()
+	}) {
+		return
+	}
+	loop.Wake(v.wake)
+}
+
+// Run performs the checks while this node is the leader. It returns when the context has ended and all
+// checks are done.
+func (v *Verifier) Run(ctx context.Context, term uint64) error {
+	running := make(map[string]bool)
+	done := make(chan string)
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var due []string
+	started := v.opts.Now()
+	for {
+		for ctx.Err() == nil && len(running) < workers && len(due) > 0 {
+			id := due[0]
+			due = due[1:]
+			if running[id] {
+				continue
+			}
+			running[id] = true
+			go func() {
+				defer func() { done <- id }()
+				v.checkClaim(ctx, term, id)
+			}()
+		}
+		scan := false
+		select {
+		case id := <-done:
+			delete(running, id)
+		case <-v.wake:
+			scan = true
+		case <-timer.C:
+			scan = true
+		case <-ctx.Done():
+			for range running {
+				<-done
+			}
+			return context.Cause(ctx)
+		}
+		if scan {
+			var next time.Time
+			due, next = v.due(started)
+			timer.Reset(max(next.Sub(v.opts.Now()), leastScan))
+		}
+	}
+}
+
+// due lists the claims to check now, requested ones first, and returns when to call it again.
+// Domains that are served anyway and were there when this node became the leader wait for
+// firstPause: each check is a change of the catalog, and there may be thousands.
+func (v *Verifier) due(started time.Time) (ids []string, next time.Time) {
+	view, now := v.opts.View(), v.opts.Now()
+	next = now.Add(scanPause)
+	var asked []string
+	for d := range view.Domains() {
+		seen := view.DomainCheck(d.ID)
+		switch {
+		case seen != nil && seen.Next.IsZero(), seen == nil && d.State == catalog.Pending:
+			asked = append(asked, d.ID)
+		case d.State == catalog.Asserted && seen != nil && seen.Target.Outcome == catalog.RecordRight: // served without a check
+		case seen == nil && d.State == catalog.Asserted && d.CreatedAt.Before(started) && now.Before(started.Add(firstPause)):
+			next = timex.Earliest(next, started.Add(firstPause))
+		case isDue(seen, now):
+			ids = append(ids, d.ID)
+		case seen.Next.Before(next):
+			next = seen.Next
+		}
+	}
+	return append(asked, ids...), next
+}
+
+// isDue reports whether it is time for the check after the last one, which may be nil. A check in the future
+// was made by a wrong clock, and so was its schedule.
+func isDue(last *catalog.DomainCheck, now time.Time) bool {
+	return last == nil || !last.Next.After(now) || last.At.After(now)
+}
+
+// CheckBase checks whether hosts under the base domain point to this gateway. If owner isn't empty, it
+// also checks that owner's hosts.
+func (v *Verifier) CheckBase(ctx context.Context, owner string) catalog.DomainFinding {
+	names := []string{v.base()}
+	if owner != "" {
+		names = append(names, owner+".docker."+v.base(), owner+".gateway."+v.base())
+	}
+	for _, name := range names {
+		if found := v.records().target(ctx, name); found.Outcome != catalog.RecordRight {
+			return found
+		}
+	}
+	return finding(catalog.RecordRight, "")
+}
+
+// checkClaim checks one claim and stores the result. If the claim has changed in the meantime, the
+// catalog rejects the result, and the claim is checked again.
+func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
+	view := v.opts.View()
+	d, before := view.Domain(id), view.DomainCheck(id)
+	if d == nil || !isDue(before, v.opts.Now()) {
+		return // checked since it was listed
+	}
+	looking, cancel := context.WithTimeout(ctx, lookTime)
+	defer cancel()
+	var proof catalog.DomainFinding
+	if d.State != catalog.Asserted {
+		proof = v.records().proof(looking, d)
+	}
+	target := v.records().target(looking, d.Name)
+	if _, err := netip.ParseAddr(d.Name); err == nil && d.State == catalog.Asserted {
+		target = finding(catalog.RecordRight, "") // an operator's IP address has no records
+	}
+	if target.Outcome == catalog.RecordWrong && v.opts.View().Address().Has(d.Name) && v.opts.Answers != nil && v.opts.Answers(looking, d.Name) {
+		target = finding(catalog.RecordRight, "") // behind a CDN or proxy
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	ops, state := v.write(view, d, before, proof, target)
+	end := expiryOf(view, d)
+	over := !end.IsZero() && end.Before(v.opts.Now()) && proof.Missed()
+	if over {
+		ops = []catalog.Op{{Delete: &catalog.Ref{Kind: catalog.KindDomain, ID: d.ID}, IfVersion: &d.Version}}
+	}
+	cmd := catalog.NewCommand(v.opts.Now(), catalog.Actor{Kind: "node", Name: "domains", Operator: true}, ops...)
+	result, err := v.opts.ProposeAs(ctx, term, cmd)
+	if err == nil {
+		err = v.opts.Shown(ctx, result.Version)
+	}
+	if err = errors.Join(err, result.Err()); err != nil {
+		if ctx.Err() == nil {
+			v.opts.Logger.Debug("cannot save the result of a domain check", "domain", d.Name, "err", err)
+		}
+		return
+	}
+	if over {
+		v.opts.Logger.Info("unverified domain claim expired", "domain", d.Name, "owner", d.Owner)
+		return
+	}
+	v.looks.WithLabelValues(string(state)).Inc()
+	if state != d.State {
+		v.opts.Logger.Info("domain state changed", "domain", d.Name, "owner", d.Owner, "from", d.State, "to", state, "proof", proof.Text, "target", target.Text)
+	}
+}
+
+// write returns the operations that follow from a check, and the new state of the claim.
+func (v *Verifier) write(view *catalog.View, d *catalog.Domain, before *catalog.DomainCheck, proof, target catalog.DomainFinding) (ops []catalog.Op, state catalog.DomainState) {
+	state, seen := nextState(d, before, proof, target, v.opts.Now(), v.opts.Grace)
+	if holder := view.ServingDomain(d.Name); holder != nil && holder.ID != d.ID && state.Serves() {
+		// A claim is only replaced if its owner can no longer prove it and another one can,
+		// because the zone then has a new owner. Records that point elsewhere are not
+		// sufficient.
+		last := view.DomainCheck(holder.ID)
+		if holder.State == catalog.Failing && last != nil && last.Proof.Missed() {
+			ops = append(ops, change(holder, catalog.Lost))
+		} else {
+			state = d.State
+			seen.Next = seen.At.Add(min(firstPause<<min(seen.Misses, 16), longestPause))
+			seen.Misses++
+			if holder.State == catalog.Verified && last != nil && !last.Next.IsZero() && seen.At.Sub(last.At) > firstPause {
+				request := *last
+				request.Next = time.Time{}
+				ops = append(ops, catalog.Op{DomainCheck: &request, IfVersion: &last.Version})
+			}
+		}
+	}
+	if state != d.State {
+		ops = append(ops, change(d, state))
+	}
+	op := catalog.Op{DomainCheck: seen, IfVersion: new(uint64)}
+	if before != nil {
+		op.IfVersion = &before.Version
+	}
+	return append(ops, op), state
+}
+
+func change(d *catalog.Domain, to catalog.DomainState) catalog.Op {
+	changed := *d
+	changed.State = to
+	return catalog.Op{Domain: &changed, IfVersion: &d.Version}
+}
+
+// recentTime is the maximum age of a check that is reused for a new request, so that repeated
+// requests don't cause load on name servers.
+const recentTime = 3 * time.Second
+
+// ErrUnknown is returned for a claim that doesn't exist.
+var ErrUnknown = errors.New("domain not found")
+
+// Check makes the leader check a claim now, and returns when this node has the result. The
+// request is stored in the catalog, so it survives a change of the leader. If ctx ends first,
+// the check still takes place.
+//
+// Errors: [ErrUnknown], those of proposals, ctx's.
+func (v *Verifier) Check(ctx context.Context, id string) error {
+	for {
+		view := v.opts.View()
+		last := view.DomainCheck(id)
+		switch {
+		case view.Domain(id) == nil:
+			return ErrUnknown
+		case last != nil && last.Next.IsZero():
+			return v.awaitCheck(ctx, id, last.Version)
+		case last != nil && v.opts.Now().Sub(last.At).Abs() < recentTime:
+			return nil
+		}
+		request := catalog.DomainCheck{ID: id}
+		op := catalog.Op{DomainCheck: &request, IfVersion: new(uint64)}
+		if last != nil {
+			request, op.IfVersion = *last, &last.Version
+			request.Next = time.Time{}
+		}
+		result, err := v.opts.Propose(ctx, catalog.NewCommand(v.opts.Now(), catalog.Actor{Kind: "node", Name: "domains", Operator: true}, op))
+		if err != nil {
+			return err
+		}
+		if len(result.Errors) == 0 {
+			return v.awaitCheck(ctx, id, result.Version)
+		}
+		// A concurrent check or request came first, and this node is about to show its result.
+		if err := v.awaitCheck(ctx, id, 0); err != nil {
+			return err
+		}
+	}
+}
+
+// awaitCheck waits until this node has the result of a check that is newer than a version, or of any
+// check if the version is zero.
+func (v *Verifier) awaitCheck(ctx context.Context, id string, after uint64) error {
+	for range loop.NowAndEvery(ctx, 20*time.Millisecond) {
+		view := v.opts.View()
+		last := view.DomainCheck(id)
+		switch {
+		case view.Domain(id) == nil && view.Version() >= after:
+			return ErrUnknown
+		case last != nil && last.Version > after && !last.Next.IsZero():
+			return nil
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// Intervals between checks of a domain. They double with every consecutive check that finds a
+// problem.
+const (
+	steadyPause  = 6 * time.Hour    // for verified domains
+	firstPause   = 30 * time.Second // for others, because their owners may be changing records now
+	longestPause = 6 * time.Hour
+	failingPause = time.Hour // at most, while there is traffic, so that a restored record is noticed
+)
+
+// unprovedTime is how long an unverified claim lasts.
+const unprovedTime = 30 * 24 * time.Hour
+
+// expiryOf returns when an unproved claim expires, or the zero time if it doesn't. Claims that
+// packages use don't expire.
+func expiryOf(view *catalog.View, d *catalog.Domain) time.Time {
+	if d.State.Serves() || view.Attachments(d.Owner, d.Name) > 0 {
+		return time.Time{}
+	}
+	if seen := view.DomainCheck(d.ID); seen != nil && seen.Proof.Outcome == catalog.RecordRight {
+		return time.Time{} // it waits for the records that point here, or for the current owner of the name
+	}
+	return d.UpdatedAt.Add(unprovedTime)
+}
+
+// nextState returns the new state of a claim after a check, and the check's result to store. A
+// missing response doesn't change the state, so that a failing name server, ours or theirs,
+// doesn't cost an owner the domain.
+func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target catalog.DomainFinding, now time.Time, grace time.Duration) (catalog.DomainState, *catalog.DomainCheck) {
+	seen := &catalog.DomainCheck{ID: d.ID, At: now.UTC(), Proof: proof, Target: target}
+	if before != nil {
+		seen.Misses, seen.FailingSince = before.Misses, before.FailingSince
+	}
+	right := proof.Outcome == catalog.RecordRight && target.Outcome == catalog.RecordRight
+	missed := proof.Missed() || target.Missed()
+	state := d.State
+	switch {
+	case state == catalog.Asserted:
+	case right:
+		state, seen.FailingSince = catalog.Verified, time.Time{}
+	case !missed:
+	case state == catalog.Verified:
+		state, seen.FailingSince, seen.Misses = catalog.Failing, now.UTC(), 0
+	case state == catalog.Failing && now.Sub(seen.FailingSince) >= grace:
+		state = catalog.Lost
+	}
+	if right {
+		seen.Misses = 0
+		seen.Next = seen.At.Add(steadyPause)
+		return state, seen
+	}
+	pause := min(firstPause<<min(seen.Misses, 16), longestPause)
+	seen.Misses++
+	if state == catalog.Failing {
+		pause = min(pause, failingPause)
+		if left := seen.FailingSince.Add(grace).Sub(now); left > 0 {
+			pause = min(pause, left)
+		}
+	}
+	seen.Next = seen.At.Add(pause)
+	return state, seen
+}

@@ -1,0 +1,472 @@
+// Package useragent recognizes the program that sent a User-Agent: a package manager, a container
+// engine, a browser, a mirror, an automation or a crawler, with its version, operating system
+// and architecture if the string contains them.
+//
+// A User-Agent is not verified. It only describes clients, and never affects what is served.
+package useragent
+
+import (
+	"hash/maphash"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/mileusna/useragent"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// Class is the broad kind of a client.
+type Class string
+
+// The classes. The zero Class is an unknown client.
+const (
+	// Tool is a program that a person or a build runs to fetch artifacts:
+	// docker, pip, npm, curl. Its name in events is "client".
+	Tool Class = "client"
+
+	// Browser is a web browser.
+	Browser Class = "browser"
+
+	// Mirror copies or caches registries for others: bandersnatch, Artifactory.
+	Mirror Class = "mirror"
+
+	// Automation is an HTTP library or a service that acts for a program:
+	// python-requests, okhttp, Renovate.
+	Automation Class = "automation"
+
+	// Bot is a crawler, scanner, monitor or link preview.
+	Bot Class = "bot"
+)
+
+// Client is the data in a User-Agent. Empty fields are unknown.
+type Client struct {
+	Name     string // as its project spells it: "docker", "pip", "Chrome"
+	Version  string
+	Platform string // operating system: linux, macos, windows, freebsd, android, ios, ...
+	Arch     string // in Go's spelling: amd64, arm64, 386, arm, ...
+	Class    Class
+
+	// Bot is true if reports exclude the client by default.
+	Bot bool
+
+	// Extra has details that only some clients send, sorted by name. It is shared between callers,
+	// so don't modify it.
+	Extra []event.Variable
+}
+
+// maxAgent is how much of a User-Agent is parsed, in bytes. pip's, the longest regular one, has
+// some 500.
+const maxAgent = 2048
+
+// maxName is the length of the longest client name that is taken from a User-Agent, in bytes.
+const maxName = 64
+
+// Recognizer recognizes clients and caches the results. It is safe for concurrent use.
+type Recognizer struct {
+	index    *index
+	crawlers *crawlers
+	cache    *cache
+}
+
+// New returns a Recognizer with an empty cache. It compiles the patterns of crawlers, which takes
+// some milliseconds.
+func New() *Recognizer {
+	return &Recognizer{index: newIndex(rules), crawlers: newCrawlers(), cache: newCache()}
+}
+
+// Recognize returns the client that sends userAgent; the zero Client is unknown. For a recent
+// string, this takes one lookup and no allocation.
+func (r *Recognizer) Recognize(userAgent string) Client {
+	userAgent = userAgent[:min(len(userAgent), maxAgent)]
+	if c := r.cache.get(userAgent); c != nil {
+		return *c
+	}
+	// The client's strings are parts of the copy, so the request's header isn't kept in memory.
+	userAgent = strings.Clone(userAgent)
+	c := r.recognize(strings.ToValidUTF8(userAgent, "\uFFFD"))
+	r.cache.put(userAgent, c)
+	return c
+}
+
+// recognize tries, in this order: the rules of clients with a unique name, crawlers, the rules
+// of names that crawlers also use, and browsers. Otherwise it uses an unknown product's own
+// name.
+func (r *Recognizer) recognize(s string) Client {
+	a := parse(s)
+	lead, rest := r.index.find(&a)
+	inside, version := r.index.findInside(&a)
+	if inside != nil && (lead == nil || lead.shared) {
+		lead, rest = inside, version
+	}
+	if lead != nil && !lead.shared {
+		return lead.client(&a, rest)
+	}
+	for _, p := range imageProxies {
+		if strings.Contains(s, p.token) {
+			return Client{Name: p.name, Class: Browser}
+		}
+	}
+	if c, ok := r.crawlers.recognize(s); ok {
+		return c
+	}
+	if bot, rest := r.index.findBot(&a); bot != nil {
+		return bot.client(&a, rest)
+	}
+	if len(a.products) > 0 && isMachine(s) {
+		return Client{Name: machineName(&a), Version: versionOf(a.products[0].version), Class: Bot, Bot: true}
+	}
+	if lead != nil {
+		return lead.client(&a, rest)
+	}
+	if c, ok := browser(s); ok {
+		return c
+	}
+	return unknown(&a)
+}
+
+// client returns the client of a User-Agent that matches the rule. rest is the text after the
+// rule's token.
+func (r *rule) client(a *agent, rest string) Client {
+	c := Client{Name: r.name, Class: r.class, Bot: r.class == Bot, Version: versionOf(strings.TrimLeft(rest, "/ "))}
+	if r.detail != nil {
+		r.detail(a, &c)
+	} else {
+		scanPlatform(a, &c)
+	}
+	return c
+}
+
+// machineWords are parts of the names by which health checks, monitors, link checkers and crawlers
+// identify themselves, without the separators between words.
+var machineWords = []string{
+	"healthcheck", "healthprobe", "kubeprobe", "uptime", "heartbeat", "synthetic", "monitor", "linkcheck", "checklink",
+	"probe/", "prober", "crawler", "spider", "bot/", "blackbox", "exporter/", "watchdog", "pinger", "availability", "liveness", "readiness",
+	"unfurl", "virus", "malware", "phish", "safelinks", "existencediscovery", "protocoldiscovery",
+}
+
+// machineNames finds names that say what is checked and how, such as url-scanner and LinkPreview, and those of
+// monitoring plug-ins, such as check_tcp. "check" or "preview" alone are also in the names of programs that download.
+var machineNames = regexp.MustCompile(`(?i)^check(?:[-_ ]|mk|ly)|(?:^|[^a-z])(?:https?|ur[il]|link|site|web|status|service|security|mail)[-_ ]?(?:check|scan|preview|test|ping|expand|valid)`)
+
+var addresses = regexp.MustCompile(`https?://[^\s;)]*`)
+
+var separators = strings.NewReplacer("-", "", "_", "", " ", "")
+
+// isMachine reports whether a User-Agent that no rule or pattern describes names a machine that only
+// checks whether a file is there.
+func isMachine(s string) bool {
+	agent := addresses.ReplaceAllString(s, "") // the page of a service can have any address
+	if machineNames.MatchString(agent) {
+		return true
+	}
+	agent = separators.Replace(strings.ToLower(agent)) + "/"
+	return slices.ContainsFunc(machineWords, func(word string) bool { return strings.Contains(agent, word) })
+}
+
+// machineName returns the first words of a User-Agent.
+func machineName(a *agent) string {
+	end := strings.IndexAny(a.raw, "/(;,")
+	if end < 0 {
+		end = len(a.raw)
+	}
+	return cleanName(strings.TrimSpace(a.raw[:end]))
+}
+
+// unknown returns the first product of an unrecognized string, because a maintainer's own
+// updater is worth showing. It has no class.
+func unknown(a *agent) Client {
+	if len(a.products) == 0 || !strings.HasPrefix(a.raw, a.products[0].name) || a.products[0].version == "" {
+		return Client{}
+	}
+	var c Client
+	c.Name = cleanName(a.products[0].name)
+	if c.Name == "" || c.Name == "Mozilla" || c.Name == "Opera" {
+		return Client{}
+	}
+	c.Version = versionOf(a.products[0].version)
+	// Apple's libraries send Darwin on iPhones as well as on Macs.
+	if a.product("CFNetwork") == "" {
+		scan(&c, a.raw)
+	}
+	return c
+}
+
+// cleanName returns name if it is a plain word of limited length, or else "".
+func cleanName(s string) string {
+	if len(s) > maxName {
+		return ""
+	}
+	for i := range len(s) {
+		if !isToken(s[i]) && s[i] != ' ' {
+			return ""
+		}
+	}
+	return s
+}
+
+// browserPlatforms maps the platform names of package useragent to those in events.
+var browserPlatforms = map[string]string{
+	useragent.Windows: "windows", useragent.WindowsPhone: "windows", useragent.Android: "android",
+	useragent.MacOS: "macos", useragent.IOS: "ios", useragent.Linux: "linux", useragent.FreeBSD: "freebsd",
+	useragent.ChromeOS: "chromeos", useragent.Harmony: "harmonyos",
+}
+
+// browser returns the client of a User-Agent that starts like a browser's: "Mozilla/5.0 (...". If
+// it contains a URL, the client is a bot.
+func browser(s string) (client Client, ok bool) {
+	if !strings.HasPrefix(s, "Mozilla/") && !strings.HasPrefix(s, "Opera/") {
+		return Client{}, false
+	}
+	ua := useragent.Parse(s)
+	client.Platform = browserPlatforms[ua.OS]
+	if client.Platform == "" && strings.Contains(s, "FreeBSD") { // the parser misses it before an architecture
+		client.Platform = "freebsd"
+	}
+	switch {
+	case ua.Bot:
+		client.Class, client.Bot = Bot, true
+		client.Name, client.Version = cleanName(ua.Name), versionOf(ua.Version)
+		return client, true
+	case cleanName(ua.Name) != "" && versionOf(ua.Version) != "":
+		client.Class = Browser
+		client.Name, client.Version = ua.Name, versionOf(ua.Version)
+	case client.Platform != "":
+		// An unknown browser on a known system. Without a version, the parser's name is only a
+		// guess.
+		client.Class = Browser
+	default:
+		return Client{}, false
+	}
+	// Browsers report Intel on all Macs, and x64 on Windows under emulation. On Linux, the
+	// architecture is correct.
+	if client.Platform == "linux" || client.Platform == "windows" || client.Platform == "freebsd" || client.Platform == "chromeos" {
+		var c Client
+		c.Platform = client.Platform // so that scan only sets the architecture
+		system, _, _ := strings.Cut(s, ")")
+		scan(&c, system)
+		client.Arch = c.Arch
+	}
+	return client, true
+}
+
+// libraries are the HTTP libraries among the clients. The go command also uses Go-http-client,
+// and poetry python-requests, so they don't show whether a person runs them.
+var libraries = func() map[string]bool {
+	names := map[string]bool{}
+	for _, r := range rules {
+		if r.shared && r.class == Automation {
+			names[r.name] = true
+		}
+	}
+	return names
+}()
+
+// Sender returns [event.Person] or [event.Automation] for the sender of e, or "" if it is
+// unknown. What the client reports decides first, then the type of its network: few people
+// download from a machine in a cloud.
+func Sender(e *event.Event) string {
+	switch Class(e.ClientClass) {
+	case Browser:
+		return event.Person
+	case Bot, Mirror:
+		return event.Automation
+	case Automation:
+		if !libraries[e.Client] {
+			return event.Automation
+		}
+	}
+	for _, v := range e.Variables {
+		if v.Name == "ci" && v.Value != "" && v.Value != "false" {
+			return event.Automation
+		}
+	}
+	switch {
+	case e.NetworkType == "hosting", e.Client == "apt" && strings.HasSuffix(e.UserAgent, " non-interactive"):
+		return event.Automation
+	case reportsCI(e), e.ClientClass != "" && e.NetworkType == "isp":
+		return event.Person
+	}
+	return ""
+}
+
+// reportsCI reports whether the client of e reveals that it runs in CI.
+func reportsCI(e *event.Event) bool {
+	switch e.Client {
+	case "npm", "Bundler", "Composer":
+		return true
+	case "pip", "uv":
+		return strings.Contains(e.UserAgent, `"ci":`) // not in old versions
+	}
+	return false
+}
+
+// agent is a parsed User-Agent (RFC 9110 section 10.1.5): products ("name/version") and comments in
+// parentheses. The parser is lenient, because many clients don't follow the grammar. All strings
+// are parts of raw.
+type agent struct {
+	raw      string
+	products []product
+	comments []string // without their parentheses
+	json     string   // from the first "{" on, as sent by pip and similar clients; else ""
+}
+
+// product is one "name/version"; version may be empty.
+type product struct{ name, version string }
+
+// parse parses a User-Agent.
+func parse(raw string) agent {
+	a := agent{raw: raw}
+	for i := 0; i < len(raw); {
+		switch c := raw[i]; c {
+		case ' ', '\t', ',', ';', ')':
+			i++
+		case '(':
+			end := commentEnd(raw, i)
+			a.comments = append(a.comments, strings.TrimSuffix(raw[i+1:end], ")"))
+			i = end
+		case '{':
+			a.json = raw[i:]
+			return a
+		default:
+			end := i
+			for end < len(raw) && !strings.ContainsRune(" \t,;()", rune(raw[end])) {
+				end++
+			}
+			name, version, _ := strings.Cut(raw[i:end], "/")
+			a.products = append(a.products, product{name, version})
+			i = end
+		}
+	}
+	return a
+}
+
+// commentEnd returns the index after the comment that starts at i. Comments can be nested. A
+// backslash escapes the next byte, which docker uses for the parentheses of its upstream client. An
+// unclosed comment ends with the string.
+func commentEnd(s string, i int) int {
+	depth := 0
+	for ; i < len(s); i++ {
+		switch s[i] {
+		case '\\':
+			i++
+		case '(':
+			depth++
+		case ')':
+			depth--
+			if depth == 0 {
+				return i + 1
+			}
+		}
+	}
+	return len(s)
+}
+
+// product returns the first version of a product. It ignores the case of name.
+func (a *agent) product(name string) string {
+	for _, p := range a.products {
+		if p.version != "" && strings.EqualFold(p.name, name) {
+			return p.version
+		}
+	}
+	return ""
+}
+
+// comment returns the i-th comment, or "".
+func (a *agent) comment(i int) string {
+	if i < len(a.comments) {
+		return a.comments[i]
+	}
+	return ""
+}
+
+// versionOf returns the version at the start of s, without a leading "v", or "". A version has a
+// digit and no spaces, brackets or separators.
+func versionOf(s string) string {
+	end := strings.IndexAny(s, " \t,;()[]{}\"<>")
+	if end >= 0 {
+		s = s[:end]
+	}
+	if len(s) > maxVersion || !strings.ContainsAny(s, "0123456789") {
+		return ""
+	}
+	if len(s) > 1 && (s[0] == 'v' || s[0] == 'V') && isDigit(s[1]) {
+		s = s[1:]
+	}
+	return s
+}
+
+// maxVersion is the length of the longest version, in bytes.
+const maxVersion = 64
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
+
+// The cache has sets × ways entries.
+const (
+	cacheSets = 1024 // a power of two
+	cacheWays = 8
+)
+
+// cache remembers the clients of recent User-Agents. It contains at most sets × ways of them,
+// so that invented strings can't make it grow: with maxAgent bytes each, it needs at most some
+// 20 MB.
+//
+// It is a set-associative table of atomic pointers to immutable entries: a hit needs no lock
+// and no allocation. An entry that was used since the set's hand last passed it is kept once
+// (the clock algorithm), so many strings that occur once don't displace frequent ones. Two
+// writers may overwrite each other's entry; one of the two strings is then recognized again.
+type cache struct {
+	seed maphash.Seed
+	sets [cacheSets]cacheSet
+}
+
+type cacheSet struct {
+	ways [cacheWays]atomic.Pointer[cacheEntry]
+	hand atomic.Uint32
+}
+
+type cacheEntry struct {
+	agent  string
+	client Client
+	hit    atomic.Bool
+}
+
+func newCache() *cache { return &cache{seed: maphash.MakeSeed()} }
+
+func (c *cache) set(agent string) *cacheSet {
+	return &c.sets[maphash.String(c.seed, agent)&(cacheSets-1)]
+}
+
+// get returns the client of agent, or nil. The client is shared.
+func (c *cache) get(agent string) *Client {
+	s := c.set(agent)
+	for i := range s.ways {
+		if e := s.ways[i].Load(); e != nil && e.agent == agent {
+			if !e.hit.Load() { // without this, every hit would write to the entry's line
+				e.hit.Store(true)
+			}
+			return &e.client
+		}
+	}
+	return nil
+}
+
+// put remembers the client of agent.
+func (c *cache) put(agent string, client Client) {
+	s := c.set(agent)
+	entry := &cacheEntry{agent: agent, client: client}
+	for i := range s.ways {
+		if s.ways[i].CompareAndSwap(nil, entry) {
+			return
+		}
+	}
+	for range cacheWays {
+		way := &s.ways[s.hand.Add(1)%cacheWays]
+		if old := way.Load(); !old.hit.Swap(false) {
+			way.Store(entry)
+			return
+		}
+	}
+	s.ways[s.hand.Add(1)%cacheWays].Store(entry)
+}

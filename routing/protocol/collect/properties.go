@@ -1,0 +1,209 @@
+package collect
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/protocol/collect/timestamp"
+)
+
+// eventProperty parses the value of a property that describes the event itself. known is false for
+// other names, whose value it doesn't parse.
+func (p *parser) eventProperty(name string) (known bool, f *Fault) {
+	switch canonical(name) {
+	case "$version":
+		p.object.Version, f = p.property(variables.MaxValue)
+	case "$type":
+		p.object.Type, f = p.property(maxType)
+	case "$user_agent":
+		p.object.UserAgent, f = p.property(variables.MaxValue)
+	case "$domain":
+		p.object.Domain, f = p.property(variables.MaxValue)
+	case "$referrer":
+		p.object.Referrer, f = p.property(variables.MaxValue)
+	case "$unique_id":
+		p.object.UniqueID, f = p.property(maxUniqueID)
+	case "$remote_address":
+		f = p.remoteAddress(name == "$remote_address")
+	case "$headers":
+		f = p.headers()
+	case "$time":
+		f = p.time()
+	default:
+		return false, nil
+	}
+	return true, f
+}
+
+// aliases are the names that nginx, other servers and programs give to properties, in lower case and
+// without separators. Stored as variables, some would contain the client's address.
+var aliases = map[string]string{
+	"remoteaddress": "$remote_address", "remoteaddr": "$remote_address", "clientip": "$remote_address", "clientaddress": "$remote_address", "ip": "$remote_address",
+	"useragent": "$user_agent", "httpuseragent": "$user_agent",
+	"referrer": "$referrer", "referer": "$referrer", "httpreferer": "$referrer", "httpreferrer": "$referrer",
+	"uniqueid": "$unique_id",
+}
+
+// marks removes what the spellings of a name differ in.
+var marks = strings.NewReplacer("$", "", "_", "", "-", "")
+
+// canonical returns the name of a property for one of its aliases, and other names unchanged.
+func canonical(name string) string {
+	return cmp.Or(aliases[strings.ToLower(marks.Replace(name))], name)
+}
+
+// property parses a string, number or boolean of at most n bytes. For null, it returns "".
+func (p *parser) property(n int) (string, *Fault) {
+	if p.peek() == 'n' {
+		return "", p.literal("null")
+	}
+	start := p.pos
+	s, f := p.scalar()
+	if f == nil && len(s) > n {
+		f = p.faultAt(start, fmt.Sprintf("the value of this property is longer than %d bytes", n))
+	}
+	return s, f
+}
+
+// remoteAddress parses an address. Other text is a fault if strict, and ignored otherwise, because an
+// alias may mean something else.
+func (p *parser) remoteAddress(strict bool) *Fault {
+	p.spaces()
+	start := p.pos
+	s, f := p.property(variables.MaxValue)
+	if f != nil || s == "" {
+		p.object.RemoteAddress = netip.Addr{}
+		return f
+	}
+	addr, err := netip.ParseAddr(s)
+	if err != nil {
+		ap, err := netip.ParseAddrPort(s)
+		if err != nil && !strict {
+			return nil
+		}
+		if err != nil {
+			return p.faultAt(start, "$remote_address is not an IP address")
+		}
+		addr = ap.Addr()
+	}
+	p.object.RemoteAddress = addr.Unmap().WithZone("")
+	return nil
+}
+
+// headers parses an object of header fields, each with a string or an array of strings, or an array
+// of objects with a name and a value, as in the import API.
+func (p *parser) headers() *Fault {
+	switch p.peek() {
+	case 'n':
+		return p.literal("null")
+	case '[':
+		return p.headerList()
+	case '{':
+	default:
+		return p.fault("$headers must be an object or an array")
+	}
+	h, n := http.Header{}, 0
+	p.object.Headers = h
+	_, f := p.list('}', "expected a comma or the end of $headers", func() *Fault {
+		name, start, f := p.name()
+		if f != nil {
+			return f
+		}
+		value := func() *Fault {
+			s, f := p.property(variables.MaxValue)
+			if n++; f == nil && n > p.limits.Headers {
+				f = p.tooLarge(start, "more than %d headers", p.limits.Headers)
+			}
+			if f == nil {
+				h.Add(name, s)
+			}
+			return f
+		}
+		if p.peek() != '[' {
+			return value()
+		}
+		_, f = p.list(']', "expected a comma or the end of a header's values", value)
+		return f
+	})
+	return f
+}
+
+// headerList parses [{"name": …, "value": …}, …].
+func (p *parser) headerList() *Fault {
+	h, n := http.Header{}, 0
+	p.object.Headers = h
+	_, f := p.list(']', "expected a comma or the end of $headers", func() *Fault {
+		if p.peek() != '{' {
+			return p.fault("expected an object with name and value in $headers")
+		}
+		if n++; n > p.limits.Headers {
+			return p.tooLarge(p.pos, "more than %d headers", p.limits.Headers)
+		}
+		var name, value string
+		_, f := p.list('}', "expected a comma or the end of a header", func() *Fault {
+			key, start, f := p.name()
+			if f != nil {
+				return f
+			}
+			into := &value
+			switch key {
+			case "name":
+				into = &name
+			case "value":
+			default:
+				return p.faultAt(start, "a header can only have the properties name and value")
+			}
+			*into, f = p.property(variables.MaxValue)
+			return f
+		})
+		if f == nil && name != "" {
+			h.Add(name, value)
+		}
+		return f
+	})
+	return f
+}
+
+// time parses $time.
+func (p *parser) time() *Fault {
+	p.spaces()
+	start := p.pos
+	s, f := p.property(variables.MaxValue)
+	if f != nil {
+		return f
+	}
+	if s == "" {
+		p.object.Time = time.Time{}
+		return nil
+	}
+	t, err := p.limits.ParseTime(s, p.now)
+	if err != nil {
+		return p.faultAt(start, "$time "+err.Error())
+	}
+	p.object.Time = t
+	return nil
+}
+
+// ParseTime parses the time of an event. It returns an error if the time is older than l.Past, or
+// so far in the future that a wrong clock can't explain it. The error completes a sentence that
+// starts with the name of the field, and doesn't contain s.
+func (l Limits) ParseTime(s string, now time.Time) (time.Time, error) {
+	t, err := timestamp.Parse(s)
+	if err != nil {
+		return t, err
+	}
+	switch d := now.Sub(t); {
+	case d > l.Past && t.Year() < now.Year()-100:
+		return t, fmt.Errorf("is in the year %d; correct it", t.Year())
+	case d > l.Past:
+		return t, fmt.Errorf("is more than %s ago; older events can be imported", l.Past)
+	case -d > maxAhead:
+		return t, fmt.Errorf("is more than %s in the future", maxAhead)
+	}
+	return t, nil
+}

@@ -1,0 +1,210 @@
+// Package container serves image pulls: everything under /v2/ of a host, according to the OCI
+// distribution specification.
+//
+// The response to a pull depends on the responses of the image's registry, never on the
+// client's User-Agent:
+//
+//   - If a registry requires an anonymous token, the gateway requests it. The client sees no
+//     authentication: manifests are passed on, and for a blob it gets the registry's own
+//     redirect to its storage, unchanged.
+//   - If a registry is known to require no authentication, the client is redirected to it for
+//     manifests and blobs, unless the image is always proxied.
+//   - If a registry requires credentials, the response is 401. If the image allows private
+//     pulls, the 401 names the gateway's own token server, [TokenPath], which forwards the
+//     client's credentials to the registry's.
+//
+// For images that don't allow private pulls, credentials are never sent to a registry. Public
+// manifests are cached, so that many pulls cause one request to the registry; content that
+// required credentials is never cached. Each served request is reported separately; analytics
+// decides which of them belong to one pull.
+//
+// # What is recorded
+//
+// A response that contains a manifest or a blob, or redirects to it (2xx, 304, 3xx), is
+// recorded. So is a request for a manifest that fails because of the registry, as an event that
+// doesn't count. Other errors (404, wrong credentials and so on) are not recorded, because
+// clients cause them. Only a GET of a manifest is countable.
+//
+// # Files
+//
+// A pull of a cached manifest passes these, in this order:
+//
+//   - pull: from the path to the image's registries, and the choice of cache, redirect or proxy
+//   - manifests: the cache, and responses from it
+//   - record: the event, with the tag and platform of a digest
+//
+// Requests to registries are in anonymous (what one requires, and its tokens), shared (manifests for
+// the cache), proxy (for one client), fetch, transport and response; credentials in tokenserver,
+// credentials, stored and header. failover chooses the next registry, and registries knows the public
+// ones. Only images with withdrawn versions pass withdrawn.
+package container
+
+import (
+	"cmp"
+	"log/slog"
+	"net/http"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// Origins sends requests to registries, and provides their health.
+type Origins interface {
+	// Transport returns a transport that doesn't follow redirects and limits every wait.
+	Transport() http.RoundTripper
+
+	// Up reports whether to send requests to an origin, named as by [origin.At].
+	Up(origin string) bool
+}
+
+// Options are what a [Handler] needs.
+type Options struct {
+	Origins    Origins
+	Logger     *slog.Logger          // nil disables logging
+	Registerer prometheus.Registerer // nil: metrics are kept but not registered
+
+	// Sources determines the scheme and host with which a client sent its request, for clients
+	// with credentials. If nil, no proxy is trusted.
+	Sources *source.Resolver
+
+	// Locate returns where a client is, for images with mirrors. Nil: mirrors aren't used.
+	Locate func(*http.Request) catalog.Place
+
+	// Packages creates packages for images of collections. If nil, none are created.
+	Packages Packages
+
+	// Vault provides the cluster's stored credentials. It may be nil.
+	Vault Vault
+
+	// PlainCredentials allows clients' credentials to be sent over HTTP to registries that use
+	// it (plain_http). It is for tests only, because anyone on the network can read them.
+	PlainCredentials bool
+}
+
+// Handler serves the registry API of every host. It is safe for concurrent use.
+type Handler struct {
+	pauses      *pauses // sends all requests to registries
+	origins     Origins
+	logger      *slog.Logger
+	metrics     *metrics
+	anonymous   *anonymousAuth
+	metadata    *metadataCache
+	tagRequests *tagRequests
+	manifests   *manifests
+	buffers     *buffers
+
+	firstPulls *firstPulls
+	locate     func(*http.Request) catalog.Place
+	mirrored   *origin.Cache[string, bool] // by URL, whether an open mirror has it
+
+	versionDigests *origin.Cache[manifestKey, string] // of withdrawn versions and those before them
+
+	vault       Vault
+	vaultTokens *origin.Cache[vaultKey, string] // Authorization headers; empty if the registry requires none
+	problems    *origin.Cache[problemKey, struct{}]
+	logins      *logins
+
+	sources          *source.Resolver
+	plainCredentials bool
+}
+
+// New returns a handler.
+func New(opts Options) *Handler {
+	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
+	sources := cmp.Or(opts.Sources, source.New(nil))
+	m := newMetrics(opts.Registerer)
+	pauses := newPauses(opts.Origins.Transport())
+	logger = logger.With("component", "container")
+	return &Handler{
+		pauses:      pauses,
+		origins:     opts.Origins,
+		logger:      logger,
+		metrics:     m,
+		anonymous:   newAnonymousAuth(pauses.as(0), m),
+		metadata:    newMetadataCache(),
+		tagRequests: newTagRequests(),
+		manifests:   newManifests(),
+		buffers:     newBuffers(),
+
+		firstPulls: newFirstPulls(opts.Packages, logger, m),
+		locate:     opts.Locate,
+		mirrored:   newCache[string, bool](maxHas, probeTimeout),
+
+		versionDigests: newCache[manifestKey, string](maxTagged, wholeTimeout),
+
+		vault:       opts.Vault,
+		vaultTokens: newCache[vaultKey, string](maxTokens, storedTimeout),
+		problems:    newCache[problemKey, struct{}](maxProblems, 0),
+		logins:      newLogins(),
+
+		sources:          sources,
+		plainCredentials: opts.PlainCredentials,
+	}
+}
+
+// loggerFor returns the logger for a request. It discards everything if the client asks not to
+// be tracked.
+func (h *Handler) loggerFor(r *http.Request) *slog.Logger {
+	if source.OptedOut(r.Header) {
+		return slog.New(slog.DiscardHandler)
+	}
+	return h.logger
+}
+
+type metrics struct {
+	answers       *prometheus.CounterVec
+	tokens        *prometheus.CounterVec
+	firstPulls    *prometheus.CounterVec
+	logins        *prometheus.CounterVec
+	gatewayLogins *prometheus.CounterVec
+	stored        *prometheus.CounterVec
+	streamed      prometheus.Counter
+	cut           prometheus.Counter
+}
+
+func newMetrics(reg prometheus.Registerer) *metrics {
+	set := metric.NewSet("container")
+	m := &metrics{
+		answers:       set.CounterVec("answers_total", "Registry API responses (/v2/), by kind of request and result.", "kind", "outcome"),
+		tokens:        set.CounterVec("token_requests_total", "Anonymous tokens requested from token servers of registries.", "outcome"),
+		firstPulls:    set.CounterVec("first_pulls_total", "First pulls of images in collections, by result of creating their package.", "outcome"),
+		logins:        set.CounterVec("logins_total", "Client credentials forwarded to token servers of registries.", "outcome"),
+		gatewayLogins: set.CounterVec("guest_logins_total", "Logins with gateway tokens, for images served with stored credentials.", "outcome"),
+		stored:        set.CounterVec("stored_logins_total", "Stored credentials sent to token servers of registries.", "outcome"),
+		streamed:      set.Counter("streamed_bytes_total", "Bytes of blobs streamed through the gateway because the registry did not redirect."),
+		cut:           set.Counter("cut_streams_total", "Streamed blobs interrupted by the registry or the client."),
+	}
+	set.MustRegister(reg)
+	return m
+}
+
+// newCache returns a cache for a number of values, each of which is fetched within timeout.
+func newCache[K comparable, V any](values int64, timeout time.Duration) *origin.Cache[K, V] {
+	return origin.NewCache(origin.CacheOptions[K, V]{Limit: values, Timeout: timeout})
+}
+
+// must returns v. It is for caches, which fail only if their size isn't positive.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// getOrCreate returns the value of a key, and creates it if it is missing.
+func getOrCreate[K comparable, V any](c *lru.Cache[K, V], key K, create func() V) V {
+	if value, ok := c.Get(key); ok {
+		return value
+	}
+	value := create()
+	if other, there, _ := c.PeekOrAdd(key, value); there {
+		return other
+	}
+	return value
+}

@@ -1,0 +1,361 @@
+package container
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// credentials are a client's username and password, or its refresh token.
+type credentials struct {
+	user, password string
+	refresh        string // a refresh token, instead of the two
+}
+
+// basic returns the value for Basic authorization (RFC 7617).
+func (c credentials) basic() string {
+	return base64.StdEncoding.EncodeToString([]byte(c.user + ":" + c.password))
+}
+
+// account returns a hash that identifies the credentials within this process.
+func (c credentials) account() uint64 {
+	if c.refresh != "" {
+		return fingerprint(c.refresh)
+	}
+	return fingerprint(c.basic())
+}
+
+// loginRequest is a request with a client's credentials to a registry's token server. Neither the
+// request nor the response is stored.
+type loginRequest struct {
+	credentials
+	credentialPolicy
+	owner        string   // of the images, or of the stored credentials; may be unknown
+	at           endpoint // the registry; with a repository to find its token server, or without
+	repositories []string // repositories to pull from; if empty, only the credentials are checked
+	offline      bool     // also request a refresh token
+	client       uint64   // the client that sent the credentials, by [clientOf]; 0 for stored credentials
+}
+
+// grant is the token server's response to a loginRequest.
+type grant struct {
+	clientToken
+	refresh  string        // for a separate token; may be empty
+	lifetime time.Duration // of the token
+}
+
+// errCredentials is returned if a registry rejects credentials.
+var errCredentials = errors.New("registry rejected the credentials")
+
+// errUnchecked is returned if credentials can't be checked.
+var errUnchecked = errors.New("cannot check credentials")
+
+// exchange requests a token with a client's credentials. It returns errCredentials if they are
+// wrong, and errUnchecked if they can't be checked.
+func (h *Handler) exchange(ctx context.Context, q loginRequest) (g grant, err error) {
+	if !h.allowsCredentials(q.at.scheme) {
+		return grant{}, refuse(http.StatusForbidden, codeDenied, "the registry of this image doesn't support HTTPS, so no credentials are sent to it")
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, tokenTimeout, origin.ErrTimeout)
+	defer cancel()
+	d, err := h.anonymous.of(ctx, q.at)
+	if err == nil && d.access == accessOpen && q.at.repository != "" {
+		// The registry's root is open, but the repository may not be.
+		d, err = h.anonymous.repository(ctx, q.at, "tags/list")
+	}
+	if err != nil {
+		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
+	}
+	login := h.requestToken
+	switch {
+	case d.access == accessToken:
+	case d.access == accessLogin && d.basic && q.credentials.refresh == "":
+		login = h.tryBasic
+	case d.access == accessOpen:
+		return grant{clientToken: clientToken{kind: tokenAnonymous}, lifetime: anonymousLifetime}, nil
+	default:
+		return grant{}, fmt.Errorf("%w: the registry uses an unsupported authentication method", errUnchecked)
+	}
+	key := loginKey{q.account(), q.at.root(), strings.Join(q.repositories, " ")}
+	err = h.logins.try(ctx, q.client, key, func() error {
+		g, err = login(ctx, q, d)
+		return err
+	})
+	return g, err
+}
+
+// allowsCredentials reports whether credentials may be sent with this scheme.
+func (h *Handler) allowsCredentials(scheme string) bool {
+	return scheme == "https" || h.plainCredentials
+}
+
+// mayReceive reports whether credentials for a registry may be sent to a token server: on the
+// registry's own host, on the host that the owner configured, or on the known one of a public
+// registry. The registry itself can't choose another host.
+func (h *Handler) mayReceive(realm *url.URL, q loginRequest) bool {
+	if realm.User != nil || realm.Opaque != "" || !h.allowsCredentials(realm.Scheme) || realm.Scheme != "https" && realm.Scheme != q.at.scheme {
+		return false
+	}
+	host := strings.ToLower(strings.TrimSuffix(realm.Host, ":443"))
+	if q.tokenHost != "" {
+		return host == strings.TrimSuffix(q.tokenHost, ":443")
+	}
+	return host == strings.TrimSuffix(q.at.host, ":443") || host == tokenHosts[q.at.host]
+}
+
+// requestToken exchanges credentials for a token according to the token specification of the
+// registry project: by GET with Basic credentials, or by POST with a refresh token.
+func (h *Handler) requestToken(ctx context.Context, q loginRequest, d authRequirement) (grant, error) {
+	realm, err := url.Parse(d.realm)
+	if err != nil || realm.Host == "" {
+		return grant{}, fmt.Errorf("%w: %w", errUnchecked, badAnswer("its token server has an invalid URL"))
+	}
+	if !h.mayReceive(realm, q) {
+		h.report(q.at, q.owner, fmt.Sprintf("its token server is at %.253q, which is not trusted with credentials; if it belongs to the registry, set it as token_host of the package and the credential", realm.Host))
+		e := refuse(http.StatusForbidden, codeDenied, fmt.Sprintf(
+			"the registry of this image uses a token server at %.253q, which the image's owner has not allowed to receive credentials", realm.Host))
+		return grant{}, e.because(errors.New("the host of the token server is not in token_host"))
+	}
+	form := realm.Query()
+	if d.service != "" {
+		form.Set("service", d.service)
+	}
+	scopes := slicesx.Map(q.repositories, func(repository string) string { return "repository:" + repository + ":pull" })
+	realm.Fragment = ""
+	var req *http.Request
+	if q.credentials.refresh == "" {
+		form["scope"] = scopes
+		if q.offline {
+			form.Set("offline_token", "true")
+			form.Set("client_id", userAgent)
+		}
+		realm.RawQuery = form.Encode()
+		req, err = http.NewRequestWithContext(ctx, http.MethodGet, realm.String(), nil)
+	} else {
+		// OAuth 2 (RFC 6749 section 6): one scope, separated by spaces.
+		form.Set("grant_type", "refresh_token")
+		form.Set("client_id", userAgent)
+		form.Set("refresh_token", q.credentials.refresh)
+		form.Set("scope", strings.Join(scopes, " "))
+		req, err = http.NewRequestWithContext(ctx, http.MethodPost, realm.String(), strings.NewReader(form.Encode()))
+	}
+	if err != nil {
+		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
+	}
+	req.Header.Set("User-Agent", userAgent)
+	req.Header.Set("Accept", "application/json")
+	if q.credentials.refresh == "" {
+		req.Header.Set("Authorization", "Basic "+q.basic())
+	} else {
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	// Redirects are not followed, because they would forward the credentials.
+	resp, err := h.pauses.as(q.account()).RoundTrip(req)
+	if err != nil {
+		return grant{}, fmt.Errorf("%w: token server: %w", errUnchecked, err)
+	}
+	defer discard(resp)
+	if err := refusedLogin(resp); err != nil {
+		return grant{}, err
+	}
+	if resp.StatusCode != http.StatusOK {
+		return grant{}, fmt.Errorf("%w: token server answered %d", errUnchecked, resp.StatusCode)
+	}
+	answer, err := readToken(resp.Body)
+	if err != nil {
+		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
+	}
+	g := grant{clientToken: clientToken{tokenBearer, q.at.root(), answer.value()}, lifetime: answer.lifetime()}
+	if validToken(answer.RefreshToken) {
+		g.refresh = answer.RefreshToken
+	}
+	return g, nil
+}
+
+// refusedLogin returns the error of a response that rejects credentials, or nil for other
+// responses.
+func refusedLogin(resp *http.Response) error {
+	switch resp.StatusCode {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusBadRequest:
+		return fmt.Errorf("%w: %d", errCredentials, resp.StatusCode)
+	case http.StatusTooManyRequests:
+		e := refuse(http.StatusTooManyRequests, codeTooMany, "too many logins to the registry of this image")
+		e.retryAfter(resp)
+		return e
+	}
+	return nil
+}
+
+// tryBasic checks credentials with a registry that has no token server. They are then the client's
+// token. If the registry's root requires credentials, they are checked there, since an account that
+// may pull can lack the right to list tags.
+func (h *Handler) tryBasic(ctx context.Context, q loginRequest, _ authRequirement) (grant, error) {
+	method, url := http.MethodGet, q.at.registry().url("")
+	if general, err := h.anonymous.registry(ctx, q.at); err == nil && general.access == accessOpen {
+		method, url = http.MethodHead, q.at.url("tags/list")
+	}
+	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+	if err != nil {
+		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
+	}
+	req.Header.Set("User-Agent", userAgent)
+	req.Header.Set("Authorization", "Basic "+q.basic())
+	resp, err := h.pauses.as(q.account()).RoundTrip(req)
+	if err != nil {
+		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
+	}
+	defer discard(resp)
+	switch resp.StatusCode {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
+		return grant{}, refusedLogin(resp)
+	}
+	if resp.StatusCode >= http.StatusInternalServerError {
+		return grant{}, fmt.Errorf("%w: registry answered %d", errUnchecked, resp.StatusCode)
+	}
+	return grant{clientToken: clientToken{tokenBasic, q.at.root(), q.basic()}, lifetime: basicLifetime}, nil
+}
+
+// Lifetimes of tokens that were not issued by a registry.
+const (
+	anonymousLifetime = time.Hour
+	basicLifetime     = 5 * time.Minute
+)
+
+// Limits for failed logins at registries. GitLab's bans an address for an hour after 30 failures in
+// 3 minutes.
+const (
+	maxFailures   = 8 // of one client in failureWindow, and its logins at a time
+	failureWindow = 3 * time.Minute
+	loginWait     = 5 * time.Second // for one of the client's other logins to end
+
+	firstRefusal   = time.Minute // before refused credentials are sent again; doubles each time
+	longestRefusal = 15 * time.Minute
+
+	maxLogins  = 32768
+	maxClients = 32768
+)
+
+// logins limits the failed logins at registries. They all come from the gateway's address, so
+// one client's wrong password could cause a ban for everyone.
+//
+// Credentials that a registry rejected are not sent again for a while, and a client may only
+// have a few failures in a few minutes. Credentials that were accepted before are always
+// allowed. The stored data can't be converted back to addresses or passwords.
+type logins struct {
+	tried   *lru.Cache[loginKey, attempt]
+	clients *lru.Cache[uint64, chan struct{}] // a slot for each login under way or failed lately
+	flight  singleflight.Group
+}
+
+// loginKey is a login: some credentials, at a registry, for some repositories.
+type loginKey struct {
+	account      uint64
+	server       string
+	repositories string
+}
+
+// attempt is the result of the last login.
+type attempt struct {
+	refusals int // in a row; 0: it was accepted
+	until    time.Time
+}
+
+func newLogins() *logins {
+	return &logins{tried: must(lru.New[loginKey, attempt](maxLogins)), clients: must(lru.New[uint64, chan struct{}](maxClients))}
+}
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// fingerprint returns a hash that identifies a secret or an address within this process.
+func fingerprint(s string) uint64 { return maphash.String(fingerprintSeed, s) }
+
+// clientOf identifies a client by its network. If the address is unknown or local, for example
+// behind an untrusted proxy, it uses the username instead.
+func clientOf(addr netip.Addr, user string) uint64 {
+	if !addr.IsValid() || addr.IsLoopback() {
+		return fingerprint("user " + user)
+	}
+	return fingerprint(source.Network(addr).String())
+}
+
+// try runs a login, unless the registry has just rejected the same credentials or the client has
+// too many failures. login returns errCredentials if the registry rejects the credentials. client
+// is 0 for stored credentials.
+func (l *logins) try(ctx context.Context, client uint64, key loginKey, login func() error) error {
+	if last, known := l.tried.Get(key); known && last.refusals == 0 {
+		return l.run(key, last, login)
+	}
+	// Concurrent logins with the same credentials share one request.
+	first := false
+	_, err, _ := l.flight.Do(fmt.Sprint(key), func() (any, error) {
+		first = true
+		last, _ := l.tried.Get(key)
+		if wait := time.Until(last.until); wait > 0 {
+			return nil, refuse(http.StatusUnauthorized, codeUnauthorized, fmt.Sprintf(
+				"the registry of this image rejected these credentials; if they are correct now, try again in %s seconds", seconds(wait))).because(errCredentials)
+		}
+		if client == 0 {
+			return nil, l.run(key, last, login)
+		}
+		release, err := l.enter(ctx, client)
+		if err != nil {
+			return nil, err
+		}
+		err = l.run(key, last, login)
+		release(errors.Is(err, errCredentials))
+		return nil, err
+	})
+	if !first && ctx.Err() == nil && (err == nil || errors.Is(err, context.Canceled)) {
+		return l.try(ctx, client, key, login)
+	}
+	return err
+}
+
+// run runs a login and stores the result.
+func (l *logins) run(key loginKey, last attempt, login func() error) error {
+	err := login()
+	if err == nil {
+		l.tried.Add(key, attempt{})
+	} else if errors.Is(err, errCredentials) {
+		wait := min(firstRefusal<<min(last.refusals, 8), longestRefusal)
+		l.tried.Add(key, attempt{last.refusals + 1, time.Now().Add(wait)})
+	}
+	return err
+}
+
+// enter takes one of a client's slots. After a failed login, it is occupied for a while.
+func (l *logins) enter(ctx context.Context, client uint64) (release func(failed bool), err error) {
+	slots := getOrCreate(l.clients, client, func() chan struct{} { return make(chan struct{}, maxFailures) })
+	timer := time.NewTimer(loginWait)
+	defer timer.Stop()
+	select {
+	case slots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-timer.C:
+		e := refuse(http.StatusTooManyRequests, codeTooMany, "too many failed logins from your IP address; check the password, and try again in a few minutes")
+		e.set("Retry-After", seconds(failureWindow))
+		return nil, e
+	}
+	return func(failed bool) {
+		if failed {
+			time.AfterFunc(failureWindow, func() { <-slots })
+		} else {
+			<-slots
+		}
+	}, nil
+}

@@ -1,0 +1,262 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/time/rate"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+// Packages creates packages for the images of collections.
+type Packages interface {
+	// ID returns the id that the package of an image has, or will get: pulls are
+	// recorded with it from the first one on, on every node.
+	ID(collection *catalog.Collection, repository string) string
+
+	// Missing reports whether a first pull still needs a package.
+	Missing(pulled FirstPull) bool
+
+	// Create creates the package of a first pull. It succeeds if the package isn't missing. A
+	// [*catalog.Error] means that the package was refused; after other errors, Create is called again.
+	Create(ctx context.Context, pulled FirstPull) error
+
+	// Save stores the first pulls that wait for their package, and Load returns them after a restart.
+	Save(waiting []FirstPull) error
+	Load() ([]FirstPull, error)
+}
+
+// FirstPull is an image that was pulled and has no package yet.
+type FirstPull struct {
+	Owner      string `json:"owner"`
+	Collection string `json:"collection"` // its ID
+	Pattern    string `json:"pattern"`    // of the collection, at the time of the pull
+	Repository string `json:"repository"`
+}
+
+// Limits for creating packages after first pulls. A pull is served whether or not its image has a
+// package, and counts for the package that is created.
+const (
+	maxFirstPulls       = 50_000          // waiting; more are dropped, and asked for by a later pull
+	maxOwnersFirstPulls = 10_000          // of these, of one organization
+	firstPullGap        = 2 * time.Second // between two of one organization
+	firstPullBurst      = 30              // at once, of one organization
+	createTimeout       = 10 * time.Second
+	createAgainAfter    = 10 * time.Second // after a failure
+	createdFor          = time.Minute      // before a package is requested again
+	saveRemovalsAfter   = time.Minute      // additions are saved after firstPullGap
+)
+
+// firstPulls creates packages for images that were pulled for the first time, one after the other.
+// Organizations take turns. No pull waits for it.
+type firstPulls struct {
+	packages  Packages
+	logger    *slog.Logger
+	metrics   *metrics
+	requested *origin.Cache[FirstPull, struct{}]
+	limits    *lru.Cache[string, *rate.Limiter] // by organization
+	wake      chan struct{}                     // capacity 1: one signal is sufficient for all additions
+
+	mu      sync.Mutex             // guards the following
+	queues  map[string][]FirstPull // by organization, oldest first; none is empty
+	waiting map[FirstPull]bool     // all that are in the queues
+	added   bool                   // since the last save
+	removed bool                   // since the last save
+}
+
+func newFirstPulls(packages Packages, logger *slog.Logger, m *metrics) *firstPulls {
+	return &firstPulls{
+		packages: packages, logger: logger, metrics: m,
+		requested: newCache[FirstPull, struct{}](maxRepositories, 0),
+		limits:    must(lru.New[string, *rate.Limiter](4096)),
+		wake:      make(chan struct{}, 1),
+		queues:    map[string][]FirstPull{},
+		waiting:   map[FirstPull]bool{},
+	}
+}
+
+// offer requests a package for an image that a registry has just served.
+func (f *firstPulls) offer(collection *catalog.Collection, repository string) {
+	if f.packages == nil {
+		return
+	}
+	// Without a copy, the name would keep the whole request line in memory.
+	pulled := FirstPull{collection.Owner, collection.ID, collection.Pattern, strings.Clone(repository)}
+	if _, requested := f.requested.Get(pulled); !requested {
+		f.requested.Put(pulled, struct{}{}, createdFor)
+		f.add(pulled)
+	}
+}
+
+// add appends a first pull to its organization's queue, unless it is there already.
+func (f *firstPulls) add(pulled FirstPull) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	queue := f.queues[pulled.Owner]
+	switch {
+	case f.waiting[pulled]:
+		return
+	case len(f.waiting) >= maxFirstPulls || len(queue) >= maxOwnersFirstPulls:
+		f.requested.Remove(pulled) // a later pull asks again
+		f.metrics.firstPulls.WithLabelValues("dropped").Inc()
+		return
+	case f.limit(pulled.Owner).Tokens() < float64(len(queue)+1):
+		f.metrics.firstPulls.WithLabelValues("limited").Inc()
+	}
+	f.queues[pulled.Owner], f.waiting[pulled], f.added = append(queue, pulled), true, true
+	loop.Wake(f.wake)
+}
+
+func (f *firstPulls) limit(owner string) *rate.Limiter {
+	return getOrCreate(f.limits, owner, func() *rate.Limiter {
+		return rate.NewLimiter(rate.Every(firstPullGap), firstPullBurst)
+	})
+}
+
+// oldest returns the oldest first pull of each organization.
+func (f *firstPulls) oldest() []FirstPull {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	list := make([]FirstPull, 0, len(f.queues))
+	for _, queue := range f.queues {
+		list = append(list, queue[0])
+	}
+	return list
+}
+
+// remove removes the oldest first pull of an organization.
+func (f *firstPulls) remove(owner string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	queue := f.queues[owner]
+	delete(f.waiting, queue[0])
+	f.queues[owner], f.removed = queue[1:], true
+	if len(queue) == 1 {
+		delete(f.queues, owner)
+	}
+}
+
+// Serve creates the requested packages until ctx ends.
+func (f *firstPulls) Serve(ctx context.Context) error {
+	if f.packages == nil {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	saved, err := f.packages.Load()
+	if err != nil {
+		f.logger.Warn("cannot read the saved first pulls; their images get a package at the next pull", "err", err)
+	}
+	for _, pulled := range saved {
+		f.add(pulled)
+	}
+	var saving sync.WaitGroup // on its own, because creating a package can block
+	defer saving.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	saving.Go(func() { f.keepSaved(ctx) })
+
+	for {
+		var again <-chan time.Time
+		wake := f.wake
+		if !f.createDue(ctx) {
+			again, wake = time.After(createAgainAfter), nil
+		} else if len(f.oldest()) > 0 {
+			again = time.After(firstPullGap)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-wake:
+		case <-again:
+		}
+	}
+}
+
+// createDue creates as many packages as the limits allow now. It returns false at the first failure,
+// because the others would fail too.
+func (f *firstPulls) createDue(ctx context.Context) bool {
+	for more := true; more; {
+		more = false
+		for _, pulled := range f.oldest() {
+			if f.packages.Missing(pulled) {
+				if !f.limit(pulled.Owner).Allow() {
+					continue
+				}
+				if !f.create(ctx, pulled) {
+					return false
+				}
+			}
+			f.remove(pulled.Owner)
+			more = true
+		}
+	}
+	return true
+}
+
+// create reports whether the package was created or refused.
+func (f *firstPulls) create(ctx context.Context, pulled FirstPull) (decided bool) {
+	limited, cancel := context.WithTimeout(ctx, createTimeout)
+	defer cancel()
+	err := f.packages.Create(limited, pulled)
+	if err == nil {
+		f.metrics.firstPulls.WithLabelValues("ok").Inc()
+		return true
+	}
+	if ctx.Err() != nil {
+		return false
+	}
+	_, refused := errors.AsType[*catalog.Error](err)
+	f.metrics.firstPulls.WithLabelValues("failed").Inc()
+	f.logger.Warn("cannot create a package for an image of a collection",
+		"collection", pulled.Collection, "repository", pulled.Repository, "retry", !refused, "err", err)
+	return refused
+}
+
+// keepSaved saves the queues when they have changed, and when ctx ends. Removals can wait: a first
+// pull whose package exists is skipped.
+func (f *firstPulls) keepSaved(ctx context.Context) {
+	defer f.save(true)
+	last := time.Now()
+	for range loop.Every(ctx, firstPullGap) {
+		if f.save(time.Since(last) >= saveRemovalsAfter) {
+			last = time.Now()
+		}
+	}
+}
+
+// save saves the queues if they have additions or, with removals, any changes. It reports whether it
+// tried. After an error, the next change is another attempt.
+func (f *firstPulls) save(removals bool) bool {
+	f.mu.Lock()
+	if !f.added && (!f.removed || !removals) {
+		f.mu.Unlock()
+		return false
+	}
+	waiting := slices.Concat(slices.Collect(maps.Values(f.queues))...)
+	f.added, f.removed = false, false
+	f.mu.Unlock()
+	if err := f.packages.Save(waiting); err != nil {
+		f.logger.Warn("cannot save the first pulls that wait for a package", "err", err)
+	}
+	return true
+}
+
+// String names the part in the supervisor's log.
+func (f *firstPulls) String() string { return "first pulls" }
+
+// Serve runs the handler's background work: it creates packages for images of collections. It
+// returns when ctx ends. Images are also served without it.
+func (h *Handler) Serve(ctx context.Context) error { return h.firstPulls.Serve(ctx) }
+
+// String names the handler in the supervisor's log.
+func (h *Handler) String() string { return "container" }

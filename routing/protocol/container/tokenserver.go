@@ -1,0 +1,394 @@
+package container
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"mime"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// TokenPath is the path of the token server on hosts with images that allow private pulls. It
+// implements the token specification of the registry project. If a route has this path, clients are
+// sent to [ReservedTokenPath], which no repository and no route can have.
+const (
+	TokenPath         = "/token"
+	ReservedTokenPath = "/v2/_token"
+)
+
+// Limits for a request for a token.
+const (
+	maxForm   = 128 << 10 // bytes
+	maxScopes = 16
+)
+
+// tokenRequest is a client's request for a token.
+type tokenRequest struct {
+	credentials
+	given   bool     // the request has credentials
+	names   []string // of images, to pull
+	scopes  int      // number of requested scopes of any type
+	offline bool
+}
+
+// serveLogin responds to a request to the gateway's token server.
+func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request, host images) {
+	client := h.sources.Resolve(r)
+	if err := h.serveToken(w, r, host, client); err != nil {
+		e := refusalFor(err)
+		if e.status == http.StatusUnauthorized {
+			e.set("Www-Authenticate", basicChallenge(client))
+		}
+		h.loggerFor(r).DebugContext(r.Context(), "login refused", "status", e.status, "err", err)
+		e.write(w, r)
+	}
+}
+
+// serveToken responds to a request for a token.
+//
+// Without credentials, or if the scope contains no image that allows private pulls, it returns
+// an anonymous token without contacting a registry. Otherwise, the credentials are sent to the
+// token server of one registry: that of the first image that allows private pulls. Images at
+// other registries are not granted; a client that needs one requests a token for it separately.
+// A login without a scope is checked with the host's registry, if it has exactly one that
+// allows private pulls. With several, it is unclear which one is meant, so none is contacted,
+// and the first pull shows whether the login is valid.
+func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images, client source.Client) error {
+	req, err := readTokenRequest(w, r)
+	if err != nil {
+		return err
+	}
+	if !req.given {
+		h.writeGrant(w, r, anonymousGrant, req)
+		return nil
+	}
+	if !client.Secure {
+		return insecure()
+	}
+	if g, ok, err := h.gatewayLogin(req, host); ok {
+		h.metrics.gatewayLogins.WithLabelValues(outcomeOf(err)).Inc()
+		if err != nil {
+			return err
+		}
+		h.writeGrant(w, r, g, req)
+		return nil
+	}
+	q, ok := h.loginRequestOf(req, host)
+	if !ok {
+		if h.takesGatewayTokens(req.names, host) || req.scopes == 0 && len(host.PrivateRegistries()) == 0 {
+			// Only gateway tokens are valid here, and this isn't one.
+			return errCredentials
+		}
+		h.writeGrant(w, r, anonymousGrant, req)
+		return nil
+	}
+	if req.refresh != "" {
+		p, ok := parseClientToken(req.refresh)
+		if !ok || p.kind != tokenRefresh || p.registry != q.at.root() {
+			return errCredentials
+		}
+		q.credentials.refresh = p.value
+	}
+	g, err := h.login(r, q)
+	if err != nil {
+		return err
+	}
+	h.writeGrant(w, r, g, req)
+	return nil
+}
+
+// login exchanges a client's credentials for a token.
+func (h *Handler) login(r *http.Request, q loginRequest) (grant, error) {
+	q.client = clientOf(h.sources.Resolve(r).Addr, q.user)
+	g, err := h.exchange(r.Context(), q)
+	h.metrics.logins.WithLabelValues(outcomeOf(err)).Inc()
+	return g, err
+}
+
+// anonymousGrant is for clients without credentials. It needs no request to a registry.
+var anonymousGrant = grant{clientToken: clientToken{kind: tokenAnonymous}, lifetime: anonymousLifetime}
+
+func outcomeOf(err error) string {
+	switch {
+	case err == nil:
+		return "ok"
+	case errors.Is(err, errCredentials):
+		return "denied"
+	case errors.Is(err, errUnchecked):
+		return "failed"
+	}
+	return "refused"
+}
+
+// loginRequestOf returns the request to the registry that can check the credentials, if there is
+// one.
+func (h *Handler) loginRequestOf(req tokenRequest, host images) (q loginRequest, ok bool) {
+	q.credentials, q.offline = req.credentials, req.offline
+	for _, name := range req.names {
+		up, known := upstreamOf(host.Image(name), name)
+		if !known || !up.credentialPolicy.allowed {
+			continue
+		}
+		ep := up.endpoints[0]
+		if !ok {
+			q.credentialPolicy, q.owner, q.at, ok = up.credentialPolicy, up.owner, ep, true
+		}
+		if ep.registry() == q.at.registry() && up.credentialPolicy == q.credentialPolicy {
+			q.repositories = append(q.repositories, ep.repository)
+		}
+	}
+	if req.scopes > 0 {
+		return q, ok
+	}
+	if list := host.PrivateRegistries(); len(list) == 1 {
+		q.credentialPolicy = credentialPolicy{allowed: true, tokenHost: list[0].TokenHost}
+		q.at = resolve(list[0].Registry, "", list[0].PlainHTTP).registry()
+		return q, true
+	}
+	return q, false
+}
+
+// readTokenRequest reads a GET request, or a POST request with an OAuth 2 form.
+func readTokenRequest(w http.ResponseWriter, r *http.Request) (tokenRequest, error) {
+	var req tokenRequest
+	bad := func(message string) (tokenRequest, error) {
+		return req, refuse(http.StatusBadRequest, codeUnsupported, message)
+	}
+	var form url.Values
+	var err error
+	switch r.Method {
+	case http.MethodGet:
+		if form, err = url.ParseQuery(r.URL.RawQuery); err != nil || len(r.URL.RawQuery) > maxForm {
+			return bad("invalid query")
+		}
+		if r.Header.Get("Authorization") != "" {
+			user, password, ok := r.BasicAuth()
+			if !ok {
+				return bad("authorization must be Basic")
+			}
+			req.user, req.password = user, password
+			req.given = user != "" || password != ""
+		}
+		req.offline = form.Get("offline_token") == "true"
+	case http.MethodPost:
+		if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/x-www-form-urlencoded" {
+			return bad("the body must be a form")
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
+		if err := r.ParseForm(); err != nil {
+			return bad("invalid form")
+		}
+		form = r.PostForm
+		req.given = true
+		switch form.Get("grant_type") {
+		case "password":
+			req.user, req.password = form.Get("username"), form.Get("password")
+		case "refresh_token":
+			if req.credentials.refresh = form.Get("refresh_token"); req.credentials.refresh == "" {
+				return bad("refresh_token is missing")
+			}
+		default:
+			return bad("grant_type must be password or refresh_token")
+		}
+		req.offline = form.Get("access_type") == "offline"
+	default:
+		e := refuse(http.StatusMethodNotAllowed, codeUnsupported, "tokens must be requested with GET or POST")
+		e.set("Allow", "GET, POST")
+		return req, e
+	}
+	if strings.IndexByte(req.user, ':') >= 0 {
+		return bad("the username must not contain a colon") // RFC 7617 section 2: it would end there
+	}
+	for _, line := range form["scope"] {
+		for scope := range strings.FieldsSeq(line) {
+			if req.scopes++; req.scopes > maxScopes {
+				return bad("too many scopes")
+			}
+			if name, ok := pullScope(scope); ok {
+				req.names = append(req.names, name)
+			}
+		}
+	}
+	return req, nil
+}
+
+// pullScope returns the repository of a scope that requests a pull, according to the grammar of
+// the token specification: type [ "(" class ")" ] ":" name ":" actions. Other requested actions
+// are not granted.
+func pullScope(scope string) (name string, ok bool) {
+	kind, rest, _ := strings.Cut(scope, ":")
+	i := strings.LastIndexByte(rest, ':')
+	if i < 0 || kind != "repository" && !strings.HasPrefix(kind, "repository(") {
+		return "", false
+	}
+	name = rest[:i]
+	for action := range strings.SplitSeq(rest[i+1:], ",") {
+		if action == "pull" || action == "*" {
+			return name, validName(name)
+		}
+	}
+	return "", false
+}
+
+// writeGrant responds with a token.
+func (h *Handler) writeGrant(w http.ResponseWriter, r *http.Request, g grant, req tokenRequest) {
+	text := g.clientToken.String()
+	answer := tokenAnswer{
+		Token: text, AccessToken: text, ExpiresIn: max(1, float64(int64(g.lifetime/time.Second))),
+		IssuedAt: time.Now().UTC().Format(time.RFC3339),
+	}
+	if g.refresh != "" {
+		answer.RefreshToken = clientToken{tokenRefresh, g.registry, g.refresh}.String()
+	}
+	if r.Method == http.MethodPost {
+		answer.TokenType = "Bearer"
+		answer.Scope = slicesx.Join(req.names, " ", func(name string) string { return "repository:" + name + ":pull" })
+	}
+	body, err := json.Marshal(&answer)
+	if err != nil {
+		body = []byte("{}") // texts and a number always encode
+	}
+	header := w.Header()
+	header.Set("Content-Type", "application/json")
+	header.Set("Content-Length", strconv.Itoa(len(body)))
+	header.Set("Cache-Control", "no-store")
+	w.WriteHeader(http.StatusOK)
+	_, _ = w.Write(body)
+}
+
+// errOtherRegistry is returned for a token of another registry than the image's.
+var errOtherRegistry = errors.New("token is for another registry")
+
+// insecure returns the response to credentials that were sent over plain HTTP.
+func insecure() *refusal {
+	return refuse(http.StatusForbidden, codeDenied, "credentials are accepted only over HTTPS")
+}
+
+// bearerOf returns the token in a client's request. It ignores tokens that the gateway didn't
+// issue.
+func bearerOf(r *http.Request) (clientToken, bool) {
+	scheme, value, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return clientToken{}, false
+	}
+	return parseClientToken(strings.TrimSpace(value))
+}
+
+// present checks the client's credentials for an image that may need them. If a client sends a password
+// instead of a token, it is exchanged for one.
+func (p *pull) present() error {
+	if p.r.Header.Get("Authorization") == "" {
+		return nil
+	}
+	ep := p.upstream.endpoints[0]
+	presented, ok := bearerOf(p.r)
+	user, password, basic := p.r.BasicAuth()
+	client := p.handler.sources.Resolve(p.r)
+	switch {
+	case ok && presented.kind == tokenAnonymous, basic && user == "" && password == "":
+		return nil
+	case !client.Secure:
+		return insecure()
+	}
+	if gateway, err := p.presentGatewayToken(); gateway {
+		return err
+	}
+	switch {
+	case !p.upstream.credentialPolicy.allowed:
+		return fmt.Errorf("%w: the credentials were not issued by this gateway", errNotPublic)
+	case basic && strings.HasPrefix(password, gatewayTokenPrefix):
+		return errCredentials // gateway tokens must not be sent to a registry
+	case ok && (presented.kind == tokenRefresh || presented.kind == tokenGateway), !ok && !basic:
+		return fmt.Errorf("%w: the token was not issued by this gateway", errNotPublic)
+	case ok && presented.registry != ep.root():
+		return fmt.Errorf("%w: %w", errNotPublic, errOtherRegistry)
+	case !p.handler.allowsCredentials(ep.scheme):
+		return refuse(http.StatusForbidden, codeDenied, "the registry of this image doesn't support HTTPS, so no credentials are sent to it")
+	case ok:
+		p.onward.token, p.onward.client = presented, clientOf(client.Addr, "")
+		return nil
+	}
+	g, err := p.handler.login(p.r, loginRequest{
+		credentials: credentials{user: user, password: password}, credentialPolicy: p.upstream.credentialPolicy, owner: p.upstream.owner, at: ep, repositories: []string{ep.repository},
+	})
+	if err != nil {
+		return err
+	}
+	p.onward.token = g.clientToken
+	return nil
+}
+
+// fetchPrivate sends the request with the client's credentials. The response is for this client
+// only, so nothing is learned from it or cached.
+func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.Response, error) {
+	if a.token.kind == tokenGateway {
+		return a.fetchStored(ctx, ep, a.credential)
+	}
+	account := fingerprint(a.token.value)
+	send := func() (*http.Response, error) {
+		resp, err := a.send(ctx, ep, account, a.token.authorization())
+		if err == nil && resp.StatusCode == http.StatusUnauthorized {
+			discard(resp)
+			return nil, fmt.Errorf("%w: the registry rejected the token", errNotPublic)
+		}
+		return resp, err
+	}
+	if a.token.kind != tokenBasic {
+		return send()
+	}
+	// The token contains a username and password, so guesses must be limited.
+	var resp *http.Response
+	err := a.handler.logins.try(ctx, a.client, loginKey{account, ep.root(), ep.repository}, func() (err error) {
+		if resp, err = send(); errors.Is(err, errNotPublic) {
+			err = fmt.Errorf("%w: %w", err, errCredentials)
+		}
+		return err
+	})
+	return resp, err
+}
+
+// challengeFor returns the challenge of a 401, which RFC 9110 requires: a token of the gateway
+// if the image allows private pulls. For other images, it makes clients without credentials
+// report that, and names no token server.
+func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
+	client := h.sources.Resolve(r)
+	if client.Authority == "" || !host.HasPrivateImages() {
+		return basicChallenge(source.Client{})
+	}
+	scope := ""
+	if t.kind != apiBase {
+		if up, ok := upstreamOf(host.Image(t.name), t.name); !ok || !up.mayNeedCredentials() {
+			return basicChallenge(client)
+		}
+		scope = `,scope="repository:` + t.name + `:pull"`
+	}
+	scheme := "http"
+	if client.Secure {
+		scheme = "https"
+	}
+	path := TokenPath
+	if host.HasRoute(path) {
+		path = ReservedTokenPath
+	}
+	challenge := `Bearer realm="` + scheme + `://` + client.Authority + path + `",service="` + client.Authority + `"` + scope
+	if t.kind != apiBase && strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
+		challenge += `,error="invalid_token"` // RFC 6750 section 3.1
+	}
+	return challenge
+}
+
+// basicChallenge returns a Basic challenge whose realm is the host.
+func basicChallenge(client source.Client) string {
+	if client.Authority == "" {
+		return `Basic realm="registry"`
+	}
+	return `Basic realm="` + client.Authority + `"`
+}

@@ -1,0 +1,144 @@
+// Package helm changes the indexes of Helm repositories, so that charts on other hosts are
+// downloaded through the gateway and counted.
+//
+// Helm fetches REPOSITORY/index.yaml and then the chart from the URL that it finds there.
+// chart-releaser, for one, writes URLs of GitHub releases. [Indexes] fetches the index and replaces
+// https://HOST/PATH by index.yaml/HOST/PATH, which Helm resolves to
+// REPOSITORY/index.yaml/HOST/PATH. The gateway redirects requests for it to the original URL, but
+// only if the index has it: otherwise, anyone could create links on a maintainer's domain that
+// redirect to any URL.
+package helm
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/table/template"
+)
+
+// File is the name of an index in its repository.
+const File = "index.yaml"
+
+// Index is the index of a repository. It is immutable.
+type Index struct {
+	// Body is the index with the new links. It is nil if no chart has an absolute URL, or if the
+	// file isn't an index.
+	Body []byte
+
+	ETag string // of Body
+
+	charts map[string]string // original URLs by HOST/PATH, unescaped
+	root   string
+}
+
+// Chart returns the original URL for the part of a request's path after "index.yaml/".
+// It also resolves the provenance files of charts (.prov).
+func (x *Index) Chart(link string) (string, bool) {
+	link, err := url.PathUnescape(link)
+	if err != nil {
+		return "", false
+	}
+	suffix := ""
+	chart, ok := x.charts[link]
+	if !ok {
+		suffix = ".prov"
+		if chart, ok = x.charts[strings.TrimSuffix(link, suffix)]; !ok {
+			return "", false
+		}
+	}
+	file, query, found := strings.Cut(chart, "?")
+	if file = template.EncodePlus(file, query) + suffix; found {
+		file += "?" + query
+	}
+	return file, true
+}
+
+// parse replaces the URLs of an index's charts and leaves all other bytes as they are. root is the
+// scheme and host of the index, for links such as /charts/rocket-1.0.tgz.
+func parse(data []byte, root string) *Index {
+	x := &Index{charts: map[string]string{}, root: root}
+	var body []byte
+	if bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n"), []byte("{")) {
+		body = jsonURLs.ReplaceAllFunc(data, x.replaceAll)
+	} else {
+		body = x.yaml(data)
+	}
+	if len(x.charts) == 0 {
+		return new(Index)
+	}
+	sum := sha256.Sum256(body)
+	x.Body, x.ETag = body, `"`+hex.EncodeToString(sum[:16])+`"`
+	return x
+}
+
+var (
+	jsonURLs = regexp.MustCompile(`"urls"\s*:\s*\[[^\]]*\]`)
+
+	// Values of a list: in brackets, and one on a line.
+	flowValue  = regexp.MustCompile(`"[^"]*"|'[^']*'|[^\s"',\[\]{}]+`)
+	blockValue = regexp.MustCompile(`"[^"]*"|'[^']*'|[^\s"']+`)
+)
+
+// yaml replaces the URLs listed under "urls" of each chart. It works line by line, because a
+// YAML parser loses the original formatting. A key's column shows whether it belongs to a
+// chart: text in descriptions and annotations is indented further.
+func (x *Index) yaml(data []byte) []byte {
+	out := make([]byte, 0, len(data)+len(data)/16)
+	entries, urls := false, false
+	keys := -1 // the column of a chart's keys; -1: not known yet
+	for line := range bytes.Lines(data) {
+		content := bytes.TrimLeft(line, " ")
+		column := len(line) - len(content)
+		item := bytes.HasPrefix(content, []byte("- "))
+		if item {
+			inner := bytes.TrimLeft(content[2:], " ")
+			if start := len(line) - len(inner); entries && keys < 0 || start == keys {
+				keys, column, content, item = start, start, inner, false
+			}
+		}
+		switch {
+		case len(bytes.TrimSpace(content)) == 0 || content[0] == '#':
+		case column == 0 && !item:
+			entries, urls, keys = bytes.HasPrefix(content, []byte("entries:")), false, -1
+		case column == keys && !item:
+			urls = bytes.HasPrefix(content, []byte("urls:"))
+			if urls {
+				line = flowValue.ReplaceAllFunc(line, x.replace) // urls: [https://...]
+			}
+		case urls && item:
+			line = blockValue.ReplaceAllFunc(line, x.replace)
+		}
+		out = append(out, line...)
+	}
+	return out
+}
+
+func (x *Index) replaceAll(list []byte) []byte { return flowValue.ReplaceAllFunc(list, x.replace) }
+
+// replace returns the link for a chart's URL. It returns other values unchanged, and also
+// URLs whose link a client would normalize or that is taken by another URL.
+func (x *Index) replace(value []byte) []byte {
+	raw := string(bytes.Trim(value, `"'`))
+	full := raw
+	if strings.HasPrefix(raw, "/") && !strings.HasPrefix(raw, "//") {
+		full = x.root + raw
+	}
+	if !strings.HasPrefix(full, "https://") && !strings.HasPrefix(full, "http://") || strings.ContainsAny(full, " \\") {
+		return value
+	}
+	u, err := url.Parse(full)
+	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" || u.Path != path.Clean(u.Path) {
+		return value
+	}
+	key := u.Host + u.Path
+	if known, ok := x.charts[key]; ok && known != full {
+		return value
+	}
+	x.charts[key] = full
+	return bytes.Replace(value, []byte(raw), []byte(File+"/"+u.Host+u.EscapedPath()), 1)
+}

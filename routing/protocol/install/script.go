@@ -1,0 +1,104 @@
+package install
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+// Shell is the language of a script.
+type Shell int
+
+// The languages of the scripts.
+const (
+	Sh         Shell = iota // POSIX sh, also bash and zsh
+	PowerShell              // for Windows
+)
+
+var (
+	//go:embed install.sh
+	shScript string
+	//go:embed install.ps1
+	powerShellScript string
+)
+
+// Params are what differs between the scripts of two packages. They may contain any text.
+type Params struct {
+	Name    string // of the package
+	Program string // name of the installed program, without .exe; if empty, Name
+	URL     string // of the script itself: absolute, without a query
+}
+
+// Script returns the install script. It asks URL?system=OS/ARCH/LIBC&version=V for an Answer, which must have status 200 and must
+// not be redirected. The system is for ParseSystem, and the version is absent unless the user chose one.
+func Script(sh Shell, p Params) []byte {
+	program := cmp.Or(p.Program, p.Name)
+	if strings.Trim(program, ".") == "" || strings.ContainsAny(program, `/\:*?[]`) {
+		return Failure(sh, fmt.Sprintf("Cannot install %s: %q is not a valid name for a program.", p.Name, program))
+	}
+	script := shScript
+	if sh == PowerShell {
+		script = powerShellScript
+	}
+	fill := strings.NewReplacer("'@NAME@'", sh.quote(p.Name), "'@PROGRAM@'", sh.quote(program), "'@URL@'", sh.quote(p.URL))
+	return []byte(fill.Replace(script))
+}
+
+// Failure returns a script that prints message and fails. Control characters, including line breaks, become spaces.
+func Failure(sh Shell, message string) []byte {
+	if sh == PowerShell {
+		return []byte("& { throw " + sh.quote(message) + " }\n") // exit would close the user's window
+	}
+	return []byte("{ printf '%s\\n' " + sh.quote(message) + " >&2; exit 1; }\n")
+}
+
+// quote returns an expression for text as one printable line.
+func (sh Shell) quote(text string) string {
+	text = printable(text)
+	if sh == Sh {
+		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	}
+	text = strings.ReplaceAll(text, "'", "''")
+	if !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return "'" + text + "'"
+	}
+	// PowerShell ends strings at typographic quotes too, and version 5 guesses the encoding, so scripts are ASCII.
+	var escaped []byte
+	for _, unit := range utf16.Encode([]rune(text)) {
+		if unit > unicode.MaxASCII || unit == '\\' {
+			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
+		} else {
+			escaped = append(escaped, byte(unit))
+		}
+	}
+	return "([regex]::Unescape('" + string(escaped) + "'))"
+}
+
+// printable replaces what could start a new line or control a terminal with spaces.
+func printable(s string) string {
+	return text.ReplaceFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }, ' ')
+}
+
+// Answer tells a script what to install, or why it can't.
+type Answer struct {
+	Version string
+	URL     string // of the download: absolute, and HTTPS if the script's URL is
+	File    string // name of the file, whose ending tells the format
+	SHA256  string // in hexadecimal; the scripts refuse an answer without it
+	Error   string // for the user; if set, the other fields are not sent
+}
+
+// Text returns the answer as lines of key=value. Scripts ignore keys that they don't know. Each line begins with "# ", so that
+// nothing runs if somebody pipes an answer into a shell.
+func (a Answer) Text() []byte {
+	if a.Error != "" {
+		return fmt.Appendf(nil, "# error=%s\n", printable(a.Error))
+	}
+	return fmt.Appendf(nil, "# version=%s\n# file=%s\n# url=%s\n# sha256=%s\n",
+		printable(a.Version), printable(a.File), printable(a.URL), printable(strings.ToLower(a.SHA256)))
+}

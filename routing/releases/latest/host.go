@@ -1,0 +1,261 @@
+package latest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table/template"
+)
+
+const (
+	// placeholder stands for the version in the URL of a file.
+	placeholder = "~VERSION~"
+	// anyValue stands for an unknown variable. The version is then that of the newest release, even
+	// if the file doesn't exist.
+	anyValue = "~ANY~"
+)
+
+// file is the URL of a file with [placeholder] as its version.
+type file string
+
+func (f file) at(version string) string {
+	return strings.ReplaceAll(string(f), placeholder, template.EncodePlus(url.PathEscape(version), ""))
+}
+
+// host returns the file's host. The rest of the URL may come from a client and isn't logged.
+func (f file) host() string {
+	u, err := url.Parse(string(f))
+	if err != nil {
+		return ""
+	}
+	return u.Host
+}
+
+// project returns the key of the file's project.
+func (f file) project() string {
+	p, _ := projectOf(f) // empty if the file has none
+	return p.key()
+}
+
+var tagLink = regexp.MustCompile(`href="([^"]+/releases/tag/[^"]+)"`)
+
+const (
+	maxReleases = 4  // older ones that may have the file if the newest doesn't
+	maxPages    = 10 // of the list of releases, with 10 each at GitHub
+)
+
+// project is where a file's host tells its versions: in releases, or else in a text file.
+type project struct {
+	releases.Product
+	text string // URL of the text file
+}
+
+// key identifies a project. Products that share a repository differ in their tags.
+func (p *project) key() string {
+	return cmp.Or(p.text, string(p.Project)+" "+p.Before+" "+p.After)
+}
+
+// projectOf returns the project of a file. Hosts that aren't known have the version in a text
+// file, latest.txt, next to the first part of the URL that contains the version.
+func projectOf(f file) (p project, err error) {
+	var tag string
+	if p.Project, tag, _ = releases.Locate(string(f)); p.Project == "" {
+		return textFile(f), nil
+	}
+	found := false
+	if p.Before, p.After, found = strings.Cut(tag, placeholder); !found {
+		return project{}, errors.New("the tag of the release doesn't depend on the version")
+	}
+	return p, nil
+}
+
+func textFile(f file) project {
+	before, _, _ := strings.Cut(string(f), placeholder)
+	slash := strings.LastIndexByte(before, '/') + 1
+	return project{releases.Product{Before: before[slash:]}, before[:slash] + "latest.txt"}
+}
+
+// HasReleases reports whether the newest version of a file is known without a latest.txt. It
+// takes the outgoing URL of a route.
+func HasReleases(outgoing string) bool {
+	p, err := projectOf(file(strings.NewReplacer("{version}", placeholder, "{+version}", placeholder).Replace(outgoing)))
+	return err == nil && p.text == ""
+}
+
+// lookup returns the newest version of a file, "" if its host lists none, or [Name] if the host has
+// a file there. It skips releases that don't have the file, because it may not be uploaded yet.
+func (v *Versions) lookup(ctx context.Context, f file, known string) (string, error) {
+	p, err := projectOf(f)
+	if err != nil {
+		return "", err
+	}
+	if strings.Contains(strings.ToUpper(p.text+string(p.Project)), anyValue) {
+		return "", ErrNone
+	}
+	tag, err := v.newest(ctx, &p)
+	if err == nil && tag == "" && p.text == "" { // other hosts have directories called archive, too
+		p = textFile(f)
+		tag, err = v.newest(ctx, &p)
+	}
+	if err != nil || tag == "" {
+		return "", err
+	}
+	newest := p.Version(tag)
+	if p.Project.OnGitLab() && newest != "" {
+		// GitLab's latest release may be a pre-release, or planned for a future date.
+		released, err := v.releases(ctx, &p)
+		switch {
+		case err != nil:
+			return "", err
+		case released != nil:
+			newest = cmp.Or(append(released, "")...)
+		case releases.IsPreRelease(newest): // GitLab has feeds from version 17
+			newest = ""
+		}
+	}
+	if p.text == "" && (newest == "" || strings.TrimSuffix(p.Before, "v") != "") {
+		highest, err := v.highest(ctx, &p, f, known)
+		if err != nil && newest == "" {
+			return "", err
+		}
+		if variables.CompareVersions(highest, newest) > 0 {
+			newest = highest
+		}
+	}
+	marked := newest
+	if newest != "" && p.text == "" {
+		newest = v.release(ctx, &p, f, newest)
+	}
+	if newest != "" && newest == known {
+		return known, nil
+	}
+	if strings.Contains(string(f), anyValue) {
+		if newest != "" || p.text != "" {
+			return newest, nil
+		}
+		versions, err := v.releases(ctx, &p)
+		return cmp.Or(append(versions, "")...), err
+	}
+	versions := []string{Name}
+	if newest != "" {
+		versions = append(versions, newest)
+	}
+	if p.text != "" { // people write the name of the tag, too
+		versions = append(versions, strings.TrimPrefix(newest, "v"))
+	}
+	if found, err := v.first(ctx, f, versions); err != nil || found != "" || p.text != "" {
+		return found, err
+	}
+	if versions, err = v.releases(ctx, &p); err != nil {
+		return "", err
+	}
+	versions = versions[slices.Index(versions, newest)+1:] // those before it are pre-releases
+	found, err := v.first(ctx, f, versions[:min(len(versions), maxReleases)])
+	if found == "" && err == nil && marked != newest { // a new file of a release that isn't complete
+		found, err = v.first(ctx, f, []string{marked})
+	}
+	if found == "" && err == nil {
+		// The feed only has the latest releases, which may be those of the repository's other products.
+		for _, version := range []string{known, v.sibling(f)} {
+			if found == "" && err == nil && version != "" && version != Name {
+				found, err = v.first(ctx, f, []string{version})
+			}
+		}
+	}
+	return found, err
+}
+
+// first returns the first of some versions for which the host has the file, or "".
+func (v *Versions) first(ctx context.Context, f file, versions []string) (string, error) {
+	for _, version := range versions {
+		status, err := origin.FileStatus(ctx, v.transport, f.at(version))
+		if err == nil {
+			err = releases.Failure(status)
+		}
+		if err != nil {
+			return "", err
+		}
+		if status < 300 || status == http.StatusRequestedRangeNotSatisfiable { // an empty file has no first byte
+			return version, nil
+		}
+	}
+	return "", nil
+}
+
+// newest returns the tag of the latest release, or "" if the project has no releases.
+func (v *Versions) newest(ctx context.Context, p *project) (string, error) {
+	if p.text != "" {
+		text, err := releases.ReadText(ctx, v.transport, p.text, 1<<10)
+		text, _, _ = strings.Cut(strings.TrimSpace(text), "\n")
+		if text = strings.TrimSpace(text); !releases.IsVersion(text) {
+			return "", err
+		}
+		return p.Before + strings.TrimPrefix(text, p.Before), err
+	}
+	return p.Project.Marked(ctx, v.transport)
+}
+
+// highest returns the highest version of a product that shares its repository with others, or else "". The release
+// that such a repository calls the latest is of any product, and often only the one that was published last.
+func (v *Versions) highest(ctx context.Context, p *project, f file, known string) (string, error) {
+	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
+	if err != nil || !p.Shares(tags) {
+		return "", err
+	}
+	versions := p.versions(tags)
+	// The feed only has the latest releases. Pages are large, so they are only read while no version is known.
+	if known != "" && known != Name {
+		if len(versions) == 0 || variables.CompareVersions(known, versions[0]) > 0 && !strings.Contains(string(f), anyValue) && !v.lacks(ctx, f, known) {
+			return known, nil
+		}
+	}
+	list := p.Project.Page()
+	for n := 1; len(versions) == 0 && n <= maxPages; n++ {
+		page, err := releases.ReadText(ctx, v.transport, list+"?page="+strconv.Itoa(n), releases.MaxPage)
+		links := tagLink.FindAllStringSubmatch(page, -1)
+		if err != nil || links == nil {
+			return "", err
+		}
+		for _, link := range links {
+			// Release notes also link to other repositories.
+			if at, _, _ := strings.Cut(link[1], "/tag/"); strings.HasSuffix(strings.ToLower(list), strings.ToLower(at)) {
+				tags = append(tags, releases.TagOf(link[1]))
+			}
+		}
+		versions = p.versions(tags)
+	}
+	return cmp.Or(append(versions, "")...), nil
+}
+
+// versions returns the versions in tags without pre-releases, the highest first if there are other products.
+func (p *project) versions(tags []string) []string {
+	versions := []string{}
+	for _, tag := range tags {
+		if version := p.Version(tag); version != "" && !releases.IsPreRelease(version) {
+			versions = append(versions, version)
+		}
+	}
+	if p.Shares(tags) {
+		slices.SortStableFunc(versions, func(a, b string) int { return variables.CompareVersions(b, a) })
+	}
+	return versions
+}
+
+// releases returns the versions in the feed of a project, newest first. It returns nil if there is no feed.
+func (v *Versions) releases(ctx context.Context, p *project) ([]string, error) {
+	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
+	if tags == nil {
+		return nil, err
+	}
+	return p.versions(tags), err
+}

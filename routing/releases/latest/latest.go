@@ -1,0 +1,367 @@
+// Package latest finds the newest version of a file, for requests that have "latest" where the
+// version belongs. So /dl/latest/linux.tgz leads to /dl/1.3/linux.tgz.
+//
+// It takes the version from the leader's list of releases. Until there is one, while it isn't up to date, and on
+// other hosts, each node asks the file's host itself, and only for files that clients request. These versions
+// are stored, also across restarts, and are used while the host doesn't respond.
+package latest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"golang.org/x/time/rate"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/table/template"
+)
+
+// Name is what clients request instead of a version.
+const Name = "latest"
+
+const (
+	maxKept       = 1024
+	maxPerHost    = 4 // requests at the same time
+	lookupTimeout = 20 * time.Second
+
+	newFilesPerSecond = 1 // of one host; clients can request any file name
+	newFilesAtOnce    = 60
+
+	// A release is used after five minutes at the latest: a version that is older than maxAge is
+	// only used without waiting if the host doesn't return a newer one.
+	refreshAfter = 2 * time.Minute
+	maxAge       = 4 * time.Minute
+	retryAfter   = time.Minute // pause after a failed lookup
+
+	firstWait = 5 * time.Second // of a request for a file without a known version
+	nextWait  = 2 * time.Second
+)
+
+// ErrNone is returned if the host has no such file in any version.
+var ErrNone = errors.New("the host has neither a release with this file nor a latest.txt that names one")
+
+var errBusy = errors.New("too many lookups at once; try again later")
+
+// Versions finds and caches the newest versions of files. It is safe for concurrent use.
+type Versions struct {
+	// Lists may be set before the first use.
+	Lists *releases.Lists
+
+	transport http.RoundTripper
+	path      string // of the file with the known versions
+	logger    *slog.Logger
+	now       func() time.Time
+	files     *origin.Cache[file, found]
+
+	saving sync.Mutex // held while path is written
+	saves  sync.WaitGroup
+
+	mu       sync.Mutex
+	newFiles *simplelru.LRU[string, *rate.Limiter] // by host; guarded by mu, as all below
+	projects *simplelru.LRU[string, *release]      // by [project.key]
+}
+
+// found is the result of a lookup for a file.
+type found struct {
+	project string // see [project.key]
+	version string // empty if there is none; Name if the host has a file at "latest"
+}
+
+// New returns a Versions that stores known versions in a file at path. transport must not follow
+// redirects.
+func New(transport http.RoundTripper, path string, logger *slog.Logger) *Versions {
+	v := &Versions{transport: origin.KeepPauses(origin.NewFetcher(transport, maxPerHost)), path: path, logger: logger, now: time.Now}
+	v.files = origin.NewCache(origin.CacheOptions[file, found]{
+		Limit: maxKept, Timeout: lookupTimeout, Pause: retryAfter, Now: func() time.Time { return v.now() },
+	})
+	v.newFiles, _ = simplelru.NewLRU[string, *rate.Limiter](maxKept, nil) // fails only for sizes below 1
+	v.projects, _ = simplelru.NewLRU[string, *release](maxKept, nil)
+	var stored map[file]string
+	data, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(data, &stored)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		logger.Warn("cannot read the latest versions of files; looking them up again", "err", err)
+	}
+	for f, version := range stored {
+		v.files.Update(f, func(e *origin.Entry[found]) { e.Value = found{f.project(), version} })
+	}
+	return v
+}
+
+// Requested reports whether a request asks for the latest version. It is called for each request.
+func Requested(m *table.Match) bool { return variable(m) != "" }
+
+// variable returns the name of the variable that has "latest" as version, or "".
+func variable(m *table.Match) string {
+	for i := range m.Vars {
+		if v := &m.Vars[i]; v.Value == Name && (v.Name == variables.Version || m.Rule.Overrides[v.Name] == variables.Version) {
+			return v.Name
+		}
+	}
+	return ""
+}
+
+// Resolve replaces "latest" in a match by the newest version that one of its origins has, and
+// returns this version. It doesn't change the match, and returns Name, if the origin has a file
+// at "latest". If there is no known version, it returns "" and the reason. Without "latest" in the
+// match, or with a nil Versions, it has no effect.
+func (v *Versions) Resolve(ctx context.Context, m *table.Match) (version string, err error) {
+	name := variable(m)
+	if v == nil || name == "" {
+		return "", nil
+	}
+	defer func() {
+		if version == "" {
+			m.SetVariable(name, Name)
+		} else {
+			m.SetVariable(name, version)
+		}
+	}()
+	for i := range m.Origins() {
+		m.SetVariable(name, placeholder)
+		location, _, failure := m.Location(i)
+		if failure != nil {
+			continue
+		}
+		location, _, _ = strings.Cut(location, "?")
+		if !strings.Contains(location, placeholder) {
+			continue
+		}
+		if version, failure = v.newestOf(ctx, m.Rule.Package, m.Rule.Route, file(location)); version != "" {
+			return version, nil
+		}
+		err = cmp.Or(err, failure)
+	}
+	return "", cmp.Or(err, ErrNone)
+}
+
+// Newest returns the newest version of a package's files, and the path of the file with the given
+// values of its variables, after "//" and the domain if the route has one. The path is empty if a
+// value is missing or the host has no such file. If the version is unknown, it returns "" and the
+// reason. known is the version if the catalog has it, and then nothing is looked up.
+func (v *Versions) Newest(ctx context.Context, p *catalog.Package, known string, overrides, given map[string]string) (version, path string, err error) {
+	if known = p.Instead(known); v == nil && known == "" {
+		return "", "", ErrNone
+	}
+	for i := range p.Routes {
+		r := &p.Routes[i]
+		if r.OutgoingURL == nil || r.Kind != "" && r.Kind != catalog.TemplateRoute {
+			continue
+		}
+		name, complete := "", true
+		file, release := map[string]string{}, map[string]string{}
+		for _, n := range template.Variables(r.IncomingPath) {
+			if n == variables.Version || overrides[n] == variables.Version {
+				name = n
+				continue
+			}
+			complete = complete && given[n] != ""
+			file[n], release[n] = given[n], anyValue
+		}
+		if name == "" {
+			continue
+		}
+		newest := known
+		var failure error
+		if known == "" {
+			// All checks ask for the release, so its version is the newest known one while the host refuses.
+			newest, failure = v.ofRoute(ctx, p, r, name, release)
+			err = cmp.Or(err, failure)
+		}
+		if complete {
+			version = known
+			if known == "" {
+				version, failure = v.ofRoute(ctx, p, r, name, file)
+			}
+			if failure != nil {
+				version = cmp.Or(newest, version)
+			}
+			if version != "" {
+				file[name] = version
+				if path, err = template.Expand(r.IncomingPath, file); r.Domain != "" {
+					path = "//" + r.Domain + path
+				}
+				return version, path, err
+			}
+		}
+		if newest != "" {
+			return newest, "", nil
+		}
+	}
+	if known != "" {
+		return known, "", nil
+	}
+	return "", "", cmp.Or(err, ErrNone)
+}
+
+// ofRoute returns the newest version that one of a route's origins has. name is the variable for it.
+// With an error, the version may be outdated.
+func (v *Versions) ofRoute(ctx context.Context, p *catalog.Package, r *catalog.Route, name string, values map[string]string) (version string, err error) {
+	values[name] = placeholder
+	for _, url := range append([]string{*r.OutgoingURL}, r.FailoverOrigins...) {
+		location, failure := template.Expand(url, values)
+		location, _, _ = strings.Cut(location, "?")
+		if failure != nil || !strings.Contains(location, placeholder) {
+			continue
+		}
+		version, failure = v.newestOf(ctx, p, r, file(location))
+		if version != "" && version != Name && p.Withdrawal(version) == nil { // the version of a file at "latest" is unknown
+			return version, failure
+		}
+		err = cmp.Or(err, failure)
+	}
+	return "", err
+}
+
+// newestOf returns the newest version of a route's file that isn't withdrawn, or else the withdrawn one. With an
+// error, the version may be outdated.
+func (v *Versions) newestOf(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (string, error) {
+	listed, current := v.listed(ctx, p, r, f)
+	if listed != "" && current {
+		return listed, nil
+	}
+	if listed != "" { // the host may hang
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, nextWait/4)
+		defer cancel()
+	}
+	version, err := v.find(ctx, f)
+	if version == "" && err != nil {
+		version = v.sibling(f)
+	}
+	if listed != "" && (version == "" || p.Withdrawal(version) != nil || releases.Compare(version, listed) <= 0) {
+		return listed, nil
+	}
+	return cmp.Or(p.Instead(version), version), err
+}
+
+// listed returns the newest version of a route's file in the list of releases, or "", and whether the list is up
+// to date.
+func (v *Versions) listed(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (version string, current bool) {
+	of, err := projectOf(f)
+	// Clients may choose the project of a route, but can't make the leader read it.
+	if err != nil || of.text != "" || !slices.ContainsFunc(r.Origins(), func(outgoing string) bool {
+		return strings.HasPrefix(strings.ToLower(outgoing), strings.ToLower(string(of.Project))+"/")
+	}) {
+		return "", false
+	}
+	wait := nextWait
+	if v.Lists.List(of.Project) == nil {
+		wait = 0
+	}
+	current = v.Lists.Ask(ctx, releases.Question{Project: of.Project}, wait) == nil
+	known := releases.Known{Package: p, Product: of.Product, List: v.Lists.List(of.Project)}
+	_, _, name := releases.Locate(string(f))
+	in := func(version string) string { return strings.ReplaceAll(name, placeholder, version) }
+	var found *releases.Release
+	switch literal := known.List.Release(of.Before + Name + of.After); {
+	case literal != nil && !literal.Gone && literal.File(in(Name)) != nil:
+		return Name, current
+	case name == "" || strings.Contains(name, anyValue):
+		found = known.Latest(func(r *releases.Release) bool { return name == "" || len(r.Names()) > 0 })
+	case known.Latest(func(r *releases.Release) bool { return r.File(in(known.Version(r.Tag))) != nil }) != nil:
+		found = known.LatestWith(in) // otherwise, it would lead a checksum to a release that is known to lack it
+	}
+	if found == nil {
+		return "", false
+	}
+	return known.Version(found.Tag), current
+}
+
+// find asks the host for the newest version of a file.
+func (v *Versions) find(ctx context.Context, f file) (string, error) {
+	known, now := v.files.Entry(f), v.now()
+	wait := nextWait
+	switch {
+	case now.Before(known.Until):
+		return known.Value.version, nil
+	case known.Value == found{} && known.Checked.IsZero() && known.Err == nil:
+		if wait = firstWait; !v.allowNew(f.host()) {
+			return "", errBusy
+		}
+	case now.Sub(known.Checked) < maxAge, now.Sub(known.Retry) < maxAge: // recent enough, or the host refuses
+		wait = 0
+	}
+	e, err := v.files.Refresh(ctx, f, known, 0, wait, func(ctx context.Context) (found, time.Duration, error) {
+		version, err := v.lookup(ctx, f, known.Value.version)
+		switch {
+		case err != nil && known.Err == nil:
+			v.logger.Warn("cannot look up the latest version of a file", "origin", f.host(), "err", err)
+		case err == nil && version != known.Value.version:
+			v.files.Put(f, found{f.project(), version}, refreshAfter) // before it is saved
+			v.saves.Go(v.save)                                        // no request waits for the disk
+		}
+		return found{f.project(), version}, refreshAfter, err
+	})
+	if wait == 0 {
+		err = known.Err
+	}
+	return e.Value.version, err
+}
+
+// allowNew reports whether a file of a host that wasn't requested before may be looked up.
+func (v *Versions) allowNew(host string) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	limiter, ok := v.newFiles.Get(host)
+	if !ok {
+		limiter = rate.NewLimiter(newFilesPerSecond, newFilesAtOnce)
+		v.newFiles.Add(host, limiter)
+	}
+	return limiter.AllowN(v.now(), 1)
+}
+
+// sibling returns the version of the file of the same project that was requested last, or "".
+func (v *Versions) sibling(f file) string {
+	project := f.project()
+	for _, e := range v.files.All {
+		if e.Value.project == project && e.Value.version != "" {
+			return e.Value.version
+		}
+	}
+	return ""
+}
+
+// Close cancels all lookups, and waits until the known versions are stored.
+func (v *Versions) Close(context.Context) error {
+	v.files.Close()
+	v.saves.Wait()
+	return nil
+}
+
+// save writes the known versions to disk.
+func (v *Versions) save() {
+	v.saving.Lock()
+	defer v.saving.Unlock()
+	stored := map[file]string{}
+	for f, e := range v.files.All {
+		if e.Value.version != "" {
+			stored[f] = e.Value.version
+		}
+	}
+	data, err := json.Marshal(stored)
+	if err == nil {
+		err = durable.WriteFile(v.path, data)
+	}
+	if err != nil {
+		v.logger.Warn("cannot store the latest versions of files", "err", err)
+	}
+}

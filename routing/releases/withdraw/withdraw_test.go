@@ -1,0 +1,192 @@
+package withdraw
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+func TestPlans(t *testing.T) {
+	image := &catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io"}}
+	project := &catalog.Package{Type: catalog.Python, Withdrawn: []catalog.Withdrawal{{Version: "1.4.1"}}}
+	files := &catalog.Package{Type: catalog.File, Routes: []catalog.Route{
+		{IncomingPath: "/dl/{version}", OutgoingURL: new("https://o.example/{version}")}, {IncomingPath: "/check", Kind: catalog.CheckRoute, LatestVersion: "1.5"},
+	}}
+	for _, tt := range []struct {
+		p             *catalog.Package
+		version, down string
+		want          string
+	}{
+		{image, "v1.4.2", "", "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], 30 downloads, map[1.4.2:of:1.4.2 v1.4.2-alpine:of:v1.4.2-alpine]"},
+		{image, "1.4.2", "v1.4.2-alpine", "[1.4.2 v1.4.2-alpine], 30 downloads, map[]; Tags such as latest"},
+		{image, "1.4.20", "", "[1.4.20 distroless-1.4.20], 0 downloads"},
+		{image, "1.4.1", "", "1.4.1 after 1.4.0: [1.4.1], 0 downloads"},
+		{image, "1.4", "", `Version "1.4" is unknown. The nearest are 1.4.1.9, 1.4.1, 1.4.0, 1.3.`},
+		{image, "latest", "", `Version "latest" is unknown.`},
+		{image, "1.4.2", "host", "1.4.2 after 1.3: [], 30 downloads"},
+		{image, "1.4.2", "analytics", "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], -1 downloads"},
+		{image, "1.4.2", "host analytics", "No version of this package is known. The releases can't be read"},
+		{image, "9", "analytics", "The recorded downloads can't be read"},
+		{image, "9", "year", "The recorded downloads can't be read"},
+		{image, "1.4.2", "year", "[1.4.2 v1.4.2-alpine], 30 downloads"},
+		{image, "9", "week", "The recorded downloads can't be read"},
+		{image, "0.5", "week", "0.5 after : [], -1 downloads"},
+		{project, "1.4.1", "", "1.4.1 after 1.4: [r-1.4.1.whl], 0 downloads, map[]; Copies in the caches"},
+		{&catalog.Package{Type: catalog.Event, Withdrawn: []catalog.Withdrawal{{Version: "0.7"}}}, "0.7", "", "0.7 after 0.5"},
+		{project, "1.4.2.0", "", "1.4.2.0 after 1.4: [r-1.4.2.whl r-1.4.2+cpu.whl], 30 downloads"},
+		{files, "1.5", "analytics", "1.5 after : [], -1 downloads"},
+		{files, "1.5", "", "1.5 after 1.4.2: [], 0 downloads"},
+		{files, "1.4.3", "", "The nearest are 1.5, 1.4.2, 1.4.1.9."},
+		{files, " 0.5 ", "", "0.5 after : [], 0 downloads"},
+		{&catalog.Package{Type: catalog.Event}, "1.3", "", "1.3 after 0.5: [], 5 downloads, map[]; All downloads"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			hangs := func(ctx context.Context, source string) bool {
+				if strings.Contains(tt.down, source) {
+					<-ctx.Done()
+				}
+				return strings.Contains(tt.down, source)
+			}
+			s := &Finder{
+				Tags: func(ctx context.Context, _ *catalog.Package) ([]string, error) {
+					if hangs(ctx, "host") {
+						return nil, ctx.Err()
+					}
+					return strings.Fields("1 1.4 1.4.0 1.4.1 1.4.2 v1.4.2-alpine 1.4.2-rc.1 1.4.20 distroless-1.4.20 latest"), nil
+				},
+				Digest: func(ctx context.Context, _ *catalog.Package, tag string) (string, error) {
+					if tag == tt.down && hangs(ctx, tag) {
+						return "", ctx.Err()
+					}
+					return "of:" + tag, nil
+				},
+				Python: func(context.Context, *catalog.Package) (list []python.File, _ error) {
+					for version := range strings.FieldsSeq("1.4 1.4.1 1.4.2rc1 1.4.2 1.4.2+cpu") {
+						list = append(list, python.File{Name: "r-" + version + ".whl", Version: version})
+					}
+					return list, nil
+				},
+				Downloads: func(ctx context.Context, _ *catalog.Package, days int) (map[string]int64, error) {
+					if hangs(ctx, "analytics") || hangs(ctx, map[int]string{7: "week", 365: "year"}[days]) {
+						return nil, ctx.Err()
+					}
+					if days == 365 { // 1.4.1.9 is a typing error
+						return map[string]int64{"1.4.2": 2000, "1.3": 500, "1.4.1.9": 2, "0.5": 10}, nil
+					}
+					return map[string]int64{"1.4.2": 20, "v1.4.2": 10, "1.3": 5, "latest": 7, "": 1}, nil
+				},
+			}
+			plan, err := s.Plan(t.Context(), tt.p, tt.version)
+			got := fmt.Sprint(err)
+			if err == nil {
+				got = fmt.Sprintf("%s after %s: %v, %d downloads, %v; %s", plan.Version, plan.Previous, append(plan.Tags, plan.Files...), plan.WeeklyDownloads,
+					plan.Withdrawal("").Digests, plan.Continues[len(plan.Continues)-1])
+			}
+			if !strings.Contains(got, tt.want) {
+				t.Errorf("%s %s, down: %q: got %s, want %s", tt.p.Type, tt.version, tt.down, got, tt.want)
+			}
+		})
+	}
+}
+
+func TestRoutesThatContinueAreNamed(t *testing.T) {
+	for route, named := range map[[2]string]bool{
+		{"/*", "https://acme.org/*"}:                                                      true,
+		{"^/(?<version>.+)$", "https://acme.org/{version}"}:                               false,
+		{"/new/{file}", "https://github.com/acme/rocket/releases/latest/download/{file}"}: true,
+		{"/dl/*", "https://github.com/acme/rocket/releases/download/*"}:                   false,
+		{"/dl/{version}.tgz", "https://acme.org/{version}.tgz"}:                           false,
+	} {
+		list := continues(&catalog.Package{Type: catalog.File, Routes: []catalog.Route{{IncomingPath: route[0], OutgoingURL: &route[1]}}})
+		if strings.Contains(list[0], route[0]) != named {
+			t.Errorf("%s: got %q", route[0], list)
+		}
+	}
+}
+
+type unsealed struct{}
+
+func (unsealed) Seal(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+func (unsealed) Open(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
+
+func TestReleasesOfAllHostsAreMerged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, now := catalog.NewStore(), time.Now().UTC()
+		store := &webapi.Store{View: c.View, Sealer: unsealed{}, Actor: catalog.Actor{Kind: "node"}}
+		store.ProposeAs = func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
+			result, _ := c.Apply(cmd)
+			return result, nil
+		}
+		store.Save(t.Context(), 1, catalog.ReleaseLists+"https://a.test/o/r", &releases.List{Releases: []releases.Release{
+			{Tag: "v1.9", Pre: true},
+			{Tag: "v1.10", Published: now, Files: []releases.File{{Name: "a", Size: 1, SHA256: "same"}, {Name: "b", SHA256: "new", Replaced: now}, {Name: "c", Gone: true}}},
+			{Tag: "v1.8"},
+		}})
+		store.Save(t.Context(), 1, catalog.ReleaseLists+"https://b.test/o/r", &releases.List{Releases: []releases.Release{
+			{Tag: "v1.10", Published: now.Add(time.Hour), Files: []releases.File{{Name: "a", Size: 1}}},
+		}})
+		s := &Finder{Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil }}
+		s.Lists = releases.NewLists(store, func(_ context.Context, q releases.Question) (time.Duration, error) {
+			if q.Project == "https://a.test/o/r" || !q.Urgent {
+				return 0, releases.ErrNotLeader
+			}
+			return time.Minute, nil
+		})
+		defer s.Lists.Close(t.Context())
+		p := &catalog.Package{Type: catalog.File, Routes: []catalog.Route{{
+			OutgoingURL: new("https://a.test/o/r/releases/download/v{version}/{file}"), FailoverOrigins: []string{"https://b.test/o/r/releases/download/v{version}/{file}"},
+		}}}
+		want := []Release{{Version: "1.10", Published: now, Files: []File{{Name: "a", Size: 1}, {Name: "b", Unconfirmed: "new"}}}, {Version: "1.9", Pre: true}, {Version: "1.8"}}
+		if got, err := s.Releases(t.Context(), p); !reflect.DeepEqual(got, want) || err == nil {
+			t.Errorf("got %+v, %v; want %+v and the error of the first host", got, err, want)
+		}
+		plan, err := s.Plan(t.Context(), p, "1.10")
+		if err != nil || !reflect.DeepEqual(plan.Withdrawal("Broken"), catalog.Withdrawal{Version: "1.10", Reason: "Broken", Previous: "1.8"}) || len(plan.Files) != 2 {
+			t.Errorf("got %+v, %v", plan, err)
+		}
+	})
+}
+
+func TestPythonReleaseIsAsOldAsItsFirstFile(t *testing.T) {
+	first := time.Unix(1800000000, 0)
+	s := &Finder{Python: func(context.Context, *catalog.Package) ([]python.File, error) {
+		return []python.File{{Name: "a", Version: "1", Size: 5, Uploaded: first.Add(time.Hour)}, {Name: "b", Version: "1", Uploaded: first}, {Name: "c", Version: "1"}}, nil
+	}}
+	want := []Release{{Version: "1", Published: first, Files: []File{{Name: "a", Size: 5}, {Name: "b"}, {Name: "c"}}}}
+	if got, err := s.Releases(t.Context(), &catalog.Package{Type: catalog.Python}); !reflect.DeepEqual(got, want) || err != nil {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
+
+func TestPlansHaveOnlyDigestsThatAreCompleteAndFit(t *testing.T) {
+	for _, tt := range []struct {
+		tags, want int
+		err        error
+	}{{catalog.MaxWithdrawnTags, catalog.MaxWithdrawnTags, nil}, {catalog.MaxWithdrawnTags + 1, 0, nil}, {1, 0, context.DeadlineExceeded}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &Finder{
+				Tags: func(context.Context, *catalog.Package) (list []string, _ error) {
+					for i := range tt.tags {
+						list = append(list, fmt.Sprint("1.0-os", i))
+					}
+					return list, tt.err
+				},
+				Digest:    func(context.Context, *catalog.Package, string) (string, error) { return "d", nil },
+				Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil },
+			}
+			plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, "1.0")
+			if err != nil || len(plan.Withdrawal("").Digests) != tt.want || (plan.Unanswered != nil) != (tt.err != nil) {
+				t.Errorf("%+v: got %+v, %v", tt, plan, err)
+			}
+		})
+	}
+}

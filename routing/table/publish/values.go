@@ -1,0 +1,44 @@
+package publish
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+// mistyped returns errors for new values with quotes or spaces that somebody has copied with them. The catalog
+// accepts these, because it must give the same result for the commands of earlier releases.
+func mistyped(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) {
+	for op := range cmd.Ops {
+		if o := cmd.Ops[op].Organization; o != nil && o.BillingEmail != "" && !text.IsAddress(o.BillingEmail) {
+			if was, _ := view.Object(catalog.KindOrganization, o.ID).(*catalog.Organization); was == nil || was.BillingEmail != o.BillingEmail {
+				errs = append(errs, &catalog.Error{
+					Code: catalog.CodeInvalidBillingEmail, Op: op, Kind: catalog.KindOrganization, Object: o.Name, Field: "billing_email",
+					Message: "must be an e-mail address without quotes and spaces, such as billing@example.com",
+				})
+			}
+		}
+		p := cmd.Ops[op].Package
+		if p == nil {
+			continue
+		}
+		was := view.Package(p.ID)
+		for i := range p.Routes {
+			version := p.Routes[i].LatestVersion
+			known := was != nil && slices.ContainsFunc(was.Routes, func(r catalog.Route) bool { return r.LatestVersion == version })
+			if !known && strings.ContainsFunc(version, notInVersion) {
+				errs = append(errs, routeError(catalog.CodeTextInvalid, op, p, fmt.Sprintf("routes[%d].latest_version", i),
+					"%q must be a version without quotes and spaces, such as 1.3", version))
+			}
+		}
+	}
+	return errs
+}
+
+func notInVersion(r rune) bool {
+	return unicode.IsSpace(r) || unicode.In(r, unicode.Pi, unicode.Pf, unicode.Ps, unicode.Cf) || strings.ContainsRune("\"'`", r)
+}

@@ -1,0 +1,172 @@
+package draft
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+func file(routes ...catalog.Route) *catalog.Package {
+	for i := range routes {
+		routes[i].ID = fmt.Sprint("r", i)
+	}
+	return &catalog.Package{ID: "rocket", Owner: "acme", Name: "rocket", Type: catalog.File, Routes: routes}
+}
+
+func TestExplainDraft(t *testing.T) {
+	store := catalog.NewStore()
+	existing := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new("https://old.example/{version}")})
+	existing.ID, existing.Name = "old", "old"
+	claim := &catalog.Domain{ID: "claim", Owner: "acme", Name: "get.acme.test", State: catalog.Pending}
+	if r, _ := store.Apply(catalog.NewCommand(time.Now(), operator,
+		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: existing}, catalog.Op{Domain: claim})); r.Err() != nil {
+		t.Fatal(r.Err())
+	}
+	view := store.View()
+	routed, err := table.Build(view, table.Options{BaseDomain: "gateway.test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	edited := file(catalog.Route{IncomingPath: "/dl/{version}/x", OutgoingURL: new("https://new.example/{version}")})
+	edited.Domains = []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}
+	e, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", nil, catalog.Op{Package: edited})
+	if err != nil || e.Location != "https://new.example/1.2" {
+		t.Errorf("got %+v, %v; want a redirect to https://new.example/1.2", e, err)
+	}
+	if got := routed.Explain(http.MethodGet, "https://get.acme.test/dl/1.2/x", nil); got.Location != "" || store.View().Package("rocket") != nil {
+		t.Errorf("the draft changed the current table or the catalog: %+v", got)
+	}
+	founded := catalog.Op{Organization: &catalog.Organization{ID: "n", Name: "new"}}
+	images := catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "new", Pattern: "*", Domain: "cr.new.test", Registry: "ghcr.io"}}
+	if e, err := Explain(view, routed, http.MethodGet, "https://cr.new.test/v2/app/manifests/1", nil, founded, images); err != nil || e.Collection == nil {
+		t.Errorf("a collection of a new organization: got %+v, %v", e, err)
+	}
+	edited.Routes[0].Mirrors = []catalog.Mirror{{For: []string{"CN"}, Origin: "https://m.example/{version}"}}
+	second := catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "*", Domain: "get.acme.test", Registry: "ghcr.io"}}
+	if e, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", &catalog.Place{Country: "CN"}, catalog.Op{Package: edited}, second); err != nil || e.Location != "https://m.example/1.2" {
+		t.Errorf("a mirror, and two drafts at one domain: got %+v, %v", e, err)
+	}
+	taken, _, _ := view.Try(catalog.NewCommand(time.Now(), operator, founded, catalog.Op{Domain: &catalog.Domain{ID: "n", Owner: "new", Name: "get.acme.test", State: catalog.Asserted}}))
+	if ops := markAsserted(taken, []catalog.Op{{Package: edited}}); ops != nil {
+		t.Errorf("got %+v for a domain that another owner serves", ops)
+	}
+	edited.Routes[0].IncomingPath = "no path"
+	var refusal catalog.Refusal
+	if _, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/", nil, catalog.Op{Package: edited}); !errors.As(err, &refusal) {
+		t.Errorf("got %v, want a catalog.Refusal", err)
+	}
+}
+
+func TestCheckOrigins(t *testing.T) {
+	images := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/v2/", "/v2/acme/rocket/manifests/1.2", "/v2/acme/rocket/tags/list":
+			w.Header().Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+			fmt.Fprint(w, "{}")
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer images.Close()
+	at := strings.TrimPrefix(images.URL, "http://")
+	files := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/moved/1.2":
+			http.Redirect(w, r, "/signed", http.StatusFound)
+		case r.URL.Path == "/signed" && r.Method == http.MethodHead:
+			w.WriteHeader(http.StatusForbidden)
+		case r.URL.Path == "/signed", r.URL.Path == "/install.sh":
+		case r.URL.Path == "/simple/rocket/":
+			w.Header().Set("Content-Type", "text/html")
+			fmt.Fprint(w, `<a href="/f/rocket-1.2.tar.gz">rocket-1.2.tar.gz</a>`)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer files.Close()
+
+	docker := func(repository string) *catalog.Package {
+		return &catalog.Package{ID: "i", Owner: "acme", Name: repository, Type: catalog.Docker, Image: &catalog.Image{Registry: at, Repository: repository, PlainHTTP: true}}
+	}
+	project := func(name string) *catalog.Package {
+		return &catalog.Package{ID: "p", Owner: "acme", Name: name, Type: catalog.Python, Index: &catalog.PythonProject{Project: name, RepositoryURL: files.URL + "/simple/", PlainHTTP: true}}
+	}
+	versioned := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new(files.URL + "/moved/{version}"), FailoverOrigins: []string{files.URL + "/gone/{version}"}})
+	script := file(catalog.Route{IncomingPath: "/install.sh", OutgoingURL: new(files.URL + "/install.sh")})
+	onDomain := file(catalog.Route{Kind: catalog.TemplateRoute, IncomingPath: "/a?b=c", Domain: "get.acme.test", OutgoingURL: new(files.URL + "/install.sh")}, catalog.Route{IncomingPath: "/ping"})
+	onDomain.Domains = []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}
+	mirrors := func(origins ...string) (list []catalog.Mirror) {
+		for _, o := range origins {
+			list = append(list, catalog.Mirror{For: []string{"CN"}, Origin: o})
+		}
+		return list
+	}
+	mirroredFile := file(catalog.Route{IncomingPath: "/a", OutgoingURL: new(files.URL + "/gone"), Mirrors: mirrors(files.URL+"/install.sh", files.URL+"/gone")})
+	mirroredImage, mirroredProject := docker("acme/rocket"), project("rocket")
+	mirroredImage.Image.Mirrors = mirrors(at, at+"/acme/other", at+"/acme/rocket")
+	mirroredProject.Index.Mirrors = mirrors(files.URL+"/other/", files.URL+"/simple/")
+	for _, private := range []bool{true, false} {
+		pool := origin.New(origin.Options{AllowPrivate: private, HeaderTimeout: time.Minute})
+		index := python.New(python.Options{Transport: pool.Transport(), Origins: pool})
+		o := &Origins{Images: container.New(container.Options{Origins: pool}), Python: index, Transport: pool.Transport()}
+		for _, tt := range []struct {
+			name   string
+			p      *catalog.Package
+			sample string
+			want   string // for each origin: + if the content was found, otherwise -
+		}{
+			{"image", docker("acme/rocket"), "", "+"},
+			{"tag", docker("acme/rocket"), "1.2", "+"},
+			{"missing tag", docker("acme/rocket"), "1.3", "-"},
+			{"missing image", docker("acme/other"), "", "-"},
+			{"project", project("rocket"), "", "+"},
+			{"missing project", project("other"), "", "-"},
+			{"redirect to a signed URL, file missing at the failover", versioned, "/dl/1.2", "+-"},
+			{"path without a route", versioned, "/other", "-"},
+			{"file without variables", script, "", "+"},
+			{"file with mirrors", mirroredFile, "", "-+-"},
+			{"image with mirrors", mirroredImage, "1.2", "++-+"},
+			{"project with mirrors", mirroredProject, "", "+-+"},
+			{"route with variables, no sample", versioned, "", ""},
+			{"package without an origin", &catalog.Package{Owner: "acme", Name: "x", Type: catalog.NPM}, "", ""},
+			{"events", &catalog.Package{Type: catalog.Event}, "/x", ""},
+			{"project with only its own files", &catalog.Package{Type: catalog.Python, Index: new(catalog.PythonProject)}, "", ""},
+			{"route of one domain", onDomain, "", "+"},
+		} {
+			found, err := o.Check(t.Context(), tt.p, tt.sample)
+			if err != nil {
+				t.Errorf("%s: %v", tt.name, err)
+			}
+			got := ""
+			for _, f := range found {
+				got += map[bool]string{true: "+", false: "-"}[f.Found]
+				if f.Text == "" || !strings.HasSuffix(f.Text, ".") {
+					t.Errorf("%s: got text %q, want a sentence", tt.name, f.Text)
+				}
+				if !private && tt.name != "path without a route" && !strings.Contains(f.Text, "private") {
+					t.Errorf("%s: got text %q, want one about the private address", tt.name, f.Text)
+				}
+			}
+			if want := tt.want; private && got != want || !private && strings.Contains(got, "+") {
+				t.Errorf("%s (private addresses allowed: %v): got %q %+v, want %q", tt.name, private, got, found, want)
+			}
+		}
+		if err := index.Close(); err != nil {
+			t.Error(err)
+		}
+		pool.CloseIdle()
+	}
+	if onDomain.Routes[0].Domain == "" || mirroredImage.Image.AlwaysProxy {
+		t.Error("a check changed its package")
+	}
+}

@@ -1,0 +1,310 @@
+// Package draft shows what a package would do that is not in the catalog yet or is being
+// edited: which rules would be selected, and whether its origins have the content.
+//
+// Nothing is simulated. The rules are compiled into a separate routing table, and origins are
+// requested by the same handlers that serve downloads, with the same restriction to public
+// addresses. Nothing is recorded.
+package draft
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Server is a handler of downloads, for images or package indexes.
+type Server interface {
+	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
+}
+
+// Origins checks the origins of packages.
+type Origins struct {
+	Images, Python Server
+	Transport      http.RoundTripper // the gateway's transport, which follows no redirects
+}
+
+// Finding is the result of checking one origin.
+type Finding struct {
+	Origin string // host[:port]
+	Asked  string // requested path or image
+	Found  bool
+	Unsure bool   // it wasn't found, but clients may get it: from their network, or with their credentials
+	Text   string // a sentence
+}
+
+// Check checks whether the origins of a package have its content. sample is the tag or digest of an image or the
+// path of a file. If it is empty, any tag is sufficient, and only files whose routes have no variables are
+// checked. It returns nothing for packages without an origin. Errors: [catalog.Refusal].
+func (o *Origins) Check(ctx context.Context, p *catalog.Package, sample string) ([]Finding, error) {
+	if p.Type == catalog.NPM || p.Type == catalog.Hackage || p.Type == catalog.Event || p.Index != nil && p.Index.RepositoryURL == "" {
+		return nil, nil
+	}
+	host, err := isolatedHost(p)
+	if err != nil || host == nil {
+		return nil, err
+	}
+	ctx, cancel := bounded(ctx)
+	defer cancel()
+	var list []Finding
+	switch p.Type {
+	case catalog.Docker:
+		list = append(list, o.image(ctx, host, p, sample))
+	case catalog.Python:
+		list = append(list, o.project(ctx, host, p))
+	default:
+		return o.files(ctx, host, p, sample), nil
+	}
+	for _, m := range mirrored(p) {
+		found, err := o.Check(ctx, m, sample)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, found...)
+	}
+	return list, nil
+}
+
+// mirrored returns an image or a Python project with each of its mirrors as the only origin.
+func mirrored(p *catalog.Package) (list []*catalog.Package) {
+	if p.Image != nil {
+		for _, m := range p.Image.Mirrors {
+			registry, repository, _ := strings.Cut(m.Origin, "/")
+			list = append(list, &catalog.Package{Owner: p.Owner, Name: p.Name, Type: p.Type, Image: &catalog.Image{
+				Name: p.Image.PublicName(), Registry: registry, Repository: cmp.Or(repository, p.Image.Repository), PlainHTTP: p.Image.PlainHTTP,
+			}})
+		}
+		return list
+	}
+	for _, m := range p.Index.Mirrors {
+		list = append(list, &catalog.Package{Owner: p.Owner, Name: p.Name, Type: p.Type, Index: &catalog.PythonProject{
+			Project: p.Index.Project, RepositoryURL: m.Origin, PlainHTTP: p.Index.PlainHTTP,
+		}})
+	}
+	return list
+}
+
+// answer is a response of which only the beginning is kept in memory.
+type answer struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+const maxAnswer = 64 << 10
+
+func (a *answer) Header() http.Header { return a.header }
+
+func (a *answer) WriteHeader(status int) {
+	a.status = cmp.Or(a.status, status)
+}
+
+func (a *answer) Write(b []byte) (int, error) {
+	a.WriteHeader(http.StatusOK)
+	a.body.Write(b[:min(len(b), max(0, maxAnswer-a.body.Len()))])
+	return len(b), nil
+}
+
+// ask sends a request to a handler like a client.
+func ask(ctx context.Context, s Server, host *table.Host, method, path string, header http.Header) (a *answer) {
+	a = &answer{header: http.Header{}}
+	r, err := http.NewRequestWithContext(ctx, method, "http://"+host.Name()+path, nil)
+	if err != nil {
+		a.status = http.StatusNotFound // the path is invalid
+		return a
+	}
+	r.Header = header
+	defer func() {
+		// Handlers abort incomplete responses with this panic.
+		if v := recover(); v != nil && v != http.ErrAbortHandler { //nolint:errorlint // a sentinel that is never wrapped
+			panic(v)
+		}
+	}()
+	s.ServeHTTP(a, r, host, func(*table.Rule, func(*event.Event)) {})
+	return a
+}
+
+// manifestTypes has the media types that clients accept.
+var manifestTypes = strings.Join([]string{
+	"application/vnd.oci.image.index.v1+json", "application/vnd.oci.image.manifest.v1+json",
+	"application/vnd.docker.distribution.manifest.list.v2+json", "application/vnd.docker.distribution.manifest.v2+json",
+}, ", ")
+
+func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Package, reference string) Finding {
+	f := Finding{Origin: p.Image.Registry, Asked: p.Image.Repository}
+	method, path := http.MethodGet, "/v2/"+p.Image.PublicName()+"/tags/list"
+	if reference != "" {
+		method, path = http.MethodHead, "/v2/"+p.Image.PublicName()+"/manifests/"+url.PathEscape(reference)
+		f.Asked += ":" + reference
+		if strings.Contains(reference, ":") {
+			f.Asked = p.Image.Repository + "@" + reference
+		}
+	}
+	a := ask(ctx, o.Images, host, method, path, http.Header{"Accept": {manifestTypes}, "User-Agent": {agent}})
+	if a.status >= 300 && a.status < 400 {
+		return o.follow(ctx, f, a.header.Get("Location"))
+	}
+	if a.status >= http.StatusInternalServerError && method == http.MethodHead {
+		// Responses to HEAD have no body with the reason.
+		a = ask(ctx, o.Images, host, http.MethodGet, path, http.Header{"Accept": {manifestTypes}, "User-Agent": {agent}})
+	}
+	switch {
+	case a.status == http.StatusOK:
+		f.Found = true
+		f.Text = "Image found."
+		var list struct{ Tags []string }
+		if reference == "" && json.Unmarshal(a.body.Bytes(), &list) == nil && len(list.Tags) > 0 {
+			f.Text = "Image found, with the tag " + list.Tags[len(list.Tags)-1] + "."
+		}
+	case a.status == http.StatusNotFound && reference != "":
+		f.Text = "The registry has no image with this name and tag. Check both."
+	case a.status == http.StatusNotFound:
+		f.Text = "The registry has no image with this name."
+	case a.status == http.StatusUnauthorized || a.status == http.StatusForbidden:
+		f.Unsure = p.Image.AllowPrivatePulls || p.Image.ServeStored
+		f.Text = "The registry requires credentials: the image is private, or its name is wrong."
+	case a.status == http.StatusTooManyRequests:
+		f.Text = "The registry’s rate limit is reached. Try again later."
+	default:
+		f.Text = sentence(words(a), "The registry sent an unexpected response.")
+	}
+	return f
+}
+
+// words returns the message of a registry's error (OCI distribution specification, "error codes").
+func words(a *answer) string {
+	var body struct {
+		Errors []struct{ Message string }
+	}
+	if json.Unmarshal(a.body.Bytes(), &body) != nil || len(body.Errors) == 0 {
+		return ""
+	}
+	return body.Errors[0].Message
+}
+
+func sentence(s, otherwise string) string {
+	return cmp.Or(text.Sentence(s), otherwise)
+}
+
+func (o *Origins) project(ctx context.Context, host *table.Host, p *catalog.Package) Finding {
+	f := Finding{Origin: origin.HostOf(p.Index.RepositoryURL), Asked: p.Index.Project}
+	a := ask(ctx, o.Python, host, http.MethodGet, "/simple/"+p.Index.Project+"/",
+		http.Header{"Accept": {"application/vnd.pypi.simple.v1+json"}, "User-Agent": {agent}})
+	switch a.status {
+	case http.StatusOK:
+		f.Found = true
+		f.Text = "Project found."
+	case http.StatusNotFound:
+		f.Text = "The index has no project with this name."
+	default:
+		// The handler would only say to try again later. Here the user needs the reason.
+		return o.follow(ctx, f, p.Index.RepositoryURL+p.Index.Project+"/")
+	}
+	return f
+}
+
+// files requests the sample's file from each of its origins. Without a sample, it requests the files whose routes
+// have no variables.
+func (o *Origins) files(ctx context.Context, host *table.Host, p *catalog.Package, sample string) []Finding {
+	var paths []string
+	if sample != "" {
+		paths = append(paths, sample)
+	} else {
+		for i := range p.Routes {
+			if r := &p.Routes[i]; r.OutgoingURL != nil && (r.Kind == "" || r.Kind == catalog.TemplateRoute) && !strings.Contains(r.IncomingPath, "{") {
+				paths = append(paths, r.IncomingPath)
+			}
+		}
+	}
+	var out []Finding
+	for _, path := range paths[:min(len(paths), maxFiles)] {
+		path, query, _ := strings.Cut(path, "?")
+		m := new(table.Match)
+		if !host.Match(path, query, m) {
+			out = append(out, Finding{Asked: path, Text: "No route matches this path."})
+			continue
+		}
+		for i := range m.Rule.Route.Origins() {
+			location, at, err := m.Expand(i)
+			if err != nil {
+				out = append(out, Finding{Asked: path, Text: "This path can’t be redirected: " + err.Error() + "."})
+				continue
+			}
+			out = append(out, o.follow(ctx, Finding{Origin: at, Asked: location}, location))
+		}
+	}
+	return out
+}
+
+const (
+	maxFiles = 5
+	maxHops  = 8
+	agent    = "tallygate-check"
+)
+
+// follow requests a URL and follows redirects.
+func (o *Origins) follow(ctx context.Context, f Finding, address string) Finding {
+	status, err := o.status(ctx, http.MethodHead, address)
+	if err == nil && (status == http.StatusMethodNotAllowed || status == http.StatusForbidden || status == http.StatusNotImplemented) {
+		// Some object stores sign URLs only for GET.
+		status, err = o.status(ctx, http.MethodGet, address)
+	}
+	f.Unsure = errors.Is(err, origin.ErrPrivateAddress) || status == http.StatusUnauthorized
+	switch {
+	case errors.Is(err, origin.ErrPrivateAddress):
+		f.Text = "The server has a private IP address, and the gateway connects only to public ones."
+	case errors.Is(err, origin.ErrUnresolved):
+		f.Text = "The gateway can’t look up this host. If only your proxy can, an operator has to allow it with --allow-private-origins."
+	case errors.Is(err, origin.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
+		f.Text = "The server didn’t respond in time."
+	case err != nil:
+		f.Text = "The server can’t be reached. Check the host name."
+	case status < 300:
+		f.Found, f.Text = true, "File found."
+	case status == http.StatusNotFound || status == http.StatusGone:
+		f.Text = "The server has no file at this URL."
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		f.Text = "The server denies access without credentials."
+	default:
+		f.Text = fmt.Sprintf("The server responded with status %d.", status)
+	}
+	return f
+}
+
+func (o *Origins) status(ctx context.Context, method, address string) (int, error) {
+	r, err := http.NewRequestWithContext(ctx, method, address, nil)
+	if err != nil {
+		return 0, err
+	}
+	r.Header.Set("User-Agent", agent)
+	if method == http.MethodGet {
+		r.Header.Set("Range", "bytes=0-0")
+	}
+	for range maxHops {
+		resp, err := o.Transport.RoundTrip(r)
+		if err != nil {
+			return 0, err
+		}
+		_, _ = io.CopyN(io.Discard, resp.Body, 1<<10) // so that the connection can be reused
+		_ = resp.Body.Close()
+		if !origin.IsRedirect(resp.StatusCode) {
+			return resp.StatusCode, nil
+		}
+		if r, err = origin.Next(resp); err != nil {
+			return 0, err
+		}
+	}
+	return 0, origin.ErrBadRedirect
+}

@@ -1,0 +1,138 @@
+package draft
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+func TestJudgeAsksNoPrivateAddressUnlessAllowed(t *testing.T) {
+	var asked atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Store(true) }))
+	defer server.Close()
+	at := strings.TrimPrefix(server.URL, "http://")
+	image := &catalog.Package{ID: "i", Owner: "acme", Name: "app", Type: catalog.Docker, Image: &catalog.Image{Registry: at, Repository: "acme/app", PlainHTTP: true}}
+	image.Withdrawn = []catalog.Withdrawal{{Version: "0.9", Reason: "broken"}}
+	image.Advisories = []catalog.Advisory{{ID: "GHSA-1", Affected: "< 0.9"}}
+	const pull = "https://get.example/v2/acme/app/manifests/1"
+	for name, e := range map[string]table.Explanation{
+		"file":       {URL: "https://get.example/a", Package: file(), Location: server.URL + "/a%20b+c?v=1"},
+		"image":      {URL: pull, Package: image},
+		"odd URL":    {URL: "https://get.example/a", Package: file(), Location: server.URL + "/日本/%7Bx%7D/a:b@c,d?v=1&w=%2F#top"},
+		"collection": {URL: pull, Collection: &catalog.Collection{Owner: "acme", Registry: at, PlainHTTP: true}},
+	} {
+		for _, allowed := range []bool{false, true} {
+			asked.Store(false)
+			pool := origin.New(origin.Options{AllowPrivate: allowed, HeaderTimeout: time.Minute})
+			origins := &Origins{Images: container.New(container.Options{Origins: pool}), Transport: pool.Transport()}
+			patiently := func(_ context.Context, p *catalog.Package, sample string) ([]Finding, error) {
+				return origins.Check(t.Context(), p, sample)
+			}
+			v := Judge(t.Context(), e, patiently, (*catalog.Package).Withdrawal)
+			pool.CloseIdle()
+			if asked.Load() != allowed || (v.Outcome == Works) != allowed {
+				t.Errorf("%s, allowed: %t: got %+v, asked: %t", name, allowed, v, asked.Load())
+			}
+		}
+	}
+}
+
+// network has a status for the path or repository that is named like it, and other behavior for some words.
+type network struct{}
+
+func (network) RoundTrip(r *http.Request) (*http.Response, error) {
+	name := r.URL.Path[1:]
+	if err := map[string]error{"unresolved": origin.ErrUnresolved, "private": origin.ErrPrivateAddress, "slow": origin.ErrTimeout}[name]; err != nil {
+		return nil, err
+	}
+	if name == "hangs" {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	status, _ := strconv.Atoi(name)
+	if (name == "405" || name == "501") && r.Method == http.MethodGet && r.Header.Get("Range") == "bytes=0-0" {
+		status = http.StatusPartialContent
+	}
+	return &http.Response{StatusCode: status, Header: http.Header{"Location": {name}}, Body: http.NoBody, Request: r}, nil
+}
+
+func (network) ServeHTTP(w http.ResponseWriter, r *http.Request, _ *table.Host, _ func(*table.Rule, func(*event.Event))) {
+	status, _ := strconv.Atoi(strings.Split(r.URL.Path, "/")[2])
+	w.Header().Set("Location", "https://storage.test/410")
+	if w.WriteHeader(status); r.Method == http.MethodGet {
+		fmt.Fprint(w, `{"tags": ["1", "2"], "errors": [{"message": "the registry is down"}]}`)
+	}
+}
+
+func TestVerdicts(t *testing.T) {
+	download := func(name string) table.Explanation {
+		return table.Explanation{URL: "https://get.test/x", Package: file(), Location: "https://o.test/" + name}
+	}
+	pull := func(name, rest string, change ...func(*catalog.Image)) table.Explanation {
+		p := &catalog.Package{Owner: "acme", Name: "app", Type: catalog.Docker, Image: &catalog.Image{Registry: "cr.test", Repository: name}}
+		p.Withdrawn = []catalog.Withdrawal{{Version: "0.9", Reason: "Broken"}}
+		for _, change := range change {
+			change(p.Image)
+		}
+		return table.Explanation{URL: "https://get.test/v2/" + name + rest, Package: p}
+	}
+	for want, e := range map[string]table.Explanation{
+		"works o.test/200: o.test has just answered. File found.": download("200"),
+		"works o.test/405": download("405"),
+		"works o.test/501": download("501"),
+		"fails o.test/slow: o.test: The server didn’t respond":                       download("slow"),
+		"fails cr.test/403:1: cr.test: The registry requires":                        pull("403", "/manifests/1"),
+		"fails cr.test/404:1: cr.test: The registry has no image with this name and": pull("404", "/manifests/1"),
+		"fails cr.test/404: cr.test: The registry has no image with this name.":      pull("404", "/tags/list"),
+		"unsure cr.test/401: The registry requires": {URL: "https://get.test/v2/401/blobs/x", Collection: &catalog.Collection{
+			Owner: "acme", Registry: "cr.test", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true},
+		}},
+		"fails o.test/404: o.test: The server has no file":        download("404"),
+		"fails o.test/403: o.test: The server denies access":      download("403"),
+		"unsure o.test/401: The server denies access":             download("401"),
+		"fails o.test/500: o.test: The server responded with":     download("500"),
+		"fails o.test/302: o.test: The server can’t be reached":   download("302"),
+		"fails o.test/hangs: o.test: The server didn’t respond":   download("hangs"),
+		"fails o.test/unresolved: o.test: The gateway can’t look": download("unresolved"),
+		"unsure o.test/private: The server has a private":         download("private"),
+		"unsure o.test/{: ": download("{"),
+		"works : The gateway answers it without an origin.": {URL: "https://get.test/x", Package: file()},
+		"fails : No route.":                                                          {Fails: true, Failure: "No route."},
+		"fails : app 0.9 was withdrawn: Broken":                                      pull("200", "/manifests/0.9"),
+		"works cr.test/200:1: cr.test has just answered. Image":                      pull("200", "/manifests/1"),
+		"works cr.test/200@sha256:0":                                                 pull("200", "/manifests/sha256:0"),
+		"works cr.test/200: cr.test has just answered. Image found, with the tag 2.": pull("200", "/tags/list"),
+		"fails cr.test/307:1: cr.test: The server has no file":                       pull("307", "/manifests/1"),
+		"fails cr.test/401:1: cr.test: The registry requires":                        pull("401", "/manifests/1"),
+		"unsure cr.test/401:1: The registry requires":                                pull("401", "/manifests/1", func(i *catalog.Image) { i.AllowPrivatePulls = true }),
+		"fails cr.test/429:1: cr.test: The registry’s rate limit":                    pull("429", "/manifests/1"),
+		"fails cr.test/502:1: cr.test: The registry is down.":                        pull("502", "/manifests/1"),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			origins, began := &Origins{Images: network{}, Transport: network{}}, time.Now()
+			v := Judge(t.Context(), e, origins.Check, (*catalog.Package).Withdrawal)
+			if got := fmt.Sprintf("%s %s: %s", v.Outcome, v.LeadsTo, v.Detail); !strings.HasPrefix(got, want) || time.Since(began) > 5*time.Second {
+				t.Errorf("got %q after %s, want %q", got, time.Since(began), want)
+			}
+		})
+	}
+	atMirror := func(context.Context, *catalog.Package, string) ([]Finding, error) {
+		return []Finding{{Found: true}, {Origin: "copy.test"}}, nil
+	}
+	if v := Judge(t.Context(), pull("200", "/manifests/1"), atMirror, (*catalog.Package).Withdrawal); v.Outcome != Unsure || v.Title != "This pull fails at a mirror." {
+		t.Errorf("got %+v", v)
+	}
+}

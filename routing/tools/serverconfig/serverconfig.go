@@ -1,0 +1,199 @@
+// Package serverconfig writes a routing table as the configuration of another web server, Caddy or nginx,
+// so that the addresses of downloads keep working without Tallygate.
+//
+// Each host becomes a list of regular expressions for the path and query of a request, in the order
+// in which the gateway tries its rules. The first that matches has the response, usually a
+// redirect. Images are proxied, because clients don't send their tokens to the host of a redirect.
+// What a configuration can't express is listed in its first lines; see [Differences].
+package serverconfig
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Formats are the configurations that can be written.
+var Formats = []string{"caddy", "nginx"}
+
+// Options configure [Write].
+type Options struct {
+	Format string // one of Formats
+
+	// Owners are those whose hosts are written. If nil, all are, including those under the base
+	// domain, which belong to the cluster's operator.
+	Owners []string
+
+	// TokenServer returns where clients get tokens for a repository, or an empty realm if they
+	// need none: see [container.TokenServers]. It is called once for each registry.
+	TokenServer func(ctx context.Context, registry, repository string) (realm, service string, err error)
+}
+
+// site is a host of the configuration.
+type site struct {
+	name      string
+	responses []response
+	exprs     map[string]bool // of responses
+	images    []image
+	tokens    []response // to requests for tokens, if some images require one
+}
+
+// response is the response to requests whose path and query match an expression.
+type response struct {
+	about string // the rule
+	expr  string
+	code  string // of the status; found: 302, or 307 for methods other than GET and HEAD
+	text  string // URL of a redirect, or body. $1 to $9 are groups of the expression
+}
+
+const found = "found"
+
+// image is a repository, or several that a collection matches.
+type image struct {
+	about      string
+	expr       string // path; group 1: the name, group 2: the path in the repository
+	registry   string // URL without a path
+	repository string // $1: the name
+	token      bool
+	gone       string // if set, the body of a response with status 410
+}
+
+// writer collects the sites and their differences from the gateway.
+type writer struct {
+	opts        Options
+	ctx         context.Context
+	sites       []*site
+	differences []string
+	listed      map[string]bool  // the differences
+	realms      map[string]realm // by registry
+}
+
+// Write writes the configuration. The only errors are an unknown format and those of w.
+func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error {
+	if !slices.Contains(Formats, o.Format) {
+		return fmt.Errorf("%q is not a format; use %s", o.Format, strings.Join(Formats, " or "))
+	}
+	w := &writer{opts: o, ctx: ctx, listed: map[string]bool{}, realms: map[string]realm{}}
+	for _, h := range t.Hosts() {
+		switch {
+		case h.Kind() == table.StaticHost, h.Kind() == table.BaseHost: // these hosts need a node
+		case o.Owners != nil && !slices.Contains(o.Owners, h.Owner()):
+		case o.Owners != nil && h.Kind() != table.CustomHost:
+			if len(h.Rules()) > 0 {
+				w.differ(h.Name(), "not included, because it belongs to the operator of the gateway; tell its users your own domain")
+			}
+		default:
+			w.host(h)
+		}
+	}
+	b := bufio.NewWriter(out)
+	fmt.Fprintf(b, "%s%s configuration for the addresses of a Tallygate catalog.\n", comment, map[string]string{"caddy": "Caddy", "nginx": "nginx"}[o.Format])
+	fmt.Fprintf(b, "%sNothing is counted, so there are no badges. Downloads always go to the first origin.\n", comment)
+	fmt.Fprintf(b, "%sPaths reach the origin as clients encode them. Amazon S3 reads a + in them as a space.\n", comment)
+	fmt.Fprintf(b, "%sIn URLs, \"latest\" isn't replaced by the newest version.\n", comment)
+	fmt.Fprintf(b, "%sAddresses with a doubled slash aren't served.\n", comment)
+	if len(w.differences) > 0 {
+		fmt.Fprintf(b, "#\n%sOther differences:\n", comment)
+		for _, d := range w.differences {
+			fmt.Fprintf(b, "%s%s\n", difference, d)
+		}
+	}
+	if o.Format == "nginx" {
+		w.nginx(b)
+	} else {
+		w.caddy(b)
+	}
+	return b.Flush()
+}
+
+const (
+	comment    = "# "
+	difference = comment + "- "
+)
+
+// Differences returns what a configuration lists as different from the gateway.
+func Differences(config string) (list []string) {
+	for line := range strings.Lines(config) {
+		if !strings.HasPrefix(line, "#") {
+			break
+		}
+		if d, ok := strings.CutPrefix(line, difference); ok {
+			list = append(list, strings.TrimSuffix(d, "\n"))
+		}
+	}
+	return list
+}
+
+// differ adds a difference between the configuration and the gateway.
+func (w *writer) differ(what, how string) {
+	if d := oneLine(what + ": " + how); !w.listed[d] {
+		w.listed[d] = true
+		w.differences = append(w.differences, d)
+	}
+}
+
+// oneLine removes line breaks from a text, which would end the comment.
+func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
+
+// host adds a host. Its rules come in the order of table.RuleKind; only the package index is
+// tried before the rest of the paths below /simple/.
+func (w *writer) host(h *table.Host) {
+	s := &site{name: h.Name(), exprs: map[string]bool{}}
+	if h.HasPixels() {
+		s.add(response{about: "tracking pixels", expr: "^/a[.]png[?](?:.*&)?x-pxid=", code: "204"})
+	}
+	var later []response // after the package index
+	index := false
+	for _, r := range h.Rules() {
+		if r.HasMirrors() {
+			w.differ(r.String(), "all clients get the general origin; mirrors are not used")
+		}
+		switch r.Kind {
+		case table.ImageRule, table.CollectionRule:
+			w.image(s, r)
+			continue
+		case table.PythonRule:
+			index = true
+			w.project(s, r)
+			continue
+		}
+		list, err := w.route(r)
+		if err != nil {
+			w.differ(r.String(), err.Error())
+			continue
+		}
+		if h.HasPython() && !r.BelowSimple() {
+			later = append(later, list...)
+		} else {
+			s.add(list...)
+		}
+	}
+	if index {
+		s.add(projects(h), response{about: "other Python projects", expr: "^/simple(?:[/?]|$)", code: "404"})
+	}
+	s.add(later...)
+	if slices.ContainsFunc(s.images, func(i image) bool { return i.token }) {
+		s.responses = slices.Concat(s.tokens, s.responses)
+	} else {
+		s.tokens = nil
+	}
+	w.sites = append(w.sites, s)
+}
+
+// add adds responses, except for those whose expression already has one.
+func (s *site) add(list ...response) {
+	for _, r := range list {
+		if !s.exprs[r.expr] {
+			s.exprs[r.expr] = true
+			s.responses = append(s.responses, r)
+		}
+	}
+}
+
+var errGroups = errors.New("not included, because it has more than nine variables")

@@ -1,0 +1,86 @@
+package serverconfig
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+const gone = "410"
+
+var (
+	// unsafeText matches all characters that may mean something to Caddy, nginx or a browser.
+	unsafeText = regexp.MustCompile(`[^A-Za-z0-9 .,:-]`)
+
+	// exprTokens matches what may contain a parenthesis in an expression: escapes, classes, and groups' ends.
+	exprTokens = regexp.MustCompile(`\\.|\[\^?\]?(?:\\.|[^\]])*\]|\(\??|\)`)
+)
+
+// goneText returns the body of a response for a withdrawn version, as HTML. To a shell, it is a comment.
+func goneText(p *catalog.Package, w *catalog.Withdrawal) string {
+	return "# " + unsafeText.ReplaceAllStringFunc(releases.Withdrawn(p, w), func(c string) string { return fmt.Sprintf("&#%d;", []rune(c)[0]) })
+}
+
+// withdrawals yields an expression for each withdrawn version of a rule's package, and its text.
+func withdrawals(r *table.Rule) func(yield func(expr, text string) bool) {
+	return func(yield func(expr, text string) bool) {
+		for i := 0; r.Package != nil && i < len(r.Package.Withdrawn); i++ {
+			w := &r.Package.Withdrawn[i]
+			expr := strings.NewReplacer(".", "[.]", "+", "(?:[+_]|%2B)", "!", "(?:!|%21)").Replace(catalog.BareVersion(w.Version))
+			if w.UndoneAt.IsZero() && !yield("(?i:v?"+expr+")", goneText(r.Package, w)) {
+				return
+			}
+		}
+	}
+}
+
+// withdrawn returns the responses for the withdrawn versions that one expression of a route matches.
+func (w *writer) withdrawn(r *table.Rule, m match) (list []response) {
+	_, tag, _ := releases.Locate(*r.Route.OutgoingURL)
+	if _, fixed := releases.SplitTag(tag); r.Package.Withdrawal(fixed) != nil {
+		return []response{{about: r.String(), expr: m.expr + end(m), code: gone, text: goneText(r.Package, r.Package.Withdrawal(fixed))}}
+	}
+	named := slices.IndexFunc(m.groups, func(name string) bool { return name == variables.Version || r.Overrides[name] == variables.Version })
+	for version, text := range withdrawals(r) {
+		for i, name := range m.groups {
+			value, other := version, "[^?/&]*"
+			if name == "*" || slices.Contains(m.slashes, name) || strings.Contains(r.Route.IncomingPath, "{+"+name+"}") {
+				other = "[^?]*"
+			}
+			if named < 0 {
+				value = "(?:" + other + "[-_/@])?" + version + "(?:(?:/|[-_.][A-Za-z])" + other + ")?"
+				w.differ(r.String(), "all addresses with a withdrawn version in a variable get 410, also pages and its pre-releases")
+			} else if i != named {
+				continue
+			}
+			list = append(list, response{about: r.String(), expr: replaceGroup(m.expr, i, value) + end(m), code: gone, text: text})
+		}
+	}
+	return list
+}
+
+// replaceGroup returns an expression in which a capturing group, counted from 0, has another content.
+func replaceGroup(expr string, n int, content string) string {
+	start, depth := 0, 0
+	for _, at := range exprTokens.FindAllStringIndex(expr, -1) {
+		switch token := expr[at[0]:at[1]]; {
+		case depth == 0 && token == "(":
+			if n--; n < 0 {
+				start, depth = at[1], 1
+			}
+		case depth > 0 && token[0] == '(':
+			depth++
+		case depth > 0 && token == ")":
+			if depth--; depth == 0 {
+				return expr[:start] + content + expr[at[0]:]
+			}
+		}
+	}
+	panic("static: an expression lacks a group: " + expr)
+}

@@ -1,0 +1,302 @@
+package pagetest
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha1"
+	"encoding/base32"
+	"encoding/binary"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/access/providertest"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/page"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// enrolling begins to set up an authenticator app for the operator.
+func enrolling(o *fake.World) {
+	if err := o.Access.BeginFactor(context.Background(), access.Visit{}, o.SignIn(fake.Operator), fake.Password); err != nil {
+		panic(err)
+	}
+}
+
+// appCode returns the code that an authenticator app shows for a key (RFC 6238).
+func appCode(t *testing.T, key string) string {
+	t.Helper()
+	secret, err := base32.StdEncoding.DecodeString(strings.ReplaceAll(key, " ", ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mac := hmac.New(sha1.New, secret)
+	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(fake.Clock().Unix()/30)))
+	sum := mac.Sum(nil)
+	return fmt.Sprintf("%06d", binary.BigEndian.Uint32(sum[sum[19]&15:])&0x7fffffff%1e6)
+}
+
+func cookieNamed(r *http.Response, name string) *http.Cookie {
+	for _, c := range r.Cookies() {
+		if c.Name == name {
+			return c
+		}
+	}
+	return nil
+}
+
+func password(name, password string) url.Values {
+	return url.Values{"name": {name}, "password": {password}, "next": {"/people"}}
+}
+
+func TestSignInWithAPassword(t *testing.T) {
+	s := open(t, nil)
+	s.leadsTo(s.post("/sign-in", password("acme", fake.Password), "User-Agent", "Mozilla/5.0 (iPhone) Safari/604.1"), "/people")
+	s.see("/account").want("Signed in as acme", "Safari on iPhone this browser")
+}
+
+func TestFailedSignInsGiveTheSameError(t *testing.T) {
+	s := open(t, nil)
+	for _, form := range []url.Values{password("acme", "wrong"), password("nobody", fake.Password), password("acme", "")} {
+		answer := s.post("/sign-in", form)
+		d := parsed(t, answer)
+		equal(t, "status, cookies, message, name and password",
+			[]any{answer.StatusCode, len(answer.Cookies()), d.text("#refused"), d.attr("#name", "value"), d.attr("#password", "value")},
+			[]any{http.StatusForbidden, 0, "The name or password is wrong.", form.Get("name"), ""})
+	}
+}
+
+func TestSignInAttemptsAreLimitedByAddress(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Manage.Address = func(r *http.Request) netip.Addr {
+			return netip.MustParseAddr(cmp.Or(r.Header.Get("From"), "192.0.2.1"))
+		}
+	})
+	for guesses := 0; s.post("/sign-in", password("acme", "wrong")).StatusCode != http.StatusTooManyRequests; guesses++ {
+		if guesses == 30 {
+			t.Fatal("guessing isn't limited")
+		}
+	}
+	s.submit("/sign-in", password("acme", fake.Password), http.StatusTooManyRequests).want("Too many attempts. Wait ")
+	s.leadsTo(s.post("/sign-in", password("acme", fake.Password), "From", "192.0.2.2"), "/people")
+	s.leadsTo(s.post("/sign-in", password("acme", fake.Password)), "/people") // this browser is known by now
+}
+
+func TestSignInWithACode(t *testing.T) {
+	s := open(t, func(o *fake.World) { o.Store.RequireCode(fake.Operator) })
+	code := func(code string) url.Values { return url.Values{"code": {code}, "next": {"/people"}} }
+	s.leadsTo(s.get("/sign-in/code?next=/people"), "/sign-in?next=%2Fpeople") // the password comes first
+	s.leadsTo(s.post("/sign-in/code", code(fake.RecoveryCode)), "/sign-in?next=%2Fpeople")
+
+	s.leadsTo(s.post("/sign-in", password(fake.Operator, fake.Password)), "/sign-in/code?next=%2Fpeople")
+	s.leadsTo(s.get("/account"), "/sign-in?next=%2Faccount")
+	equal(t, "autocomplete", s.see("/sign-in/code?next=/people").attr("#code", "autocomplete"), "one-time-code")
+	s.submit("/sign-in/code", code("000000"), http.StatusForbidden).want("That code is wrong")
+	right := s.leadsTo(s.post("/sign-in/code", code(strings.ReplaceAll(fake.RecoveryCode, "-", " "))), "/people")
+	if c := cookieNamed(right, page.PendingCookie); c == nil || c.MaxAge >= 0 {
+		t.Errorf("the cookie for the second step isn't deleted: %v", c)
+	}
+	s.see("/cluster")
+}
+
+func TestSignInReplacesTheSession(t *testing.T) {
+	s := open(t, nil)
+	planted := s.opts.SignIn(fake.Member)
+	s.leadsTo(s.post("/sign-in", url.Values{"token": {fake.OperatorToken}}, "Cookie", "tallygate="+planted), "/")
+	s.see("/cluster")
+	if _, ok := s.opts.Access.Authenticate(planted); ok {
+		t.Error("the old session is still valid")
+	}
+}
+
+func TestSessionSecretsAreRotated(t *testing.T) {
+	s := open(t, nil)
+	before := s.opts.SignIn(fake.Member)
+	session := *s.view().SessionByHash(access.Hash(before))
+	session.RotatedAt = session.RotatedAt.Add(-access.RotateAfter - time.Minute)
+	s.opts.Store.Must(catalog.Op{Session: &session})
+
+	// A stream can't be relied on to deliver a cookie.
+	equal(t, "cookies of a stream", len(s.get("/live", "Cookie", "tallygate="+before).Cookies()), 0)
+	answer := s.post("/people/organizations", url.Values{"name": {"x"}}, "Cookie", "tallygate="+before)
+	if after := cookieNamed(s.leadsTo(answer, "/organizations/x?done=founded"), page.SessionCookie); after == nil || after.Value == before {
+		t.Fatalf("cookie %v", after)
+	}
+	again := s.get("/account")
+	equal(t, "status and cookies of the next request", [2]int{again.StatusCode, len(again.Cookies())}, [2]int{http.StatusOK, 0})
+}
+
+func TestSignInWithAnIdentityProvider(t *testing.T) {
+	p := providertest.New(t)
+	s := open(t, func(o *fake.World) {
+		o.Access = o.Store.Control(access.ProviderOptions{
+			Issuer: p.Server.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret,
+			RedirectURL: func() string { return providertest.ReturnURL }, Client: &http.Client{Transport: p.Client.Transport},
+		})
+	})
+	equal(t, "the link", s.see("/sign-in?next=/packages").link("Sign in with 127.0.0.1"), "/sign-in/openid?next=%2fpackages")
+	// The pages are open under another name than the one to which the provider redirects.
+	const start = "/sign-in/openid?moved=1&next=%2Fpackages"
+	equal(t, "sent to", s.get("/sign-in/openid?next=/packages").Header.Get("Location"), "https://gate.example.org"+start)
+	s.leadsTo(s.get("/sign-in/openid?next=/"+strings.Repeat("x", 800)), "https://gate.example.org/sign-in/openid?moved=1&next=%2F") // too long for a cookie
+	abandoned := s.get(start).Cookies()[0].Name
+	for range 2 {
+		s.get(start)
+	}
+	to := s.get(start)
+	target := to.Header.Get("Location")
+	if !strings.HasPrefix(target, p.Server.URL) {
+		t.Fatalf("%s to %q", to.Status, target)
+	}
+	if c := to.Cookies()[0]; !c.HttpOnly || c.SameSite != http.SameSiteLaxMode || c.MaxAge < 300 {
+		t.Errorf("cookie %v, want one that lasts while the user types a password", c)
+	}
+	otherTab := s.get(start)
+	if c := cookieNamed(otherTab, abandoned); c == nil || c.MaxAge >= 0 {
+		t.Errorf("the cookie of the oldest sign-in isn't deleted: %v", c)
+	}
+	back := "/sign-in/openid/return?" + p.SignIn(target, "kim").Encode()
+	stolen := open(t, nil).get(back)
+	if stolen.StatusCode != http.StatusForbidden || !parsed(t, stolen).says("started in another browser") {
+		t.Errorf("response in another browser: %s", stolen.Status)
+	}
+	for _, back := range []string{back, "/sign-in/openid/return?" + p.SignIn(otherTab.Header.Get("Location"), "kim").Encode()} {
+		if answer := s.get(back); answer.StatusCode != http.StatusSeeOther || answer.Header.Get("Location") != "/packages" {
+			t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
+		}
+	}
+	s.see("/account").want("Signed in as kim")
+	if again := s.get(back); again.Header.Get("Location") != "/" {
+		t.Errorf("response after the Back button: %s, want the first page", again.Status)
+	}
+}
+
+func TestWithoutAnIdentityProvider(t *testing.T) {
+	s := open(t, func(o *fake.World) { o.Access = access.New(access.Options{Catalog: o.Store}) })
+	s.page("/sign-in/openid", http.StatusNotFound)
+	s.page("/sign-in/openid/return?state=x", http.StatusNotFound)
+	s.see("/sign-in").lacks("Sign in with 127")
+}
+
+func TestChangePassword(t *testing.T) {
+	s := open(t, nil).signIn("/sign-in", password(fake.Member, fake.Password))
+	other := s.visitor().as(fake.Member)
+	for field, c := range map[string]struct{ current, password, says string }{
+		"#current":      {"", "a new long password", "not your current password"},
+		"#new-password": {fake.Password, "short", "too short"},
+	} {
+		d := s.submit("/account/password", url.Values{"current": {c.current}, "password": {c.password}}, http.StatusUnprocessableEntity)
+		equal(t, field+" is invalid", d.want(c.says).attr(field, "aria-invalid"), "true")
+	}
+	changed := s.post("/account/password", url.Values{"current": {fake.Password}, "password": {"a new long password"}})
+	equal(t, "the browser stays known", cookieNamed(changed, page.DeviceCookie) != nil, true)
+	s.see(changed.Header.Get("Location")).want("All other sessions have ended")
+	other.page("/account", http.StatusSeeOther)
+}
+
+func TestAuthenticatorApp(t *testing.T) {
+	s := open(t, nil).signIn("/sign-in", password(fake.Member, fake.Password))
+	s.submit("/account/factor", url.Values{"current": {fake.Password}}, http.StatusSeeOther)
+	s.submit("/account/factor/remove", url.Values{"cancel": {"yes"}}, http.StatusSeeOther).want("was not turned on")
+	d := s.submit("/account/factor", url.Values{"current": {fake.Password}}, http.StatusSeeOther)
+	equal(t, "length of the key, and QR codes", [2]int{len(d.text(".key")), len(d.all(".qr"))}, [2]int{39, 1})
+	s.submit("/account/factor/confirm", url.Values{"code": {"1"}}, http.StatusUnprocessableEntity)
+	codes := strings.Fields(s.submit("/account/factor/confirm", url.Values{"code": {appCode(t, d.text(".key"))}}, http.StatusOK).text("#secret"))
+	equal(t, "recovery codes", len(codes), 10)
+	s.see("/account").want("On · 10 recovery codes left").lacks(codes...)
+	s.submit("/account/factor/remove", url.Values{"current": {fake.Password}, "code": {codes[0]}}, http.StatusSeeOther).want("Two-step sign-in is off.", "Protect your account with a code")
+}
+
+func TestEndSessions(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	first, second := s.opts.SignIn(fake.Member), s.visitor().as(fake.Member)
+	for _, form := range []url.Values{{"id": {"somebody's"}}, nil} {
+		s.submit("/account/sessions/end", form, http.StatusUnprocessableEntity).want("no longer exists", "Chrome on Linux")
+	}
+	s.submit("/account/sessions/end", url.Values{"id": {s.view().SessionByHash(access.Hash(first)).ID}}, http.StatusSeeOther).lacks("Chrome on Linux")
+	second.see("/account")
+	s.submit("/account/sessions/end", url.Values{"others": {"1"}}, http.StatusSeeOther)
+	second.page("/account", http.StatusSeeOther)
+}
+
+func TestTokensAreShownOnce(t *testing.T) {
+	now := fake.Now
+	s := open(t, func(o *fake.World) { o.Now = func() time.Time { return now } }).as(fake.Member)
+	form := func(name, days string, scopes ...string) url.Values {
+		return url.Values{"token_name": {name}, "scope": scopes, "days": {days}}
+	}
+	for _, wrong := range []url.Values{form("", "30", "read"), form("ci", "30"), form("ci", "-1", "read"), form("ci", "3651", "read"), form("ci", "", "read")} {
+		s.submit("/account/tokens", wrong, http.StatusUnprocessableEntity)
+	}
+	for days, end := range map[string]time.Time{"30": fake.Now.AddDate(0, 0, 30), "0": {}} {
+		now = fake.Now
+		secret := s.submit("/account/tokens", form(" deploy ", days, "read", "write"), http.StatusOK).text("#secret")
+		token := s.view().TokenByHash(access.Hash(secret))
+		equal(t, "token", []any{token.Name, token.Scopes, token.ExpiresAt}, []any{"deploy", []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}, end})
+		s.see("/account").want("deploy", "read, write").lacks("tgt_", "xpired")
+		now = now.AddDate(0, 0, 30)
+		equal(t, "shown as expired", s.see("/account").says("xpired"), days != "0")
+		s.submit("/account/tokens/end", url.Values{"id": {token.ID}}, http.StatusSeeOther).lacks("deploy")
+		s.submit("/account/tokens/end", url.Values{"id": {token.ID}}, http.StatusUnprocessableEntity)
+	}
+}
+
+func TestInvitationsCreateAccounts(t *testing.T) {
+	s := open(t, nil)
+	const path = "/invitation?secret=" + fake.InvitationLink
+	form := func(name, password string) url.Values {
+		return url.Values{"secret": {fake.InvitationLink}, "name": {name}, "password": {password}}
+	}
+	for range 3 { // link previews must not use it up
+		equal(t, "link for users who have an account", s.see(path).want("Join nova").link("ign in"), "/sign-in?next="+url.QueryEscape(path))
+	}
+	for field, wrong := range map[string]url.Values{"#name": form("acme", "a long enough one"), "#password": form("lou", "short")} {
+		d := s.submit("/invitation", wrong, http.StatusUnprocessableEntity)
+		equal(t, field+" is invalid, and the name is kept", [2]string{d.attr(field, "aria-invalid"), d.attr("#name", "value")}, [2]string{"true", wrong.Get("name")})
+	}
+	s.leadsTo(s.post("/invitation", form("lou", "a long enough one")), "/")
+	s.see(path).want("Signed in as lou", "no longer valid")
+}
+
+func TestAcceptInvitationWhileSignedIn(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	form := s.see("/invitation?secret=" + fake.InvitationLink).want("Join as acme").fields("main")
+	s.leadsTo(s.post("/invitation", form), "/")
+	equal(t, "role", s.view().Role(fake.MemberID, "nova"), catalog.RoleAdmin)
+	s.submit("/invitation", form, http.StatusForbidden)
+}
+
+func TestAccountFormsRequireASessionAndTheSameOrigin(t *testing.T) {
+	paths := []string{
+		"/account/password", "/account/factor", "/account/factor/confirm", "/account/factor/remove",
+		"/account/sessions/end", "/account/tokens", "/account/tokens/end",
+	}
+	s := open(t, nil).as(fake.Member)
+	for _, path := range paths {
+		s.leadsTo(s.visitor().post(path, nil), "/sign-in?next=%2Faccount")
+		s.page(path, http.StatusNotFound)
+	}
+	for _, path := range append(paths, "/sign-in", "/sign-in/code", "/invitation", "/sign-in/link", "/sign-out") {
+		for name, value := range map[string]string{"Sec-Fetch-Site": "cross-site", "Origin": "https://evil.example"} {
+			answer := s.post(path, nil, name, value)
+			equal(t, path+" with "+name, answer.StatusCode, http.StatusForbidden)
+			parsed(t, answer).want("another site")
+		}
+	}
+	s.see("/account")
+}
+
+func TestSessionsFromTokensCannotChangeTheAccount(t *testing.T) {
+	s := open(t, nil).signIn("/sign-in", url.Values{"token": {fake.OperatorToken}})
+	form, changes := url.Values{"current": {fake.Password}, "password": {"a new long password"}, "token_name": {"ci"}, "scope": {"read"}, "days": {"30"}}, watchChanges(s)
+	for _, path := range []string{"/account/password", "/account/factor", "/account/tokens"} {
+		s.submit(path, form, http.StatusUnprocessableEntity).within("#refused").want("token")
+	}
+	equal(t, "changes", changes(), "")
+}

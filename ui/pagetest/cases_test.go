@@ -1,0 +1,313 @@
+package pagetest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// applying returns a change that applies operations.
+func applying(ops ...catalog.Op) func(*fake.World) {
+	return func(o *fake.World) { o.Store.Must(ops...) }
+}
+
+// repeating returns a change that applies n operations. Each gets a name: n000, n001 and so on.
+func repeating(n int, op func(name string) catalog.Op) func(*fake.World) {
+	return func(o *fake.World) {
+		for i := range n {
+			o.Store.Must(op(fmt.Sprintf("n%03d", i)))
+		}
+	}
+}
+
+// editing returns a change of a package. edit must replace what the fields refer to, not change it.
+func editing(id string, edit func(*catalog.Package)) func(*fake.World) {
+	return func(o *fake.World) {
+		p := *o.Store.View().Package(id)
+		edit(&p)
+		o.Store.Must(catalog.Op{Package: &p})
+	}
+}
+
+// granting gives a user a role for a package.
+func granting(userID, packageID string, role catalog.Role) func(*fake.World) {
+	return func(o *fake.World) {
+		v := o.Store.View()
+		o.Store.Must(catalog.Op{Permission: v.NewPermission(userID+packageID, v.Package(packageID), userID, role)})
+	}
+}
+
+// listing replaces the values of a dimension in all reports.
+func listing(d report.Dimension, rows ...report.Row) func(*fake.World) {
+	return func(o *fake.World) {
+		sample := o.Reports.OnTop
+		o.Reports.OnTop = func(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
+			if by == d {
+				return slices.Clone(rows), nil
+			}
+			return sample(ctx, q, by, limit)
+		}
+	}
+}
+
+// A pageCase lists what a page must have in its text or [outline]. It must lack the texts that begin with "!".
+type pageCase struct {
+	name, user, path string
+	change           func(*fake.World)
+	texts            []string
+}
+
+func checkCases(t *testing.T, cases []pageCase) {
+	t.Helper()
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			d := open(t, c.change).as(c.user).see(c.path)
+			if !strings.HasPrefix(c.path, "/panel/") {
+				d = d.within("main")
+			}
+			shown := outline(d.root)
+			for _, text := range c.texts {
+				if part, unwanted := strings.CutPrefix(text, "!"); unwanted == (d.says(part) || strings.Contains(shown, part)) {
+					t.Errorf("want %q in:\n%s", text, shown)
+				}
+			}
+		})
+	}
+}
+
+func TestPagesAboutPeople(t *testing.T) {
+	const server, site = "/packages/access?package=p-server", "/packages/access?package=p-site"
+	users := repeating(101, func(name string) catalog.Op { return catalog.Op{User: &catalog.User{ID: name, Name: name}} })
+	organizations := repeating(101, func(name string) catalog.Op {
+		return catalog.Op{Organization: &catalog.Organization{ID: name, Name: name}}
+	})
+	checkCases(t, []pageCase{
+		{"an owner can add owners", fake.Member, server, nil, []string{"{role=member|admin|owner|}"}},
+		{"so can an operator", fake.Operator, server, nil, []string{"{role=member|admin|owner|}"}},
+		{"an admin can't", "kim", server, granting("u3", "p-server", catalog.RoleAdmin), []string{"{role=member|admin|}", "!admin|owner"}},
+		{"a guest has no link to the members", fake.Member, site, granting(fake.MemberID, "p-site", catalog.RoleAdmin), []string{"Everyone in orbit", "!(/organizations/orbit)"}},
+		{"an operator has one", fake.Operator, site, nil, []string{"(/organizations/orbit)", "!admin|owner"}},
+		{
+			"one of two owners can leave", fake.Organizer, "/organizations/comet",
+			applying(catalog.Op{Membership: &catalog.Membership{ID: "m", OrganizationID: "o2", UserID: "u3", Role: catalog.RoleOwner}}),
+			[]string{"member=ada>", "{member=kim|sam|}", "!only owner"},
+		},
+		{"an operator has no ownership to transfer", fake.Operator, "/organizations/comet", nil, []string{"member=sam>", "!Transfer ownership"}},
+		{"a member sees no invitations and guests", "reader", "/organizations/orbit", with(staffed, shareWith("u7", "p-site")), []string{"kim", "!alex@", "!stranger"}},
+		{"an admin can't delete", fake.Organizer, "/organizations/orbit/settings", nil, []string{"{name=orbit}", "!/organizations/orbit/delete"}},
+		{"an app that isn't confirmed", fake.Operator, "/users?q=operator", enrolling, []string{"| password | 2 |"}},
+		{"a session without its code", fake.Operator, "/users?q=operator", func(o *fake.World) { o.SignInPending() }, []string{"| password, authenticator app | 1 |"}},
+		{
+			"an identity provider", fake.Operator, "/users?q=kim",
+			applying(catalog.Op{Login: &catalog.Login{ID: "u3", Identity: &catalog.Identity{Issuer: "https://id.example.org", Subject: "7"}}}),
+			[]string{"| identity provider | 0 |", "!Not all users"},
+		},
+		{"many users", fake.Operator, "/users?q=n", users, []string{"n099", "!n100", "Not all users"}},
+		{"100 users", fake.Operator, "/users?q=n0", users, []string{"n099", "!Not all users"}},
+		{"many organizations", fake.Operator, "/people?q=n", organizations, []string{"n099", "!n100", "Not all"}},
+		{"history of an admin of several owners", fake.Organizer, "/history?person=ada&owner=comet", nil, []string{"membership of ada", "!orbit"}},
+		{"history of a domain for an operator", fake.Operator, "/history?domain=claim-get.orbit.example", nil, []string{"Created domain get.orbit.example"}},
+		{
+			"history under an earlier owner for an operator", fake.Operator, "/history?package=p-worker",
+			editing("p-worker", func(p *catalog.Package) { p.Owner = "comet" }),
+			[]string{"Created package orbit/worker"},
+		},
+		{
+			"but not for the new owner", fake.Organizer, "/history?package=p-worker",
+			editing("p-worker", func(p *catalog.Package) { p.Owner = "comet" }),
+			[]string{"Changed package comet/worker", "!Created package"},
+		},
+		{"a deleted token", fake.Organizer, "/audit?owner=orbit", applying(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindToken, ID: "t1"}}), []string{"with a deleted token"}},
+		{"an operator subscribes to a user", fake.Operator, "/notifications?owner=acme", nil, []string{"*owner:acme|"}},
+		{"or to their segment", fake.Operator, "/notifications?segment=g-2", nil, []string{"*segment:g-2|"}},
+		{"others can't", fake.Organizer, "/notifications?segment=g-2", nil, []string{"*owner:comet|", "!Old versions", "!acme"}},
+		{"nor to their package", fake.Organizer, "/notifications?package=p-cli", nil, []string{"*owner:comet|", "!acme"}},
+	})
+}
+
+func TestPagesAboutPackages(t *testing.T) {
+	const images = "images.acme.example" // acme hasn't verified it
+	taken := applying(catalog.Op{Domain: &catalog.Domain{ID: "d", Name: images, Owner: "orbit", State: catalog.Asserted}})
+	onDomain := repeating(10, func(name string) catalog.Op {
+		return catalog.Op{Package: &catalog.Package{ID: name, Owner: "orbit", Name: name, Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "get.orbit.example"}}}}
+	})
+	unverified := editing("p-cli", func(p *catalog.Package) { p.Domains = []catalog.PackageDomain{{ID: "d", Name: images}} })
+	checkCases(t, []pageCase{
+		{"a domain that another owner has", fake.Member, "/packages/acme/docker/server?tab=settings", taken, []string{images + " Not verified"}},
+		{"it needs records", fake.Member, "/packages/edit?package=p-server", taken, []string{"At the DNS provider of " + images, "!no longer serves"}},
+		{"saved with a verified domain", fake.Member, "/packages/acme/docker/server?saved=true", nil, []string{"The changes are live"}},
+		{"an unverified domain, not saved", fake.Member, "/packages/acme/python/acme-cli", unverified, []string{"!is saved"}},
+		{"a path to try, not saved", fake.Member, agentPage + "?tab=settings&try=/tried", nil, []string{"!/tried"}},
+		{"a path to try that names a host", fake.Member, agentPage + "?tab=settings&saved=false&try=.other.example/a", nil, []string{"!other.example"}},
+		{"many packages on a domain", fake.Organizer, "/domains?owner=orbit", onDomain, []string{"n007", "!n008", "3 more"}},
+		{
+			"no Hackage package gets a domain", fake.Organizer, "/domains?owner=orbit",
+			applying(catalog.Op{Package: &catalog.Package{ID: "p-lens", Owner: "orbit", Name: "lens", Type: catalog.Hackage}}),
+			[]string{"{package=p-worker|}"},
+		},
+		{
+			"domains are found as they are shown", fake.Member, "/domains?q=b%C3%BCcher",
+			applying(catalog.Op{Domain: &catalog.Domain{ID: "d", Name: "xn--bcher-kva.example", Owner: fake.Member, State: catalog.Asserted}}),
+			[]string{"Displayed as bücher.example", "!" + images},
+		},
+		{"domains of one owner", fake.Organizer, "/domains?owner=comet", nil, []string{"*comet|", "!get.orbit.example"}},
+		{"an operator sees all collections", fake.Operator, "/collections", staffed, []string{"acme/*", "orbit/*"}},
+		{"a path that wasn't suggested", fake.Member, "/packages/new?form=99&paste=https://dl.acme.org/v1.2/rocket-linux-amd64.tgz", nil, []string{"{route_path=/dl/{version}/{platform}.tgz}"}},
+		{"the owner in the URL is kept", fake.Member, "/packages/new?owner=acme&paste=https://github.com/umbrella/a/releases/download/v1.2/a-linux.tgz", nil, []string{"{owner=acme}", "&form=1&owner=acme"}},
+		{"an owner in the pasted text", fake.Organizer, "/packages/new?paste=docker+pull+ghcr.io/orbit/rocket", nil, []string{"*orbit|"}},
+		{"members of organizations get no new one", fake.Organizer, "/packages/new?paste=docker+pull+ghcr.io/umbrella/rocket", nil, []string{"*comet|", "!A new name"}},
+		{"images of a part of a registry", fake.Member, "/packages/registry?from=docker.io", copied, []string{"*docker.io|"}},
+	})
+}
+
+func TestPagesAboutReleases(t *testing.T) {
+	const withdrawn = "/releases/withdraw?package=p-server&version=4.2.1"
+	stopped := editing("p-server", func(p *catalog.Package) { p.Withdrawn = []catalog.Withdrawal{{Version: "4.2.1", Reason: "Broken"}} })
+	// The fake has other first and last days for each row.
+	tags := listing(report.ByVersion, report.Row{Key: "4.2.1-slim"}, report.Row{Key: "4.2.1", Count: 500}, report.Row{Key: "4.2.1-alpine", Count: 230},
+		report.Row{Key: "4.2.1-debug", Count: 7}, report.Row{Key: "4.2.0", Count: 263})
+	spellings := listing(report.ByVersion, report.Row{Key: "4.2.1", Count: 500}, report.Row{Key: "v4.2.1", Count: 237}, report.Row{Key: "4.1.9", Count: 170}, report.Row{Key: "2.0.0", Count: 93})
+	var companies, lines []report.Row
+	for i := range 12 {
+		companies = append(companies, report.Row{Key: fmt.Sprint("Firm ", i), Count: int64(1200 - 100*i)})
+		lines = append(lines, report.Row{Key: fmt.Sprint(i+1, ".0.0"), Count: 10})
+	}
+	old := slices.Repeat([]report.Row{{Key: "4.1.9", Count: 10}}, len(companies))
+	checkCases(t, []pageCase{
+		{"all tags of a withdrawn version", fake.Member, withdrawn, with(stopped, tags), []string{
+			"It was downloaded 737 times, first on 29 March 2026 and last on 23 November 2026.", "?version=4.2.1&version=4.2.1-alpine&version=4.2.1-debug&period=all)",
+		}},
+		{"no downloads", fake.Member, withdrawn, with(stopped, silent), []string{"None were counted", "!It was downloaded"}},
+		{"no statistics", fake.Member, withdrawn, with(stopped, failing(errDisk)), []string{"can’t be read", "!It was downloaded"}},
+		{"a part of the statistics", fake.Member, withdrawn, with(stopped, func(o *fake.World) {
+			o.Reports.OnSeries = func(context.Context, report.Query, report.Bucket) ([]report.Point, error) { return nil, errDisk }
+		}), []string{"can’t be read", "!It was downloaded"}},
+		{"all tags of a release", fake.Member, "/releases?package=p-server", tags, []string{"| 737 | 74%"}},
+		{"all spellings of a release", fake.Member, "/panel/releases?in=p-agent", with(fake.Released, spellings), []string{"| 737 | 74%"}},
+		{"all vulnerable installations", fake.Member, agentReleases, with(fake.Released, spellings), []string{"26 active installations have"}},
+		{"many companies", fake.Member, agentReleases, with(fake.Released, listing(report.ByVersion, old...), listing(report.ByCompany, companies...)), []string{"Firm 9", "!Firm 10", "12 companies"}},
+		{"many lines", fake.Member, agentReleases + "&line=2", with(fake.Released, listing(report.ByVersion, lines...)), []string{"[7.x]", "![6.x]", "[*2.x]"}},
+		{"the chosen period", fake.Member, agentReleases + "&period=7d", fake.Released, []string{"per day by minor version"}},
+		{"the chosen days", fake.Member, agentReleases + "&from=2026-11-01&to=2026-11-10", fake.Released, []string{"per day by minor version"}},
+		{"a corrected file that the release lacks", fake.Member, installerPath, with(fake.Released, editing("p-agent", func(p *catalog.Package) {
+			p.Name, p.Installer = "Acme_agent", &catalog.Installer{Files: map[string]string{"linux/amd64/gnu": "gone.tgz"}}
+		})), []string{"*gone.tgz|", "Automatic: agent-4.2.1-linux-amd64.tar.gz", "Formula/acme-agent.rb", "class AcmeAgent"}},
+		{"a route hides the apt repository", fake.Member, aptPath, with(withRepository, editing("p-agent", func(p *catalog.Package) {
+			p.Routes = append(slices.Clip(p.Routes), catalog.Route{ID: "apt", IncomingPath: "/apt/stable/{file}"})
+		})), []string{"A route answers below"}},
+		{"files of another package", fake.Member, "/releases/apt?package=p-all", with(withRepository, overlapping, editing("p-all", func(p *catalog.Package) { p.Apt = true })), []string{"has been read yet", "!acme-agent"}},
+	})
+}
+
+func TestPagesWithStatistics(t *testing.T) {
+	segment := func(query string) func(*fake.World) {
+		return applying(catalog.Op{Segment: &catalog.Segment{ID: "g", Owner: "orbit", Name: "Some", Query: query}})
+	}
+	served := func(o *fake.World) {
+		o.Reports.OnLatest = func(context.Context, report.Query, int) ([]report.Latest, error) {
+			return []report.Latest{{Time: fake.Now, Version: "failed"}, {Time: fake.Now.Add(-5 * time.Minute), Version: "4.2", Counted: true}}, nil
+		}
+	}
+	transferred := func(o *fake.World) {
+		o.Reports.OnLatest = func(context.Context, report.Query, int) ([]report.Latest, error) {
+			return []report.Latest{{ID: "e", Time: fake.Now, Owner: fake.Member, PackageID: "p-worker", Package: "old-name"}}, nil
+		}
+	}
+	packages := repeating(9, func(name string) catalog.Op {
+		return catalog.Op{Package: &catalog.Package{ID: name, Owner: "orbit", Name: name, Type: catalog.NPM}}
+	})
+	domains := repeating(9, func(name string) catalog.Op {
+		return catalog.Op{Domain: &catalog.Domain{ID: name, Owner: "orbit", Name: name + ".example", State: catalog.Asserted}}
+	})
+	companies := make([]report.Row, 201)
+	for i := range companies {
+		name := fmt.Sprint("Firm ", i)
+		companies[i] = report.Row{Key: name, Label: name, Count: 1}
+	}
+	totals := func(now, before report.Totals) func(*fake.World) {
+		return func(o *fake.World) {
+			o.Reports.OnTotals = func(_ context.Context, q report.Query) (report.Totals, error) {
+				return map[bool]report.Totals{true: now, false: before}[fake.Now.Sub(q.To) < 24*time.Hour], nil
+			}
+		}
+	}
+	shared := applying(catalog.Op{Share: &catalog.Share{ID: "s", Owner: "orbit", PackageID: "p-site", Hash: access.Hash("site")}})
+	checkCases(t, []pageCase{
+		{"a segment of a package", fake.Organizer, "/segments?owner=orbit", segment("package=p-site"), []string{"Package orbit/site", "!All packages"}},
+		{"a segment with an exception", fake.Organizer, "/segments?owner=orbit", segment("country=DE&country!=AT"), []string{"Country Germany", "Country not Austria"}},
+		{"no link to a package of another owner", fake.Organizer, "/segments?owner=orbit&package=p-cli", nil, []string{"!acme-cli"}},
+		{"the last download", fake.Member, "/search?q=registry.acme.example/server", served, []string{"ago, version 4.2"}},
+		{"a search finds eight packages", fake.Organizer, "/search?q=n00", packages, []string{"orbit/n007", "!n008"}},
+		{"and eight domains", fake.Organizer, "/search?q=n00", domains, []string{"n007.example", "!n008"}},
+		{"the rest is no company", fake.Member, "/search?q=the", listing(report.ByCompany, report.Row{Key: "Ether"}, report.Row{Key: report.Others}), []string{"(/companies/Ether)", "!" + report.Others}},
+		{"events of a package that others have now", fake.Member, "/panel/latest", transferred, []string{"acme/old-name", "!orbit"}},
+		{"its downloads", fake.Member, "/top/package", listing(report.ByPackage, report.Row{Key: "p-worker", Label: "old-name", Count: 9}), []string{"old-name", "!orbit"}},
+		{"a link shows no private note of an organization", "", "/shared/site", with(withNotes, shared), []string{"orbit/site", "!New website"}},
+		{"a line is drawn once", fake.Member, "/panel/series?by=client&line1=pip&line2=pip&line3=%FF", nil, []string{"series?by=client&line1=pip\n"}},
+		{"the rest gets no line", fake.Member, "/panel/series?by=client", listing(report.ByClient, report.Row{Key: report.Others, Count: 9}, report.Row{Key: "uv", Count: 1}), []string{"=uv\n", "!All+others\n", "!All+others&line"}},
+		{"senders are the default lines", fake.Member, "/?by=sender", nil, []string{"[*People and automation]", "!can’t be divided"}},
+		{"variables have no lines", fake.Member, "/?by=variable", nil, []string{"can’t be divided"}},
+		{"a package's link drops the lines of packages", fake.Member, "/panel/top/package?by=package&line1=p-cli", nil, []string{"(/packages/acme/python/acme-cli)"}},
+		{"one package is listed by version", fake.Member, "/?view=chart&package=p-cli", nil, []string{"# top-version", "# top-package"}},
+		{"many companies", fake.Member, "/companies", listing(report.ByCompany, companies...), []string{"Firm 199", "!Firm 200", "Only the 200"}},
+		{"views only in the previous period", fake.Member, "/panel/cards", totals(report.Totals{Downloads: 5}, report.Totals{Downloads: 5, Views: 70}), []string{"Views", "down 100%", "!Events"}},
+		{"unknown sources", fake.Member, "/panel/cards", totals(report.Totals{UniqueSources: report.Unknown}, report.Totals{UniqueSources: 9}), []string{"Unique sources", "!down"}},
+		{"unknown earlier sources", fake.Member, "/panel/cards", totals(report.Totals{UniqueSources: 9}, report.Totals{UniqueSources: report.Unknown}), []string{"Unique sources 9", "!from -1"}},
+		{"only events on the first day", fake.Member, "/panel/first-day", totals(report.Totals{Events: 4, Views: 9}, report.Totals{}), []string{"4 events today"}},
+		{"counts without latest events", fake.Member, "/", with(firstDay, func(o *fake.World) { o.Reports.OnLatest = nil }), []string{"14 downloads today"}},
+		{"a search among few packages", fake.Member, "/?q=acme", counted, []string{"{q=acme}"}},
+		{"a filter for two senders", fake.Member, "/panel/cards?sender=person&sender=automation", nil, []string{"By people", "![*By people"}},
+		{"a filter against a sender", fake.Member, "/panel/cards?sender!=person", nil, []string{"![*By people"}},
+	})
+}
+
+// fixedChanges has the same changes of senders and networks for all periods.
+type fixedChanges struct {
+	figures.Reports
+	senders, networks []report.Change
+}
+
+func (r fixedChanges) Changes(context.Context, report.Query, time.Time, time.Time, []report.Dimension, int) (map[report.Dimension]report.Changes, error) {
+	return map[report.Dimension]report.Changes{
+		report.BySender: {Compared: r.senders != nil, Rows: r.senders}, report.ByNetworkOwner: {Compared: true, Moved: r.networks},
+	}, nil
+}
+
+func TestDaysAroundAReleaseAreCompared(t *testing.T) {
+	const path = "/panel/series?in=p-agent&period=90d&step=day&release=4.2.1"
+	daily := func(key string, before, after int64) report.Change {
+		return report.Change{Row: report.Row{Key: key, Count: 7 * after}, Before: 7 * before}
+	}
+	changes := func(sender report.Change, networks ...report.Change) func(*fake.World) {
+		return with(brokenCI, func(o *fake.World) {
+			o.Figures.Reports = fixedChanges{o.Figures.Reports, []report.Change{sender}, networks}
+		})
+	}
+	networks := []report.Change{daily("", 0, 10), daily("Fell", 20, 0), {Row: report.Row{Key: "Tiny", Count: 1}}, daily("First", 0, 50), daily("Second", 0, 30), daily("Third", 0, 10)}
+	checkCases(t, []pageCase{
+		{"a rise", fake.Member, path, changes(daily(report.Person, 100, 200), networks...), []string{"Where downloads rose most", "+50", "+30", "Other networks", "+20", "!Fell", "!Tiny", "!Third"}},
+		{"one network has it all", fake.Member, path, changes(daily(report.Person, 50, 0), daily("Fell", 50, 0)), []string{"Where downloads fell most", "!Other networks"}},
+		{"no network is known", fake.Member, path, changes(daily(report.Person, 100, 200)), []string{"| 100 | 200 |", "!Where", "!Other networks"}},
+		{"no change", fake.Member, path, changes(daily(report.Person, 1000, 1001), networks...), []string{"| 1,000 | 1,001 |", "!Where"}},
+		{"no earlier days", fake.Member, path, with(brokenCI, func(o *fake.World) { o.Figures.Reports = fixedChanges{Reports: o.Figures.Reports} }), []string{"weren’t recorded"}},
+		{"a frame has no room", "", "/shared/agent?period=90d&embed=1", with(brokenCI, applying(
+			catalog.Op{Share: &catalog.Share{ID: "s", Owner: fake.Member, PackageID: "p-agent", Hash: access.Hash("agent")}},
+		)), []string{"4.2.1", "!Before and after", "!release="}},
+	})
+}
+
+func TestFilesNameNoPackageOfOthers(t *testing.T) {
+	s := open(t, listing(report.ByPackage, report.Row{Key: "p-worker", Count: 9})).as(fake.Member) // it was transferred
+	if file := read(t, s.get("/download/over/package").Body); !strings.Contains(file, ",p-worker,,") {
+		t.Errorf("got %s, want the ID without a name", file)
+	}
+}

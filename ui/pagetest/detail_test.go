@@ -1,0 +1,221 @@
+package pagetest
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/net/html"
+
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// slowReports returns a result only if the deadline is at least one second away.
+type slowReports struct{ figures.Reports }
+
+// needTime waits for the end of a budget of less than a second. Panels that are loaded later have 30 s.
+func needTime(ctx context.Context) error {
+	if end, ok := ctx.Deadline(); ok && time.Until(end) < time.Second {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func (h slowReports) Totals(ctx context.Context, q report.Query) (report.Totals, error) {
+	if err := needTime(ctx); err != nil {
+		return report.Totals{}, err
+	}
+	return h.Reports.Totals(ctx, q)
+}
+
+func (h slowReports) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
+	if err := needTime(ctx); err != nil {
+		return nil, err
+	}
+	return h.Reports.Breakdown(ctx, q, by, limit)
+}
+
+func (h slowReports) Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
+	if err := needTime(ctx); err != nil {
+		return nil, err
+	}
+	return h.Reports.Events(ctx, q, columns, before, limit)
+}
+
+func TestSlowPagesWithOnePanelAreLoadedLater(t *testing.T) {
+	s := open(t, func(o *fake.World) { o.Figures.Budget, o.Figures.Reports = time.Millisecond, slowReports{o.Reports} }).as(fake.Operator)
+	for path, says := range map[string]string{"/companies?period=90d": "CERN", "/events?column=client&client=docker": "docker"} {
+		id := "#" + strings.TrimPrefix(path[:strings.Index(path, "?")], "/")
+		panel := s.see(path).within(id)
+		if attr(panel.root, "hx-trigger") != "load, refresh" || attr(panel.root, "hx-select") != id {
+			t.Errorf("%s isn't loaded later", path)
+		}
+		panel = s.see(attr(panel.root, "hx-get")).within(id)
+		if attr(panel.root, "hx-trigger") != "" || !panel.says(says) {
+			t.Errorf("%s lacks %s after loading", path, says)
+		}
+	}
+}
+
+func TestSlowProblemsAreLoadedLater(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Reports.Failing = []report.Failure{{PackageID: "p-server", Origin: "ghcr.io", Status: 502, Requests: 1, Since: fake.Clock()}}
+		list := o.Problems
+		o.Figures.Budget, o.Problems = time.Millisecond, func(ctx context.Context, scope problems.Scope) (problems.List, bool) {
+			if needTime(ctx) != nil {
+				return nil, false
+			}
+			return list(ctx, scope)
+		}
+	}).as(fake.Member)
+	for _, path := range []string{"/?owner=acme", "/packages/acme/docker/server"} {
+		late := s.see(attr(s.see(path).within("#attention").root, "hx-get"))
+		if !late.says("ghcr.io has been unavailable") || late.link("Edit package") != "/packages/edit?package=p-server" {
+			t.Errorf("%s: problems %q", path, textOf(late.root))
+		}
+	}
+}
+
+func TestFilterForm(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	for query, want := range map[string][]string{
+		"add=country&value=germany":                {"Country Germany"},
+		"add=client&is=not&value=pip&client=uv":    {"Client uv", "Client is not pip"},
+		"add=version&value=":                       {"Version Unknown"},
+		"add=variable&value=x":                     nil,
+		"add=nothing&value=x":                      nil,
+		"add=type&value=pull":                      {"Type pull"},
+		"country=Tunisia&type!=Pull&sender=people": {"Requests by People", "Country Tunisia", "Type is not pull"},
+	} {
+		if got := s.see("/?" + query).texts(".chip"); !slices.Equal(got, want) {
+			t.Errorf("%s: %q, want %q", query, got, want)
+		}
+	}
+}
+
+func TestDownloadsMatchThePanels(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	list := s.see("/?country=DE&period=7d&view=chart").within("#top-client")
+	s.see(list.link("CSV")).want("docker," + strings.ReplaceAll(strings.Fields(list.text(".bar-count"))[0], ",", "") + ",")
+}
+
+// Spreadsheets would show 1.10 as 1.1, and run the name of a client that looks like a formula.
+func TestDownloadsAreSafeForSpreadsheets(t *testing.T) {
+	s := open(t, onlyRows(report.Row{Key: "1.10", Count: 3, Unique: 2}, report.Row{Key: "=1+1", Count: 2, Unique: -1}, report.Row{Key: "v2", Count: 1, Unique: 1})).as(fake.Operator)
+	s.see("/download/top/version").want(`"=""1.10""",3,2 '=1+1,2, v2,1,1`)
+}
+
+func TestDownloadOfEventsNeedsItsScope(t *testing.T) {
+	s := open(t, nil).readOnly()
+	s.see("/events").lacks("CSV")
+	s.page("/download/events", http.StatusForbidden)
+	s.see("/download/series")
+}
+
+func TestEventsArePagedByTime(t *testing.T) {
+	reports := new(fake.Recorder)
+	s := open(t, record(reports)).as(fake.Operator)
+	const first = "/events?client=docker&column=version&column=path"
+	d := s.see(first).lacks("Newest")
+	equal(t, "link to earlier events", d.link("Earlier"), first+"&before=2026-11-24T15%3A01%3A49.37Z&id=0199-0099")
+	reports.Take()
+	d = s.see(d.link("Earlier")).lacks("Earlier")
+	equal(t, "query", reports.Take(), []string{"Events [version path owner package_id] 0199-0099 101 of downloads 2026-10-28..2026-11-25 client=docker"})
+	equal(t, "rows of the last page", len(d.all("time")), 1)
+	equal(t, "link to the first page", d.link("Newest"), first)
+}
+
+func TestReadersAreOfferedNoChanges(t *testing.T) {
+	s := open(t, with(staffed, withNotes)).as("reader")
+	for _, path := range []string{
+		"/?owner=orbit&client=pip&view=chart", "/segments?owner=orbit&package=p-site", "/packages/orbit/file/site", "/packages/orbit/docker/worker?tab=settings",
+		"/packages/acme/docker/server?client=pip", "/collections", "/pixels?owner=orbit",
+	} {
+		d := s.see(path).within("main")
+		for _, n := range slices.Concat(d.all("a"), d.all("form")) {
+			to := attr(n, "href") + attr(n, "action")
+			own := to == "/collections/edit" || to == "/pixels" && !fieldsOf(n).Has("id") // for new ones of the user
+			if !own && (attr(n, "method") == "post" || regexp.MustCompile(`/(edit|new|access|notes|history|public-counts)\b|^/segments.*package=`).MatchString(to)) {
+				t.Errorf("%s offers %s", path, to)
+			}
+		}
+	}
+	s.see("/segments?owner=orbit").want("Tools")
+	s.see("/packages/acme/docker/server").lacks("DACH without CI")
+	for path, status := range map[string]int{
+		"/packages/edit?package=p-site": http.StatusForbidden, "/packages/access?package=p-site": http.StatusForbidden, "/notes?in=p-site": http.StatusForbidden,
+		"/public-counts?in=p-site": http.StatusForbidden, "/packages/registry?owner=orbit": http.StatusForbidden, "/collections/edit?collection=c": http.StatusNotFound,
+		"/notes?owner=orbit&id=n3": http.StatusNotFound, "/releases/withdraw?package=p-agent&version=4.2.1": http.StatusForbidden,
+	} {
+		s.page(path, status)
+	}
+	s.see("/packages/new?owner=orbit&type=npm").within("#package-form").lacks("orbit")
+	for _, path := range []string{"/packages/outlook", "/packages/registry"} {
+		s.submit(path, url.Values{"id": {"p-site"}, "owner": {"orbit"}, "type": {"file"}, "version": {"1"}}, http.StatusForbidden)
+	}
+}
+
+func TestSharedLinksShowOnlyTheirPackage(t *testing.T) {
+	s := open(t, nil)
+	s.as(fake.Member)
+	made := s.post("/shares", url.Values{"owner": {"acme"}, "package": {"p-server"}})
+	link := parsed(t, made).text("#secret")
+	u, err := url.Parse(link)
+	if err != nil || u.Host == "" {
+		t.Fatalf("the link is %q", link)
+	}
+	visitor := s.visitor()
+	answer := visitor.get(u.Path)
+	if answer.StatusCode != http.StatusOK || answer.Header.Get("X-Robots-Tag") != "noindex" {
+		t.Fatalf("%s, X-Robots-Tag %q", answer.Status, answer.Header.Get("X-Robots-Tag"))
+	}
+	d := parsed(t, answer)
+	d.want("acme/server", "945k").lacks("acme-cli", "orbit", "CERN", "registry.acme.example", "Latest events", "/v2/")
+	for n := range d.root.Descendants() {
+		for _, name := range []string{"href", "hx-get", "action"} {
+			v := attr(n, name)
+			if n.Type == html.ElementNode && strings.HasPrefix(v, "/") && !strings.HasPrefix(v, "/assets/") && !strings.HasPrefix(v, u.Path) {
+				t.Errorf("<%s %s=%q> leaves the shared page", n.Data, name, v)
+			}
+			if n.Type == html.ElementNode && name == "hx-get" && v != "" && visitor.get(v).StatusCode != http.StatusOK {
+				t.Errorf("the panel %s can't be loaded", v)
+			}
+		}
+	}
+	for _, path := range []string{"/panel/top/company", "/panel/top/package", "/panel/latest", "/panel/top/page"} {
+		if got := visitor.get(u.Path + path).StatusCode; got != http.StatusNotFound {
+			t.Errorf("%s: status %d, want 404", path, got)
+		}
+	}
+	// Parameters in the URL don't change the filters of the link.
+	visitor.see(u.Path + "?in=p-cli&owner=orbit&country=DE").want("945k")
+	s.post("/shares/delete", url.Values{"owner": {"acme"}, "id": {s.view().ShareByHash(access.Hash(strings.TrimPrefix(u.Path, "/shared/"))).ID}})
+	visitor.page(u.Path, http.StatusNotFound)
+}
+
+// Shared links don't show who uses a package, not even as the cause of a change.
+func TestSharedLinksNameNoNetworks(t *testing.T) {
+	s := open(t, with(brokenCI, publicCounts, func(o *fake.World) {
+		o.Store.Must(catalog.Op{Share: &catalog.Share{ID: "s", Owner: fake.Member, PackageID: "p-agent", Hash: access.Hash("agent")}})
+	}))
+	for _, query := range []string{"", "&by=network_owner", "&by=package"} {
+		s.see("/shared/agent?period=90d"+query).want("Automation fell by 70%", "Before and after 4.2.1").lacks("Fennel Cloud", "public-name", "nstallations", "CSV")
+	}
+}
+
+// Without filters, the link would show all packages of its owner.
+func TestSharedSegmentsNeedAFilter(t *testing.T) {
+	s := open(t, nil)
+	s.opts.Store.Must(catalog.Op{Segment: &catalog.Segment{ID: "g-1", Owner: fake.Member, Name: "Of a newer version", Query: "planet=Mars"}})
+	s.page("/shared/"+fake.SegmentLink, http.StatusNotFound)
+}

@@ -1,0 +1,72 @@
+package pagetest
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// publicCounts gives each package counters that have been read and counters that haven't.
+func publicCounts(w *fake.World) {
+	read := fake.Now.Add(-time.Hour)
+	w.Figures.Counters = func(*catalog.Package) (list []publiccounts.Counter) {
+		for _, source := range publiccounts.Sources(&catalog.Package{Type: catalog.NPM, Name: "public-name", Website: "https://www.npmjs.com/package/public-name"}) {
+			list = append(list, publiccounts.Counter{Source: source, History: &publiccounts.History{Read: read, Tried: read, First: read.Truncate(24*time.Hour).AddDate(0, 0, -2), Days: []int64{70_000, -1, 7_001}, Versions: map[string]int64{"1.0": 5, "2.0": 1200}}})
+		}
+		for _, source := range publiccounts.Sources(&catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "docker.io", Repository: "a/b"}}) {
+			list = append(list, publiccounts.Counter{Source: source, History: new(publiccounts.History)},
+				publiccounts.Counter{Source: source, History: &publiccounts.History{Read: read, Total: 123_456, Problem: "The service is down."}},
+				publiccounts.Counter{Source: source, History: new(publiccounts.History), Waits: fake.Now.Add(time.Hour)},
+				publiccounts.Counter{Source: source, History: &publiccounts.History{Read: read, Total: 404}, Hidden: true})
+		}
+		return list
+	}
+}
+
+func TestEditSourcesOfPublicCounts(t *testing.T) {
+	s := open(t, func(w *fake.World) {
+		w.Figures.Counters = publiccounts.New(publiccounts.Options{Store: &webapi.Store{View: w.Store.View}}).Of
+	}).as(fake.Operator)
+	const home = "/packages/acme/docker/server"
+	s.see("/packages/acme/event/telemetry").want("Add where else this package is published")
+	form := func(source string) url.Values {
+		return url.Values{"in": {"p-server"}, "next": {home}, "source": {source}}
+	}
+	equal(t, "invalid source", s.post("/public-counts", form("rocket")).StatusCode, http.StatusUnprocessableEntity)
+	for _, step := range []struct{ path, source, want string }{
+		{"/public-counts", "https://github.com/Acme/Server/releases", "[github:acme/server]"},
+		{"/public-counts", "brew: server", "[github:acme/server homebrew:server]"},
+		{"/public-counts/remove", "github:acme/server", "[homebrew:server]"},
+	} {
+		if resp := s.post(step.path, form(step.source)); resp.StatusCode != http.StatusSeeOther || resp.Header.Get("Location") != home {
+			t.Errorf("%s %s: %d", step.path, step.source, resp.StatusCode)
+		}
+		if got := fmt.Sprint(s.view().Package("p-server").PublicCounts); got != step.want {
+			t.Errorf("%s %s: %s, want %s", step.path, step.source, got, step.want)
+		}
+	}
+	if text := s.text(home); !strings.Contains(text, "Homebrew server") || !strings.Contains(text, "Reading…") {
+		t.Errorf("the new source isn't shown")
+	}
+	s.as(fake.Organizer).page("/public-counts?in=p-server", http.StatusNotFound)
+}
+
+func TestPublicCountsAddUpTheDaysOfThePeriod(t *testing.T) {
+	s := open(t, publicCounts).as(fake.Operator)
+	s.see("/panel/elsewhere?in=p-server&period=all").want("77,001")
+	s.see("/panel/elsewhere?in=p-server&period=24h").want("7,001").lacks("77,001")
+	open(t, with(publicCounts, failing(report.ErrDisabled))).as(fake.Operator).see("/panel/elsewhere?in=p-server").want("70,000").lacks("This gateway")
+	for off, want := range map[bool]string{false: "load delay:5s, refresh", true: "refresh"} { // one hasn't been read yet
+		s := open(t, with(publicCounts, func(o *fake.World) { o.Figures.CountersOff = off })).as(fake.Operator)
+		equal(t, "trigger", s.see("/panel/elsewhere?in=p-server").attr("#elsewhere", "hx-trigger"), want)
+	}
+}

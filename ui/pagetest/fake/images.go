@@ -1,0 +1,49 @@
+package fake
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/tools/move"
+)
+
+// Images has what registries have, and what was pulled.
+type Images struct {
+	Digests map[string]map[string]string // by location and tag
+	Pulls   map[string][]report.Pulled   // by package ID
+	Fail    error                        // of Pulled
+
+	mu    sync.Mutex   // guards Asked while pages are served
+	Asked report.Query // the last one
+}
+
+// AskDigest implements move.Registries.
+func (f *Images) AskDigest(_ context.Context, image *catalog.Image, _, reference string) (container.Head, error) {
+	if digest := f.Digests[move.Location(image)][reference]; digest != "" {
+		return container.Head{Digest: digest, Single: true}, nil
+	}
+	return container.Head{}, container.ErrMissing
+}
+
+// AskPlatforms implements move.Registries. No image has an index.
+func (f *Images) AskPlatforms(context.Context, *catalog.Image, string, string) ([]string, error) {
+	return nil, nil
+}
+
+// AskTags implements move.Registries.
+func (f *Images) AskTags(_ context.Context, image *catalog.Image, _ string) ([]string, error) {
+	return slices.Sorted(maps.Keys(f.Digests[move.Location(image)])), nil
+}
+
+// Pulled implements moves.Reports.
+func (f *Images) Pulled(_ context.Context, q report.Query, _ int) (map[string][]report.Pulled, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.Asked = q
+	return f.Pulls, f.Fail
+}

@@ -1,0 +1,389 @@
+package pagetest
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/net/html"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/ui/page"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// TestChartHasDataForItsScript checks what the outlines of pages leave out.
+func TestChartHasDataForItsScript(t *testing.T) {
+	d := open(t, withNotes).as(fake.Member).see("/panel/series?in=p-server&from=2026-11-21&to=2026-11-24&step=day&by=client&line2=pip&shares=1")
+	var data bytes.Buffer
+	if err := json.Indent(&data, []byte(d.attr(".chart", "data-chart")), "", ""); err != nil {
+		t.Fatal(err)
+	}
+	matchFile(t, "chart data", strings.NewReplacer("\n\"", "\n\"", "\n", " ").Replace(data.String())+"\n")
+}
+
+// topRows replaces the lists. sample returns the usual one.
+func topRows(of func(q report.Query, by report.Dimension, sample []report.Row) ([]report.Row, error)) func(*fake.World) {
+	return func(o *fake.World) {
+		top := o.Reports.OnTop
+		o.Reports.OnTop = func(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
+			rows, _ := top(ctx, q, by, limit) // never fails
+			return of(q, by, rows)
+		}
+	}
+}
+
+// onlyRows lets all lists have the same rows.
+func onlyRows(rows ...report.Row) func(*fake.World) {
+	return topRows(func(report.Query, report.Dimension, []report.Row) ([]report.Row, error) { return rows, nil })
+}
+
+// countriesFail lets only the list of countries fail.
+func countriesFail(err error) func(*fake.World) {
+	return topRows(func(_ report.Query, by report.Dimension, sample []report.Row) ([]report.Row, error) {
+		if by == report.ByCountry {
+			return nil, err
+		}
+		return sample, nil
+	})
+}
+
+// recordedSince has no events before a day, for one owner or, if it is empty, for all.
+func recordedSince(day time.Time, owner string) func(*fake.World) {
+	return func(o *fake.World) {
+		series := o.Reports.OnSeries
+		o.Reports.OnSeries = func(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
+			if q.From.IsZero() && !q.To.After(day) && (owner == "" || q.Owner == owner) {
+				return nil, nil
+			}
+			return series(ctx, q, step)
+		}
+	}
+}
+
+func TestPanelsWithUnusualData(t *testing.T) {
+	newVersion := topRows(func(q report.Query, by report.Dimension, sample []report.Row) ([]report.Row, error) {
+		if by == report.ByVersion && q.To.After(fake.Now.AddDate(0, 0, -1)) {
+			return append([]report.Row{{Key: "5.0", Label: "5.0", Count: 900_000, Unique: 1}}, sample...), nil
+		}
+		return sample, nil
+	})
+	unknown, lately := onlyRows(report.Row{Count: 7, Unique: 3}), recordedSince(fake.Now.AddDate(0, 0, -40), "")
+	const chart = "/?view=chart"
+	for _, c := range []struct {
+		name                    string
+		change                  func(*fake.World)
+		path, part, want, lacks string
+	}{
+		{"a new version is no cause", newVersion, chart, "#summary", "Downloads rose by 16%. No single cause. Downloads by people rose by 16%.", "5.0"},
+		{"a new version is new", newVersion, chart, "#top-version", "downloads▲up new", ""},
+		{"totals aren't compared with a period in which recording began", lately, chart, "#cards", "No comparison yet", "▲"},
+		{"nor are lists", lately, chart, "#top-country", "Germany", "▲"},
+		{"nor is the summary", lately, chart, "#summary", "", "Downloads"},
+		{"nor are packages", with(lately, counted), "/", ".board", "server", "▲"},
+		{"nor are companies", lately, "/companies", "#companies", "CERN", "▲"},
+		{"nor are the days around a release", with(fake.Released, recordedSince(fake.Now.AddDate(0, 0, -35), "")), agentPage + "?release=4.2.1", "#release", "weren’t recorded", "All"},
+		{"a release of yesterday can't be compared yet", fake.Released, agentPage + "?release=4.3.0-rc.1", "#release", "needs seven whole days", "All"},
+		{"the period includes today if recording began yesterday", recordedSince(fake.Now.AddDate(0, 0, -1), ""), chart, ".toolbar-range", "28 Oct – 24 Nov", ""},
+		{"or if that isn't known in time", slow, chart, ".toolbar-range", "28 Oct – 24 Nov", ""},
+		{"but not after two days", recordedSince(fake.Now.AddDate(0, 0, -2), ""), chart, ".toolbar-range", "27 Oct – 23 Nov", ""},
+		{"only unknown values", unknown, chart, "#top-page", "The page of these downloads is unknown.", "geo update"},
+		{"only unknown countries", unknown, chart, "#top-country", "tallygate geo update", "Unknown"},
+		{"some unknown values", onlyRows(report.Row{Key: "x", Count: 4}, report.Row{Count: 3}), chart, "#top-version", "Unknown0 sources, 3 downloads", "is unknown"},
+		{"a filter that matches nothing needs no instructions", silent, "/?country=DE", "main", "No data in this period", "docker pull"},
+		{"a list fails", countriesFail(errDisk), chart, "#top-country", "could not be loaded", errDisk.Error()},
+		{"other lists don't, although they share its query", countriesFail(errDisk), chart, "#top-client", "docker", ""},
+		{"a list has expired", countriesFail(report.ErrExpired), chart, "main", "4.2.1", "Germany:"},
+		{"a list needs too much memory", countriesFail(report.ErrMemory), chart, "#top-country", page.Sentence("", report.ErrMemory.Error()), "log says why"},
+		{"live updates with an unsupported filter", nil, chart + "&region=eu", "#latest", "Live updates don’t support this filter", ""},
+		{"an unknown dimension", nil, "/?by=colour", ".toolbar", "The chart can’t be divided by “colour”", ""},
+		{"sources by country", nil, "/?by=country&show=unique_origins", "#series", "Unique sources can’t be divided, so the chart shows downloads", "sources per day"},
+		{"a withdrawn version without downloads", with(fake.Released, silent), "/releases/withdraw?package=p-agent&version=4.2.0", "main", "We withdrew agent 4.2.0", "It was downloaded"},
+		{"an unknown host is explained", nil, "/explain?url=nowhere.example", "main", "No route matches", ""},
+		{"an invalid URL is explained", nil, "/explain?url=%25zz", "main", "not a URL", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			open(t, c.change).as(fake.Operator).see(c.path).within(c.part).want(c.want).lacks(c.lacks)
+		})
+	}
+}
+
+// Pages remember that an owner has older events. That says nothing about other owners, or earlier periods.
+func TestBeginOfRecordingIsRememberedByOwner(t *testing.T) {
+	s := open(t, with(recordedSince(fake.Now.AddDate(0, 0, -40), "orbit"), recordedSince(fake.Now.AddDate(0, 0, -100), ""))).as(fake.Operator)
+	s.see("/panel/cards?owner=acme").lacks("No comparison yet")
+	s.see("/panel/cards?owner=orbit").want("No comparison yet")
+	s.see("/panel/cards?owner=acme&period=90d").want("No comparison yet")
+}
+
+func TestEmptyCardsAreOmitted(t *testing.T) {
+	s := open(t, with(onlyRows(), func(o *fake.World) {
+		o.Reports.OnTotals = func(context.Context, report.Query) (report.Totals, error) {
+			return report.Totals{Downloads: 3, UniqueSources: 2}, nil
+		}
+	}))
+	equal(t, "shared page", s.see("/shared/"+fake.PackageLink).texts(".card-label"), []string{"Downloads", "Unique sources"})
+	equal(t, "with a selected one", s.as(fake.Operator).see("/?show=views").texts(".card-label"), []string{"Downloads", "Unique sources", "Views"})
+}
+
+func TestMissingAnalyticsAreReportedOnce(t *testing.T) {
+	for _, c := range []struct {
+		err      error
+		message  string
+		download int
+	}{
+		{report.ErrDisabled, "doesn’t store analytics", http.StatusInternalServerError},
+		{fmt.Errorf("peers: %w", report.ErrUnreachable), "no analytics node responds", http.StatusServiceUnavailable},
+	} {
+		s := open(t, failing(c.err)).as(fake.Operator)
+		for path, text := range map[string]string{"/": "", "/packages/acme/docker/server": "docker pull", "/companies": "", "/events": ""} {
+			equal(t, path+": "+c.message, strings.Count(textOf(s.see(path).want(text).root), c.message), 1)
+		}
+		s.page("/download/series?format=csv", c.download)
+	}
+}
+
+func TestOnlyCurrentPeriodsRefresh(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	// The latest events include today, even if the totals end yesterday.
+	for period, want := range map[string][2]bool{"": {false, true}, "period=today": {true, true}, "from=2026-10-01&to=2026-10-31": {false, false}} {
+		d := s.see("/?view=chart&" + period)
+		equal(t, period+": totals refresh, events are live", [2]bool{has(d.within("#cards").root, "data-refresh"), has(d.within("#latest").within("tbody").root, "data-live")}, want)
+	}
+}
+
+func TestListsCanBeFetchedSeparately(t *testing.T) {
+	s := open(t, many).as(fake.Operator)
+	for limit, want := range map[string]int{"3": 3, "": 8, "0": 8, "40": 40, "41": 40} {
+		d := s.see("/panel/top/client?limit=" + limit)
+		equal(t, "rows and frames with the limit "+limit, [2]int{len(d.all("li")), len(d.all("main"))}, [2]int{want, 0})
+	}
+	equal(t, "rows of the whole list", len(s.see("/top/client").within(".bars").all("li")), 500)
+	equal(t, "a late panel stays in its view", s.see("/panel/top/client?view=chart").link("value-i"), "/?client=value-i&view=chart")
+	equal(t, "rows of companies", len(s.see("/companies").within("tbody").all("tr")), 200)
+}
+
+func TestPagesRunEachQueryOnce(t *testing.T) {
+	reports := new(fake.Recorder)
+	s := open(t, record(reports)).as(fake.Operator)
+	for _, path := range []string{"/", "/?view=chart", "/?show=views", "/?show=unique_origins", "/packages/acme/docker/server"} {
+		s.see(path)
+		queries := reports.Take()
+		equal(t, path, queries, slices.Compact(slices.Clone(queries)))
+	}
+}
+
+func TestComparisonCanBeChosen(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	for path, want := range map[string]string{
+		"/?view=chart": "previous 28 days", "/?compare=year&view=chart": "same weekdays a year before", "/?period=today&view=chart": "same time a week before", "/?period=last-month&view=chart": "previous month",
+	} {
+		d := s.see(path + "&by=total")
+		if got := attr(d.within(".card-change").all(".quiet")[0], "title"); !strings.Contains(got, want) || !slices.Equal(d.texts(".end-name"), []string{"Total", "Before"}) {
+			t.Errorf("%s: lines %q, compared with %q, want %q", path, d.texts(".end-name"), got, want)
+		}
+	}
+	for _, path := range []string{"/?compare=none&view=chart", "/?period=all&view=chart"} {
+		d := s.see(path + "&by=total")
+		if len(d.all(".change")) > 0 || len(d.all(".bar-change")) > 0 || len(d.all(".end-name")) != 1 || d.text("#summary") != "" {
+			t.Errorf("%s shows a comparison", path)
+		}
+	}
+	// The sample has events of 300 days, so the chart begins with them.
+	equal(t, "range of all time", s.see("/?period=all&view=chart").text(".toolbar-range"), "1 Jan – 24 Nov 2026 UTC")
+}
+
+func TestPagesNameDaysWithoutTotals(t *testing.T) {
+	first := time.Date(2025, 3, 1, 0, 0, 0, 0, time.UTC)
+	for days, want := range map[int]string{2: "", 3: "Totals for 3 days from 1 Mar 2025 to 3 Mar 2025 aren’t ready yet"} {
+		s := open(t, func(o *fake.World) {
+			o.Reports.Waiting = report.Backlog{Days: days, First: first, Last: first.AddDate(0, 0, days-1)}
+		}).as(fake.Operator)
+		for _, path := range []string{"/", "/panel/backlog"} {
+			d := s.see(path)
+			got, _, _ := strings.Cut(d.text("#backlog"), ".")
+			if polls := d.attr("#backlog", "hx-get") != ""; got != want || polls != (want != "") {
+				t.Errorf("%s with %d days: %q, polls: %v, want %q", path, days, got, polls, want)
+			}
+		}
+	}
+}
+
+func TestExpiredPeriodsAreReported(t *testing.T) {
+	gone := fmt.Errorf("%w: start on 2026-11-20", report.ErrExpired)
+	s := open(t, failing(gone)).as(fake.Operator)
+	for _, path := range []string{"/?view=chart", "/companies", "/events", "/top/version"} {
+		s.see(path).want("start on 2026-11-20.").lacks("log says why")
+	}
+	if answer := s.get("/download/series?format=csv"); answer.StatusCode != http.StatusUnprocessableEntity || !parsed(t, answer).says("start on 2026-11-20.") {
+		t.Errorf("download: %s", answer.Status)
+	}
+
+	// Only the previous period and the current unique sources have expired.
+	sample := fake.SampleReports()
+	begins := fake.Now.AddDate(0, 0, -29)
+	s = open(t, func(o *fake.World) {
+		o.Figures.Reports = &fake.Reports{
+			OnTop: sample.OnTop, OnLatest: sample.OnLatest,
+			OnTotals: func(ctx context.Context, q report.Query) (report.Totals, error) {
+				if q.From.Before(begins) {
+					return report.Totals{}, gone
+				}
+				return report.Totals{Downloads: 12, UniqueSources: report.Unknown}, nil
+			},
+			OnSeries: func(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
+				if q.From.Before(begins) {
+					return nil, gone
+				}
+				return sample.OnSeries(ctx, q, step)
+			},
+		}
+	}).as(fake.Operator)
+	d := s.see("/?by=total")
+	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[3], "–") || strings.Contains(cards[3], "-1") {
+		t.Errorf("cards %q", cards)
+	}
+	equal(t, "note", d.within("#series").text(".note"), "The events of the previous 28 days have expired.")
+}
+
+func TestSlowPanelsAreLoadedLater(t *testing.T) {
+	d := open(t, slow).as(fake.Operator).see("/?country=DE&view=chart")
+	for _, id := range []string{"#cards", "#series", "#top-country"} {
+		section := d.within(id).root
+		if got := attr(section, "hx-trigger"); got != "load, refresh" {
+			t.Errorf("%s has the trigger %q", id, got)
+		}
+		if got := attr(section, "hx-get"); !strings.HasSuffix(got, "?country=DE&view=chart") {
+			t.Errorf("%s is loaded from %q", id, got)
+		}
+	}
+	equal(t, "trigger of the latest events", d.attr("#latest", "hx-trigger"), "load, refresh")
+}
+
+func TestNewPackagesShowInstructionsFirst(t *testing.T) {
+	s := open(t, silent).as(fake.Operator)
+	for path, want := range map[string]string{
+		"/packages/acme/docker/server": "Run the command below",
+		"/packages/acme/npm/@acme/sdk": "add the script below",
+	} {
+		d := s.see(path)
+		equal(t, "first heading of "+path, slices.DeleteFunc(d.texts("h2"), func(h string) bool { return h == "Needs attention" })[0], "Install")
+		if got := d.text(".teach-line"); !strings.Contains(got, want) {
+			t.Errorf("%s: instructions %q, want %q", path, got, want)
+		}
+	}
+}
+
+func TestTheMenuCountsProblemsOnEveryPage(t *testing.T) {
+	s := open(t, many).as(fake.Operator)
+	s.see("/cluster").want("Recording stopped on gw-fra-1 Disk full.")
+	want := s.see("/cluster").text("h1")
+	for _, path := range []string{"/", "/cluster", "/explain", "/nothing"} {
+		if got := parsed(t, s.get(path)).text(".count"); got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+	if d := open(t, many).see("/sign-in"); len(d.all(".count")) > 0 {
+		t.Error("problems are shown without signing in")
+	}
+}
+
+// TestPagesWorkWithoutScript uses only links and forms.
+func TestPagesWorkWithoutScript(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	d := s.see("/?view=chart")
+	for n := range d.root.Descendants() {
+		if n.Type != html.ElementNode {
+			continue
+		}
+		// Elements that need JavaScript are in one with the class with-script, which is hidden
+		// without it.
+		if n.Data == "button" && attr(n, "type") == "button" && !under(n, "with-script") {
+			t.Errorf("button %q does nothing without JavaScript", textOf(n))
+		}
+		if n.Data == "a" && attr(n, "href") == "" {
+			t.Errorf("link %q has no address", textOf(n))
+		}
+	}
+	form := d.within(".custom-form")
+	v := url.Values{}
+	for _, input := range form.all("input") {
+		if attr(input, "type") != "checkbox" {
+			v.Add(attr(input, "name"), attr(input, "value"))
+		}
+	}
+	v.Set("from", "2026-11-01")
+	equal(t, "range after using the form", s.see(attr(form.root, "action")+"?"+v.Encode()).text(".toolbar-range"), "1 Nov – 23 Nov 2026 UTC")
+}
+
+func under(n *html.Node, class string) bool {
+	for ; n != nil; n = n.Parent {
+		if strings.Contains(" "+attr(n, "class")+" ", " "+class+" ") {
+			return true
+		}
+	}
+	return false
+}
+
+func TestEventPackagesShowEvents(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	for path, want := range map[string]string{
+		"/packages/acme/event/telemetry": "Events", "/packages/acme/event/telemetry?show=downloads": "Downloads", "/packages/acme/docker/server": "Downloads",
+	} {
+		for _, card := range s.see(path).all(".card") {
+			if got := textOf(card); has(card, "aria-current") != strings.HasPrefix(got, want) {
+				t.Errorf("%s: want %s selected, got %q", path, want, got)
+			}
+		}
+	}
+}
+
+func TestCompaniesCanBeSorted(t *testing.T) {
+	s := open(t, onlyRows([]report.Row{{Key: "A", Label: "A", Count: 5}, {Key: "B", Label: "B", Count: 4}, {Key: "C", Label: "C", Count: 3}, {Key: "D", Label: "D", Count: 2}, {Key: "E", Label: "E", Count: 1}}...)).as(fake.Operator)
+	d := s.see("/companies")
+	for _, tt := range []struct{ link, want string }{{"First seen", "B C D A E"}, {"Last seen", "E C D B A"}, {"Downloads", "A B C D E"}} {
+		d = s.see(d.link(tt.link))
+		if got := strings.Join(d.within("tbody").texts("a"), " "); got != tt.want {
+			t.Errorf("by %s: %s, want %s", tt.link, got, tt.want)
+		}
+		if kept := strings.Contains(d.link("90 d"), "sort="); kept == (tt.link == "Downloads") {
+			t.Errorf("by %s, link to another period: %s", tt.link, d.link("90 d"))
+		}
+	}
+}
+
+func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	const view = "owner=acme&period=7d&tz=Europe%2FBerlin&country=DE"
+	// follow returns the URL of the link with the given text.
+	follow := func(path, text string) string {
+		t.Helper()
+		for _, a := range s.see(path).all("a") {
+			if label := textOf(a); label == text || strings.HasPrefix(label, text+" ") && strings.HasSuffix(label, " problems") {
+				return attr(a, "href")
+			}
+		}
+		t.Fatalf("%s has no link %q", path, text)
+		return ""
+	}
+	for _, links := range [][]string{
+		{"Events", "Companies", "Overview"},
+		{"Domains", "People", "SQL", "Cluster", "Overview"},
+		{"server", "Overview"},
+	} {
+		at := "/?" + view
+		for _, text := range links {
+			at = follow(at, text)
+		}
+		if at != "/?"+view {
+			t.Errorf("after %q, the overview is at %s", links, at)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package pagetest
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// TestGuestSeesNothingElse visits all kinds of pages as the admin of one package of orbit.
+func TestGuestSeesNothingElse(t *testing.T) {
+	const hidden = "hush"
+	s := open(t, func(o *fake.World) {
+		v, target := o.Store.View(), "https://example.org/{file}"
+		site := *v.Package("p-site")
+		site.Routes = []catalog.Route{{ID: "r", IncomingPath: "/files/{file}", OutgoingURL: &target}}
+		other := &catalog.Package{
+			ID: "p-other", Owner: "orbit", Name: hidden, Type: catalog.File, Domains: site.Domains,
+			Routes: []catalog.Route{{ID: "r2", IncomingPath: "/{" + hidden + "}/{file}", OutgoingURL: &target}},
+		}
+		o.Store.Must(catalog.Op{Package: &site}, catalog.Op{Package: other}, catalog.Op{Permission: v.NewPermission("guest", &site, fake.MemberID, catalog.RoleAdmin)},
+			catalog.Op{Domain: &catalog.Domain{ID: "d-other", Owner: "orbit", Name: hidden + ".example", State: catalog.Verified}},
+			catalog.Op{Pixel: &catalog.Pixel{ID: "px-other", Owner: "orbit", Name: hidden, PackageID: other.ID}},
+			catalog.Op{Segment: &catalog.Segment{ID: "s-other", Owner: "orbit", Name: hidden, Query: "country=DE"}})
+		o.Reports.Failing = []report.Failure{{PackageID: other.ID, Origin: hidden + ".example.org", Status: 502, Requests: 9, Since: fake.Now, Last: fake.Now}}
+		o.Reports.OnTop = func(_ context.Context, q report.Query, by report.Dimension, _ int) ([]report.Row, error) {
+			switch {
+			case q.Owner == fake.Member || q.PackageID == site.ID:
+				return nil, nil
+			case by == report.ByPackage:
+				return []report.Row{{Key: other.ID, Label: hidden, Count: 9}}, nil
+			}
+			return []report.Row{{Key: hidden, Label: hidden, Count: 9}}, nil
+		}
+	}).as(fake.Member)
+	paths := strings.Fields(`/?q /packages?q /packages/orbit/file/site?q /packages/orbit/file/site?tab=settings /packages/edit?package=p-site /packages/access?package=p-site
+		/packages/new?q /packages/registry?q /panel/problems?q /panel/packages?q /panel/latest?q /panel/values?dimension=package /search?q=hu /events?q /companies?q
+		/top/package?q /top/domain?q /segments?q /notes?q /domains?q /pixels?q /collections?q /notifications?q /people?q /sql?q /audit?q /account?q /cluster?q
+		/history?package=p-site /history?package=p-other /history?domain=d-other /releases?q /releases?package=p-site /releases/apt?package=p-site
+		/releases/installer?package=p-site /badge?package=p-site /organizations/orbit?q /download/top/package?q /?package=p-other`)
+	for _, file := range []string{"files/a", "files/%2E%2E", "other/a"} {
+		u := url.QueryEscape("https://" + s.opts.Gateway.Host(s.view().Package("p-site")) + "/" + file)
+		paths = append(paths, "/search?q="+u, "/explain?url="+u)
+	}
+	for _, path := range paths {
+		for _, scope := range []string{"", "&owner=orbit", "&in=p-site", "&in=p-other"} {
+			body, _ := io.ReadAll(s.get(path + scope).Body)
+			if i := strings.Index(string(body), hidden); i >= 0 {
+				t.Errorf("%s shows %q", path+scope, body[max(i-200, 0):i+len(hidden)])
+			}
+		}
+	}
+
+	form := s.see("/packages/edit?package=p-site").fields("#package-form")
+	form.Set("sample", "/other/a")
+	s.submit("/packages/outlook", form, http.StatusOK).want("You don’t have access to this host’s routes").lacks(hidden)
+	s.see("/packages/orbit/file/site")
+	link := s.submit("/packages/access/invite", url.Values{"package": {"p-site"}, "role": {"member"}}, http.StatusOK).text("code")
+	_, secret, _ := strings.Cut(link, "secret=")
+	site := *s.view().Package("p-site")
+	site.Owner, site.Domains = "nova", nil
+	s.opts.Store.Must(catalog.Op{Package: &site})
+	s.page("/packages/nova/file/site", http.StatusNotFound)
+	s.post("/sign-out", nil)
+	s.submit("/invitation", url.Values{"secret": {secret}, "name": {"lou"}, "password": {"another long horse"}}, http.StatusForbidden)
+	s.as(fake.Organizer).see("/audit?owner=orbit").want("Changed package nova/site", "Created invitation for orbit/site")
+}

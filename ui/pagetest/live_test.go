@@ -1,0 +1,231 @@
+package pagetest
+
+import (
+	"bufio"
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// listen opens a stream of events and returns its lines.
+func (s *site) listen(path string, header ...string) *bufio.Scanner {
+	s.t.Helper()
+	answer := s.get(path, header...)
+	if answer.StatusCode != http.StatusOK || answer.Header.Get("Content-Type") != "text/event-stream" {
+		s.t.Fatalf("%s: %s %s", path, answer.Status, answer.Header.Get("Content-Type"))
+	}
+	lines := bufio.NewScanner(answer.Body)
+	// The first comment is sent after the subscription.
+	if !lines.Scan() || !strings.HasPrefix(lines.Text(), ":") {
+		s.t.Fatalf("the stream begins with %q", lines.Text())
+	}
+	return lines
+}
+
+// next returns the next event.
+func next(t *testing.T, lines *bufio.Scanner) (name, data string) {
+	t.Helper()
+	for lines.Scan() {
+		line := lines.Text()
+		switch {
+		case strings.HasPrefix(line, "event: "):
+			name = line[len("event: "):]
+		case strings.HasPrefix(line, "data: "):
+			data += line[len("data: "):]
+		case line == "" && name != "":
+			return name, data
+		}
+	}
+	return "", ""
+}
+
+func TestLiveEventsAreTableRows(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	live := s.opts.Live
+	lines := s.listen("/live")
+	live.Send(fake.SampleEvent(1))
+	for _, want := range []string{"", "event: latest", "id: 0199-0001"} { // the browser sends the ID when it reconnects
+		lines.Scan()
+		equal(t, "line", lines.Text(), want)
+	}
+	for lines.Scan() && lines.Text() != "" {
+		equal(t, "line of the row", lines.Text()[:6], "data: ")
+	}
+	event := fake.SampleEvent(0)
+	event.Path = "/<script>\r\ndata: x\n\n"
+	live.Send(event)
+	name, row := next(t, lines)
+	if name != "latest" || !strings.HasPrefix(row, `<tr id="event-0199-0000"`) || strings.Count(row, "<tr") != 1 || strings.Contains(row, "<script") {
+		t.Errorf("%s: %s", name, row)
+	}
+	if !strings.Contains(row, `href="/packages/acme/docker/server"`) {
+		t.Errorf("no link to the package: %s", row)
+	}
+	event.Status = 0 // an imported event, without a response of this gateway
+	live.Send(event)
+	if _, row := next(t, lines); !strings.HasSuffix(row, `<td class="n"><span class="quiet">–</span></td></tr>`) {
+		t.Errorf("status of an imported event: %s", row)
+	}
+	live.Close()
+	if name, _ := next(t, lines); name != "" {
+		t.Errorf("event %s after closing", name)
+	}
+}
+
+func TestStreamRepeatsEventsThatTotalsMayLack(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Reports.OnLatest = func(context.Context, report.Query, int) ([]report.Latest, error) {
+			late, counted := fake.SampleEvent(0), fake.SampleEvent(0)
+			late.ID, late.Time = "late", fake.Now.Add(-10*time.Second)
+			counted.ID, counted.Time = "counted", fake.Now.Add(-time.Minute)
+			return []report.Latest{late, counted}, nil
+		}
+	}).as(fake.Operator)
+	stream := attr(s.see("/?view=chart").within("#latest").within("tbody").root, "data-live")
+	if !strings.Contains(stream, "seen=counted") {
+		t.Errorf("the stream is %s", stream)
+	}
+}
+
+func TestLatestEventsShowDayAndPixel(t *testing.T) {
+	d := open(t, func(o *fake.World) {
+		o.Reports.OnLatest = func(context.Context, report.Query, int) ([]report.Latest, error) {
+			today := report.Latest{ID: "a", Type: "pixel-fetch", Owner: "acme", Pixel: "readme", Time: fake.Now.Truncate(24 * time.Hour)}
+			earlier := today
+			earlier.ID, earlier.Time = "b", today.Time.Add(-time.Second)
+			return []report.Latest{today, earlier}, nil
+		}
+	}).as(fake.Operator).see("/?view=chart").within("#latest").within("tbody")
+	equal(t, "times", d.texts("time"), []string{"00:00:00", "23 Nov 23:59:59"})
+	if got := d.within(".cut"); textOf(got.root) != "acme/readme" || attr(got.root, "title") != "acme/readme" {
+		t.Errorf("package or pixel of the view: %q", textOf(got.root))
+	}
+}
+
+// Events can arrive before the page opens its stream, or while the connection is lost.
+func TestStreamBeginsWithMissedEvents(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Reports.OnLatest = func(context.Context, report.Query, int) ([]report.Latest, error) {
+			events := []report.Latest{fake.SampleEvent(0), fake.SampleEvent(1), fake.SampleEvent(2)}
+			for i := range events {
+				events[i].ID = string(rune('c' - i)) // newest first
+			}
+			return events, nil
+		}
+	}).as(fake.Operator)
+	for _, c := range []struct{ path, lastEventID, want string }{
+		{"/live?seen=a", "", "bc"},
+		{"/live?seen=none", "", "abc"},
+		{"/live?seen=a", "b", "c"}, // after a reconnect
+	} {
+		lines := s.listen(c.path, "Last-Event-ID", c.lastEventID)
+		for _, id := range c.want {
+			if _, row := next(t, lines); !strings.HasPrefix(row, `<tr id="event-`+string(id)+`"`) {
+				t.Errorf("%s after %q: got %s, want event %c", c.path, c.lastEventID, row, id)
+			}
+		}
+	}
+}
+
+func TestStreamIsFiltered(t *testing.T) {
+	for _, c := range []struct {
+		name, path, token string
+		want              string // id of the first event
+	}{
+		{"operator", "/live", fake.Operator, "0"},
+		{"member", "/live", fake.Member, "1"},
+		{"operator, one owner", "/live?owner=acme", fake.Operator, "1"},
+		{"one package", "/live?in=p-server", fake.Operator, "2"},
+		{"filter", "/live?country=US", fake.Operator, "3"},
+		{"with bots", "/live?bots=1", fake.Operator, "bot"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := open(t, nil).as(c.token)
+			live := s.opts.Live
+			lines := s.listen(c.path)
+			bot := fake.SampleEvent(0)
+			bot.ID, bot.Bot = "bot", true
+			live.Send(bot)
+			for i, kind := range []int{8, 4, 0, 2} { // of orbit; of acme in Singapore; of the package server; in the US
+				event := fake.SampleEvent(kind)
+				event.ID = string(rune('0' + i))
+				live.Send(event)
+			}
+			if _, row := next(t, lines); !strings.HasPrefix(row, `<tr id="event-`+c.want+`"`) {
+				t.Errorf("first event: %s", row)
+			}
+		})
+	}
+}
+
+func TestStreamsEnd(t *testing.T) {
+	leaveOrbit := func(o *fake.World, _ string, _ func()) {
+		o.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindMembership, ID: "m-orbit"}})
+	}
+	const heartbeats, end = ": here come events\n\n: still here\n\n: still here\n\n", "event: end\ndata: access ended\n\n"
+	for _, c := range []struct {
+		name, path string
+		do         func(o *fake.World, session string, disconnect func())
+		last       string
+	}{
+		{"after signing out", "/live", func(o *fake.World, session string, _ func()) { _ = o.Access.SignOut(context.Background(), session) }, end},
+		{"after leaving the organization", "/live?owner=orbit", leaveOrbit, end},
+		{"after losing the package", "/live?in=p-worker", leaveOrbit, end},
+		{"when the package gets another owner", "/live?in=p-worker", func(o *fake.World, _ string, _ func()) {
+			p := *o.Store.View().Package("p-worker")
+			p.Owner = fake.Member
+			o.Store.Must(catalog.Op{Package: &p})
+		}, end},
+		{"when the package is deleted", "/live?in=p-cli", func(o *fake.World, _ string, _ func()) {
+			o.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-cli"}})
+		}, end},
+		{"when the client disconnects", "/live", func(_ *fake.World, _ string, disconnect func()) { disconnect() }, ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			opts := fake.Sample()
+			inOrbit(opts)
+			session := opts.SignIn(fake.Member)
+			ctx, disconnect := context.WithTimeout(t.Context(), 33*time.Second)
+			defer disconnect()
+			r, w := httptest.NewRequestWithContext(ctx, http.MethodGet, c.path, nil), httptest.NewRecorder()
+			r.AddCookie(&http.Cookie{Name: "tallygate", Value: session})
+			time.AfterFunc(31*time.Second, func() { c.do(opts, session, disconnect) })
+			ui.New(opts.Options).ServeHTTP(w, r)
+			equal(t, c.name, w.Body.String(), heartbeats+c.last)
+			equal(t, c.name+": subscribers", opts.Live.Subscribers(), 0)
+		})
+	}
+}
+
+func TestSlowPanelsTimeOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		opts := fake.Sample()
+		opts.Logger = quiet
+		slow(opts)
+		secret := opts.SignIn(fake.Operator)
+		handler := ui.New(opts.Options)
+		for _, path := range []string{"/panel/cards", "/panel/series", "/panel/top/client", "/panel/latest"} {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil)
+			r.AddCookie(&http.Cookie{Name: "tallygate", Value: secret})
+			w := httptest.NewRecorder()
+			start := time.Now()
+			handler.ServeHTTP(w, r)
+			if took := time.Since(start); took.Round(time.Second) != 30*time.Second {
+				t.Errorf("%s took %s", path, took)
+			}
+			d := parsed(t, w.Result())
+			if section := d.all("section")[0]; strings.Contains(attr(section, "hx-trigger"), "load") || !d.says("Try again") {
+				t.Errorf("%s is loaded again automatically: %s", path, textOf(section))
+			}
+		}
+	})
+}

@@ -1,0 +1,92 @@
+package pagetest
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+func TestSubscribeAndUnsubscribe(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	const hook = "https://chat.example.org/s3cret"
+	form := url.Values{"about": {"package:p-server"}, "channel": {"slack"}, "address": {hook}}
+	equal(t, "without a kind of message", s.post("/notifications", form).StatusCode, http.StatusUnprocessableEntity)
+	form["kind"] = []string{"weekly-summary"}
+	r := s.post("/notifications", form)
+	if r.StatusCode != http.StatusSeeOther {
+		t.Fatalf("subscribe: %s", r.Status)
+	}
+	if about := s.see(r.Header.Get("Location")).within("#about").all("option")[0]; attr(about, "value") != "package:p-server" {
+		t.Errorf("%s: selected subject %s", r.Header.Get("Location"), attr(about, "value"))
+	}
+	shown := s.see("/notifications").text("main")
+	if !strings.Contains(shown, "chat.example.org") || strings.Contains(shown, "s3cret") {
+		t.Errorf("the page must show the host, but not the full URL:\n%s", shown)
+	}
+	user := s.view().UserByName(fake.Member)
+	list := s.opts.Manage.Notify.Of(user.ID)
+	if len(list) != 1 {
+		t.Fatalf("%d subscriptions, want 1", len(list))
+	}
+	equal(t, "test message", s.post("/notifications/test", url.Values{"id": {list[0].ID}}).StatusCode, http.StatusSeeOther)
+	if posted := s.opts.Webhooks.Posted; len(posted) != 1 || !strings.HasPrefix(posted[0], hook+" ") {
+		t.Fatalf("%q", posted)
+	}
+
+	// Another user can't remove the subscription. The link in the message can, without a session.
+	s.visitor().as(fake.Operator).post("/notifications/remove", url.Values{"id": {list[0].ID}})
+	if len(s.opts.Manage.Notify.Of(user.ID)) != 1 {
+		t.Fatal("another user removed it")
+	}
+	secret := strings.Join([]string{user.ID, list[0].ID, list[0].Key}, ".")
+	visitor := s.visitor()
+	visitor.see("/notifications/unsubscribe?secret=" + secret) // as mail scanners do
+	equal(t, "form", visitor.see("/notifications/confirm?secret="+secret).within("main").attr("form", "action"), "/notifications/confirm")
+	visitor.submit("/notifications/confirm", url.Values{"secret": {secret}}, http.StatusOK).want("You are subscribed", "acme/server").lacks("s3cret")
+	s.opts.Store.Fail = cluster.ErrNoLeader
+	visitor.submit("/notifications/unsubscribe", url.Values{"secret": {secret}}, http.StatusServiceUnavailable)
+	s.opts.Store.Fail = nil
+	if len(s.opts.Manage.Notify.Of(user.ID)) != 1 {
+		t.Fatal("opening the link removed it")
+	}
+	equal(t, "one click", visitor.post("/notifications/unsubscribe?secret="+secret, url.Values{"List-Unsubscribe": {"One-Click"}}).StatusCode, http.StatusOK)
+	if len(s.opts.Manage.Notify.Of(user.ID)) != 0 {
+		t.Error("the subscription wasn't removed")
+	}
+}
+
+func TestSubscribeToASegment(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	s.see("/notifications?segment=g-1").within("main").want("DACH without CI").lacks("because of an origin")
+	form := url.Values{"about": {"segment:g-1"}, "channel": {"slack"}, "address": {"https://chat.example.org/s3cret"}, "kind": {"origin-failure", "weekly-summary"}}
+	if r := s.post("/notifications", form); r.StatusCode != http.StatusSeeOther {
+		t.Fatalf("subscribe: %s", r.Status)
+	}
+	if list := s.opts.Manage.Notify.Of(s.view().UserByName(fake.Member).ID); len(list) != 1 || len(list[0].Kinds) != 1 {
+		t.Errorf("%+v", list)
+	}
+}
+
+func TestNotificationsAreRefused(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	form := func(about string) url.Values {
+		return url.Values{"about": {about}, "channel": {"slack"}, "address": {"https://chat.example.org/x"}, "kind": {"weekly-summary"}}
+	}
+	s.submit("/notifications", form("package:p-worker"), http.StatusUnprocessableEntity).lacks("orbit")
+	s.submit("/notifications", form("owner:orbit"), http.StatusUnprocessableEntity)
+	s.submit("/notifications/test", url.Values{"id": {"gone"}}, http.StatusUnprocessableEntity).want("no longer exists")
+	s.submit("/notifications/confirm?secret=x", nil, http.StatusOK).want("You are not subscribed")
+	s.page("/notifications/other", http.StatusNotFound)
+
+	s.submit("/notifications", form("owner:acme"), http.StatusSeeOther).want("Send a test message")
+	id := url.Values{"id": {s.opts.Manage.Notify.Of(fake.MemberID)[0].ID}}
+	s.opts.Store.Fail = cluster.ErrNoLeader
+	s.submit("/notifications", form("package:p-server"), http.StatusServiceUnavailable)
+	s.submit("/notifications/remove", id, http.StatusServiceUnavailable)
+	s.opts.Store.Fail = nil
+	s.submit("/notifications/remove", id, http.StatusSeeOther).want("Removed.").lacks("chat.example.org")
+}

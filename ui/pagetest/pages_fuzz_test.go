@@ -1,0 +1,93 @@
+package pagetest
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+
+	"golang.org/x/net/html"
+
+	"github.com/tallygate/tallygate/ui"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// FuzzPages opens any page and submits any form as a signed-in user. There must be no server error,
+// and the input must not appear as script or as a link to script.
+func FuzzPages(f *testing.F) {
+	for _, get := range []string{
+		"/?days=7&type=file", "/events?q=%ff", "/companies/%2e%2e?from=2026-01-01&to=x", "/top/country?page=99999999999999999999", "/packages?owner=acme&sort=-",
+		"/packages/acme/file/rocket?tab=x", "/packages/new?type=python", "/packages/edit?id=%00", "/collections/edit?id=1", "/explain?url=http%3a%2f%2f%5b", "/badge?package=x&color=%22",
+		"/audit?before=x", "/cluster/n1", "/panel/latest?after=x", "/segments?name=%3Cscript%3E", "/domains", "/sign-in?next=//evil.example", "/invitation?token=x", "/download/top?format=csv",
+	} {
+		f.Add(false, get, "")
+	}
+	for path, form := range map[string]string{
+		"/packages/new":             "type=file&name=x&owner=acme&incoming=/x/{v}&outgoing=https://e.example/{v}&step=2",
+		"/packages/outlook":         "type=docker&name=%00&incoming=%7b&outgoing=javascript:alert(1)",
+		"/collections/edit":         "name=x&packages=1&packages=2",
+		"/pixels":                   "name=<script>&owner=acme",
+		"/domains":                  "name=a..b&owner=acme",
+		"/domains/check":            "name=*.%5c",
+		"/segments":                 "name=x&q=type%3Dfile",
+		"/people/organizations":     "name=..",
+		"/organizations/o1/members": "user=kim&role=king",
+		"/account/tokens":           "name=x&scope=write&expires=-1",
+		"/sign-in":                  "token=x&next=javascript:x",
+		"/theme":                    "theme=x&back=//evil.example",
+		"/sql":                      "query=SELECT+1",
+	} {
+		f.Add(true, path, form)
+	}
+	f.Fuzz(func(t *testing.T, post bool, target, form string) {
+		at, err := url.ParseRequestURI(target)
+		if err != nil || at.Host != "" || !strings.HasPrefix(target, "/") || strings.HasPrefix(at.Path, "/live") {
+			return // a stream has no end
+		}
+		opts := fake.Sample()
+		opts.Logger = quiet
+		defer opts.Live.Close()
+		site := ui.New(opts.Options)
+		send := func(method string, at *url.URL, body string, cookies []*http.Cookie) *http.Response {
+			r := httptest.NewRequest(method, "/", strings.NewReader(body)).WithContext(t.Context())
+			r.URL, r.RequestURI = at, at.RequestURI()
+			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+			for _, c := range cookies {
+				r.AddCookie(c)
+			}
+			w := httptest.NewRecorder()
+			site.ServeHTTP(w, r)
+			return w.Result()
+		}
+		cookies := send(http.MethodPost, &url.URL{Path: "/sign-in"}, "token="+fake.OperatorToken, nil).Cookies()
+		if len(cookies) == 0 {
+			t.Fatal("not signed in")
+		}
+		method := http.MethodGet
+		if post {
+			method = http.MethodPost
+		}
+		answer := send(method, at, form, cookies)
+		if answer.StatusCode >= 500 {
+			t.Errorf("%s %s: %s", method, target, answer.Status)
+		}
+		if next := answer.Header.Get("Location"); next != "" {
+			if u, err := url.Parse(next); err != nil || u.Host != "" || u.Scheme != "" || strings.HasPrefix(next, "//") || strings.Contains(next, `\`) {
+				t.Errorf("%s %s redirects to %q", method, target, next)
+			}
+		}
+		if !strings.HasPrefix(answer.Header.Get("Content-Type"), "text/html") {
+			return
+		}
+		for z := html.NewTokenizer(answer.Body); z.Next() != html.ErrorToken; {
+			token := z.Token()
+			for _, a := range token.Attr {
+				value := strings.ToLower(strings.TrimSpace(a.Val))
+				if strings.HasPrefix(a.Key, "on") || (a.Key == "href" || a.Key == "src" || a.Key == "action") && strings.HasPrefix(value, "javascript:") {
+					t.Errorf("%s %s: unsafe element %s", method, target, token)
+				}
+			}
+		}
+	})
+}

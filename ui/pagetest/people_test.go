@@ -1,0 +1,167 @@
+package pagetest
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/net/html"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+func TestAuditPageStaysSmall(t *testing.T) {
+	s := open(t, func(w *fake.World) {
+		for i := range 51 {
+			text := strings.Repeat([]string{"+", `"`}[i%2], 1000) // five times as long in HTML
+			p := &catalog.Package{ID: "big", Owner: "orbit", Name: "big", Type: catalog.File, ShortDescription: text, LongDescription: strings.Repeat(text, 10)}
+			for j := range 100 {
+				p.Routes = append(p.Routes, catalog.Route{ID: fmt.Sprint(j), IncomingPath: fmt.Sprint("/big/", i, "/", j)})
+			}
+			w.Store.Must(catalog.Op{Package: p})
+		}
+	}).as(fake.Organizer)
+	if size := len(read(t, s.get("/audit?owner=orbit").Body)); size >= 1e6 {
+		t.Errorf("the page has %d bytes", size)
+	}
+	d := s.see("/audit?owner=orbit")
+	if whole := d.link("Whole change as JSON"); !strings.HasPrefix(whole, "/v1/audit?before=") || d.link("Older") == "" {
+		t.Errorf("the page doesn't lead to what it leaves out: %q", whole)
+	}
+}
+
+func TestRefusedFormsKeepTheInput(t *testing.T) {
+	s := open(t, nil).as(fake.Organizer)
+	for _, c := range []struct {
+		path   string
+		form   url.Values
+		folded bool // whether the form is inside <details>
+	}{
+		{"/people/convert", url.Values{"new_name": {"ada-kim"}, "typed": {"ad"}}, true},
+		{"/organizations/comet/owner", url.Values{"member": {"sam"}, "typed": {"come"}}, true},
+		{"/organizations/comet/delete", url.Values{"typed": {"come"}}, true},
+		{"/organizations/comet/invitations", url.Values{"role": {"admin"}, "email": {strings.Repeat("k", 300)}}, false},
+		{"/organizations/comet/members", url.Values{"add": {"yes"}, "role": {"admin"}, "member": {"ghost"}}, false},
+		{"/organizations/comet/settings", url.Values{
+			"name": {"comets"}, "description": {"Ice"}, "website": {"ftp://x"}, "billing_email": {"pay@example.org"}, "as_version": {"build"}, "as_platform": {""}, "as_page": {""}, "hide_front_page": {"true"},
+		}, false},
+		{"/account/tokens", url.Values{"token_name": {" "}, "days": {"365"}, "scope": {"write"}}, false},
+	} {
+		d := s.submit(c.path, c.form, http.StatusUnprocessableEntity)
+		c.form.Del("add") // a button
+		again := slices.IndexFunc(d.all("form"), func(form *html.Node) bool {
+			return attr(form, "action") == c.path && fieldsOf(form).Encode() == c.form.Encode()
+		})
+		if again < 0 {
+			t.Errorf("%s: no form contains the input %v", c.path, c.form)
+		} else if c.folded && !has(d.all("form")[again].Parent, "open") {
+			t.Errorf("%s: the refused form is hidden", c.path)
+		}
+	}
+}
+
+func TestSharePackageWithUsers(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	const server = "/packages/acme/docker/server"
+	kim := s.visitor().as("kim")
+	kim.page(server, http.StatusNotFound)
+	form := s.see(s.see(server + "?tab=settings").link("Access")).fields("main")
+	form.Set("member", "nobody")
+	s.submit("/packages/access", form, http.StatusUnprocessableEntity).want("There is no user “nobody”. Invite them")
+	form.Set("member", "Kim")
+	form.Set("role", "admin")
+	s.submit("/packages/access", form, http.StatusSeeOther).want("Access is given.")
+	kim.see(server)
+	form.Set("member", "kim")
+	kim.leadsTo(kim.post("/packages/access/remove", form), "/") // the page of the package is gone for kim
+	kim.page(server, http.StatusNotFound)
+}
+
+func TestInvitationsAreListedUntilTheyEnd(t *testing.T) {
+	now := fake.Now
+	s := open(t, func(o *fake.World) {
+		o.Now, o.Origin, o.Prefix = func() time.Time { return now }, "https://gate.example.org", "/gate"
+	})
+	s.client.Jar = nil // its cookies are for the prefix
+	cookie := []string{"Cookie", "tallygate=" + s.opts.SignIn(fake.Organizer)}
+	for action, path := range map[string]string{"/organizations/comet/invitations": "/organizations/comet", "/packages/access/invite": "/packages/access?package=p-site"} {
+		now = fake.Now
+		parsed(t, s.post(action, url.Values{"package": {"p-site"}, "role": {"member"}, "email": {"lou@example.org"}}, cookie...)).want("https://gate.example.org/gate/invitation?secret=tgi_")
+		parsed(t, s.get(path, cookie...)).want("lou@example.org").lacks("tgi_")
+		now = now.AddDate(0, 0, 8)
+		parsed(t, s.get(path, cookie...)).lacks("lou@example.org")
+	}
+}
+
+func TestInvitationsToPackagesCanBeRevoked(t *testing.T) {
+	s := open(t, nil).as(fake.Organizer)
+	_, secret, _ := strings.Cut(s.submit("/packages/access/invite", url.Values{"package": {"p-site"}, "role": {"member"}}, http.StatusOK).text("#secret"), "secret=")
+	for i := range s.view().InvitationsTo("p-site") {
+		s.submit("/packages/access/remove", url.Values{"package": {"p-site"}, "invitation": {i.ID}}, http.StatusSeeOther).want("is revoked")
+	}
+	s.see("/invitation?secret=" + secret).want("no longer valid")
+}
+
+func TestCreateOrganizations(t *testing.T) {
+	s := open(t, nil).as(fake.Organizer)
+	s.submit("/people/organizations", url.Values{"name": {" Rocket"}}, http.StatusSeeOther).want("you are its owner").within("h1").want("rocket")
+	s.submit("/people/organizations", url.Values{"name": {"a b"}}, http.StatusUnprocessableEntity).want("can't be part of a host name")
+	s.submit("/people/convert", url.Values{"typed": {"ada"}, "new_name": {"kim"}}, http.StatusUnprocessableEntity).want("choose another")
+	s.submit("/people/convert", url.Values{"typed": {"ada"}, "new_name": {"Ada-Kim"}}, http.StatusSeeOther).want("everything you owned")
+	equal(t, "role under the new name", s.view().Role(s.view().UserByName("ada-kim").ID, "ada"), catalog.RoleOwner)
+	s.opts.Store.Fail = errDisk
+	s.submit("/people/organizations", url.Values{"name": {"x"}}, http.StatusInternalServerError).lacks(errDisk.Error())
+}
+
+// Pages of older versions have no fields for variables and the front page.
+func TestOldFormsKeepTheVariables(t *testing.T) {
+	s := open(t, nil).as(fake.Organizer)
+	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}, "as_version": {"build"}, "hide_front_page": {"on"}}, http.StatusSeeOther)
+	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}}, http.StatusSeeOther)
+	equal(t, "variables", s.view().Organization("comet").VariableOverrides, map[string]string{"os name": "platform", "build": "version"})
+	equal(t, "hidden front page", s.view().Organization("comet").HideFrontPage, true)
+	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}, "as_version": {""}}, http.StatusSeeOther)
+	org := s.view().Organization("comet")
+	equal(t, "cleared fields", []any{org.VariableOverrides, org.HideFrontPage}, []any{map[string]string{"os name": "platform"}, false})
+}
+
+func TestPeopleAreSearched(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	s.see("/users?q=KIM@example.org").within("tbody").want("kim").lacks("sam")
+	s.see("/people?q=Orb").within("tbody").want("orbit").lacks("nova")
+}
+
+func TestAuditLog(t *testing.T) {
+	s := open(t, nil).as(fake.Organizer)
+	const changed, invited = "Changed package orbit/site", "Created invitation for alex"
+	d := s.see("/audit?owner=orbit&kind=package&by=kim").want(changed).lacks(invited, "Created package")
+	equal(t, "download", d.link("CSV of these changes"), "/v1/audit/export?bom=true&by=kim&format=csv&kind=package&owner=orbit")
+	s.see("/audit?owner=orbit&from=2026-11-22&to=2026-11-23").want(invited).lacks(changed)
+	s.see("/audit?owner=orbit&to=2020-01-01").want("No changes match")
+	s.see("/audit?owner=orbit&from=yesterday").want("“yesterday” is not a date")
+	s.see("/audit").want("Created user ada").lacks(changed, "acme")
+	for i := range 60 {
+		s.opts.Store.Must(catalog.Op{Pixel: &catalog.Pixel{ID: fmt.Sprint(i), Owner: "comet", Name: fmt.Sprint("pixel-", i)}})
+	}
+	d = s.see("/audit?owner=comet&kind=pixel")
+	older := s.see(d.link("Older")).lacks("Older")
+	equal(t, "changes on both pages", [2]int{len(d.all("time")), len(older.all("time"))}, [2]int{50, 10})
+}
+
+func TestInvitationsOfFormerAdminsAreNotListed(t *testing.T) {
+	s := open(t, granting("u3", "p-server", catalog.RoleAdmin))
+	const path = "/packages/access?package=p-server"
+	s.as("kim").submit("/packages/access/invite", url.Values{"package": {"p-server"}, "role": {"member"}, "email": {"lou@example.org"}}, http.StatusOK)
+	s.as(fake.Member).see(path).want("lou@example.org")
+	s.submit("/packages/access", url.Values{"package": {"p-server"}, "member": {"kim"}, "role": {"member"}}, http.StatusSeeOther).lacks("lou@example.org")
+}
+
+func TestOperatorsStayOnThePageOfAnOrganizationThatTheyLeave(t *testing.T) {
+	s := open(t, applying(catalog.Op{Membership: &catalog.Membership{ID: "m", OrganizationID: "o1", UserID: "u1", Role: catalog.RoleMember}})).as(fake.Operator)
+	s.leadsTo(s.post("/organizations/orbit/members/remove", url.Values{"member": {fake.Operator}}), "/organizations/orbit?done=removed")
+}

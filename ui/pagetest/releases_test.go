@@ -1,0 +1,273 @@
+package pagetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+const (
+	agentPage     = "/packages/acme/file/agent"
+	agentReleases = "/releases?package=p-agent"
+	undoPath      = "/releases/undo?package=p-agent&version=4.2.0"
+	confirmPath   = "/releases/confirm?package=p-agent"
+	installerPath = "/releases/installer?package=p-agent"
+	aptPath       = "/releases/apt?package=p-agent"
+	aptKeysPath   = "/releases/apt/keys?package=p-agent"
+)
+
+func (s *site) agent() *catalog.Package { return s.view().Package("p-agent") }
+
+func TestReleasesAreListedWithTheirMarks(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	for path, want := range map[string][]string{
+		agentPage:                        {"4.3.0-rc.1 pre-release", "4.2.1 latest", "4.2.0 withdrawn", "4.1.9 vulnerable", "3.8.0 unknown"},
+		"/packages/acme/python/acme-cli": {"5.0b1 pre-release", "4.2.1 latest"},
+		"/packages/acme/docker/server":   {"4.2.1", "4.2.0"},
+	} {
+		d := s.see(s.see(path).link("Releases"))
+		if got := d.within(".releases").within("tbody").texts("th"); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+		if got := d.says("It is unknown whether these versions are vulnerable"); got != (path != agentPage) {
+			t.Errorf("%s: says that all are unknown: %v", path, got)
+		}
+	}
+	for _, path := range []string{"/releases?package=p-sdk", "/releases/apt?package=p-cli", "/releases/installer?package=p-server"} {
+		s.page(path, http.StatusNotFound)
+	}
+
+	s = open(t, nil).as(fake.Operator)
+	s.see(agentReleases).want("haven’t been read from their host yet")
+	s.see("/releases?package=p-site").want("No route of this package leads to releases")
+	s = open(t, func(o *fake.World) { fake.Released(o); failing(errDisk)(o) }).as(fake.Member)
+	s.see(agentReleases).want("4.1.9 vulnerable", "isn’t known whether vulnerable versions are in use")
+}
+
+func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		fake.Released(o)
+		o.Reports.OnTotals = func(_ context.Context, q report.Query) (report.Totals, error) {
+			return report.Totals{Downloads: 244, Companies: int64(7 * len(q.Filters))}, nil
+		}
+		o.Store.Must(catalog.Op{Share: &catalog.Share{ID: "s-agent", Owner: fake.Member, PackageID: "p-agent", Hash: access.Hash("agent-link")}},
+			catalog.Op{Permission: &catalog.Permission{ID: "reader", PackageID: "p-agent", UserID: "u3", Level: catalog.RoleMember}})
+	}).as(fake.Member)
+	for _, path := range []string{agentPage, agentReleases} {
+		s.see(path).want("known vulnerability", "in the last 7 days, also by 7 companies", "linux-amd64.tar.gz of 4.2.1 was replaced", "Confirm…")
+	}
+	s.see(confirmPath).want("244 downloads since")
+	who := s.see(agentReleases).link("See who uses them")
+	if s.see(who); who != "/top/company?version=4.1.9&version=2.0.0&in=p-agent" {
+		t.Errorf("the link is %s", who)
+	}
+	for _, path := range []string{"/shared/agent-link", "/shared/agent-link?embed=1"} {
+		s.see(path).lacks("ulnerable", "replaced", "Releases")
+	}
+
+	withdrawn, before := "/releases/withdraw?package=p-agent&version=4.2.0", s.agent()
+	form := url.Values{"reason": {"x"}, "current": {fake.Password}, "switch": {"off"}, "file": {"a"}, "sha256": {fake.NewDigest}, "version": {"4.2.1"}}
+	for user, status := range map[string][2]int{"kim": {http.StatusOK, http.StatusForbidden}, fake.Organizer: {http.StatusNotFound, http.StatusNotFound}} {
+		s.as(user)
+		for _, path := range []string{agentReleases, withdrawn, confirmPath, installerPath, aptPath} {
+			if d := s.page(path, status[0]).within("main"); len(d.all("select")) > 0 || d.says("Withdraw 4") || d.says("password") || d.says("Switch") {
+				t.Errorf("%s offers %s a change: %s", path, user, textOf(d.root))
+			}
+		}
+		for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath, aptPath, aptKeysPath} {
+			s.submit(path, form, status[1])
+		}
+	}
+	s.readOnly()
+	for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath, aptPath, aptKeysPath} {
+		s.submit(path, form, http.StatusForbidden)
+	}
+	if s.agent() != before {
+		t.Error("the package was changed")
+	}
+}
+
+func TestWithdrawingShowsThePlanFirst(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	path := s.see(agentReleases).link("Withdraw 4.2.1…")
+	s.see(path).want("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place. 4.1.9 has a known vulnerability", "reaches the owner acme", "Downloads from the host itself")
+	s.submit("/releases/withdraw?package=p-agent&version=4.2.7", url.Values{"reason": {"Broken"}}, http.StatusUnprocessableEntity).want("is unknown")
+	s.submit(path, url.Values{"reason": {" "}}, http.StatusUnprocessableEntity).want("Nothing was stopped. The reason")
+	s.opts.Store.Fail = errors.New("no leader")
+	s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusServiceUnavailable).want("Nothing was stopped.")
+	s.opts.Store.Fail = nil
+	d := s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusSeeOther)
+	d.want("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Last days with downloads", "We withdrew agent 4.2.1")
+	s.see(agentReleases).lacks("was replaced")
+	if w := s.agent().Withdrawal("4.2.1"); w == nil || w.Reason != "Broken" || w.By != fake.Member || s.agent().Withdrawal("4.2.0") == nil {
+		t.Errorf("withdrawn: %+v", s.agent().Withdrawn)
+	}
+}
+
+func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	forms := map[string]url.Values{undoPath: {}, confirmPath: s.see(confirmPath).fields(".danger-form")}
+	before := s.agent()
+	for path, form := range forms {
+		form.Set("current", "wrong")
+		s.submit(path, form, http.StatusForbidden).want("not your current password")
+	}
+	if s.agent() != before {
+		t.Fatal("the package was changed")
+	}
+	for path, form := range forms {
+		form.Set("current", fake.Password)
+		s.submit(path, form, http.StatusSeeOther)
+	}
+	if d := s.see(agentReleases); d.within(".releases").says("withdrawn") || d.says("was replaced") {
+		t.Errorf("the page says: %s", textOf(d.root))
+	}
+
+	s = open(t, fake.Released).as(fake.Member)
+	for guesses := 0; s.post(undoPath, url.Values{"current": {"wrong"}}).StatusCode != http.StatusTooManyRequests; guesses++ {
+		if guesses == 30 {
+			t.Fatal("guessing isn't limited")
+		}
+	}
+}
+
+func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
+	const host = "https://acme.gateway.tallygate.example"
+	s := open(t, fake.Released).as(fake.Member)
+	if s.submit(installerPath, url.Values{"switch": {"off"}}, http.StatusSeeOther); s.see(agentPage).says("| sh") {
+		t.Error("the command of an installer that is off is shown")
+	}
+	d := s.submit(installerPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
+	commands := []string{"curl --proto '=https' -fsSL " + host + "/install/agent.sh | sh", "irm " + host + "/install.ps1 | iex"}
+	d.want(append(commands, "A route answers at /install.sh", "Automatic: agent-4.2.1-darwin-arm64.tar.gz")...)
+	s.see(agentPage + "?tab=settings").want(commands...)
+
+	form := d.fields(".installer")
+	form.Set("program", "a b")
+	form.Set("darwin/arm64", "none")
+	form.Set("linux/amd64/musl", attr(d.within("select").all("option")[3], "value"))
+	form = s.submit(installerPath, form, http.StatusUnprocessableEntity).fields(".installer") // keeps what was entered
+	form.Set("program", "acme")
+	form.Del("main")
+	s.submit(installerPath, form, http.StatusSeeOther).want("/install/agent.ps1")
+
+	p := *s.agent()
+	p.Advisories = []catalog.Advisory{{ID: "A-1", Affected: "< 2"}}
+	s.opts.Store.Must(catalog.Op{Package: &p})
+	s.submit("/packages/edit", s.see("/packages/edit?package=p-agent").fields("#package-form"), http.StatusSeeOther)
+	want := map[string]string{"darwin/arm64": "none", "linux/amd64/musl": "agent-{version}-linux-static.tar.gz"}
+	if in := s.agent().Installer; in == nil || in.Program != "acme" || *in.Main || !maps.Equal(in.Files, want) || len(s.agent().Advisories) != 1 {
+		t.Errorf("installer %+v, advisories %v", in, s.agent().Advisories)
+	}
+}
+
+func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	s.submit(aptPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
+	s.see(aptPath).want("Nothing is served until")
+	s.submit(aptKeysPath, url.Values{"current": {"wrong"}}, http.StatusForbidden).want("No key was changed")
+	if !s.agent().Apt || s.view().AptKeys("acme") != nil {
+		t.Fatal("the switch had no effect, or a wrong password made keys")
+	}
+	spare := s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusOK).all("#secret")[0].FirstChild.Data
+	d := s.see(aptPath)
+	d.want("/etc/apt/sources.list.d/acme.sources", "sudo apt install agent")
+	before := d.texts("dd")
+	s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusUnprocessableEntity).want("acme has keys already")
+	s.submit(aptKeysPath, url.Values{"current": {fake.Password}, "key": {strings.ReplaceAll(spare, "\n", "\r\n")}}, http.StatusOK)
+	if after := s.see(aptPath).texts("dd"); after[0] != before[1] || slices.Contains(before, after[1]) {
+		t.Errorf("the keys were %v, and are %v", before, after)
+	}
+	s.submit(aptPath, url.Values{"switch": {"off"}}, http.StatusSeeOther)
+	equal(t, "repository is on", s.agent().Apt, false)
+	open(t, withRepository).as(fake.Member).see(aptPath).want("sudo apt install acme-agent", "Left out: it is not a Debian package.")
+}
+
+// withRepository gives acme/agent an apt repository with keys and two files.
+func withRepository(w *fake.World) {
+	fake.Released(w)
+	p := *w.Store.View().Package("p-agent")
+	p.Apt = true
+	keys, _, err := w.Apt.ChangeKeys(apt.KeyChange{Owner: "acme"})
+	result, _ := w.Store.Propose(context.Background(), catalog.NewCommand(fake.Now, access.Local.Actor(""), keys, catalog.Op{Package: &p}))
+	listed := apt.Entry{Deb: apt.Deb{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: p.ID, Suite: apt.Stable, File: "agent_4.2.1_amd64.deb"}
+	omitted := apt.Entry{PackageID: p.ID, Suite: apt.Next, File: "agent_4.3.0-rc.1_amd64.deb", Omitted: "it is not a Debian package"}
+	name := catalog.AptIndexes + w.Store.View().OwnerID("acme") + "/" + p.DomainNames()[0]
+	if err := errors.Join(err, result.Err(), w.Secrets().Save(context.Background(), 1, name, apt.Index{Entries: []apt.Entry{listed, omitted}})); err != nil {
+		panic(err)
+	}
+}
+
+func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	d := s.see(s.see(s.see("/").within(".board").link("agent")).within(".page-tabs").link("Releases"))
+	d.within(".spread").want("of downloads get 4.2, 8 weeks after its release.", "Share of downloads per week by minor version")
+	old := d.within("#old")
+	old.want("Who still uses old versions", "CERN4.1.9 vulnerable")
+	old.lacks("4.2.1")
+	line := s.see(old.link("3.x")).within("#old")
+	if line.want("Who uses 3.x", "3.9.22"); line.says("4.1.9") {
+		t.Errorf("users of 3.x: %s", textOf(line.root))
+	}
+	for _, link := range []string{line.link("CSV"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
+		equal(t, link, s.get(link).StatusCode, http.StatusOK)
+	}
+	if d = s.see(d.link("Last 28 days")); !d.says("Share of downloads per day by minor version") || len(d.all(".releases")) != 1 {
+		t.Errorf("another period: %s", d.text("main"))
+	}
+}
+
+func TestHomebrewFormulaEvaluatesNoText(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	p := *s.agent()
+	p.ShortDescription = `Says "#{exit}"`
+	s.opts.Store.Must(catalog.Op{Package: &p})
+	s.see(installerPath).want(`desc "Says \"\#{exit}\""`).lacks(fake.NewDigest) // of a replaced file
+}
+
+func TestConfirmingNoFileUndoesNoWithdrawal(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	s.submit(confirmPath, url.Values{"version": {"4.2.0"}, "current": {fake.Password}}, http.StatusNotFound)
+}
+
+func TestOldReleasesAreFoldedUnlessTheyMatter(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Releases.Tags = func(context.Context, *catalog.Package) (tags []string, _ error) {
+			for i := range 10 {
+				tags = append(tags, fmt.Sprint("5.0.", i))
+			}
+			return append(tags, "4.2.1", "1.1.0", "1.0.0"), errDisk // 4.2.1 is in use
+		}
+		p := *o.Store.View().Package("p-server")
+		p.Withdrawn = []catalog.Withdrawal{{Version: "0.9.0", Reason: "Deleted at the registry"}}
+		o.Store.Must(catalog.Op{Package: &p})
+	}).as(fake.Member)
+	d := s.see("/releases?package=p-server").want("This list may be out of date")
+	equal(t, "last rows", d.within(".releases").within("tbody").texts("th")[9:], []string{"5.0.0", "4.2.1", "0.9.0 withdrawn"})
+	s.see(d.link("2 more releases")).within(".releases").want("1.0.0")
+}
+
+func TestNoWithdrawalIsConfirmedByAnOutdatedCatalog(t *testing.T) {
+	var outdated error
+	s := open(t, with(fake.Released, func(w *fake.World) { w.CatchUp = func(context.Context) error { return outdated } })).as(fake.Member)
+	path, form := s.see(agentReleases).link("Withdraw 4.2.1…"), url.Values{"reason": {"Broken"}}
+
+	outdated = errors.New("no leader")
+	s.submit(path, form, http.StatusServiceUnavailable).want("Nothing was stopped.")
+	outdated = nil
+	s.submit(path, form, http.StatusSeeOther)
+	outdated = errors.New("no leader")
+	s.submit(path, form, http.StatusServiceUnavailable).lacks("is withdrawn")
+}

@@ -1,0 +1,144 @@
+package pagetest
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+func TestSearchRespectsAccess(t *testing.T) {
+	for _, c := range []struct{ user, query, want, href string }{
+		{fake.Member, "SERVER", "Package acme/server", "/packages/acme/docker/server?period=7d"},
+		{fake.Member, "worker", "", ""}, // of another organization
+		{fake.Operator, "worker", "Package orbit/worker", "/packages/orbit/docker/worker?period=7d"},
+		{fake.Member, "cern", "Company CERN", "/companies/CERN?period=7d"},
+		{fake.Member, "4.2.1", "Version 4.2.1", "/?period=7d&version=4.2.1"},
+		{fake.Member, "registry.acme", "Domain registry.acme.example", "/domains?q=registry.acme.example"},
+		{fake.Member, "get.orbit", "", ""},
+		{fake.Member, "notif", "Page Notifications", "/notifications?period=7d"},
+		{fake.Member, "sql", "Page SQL", "/sql?period=7d"},
+		{fake.Member, "certificates", "Page Domains and certificates", "/domains?period=7d"},
+		{fake.Member, "nodes", "", ""},
+		{fake.Operator, "nodes", "Page Cluster", "/cluster?period=7d"},
+		{fake.Operator, "<script>", "", ""},
+	} {
+		d := open(t, nil).as(c.user).see("/search?period=7d&q=" + c.query)
+		var got []string
+		for _, li := range d.within("#main").all("li") {
+			item := &doc{t, li}
+			got = append(got, item.text("span")+" "+item.text("a")+" "+item.attr("a", "href"))
+		}
+		if c.want == "" && len(got) > 0 || c.want != "" && !slices.Contains(got, c.want+" "+c.href) {
+			t.Errorf("%s: found %q for %q, want %q", c.user, got, c.query, c.want+" "+c.href)
+		}
+	}
+}
+
+func TestSearchSuggestions(t *testing.T) {
+	s := open(t, nil)
+	b := show(t, s, "/account?period=7d", fake.Operator)
+	b.press("/")
+	b.until(`document.activeElement.id === "search"`)
+	b.run(`document.activeElement.value = ""`) // only the test browser types the slash into the field
+	b.press("serv")
+	b.until(`document.activeElement.ariaExpanded === "true"`)
+	b.press(kb.ArrowDown)
+	b.until(`document.getElementById(document.activeElement.getAttribute("aria-activedescendant")).ariaSelected === "true"`)
+	b.press(kb.Escape)
+	b.until(`document.activeElement.ariaExpanded === "false" && document.activeElement.value === "serv"`)
+	b.press("er")
+	b.until(`document.activeElement.ariaExpanded === "true"`)
+	b.press(kb.ArrowDown)
+	option := eval[string](b, `document.querySelector("[aria-selected=true]").textContent`)
+	if !strings.Contains(option, "server") {
+		t.Errorf("first suggestion: %q", option)
+	}
+	b.press(kb.Enter)
+	b.until(`location.pathname === "/packages/acme/docker/server" && location.search === "?period=7d"`)
+	b.settle()
+	b.press("/")
+	b.until(`document.activeElement?.id === "search"`)
+	b.run(`document.activeElement.value = ""`)
+	b.press("cern" + kb.Enter)
+	b.until(`location.pathname === "/search" && document.querySelector("#found a").textContent === "CERN"`)
+	b.settle()
+	b.run(`document.getElementById("search").focus()`)
+	b.press("registry.acme.example/server")
+	b.until(`document.querySelector("#search-answer a") !== null`)
+	b.press(kb.Tab)
+	b.until(`document.activeElement.textContent === "acme/server"`)
+	b.press(kb.Escape)
+	b.until(`document.activeElement.id === "search" && document.querySelector(".answer") === null`)
+	b = showIn(t, s, "/search", fake.Operator, 390)
+	if !eval[bool](b, `document.getElementById("search").checkVisibility()`) {
+		t.Error("the search field is hidden on phones")
+	}
+}
+
+func TestSearchAnswersURLsAndCommands(t *testing.T) {
+	const agent = "acme.gateway.tallygate.example/agent/4.2.1/agent-linux-amd64.tar.gz"
+	missing := func(o *fake.World) {
+		o.Manage.Origins = fake.Origins{{Origin: "github.com", Text: "The server has no file at this URL."}}
+	}
+	const server = "registry.acme.example/server:4.2"
+	problem := func(check problems.Check, host string, nodes ...string) func(*fake.World) {
+		return func(o *fake.World) {
+			o.Problems = func(context.Context, problems.Scope) (problems.List, bool) {
+				return problems.List{{Check: check, Host: host, Nodes: nodes, Title: host + " is down", Action: problems.Action{Label: "Repair it", Path: "/domains"}}}, true
+			}
+		}
+	}
+	for _, c := range []struct {
+		query  string
+		change func(*fake.World)
+		want   []string
+	}{
+		{"docker pull registry.acme.example/server:4.2", nil, []string{"server/manifests/4.2 This pull works.", "Packageacme/server", "Leads toghcr.io/acme/server", "Last served"}},
+		{server, problem(problems.Origins, "ghcr.io", "eu1"), []string{"there is a problem. ghcr.io is down.", "Repair it"}},
+		{server, problem(problems.Origins, "ghcr.io"), []string{"This pull works."}}, // again
+		{server, problem(problems.Origins, "quay.io", "eu1"), []string{"This pull works."}},
+		{server, problem(problems.Certificates, "registry.acme.example"), []string{"there is a problem."}},
+		{server, problem(problems.Domains, "registry.acme.example"), []string{"there is a problem."}},
+		{server, problem(problems.Domains, "images.acme.example"), []string{"This pull works."}},
+		{server, problem(problems.Origins, "registry.acme.example"), []string{"This pull works."}},
+		{agent, with(missing, problem(problems.Origins, "github.com")), []string{"This download fails.", "Repair it"}},
+		{"docker pull umbrella.docker.tallygate.example/server", nil, []string{"fails."}},
+		{"https://other.example/a", nil, []string{"doesn’t pass the gateway"}},
+		{"registry.acme.example/v2/server/manifests/4.2", nil, []string{"This pull works."}},
+		{"docker pull acme.docker.tallygate.example/acme/new", nil, []string{"This pull works."}}, // a collection
+		{"docker pull registry.acme.example/typo", nil, []string{"fails. No image or collection"}},
+		{"docker pull images.acme.example/server", nil, []string{"fails.", "neither verified"}},
+		{"pip install -i https://kim:secret@acme.gateway.tallygate.example/simple Acme_CLI==1", nil, []string{"example/simple/acme-cli/ This download works."}},
+		{"curl -fLO 'https://" + agent + "'", nil, []string{"This download works.", "Leads togithub.com/acme/agent/releases/download/"}},
+		{agent + "?a=1&b=2", missing, []string{"b=2 This download fails. github.com: The server has no file"}},
+		{strings.ReplaceAll(agent, "4.2.1", "4.2.0"), fake.Released, []string{"fails.", "withdrawn: Contains a stolen token"}},
+		{"curl -fsSL https://acme.gateway.tallygate.example/install/agent.sh | sh", fake.Released, []string{"This download works.", "acme/agent"}},
+		{"docker run --rm ghcr.io/acme/server", nil, []string{"doesn’t pass the gateway", "Use this instead: docker pull registry.acme.example/server"}},
+		{"npm i @acme/sdk", nil, []string{"Packageacme/@acme/sdk", "only when it is reported"}},
+		{"docker pull orbit/worker", nil, []string{"Create a package for it"}}, // of another organization
+		{"https://get.orbit.example/x", nil, []string{"You don’t have access"}},
+	} {
+		got := open(t, c.change).as(fake.Member).see("/search?q=" + url.QueryEscape(c.query)).text(".answer")
+		if slices.ContainsFunc(c.want, func(want string) bool { return !strings.Contains(got, want) }) || strings.Contains(got, "secret") {
+			t.Errorf("%s: %q, want %q", c.query, got, c.want)
+		}
+	}
+	s := open(t, nil).as(fake.Member)
+	for _, name := range []string{"acme/server", "acme server", "4.2.1", "registry.acme.example", "\xff"} {
+		if d := s.see("/search?q=" + url.QueryEscape(name)); len(d.all(".answer")) > 0 {
+			t.Errorf("%q is answered like a URL: %s", name, d.text(".answer"))
+		}
+	}
+}
+
+func TestSearchListsAValueOfSeveralOwnersOnce(t *testing.T) {
+	d := open(t, nil).as(fake.Organizer).see("/search?q=cern").within("#main")
+	equal(t, "results", d.texts("a"), []string{"CERN"})
+}

@@ -1,0 +1,46 @@
+package pagetest
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+func TestFirstStepsAreShownUntilDone(t *testing.T) {
+	s := open(t, func(o *fake.World) { o.Cluster.First = fake.SampleSteps() }).as(fake.Operator)
+	d := s.see("/")
+	d.within("#steps").want("2 of 5 done", "Network databases: to do")
+	if len(d.all(".board-panel")) != 1 || strings.Index(d.text("main"), "First steps") < strings.Index(d.text("main"), "Countries") {
+		t.Error("the steps are above the figures")
+	}
+	s.readOnly()
+	if answer := s.post("/steps/networks", nil); answer.StatusCode != http.StatusForbidden || len(s.see("/").within("#steps").all("form")) > 0 {
+		t.Errorf("a read-only session can download databases: %s", answer.Status)
+	}
+	s.as(fake.Operator)
+	if answer := s.post("/steps/networks", nil); answer.StatusCode != http.StatusSeeOther {
+		t.Fatalf("starting the download: %s", answer.Status)
+	}
+	s.see("/panel/steps").within("#steps").want("1.2 of 4.1 MB").lacks("Download databases")
+	s.opts.Cluster.First = fake.SampleSteps()
+	s.opts.Cluster.First[4].Todo = "Run `curl <URL>`."
+	equal(t, "command of a step", s.see("/").within("#steps").text("code"), "curl <URL>")
+	s.opts.Cluster.First = nil
+	if d := s.see("/"); len(d.all("#steps")) > 0 {
+		t.Error("the steps are shown although all are done")
+	}
+}
+
+func TestMembersSeeOnlyTheirFirstStep(t *testing.T) {
+	steps := func(o *fake.World) {
+		bare(o)
+		o.Cluster.First = fake.SampleSteps()
+	}
+	s := open(t, steps).as(fake.Member)
+	equal(t, "download of databases by a member", s.post("/steps/networks", nil).StatusCode, http.StatusForbidden)
+	if d := s.see("/"); len(d.all("#steps")) > 0 || d.says("tallygate apply") || len(d.all("#paste")) != 1 {
+		t.Errorf("page for a member who can add packages: %q", d.text("main"))
+	}
+}

@@ -1,0 +1,84 @@
+package pagetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+// shifts is a script that adds up all layout shifts, including those after user input.
+const shifts = `(() => {
+	window.shifted = 0;
+	window.sameDocument = true;
+	new PerformanceObserver((list) => list.getEntries().forEach((e) => (shifted += e.value))).observe({ type: "layout-shift" });
+})()`
+
+func TestFiltersUpdateThePageInPlace(t *testing.T) {
+	s := open(t, nil)
+	for i, c := range []struct{ name, page, click, address, focused string }{
+		{"a value in a list", "/?view=chart", `#top-client .bar`, `client=`, `#top-client a`},
+		{"a period in the menu", "/", `.period-links a:not([aria-current])`, `period=`, `.custom > summary`},
+		{"a country on the map", "/?view=chart", `.world a`, `country=`, ``},
+		{"a period", "/?country=DE", `.toolbar-period a[title="Last 7 days"]`, `period=7d&country=DE`, `a[title="Last 7 days"]`},
+		{"removing a filter", "/?country=DE&client=docker", `.chip-remove`, ``, ``},
+		{"excluding a value", "/packages/acme/docker/server", `#top-client .bar-acts a[title="Exclude this"]`, `client!=`, ``}, // the link is only visible under the mouse, so it can't keep the focus
+		{"a release", "/packages/acme/python/acme-cli?period=all", `.release a`, `release=4.2.1`, `.release a`},
+		{"a column of packages", "/", `.board th[aria-sort] ~ th a`, `sort=change`, `.board th[aria-sort] a`},
+		{"a column of companies", "/companies", `th[aria-sort] ~ th a`, `sort=first`, ``},
+		{"a period of events", "/events", `.toolbar-period a[title="Last 7 days"]`, `period=7d`, ``},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if i > 1 && testing.Short() {
+				t.Skip("runs in make e2e-full: the same script on other pages")
+			}
+			b := show(t, s, c.page, fake.Operator)
+			b.run(shifts)
+			before := eval[float64](b, `(() => {
+				const link = document.querySelector(`+quoteJS(c.click)+`);
+				const menu = link.closest("details");
+				if (menu) menu.open = true;
+				link.focus?.();
+				link.scrollIntoView({ block: "center" });
+				window.place = link.closest("section[id], .toolbar, main");
+				return place.getBoundingClientRect().top;
+			})()`)
+			b.run(painted + ".then(() => { shifted = 0 })")
+			b.run(`document.querySelector(` + quoteJS(c.click) + `).dispatchEvent(new MouseEvent("click", { bubbles: true, cancelable: true }))`)
+			b.until(`location.href !== ` + quoteJS(s.server.URL+c.page) + ` && location.search.includes(` + quoteJS(c.address) + `) && !document.getElementById("main").ariaBusy`)
+			b.run(painted)
+			if !eval[bool](b, `window.sameDocument === true`) {
+				t.Fatal("the browser loaded a new page")
+			}
+			if after := eval[float64](b, `place.getBoundingClientRect().top`); after < before-2 || after > before+2 {
+				t.Errorf("the clicked element moved from %.0f to %.0f", before, after)
+			}
+			if shifted := eval[float64](b, `shifted`); shifted >= 0.1 {
+				t.Errorf("layout shift %.3f", shifted)
+			}
+			if c.focused != "" && !eval[bool](b, `document.activeElement.matches(`+quoteJS(c.focused)+`)`) {
+				t.Errorf("the focus is on %s", eval[string](b, `document.activeElement.outerHTML.slice(0, 200)`))
+			}
+			b.settle()
+			b.run(`history.back()`)
+			b.until(`location.href === ` + quoteJS(s.server.URL+c.page) + ` && !document.getElementById("main").ariaBusy`)
+		})
+	}
+}
+
+func TestLateStatisticsReplaceThoseOfThePreviousPeriod(t *testing.T) {
+	s := open(t, func(o *fake.World) { o.Figures.Budget, o.Figures.Reports = time.Millisecond, slowReports{o.Reports} })
+	const loaded = `document.querySelector("#main [hx-trigger^=load]") === null && document.querySelector("#summary").innerText`
+	b := show(t, s, "/?view=chart&from=2026-10-01&to=2026-10-31", fake.Operator)
+	b.until(loaded + `.includes("Downloads") && document.querySelector("#series .chart.drawn") && document.querySelector("#top-client .bars") && document.querySelector("#latest tbody tr")`)
+	b.run(`window.blank = false;
+		new MutationObserver(() => (blank ||= document.querySelector("#series .chart:empty") !== null)).observe(document.getElementById("main"), { subtree: true, childList: true });
+		document.querySelector(".steps a").click()`)
+	b.until(`location.search.includes("2026-09-01") && ` + loaded + `.includes("Downloads")`)
+	if eval[bool](b, `blank`) {
+		t.Error("the chart was empty while the new one was loaded")
+	}
+	if got := eval[string](b, `document.querySelector(".card-figure").innerText`); got == "Counting…" {
+		t.Error("the totals are not loaded")
+	}
+}
