@@ -1,0 +1,166 @@
+package event
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The reasons why reports exclude a recorded request. They are also listed in docs/reports.md.
+const (
+	Head      = "head"      // asked whether it exists
+	Method    = "method"    // a method that downloads nothing, such as OPTIONS or POST
+	Blob      = "blob"      // a layer of an image, whose manifest counts
+	Index     = "index"     // a list of versions or files
+	Companion = "companion" // a signature, checksum, attestation or bill of materials
+	Range     = "range"     // continues a download
+	Prefetch  = "prefetch"  // a browser fetched it before anyone clicked
+	Bot       = "bot"       // a crawler, scanner or link preview
+
+	Failed      = "failed"       // the origin is down or denies access, so nothing was downloaded
+	Conditional = "conditional"  // asked whether the client's copy is current; it is, or the origin decides
+	Route       = "route"        // the catalog excludes the route from counts
+	Check       = "check"        // a [FileCheck]
+	Update      = "update-check" // an [UpdateCheck], which counts as an active installation
+	Visit       = "visit"        // a person opened the address of an [UpdateCheck] in a browser
+	Inspection  = "inspection"   // a verifier of signatures or an update watcher read a manifest
+
+	// SamePull is set by the store if an earlier request of the same pull counts.
+	SamePull = "same-pull"
+)
+
+// Who makes requests.
+const (
+	Person     = "person"
+	Automation = "automation" // CI, mirrors, scanners, scheduled jobs
+)
+
+// SetCountable decides whether an event counts, and is the only place that does. It needs the
+// event's type, path, reference and Bot. Uncounted must already be [Failed] if the origin failed,
+// [Companion] if a manifest is known to be attached to an image, and [Index] if a path that the client
+// chose isn't that of an artifact. If the query selects the file, it must be the [FileReason] of that.
+// r is the request of the event, or nil for an imported event. counts is the route's setting in the catalog;
+// if nil, the file name decides.
+func (e *Event) SetCountable(r *http.Request, counts *bool) {
+	// Microsoft Office fetches a link before it opens it in the browser. Its requests for images are views.
+	if e.Type == BinaryDownload && (strings.HasPrefix(e.UserAgent, "Microsoft Office") || strings.Contains(e.UserAgent, "ms-office")) {
+		e.Bot = true
+	}
+	e.Uncounted = e.uncountedReason(r, counts)
+	// Pulls by bots are also folded, because reports can include them.
+	e.Countable = e.Uncounted == "" || e.Uncounted == Bot
+}
+
+func (e *Event) uncountedReason(r *http.Request, counts *bool) string {
+	switch {
+	case e.Uncounted == Failed:
+		return Failed
+	case e.Type == FileCheck:
+		return Check
+	case e.Type == BlobFetch:
+		return Blob
+	case e.Type == IndexFetch:
+		return Index
+	case r != nil && r.Method == http.MethodHead:
+		return Head
+	case r != nil && r.Method != http.MethodGet && e.Type != Custom && e.Type != PackageInstall:
+		return Method
+	case r != nil && prefetches(r.Header):
+		return Prefetch
+	case r != nil && e.Type == BinaryDownload && continuesDownload(r.Header):
+		return Range
+	case r != nil && (e.Type == BinaryDownload || e.Type == ManifestFetch) && e.Status != http.StatusOK && (r.Header.Get("If-None-Match") != "" || r.Header.Get("If-Modified-Since") != ""):
+		return Conditional
+	case r != nil && e.Type == UpdateCheck && r.Header.Get("Sec-Fetch-Mode") == "navigate":
+		return Visit
+	case e.Type == UpdateCheck:
+		return Update
+	case counts != nil && !*counts:
+		return Route
+	}
+	reason := ""
+	switch {
+	case counts != nil:
+	case e.Type == BinaryDownload:
+		reason = cmp.Or(FileReason(e.Path, e.program()), e.Uncounted)
+	case e.Type == ManifestFetch && e.Uncounted == Companion:
+		reason = Companion
+	case e.Type == ManifestFetch:
+		if reason = imageReason(e.Reference); reason == "" && inspects(e.Client) {
+			reason = Inspection
+		}
+	}
+	if reason == "" && e.Bot {
+		return Bot
+	}
+	return reason
+}
+
+// program returns the client, or the updater that sends requests in its name.
+func (e *Event) program() string {
+	if strings.Contains(e.UserAgent, "Sparkle/") {
+		return "Sparkle"
+	}
+	return e.Client
+}
+
+// prefetches reports whether a browser sent the request before a click.
+func prefetches(h http.Header) bool {
+	for _, name := range []string{"Sec-Purpose", "Purpose", "X-Moz", "X-Purpose"} {
+		for _, v := range h[name] {
+			if v = strings.ToLower(v); strings.Contains(v, "prefetch") || strings.Contains(v, "prerender") || v == "preview" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// probeBytes is the largest range with which clients read a file's size, type or metadata without
+// downloading it. pip reads 10 KiB of a wheel at a time, and uv 16 KiB. They download even a wheel
+// that fits into one range again.
+const probeBytes = 16 << 10
+
+// continuesDownload reports whether a request is for a range that doesn't start a download: the rest
+// of an interrupted one, a part that a download manager fetches in parallel, or metadata.
+func continuesDownload(h http.Header) bool {
+	if len(h["Range"]) == 0 {
+		return false
+	}
+	unit, ranges, _ := strings.Cut(h["Range"][0], "=")
+	if !strings.EqualFold(strings.TrimSpace(unit), "bytes") {
+		return false
+	}
+	first, last, _ := strings.Cut(ranges, "-")
+	if from, err := strconv.ParseUint(strings.TrimSpace(first), 10, 64); err != nil || from > 0 {
+		return true
+	}
+	last, _, _ = strings.Cut(last, ",") // several ranges at once
+	to, err := strconv.ParseUint(strings.TrimSpace(last), 10, 64)
+	return err == nil && to < probeBytes
+}
+
+// inspectors are parts of the names, in lower case, of programs that read an image's manifest to verify its
+// signature or to see whether it has changed.
+var inspectors = []string{
+	"verif", "polic", "admission", "cosign", "sigstore", "notation", "kyverno", "ratify", "connaisseur",
+	"watch", "image-update", "imageupdate", "reflector", "checker", "updatecli", "renovate", "dependabot", "diun",
+}
+
+// inspects reports whether a client looks at images without pulling them.
+func inspects(client string) bool {
+	client = strings.ToLower(client)
+	return slices.ContainsFunc(inspectors, func(word string) bool { return strings.Contains(client, word) })
+}
+
+// imageReason returns [Companion] for tags of an image's signatures, attestations and bills of
+// materials: sha256-HEX with .sig, .att, .sbom or no suffix. For other tags, it returns "".
+func imageReason(reference string) string {
+	hex, ok := strings.CutPrefix(reference, "sha256-")
+	if !ok || len(hex) < 64 || strings.Trim(hex[:64], "0123456789abcdef") != "" {
+		return ""
+	}
+	return Companion
+}
