@@ -72,7 +72,7 @@ func (n *Node) newLaterListeners(plain server.Options) map[int]*laterListener {
 		opts := plain
 		opts.Name, opts.Address = "gateway-"+strconv.Itoa(port), net.JoinHostPort(host, strconv.Itoa(port))
 		if port == 443 {
-			opts.Certificates, opts.Quick, opts.Patience = n.certs, nil, 0
+			opts.Certificates, opts.Patience = n.certs, 0
 		}
 		all[port] = &laterListener{Server: server.New(opts), opened: make(chan struct{})}
 	}

@@ -219,7 +219,7 @@ func TestRequestsOverHTTPAtTheAddress(t *testing.T) {
 	n.must(http.MethodPut, "/v1/address", `{"name": "get.acme.org"}`)
 	n.apply(strings.Replace(addressCatalog, " type: ", " domains: [get.acme.org], type: ", 1))
 
-	client := newClient() // n.get sends "Connection: close", which avoids the listener's quick path
+	client := newClient()
 	defer client.CloseIdleConnections()
 	for _, path := range []string{"/1.2.tgz", "/admin/"} {
 		got := send(t, client, "GET", "http://"+n.GatewayAddress()+path, "", "Host", "get.acme.org:8080")

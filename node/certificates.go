@@ -17,7 +17,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/server"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 // newCertificates returns the store of certificates for the HTTPS listeners.
@@ -168,14 +167,6 @@ func (n *Node) certificatesChanged(changes []catalog.Change) {
 			return
 		}
 	}
-}
-
-// toHTTPS wraps a handler of the gateway to redirect HTTP to HTTPS, if --https-redirect is set.
-func (n *Node) toHTTPS(next http.Handler) http.Handler {
-	if !n.settings.HTTPSRedirect {
-		return next
-	}
-	return n.certs.Redirects(source.New(n.settings.Proxies), func() string { return portText(n.httpsAddress()) }, next)
 }
 
 func portText(address string) string {

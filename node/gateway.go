@@ -12,7 +12,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/metric"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/internal/credhelper"
-	"github.com/tallygate/tallygate/node/internal/traces"
 	"github.com/tallygate/tallygate/node/server"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event/useragent"
@@ -57,7 +56,7 @@ func (n *Node) locate() func(*http.Request) catalog.Place {
 }
 
 // newGateway returns the handler for all requests to the gateway.
-func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func(*table.Host) http.Handler, unmatched *unmatched.Counter, tracer *traces.Tracer) (*routing.Gateway, error) {
+func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func(*table.Host) http.Handler, unmatched *unmatched.Counter) (*routing.Gateway, error) {
 	var limiter *collect.RateLimiter
 	if n.settings.EventsPerSource > 0 {
 		limiter = collect.NewRateLimiter(n.settings.EventsPerSource, collect.DefaultLimits().Objects) // at least one full body
@@ -77,10 +76,6 @@ func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func
 		Latest:         n.latest,
 		Releases:       n.releases,
 		Apt:            n.apt,
-		Intercept:      n.intercept,
-		Wrap:           func(routes http.Handler) http.Handler { return n.toHTTPS(tracer.Handler("gateway", routes)) },
-		HSTS:           n.settings.HSTS,
-		HasCertificate: n.certs.Secure,
 		Base:           base,
 		BaseServes:     func(r *http.Request) bool { return baseServes(base, r) },
 		Front:          front,
@@ -94,29 +89,6 @@ func (n *Node) newGateway(index *python.Handler, base *http.ServeMux, front func
 		Logger:         n.logger,
 		Registerer:     n.registry,
 	})
-}
-
-// intercept implements [routing.Options].Intercept. Issuers get their challenges over HTTPS, too, because they follow
-// the redirect of a proxy in front.
-func (n *Node) intercept(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
-	n.address.Visit(r, client, at)
-	if h := n.issuer.Challenge(r); h != nil {
-		return h
-	}
-	h := n.address.Handler(r, client, at, n.adminAtAddress)
-	if h != nil && client.Authority != client.Host {
-		return n.toHTTPS(h) // knows the port; without one, the admin pages redirect, and notice loops
-	}
-	return h
-}
-
-// quickGateway returns the handler for redirects and events on the HTTP listener.
-// It is nil if requests are traced, or redirected to HTTPS first.
-func (n *Node) quickGateway(gateway *routing.Gateway, traced bool) server.Quick {
-	if traced || n.settings.HTTPSRedirect {
-		return nil
-	}
-	return gateway.ServeQuick
 }
 
 // servers returns the node's listeners in the order in which they open. They close in reverse order.

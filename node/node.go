@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -103,8 +102,6 @@ type Node struct {
 	admin    *server.Server
 	adminTLS *server.Server // the same over HTTPS, or nil
 	socket   *server.Server
-
-	adminAtAddress http.Handler // the admin pages on the gateway's listeners; set before the node serves requests
 
 	stack *lifecycle.Stack // what must be stopped
 }

@@ -135,14 +135,14 @@ func (n *Node) Start(ctx context.Context) (err error) {
 
 	// The listeners. Those for operators get their handlers below, when the API exists.
 	unmatched := new(unmatched.Counter)
-	gateway, err := n.newGateway(index, base, front, unmatched, tracer)
+	gateway, err := n.newGateway(index, base, front, unmatched)
 	if err != nil {
 		return err
 	}
 	plain := server.Options{
 		Name: "gateway", Network: "tcp", Address: n.settings.GatewayListen,
 		Handler: gateway, Logger: n.component("gateway"), Hook: n.hookAt("gateway "), Patience: clientPatience, ConnLimit: connections,
-		Balancers: n.settings.Balancers, Quick: n.quickGateway(gateway, tracer != nil),
+		Balancers: n.settings.Balancers,
 	}
 	n.gateway = server.New(plain)
 	n.secure = n.newSecureGateway(gateway, connections)
@@ -199,7 +199,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		return server.AbortStalled(tracer.Handler("admin", n.proxies.Handler(admin.Below(prefix, limited))))
 	}
 	remote := below(n.settings.SignIn.Prefix)
-	n.adminAtAddress = below(address.AdminPath)
+	for _, s := range n.gateways() {
+		s.SetHandler(n.newMiddleware(below(address.AdminPath), tracer).wrap(gateway))
+	}
 	n.admin.SetHandler(remote)
 	if n.adminTLS != nil {
 		n.adminTLS.SetHandler(remote)

@@ -150,8 +150,5 @@ func TestLatestRedirectsToNewestVersion(t *testing.T) {
 				t.Errorf("%s: got %s and events %s, want %s and version %q", tt.path, got, describeAll(events), tt.response, tt.version)
 			}
 		}
-		if g.ServeQuick(httptest.NewRecorder(), httptest.NewRequest("GET", "http://go.acme.com/dl/latest/linux.tgz", nil)) {
-			t.Error("a request that may wait for a host took the short cut")
-		}
 	})
 }

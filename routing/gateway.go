@@ -90,19 +90,6 @@ type Options struct {
 	// Apt has the indexes of apt repositories. Nil: none are served.
 	Apt *apt.Repositories
 
-	// Intercept returns the handler of a request that belongs to the cluster, such as one for the admin pages,
-	// or nil. It is called, maybe twice, for requests to the gateway's address and for paths under /.well-known/.
-	// at is nil without an address or a table. Requests that it handles are not counted or logged. It may be nil.
-	Intercept func(r *http.Request, client source.Client, at *catalog.Address) http.Handler
-
-	// Wrap wraps the handler of all other requests, for example to trace them. It may be nil.
-	Wrap func(http.Handler) http.Handler
-
-	// HSTS is how long browsers must use only HTTPS for a host, unless its domain has another duration. It
-	// applies behind a trusted proxy, and to the hosts that HasCertificate reports, which may be nil.
-	HSTS           time.Duration
-	HasCertificate func(host string) bool
-
 	// Base serves the base domain's own pages (badges, status page). It may be nil. npm install
 	// events are not passed to it.
 	Base http.Handler
@@ -145,7 +132,6 @@ type Options struct {
 // Gateway is the handler of the gateway listener. It is safe for concurrent use.
 type Gateway struct {
 	opts    Options
-	routes  http.Handler // [Gateway.route] in Options.Wrap
 	source  *source.Resolver
 	logger  *slog.Logger
 	metrics *metrics
@@ -168,9 +154,6 @@ func New(opts Options) (*Gateway, error) {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	if opts.HasCertificate == nil {
-		opts.HasCertificate = func(string) bool { return false }
-	}
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	m, err := newMetrics(opts.Registerer)
 	if err != nil {
@@ -183,10 +166,6 @@ func New(opts Options) (*Gateway, error) {
 		metrics:  m,
 		repeats:  newRepeats(),
 		requests: sync.Pool{New: func() any { return new(request) }},
-	}
-	g.routes = http.HandlerFunc(g.route)
-	if opts.Wrap != nil {
-		g.routes = opts.Wrap(g.routes)
 	}
 	return g, nil
 }

@@ -35,12 +35,10 @@ func (rq *clientRequest) fillEvent(e *event.Event, rule *table.Rule) {
 		Domain:    rq.client.Host,
 		Path:      event.Cut(rq.path, maxPath),
 		UserAgent: event.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent),
+		Referer:   variables.Referer(first(rq.r.Header["Referer"])),
 		Status:    http.StatusOK,
 		Node:      g.opts.Node,
 		Region:    g.opts.Region,
-	}
-	if referer := first(rq.r.Header["Referer"]); referer != "" {
-		e.Referer = variables.Referer(referer)
 	}
 	if rule != nil {
 		setRule(e, rule)

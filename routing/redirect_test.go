@@ -3,7 +3,6 @@ package routing_test
 import (
 	"cmp"
 	"crypto/sha256"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -15,53 +14,25 @@ import (
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
-	"github.com/tallygate/tallygate/routing/table"
 )
 
-func TestServeQuick(t *testing.T) {
-	noTable := func(o *routing.Options) { o.Table = func() *table.Table { return nil } }
-	for name, tt := range map[string]struct {
-		host, target string
-		change       []func(*routing.Options)
-		status       int // 0: not served
+func TestPathsWithDotSegments(t *testing.T) {
+	for _, tt := range []struct {
+		name, url string
+		want      int
 	}{
-		"file":                          {host: "acme.gateway." + base, target: "/files/1/skates-linux.tar.gz", status: http.StatusFound},
-		"catch-all":                     {host: "go.acme.com", target: "/x", status: http.StatusFound},
-		"path with parent folders":      {host: "acme.gateway." + base, target: "/moved/../../x", status: http.StatusNotFound},
-		"catch-all with parent folders": {host: "go.acme.com", target: "/a/%2e%2E/../x", status: http.StatusNotFound},
-		"catch-all with apt's dot":      {host: "go.acme.com", target: "/./Packages", status: http.StatusFound},
-		"route without an outgoing URL": {host: "acme.gateway." + base, target: "/ping/1", status: http.StatusOK},
-		"events":                        {host: "acme.gateway." + base, target: "/collect/app", status: http.StatusOK},
-		"image":                         {host: "acme.docker." + base, target: "/v2/acme/app/manifests/latest"},
-		"package index":                 {host: "acme.gateway." + base, target: "/simple/onlypy/"},
-		"pixel":                         {host: "static." + base, target: "/a.png?x-pxid=px-1"},
-		"npm install":                   {host: "localhost", target: "/package-event/install/npm-1"},
-		"base domain":                   {host: base, target: "/"},
-		"unknown path":                  {host: "acme.gateway." + base, target: "/nope"},
-		"unknown host":                  {host: "example.net", target: "/plain"},
-		"catalog not loaded":            {host: "acme.gateway." + base, target: "/plain", change: []func(*routing.Options){noTable}},
+		{"route with parent folders", "acme.gateway." + base + "/moved/../../x", http.StatusNotFound},
+		{"catch-all with encoded parent folders", "go.acme.com/a/%2e%2E/../x", http.StatusNotFound},
+		{"catch-all with apt's dot", "go.acme.com/./Packages", http.StatusFound},
 	} {
-		t.Run(name, func(t *testing.T) {
-			g := newTestGateway(t, tt.change...)
-			before := gather(t, g.registry)
-			r := httptest.NewRequest("GET", tt.target, nil)
-			r.Host = tt.host
-			w := httptest.NewRecorder()
-			switch served := g.ServeQuick(w, r); {
-			case served != (tt.status != 0):
-				t.Fatalf("got served %v, want %v", served, tt.status != 0)
-			case served && w.Code != tt.status:
-				t.Errorf("got status %d, want %d", w.Code, tt.status)
-			case served:
-				return
-			}
-			if len(w.Header()) > 0 || w.Body.Len() > 0 || len(g.recorder.take()) > 0 || len(g.enricher.sources) > 0 {
-				t.Errorf("request was not served, but got header %v and body %q, or an event", w.Header(), w.Body)
-			}
-			if after := gather(t, g.registry); !maps.Equal(after, before) {
-				t.Errorf("metrics changed to %v, before %v", after, before)
-			}
-		})
+		host, path, _ := strings.Cut(tt.url, "/")
+		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/"+path, nil)
+		r.Host = host
+
+		newTestGateway(t).ServeHTTP(w, r)
+		if w.Code != tt.want {
+			t.Errorf("%s: got status %d, want %d", tt.name, w.Code, tt.want)
+		}
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/netip"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -37,10 +36,8 @@ type clientRequest struct {
 
 // destination is where a request is served.
 type destination struct {
-	table     *table.Table
-	host      *table.Host // nil for unknown hosts and the base domain
-	redirects bool        // by a rule, to an origin
-	collects  bool        // events, by a rule
+	table *table.Table
+	host  *table.Host // nil for unknown hosts and the base domain
 }
 
 // request is the state of a request. It is reused, so it must not be used after ServeHTTP returns.
@@ -58,81 +55,12 @@ type request struct {
 
 // ServeHTTP serves a request. The status for a malformed request is never 5xx.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	t := g.opts.Table()
-	if r.TLS != nil || source.Forwarded(r) {
-		g.strictTransport(t, w, r, g.source.Resolve(r))
-	}
-	if h := g.intercept(t, r); h != nil {
-		h.ServeHTTP(w, r)
-		return
-	}
-	if t.HasAddress() {
-		// What origins send through the gateway must not run scripts: at the address they could use the
-		// session, and at neighbouring hosts they could set its cookies. The gateway's own pages replace this policy.
-		w.Header()["Content-Security-Policy"] = sandbox
-	}
-	g.routes.ServeHTTP(w, r)
-}
-
-// sandbox is a shared header value; nothing changes it.
-var sandbox = []string{"sandbox allow-downloads"}
-
-// strictTransport makes browsers use only HTTPS (RFC 6797, section 6.1) for a host that has its own
-// certificate, here or at a trusted proxy. Subdomains are not included, because they may belong to others.
-func (g *Gateway) strictTransport(t *table.Table, w http.ResponseWriter, r *http.Request, client source.Client) {
-	if !client.Secure {
-		return
-	}
-	age := cmp.Or(t.HSTS(client.Host), int64(g.opts.HSTS.Seconds()))
-	if age > 0 && (g.source.Trusted(source.Peer(r.RemoteAddr)) || g.opts.HasCertificate(client.Host)) {
-		w.Header().Set("Strict-Transport-Security", "max-age="+strconv.FormatInt(age, 10))
-	}
-}
-
-// intercept returns the handler that [Options].Intercept has for a request, or nil.
-func (g *Gateway) intercept(t *table.Table, r *http.Request) http.Handler {
-	if g.opts.Intercept == nil {
-		return nil
-	}
-	wellKnown := strings.HasPrefix(r.URL.Path, "/.well-known/")
-	if !wellKnown && !t.HasAddress() {
-		return nil
-	}
-	client := g.source.Resolve(r)
-	if !wellKnown && !t.IsAddress(client.Host) {
-		return nil
-	}
-	return g.opts.Intercept(r, client, t.Address())
-}
-
-// route serves a request with the routing table.
-func (g *Gateway) route(w http.ResponseWriter, r *http.Request) {
 	rq := g.begin(w, r)
 	// Deferred, because a handler aborts a response that has started with a panic.
 	defer g.served(rq)
-	g.find(rq)(g, rq)
-}
 
-// ServeQuick serves a request if it is for a redirect or brings events, and reports whether it
-// did. If not, it has written and recorded nothing. It waits for nothing but the storage of the
-// events. It is for plain HTTP, and bypasses [Options].Wrap.
-func (g *Gateway) ServeQuick(w http.ResponseWriter, r *http.Request) (served bool) {
-	rq := g.begin(w, r)
-	defer func() {
-		if served {
-			g.served(rq)
-		} else {
-			g.release(rq)
-		}
-	}()
 	serve := g.find(rq)
-	if !rq.redirects && !rq.collects || g.intercept(rq.table, r) != nil {
-		return false
-	}
-	served = true
-	g.strictTransport(rq.table, w, r, rq.client)
 	serve(g, rq)
-	return true
 }
 
 func (g *Gateway) begin(w http.ResponseWriter, r *http.Request) *request {
@@ -307,9 +235,8 @@ func (g *Gateway) findOwn(rq *request, host *table.Host) server {
 	if g.opts.Part != nil && len(rq.r.Header["Range"]) > 0 && strings.HasSuffix(rq.path, ".whl") && rq.match.Origins() > 0 {
 		return (*Gateway).partOfWheel
 	}
-	if rq.redirects = rq.match.Origins() > 0; rq.redirects {
+	if rq.match.Origins() > 0 {
 		if g.opts.Latest != nil && rq.kind != kindCheck && latest.Requested(&rq.match) {
-			rq.redirects = false // the lookup may take time
 			return (*Gateway).latest
 		}
 		return (*Gateway).redirect
@@ -317,7 +244,6 @@ func (g *Gateway) findOwn(rq *request, host *table.Host) server {
 	if rq.kind == kindCheck {
 		return (*Gateway).checkUpdate
 	}
-	rq.collects = true
 	return (*Gateway).collect
 }
 
@@ -442,7 +368,7 @@ func (g *Gateway) served(rq *request) {
 	if !rq.tracked {
 		g.metrics.untracked.Inc()
 	}
-	if rq.tracked && g.opts.Proxies != nil && source.Forwarded(rq.r) {
+	if rq.tracked && g.opts.Proxies != nil {
 		g.opts.Proxies.See(rq.r, rq.client.Addr)
 	}
 	if rq.status == http.StatusNotFound && rq.tracked && g.opts.Unmatched != nil {

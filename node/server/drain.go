@@ -38,7 +38,6 @@ func (s *Server) Drain(ctx context.Context) error {
 		return nil
 	}
 	failed := make([]error, len(servers))
-	s.open.endIdle()
 	var ending sync.WaitGroup
 	for i, srv := range servers {
 		ending.Go(func() {
@@ -48,9 +47,6 @@ func (s *Server) Drain(ctx context.Context) error {
 		})
 	}
 	ending.Wait()
-	// net/http sees no requests that a [Quick] answers. After five seconds, it closes such a
-	// connection without waiting for the response.
-	s.open.wait(ctx, time.Second)
 	return errors.Join(failed...)
 }
 
@@ -79,17 +75,6 @@ func (s *Server) awaitPending(ctx context.Context, l net.Listener) {
 		}
 		if quiet++; unaccepted(l) > 0 || s.open.fresh.Load() > 0 {
 			quiet = 0
-		}
-	}
-}
-
-// endIdle closes the connections on which a [Quick] has answered every request.
-func (c *connections) endIdle() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for conn := range c.open {
-		if q, ok := conn.(*quickConn); ok {
-			q.endIdle()
 		}
 	}
 }

@@ -42,12 +42,11 @@ func (l listener) Accept() (net.Conn, error) {
 		if !ok {
 			return conn, nil // clients of a unix socket have no address
 		}
+
 		peer := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
-		switch {
-		case slices.ContainsFunc(opts.Balancers, func(p netip.Prefix) bool { return p.Contains(peer) }):
+		fromBalancer := slices.ContainsFunc(opts.Balancers, func(p netip.Prefix) bool { return p.Contains(peer) })
+		if fromBalancer {
 			return withProxyProtocol(anonymousConn{tcp}), nil
-		case opts.Quick != nil:
-			return &quickConn{anonymousConn: anonymousConn{tcp}, server: l.server}, nil
 		}
 		return anonymousConn{tcp}, nil
 	}

@@ -1,19 +1,6 @@
 // Package server runs an HTTP or HTTPS listener as a supervised actor. It binds before it serves,
 // so that a port in use fails the start, and binds again after a panic in its accept loop.
 //
-// # Redirects and events over plain HTTP
-//
-// On plain connections, [Options].Quick answers simple requests before net/http's loop around
-// each request begins (quick.go). That loop costs more than a redirect: it starts a goroutine
-// that watches for the client to disconnect, sets deadlines, and prepares a response that could
-// be a stream.
-//
-// Two parsers on one port that disagree about where a request ends allow request smuggling. So
-// this path accepts only unambiguous requests, and fuzz tests compare it with net/http.
-//
-// HTTPS is left to net/http, which wants to own the TLS connection; most of the time goes
-// into encryption there.
-//
 // # Cipher suites
 //
 // HTTPS listeners use Go's default cipher suites. For TLS 1.2 these include AES-CBC, which
@@ -80,10 +67,6 @@ type Options struct {
 	// BodyTime is how long a client may take to send a body, unless the handler sets
 	// another deadline ([http.ResponseController.SetReadDeadline]). Zero: a minute.
 	BodyTime time.Duration
-
-	// Quick, if set, is called before the handler on plain connections that don't come from a load
-	// balancer.
-	Quick Quick
 
 	// Hook, if set, is called in the accept loop, so that tests can panic and stall there.
 	Hook func(point string)

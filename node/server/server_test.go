@@ -249,3 +249,34 @@ func TestServerThatIsDrainedBeforeItServesFreesItsPort(t *testing.T) {
 		t.Errorf("got %v, want no restart", err)
 	}
 }
+
+func TestAnswersCloseConnectionsWhileDraining(t *testing.T) {
+	s := start(t, Options{Name: "gateway", Handler: hello()})
+	conn := dial(t, s)
+	if ask(t, conn).Close {
+		t.Error("the first answer closes the connection")
+	}
+
+	s.SetDraining(true)
+	if !ask(t, conn).Close {
+		t.Error("an answer while draining doesn't close the connection")
+	}
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("after the last answer: got %v, want EOF", err)
+	}
+
+	s.SetDraining(false)
+	idle := dial(t, s)
+	ask(t, idle)
+	noError(t, s.Drain(t.Context()))
+	if _, err := idle.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("an idle connection after the drain: got %v, want EOF", err)
+	}
+}
+
+func TestSilentClientsAreDisconnected(t *testing.T) {
+	s := start(t, Options{Name: "gateway", Handler: hello(), HeaderTime: time.Millisecond})
+	if _, err := io.ReadAll(dial(t, s)); err != nil {
+		t.Errorf("the connection stays open: %v", err)
+	}
+}

@@ -181,9 +181,6 @@ func (h *Host) edit(step uint64) *Host {
 // putDomain adds or removes an owner's claim on a name. Names below the base domain can only be
 // assigned by an operator, and static.BASE and BASE not at all, unless BASE is the gateway's address.
 func (c *change) putDomain(d *catalog.Domain, in bool) {
-	if d.HSTS != 0 {
-		c.t.withHSTS += delta(in)
-	}
 	serves := in && d.State.Serves()
 	if owner, kind, ok := c.t.ownHost(d.Name); ok && !c.t.IsAddress(d.Name) {
 		if owner == d.Owner || kind == StaticHost || kind == BaseHost {

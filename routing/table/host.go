@@ -50,21 +50,10 @@ func (t *Table) Address() *catalog.Address {
 }
 
 // HasAddress reports whether the gateway has an address. t may be nil.
-func (t *Table) HasAddress() bool { return t != nil && len(t.addresses) > 0 }
+func (t *Table) HasAddress() bool { return t.Address().Host() != "" }
 
 // IsAddress reports whether a host is the gateway's address, or was. t may be nil.
-func (t *Table) IsAddress(host string) bool { return t != nil && slices.Contains(t.addresses, host) }
-
-// HSTS returns the [catalog.Domain.HSTS] of a host's domain, or 0. t may be nil.
-func (t *Table) HSTS(name string) int64 {
-	if t == nil || t.withHSTS == 0 {
-		return 0
-	}
-	if d := t.src.ServingDomain(name); d != nil {
-		return d.HSTS
-	}
-	return 0
-}
+func (t *Table) IsAddress(host string) bool { return t.HasAddress() && t.address.Has(host) }
 
 // BaseDomain returns the suffix of the cluster's own hosts.
 func (t *Table) BaseDomain() string { return t.base }

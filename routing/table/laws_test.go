@@ -182,7 +182,7 @@ func describeTable(tab *Table, paths, queries []string) string {
 		}
 		rules := 0
 		h.rules(func(*Rule) bool { rules++; return true })
-		fmt.Fprintf(&b, "%s: %s %q pixels=%v images=%v python=%v rules=%d hsts=%d\n", host, h.Kind(), h.Owner(), h.HasPixels(), h.HasImages(), h.HasPython(), rules, tab.HSTS(host))
+		fmt.Fprintf(&b, "%s: %s %q pixels=%v images=%v python=%v rules=%d\n", host, h.Kind(), h.Owner(), h.HasPixels(), h.HasImages(), h.HasPython(), rules)
 		for _, name := range []string{"a/b", "a/c", "a/d", "b", "x/y/z"} {
 			fmt.Fprintf(&b, " image %s: %s\n", name, describe(h.Image(name)))
 		}

@@ -66,13 +66,6 @@ func (f *fakeSource) Packages() iter.Seq[*catalog.Package]           { return so
 func (f *fakeSource) Collections() iter.Seq[*catalog.Collection]     { return sorted(f.collections) }
 func (f *fakeSource) Domains() iter.Seq[*catalog.Domain]             { return sorted(f.domains) }
 
-func (f *fakeSource) ServingDomain(name string) *catalog.Domain {
-	for d := range filter(f.Domains(), func(d *catalog.Domain) bool { return d.Name == name && d.State.Serves() }) {
-		return d
-	}
-	return nil
-}
-
 func (f *fakeSource) AptPackages(at ...string) []*catalog.Package {
 	return slices.Collect(filter(f.PackagesOf(at[0]), func(p *catalog.Package) bool { return p.Apt && slices.Contains(p.DomainNames(), at[1]) }))
 }

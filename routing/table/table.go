@@ -61,12 +61,9 @@ type Table struct {
 	opts Options
 	src  View
 
-	address   *catalog.Address // may be nil
-	addresses []string         // its name and the former ones
-	base      string
-	former    []string // base domains that the address has replaced
-
-	withHSTS int32 // number of domains that set their own
+	address *catalog.Address // may be nil
+	base    string
+	former  []string // base domains that the address has replaced
 
 	step  uint64                    // counts the updates since Build
 	hosts pages[hostSlot]           // by the hash of their name
@@ -84,7 +81,6 @@ type View interface {
 	Collections() iter.Seq[*catalog.Collection]
 	CollectionsOf(owner string) iter.Seq[*catalog.Collection]
 	Domains() iter.Seq[*catalog.Domain]
-	ServingDomain(name string) *catalog.Domain
 	Installer(owner, domain, name string) *catalog.Package
 	AptPackages(ownerAndDomain ...string) []*catalog.Package
 	Pixel(id string) *catalog.Pixel
@@ -99,9 +95,6 @@ func Build(src View, opts Options) (*Table, error) {
 	}
 	a := src.Address()
 	c := newChange(&Table{opts: opts, src: src, address: a, base: a.Base(opts.BaseDomain), former: a.FormerBases(opts.BaseDomain)})
-	if a.Host() != "" {
-		c.t.addresses = append([]string{a.Name}, a.Former...)
-	}
 	c.ownHosts()
 	for d := range src.Domains() {
 		c.putDomain(d, true)

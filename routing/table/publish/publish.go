@@ -19,9 +19,6 @@ import (
 
 // Publisher builds and publishes tables. All methods except Serve are safe for concurrent use.
 type Publisher struct {
-	// Table returns the current table, or nil before the first one. It is one atomic load.
-	Table func() *table.Table
-
 	opts   table.Options
 	logger *slog.Logger
 	hook   func(point string)
@@ -51,14 +48,19 @@ func New(opts table.Options, logger *slog.Logger, reg prometheus.Registerer, hoo
 	if hook == nil {
 		hook = func(string) {}
 	}
-	p := &Publisher{
-		opts: opts, logger: logger, hook: hook,
-		wake: make(chan struct{}, 1), advanced: make(chan struct{}), rebuild: true,
-		metrics: newMetrics(reg),
+	return &Publisher{
+		opts:     opts,
+		logger:   logger,
+		hook:     hook,
+		wake:     make(chan struct{}, 1),
+		advanced: make(chan struct{}),
+		rebuild:  true,
+		metrics:  newMetrics(reg),
 	}
-	p.Table = p.current.Load
-	return p
 }
+
+// Table returns the current table, or nil before the first one. It never waits.
+func (p *Publisher) Table() *table.Table { return p.current.Load() }
 
 // Offer passes a new view and the changes since the previous one. With nil changes, the table is built from scratch.
 // Offer never waits. The queue is limited by what consensus can commit while a table is being built.
