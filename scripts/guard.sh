@@ -17,29 +17,55 @@ trap 'rm -rf "$dir"' EXIT
 mkdir "$dir/tree"
 git archive "$base" | tar -x -C "$dir/tree"
 
-measure() { # FOLDER FILE
-	while read -r package pattern times; do
-		# A benchmark may be missing on one side, if it was added or removed.
-		(cd "$1" && go test -run '^$' -bench "$pattern" -benchmem -benchtime "${times:-2000x}" -count 6 "./$package") >>"$2"
-	done <<-'BENCHMARKS'
-		routing ^Benchmark(Redirect|Collect)$
-		node/server ^BenchmarkQuick$
-		routing/table ^BenchmarkMatch$/^rules=100$/^packages=1000$
-		routing/table ^BenchmarkCompile$
-		cluster/catalog ^BenchmarkSnapshot$/^packages=1000$/^restore$ 100x
-		routing/event/useragent ^BenchmarkRecognize$
-		routing/event ^BenchmarkAppendBatch256$
-		routing/protocol/container ^Benchmark(Redirect|ManifestWithToken)$
-		analytics/enrich ^BenchmarkEnrich$
-		analytics/recorder ^BenchmarkRecord$
-		analytics/store ^BenchmarkDisk$ 1x
-	BENCHMARKS
+measure() { # FOLDER FILE PACKAGE PATTERN TIMES
+	local output
+	# A benchmark may be missing on one side, if it was added or removed.
+	if ! output=$(cd "$1" && go test -run '^$' -bench "$4" -benchmem -benchtime "$5" -count 6 "./$3"); then
+		printf '%s\nguard: the benchmarks of %s failed (%s)\n' "$output" "$3" "${2##*/}" >&2
+		exit 1
+	fi
+	echo "$output" >>"$2"
 }
-measure "$dir/tree" "$dir/base"
-measure . "$dir/here"
+
+has_package() { # FOLDER PACKAGE
+	compgen -G "$1/$2/*.go" >/dev/null
+}
+
+skipped=()
+while read -r package pattern times; do
+	if ! has_package . "$package"; then
+		echo "guard: there is no package $package: correct the list in scripts/guard.sh" >&2
+		exit 1
+	fi
+	if ! has_package "$dir/tree" "$package"; then
+		skipped+=("$package")
+		continue
+	fi
+
+	measure "$dir/tree" "$dir/base" "$package" "$pattern" "${times:-2000x}"
+	measure . "$dir/here" "$package" "$pattern" "${times:-2000x}"
+done <<-'BENCHMARKS'
+	routing ^Benchmark(Redirect|Collect)$
+	routing/table ^BenchmarkMatch$/^rules=100$/^packages=1000$
+	routing/table ^BenchmarkCompile$
+	cluster/catalog ^BenchmarkSnapshot$/^packages=1000$/^restore$ 100x
+	routing/event/useragent ^BenchmarkRecognize$
+	routing/event ^BenchmarkAppendBatch256$
+	routing/protocol/container ^Benchmark(Redirect|ManifestWithToken)$
+	analytics/enrich ^BenchmarkEnrich$
+	analytics/recorder ^BenchmarkRecord$
+	analytics/store ^BenchmarkDisk$ 1x
+BENCHMARKS
+if [ ! -e "$dir/base" ]; then
+	echo "guard: $base has none of the packages: choose a later commit" >&2
+	exit 1
+fi
 
 cd "$dir" # the file names are in the table headings
 "$benchstat" base here
+for package in "${skipped[@]}"; do
+	echo "guard: $package was not compared: $base has no such package (it is new, or has moved)" >&2
+done
 "$benchstat" -format csv base here 2>/dev/null | awk -F, -v limit="$limit" '
 	$1 == "" { unit = $2; next }
 	$1 == "geomean" || (unit != "B/op" && unit != "allocs/op" && unit != "B/package" && unit != "B/row") { next }
