@@ -87,7 +87,7 @@ ui: $(NODE_MODULES) ## Build the styles, scripts and logos of the admin pages, t
 	cd ui && node build.mjs
 	sha256sum $(UI_SOURCES) >$(UI_SUMS)
 
-SETUPS := $(addprefix setup-,build amd64 arm64 ui test clients bench pictures package release)
+SETUPS := $(addprefix setup-,build amd64 arm64 ui test clients load bench pictures package release)
 .PHONY: $(SETUPS)
 $(SETUPS): setup-%:
 	@scripts/setup/packages.sh $*
@@ -176,9 +176,17 @@ mutants: setup-test $(TOOLS)/gremlins ## Small faults that no test catches, in t
 fuzz: setup-build ## Every fuzz target for FUZZTIME each (60s)
 	scripts/fuzz.sh $(FUZZTIME)
 
+# What a part needs besides the binary. Parts that aren't listed get everything.
+BENCH_NEEDS        := setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter
+BENCH_NEEDS_https  := setup-bench $(TOOLS)/caddy
+BENCH_NEEDS_peers  := setup-bench $(TOOLS)/caddy
+BENCH_NEEDS_size   := setup-load
+BENCH_NEEDS_backup := setup-load
+BENCH_NEEDS_growth := setup-build
+
 .PHONY: bench
-bench: build $(if $(filter growth,$(PART)),,setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter) ## Ratios against a bare handler, nginx, Caddy, a plain proxy and GoatCounter, paired in one run. PART=NAME runs one; PART=size (a million packages) and PART=growth (ten times the work) only so
-	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)"
+bench: build $(or $(BENCH_NEEDS_$(PART)),$(BENCH_NEEDS)) ## Recorded redirects over HTTPS beside a bare Go server, Caddy and nginx (PART=https; BASELINE=BINARY compares with a second Tallygate, in PAIRS=40 more rounds), then the other parts. PART=NAME runs one; PART=size (a million packages), PART=growth (ten times the work) and PART=backup run only on request
+	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)" $(if $(BASELINE),-baseline "$(BASELINE)") $(if $(PAIRS),-pairs $(PAIRS))
 
 .PHONY: guard
 guard: $(TOOLS)/benchstat ## What the hot paths allocate and events take on disk, compared with BASE (main); fails where it grew by more than 5%

@@ -1,160 +1,138 @@
 package main
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
+	"slices"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
-// https measures the CPU time of HTTPS connections with one redirect each, for new connections and
-// for resumed sessions.
+// httpsOptions configures the part https.
+type httpsOptions struct {
+	rounds   int
+	duration time.Duration // of one turn: one server under one workload
+	baseline string        // second Tallygate binary; may be empty
+	pairs    int           // additional rounds for only the two Tallygate binaries
+}
+
+// workload is a way in which clients ask for the redirect.
+type workload struct {
+	name string
+	send func(address string, duration time.Duration) (traffic, error)
+}
+
+var workloads = []workload{
+	{"new connection", sendOnNewConnections},
+	{"resumed session", sendOnResumedSessions},
+	{"open, HTTP/1.1", sendOnOpenHTTP1},
+	{"open, HTTP/2", sendOnOpenHTTP2},
+}
+
+// traffic is what a load generator got from a server.
+type traffic struct {
+	Redirects int
+	Elapsed   time.Duration
+}
+
+// turn is the measurement of one server under one workload.
+type turn struct {
+	traffic
+	cpu time.Duration // of the server, until it has recorded all requests
+}
+
+// turns has the turns of each server under one workload, in the order of the rounds.
+type turns map[*httpsServer][]turn
+
+// https measures recorded redirects over HTTPS: a node with analytics beside a bare Go server, and
+// Caddy and nginx with their access logs. With a baseline, it then compares the two Tallygate binaries.
 func (b *bench) https() error {
-	certificates, err := os.MkdirTemp("", "tallygate-bench-")
+	options := b.httpsOptions
+
+	certificates, err := writeCertificate()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(certificates)
-	certificate, key, err := selfSigned("get.acme.test")
-	if err != nil {
-		return err
-	}
-	for name, text := range map[string]string{certificateFile: certificate, keyFile: key} {
-		if err := os.WriteFile(filepath.Join(certificates, name), []byte(text), 0o600); err != nil {
-			return err
-		}
-	}
 
-	bare, err := startSelf(0, "-bare", "127.0.0.1:0", "-certificates", certificates)
-	if err != nil {
-		return err
-	}
-	defer bare.stop()
-	address, err := freeAddress()
-	if err != nil {
-		return err
-	}
-	node, err := startNode(b.binary, 1, "--no-analytics", "--gateway-tls-listen", address)
-	if err != nil {
-		return err
-	}
-	defer node.stop()
-	var info struct{}
-	if err := node.call("POST", "/v1/certificates", map[string]string{"domain": "get.acme.test", "certificate": certificate, "key": key}, &info); err != nil {
-		return err
-	}
-	node.Gateway = address
-	if err := b.connections("Tallygate", node, bare); err != nil {
+	var servers httpsServers
+	defer servers.stop()
+	if err := servers.start(b, certificates); err != nil {
 		return err
 	}
 
-	for _, p := range b.knownPeers() {
-		if _, err := exec.LookPath(p.binary); errors.Is(err, exec.ErrNotFound) || p.binary == "" {
-			fmt.Printf("HTTPS with %s: skipped, not installed\n", p.name)
-			continue
-		}
-		other, err := startPeer(p, certificates)
+	// The warm-up also finds a server that records nothing, before minutes are spent on it.
+	if _, err := takeTurns(servers.all, 1, min(options.duration, time.Second/4)); err != nil {
+		return err
+	}
+	if _, err := servers.checkRecords(); err != nil {
+		return err
+	}
+
+	results, err := takeTurns(servers.all, options.rounds, options.duration)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("Recorded redirects over HTTPS (TLS 1.3, X25519, ECDSA P-256), %d rounds of %v\n\n", options.rounds, options.duration)
+	if err := printHTTPSTable(&servers, results); err != nil {
+		return err
+	}
+
+	if servers.baseline != nil {
+		results, err := takeTurns([]*httpsServer{servers.node, servers.baseline}, options.pairs, options.duration)
 		if err != nil {
 			return err
 		}
-		err = b.connections(p.name, other, bare)
-		other.stop()
-		if err != nil {
-			return err
-		}
+		fmt.Printf("\nCPU time per redirect of %s, divided by that of %s, %d pairs of %v\n", b.binary, options.baseline, options.pairs, options.duration)
+		printPairs(&servers, results)
 	}
-	return nil
+
+	summary, err := servers.checkRecords()
+	fmt.Printf("\n%s", summary)
+	return err
 }
 
-// Files in the -certificates directory.
-const (
-	certificateFile = "certificate.pem"
-	keyFile         = "key.pem"
-)
-
-// connections prints a server's CPU time per connection, and compares it with the bare handler.
-func (b *bench) connections(name string, server, bare *process) error {
-	for _, kind := range []struct {
-		name    string
-		resumed bool
-	}{{"new", false}, {"resumed", true}} {
-		var ratios []float64
-		var ours, theirs time.Duration
-		for range b.rounds {
-			var err error
-			if theirs, err = connect(bare, b.duration, kind.resumed); err == nil {
-				ours, err = connect(server, b.duration, kind.resumed)
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-			ratios = append(ratios, float64(ours)/float64(theirs))
-		}
-		fmt.Printf("HTTPS with %s, %s connections: CPU %v each (bare %v), ratio %.2f\n", name, kind.name, ours, theirs, median(ratios))
+// takeTurns measures each server under each workload, once per round. It returns the turns in the
+// order of workloads.
+func takeTurns(servers []*httpsServer, rounds int, duration time.Duration) ([]turns, error) {
+	results := make([]turns, len(workloads))
+	for i := range results {
+		results[i] = turns{}
 	}
-	return nil
+
+	order := slices.Clone(servers)
+	for range rounds {
+		for i, work := range workloads {
+			for _, server := range order {
+				measured, err := takeTurn(server, work, duration)
+				if err != nil {
+					return nil, fmt.Errorf("%s, %s: %w", server.name, work.name, err)
+				}
+				results[i][server] = append(results[i][server], measured)
+			}
+		}
+
+		// A machine that is getting slower or faster must not always favor the same server.
+		slices.Reverse(order)
+	}
+	return results, nil
 }
 
-// connect opens connections with one request each for some time, and returns the server's CPU time
-// per connection.
-func connect(server *process, duration time.Duration, resume bool) (time.Duration, error) {
-	const clients = 8
+func takeTurn(server *httpsServer, work workload, duration time.Duration) (turn, error) {
 	before, err := server.cpu()
 	if err != nil {
-		return 0, err
+		return turn{}, err
 	}
-	var counts [clients]int
-	var working errgroup.Group
-	end := time.Now().Add(duration)
-	for i := range clients {
-		config := &tls.Config{ServerName: "get.acme.test", InsecureSkipVerify: true} // self-signed
-		if resume {
-			config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
-		}
-		client := &http.Client{
-			Transport:     &http.Transport{TLSClientConfig: config, DisableKeepAlives: true},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		}
-		working.Go(func() error {
-			for time.Now().Before(end) {
-				req, err := http.NewRequest(http.MethodGet, "https://"+server.Gateway+"/dl/1.2/linux.tgz", nil)
-				if err != nil {
-					return err
-				}
-				req.Host = "get.acme.test"
-				resp, err := client.Do(req)
-				if err != nil {
-					return err
-				}
-				_, err = io.Copy(io.Discard, resp.Body)
-				if err = errors.Join(err, resp.Body.Close()); err != nil {
-					return err
-				}
-				if resp.StatusCode != http.StatusFound || resume && counts[i] > 0 && !resp.TLS.DidResume {
-					return fmt.Errorf("%s, session resumed: %t", resp.Status, resp.TLS.DidResume)
-				}
-				counts[i]++
-			}
-			return nil
-		})
-	}
-	if err := working.Wait(); err != nil {
-		return 0, err
-	}
-	after, err := server.cpu()
+
+	sent, err := work.send(server.Gateway, duration)
 	if err != nil {
-		return 0, err
+		return turn{}, err
 	}
-	total := 0
-	for _, n := range counts {
-		total += n
+	if sent.Redirects == 0 {
+		return turn{}, errors.New("no request was answered; try a longer -duration")
 	}
-	return (after - before) / time.Duration(total), nil
+	server.answered += sent.Redirects
+
+	after, err := server.finalCPU()
+	return turn{traffic: sent, cpu: after - before}, err
 }

@@ -1,11 +1,13 @@
-// Command bench measures a tallygate binary and compares it with a bare net/http handler that
-// returns the same redirect. It measures both in turn, because ratios and CPU time per request are
-// stable on a busy machine and absolute numbers aren't.
+// Command bench measures a tallygate binary and compares it with other servers, such as a bare net/http
+// handler that returns the same redirect. It measures them in turn, because ratios and CPU time per
+// request are stable on a busy machine and absolute numbers aren't.
 //
 // If there are two cores, server and load generator each have their own.
 package main
 
 import (
+	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -17,8 +19,10 @@ import (
 
 func main() {
 	tallygate := flag.String("tallygate", "bin/tallygate", "binary to measure")
-	rounds := flag.Int("rounds", 3, "number of measurements of each server")
-	duration := flag.Duration("duration", 5*time.Second, "duration of each measurement")
+	baseline := flag.String("baseline", "", "second tallygate binary, which the part https compares with the first")
+	pairs := flag.Int("pairs", 40, "number of additional rounds for the comparison with -baseline")
+	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3; 5 in the part https)")
+	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 2s in the part https)")
 	caddy := flag.String("caddy", "", "binary of Caddy to compare with")
 	goatcounter := flag.String("goatcounter", "", "binary of GoatCounter to compare with")
 	only := flag.String("only", "", "run only this part; an unknown name lists all")
@@ -30,7 +34,9 @@ func main() {
 	reverse := flag.String("reverse", "", "serve a reverse proxy on this address")
 	to := flag.String("to", "", "URL of the origin for -reverse")
 	offer := flag.Bool("offer", false, "send requests at a fixed rate, as configured on standard input")
+	handshakes := flag.Bool("handshakes", false, "send each request on a new TLS connection, as configured on standard input")
 	flag.Parse()
+
 	switch {
 	case *bare != "":
 		fail(serveBare(*bare, *certificates))
@@ -41,10 +47,36 @@ func main() {
 	case *offer:
 		fail(runSender(os.Stdin, os.Stdout))
 		return
+	case *handshakes:
+		fail(runHandshakes(os.Stdin, os.Stdout))
+		return
 	}
+
 	binary, err := filepath.Abs(*tallygate)
 	fail(err)
-	b := &bench{job: *job, binary: binary, rounds: *rounds, duration: *duration, caddy: *caddy, goatcounter: *goatcounter}
+	if *baseline != "" {
+		*baseline, err = filepath.Abs(*baseline)
+		fail(err)
+	}
+	if *rounds < 0 || *pairs < 1 {
+		fail(errors.New("-rounds and -pairs must be at least 1"))
+	}
+
+	b := &bench{
+		binary:      binary,
+		caddy:       *caddy,
+		goatcounter: *goatcounter,
+		job:         *job,
+		rounds:      cmp.Or(*rounds, 3),
+		duration:    cmp.Or(*duration, 5*time.Second),
+		// Four servers under four workloads take about three minutes.
+		httpsOptions: httpsOptions{
+			rounds:   cmp.Or(*rounds, 5),
+			duration: cmp.Or(*duration, 2*time.Second),
+			baseline: *baseline,
+			pairs:    *pairs,
+		},
+	}
 	if *profiles != "" {
 		fail(b.profile(*profiles))
 		return
@@ -65,6 +97,7 @@ type bench struct {
 	job                string // start of the units of the jobs for growth
 	rounds             int
 	duration           time.Duration
+	httpsOptions       httpsOptions
 }
 
 func (b *bench) run(only string) error {
@@ -72,9 +105,9 @@ func (b *bench) run(only string) error {
 		name string
 		run  func() error
 	}{
+		{"https", b.https},
 		{"redirects", b.redirects},
 		{"peers", b.peers},
-		{"https", b.https},
 		{"proxies", b.proxies},
 		{"events", b.events},
 		{"freshness", b.freshness},

@@ -62,17 +62,11 @@ func (b *bench) awaitRecorded(node *process, requests int) error {
 	start := time.Now()
 	deadline := start.Add(2 * time.Minute)
 	for {
-		var status struct {
-			Recording struct {
-				Recorder struct{ Recorded, Dropped, Waiting int }
-				Spool    struct{ Pending int }
-			}
-		}
-		if err := node.call("GET", "/v1/status", nil, &status); err != nil {
+		r, err := node.recording()
+		if err != nil {
 			return err
 		}
-		r := status.Recording
-		if r.Recorder.Waiting == 0 && r.Spool.Pending == 0 {
+		if r.caughtUp() {
 			rows, err := node.count("select count(*) from events")
 			if err != nil {
 				return err
@@ -86,6 +80,22 @@ func (b *bench) awaitRecorded(node *process, requests int) error {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
+}
+
+// recordingStatus is the part of a node's status that counts its events.
+type recordingStatus struct {
+	Recorder struct{ Recorded, Dropped, Waiting int }
+	Spool    struct{ Pending int }
+}
+
+func (r recordingStatus) caughtUp() bool {
+	return r.Recorder.Waiting == 0 && r.Spool.Pending == 0
+}
+
+func (p *process) recording() (recordingStatus, error) {
+	var status struct{ Recording recordingStatus }
+	err := p.call("GET", "/v1/status", nil, &status)
+	return status.Recording, err
 }
 
 // startAndIdle measures a restart with existing data, and the memory of an idle node.

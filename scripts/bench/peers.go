@@ -2,13 +2,13 @@ package main
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -17,32 +17,102 @@ type peer struct {
 	name   string
 	binary string
 	args   func(dir, config string) []string
-	config string // with placeholders for port, target and tls
-	tls    string // for HTTPS, with placeholders for the paths of certificate and key
+
+	// Configurations, with the placeholders that startPeer fills in. Only the one for HTTPS has an access log.
+	http, https    string
+	loggedRedirect string // status 302 in a line of the access log
 }
 
-const target = "https://origin.example/releases/1.2/rocket-linux.tgz"
+const (
+	target    = "https://origin.example/releases/1.2/rocket-linux.tgz"
+	accessLog = "access.log" // in the directory of a peer
+)
+
+const nginxMain = `daemon off;
+master_process off;
+error_log stderr crit;
+pid nginx.pid;
+events { worker_connections 1024; }
+`
+
+const nginxHTTP = nginxMain + `http {
+	access_log off;
+	keepalive_requests 100000000;
+	server { listen 127.0.0.1:$PORT; return 302 $TARGET; }
+}
+`
+
+// Before version 1.23.4, nginx offers TLS 1.3 only if it is told to.
+const nginxHTTPS = nginxMain + `http {
+	access_log $LOG;
+	keepalive_requests 100000000;
+	server {
+		listen 127.0.0.1:$PORT ssl http2;
+		ssl_protocols TLSv1.3;
+		ssl_certificate $CERTIFICATE;
+		ssl_certificate_key $KEY;
+		return 302 $TARGET;
+	}
+}
+`
+
+const caddyGlobal = `{
+	admin off
+	auto_https off
+	persist_config off
+	log {
+		output discard
+	}
+}
+`
+
+const caddyHTTP = caddyGlobal + `:$PORT {
+	bind 127.0.0.1
+	redir $TARGET 302
+}
+`
+
+// The log stays in one file, so that its lines can be counted.
+const caddyHTTPS = caddyGlobal + `:$PORT {
+	bind 127.0.0.1
+	tls $CERTIFICATE $KEY
+	log {
+		output file $LOG {
+			roll_disabled
+		}
+	}
+	redir $TARGET 302
+}
+`
 
 func (b *bench) knownPeers() []peer {
 	return []peer{
 		{
-			name: "nginx", binary: "nginx",
-			args: func(dir, config string) []string { return []string{"-p", dir, "-e", "stderr", "-c", config} },
-			config: "daemon off;\nmaster_process off;\nerror_log stderr crit;\npid nginx.pid;\nevents { worker_connections 1024; }\n" +
-				"http {\n\taccess_log off;\n\tkeepalive_requests 100000000;\n\tserver { listen 127.0.0.1:%[1]s%[3]s; return 302 %[2]s; }\n}\n",
-			tls: " ssl; ssl_certificate %s; ssl_certificate_key %s",
+			name:           "nginx",
+			binary:         "nginx",
+			args:           func(dir, config string) []string { return []string{"-p", dir, "-e", "stderr", "-c", config} },
+			http:           nginxHTTP,
+			https:          nginxHTTPS,
+			loggedRedirect: `" 302 `,
 		},
 		{
-			name: "Caddy", binary: b.caddy,
-			args:   func(_, config string) []string { return []string{"run", "--adapter", "caddyfile", "--config", config} },
-			config: "{\n\tadmin off\n\tauto_https off\n\tpersist_config off\n\tlog {\n\t\toutput discard\n\t}\n}\n:%[1]s {\n\tbind 127.0.0.1\n\t%[3]s\n\tredir %[2]s 302\n}\n",
-			tls:    "tls %s %s",
+			name:           "Caddy",
+			binary:         b.caddy,
+			args:           func(_, config string) []string { return []string{"run", "--adapter", "caddyfile", "--config", config} },
+			http:           caddyHTTP,
+			https:          caddyHTTPS,
+			loggedRedirect: `"status":302`,
 		},
 	}
 }
 
-// startPeer starts a peer on the core for servers. It uses HTTPS if there is a certificates
-// directory.
+func (p peer) installed() bool {
+	_, err := exec.LookPath(p.binary)
+	return err == nil
+}
+
+// startPeer starts a peer on the core for servers. If there is a certificates directory, it uses
+// HTTPS and writes an access log.
 func startPeer(p peer, certificates string) (*process, error) {
 	dir, err := os.MkdirTemp("", "tallygate-bench-")
 	if err != nil {
@@ -56,14 +126,23 @@ func startPeer(p peer, certificates string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	scheme, security := "http://", ""
+
+	scheme, template := "http://", p.http
 	if certificates != "" {
-		scheme, security = "https://", fmt.Sprintf(p.tls, filepath.Join(certificates, certificateFile), filepath.Join(certificates, keyFile))
+		scheme, template = "https://", p.https
 	}
+	text := strings.NewReplacer(
+		"$PORT", port,
+		"$TARGET", target,
+		"$LOG", filepath.Join(dir, accessLog),
+		"$CERTIFICATE", filepath.Join(certificates, certificateFile),
+		"$KEY", filepath.Join(certificates, keyFile),
+	).Replace(template)
 	config := filepath.Join(dir, "config")
-	if err := os.WriteFile(config, fmt.Appendf(nil, p.config, port, target, security), 0o600); err != nil {
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
+
 	started := &process{dir: dir, Gateway: address, cmd: pinned(0, p.binary, p.args(dir, config)...)}
 	started.cmd.Env = append(os.Environ(), "HOME="+dir)
 	started.cmd.Stderr = os.Stderr
@@ -110,7 +189,7 @@ func (b *bench) peers() error {
 	}
 	defer node.stop()
 	for _, p := range b.knownPeers() {
-		if _, err := exec.LookPath(p.binary); errors.Is(err, exec.ErrNotFound) || p.binary == "" {
+		if !p.installed() {
 			fmt.Printf("redirects compared with %s: skipped, not installed\n", p.name)
 			continue
 		}

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// The request of the part https.
+const (
+	downloadHost = "get.acme.test"
+	downloadPath = "/dl/1.2/linux.tgz"
+	userAgent    = "curl/8.5.0"
+)
+
+// handshakePlan says how to send requests that each have a connection of their own.
+type handshakePlan struct {
+	Address  string
+	Resume   bool // TLS sessions
+	Duration time.Duration
+}
+
+func sendOnNewConnections(address string, duration time.Duration) (traffic, error) {
+	return handshakePlan{Address: address, Duration: duration}.start()
+}
+
+func sendOnResumedSessions(address string, duration time.Duration) (traffic, error) {
+	return handshakePlan{Address: address, Duration: duration, Resume: true}.start()
+}
+
+// start runs the plan in another process, on the core for load generators, and waits for its result.
+func (p handshakePlan) start() (traffic, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return traffic{}, err
+	}
+	plan, err := json.Marshal(p)
+	if err != nil {
+		return traffic{}, err
+	}
+
+	cmd := pinned(1, self, "-handshakes")
+	cmd.Stdin = bytes.NewReader(plan)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return traffic{}, fmt.Errorf("load generator: %w", err)
+	}
+
+	var result traffic
+	err = json.Unmarshal(out, &result)
+	return result, err
+}
+
+// runHandshakes reads a plan and writes its traffic. h2load and wrk can't do this: they have no
+// option to resume sessions or not, and don't report which handshakes were resumed.
+func runHandshakes(in io.Reader, out io.Writer) error {
+	const clients = 8
+
+	var plan handshakePlan
+	if err := json.NewDecoder(in).Decode(&plan); err != nil {
+		return err
+	}
+
+	var redirects atomic.Int64
+	var working errgroup.Group
+	begin := time.Now()
+	for range clients {
+		config := &tls.Config{
+			ServerName:         downloadHost,
+			InsecureSkipVerify: true, // self-signed
+			MinVersion:         tls.VersionTLS13,
+			NextProtos:         []string{"http/1.1"},
+			// Go servers would choose a post-quantum key exchange, which costs more, and which
+			// nginx lacks before OpenSSL 3.5.
+			CurvePreferences: []tls.CurveID{tls.X25519},
+		}
+		if plan.Resume {
+			config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+		}
+
+		working.Go(func() error {
+			for sent := 0; time.Since(begin) < plan.Duration; sent++ {
+				hasSession := plan.Resume && sent > 0
+				if err := requestOnce(plan.Address, config, hasSession); err != nil {
+					return err
+				}
+				redirects.Add(1)
+			}
+			return nil
+		})
+	}
+	if err := working.Wait(); err != nil {
+		return err
+	}
+
+	return json.NewEncoder(out).Encode(traffic{Redirects: int(redirects.Load()), Elapsed: time.Since(begin)})
+}
+
+// requestOnce connects, sends one request and checks the response. An http.Client would take more
+// CPU time than the servers that it measures.
+func requestOnce(address string, config *tls.Config, wantResumed bool) error {
+	const request = "GET " + downloadPath + " HTTP/1.1\r\n" +
+		"Host: " + downloadHost + "\r\n" +
+		"User-Agent: " + userAgent + "\r\n" +
+		"Connection: close\r\n\r\n"
+
+	plain, err := net.DialTimeout("tcp", address, sendTimeout)
+	if err != nil {
+		return err
+	}
+	conn := tls.Client(plain, config)
+	defer conn.Close() //nolint:errcheck // the server may have closed it first
+	if err := conn.SetDeadline(time.Now().Add(sendTimeout)); err != nil {
+		return err
+	}
+
+	if _, err := io.WriteString(conn, request); err != nil {
+		return err
+	}
+	resumed := conn.ConnectionState().DidResume
+	if resumed != wantResumed {
+		return fmt.Errorf("session resumed: %t, want %t", resumed, wantResumed)
+	}
+
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+		return err
+	}
+	if resp.Proto != "HTTP/1.1" {
+		return fmt.Errorf("got %s, want HTTP/1.1", resp.Proto)
+	}
+	return checkRedirect(resp)
+}
+
+// checkRedirect fails unless a response is the redirect that all servers are configured to return.
+func checkRedirect(resp *http.Response) error {
+	location := resp.Header.Get("Location")
+	if resp.StatusCode != http.StatusFound || location != target {
+		return fmt.Errorf("got %s with Location %q, want 302 with %q", resp.Status, location, target)
+	}
+	return nil
+}

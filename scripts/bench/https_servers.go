@@ -1,0 +1,239 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// Files in the -certificates directory.
+const (
+	certificateFile = "certificate.pem"
+	keyFile         = "key.pem"
+)
+
+// writeCertificate returns a directory with the certificate and key that all servers use. The
+// caller must remove it.
+func writeCertificate() (string, error) {
+	certificate, key, err := selfSigned(downloadHost)
+	if err != nil {
+		return "", err
+	}
+
+	dir, err := os.MkdirTemp("", "tallygate-bench-")
+	if err != nil {
+		return "", err
+	}
+
+	err = errors.Join(
+		os.WriteFile(filepath.Join(dir, certificateFile), []byte(certificate), 0o600),
+		os.WriteFile(filepath.Join(dir, keyFile), []byte(key), 0o600),
+	)
+	if err != nil {
+		return "", errors.Join(err, os.RemoveAll(dir))
+	}
+	return dir, nil
+}
+
+// httpsServer is a server that answers with the redirect over HTTPS, at Gateway.
+type httpsServer struct {
+	*process
+	name     string
+	answered int // redirects that clients have received so far
+
+	records      string              // what it writes for a request, such as "events"
+	countRecords func() (int, error) // counts those with status 302; nil if the server writes none
+
+	// finalCPU waits until all requests are recorded, and returns the CPU time of the process.
+	finalCPU func() (time.Duration, error)
+}
+
+// httpsServers are the servers of the part https. They share one core, and only one has load at a time.
+type httpsServers struct {
+	all        []*httpsServer // in the order of the table
+	bare, node *httpsServer
+	baseline   *httpsServer // nil without -baseline
+}
+
+// start starts the servers. Call stop even if it fails.
+func (s *httpsServers) start(b *bench, certificates string) error {
+	bare, err := startSelf(0, "-bare", "127.0.0.1:0", "-certificates", certificates)
+	if err != nil {
+		return err
+	}
+	s.bare = &httpsServer{process: bare, name: "bare Go server", finalCPU: bare.cpu}
+	s.all = append(s.all, s.bare)
+
+	s.node, err = startHTTPSNode("Tallygate", b.binary, certificates)
+	if err != nil {
+		return err
+	}
+	s.all = append(s.all, s.node)
+
+	if b.httpsOptions.baseline != "" {
+		s.baseline, err = startHTTPSNode("baseline", b.httpsOptions.baseline, certificates)
+		if err != nil {
+			return err
+		}
+		s.all = append(s.all, s.baseline)
+	}
+
+	for _, p := range b.knownPeers() {
+		if !p.installed() {
+			fmt.Printf("HTTPS with %s: skipped, not installed\n", p.name)
+			continue
+		}
+		server, err := startHTTPSPeer(p, certificates)
+		if err != nil {
+			return err
+		}
+		s.all = append(s.all, server)
+	}
+	return nil
+}
+
+func (s *httpsServers) stop() {
+	for _, server := range s.all {
+		server.stop()
+	}
+}
+
+// checkRecords fails if a server has recorded fewer redirects than clients have received. It may
+// have recorded a few more, because h2load abandons its last requests when the time is up. The
+// summary has a line for each server.
+func (s *httpsServers) checkRecords() (summary string, err error) {
+	var lines strings.Builder
+	var failures []error
+	for _, server := range s.all {
+		if server.countRecords == nil {
+			continue
+		}
+
+		written, err := server.countRecords()
+		if err != nil {
+			return "", fmt.Errorf("count the %s of %s: %w", server.records, server.name, err)
+		}
+
+		line := fmt.Sprintf("%s wrote %d %s for %d redirects", server.name, written, server.records, server.answered)
+		fmt.Fprintln(&lines, line)
+		if written < server.answered {
+			failures = append(failures, fmt.Errorf("records are missing, so the figures are not valid: %s", line))
+		}
+	}
+	return lines.String(), errors.Join(failures...)
+}
+
+// startHTTPSNode starts a node with analytics, and gives it the certificate through the API.
+func startHTTPSNode(name, binary, certificates string) (*httpsServer, error) {
+	certificate, err := os.ReadFile(filepath.Join(certificates, certificateFile))
+	if err != nil {
+		return nil, err
+	}
+	key, err := os.ReadFile(filepath.Join(certificates, keyFile))
+	if err != nil {
+		return nil, err
+	}
+
+	address, err := freeAddress()
+	if err != nil {
+		return nil, err
+	}
+	node, err := startNode(binary, 1, "--gateway-tls-listen", address)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", binary, err)
+	}
+	node.Gateway = address
+
+	upload := map[string]string{"domain": downloadHost, "certificate": string(certificate), "key": string(key)}
+	if err := node.call("POST", "/v1/certificates", upload, &struct{}{}); err != nil {
+		node.stop()
+		return nil, fmt.Errorf("%s: %w", binary, err)
+	}
+
+	return &httpsServer{
+		process: node,
+		name:    name,
+		records: "events",
+		countRecords: func() (int, error) {
+			return node.count("select count(*) from events where status = 302")
+		},
+		finalCPU: node.cpuOnceStored,
+	}, nil
+}
+
+// cpuOnceStored waits until a node has stored its events, and returns its CPU time. A node stores
+// events after it has answered. That work is part of the cost of a redirect, and would otherwise
+// slow down the next server on the core.
+//
+// A request for the status costs as much as a hundred redirects. So it watches the CPU time until
+// the node is idle, and asks only to confirm.
+func (p *process) cpuOnceStored() (time.Duration, error) {
+	const (
+		interval = 200 * time.Millisecond
+		idle     = interval / 20
+	)
+
+	var previous time.Duration
+	deadline := time.Now().Add(2 * time.Minute)
+	for time.Now().Before(deadline) {
+		used, err := p.cpu()
+		if err != nil {
+			return 0, err
+		}
+
+		if used-previous < idle {
+			status, err := p.recording()
+			if err != nil {
+				return 0, err
+			}
+			if status.caughtUp() {
+				return used, nil
+			}
+		}
+
+		previous = used
+		time.Sleep(interval)
+	}
+	return 0, errors.New("the node is still storing events after two minutes")
+}
+
+// startHTTPSPeer starts a peer with its access log.
+func startHTTPSPeer(p peer, certificates string) (*httpsServer, error) {
+	started, err := startPeer(p, certificates)
+	if err != nil {
+		return nil, err
+	}
+
+	return &httpsServer{
+		process: started,
+		name:    p.name,
+		records: "log lines",
+		countRecords: func() (int, error) {
+			return countLinesWith(filepath.Join(started.dir, accessLog), downloadPath, p.loggedRedirect)
+		},
+		finalCPU: started.cpu,
+	}, nil
+}
+
+// countLinesWith returns the number of lines of a log that have both the path and the status.
+func countLinesWith(file, path, status string) (int, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+
+	count := 0
+	lines := bufio.NewScanner(f)
+	for lines.Scan() {
+		if bytes.Contains(lines.Bytes(), []byte(path)) && bytes.Contains(lines.Bytes(), []byte(status)) {
+			count++
+		}
+	}
+	return count, lines.Err()
+}
