@@ -19,7 +19,7 @@ import (
 )
 
 // backups puts the catalog, the salts and the statistics together. It implements [admin.Backups].
-type backups struct{ n *Node }
+type backups struct{ n *clusterLayer }
 
 func (b backups) OpenStatistics(ctx context.Context) (*peers.Copy, error) {
 	return b.n.analytics.OpenCopy(ctx)
@@ -58,14 +58,14 @@ func (b backups) writeFull(ctx context.Context, w io.Writer, o cluster.BackupOpt
 }
 
 // noteCopy records that a backup was written. A full disk must not make the backup fail.
-func (n *Node) noteCopy(copied datadir.Copied) {
+func (n *process) noteCopy(copied datadir.Copied) {
 	if err := datadir.NoteBackup(n.settings.DataDir, copied, time.Now()); err != nil {
 		n.logger.Warn("cannot record the time of the backup", "err", err)
 	}
 }
 
 // archiveOptions returns the settings of the continuous backup.
-func (n *Node) archiveOptions() analytics.Archive {
+func (n *process) archiveOptions() analytics.Archive {
 	s := n.settings
 	return analytics.Archive{
 		URL:         s.ArchiveURL,
@@ -81,7 +81,7 @@ func (n *Node) archiveOptions() analytics.Archive {
 }
 
 // archivedCatalog gives the archive the catalog. It implements [bucket.Catalog].
-type archivedCatalog struct{ n *Node }
+type archivedCatalog struct{ n *process }
 
 // joinPatience is how long the archive waits for the catalog. It starts before the node has joined its cluster.
 const joinPatience = time.Minute
@@ -89,19 +89,20 @@ const joinPatience = time.Minute
 func (a archivedCatalog) State(ctx context.Context) (clusterID, digest string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, joinPatience)
 	defer cancel()
+
 	hasCatalog := func() bool {
-		c := a.n.joined.Load()
+		c := a.n.joined.get()
 		return c != nil && c.Known() && c.View().Cluster() != nil
 	}
 	if loop.Until(ctx, 50*time.Millisecond, hasCatalog) != nil {
 		return "", "", errNotJoined
 	}
 
-	view := a.n.joined.Load().View()
+	view := a.n.joined.get().View()
 	return view.Cluster().ClusterID, fmt.Sprintf("%x", view.Digest()), nil
 }
 
 func (a archivedCatalog) Backup(ctx context.Context, w io.Writer, passphrase string) error {
-	_, err := a.n.joined.Load().Backup(ctx, w, cluster.BackupOptions{Passphrase: passphrase})
+	_, err := a.n.joined.get().Backup(ctx, w, cluster.BackupOptions{Passphrase: passphrase})
 	return err
 }

@@ -18,7 +18,7 @@ func TestLeavingNodeHandsOverItsEvents(t *testing.T) {
 	first := startTestNode(t)
 	download(t, first, 5)
 	second := startJoined(t, first, "n2", func(c *config.Config) { c.Analytics = true })
-	if lost, err := (clusterAdmin{first.cluster, first.Node}).Leave(t.Context(), false); err != nil || lost != "" {
+	if lost, err := (clusterAdmin{first.cluster, first.listenerLayer}).Leave(t.Context(), false); err != nil || lost != "" {
 		t.Fatal(lost, err)
 	}
 	<-first.quit
@@ -97,14 +97,14 @@ func TestDescribeLastCopy(t *testing.T) {
 		"node a can't open its spool, which may have events that no other node has stored":                                   {Unopened: true},
 		"node a has a database from before --no-analytics, which may have events that no other node has":                     {Unused: true},
 	} {
-		if lost, _ := describe("a", only, nil); lost != want {
+		if lost, _ := describeLoss("a", only, nil); lost != want {
 			t.Errorf("%+v: got %q, want %q", only, lost, want)
 		}
 	}
 	for want, only := range map[string]analytics.LastCopy{
 		"wait until c runs": {Batches: 1, Awaited: "c"}, "b has copied them (it can't if its --retention": {Stored: true, Events: 1}, "b has copied them (it can't for days": {Stored: true},
 	} {
-		if _, remedy := describe("a", only, []cluster.Member{{Name: "b"}}); !strings.Contains(remedy, want) {
+		if _, remedy := describeLoss("a", only, []cluster.Member{{Name: "b"}}); !strings.Contains(remedy, want) {
 			t.Errorf("%+v: got the remedy %q, want %q in it", only, remedy, want)
 		}
 	}

@@ -63,6 +63,7 @@ func (c collected) Create(ctx context.Context, pulled container.FirstPull) error
 	if col == nil {
 		return nil
 	}
+
 	images := 0
 	for p := range view.PackagesOf(col.Owner) {
 		if p.Type == catalog.Docker {
@@ -72,17 +73,25 @@ func (c collected) Create(ctx context.Context, pulled container.FirstPull) error
 	if images >= maxCollected {
 		return errTooManyImages
 	}
+
 	p := &catalog.Package{
-		ID: c.ID(col, repository), Owner: col.Owner, Name: repository, Type: catalog.Docker,
+		ID:    c.ID(col, repository),
+		Owner: col.Owner,
+		Name:  repository,
+		Type:  catalog.Docker,
 		Image: &catalog.Image{
-			Registry: col.Registry, Repository: repository,
-			AlwaysProxy: col.AlwaysProxy, PlainHTTP: col.PlainHTTP, PrivatePulls: col.PrivatePulls,
+			Registry:     col.Registry,
+			Repository:   repository,
+			AlwaysProxy:  col.AlwaysProxy,
+			PlainHTTP:    col.PlainHTTP,
+			PrivatePulls: col.PrivatePulls,
 		},
 	}
 	if col.Domain != "" {
 		p.Domains = []catalog.PackageDomain{{ID: catalog.NewID(), Name: col.Domain}}
 	}
-	fresh := uint64(0)
+
+	fresh := uint64(0) // the version of an object that doesn't exist
 	result, err := c.catalog.Propose(ctx, catalog.NewCommand(time.Now(),
 		catalog.Actor{Kind: "node", Name: c.node, Operator: true},
 		catalog.Op{Package: p, IfVersion: &fresh}))

@@ -37,7 +37,7 @@ func TestNodeAcknowledgesNoEventsAfterItSaidThatOthersHaveAll(t *testing.T) {
 
 func TestStoresWithoutRowsAreDescribed(t *testing.T) {
 	for want, only := range map[string]analytics.LastCopy{"daily totals": {Stored: true}, "can't read its database": unreadableStore} {
-		if lost, _ := describe("a", only, nil); !strings.Contains(lost, want) {
+		if lost, _ := describeLoss("a", only, nil); !strings.Contains(lost, want) {
 			t.Errorf("%+v: got %q, want %q in it", only, lost, want)
 		}
 	}

@@ -87,7 +87,7 @@ func TestCredentialsAreThoseOfOwnerAndRegistry(t *testing.T) {
 		t.Errorf("stored credential under an alias: got %+v, want %+v", got, want)
 	}
 	n.propose(catalog.Op{Credential: &catalog.Credential{ID: "c", Owner: "acme", Registry: "quay.io", Username: "kim", Sealed: []byte("with a key that was lost")}})
-	if got, ok := (vault{view: v.view, sealer: v.sealer, fault: n.unreadable}).Credential("acme", "quay.io"); ok || !strings.Contains(n.log.String(), "cannot decrypt a stored password") {
+	if got, ok := (vault{view: v.view, sealer: v.sealer, fault: n.logUnreadablePassword}).Credential("acme", "quay.io"); ok || !strings.Contains(n.log.String(), "cannot decrypt a stored password") {
 		t.Errorf("unreadable password: got %+v, want none and a warning", got)
 	}
 	if got, ok := v.Credential("acme", "ghcr.io"); ok {
@@ -120,7 +120,7 @@ func basic(user, password string) string {
 
 func TestAdminCertificateIsOnlyOrderedWithoutAFile(t *testing.T) {
 	for tls, want := range map[*config.AdminTLS]string{nil: "", {Certificate: "cert.pem"}: "", {}: "gate.example"} {
-		n := &Node{settings: &config.Settings{AdminTLS: tls, SignIn: config.SignIn{Origin: "https://gate.example:8443"}}}
+		n := &process{settings: &config.Settings{AdminTLS: tls, SignIn: config.SignIn{Origin: "https://gate.example:8443"}}}
 		if got := n.hostNames().Admin; got != want {
 			t.Errorf("%+v: got the host %q, want %q", tls, got, want)
 		}

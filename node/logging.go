@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"sync/atomic"
 
 	"github.com/thejerf/suture/v4"
 
@@ -31,7 +30,9 @@ func withRemedy(_ []string, a slog.Attr) slog.Attr {
 	} else if err, ok := a.Value.Any().(error); ok {
 		text = fmt.Sprint(err) // also works for nil pointers
 	}
-	if explained := trust.Explain(text); explained != text {
+
+	explained := trust.Explain(text)
+	if explained != text {
 		return slog.String(a.Key, explained)
 	}
 	return a
@@ -45,6 +46,7 @@ func superviseLog(logger *slog.Logger) suture.EventHook {
 		for k, v := range e.Map() {
 			attrs = append(attrs, slog.Any(k, v))
 		}
+
 		switch e.Type() {
 		case suture.EventTypeServicePanic:
 			logger.Error("actor panicked; restarting it", attrs...)
@@ -60,16 +62,16 @@ func superviseLog(logger *slog.Logger) suture.EventHook {
 	}
 }
 
-// naming is a log handler that adds the names of nodes to their IDs, because `tallygate members` doesn't
+// peerNames is a log handler that adds the names of nodes to their IDs, because `tallygate members` doesn't
 // show IDs.
-type naming struct {
+type peerNames struct {
 	slog.Handler
-	joined *atomic.Pointer[cluster.Cluster] // nil before the cluster is open
-	peer   string                           // ID of the node to which all lines refer; if empty, each line has its own
+	joined *promise[cluster.Cluster]
+	peer   string // ID of the node to which all lines refer; if empty, each line has its own
 }
 
 // Handle implements [slog.Handler].
-func (h naming) Handle(ctx context.Context, r slog.Record) error {
+func (h peerNames) Handle(ctx context.Context, r slog.Record) error {
 	peer := h.peer
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "peer" {
@@ -77,17 +79,21 @@ func (h naming) Handle(ctx context.Context, r slog.Record) error {
 		}
 		return a.Key != "peer"
 	})
-	if c := h.joined.Load(); c != nil && peer != "" {
-		if n := c.View().NodeByID(peer); n != nil {
-			r = r.Clone()
-			r.AddAttrs(slog.String("peer_name", n.Name))
-		}
+
+	c := h.joined.get()
+	if c == nil || peer == "" {
+		return h.Handler.Handle(ctx, r)
+	}
+
+	if n := c.View().NodeByID(peer); n != nil {
+		r = r.Clone()
+		r.AddAttrs(slog.String("peer_name", n.Name))
 	}
 	return h.Handler.Handle(ctx, r)
 }
 
 // WithAttrs implements [slog.Handler].
-func (h naming) WithAttrs(attrs []slog.Attr) slog.Handler {
+func (h peerNames) WithAttrs(attrs []slog.Attr) slog.Handler {
 	for _, a := range attrs {
 		if a.Key == "peer" {
 			h.peer = a.Value.String()
@@ -98,7 +104,7 @@ func (h naming) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 // WithGroup implements [slog.Handler].
-func (h naming) WithGroup(name string) slog.Handler {
+func (h peerNames) WithGroup(name string) slog.Handler {
 	h.Handler = h.Handler.WithGroup(name)
 	return h
 }

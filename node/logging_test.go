@@ -15,7 +15,7 @@ func TestLogContainsNodeNames(t *testing.T) {
 	t.Parallel()
 	r := startTestNode(t, noStore)
 	var out bytes.Buffer
-	log := slog.New(naming{Handler: slog.NewTextHandler(&out, nil), joined: &r.joined})
+	log := slog.New(peerNames{Handler: slog.NewTextHandler(&out, nil), joined: r.joined})
 	name := "peer_name=" + r.settings.Name
 	log.Info("a member is dead", "since", 1, "peer", r.id)
 	log.With("peer", r.id).With("stream", "events").Info("not readable")

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/internal/traces"
 	"github.com/tallygate/tallygate/routing/source"
 )
 
@@ -156,7 +155,7 @@ func (m *middleware) sandbox(next http.Handler) http.Handler {
 }
 
 // newMiddleware returns the middleware of the gateway listeners. admin serves paths below [address.AdminPath].
-func (n *Node) newMiddleware(admin http.Handler, tracer *traces.Tracer) *middleware {
+func (n *gatewayLayer) newMiddleware(admin http.Handler) *middleware {
 	sources := source.New(n.settings.Proxies)
 	httpsPort := func() string { return portText(n.httpsAddress()) }
 
@@ -177,6 +176,6 @@ func (n *Node) newMiddleware(admin http.Handler, tracer *traces.Tracer) *middlew
 			}
 			return n.certs.Redirects(sources, httpsPort, next)
 		},
-		trace: func(next http.Handler) http.Handler { return tracer.Handler("gateway", next) },
+		trace: func(next http.Handler) http.Handler { return n.tracer.Handler("gateway", next) },
 	}
 }

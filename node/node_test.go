@@ -75,7 +75,7 @@ func TestDrainInterruptsLongDownloads(t *testing.T) {
 		cut <- err
 	}()
 	<-begun
-	n := &Node{logger: slog.New(slog.DiscardHandler)}
+	n := &process{logger: slog.New(slog.DiscardHandler)}
 	if err := n.drain(10*time.Millisecond, nil, s)(context.Background()); err != nil {
 		t.Error(err)
 	}

@@ -66,7 +66,7 @@ func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 	n.origins.SetFileChecks(origin.FileChecks{Changed: time.Now(), Refusals: []origin.Refusal{refused}})
 	want := report.Failure{PackageID: "agent", Origin: "b.example", Status: refused.Status, Since: refused.Since, Answer: refused.Answer, Retry: refused.Retry, Failover: true}
 	for subject, count := range map[[2]string]int{{"acme", "agent"}: 1, {"acme", "rocket"}: 0, {"orbit", ""}: 0} {
-		list, err := originReports{n.analytics.Reports(), n.Node}.Failures(t.Context(), report.Query{Owner: subject[0], PackageID: subject[1], From: time.Now().Add(-time.Hour), To: time.Now()}, 10)
+		list, err := originReports{n.analytics.Reports(), n.clusterLayer}.Failures(t.Context(), report.Query{Owner: subject[0], PackageID: subject[1], From: time.Now().Add(-time.Hour), To: time.Now()}, 10)
 		if err != nil || len(list) != count {
 			t.Errorf("%v: got %+v, %v; want %d failures", subject, list, err, count)
 		} else if count == 1 {

@@ -83,7 +83,7 @@ func TestNodesWorkTogether(t *testing.T) {
 	})
 
 	t.Run("another node sends a request that fails here", func(t *testing.T) {
-		got := send(t, &http.Client{Transport: relay{first.Node}}, "GET", "https://"+private, "", "Accept", "releases")
+		got := send(t, &http.Client{Transport: relay{first.cluster, first.origins.Transport()}}, "GET", "https://"+private, "", "Accept", "releases")
 		if got.StatusCode != http.StatusAccepted || got.Header.Get("Etag") != "7" || got.text != "for releases" {
 			t.Errorf("got %s", got)
 		}

@@ -12,6 +12,17 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
+// newOrigins returns the connections to origins, and their health.
+func (n *storageLayer) newOrigins() *origin.Pool {
+	return origin.New(origin.Options{
+		AllowPrivate: n.settings.AllowPrivate,
+		RootCAs:      n.settings.OriginCAs,
+		Around:       n.tracer.Transport,
+		Logger:       n.logger,
+		Registerer:   n.registry,
+	})
+}
+
 const (
 	pathFileChecks = "/v1/file-checks" // asks the leader which origins refuse files
 
@@ -20,26 +31,28 @@ const (
 )
 
 // checkFiles is a duty of the leader.
-func (n *Node) checkFiles(ctx context.Context, _ uint64) error {
+func (n *clusterLayer) checkFiles(ctx context.Context, term uint64) error {
 	if !n.settings.CheckFiles {
+		// Empty results replace those of an earlier leader on all nodes.
 		n.origins.SetFileChecks(origin.FileChecks{Changed: time.Now().UTC()})
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	if err := n.awaitStart(ctx); err != nil {
-		return err
-	}
-	return filecheck.New(filecheck.Options{
-		View: n.cluster.View, Table: n.publisher.Table, Reports: n.analytics.Reports(), Recorder: n.analytics.Recorder(),
-		Origins: n.origins, Latest: n.latest, Logger: n.component("files"),
-	}).Run(ctx, 0)
+
+	checker := filecheck.New(filecheck.Options{
+		View:     n.cluster.View,
+		Table:    n.publisher.Table,
+		Reports:  n.analytics.Reports(),
+		Recorder: n.analytics.Recorder(),
+		Origins:  n.origins,
+		Latest:   n.latest,
+		Logger:   n.component("files"),
+	})
+	return checker.Run(ctx, term)
 }
 
-// fileChecks is the actor that copies the results of the leader's requests for files.
-type fileChecks struct{ *Node }
-
-// newFileChecks returns the actor, and registers the handler for requests from other nodes.
-func (n *Node) newFileChecks() fileChecks {
+// handleFileCheckCalls gives other nodes the results of checkFiles, if they have changed since the time in the request.
+func (n *clusterLayer) handleFileCheckCalls() {
 	mux, _ := n.cluster.RPC()
 	mux.Handle(pathFileChecks, rpc.Func(0, func(_ context.Context, known time.Time) (*origin.FileChecks, error) {
 		checks := n.origins.FileChecks()
@@ -48,59 +61,83 @@ func (n *Node) newFileChecks() fileChecks {
 		}
 		return &checks, nil
 	}))
-	return fileChecks{n}
 }
+
+// fileChecks is the actor that copies the results of the leader's requests for files.
+type fileChecks struct{ n *clusterLayer }
 
 // String returns the actor's name for the supervisor's log.
 func (fileChecks) String() string { return "file checks" }
 
 // Serve copies the results until ctx ends.
 func (f fileChecks) Serve(ctx context.Context) error {
-	_, client := f.cluster.RPC()
-	heard := time.Now()
+	lastCopied := time.Now()
 	for range loop.Every(ctx, fileChecksInterval) {
-		leader, known := f.cluster.Leader(), f.origins.FileChecks()
-		if leader == f.id {
-			heard = time.Now()
+		if f.copyFromLeader(ctx) {
+			lastCopied = time.Now()
 			continue
 		}
-		if leader != "" {
-			var checks *origin.FileChecks
-			asking, cancel := context.WithTimeout(ctx, askTimeout)
-			err := client.Call(asking, rpc.Peer{ID: leader}, pathFileChecks, known.Changed, &checks)
-			cancel()
-			if err == nil {
-				heard = time.Now()
-				if checks != nil {
-					f.origins.SetFileChecks(*checks)
-				}
-			}
-		}
-		if time.Since(heard) > fileChecksAge && !known.Changed.IsZero() {
-			f.origins.SetFileChecks(origin.FileChecks{})
+
+		hasResults := !f.n.origins.FileChecks().Changed.IsZero()
+		if hasResults && time.Since(lastCopied) > fileChecksAge {
+			f.n.origins.SetFileChecks(origin.FileChecks{})
 		}
 	}
 	return ctx.Err()
 }
 
+// copyFromLeader reports whether this node has the leader's results afterwards.
+func (f fileChecks) copyFromLeader(ctx context.Context) bool {
+	leader := f.n.cluster.Leader()
+	switch leader {
+	case "":
+		return false
+	case f.n.id:
+		return true
+	}
+
+	known := f.n.origins.FileChecks().Changed
+	var changed *origin.FileChecks
+	if err := f.n.call(ctx, askTimeout, leader, pathFileChecks, known, &changed); err != nil {
+		return false
+	}
+	if changed != nil {
+		f.n.origins.SetFileChecks(*changed)
+	}
+	return true
+}
+
 // originReports adds origins that refuse files to the failures found in events.
 type originReports struct {
 	peers.Reports
-	n *Node
+	n *clusterLayer
 }
 
 // Failures implements [peers.Reports].
 func (r originReports) Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error) {
 	list, err := r.Reports.Failures(ctx, q, limit)
+
 	view := r.n.cluster.View()
 	for _, f := range r.n.origins.FileChecks().Refusals {
 		p := view.Package(f.PackageID)
-		if p == nil || q.PackageID != "" && q.PackageID != p.ID || q.Owner != "" && q.Owner != p.Owner {
+		if p == nil {
 			continue
 		}
+		otherPackage := q.PackageID != "" && q.PackageID != p.ID
+		otherOwner := q.Owner != "" && q.Owner != p.Owner
+		if otherPackage || otherOwner {
+			continue
+		}
+
 		list = append(list, report.Failure{
-			PackageID: p.ID, Origin: f.Host(), Status: f.Status, Since: f.Since, Last: time.Now(),
-			Answer: f.Answer, Retry: f.Retry, Failover: f.Failover,
+			PackageID: p.ID,
+			Origin:    f.Host(),
+			Status:    f.Status,
+			Since:     f.Since,
+			Last:      time.Now(),
+			Answer:    f.Answer,
+			Retry:     f.Retry,
+			Failover:  f.Failover,
 		})
 	}
 	return list, err

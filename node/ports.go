@@ -31,6 +31,7 @@ func portsFree(s *config.Settings) error {
 	if s.AdminTLS != nil {
 		listeners = append(listeners, listener{"admin-tls-listen", s.AdminTLS.Listen})
 	}
+
 	var taken []error
 	for _, l := range listeners {
 		if l.address != "" && errors.Is(tryBind(l.address), syscall.EADDRINUSE) {
@@ -50,23 +51,27 @@ func tryBind(address string) error {
 	if err != nil {
 		return err
 	}
+
 	bind := func(network, _ string, c syscall.RawConn) (err error) {
 		v4, v6 := syscall.SockaddrInet4{Port: at.Port}, syscall.SockaddrInet6{Port: at.Port}
 		copy(v4.Addr[:], at.IP.To4())
 		copy(v6.Addr[:], at.IP.To16())
+
 		var to syscall.Sockaddr = &v6
 		if network == "tcp4" {
 			to = &v4
 		}
+
 		failed := c.Control(func(fd uintptr) { err = syscall.Bind(int(fd), to) })
 		return errors.Join(failed, err, errBound)
 	}
+
 	_, err = (&net.ListenConfig{Control: bind}).Listen(context.Background(), "tcp", address)
 	return err
 }
 
 // listeners returns the open ports, once started.
-func (n *Node) listeners() []welcome.Listener {
+func (n *gatewayLayer) listeners() []welcome.Listener {
 	list := []welcome.Listener{
 		{Name: "downloads", Address: n.GatewayAddress()},
 		{Name: "downloads (HTTPS)", Address: n.GatewayTLSAddress()},
@@ -76,14 +81,17 @@ func (n *Node) listeners() []welcome.Listener {
 		{Name: "cluster: changes", Address: bound(n.settings.Cluster.Listen, n.cluster.ClusterAddress()), Members: true},
 		{Name: "cluster: events", Address: bound(n.settings.Cluster.NATSListen, n.analytics.NATSAddress()), Members: true},
 	}
+
 	for _, port := range n.settings.LaterPorts {
-		if l := n.later[port]; l.Listening() {
+		l := n.later[port]
+		if l.Listening() {
 			list = append(list, welcome.Listener{Name: "the gateway's address", Address: l.Address()})
 		}
 	}
 	if names := n.names.Load(); names != nil {
 		list = append(list, welcome.Listener{Name: "DNS", Address: names.Address()})
 	}
+
 	return slices.DeleteFunc(list, func(l welcome.Listener) bool { return l.Address == "" })
 }
 
@@ -100,14 +108,15 @@ func bound(flag, advertised string) string {
 
 // Welcome returns what the welcome text says about the node, once started. It has a link only at the first
 // start.
-func (n *Node) Welcome() welcome.Node {
+func (n *adminLayer) Welcome() welcome.Node {
 	return welcome.Node{AdminURL: n.adminURL(), Link: n.firstLink, Public: n.publicName(), Listeners: n.listeners()}
 }
 
 // publicName returns the base domain, or "" if that works only on this machine.
-func (n *Node) publicName() string {
-	if base := n.baseDomain(); !strings.HasSuffix("."+base, ".localhost") {
-		return base
+func (n *clusterLayer) publicName() string {
+	base := n.baseDomain()
+	if strings.HasSuffix("."+base, ".localhost") {
+		return ""
 	}
-	return ""
+	return base
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,112 +15,174 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
+	"github.com/tallygate/tallygate/node/status/operations"
 )
 
 // lossShown is how long lost events are a problem.
 const lossShown = time.Hour
 
-// newProblems creates the finder of problems.
-func (n *Node) newProblems() {
-	n.problems = problems.New(problems.Options{
-		View: n.cluster.View, Reports: originReports{n.analytics.Reports(), n}, Releases: n.releases,
+// newProblems returns the finder of problems, which asks all nodes through nodes.
+func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finder {
+	finder := problems.New(problems.Options{
+		View:     n.cluster.View,
+		Reports:  originReports{n.analytics.Reports(), n.clusterLayer},
+		Releases: n.releases.lists,
 		Cluster: func(ctx context.Context) problems.Cluster {
-			return problems.Cluster{Nodes: n.operations.Nodes(ctx), Leaderless: n.cluster.Leaderless(), Started: n.started}
+			return problems.Cluster{Nodes: nodes.Nodes(ctx), Leaderless: n.cluster.Leaderless(), Started: n.started}
 		},
-		Reaches: n.operations.Reaches, Domain: n.domains.Status, Certificates: n.certificateState, Logger: n.component("problems"),
+		Reaches:      nodes.Reaches,
+		Domain:       n.domains.Status,
+		Certificates: n.certificateState,
+		Logger:       n.component("problems"),
 	})
-	n.registry.MustRegister(n.problems)
-	n.stack.Push("checks for problems", n.problems.Close)
+
+	n.registry.MustRegister(finder)
+	n.stack.Push("checks for problems", finder.Close)
+	return finder
 }
 
 // recentProblems returns the problems for pages.
-func (n *Node) recentProblems(ctx context.Context, scope problems.Scope) (list problems.List, complete bool) {
+func (n *adminLayer) recentProblems(ctx context.Context, scope problems.Scope) (list problems.List, complete bool) {
 	return n.problems.List(ctx, scope, problems.Recent)
 }
 
+// faultList collects what is wrong with a node.
+type faultList []problems.Fault
+
+// add adds a fault, unless detail is empty. Without a remedy, the problem has the usual one of its kind.
+func (l *faultList) add(kind, detail, remedy string) {
+	if detail != "" {
+		*l = append(*l, problems.Fault{Kind: kind, Detail: detail, Remedy: remedy})
+	}
+}
+
+// addErr adds a fault, unless err is nil.
+func (l *faultList) addErr(kind string, err error, remedy string) {
+	if err != nil {
+		l.add(kind, trust.Explain(err.Error()), remedy)
+	}
+}
+
 // observed returns what is wrong with this node, for the list of problems on all nodes.
-func (n *Node) observed(recording *analytics.Status) (o problems.Observed) {
-	add := func(kind, detail, remedy string) {
-		if detail != "" {
-			o.Faults = append(o.Faults, problems.Fault{Kind: kind, Detail: detail, Remedy: remedy})
-		}
+func (n *gatewayLayer) observed(recording *analytics.Status) problems.Observed {
+	o := problems.Observed{
+		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(recording), storeFaults(recording), n.registryFaults()),
 	}
-	addErr := func(kind string, err error, remedy string) {
-		if err != nil {
-			add(kind, trust.Explain(err.Error()), remedy)
-		}
+
+	o.Backup, o.StatisticsBackup = datadir.LastBackup(n.settings.DataDir)
+	if recording.Store != nil {
+		o.FirstDay = recording.Store.FirstDay
+		o.LastEvent = recording.Store.Newest
 	}
-	addErr(problems.NotReady, n.cluster.Ready(), "")
-	addErr(problems.LeaderStuck, n.cluster.CommitErr(), "")
-	addErr(problems.CatalogUnsynced, n.cluster.DiskErr(), "")
-	addErr(problems.RecordingStopped, n.analytics.Ready(), "")
-	addErr(problems.StoreFails, n.analytics.StoreErr(), n.storeRemedy())
+	return o
+}
+
+// serviceFaults returns the parts of this node that have stopped working.
+func (n *clusterLayer) serviceFaults() (faults faultList) {
+	faults.addErr(problems.NotReady, n.cluster.Ready(), "")
+	faults.addErr(problems.LeaderStuck, n.cluster.CommitErr(), "")
+	faults.addErr(problems.CatalogUnsynced, n.cluster.DiskErr(), "")
+	faults.addErr(problems.RecordingStopped, n.analytics.Ready(), "")
+	faults.addErr(problems.StoreFails, n.analytics.StoreErr(), n.storeRemedy())
+
 	if err := n.exportErr.Load(); err != nil {
-		addErr(problems.ExportFails, *err, "")
+		faults.addErr(problems.ExportFails, *err, "")
 	}
 	if err := n.cluster.StuckDuties(); err != nil {
 		cause, remedy, _ := strings.Cut(err.Error(), ". ")
-		add(problems.DutyHangs, cause, remedy)
+		faults.add(problems.DutyHangs, cause, remedy)
 	}
+	return faults
+}
+
+// gatewayFaults returns what is wrong with the way in which clients and users reach this node.
+func (n *gatewayLayer) gatewayFaults() (faults faultList) {
 	if err := n.httpsError(); err != nil {
 		cause, remedy, _ := strings.Cut(err.Error(), "; ")
-		add(problems.HTTPSClosed, cause, remedy)
+		faults.add(problems.HTTPSClosed, cause, remedy)
 	}
-	add(problems.SignInFails, n.access.ProviderProblem(), "")
+
+	faults.add(problems.SignInFails, n.access.ProviderProblem(), "")
+
 	for _, problem := range n.proxies.Problems() {
 		cause, remedy, _ := strings.Cut(problem, ". ")
-		add(problems.ProxyUntrusted, cause, remedy)
+		faults.add(problems.ProxyUntrusted, cause, remedy)
 	}
-	if file, soon := n.certs.ExpiringFile(time.Now()); soon {
-		add(problems.CertificateFile, "the certificate for "+file.Domain+" is valid until "+file.NotAfter.Format("2 January 2006, 15:04 MST"), "")
+
+	if file, ok := n.certs.ExpiringFile(time.Now()); ok {
+		until := file.NotAfter.Format("2 January 2006, 15:04 MST")
+		faults.add(problems.CertificateFile, "the certificate for "+file.Domain+" is valid until "+until, "")
 	}
-	if at := n.analytics.Recorder().LastDrop(); time.Since(at) < lossShown && n.analytics.Ready() == nil {
-		add(problems.EventsLost, display.Plural(recording.Recorder.Dropped, "event was", "events were")+" dropped since the node started, the last at "+at.UTC().Format("15:04 MST"), "")
+	return faults
+}
+
+// eventFaults returns the events that are lost, or missing from this node's reports.
+func (n *clusterLayer) eventFaults(recording *analytics.Status) (faults faultList) {
+	// While recording is stopped, that fault says more.
+	lastDrop := n.analytics.Recorder().LastDrop()
+	if time.Since(lastDrop) < lossShown && n.analytics.Ready() == nil {
+		dropped := display.Plural(recording.Recorder.Dropped, "event was", "events were")
+		faults.add(problems.EventsLost, dropped+" dropped since the node started, the last at "+lastDrop.UTC().Format("15:04 MST"), "")
 	}
+
 	for _, stream := range recording.Streams {
 		if time.Since(stream.DestroyedAt) < lossShown {
-			o.Faults = append(o.Faults, n.destroyedEvents(stream))
+			faults = append(faults, n.destroyedEvents(stream))
 		}
 	}
+
 	for _, stream := range recording.Streams {
-		if stream.Error != "" && stream.Pending > 0 && n.analytics.StoreErr() == nil {
-			add(problems.StoreFails, stream.Error, "")
+		stalled := stream.Error != "" && stream.Pending > 0
+		if stalled && n.analytics.StoreErr() == nil {
+			faults.add(problems.StoreFails, stream.Error, "")
 			break
 		}
 	}
-	if lacks := n.analytics.ReportsLack(); lacks != "" {
-		add(problems.ReportsLack, "missing: "+lacks, "")
-	} else if c := recording.CatchUp; c != nil && c.Problem+c.Lacks != "" {
-		add(problems.StoreIncomplete, cmp.Or(c.Problem, "missing: "+c.Lacks), "")
+
+	missing, catchUp := n.analytics.ReportsLack(), recording.CatchUp
+	switch {
+	case missing != "":
+		faults.add(problems.ReportsLack, "missing: "+missing, "")
+	case catchUp != nil && catchUp.Problem+catchUp.Lacks != "":
+		faults.add(problems.StoreIncomplete, cmp.Or(catchUp.Problem, "missing: "+catchUp.Lacks), "")
 	}
-	add(problems.ClockDoubted, recording.Clock, "")
-	if s := recording.Store; s != nil && s.MissingFiles > 0 {
-		add(problems.ArchiveDamaged, display.Plural(int64(s.MissingFiles), "file is", "files are")+" missing or damaged", "")
+	return faults
+}
+
+// storeFaults returns what is wrong with the clock, the files and the databases on which statistics depend.
+func storeFaults(recording *analytics.Status) (faults faultList) {
+	faults.add(problems.ClockDoubted, recording.Clock, "")
+
+	store := recording.Store
+	if store != nil && store.MissingFiles > 0 {
+		faults.add(problems.ArchiveDamaged, display.Plural(int64(store.MissingFiles), "file is", "files are")+" missing or damaged", "")
 	}
-	if s := recording.Store; s != nil && s.Bucket != nil {
-		add(problems.ArchiveFails, s.Bucket.Error, "")
+	if store != nil && store.Bucket != nil {
+		faults.add(problems.ArchiveFails, store.Bucket.Error, "")
 	}
+
 	for _, database := range recording.Networks {
 		cause, _, _ := strings.Cut(database.Warning(), "; run ")
-		add(problems.NetworkDatabase, cause, "")
+		faults.add(problems.NetworkDatabase, cause, "")
 	}
+	return faults
+}
+
+// registryFaults returns the registries that this node can't use.
+func (n *gatewayLayer) registryFaults() (faults faultList) {
 	for _, p := range n.registryProblems() {
 		f := problems.Fault{Kind: problems.RegistrySetup, Detail: p.Detail, At: p.At, Host: p.Registry, Owner: p.Owner}
 		if p.RefusesPassword() {
 			f.Kind = problems.PasswordRefused
 		}
-		o.Faults = append(o.Faults, f)
+		faults = append(faults, f)
 	}
-	o.Backup, o.StatisticsBackup = datadir.LastBackup(n.settings.DataDir)
-	if s := recording.Store; s != nil {
-		o.FirstDay, o.LastEvent = s.FirstDay, s.Newest
-	}
-	return o
+	return faults
 }
 
 // destroyedEvents describes the events that a node's spool lost before this node read them. The count
 // starts again when this node has copied events from another one.
-func (n *Node) destroyedEvents(stream ingest.Status) problems.Fault {
+func (n *clusterLayer) destroyedEvents(stream ingest.Status) problems.Fault {
 	name := stream.Node
 	if owner := n.cluster.View().NodeByID(stream.Node); owner != nil {
 		name = owner.Name
@@ -134,29 +197,40 @@ func (n *Node) destroyedEvents(stream ingest.Status) problems.Fault {
 }
 
 // storeRemedy says what to do if the analytics database can't be used.
-func (n *Node) storeRemedy() string {
+func (n *process) storeRemedy() string {
 	return "If the file is damaged, stop the node, and run `tallygate restore --statistics-only` with your backup or archive. " +
 		"If you have neither, or another analytics node has the events, move the folder " + filepath.Join(n.settings.DataDir, "analytics") + " away instead"
 }
 
 // certificateState returns the certificates that need a person, and the domains that depend on them.
-func (n *Node) certificateState() (s problems.CertificateState) {
-	now, listed := time.Now(), map[string]bool{}
+func (n *listenerLayer) certificateState() problems.CertificateState {
+	now := time.Now()
+	troubled, valid := n.certs.Troubled()
+	state := problems.CertificateState{Valid: valid}
+
+	listed := map[string]bool{}
 	add := func(name string, c certificates.Info, shared bool) {
 		listed[name] = true
-		s.Troubled = append(s.Troubled, problems.Certificate{
-			Name: name, Uploaded: c.Kind == "own", Expires: c.NotAfter, WarnAt: c.WarnAt(), Problem: c.Problem, Shared: shared,
+		state.Troubled = append(state.Troubled, problems.Certificate{
+			Name:     name,
+			Uploaded: c.Kind == "own",
+			Expires:  c.NotAfter,
+			WarnAt:   c.WarnAt(),
+			Problem:  c.Problem,
+			Shared:   shared,
 		})
 	}
-	_, shared := n.certs.ExpiringFile(now)
-	troubled, valid := n.certs.Troubled()
+
+	// The certificate from a file, or one with a wildcard, may also serve domains that it doesn't name.
+	_, sharedIsTroubled := n.certs.ExpiringFile(now)
 	for _, c := range troubled {
 		add(c.Domain, c, false)
-		shared = shared || strings.HasPrefix(c.Domain, "*.")
+		sharedIsTroubled = sharedIsTroubled || strings.HasPrefix(c.Domain, "*.")
 	}
-	if s.Valid = valid; !shared {
-		return s
+	if !sharedIsTroubled {
+		return state
 	}
+
 	for d := range n.cluster.View().Domains() {
 		if !d.State.Serves() || listed[d.Name] {
 			continue
@@ -165,5 +239,5 @@ func (n *Node) certificateState() (s problems.CertificateState) {
 			add(d.Name, c, true)
 		}
 	}
-	return s
+	return state
 }

@@ -5,38 +5,45 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
-	"os"
 	"path/filepath"
-	"strconv"
+	"sync/atomic"
 	"time"
 
-	"github.com/thejerf/suture/v4"
-
+	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/access"
-	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
 	"github.com/tallygate/tallygate/node/datadir/restore"
 	"github.com/tallygate/tallygate/node/internal/lifecycle"
 	"github.com/tallygate/tallygate/node/internal/traces"
+	"github.com/tallygate/tallygate/node/nameserver"
 	"github.com/tallygate/tallygate/node/server"
+	"github.com/tallygate/tallygate/node/status/operations"
 	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/node/version"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/routing/source"
-	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
-	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
 
-// Start starts the node and returns once it serves requests. If it fails, it stops what it has started. Parts
-// are created in the order in which they depend on each other.
+// Start starts the node and returns once it serves requests. If it fails, it stops what it has started.
+//
+// Each phase takes a layer and returns the next one, which embeds it. A method of a layer can thus use the
+// parts of its own layer and of those below it, and using a part that is built in a later phase doesn't compile.
+// Each phase also pushes the steps that stop its parts, so the node stops in reverse order.
 func (n *Node) Start(ctx context.Context) (err error) {
 	n.started = time.Now()
 	n.stack = lifecycle.New(n.component("lifecycle"))
@@ -46,188 +53,286 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		}
 	}()
 
-	// The data directory, and the node's identity in it.
+	storage, err := openStorage(ctx, n.process)
+	if err != nil {
+		return err
+	}
+	member, err := joinCluster(ctx, storage)
+	if err != nil {
+		return err
+	}
+	listeners, err := bindListeners(member)
+	if err != nil {
+		return err
+	}
+	gateway, err := buildGateway(listeners)
+	if err != nil {
+		return err
+	}
+	admin, err := buildAdmin(gateway)
+	if err != nil {
+		return err
+	}
+
+	n.adminLayer = admin
+	return admin.serve(ctx)
+}
+
+// storageLayer is the data directory and the recorded events. It opens first and closes last, because all other
+// layers record events.
+type storageLayer struct {
+	*process
+
+	id        string         // the node's, from the data directory
+	tracer    *traces.Tracer // nil without traces
+	analytics *analytics.Analytics
+	export    *bucket.Export        // nil without --export-to
+	exportErr atomic.Pointer[error] // of the last scheduled export, while this node leads
+}
+
+func openStorage(ctx context.Context, p *process) (*storageLayer, error) {
+	n := &storageLayer{process: p}
 	dir := n.settings.DataDir
+
 	lock, err := datadir.Lock(dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	n.stack.Push("data directory", func(context.Context) error { return lock.Close() })
+
 	if err := restore.CheckFinished(dir); err != nil {
-		return err
+		return nil, err
 	}
 	if err := portsFree(n.settings); err != nil {
-		return err
+		return nil, err
 	}
-	if n.id, err = datadir.NodeID(dir); err != nil {
-		return err
-	}
-
-	tracer, err := traces.New(ctx, traces.Node{Name: n.settings.Name, Region: n.settings.Region, Version: version.Version}, n.component("traces"))
+	n.id, err = datadir.NodeID(dir)
 	if err != nil {
-		return fmt.Errorf("traces: %w", err)
-	}
-	n.stack.Push("traces", tracer.Close)
-
-	// Recorded events. This part opens first and closes last, because all others record events.
-	if err := n.openAnalytics(); err != nil {
-		return err
+		return nil, err
 	}
 
-	// The routing table, its origins, and the catalog from which it is built.
-	n.origins = origin.New(origin.Options{
-		AllowPrivate: n.settings.AllowPrivate, RootCAs: n.settings.OriginCAs, Around: tracer.Transport, Logger: n.logger, Registerer: n.registry,
-	})
+	self := traces.Node{Name: n.settings.Name, Region: n.settings.Region, Version: version.Version}
+	n.tracer, err = traces.New(ctx, self, n.component("traces"))
+	if err != nil {
+		return nil, fmt.Errorf("traces: %w", err)
+	}
+	n.stack.Push("traces", n.tracer.Close)
+
+	n.analytics, err = n.openAnalytics(n.id)
+	if err != nil {
+		return nil, err
+	}
+	n.startStorageActors()
+
+	n.export, err = n.newExport(n.analytics)
+	if err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+// clusterLayer is the node as a member of its cluster: the catalog, and the routing table that is built from it.
+type clusterLayer struct {
+	*storageLayer
+
+	origins   *origin.Pool
+	latest    *latest.Versions
+	publisher *publish.Publisher
+	cluster   *cluster.Cluster
+	releases  releaseParts
+
+	confirmed access.Confirmations               // follows the commits from the first one on
+	departure atomic.Pointer[context.CancelFunc] // see lastCopy
+
+	// firstJoin is true if the node had no catalog at its start. It then opens its listeners before it has one, to
+	// report that it is not ready. Otherwise it opens them when it can serve the catalog.
+	firstJoin bool
+}
+
+func joinCluster(ctx context.Context, storage *storageLayer) (_ *clusterLayer, err error) {
+	n := &clusterLayer{storageLayer: storage}
+
+	n.origins = n.newOrigins()
 	n.latest = latest.New(n.origins.Transport(), filepath.Join(n.settings.DataDir, "latest.json"), n.component("latest"))
 	n.stack.Push("latest versions", n.latest.Close)
-	n.publisher = publish.New(table.Options{
-		BaseDomain: n.settings.BaseDomain,
-		Reserved: func(a *catalog.Address, path string) bool {
-			return address.Reserved(n.settings.SignIn.AdminURL, a, path)
-		},
-		Latest:  func(m *table.Match) (string, error) { return n.latest.Resolve(context.Background(), m) },
-		Located: n.hasNetworkDatabase,
-		Problem: func(packageID, scheme, host string) string {
-			return n.origins.Problem(packageID, origin.At(scheme, container.RegistryHost(host)))
-		},
-	}, n.component("publish"), n.registry, n.hook)
-	if err := n.openCluster(); err != nil {
-		return err
-	}
-	n.access = n.newAccess()
-	n.newReleases()
+	n.publisher = n.newPublisher(n.origins, n.latest)
 
-	// The gateway's parts: images, Python packages, and the base domain's own pages.
-	index := n.newPythonIndex()
-	n.newContainers()
-	n.withdrawals = &withdraw.Finder{Lists: n.releases, Python: index.Files, Tags: n.images.Tags, Digest: n.images.Digest, Downloads: n.downloadsByVersion}
-	regions, err := n.newRegions()
+	n.cluster, err = n.openCluster(n.origins, n.publisher)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	base, front, err := n.newBase(regions)
+	n.releases = n.newReleases(n.cluster, n.origins)
+	n.latest.Lists = n.releases.lists
+
+	n.handleAnalyticsCalls()
+	n.handleDepartureCalls()
+	n.handleReleaseCalls()
+	n.handleFileCheckCalls()
+	n.joined.set(n.cluster)
+	n.startClusterActors()
+
+	n.firstJoin = !n.cluster.Known()
+	if n.firstJoin {
+		return n, nil
+	}
+	return n, n.awaitCatalog(ctx)
+}
+
+// listenerLayer is the node's ports and their certificates. The listeners are bound, so that their addresses are
+// known, but they accept no connection before [adminLayer.serve].
+type listenerLayer struct {
+	*clusterLayer
+
+	certs *certificates.Store
+
+	gatewayHTTP  *server.Server
+	gatewayHTTPS *server.Server         // nil if it is disabled
+	later        map[int]*laterListener // by port
+	adminHTTP    *server.Server
+	adminHTTPS   *server.Server // nil if it is disabled
+	socket       *server.Server
+
+	draining atomic.Bool // accepts no new clients
+}
+
+func bindListeners(member *clusterLayer) (_ *listenerLayer, err error) {
+	n := &listenerLayer{clusterLayer: member}
+
+	n.certs, err = n.newCertificates()
 	if err != nil {
-		return err
-	}
-	n.proxies = source.NewProxies(source.New(n.settings.Proxies), n.logger)
-	n.supervise("routing actors", n.publisher, n.origins, n.newFileChecks())
-	n.supervise("cluster actors", n.cluster.Services()...)
-	n.supervise("access actors", n.access)
-
-	// A node with a catalog opens its listeners when it can serve it. One that joins for the
-	// first time opens them earlier, to report that it is not ready.
-	known := n.cluster.Known()
-	if known {
-		if err := n.serveCatalog(ctx); err != nil {
-			return err
-		}
+		return nil, err
 	}
 
-	// Certificates and domains. The leader's duties for them wait for this.
 	connections := n.newConnLimit()
-	if n.certs, err = n.newCertificates(); err != nil {
-		return err
-	}
-	n.issuer = n.newIssuer()
-	n.domains = n.newDomains()
-	n.address = n.newAddress()
-	close(n.issuing)
+	n.gatewayHTTP = server.New(n.gatewayOptions(connections))
+	n.gatewayHTTPS = n.newSecureGateway(n.certs, connections)
+	n.later = n.newLaterListeners(n.certs, connections)
 
-	// The listeners. Those for operators get their handlers below, when the API exists.
-	unmatched := new(unmatched.Counter)
-	gateway, err := n.newGateway(index, base, front, unmatched)
+	n.adminHTTP = n.newAdminListener()
+	n.adminHTTPS, err = n.newSecureAdmin(n.certs)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	plain := server.Options{
-		Name: "gateway", Network: "tcp", Address: n.settings.GatewayListen,
-		Handler: gateway, Logger: n.component("gateway"), Hook: n.hookAt("gateway "), Patience: clientPatience, ConnLimit: connections,
-		Balancers: n.settings.Balancers,
-	}
-	n.gateway = server.New(plain)
-	n.secure = n.newSecureGateway(gateway, connections)
-	n.later = n.newLaterListeners(plain)
-	n.admin = server.New(server.Options{
-		Name: "admin", Network: "tcp", Address: n.settings.AdminListen,
-		Logger: n.component("admin"), Hook: n.hookAt("admin "),
-	})
-	if n.adminTLS, err = n.newSecureAdmin(); err != nil {
-		return err
-	}
-	socketPath, err := filepath.Abs(filepath.Join(dir, "admin.sock"))
+	n.socket, err = n.newSocket()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	n.socket = server.New(server.Options{
-		Name: "socket", Network: "unix", Address: socketPath, Mode: 0o600,
-		Logger: n.component("admin"), Hook: n.hookAt("socket "),
-	})
+
 	for _, s := range n.servers() {
 		if err := s.Bind(); err != nil {
-			return err
+			return nil, err
 		}
 	}
+	return n, nil
+}
 
-	// The API and the admin pages, which use it.
-	n.prober = probe.New(probe.Options{
-		Targets: n.gatewayTargets, BaseDomain: n.settings.BaseDomain, Balancers: n.settings.Balancers, OnRound: regions.Record, Logger: n.component("probe"),
-	})
-	n.operations = n.newOperations(unmatched)
-	n.newProblems()
-	n.newNotifications()
-	var api *admin.API
-	pages, err := n.newPages(pageParts{
-		api:     func(session string) http.Handler { return api.Session(session) },
-		badges:  base,
-		origins: &draft.Origins{Images: n.images, Python: index, Transport: n.origins.Transport()},
-	})
-	if err != nil {
-		return err
-	}
-	transfers, err := n.newTransfer()
-	if err != nil {
-		return err
-	}
-	api = admin.New(admin.Options{
-		Options: n.apiOptions(), Transfer: transfers,
-		Access: n.access, Routes: n.routes(), SQL: n.analytics.SQL(),
-		Status: n.Status, Ready: n.Ready, Pages: pages, Cluster: clusterAdmin{n.cluster, n}, Backups: backups{n}, Sealer: n.cluster.Sealer(), Apt: n.apt, Certificates: n.certs, Served: n.served, RegistryProblems: n.registryProblems, OriginTransport: n.origins.Transport(), Session: n.sessionSecret,
-		Gatherer: n.registry, Address: n.address, BaseURL: n.publicURL, ListenerURL: n.adminURL, Origin: n.settings.SignIn.Origin,
-	})
-	limited := admin.Limit(n.settings.RequestsPerSource, n.settings.Proxies, api.Remote())
-	below := func(prefix string) http.Handler {
-		return server.AbortStalled(tracer.Handler("admin", n.proxies.Handler(admin.Below(prefix, limited))))
-	}
-	remote := below(n.settings.SignIn.Prefix)
-	for _, s := range n.gateways() {
-		s.SetHandler(n.newMiddleware(below(address.AdminPath), tracer).wrap(gateway))
-	}
-	n.admin.SetHandler(remote)
-	if n.adminTLS != nil {
-		n.adminTLS.SetHandler(remote)
-	}
-	n.socket.SetHandler(api.Local())
+// gatewayLayer is what answers clients, and what the names of the gateway need: DNS checks and certificates.
+type gatewayLayer struct {
+	*listenerLayer
 
-	// Serve, and tell the other nodes.
-	var listeners []suture.Service
-	for _, s := range n.servers() {
-		listeners = append(listeners, s)
+	access  *access.Control
+	helpers []credentialHelper
+
+	images      *container.Handler
+	index       *python.Handler
+	withdrawals *withdraw.Finder
+	base        *http.ServeMux // the base domain's own pages
+	routes      *routing.Gateway
+
+	proxies   *source.Proxies
+	unmatched *unmatched.Counter
+	prober    *probe.Prober // of all members' gateways
+
+	issuer  *certificates.Issuer
+	domains *domains.Verifier
+	address *address.Service
+	names   atomic.Pointer[nameserver.Server] // nil if it hasn't started or is disabled
+}
+
+func buildGateway(listeners *listenerLayer) (*gatewayLayer, error) {
+	n := &gatewayLayer{
+		listenerLayer: listeners,
+		access:        listeners.newAccess(),
+		helpers:       credentialHelpers(listeners.settings.Helpers),
+		index:         listeners.newPythonIndex(),
+		proxies:       source.NewProxies(source.New(listeners.settings.Proxies), listeners.logger),
+		unmatched:     new(unmatched.Counter),
 	}
-	for _, l := range n.later {
-		listeners = append(listeners, l)
+	n.images = n.newImages(n.access, n.helpers)
+	n.withdrawals = n.newWithdrawals(n.index, n.images)
+
+	prober, regions, err := n.newProbes()
+	if err != nil {
+		return nil, err
 	}
-	n.supervise("listeners", listeners...)
-	n.stack.Push("operators' requests", n.drain(operatorTime, n.admin, n.adminTLS, n.socket))
+	n.prober = prober
+
+	badges, err := n.newBadges()
+	if err != nil {
+		return nil, err
+	}
+	n.base = n.newBase(badges, regions)
+	n.routes, err = n.newRoutes(n.images, n.index, n.base, n.newFront(badges))
+	if err != nil {
+		return nil, err
+	}
+
+	n.issuer = n.newIssuer()
+	n.domains = n.newDomains()
+	n.address = n.newAddress(n.issuer, n.domains)
+
+	n.handleCertificateCalls()
+	n.startGatewayActors(regions, badges)
+	return n, nil
+}
+
+// adminLayer is what operators and maintainers use: the API, the pages, imports, problems and notifications.
+type adminLayer struct {
+	*gatewayLayer
+
+	operations *operations.Operations
+	problems   *problems.Finder
+	notify     *notify.Service
+	imports    *imports.Manager
+	handlers   adminHandlers
+
+	firstLink string // for signing in; empty unless this start created the first operator
+}
+
+func buildAdmin(gateway *gatewayLayer) (_ *adminLayer, err error) {
+	n := &adminLayer{gatewayLayer: gateway}
+
+	n.operations = n.newOperations()
+	n.problems = n.newProblems(n.operations)
+	n.notify = n.newNotifications(n.problems)
+
+	n.imports, err = n.openImports()
+	if err != nil {
+		return nil, err
+	}
+	n.handlers = n.newAdminHandlers(n.newTransfer(n.imports))
+	return n, nil
+}
+
+// serve is the last phase: it accepts connections, and tells the other nodes.
+func (n *adminLayer) serve(ctx context.Context) error {
+	n.setHandlers()
+	n.startListeners()
+	n.stack.Push("operators' requests", n.drain(operatorTime, n.adminHTTP, n.adminHTTPS, n.socket))
 	n.stack.Push("clients' requests", n.drain(clientTime, n.gateways()...))
-	n.stack.Push("what has no end", func(context.Context) error {
+	// These requests don't end by themselves, so the drains above would wait for them until the time is over.
+	n.stack.Push("live feed and imports", func(context.Context) error {
 		n.analytics.EndFeed()
 		n.imports.Stop()
 		return nil
 	})
-	n.announce()
-	n.supervise("gateway probes", n.prober)
-	if !known {
-		if err := n.serveCatalog(ctx); err != nil {
+
+	n.serving.set(n)
+	n.announcePorts()
+	n.startProbes()
+
+	if n.firstJoin {
+		if err := n.awaitCatalog(ctx); err != nil {
 			return err
 		}
 	}
@@ -239,120 +344,19 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.stack.Push("leadership", n.handOver)
 
 	if n.cluster.Alone() {
-		if err := n.firstOperator(ctx); err != nil {
+		if err := n.createFirstOperator(ctx); err != nil {
 			return err
 		}
 	}
-	if d := n.cluster.View().ServingDomain(n.baseDomain()); d != nil && !n.cluster.View().Address().Has(d.Name) {
-		n.logger.Error("a domain is not served because it is also this node's --base-domain; choose another --base-domain, or another domain for its packages", "domain", d.Name, "owner", d.Owner)
-	}
+	n.warnOfHiddenDomain()
+
 	n.logger.Info("ready",
-		"version", version.Version, "region", n.settings.Region,
-		"gateway", n.GatewayAddress(), "gateway_tls", n.GatewayTLSAddress(), "admin", n.adminURL(),
-		"catalog_version", n.cluster.View().Version(), "elapsed", time.Since(n.started))
-	return nil
-}
-
-func (n *Node) hookAt(prefix string) func(string) {
-	if n.hook == nil {
-		return nil
-	}
-	return func(point string) { n.hook(prefix + point) }
-}
-
-// adminURL returns the URL of the admin listener for browsers.
-func (n *Node) adminURL() string {
-	if url := n.settings.SignIn.AdminURL; url != "" {
-		return url
-	}
-	if n.adminTLS != nil {
-		return "https://" + reachable(n.AdminTLSAddress())
-	}
-	return "http://" + reachable(n.AdminAddress())
-}
-
-// reachable returns an address that works in a browser; a wildcard address doesn't.
-func reachable(address string) string {
-	if a, err := netip.ParseAddrPort(address); err == nil && a.Addr().IsUnspecified() {
-		return "localhost:" + strconv.Itoa(int(a.Port()))
-	}
-	return address
-}
-
-// serveCatalog waits until requests are routed by the catalog. On a single node, this includes the file of
-// --manifest, so that it already applies to the first request. In a cluster, the file is imported later,
-// because there may be no leader now.
-func (n *Node) serveCatalog(ctx context.Context) error {
-	if err := n.cluster.Joined(ctx); err != nil {
-		return err
-	}
-	if err := n.publisher.Wait(ctx, n.cluster.View().Version()); err != nil {
-		return fmt.Errorf("wait for the routing table: %w", err)
-	}
-	if n.cluster.Alone() {
-		return n.importManifest(ctx)
-	}
-	if n.settings.Manifest != "" {
-		n.supervise("manifest", manifestImport{n})
-	}
-	return nil
-}
-
-// manifestImport applies --manifest as soon as the cluster accepts changes.
-type manifestImport struct{ n *Node }
-
-// String returns the actor's name for the supervisor's log.
-func (manifestImport) String() string { return "manifest import" }
-
-// Serve applies the manifest. After an error, the supervisor waits and tries again.
-func (m manifestImport) Serve(ctx context.Context) error {
-	if err := m.n.cluster.CatchUp(ctx); err != nil {
-		return fmt.Errorf("import %s: %w", m.n.settings.Manifest, err)
-	}
-	if err := m.n.importManifest(ctx); err != nil {
-		return err
-	}
-	return suture.ErrDoNotRestart
-}
-
-// firstOperator creates the first operator in an empty catalog, with the token from the environment or with a
-// one-time link in the log.
-func (n *Node) firstOperator(ctx context.Context) error {
-	actor := catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true}
-	if n.cluster.View().UserByName(access.OperatorName) != nil {
-		return nil
-	}
-	if token := n.settings.AdminToken; token != "" {
-		return n.access.AddToken(ctx, actor, access.OperatorName, "TALLYGATE_ADMIN_TOKEN", token, admin.AllScopes, time.Time{})
-	}
-	secret, expires, err := n.access.NewSignInLink(ctx, actor, access.OperatorName)
-	if err != nil {
-		return err
-	}
-	n.firstLink = admin.LinkURL(n.adminURL(), secret)
-	n.logger.Log(ctx, n.linkLevel, "open this single-use link to create the first operator", "link", n.firstLink, "until", expires)
-	return nil
-}
-
-// importManifest applies --manifest, as `tallygate apply --format manifest` would.
-func (n *Node) importManifest(ctx context.Context) error {
-	path := n.settings.Manifest
-	if path == "" {
-		return nil
-	}
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	applied, err := admin.Apply(ctx, admin.ApplyOptions{
-		Users:   true,
-		Catalog: n.cluster, BaseDomain: n.settings.BaseDomain,
-		Name: filepath.Base(path), Data: data, Manifest: true, Owner: n.settings.ManifestOwner,
-		Actor: catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
-	})
-	if err != nil {
-		return fmt.Errorf("import %s: %w", path, err)
-	}
-	n.logger.Info("manifest imported", "changes", len(applied.Plan.Changes), "unchanged", applied.Plan.Unchanged)
+		"version", version.Version,
+		"region", n.settings.Region,
+		"gateway", n.GatewayAddress(),
+		"gateway_tls", n.GatewayTLSAddress(),
+		"admin", n.adminURL(),
+		"catalog_version", n.cluster.View().Version(),
+		"elapsed", time.Since(n.started))
 	return nil
 }

@@ -1,0 +1,121 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/thejerf/suture/v4"
+
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/node/nameserver"
+	"github.com/tallygate/tallygate/node/status/uptime"
+	"github.com/tallygate/tallygate/ui/badge/serve"
+)
+
+// This file is the supervision tree of a node, in the order of the start, and the duties of the leader.
+// docs/architecture.md says what each actor owns and receives, and what a restart does.
+
+// startStorageActors starts the spool, the recorder, the salts and, on an analytics node, the readers of all nodes'
+// streams, the writer and the care of the store.
+func (n *storageLayer) startStorageActors() {
+	n.supervise("analytics actors", n.analytics.Services()...)
+}
+
+// startClusterActors starts the builder of routing tables, the checks of origins, and the actors that keep this
+// node a member and its catalog current.
+func (n *clusterLayer) startClusterActors() {
+	n.supervise("routing actors", n.publisher, n.origins, fileChecks{n})
+	n.supervise("cluster actors", n.cluster.Services()...)
+}
+
+// startManifestImport starts the actor that applies --manifest once the cluster has a leader.
+func (n *clusterLayer) startManifestImport() { n.supervise("manifest", manifestImport{n}) }
+
+// startGatewayActors starts the background work of the parts that answer clients.
+func (n *gatewayLayer) startGatewayActors(regions *uptime.Service, badges *serve.Badges) {
+	n.supervise("access actors", n.access)
+	n.supervise("image actors", n.images)
+	n.supervise("service status", regions)
+	n.supervise("badge actors", badges)
+}
+
+// startListeners starts the accept loop of each listener.
+func (n *listenerLayer) startListeners() {
+	var listeners []suture.Service
+	for _, s := range n.servers() {
+		listeners = append(listeners, s)
+	}
+	for _, l := range n.later {
+		listeners = append(listeners, l)
+	}
+	n.supervise("listeners", listeners...)
+}
+
+// startProbes starts the checks of all members' gateways.
+func (n *gatewayLayer) startProbes() { n.supervise("gateway probes", n.prober) }
+
+// startNameServer starts the DNS server.
+func (n *gatewayLayer) startNameServer(names *nameserver.Server) { n.supervise("name server", names) }
+
+// dutyFunc runs a duty of the leader in a term of raft, until ctx ends.
+type dutyFunc = func(ctx context.Context, term uint64) error
+
+// leaderDuties returns the tasks that this node runs while it is the leader. Package cluster has duties of its own.
+func (n *storageLayer) leaderDuties() (duties []cluster.Duty) {
+	// A node may become the leader before its start is complete, so each duty waits for that.
+	add := func(name string, dutyOf func(*adminLayer) dutyFunc) {
+		run := func(ctx context.Context, term uint64) error {
+			started, err := n.serving.wait(ctx)
+			if err != nil {
+				return err
+			}
+			return dutyOf(started)(ctx, term)
+		}
+		duties = append(duties, cluster.Duty{Name: name, Run: run})
+	}
+
+	if n.export != nil {
+		add("exports", func(a *adminLayer) dutyFunc { return a.runExport })
+	}
+	add("certificates", func(a *adminLayer) dutyFunc { return a.issuer.Run })
+	add("domains", func(a *adminLayer) dutyFunc { return a.domains.Run })
+	add("notifications", func(a *adminLayer) dutyFunc { return a.notify.Run })
+	add("files", func(a *adminLayer) dutyFunc { return a.checkFiles })
+	add("releases", func(a *adminLayer) dutyFunc { return a.releases.reader.Run })
+	add("apt repositories", func(a *adminLayer) dutyFunc { return a.signRepositories })
+	add("public counts", func(a *adminLayer) dutyFunc { return a.readPublicCounts })
+	return duties
+}
+
+// supervise starts a tree of actors and adds a step that stops it. A supervisor stops its actors all at once,
+// so those that must stop in order need trees of their own.
+func (n *process) supervise(name string, services ...suture.Service) {
+	tree := suture.New(name, suture.Spec{
+		EventHook: superviseLog(n.logger),
+		// An actor that fails repeatedly is restarted every second, and not later, because downloads wait
+		// for the listeners' accept loops.
+		FailureBackoff: time.Second,
+		Timeout:        10 * time.Second,
+	})
+	for _, s := range services {
+		tree.Add(s)
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	done := tree.ServeBackground(ctx)
+
+	n.stack.Push(name, func(stop context.Context) error {
+		cancel()
+		select {
+		case err := <-done:
+			if errors.Is(err, context.Canceled) {
+				return nil
+			}
+			return err
+		case <-stop.Done():
+			return fmt.Errorf("actors still running: %w", context.Cause(stop))
+		}
+	})
+}

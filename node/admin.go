@@ -1,0 +1,248 @@
+package node
+
+import (
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/transfer"
+	"github.com/tallygate/tallygate/node/server"
+	"github.com/tallygate/tallygate/node/status/operations"
+	"github.com/tallygate/tallygate/node/version"
+	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/table/publish"
+	"github.com/tallygate/tallygate/routing/tools/draft"
+	"github.com/tallygate/tallygate/ui"
+	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/manage"
+	"github.com/tallygate/tallygate/ui/moves"
+	"github.com/tallygate/tallygate/ui/operate"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// adminHandlers serve the API and the admin pages.
+type adminHandlers struct {
+	local     http.Handler // on the socket, which needs no token
+	remote    http.Handler // on the admin listeners
+	atAddress http.Handler // on the gateway's listeners, below [address.AdminPath]
+}
+
+// newAdminHandlers returns the API with the admin pages.
+func (n *adminLayer) newAdminHandlers(transfers *transfer.Handler) adminHandlers {
+	// The API serves the pages, and the pages call the API in the name of their user.
+	var adminAPI *admin.API
+	pages := n.newPages(func(session string) http.Handler { return adminAPI.Session(session) })
+	adminAPI = n.newAPI(pages, transfers)
+
+	limited := admin.Limit(n.settings.RequestsPerSource, n.settings.Proxies, adminAPI.Remote())
+	below := func(prefix string) http.Handler {
+		h := admin.Below(prefix, limited)
+		h = n.proxies.Handler(h)
+		h = n.tracer.Handler("admin", h)
+		return server.AbortStalled(h)
+	}
+
+	return adminHandlers{
+		local:     adminAPI.Local(),
+		remote:    below(n.settings.SignIn.Prefix),
+		atAddress: below(address.AdminPath),
+	}
+}
+
+// newAPI returns the API, with the routes for operators.
+func (n *adminLayer) newAPI(pages http.Handler, transfers *transfer.Handler) *admin.API {
+	return admin.New(admin.Options{
+		Options:  n.apiOptions(),
+		Pages:    pages,
+		Transfer: transfers,
+		SQL:      n.analytics.SQL(),
+		Routes:   n.routeChecker(),
+
+		Access:  n.access,
+		Session: n.sessionSecret,
+		Sealer:  n.cluster.Sealer(),
+
+		Cluster:  clusterAdmin{n.cluster, n.listenerLayer},
+		Backups:  backups{n.clusterLayer},
+		Status:   n.Status,
+		Ready:    n.Ready,
+		Gatherer: n.registry,
+
+		Apt:              n.releases.apt,
+		Certificates:     n.certs,
+		Served:           n.servedEverywhere,
+		RegistryProblems: n.registryProblems,
+		OriginTransport:  n.origins.Transport(),
+
+		Address:     n.address,
+		BaseURL:     n.publicURL,
+		ListenerURL: n.adminURL,
+		Origin:      n.settings.SignIn.Origin,
+	})
+}
+
+// apiOptions returns the parts of the node that the API for maintainers answers from.
+func (n *adminLayer) apiOptions() api.Options {
+	return api.Options{
+		Catalog:              n.cluster,
+		CatchUp:              n.cluster.CatchUp,
+		Check:                n.routeChecker().Check,
+		OrganizationsPerUser: n.settings.OrganizationsPerUser,
+
+		Table:    n.publisher.Table,
+		Locate:   n.analytics.Enricher().Locate,
+		Origins:  n.origins.Health,
+		Domains:  n.domains,
+		Releases: n.withdrawals,
+
+		Reports:       n.analytics.Reports(),
+		Counters:      publiccounts.New(n.releases.publicCounts).Of,
+		Problem:       n.cluster.StuckDuties,
+		Problems:      n.problems.List,
+		Notifications: n.notify,
+
+		Document:   transfer.Document,
+		BaseDomain: n.settings.BaseDomain,
+		AdminURL:   n.settings.SignIn.AdminURL,
+		Site:       n.publicURL,
+		Version:    version.Version,
+		Logger:     n.component("api"),
+	}
+}
+
+// newPages returns the admin pages. apiFor returns the API as the user of a session sees it.
+func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Handler {
+	sources := source.New(n.settings.Proxies)
+	editor := api.NewEditor(api.Options{Catalog: n.cluster, Check: n.routeChecker().Check, BaseDomain: n.settings.BaseDomain})
+
+	opts := ui.Options{
+		Options: page.Options{
+			Catalog:  n.cluster.View,
+			CatchUp:  n.cluster.CatchUp,
+			Access:   n.access,
+			API:      apiFor,
+			Secure:   n.secureCookies(),
+			Origin:   n.settings.SignIn.Origin,
+			Prefix:   n.settings.SignIn.Prefix,
+			Problems: n.recentProblems,
+			Gateway:  n.publicGateway(),
+			FirstRun: n.asksForAddress,
+			Version:  version.Version,
+			Credits:  n.analytics.Networks().Credits,
+			Logger:   n.logger,
+		},
+		Figures: figures.Options{
+			Reports:     n.analytics.Reports(),
+			Exports:     n.analytics.Exports(),
+			Live:        n.analytics,
+			Setup:       n.operations,
+			Counters:    publiccounts.New(n.releases.publicCounts).Of,
+			CountersOff: !n.settings.PublicCounts,
+		},
+		Manage: manage.Options{
+			Editor:    editor,
+			Table:     n.publisher.Table,
+			Locate:    n.analytics.Enricher().Locate,
+			Origins:   &draft.Origins{Images: n.images, Python: n.index, Transport: n.origins.Transport()},
+			Domains:   n.domains,
+			Notify:    n.notify,
+			Badges:    n.base,
+			PixelBase: n.pixelBase,
+			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
+		},
+		Moves:    moves.Options{Registries: n.images, Reports: n.analytics.Reports()},
+		Releases: n.withdrawals,
+		Apt:      n.releases.apt,
+		Operate:  operate.Options{Cluster: n.operations, Problems: n.problems, SQL: n.analytics.SQL()},
+	}
+
+	// The pages of the admin listener don't depend on the address, so that a wrong one locks nobody out.
+	onListener := ui.New(opts)
+	opts.Secure = true
+	opts.Prefix = address.AdminPath
+	atAddress := ui.New(opts)
+
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if address.Arrived(r) {
+			atAddress.ServeHTTP(w, r)
+			return
+		}
+		onListener.ServeHTTP(w, r)
+	})
+}
+
+// newOperations returns the source of data about the cluster for operators' pages.
+func (n *gatewayLayer) newOperations() *operations.Operations {
+	return operations.New(operations.Options{
+		ID:         n.id,
+		Name:       n.settings.Name,
+		BaseDomain: n.settings.BaseDomain,
+
+		Cluster:   n.cluster,
+		Analytics: n.analytics,
+		Gateways:  n.prober.Gateways,
+		Unmatched: n.unmatched,
+		Origins:   n.origins,
+		Drain:     n.setDraining,
+		Observed:  n.observed,
+
+		Domains:      n.domains,
+		Address:      n.address,
+		Certificates: n.certs,
+		Certificate:  n.certificateOf,
+		Authorities:  n.settings.OriginCAs,
+		HTTPS:        n.gatewayHTTPS != nil,
+		BehindProxy:  len(n.settings.Proxies) > 0,
+		Issues:       len(n.settings.ACME.Directories) > 0,
+
+		Logger: n.logger,
+	})
+}
+
+// routeChecker checks routes before they are stored.
+func (n *listenerLayer) routeChecker() publish.Checker {
+	return publish.Checker{Table: n.publisher.Table, Port: n.isGatewayPort}
+}
+
+// newAccess returns the control that signs users in.
+func (n *listenerLayer) newAccess() *access.Control {
+	opts := access.Options{
+		Catalog:    n.cluster,
+		Refresh:    n.cluster.Refresh,
+		Confirmed:  &n.confirmed,
+		Sealer:     n.cluster.Sealer(),
+		Logger:     n.component("access"),
+		Registerer: n.registry,
+	}
+
+	oidc := n.settings.SignIn.OIDC
+	if oidc != nil {
+		opts.Provider = access.NewProvider(access.ProviderOptions{
+			Issuer:       oidc.Issuer,
+			ClientID:     oidc.ClientID,
+			ClientSecret: oidc.ClientSecret,
+			TrustEmail:   oidc.TrustEmail,
+			RedirectURL:  func() string { return n.publicURL() + "/sign-in/openid/return" },
+		})
+	}
+	return access.New(opts)
+}
+
+// secureCookies reports whether browsers reach the admin pages over TLS, possibly through a
+// proxy.
+func (n *process) secureCookies() bool {
+	return strings.HasPrefix(n.settings.SignIn.AdminURL, "https:")
+}
+
+// sessionSecret returns the session's secret from a request.
+func (n *process) sessionSecret(r *http.Request) string {
+	if address.Arrived(r) {
+		return page.SessionSecret(r, true, address.AdminPath)
+	}
+	return page.SessionSecret(r, n.secureCookies(), n.settings.SignIn.Prefix)
+}

@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/thejerf/suture/v4"
+
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/admin"
+)
+
+// awaitCatalog waits until requests are routed by the catalog. On a single node, this includes the file of
+// --manifest, so that it already applies to the first request. In a cluster, the file is imported later,
+// because there may be no leader now.
+func (n *clusterLayer) awaitCatalog(ctx context.Context) error {
+	if err := n.cluster.Joined(ctx); err != nil {
+		return err
+	}
+	if err := n.publisher.Wait(ctx, n.cluster.View().Version()); err != nil {
+		return fmt.Errorf("wait for the routing table: %w", err)
+	}
+
+	if n.settings.Manifest == "" {
+		return nil
+	}
+	if n.cluster.Alone() {
+		return n.importManifest(ctx)
+	}
+	n.startManifestImport()
+	return nil
+}
+
+// manifestImport is the actor that applies --manifest as soon as the cluster accepts changes.
+type manifestImport struct{ n *clusterLayer }
+
+// String returns the actor's name for the supervisor's log.
+func (manifestImport) String() string { return "manifest import" }
+
+// Serve applies the manifest. After an error, the supervisor waits and tries again.
+func (m manifestImport) Serve(ctx context.Context) error {
+	if err := m.n.cluster.CatchUp(ctx); err != nil {
+		return fmt.Errorf("import %s: %w", m.n.settings.Manifest, err)
+	}
+	if err := m.n.importManifest(ctx); err != nil {
+		return err
+	}
+	return suture.ErrDoNotRestart
+}
+
+// importManifest applies --manifest, as `tallygate apply --format manifest` would.
+func (n *clusterLayer) importManifest(ctx context.Context) error {
+	path := n.settings.Manifest
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+
+	applied, err := admin.Apply(ctx, admin.ApplyOptions{
+		Catalog:    n.cluster,
+		BaseDomain: n.settings.BaseDomain,
+		Name:       filepath.Base(path),
+		Data:       data,
+		Manifest:   true,
+		Owner:      n.settings.ManifestOwner,
+		Users:      true,
+		Actor:      catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
+	})
+	if err != nil {
+		return fmt.Errorf("import %s: %w", path, err)
+	}
+
+	n.logger.Info("manifest imported", "changes", len(applied.Plan.Changes), "unchanged", applied.Plan.Unchanged)
+	return nil
+}
+
+// createFirstOperator creates the first operator in an empty catalog, with the token from the environment or with a
+// one-time link in the log.
+func (n *adminLayer) createFirstOperator(ctx context.Context) error {
+	if n.cluster.View().UserByName(access.OperatorName) != nil {
+		return nil
+	}
+
+	actor := catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true}
+	if n.settings.AdminToken != "" {
+		return n.access.AddToken(ctx, actor, access.OperatorName, "TALLYGATE_ADMIN_TOKEN", n.settings.AdminToken, admin.AllScopes, time.Time{})
+	}
+
+	secret, expires, err := n.access.NewSignInLink(ctx, actor, access.OperatorName)
+	if err != nil {
+		return err
+	}
+	n.firstLink = admin.LinkURL(n.adminURL(), secret)
+	n.logger.Log(ctx, n.linkLevel, "open this single-use link to create the first operator", "link", n.firstLink, "until", expires)
+	return nil
+}
+
+// warnOfHiddenDomain logs an error if the base domain hides an owner's domain of the same name.
+func (n *clusterLayer) warnOfHiddenDomain() {
+	view := n.cluster.View()
+	d := view.ServingDomain(n.baseDomain())
+	if d == nil || view.Address().Has(d.Name) {
+		return
+	}
+	n.logger.Error("a domain is not served because it is also this node's --base-domain; choose another --base-domain, or another domain for its packages",
+		"domain", d.Name, "owner", d.Owner)
+}
+
+// auditActor returns this node as the author of changes in the audit log.
+func (n *storageLayer) auditActor() catalog.Actor {
+	return catalog.Actor{Kind: "node", ID: n.id, Name: n.settings.Name, Operator: true}
+}

@@ -1,0 +1,106 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// newExport returns the scheduled export, or nil without --export-to.
+func (n *storageLayer) newExport(events *analytics.Analytics) (*bucket.Export, error) {
+	s := n.settings.Export
+	if s.To == "" {
+		return nil, nil
+	}
+
+	destination, err := bucket.Open(s.To, s.Credentials)
+	if err != nil {
+		return nil, err
+	}
+
+	return bucket.NewExport(bucket.ExportOptions{
+		Destination: destination,
+		Format:      exports.Format(s.Format),
+		Days:        s.Days,
+		Delay:       s.Delay,
+
+		Exports:   events.Exports(),
+		Complete:  events.AwaitRecorded,
+		Clock:     events.DayTime,
+		Owners:    n.owners,
+		Ownership: n.ownership,
+		OnResult:  func(err error) { n.exportErr.Store(&err) },
+
+		Dir:        filepath.Join(n.settings.DataDir, "export"),
+		Node:       n.settings.Name,
+		Logger:     n.logger,
+		Registerer: n.registry,
+	})
+}
+
+// runExport is a duty of the leader.
+func (n *storageLayer) runExport(ctx context.Context, _ uint64) error {
+	defer n.exportErr.Store(nil) // the next leader reports its own
+	return n.export.Run(ctx)
+}
+
+// owners returns the names of all organizations and users, and those that others have given up. Events of
+// deleted owners from the last days may not be exported yet, and are found as long as the audit log has the
+// names. A name without events gets no file, and no event belongs to two names.
+func (n *process) owners() (names []string) {
+	view := n.joined.get().View()
+	for o := range view.Organizations() {
+		names = append(names, o.Name)
+	}
+	for u := range view.Users() {
+		names = append(names, u.Name)
+	}
+
+	oldest := time.Now().Add(-n.settings.Export.Delay).AddDate(0, 0, -n.settings.Export.Days-1)
+	for e := range view.AuditBefore(0) {
+		if e.Time.Before(oldest) {
+			break
+		}
+		if e.Kind != catalog.KindOrganization && e.Kind != catalog.KindUser {
+			continue
+		}
+
+		var was struct{ Name string }
+		if err := json.Unmarshal([]byte(e.Before), &was); err != nil || was.Name == "" {
+			continue
+		}
+		for _, name := range []string{was.Name, was.Name + catalog.DeletedSuffix} {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// ownership returns the owners of packages and pixels by ID, and the names of owners by theirs.
+func (n *process) ownership() map[string]string {
+	view := n.joined.get().View()
+
+	owners := map[string]string{}
+	for o := range view.Organizations() {
+		owners[o.ID] = o.Name
+	}
+	for u := range view.Users() {
+		owners[u.ID] = u.Name
+	}
+	for p := range view.Packages() {
+		owners[p.ID] = p.Owner
+	}
+	for p := range view.Pixels() {
+		owners[p.ID] = p.Owner
+	}
+	return owners
+}

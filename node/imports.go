@@ -1,0 +1,51 @@
+package node
+
+import (
+	"path/filepath"
+
+	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/node/api/transfer"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+)
+
+// openImports opens the state of this node's imports, including unfinished ones.
+func (n *storageLayer) openImports() (*imports.Manager, error) {
+	return imports.Open(imports.Options{
+		Dir:        filepath.Join(n.settings.DataDir, "imports"),
+		Store:      n.analytics.Recorder().Store,
+		Logger:     n.logger,
+		Registerer: n.registry,
+	})
+}
+
+// newTransfer returns the handler for the API's imports and exports, and lets the nodes see each other's imports.
+func (n *clusterLayer) newTransfer(own *imports.Manager) *transfer.Handler {
+	mux, _ := n.cluster.RPC()
+	for path, handler := range peers.ImportHandlers(own) {
+		mux.Handle(path, handler)
+	}
+
+	all := &peers.Imports{
+		Own:    own,
+		Self:   n.id,
+		Peers:  analyticsPeers{n.process},
+		Caller: analyticsPeers{n.process},
+		Logger: n.component("peers"),
+	}
+	own.Join(all)
+
+	return transfer.New(transfer.Options{
+		View:     n.cluster.View,
+		Imports:  own,
+		States:   all,
+		Exports:  n.analytics.Exports(),
+		Expired:  n.analytics.Expired,
+		Reported: n.analytics.Reported,
+		Enricher: n.analytics.Enricher(),
+		Clients:  useragent.New(),
+		Node:     n.settings.Name,
+		Region:   n.settings.Region,
+		Logger:   n.component("transfer"),
+	})
+}

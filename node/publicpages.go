@@ -1,0 +1,117 @@
+package node
+
+import (
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/enrich/geo"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/status/probe"
+	"github.com/tallygate/tallygate/node/status/uptime"
+	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/ui"
+	"github.com/tallygate/tallygate/ui/badge/serve"
+	"github.com/tallygate/tallygate/ui/front"
+	"github.com/tallygate/tallygate/ui/operate"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// newBadges returns the handler of download badges.
+func (n *clusterLayer) newBadges() (*serve.Badges, error) {
+	return serve.New(serve.Options{
+		Catalog:    func() serve.Catalog { return n.cluster.View() },
+		Reports:    n.analytics.Reports(),
+		Partial:    func() bool { return n.analytics.ReportsLack() != "" },
+		File:       filepath.Join(n.settings.DataDir, "badges.json"),
+		Logger:     n.logger,
+		Registerer: n.registry,
+	})
+}
+
+// newBase returns the handler for the base domain: badges of packages, the status page, and health checks.
+func (n *gatewayLayer) newBase(badges *serve.Badges, regions *uptime.Service) *http.ServeMux {
+	mux := http.NewServeMux()
+	badges.Register(mux)
+	ui.RegisterStatus(mux, operate.StatusOptions{Name: n.baseDomain, Service: regions.Service, Logger: n.logger})
+
+	mux.HandleFunc("GET "+probe.Path, probe.Answer)
+	mux.HandleFunc("GET /readyz", n.answerReady)
+	mux.HandleFunc("OPTIONS "+probe.Path, probe.Answer) // HAProxy's default method
+	mux.HandleFunc("OPTIONS /readyz", n.answerReady)
+	return mux
+}
+
+// baseServes reports whether the handler of the base domain takes precedence over the owner who is served at the
+// gateway's address.
+func baseServes(base *http.ServeMux, r *http.Request) bool {
+	path := r.URL.Path
+	if strings.HasPrefix(path, "/assets/") {
+		return page.IsAsset(path)
+	}
+
+	// Asking the mux for every path would cost more than a redirect.
+	mayMatch := strings.Contains(path, "-badge/") || path == "/status" || path == probe.Path || path == "/readyz"
+	if !mayMatch {
+		return false
+	}
+	_, pattern := base.Handler(r)
+	return pattern != ""
+}
+
+// newFront returns the public pages at the root of owners' hosts.
+func (n *listenerLayer) newFront(badges *serve.Badges) func(*table.Host) http.Handler {
+	pages := ui.NewFront(front.Options{
+		Catalog:   n.cluster.View,
+		Gateway:   n.publicGateway,
+		Recording: n.recording,
+		Downloads: badges.Downloads,
+	}, n.logger)
+	return func(h *table.Host) http.Handler { return pages.Of(h.Name(), h.Owner()) }
+}
+
+// publicGateway returns the listener for commands that users copy from pages: HTTPS if enabled, because image
+// clients require it.
+func (n *listenerLayer) publicGateway() page.Gateway {
+	g := page.Gateway{BaseDomain: n.settings.BaseDomain, Scheme: "http", Table: n.publisher.Table}
+	port, defaultPort := portText(n.GatewayAddress()), "80"
+	if n.gatewayHTTPS != nil {
+		g.Scheme = "https"
+		port, defaultPort = portText(n.GatewayTLSAddress()), "443"
+	}
+
+	if port != defaultPort {
+		g.Port = port
+	}
+	return g
+}
+
+// pixelBase returns the base domain of pixels. Below localhost, nothing in front of the gateway
+// has the default port.
+func (n *listenerLayer) pixelBase() string {
+	base := n.baseDomain()
+	if strings.HasSuffix(base, ".localhost") {
+		return net.JoinHostPort(base, portText(n.GatewayAddress()))
+	}
+	return base
+}
+
+// hasNetworkDatabase reports whether this node can look up addresses.
+func (n *storageLayer) hasNetworkDatabase() bool {
+	return slices.ContainsFunc(n.analytics.Networks().Status(), func(d geo.Database) bool { return d.Type != "" })
+}
+
+// recording returns how this node records downloads, for the front pages.
+func (n *clusterLayer) recording() front.Recording {
+	s := n.settings
+	namesNetworks := n.cluster.View().Count(catalog.KindNetwork) > 0
+	return front.Recording{
+		Retention: s.Retention,
+		Exported:  s.Export.To != "",
+		Archived:  s.ArchiveURL != "",
+		Located:   n.hasNetworkDatabase() || namesNetworks,
+		Proxied:   len(s.Proxies)+len(s.Balancers) > 0,
+	}
+}
