@@ -252,3 +252,26 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	set.MustRegister(reg)
 	return m
 }
+
+func (r *Reader) update(f func(*Status)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f(&r.status)
+}
+
+// pause waits for a time, or until wake receives something. It returns false if ctx has ended.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// reach passes the name of a step to [Options.Fault], if that is set.
+func (o *Options) reach(step string) {
+	if o.Fault != nil {
+		o.Fault(step)
+	}
+}
