@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -48,12 +47,14 @@ func OpenCopy(ctx context.Context, own *CatchUp, caller Caller, nodes []Peer, se
 		}
 		errs = append(errs, fmt.Errorf("node %s can't copy them: %w", source.node, err))
 	}
+
 	if len(errs) == 0 {
 		return nil, ErrNoStore
 	}
 	return nil, errors.Join(errs...)
 }
 
+// copySources returns the stores in the order in which [OpenCopy] tries them.
 func copySources(own *CatchUp, caller Caller, nodes []Peer, self string) []copySource {
 	var complete, incomplete []copySource
 	add := func(s copySource) {
@@ -66,18 +67,26 @@ func copySources(own *CatchUp, caller Caller, nodes []Peer, self string) []copyS
 
 	if own != nil {
 		name := self
-		if i := slices.IndexFunc(nodes, func(p Peer) bool { return p.ID == self }); i >= 0 {
-			name = nodes[i].label()
+		if p, ok := findPeer(nodes, self); ok {
+			name = p.label()
 		}
-		add(copySource{name, own.Lacks(), func(ctx context.Context, w io.Writer) error {
-			return own.serve(ctx, w, own.opts.Store.SnapshotOfReadable)
-		}})
+		add(copySource{
+			node:  name,
+			lacks: own.Lacks(),
+			serve: func(ctx context.Context, w io.Writer) error {
+				return own.sendCopy(ctx, w, own.opts.Store.SnapshotOfReadable)
+			},
+		})
 	}
+
 	for _, p := range Nearest(nodes, self) {
-		source := copySource{node: p.label(), serve: func(ctx context.Context, w io.Writer) error {
-			_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, nil, w)
-			return err
-		}}
+		source := copySource{
+			node: p.label(),
+			serve: func(ctx context.Context, w io.Writer) error {
+				_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, nil, w)
+				return err
+			},
+		}
 		if p.Incomplete {
 			source.lacks = "events that it has yet to get from other nodes"
 		}
@@ -95,5 +104,12 @@ func (s copySource) open(ctx context.Context) (*Copy, error) {
 	if err := readHead(copied, &head); err != nil {
 		return nil, errors.Join(err, copied.Close())
 	}
-	return &Copy{CopyInfo{head.Contents, head.Size, s.node, s.lacks}, copied}, nil
+
+	info := CopyInfo{
+		Contents: head.Contents,
+		Bytes:    head.Size,
+		Node:     s.node,
+		Lacks:    s.lacks,
+	}
+	return &Copy{CopyInfo: info, ReadCloser: copied}, nil
 }

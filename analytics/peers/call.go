@@ -10,17 +10,11 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/sql"
-	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -62,74 +56,6 @@ var decoding, _ = cbor.DecOptions{MaxArrayElements: 1 << 20}.DecMode()
 // ErrCutShort is returned if the connection broke before the end of a response.
 var ErrCutShort = errors.New("the response of another node is incomplete")
 
-// Failure is an error of a handler. On the calling node it wraps the error that the same call
-// would have returned there.
-type Failure struct {
-	Code    string `json:"code"`
-	Message string `json:"message"`
-	is      error
-}
-
-func (f *Failure) Error() string { return f.Message }
-func (f *Failure) Unwrap() error { return f.is }
-
-// codes are those of the errors that callers check for.
-var codes = []struct {
-	code string
-	err  error
-}{
-	{"points", report.ErrPoints}, // before the error that it wraps
-	{"query", report.ErrQuery},
-	{"expired", report.ErrExpired},
-	{"memory", report.ErrMemory},
-	{"reports_disabled", report.ErrDisabled},
-	{"sql_disabled", sql.ErrDisabled},
-	{"unavailable", store.ErrUnavailable},
-	{"busy", sql.ErrBusy},
-	{"deadline", sql.ErrDeadline},
-	{"format", sql.ErrFormat},
-	{"export_query", exports.ErrQuery},
-	{"export_busy", exports.ErrBusy},
-	{"exports_disabled", exports.ErrDisabled},
-	{"no_import", imports.ErrNotFound},
-}
-
-// failureOf returns the form in which an error is sent.
-func failureOf(err error) *Failure {
-	f := &Failure{Code: "internal", Message: err.Error()}
-	var known *Failure
-	switch {
-	case errors.As(err, &known):
-		return known
-	case errors.As(err, new(*sql.Refused)):
-		f.Code = "refused"
-	case errors.As(err, new(*sql.Failed)):
-		f.Code = "failed"
-	}
-	for _, c := range codes {
-		if f.Code == "internal" && errors.Is(err, c.err) {
-			f.Code = c.code
-		}
-	}
-	return f
-}
-
-// resolve finds the error that a received failure stands for.
-func (f *Failure) resolve() *Failure {
-	switch f.Code {
-	case "refused":
-		f.is = &sql.Refused{Reason: strings.TrimPrefix(f.Message, "refused: ")}
-	case "failed":
-		f.is = &sql.Failed{Err: errors.New(f.Message)}
-	}
-	for _, c := range codes {
-		if c.code == f.Code {
-			f.is = c.err
-		}
-	}
-	return f
-}
-
 // dataWriter writes data frames.
 type dataWriter struct{ w io.Writer }
 
@@ -158,17 +84,20 @@ func handle[In any](fn func(ctx context.Context, in In, w io.Writer) (any, error
 		if err := errors.Join(writeFrame(w, frameBegin, nil), w.Flush()); err != nil {
 			return err
 		}
+
 		data := bufio.NewWriterSize(dataWriter{w}, 64<<10)
 		value, err := fn(ctx, in, data)
-		kind, end := byte(frameEnd), []byte(nil)
-		if err = errors.Join(err, data.Flush()); err == nil {
+		err = errors.Join(err, data.Flush())
+
+		var end []byte
+		if err == nil {
 			end, err = encoding.Marshal(value)
 		}
 		if err != nil {
-			kind = frameError
 			end, _ = encoding.Marshal(failureOf(err)) // two strings
+			return writeFrame(w, frameError, end)
 		}
-		return writeFrame(w, kind, end)
+		return writeFrame(w, frameEnd, end)
 	})
 }
 
@@ -177,11 +106,13 @@ func handle[In any](fn func(ctx context.Context, in In, w io.Writer) (any, error
 func ask[Out any](ctx context.Context, caller Caller, node, path string, in any, w io.Writer) (out Out, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the handler, too
+
 	body, err := caller.Stream(ctx, node, path, in)
 	if err != nil {
 		return out, fmt.Errorf("request to node %s: %w", node, err)
 	}
 	defer body.Close()
+
 	kind, end, err := readFrames(bufio.NewReaderSize(body, 64<<10), w)
 	switch {
 	case err != nil:
@@ -205,17 +136,21 @@ func readFrames(r io.Reader, w io.Writer) (kind byte, end []byte, err error) {
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return 0, nil, err
 		}
-		switch kind, size := head[0], binary.BigEndian.Uint32(head[1:]); {
-		case (kind == frameError || kind == frameEnd) && size <= maxValue:
+		kind, size := head[0], binary.BigEndian.Uint32(head[1:])
+
+		isLast := kind == frameError || kind == frameEnd
+		isData := kind == frameBegin || kind == frameData
+		switch {
+		case isLast && size <= maxValue:
 			var value bytes.Buffer
-			_, err = io.CopyN(&value, r, int64(size))
+			_, err := io.CopyN(&value, r, int64(size))
 			return kind, value.Bytes(), err
-		case kind != frameBegin && kind != frameData || size > maxFrame:
-			return 0, nil, errors.New("invalid frame")
-		default:
+		case isData && size <= maxFrame:
 			if _, err := io.CopyN(w, r, int64(size)); err != nil {
 				return 0, nil, err
 			}
+		default:
+			return 0, nil, errors.New("invalid frame")
 		}
 	}
 }
@@ -224,11 +159,13 @@ func readFrames(r io.Reader, w io.Writer) (kind byte, end []byte, err error) {
 func askAll[Out any](ctx context.Context, timeout time.Duration, caller Caller, nodes []string, path string, in any) (results []Out, errs []error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	var mu sync.Mutex // guards the results
 	var calls sync.WaitGroup
 	for _, node := range nodes {
 		calls.Go(func() {
 			out, err := ask[Out](ctx, caller, node, path, in, io.Discard)
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

@@ -1,10 +1,8 @@
 package peers
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
 	"sync"
@@ -46,32 +44,23 @@ type CatchUp struct {
 	opts CatchUpOptions
 	log  *slog.Logger
 
-	mu     sync.Mutex // guards the fields below
-	status CatchUpStatus
-	seen   map[string]sighting // by node
-	// storeless has the nodes that had no store when they were last heard of.
-	storeless map[string]bool
+	mu          sync.Mutex // guards the fields below
+	status      CatchUpStatus
+	lastAnswers map[string]lastAnswer // by node
+	storeless   map[string]bool       // nodes that had no store when they were last heard of
 
 	copies chan struct{} // capacity 1; held while another node copies this store
 
 	// Used by Serve alone:
-	unknown      map[string]time.Time  // nodes that only others have events of, by the time when that was first seen
-	failed       map[string]failure    // the last copy from a node, if it failed
-	compared     map[string]comparison // of expired days, by node
-	queued       bool                  // waiting for the copy of another node, which was logged
-	beforeDamage *Coverage             // of this store when files of old events were first missing
+	unknownSince map[string]time.Time   // when another store first had events of a node that this one doesn't know
+	failed       map[string]copyFailure // the last copy from a node, if it failed
+	compared     map[string]comparison  // of expired days, by node
+	sourceBusy   bool                   // the last attempt found that another node was copying its source
+	beforeDamage *Coverage              // of this store when files of old events were first missing
 }
 
-// sighting is what another store had when it last answered.
-type sighting struct {
-	Coverage
-	// settled has the nodes that can't have handed their events to that store since: they were gone
-	// before, or were still running after it had stopped. Or this store has their events.
-	settled map[string]bool
-}
-
-// failure delays the next attempt, because each one transfers a whole database.
-type failure struct {
+// copyFailure delays the next attempt to copy a store, because each one transfers a whole database.
+type copyFailure struct {
 	err   error
 	at    time.Time
 	pause time.Duration
@@ -80,11 +69,19 @@ type failure struct {
 // NewCatchUp returns a service. Serve its [CatchUp.Handlers] to other nodes.
 func NewCatchUp(o CatchUpOptions) *CatchUp {
 	c := &CatchUp{
-		opts: o, log: o.Logger.With("component", "catch-up"), copies: make(chan struct{}, 1),
-		seen: map[string]sighting{}, storeless: map[string]bool{}, unknown: map[string]time.Time{}, failed: map[string]failure{},
-		compared: map[string]comparison{},
+		opts:         o,
+		log:          o.Logger.With("component", "catch-up"),
+		lastAnswers:  map[string]lastAnswer{},
+		storeless:    map[string]bool{},
+		copies:       make(chan struct{}, 1),
+		unknownSince: map[string]time.Time{},
+		failed:       map[string]copyFailure{},
+		compared:     map[string]comparison{},
 	}
-	if positions, err := o.Store.Positions(context.Background()); err == nil && len(positions) == 0 {
+
+	// An empty store is incomplete until a survey shows that the others have no more.
+	positions, err := o.Store.Positions(context.Background())
+	if err == nil && len(positions) == 0 {
 		c.setLacks("events recorded before this node started storing events")
 	}
 	return c
@@ -116,12 +113,14 @@ func (c *CatchUp) String() string { return "catch-up" }
 func (c *CatchUp) Status() CatchUpStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	st := c.status
-	st.Gaps, st.Lacks = len(c.opts.Gaps.List()), c.Lacks()
-	return st
+
+	status := c.status
+	status.Gaps = len(c.opts.Gaps.List())
+	status.Lacks = c.Lacks()
+	return status
 }
 
-func (c *CatchUp) update(f func(*CatchUpStatus)) {
+func (c *CatchUp) updateStatus(f func(*CatchUpStatus)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f(&c.status)
@@ -149,61 +148,75 @@ func (c *CatchUp) Serve(ctx context.Context) error {
 }
 
 // copyFromPeer asks the other analytics nodes what they have, and copies from the first one with events
-// that no stream provides.
+// that no stream provides. If there is none, it decides whether this store is complete.
 func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	nodes := c.opts.Peers.Nodes()
-	if !slices.ContainsFunc(nodes, func(p Peer) bool { return p.ID == c.opts.Self }) {
-		return // this node hasn't joined its cluster yet
+	if _, joined := findPeer(nodes, c.opts.Self); !joined {
+		return
 	}
 	defer c.announce()
-	// The store is complete if a complete one, or no other one, has more events.
+
 	others := Survey(ctx, c.opts.Caller, nodes, c.opts.Self)
-	complete, unsure := false, c.silent(nodes, others) != ""
-	c.remember(nodes, others)
+	allAnswered := c.silentMember(nodes, others) == ""
+	c.recordSurvey(nodes, others)
+
 	streams := c.opts.Manager.Streams() // first, so that no reader is ahead of our positions
 	var ours Coverage
 	if len(others) > 0 {
 		var err error
-		if ours, err = c.Coverage(ctx); err != nil {
+		ours, err = c.Coverage(ctx)
+		if err != nil {
 			c.log.Debug("cannot read this node's positions", "err", err) // the store reports the cause
 			return
 		}
 	}
-	problem, lacks, waiting := "", "", false
+
+	var (
+		needed          bool   // another store has events that only a copy can bring
+		undecided       bool   // that depends on a stream that can't be read at the moment
+		matchesComplete bool   // a complete store has no such events
+		problem         string // why the first copy failed; later ones may only wait for that one
+	)
+	abandoned := func(node string) bool { return c.streamAbandoned(nodes, node) }
 	slices.SortStableFunc(others, longestFirst)
-	for _, p := range others {
-		reason, known := needs(ours, p.Coverage, streams, func(node string) bool { return c.gone(nodes, node) })
+	for _, other := range others {
+		reason, known := needsCopy(ours, other.Coverage, streams, abandoned)
 		if reason == "" {
-			reason = c.needsExpiredDays(ctx, ours, p)
+			reason = c.needsExpiredDays(ctx, ours, other)
 		}
 		if reason == "" {
-			complete, waiting = complete || p.Complete, waiting || !known
+			matchesComplete = matchesComplete || other.Complete
+			undecided = undecided || !known
 			continue
 		}
-		lacks = reason
-		c.setLacks(lacks)
+
+		needed = true
+		c.setLacks(reason)
 		c.announce() // the copy may take hours
-		err := c.checkCopy(ours, p.Coverage)
+
+		err := c.checkCopy(ours, other.Coverage)
 		if err == nil {
-			_, err = c.checkLastResort(ours, p, nodes, others, streams)
+			_, err = c.checkLastResort(ours, other, nodes, others, streams)
 		}
-		if err == nil {
-			if messages(p.missing(ours)) > max(farBehind, messages(ours.missing(p.Coverage))) {
-				continue
-			}
+		if err == nil && !copiesOursFirst(ours, other.Coverage) {
 			var copied bool
-			if copied, err = c.attempt(ctx, p, reason); copied {
+			copied, err = c.tryCopy(ctx, other, reason)
+			if copied {
 				return
 			}
 		}
-		if err != nil && problem == "" { // later ones may only wait for this one
-			problem = fmt.Sprintf("cannot copy %s from node %s: %v", reason, p.ID, err)
+		if err != nil && problem == "" {
+			problem = fmt.Sprintf("cannot copy %s from node %s: %v", reason, other.ID, err)
 		}
 	}
-	if lacks == "" && !waiting && (complete || !unsure) {
+
+	// A new node joins while B, which has all old events, is down. That the others have no more than the new node
+	// proves nothing, unless one of them is complete.
+	if !needed && !undecided && (matchesComplete || allAnswered) {
 		c.setLacks("")
 	}
-	c.update(func(s *CatchUpStatus) {
+
+	c.updateStatus(func(s *CatchUpStatus) {
 		if problem != "" && s.Problem != problem {
 			c.log.Warn("events are missing; retrying", "detail", problem)
 		}
@@ -211,189 +224,135 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	})
 }
 
-// attempt copies another store, unless that failed a moment ago or another node is copying it.
-func (c *CatchUp) attempt(ctx context.Context, from Other, reason string) (copied bool, err error) {
+// copiesOursFirst reports whether the other store is to copy ours before we copy it. See farBehind.
+func copiesOursFirst(ours, theirs Coverage) bool {
+	theyLack := countMessages(theirs.missing(ours))
+	weLack := countMessages(ours.missing(theirs))
+	return theyLack > max(farBehind, weLack)
+}
+
+// tryCopy copies another store. During the pause after a failure, it only returns that failure again.
+//
+// A store sends one copy at a time. If B and C join together and B is copying A, then A refuses C. That is no failure: C
+// asks again at each check, without a growing pause, and logs only once that it waits.
+func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copied bool, err error) {
 	last := c.failed[from.ID]
 	if time.Since(last.at) < last.pause {
 		return false, last.err
 	}
-	if !c.queued {
+
+	wasBusy := c.sourceBusy
+	if !wasBusy {
 		c.log.Info("events are missing that are no longer in any stream; copying the database of another node", "peer", from.ID, "detail", reason)
 	}
-	c.update(func(s *CatchUpStatus) { s.From = from.ID })
+
+	c.updateStatus(func(s *CatchUpStatus) { s.From = from.ID })
 	start := time.Now()
 	err = c.copyFrom(ctx, from)
-	c.update(func(s *CatchUpStatus) { s.From = "" })
-	busy := isCopying(err)
-	if busy && !c.queued {
-		c.log.Info("another node is already copying that database; waiting", "peer", from.ID)
-	}
-	switch c.queued = busy; {
-	case busy:
+	c.updateStatus(func(s *CatchUpStatus) { s.From = "" })
+
+	c.sourceBusy = isCopying(err)
+	if c.sourceBusy {
+		if !wasBusy {
+			c.log.Info("another node is already copying that database; waiting", "peer", from.ID)
+		}
 		return false, nil
-	case err != nil:
-		c.failed[from.ID] = failure{err, time.Now(), min(2*last.pause+time.Since(start), maxPause)}
+	}
+	if err != nil {
+		c.failed[from.ID] = copyFailure{
+			err:   err,
+			at:    time.Now(),
+			pause: min(2*last.pause+time.Since(start), maxPause),
+		}
 		return false, err
 	}
+
+	// The store has changed, so what earlier comparisons found is outdated.
 	delete(c.failed, from.ID)
-	for node, last := range c.compared {
-		c.compared[node] = comparison{at: last.at} // the store has changed
+	for node, outdated := range c.compared {
+		c.compared[node] = comparison{at: outdated.at}
 	}
-	c.update(func(s *CatchUpStatus) { s.Copied, s.Problem = time.Now(), "" })
+	c.updateStatus(func(s *CatchUpStatus) {
+		s.Copied = time.Now()
+		s.Problem = ""
+	})
 	return true, nil
 }
 
-// needs describes events that another store has, and that ours will get from no stream. known is false if
-// that depends on a stream that can't be read now. gone reports whether a node's stream is no longer awaited.
-func needs(ours, theirs Coverage, streams []ingest.Status, gone func(node string) bool) (reason string, known bool) {
+// needsCopy describes events that another store has, and that ours will get from no stream. known is false if
+// that depends on a stream that can't be read now. abandoned is [CatchUp.streamAbandoned].
+func needsCopy(ours, theirs Coverage, streams []ingest.Status, abandoned func(node string) bool) (reason string, known bool) {
 	if ours.Partial && !theirs.Partial {
 		return "files of old events", true
 	}
+
 	known = true
-	for _, g := range ours.missing(theirs) {
-		i := openStream(streams, g.Node)
-		skipped := slices.ContainsFunc(ours.Gaps, func(gap ingest.Gap) bool { _, ok := overlap(gap, g); return ok })
+	for _, missing := range ours.missing(theirs) {
+		stream, open := openStream(streams, missing.Node)
+
+		var onlyByCopy bool
 		switch {
-		case skipped, i >= 0 && !willRead(streams[i], g), i < 0 && gone(g.Node):
-			return "events of node " + g.Node, true
-		case i < 0:
+		case overlapsAny(ours.Gaps, missing): // our reader has skipped them
+			onlyByCopy = true
+		case open:
+			onlyByCopy = !willRead(stream, missing)
+		default:
+			onlyByCopy = abandoned(missing.Node)
+		}
+
+		if onlyByCopy {
+			return "events of node " + missing.Node, true
+		}
+		if !open {
 			known = false
 		}
 	}
 	return "", known
 }
 
-// openStream returns the index of a node's stream, or -1 if it can't be read now.
-func openStream(streams []ingest.Status, node string) int {
-	return slices.IndexFunc(streams, func(s ingest.Status) bool { return s.Node == node && s.Segments != nil && s.Error == "" })
+// openStream returns the status of a node's stream. ok is false if it can't be read now.
+func openStream(streams []ingest.Status, node string) (_ ingest.Status, ok bool) {
+	for _, s := range streams {
+		if s.Node == node && s.Segments != nil && s.Error == "" {
+			return s, true
+		}
+	}
+	return ingest.Status{}, false
 }
 
-// willRead reports whether a reader has the end of a range ahead of it. If the stream has lost that, the next
-// incarnation begins at or before it.
+// willRead reports whether a reader has the end of a range ahead of it, and the stream still has that end.
+//
+// B reads the stream of A up to message 100. A loses power, and with it the messages after 90, so its next incarnation
+// begins at 91. Our reader, which is at 80, will never get 91 to 100 of the old one: only B has them.
 func willRead(s ingest.Status, g ingest.Gap) bool {
 	i := slices.IndexFunc(s.Segments, func(s spool.Segment) bool { return s.Incarnation == g.Incarnation })
-	return i >= 0 && s.Sequence+1 < g.To && (i == len(s.Segments)-1 || g.To <= s.Segments[i+1].First)
+	if i < 0 {
+		return false
+	}
+
+	endIsAhead := s.Sequence+1 < g.To
+	endIsLost := i+1 < len(s.Segments) && s.Segments[i+1].First < g.To
+	return endIsAhead && !endIsLost
 }
 
-// gone reports whether a node's stream is no longer awaited.
-func (c *CatchUp) gone(nodes []Peer, node string) bool {
-	if i := slices.IndexFunc(nodes, func(p Peer) bool { return p.ID == node }); i >= 0 {
-		p := nodes[i]
-		return !p.readable() || !p.Alive && !p.Since.IsZero() && time.Since(p.Since) > awayFor
+// streamAbandoned reports whether this node has stopped waiting for a node's stream, so that its events must come
+// from a copy.
+func (c *CatchUp) streamAbandoned(nodes []Peer, node string) bool {
+	if p, ok := findPeer(nodes, node); ok {
+		downTooLong := !p.Alive && !p.Since.IsZero() && time.Since(p.Since) > awayFor
+		return !p.readable() || downTooLong
 	}
-	if _, seen := c.unknown[node]; !seen {
-		c.unknown[node] = time.Now()
+
+	// Another store has events of a node that isn't in our list. It has either just joined, or was removed.
+	if _, ok := c.unknownSince[node]; !ok {
+		c.unknownSince[node] = time.Now()
 	}
-	return time.Since(c.unknown[node]) > unknownFor
+	return time.Since(c.unknownSince[node]) > unknownFor
 }
 
-// silent returns the name of a member that may have a store and isn't among those that answered, or "". A missing
-// node that never announced an address may store events, too.
-func (c *CatchUp) silent(nodes []Peer, answered []Other) string {
-	for _, p := range nodes {
-		if p.ID != c.opts.Self && !p.gone() && (p.Analytics || !p.Alive && p.NATSAddress == "") &&
-			!slices.ContainsFunc(answered, func(o Other) bool { return o.ID == p.ID }) {
-			return p.label()
-		}
-	}
-	return ""
-}
-
-// Other is the store of another node.
-type Other struct {
-	Peer
-	Coverage
-}
-
-// surveyTimeout is the timeout of requests for the coverage or totals of other stores.
-const surveyTimeout = 10 * time.Second
-
-// Survey asks the live analytics nodes other than self what they have, and returns those that answer, nearest first.
-func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) (list []Other) {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
-	defer cancel()
-	nearest := Nearest(nodes, self)
-	answers, errs := make([]Coverage, len(nearest)), make([]error, len(nearest))
-	var calls sync.WaitGroup
-	for i, p := range nearest {
-		calls.Go(func() { answers[i], errs[i] = ask[Coverage](ctx, caller, p.ID, PathPositions, nil, io.Discard) })
-	}
-	calls.Wait()
-	for i, p := range nearest {
-		if errs[i] == nil {
-			list = append(list, Other{p, answers[i]})
-		}
-	}
-	return list
-}
-
-// remember keeps the answers of a survey, which was made after the nodes were listed.
-func (c *CatchUp) remember(nodes []Peer, others []Other) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, o := range others {
-		c.seen[o.ID] = sighting{o.Coverage, map[string]bool{}}
-		for _, p := range nodes {
-			c.seen[o.ID].settled[p.ID] = p.gone()
-		}
-	}
-	for _, p := range nodes {
-		if !p.Unheard {
-			c.storeless[p.ID] = !p.Analytics
-		}
-	}
-	for _, down := range nodes {
-		if last, ok := c.seen[down.ID]; ok && (!down.Alive || !down.Analytics) {
-			for _, p := range nodes {
-				last.settled[p.ID] = last.settled[p.ID] || p.Alive
-			}
-		}
-	}
-}
-
-// HasStoreOf reports whether this store contains that of a node which can't be asked, or that node has none. It goes by
-// the node's last answer, unless a node has gone since then and may have handed its events to it.
-func (c *CatchUp) HasStoreOf(ctx context.Context, node string) bool {
-	ours, err := c.Coverage(ctx)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	last, seen := c.seen[node]
-	return err == nil && (!seen || ours.Contains(last.Coverage)) && !slices.ContainsFunc(c.opts.Peers.Nodes(), func(p Peer) bool {
-		if p.ID == node {
-			return (p.Analytics || p.Unheard && !c.storeless[node]) && !seen
-		}
-		return seen && p.gone() && !last.settled[p.ID]
-	})
-}
-
-// Vouch notes that this store has the events of a node that is about to be removed. So they are no reason
-// to keep another node that is down.
-func (c *CatchUp) Vouch(node string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, last := range c.seen {
-		last.settled[node] = true
-	}
-}
-
+// announce tells the other nodes whether this store is complete.
 func (c *CatchUp) announce() {
 	if c.opts.Announce != nil {
 		c.opts.Announce(c.Lacks() == "")
 	}
-}
-
-// Coverage returns which events this node's store has.
-func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
-	s, now := c.opts.Store, time.Now()
-	// Positions first: a gap is saved before they pass it.
-	if ours.Positions, err = s.Positions(ctx); err != nil {
-		return ours, err
-	}
-	ours.Gaps, ours.Partial, ours.DeletesUntil = c.opts.Gaps.List(), s.Partial(), s.DeletesUntil(now)
-	ours.RetainsFrom, ours.Totals = s.RetainsFrom(now), true
-	ours.Longer = c.opts.Manager.Longer(c.opts.Self)
-	ours.Expired, _ = s.ExpiredPeriods() // the database was open just now
-	since, err := s.KeptSince(ctx, now)
-	ours.KeptSince = cmp.Or(since, now)
-	return ours, err
 }

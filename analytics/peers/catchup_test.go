@@ -82,9 +82,9 @@ func TestCopiesAreTriedInOrderAndRepeatedAfterAPause(t *testing.T) {
 	}
 	check("near", "far")
 	last := c.failed["far"]
-	c.failed["far"] = failure{last.err, time.Now(), maxPause}
+	c.failed["far"] = copyFailure{last.err, time.Now(), maxPause}
 	check("near")
-	c.failed["far"] = failure{last.err, time.Now().Add(-maxPause), maxPause}
+	c.failed["far"] = copyFailure{last.err, time.Now().Add(-maxPause), maxPause}
 	check("near", "far")
 	if last.pause <= 0 || c.failed["far"].pause != maxPause {
 		t.Errorf("pauses of %v and %v", last.pause, c.failed["far"].pause)

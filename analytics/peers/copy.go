@@ -38,6 +38,8 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 	ctx, cancel := context.WithTimeout(ctx, maxCopy)
 	defer cancel()
 	start := time.Now()
+
+	// Receive the file and verify it, while the readers continue.
 	receiving, done := c.opts.Store.Disposable(ctx)
 	defer done()
 	copied, w := io.Pipe()
@@ -46,6 +48,7 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 		_, err := ask[struct{}](receiving, c.opts.Caller, from.ID, PathCopy, nil, w)
 		w.CloseWithError(err)
 	}()
+
 	var head copyHead
 	if err := readHead(copied, &head); err != nil {
 		return err
@@ -53,35 +56,51 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 	path, err := c.opts.Store.Receive(copied) // a truncated response returns an error
 	if errors.Is(context.Cause(receiving), store.ErrDisk) {
 		return store.ErrDisk
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	positions, err := c.opts.Store.Verify(ctx, path, head.Contents)
 	if err != nil {
 		return err
 	}
+
+	// The copy may have more than its store had at the survey.
 	from.Positions, from.Gaps = positions, head.Gaps
 	if err := c.awaitLastResort(ctx, from); err != nil {
 		return err
 	}
-	// Stop the readers first, so that our store no longer changes. They will report their new
+
+	// Stop the readers first, so that our store doesn't change. They will report their new
 	// positions to the owners of the streams afterwards.
 	resume, err := c.opts.Manager.Pause(ctx)
 	if err != nil {
 		return err
 	}
 	defer resume()
+	if err := c.installCopy(ctx, path, from.Coverage); err != nil {
+		return err
+	}
+
+	c.log.Info("copied the database of another node",
+		"peer", from.ID, "rows", head.Contents.Rows, "bytes", head.Size, "elapsed", time.Since(start))
+	return nil
+}
+
+// installCopy adds what only our store has to the copy at path, and replaces the store with it. The readers must be paused.
+func (c *CatchUp) installCopy(ctx context.Context, path string, theirs Coverage) error {
 	if err := c.opts.Store.Merge(ctx, path); err != nil {
 		return err
 	}
+
 	ours, err := c.Coverage(ctx)
 	if err != nil {
 		return err
 	}
-	theirs := from.Coverage
 	if err := c.checkCopy(ours, theirs); err != nil {
 		return err
 	}
+
 	// The gaps must be right for either database: if the process ends in between, that causes another copy at worst.
 	gaps := commonGaps(ours, theirs)
 	if err := c.opts.Gaps.Set(append(ours.Gaps, gaps...)); err != nil {
@@ -90,22 +109,24 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 	if err := c.opts.Store.Restore(ctx, path, ctx.Err); err != nil {
 		return err
 	}
-	if err := c.opts.Gaps.Set(gaps); err != nil {
-		return err
-	}
-	c.log.Info("copied the database of another node", "peer", from.ID, "rows", head.Contents.Rows, "bytes", head.Size, "elapsed", time.Since(start))
-	return nil
+	return c.opts.Gaps.Set(gaps)
 }
 
 // checkCopy returns an error if a store can't be copied, or if ours can't be merged with it.
+//
+// Our store loses a file of old events. A merge can't add its rows to a copy, and installing the copy gives the file up
+// for good. So the other store must contain all that ours had when the loss was noticed. Later events don't matter: they
+// aren't in that file, and the merge adds them.
 func (c *CatchUp) checkCopy(ours, theirs Coverage) error {
-	switch {
-	case theirs.Partial:
+	if theirs.Partial {
 		return errors.New("files of old events are missing there")
-	case !ours.Partial:
+	}
+	if !ours.Partial {
 		c.beforeDamage = nil
 		return nil
-	case c.beforeDamage == nil:
+	}
+
+	if c.beforeDamage == nil {
 		c.beforeDamage = &ours
 	}
 	if !theirs.Contains(*c.beforeDamage) {
@@ -114,6 +135,7 @@ func (c *CatchUp) checkCopy(ours, theirs Coverage) error {
 	return nil
 }
 
+// encodeHead returns the head in CBOR, after four bytes with its length.
 func encodeHead(head copyHead) ([]byte, error) {
 	text, err := encoding.Marshal(head)
 	if err != nil {
@@ -122,17 +144,18 @@ func encodeHead(head copyHead) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...), nil
 }
 
+// readHead reads what encodeHead returned.
 func readHead(r io.Reader, head *copyHead) error {
 	var size uint32
-	err := binary.Read(r, binary.BigEndian, &size)
-	if err == nil && size > maxRequest {
-		err = errors.New("invalid header")
+	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
+		return fmt.Errorf("read copy: %w", err)
 	}
-	text := make([]byte, min(size, maxRequest))
-	if err == nil {
-		_, err = io.ReadFull(r, text)
+	if size > maxRequest {
+		return errors.New("read copy: invalid header")
 	}
-	if err != nil {
+
+	text := make([]byte, size)
+	if _, err := io.ReadFull(r, text); err != nil {
 		return fmt.Errorf("read copy: %w", err)
 	}
 	return decoding.Unmarshal(text, head)
@@ -142,18 +165,20 @@ func readHead(r io.Reader, head *copyHead) error {
 // a time.
 func (c *CatchUp) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
-		PathPositions: handle(func(ctx context.Context, _ struct{}, _ io.Writer) (any, error) { return c.Coverage(ctx) }),
+		PathPositions: handle(func(ctx context.Context, _ struct{}, _ io.Writer) (any, error) {
+			return c.Coverage(ctx)
+		}),
 		PathTotals: handle(func(ctx context.Context, before time.Time, _ io.Writer) (any, error) {
 			return c.opts.Store.DayTotals(ctx, before)
 		}),
 		PathCopy: handle(func(ctx context.Context, _ struct{}, w io.Writer) (any, error) {
-			return nil, c.serve(ctx, w, c.opts.Store.Snapshot)
+			return nil, c.sendCopy(ctx, w, c.opts.Store.Snapshot)
 		}),
 	}
 }
 
-// serve writes a copy of the store, unless it is writing another one.
-func (c *CatchUp) serve(ctx context.Context, w io.Writer, snapshot func(context.Context) (string, store.Contents, error)) (err error) {
+// sendCopy writes a copy of the store, unless it is writing another one.
+func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(context.Context) (string, store.Contents, error)) (err error) {
 	select {
 	case c.copies <- struct{}{}:
 		defer func() { <-c.copies }()
@@ -167,6 +192,7 @@ func (c *CatchUp) serve(ctx context.Context, w io.Writer, snapshot func(context.
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(path)) }() // a copy that this node installs removes it, too
+
 	file, err := os.Open(path)
 	if err != nil {
 		return err
@@ -176,13 +202,19 @@ func (c *CatchUp) serve(ctx context.Context, w io.Writer, snapshot func(context.
 	if err != nil {
 		return err
 	}
-	head, err := encodeHead(copyHead{contents, joinGaps(append(gaps, c.opts.Gaps.List()...)), info.Size()})
+
+	head, err := encodeHead(copyHead{
+		Contents: contents,
+		Gaps:     joinGaps(append(gaps, c.opts.Gaps.List()...)),
+		Size:     info.Size(),
+	})
 	if err != nil {
 		return err
 	}
 	if _, err := w.Write(head); err != nil {
 		return err
 	}
+
 	n, err := io.Copy(w, file)
 	if err == nil && n != info.Size() {
 		err = io.ErrUnexpectedEOF

@@ -40,17 +40,31 @@ const expiryLag = 3 * 24 * time.Hour
 // outlasts reports whether a store keeps rows of a time for which another one deletes them.
 func (c Coverage) outlasts(other Coverage) bool {
 	since := c.KeptSince
-	if since.IsZero() { // it may have rows of all days that it doesn't delete
+	if since.IsZero() { // an older version: it may have rows of all days that it doesn't delete
 		since = c.DeletesUntil.Add(expiryLag)
 	}
+
 	if len(other.Expired) == 0 {
 		return since.Before(other.DeletesUntil)
 	}
-	// After a retention was raised, both may have rows from before days that both have deleted.
-	return since.Before(other.RetainsFrom) || slices.ContainsFunc(other.Expired, func(theirs store.Period) bool {
-		return since.Before(theirs.To) && !slices.ContainsFunc(c.Expired, func(ours store.Period) bool {
-			return !ours.From.After(theirs.From) && !ours.To.Before(theirs.To)
-		})
+	if since.Before(other.RetainsFrom) {
+		return true
+	}
+
+	// Both stores delete March, their retention is raised, and January is imported. Both then have rows from
+	// before a period that the other has deleted, but neither has more than the other.
+	for _, deleted := range other.Expired {
+		if since.Before(deleted.To) && !c.hasDeleted(deleted) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasDeleted reports whether all of a period has expired in the store.
+func (c Coverage) hasDeleted(period store.Period) bool {
+	return slices.ContainsFunc(c.Expired, func(expired store.Period) bool {
+		return !expired.From.After(period.From) && !expired.To.Before(period.To)
 	})
 }
 
@@ -58,8 +72,9 @@ func (c Coverage) outlasts(other Coverage) bool {
 func (c Coverage) missing(other Coverage) (list []ingest.Gap) {
 	holes := c.holes(other)
 	for _, p := range other.Positions {
+		passed := ingest.Gap{Node: p.Node, Incarnation: p.Incarnation, From: 1, To: p.Sequence + 1}
 		for _, hole := range holes[p.Node] {
-			if g, ok := overlap(hole, ingest.Gap{Node: p.Node, Incarnation: p.Incarnation, From: 1, To: p.Sequence + 1}); ok {
+			if g, ok := overlap(hole, passed); ok {
 				list = append(list, without(g, other.Gaps)...)
 			}
 		}
@@ -69,16 +84,22 @@ func (c Coverage) missing(other Coverage) (list []ingest.Gap) {
 
 // holes returns, by node, the gaps of a store and the ranges by which another one is ahead of it.
 func (c Coverage) holes(other Coverage) map[string][]ingest.Gap {
-	holes, ours := map[string][]ingest.Gap{}, map[[2]string]uint64{}
-	for _, p := range c.Positions {
-		ours[[2]string{p.Node, p.Incarnation}] = p.Sequence
-	}
+	holes := map[string][]ingest.Gap{}
 	for _, g := range c.Gaps {
 		holes[g.Node] = append(holes[g.Node], g)
 	}
+
+	type incarnation struct{ node, id string }
+	ours := map[incarnation]uint64{}
+	for _, p := range c.Positions {
+		ours[incarnation{p.Node, p.Incarnation}] = p.Sequence
+	}
+
 	for _, p := range other.Positions {
-		if last := ours[[2]string{p.Node, p.Incarnation}]; last < p.Sequence {
-			holes[p.Node] = append(holes[p.Node], ingest.Gap{Node: p.Node, Incarnation: p.Incarnation, From: last + 1, To: p.Sequence + 1})
+		last := ours[incarnation{p.Node, p.Incarnation}]
+		if last < p.Sequence {
+			ahead := ingest.Gap{Node: p.Node, Incarnation: p.Incarnation, From: last + 1, To: p.Sequence + 1}
+			holes[p.Node] = append(holes[p.Node], ahead)
 		}
 	}
 	return holes
@@ -99,10 +120,24 @@ func commonGaps(a, b Coverage) (list []ingest.Gap) {
 	return joinGaps(list)
 }
 
-// overlap returns the messages that are in both ranges.
+// overlap returns the messages that are in both ranges. A range without an incarnation applies to all.
 func overlap(a, b ingest.Gap) (_ ingest.Gap, ok bool) {
-	g := ingest.Gap{Node: a.Node, Incarnation: cmp.Or(a.Incarnation, b.Incarnation), From: max(a.From, b.From), To: min(a.To, b.To)}
-	return g, a.Node == b.Node && (b.Incarnation == "" || b.Incarnation == g.Incarnation) && g.From < g.To
+	both := ingest.Gap{
+		Node:        a.Node,
+		Incarnation: cmp.Or(a.Incarnation, b.Incarnation),
+		From:        max(a.From, b.From),
+		To:          min(a.To, b.To),
+	}
+	sameIncarnation := b.Incarnation == "" || b.Incarnation == both.Incarnation
+	return both, a.Node == b.Node && sameIncarnation && both.From < both.To
+}
+
+// overlapsAny reports whether some messages of a range are in one of the gaps.
+func overlapsAny(gaps []ingest.Gap, messages ingest.Gap) bool {
+	return slices.ContainsFunc(gaps, func(gap ingest.Gap) bool {
+		_, ok := overlap(gap, messages)
+		return ok
+	})
 }
 
 // without returns the parts of a range that are in none of the gaps.
@@ -123,8 +158,8 @@ func without(whole ingest.Gap, gaps []ingest.Gap) []ingest.Gap {
 	return parts
 }
 
-// messages returns the size of some ranges.
-func messages(list []ingest.Gap) (n uint64) {
+// countMessages returns the number of messages in some ranges.
+func countMessages(list []ingest.Gap) (n uint64) {
 	for _, g := range list {
 		n += g.To - g.From
 	}

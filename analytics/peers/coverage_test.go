@@ -88,17 +88,17 @@ func TestStoreContainsAnotherOnlyIfItKeepsItsRows(t *testing.T) {
 		ours, other Coverage
 		want        bool
 	}{
-		"its first day is kept here":        {deleting, Coverage{KeptSince: day(10)}, true},
-		"its first day is deleted here":     {deleting, Coverage{KeptSince: day(9)}, false},
-		"older version, similar retention":  {deleting, Coverage{DeletesUntil: day(7)}, true},
-		"older version, longer retention":   {deleting, Coverage{DeletesUntil: day(6)}, false},
-		"older version without a retention": {deleting, Coverage{}, false},
-		"neither has a retention":           {Coverage{}, Coverage{}, true},
-		"the same days have expired":        {expired(5, 8), expired(5, 8), true},
-		"an earlier day has expired here":   {expired(4, 8), expired(5, 8), false},
-		"a later day has expired here":      {expired(5, 9), expired(5, 8), false},
-		"its first day will expire here":    {limited, expired(5, 8), false},
-		"files are missing here":            {Coverage{Partial: true}, Coverage{}, false},
+		"its first day is kept here":        {ours: deleting, other: Coverage{KeptSince: day(10)}, want: true},
+		"its first day is deleted here":     {ours: deleting, other: Coverage{KeptSince: day(9)}, want: false},
+		"older version, similar retention":  {ours: deleting, other: Coverage{DeletesUntil: day(7)}, want: true},
+		"older version, longer retention":   {ours: deleting, other: Coverage{DeletesUntil: day(6)}, want: false},
+		"older version without a retention": {ours: deleting, other: Coverage{}, want: false},
+		"neither has a retention":           {ours: Coverage{}, other: Coverage{}, want: true},
+		"the same days have expired":        {ours: expired(5, 8), other: expired(5, 8), want: true},
+		"an earlier day has expired here":   {ours: expired(4, 8), other: expired(5, 8), want: false},
+		"a later day has expired here":      {ours: expired(5, 9), other: expired(5, 8), want: false},
+		"its first day will expire here":    {ours: limited, other: expired(5, 8), want: false},
+		"files are missing here":            {ours: Coverage{Partial: true}, other: Coverage{}, want: false},
 	} {
 		if got := test.ours.Contains(test.other); got != test.want {
 			t.Errorf("%s: got %v", name, got)
@@ -124,24 +124,24 @@ func TestOnlyEventsThatNoStreamProvidesAreCopied(t *testing.T) {
 		gone         bool
 		want         string
 	}{
-		"same positions":                           {upTo(9), upTo(9), reading(9, "1"), false, nothing},
-		"the stream has the rest":                  {upTo(8), upTo(9), reading(8, "1"), false, nothing},
-		"the reader has passed the rest":           {upTo(8), upTo(9), reading(9, "1"), false, events},
-		"the stream has all of an incarnation":     {upTo(9), upTo(100), reading(9, "1", "2"), false, nothing},
-		"the stream lost its end":                  {upTo(9), upTo(101), reading(9, "1", "2"), false, events},
-		"the stream lost an incarnation":           {upTo(4), upTo(9), reading(4, "2"), false, events},
-		"the stream isn't open yet":                {Coverage{}, upTo(9), ingest.Status{Node: "a"}, false, unknown},
-		"the stream can't be read":                 {upTo(4), upTo(9), broken, false, unknown},
-		"the node is gone":                         {upTo(4), upTo(9), ingest.Status{}, true, events},
-		"they have some of our gap":                {upTo(30, 5, 20), upTo(5), broken, false, events},
-		"they have the same gap":                   {upTo(30, 5, 20), upTo(28, 5, 20), reading(30, "1"), false, nothing},
-		"they end before our gap":                  {upTo(30, 5, 20), upTo(4), reading(30, "1"), false, nothing},
-		"each has the gap of the other":            {upTo(30, 5, 10), upTo(30, 15, 20), reading(30, "1"), false, events},
-		"files are missing here":                   {partial(upTo(9)), upTo(9), reading(9, "1"), false, files},
-		"files are missing on both":                {partial(upTo(9)), partial(upTo(9)), reading(9, "1"), false, nothing},
-		"only another node's stream has that name": {upTo(8), upTo(9), ingest.Status{Node: "b", Segments: broken.Segments}, false, unknown},
+		"same positions":                           {ours: upTo(9), theirs: upTo(9), stream: reading(9, "1"), want: nothing},
+		"the stream has the rest":                  {ours: upTo(8), theirs: upTo(9), stream: reading(8, "1"), want: nothing},
+		"the reader has passed the rest":           {ours: upTo(8), theirs: upTo(9), stream: reading(9, "1"), want: events},
+		"the stream has all of an incarnation":     {ours: upTo(9), theirs: upTo(100), stream: reading(9, "1", "2"), want: nothing},
+		"the stream lost its end":                  {ours: upTo(9), theirs: upTo(101), stream: reading(9, "1", "2"), want: events},
+		"the stream lost an incarnation":           {ours: upTo(4), theirs: upTo(9), stream: reading(4, "2"), want: events},
+		"the stream isn't open yet":                {ours: Coverage{}, theirs: upTo(9), stream: ingest.Status{Node: "a"}, want: unknown},
+		"the stream can't be read":                 {ours: upTo(4), theirs: upTo(9), stream: broken, want: unknown},
+		"the node is gone":                         {ours: upTo(4), theirs: upTo(9), stream: ingest.Status{}, gone: true, want: events},
+		"they have some of our gap":                {ours: upTo(30, 5, 20), theirs: upTo(5), stream: broken, want: events},
+		"they have the same gap":                   {ours: upTo(30, 5, 20), theirs: upTo(28, 5, 20), stream: reading(30, "1"), want: nothing},
+		"they end before our gap":                  {ours: upTo(30, 5, 20), theirs: upTo(4), stream: reading(30, "1"), want: nothing},
+		"each has the gap of the other":            {ours: upTo(30, 5, 10), theirs: upTo(30, 15, 20), stream: reading(30, "1"), want: events},
+		"files are missing here":                   {ours: partial(upTo(9)), theirs: upTo(9), stream: reading(9, "1"), want: files},
+		"files are missing on both":                {ours: partial(upTo(9)), theirs: partial(upTo(9)), stream: reading(9, "1"), want: nothing},
+		"only another node's stream has that name": {ours: upTo(8), theirs: upTo(9), stream: ingest.Status{Node: "b", Segments: broken.Segments}, want: unknown},
 	} {
-		got, known := needs(test.ours, test.theirs, []ingest.Status{test.stream}, func(string) bool { return test.gone })
+		got, known := needsCopy(test.ours, test.theirs, []ingest.Status{test.stream}, func(string) bool { return test.gone })
 		if !known {
 			got += unknown
 		}
@@ -157,11 +157,11 @@ func TestMissingFilesAreGivenUpOnlyForAStoreWithTheirEvents(t *testing.T) {
 		ours, theirs Coverage
 		ok           bool
 	}{
-		{upTo(9), partial(upTo(9)), false},
-		{partial(upTo(9)), upTo(8), false},
-		{partial(upTo(20)), upTo(9), true}, // later events are in no missing file
-		{upTo(30), upTo(1), true},
-		{partial(upTo(30)), upTo(9), false},
+		{ours: upTo(9), theirs: partial(upTo(9)), ok: false},
+		{ours: partial(upTo(9)), theirs: upTo(8), ok: false},
+		{ours: partial(upTo(20)), theirs: upTo(9), ok: true}, // later events are in no missing file
+		{ours: upTo(30), theirs: upTo(1), ok: true},
+		{ours: partial(upTo(30)), theirs: upTo(9), ok: false},
 	} {
 		if err := c.checkCopy(step.ours, step.theirs); (err == nil) != step.ok {
 			t.Errorf("step %d: %v", i, err)
@@ -171,7 +171,7 @@ func TestMissingFilesAreGivenUpOnlyForAStoreWithTheirEvents(t *testing.T) {
 
 func TestStreamsAreAwaitedForALimitedTime(t *testing.T) {
 	long := time.Now().Add(-awayFor - time.Second)
-	c := &CatchUp{unknown: map[string]time.Time{"forgotten": time.Now().Add(-unknownFor - time.Second)}}
+	c := &CatchUp{unknownSince: map[string]time.Time{"forgotten": time.Now().Add(-unknownFor - time.Second)}}
 	nodes := []Peer{
 		{ID: "running", Alive: true, Since: long},
 		{ID: "restarting", Since: time.Now()},
@@ -183,7 +183,7 @@ func TestStreamsAreAwaitedForALimitedTime(t *testing.T) {
 	for node, want := range map[string]bool{
 		"running": false, "restarting": false, "never seen": false, "new": false, "away": true, "left": true, "removed": true, "forgotten": true,
 	} {
-		if got := c.gone(nodes, node); got != want {
+		if got := c.streamAbandoned(nodes, node); got != want {
 			t.Errorf("%s: gone is %v", node, got)
 		}
 	}
@@ -214,24 +214,24 @@ func TestStoreOfANodeThatIsDownIsJudgedByItsLastAnswer(t *testing.T) {
 		answer *Coverage
 		want   bool
 	}{
-		{"it has no store", []Peer{{ID: "a"}, left}, nil, true},
-		{"it had none when it was last heard of", []Peer{{ID: "a", Unheard: true}}, nil, true},
-		{"it never answered", []Peer{down}, nil, false},
-		{"it had one when it was last heard of", []Peer{{ID: "a", Unheard: true}}, nil, false},
-		{"it has more", []Peer{up, running}, new(upTo(1)), false},
-		{"it has nothing", []Peer{up, running}, &Coverage{}, true},
-		{"a node may have left its events there", []Peer{down, left}, nil, false},
-		{"it answered after that node had left", []Peer{up, left}, &Coverage{}, true},
-		{"that node is back", []Peer{up, running}, &Coverage{}, true},
-		{"it stops", []Peer{down, running}, nil, true},
-		{"the other node leaves afterwards", []Peer{down, left}, nil, true},
+		{what: "it has no store", nodes: []Peer{{ID: "a"}, left}, want: true},
+		{what: "it had none when it was last heard of", nodes: []Peer{{ID: "a", Unheard: true}}, want: true},
+		{what: "it never answered", nodes: []Peer{down}, want: false},
+		{what: "it had one when it was last heard of", nodes: []Peer{{ID: "a", Unheard: true}}, want: false},
+		{what: "it has more", nodes: []Peer{up, running}, answer: new(upTo(1)), want: false},
+		{what: "it has nothing", nodes: []Peer{up, running}, answer: &Coverage{}, want: true},
+		{what: "a node may have left its events there", nodes: []Peer{down, left}, want: false},
+		{what: "it answered after that node had left", nodes: []Peer{up, left}, answer: &Coverage{}, want: true},
+		{what: "that node is back", nodes: []Peer{up, running}, answer: &Coverage{}, want: true},
+		{what: "it stops", nodes: []Peer{down, running}, want: true},
+		{what: "the other node leaves afterwards", nodes: []Peer{down, left}, want: true},
 	} {
 		var answers []Other
 		if step.answer != nil {
 			answers = []Other{{up, *step.answer}}
 		}
 		list.Set(step.nodes...)
-		c.remember(step.nodes, answers)
+		c.recordSurvey(step.nodes, answers)
 		if got := c.HasStoreOf(t.Context(), "a"); got != step.want {
 			t.Errorf("%s: got %v", step.what, got)
 		}

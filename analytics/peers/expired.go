@@ -34,10 +34,12 @@ const (
 func (e *Expired) Contains(t time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if !time.Now().Before(e.next) {
 		wait := e.update()
 		e.next = time.Now().Add(wait)
 	}
+
 	return slices.ContainsFunc(e.periods, func(p store.Period) bool { return !t.Before(p.From) && t.Before(p.To) })
 }
 
@@ -46,8 +48,10 @@ func (e *Expired) Contains(t time.Time) bool {
 func (e *Expired) update() time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), maxExpired)
 	defer cancel()
+
 	for _, p := range Nearest(e.Peers.Nodes(), e.Self) {
-		if periods, err := ask[[]store.Period](ctx, e.Caller, p.ID, PathExpired, nil, io.Discard); err == nil {
+		periods, err := ask[[]store.Period](ctx, e.Caller, p.ID, PathExpired, nil, io.Discard)
+		if err == nil {
 			e.periods = periods
 			return expiredEvery
 		}

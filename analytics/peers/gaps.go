@@ -31,11 +31,13 @@ type Gaps struct {
 // OpenGaps reads the files, if they exist.
 func OpenGaps(path string) (*Gaps, error) {
 	g := &Gaps{path: path}
+
 	lacks, err := os.ReadFile(g.lacksPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the list of missing events: %w", err)
 	}
 	g.lacks = string(lacks)
+
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return g, nil
@@ -60,10 +62,12 @@ func (g *Gaps) List() []ingest.Gap {
 func (g *Gaps) Add(gap ingest.Gap) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	list := joinGaps(append(slices.Clone(g.list), gap))
 	if slices.Equal(list, g.list) {
 		return nil
 	}
+
 	if err := g.setLacks("events of node " + gap.Node); err != nil {
 		return err
 	}
@@ -94,6 +98,7 @@ func (g *Gaps) setLacks(lacks string) (err error) {
 	if lacks == g.lacks {
 		return nil
 	}
+
 	if lacks != "" {
 		err = durable.WriteFile(g.lacksPath(), []byte(lacks))
 	} else {
@@ -102,6 +107,7 @@ func (g *Gaps) setLacks(lacks string) (err error) {
 	if err != nil {
 		return fmt.Errorf("save the list of missing events: %w", err)
 	}
+
 	g.lacks = lacks
 	return nil
 }
@@ -128,13 +134,23 @@ func (g *Gaps) set(list []ingest.Gap) error {
 // joinGaps sorts gaps, and joins adjacent ones.
 func joinGaps(list []ingest.Gap) []ingest.Gap {
 	slices.SortFunc(list, func(a, b ingest.Gap) int {
-		return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Incarnation, b.Incarnation), cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
+		return cmp.Or(
+			strings.Compare(a.Node, b.Node),
+			strings.Compare(a.Incarnation, b.Incarnation),
+			cmp.Compare(a.From, b.From),
+			cmp.Compare(a.To, b.To),
+		)
 	})
+
 	var joined []ingest.Gap
 	for _, gap := range list {
-		if n := len(joined); n > 0 && joined[n-1].Node == gap.Node && joined[n-1].Incarnation == gap.Incarnation && gap.From <= joined[n-1].To {
-			joined[n-1].To = max(joined[n-1].To, gap.To)
-			continue
+		if len(joined) > 0 {
+			last := &joined[len(joined)-1]
+			sameIncarnation := last.Node == gap.Node && last.Incarnation == gap.Incarnation
+			if sameIncarnation && gap.From <= last.To {
+				last.To = max(last.To, gap.To)
+				continue
+			}
 		}
 		joined = append(joined, gap)
 	}

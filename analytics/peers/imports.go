@@ -41,8 +41,8 @@ type importRequest struct {
 // maxImportWait bounds how long to wait for other nodes.
 const maxImportWait = 3 * time.Second
 
-// others returns the IDs of the other live nodes.
-func (m *Imports) others() (ids []string) {
+// liveNodes returns the IDs of the other live nodes.
+func (m *Imports) liveNodes() (ids []string) {
 	for _, p := range m.Peers.Nodes() {
 		if p.ID != m.Self && p.Alive && !p.gone() {
 			ids = append(ids, p.ID)
@@ -52,12 +52,12 @@ func (m *Imports) others() (ids []string) {
 }
 
 func askImports[Out any](ctx context.Context, m *Imports, q importRequest) (results []Out, errs []error) {
-	return askAll[Out](ctx, maxImportWait, m.Caller, m.others(), PathImports, q)
+	return askAll[Out](ctx, maxImportWait, m.Caller, m.liveNodes(), PathImports, q)
 }
 
-// missing returns the error if no node has the import: not found, or unknown if a node didn't
-// respond.
-func missing(errs []error) error {
+// notFoundError returns the error for an import that no node has returned. It is [imports.ErrNotFound] only if all
+// nodes said so, because one that didn't respond may have it.
+func notFoundError(errs []error) error {
 	for _, err := range errs {
 		if !errors.Is(err, imports.ErrNotFound) {
 			return fmt.Errorf("find an import: %w", err)
@@ -71,10 +71,12 @@ func (m *Imports) Get(ctx context.Context, owner, id string) (imports.Import, er
 	if i, err := m.Own.Get(owner, id); err == nil {
 		return i, nil
 	}
+
 	found, errs := askImports[imports.Import](ctx, m, importRequest{Method: "get", Owner: owner, ID: id})
 	if len(found) == 0 {
-		return imports.Import{}, missing(errs)
+		return imports.Import{}, notFoundError(errs)
 	}
+
 	// Two nodes know an import that was continued on the second one. Its state is newer.
 	return slices.MaxFunc(found, func(a, b imports.Import) int { return a.UpdatedAt.Compare(b.UpdatedAt) }), nil
 }
@@ -84,23 +86,30 @@ func (m *Imports) Get(ctx context.Context, owner, id string) (imports.Import, er
 // for the beginning of a log, and would import it again.
 func (m *Imports) List(ctx context.Context, names []string, states []imports.Status, after string, limit int) ([]imports.Import, error) {
 	const all = 1 << 20
+	mustBeComplete := slices.Equal(states, []imports.Status{imports.Done})
+
 	var list []imports.Import
 	for _, owner := range names {
 		found, errs := askImports[[]imports.Import](ctx, m, importRequest{Method: "list", Owner: owner, States: states, Limit: all})
-		if err := m.away(errs); err != nil && slices.Equal(states, []imports.Status{imports.Done}) {
+		if err := m.awayError(errs); err != nil && mustBeComplete {
 			return nil, err
 		}
 		for _, err := range errs {
 			m.Logger.Warn("cannot get the imports of another node; the list is incomplete", "err", err)
 		}
-		list = append(list, slices.Concat(append(found, m.Own.List(owner, states, "", all))...)...)
+		list = append(list, slices.Concat(found...)...)
+		list = append(list, m.Own.List(owner, states, "", all)...)
 	}
+
+	// Of an import that several nodes know, the latest state is sorted first, and stays.
 	slices.SortFunc(list, func(a, b imports.Import) int {
 		return cmp.Or(b.CreatedAt.Compare(a.CreatedAt), strings.Compare(b.ID, a.ID), b.UpdatedAt.Compare(a.UpdatedAt))
 	})
 	list = slices.CompactFunc(list, func(a, b imports.Import) bool { return a.ID == b.ID })
-	if i := slices.IndexFunc(list, func(i imports.Import) bool { return i.ID == after }); i >= 0 {
-		list = list[i+1:]
+
+	previous := slices.IndexFunc(list, func(i imports.Import) bool { return i.ID == after })
+	if previous >= 0 {
+		list = list[previous+1:]
 	}
 	return list[:min(len(list), limit)], nil
 }
@@ -112,7 +121,7 @@ func (m *Imports) Abort(ctx context.Context, owner, id string) error {
 	if err == nil || len(found) > 0 {
 		return nil
 	}
-	return missing(errs)
+	return notFoundError(errs)
 }
 
 // Running implements [imports.Others]. It doesn't count the imports of nodes that don't respond.
@@ -124,23 +133,29 @@ func (m *Imports) Running(ctx context.Context, before time.Time) (n int) {
 	return n
 }
 
-// awaited is how long an import waits for a node that stopped and may know the body: enough for a
+// restartWait is how long an import waits for a node that stopped and may know the body: enough for a
 // restart. After that, a few events that count twice do less harm than no imports.
-const awaited = 10 * time.Minute
+const restartWait = 10 * time.Minute
 
 // Matching implements [imports.Others].
 func (m *Imports) Matching(ctx context.Context, q imports.Request, first []byte) ([]imports.Match, error) {
 	found, errs := askImports[[]imports.Match](ctx, m, importRequest{Method: "matching", Request: q, First: first})
-	return slices.Concat(found...), m.away(errs)
+	return slices.Concat(found...), m.awayError(errs)
 }
 
-// away returns [imports.ErrAway] if there are errors of live nodes, or a node has just stopped.
-func (m *Imports) away(errs []error) error {
+// awayError returns [imports.ErrAway] if there are errors of live nodes, or a node has just stopped.
+//
+// B imports half of a file and stops. The client sends the file again, to A. Only B knows which lines are stored, so A
+// would count them twice.
+func (m *Imports) awayError(errs []error) error {
 	for _, p := range m.Peers.Nodes() {
-		if p.ID != m.Self && !p.Alive && !p.gone() && time.Since(p.Since) < awaited {
+		isMember := p.ID != m.Self && !p.gone()
+		justStopped := !p.Alive && time.Since(p.Since) < restartWait
+		if isMember && justStopped {
 			errs = append(errs, fmt.Errorf("node %s is not responding", p.ID))
 		}
 	}
+
 	if len(errs) > 0 {
 		return fmt.Errorf("%w: %w", imports.ErrAway, errors.Join(errs...))
 	}
@@ -152,16 +167,17 @@ func (m *Imports) Log(ctx context.Context, owner, id string, w io.Writer) error 
 	if _, err := m.Own.Get(owner, id); err == nil {
 		return m.Own.Log(owner, id, w)
 	}
+
 	var errs []error
 	out := &countingWriter{w: w}
-	for _, node := range m.others() {
+	for _, node := range m.liveNodes() {
 		_, err := ask[struct{}](ctx, m.Caller, node, PathImports, importRequest{Method: "log", Owner: owner, ID: id}, out)
 		if err == nil || out.n > 0 {
 			return err
 		}
 		errs = append(errs, err)
 	}
-	return missing(errs)
+	return notFoundError(errs)
 }
 
 // ImportHandlers returns the handlers with which other nodes request this node's imports.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -42,76 +43,151 @@ func (rejectAllLines) Decode([]byte) (*event.Event, *imports.Log) {
 
 func TestImportsOfAllNodesAreListed(t *testing.T) {
 	nodes := importNodes{}
-	list := newList(Peer{ID: "a", Alive: true}, Peer{ID: "b", Alive: true}, Peer{ID: "gone", Alive: true, Removed: true}, Peer{ID: "dead"})
-	managers := map[string]*imports.Manager{}
-	ids := map[string]imports.Import{}
-	for _, id := range []string{"a", "b"} {
-		m, err := imports.Open(imports.Options{Dir: t.TempDir(), Store: func(context.Context, []*event.Event) error { return nil }})
+	list := newList(
+		Peer{ID: "a", Alive: true},
+		Peer{ID: "b", Alive: true},
+		Peer{ID: "gone", Alive: true, Removed: true},
+		Peer{ID: "dead"},
+	)
+
+	// importOn starts a node, and imports one line on it that fails.
+	importOn := func(node string) (*imports.Manager, imports.Import) {
+		m, err := imports.Open(imports.Options{Dir: t.TempDir(), Store: discardEvents})
 		if err != nil {
 			t.Fatal(err)
 		}
-		managers[id] = m
-		nodes[id] = ImportHandlers(m)[PathImports]
-		if ids[id], err = m.Run(t.Context(), imports.Request{Owner: "acme", Target: id}, imports.NewLines(strings.NewReader("x\n")), rejectAllLines{}); err != nil {
+		nodes[node] = ImportHandlers(m)[PathImports]
+
+		q := imports.Request{Owner: "acme", Target: node}
+		state, err := m.Run(t.Context(), q, imports.NewLines(strings.NewReader("x\n")), rejectAllLines{})
+		if err != nil {
 			t.Fatal(err)
 		}
+		return m, state
 	}
-	a := &Imports{Own: managers["a"], Self: "a", Peers: list, Caller: nodes, Logger: slog.New(slog.DiscardHandler)}
-	got, err := a.Get(t.Context(), "acme", ids["b"].ID)
-	if err != nil || got.Target != "b" || !got.CreatedAt.Equal(ids["b"].CreatedAt) || got.Failed != 1 {
-		t.Errorf("Get: %+v, %v", got, err)
+	own, onA := importOn("a")
+	_, onB := importOn("b")
+
+	a := &Imports{Own: own, Self: "a", Peers: list, Caller: nodes, Logger: slog.New(slog.DiscardHandler)}
+	acme := []string{"acme"}
+	done := []imports.Status{imports.Done}
+
+	t.Run("get returns the import of another node", func(t *testing.T) {
+		got, err := a.Get(t.Context(), "acme", onB.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got.Target != "b" {
+			t.Errorf("got the target %q, want b", got.Target)
+		}
+		if !got.CreatedAt.Equal(onB.CreatedAt) {
+			t.Errorf("created at %v, want %v", got.CreatedAt, onB.CreatedAt)
+		}
+		if got.Failed != 1 {
+			t.Errorf("%d lines failed, want 1", got.Failed)
+		}
+	})
+	t.Run("another owner doesn't find it", func(t *testing.T) {
+		_, err := a.Get(t.Context(), "other", onB.ID)
+		expectImportError(t, "Get", err, imports.ErrNotFound)
+	})
+	t.Run("the list has the newest first", func(t *testing.T) {
+		page, err := a.List(t.Context(), acme, nil, "", 10)
+		expectImports(t, page, err, onB.ID, onA.ID)
+	})
+	t.Run("the second page begins after the first", func(t *testing.T) {
+		page, err := a.List(t.Context(), acme, done, onB.ID, 10)
+		expectImports(t, page, err, onA.ID)
+	})
+	t.Run("the list is filtered by status", func(t *testing.T) {
+		page, err := a.List(t.Context(), acme, []imports.Status{imports.Aborted}, "", 10)
+		expectImports(t, page, err)
+	})
+	t.Run("the log comes from the other node", func(t *testing.T) {
+		var log bytes.Buffer
+		if err := a.Log(t.Context(), "acme", onB.ID, &log); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(log.String(), "failed-to-decode") {
+			t.Errorf("got the log %q, want an entry of the type failed-to-decode", &log)
+		}
+	})
+	t.Run("abort reaches the other node", func(t *testing.T) {
+		expectImportError(t, "Abort", a.Abort(t.Context(), "acme", onB.ID), nil)
+	})
+	t.Run("an unknown import is not found", func(t *testing.T) {
+		expectImportError(t, "Abort", a.Abort(t.Context(), "acme", "nothing"), imports.ErrNotFound)
+		expectImportError(t, "Log", a.Log(t.Context(), "acme", "nothing", io.Discard), imports.ErrNotFound)
+	})
+
+	delete(nodes, "b") // it is unreachable in the remaining cases
+
+	t.Run("an unknown import may be that of an unreachable node", func(t *testing.T) {
+		_, err := a.Get(t.Context(), "acme", onB.ID)
+		if err == nil || errors.Is(err, imports.ErrNotFound) {
+			t.Errorf("got %v, want an error other than %q", err, imports.ErrNotFound)
+		}
+	})
+	t.Run("the list leaves an unreachable node out", func(t *testing.T) {
+		page, err := a.List(t.Context(), acme, nil, "", 10)
+		expectImports(t, page, err, onA.ID)
+	})
+	for name, b := range map[string]Peer{
+		"doesn't respond":  {ID: "b", Alive: true},
+		"has just stopped": {ID: "b", Since: time.Now()},
+	} {
+		t.Run("the list of finished imports fails if a node "+name, func(t *testing.T) {
+			list.Set(Peer{ID: "a", Alive: true}, b)
+			_, err := a.List(t.Context(), acme, done, "", 10)
+			expectImportError(t, "List", err, imports.ErrAway)
+		})
 	}
-	if _, err := a.Get(t.Context(), "other", ids["b"].ID); !errors.Is(err, imports.ErrNotFound) {
-		t.Errorf("Get as another owner: %v", err)
+}
+
+func discardEvents(context.Context, []*event.Event) error { return nil }
+
+// expectImportError checks the error of a call. want may be nil.
+func expectImportError(t *testing.T, call string, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Errorf("%s: got the error %v, want %v", call, got, want)
 	}
-	page, err := a.List(t.Context(), []string{"acme"}, nil, "", 10)
-	if err != nil || len(page) != 2 || page[0].ID != ids["b"].ID {
-		t.Errorf("List: %+v, %v", page, err)
-	}
-	if page, _ = a.List(t.Context(), []string{"acme"}, []imports.Status{imports.Done}, page[0].ID, 10); len(page) != 1 || page[0].ID != ids["a"].ID {
-		t.Errorf("second page: %+v", page)
-	}
-	if page, _ = a.List(t.Context(), []string{"acme"}, []imports.Status{imports.Aborted}, "", 10); len(page) > 0 {
-		t.Errorf("aborted imports: %+v", page)
-	}
-	var log bytes.Buffer
-	if err := a.Log(t.Context(), "acme", ids["b"].ID, &log); err != nil || !strings.Contains(log.String(), "failed-to-decode") {
-		t.Errorf("Log: %s, %v", &log, err)
-	}
-	if err := a.Abort(t.Context(), "acme", ids["b"].ID); err != nil {
-		t.Errorf("Abort: %v", err)
-	}
-	if err := a.Abort(t.Context(), "acme", "nothing"); !errors.Is(err, imports.ErrNotFound) {
-		t.Errorf("Abort of an unknown import: %v", err)
-	}
-	if err := a.Log(t.Context(), "acme", "nothing", &log); !errors.Is(err, imports.ErrNotFound) {
-		t.Errorf("Log of an unknown import: %v", err)
+}
+
+// expectImports checks that [Imports.List] has returned the imports with these IDs, in this order.
+func expectImports(t *testing.T, list []imports.Import, err error, want ...string) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("List: %v", err)
 	}
 
-	// While a node is unreachable, an unknown import may be one of its own.
-	delete(nodes, "b")
-	if _, err := a.Get(t.Context(), "acme", ids["b"].ID); err == nil || errors.Is(err, imports.ErrNotFound) {
-		t.Errorf("Get while the node is unreachable: %v", err)
+	var got []string
+	for _, i := range list {
+		got = append(got, i.ID)
 	}
-	if page, err := a.List(t.Context(), []string{"acme"}, nil, "", 10); err != nil || len(page) != 1 {
-		t.Errorf("List without that node: %+v, %v", page, err)
-	}
-	for _, b := range []Peer{{ID: "b", Alive: true}, {ID: "b", Since: time.Now()}} {
-		list.Set(Peer{ID: "a", Alive: true}, b)
-		if _, err := a.List(t.Context(), []string{"acme"}, []imports.Status{imports.Done}, "", 10); !errors.Is(err, imports.ErrAway) {
-			t.Errorf("List of finished imports without %+v: %v", b, err)
-		}
+	if !slices.Equal(got, want) {
+		t.Fatalf("got the imports %q, want %q", got, want)
 	}
 }
 
 func TestValuesMayBeLargerThanAFrameOfData(t *testing.T) {
 	want := strings.Repeat("x", 3*maxFrame)
 	nodes := importNodes{"a": handle(func(context.Context, importRequest, io.Writer) (any, error) { return want, nil })}
-	if got, err := ask[string](t.Context(), nodes, "a", PathImports, importRequest{}, io.Discard); err != nil || got != want {
-		t.Errorf("%d bytes, %v; want %d", len(got), err, len(want))
+
+	got, err := ask[string](t.Context(), nodes, "a", PathImports, importRequest{}, io.Discard)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if n, err := (dataWriter{io.Discard}).Write([]byte(want)); n != len(want) || err != nil {
-		t.Errorf("%d bytes of data written, %v", n, err)
+	if got != want {
+		t.Errorf("got a value of %d bytes, want the %d that were sent", len(got), len(want))
+	}
+
+	n, err := dataWriter{io.Discard}.Write([]byte(want))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n != len(want) {
+		t.Errorf("wrote %d bytes of data, want %d", n, len(want))
 	}
 }
 
@@ -163,24 +239,61 @@ func newImportCluster(t *testing.T, running int) (a, b *imports.Manager, stored 
 	}
 }
 
+// interruptImport sends a body whose connection breaks after the text.
+func interruptImport(t *testing.T, m *imports.Manager, q imports.Request, text string) imports.Import {
+	t.Helper()
+	state, err := m.Run(t.Context(), q, imports.NewLines(truncatedReader{strings.NewReader(text)}), acceptAllLines{})
+	if !errors.Is(err, imports.ErrBody) {
+		t.Fatalf("interrupted import: got the error %v, want %v", err, imports.ErrBody)
+	}
+	return state
+}
+
+// completeImport sends a whole body.
+func completeImport(t *testing.T, m *imports.Manager, q imports.Request, text string) imports.Import {
+	t.Helper()
+	state, err := m.Run(t.Context(), q, imports.NewLines(strings.NewReader(text)), acceptAllLines{})
+	if err != nil {
+		t.Fatalf("import of %q: %v", text, err)
+	}
+	return state
+}
+
 func TestRepeatedUploadsToAnotherNodeCountOnce(t *testing.T) {
 	const body = "1\n2\n3\n"
-	for name, key := range map[string]string{"with a key": "k", "without a key": ""} {
+	for name, tt := range map[string]struct {
+		key string
+		// What a third upload does, after the import has finished:
+		wantSameImport bool
+		wantStored     int
+	}{
+		"with a key":    {key: "k", wantSameImport: true, wantStored: 3},
+		"without a key": {key: "", wantSameImport: false, wantStored: 6},
+	} {
 		t.Run(name, func(t *testing.T) {
 			a, b, stored := newImportCluster(t, 0)
-			q := imports.Request{Owner: "acme", Target: "package p", Key: key}
-			first, err := a.Run(t.Context(), q, imports.NewLines(truncatedReader{strings.NewReader(body)}), acceptAllLines{})
-			if !errors.Is(err, imports.ErrBody) {
-				t.Fatal(err)
+			q := imports.Request{Owner: "acme", Target: "package p", Key: tt.key}
+			first := interruptImport(t, a, q, body)
+
+			second := completeImport(t, b, q, body)
+			if second.ID != first.ID {
+				t.Errorf("the second upload has the ID %s, want that of the first, %s", second.ID, first.ID)
 			}
-			second, err := b.Run(t.Context(), q, imports.NewLines(strings.NewReader(body)), acceptAllLines{})
-			if err != nil || second.ID != first.ID || second.Status != imports.Done || stored() != 3 {
-				t.Errorf("%+v, %v; %d events", second, err, stored())
+			if second.Status != imports.Done {
+				t.Errorf("the second upload is %s, want %s", second.Status, imports.Done)
 			}
+			if stored() != 3 {
+				t.Errorf("%d events after the second upload, want 3", stored())
+			}
+
 			// A finished import isn't continued, even on the node where it was interrupted.
-			third, err := a.Run(t.Context(), q, imports.NewLines(strings.NewReader(body)), acceptAllLines{})
-			if same := third.ID == first.ID; err != nil || same != (key != "") || same != (stored() == 3) {
-				t.Errorf("%+v, %v; %d events", third, err, stored())
+			third := completeImport(t, a, q, body)
+			same := third.ID == first.ID
+			if same != tt.wantSameImport {
+				t.Errorf("the third upload has the ID of the first: got %t, want %t", same, tt.wantSameImport)
+			}
+			if stored() != tt.wantStored {
+				t.Errorf("%d events after the third upload, want %d", stored(), tt.wantStored)
 			}
 		})
 	}
@@ -190,31 +303,27 @@ func TestRepeatedUploadsToAnotherNodeCountOnce(t *testing.T) {
 func TestAnotherNodesImportIsRecognizedByAllLines(t *testing.T) {
 	a, b, stored := newImportCluster(t, 0)
 	q := imports.Request{Owner: "acme", Target: "package p"}
-	if _, err := a.Run(t.Context(), q, imports.NewLines(truncatedReader{strings.NewReader("1\n2\n3\n")}), acceptAllLines{}); !errors.Is(err, imports.ErrBody) {
-		t.Fatal(err)
+	interruptImport(t, a, q, "1\n2\n3\n")
+
+	completeImport(t, b, q, "1\nx\n")
+	if stored() != 5 {
+		t.Errorf("%d events after another body with the same first line, want 5: both of its lines are new", stored())
 	}
-	for _, tt := range []struct {
-		body   string
-		stored int
-	}{{"1\nx\n", 5}, {"1\n2\n3\n4\n", 6}} {
-		if state, err := b.Run(t.Context(), q, imports.NewLines(strings.NewReader(tt.body)), acceptAllLines{}); err != nil || stored() != tt.stored {
-			t.Errorf("%q: %+v, %v; %d events, want %d", tt.body, state, err, stored(), tt.stored)
-		}
+
+	completeImport(t, b, q, "1\n2\n3\n4\n")
+	if stored() != 6 {
+		t.Errorf("%d events after the whole first body, want 6: only its last line is new", stored())
 	}
 }
 
 func TestUnknownImportsWaitForNodesThatMayKnowThem(t *testing.T) {
-	nodes, list := importNodes{}, newList()
-	open := func(id string) *imports.Manager {
-		m, err := imports.Open(imports.Options{Dir: t.TempDir(), Store: func(context.Context, []*event.Event) error { return nil }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes[id] = ImportHandlers(m)[PathImports]
-		m.Join(&Imports{Own: m, Self: id, Peers: list, Caller: nodes})
-		return m
+	a, err := imports.Open(imports.Options{Dir: t.TempDir(), Store: discardEvents})
+	if err != nil {
+		t.Fatal(err)
 	}
-	a := open("a")
+	list := newList()
+	a.Join(&Imports{Own: a, Self: "a", Peers: list, Caller: importNodes{}})
+
 	run := func(key string, continues ...string) error {
 		q := imports.Request{Owner: "acme", Target: "package p", Key: key, Continues: continues}
 		_, err := a.Run(t.Context(), q, imports.NewLines(strings.NewReader("1\n2\n")), acceptAllLines{})
@@ -223,28 +332,24 @@ func TestUnknownImportsWaitForNodesThatMayKnowThem(t *testing.T) {
 	if err := run("known"); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, tt := range map[string]struct {
 		peer Peer
-		away bool
+		want error // for a body that the peer may know
 	}{
-		"restarting":     {Peer{ID: "b", Since: time.Now()}, true},
-		"off":            {Peer{ID: "b", Since: time.Now().Add(-awaited)}, false},
-		"not responding": {Peer{ID: "b", Alive: true}, true},
-		"left":           {Peer{ID: "b", Left: true}, false},
-		"removed":        {Peer{ID: "b", Removed: true}, false},
+		"restarting":     {peer: Peer{ID: "b", Since: time.Now()}, want: imports.ErrAway},
+		"off":            {peer: Peer{ID: "b", Since: time.Now().Add(-restartWait)}},
+		"not responding": {peer: Peer{ID: "b", Alive: true}, want: imports.ErrAway},
+		"left":           {peer: Peer{ID: "b", Left: true}},
+		"removed":        {peer: Peer{ID: "b", Removed: true}},
 	} {
-		list.Set(Peer{ID: "a", Alive: true}, tt.peer)
-		for _, key := range []string{"", "new " + name} {
-			if err := run(key); errors.Is(err, imports.ErrAway) != tt.away || !tt.away && err != nil {
-				t.Errorf("while a node is %s, with the key %q: %v", name, key, err)
-			}
-		}
-		if err := run("grown "+name, "known"); errors.Is(err, imports.ErrAway) != tt.away || !tt.away && err != nil {
-			t.Errorf("while a node is %s, with a log that has grown: %v", name, err) // that node may know more of it
-		}
-		if err := run("known"); err != nil {
-			t.Errorf("known import while a node is %s: %v", name, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			list.Set(Peer{ID: "a", Alive: true}, tt.peer)
+			expectImportError(t, "without a key", run(""), tt.want)
+			expectImportError(t, "with a new key", run("new "+name), tt.want)
+			expectImportError(t, "a log that has grown", run("grown "+name, "known"), tt.want) // the peer may know more of it
+			expectImportError(t, "a finished import", run("known"), nil)
+		})
 	}
 }
 
@@ -259,20 +364,17 @@ func TestImportLimitAppliesToTheCluster(t *testing.T) {
 	if _, err := w.Write([]byte("1\n")); err != nil { // it is running once it reads
 		t.Fatal(err)
 	}
+
 	other := func() error {
 		_, err := b.Run(t.Context(), imports.Request{Owner: "acme"}, imports.NewLines(strings.NewReader("x\n")), acceptAllLines{})
 		return err
 	}
-	if err := other(); !errors.Is(err, imports.ErrTooMany) {
-		t.Errorf("while an import runs on another node: %v", err)
-	}
+	expectImportError(t, "while an import runs on another node", other(), imports.ErrTooMany)
 	w.Close()
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if err := other(); err != nil {
-		t.Errorf("after that import ended: %v", err)
-	}
+	expectImportError(t, "after that import ended", other(), nil)
 }
 
 // An import that was continued on another node is known to both.
@@ -289,6 +391,7 @@ func TestAnswersOfNodesAboutImportsAreCombined(t *testing.T) {
 			return map[string]any{"running": 2, "get": i, "list": []imports.Import{i}}[in.Method], nil
 		})
 	}
+
 	own, err := imports.Open(imports.Options{Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
@@ -297,10 +400,27 @@ func TestAnswersOfNodesAboutImportsAreCombined(t *testing.T) {
 		"a": node(map[string]imports.Import{"acme": state("x", 3, 4), "former": state("y", 2, 2)}),
 		"b": node(map[string]imports.Import{"acme": state("x", 3, 5), "former": state("z", 1, 1)}),
 	}}
-	if i, err := m.Get(t.Context(), "acme", "x"); err != nil || i.Lines != 5 || m.Running(t.Context(), time.Now()) != 4 {
-		t.Errorf("got %+v, %v, and %d running", i, err, m.Running(t.Context(), time.Now()))
-	}
-	if list, err := m.List(t.Context(), []string{"acme", "former"}, nil, "", 2); err != nil || len(list) != 2 || list[0].Lines != 5 || list[1].ID != "y" {
-		t.Errorf("got the list %+v, %v", list, err)
-	}
+
+	t.Run("get returns the later state", func(t *testing.T) {
+		i, err := m.Get(t.Context(), "acme", "x")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i.Lines != 5 {
+			t.Errorf("got %d lines, want the 5 that node b knows of", i.Lines)
+		}
+	})
+	t.Run("running imports are added up", func(t *testing.T) {
+		n := m.Running(t.Context(), time.Now())
+		if n != 4 {
+			t.Errorf("%d imports are running, want 4: two on each node", n)
+		}
+	})
+	t.Run("the list has each import once, under all names of the owner", func(t *testing.T) {
+		list, err := m.List(t.Context(), []string{"acme", "former"}, nil, "", 2)
+		expectImports(t, list, err, "x", "y")
+		if list[0].Lines != 5 {
+			t.Errorf("x has %d lines, want the 5 that node b knows of", list[0].Lines)
+		}
+	})
 }

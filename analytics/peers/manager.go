@@ -56,12 +56,13 @@ type Manager struct {
 	supervisor *suture.Supervisor
 
 	mu      sync.Mutex // guards the fields below
-	readers map[string]*running
+	readers map[string]*runningReader
 	nodes   map[string]Peer // as last seen
 	paused  bool            // no reader runs
 }
 
-type running struct {
+// runningReader is a reader, and what is needed to stop it.
+type runningReader struct {
 	reader *ingest.Reader
 	token  suture.ServiceToken
 }
@@ -69,7 +70,10 @@ type running struct {
 const (
 	dialTimeout = 5 * time.Second
 	// aheadBudget is the number of messages to prefetch from all streams, of up to 90 kB each.
-	aheadBudget, minAhead, maxAhead = 512, 8, 128
+	aheadBudget = 512
+	// Each stream gets its share of the budget, within these limits.
+	minAhead = 8
+	maxAhead = 128
 )
 
 // NewManager returns a manager with a reader for this node's own stream. It adds others when it runs.
@@ -77,18 +81,20 @@ func NewManager(o Options) *Manager {
 	if o.Peers == nil {
 		o.Peers = List{{ID: o.Self, Analytics: o.Store != nil, Alive: true}}
 	}
+
 	m := &Manager{
 		opts:       o,
 		log:        o.Logger.With("component", "peers"),
 		supervisor: suture.New("streams", suture.Spec{FailureBackoff: time.Second}), // the hook is the parent's
-		readers:    map[string]*running{},
+		readers:    map[string]*runningReader{},
 		nodes:      map[string]Peer{},
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if o.Store != nil {
 		o.Owner.AddReader(o.Self)
-		m.read(o.Self)
+		m.startReader(o.Self)
 	}
 	return m
 }
@@ -115,16 +121,21 @@ func (m *Manager) reconcile() {
 	if m.opts.Fault != nil {
 		m.opts.Fault("reconcile")
 	}
+
 	var ended []suture.ServiceToken
 	m.mu.Lock()
 	for _, p := range m.opts.Peers.Nodes() {
 		before := m.nodes[p.ID]
 		m.nodes[p.ID] = p
-		m.expect(p)
+		m.registerReader(p)
 		if m.opts.Store == nil || m.paused {
 			continue
 		}
+
 		r := m.readers[p.ID]
+		hasAddress := m.opts.Shared || p.NATSAddress != ""
+		moved := p.NATSAddress != before.NATSAddress
+		returned := p.Alive && !before.Alive
 		switch {
 		case !p.readable() && p.ID != m.opts.Self:
 			if r != nil {
@@ -132,14 +143,15 @@ func (m *Manager) reconcile() {
 				delete(m.readers, p.ID)
 				m.log.Info("stopped reading a node's events", "peer", p.ID, "left", p.Left, "removed", p.Removed)
 			}
-		case r == nil && (m.opts.Shared || p.NATSAddress != ""):
-			m.read(p.ID)
+		case r == nil && hasAddress:
+			m.startReader(p.ID)
 			m.log.Info("reading a node's events", "peer", p.ID)
-		case r != nil && (p.NATSAddress != before.NATSAddress || p.Alive && !before.Alive):
+		case r != nil && (moved || returned):
 			r.reader.Wake()
 		}
 	}
 	m.mu.Unlock()
+
 	for _, token := range ended {
 		if err := m.supervisor.Remove(token); err != nil {
 			m.log.Warn("cannot stop reading a node's events", "err", err)
@@ -164,11 +176,13 @@ func (m *Manager) Pause(ctx context.Context) (resume func(), err error) {
 		tokens = append(tokens, r.token)
 	}
 	m.mu.Unlock()
+
 	for _, token := range tokens {
 		if rerr := m.supervisor.RemoveAndWait(token, stopTime); rerr != nil {
 			err = fmt.Errorf("stop a reader: %w", rerr)
 		}
 	}
+
 	release := m.opts.Store.Hold()
 	resume = func() {
 		release()
@@ -176,9 +190,10 @@ func (m *Manager) Pause(ctx context.Context) (resume func(), err error) {
 		defer m.mu.Unlock()
 		m.paused = false
 		for node := range m.readers {
-			m.read(node)
+			m.startReader(node)
 		}
 	}
+
 	if err == nil {
 		err = ctx.Err()
 	}
@@ -189,8 +204,9 @@ func (m *Manager) Pause(ctx context.Context) (resume func(), err error) {
 	return resume, nil
 }
 
-// expect tells this node's spool whether a node reads it. The caller holds mu.
-func (m *Manager) expect(p Peer) {
+// registerReader tells this node's spool whether a node reads it. The spool keeps messages for its readers, so a node
+// that is merely down stays registered. The caller holds mu.
+func (m *Manager) registerReader(p Peer) {
 	switch {
 	case p.ID == m.opts.Self:
 		if m.opts.Store == nil {
@@ -208,15 +224,21 @@ func (m *Manager) expect(p Peer) {
 	}
 }
 
-// read starts a reader. The caller holds mu.
-func (m *Manager) read(node string) {
+// startReader starts a reader of a node's stream. The caller holds mu.
+func (m *Manager) startReader(node string) {
+	share := aheadBudget / (len(m.readers) + 1)
 	o := ingest.Options{
-		Node: node, Stream: spool.StreamName(node), Reader: m.opts.Self, Retention: cmp.Or(m.opts.Retention, spool.Forever),
-		Connect: func() (*nats.Conn, error) { return m.connect(node) },
-		Writer:  m.opts.Store,
-		Feed:    m.opts.Feed,
-		Ahead:   max(minAhead, min(maxAhead, aheadBudget/(len(m.readers)+1))),
-		Logger:  m.opts.Logger, Metrics: m.opts.Metrics, Fault: m.opts.Fault,
+		Node:      node,
+		Stream:    spool.StreamName(node),
+		Reader:    m.opts.Self,
+		Retention: cmp.Or(m.opts.Retention, spool.Forever),
+		Connect:   func() (*nats.Conn, error) { return m.connect(node) },
+		Writer:    m.opts.Store,
+		Feed:      m.opts.Feed,
+		Ahead:     max(minAhead, min(maxAhead, share)),
+		Logger:    m.opts.Logger,
+		Metrics:   m.opts.Metrics,
+		Fault:     m.opts.Fault,
 	}
 	if node != m.opts.Self {
 		o.Logger = o.Logger.With("peer", node)
@@ -224,8 +246,10 @@ func (m *Manager) read(node string) {
 	if m.opts.Gaps != nil {
 		o.Gap = m.opts.Gaps.Add
 	}
+
 	r := ingest.New(o)
-	m.readers[node] = &running{r, m.supervisor.Add(r)}
+	token := m.supervisor.Add(r)
+	m.readers[node] = &runningReader{reader: r, token: token}
 }
 
 // connect opens a connection to the current address of a node's stream.
@@ -233,14 +257,20 @@ func (m *Manager) connect(node string) (*nats.Conn, error) {
 	if node == m.opts.Self || m.opts.Shared {
 		return m.opts.Owner.Connect("ingest " + m.opts.Self)
 	}
+
 	m.mu.Lock()
 	address := m.nodes[node].NATSAddress
 	m.mu.Unlock()
 	if address == "" || m.opts.TLS == nil {
 		return nil, fmt.Errorf("%w: %s", ErrNoAddress, node)
 	}
-	return nats.Connect("tls://"+address, nats.TLSHandshakeFirst(), nats.Secure(m.opts.TLS(node)),
-		nats.NoReconnect(), nats.Timeout(dialTimeout), nats.Name("ingest "+m.opts.Self),
+
+	return nats.Connect("tls://"+address,
+		nats.TLSHandshakeFirst(),
+		nats.Secure(m.opts.TLS(node)),
+		nats.NoReconnect(),
+		nats.Timeout(dialTimeout),
+		nats.Name("ingest "+m.opts.Self),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
 			m.log.Debug("nats connection", "peer", node, "err", err)
 		}))
@@ -250,10 +280,12 @@ func (m *Manager) connect(node string) (*nats.Conn, error) {
 func (m *Manager) Streams() []ingest.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	list := make([]ingest.Status, 0, len(m.readers))
 	for _, r := range m.readers {
 		list = append(list, r.reader.Status())
 	}
+
 	slices.SortFunc(list, func(a, b ingest.Status) int {
 		if a.Node == m.opts.Self {
 			return -1
@@ -271,6 +303,7 @@ func (m *Manager) streamInfo(ctx context.Context, node string) (*jetstream.Strea
 		return nil, err
 	}
 	defer conn.Close()
+
 	js, err := jetstream.New(conn)
 	if err != nil {
 		return nil, err

@@ -52,6 +52,16 @@ func (p Peer) gone() bool { return p.Left || p.Removed }
 // readable reports whether the node's stream is to be read.
 func (p Peer) readable() bool { return !p.Removed && (!p.Left || p.Alive) }
 
+// findPeer returns the node with an ID.
+func findPeer(nodes []Peer, id string) (_ Peer, ok bool) {
+	for _, p := range nodes {
+		if p.ID == id {
+			return p, true
+		}
+	}
+	return Peer{}, false
+}
+
 // Peers lists the nodes of the cluster. It is safe for concurrent use.
 type Peers interface {
 	// Nodes returns the known nodes, including this one and those that left or were removed. If a
@@ -91,33 +101,42 @@ func HasComplete(nodes []Peer, self string) bool {
 // complete before the others, then those of the same region, then by round-trip time,
 // those not measured last. The others serve when the first fails.
 func Nearest(nodes []Peer, self string) []Peer {
-	region := ""
-	for _, p := range nodes {
-		if p.ID == self {
-			region = p.Region
-		}
-	}
 	var list []Peer
 	for _, p := range nodes {
-		if p.ID != self && p.Analytics && p.Alive && !p.gone() {
+		storeRuns := p.Analytics && p.Alive
+		if p.ID != self && storeRuns && !p.gone() {
 			list = append(list, p)
 		}
 	}
-	rank := func(p Peer) []int64 {
-		r := []int64{1, 1, int64(p.RTT)}
-		if p.Complete {
-			r[0] = 0
-		}
-		if p.Region == region {
-			r[1] = 0
-		}
-		if p.RTT <= 0 {
-			r[2] = math.MaxInt64
-		}
-		return r
-	}
+
+	own, _ := findPeer(nodes, self)
 	slices.SortFunc(list, func(a, b Peer) int {
-		return cmp.Or(slices.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(
+			trueFirst(a.Complete, b.Complete),
+			trueFirst(a.Region == own.Region, b.Region == own.Region),
+			cmp.Compare(a.distance(), b.distance()),
+			cmp.Compare(a.ID, b.ID),
+		)
 	})
 	return list
+}
+
+// distance returns the round-trip time, or the longest possible one if it wasn't measured.
+func (p Peer) distance() time.Duration {
+	if p.RTT <= 0 {
+		return math.MaxInt64
+	}
+	return p.RTT
+}
+
+// trueFirst is a comparison that sorts true before false.
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	default:
+		return 1
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
 
 	"github.com/google/uuid"
@@ -36,7 +35,8 @@ type RecordedStream struct {
 func (s RecordedStream) Unread(positions []store.Position) uint64 {
 	stored := map[[16]byte]uint64{}
 	for _, p := range positions {
-		if id, err := uuid.Parse(p.Incarnation); err == nil && p.Node == s.Node {
+		id, err := uuid.Parse(p.Incarnation)
+		if err == nil && p.Node == s.Node {
 			stored[id] = p.Sequence
 		}
 	}
@@ -48,6 +48,7 @@ func (s RecordedStream) Unread(positions []store.Position) uint64 {
 func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
 	defer cancel()
+
 	var mu sync.Mutex // guards all
 	var looking sync.WaitGroup
 	for _, p := range m.opts.Peers.Nodes() {
@@ -56,6 +57,7 @@ func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
 		}
 		looking.Go(func() {
 			s, err := m.RecordedBy(ctx, p.ID)
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -79,39 +81,25 @@ func (m *Manager) RecordedBy(ctx context.Context, node string) (RecordedStream, 
 	if err != nil {
 		return RecordedStream{}, err
 	}
+
 	segments, err := spool.Segments(info.Config.Metadata)
-	return RecordedStream{node, segments, info.State.FirstSeq, info.State.LastSeq}, err
+	return RecordedStream{
+		Node:     node,
+		Segments: segments,
+		First:    info.State.FirstSeq,
+		Last:     info.State.LastSeq,
+	}, err
 }
 
 // Missing describes what a store with these positions hasn't read of it yet, or returns "".
 func (r *Recorded) Missing(positions []store.Position) string {
 	for _, s := range r.Streams {
-		if n := s.Unread(positions); n > 0 {
+		n := s.Unread(positions)
+		if n > 0 {
 			return fmt.Sprintf("%s of events of node %s, not stored yet", text.Count(n, "batch", "batches"), s.Node)
 		}
 	}
 	return ""
-}
-
-// positionsRequest asks for the [Coverage] of the store that answers other queries.
-type positionsRequest struct{}
-
-func (positionsRequest) path() string { return PathPositions }
-
-func (positionsRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any, error) {
-	return own.Coverage(ctx)
-}
-
-// Stored returns which events exports have now.
-func (r RemoteExports) Stored(ctx context.Context) (Coverage, error) {
-	return answer[Coverage](ctx, r.Remote, io.Discard, positionsRequest{})
-}
-
-// With returns exports that only stores with all these events write. Each export may come from another node,
-// because the one that was asked first can crash. Nodes of released versions don't compare.
-func (r RemoteExports) With(events Recorded) RemoteExports {
-	r.events = &events
-	return r
 }
 
 // check returns a [store.ErrUnavailable] if a store lacks some of the events, so that another node is asked.
@@ -120,12 +108,14 @@ func (r *Recorded) check(ctx context.Context, own *Queries) error {
 	if err != nil {
 		return err
 	}
+
 	missing := r.Missing(stored.Positions)
 	for _, g := range stored.Gaps {
 		if len(without(g, r.Gaps)) > 0 {
 			missing = "events of node " + g.Node
 		}
 	}
+
 	if missing != "" {
 		return fmt.Errorf("%w: this node lacks %s", store.ErrUnavailable, missing)
 	}

@@ -19,11 +19,15 @@ func (m *Manager) Longer(store string) []string { return m.opts.Owner.Longer(sto
 
 // Awaited returns "" if a store's position proves that the events in a leaving node's spool are kept. Otherwise, it
 // returns the name of a remaining member with a longer retention. longer is the store's [Coverage.Longer].
+//
+// A keeps a year, B a month, and the spool of C has imported events of last spring. B reads them and drops them. If C
+// left on the strength of B's position, A would never get them.
 func (m *Manager) Awaited(store string, longer []string, leaving string) string {
 	nodes := m.opts.Peers.Nodes()
 	for _, id := range slices.Concat(longer, m.Longer(store)) {
-		if i := slices.IndexFunc(nodes, func(p Peer) bool { return p.ID == id && !p.gone() }); i >= 0 && id != leaving {
-			return nodes[i].label()
+		p, listed := findPeer(nodes, id)
+		if listed && !p.gone() && id != leaving {
+			return p.label()
 		}
 	}
 	return ""
@@ -49,28 +53,43 @@ func longestFirst(a, b Other) int {
 
 // checkLastResort returns an error if a store has a shorter retention than ours, and a member may have events that a
 // copy of it would skip. reading is true if our readers are still getting such events from streams.
+//
+// We keep a year, and B a month. A copy of B moves our positions past messages whose events B has deleted. From then on
+// our readers skip these messages, although a stream may still have them. So we first get all that we can elsewhere.
 func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, others []Other, streams []ingest.Status) (reading bool, err error) {
 	if !ours.keepsLonger(from.Coverage) {
 		return false, nil
 	}
+
+	// All other stores must answer.
 	const unreachable = "it has a shorter --retention, and node %s, which may have older events, is not responding; start or remove that node"
-	if name := c.silent(nodes, append([]Other{from}, others...)); name != "" {
-		return false, fmt.Errorf(unreachable, name)
+	silent := c.silentMember(nodes, append([]Other{from}, others...))
+	if silent != "" {
+		return false, fmt.Errorf(unreachable, silent)
 	}
-	for _, o := range others {
-		if o.ID == from.ID || longestFirst(o, from) >= 0 || !o.keepsLonger(from.Coverage) {
+
+	// Those with a longer retention are copied first.
+	abandoned := func(node string) bool { return c.streamAbandoned(nodes, node) }
+	for _, other := range others {
+		isBetter := other.ID != from.ID && longestFirst(other, from) < 0 && other.keepsLonger(from.Coverage)
+		if !isBetter {
 			continue
 		}
-		if reason, _ := needs(ours, o.Coverage, streams, func(node string) bool { return c.gone(nodes, node) }); reason != "" {
-			return false, fmt.Errorf("it has a shorter --retention than node %s, which must be copied first", o.label())
+		reason, _ := needsCopy(ours, other.Coverage, streams, abandoned)
+		if reason != "" {
+			return false, fmt.Errorf("it has a shorter --retention than node %s, which must be copied first", other.label())
 		}
 	}
+
+	// What the streams of members still have is read from there.
 	for _, missing := range ours.missing(from.Coverage) {
-		for _, g := range without(missing, ours.Gaps) {
-			if i := openStream(streams, g.Node); i >= 0 {
-				reading = reading || willRead(streams[i], g)
-			} else if i := slices.IndexFunc(nodes, func(p Peer) bool { return p.ID == g.Node && p.readable() }); i >= 0 {
-				return false, fmt.Errorf(unreachable, nodes[i].label())
+		for _, unread := range without(missing, ours.Gaps) {
+			if stream, ok := openStream(streams, unread.Node); ok {
+				reading = reading || willRead(stream, unread)
+				continue
+			}
+			if p, ok := findPeer(nodes, unread.Node); ok && p.readable() {
+				return false, fmt.Errorf(unreachable, p.label())
 			}
 		}
 	}
@@ -85,8 +104,10 @@ func (c *CatchUp) awaitLastResort(ctx context.Context, from Other) error {
 		if err != nil || !ours.keepsLonger(from.Coverage) {
 			return err
 		}
+
 		others := Survey(ctx, c.opts.Caller, nodes, c.opts.Self)
-		if reading, err := c.checkLastResort(ours, from, nodes, others, streams); !reading {
+		reading, err := c.checkLastResort(ours, from, nodes, others, streams)
+		if !reading {
 			return err
 		}
 		select {

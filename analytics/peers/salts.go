@@ -57,9 +57,10 @@ func (s *Salts) Get(ctx context.Context, month string) ([]byte, error) {
 	if len(voters) == 0 {
 		return nil, enrich.ErrNotJoined
 	}
+
 	var errs []error
 	for _, node := range voters {
-		salt, err := s.from(ctx, node, month)
+		salt, err := s.getFrom(ctx, node, month)
 		if err == nil {
 			return salt, nil
 		}
@@ -68,10 +69,12 @@ func (s *Salts) Get(ctx context.Context, month string) ([]byte, error) {
 	return nil, errors.Join(errs...)
 }
 
-func (s *Salts) from(ctx context.Context, node, month string) ([]byte, error) {
+// getFrom has one voter agree on the month's salt, and returns it.
+func (s *Salts) getFrom(ctx context.Context, node, month string) ([]byte, error) {
 	if node == s.Self {
 		return s.agree(ctx, month)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	r, err := ask[saltResponse](ctx, s.Caller, node, PathSalt, saltRequest{Month: month}, io.Discard)
@@ -81,52 +84,46 @@ func (s *Salts) from(ctx context.Context, node, month string) ([]byte, error) {
 const saltTimeout = 2 * time.Second
 
 // agree returns the month's salt, which it creates if there is none.
+//
+// A and B each propose a salt, and both reach a majority. The catalog accepts only the first hash, that of A. So a
+// proposal proves nothing: each of them reads the catalog again, and B then gets the salt of A from a node that has it.
 func (s *Salts) agree(ctx context.Context, month string) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	voters := s.Voters()
 	if len(voters) == 0 {
 		return nil, enrich.ErrNotJoined
 	}
 	others := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return id == s.Self })
-	for range 3 { // another leader may be faster
+
+	for range 3 {
 		own, _, err := s.Local.Known(month)
 		if err != nil {
 			return nil, err
 		}
 		hash, version := s.Hashes.Hash(month)
-		salt := s.find(month, hash)
+		decided := version > 0
+
+		salt := s.findLocal(month, hash)
 		if salt == nil {
-			nodes := slices.Clone(others)
-			for _, p := range s.Peers.Nodes() {
-				if p.Alive && !p.Removed && p.ID != s.Self && !slices.Contains(nodes, p.ID) {
-					nodes = append(nodes, p.ID)
-				}
-			}
-			found, errs := askAll[saltResponse](ctx, saltTimeout, s.Caller, nodes, PathSaltHeld, saltRequest{Month: month, Hash: hash})
-			for _, r := range found {
-				if len(r.Salt) > 0 && (version == 0 || bytes.Equal(enrich.HashSalt(r.Salt), hash)) {
-					salt = r.Salt
-				}
-			}
-			if salt == nil && version > 0 && len(errs) > 0 {
-				return nil, fmt.Errorf("%w: %w", errNoVoters, errors.Join(errs...)) // one of them may have it
+			salt, err = s.findRemote(ctx, others, month, hash, decided)
+			if err != nil {
+				return nil, err
 			}
 		}
-		switch {
-		case salt != nil && version > 0:
+		if salt != nil && decided {
 			return salt, nil
-		case salt == nil && len(own) > 0:
+		}
+
+		// The catalog has no hash, or no node has its salt any more. Propose one.
+		if salt == nil && len(own) > 0 {
 			salt = own[0] // such as that of a single node that becomes a cluster
-		case salt == nil:
+		} else if salt == nil {
 			salt = enrich.NewSalt()
 		}
-		if err := s.Local.Keep(month, salt); err != nil {
+		if err := s.saveOnMajority(ctx, voters, others, month, salt); err != nil {
 			return nil, err
-		}
-		kept, errs := askAll[struct{}](ctx, saltTimeout, s.Caller, others, PathSaltKeep, saltRequest{Month: month, Salt: salt})
-		if len(voters)-len(others)+len(kept) <= len(voters)/2 {
-			return nil, fmt.Errorf("%w: %w", errNoVoters, errors.Join(errs...))
 		}
 		if err := s.Hashes.SetHash(ctx, month, enrich.HashSalt(salt), version); err != nil {
 			return nil, err
@@ -135,12 +132,55 @@ func (s *Salts) agree(ctx context.Context, month string) ([]byte, error) {
 	return nil, errors.New("the cluster's salt keeps changing")
 }
 
-// find returns this node's salt with the hash. Without a hash, it returns the one that the node
+// findRemote asks the other voters and all live nodes for the month's salt, and returns nil if none has it. If the catalog
+// has decided, only the salt with the hash counts, and it isn't given up while a node that may have it doesn't respond.
+func (s *Salts) findRemote(ctx context.Context, otherVoters []string, month string, hash []byte, decided bool) ([]byte, error) {
+	nodes := slices.Clone(otherVoters)
+	for _, p := range s.Peers.Nodes() {
+		reachable := p.Alive && !p.Removed
+		if reachable && p.ID != s.Self && !slices.Contains(nodes, p.ID) {
+			nodes = append(nodes, p.ID)
+		}
+	}
+
+	var salt []byte
+	found, errs := askAll[saltResponse](ctx, saltTimeout, s.Caller, nodes, PathSaltHeld, saltRequest{Month: month, Hash: hash})
+	for _, r := range found {
+		if len(r.Salt) > 0 && (!decided || bytes.Equal(enrich.HashSalt(r.Salt), hash)) {
+			salt = r.Salt
+		}
+	}
+
+	if salt == nil && decided && len(errs) > 0 {
+		return nil, fmt.Errorf("%w: %w", errNoVoters, errors.Join(errs...))
+	}
+	return salt, nil
+}
+
+// saveOnMajority saves a salt on this node and on the other voters. It returns an error unless most voters then have it.
+func (s *Salts) saveOnMajority(ctx context.Context, voters, otherVoters []string, month string, salt []byte) error {
+	if err := s.Local.Keep(month, salt); err != nil {
+		return err
+	}
+
+	kept, errs := askAll[struct{}](ctx, saltTimeout, s.Caller, otherVoters, PathSaltKeep, saltRequest{Month: month, Salt: salt})
+	ownVote := len(voters) - len(otherVoters) // 0 if this node doesn't vote
+	if ownVote+len(kept) <= len(voters)/2 {
+		return fmt.Errorf("%w: %w", errNoVoters, errors.Join(errs...))
+	}
+	return nil
+}
+
+// findLocal returns this node's salt with the hash. Without a hash, it returns the one that the node
 // uses, if that is the cluster's.
-func (s *Salts) find(month string, hash []byte) []byte {
+func (s *Salts) findLocal(month string, hash []byte) []byte {
 	salts, shared, _ := s.Local.Known(month)
-	for i, salt := range salts {
-		if hash == nil && shared && i == 0 || bytes.Equal(enrich.HashSalt(salt), hash) {
+	if hash == nil && shared && len(salts) > 0 {
+		return salts[0]
+	}
+
+	for _, salt := range salts {
+		if bytes.Equal(enrich.HashSalt(salt), hash) {
 			return salt
 		}
 	}
@@ -155,7 +195,7 @@ func (s *Salts) Handlers() map[string]http.Handler {
 			return saltResponse{salt}, err
 		}),
 		PathSaltHeld: handle(func(_ context.Context, in saltRequest, _ io.Writer) (any, error) {
-			return saltResponse{s.find(in.Month, in.Hash)}, nil
+			return saltResponse{s.findLocal(in.Month, in.Hash)}, nil
 		}),
 		PathSaltKeep: handle(func(_ context.Context, in saltRequest, _ io.Writer) (any, error) {
 			return nil, s.Local.Keep(in.Month, in.Salt)

@@ -30,8 +30,10 @@ func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (
 	if !other.Totals || len(ours.Expired)+len(other.Expired) == 0 {
 		return nil, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
+
 	before := timex.Latest(ours.DeletesUntil, other.DeletesUntil)
 	own, err := c.opts.Store.DayTotals(ctx, before)
 	if err != nil {
@@ -41,13 +43,15 @@ func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (
 	if err != nil {
 		return nil, err
 	}
+
 	theirs := map[int64]store.DayTotal{}
 	for _, t := range list {
 		theirs[t.Day.Unix()] = t
 	}
 	for _, o := range own {
-		if t := theirs[o.Day.Unix()]; o.Expired || t.Expired {
-			pairs = append(pairs, dayPair{o, t})
+		t := theirs[o.Day.Unix()]
+		if o.Expired || t.Expired {
+			pairs = append(pairs, dayPair{ours: o, theirs: t})
 		}
 	}
 	return pairs, nil
@@ -67,28 +71,39 @@ func (c *CatchUp) TotalsAreIn(ctx context.Context, ours Coverage, other Other) b
 
 // needsExpiredDays describes what a copy of another store would add to the days that have expired here, or returns "".
 func (c *CatchUp) needsExpiredDays(ctx context.Context, ours Coverage, other Other) string {
-	if last := c.compared[other.ID]; len(ours.Expired) == 0 || time.Since(last.at) < compareEvery {
+	last := c.compared[other.ID]
+	if len(ours.Expired) == 0 || time.Since(last.at) < compareEvery {
 		return last.reason
 	}
+
 	pairs, err := c.compareDays(ctx, ours, other)
 	if err != nil {
 		c.log.Warn("cannot compare the totals of expired days; retrying later", "peer", other.ID, "err", err)
 	}
+
 	// A store with a longer retention isn't copied for its totals, because the copy would bring all its old rows.
-	reason := gains(pairs, ours.RetainsFrom, !other.outlasts(ours))
-	c.compared[other.ID] = comparison{time.Now(), reason}
+	reason := mergeGain(pairs, ours.RetainsFrom, !other.outlasts(ours))
+	c.compared[other.ID] = comparison{at: time.Now(), reason: reason}
 	return reason
 }
 
-// gains describes what [store.Store.Merge] would take from the other store for days that have expired in ours: rows
+// mergeGain describes what [store.Store.Merge] would take from the other store for days that have expired in ours: rows
 // since retainsFrom, or, if totals is true, greater totals.
-func gains(pairs []dayPair, retainsFrom time.Time, totals bool) string {
+func mergeGain(pairs []dayPair, retainsFrom time.Time, totals bool) string {
 	for _, p := range pairs {
-		switch {
-		case !p.ours.Expired || p.theirs.Day.IsZero() || p.theirs.Events < p.ours.Events:
-		case !p.theirs.Expired && p.ours.Day.After(retainsFrom): // not that day itself, because clocks differ
+		theyHaveAsMany := !p.theirs.Day.IsZero() && p.theirs.Events >= p.ours.Events
+		if !p.ours.Expired || !theyHaveAsMany {
+			continue
+		}
+
+		// We copied the day from a store that had deleted its rows, but would keep them ourselves.
+		retained := p.ours.Day.After(retainsFrom) // not that day itself, because clocks differ
+		if retained && !p.theirs.Expired {
 			return "events of " + p.ours.Day.Format(time.DateOnly)
-		case totals && p.theirs.Events > p.ours.Events:
+		}
+
+		// Late events reached them before the day expired there, and us afterwards.
+		if totals && p.theirs.Events > p.ours.Events {
 			return "late events in the totals of " + p.ours.Day.Format(time.DateOnly)
 		}
 	}

@@ -18,21 +18,21 @@ func TestExpiredDaysAreCopiedOnlyIfThatAddsEvents(t *testing.T) {
 		pair                   dayPair
 		retained, totals, want bool
 	}{
-		"same totals":                      {dayPair{expired(2), expired(2)}, true, true, false},
-		"greater totals":                   {dayPair{expired(1), expired(2)}, false, true, true},
-		"more rows":                        {dayPair{expired(1), rows(2)}, false, true, true},
-		"more rows, by a longer retention": {dayPair{expired(1), rows(2)}, false, false, false},
-		"rows that we would keep":          {dayPair{expired(2), rows(2)}, true, false, true},
-		"rows that we would delete":        {dayPair{expired(2), rows(2)}, false, true, false},
-		"fewer rows than our total":        {dayPair{expired(2), rows(1)}, true, true, false},
-		"they don't have the day":          {dayPair{ours: expired(0)}, true, true, false},
-		"our rows stay":                    {dayPair{rows(1), expired(2)}, true, true, false},
+		"same totals":                      {pair: dayPair{expired(2), expired(2)}, retained: true, totals: true, want: false},
+		"greater totals":                   {pair: dayPair{expired(1), expired(2)}, totals: true, want: true},
+		"more rows":                        {pair: dayPair{expired(1), rows(2)}, totals: true, want: true},
+		"more rows, by a longer retention": {pair: dayPair{expired(1), rows(2)}, want: false},
+		"rows that we would keep":          {pair: dayPair{expired(2), rows(2)}, retained: true, want: true},
+		"rows that we would delete":        {pair: dayPair{expired(2), rows(2)}, totals: true, want: false},
+		"fewer rows than our total":        {pair: dayPair{expired(2), rows(1)}, retained: true, totals: true, want: false},
+		"they don't have the day":          {pair: dayPair{ours: expired(0)}, retained: true, totals: true, want: false},
+		"our rows stay":                    {pair: dayPair{rows(1), expired(2)}, retained: true, totals: true, want: false},
 	} {
 		from := day.AddDate(0, 0, 1)
 		if test.retained {
 			from = time.Time{}
 		}
-		if got := gains([]dayPair{test.pair}, from, test.totals); (got != "") != test.want {
+		if got := mergeGain([]dayPair{test.pair}, from, test.totals); (got != "") != test.want {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}
@@ -49,11 +49,11 @@ func TestTotalsAreComparedForDaysThatExpiredElsewhere(t *testing.T) {
 		theirs       store.DayTotal
 		serves, want bool
 	}{
-		"the same total":   {"a", store.DayTotal{Day: day, Events: 2, Expired: true}, true, true},
-		"a lower total":    {"a", store.DayTotal{Day: day, Events: 1, Expired: true}, true, false},
-		"both have rows":   {"a", store.DayTotal{Day: day, Events: 1}, true, true}, // positions decide
-		"no answer":        {"down", store.DayTotal{}, true, false},
-		"an older version": {"down", store.DayTotal{}, false, true},
+		"the same total":   {node: "a", theirs: store.DayTotal{Day: day, Events: 2, Expired: true}, serves: true, want: true},
+		"a lower total":    {node: "a", theirs: store.DayTotal{Day: day, Events: 1, Expired: true}, serves: true, want: false},
+		"both have rows":   {node: "a", theirs: store.DayTotal{Day: day, Events: 1}, serves: true, want: true}, // positions decide
+		"no answer":        {node: "down", theirs: store.DayTotal{}, serves: true, want: false},
+		"an older version": {node: "down", theirs: store.DayTotal{}, want: true},
 	} {
 		c.opts.Caller = importNodes{"a": handle(func(context.Context, time.Time, io.Writer) (any, error) { return []store.DayTotal{test.theirs}, nil })}
 		other := Other{Peer{ID: test.node}, Coverage{Totals: test.serves, Expired: []store.Period{{}}, DeletesUntil: day.AddDate(0, 0, 1)}}

@@ -1,0 +1,61 @@
+package peers
+
+import (
+	"context"
+	"io"
+
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+)
+
+// Exports writes exports. *exports.Exporter implements it for this node's store.
+type Exports interface {
+	Write(ctx context.Context, w io.Writer, q exports.Query) (exports.Result, error)
+}
+
+type exportRequest struct {
+	exports.Query
+	Events *Recorded `json:"events,omitempty"` // that the store must have
+}
+
+func (exportRequest) path() string { return PathExport }
+
+func (q exportRequest) run(ctx context.Context, own *Queries, w io.Writer) (any, error) {
+	if q.Events != nil {
+		if err := q.Events.check(ctx, own); err != nil {
+			return nil, err
+		}
+	}
+	return own.Exports.Write(ctx, w, q.Query)
+}
+
+// RemoteExports implements [Exports], whose method has the name of another one of [Remote].
+type RemoteExports struct {
+	Remote *Remote
+	events *Recorded // nil: whatever the store has
+}
+
+// Write implements [Exports].
+func (r RemoteExports) Write(ctx context.Context, w io.Writer, q exports.Query) (exports.Result, error) {
+	return answer[exports.Result](ctx, r.Remote, w, exportRequest{q, r.events})
+}
+
+// With returns exports that only stores with all these events write. Each export may come from another node,
+// because the one that was asked first can crash. Nodes of released versions don't compare.
+func (r RemoteExports) With(events Recorded) RemoteExports {
+	r.events = &events
+	return r
+}
+
+// Stored returns which events exports have now.
+func (r RemoteExports) Stored(ctx context.Context) (Coverage, error) {
+	return answer[Coverage](ctx, r.Remote, io.Discard, positionsRequest{})
+}
+
+// positionsRequest asks for the [Coverage] of the store that answers other queries.
+type positionsRequest struct{}
+
+func (positionsRequest) path() string { return PathPositions }
+
+func (positionsRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any, error) {
+	return own.Coverage(ctx)
+}

@@ -1,0 +1,90 @@
+package peers
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+)
+
+// Failure is an error of a handler. On the calling node it wraps the error that the same call
+// would have returned there.
+type Failure struct {
+	Code    string `json:"code"`
+	Message string `json:"message"`
+	is      error
+}
+
+func (f *Failure) Error() string { return f.Message }
+
+func (f *Failure) Unwrap() error { return f.is }
+
+// codes are those of the errors that callers check for.
+var codes = []struct {
+	code string
+	err  error
+}{
+	{"points", report.ErrPoints}, // before the error that it wraps
+	{"query", report.ErrQuery},
+	{"expired", report.ErrExpired},
+	{"memory", report.ErrMemory},
+	{"reports_disabled", report.ErrDisabled},
+	{"sql_disabled", sql.ErrDisabled},
+	{"unavailable", store.ErrUnavailable},
+	{"busy", sql.ErrBusy},
+	{"deadline", sql.ErrDeadline},
+	{"format", sql.ErrFormat},
+	{"export_query", exports.ErrQuery},
+	{"export_busy", exports.ErrBusy},
+	{"exports_disabled", exports.ErrDisabled},
+	{"no_import", imports.ErrNotFound},
+}
+
+// failureOf returns the form in which an error is sent.
+func failureOf(err error) *Failure {
+	if known, ok := errors.AsType[*Failure](err); ok {
+		return known
+	}
+	return &Failure{Code: codeOf(err), Message: err.Error()}
+}
+
+// codeOf returns the [Failure.Code] of an error.
+func codeOf(err error) string {
+	switch {
+	case errors.As(err, new(*sql.Refused)):
+		return "refused"
+	case errors.As(err, new(*sql.Failed)):
+		return "failed"
+	}
+
+	for _, c := range codes {
+		if errors.Is(err, c.err) {
+			return c.code
+		}
+	}
+	return "internal"
+}
+
+// resolve finds the error that a received failure stands for.
+func (f *Failure) resolve() *Failure {
+	switch f.Code {
+	case "refused":
+		f.is = &sql.Refused{Reason: strings.TrimPrefix(f.Message, "refused: ")}
+	case "failed":
+		f.is = &sql.Failed{Err: errors.New(f.Message)}
+	}
+	for _, c := range codes {
+		if c.code == f.Code {
+			f.is = c.err
+		}
+	}
+	return f
+}
+
+func unknownMethod(name string) error {
+	return &Failure{Code: "unknown", Message: "this node doesn't support " + name}
+}

@@ -1,0 +1,203 @@
+package peers
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+)
+
+// Reports returns statistics. *report.Reader implements it for this node's store.
+type Reports interface {
+	Totals(ctx context.Context, q report.Query) (report.Totals, error)
+	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
+	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
+	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)
+	Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error)
+	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
+	Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error)
+	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
+	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
+	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
+	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
+	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
+	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
+	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
+	Pulled(ctx context.Context, q report.Query, limit int) (map[string][]report.Pulled, error)
+	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
+}
+
+// reportRequest is a call of a method of [Reports].
+type reportRequest struct {
+	Method  string           `json:"method"`
+	Query   report.Query     `json:"query"`
+	Zone    string           `json:"zone"` // of the query, whose own can't be encoded
+	Step    report.Bucket    `json:"step"`
+	By      report.Dimension `json:"by"`
+	Limit   int              `json:"limit"`
+	Columns []string         `json:"columns,omitempty"`
+	Before  report.Cursor    `json:"before,omitzero"`
+
+	// Of changes: the earlier period, and the dimensions.
+	From  time.Time          `json:"from,omitzero"`
+	To    time.Time          `json:"to,omitzero"`
+	Lists []report.Dimension `json:"lists,omitempty"`
+
+	Period report.Span `json:"period,omitzero"` // of days, which also have the fields of changes
+
+	Pair [2]report.Dimension `json:"pair,omitzero"`
+}
+
+func (reportRequest) path() string { return PathReport }
+
+func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any, error) {
+	r := own.Reports
+	switch q.Method {
+	case "totals":
+		return r.Totals(ctx, q.Query)
+	case "series":
+		return r.Series(ctx, q.Query, q.Step)
+	case "top":
+		return r.Top(ctx, q.Query, q.By, q.Limit)
+	case "changes":
+		return r.Changes(ctx, q.Query, q.From, q.To, q.Lists, q.Limit)
+	case "latest":
+		return r.Latest(ctx, q.Query, q.Limit)
+	case "breakdown":
+		return r.Breakdown(ctx, q.Query, q.By, q.Limit)
+	case "pairs":
+		return r.Pairs(ctx, q.Query, q.Pair, q.Limit)
+	case "coverage":
+		return r.Coverage(ctx, q.Query)
+	case "stack":
+		return r.Stack(ctx, q.Query, q.Step, q.By, q.Limit)
+	case "days":
+		return r.Days(ctx, q.Query, report.Span{From: q.From, To: q.To}, q.Period, q.Lists)
+	case "installations":
+		return r.Installations(ctx, q.Query, q.Step)
+	case "failures":
+		return r.Failures(ctx, q.Query, q.Limit)
+	case "redirects":
+		return r.Redirects(ctx, q.Query, q.Limit)
+	case "pulled":
+		return r.Pulled(ctx, q.Query, q.Limit)
+	case "backlog":
+		return r.Backlog(ctx, q.Query)
+	case "events":
+		return r.Events(ctx, q.Query, q.Columns, q.Before, q.Limit)
+	}
+	return nil, unknownMethod(q.Method)
+}
+
+func askReport[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, error) {
+	q.Zone = q.Query.Zone.String()
+	return answer[Out](ctx, r, io.Discard, q)
+}
+
+// Totals implements [Reports].
+func (r *Remote) Totals(ctx context.Context, q report.Query) (report.Totals, error) {
+	return askReport[report.Totals](ctx, r, reportRequest{Method: "totals", Query: q})
+}
+
+// Series implements [Reports].
+func (r *Remote) Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
+	points, err := askReport[[]report.Point](ctx, r, reportRequest{Method: "series", Query: q, Step: step})
+	inZone(points, q.Zone)
+	return points, err
+}
+
+// inZone restores the zone of points, because an encoded time has only its offset.
+func inZone(points []report.Point, zone *time.Location) {
+	for i := range points {
+		if zone != nil {
+			points[i].Time = points[i].Time.In(zone)
+		}
+	}
+}
+
+// Top implements [Reports].
+func (r *Remote) Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
+	return askReport[[]report.Row](ctx, r, reportRequest{Method: "top", Query: q, By: by, Limit: limit})
+}
+
+// Changes implements [Reports].
+func (r *Remote) Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error) {
+	return askReport[map[report.Dimension]report.Changes](ctx, r, reportRequest{
+		Method: "changes",
+		Query:  q,
+		From:   from,
+		To:     to,
+		Lists:  by,
+		Limit:  limit,
+	})
+}
+
+// Latest implements [Reports].
+func (r *Remote) Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error) {
+	return askReport[[]report.Latest](ctx, r, reportRequest{Method: "latest", Query: q, Limit: limit})
+}
+
+// Breakdown implements [Reports].
+func (r *Remote) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
+	return askReport[[]report.Part](ctx, r, reportRequest{Method: "breakdown", Query: q, By: by, Limit: limit})
+}
+
+// Pairs implements [Reports].
+func (r *Remote) Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error) {
+	return askReport[[]report.Pair](ctx, r, reportRequest{Method: "pairs", Query: q, Pair: by, Limit: limit})
+}
+
+// Coverage implements [Reports].
+func (r *Remote) Coverage(ctx context.Context, q report.Query) (report.Coverage, error) {
+	return askReport[report.Coverage](ctx, r, reportRequest{Method: "coverage", Query: q})
+}
+
+// Stack implements [Reports].
+func (r *Remote) Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {
+	return askReport[[]report.ValueSeries](ctx, r, reportRequest{Method: "stack", Query: q, Step: step, By: by, Limit: limit})
+}
+
+// Days implements [Reports].
+func (r *Remote) Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error) {
+	return askReport[[]report.Daily](ctx, r, reportRequest{
+		Method: "days",
+		Query:  q,
+		From:   before.From,
+		To:     before.To,
+		Period: period,
+		Lists:  by,
+	})
+}
+
+// Installations implements [Reports].
+func (r *Remote) Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error) {
+	found, err := askReport[report.Installations](ctx, r, reportRequest{Method: "installations", Query: q, Step: step})
+	inZone(found.Points, q.Zone)
+	return found, err
+}
+
+// Failures implements [Reports].
+func (r *Remote) Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error) {
+	return askReport[[]report.Failure](ctx, r, reportRequest{Method: "failures", Query: q, Limit: limit})
+}
+
+// Redirects implements [Reports].
+func (r *Remote) Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error) {
+	return askReport[[]report.Redirect](ctx, r, reportRequest{Method: "redirects", Query: q, Limit: limit})
+}
+
+// Pulled implements [Reports].
+func (r *Remote) Pulled(ctx context.Context, q report.Query, limit int) (map[string][]report.Pulled, error) {
+	return askReport[map[string][]report.Pulled](ctx, r, reportRequest{Method: "pulled", Query: q, Limit: limit})
+}
+
+// Backlog implements [Reports].
+func (r *Remote) Backlog(ctx context.Context, q report.Query) (report.Backlog, error) {
+	return askReport[report.Backlog](ctx, r, reportRequest{Method: "backlog", Query: q})
+}
+
+// Events implements [Reports].
+func (r *Remote) Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
+	return askReport[[]report.Event](ctx, r, reportRequest{Method: "events", Query: q, Columns: columns, Before: before, Limit: limit})
+}

@@ -1,0 +1,83 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Other is the store of another node.
+type Other struct {
+	Peer
+	Coverage
+}
+
+// surveyTimeout is the timeout of requests for the coverage or totals of other stores.
+const surveyTimeout = 10 * time.Second
+
+// Survey asks the live analytics nodes other than self what they have, and returns those that answer, nearest first.
+func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) (list []Other) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+
+	nearest := Nearest(nodes, self)
+	answers := make([]Coverage, len(nearest))
+	errs := make([]error, len(nearest))
+	var calls sync.WaitGroup
+	for i, p := range nearest {
+		calls.Go(func() {
+			answers[i], errs[i] = ask[Coverage](ctx, caller, p.ID, PathPositions, nil, io.Discard)
+		})
+	}
+	calls.Wait()
+
+	for i, p := range nearest {
+		if errs[i] == nil {
+			list = append(list, Other{Peer: p, Coverage: answers[i]})
+		}
+	}
+	return list
+}
+
+// silentMember returns the name of a member that may have a store and isn't among those that answered, or "".
+func (c *CatchUp) silentMember(nodes []Peer, answered []Other) string {
+	for _, p := range nodes {
+		if p.ID == c.opts.Self || p.gone() {
+			continue
+		}
+
+		neverAnnounced := !p.Alive && p.NATSAddress == ""
+		mayHaveStore := p.Analytics || neverAnnounced
+		hasAnswered := slices.ContainsFunc(answered, func(o Other) bool { return o.ID == p.ID })
+		if mayHaveStore && !hasAnswered {
+			return p.label()
+		}
+	}
+	return ""
+}
+
+// Coverage returns which events this node's store has.
+func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
+	s, now := c.opts.Store, time.Now()
+
+	// Positions first: a gap is saved before they pass it.
+	ours.Positions, err = s.Positions(ctx)
+	if err != nil {
+		return ours, err
+	}
+	ours.Gaps = c.opts.Gaps.List()
+	ours.Partial = s.Partial()
+
+	ours.DeletesUntil = s.DeletesUntil(now)
+	ours.RetainsFrom = s.RetainsFrom(now)
+	ours.Totals = true
+	ours.Longer = c.opts.Manager.Longer(c.opts.Self)
+	ours.Expired, _ = s.ExpiredPeriods() // the database was open just now
+
+	since, err := s.KeptSince(ctx, now)
+	ours.KeptSince = cmp.Or(since, now)
+	return ours, err
+}
