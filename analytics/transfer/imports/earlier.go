@@ -10,7 +10,8 @@ import (
 )
 
 // The states of earlier releases have no marks. Their spans only name the series of the first lines. Such a state is
-// followed on the evidence that its release asked for, and the run then saves one with marks.
+// followed after the checks that its release made: of the key, the first record and the tags. The run then saves a state
+// with marks.
 
 func (i *Import) series() string { return cmp.Or(i.Series, i.ID) }
 
@@ -27,6 +28,7 @@ func (i *Match) earlierSpans(lines int64, again bool) []Span {
 	if !again {
 		return []Span{{Lines: lines, Imported: i.Imported, Failed: i.Failed}}
 	}
+
 	spans := []Span{{Lines: min(i.Settled, lines)}}
 	for _, s := range append(slices.Clone(i.Spans), Span{Series: i.series(), Lines: lines}) {
 		spans = append(spans, Span{Series: s.Series, Lines: min(s.Lines, lines), Pending: true})
@@ -36,8 +38,12 @@ func (i *Match) earlierSpans(lines int64, again bool) []Span {
 
 // tookOver reports whether i has finished the lines of an interrupted import.
 func (i *Match) tookOver(other *Match) bool {
-	shares := func(s Span) bool { return s.Series == other.series() && s.Lines > other.From }
-	return i.Status == Done && i.UpdatedAt.After(other.UpdatedAt) && (i.series() == other.series() || slices.ContainsFunc(i.Spans, shares))
+	finishedLater := i.Status == Done && i.UpdatedAt.After(other.UpdatedAt)
+	sameSeries := i.series() == other.series()
+	sharesLines := slices.ContainsFunc(i.Spans, func(s Span) bool {
+		return s.Series == other.series() && s.Lines > other.From
+	})
+	return finishedLater && (sameSeries || sharesLines)
 }
 
 // hasTags reports whether the next records have an import's tags. Each is 16 bits of a keyed hash of one of the first
@@ -49,14 +55,18 @@ func (r *run) hasTags(i *Match) (bool, error) {
 		next, err := r.body.peek(at)
 		if errors.Is(err, io.EOF) {
 			return false, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return false, err
 		}
-		var gap []byte
+
+		var gap []byte // the line number is hashed only after empty lines
 		if next.line != line+1 {
 			gap = binary.BigEndian.AppendUint64(nil, uint64(next.line))
 		}
-		sum, line, size = keyedHash(i.Key, sum, next.text, gap), next.line, size+len(next.text)
+		sum = keyedHash(i.Key, sum, next.text, gap)
+		line = next.line
+		size += len(next.text)
 		if !bytes.HasPrefix(i.Tags[at*tagSize:], sum[:tagSize]) {
 			return false, nil
 		}
@@ -67,30 +77,37 @@ func (r *run) hasTags(i *Match) (bool, error) {
 // takeOverEarlier returns the spans of an interrupted import that passed [run.hasTags]. No line is skipped.
 func (r *run) takeOverEarlier(i *Match) []Span {
 	lines := i.end()
-	if tags := len(i.Tags) / tagSize; tags > 0 && tags < headRecords && tags <= len(r.body.ahead) {
-		lines = r.body.ahead[tags-1].line // it has read no others
+	tags := len(i.Tags) / tagSize
+	allLinesHaveTags := tags > 0 && tags < headRecords
+	if allLinesHaveTags && tags <= len(r.body.ahead) {
+		lines = r.body.ahead[tags-1].line
 	} else {
 		r.state.Series = i.series() // it may have stored more than it knows
 	}
-	return after(i.earlierSpans(lines, true), r.state.From)
+	return spansAfter(i.earlierSpans(lines, true), r.state.From)
 }
 
 // earlierTable reports whether the body is a table that can't be compared with an import, because the first release
 // took the header for the first record. All rows are imported again: they have their own IDs.
 func (r *run) earlierTable(i *Match) bool {
-	return !i.Marked && i.Size == 0 && len(i.Tags) == 0 && r.body.heading != ""
+	ofFirstRelease := !i.Marked && i.Size == 0 && len(i.Tags) == 0
+	return ofFirstRelease && r.body.heading != ""
 }
 
 // repeatEarlier returns the spans of the import that has the request's key.
-func (r *run) repeatEarlier(i *Match, all known) ([]Span, error) {
+func (r *run) repeatEarlier(i *Match, all knownImports) ([]Span, error) {
 	if _, err := r.body.peek(0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	if !r.q.hashed() && len(i.Key) > 0 && (i.Lines > 0 || len(i.Tags) > 0) {
+
+	// A key that a person chose may have been used for another body.
+	canCompare := len(i.Key) > 0 && (i.Lines > 0 || len(i.Tags) > 0)
+	if !r.q.hasContentKey() && canCompare {
 		same := tagOf(i.Key, r.body.first) == i.Tag
 		if same && i.From == 0 {
 			var err error
-			if same, err = r.hasTags(i); err != nil {
+			same, err = r.hasTags(i)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -98,15 +115,20 @@ func (r *run) repeatEarlier(i *Match, all known) ([]Span, error) {
 			return nil, ErrOtherBody
 		}
 	}
+
 	if i.Status == Done {
 		return i.earlierSpans(i.Lines, i.outdated(r.q)), nil
 	}
-	for _, other := range all { // one that took over may have other lines under the same IDs
-		if other.UpdatedAt.After(i.UpdatedAt) && (other.series() == i.series() || other.Follows == i.position()) {
+
+	// X breaks off, Y takes it over and stores other lines under its series, and X is sent again. It would replace them.
+	for _, other := range all {
+		usesItsIDs := other.series() == i.series() || other.Follows == i.position()
+		if usesItsIDs && other.UpdatedAt.After(i.UpdatedAt) {
 			r.conflict = other.ID
 			return nil, ErrDiverged
 		}
 	}
+
 	r.state.Series = i.series()
 	return i.earlierSpans(i.end(), true), nil
 }

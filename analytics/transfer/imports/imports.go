@@ -112,33 +112,6 @@ func (i *Import) outdated(q *Request) bool {
 	return i.Artifacts != q.Artifacts && (i.Missing > 0 || i.Status != Done)
 }
 
-// A Log is one entry in the log of an import. It contains no text from the body, except for valid
-// artifact IDs.
-type Log struct {
-	Type    string `json:"type"`
-	Class   string `json:"class"`
-	Line    int64  `json:"line,omitempty"` // from 1
-	Message string `json:"human_friendly_message"`
-
-	PackageID string `json:"package_id,omitempty"`
-	PixelID   string `json:"tracking_pixel_id,omitempty"`
-
-	Events *int64 `json:"events_count,omitempty"` // of a progress report
-	Failed *int64 `json:"failed_events_count,omitempty"`
-}
-
-// The types and classes of log entries.
-const (
-	Progress         = "progress"
-	FailedToDecode   = "failed-to-decode"
-	ArtifactNotFound = "artifact-not-found"
-	Ignored          = "ignored" // columns or values of several lines
-
-	Info    = "info"
-	Warning = "warning"
-	Failure = "error"
-)
-
 // Decoder decodes lines into events.
 type Decoder interface {
 	// Decode returns the event of one line, or the reason why there is none; [Skip] if none was

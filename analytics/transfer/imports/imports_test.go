@@ -131,7 +131,7 @@ func TestImportsWaitForAFullSpool(t *testing.T) {
 		}
 		begun := time.Now()
 		room = begun.Add(time.Hour)
-		n.expectLog(n.send(acme, "b\n", event.ErrUnavailable, 2), "1 error: events can't be stored right now"+again)
+		n.expectLog(n.send(acme, "b\n", event.ErrUnavailable, 2), "1 error: events can't be stored right now"+retryAdvice)
 		if time.Since(begun) != 30*time.Second {
 			t.Errorf("the import gave up after %v", time.Since(begun))
 		}
@@ -239,7 +239,7 @@ func TestStopEndsAllImports(t *testing.T) {
 		n := newNode(t, Options{})
 		sending, silent := n.start(acme, body(5)), n.start(acme, "")
 		n.Stop()
-		n.expectLog(sending.wait(ErrStopped), "5 error: "+stopped)
+		n.expectLog(sending.wait(ErrStopped), "5 error: "+stoppedMessage)
 		silent.wait(ErrStopped)
 		n.send(acme, "x", ErrStopped, 5)
 	})
@@ -272,7 +272,7 @@ func TestRepeatedUploadsCountOnce(t *testing.T) {
 				tt.interrupt(n, q)
 				n.restart()
 				list := n.List("acme", []Status{Aborted}, "", 10)
-				if len(list) != 1 || len(list[0].Errors) != 1 || !strings.HasSuffix(list[0].Errors[0].Message, again) || !slices.Contains(n.logOf(list[0]), list[0].Errors[0]) {
+				if len(list) != 1 || len(list[0].Errors) != 1 || !strings.HasSuffix(list[0].Errors[0].Message, retryAdvice) || !slices.Contains(n.logOf(list[0]), list[0].Errors[0]) {
 					t.Fatalf("imports %+v", list)
 				}
 				q.Owner, q.Former, n.batches = "beta", []string{"acme"}, nil // the owner is renamed in between
@@ -314,7 +314,7 @@ func TestContinuedImportsIncludeTheInterruptedLine(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
-	n.expectLog(state, "4 error: the client disconnected"+again)
+	n.expectLog(state, "4 error: the client disconnected"+retryAdvice)
 	if state := n.send(keyed("canceled"), body(10), nil, 10); state.Imported != 10 || len(state.Errors) != 0 {
 		t.Errorf("state %+v", state)
 	}

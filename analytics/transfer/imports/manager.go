@@ -17,7 +17,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/cluster/lib/metric"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -96,17 +95,25 @@ func Open(o Options) (*Manager, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open imports: %w", err)
 	}
+
 	m := &Manager{
-		opts: o, log: o.Logger.With("component", "imports"), metrics: newMetrics(o.Registerer),
-		imports: map[string]*Import{}, running: map[string]*run{}, slots: map[*run]time.Time{},
+		opts:    o,
+		log:     o.Logger.With("component", "imports"),
+		metrics: newMetrics(o.Registerer),
+		imports: map[string]*Import{},
+		running: map[string]*run{},
+		slots:   map[*run]time.Time{},
 	}
-	var err error
-	if m.key, err = readKey(filepath.Join(o.Dir, "tag.key")); err != nil {
+
+	key, err := readKey(filepath.Join(o.Dir, "tag.key"))
+	if err != nil {
 		return nil, fmt.Errorf("open imports: %w", err)
 	}
+	m.key = key
 	if err := m.load(); err != nil {
 		return nil, fmt.Errorf("open imports: %w", err)
 	}
@@ -121,37 +128,43 @@ func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decod
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
 	defer r.cancel(nil)
 	r.body = &reader{ctx: r.ctx, records: body, decoder: decode, hash: sha256.New()}
+
 	if err := m.acquireSlot(ctx, r); err != nil {
 		m.metrics.refused.Inc()
 		return Import{}, err
 	}
 	defer m.releaseSlot(r)
+
 	if q.Interrupt != nil {
 		stop := context.AfterFunc(r.ctx, q.Interrupt)
 		defer stop()
 	}
+
 	_, err := r.body.peek(0) // waits for the client: it has no id yet
-	if format := FormatError(""); errors.As(err, &format) {
+	if format, ok := errors.AsType[FormatError](err); ok {
 		return Import{}, format
 	}
+
 	repeated, err := r.resume()
 	if err != nil {
 		return Import{ID: r.conflict}, err
 	}
 	if repeated != nil {
 		repeated.Warnings = append(slices.Clone(repeated.Warnings), Log{
-			Type: Progress, Class: Warning,
+			Type:    Progress,
+			Class:   Warning,
 			Message: "this file was already imported on " + repeated.UpdatedAt.Format(time.DateOnly) + ", so nothing was added; to import it again, use another key",
 		})
 		return *repeated, nil
 	}
+
 	m.metrics.running.Inc()
 	defer m.metrics.running.Dec()
-	err = r.serve()
+	err = r.importRest()
 	if err == nil && q.Size != nil {
 		r.state.Size = q.Size()
 	}
-	return m.end(r, err), err
+	return m.finish(r, err), err
 }
 
 // Stop ends all imports and rejects new ones. Events that were already read are stored; a
@@ -178,6 +191,9 @@ func (m *Manager) acquireSlot(ctx context.Context, r *run) error {
 		m.slots[r] = now
 	}
 	m.mu.Unlock()
+
+	// The slot is taken before the other nodes are asked, and they count only imports that started earlier. So if two
+	// start at once on different nodes, the earlier one gets the last slot.
 	if before < m.opts.Running && m.others != nil {
 		before += m.others.Running(ctx, now)
 	}
@@ -216,6 +232,7 @@ func withoutSpans(i Import) Import {
 func (m *Manager) List(owner string, states []Status, after string, limit int) []Import {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	list := []Import{}
 	for _, i := range m.imports {
 		if i.Owner == owner && (len(states) == 0 || slices.Contains(states, i.Status)) {
@@ -223,7 +240,8 @@ func (m *Manager) List(owner string, states []Status, after string, limit int) [
 		}
 	}
 	slices.SortFunc(list, newestFirst)
-	if last := m.imports[after]; last != nil {
+
+	if last, ok := m.imports[after]; ok {
 		at, _ := slices.BinarySearchFunc(list, *last, newestFirst)
 		if at < len(list) && list[at].ID == after {
 			at++
@@ -242,11 +260,12 @@ func newestFirst(a, b Import) int {
 func (m *Manager) Abort(owner, id string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	i := m.imports[id]
 	if i == nil || i.Owner != owner {
 		return ErrNotFound
 	}
-	if r := m.running[id]; r != nil {
+	if r, ok := m.running[id]; ok {
 		r.cancel(ErrAborted)
 	}
 	return nil
@@ -257,6 +276,7 @@ func (m *Manager) Log(owner, id string, w io.Writer) error {
 	if _, err := m.Get(owner, id); err != nil {
 		return err
 	}
+
 	f, err := os.Open(m.logPath(id))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -265,29 +285,7 @@ func (m *Manager) Log(owner, id string, w io.Writer) error {
 		return err
 	}
 	defer f.Close()
+
 	_, err = io.Copy(w, f)
 	return err
-}
-
-type metrics struct {
-	running prometheus.Gauge
-	imports *prometheus.CounterVec
-	events  prometheus.Counter
-	failed  prometheus.Counter
-	refused prometheus.Counter
-	retries prometheus.Counter
-}
-
-func newMetrics(reg prometheus.Registerer) *metrics {
-	set := metric.NewSet("imports")
-	m := &metrics{
-		running: set.Gauge("running", "Imports in progress."),
-		imports: set.CounterVec("total", "Finished imports, by outcome.", "outcome"),
-		events:  set.Counter("events_total", "Imported events that were stored."),
-		failed:  set.Counter("failed_lines_total", "Lines that could not be imported."),
-		refused: set.Counter("refused_total", "Imports rejected because too many were running."),
-		retries: set.Counter("retries_total", "Failed attempts to write a batch of imported events to the spool. They are retried."),
-	}
-	set.MustRegister(reg)
-	return m
 }

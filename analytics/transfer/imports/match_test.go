@@ -482,22 +482,22 @@ func TestAnEarlierImportThatWasTakenOverReplacesNothing(t *testing.T) {
 }
 
 func TestImportsThatContinueTheSameLinesAreRivals(t *testing.T) {
-	before := known{"known": {Import: Import{ID: "known", UpdatedAt: time.Unix(1, 0)}}}
+	before := knownImports{"known": {Import: Import{ID: "known", UpdatedAt: time.Unix(1, 0)}}}
 	extending, following := Import{ID: "ours", Extends: "base"}, Import{ID: "ours", Follows: "known:5"}
 	for name, tt := range map[string]struct {
 		ours, other Import
 		want        bool
 	}{
-		"unrelated":                    {Import{ID: "ours"}, Import{ID: "new"}, false},
-		"extends the same import":      {extending, Import{ID: "new", Extends: "base"}, true},
-		"extends another import":       {extending, Import{ID: "new", Extends: "other"}, false},
-		"was compared before":          {extending, Import{ID: "known", Extends: "base", UpdatedAt: time.Unix(2, 0)}, false},
-		"follows the same import":      {following, Import{ID: "new", Follows: "known:5"}, true},
-		"follows another import":       {following, Import{ID: "new", Follows: "other:5"}, false},
-		"the followed one went on":     {following, Import{ID: "known", UpdatedAt: time.Unix(2, 0)}, true},
-		"the followed one is the same": {following, before["known"].Import, false},
+		"unrelated":                    {ours: Import{ID: "ours"}, other: Import{ID: "new"}, want: false},
+		"extends the same import":      {ours: extending, other: Import{ID: "new", Extends: "base"}, want: true},
+		"extends another import":       {ours: extending, other: Import{ID: "new", Extends: "other"}, want: false},
+		"was compared before":          {ours: extending, other: Import{ID: "known", Extends: "base", UpdatedAt: time.Unix(2, 0)}, want: false},
+		"follows the same import":      {ours: following, other: Import{ID: "new", Follows: "known:5"}, want: true},
+		"follows another import":       {ours: following, other: Import{ID: "new", Follows: "other:5"}, want: false},
+		"the followed one went on":     {ours: following, other: Import{ID: "known", UpdatedAt: time.Unix(2, 0)}, want: true},
+		"the followed one is the same": {ours: following, other: before["known"].Import, want: false},
 	} {
-		if got := (&run{state: tt.ours}).rival(&tt.other, before); got != tt.want {
+		if got := (&run{state: tt.ours}).competesWith(&tt.other, before); got != tt.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
@@ -517,7 +517,7 @@ func TestImportsOfReleasedVersionsTookOverByTheirSeries(t *testing.T) {
 		"finished before":      {Import{Status: Done, Series: "a"}, false},
 		"of this release":      {Import{Status: Done, UpdatedAt: later, Series: "a", Marked: true}, false},
 	} {
-		if got := (known{"b": {Import: tt.Import}}).followed(interrupted); got != tt.want {
+		if got := (knownImports{"b": {Import: tt.Import}}).followed(interrupted); got != tt.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
@@ -526,7 +526,7 @@ func TestImportsOfReleasedVersionsTookOverByTheirSeries(t *testing.T) {
 // Nodes that didn't know of each other may have imported a file under two names of its owner.
 func TestNewestImportWithAKeyIsChosen(t *testing.T) {
 	q := Request{Owner: "a", Former: []string{"b", "c"}}
-	all := known{}
+	all := knownImports{}
 	for owner, updated := range map[string]int64{"a": 1, "b": 3, "c": 2} {
 		all.add([]Match{{Import: Import{ID: IDOf(owner, "", "k"), Owner: owner, UpdatedAt: time.Unix(updated, 0)}}})
 	}

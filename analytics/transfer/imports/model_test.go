@@ -191,8 +191,8 @@ func (w *world) send(t *rapid.T, key, text string, calm bool) (err error) {
 				t.Fatalf("%q is stored %d times after a success, want at least %d", e, stored[e], n)
 			}
 		}
-	case q.byLines() && errors.Is(err, ErrDiverged):
-	case !q.byLines() && (errors.Is(err, ErrOtherBody) || errors.Is(err, errShorter)):
+	case q.matchesByLines() && errors.Is(err, ErrDiverged):
+	case !q.matchesByLines() && (errors.Is(err, ErrOtherBody) || errors.Is(err, errShorter)):
 	case fault == "client" && errors.Is(err, ErrBody), fault == "store" && errors.Is(err, event.ErrUnavailable), errors.Is(err, errCrash):
 	default:
 		t.Fatalf("got error %v with the fault %s", err, fault)

@@ -73,6 +73,7 @@ func (b *reader) interruption() error {
 // interrupted reports whether the client has disconnected. Any goroutine may call it.
 func (b *reader) interrupted() bool { return b.broken.Load() || b.ctx.Err() != nil }
 
+// read adds the next record to b.ahead, or sets b.err.
 func (b *reader) read() {
 	data, line, err := b.records.Next()
 	b.line = line
@@ -85,14 +86,18 @@ func (b *reader) read() {
 		b.broken.Store(true)
 		return
 	}
+
 	next := record{text: bytes.Clone(data), line: line, cut: b.records.Cut()}
-	if b.count++; b.count == 1 {
+	b.count++
+	if b.count == 1 {
 		b.first, b.heading = next.text, b.records.Heading()
 		fmt.Fprintln(b.hash, b.heading)
 	}
+
 	fmt.Fprintln(b.hash, line, len(data))
 	b.hash.Write(data)
 	b.hash.Sum(next.sum[:0])
+
 	switch {
 	case line <= b.skip:
 	case err != nil:

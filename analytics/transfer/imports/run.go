@@ -11,14 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/event"
-)
-
-// Limits for saved errors and warnings.
-const (
-	maxSamples = 10     // of each class, in the state
-	maxLogged  = 10_000 // entries of the log
 )
 
 // How often the state of a running import is saved while it finds no events, and how often its progress is logged.
@@ -46,8 +39,11 @@ type run struct {
 	pending Span // the lines of the batch, and those between them that have no event
 }
 
-// serve imports the rest of the body.
-func (r *run) serve() error {
+// registered reports whether the run has passed [run.register], and hasn't ended.
+func (r *run) registered() bool { return r.state.Status == Importing }
+
+// importRest imports the lines after those that the run has followed.
+func (r *run) importRest() error {
 	if err := r.importLines(r.state.Series, math.MaxInt64, nil); err != nil {
 		return err
 	}
@@ -71,14 +67,20 @@ func (r *run) importLines(series string, last int64, stored bits) error {
 		if err != nil || next.line > last {
 			break
 		}
-		if next.cut != r.pending.Cut {
+
+		if next.cut != r.pending.Cut { // a cut has a span of its own
 			if err := r.store(); err != nil {
 				return err
 			}
 		}
+
 		r.body.consume()
 		r.add(series, next, stored.has(n))
-		if len(r.batch) >= r.m.opts.MaxEvents || r.pending.Bytes >= r.m.opts.MaxBytes || r.pending.Records >= headRecords {
+
+		full := len(r.batch) >= r.m.opts.MaxEvents ||
+			r.pending.Bytes >= r.m.opts.MaxBytes ||
+			r.pending.Records >= headRecords
+		if full {
 			if err := r.store(); err != nil {
 				return err
 			}
@@ -91,6 +93,7 @@ func (r *run) importLines(series string, last int64, stored bits) error {
 func (r *run) add(series string, next record, stored bool) {
 	r.pending.Series, r.pending.Cut = series, next.cut
 	r.pending.join(Span{Lines: next.line, Records: 1, Bytes: len(next.text)})
+
 	switch {
 	case stored:
 		r.pending.Imported++
@@ -111,44 +114,12 @@ func (r *run) add(series string, next record, stored bool) {
 		next.problem.Line = next.line
 		r.addLog(*next.problem)
 	}
-	if r.state.Status == Importing && r.state.end() == r.state.From {
-		r.share(r.snapshot()) // other bodies are compared with these lines before any is stored
-	}
-}
 
-// sample adds an entry to the state, up to the limits. Warnings about the whole body come first.
-func (r *run) sample(l Log) {
-	switch {
-	case l.Class == Failure && len(r.state.Errors) < maxSamples:
-		r.state.Errors = append(slices.Clip(r.state.Errors), l)
-	case l.Class == Warning && l.Type == Ignored:
-		r.state.Warnings = append([]Log{l}, r.state.Warnings...)
-	case l.Class == Warning && len(r.state.Warnings) < maxSamples:
-		r.state.Warnings = append(slices.Clip(r.state.Warnings), l)
+	// Other bodies are compared with the first lines even before any is stored.
+	inFirstBatch := r.state.end() == r.state.From
+	if r.registered() && inFirstBatch {
+		r.publish(r.snapshot())
 	}
-}
-
-// addLog adds an entry to the state and the log, up to the limits.
-func (r *run) addLog(l Log) {
-	r.sample(l)
-	switch {
-	case r.state.Logged < maxLogged || l.Type == Progress && r.state.Logged < 2*maxLogged:
-	case r.state.Logged == maxLogged:
-		l = Log{Type: Progress, Class: Warning, Line: l.Line, Message: "the log is full; further errors are only counted"}
-	default:
-		return
-	}
-	r.state.Logged++
-	r.unsaved = append(r.unsaved, l)
-}
-
-func (r *run) progress() {
-	i := r.snapshot()
-	r.reported = i.UpdatedAt
-	r.addLog(Log{
-		Type: Progress, Class: Info, Line: i.Lines, Events: &i.Imported, Failed: &i.Failed,
-		Message: fmt.Sprintf("%s imported, %d failed", text.Count(i.Imported, "event", "events"), i.Failed),
-	})
 }
 
 // store makes the batch durable. Its span is saved as pending before, so that the state names every line
@@ -157,30 +128,35 @@ func (r *run) store() error {
 	if r.pending.Records == 0 {
 		return nil
 	}
-	registered := r.state.Status == Importing
+
+	registered := r.registered()
 	if registered && (len(r.batch) > 0 || r.m.opts.Now().Sub(r.saved) >= saveEvery) {
 		i := r.snapshot()
-		r.share(i)
+		r.publish(i)
 		// A body with the same hash gets the same series, even if a power failure undoes this.
-		if err := r.save(i, !r.q.hashed()); err != nil {
+		if err := r.save(i, !r.q.hasContentKey()); err != nil {
 			return errors.Join(err, event.ErrUnavailable)
 		}
 	}
+
 	if len(r.batch) > 0 {
 		if err := r.write(); err != nil {
 			return err
 		}
 	}
+
 	r.m.metrics.events.Add(float64(r.pending.Imported))
 	r.m.metrics.failed.Add(float64(r.pending.Failed))
-	r.keep(r.pending)
+	r.appendSpan(r.pending)
 	clear(r.batch)
 	r.batch, r.pending = r.batch[:0], Span{}
+
 	if registered {
-		if r.reported = cmp.Or(r.reported, r.state.UpdatedAt); r.state.UpdatedAt.Sub(r.reported) >= reportEvery {
-			r.progress()
+		r.reported = cmp.Or(r.reported, r.state.UpdatedAt)
+		if r.state.UpdatedAt.Sub(r.reported) >= reportEvery {
+			r.logProgress()
 		}
-		r.share(r.snapshot())
+		r.publish(r.snapshot())
 	}
 	return nil
 }
@@ -189,11 +165,13 @@ func (r *run) store() error {
 func (r *run) write() error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), r.m.opts.Patience)
 	defer cancel()
+
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		err := r.m.opts.Store(ctx, r.batch)
 		if err == nil {
 			return nil
 		}
+
 		r.m.metrics.retries.Inc()
 		select {
 		case <-time.After(wait):
@@ -208,20 +186,27 @@ func (r *run) write() error {
 // snapshot returns a copy of the state with its counts. The copy is newer than all before, even if
 // another node with another clock wrote them.
 func (r *run) snapshot() *Import {
-	if now := r.m.opts.Now().UTC(); now.After(r.state.UpdatedAt) {
+	now := r.m.opts.Now().UTC()
+	if now.After(r.state.UpdatedAt) {
 		r.state.UpdatedAt = now
 	} else {
 		r.state.UpdatedAt = r.state.UpdatedAt.Add(time.Microsecond)
 	}
+
 	i := r.state
 	var sum Span
 	for _, s := range i.Spans {
 		sum.join(s)
 	}
-	i.Lines, i.Imported, i.Failed, i.Missing, i.Total = sum.Lines, sum.Imported, sum.Failed, sum.Missing, sum.Imported+sum.Failed
+	i.Lines = sum.Lines
+	i.Imported = sum.Imported
+	i.Failed = sum.Failed
+	i.Missing = sum.Missing
+	i.Total = sum.Imported + sum.Failed
 	if i.Status == Done {
 		i.Lines = r.body.line
 	}
+
 	i.Spans = slices.Clone(i.Spans)
 	if r.pending.Records > 0 {
 		s := r.marked(r.pending)
@@ -231,8 +216,8 @@ func (r *run) snapshot() *Import {
 	return &i
 }
 
-// share makes a snapshot visible to others.
-func (r *run) share(i *Import) {
+// publish makes a snapshot visible to other imports and to the API.
+func (r *run) publish(i *Import) {
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
 	r.m.imports[i.ID] = i
@@ -248,16 +233,17 @@ func (r *run) save(i *Import, durable bool) error {
 	return nil
 }
 
-// end saves the final state of a run.
-func (m *Manager) end(r *run, err error) Import {
+// finish saves the final state of a run.
+func (m *Manager) finish(r *run, err error) Import {
 	if err != nil {
 		r.state.Status = Aborted
-		r.addLog(Log{Type: Progress, Class: Failure, Line: r.body.line, Message: reason(err)})
+		r.addLog(Log{Type: Progress, Class: Failure, Line: r.body.line, Message: abortReason(err)})
 	} else {
 		r.state.Status = Done
-		r.progress()
+		r.logProgress()
 	}
 	m.metrics.imports.WithLabelValues(string(r.state.Status)).Inc()
+
 	i := r.snapshot()
 	if i.Status == Done && r.q.Key == "" { // no body continues it
 		i.Spans = nil
@@ -266,34 +252,11 @@ func (m *Manager) end(r *run, err error) Import {
 		// The events are stored. After a restart, the import is one that was interrupted in its last batch.
 		m.log.Error("cannot save the state of an import", "err", err)
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.imports[i.ID] = i
 	delete(m.running, i.ID)
 	close(r.ended)
 	return *i
-}
-
-// The messages for imports that the client can repeat.
-const (
-	again   = "; send the same request again to continue, and no event is counted twice"
-	stopped = "the node was stopped" + again
-)
-
-// reason returns the text for the import's log. The error's own text may contain addresses.
-func reason(err error) string {
-	switch {
-	case errors.Is(err, ErrAborted):
-		return "the import was aborted"
-	case errors.Is(err, ErrStopped):
-		return stopped
-	case errors.Is(err, errEndless):
-		return (&tooLong{"the line"}).Error()
-	case errors.Is(err, ErrBody):
-		return "the request body is incomplete, or doesn't match its headers" + again
-	case errors.Is(err, event.ErrUnavailable):
-		return "events can't be stored right now" + again
-	default:
-		return "the client disconnected" + again
-	}
 }

@@ -1,12 +1,9 @@
 package imports
 
 import (
-	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
-	"io"
 	"slices"
 	"strconv"
 )
@@ -95,39 +92,45 @@ func (i *Import) end() int64 {
 
 // empty reports whether the import has no lines of its own. It doesn't use up its key.
 func (i *Import) empty() bool {
-	if i.Marked {
-		return len(i.Spans) == 0 || i.Status != Done && i.end() == i.From
+	if !i.Marked {
+		return i.Status == Done && i.Lines == 0
 	}
-	return i.Status == Done && i.Lines == 0
+
+	onlyHasBase := i.Status != Done && i.end() == i.From
+	return len(i.Spans) == 0 || onlyHasBase
 }
 
 // position identifies an import and how far it has come.
 func (i *Import) position() string { return i.ID + ":" + strconv.FormatInt(i.end(), 10) }
 
-// after returns the spans that end after a line.
-func after(spans []Span, line int64) []Span {
+// spansAfter returns the spans that end after a line.
+func spansAfter(spans []Span, line int64) []Span {
 	for len(spans) > 0 && spans[0].Lines <= line {
 		spans = spans[1:]
 	}
 	return spans
 }
 
-// complete returns the spans that stay the same if the body grows.
-func complete(spans []Span) []Span {
+// withoutCut returns the spans that stay the same if the body grows.
+func withoutCut(spans []Span) []Span {
 	for len(spans) > 0 && spans[len(spans)-1].Cut {
 		spans = spans[:len(spans)-1]
 	}
 	return spans
 }
 
-// head returns the first spans, by which a body is recognized before any line is skipped.
-func head(spans []Span) []Span {
-	if whole := complete(spans); len(whole) > 0 {
+// headSpans returns the first spans, by which a body is recognized before any line is skipped.
+func headSpans(spans []Span) []Span {
+	whole := withoutCut(spans)
+	if len(whole) > 0 {
 		spans = whole
 	}
+
 	var records, size int
 	for i, s := range spans {
-		if records, size = records+s.Records, size+s.Bytes; records >= headRecords || size >= maxHeld {
+		records += s.Records
+		size += s.Bytes
+		if records >= headRecords || size >= maxHeld {
 			return spans[:i+1]
 		}
 	}
@@ -145,8 +148,12 @@ func uncounted(spans []Span) []Span {
 
 // join adds the span that follows to s.
 func (s *Span) join(next Span) {
-	s.Lines, s.Records, s.Bytes = next.Lines, s.Records+next.Records, s.Bytes+next.Bytes
-	s.Imported, s.Failed, s.Missing = s.Imported+next.Imported, s.Failed+next.Failed, s.Missing+next.Missing
+	s.Lines = next.Lines
+	s.Records += next.Records
+	s.Bytes += next.Bytes
+	s.Imported += next.Imported
+	s.Failed += next.Failed
+	s.Missing += next.Missing
 }
 
 // marked returns s, which ends with the last consumed record, with this node's mark.
@@ -155,61 +162,84 @@ func (r *run) marked(s Span) Span {
 	if s.Records == r.body.consumed && r.body.heading == "" {
 		records-- // the bits of the first line are in Import.Tag
 	}
-	s.Mark = keyedHash(r.m.key, r.body.last.sum[:])[:max(0, min(records*tagSize, markSize))]
+
+	size := max(0, min(records*tagSize, markSize))
+	s.Mark = keyedHash(r.m.key, r.body.last.sum[:])[:size]
 	return s
 }
 
-// keep adds a span of finished lines, which ends with the last consumed record, to the state. It joins it
-// with the one before, unless that would make the head or a span that may be read again too long.
-func (r *run) keep(s Span) {
+// appendSpan adds a span of finished lines, which ends with the last consumed record, to the state. It joins it
+// with the one before if it can.
+func (r *run) appendSpan(s Span) {
 	spans := r.state.Spans
-	if own := after(spans, r.state.From); len(own) > 0 {
-		last := own[len(own)-1]
-		endsHead := len(head(append(own, s))) == len(own)
-		small := last.Records+s.Records <= maxRecords && last.Bytes+s.Bytes <= maxHeld
-		if last.Series == s.Series && last.Cut == s.Cut && (s.Cut || !endsHead) && (small || s.Series == "") {
-			last.Stored = last.Stored.joined(s.Stored, last.Records)
-			last.join(s)
-			s, spans = last, spans[:len(spans)-1]
-		}
+	if canJoinLast(spansAfter(spans, r.state.From), s) {
+		last := spans[len(spans)-1]
+		last.Stored = last.Stored.joined(s.Stored, last.Records)
+		last.join(s)
+		s, spans = last, spans[:len(spans)-1]
 	}
-	if n := len(spans); n > 0 && spans[n-1].Missing == 0 {
-		spans[n-1].Stored = nil
+
+	// The span before is final. It needs Stored only if it may be read again for missing packages.
+	if len(spans) > 0 && spans[len(spans)-1].Missing == 0 {
+		spans[len(spans)-1].Stored = nil
 	}
 	r.state.Spans = append(spans, r.marked(s))
+
 	if r.q.Artifacts == "" { // no change of packages makes spans be read again
 		r.state.joinOld()
 	}
 }
 
+// canJoinLast reports whether next may become part of the last of an import's own spans. That must not make the head, or
+// a span that may be read again, too long: both are held in memory while they are compared.
+func canJoinLast(own []Span, next Span) bool {
+	if len(own) == 0 {
+		return false
+	}
+	last := own[len(own)-1]
+
+	sameKind := last.Series == next.Series && last.Cut == next.Cut
+	lastEndsHead := len(headSpans(append(own, next))) == len(own)
+	keepsHead := next.Cut || !lastEndsHead
+	fitsInMemory := last.Records+next.Records <= maxRecords && last.Bytes+next.Bytes <= maxHeld
+	neverReadAgain := next.Series == ""
+	return sameKind && keepsHead && (fitsInMemory || neverReadAgain)
+}
+
 // joinOld joins the two spans before the recent ones, unless one is in the head, so that the state of a
 // large import stops growing.
 func (i *Import) joinOld() {
-	own := after(i.Spans, i.From)
-	if len(own)-recentSpans-2 < len(head(own)) {
+	own := spansAfter(i.Spans, i.From)
+	if len(own)-recentSpans-2 < len(headSpans(own)) {
 		return
 	}
+
 	at := len(i.Spans) - recentSpans - 1
-	if first, next := &i.Spans[at-1], i.Spans[at]; first.Series == next.Series && !next.Cut && len(next.Mark) == markSize {
+	first, next := &i.Spans[at-1], i.Spans[at]
+	markProvesBoth := len(next.Mark) == markSize
+	if first.Series == next.Series && !next.Cut && markProvesBoth {
 		first.join(next)
 		first.Mark = next.Mark
 		i.Spans = slices.Delete(i.Spans, at, at+1)
 	}
 }
 
-// doubt makes the spans pending that an import stored before its process ended. The spool isn't synced as
-// often as the state, so a power failure may have undone them.
-func (i *Import) doubt() {
+// markUnsynced makes the spans pending that an import stored before its process ended.
+//
+// The state is synced and says that 5,000 lines are stored. The power fails before the spool has synced the last 2,000.
+// If the next attempt skipped them, they would be lost. So it stores them again, under the same IDs.
+func (i *Import) markUnsynced() {
 	for at, s := range i.Spans {
-		if s.Imported > 0 && s.Series != "" && s.Records <= maxRecords && s.Bytes <= maxHeld {
+		canBeReadAgain := s.Series != "" && s.Records <= maxRecords && s.Bytes <= maxHeld
+		if s.Imported > 0 && canBeReadAgain {
 			i.Spans[at].Pending = true
 		}
 	}
 }
 
-// collapse joins the first spans of a finished import up to one with a missing package, or one that
+// joinSettled joins the first spans of a finished import up to one with a missing package, or one that
 // was just read again. They are never read again, so the state of a log doesn't grow with each import.
-func (r *run) collapse() {
+func (r *run) joinSettled() {
 	spans := r.state.Spans
 	var joined Span
 	for i, s := range spans {
@@ -217,104 +247,18 @@ func (r *run) collapse() {
 			return
 		}
 		joined.join(s)
-		if joined.Mark = s.Mark; i == len(spans)-1 {
+
+		// The joined span needs a mark that is long enough for all of its lines.
+		switch {
+		case i == len(spans)-1: // the body is at its end, so it can get a new one
 			joined = r.marked(joined)
-		} else if len(s.Mark) < markSize { // too weak for the lines before
+		case len(s.Mark) >= markSize:
+			joined.Mark = s.Mark
+		default:
 			continue
 		}
-		r.state.Spans, r.state.Settled = append([]Span{joined}, spans[i+1:]...), joined.Lines
-	}
-}
 
-// ends reports whether the body up to a record is that of an import up to the end of a span.
-func (r *run) ends(i *Match, s Span, last record) bool {
-	return last.line == s.Lines && tagOf(i.Key, r.body.first) == i.Tag && bytes.HasPrefix(keyedHash(i.Key, last.sum[:]), s.Mark)
-}
-
-// has reports whether the next records are those of an import's spans. It consumes none.
-func (r *run) has(i *Match, spans []Span) (bool, error) {
-	at := 0
-	for _, s := range spans {
-		var last record
-		for size, end := 0, at+s.Records; at < end; at++ {
-			var err error
-			if last, err = r.body.peek(at); errors.Is(err, io.EOF) {
-				return false, nil
-			} else if err != nil {
-				return false, err
-			}
-			if size += len(last.text); size > s.Bytes {
-				return false, nil
-			}
-		}
-		if !r.ends(i, s, last) {
-			return false, nil
-		}
+		r.state.Spans = append([]Span{joined}, spans[i+1:]...)
+		r.state.Settled = joined.Lines
 	}
-	return true, nil
-}
-
-// follow consumes the lines of an import's spans. It is the only code that skips lines or uses a series again. It
-// returns [ErrDiverged] if the body has other lines, except at a cut, from where the lines are new.
-func (r *run) follow(i *Match, spans []Span) error {
-	for _, s := range spans {
-		outdated := s.Series != "" && i.outdated(r.q)
-		whole := s.Pending || outdated && i.Status != Done && s.Imported > 0
-		again := whole || outdated && s.Missing > 0
-		if i.Marked && (again || s.Cut) {
-			switch same, err := r.has(i, []Span{s}); {
-			case err != nil:
-				return err
-			case !same && s.Cut:
-				return nil
-			case !same:
-				r.conflict = i.ID
-				return ErrDiverged
-			}
-		}
-		var err error
-		switch {
-		case whole:
-			err = r.importLines(s.Series, s.Lines, nil)
-		case again:
-			err = r.importLines(s.Series, s.Lines, s.Stored)
-		default:
-			err = r.skip(i, s)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// skip consumes the lines of a span that is stored, and compares them afterwards.
-func (r *run) skip(i *Match, s Span) error {
-	first := r.body.last.line + 1
-	r.body.skip, s.Records, s.Bytes = s.Lines, 0, 0
-	for r.body.last.line < s.Lines {
-		next, err := r.body.peek(0)
-		if err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		if err != nil || next.line > s.Lines {
-			break
-		}
-		r.body.consume()
-		s.Records, s.Bytes = s.Records+1, s.Bytes+len(next.text)
-	}
-	if i.Marked && !r.ends(i, s, r.body.last) || r.body.line < s.Lines {
-		r.conflict = i.ID
-		return ErrDiverged
-	}
-	for _, l := range slices.Concat(i.Errors, i.Warnings) {
-		if s.Failed > 0 && l.Line >= first && l.Line <= s.Lines && l.Type != Progress && l.Type != Ignored {
-			r.sample(l)
-		}
-	}
-	if s.Records > 0 {
-		s.Lines, s.Cut = r.body.last.line, s.Cut && r.body.last.cut
-		r.keep(s)
-	}
-	return nil
 }

@@ -51,7 +51,7 @@ func TestStatesOfLargeImportsStopGrowing(t *testing.T) {
 	if len(i.Spans) != recentSpans+2 {
 		t.Fatalf("%d spans, want the head, the old lines and %d", len(i.Spans), recentSpans)
 	}
-	i.doubt()
+	i.markUnsynced()
 	var end int64
 	for at, s := range i.Spans {
 		end += int64(s.Records)
@@ -76,13 +76,13 @@ func TestOldSpansAreJoinedOnlyIfOneMarkProvesBoth(t *testing.T) {
 
 func TestOnlySpansThatFitIntoMemoryAreReadAgain(t *testing.T) {
 	i := Import{Spans: []Span{{Series: "s", Imported: 1, Bytes: maxHeld}, {Series: "s", Imported: 1, Bytes: maxHeld + 1}, {Imported: 1}, {Series: "s"}}}
-	i.doubt()
+	i.markUnsynced()
 	for at, s := range i.Spans {
 		if s.Pending != (at == 0) {
 			t.Errorf("span %d is %+v", at, s)
 		}
 	}
-	if n := len(head([]Span{{Bytes: maxHeld - 1}, {Bytes: 1}, {Bytes: 1}})); n != 2 {
+	if n := len(headSpans([]Span{{Bytes: maxHeld - 1}, {Bytes: 1}, {Bytes: 1}})); n != 2 {
 		t.Errorf("the head has %d spans, want 2", n)
 	}
 }

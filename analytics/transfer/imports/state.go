@@ -29,6 +29,7 @@ func readKey(path string) ([]byte, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
+
 	key = make([]byte, 32)
 	rand.Read(key) //nolint:errcheck // crypto/rand.Read never fails since Go 1.24
 	return key, durable.Replace(path, key, true)
@@ -50,6 +51,7 @@ func (m *Manager) save(i *Import, log []Log, sync bool) error {
 	if err := durable.Replace(m.statePath(i.ID), data, sync); err != nil {
 		return err
 	}
+
 	if len(log) == 0 {
 		return nil
 	}
@@ -61,6 +63,7 @@ func (m *Manager) save(i *Import, log []Log, sync bool) error {
 		}
 		lines = append(append(lines, line...), '\n')
 	}
+
 	f, err := os.OpenFile(m.logPath(i.ID), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -75,6 +78,7 @@ func (m *Manager) load() error {
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") && !e.IsDir() {
 			_ = os.Remove(filepath.Join(m.opts.Dir, e.Name())) // of a write that was cut short; harmless
@@ -84,42 +88,53 @@ func (m *Manager) load() error {
 		if !ok || uuid.Validate(id) != nil {
 			continue
 		}
-		data, err := os.ReadFile(m.statePath(id))
-		if err != nil {
+		if err := m.loadState(id); err != nil {
 			return err
 		}
-		var i Import
-		state := saved{Import: &i}
-		if err := json.Unmarshal(data, &state); err != nil || i.ID != id {
-			// An unreadable state must not prevent the node from starting.
-			m.log.Error("moved the unreadable state file of an import aside", "file", e.Name())
-			if err := os.Rename(m.statePath(id), m.statePath(id)+".damaged"); err != nil {
-				return err
-			}
-			continue
-		}
-		i.tags = state.Tags
-		if i.Status == Importing {
-			i.Status = Aborted
-			i.doubt()
-			l := Log{Type: Progress, Class: Failure, Line: i.Lines, Message: stopped}
-			if len(i.Errors) < maxSamples {
-				i.Errors = append(i.Errors, l)
-			}
-			i.Logged++
-			if err := m.save(&i, []Log{l}, true); err != nil {
-				return fmt.Errorf("import %s: %w", id, err)
-			}
-		}
-		m.imports[id] = &i
 	}
-	m.forget()
+
+	m.prune()
 	return nil
 }
 
-// forget removes the oldest imports beyond the limit, and expired tags of earlier releases. The caller
+// loadState reads the state of one import. If that was running when the process ended, it becomes aborted.
+func (m *Manager) loadState(id string) error {
+	path := m.statePath(id)
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+
+	var i Import
+	state := saved{Import: &i}
+	if err := json.Unmarshal(data, &state); err != nil || i.ID != id {
+		// An unreadable state must not prevent the node from starting.
+		m.log.Error("moved the unreadable state file of an import aside", "file", filepath.Base(path))
+		return os.Rename(path, path+".damaged")
+	}
+	i.tags = state.Tags
+
+	if i.Status == Importing {
+		i.Status = Aborted
+		i.markUnsynced()
+
+		l := Log{Type: Progress, Class: Failure, Line: i.Lines, Message: stoppedMessage}
+		if len(i.Errors) < maxSamples {
+			i.Errors = append(i.Errors, l)
+		}
+		i.Logged++
+		if err := m.save(&i, []Log{l}, true); err != nil {
+			return fmt.Errorf("import %s: %w", id, err)
+		}
+	}
+
+	m.imports[id] = &i
+	return nil
+}
+
+// prune removes the oldest imports beyond the limit, and expired tags of earlier releases. The caller
 // holds mu, or is the only user.
-func (m *Manager) forget() {
+func (m *Manager) prune() {
 	for _, i := range m.imports {
 		if i.tags != nil && i.Status == Aborted && m.opts.Now().Sub(i.UpdatedAt) >= resendWindow {
 			i.tags = nil
@@ -128,12 +143,17 @@ func (m *Manager) forget() {
 			}
 		}
 	}
+
 	if len(m.imports) <= m.opts.Keep {
 		return
 	}
-	groups := map[[2]string][]*Import{} // so that nobody's imports push out those of others
+
+	// The limit is for each owner and target, so that nobody's imports push out those of others.
+	type group struct{ owner, target string }
+	groups := map[group][]*Import{}
 	for _, i := range m.imports {
-		groups[[2]string{i.Owner, i.Target}] = append(groups[[2]string{i.Owner, i.Target}], i)
+		g := group{i.Owner, i.Target}
+		groups[g] = append(groups[g], i)
 	}
 	var oldest []*Import
 	for _, list := range groups {
@@ -142,6 +162,7 @@ func (m *Manager) forget() {
 			oldest = append(oldest, list[m.opts.Keep:]...)
 		}
 	}
+
 	for _, i := range oldest {
 		if m.running[i.ID] != nil {
 			continue

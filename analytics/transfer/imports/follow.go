@@ -1,0 +1,133 @@
+package imports
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+)
+
+// follow consumes the lines of an import's spans. It is the only code that skips lines or uses a series again. It
+// returns [ErrDiverged] if the body has other lines, except at a cut, from where the lines are new.
+func (r *run) follow(i *Match, spans []Span) error {
+	for _, s := range spans {
+		packagesChanged := s.Series != "" && i.outdated(r.q)
+		// An import breaks off, and its package is deleted and created again. The stored events belong to the old one.
+		packageMayBeReplaced := packagesChanged && i.Status != Done && s.Imported > 0
+		// Lines fail because their package doesn't exist, it is created, and the file is sent again.
+		packageMayExist := packagesChanged && s.Missing > 0
+
+		storeAll := s.Pending || packageMayBeReplaced
+		readAgain := storeAll || packageMayExist
+
+		// Other lines must not replace the span's events, so compare before storing. A cut is compared before it is
+		// skipped, because its lines are needed if it differs.
+		if i.Marked && (readAgain || s.Cut) {
+			same, err := r.nextRecordsMatch(i, []Span{s})
+			switch {
+			case err != nil:
+				return err
+			case !same && s.Cut:
+				return nil
+			case !same:
+				r.conflict = i.ID
+				return ErrDiverged
+			}
+		}
+
+		var err error
+		switch {
+		case storeAll:
+			err = r.importLines(s.Series, s.Lines, nil)
+		case readAgain:
+			err = r.importLines(s.Series, s.Lines, s.Stored)
+		default:
+			err = r.skip(i, s)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skip consumes the lines of a span that is stored, and compares them afterwards.
+func (r *run) skip(i *Match, s Span) error {
+	first := r.body.last.line + 1
+	r.body.skip = s.Lines
+
+	s.Records, s.Bytes = 0, 0
+	for r.body.last.line < s.Lines {
+		next, err := r.body.peek(0)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if err != nil || next.line > s.Lines {
+			break
+		}
+		r.body.consume()
+		s.Records++
+		s.Bytes += len(next.text)
+	}
+
+	differs := i.Marked && !r.matchesMark(i, s, r.body.last)
+	endsEarly := r.body.line < s.Lines
+	if differs || endsEarly {
+		r.conflict = i.ID
+		return ErrDiverged
+	}
+
+	// The span's failed lines count for this run, too, so it shows their errors.
+	for _, l := range slices.Concat(i.Errors, i.Warnings) {
+		inSpan := l.Line >= first && l.Line <= s.Lines
+		aboutOneLine := l.Type != Progress && l.Type != Ignored
+		if s.Failed > 0 && inSpan && aboutOneLine {
+			r.sample(l)
+		}
+	}
+
+	if s.Records > 0 {
+		s.Lines = r.body.last.line
+		s.Cut = s.Cut && r.body.last.cut
+		r.appendSpan(s)
+	}
+	return nil
+}
+
+// nextRecordsMatch reports whether the next records are those of an import's spans. It consumes none.
+func (r *run) nextRecordsMatch(i *Match, spans []Span) (bool, error) {
+	peeked := 0
+	for _, s := range spans {
+		var last record
+		size := 0
+		for range s.Records {
+			var err error
+			last, err = r.body.peek(peeked)
+			if errors.Is(err, io.EOF) {
+				return false, nil
+			}
+			if err != nil {
+				return false, err
+			}
+			peeked++
+
+			// Give up early, so that a body with longer lines doesn't fill the memory.
+			size += len(last.text)
+			if size > s.Bytes {
+				return false, nil
+			}
+		}
+
+		if !r.matchesMark(i, s, last) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// matchesMark reports whether the body up to a record is that of an import up to the end of a span.
+func (r *run) matchesMark(i *Match, s Span, last record) bool {
+	return last.line == s.Lines &&
+		tagOf(i.Key, r.body.first) == i.Tag &&
+		bytes.HasPrefix(keyedHash(i.Key, last.sum[:]), s.Mark)
+}
