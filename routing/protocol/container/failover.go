@@ -160,3 +160,7 @@ func isBusy(err error) bool {
 func isLimit(status int) bool {
 	return status == http.StatusTooManyRequests || status == http.StatusPaymentRequired
 }
+
+func (p *pull) hasMirrors() bool {
+	return p.rule.Package != nil && len(p.rule.Package.Image.Mirrors) > 0
+}

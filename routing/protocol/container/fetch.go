@@ -190,3 +190,16 @@ func (a *registryRequest) registryRedirect(ctx context.Context, resp *http.Respo
 	}
 	return next, true
 }
+
+// joined returns the lines of a client's header as one list (RFC 9110 section 5.3), because registries are
+// known to read the first line only. It returns "" if that is too long to forward.
+func joined(lines []string) string {
+	if value := strings.Join(lines, ", "); len(value) <= maxForwarded {
+		return value
+	}
+	return ""
+}
+
+// maxForwarded is the length of the longest header value, in bytes, that is forwarded. Those of
+// real clients are under 1 KiB.
+const maxForwarded = 8 << 10

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Errors of [Handler.AskDigest] and the like. The text of any other one says why the registry can't be asked.
@@ -137,4 +139,56 @@ func (h *Handler) followStorage(resp *http.Response) (*http.Response, error) {
 		return nil, fmt.Errorf("follow the registry's redirect: %w", err)
 	}
 	return follow(h.pauses.as(0), next, maxRedirects, func(*http.Response) bool { return true })
+}
+
+// ownPull returns a request of the gateway itself for something of a package's image.
+func (h *Handler) ownPull(pkg *catalog.Package, method string, t target) *pull {
+	t.name = pkg.Image.PublicName()
+	p := &pull{handler: h, target: t, onward: registryRequest{
+		handler: h, target: t, method: method, owner: pkg.Owner, out: http.Header{"User-Agent": {userAgent}, "Via": {origin.Via(nil)}},
+	}}
+	p.upstream, _ = upstreamOf(&table.Rule{Package: pkg}, t.name)
+	if p.upstream.stored && h.vault != nil {
+		if cr, ok := h.vault.Credential(pkg.Owner, p.upstream.endpoints[0].host); ok && cr.ServePrivate {
+			p.onward.token, p.onward.credential, p.upstream.endpoints = clientToken{kind: tokenGateway}, cr, p.upstream.endpoints[:1]
+		}
+	}
+	return p
+}
+
+// Digest returns the digest that a tag of a package's image has at its registry.
+func (h *Handler) Digest(ctx context.Context, pkg *catalog.Package, tag string) (string, error) {
+	p := h.ownPull(pkg, http.MethodHead, target{kind: manifest, reference: tag})
+	p.onward.out.Set("Accept", anyManifest)
+	resp, _, err := p.fetch(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer discard(resp)
+	if digest := digestOf(resp); digest != "" {
+		return digest, nil
+	}
+	return "", badAnswer("it doesn't tell the digest of a tag")
+}
+
+// Tags returns the tags of a package's image, also those of withdrawn versions. With an error, it may return some.
+func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string, err error) {
+	p := h.ownPull(pkg, http.MethodGet, target{kind: tags})
+	p.onward.query = "n=1000"
+	for page := 0; page < maxTagPages && p.onward.query != ""; page++ {
+		resp, _, err := p.fetch(ctx)
+		if err != nil {
+			return all, err
+		}
+		var list struct{ Tags []string }
+		err = json.NewDecoder(io.LimitReader(resp.Body, maxList)).Decode(&list)
+		discard(resp)
+		if err != nil {
+			return all, badAnswer("its list of tags is invalid")
+		}
+		all = append(all, slices.DeleteFunc(list.Tags, func(tag string) bool { return !validTag.MatchString(tag) })...)
+		next, _, _, _ := cutLink(resp.Header.Get("Link"))
+		_, p.onward.query, _ = strings.Cut(next, "?")
+	}
+	return all, nil
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -102,15 +101,6 @@ func keyOfManifest(ep endpoint, t target, accept string) manifestKey {
 		return manifestKey{endpoint: ep, reference: t.reference}
 	}
 	return manifestKey{ep, t.reference, normalAccept(accept)}
-}
-
-// joined returns the lines of a client's header as one list (RFC 9110 section 5.3), because registries are
-// known to read the first line only. It returns "" if that is too long to forward.
-func joined(lines []string) string {
-	if value := strings.Join(lines, ", "); len(value) <= maxForwarded {
-		return value
-	}
-	return ""
 }
 
 // normalAccept returns the types of an Accept header in a fixed order, because clients list the
@@ -231,100 +221,3 @@ func (k manifestKey) acceptsAll() bool {
 
 // byDigest reports whether the key's reference is a digest.
 func (k manifestKey) byDigest() bool { return strings.IndexByte(k.reference, ':') >= 0 }
-
-// manifestKey returns the key of the manifest that the client requests, at one registry.
-func (p *pull) manifestKey(ep endpoint) manifestKey {
-	return keyOfManifest(ep, p.target, joined(p.r.Header["Accept"]))
-}
-
-// serveCached responds with the manifest if it is up to date in the cache, and reports whether it did. It asks no
-// registry, because one may hang. It leaves registries without tokens alone, to which clients are redirected.
-func (p *pull) serveCached() bool {
-	from := func(ep endpoint) bool {
-		if !p.handler.manifests.needToken.Contains(ep) {
-			return false
-		}
-		h := p.handler.manifests.get(p.manifestKey(ep), p.r.Method == http.MethodGet, false)
-		return h != nil && p.writeCached(h, ep, "cached") == nil
-	}
-	return from(p.upstream.endpoints[0]) || p.target.byDigest() && slices.ContainsFunc(p.upstream.ownIfDown(), from)
-}
-
-// writeCached responds with a manifest from the cache, or one that was just fetched.
-func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) error {
-	if err := p.recheck(h.digest); err != nil {
-		return err
-	}
-	status := http.StatusOK
-	header := p.w.Header()
-	for name, values := range h.header {
-		if name == "Warning" && len(header[name]) > 0 {
-			values = append(values[:len(values):len(values)], header[name]...)
-		}
-		header[name] = values
-	}
-	if p.hasMirrors() {
-		header["Cache-Control"] = onlyClient
-	}
-	if unchanged(p.r.Header["If-None-Match"], h) {
-		status = http.StatusNotModified
-		delete(header, "Content-Type")
-	} else if h.length >= 0 {
-		header.Set("Content-Length", strconv.FormatInt(h.length, 10))
-	}
-	p.record(status, h.digest, ep)
-	p.handler.metrics.answers.WithLabelValues(p.target.kind.String(), outcome).Inc()
-	p.w.WriteHeader(status)
-	if status == http.StatusOK && p.r.Method == http.MethodGet {
-		_ = p.write(h.body) // an error affects only this client
-	}
-	return nil
-}
-
-// unchanged reports whether the client already has the manifest (RFC 9110 section 13.1.2).
-func unchanged(conditions []string, h *cachedManifest) bool {
-	etag := strings.TrimPrefix(h.header.Get("Etag"), "W/")
-	for _, line := range conditions {
-		if len(line) > maxForwarded {
-			continue
-		}
-		for tag := range strings.SplitSeq(line, ",") {
-			tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
-			if tag == "*" || tag != "" && tag == etag || h.digest != "" && tag == `"`+h.digest+`"` {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// onlyClient is for responses that differ by the client's country or network.
-var onlyClient = []string{"private"}
-
-// varyAccept is for tags, which a registry may resolve to an image index or to one platform's manifest.
-var varyAccept = []string{"Accept"}
-
-// writeTimeout limits the time in which a client must accept one write: a chunk of a blob, a
-// manifest or a list.
-const writeTimeout = 60 * time.Second
-
-// write writes to the client with a deadline, so that one that stops reading doesn't occupy a
-// connection to a registry, or memory.
-func (p *pull) write(b []byte) error {
-	if !p.noDeadlines {
-		control := http.NewResponseController(p.w)
-		p.noDeadlines = control.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil
-		defer control.SetWriteDeadline(time.Time{}) //nolint:errcheck // the next write reports a closed connection
-	}
-	_, err := p.w.Write(b)
-	return err
-}
-
-// recheck returns an error if a tag has changed to a withdrawn image since it was checked. A failover that lags
-// behind can also have one.
-func (p *pull) recheck(digest string) error {
-	if pkg := p.rule.Package; pkg == nil || len(pkg.Withdrawn) == 0 || p.target.byDigest() || digest == "" || digest == p.checked {
-		return nil
-	}
-	return p.refuseWithdrawn(digest)
-}

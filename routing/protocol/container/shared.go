@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -22,76 +21,6 @@ type redirectError struct {
 }
 
 func (e *redirectError) Error() string { return "registry redirects the manifest" }
-
-// serveShared responds with a public manifest: a cached one, or else from the first registry
-// that has it, or else a cached one that is no longer confirmed.
-func (p *pull) serveShared() error {
-	accept, body := p.onward.out.Get("Accept"), p.r.Method == http.MethodGet
-	large := false
-	allFailed, err := p.tryEach(p.r.Context(), func(ep endpoint, unreached error) error {
-		key := keyOfManifest(ep, p.target, accept)
-		if h := p.handler.manifests.get(key, body, false); h != nil {
-			return p.writeCached(h, ep, "cached")
-		}
-		if _, large = p.handler.manifests.large.Get(key); large {
-			return nil
-		}
-		if unreached != nil {
-			return unreached
-		}
-		h, err := p.onward.share(p.r.Context(), ep, key, accept)
-		switch away, redirects := errors.AsType[*redirectError](err); {
-		case err == nil:
-			return p.writeCached(h, ep, "proxied")
-		case redirects:
-			p.redirect(away.status, away.location, ep)
-		case errors.Is(err, errLarge):
-			large = true
-		default:
-			return err
-		}
-		return nil
-	})
-	if large {
-		return p.proxy()
-	}
-	if !allFailed {
-		return err
-	}
-	return p.serveStale(err)
-}
-
-// serveStale responds with a cached manifest that no registry could confirm because of err. Without one, it
-// returns err.
-func (p *pull) serveStale(err error) error {
-	h, ep := p.stale(slices.Concat(p.upstream.endpoints, p.upstream.ownIfDown()), p.r.Method == http.MethodGet)
-	if h == nil || p.target.kind != manifest || p.recheck(h.digest) != nil {
-		return err
-	}
-	p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
-	p.w.Header().Set("Warning", staleWarning)
-	return p.writeCached(h, ep, "stale")
-}
-
-// stale returns the requested manifest, also an outdated one, from the first registry that has answered such a client.
-// Otherwise, it returns what the image's own registry has answered another client, or nil.
-func (p *pull) stale(endpoints []endpoint, body bool) (other *cachedManifest, from endpoint) {
-	for _, ep := range endpoints {
-		key := p.manifestKey(ep)
-		switch h := p.handler.manifests.get(key, body, true); {
-		case h != nil && p.handler.manifests.kept.Entry(key).Value != nil:
-			return h, ep
-		case ep == p.upstream.own:
-			other, from = h, ep
-		}
-	}
-	return other, from
-}
-
-// staleWarning marks a manifest that its registry could not confirm. The OCI distribution
-// specification (section Warnings) allows no other code than 299 and no agent but "-";
-// clients print the text.
-const staleWarning = `299 - "The registry did not confirm this manifest; it may be outdated."`
 
 // share gets a manifest from a registry, in one request for all clients that currently want it.
 func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKey, accept string) (*cachedManifest, error) {

@@ -5,9 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +13,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/table"
 )
 
 const (
@@ -23,62 +20,6 @@ const (
 	withdrawnTTL = time.Minute
 	maxTagPages  = 20
 )
-
-var (
-	versionTag = regexp.MustCompile(`^v?[0-9]+(?:$|[-_.])`)
-
-	// prefixedTag matches tags such as distroless-1.4.2. Fewer numbers are often a system's version, as in alpine-3.19.
-	prefixedTag = regexp.MustCompile(`^.*?[-_](v?[0-9]+\.[0-9]+\.[0-9].*)$`)
-)
-
-// isVariant reports whether the rest of a tag after a version is empty or names a variant, such as "-alpine".
-func isVariant(rest string) bool {
-	return rest == "" || isSeparator(rune(rest[0])) && !releases.IsPreRelease(rest)
-}
-
-// VersionOf returns the version in a tag without "v" and a variant, or "" for tags such as latest.
-func VersionOf(tag string) string {
-	if !versionTag.MatchString(tag) {
-		m := prefixedTag.FindStringSubmatch(tag)
-		if m == nil {
-			return ""
-		}
-		tag = m[1]
-	}
-	tag = catalog.BareVersion(tag)
-	end := 1
-	for !isVariant(tag[end:]) {
-		end++
-	}
-	return tag[:end]
-}
-
-// tagOf returns a version as tags spell it, which can't contain "+".
-func tagOf(version string) string { return strings.ReplaceAll(catalog.BareVersion(version), "+", "_") }
-
-// Covers reports whether a tag is of a version: v1.4.2, 1.4.2-alpine and distroless-1.4.2 are of 1.4.2, but 1.4.2-rc.1
-// and 2.0-cuda-1.4.2 aren't.
-func Covers(version, tag string) bool {
-	_, _, ok := cutVersion(version, tag)
-	return ok
-}
-
-// cutVersion returns what stands before and after a version in a tag, and whether the tag is of that version.
-func cutVersion(version, tag string) (before, after string, ok bool) {
-	version = tagOf(version)
-	for i := range len(tag) {
-		if i > 0 && (!isSeparator(rune(tag[i-1])) || versionTag.MatchString(tag)) {
-			continue
-		}
-		rest := catalog.BareVersion(tag[i:])
-		if len(rest) >= len(version) && strings.EqualFold(rest[:len(version)], version) && isVariant(rest[len(version):]) {
-			return tag[:len(tag)-len(rest)], rest[len(version):], true
-		}
-	}
-	return "", "", false
-}
-
-func isSeparator(r rune) bool { return r == '-' || r == '_' }
 
 // withdrawals returns the package if versions of it are withdrawn, and else nil.
 func (p *pull) withdrawals() *catalog.Package {
@@ -184,20 +125,6 @@ func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, er
 // errWithdrawn is the cause of a refusal that is no failure of the registry.
 var errWithdrawn = errors.New("the version was withdrawn")
 
-// inLine reports whether a text such as 1 or v1.4 is the beginning of a version such as 1.4.2.
-func inLine(line, version string) bool {
-	return strings.HasPrefix(catalog.BareVersion(version), catalog.BareVersion(line)+".")
-}
-
-// movesBack reports whether a tag is known to move, and may go from one version to another. Each of its words must be
-// latest, stable, a line of both versions, or a word of the variant. Clients that ask for sha-abc1234 want no other image.
-func movesBack(tag, variant, from, to string) bool {
-	moving := append(strings.FieldsFunc(variant, isSeparator), "latest", "stable")
-	return !slices.ContainsFunc(strings.FieldsFunc(tag, isSeparator), func(word string) bool {
-		return !slices.Contains(moving, word) && (!inLine(word, from) || !inLine(word, to))
-	})
-}
-
 // comparedWith returns the withdrawals whose digests a tag must not have. Tags of other versions, such as 1.4.1 and 1.3,
 // are served even if their image is the same.
 func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
@@ -217,22 +144,6 @@ func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
 	}
 	slices.SortFunc(others, func(a, b *catalog.Withdrawal) int { return releases.Compare(b.Version, a.Version) })
 	return append(stored, others[:min(len(others), maxCompared)]...)
-}
-
-// tagForms returns what may stand before and after a version in the tags that a moving tag follows: alpine and
-// 1.4-alpine follow 1.4.2-alpine.
-func tagForms(tag string) (forms [][2]string) {
-	variants := []string{""}
-	if i := strings.IndexAny(tag, "-_"); i > 0 {
-		variants = append(variants, tag[i:])
-	}
-	if tag != "latest" && !versionTag.MatchString(tag) {
-		variants = append(variants, "-"+tag)
-	}
-	for _, variant := range slices.Backward(variants) {
-		forms = append(forms, [2]string{"", variant}, [2]string{"v", variant})
-	}
-	return forms
 }
 
 // lookup returns a copy of the pull that asks for another tag. It may outlive the request.
@@ -311,54 +222,11 @@ func (p *pull) listedTags(body []byte) ([]byte, error) {
 	return json.Marshal(list)
 }
 
-// ownPull returns a request of the gateway itself for something of a package's image.
-func (h *Handler) ownPull(pkg *catalog.Package, method string, t target) *pull {
-	t.name = pkg.Image.PublicName()
-	p := &pull{handler: h, target: t, onward: registryRequest{
-		handler: h, target: t, method: method, owner: pkg.Owner, out: http.Header{"User-Agent": {userAgent}, "Via": {origin.Via(nil)}},
-	}}
-	p.upstream, _ = upstreamOf(&table.Rule{Package: pkg}, t.name)
-	if p.upstream.stored && h.vault != nil {
-		if cr, ok := h.vault.Credential(pkg.Owner, p.upstream.endpoints[0].host); ok && cr.ServePrivate {
-			p.onward.token, p.onward.credential, p.upstream.endpoints = clientToken{kind: tokenGateway}, cr, p.upstream.endpoints[:1]
-		}
+// recheck returns an error if a tag has changed to a withdrawn image since it was checked. A failover that lags
+// behind can also have one.
+func (p *pull) recheck(digest string) error {
+	if pkg := p.rule.Package; pkg == nil || len(pkg.Withdrawn) == 0 || p.target.byDigest() || digest == "" || digest == p.checked {
+		return nil
 	}
-	return p
-}
-
-// Digest returns the digest that a tag of a package's image has at its registry.
-func (h *Handler) Digest(ctx context.Context, pkg *catalog.Package, tag string) (string, error) {
-	p := h.ownPull(pkg, http.MethodHead, target{kind: manifest, reference: tag})
-	p.onward.out.Set("Accept", anyManifest)
-	resp, _, err := p.fetch(ctx)
-	if err != nil {
-		return "", err
-	}
-	defer discard(resp)
-	if digest := digestOf(resp); digest != "" {
-		return digest, nil
-	}
-	return "", badAnswer("it doesn't tell the digest of a tag")
-}
-
-// Tags returns the tags of a package's image, also those of withdrawn versions. With an error, it may return some.
-func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string, err error) {
-	p := h.ownPull(pkg, http.MethodGet, target{kind: tags})
-	p.onward.query = "n=1000"
-	for page := 0; page < maxTagPages && p.onward.query != ""; page++ {
-		resp, _, err := p.fetch(ctx)
-		if err != nil {
-			return all, err
-		}
-		var list struct{ Tags []string }
-		err = json.NewDecoder(io.LimitReader(resp.Body, maxList)).Decode(&list)
-		discard(resp)
-		if err != nil {
-			return all, badAnswer("its list of tags is invalid")
-		}
-		all = append(all, slices.DeleteFunc(list.Tags, func(tag string) bool { return !validTag.MatchString(tag) })...)
-		next, _, _, _ := cutLink(resp.Header.Get("Link"))
-		_, p.onward.query, _ = strings.Cut(next, "?")
-	}
-	return all, nil
+	return p.refuseWithdrawn(digest)
 }

@@ -1,0 +1,87 @@
+package container
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// images are the methods of [table.Host] that a request uses.
+type images interface {
+	Image(publicName string) *table.Rule
+	HasPrivateImages() bool
+	HasRoute(path string) bool
+	Owner() string
+	PrivateRegistries() []table.PrivateRegistry
+}
+
+// ServeHTTP responds to a request for a path under /v2/ of a host that serves images, and for
+// [TokenPath] of a host with images that allow private pulls. record is called at most once,
+// before the response is written. Like [net/http/httputil.ReverseProxy], it panics with
+// [http.ErrAbortHandler] if a response can't be completed after it has started.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc) {
+	h.serve(w, r, host, record)
+}
+
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, record table.RecordFunc) {
+	header := w.Header()
+	header.Set("Docker-Distribution-Api-Version", "registry/2.0")
+	// Blobs come from registries that owners choose, so browsers must not interpret them.
+	header.Set("X-Content-Type-Options", "nosniff")
+
+	if path := r.URL.EscapedPath(); (path == TokenPath || path == ReservedTokenPath) && host.HasPrivateImages() {
+		h.serveLogin(w, r, host)
+		return
+	}
+	t, err := parsePath(r.URL.EscapedPath())
+	switch {
+	case err != nil && readOnly(r.Method):
+	case !readOnly(r.Method):
+		e := refuse(http.StatusMethodNotAllowed, codeUnsupported, "pushing images is not supported")
+		e.set("Allow", "GET, HEAD")
+		err = e
+	case origin.Gateways(r.Header) == origin.MaxGateways:
+		err = refuse(http.StatusLoopDetected, codeUnavailable, "the registry of this image is this gateway itself")
+	default:
+		err = h.answer(w, r, t, host, record)
+	}
+	if err == nil {
+		return
+	}
+	e := refusalFor(err)
+	if e.status == http.StatusUnauthorized {
+		e.set("Www-Authenticate", h.challengeFor(r, t, host))
+	}
+	h.metrics.answers.WithLabelValues(t.kind.String(), strings.ToLower(e.code)).Inc()
+	h.loggerFor(r).DebugContext(r.Context(), "image request failed", "kind", t.kind.String(), "repository", t.name,
+		"reference", t.reference, "status", e.status, "err", err)
+	e.write(w, r)
+}
+
+// answer serves one endpoint.
+func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host images, record table.RecordFunc) error {
+	if t.kind == apiBase {
+		// Clients check here, and some only here, whether they have to log in. On hosts with
+		// private images they do; without credentials, they then get an anonymous token. On
+		// other hosts, clients see no authentication.
+		if host.HasPrivateImages() {
+			if p, ok := bearerOf(r); !ok || p.kind == tokenRefresh {
+				return refuse(http.StatusUnauthorized, codeUnauthorized, "authentication required")
+			}
+		}
+		header := w.Header()
+		header.Set("Content-Type", "application/json; charset=utf-8")
+		header.Set("Content-Length", "2")
+		h.metrics.answers.WithLabelValues(t.kind.String(), "ok").Inc()
+		w.WriteHeader(http.StatusOK)
+		if r.Method == http.MethodGet {
+			_, _ = w.Write([]byte("{}"))
+		}
+		return nil
+	}
+	return h.pull(w, r, t, host.Image(t.name), record)
+}
+
+func readOnly(method string) bool { return method == http.MethodGet || method == http.MethodHead }

@@ -1,0 +1,141 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"net/http"
+	"net/netip"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// Limits for failed logins at registries. GitLab's bans an address for an hour after 30 failures in
+// 3 minutes.
+const (
+	maxFailures   = 8 // of one client in failureWindow, and its logins at a time
+	failureWindow = 3 * time.Minute
+	loginWait     = 5 * time.Second // for one of the client's other logins to end
+
+	firstRefusal   = time.Minute // before refused credentials are sent again; doubles each time
+	longestRefusal = 15 * time.Minute
+
+	maxLogins  = 32768
+	maxClients = 32768
+)
+
+// logins limits the failed logins at registries. They all come from the gateway's address, so
+// one client's wrong password could cause a ban for everyone.
+//
+// Credentials that a registry rejected are not sent again for a while, and a client may only
+// have a few failures in a few minutes. Credentials that were accepted before are always
+// allowed. The stored data can't be converted back to addresses or passwords.
+type logins struct {
+	tried   *lru.Cache[loginKey, attempt]
+	clients *lru.Cache[uint64, chan struct{}] // a slot for each login under way or failed lately
+	flight  singleflight.Group
+}
+
+// loginKey is a login: some credentials, at a registry, for some repositories.
+type loginKey struct {
+	account      uint64
+	server       string
+	repositories string
+}
+
+// attempt is the result of the last login.
+type attempt struct {
+	refusals int // in a row; 0: it was accepted
+	until    time.Time
+}
+
+func newLogins() *logins {
+	return &logins{tried: must(lru.New[loginKey, attempt](maxLogins)), clients: must(lru.New[uint64, chan struct{}](maxClients))}
+}
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// fingerprint returns a hash that identifies a secret or an address within this process.
+func fingerprint(s string) uint64 { return maphash.String(fingerprintSeed, s) }
+
+// clientOf identifies a client by its network. If the address is unknown or local, for example
+// behind an untrusted proxy, it uses the username instead.
+func clientOf(addr netip.Addr, user string) uint64 {
+	if !addr.IsValid() || addr.IsLoopback() {
+		return fingerprint("user " + user)
+	}
+	return fingerprint(source.Network(addr).String())
+}
+
+// try runs a login, unless the registry has just rejected the same credentials or the client has
+// too many failures. login returns errCredentials if the registry rejects the credentials. client
+// is 0 for stored credentials.
+func (l *logins) try(ctx context.Context, client uint64, key loginKey, login func() error) error {
+	if last, known := l.tried.Get(key); known && last.refusals == 0 {
+		return l.run(key, last, login)
+	}
+	// Concurrent logins with the same credentials share one request.
+	first := false
+	_, err, _ := l.flight.Do(fmt.Sprint(key), func() (any, error) {
+		first = true
+		last, _ := l.tried.Get(key)
+		if wait := time.Until(last.until); wait > 0 {
+			return nil, refuse(http.StatusUnauthorized, codeUnauthorized, fmt.Sprintf(
+				"the registry of this image rejected these credentials; if they are correct now, try again in %s seconds", seconds(wait))).because(errCredentials)
+		}
+		if client == 0 {
+			return nil, l.run(key, last, login)
+		}
+		release, err := l.enter(ctx, client)
+		if err != nil {
+			return nil, err
+		}
+		err = l.run(key, last, login)
+		release(errors.Is(err, errCredentials))
+		return nil, err
+	})
+	if !first && ctx.Err() == nil && (err == nil || errors.Is(err, context.Canceled)) {
+		return l.try(ctx, client, key, login)
+	}
+	return err
+}
+
+// run runs a login and stores the result.
+func (l *logins) run(key loginKey, last attempt, login func() error) error {
+	err := login()
+	if err == nil {
+		l.tried.Add(key, attempt{})
+	} else if errors.Is(err, errCredentials) {
+		wait := min(firstRefusal<<min(last.refusals, 8), longestRefusal)
+		l.tried.Add(key, attempt{last.refusals + 1, time.Now().Add(wait)})
+	}
+	return err
+}
+
+// enter takes one of a client's slots. After a failed login, it is occupied for a while.
+func (l *logins) enter(ctx context.Context, client uint64) (release func(failed bool), err error) {
+	slots := getOrCreate(l.clients, client, func() chan struct{} { return make(chan struct{}, maxFailures) })
+	timer := time.NewTimer(loginWait)
+	defer timer.Stop()
+	select {
+	case slots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-timer.C:
+		e := refuse(http.StatusTooManyRequests, codeTooMany, "too many failed logins from your IP address; check the password, and try again in a few minutes")
+		e.set("Retry-After", seconds(failureWindow))
+		return nil, e
+	}
+	return func(failed bool) {
+		if failed {
+			time.AfterFunc(failureWindow, func() { <-slots })
+		} else {
+			<-slots
+		}
+	}, nil
+}

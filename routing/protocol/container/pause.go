@@ -1,0 +1,175 @@
+package container
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+// Limits for the pauses that registries request.
+const (
+	defaultPause = 5 * time.Second // if a 429 contains no duration
+	longestPause = 24 * time.Hour
+	waitedOut    = time.Second // a request waits for the end of a pause this short
+	maxTries     = 3           // of one request that meets short pauses
+	maxPauses    = 16384
+)
+
+// pauses sends requests to registries and their token servers. It respects 429 (RFC 6585
+// section 4): until the pause is over, affected requests get a 429 from the gateway. For short
+// pauses, requests wait, because GitHub's registry requests microseconds.
+//
+// A pause only affects requests like the one that caused it:
+//
+//   - for a registry's root: all requests to that host;
+//   - for a manifest, blob or list: the same kind of request for that repository, or for all
+//     repositories if the limit is known to apply to the address;
+//   - for a token server: that server's URL.
+//
+// Each account has separate pauses, and so do requests without credentials.
+type pauses struct {
+	next  http.RoundTripper
+	until *lru.Cache[pauseKey, time.Time]
+}
+
+// pauseKey identifies the requests that a pause affects: without a repository, those for all
+// repositories, and without an operation, all requests to the server.
+type pauseKey struct {
+	account    uint64 // 0: no credentials
+	server     string // scheme://host[:port]
+	operation  string // method and kind, or a token server's path
+	repository string
+}
+
+func newPauses(next http.RoundTripper) *pauses {
+	return &pauses{next: next, until: must(lru.New[pauseKey, time.Time](maxPauses))}
+}
+
+// as returns the transport for requests of an account; 0 is for requests
+// without credentials.
+func (p *pauses) as(account uint64) http.RoundTripper { return accountTransport{p, account} }
+
+type accountTransport struct {
+	*pauses
+	account uint64
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (t accountTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	key := pauseKeyOf(t.account, req)
+	for try := 1; ; try++ {
+		if wait := t.left(key); wait > waitedOut {
+			if req.Body != nil {
+				_ = req.Body.Close()
+			}
+			return busy(req, wait), nil
+		} else if err := sleep(req, wait); err != nil {
+			return nil, err
+		}
+		resp, err := t.next.RoundTrip(req)
+		if err != nil || resp.StatusCode != http.StatusTooManyRequests {
+			return resp, err
+		}
+		wait := waitOf(resp)
+		resp.Header.Set("Retry-After", seconds(wait))
+		if resp.Header.Get("Docker-Ratelimit-Source") != "" {
+			key.repository = "" // Docker Hub counts manifests by address or account
+		}
+		t.until.Add(key, time.Now().Add(wait))
+		if wait > waitedOut || try == maxTries || req.Body != nil {
+			return resp, nil
+		}
+		discard(resp)
+	}
+}
+
+// pauseKeyOf returns the key of the narrowest pause that concerns a request.
+func pauseKeyOf(account uint64, req *http.Request) pauseKey {
+	key := pauseKey{account: account, server: req.URL.Scheme + "://" + req.URL.Host}
+	path := req.URL.EscapedPath()
+	if t, err := parsePath(path); err != nil {
+		key.operation = path
+	} else if t.kind != apiBase {
+		key.operation, key.repository = req.Method+" "+t.kind.String(), t.name
+	}
+	return key
+}
+
+// left returns how long a request has to wait.
+func (p *pauses) left(key pauseKey) time.Duration {
+	if p.until.Len() == 0 {
+		return 0
+	}
+	until, _ := p.until.Get(key)
+	for _, wider := range []pauseKey{
+		{account: key.account, server: key.server, operation: key.operation},
+		{account: key.account, server: key.server},
+	} {
+		if at, ok := p.until.Get(wider); ok && at.After(until) {
+			until = at
+		}
+	}
+	return max(time.Until(until), 0)
+}
+
+// sleep waits, unless the request is canceled before.
+func sleep(req *http.Request, wait time.Duration) error {
+	if wait <= 0 {
+		return nil
+	}
+	err := loop.Sleep(req.Context(), wait)
+	if err != nil && req.Body != nil {
+		_ = req.Body.Close()
+	}
+	return err
+}
+
+// busy returns the response to a request during a pause.
+func busy(req *http.Request, wait time.Duration) *http.Response {
+	return &http.Response{
+		Status: "429 Too Many Requests", StatusCode: http.StatusTooManyRequests,
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: http.Header{"Retry-After": {seconds(wait)}}, Body: http.NoBody, Request: req,
+	}
+}
+
+// seconds formats a duration for Retry-After, rounded up.
+func seconds(wait time.Duration) string {
+	return strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)
+}
+
+// waitOf returns the waiting time of a 429: from Retry-After, or else from the message, which
+// GitHub's registry uses.
+func waitOf(resp *http.Response) time.Duration {
+	after := resp.Header.Get("Retry-After")
+	if after == "" {
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBody))
+		resp.Body = struct {
+			io.Reader
+			io.Closer
+		}{bytes.NewReader(body), resp.Body}
+		var parsed errorBody
+		if json.Unmarshal(body, &parsed) == nil && len(parsed.Errors) > 0 {
+			_, after, _ = strings.Cut(strings.ToLower(parsed.Errors[0].Message), "retry-after: ")
+			after, _, _ = strings.Cut(after, ",")
+		}
+	}
+	now := time.Now()
+	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
+		now = date // the dates are by the registry's clock
+	}
+	wait, ok := origin.ParseRetryAfter(after, now)
+	if !ok {
+		return defaultPause
+	}
+	return min(max(wait, 0), longestPause)
+}

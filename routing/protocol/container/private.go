@@ -1,0 +1,140 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// errOtherRegistry is returned for a token of another registry than the image's.
+var errOtherRegistry = errors.New("token is for another registry")
+
+// insecure returns the response to credentials that were sent over plain HTTP.
+func insecure() *refusal {
+	return refuse(http.StatusForbidden, codeDenied, "credentials are accepted only over HTTPS")
+}
+
+// bearerOf returns the token in a client's request. It ignores tokens that the gateway didn't
+// issue.
+func bearerOf(r *http.Request) (clientToken, bool) {
+	scheme, value, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return clientToken{}, false
+	}
+	return parseClientToken(strings.TrimSpace(value))
+}
+
+// present checks the client's credentials for an image that may need them. If a client sends a password
+// instead of a token, it is exchanged for one.
+func (p *pull) present() error {
+	if p.r.Header.Get("Authorization") == "" {
+		return nil
+	}
+	ep := p.upstream.endpoints[0]
+	presented, ok := bearerOf(p.r)
+	user, password, basic := p.r.BasicAuth()
+	client := p.handler.sources.Resolve(p.r)
+	switch {
+	case ok && presented.kind == tokenAnonymous, basic && user == "" && password == "":
+		return nil
+	case !client.Secure:
+		return insecure()
+	}
+	if gateway, err := p.presentGatewayToken(); gateway {
+		return err
+	}
+	switch {
+	case !p.upstream.credentialPolicy.allowed:
+		return fmt.Errorf("%w: the credentials were not issued by this gateway", errNotPublic)
+	case basic && strings.HasPrefix(password, gatewayTokenPrefix):
+		return errCredentials // gateway tokens must not be sent to a registry
+	case ok && (presented.kind == tokenRefresh || presented.kind == tokenGateway), !ok && !basic:
+		return fmt.Errorf("%w: the token was not issued by this gateway", errNotPublic)
+	case ok && presented.registry != ep.root():
+		return fmt.Errorf("%w: %w", errNotPublic, errOtherRegistry)
+	case !p.handler.allowsCredentials(ep.scheme):
+		return refuse(http.StatusForbidden, codeDenied, "the registry of this image doesn't support HTTPS, so no credentials are sent to it")
+	case ok:
+		p.onward.token, p.onward.client = presented, clientOf(client.Addr, "")
+		return nil
+	}
+	g, err := p.handler.login(p.r, loginRequest{
+		credentials: credentials{user: user, password: password}, credentialPolicy: p.upstream.credentialPolicy, owner: p.upstream.owner, at: ep, repositories: []string{ep.repository},
+	})
+	if err != nil {
+		return err
+	}
+	p.onward.token = g.clientToken
+	return nil
+}
+
+// fetchPrivate sends the request with the client's credentials. The response is for this client
+// only, so nothing is learned from it or cached.
+func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.Response, error) {
+	if a.token.kind == tokenGateway {
+		return a.fetchStored(ctx, ep, a.credential)
+	}
+	account := fingerprint(a.token.value)
+	send := func() (*http.Response, error) {
+		resp, err := a.send(ctx, ep, account, a.token.authorization())
+		if err == nil && resp.StatusCode == http.StatusUnauthorized {
+			discard(resp)
+			return nil, fmt.Errorf("%w: the registry rejected the token", errNotPublic)
+		}
+		return resp, err
+	}
+	if a.token.kind != tokenBasic {
+		return send()
+	}
+	// The token contains a username and password, so guesses must be limited.
+	var resp *http.Response
+	err := a.handler.logins.try(ctx, a.client, loginKey{account, ep.root(), ep.repository}, func() (err error) {
+		if resp, err = send(); errors.Is(err, errNotPublic) {
+			err = fmt.Errorf("%w: %w", err, errCredentials)
+		}
+		return err
+	})
+	return resp, err
+}
+
+// challengeFor returns the challenge of a 401, which RFC 9110 requires: a token of the gateway
+// if the image allows private pulls. For other images, it makes clients without credentials
+// report that, and names no token server.
+func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
+	client := h.sources.Resolve(r)
+	if client.Authority == "" || !host.HasPrivateImages() {
+		return basicChallenge(source.Client{})
+	}
+	scope := ""
+	if t.kind != apiBase {
+		if up, ok := upstreamOf(host.Image(t.name), t.name); !ok || !up.mayNeedCredentials() {
+			return basicChallenge(client)
+		}
+		scope = `,scope="repository:` + t.name + `:pull"`
+	}
+	scheme := "http"
+	if client.Secure {
+		scheme = "https"
+	}
+	path := TokenPath
+	if host.HasRoute(path) {
+		path = ReservedTokenPath
+	}
+	challenge := `Bearer realm="` + scheme + `://` + client.Authority + path + `",service="` + client.Authority + `"` + scope
+	if t.kind != apiBase && strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
+		challenge += `,error="invalid_token"` // RFC 6750 section 3.1
+	}
+	return challenge
+}
+
+// basicChallenge returns a Basic challenge whose realm is the host.
+func basicChallenge(client source.Client) string {
+	if client.Authority == "" {
+		return `Basic realm="registry"`
+	}
+	return `Basic realm="` + client.Authority + `"`
+}

@@ -1,0 +1,45 @@
+package container
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Problem is a problem with a registry that the owner of its images has to fix.
+type Problem struct {
+	Registry string    `json:"registry"`        // host[:port] of its API
+	Owner    string    `json:"owner,omitempty"` // owner of the images or the credential; empty if unknown, or an operator's
+	Detail   string    `json:"detail"`          // a sentence about the registry, without its name
+	At       time.Time `json:"at"`              // last seen
+}
+
+// RefusesPassword reports whether the registry rejects a password that is stored in the catalog.
+func (p Problem) RefusesPassword() bool { return p.Detail == passwordRefused }
+
+// Limits for the reported problems.
+const (
+	maxProblems = 64
+	problemTTL  = time.Hour // by then it was solved, or no longer affects clients
+)
+
+type problemKey struct{ registry, owner, detail string }
+
+func (h *Handler) report(ep endpoint, owner, detail string) {
+	h.problems.Put(problemKey{ep.host, owner, detail}, struct{}{}, problemTTL)
+}
+
+// Problems returns the problems of the last hour that an owner has to fix, by registry: an unknown
+// token server, or a rejected credential.
+func (h *Handler) Problems() []Problem {
+	var list []Problem
+	for key, e := range h.problems.All {
+		if time.Now().Before(e.Until) {
+			list = append(list, Problem{key.registry, key.owner, key.detail, e.Checked.UTC()})
+		}
+	}
+	slices.SortFunc(list, func(a, b Problem) int {
+		return cmp.Or(cmp.Compare(a.Registry, b.Registry), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Detail, b.Detail))
+	})
+	return list
+}

@@ -1,0 +1,116 @@
+package container
+
+import (
+	"hash/maphash"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+)
+
+// Limits for the remembered tags. A tag takes about 150 bytes.
+const (
+	maxTagRequests   = 16384
+	maxTagsPerSource = 8 // of one source in one repository
+	tagRequestTTL    = time.Minute
+	maxResolutions   = 64 // at once
+	resolveDeadline  = 10 * time.Second
+)
+
+// tagRequests remembers for a minute which tags a source requested. Clients continue by digest:
+// docker and containerd after a HEAD of the tag, others with the manifest of their platform.
+// The tag is the version of all these requests, which the store uses to distinguish pulls. If
+// two tags have the same digest, or the registry itself responds, only the source's earlier
+// request shows which tag was meant.
+//
+// A source is a hash of its address and User-Agent with a key of this process. Clients that
+// ask not to be tracked are not remembered.
+type tagRequests struct {
+	seed  maphash.Seed
+	slots chan struct{} // of resolutions
+
+	mu    sync.Mutex // guards what entries hold
+	cache *lru.Cache[tagRequestKey, []tagRequest]
+}
+
+type tagRequestKey struct {
+	source uint64
+	endpoint
+}
+
+// tagRequest is a requested tag with its digest, which is empty while it is unknown.
+type tagRequest struct {
+	tag, digest string
+	at          time.Time
+}
+
+func newTagRequests() *tagRequests {
+	return &tagRequests{
+		seed: maphash.MakeSeed(), slots: make(chan struct{}, maxResolutions),
+		cache: must(lru.New[tagRequestKey, []tagRequest](maxTagRequests)),
+	}
+}
+
+// add records that a source requested a tag. digest may be empty.
+func (i *tagRequests) add(key tagRequestKey, tag, digest string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.addLocked(key, tag, digest)
+}
+
+// addLocked is add for callers that hold mu.
+func (i *tagRequests) addLocked(key tagRequestKey, tag, digest string) {
+	now := time.Now()
+	list := []tagRequest{{tag, digest, now}}
+	known, _ := i.cache.Get(key)
+	for _, e := range known {
+		if e.tag != tag && now.Sub(e.at) < tagRequestTTL && len(list) < maxTagsPerSource {
+			list = append(list, e)
+		}
+	}
+	i.cache.Add(key, list)
+}
+
+// setDigest sets the digest of a tag.
+func (i *tagRequests) setDigest(key tagRequestKey, tag, digest string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	known, _ := i.cache.Peek(key)
+	for n := range known {
+		if known[n].tag == tag && known[n].digest == "" {
+			known[n].digest = digest
+		}
+	}
+}
+
+// tag returns the tag by which a source reached a digest: the latest one with that digest or
+// its image index, or else the only one whose digest is unknown. If the source requested no
+// tag, or the digest is in no image index, it pulls by digest: that counts as a pull of the tag
+// by which others reached it. Otherwise, the digest could belong to several pulls, and the tag
+// is "".
+func (i *tagRequests) tag(key tagRequestKey, digest string, known manifestMetadata) string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	list, _ := i.cache.Get(key)
+	recent, open, tag := 0, 0, ""
+	for _, e := range list {
+		switch {
+		case time.Since(e.at) >= tagRequestTTL:
+			continue
+		case e.digest == "":
+			open++
+			tag = e.tag
+		case e.digest == digest, e.digest == known.index:
+			return e.tag
+		}
+		recent++
+	}
+	switch {
+	case open == 1:
+		return tag
+	case recent == 0, known.tag != "" && known.index == "":
+		i.addLocked(key, known.tag, digest) // for the requests that follow
+		return known.tag
+	}
+	return ""
+}

@@ -1,0 +1,102 @@
+package container
+
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// upstream contains the registries of a rule's images.
+type upstream struct {
+	endpoints        []endpoint // in the order of preference, never empty
+	own              endpoint   // the image's own registry; set for requests of clients
+	mirrors          []endpoint // those that may lack images which the next ones have
+	owner            string
+	alwaysProxy      bool
+	credentialPolicy credentialPolicy // of the first endpoint; the others only get anonymous requests
+	stored           bool             // clients with a gateway token pull from the first endpoint with stored credentials
+}
+
+// credentialPolicy specifies whether clients' credentials may be sent to a registry, and to which
+// token server.
+type credentialPolicy struct {
+	allowed   bool
+	tokenHost string // as the owner names it; may be empty
+}
+
+// upstreamOf returns the registries of a rule, which may be nil. In a collection, images have the same
+// name there.
+func upstreamOf(rule *table.Rule, name string) (upstream, bool) {
+	if rule == nil {
+		return upstream{}, false
+	}
+	if c := rule.Collection; c != nil && rule.Package == nil {
+		return upstream{
+			endpoints:        []endpoint{resolve(c.Registry, name, c.PlainHTTP)},
+			owner:            c.Owner,
+			alwaysProxy:      c.AlwaysProxy,
+			credentialPolicy: credentialPolicy{c.AllowPrivatePulls, c.TokenHost},
+			stored:           c.ServeStored,
+		}, true
+	}
+	if rule.Package == nil || rule.Package.Image == nil {
+		return upstream{}, false
+	}
+	image := rule.Package.Image
+	s := upstream{
+		endpoints:        make([]endpoint, 0, 1+len(image.FailoverRegistries)),
+		owner:            rule.Package.Owner,
+		alwaysProxy:      image.AlwaysProxy,
+		credentialPolicy: credentialPolicy{image.AllowPrivatePulls, image.TokenHost},
+		stored:           image.ServeStored,
+	}
+	s.endpoints = append(s.endpoints, resolve(image.Registry, image.Repository, image.PlainHTTP))
+	for _, host := range image.FailoverRegistries {
+		copied := resolve(host, image.Repository, image.PlainHTTP)
+		if official, ok := officialCopy(image, copied); ok {
+			s.endpoints, s.mirrors = append(s.endpoints, official), append(s.mirrors, official)
+		}
+		s.endpoints = append(s.endpoints, copied)
+	}
+	return s, true
+}
+
+// mayNeedCredentials reports whether pulls may need credentials.
+func (s *upstream) mayNeedCredentials() bool { return s.credentialPolicy.allowed || s.stored }
+
+// endpoint is one repository at one registry.
+type endpoint struct {
+	scheme     string // https, or http where an operator allowed it
+	host       string // host[:port]
+	repository string
+}
+
+// registry returns the endpoint without its repository.
+func (e endpoint) registry() endpoint { return endpoint{scheme: e.scheme, host: e.host} }
+
+// root returns the registry's scheme and host.
+func (e endpoint) root() string { return e.scheme + "://" + e.host }
+
+// url returns the URL of a path in the repository, or in the registry's API if there is no
+// repository. rest is escaped.
+func (e endpoint) url(rest string) string {
+	if e.repository == "" {
+		return e.scheme + "://" + e.host + "/v2/" + rest
+	}
+	return e.scheme + "://" + e.host + "/v2/" + e.repository + "/" + rest
+}
+
+// resolve returns the endpoint of a repository by the names that people use.
+func resolve(host, name string, plainHTTP bool) endpoint {
+	host = strings.ToLower(strings.TrimSuffix(host, "/"))
+	e := endpoint{scheme: "https", host: host, repository: name}
+	if known, ok := registries[host]; ok {
+		e.host = known.host
+		if known.namespace != "" && strings.IndexByte(name, '/') < 0 {
+			e.repository = known.namespace + "/" + name
+		}
+	} else if plainHTTP {
+		e.scheme = "http"
+	}
+	return e
+}

@@ -1,0 +1,96 @@
+package container
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+var (
+	versionTag = regexp.MustCompile(`^v?[0-9]+(?:$|[-_.])`)
+
+	// prefixedTag matches tags such as distroless-1.4.2. Fewer numbers are often a system's version, as in alpine-3.19.
+	prefixedTag = regexp.MustCompile(`^.*?[-_](v?[0-9]+\.[0-9]+\.[0-9].*)$`)
+)
+
+// isVariant reports whether the rest of a tag after a version is empty or names a variant, such as "-alpine".
+func isVariant(rest string) bool {
+	return rest == "" || isSeparator(rune(rest[0])) && !releases.IsPreRelease(rest)
+}
+
+// VersionOf returns the version in a tag without "v" and a variant, or "" for tags such as latest.
+func VersionOf(tag string) string {
+	if !versionTag.MatchString(tag) {
+		m := prefixedTag.FindStringSubmatch(tag)
+		if m == nil {
+			return ""
+		}
+		tag = m[1]
+	}
+	tag = catalog.BareVersion(tag)
+	end := 1
+	for !isVariant(tag[end:]) {
+		end++
+	}
+	return tag[:end]
+}
+
+// tagOf returns a version as tags spell it, which can't contain "+".
+func tagOf(version string) string { return strings.ReplaceAll(catalog.BareVersion(version), "+", "_") }
+
+// Covers reports whether a tag is of a version: v1.4.2, 1.4.2-alpine and distroless-1.4.2 are of 1.4.2, but 1.4.2-rc.1
+// and 2.0-cuda-1.4.2 aren't.
+func Covers(version, tag string) bool {
+	_, _, ok := cutVersion(version, tag)
+	return ok
+}
+
+// cutVersion returns what stands before and after a version in a tag, and whether the tag is of that version.
+func cutVersion(version, tag string) (before, after string, ok bool) {
+	version = tagOf(version)
+	for i := range len(tag) {
+		if i > 0 && (!isSeparator(rune(tag[i-1])) || versionTag.MatchString(tag)) {
+			continue
+		}
+		rest := catalog.BareVersion(tag[i:])
+		if len(rest) >= len(version) && strings.EqualFold(rest[:len(version)], version) && isVariant(rest[len(version):]) {
+			return tag[:len(tag)-len(rest)], rest[len(version):], true
+		}
+	}
+	return "", "", false
+}
+
+func isSeparator(r rune) bool { return r == '-' || r == '_' }
+
+// inLine reports whether a text such as 1 or v1.4 is the beginning of a version such as 1.4.2.
+func inLine(line, version string) bool {
+	return strings.HasPrefix(catalog.BareVersion(version), catalog.BareVersion(line)+".")
+}
+
+// movesBack reports whether a tag is known to move, and may go from one version to another. Each of its words must be
+// latest, stable, a line of both versions, or a word of the variant. Clients that ask for sha-abc1234 want no other image.
+func movesBack(tag, variant, from, to string) bool {
+	moving := append(strings.FieldsFunc(variant, isSeparator), "latest", "stable")
+	return !slices.ContainsFunc(strings.FieldsFunc(tag, isSeparator), func(word string) bool {
+		return !slices.Contains(moving, word) && (!inLine(word, from) || !inLine(word, to))
+	})
+}
+
+// tagForms returns what may stand before and after a version in the tags that a moving tag follows: alpine and
+// 1.4-alpine follow 1.4.2-alpine.
+func tagForms(tag string) (forms [][2]string) {
+	variants := []string{""}
+	if i := strings.IndexAny(tag, "-_"); i > 0 {
+		variants = append(variants, tag[i:])
+	}
+	if tag != "latest" && !versionTag.MatchString(tag) {
+		variants = append(variants, "-"+tag)
+	}
+	for _, variant := range slices.Backward(variants) {
+		forms = append(forms, [2]string{"", variant}, [2]string{"v", variant})
+	}
+	return forms
+}
