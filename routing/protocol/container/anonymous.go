@@ -62,7 +62,8 @@ type tokenKey struct {
 
 func newAnonymousAuth(transport http.RoundTripper, m *metrics) *anonymousAuth {
 	return &anonymousAuth{
-		transport: transport, metrics: m,
+		transport:    transport,
+		metrics:      m,
 		registries:   newCache[endpoint, authRequirement](maxRegistries, probeTimeout),
 		repositories: newCache[endpoint, authRequirement](maxRepositories, probeTimeout),
 		tokens:       newCache[tokenKey, string](maxTokens, tokenTimeout),
@@ -76,6 +77,7 @@ func (a *anonymousAuth) of(ctx context.Context, ep endpoint) (authRequirement, e
 	if err != nil || general.access == accessToken {
 		return general, err
 	}
+
 	if known, ok := a.repositories.Get(ep); ok {
 		return known, nil
 	}
@@ -93,9 +95,10 @@ func (a *anonymousAuth) repository(ctx context.Context, ep endpoint, rest string
 }
 
 func (a *anonymousAuth) probe(ctx context.Context, known *origin.Cache[endpoint, authRequirement], ep endpoint, method, rest string) (authRequirement, error) {
-	if d, ok := known.Get(ep); ok {
-		return d, nil
+	if required, ok := known.Get(ep); ok {
+		return required, nil
 	}
+
 	return known.Load(ctx, ep, func(ctx context.Context) (authRequirement, time.Duration, error) {
 		req, err := http.NewRequestWithContext(ctx, method, ep.url(rest), nil)
 		if err != nil {
@@ -107,6 +110,7 @@ func (a *anonymousAuth) probe(ctx context.Context, known *origin.Cache[endpoint,
 			return authRequirement{}, 0, err
 		}
 		defer discard(resp)
+
 		switch {
 		case leadsToRegistry(resp):
 			return authRequirement{}, requirementTTL, nil
@@ -124,15 +128,17 @@ func (a *anonymousAuth) probe(ctx context.Context, known *origin.Cache[endpoint,
 
 // token returns an anonymous token. It returns errNotPublic if the token server requires
 // credentials.
-func (a *anonymousAuth) token(ctx context.Context, ep endpoint, d authRequirement) (string, error) {
-	key := tokenKey{ep, d.realm, d.service}
+func (a *anonymousAuth) token(ctx context.Context, ep endpoint, required authRequirement) (string, error) {
+	key := tokenKey{endpoint: ep, realm: required.realm, service: required.service}
 	value, ok := a.tokens.Get(key)
 	if !ok {
 		var err error
-		if value, err = a.tokens.Load(ctx, key, a.newToken(key)); err != nil {
+		value, err = a.tokens.Load(ctx, key, a.newToken(key))
+		if err != nil {
 			return "", err
 		}
 	}
+
 	if value == "" {
 		return "", errNotPublic
 	}
@@ -152,6 +158,7 @@ func (a *anonymousAuth) newToken(key tokenKey) origin.Fetch[string] {
 			return "", 0, err
 		}
 		a.metrics.tokens.WithLabelValues("ok").Inc()
+
 		// Renewed early, so that it doesn't expire during a request. The server's issued_at is
 		// ignored because its clock may be wrong.
 		lifetime := answer.lifetime()
@@ -161,8 +168,8 @@ func (a *anonymousAuth) newToken(key tokenKey) origin.Fetch[string] {
 }
 
 // expire removes a token that a registry no longer accepts, unless it was already replaced.
-func (a *anonymousAuth) expire(ep endpoint, d authRequirement, value string) {
-	key := tokenKey{ep, d.realm, d.service}
+func (a *anonymousAuth) expire(ep endpoint, required authRequirement, value string) {
+	key := tokenKey{endpoint: ep, realm: required.realm, service: required.service}
 	if known, ok := a.tokens.Get(key); ok && known == value {
 		a.tokens.Remove(key)
 	}
@@ -170,10 +177,13 @@ func (a *anonymousAuth) expire(ep endpoint, d authRequirement, value string) {
 
 // renew replaces a token after a refusal that may have another cause, and reports whether there is another one. The
 // token stays if that fails, or if it is new: requests that always fail must not flood the token server.
-func (a *anonymousAuth) renew(ctx context.Context, ep endpoint, d authRequirement, value string) bool {
-	key := tokenKey{ep, d.realm, d.service}
+func (a *anonymousAuth) renew(ctx context.Context, ep endpoint, required authRequirement, value string) bool {
+	key := tokenKey{endpoint: ep, realm: required.realm, service: required.service}
 	e := a.tokens.Entry(key)
-	if e.Value == value && time.Since(e.Checked) >= deniedFor {
+
+	isCurrent := e.Value == value
+	isNew := time.Since(e.Checked) < deniedFor
+	if isCurrent && !isNew {
 		e, _ = a.tokens.Refresh(ctx, key, e, 0, renewWait, func(ctx context.Context) (string, time.Duration, error) {
 			token, lifetime, err := a.newToken(key)(ctx)
 			if token == "" {
@@ -183,6 +193,7 @@ func (a *anonymousAuth) renew(ctx context.Context, ep endpoint, d authRequiremen
 		})
 		a.tokens.Update(key, func(e *origin.Entry[string]) { e.Checked = time.Now() }) // also after a failure
 	}
+
 	return e.Value != value && e.Value != ""
 }
 
@@ -190,16 +201,17 @@ func (a *anonymousAuth) renew(ctx context.Context, ep endpoint, d authRequiremen
 // GET realm?service=…&scope=….
 func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnswer, error) {
 	realm, err := url.Parse(key.realm)
-	if err != nil || realm.Host == "" || realm.User != nil ||
-		realm.Scheme != "https" && (realm.Scheme != "http" || key.scheme != "http") {
+	if err != nil || !validRealm(realm, key.scheme) {
 		return tokenAnswer{}, badAnswer("its token server has an invalid URL")
 	}
+
 	query := realm.Query()
 	if key.service != "" {
 		query.Set("service", key.service)
 	}
 	query.Set("scope", "repository:"+key.repository+":pull")
 	realm.RawQuery, realm.Fragment = query.Encode(), ""
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, realm.String(), nil)
 	if err != nil {
 		return tokenAnswer{}, badAnswer("its token server has an invalid URL")
@@ -210,6 +222,7 @@ func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnsw
 		return tokenAnswer{}, fmt.Errorf("token server: %w", err)
 	}
 	defer discard(resp)
+
 	switch resp.StatusCode {
 	case http.StatusOK:
 		return readToken(resp.Body)
@@ -225,6 +238,16 @@ func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnsw
 		return tokenAnswer{}, e
 	}
 	return tokenAnswer{}, badAnswer("its token server returned status %d", resp.StatusCode)
+}
+
+// validRealm reports whether anonymous tokens may be requested at a URL. Only a registry that uses
+// HTTP may have a token server that does.
+func validRealm(realm *url.URL, registryScheme string) bool {
+	if realm.Host == "" || realm.User != nil {
+		return false
+	}
+	bothPlain := realm.Scheme == "http" && registryScheme == "http"
+	return realm.Scheme == "https" || bothPlain
 }
 
 // tokenAnswer is the response of a registry's or the gateway's token server.

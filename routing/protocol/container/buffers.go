@@ -54,6 +54,8 @@ func (b *buffers) read(ctx context.Context, body io.Reader, length, limit int64)
 			b.bodies.Put(buf)
 		}
 	}
+
+	// Read as much as a small body has. Only a longer one waits for its share of the budget.
 	n, err := buf.ReadFrom(io.LimitReader(body, min(limit, smallBody)+1))
 	if err == nil && n > smallBody && limit > smallBody {
 		needed := limit
@@ -65,10 +67,12 @@ func (b *buffers) read(ctx context.Context, body io.Reader, length, limit int64)
 			return nil, nil, context.Cause(ctx)
 		}
 		weight = needed
+
 		var more int64
 		more, err = buf.ReadFrom(io.LimitReader(body, limit+1-n))
 		n += more
 	}
+
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF), err == nil && n < length:
 		err = fmt.Errorf("%w: %d bytes of %d", errTooShort, n, length)

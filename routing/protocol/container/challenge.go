@@ -39,14 +39,17 @@ func parseChallenge(list []challenge, s string) []challenge {
 		if word == "" {
 			return list
 		}
+
 		s = strings.TrimLeft(rest, " \t")
-		if !strings.HasPrefix(s, "=") || len(list) == 0 {
+		isParam := strings.HasPrefix(s, "=") && len(list) > 0
+		if !isParam {
 			if len(list) == maxChallenges {
 				return list
 			}
 			list = append(list, challenge{scheme: strings.ToLower(word)})
 			continue
 		}
+
 		value, rest, ok := source.CutValue(strings.TrimLeft(s[1:], " \t"), "")
 		if !ok {
 			// A token68, as of Negotiate, may end in "=". The gateway doesn't support these
@@ -59,12 +62,14 @@ func parseChallenge(list []challenge, s string) []challenge {
 			continue
 		}
 		s = rest
+
 		current := &list[len(list)-1]
 		if current.params == nil {
 			current.params = make(map[string]string)
 		}
 		name := strings.ToLower(word)
-		if _, twice := current.params[name]; !twice && len(current.params) < maxParams {
+		_, twice := current.params[name]
+		if !twice && len(current.params) < maxParams {
 			current.params[name] = value
 		}
 	}
@@ -100,7 +105,9 @@ func requirementOf(lines []string) authRequirement {
 	for _, c := range parseChallenges(lines) {
 		if c.scheme == "bearer" && c.params["realm"] != "" {
 			return authRequirement{
-				access: accessToken, realm: c.params["realm"], service: c.params["service"],
+				access:       accessToken,
+				realm:        c.params["realm"],
+				service:      c.params["service"],
 				insufficient: c.params["error"] == "insufficient_scope",
 			}
 		}

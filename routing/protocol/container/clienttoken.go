@@ -52,6 +52,7 @@ func parseClientToken(s string) (clientToken, bool) {
 	if rest == string(tokenAnonymous) {
 		return clientToken{kind: tokenAnonymous}, true
 	}
+
 	kind, rest, _ := strings.Cut(rest, ".")
 	encoded, value, ok := strings.Cut(rest, ".")
 	registry, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
@@ -61,7 +62,9 @@ func parseClientToken(s string) (clientToken, bool) {
 	if len(kind) != 1 {
 		return clientToken{}, false
 	}
-	switch p := (clientToken{tokenKind(kind[0]), string(registry), value}); p.kind {
+
+	p := clientToken{kind: tokenKind(kind[0]), registry: string(registry), value: value}
+	switch p.kind {
 	case tokenBearer, tokenBasic, tokenRefresh:
 		return p, true
 	case tokenGateway:

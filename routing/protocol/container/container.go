@@ -25,18 +25,7 @@
 // doesn't count. Other errors (404, wrong credentials and so on) are not recorded, because
 // clients cause them. Only a GET of a manifest is countable.
 //
-// # Files
-//
-// A pull of a cached manifest passes these, in this order:
-//
-//   - pull: from the path to the image's registries, and the choice of cache, redirect or proxy
-//   - manifests: the cache, and responses from it
-//   - record: the event, with the tag and platform of a digest
-//
-// Requests to registries are in anonymous (what one requires, and its tokens), shared (manifests for
-// the cache), proxy (for one client), fetch, transport and response; credentials in tokenserver,
-// credentials, stored and header. failover chooses the next registry, and registries knows the public
-// ones. Only images with withdrawn versions pass withdrawn.
+// DESIGN.md follows a pull through the package, and gives the reasons for its rules.
 package container
 
 import (
@@ -115,11 +104,11 @@ type Handler struct {
 
 // New returns a handler.
 func New(opts Options) *Handler {
-	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
+	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler)).With("component", "container")
 	sources := cmp.Or(opts.Sources, source.New(nil))
 	m := newMetrics(opts.Registerer)
 	pauses := newPauses(opts.Origins.Transport())
-	logger = logger.With("component", "container")
+
 	return &Handler{
 		pauses:      pauses,
 		origins:     opts.Origins,
@@ -133,7 +122,7 @@ func New(opts Options) *Handler {
 
 		firstPulls: newFirstPulls(opts.Packages, logger, m),
 		locate:     opts.Locate,
-		mirrored:   newCache[string, bool](maxHas, probeTimeout),
+		mirrored:   newCache[string, bool](maxMirrored, probeTimeout),
 
 		versionDigests: newCache[manifestKey, string](maxTagged, wholeTimeout),
 
@@ -174,8 +163,9 @@ func getOrCreate[K comparable, V any](c *lru.Cache[K, V], key K, create func() V
 	if value, ok := c.Get(key); ok {
 		return value
 	}
+
 	value := create()
-	if other, there, _ := c.PeekOrAdd(key, value); there {
+	if other, ok, _ := c.PeekOrAdd(key, value); ok {
 		return other
 	}
 	return value

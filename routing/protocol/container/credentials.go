@@ -64,29 +64,34 @@ func (h *Handler) exchange(ctx context.Context, q loginRequest) (g grant, err er
 	if !h.allowsCredentials(q.at.scheme) {
 		return grant{}, refuse(http.StatusForbidden, codeDenied, "the registry of this image doesn't support HTTPS, so no credentials are sent to it")
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, tokenTimeout, origin.ErrTimeout)
 	defer cancel()
-	d, err := h.anonymous.of(ctx, q.at)
-	if err == nil && d.access == accessOpen && q.at.repository != "" {
+
+	required, err := h.anonymous.of(ctx, q.at)
+	if err == nil && required.access == accessOpen && q.at.repository != "" {
 		// The registry's root is open, but the repository may not be.
-		d, err = h.anonymous.repository(ctx, q.at, "tags/list")
+		required, err = h.anonymous.repository(ctx, q.at, "tags/list")
 	}
 	if err != nil {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
 	}
+
 	login := h.requestToken
 	switch {
-	case d.access == accessToken:
-	case d.access == accessLogin && d.basic && q.credentials.refresh == "":
+	case required.access == accessToken:
+		// The registry has a token server.
+	case required.access == accessLogin && required.basic && q.credentials.refresh == "":
 		login = h.tryBasic
-	case d.access == accessOpen:
+	case required.access == accessOpen:
 		return grant{clientToken: clientToken{kind: tokenAnonymous}, lifetime: anonymousLifetime}, nil
 	default:
 		return grant{}, fmt.Errorf("%w: the registry uses an unsupported authentication method", errUnchecked)
 	}
-	key := loginKey{q.account(), q.at.root(), strings.Join(q.repositories, " ")}
+
+	key := loginKey{account: q.account(), server: q.at.root(), repositories: strings.Join(q.repositories, " ")}
 	err = h.logins.try(ctx, q.client, key, func() error {
-		g, err = login(ctx, q, d)
+		g, err = login(ctx, q, required)
 		return err
 	})
 	return g, err
@@ -101,9 +106,14 @@ func (h *Handler) allowsCredentials(scheme string) bool {
 // registry's own host, on the host that the owner configured, or on the known one of a public
 // registry. The registry itself can't choose another host.
 func (h *Handler) mayReceive(realm *url.URL, q loginRequest) bool {
-	if realm.User != nil || realm.Opaque != "" || !h.allowsCredentials(realm.Scheme) || realm.Scheme != "https" && realm.Scheme != q.at.scheme {
+	if realm.User != nil || realm.Opaque != "" {
 		return false
 	}
+	losesHTTPS := realm.Scheme != "https" && realm.Scheme != q.at.scheme
+	if losesHTTPS || !h.allowsCredentials(realm.Scheme) {
+		return false
+	}
+
 	host := strings.ToLower(strings.TrimSuffix(realm.Host, ":443"))
 	if q.tokenHost != "" {
 		return host == strings.TrimSuffix(q.tokenHost, ":443")
@@ -113,23 +123,25 @@ func (h *Handler) mayReceive(realm *url.URL, q loginRequest) bool {
 
 // requestToken exchanges credentials for a token according to the token specification of the
 // registry project: by GET with Basic credentials, or by POST with a refresh token.
-func (h *Handler) requestToken(ctx context.Context, q loginRequest, d authRequirement) (grant, error) {
-	realm, err := url.Parse(d.realm)
+func (h *Handler) requestToken(ctx context.Context, q loginRequest, required authRequirement) (grant, error) {
+	realm, err := url.Parse(required.realm)
 	if err != nil || realm.Host == "" {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, badAnswer("its token server has an invalid URL"))
 	}
 	if !h.mayReceive(realm, q) {
-		h.report(q.at, q.owner, fmt.Sprintf("its token server is at %.253q, which is not trusted with credentials; if it belongs to the registry, set it as token_host of the package and the credential", realm.Host))
+		h.reportProblem(q.at, q.owner, fmt.Sprintf("its token server is at %.253q, which is not trusted with credentials; if it belongs to the registry, set it as token_host of the package and the credential", realm.Host))
 		e := refuse(http.StatusForbidden, codeDenied, fmt.Sprintf(
 			"the registry of this image uses a token server at %.253q, which the image's owner has not allowed to receive credentials", realm.Host))
 		return grant{}, e.because(errors.New("the host of the token server is not in token_host"))
 	}
+
 	form := realm.Query()
-	if d.service != "" {
-		form.Set("service", d.service)
+	if required.service != "" {
+		form.Set("service", required.service)
 	}
 	scopes := slicesx.Map(q.repositories, func(repository string) string { return "repository:" + repository + ":pull" })
 	realm.Fragment = ""
+
 	var req *http.Request
 	if q.credentials.refresh == "" {
 		form["scope"] = scopes
@@ -150,6 +162,7 @@ func (h *Handler) requestToken(ctx context.Context, q loginRequest, d authRequir
 	if err != nil {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
 	}
+
 	req.Header.Set("User-Agent", userAgent)
 	req.Header.Set("Accept", "application/json")
 	if q.credentials.refresh == "" {
@@ -157,6 +170,7 @@ func (h *Handler) requestToken(ctx context.Context, q loginRequest, d authRequir
 	} else {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
+
 	// Redirects are not followed, because they would forward the credentials.
 	resp, err := h.pauses.as(q.account()).RoundTrip(req)
 	if err != nil {
@@ -169,11 +183,16 @@ func (h *Handler) requestToken(ctx context.Context, q loginRequest, d authRequir
 	if resp.StatusCode != http.StatusOK {
 		return grant{}, fmt.Errorf("%w: token server answered %d", errUnchecked, resp.StatusCode)
 	}
+
 	answer, err := readToken(resp.Body)
 	if err != nil {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
 	}
-	g := grant{clientToken: clientToken{tokenBearer, q.at.root(), answer.value()}, lifetime: answer.lifetime()}
+
+	g := grant{
+		clientToken: clientToken{kind: tokenBearer, registry: q.at.root(), value: answer.value()},
+		lifetime:    answer.lifetime(),
+	}
 	if validToken(answer.RefreshToken) {
 		g.refresh = answer.RefreshToken
 	}
@@ -199,9 +218,11 @@ func refusedLogin(resp *http.Response) error {
 // may pull can lack the right to list tags.
 func (h *Handler) tryBasic(ctx context.Context, q loginRequest, _ authRequirement) (grant, error) {
 	method, url := http.MethodGet, q.at.registry().url("")
-	if general, err := h.anonymous.registry(ctx, q.at); err == nil && general.access == accessOpen {
+	general, err := h.anonymous.registry(ctx, q.at)
+	if err == nil && general.access == accessOpen {
 		method, url = http.MethodHead, q.at.url("tags/list")
 	}
+
 	req, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
@@ -213,6 +234,7 @@ func (h *Handler) tryBasic(ctx context.Context, q loginRequest, _ authRequiremen
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
 	}
 	defer discard(resp)
+
 	switch resp.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
 		return grant{}, refusedLogin(resp)
@@ -220,7 +242,11 @@ func (h *Handler) tryBasic(ctx context.Context, q loginRequest, _ authRequiremen
 	if resp.StatusCode >= http.StatusInternalServerError {
 		return grant{}, fmt.Errorf("%w: registry answered %d", errUnchecked, resp.StatusCode)
 	}
-	return grant{clientToken: clientToken{tokenBasic, q.at.root(), q.basic()}, lifetime: basicLifetime}, nil
+
+	return grant{
+		clientToken: clientToken{kind: tokenBasic, registry: q.at.root(), value: q.basic()},
+		lifetime:    basicLifetime,
+	}, nil
 }
 
 // Lifetimes of tokens that were not issued by a registry.

@@ -13,12 +13,18 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
+// hasMirrors reports whether the image has mirrors, for this client or for others.
+func (p *pull) hasMirrors() bool {
+	return p.rule.Package != nil && len(p.rule.Package.Image.Mirrors) > 0
+}
+
 // addMirrors puts the registries that are for the client before the general ones. They never get
 // credentials.
 func (p *pull) addMirrors() {
 	if !p.hasMirrors() || p.handler.locate == nil {
 		return
 	}
+
 	image := p.rule.Package.Image
 	var mirrors []endpoint
 	for _, i := range catalog.MirrorsFor(nil, image.Mirrors, p.handler.locate(p.r)) {
@@ -29,47 +35,61 @@ func (p *pull) addMirrors() {
 		}
 		mirrors = append(mirrors, copied)
 	}
-	p.upstream.mirrors, p.upstream.endpoints = slices.Concat(mirrors, p.upstream.mirrors), slices.Concat(mirrors, p.upstream.endpoints)
+
+	p.upstream.mirrors = slices.Concat(mirrors, p.upstream.mirrors)
+	p.upstream.endpoints = slices.Concat(mirrors, p.upstream.endpoints)
 }
 
 // How long it is known whether a mirror has something. Digests stay there longer than tags.
 const (
 	hasDigestTTL = time.Hour
 	hasTagTTL    = time.Minute
-	maxHas       = 20_000 // about 5 MB
+	maxMirrored  = 20_000 // about 5 MB
 )
 
 // mayLack reports whether the first endpoint must be asked before a client is redirected to it, because another one
 // may have what it lacks.
 func (p *pull) mayLack(first endpoint) bool {
-	return p.unavailable != nil || len(p.upstream.endpoints) > 1 && slices.Contains(p.upstream.mirrors, first)
+	if p.unavailable != nil {
+		return true // a registry that was skipped may have it
+	}
+	return len(p.upstream.endpoints) > 1 && p.upstream.isMirror(first)
 }
 
 // serveFromNext continues without the first endpoint, which lacks what was requested.
+//
+// The image's registry R is down, its failover F lacks a tag, and a second failover G has it: the
+// client gets it from G. If G lacks it too, the client gets a cached copy or else R's error, but
+// no 404, because R may have the tag.
 func (p *pull) serveFromNext() error {
 	u := &p.upstream
-	down := len(u.ownIfDown()) > 0
+	ownIsDown := len(u.ownIfDown()) > 0
 	switch {
-	case !down && !slices.Contains(u.mirrors, u.endpoints[0]):
+	case !ownIsDown && !u.isMirror(u.endpoints[0]):
 		return p.unavailable
 	case len(u.endpoints) == 1:
 		return p.serveStale(p.unavailable)
 	}
+
 	u.endpoints = u.endpoints[1:]
-	u.alwaysProxy = u.alwaysProxy || down && p.checked != "" // a redirect would avoid [pull.recheck]
+	if ownIsDown && p.checkedDigest != "" {
+		u.alwaysProxy = true // a redirect would avoid [pull.recheck]
+	}
 	return p.serve()
 }
 
-// has reports whether an open mirror has the requested manifest or blob. A client that is redirected
+// existsAt reports whether an open mirror has the requested manifest or blob. A client that is redirected
 // there couldn't return to the next registry.
-func (p *pull) has(ep endpoint) bool {
+func (p *pull) existsAt(ep endpoint) bool {
 	if p.target.kind != manifest && p.target.kind != blob {
 		return true
 	}
+
 	url := ep.url(p.target.rest())
 	if found, ok := p.handler.mirrored.Get(url); ok {
 		return found
 	}
+
 	found, err := p.handler.mirrored.Load(p.r.Context(), url, func(ctx context.Context) (bool, time.Duration, error) {
 		req, err := http.NewRequestWithContext(ctx, http.MethodHead, url, nil)
 		if err != nil {
@@ -81,35 +101,42 @@ func (p *pull) has(ep endpoint) bool {
 			return false, 0, err
 		}
 		discard(resp)
-		if found := resp.StatusCode < http.StatusBadRequest; !found || !p.target.byDigest() {
-			return found, hasTagTTL, nil
+
+		found := resp.StatusCode < http.StatusBadRequest
+		if found && p.target.byDigest() {
+			return true, hasDigestTTL, nil
 		}
-		return true, hasDigestTTL, nil
+		return found, hasTagTTL, nil
 	})
 	return err == nil && found
 }
 
-// prefer removes the endpoints that are down, unless all are.
-func (p *pull) prefer() {
+// skipDownEndpoints removes the endpoints that are down, unless all are. The first of them that is
+// no mirror sets p.unavailable.
+func (p *pull) skipDownEndpoints() {
 	if len(p.upstream.endpoints) == 1 {
 		return
 	}
+
 	var up []endpoint
 	var down error
 	for _, ep := range p.upstream.endpoints {
 		switch {
 		case p.handler.origins.Up(origin.At(ep.scheme, ep.host)):
 			up = append(up, ep)
-		case down == nil && !slices.Contains(p.upstream.mirrors, ep):
+		case down == nil && !p.upstream.isMirror(ep):
 			down = refuse(http.StatusBadGateway, codeUnavailable, "the registry "+ep.host+" is down, and the next one doesn't have this")
 		}
 	}
+
 	if len(up) > 0 {
-		p.upstream.endpoints, p.unavailable = up, down
+		p.upstream.endpoints = up
+		p.unavailable = down
 	}
 }
 
-// ownIfDown returns the image's own registry if [pull.prefer] has removed it. Its manifests may be cached.
+// ownIfDown returns the image's own registry if [pull.skipDownEndpoints] has removed it. Its
+// manifests may be cached.
 func (s *upstream) ownIfDown() []endpoint {
 	if slices.Contains(s.endpoints, s.own) {
 		return nil
@@ -118,9 +145,13 @@ func (s *upstream) ownIfDown() []endpoint {
 }
 
 // tryEach calls try for one endpoint after the other, until it succeeds or its error is the response
-// to the client. A mirror may lack an image that the next registry has, and the next one may have
-// another rate limit. What a failover lacks may exist at a registry that is unavailable, so that
-// registry's error is returned. allFailed is true if no endpoint is left.
+// to the client. allFailed is true if no endpoint is left. With a mirror M, the image's registry R
+// and a failover F:
+//
+//   - M fails in any way, even with 404: R is tried, because a mirror may lack images.
+//   - R answers 404: that is the response, and F isn't tried.
+//   - R fails or answers 429: F is tried, which may have another rate limit.
+//   - F then answers 404: the response is R's error, because R may have the image.
 //
 // unreached is the error of an endpoint that has already failed for this request, or nil.
 func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached error) error) (allFailed bool, err error) {
@@ -129,15 +160,18 @@ func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached erro
 		if err = try(ep, unreached); err == nil {
 			return false, nil
 		}
+
 		switch {
 		case ctx.Err() != nil:
 			return false, context.Cause(ctx)
-		case slices.Contains(p.upstream.mirrors, ep):
+		case p.upstream.isMirror(ep):
+			// No error of a mirror is final.
 		case !answered(err) || isBusy(err):
 			unavailable = cmp.Or(unavailable, err)
 		case unavailable == nil:
 			return false, err
 		}
+
 		p.handler.logger.Debug("registry failed", "origin", ep.host, "err", err)
 		unreached = nil
 	}
@@ -147,8 +181,11 @@ func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached erro
 // answered reports whether an error is a valid response of a registry, so that no other registry is
 // tried.
 func answered(err error) bool {
+	if errors.Is(err, errNotPublic) {
+		return true
+	}
 	var e *refusal
-	return errors.Is(err, errNotPublic) || errors.As(err, &e) && e.status < http.StatusInternalServerError
+	return errors.As(err, &e) && e.status < http.StatusInternalServerError
 }
 
 // isBusy reports whether a registry rejected a request because of a rate limit or quota.
@@ -159,8 +196,4 @@ func isBusy(err error) bool {
 
 func isLimit(status int) bool {
 	return status == http.StatusTooManyRequests || status == http.StatusPaymentRequired
-}
-
-func (p *pull) hasMirrors() bool {
-	return p.rule.Package != nil && len(p.rule.Package.Image.Mirrors) > 0
 }

@@ -41,17 +41,20 @@ func outgoing(r *http.Request, t target) http.Header {
 			out[name] = []string{value}
 		}
 	}
+
 	switch t.kind {
 	case manifest, referrers, tags:
 		forward("Accept")
 	case blob:
 		// Servers may ignore Range. Requests for several ranges are always ignored, so that
 		// clients can't make a registry assemble them through the gateway.
-		if ranges := r.Header["Range"]; len(ranges) == 1 && !strings.Contains(ranges[0], ",") {
+		ranges := r.Header["Range"]
+		if len(ranges) == 1 && !strings.Contains(ranges[0], ",") {
 			forward("Range")
 			forward("If-Range")
 		}
 	}
+
 	forward("If-None-Match")
 	forward("If-Modified-Since")
 	forward("User-Agent")
@@ -73,45 +76,60 @@ func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Respo
 	if a.authenticated() {
 		return a.fetchPrivate(ctx, ep)
 	}
-	d, err := a.handler.anonymous.of(ctx, ep)
+
+	required, err := a.handler.anonymous.of(ctx, ep)
 	if err != nil {
 		return nil, err
 	}
+
 	for try := 1; ; try++ {
-		token, authorization := "", ""
-		if d.access == accessToken {
-			if token, err = a.handler.anonymous.token(ctx, ep, d); err != nil {
+		var token, authorization string
+		if required.access == accessToken {
+			token, err = a.handler.anonymous.token(ctx, ep, required)
+			if err != nil {
 				return nil, err
 			}
 			authorization = "Bearer " + token
 		}
+		sentToken := token != ""
+
 		resp, err := a.send(ctx, ep, 0, authorization)
 		if err != nil {
 			return nil, err
 		}
+
 		// Some registries, such as Amazon's, don't answer 401 to a token that they no longer accept.
 		refused := resp.StatusCode == http.StatusBadRequest || resp.StatusCode == http.StatusForbidden
-		if refused && token != "" && try == 1 && a.handler.anonymous.renew(ctx, ep, d, token) {
-			discard(resp)
-			continue
+		if refused && sentToken && try == 1 {
+			renewed := a.handler.anonymous.renew(ctx, ep, required, token)
+			if renewed {
+				discard(resp)
+				continue
+			}
 		}
 		if resp.StatusCode != http.StatusUnauthorized {
 			return resp, nil
 		}
+
 		discard(resp)
 		if try == 2 {
 			return nil, errNotPublic
 		}
-		required := requirementOf(resp.Header["Www-Authenticate"])
-		if token == "" || required.access != accessToken {
-			a.handler.anonymous.repositories.Put(ep, required, requirementTTL)
-		} else if !required.insufficient {
-			a.handler.anonymous.expire(ep, d, token)
-		}
-		if required.access != accessToken || token != "" && required.insufficient {
+
+		// The challenge of the 401 shows whether a second try can help.
+		challenged := requirementOf(resp.Header["Www-Authenticate"])
+		switch {
+		case challenged.access != accessToken: // only credentials would do
+			a.handler.anonymous.repositories.Put(ep, challenged, requirementTTL)
 			return nil, errNotPublic
+		case !sentToken: // the repository needs a token, which wasn't known
+			a.handler.anonymous.repositories.Put(ep, challenged, requirementTTL)
+		case challenged.insufficient: // the token is valid, and a new one would have no access either
+			return nil, errNotPublic
+		default:
+			a.handler.anonymous.expire(ep, required, token)
 		}
-		d = required
+		required = challenged
 	}
 }
 
@@ -127,11 +145,13 @@ func (a *registryRequest) send(ctx context.Context, ep endpoint, account uint64,
 		// The path is valid, so it must be the query.
 		return nil, refuse(http.StatusBadRequest, codeUnsupported, "invalid query").because(err)
 	}
+
 	req.Header = a.out
 	if authorization != "" {
 		req.Header = a.out.Clone()
 		req.Header["Authorization"] = []string{authorization}
 	}
+
 	return follow(a.handler.pauses.as(account), req, maxRedirects, func(resp *http.Response) bool {
 		target, _, err := origin.Location(resp)
 		return err == nil && origin.SameServer(target, req.URL) && strings.HasPrefix(target.Path, "/v2/")
@@ -154,11 +174,13 @@ func (a *registryRequest) fetchFrom(ctx context.Context, ep endpoint) (*http.Res
 		if err != nil || a.authenticated() {
 			return resp, err
 		}
+
 		next, ok := a.registryRedirect(ctx, resp)
 		if !ok {
 			return resp, nil
 		}
 		discard(resp)
+
 		if hops == maxRegistryRedirects {
 			return nil, badAnswer("it redirects without end")
 		}
@@ -174,17 +196,30 @@ func (a *registryRequest) registryRedirect(ctx context.Context, resp *http.Respo
 	if !origin.IsRedirect(resp.StatusCode) {
 		return endpoint{}, false
 	}
+
 	to, _, err := origin.Location(resp)
-	if err != nil || to.Scheme != "https" && to.Scheme != a.at.scheme || origin.SameServer(to, resp.Request.URL) {
+	if err != nil {
 		return endpoint{}, false
 	}
+	losesHTTPS := to.Scheme != "https" && to.Scheme != a.at.scheme
+	if losesHTTPS || origin.SameServer(to, resp.Request.URL) {
+		return endpoint{}, false
+	}
+
 	t, err := parsePath(to.EscapedPath())
-	if err != nil || t.kind != a.target.kind || t.reference != a.target.reference || to.RawQuery != "" && to.RawQuery != a.query {
+	if err != nil {
 		return endpoint{}, false
 	}
+	sameContent := t.kind == a.target.kind && t.reference == a.target.reference
+	hasOwnQuery := to.RawQuery != "" && to.RawQuery != a.query
+	if !sameContent || hasOwnQuery {
+		return endpoint{}, false
+	}
+
 	next := endpoint{scheme: to.Scheme, host: strings.ToLower(to.Host), repository: t.name}
 	if a.target.kind == blob {
-		if d, err := a.handler.anonymous.of(ctx, next); err != nil || d.access != accessToken {
+		required, err := a.handler.anonymous.of(ctx, next)
+		if err != nil || required.access != accessToken {
 			return endpoint{}, false
 		}
 	}

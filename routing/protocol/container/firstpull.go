@@ -76,7 +76,9 @@ type firstPulls struct {
 
 func newFirstPulls(packages Packages, logger *slog.Logger, m *metrics) *firstPulls {
 	return &firstPulls{
-		packages: packages, logger: logger, metrics: m,
+		packages:  packages,
+		logger:    logger,
+		metrics:   m,
 		requested: newCache[FirstPull, struct{}](maxRepositories, 0),
 		limits:    must(lru.New[string, *rate.Limiter](4096)),
 		wake:      make(chan struct{}, 1),
@@ -90,8 +92,13 @@ func (f *firstPulls) offer(collection *catalog.Collection, repository string) {
 	if f.packages == nil {
 		return
 	}
-	// Without a copy, the name would keep the whole request line in memory.
-	pulled := FirstPull{collection.Owner, collection.ID, collection.Pattern, strings.Clone(repository)}
+
+	pulled := FirstPull{
+		Owner:      collection.Owner,
+		Collection: collection.ID,
+		Pattern:    collection.Pattern,
+		Repository: strings.Clone(repository), // or it would keep the whole request line in memory
+	}
 	if _, requested := f.requested.Get(pulled); !requested {
 		f.requested.Put(pulled, struct{}{}, createdFor)
 		f.add(pulled)
@@ -102,6 +109,7 @@ func (f *firstPulls) offer(collection *catalog.Collection, repository string) {
 func (f *firstPulls) add(pulled FirstPull) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	queue := f.queues[pulled.Owner]
 	switch {
 	case f.waiting[pulled]:
@@ -113,7 +121,10 @@ func (f *firstPulls) add(pulled FirstPull) {
 	case f.limit(pulled.Owner).Tokens() < float64(len(queue)+1):
 		f.metrics.firstPulls.WithLabelValues("limited").Inc()
 	}
-	f.queues[pulled.Owner], f.waiting[pulled], f.added = append(queue, pulled), true, true
+
+	f.queues[pulled.Owner] = append(queue, pulled)
+	f.waiting[pulled] = true
+	f.added = true
 	loop.Wake(f.wake)
 }
 
@@ -138,9 +149,11 @@ func (f *firstPulls) oldest() []FirstPull {
 func (f *firstPulls) remove(owner string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	queue := f.queues[owner]
 	delete(f.waiting, queue[0])
-	f.queues[owner], f.removed = queue[1:], true
+	f.queues[owner] = queue[1:]
+	f.removed = true
 	if len(queue) == 1 {
 		delete(f.queues, owner)
 	}
@@ -152,6 +165,7 @@ func (f *firstPulls) Serve(ctx context.Context) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
+
 	saved, err := f.packages.Load()
 	if err != nil {
 		f.logger.Warn("cannot read the saved first pulls; their images get a package at the next pull", "err", err)
@@ -159,6 +173,7 @@ func (f *firstPulls) Serve(ctx context.Context) error {
 	for _, pulled := range saved {
 		f.add(pulled)
 	}
+
 	var saving sync.WaitGroup // on its own, because creating a package can block
 	defer saving.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -168,11 +183,14 @@ func (f *firstPulls) Serve(ctx context.Context) error {
 	for {
 		var again <-chan time.Time
 		wake := f.wake
-		if !f.createDue(ctx) {
-			again, wake = time.After(createAgainAfter), nil
+		ok := f.createDue(ctx)
+		if !ok {
+			again = time.After(createAgainAfter)
+			wake = nil // new first pulls don't shorten the wait
 		} else if len(f.oldest()) > 0 {
 			again = time.After(firstPullGap)
 		}
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -189,10 +207,12 @@ func (f *firstPulls) createDue(ctx context.Context) bool {
 		more = false
 		for _, pulled := range f.oldest() {
 			if f.packages.Missing(pulled) {
-				if !f.limit(pulled.Owner).Allow() {
+				allowed := f.limit(pulled.Owner).Allow()
+				if !allowed {
 					continue
 				}
-				if !f.create(ctx, pulled) {
+				decided := f.create(ctx, pulled)
+				if !decided {
 					return false
 				}
 			}
@@ -207,6 +227,7 @@ func (f *firstPulls) createDue(ctx context.Context) bool {
 func (f *firstPulls) create(ctx context.Context, pulled FirstPull) (decided bool) {
 	limited, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
+
 	err := f.packages.Create(limited, pulled)
 	if err == nil {
 		f.metrics.firstPulls.WithLabelValues("ok").Inc()
@@ -215,6 +236,7 @@ func (f *firstPulls) create(ctx context.Context, pulled FirstPull) (decided bool
 	if ctx.Err() != nil {
 		return false
 	}
+
 	_, refused := errors.AsType[*catalog.Error](err)
 	f.metrics.firstPulls.WithLabelValues("failed").Inc()
 	f.logger.Warn("cannot create a package for an image of a collection",
@@ -228,7 +250,8 @@ func (f *firstPulls) keepSaved(ctx context.Context) {
 	defer f.save(true)
 	last := time.Now()
 	for range loop.Every(ctx, firstPullGap) {
-		if f.save(time.Since(last) >= saveRemovalsAfter) {
+		tried := f.save(time.Since(last) >= saveRemovalsAfter)
+		if tried {
 			last = time.Now()
 		}
 	}
@@ -238,13 +261,15 @@ func (f *firstPulls) keepSaved(ctx context.Context) {
 // tried. After an error, the next change is another attempt.
 func (f *firstPulls) save(removals bool) bool {
 	f.mu.Lock()
-	if !f.added && (!f.removed || !removals) {
+	due := f.added || removals && f.removed
+	if !due {
 		f.mu.Unlock()
 		return false
 	}
 	waiting := slices.Concat(slices.Collect(maps.Values(f.queues))...)
 	f.added, f.removed = false, false
 	f.mu.Unlock()
+
 	if err := f.packages.Save(waiting); err != nil {
 		f.logger.Warn("cannot save the first pulls that wait for a package", "err", err)
 	}

@@ -50,6 +50,7 @@ func (h *Handler) gatewayLogin(req tokenRequest, host images) (g grant, ok bool,
 	if req.refresh != "" {
 		return grant{}, false, nil
 	}
+
 	tokenID, known := "", false
 	if h.vault != nil {
 		tokenID, known = h.vault.Holder(req.password)
@@ -60,6 +61,7 @@ func (h *Handler) gatewayLogin(req tokenRequest, host images) (g grant, ok bool,
 		}
 		return grant{}, false, nil
 	}
+
 	claims := gatewayClaims{Token: tokenID, Expires: time.Now().Add(gatewayTokenLifetime).Unix()}
 	refused := false
 	for _, name := range req.names {
@@ -73,14 +75,18 @@ func (h *Handler) gatewayLogin(req tokenRequest, host images) (g grant, ok bool,
 			continue
 		}
 		if claims.Owner == "" || claims.Owner == owner {
-			claims.Owner, claims.Images = owner, append(claims.Images, name)
+			claims.Owner = owner
+			claims.Images = append(claims.Images, name)
 		}
 	}
+
 	switch {
 	case len(claims.Images) > 0:
 		g, err := h.sealClaims(claims)
 		return g, true, err
-	case refused, req.scopes == 0 && !h.vault.MayRead(tokenID, host.Owner()):
+	case refused:
+		return grant{}, true, errCredentials
+	case req.scopes == 0 && !h.vault.MayRead(tokenID, host.Owner()): // a login, for the host as a whole
 		return grant{}, true, errCredentials
 	}
 	return anonymousGrant, true, nil
@@ -96,6 +102,7 @@ func (h *Handler) sealClaims(claims gatewayClaims) (grant, error) {
 	if err != nil {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
 	}
+
 	return grant{
 		clientToken: clientToken{kind: tokenGateway, value: encodeSealed(sealed)},
 		lifetime:    gatewayTokenLifetime,
@@ -111,6 +118,7 @@ func (h *Handler) openClaims(p clientToken) (gatewayClaims, error) {
 	if err != nil {
 		return claims, fmt.Errorf("%w: the token was not issued by this gateway", errNotPublic)
 	}
+
 	plain, err := h.vault.Open(sealed)
 	if err == nil {
 		err = json.Unmarshal(plain, &claims)
@@ -124,12 +132,13 @@ func (h *Handler) openClaims(p clientToken) (gatewayClaims, error) {
 	return claims, nil
 }
 
-// presentGatewayToken checks a gateway token, and finds the stored credential for the pull.
+// authenticateGatewayToken checks a gateway token, and finds the stored credential for the pull.
 // ok is false if the request has none.
-func (p *pull) presentGatewayToken() (ok bool, err error) {
+func (p *pull) authenticateGatewayToken() (ok bool, err error) {
 	if !p.upstream.stored || p.handler.vault == nil {
 		return false, nil
 	}
+
 	var tokenID string
 	presented, bearer := bearerOf(p.r)
 	_, password, basic := p.r.BasicAuth()
@@ -144,8 +153,9 @@ func (p *pull) presentGatewayToken() (ok bool, err error) {
 		}
 		tokenID = claims.Token
 	case basic && password != "":
-		known := false
-		if tokenID, known = p.handler.vault.Holder(password); !known {
+		var known bool
+		tokenID, known = p.handler.vault.Holder(password)
+		if !known {
 			if strings.HasPrefix(password, gatewayTokenPrefix) {
 				return true, errCredentials
 			}
@@ -154,15 +164,19 @@ func (p *pull) presentGatewayToken() (ok bool, err error) {
 	default:
 		return false, nil
 	}
+
 	if !p.handler.vault.MayRead(tokenID, p.upstream.owner) {
 		return true, fmt.Errorf("%w: the gateway token has no access to this image", errNotPublic)
 	}
+
 	ep := p.upstream.endpoints[0]
 	credential, found := p.handler.vault.Credential(p.upstream.owner, ep.host)
 	if !found || !credential.ServePrivate {
-		p.handler.report(ep, p.upstream.owner, "images of "+p.upstream.owner+" require stored credentials, but no stored credential for this registry may serve private images")
+		p.handler.reportProblem(ep, p.upstream.owner, "images of "+p.upstream.owner+" require stored credentials, but no stored credential for this registry may serve private images")
 		return true, refuse(http.StatusForbidden, codeDenied, "there is no stored credential for the registry of this image")
 	}
-	p.onward.token, p.onward.credential = clientToken{kind: tokenGateway}, credential
+
+	p.onward.token = clientToken{kind: tokenGateway}
+	p.onward.credential = credential
 	return true, nil
 }

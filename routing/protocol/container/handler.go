@@ -31,57 +31,68 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, rec
 	// Blobs come from registries that owners choose, so browsers must not interpret them.
 	header.Set("X-Content-Type-Options", "nosniff")
 
-	if path := r.URL.EscapedPath(); (path == TokenPath || path == ReservedTokenPath) && host.HasPrivateImages() {
+	path := r.URL.EscapedPath()
+	isTokenPath := path == TokenPath || path == ReservedTokenPath
+	if isTokenPath && host.HasPrivateImages() {
 		h.serveLogin(w, r, host)
 		return
 	}
-	t, err := parsePath(r.URL.EscapedPath())
+
+	t, err := parsePath(path)
 	switch {
-	case err != nil && readOnly(r.Method):
 	case !readOnly(r.Method):
 		e := refuse(http.StatusMethodNotAllowed, codeUnsupported, "pushing images is not supported")
 		e.set("Allow", "GET, HEAD")
 		err = e
+	case err != nil:
+		// The path is invalid, and err says why.
 	case origin.Gateways(r.Header) == origin.MaxGateways:
 		err = refuse(http.StatusLoopDetected, codeUnavailable, "the registry of this image is this gateway itself")
+	case t.kind == apiBase:
+		err = h.serveBase(w, r, host)
 	default:
-		err = h.answer(w, r, t, host, record)
+		err = h.pull(w, r, t, host.Image(t.name), record)
 	}
-	if err == nil {
-		return
+
+	if err != nil {
+		h.serveError(w, r, t, host, err)
 	}
+}
+
+// serveBase responds to /v2/. Clients check here, and some only here, whether they have to log in.
+// On hosts with private images they do; without credentials, they then get an anonymous token. On
+// other hosts, clients see no authentication.
+func (h *Handler) serveBase(w http.ResponseWriter, r *http.Request, host images) error {
+	if host.HasPrivateImages() {
+		token, ok := bearerOf(r)
+		if !ok || token.kind == tokenRefresh {
+			return refuse(http.StatusUnauthorized, codeUnauthorized, "authentication required")
+		}
+	}
+
+	header := w.Header()
+	header.Set("Content-Type", "application/json; charset=utf-8")
+	header.Set("Content-Length", "2")
+	h.metrics.answers.WithLabelValues(apiBase.String(), "ok").Inc()
+
+	w.WriteHeader(http.StatusOK)
+	if r.Method == http.MethodGet {
+		_, _ = w.Write([]byte("{}"))
+	}
+	return nil
+}
+
+// serveError responds with an error in the format of the registry API, and counts and logs it.
+func (h *Handler) serveError(w http.ResponseWriter, r *http.Request, t target, host images, err error) {
 	e := refusalFor(err)
 	if e.status == http.StatusUnauthorized {
 		e.set("Www-Authenticate", h.challengeFor(r, t, host))
 	}
+
 	h.metrics.answers.WithLabelValues(t.kind.String(), strings.ToLower(e.code)).Inc()
 	h.loggerFor(r).DebugContext(r.Context(), "image request failed", "kind", t.kind.String(), "repository", t.name,
 		"reference", t.reference, "status", e.status, "err", err)
 	e.write(w, r)
-}
-
-// answer serves one endpoint.
-func (h *Handler) answer(w http.ResponseWriter, r *http.Request, t target, host images, record table.RecordFunc) error {
-	if t.kind == apiBase {
-		// Clients check here, and some only here, whether they have to log in. On hosts with
-		// private images they do; without credentials, they then get an anonymous token. On
-		// other hosts, clients see no authentication.
-		if host.HasPrivateImages() {
-			if p, ok := bearerOf(r); !ok || p.kind == tokenRefresh {
-				return refuse(http.StatusUnauthorized, codeUnauthorized, "authentication required")
-			}
-		}
-		header := w.Header()
-		header.Set("Content-Type", "application/json; charset=utf-8")
-		header.Set("Content-Length", "2")
-		h.metrics.answers.WithLabelValues(t.kind.String(), "ok").Inc()
-		w.WriteHeader(http.StatusOK)
-		if r.Method == http.MethodGet {
-			_, _ = w.Write([]byte("{}"))
-		}
-		return nil
-	}
-	return h.pull(w, r, t, host.Image(t.name), record)
 }
 
 func readOnly(method string) bool { return method == http.MethodGet || method == http.MethodHead }

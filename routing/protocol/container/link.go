@@ -23,15 +23,18 @@ func rewriteLinks(lines []string, base *url.URL, repository, name string) string
 				break
 			}
 			line = rest
+
 			ref, err := url.Parse(target)
 			if err != nil {
 				continue
 			}
 			resolved := base.ResolveReference(ref)
 			path, found := strings.CutPrefix(resolved.EscapedPath(), "/v2/"+repository+"/")
-			if !found || path != "tags/list" && !strings.HasPrefix(path, "referrers/") || !plain(path) || !plain(resolved.RawQuery) {
+			isList := found && (path == "tags/list" || strings.HasPrefix(path, "referrers/"))
+			if !isList || !validInLink(path) || !validInLink(resolved.RawQuery) {
 				continue
 			}
+
 			link := "</v2/" + name + "/" + path
 			if resolved.RawQuery != "" {
 				link += "?" + resolved.RawQuery
@@ -52,6 +55,7 @@ func cutLink(s string) (target, params, rest string, ok bool) {
 	if !ok {
 		return "", "", "", false
 	}
+
 	quoted := false
 	for i := 0; i < len(s); i++ {
 		switch {
@@ -66,7 +70,7 @@ func cutLink(s string) (target, params, rest string, ok bool) {
 	return target, strings.TrimRight(s, " \t"), "", true
 }
 
-// plain reports whether a part of a URL is valid between the brackets of a link.
-func plain(part string) bool {
+// validInLink reports whether a part of a URL is valid between the brackets of a link.
+func validInLink(part string) bool {
 	return !strings.ContainsFunc(part, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '<' || r == '>' || r == '"' })
 }

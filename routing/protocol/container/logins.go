@@ -55,7 +55,10 @@ type attempt struct {
 }
 
 func newLogins() *logins {
-	return &logins{tried: must(lru.New[loginKey, attempt](maxLogins)), clients: must(lru.New[uint64, chan struct{}](maxClients))}
+	return &logins{
+		tried:   must(lru.New[loginKey, attempt](maxLogins)),
+		clients: must(lru.New[uint64, chan struct{}](maxClients)),
+	}
 }
 
 var fingerprintSeed = maphash.MakeSeed()
@@ -76,10 +79,13 @@ func clientOf(addr netip.Addr, user string) uint64 {
 // too many failures. login returns errCredentials if the registry rejects the credentials. client
 // is 0 for stored credentials.
 func (l *logins) try(ctx context.Context, client uint64, key loginKey, login func() error) error {
-	if last, known := l.tried.Get(key); known && last.refusals == 0 {
+	last, known := l.tried.Get(key)
+	acceptedBefore := known && last.refusals == 0
+	if acceptedBefore {
 		return l.run(key, last, login)
 	}
-	// Concurrent logins with the same credentials share one request.
+
+	// Of concurrent logins with the same credentials, only one is sent, and the others wait for it.
 	first := false
 	_, err, _ := l.flight.Do(fmt.Sprint(key), func() (any, error) {
 		first = true
@@ -88,10 +94,11 @@ func (l *logins) try(ctx context.Context, client uint64, key loginKey, login fun
 			return nil, refuse(http.StatusUnauthorized, codeUnauthorized, fmt.Sprintf(
 				"the registry of this image rejected these credentials; if they are correct now, try again in %s seconds", seconds(wait))).because(errCredentials)
 		}
+
 		if client == 0 {
 			return nil, l.run(key, last, login)
 		}
-		release, err := l.enter(ctx, client)
+		release, err := l.takeSlot(ctx, client)
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +106,11 @@ func (l *logins) try(ctx context.Context, client uint64, key loginKey, login fun
 		release(errors.Is(err, errCredentials))
 		return nil, err
 	})
-	if !first && ctx.Err() == nil && (err == nil || errors.Is(err, context.Canceled)) {
+
+	// A and B log in at once, and B waits for A. If A is refused, so is B. If A is accepted, B still
+	// needs a token of its own. If A disconnects, nothing is known yet. In both cases, B tries again.
+	notRefused := err == nil || errors.Is(err, context.Canceled)
+	if !first && notRefused && ctx.Err() == nil {
 		return l.try(ctx, client, key, login)
 	}
 	return err
@@ -112,16 +123,17 @@ func (l *logins) run(key loginKey, last attempt, login func() error) error {
 		l.tried.Add(key, attempt{})
 	} else if errors.Is(err, errCredentials) {
 		wait := min(firstRefusal<<min(last.refusals, 8), longestRefusal)
-		l.tried.Add(key, attempt{last.refusals + 1, time.Now().Add(wait)})
+		l.tried.Add(key, attempt{refusals: last.refusals + 1, until: time.Now().Add(wait)})
 	}
 	return err
 }
 
-// enter takes one of a client's slots. After a failed login, it is occupied for a while.
-func (l *logins) enter(ctx context.Context, client uint64) (release func(failed bool), err error) {
+// takeSlot takes one of a client's slots. After a failed login, it is occupied for a while.
+func (l *logins) takeSlot(ctx context.Context, client uint64) (release func(failed bool), err error) {
 	slots := getOrCreate(l.clients, client, func() chan struct{} { return make(chan struct{}, maxFailures) })
 	timer := time.NewTimer(loginWait)
 	defer timer.Stop()
+
 	select {
 	case slots <- struct{}{}:
 	case <-ctx.Done():
@@ -131,6 +143,7 @@ func (l *logins) enter(ctx context.Context, client uint64) (release func(failed 
 		e.set("Retry-After", seconds(failureWindow))
 		return nil, e
 	}
+
 	return func(failed bool) {
 		if failed {
 			time.AfterFunc(failureWindow, func() { <-slots })

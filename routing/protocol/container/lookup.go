@@ -30,8 +30,8 @@ type Head struct {
 }
 
 // AskDigest asks the first registry of an image for the digest of a tag, or whether it has a digest.
-// The request is anonymous, or has the stored credential
-// of the owner as. It bypasses the cache, and uses HEAD, which registries don't count as a pull.
+// The request has the stored credential of the owner named by as, or is anonymous if as is empty. It
+// bypasses the cache, and uses HEAD, which registries don't count as a pull.
 func (h *Handler) AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (Head, error) {
 	resp, err := h.lookUpManifest(ctx, image, as, http.MethodHead, reference)
 	if err != nil {
@@ -39,7 +39,7 @@ func (h *Handler) AskDigest(ctx context.Context, image *catalog.Image, as, refer
 	}
 	defer discard(resp)
 	kind := resp.Header.Get("Content-Type")
-	return Head{digestOf(resp), strings.Contains(kind, ".manifest.v")}, nil
+	return Head{Digest: digestOf(resp), Single: strings.Contains(kind, ".manifest.v")}, nil
 }
 
 // AskPlatforms is like [Handler.AskDigest], but reads an index, and returns the digests of its images. It leaves
@@ -50,6 +50,7 @@ func (h *Handler) AskPlatforms(ctx context.Context, image *catalog.Image, as, re
 		return nil, err
 	}
 	defer discard(resp)
+
 	var index struct {
 		Manifests []struct {
 			Digest   string
@@ -59,6 +60,7 @@ func (h *Handler) AskPlatforms(ctx context.Context, image *catalog.Image, as, re
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxManifest)).Decode(&index); err != nil {
 		return nil, errors.New("it sent an invalid manifest")
 	}
+
 	for _, m := range index.Manifests {
 		if m.Platform.OS != "unknown" {
 			digests = append(digests, m.Digest)
@@ -81,6 +83,7 @@ func (h *Handler) AskTags(ctx context.Context, image *catalog.Image, as string) 
 		return nil, err
 	}
 	defer discard(resp)
+
 	var list struct{ Tags []string }
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxList)).Decode(&list); err != nil {
 		return nil, errors.New("it sent an invalid list of tags")
@@ -90,20 +93,31 @@ func (h *Handler) AskTags(ctx context.Context, image *catalog.Image, as string) 
 
 // lookUp returns a successful response of an image's first registry.
 func (h *Handler) lookUp(ctx context.Context, image *catalog.Image, as, method string, t target) (*http.Response, error) {
-	a := &registryRequest{handler: h, target: t, method: method, out: http.Header{
-		"User-Agent": {userAgent}, "Accept": {anyManifest}, "Accept-Encoding": {"identity"}, "Via": {origin.Via(nil)},
-	}}
+	a := &registryRequest{
+		handler: h,
+		target:  t,
+		method:  method,
+		out: http.Header{
+			"User-Agent":      {userAgent},
+			"Accept":          {anyManifest},
+			"Accept-Encoding": {"identity"},
+			"Via":             {origin.Via(nil)},
+		},
+	}
 	ep := resolve(image.Registry, image.Repository, image.PlainHTTP)
+
 	if as != "" {
 		found := false
 		if h.vault != nil {
 			a.credential, found = h.vault.Credential(as, ep.host)
 		}
-		if !found || image.ServeStored && !a.credential.ServePrivate {
+		forbidden := image.ServeStored && !a.credential.ServePrivate
+		if !found || forbidden {
 			return nil, ErrNoPassword
 		}
 		a.token = clientToken{kind: tokenGateway}
 	}
+
 	resp, err := a.fetchFrom(ctx, ep)
 	if err == nil {
 		// Some registries redirect to their storage, even for manifests that they don't have.
@@ -112,11 +126,13 @@ func (h *Handler) lookUp(ctx context.Context, image *catalog.Image, as, method s
 	if err == nil && resp.StatusCode == http.StatusOK {
 		return resp, nil
 	}
+
 	if err == nil {
 		err = refusalOf(resp, t, ep)
 		discard(resp)
 	}
-	switch e := refusalFor(err); {
+	e := refusalFor(err)
+	switch {
 	case e.status == http.StatusNotFound:
 		return nil, ErrMissing
 	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden:
@@ -134,6 +150,7 @@ func (h *Handler) followStorage(resp *http.Response) (*http.Response, error) {
 		return resp, nil
 	}
 	defer discard(resp)
+
 	next, err := origin.Next(resp)
 	if err != nil {
 		return nil, fmt.Errorf("follow the registry's redirect: %w", err)
@@ -144,13 +161,25 @@ func (h *Handler) followStorage(resp *http.Response) (*http.Response, error) {
 // ownPull returns a request of the gateway itself for something of a package's image.
 func (h *Handler) ownPull(pkg *catalog.Package, method string, t target) *pull {
 	t.name = pkg.Image.PublicName()
-	p := &pull{handler: h, target: t, onward: registryRequest{
-		handler: h, target: t, method: method, owner: pkg.Owner, out: http.Header{"User-Agent": {userAgent}, "Via": {origin.Via(nil)}},
-	}}
+	p := &pull{
+		handler: h,
+		target:  t,
+		onward: registryRequest{
+			handler: h,
+			target:  t,
+			method:  method,
+			owner:   pkg.Owner,
+			out:     http.Header{"User-Agent": {userAgent}, "Via": {origin.Via(nil)}},
+		},
+	}
 	p.upstream, _ = upstreamOf(&table.Rule{Package: pkg}, t.name)
+
 	if p.upstream.stored && h.vault != nil {
-		if cr, ok := h.vault.Credential(pkg.Owner, p.upstream.endpoints[0].host); ok && cr.ServePrivate {
-			p.onward.token, p.onward.credential, p.upstream.endpoints = clientToken{kind: tokenGateway}, cr, p.upstream.endpoints[:1]
+		cr, ok := h.vault.Credential(pkg.Owner, p.upstream.endpoints[0].host)
+		if ok && cr.ServePrivate {
+			p.onward.token = clientToken{kind: tokenGateway}
+			p.onward.credential = cr
+			p.upstream.endpoints = p.upstream.endpoints[:1]
 		}
 	}
 	return p
@@ -165,21 +194,27 @@ func (h *Handler) Digest(ctx context.Context, pkg *catalog.Package, tag string) 
 		return "", err
 	}
 	defer discard(resp)
+
 	if digest := digestOf(resp); digest != "" {
 		return digest, nil
 	}
 	return "", badAnswer("it doesn't tell the digest of a tag")
 }
 
+// maxTagPages is how many pages of a list [Handler.Tags] reads.
+const maxTagPages = 20
+
 // Tags returns the tags of a package's image, also those of withdrawn versions. With an error, it may return some.
 func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string, err error) {
 	p := h.ownPull(pkg, http.MethodGet, target{kind: tags})
 	p.onward.query = "n=1000"
+
 	for page := 0; page < maxTagPages && p.onward.query != ""; page++ {
 		resp, _, err := p.fetch(ctx)
 		if err != nil {
 			return all, err
 		}
+
 		var list struct{ Tags []string }
 		err = json.NewDecoder(io.LimitReader(resp.Body, maxList)).Decode(&list)
 		discard(resp)
@@ -187,6 +222,7 @@ func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string,
 			return all, badAnswer("its list of tags is invalid")
 		}
 		all = append(all, slices.DeleteFunc(list.Tags, func(tag string) bool { return !validTag.MatchString(tag) })...)
+
 		next, _, _, _ := cutLink(resp.Header.Get("Link"))
 		_, p.onward.query, _ = strings.Cut(next, "?")
 	}

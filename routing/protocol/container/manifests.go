@@ -33,11 +33,12 @@ const (
 // Only anonymous responses may be cached. Each endpoint has its own entries, so that one
 // registry's response is never used for another.
 type manifests struct {
-	kept   *origin.Cache[manifestKey, *cachedManifest]
-	loads  origin.Flights[string, *cachedManifest]
-	known  *lru.Cache[manifestKey, tagAnswer]   // tags that exist or existed, for any accepted types
-	large  *origin.Cache[manifestKey, struct{}] // too large to cache
-	closed *lru.Cache[endpoint, time.Time]      // when repositories turned out not to be public
+	kept  *origin.Cache[manifestKey, *cachedManifest] // nil values are tags for which a client got 404
+	loads origin.Flights[string, *cachedManifest]
+
+	tagAnswers *lru.Cache[manifestKey, tagAnswer]   // tags that exist or existed, for any accepted types
+	tooLarge   *origin.Cache[manifestKey, struct{}] // manifests that can't be cached
+	deniedAt   *lru.Cache[endpoint, time.Time]      // when repositories turned out not to be public
 
 	needToken *lru.Cache[endpoint, struct{}] // repositories whose last manifest took one, so that clients aren't redirected
 }
@@ -87,9 +88,9 @@ func newManifests() *manifests {
 				return int64(len(h.body)) + keptOverhead
 			},
 		}),
-		known:  must(lru.New[manifestKey, tagAnswer](maxTagged)),
-		large:  newCache[manifestKey, struct{}](1024, 0),
-		closed: must(lru.New[endpoint, time.Time](maxRepositories)),
+		tagAnswers: must(lru.New[manifestKey, tagAnswer](maxTagged)),
+		tooLarge:   newCache[manifestKey, struct{}](1024, 0),
+		deniedAt:   must(lru.New[endpoint, time.Time](maxRepositories)),
 
 		needToken: must(lru.New[endpoint, struct{}](maxRepositories)),
 	}
@@ -100,7 +101,7 @@ func keyOfManifest(ep endpoint, t target, accept string) manifestKey {
 	if t.byDigest() {
 		return manifestKey{endpoint: ep, reference: t.reference}
 	}
-	return manifestKey{ep, t.reference, normalAccept(accept)}
+	return manifestKey{endpoint: ep, reference: t.reference, accept: normalAccept(accept)}
 }
 
 // normalAccept returns the types of an Accept header in a fixed order, because clients list the
@@ -112,6 +113,7 @@ func normalAccept(accept string) string {
 	}
 	slices.Sort(types)
 	list := strings.Join(slices.Compact(types), ",")
+
 	if len(list) > 1<<10 {
 		sum := sha256.Sum256([]byte(list))
 		return hex.EncodeToString(sum[:])
@@ -122,36 +124,57 @@ func normalAccept(accept string) string {
 // get returns a cached response, or nil. body is true if the manifest itself is needed. If stale
 // is true, the response may be older, because the registry can't be reached.
 func (m *manifests) get(key manifestKey, body, stale bool) *cachedManifest {
+	isTag := !key.byDigest()
 	e := m.kept.Entry(key)
-	if stale && !key.byDigest() {
-		e = m.latest(key, e)
+	if stale && isTag {
+		e = m.entryForOutage(key, e)
 	}
-	if at, private := m.closed.Get(key.endpoint); e.Value == nil || private && !e.Checked.After(at) {
+
+	// A manifest is cached, the repository becomes private, and then the registry goes down: the
+	// manifest must not be served, unless the registry has confirmed it since its refusal.
+	deniedAt, wasDenied := m.deniedAt.Get(key.endpoint)
+	deniedSince := wasDenied && !e.Checked.After(deniedAt)
+	if e.Value == nil || deniedSince {
 		return nil
 	}
-	switch now := time.Now(); {
-	case !stale && !now.Before(e.Until), !key.byDigest() && now.Sub(e.Checked) >= staleTagLimit:
+
+	now := time.Now()
+	expired := !now.Before(e.Until)
+	if expired && !stale {
 		return nil
-	case body && !key.byDigest():
+	}
+	if isTag && now.Sub(e.Checked) >= staleTagLimit {
+		return nil
+	}
+
+	if isTag && body {
 		return m.withDigest(key.endpoint, e.Value.digest)
 	}
 	return e.Value
 }
 
-// latest returns the entry of a tag for an outage. Another client's later answer replaces e, if that manifest is
-// cached and accepted, or the tag was deleted.
-func (m *manifests) latest(key manifestKey, e origin.Entry[*cachedManifest]) origin.Entry[*cachedManifest] {
-	other, _ := m.known.Peek(key.anyType())
+// entryForOutage returns the entry of a tag while its registry can't be asked: e, or a later answer
+// of the same registry to another client.
+//
+// skopeo pulls a tag, the tag moves, containerd pulls it, and the registry goes down. The two send
+// different Accept headers, so skopeo's entry has the old image. It gets containerd's answer
+// instead, if that manifest is cached and skopeo accepts its type. If containerd was told that the
+// tag is deleted, skopeo gets nothing.
+func (m *manifests) entryForOutage(key manifestKey, e origin.Entry[*cachedManifest]) origin.Entry[*cachedManifest] {
+	other, _ := m.tagAnswers.Peek(key.anyType())
 	if !other.at.After(e.Checked) {
 		return e
 	}
-	if h := other.manifest; h != nil {
-		accepted := key.accepts("*/*") || key.accepts(h.header.Get("Content-Type"))
-		if !accepted || m.withDigest(key.endpoint, h.digest) == nil {
+
+	if other.manifest != nil {
+		accepted := key.accepts("*/*") || key.accepts(other.manifest.header.Get("Content-Type"))
+		if !accepted || m.withDigest(key.endpoint, other.manifest.digest) == nil {
 			return e
 		}
 	}
-	e.Value, e.Checked = other.manifest, other.at
+
+	e.Value = other.manifest
+	e.Checked = other.at
 	return e
 }
 
@@ -176,37 +199,50 @@ func (m *manifests) keep(key manifestKey, h *cachedManifest) {
 	if h.body != nil {
 		m.kept.Put(manifestKey{endpoint: key.endpoint, reference: h.digest}, h, publicTTL)
 	}
-	if !key.byDigest() {
-		tag := &cachedManifest{digest: h.digest, header: h.header, length: h.length}
-		m.kept.Put(key, tag, tagTTL)
-		if key.acceptsAll() {
-			m.known.Add(key.anyType(), tagAnswer{tag, time.Now()})
-		} else {
-			m.known.ContainsOrAdd(key.anyType(), tagAnswer{})
-		}
+	if key.byDigest() {
+		return
+	}
+
+	tag := &cachedManifest{digest: h.digest, header: h.header, length: h.length}
+	m.kept.Put(key, tag, tagTTL)
+	if key.acceptsAll() {
+		m.tagAnswers.Add(key.anyType(), tagAnswer{manifest: tag, at: time.Now()})
+	} else {
+		// The tag exists, but this answer may not suit other clients.
+		m.tagAnswers.ContainsOrAdd(key.anyType(), tagAnswer{})
 	}
 }
 
-// forget removes a manifest that its registry no longer has. If that is certain, a tag is gone for all clients.
+// forget removes a manifest for which a client got 404 or 410. certain is true if that came from the
+// registry itself, and not from a proxy in front of it.
+//
+// A tag is only gone for all clients if that is certain and the client accepts all types. An old
+// client that accepts no index may get 404 for a tag that others can still pull.
 func (m *manifests) forget(key manifestKey, certain bool) {
-	switch m.kept.Remove(key); {
-	case !m.known.Contains(key.anyType()):
-	case certain && key.acceptsAll():
-		m.known.Add(key.anyType(), tagAnswer{nil, time.Now()})
-	default:
+	m.kept.Remove(key)
+	if !m.tagAnswers.Contains(key.anyType()) {
+		return
+	}
+
+	if certain && key.acceptsAll() {
+		m.tagAnswers.Add(key.anyType(), tagAnswer{manifest: nil, at: time.Now()})
+	} else {
 		m.kept.Put(key, nil, 0) // so that no earlier answer to another client takes its place
 	}
 }
 
-// has reports whether a HEAD request may show that the manifest is cached, even if it isn't known
+// mayHave reports whether a HEAD request may show that the manifest is cached, even if it isn't known
 // for these accepted types. Most tags have few manifests, but clients accept types in many ways.
-func (m *manifests) has(key manifestKey) bool {
-	if m.get(key, false, false) != nil && m.get(key, true, false) == nil {
-		return false // a HEAD response has just changed its digest, and the new manifest is not cached
+func (m *manifests) mayHave(key manifestKey) bool {
+	// The tag is up to date but its manifest isn't cached: a HEAD response has just changed the digest.
+	justMoved := m.get(key, false, false) != nil && m.get(key, true, false) == nil
+	if justMoved {
+		return false
 	}
-	return m.get(key, true, true) != nil || m.known.Contains(key.anyType())
+	return m.get(key, true, true) != nil || m.tagAnswers.Contains(key.anyType())
 }
 
+// anyType returns the key without its accepted types.
 func (k manifestKey) anyType() manifestKey {
 	return manifestKey{endpoint: k.endpoint, reference: k.reference}
 }
@@ -215,6 +251,7 @@ func (k manifestKey) accepts(kind string) bool {
 	return slices.Contains(strings.Split(k.accept, ","), kind)
 }
 
+// acceptsAll reports whether the client lists all [imageTypes].
 func (k manifestKey) acceptsAll() bool {
 	return !slices.ContainsFunc(imageTypes, func(t string) bool { return !k.accepts(t) })
 }

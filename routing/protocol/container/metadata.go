@@ -82,15 +82,17 @@ func (m *metadataCache) add(ep endpoint, digest, tag, contentType string, body [
 			} `json:"platform"`
 		} `json:"manifests"`
 	}
-	if json.Unmarshal(body, &manifest) != nil {
+	if err := json.Unmarshal(body, &manifest); err != nil {
 		return // it is forwarded unchanged
 	}
+
 	if manifest.Subject != nil && manifest.Subject.Digest != "" {
 		key := metadataKey{ep, digest}
 		known, _ := m.cache.Get(key)
 		known.companion = true
 		m.cache.Add(key, known)
 	}
+
 	if !isImageIndex(contentType) {
 		return
 	}
@@ -104,14 +106,19 @@ func (m *metadataCache) add(ep endpoint, digest, tag, contentType string, body [
 		if !validDigest(child.Digest) {
 			continue
 		}
+
 		key := metadataKey{ep, child.Digest}
 		known, _ := m.cache.Get(key)
+
+		// BuildKit lists attestations together with the images, with an unknown platform.
+		isAttestation := child.Platform.OS == "unknown" && child.Platform.Arch == "unknown"
 		next := manifestMetadata{
-			os: platformName(child.Platform.OS), arch: archName(child.Platform.Arch), tag: tag, index: digest,
-			// BuildKit lists attestations together with the images, with an unknown platform.
-			companion: known.companion || child.Platform.OS == "unknown" && child.Platform.Arch == "unknown",
+			os:        platformName(child.Platform.OS),
+			arch:      archName(child.Platform.Arch),
+			tag:       cmp.Or(tag, known.tag),
+			index:     digest,
+			companion: known.companion || isAttestation,
 		}
-		next.tag = cmp.Or(next.tag, known.tag)
 		if next != known {
 			m.cache.Add(key, next)
 		}
@@ -159,6 +166,7 @@ func (a *registryRequest) learn(ep endpoint, h *cachedManifest) {
 			a.handler.metadata.setTag(ep, h.digest, tag)
 		}
 	}
+
 	if h.body != nil {
 		a.handler.metadata.add(ep, h.digest, tag, h.header.Get("Content-Type"), h.body)
 	}

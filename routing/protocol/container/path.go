@@ -36,6 +36,9 @@ type target struct {
 // byDigest reports whether the reference is a digest. A tag has no colon.
 func (t target) byDigest() bool { return strings.IndexByte(t.reference, ':') >= 0 }
 
+// isList reports whether the target is a list of tags or referrers. Only lists have a query.
+func (t target) isList() bool { return t.kind == tags || t.kind == referrers }
+
 // rest returns the path after the repository, for a request to a registry. Tags and digests need no
 // escaping.
 func (t target) rest() string {
@@ -62,6 +65,7 @@ func parsePath(escaped string) (target, error) {
 	if escaped == "/v2" || escaped == "/v2/" {
 		return target{kind: apiBase}, nil
 	}
+
 	rest, ok := strings.CutPrefix(escaped, "/v2/")
 	if !ok {
 		return target{}, refuse(http.StatusNotFound, codeUnsupported, "the registry API has no such path")
@@ -69,6 +73,7 @@ func parsePath(escaped string) (target, error) {
 	if len(rest) > maxPath {
 		return target{}, refuse(http.StatusBadRequest, codeNameInvalid, "repository name or reference is too long")
 	}
+
 	if strings.IndexByte(rest, '%') >= 0 {
 		// Some clients escape the colon of a digest. An escaped slash would
 		// make one segment two.
@@ -81,6 +86,7 @@ func parsePath(escaped string) (target, error) {
 		}
 		rest = decoded
 	}
+
 	if rest == "_catalog" {
 		return target{}, refuse(http.StatusNotFound, codeUnsupported, "this registry does not list its repositories")
 	}
@@ -92,8 +98,10 @@ func parsePath(escaped string) (target, error) {
 	if !validName(t.name) {
 		return target{}, refuse(http.StatusBadRequest, codeNameInvalid, "invalid repository name")
 	}
+
 	switch {
 	case t.kind == tags:
+		// The list of tags has no reference.
 	case t.kind == manifest && !t.byDigest():
 		if !validTag.MatchString(t.reference) {
 			return target{}, refuse(http.StatusNotFound, codeManifestUnknown, "invalid tag")
@@ -110,6 +118,7 @@ func splitPath(path string) (target, bool) {
 	if name, ok := strings.CutSuffix(path, "/tags/list"); ok {
 		return target{kind: tags, name: name}, true
 	}
+
 	head, ref, ok := cutLast(path)
 	if !ok {
 		return target{}, false
@@ -118,6 +127,7 @@ func splitPath(path string) (target, bool) {
 	if !ok {
 		return target{}, false
 	}
+
 	t := target{name: name, reference: ref}
 	switch word {
 	case "manifests":

@@ -67,25 +67,31 @@ type accountTransport struct {
 func (t accountTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	key := pauseKeyOf(t.account, req)
 	for try := 1; ; try++ {
-		if wait := t.left(key); wait > waitedOut {
+		left := t.left(key)
+		if left > waitedOut {
 			if req.Body != nil {
 				_ = req.Body.Close()
 			}
-			return busy(req, wait), nil
-		} else if err := sleep(req, wait); err != nil {
+			return pausedResponse(req, left), nil
+		}
+		if err := sleep(req, left); err != nil {
 			return nil, err
 		}
+
 		resp, err := t.next.RoundTrip(req)
 		if err != nil || resp.StatusCode != http.StatusTooManyRequests {
 			return resp, err
 		}
+
 		wait := waitOf(resp)
 		resp.Header.Set("Retry-After", seconds(wait))
 		if resp.Header.Get("Docker-Ratelimit-Source") != "" {
 			key.repository = "" // Docker Hub counts manifests by address or account
 		}
 		t.until.Add(key, time.Now().Add(wait))
-		if wait > waitedOut || try == maxTries || req.Body != nil {
+
+		canRetry := wait <= waitedOut && try < maxTries && req.Body == nil
+		if !canRetry {
 			return resp, nil
 		}
 		discard(resp)
@@ -96,10 +102,13 @@ func (t accountTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 func pauseKeyOf(account uint64, req *http.Request) pauseKey {
 	key := pauseKey{account: account, server: req.URL.Scheme + "://" + req.URL.Host}
 	path := req.URL.EscapedPath()
-	if t, err := parsePath(path); err != nil {
-		key.operation = path
+
+	t, err := parsePath(path)
+	if err != nil {
+		key.operation = path // of a token server
 	} else if t.kind != apiBase {
-		key.operation, key.repository = req.Method+" "+t.kind.String(), t.name
+		key.operation = req.Method + " " + t.kind.String()
+		key.repository = t.name
 	}
 	return key
 }
@@ -109,6 +118,7 @@ func (p *pauses) left(key pauseKey) time.Duration {
 	if p.until.Len() == 0 {
 		return 0
 	}
+
 	until, _ := p.until.Get(key)
 	for _, wider := range []pauseKey{
 		{account: key.account, server: key.server, operation: key.operation},
@@ -133,12 +143,17 @@ func sleep(req *http.Request, wait time.Duration) error {
 	return err
 }
 
-// busy returns the response to a request during a pause.
-func busy(req *http.Request, wait time.Duration) *http.Response {
+// pausedResponse returns the response to a request during a pause.
+func pausedResponse(req *http.Request, wait time.Duration) *http.Response {
 	return &http.Response{
-		Status: "429 Too Many Requests", StatusCode: http.StatusTooManyRequests,
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: http.Header{"Retry-After": {seconds(wait)}}, Body: http.NoBody, Request: req,
+		Status:     "429 Too Many Requests",
+		StatusCode: http.StatusTooManyRequests,
+		Proto:      "HTTP/1.1",
+		ProtoMajor: 1,
+		ProtoMinor: 1,
+		Header:     http.Header{"Retry-After": {seconds(wait)}},
+		Body:       http.NoBody,
+		Request:    req,
 	}
 }
 
@@ -157,12 +172,14 @@ func waitOf(resp *http.Response) time.Duration {
 			io.Reader
 			io.Closer
 		}{bytes.NewReader(body), resp.Body}
+
 		var parsed errorBody
 		if json.Unmarshal(body, &parsed) == nil && len(parsed.Errors) > 0 {
 			_, after, _ = strings.Cut(strings.ToLower(parsed.Errors[0].Message), "retry-after: ")
 			after, _, _ = strings.Cut(after, ",")
 		}
 	}
+
 	now := time.Now()
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		now = date // the dates are by the registry's clock

@@ -28,42 +28,60 @@ func bearerOf(r *http.Request) (clientToken, bool) {
 	return parseClientToken(strings.TrimSpace(value))
 }
 
-// present checks the client's credentials for an image that may need them. If a client sends a password
-// instead of a token, it is exchanged for one.
-func (p *pull) present() error {
+// authenticate checks the client's credentials for an image that may need them. If a client sends a
+// password instead of a token, it is exchanged for one.
+func (p *pull) authenticate() error {
 	if p.r.Header.Get("Authorization") == "" {
 		return nil
 	}
+
 	ep := p.upstream.endpoints[0]
-	presented, ok := bearerOf(p.r)
-	user, password, basic := p.r.BasicAuth()
+	token, hasToken := bearerOf(p.r)
+	user, password, hasPassword := p.r.BasicAuth()
 	client := p.handler.sources.Resolve(p.r)
-	switch {
-	case ok && presented.kind == tokenAnonymous, basic && user == "" && password == "":
+
+	anonymousToken := hasToken && token.kind == tokenAnonymous
+	emptyLogin := hasPassword && user == "" && password == ""
+	if anonymousToken || emptyLogin {
 		return nil
-	case !client.Secure:
+	}
+	if !client.Secure {
 		return insecure()
 	}
-	if gateway, err := p.presentGatewayToken(); gateway {
+
+	isGatewayToken, err := p.authenticateGatewayToken()
+	if isGatewayToken {
 		return err
 	}
+
+	// Anything else would be sent to the registry.
+	wrongKind := hasToken && (token.kind == tokenRefresh || token.kind == tokenGateway)
+	unknownForm := !hasToken && !hasPassword
 	switch {
 	case !p.upstream.credentialPolicy.allowed:
 		return fmt.Errorf("%w: the credentials were not issued by this gateway", errNotPublic)
-	case basic && strings.HasPrefix(password, gatewayTokenPrefix):
+	case hasPassword && strings.HasPrefix(password, gatewayTokenPrefix):
 		return errCredentials // gateway tokens must not be sent to a registry
-	case ok && (presented.kind == tokenRefresh || presented.kind == tokenGateway), !ok && !basic:
+	case wrongKind, unknownForm:
 		return fmt.Errorf("%w: the token was not issued by this gateway", errNotPublic)
-	case ok && presented.registry != ep.root():
+	case hasToken && token.registry != ep.root():
 		return fmt.Errorf("%w: %w", errNotPublic, errOtherRegistry)
 	case !p.handler.allowsCredentials(ep.scheme):
 		return refuse(http.StatusForbidden, codeDenied, "the registry of this image doesn't support HTTPS, so no credentials are sent to it")
-	case ok:
-		p.onward.token, p.onward.client = presented, clientOf(client.Addr, "")
+	}
+
+	if hasToken {
+		p.onward.token = token
+		p.onward.client = clientOf(client.Addr, "")
 		return nil
 	}
+
 	g, err := p.handler.login(p.r, loginRequest{
-		credentials: credentials{user: user, password: password}, credentialPolicy: p.upstream.credentialPolicy, owner: p.upstream.owner, at: ep, repositories: []string{ep.repository},
+		credentials:      credentials{user: user, password: password},
+		credentialPolicy: p.upstream.credentialPolicy,
+		owner:            p.upstream.owner,
+		at:               ep,
+		repositories:     []string{ep.repository},
 	})
 	if err != nil {
 		return err
@@ -78,6 +96,7 @@ func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.
 	if a.token.kind == tokenGateway {
 		return a.fetchStored(ctx, ep, a.credential)
 	}
+
 	account := fingerprint(a.token.value)
 	send := func() (*http.Response, error) {
 		resp, err := a.send(ctx, ep, account, a.token.authorization())
@@ -90,10 +109,13 @@ func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.
 	if a.token.kind != tokenBasic {
 		return send()
 	}
+
 	// The token contains a username and password, so guesses must be limited.
 	var resp *http.Response
-	err := a.handler.logins.try(ctx, a.client, loginKey{account, ep.root(), ep.repository}, func() (err error) {
-		if resp, err = send(); errors.Is(err, errNotPublic) {
+	key := loginKey{account: account, server: ep.root(), repositories: ep.repository}
+	err := a.handler.logins.try(ctx, a.client, key, func() (err error) {
+		resp, err = send()
+		if errors.Is(err, errNotPublic) {
 			err = fmt.Errorf("%w: %w", err, errCredentials)
 		}
 		return err
@@ -109,13 +131,16 @@ func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
 	if client.Authority == "" || !host.HasPrivateImages() {
 		return basicChallenge(source.Client{})
 	}
+
 	scope := ""
 	if t.kind != apiBase {
-		if up, ok := upstreamOf(host.Image(t.name), t.name); !ok || !up.mayNeedCredentials() {
+		up, ok := upstreamOf(host.Image(t.name), t.name)
+		if !ok || !up.mayNeedCredentials() {
 			return basicChallenge(client)
 		}
 		scope = `,scope="repository:` + t.name + `:pull"`
 	}
+
 	scheme := "http"
 	if client.Secure {
 		scheme = "https"
@@ -124,6 +149,7 @@ func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
 	if host.HasRoute(path) {
 		path = ReservedTokenPath
 	}
+
 	challenge := `Bearer realm="` + scheme + `://` + client.Authority + path + `",service="` + client.Authority + `"` + scope
 	if t.kind != apiBase && strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
 		challenge += `,error="invalid_token"` // RFC 6750 section 3.1

@@ -25,7 +25,8 @@ const (
 
 type problemKey struct{ registry, owner, detail string }
 
-func (h *Handler) report(ep endpoint, owner, detail string) {
+// reportProblem adds a problem to those that [Handler.Problems] returns.
+func (h *Handler) reportProblem(ep endpoint, owner, detail string) {
 	h.problems.Put(problemKey{ep.host, owner, detail}, struct{}{}, problemTTL)
 }
 
@@ -35,9 +36,15 @@ func (h *Handler) Problems() []Problem {
 	var list []Problem
 	for key, e := range h.problems.All {
 		if time.Now().Before(e.Until) {
-			list = append(list, Problem{key.registry, key.owner, key.detail, e.Checked.UTC()})
+			list = append(list, Problem{
+				Registry: key.registry,
+				Owner:    key.owner,
+				Detail:   key.detail,
+				At:       e.Checked.UTC(),
+			})
 		}
 	}
+
 	slices.SortFunc(list, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Registry, b.Registry), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Detail, b.Detail))
 	})

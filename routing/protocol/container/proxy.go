@@ -20,15 +20,18 @@ func (p *pull) proxy() error {
 	defer cancel(nil)
 	timer := time.AfterFunc(wholeTimeout, func() { cancel(origin.ErrTimeout) })
 	defer timer.Stop()
+
 	resp, ep, err := p.fetch(ctx)
 	if err != nil {
 		return err
 	}
 	defer discard(resp)
+
 	switch {
 	case origin.IsRedirect(resp.StatusCode):
 		return p.forwardRedirect(resp, ep)
 	case resp.StatusCode == http.StatusOK, resp.StatusCode == http.StatusNotModified:
+		// Forwarded below.
 	case resp.StatusCode == http.StatusPartialContent && p.target.kind == blob:
 		if p.onward.out["Range"] == nil {
 			return badAnswer("it sent a partial blob that was not requested")
@@ -36,23 +39,34 @@ func (p *pull) proxy() error {
 	default:
 		return refusalOf(resp, p.target, p.onward.at)
 	}
+
 	empty := p.r.Method == http.MethodHead || resp.StatusCode == http.StatusNotModified
-	if p.target.kind == blob {
-		if !timer.Stop() { // from now on, each read has its own time limit
-			return origin.ErrTimeout
-		}
-		return p.proxyBlob(resp, ep, empty)
+	if p.target.kind != blob {
+		return p.proxyWhole(ctx, resp, ep, empty)
 	}
-	if resp.StatusCode == http.StatusOK && p.target.kind == manifest {
-		if err := p.target.checked(resp); err != nil {
+
+	// Each read of a blob has its own time limit.
+	inTime := timer.Stop()
+	if !inTime {
+		return origin.ErrTimeout
+	}
+	return p.proxyBlob(resp, ep, empty)
+}
+
+// proxyWhole reads a manifest or a list completely, and then forwards it. empty is true if the
+// response has no body.
+func (p *pull) proxyWhole(ctx context.Context, resp *http.Response, ep endpoint, empty bool) error {
+	isManifest := p.target.kind == manifest
+	if isManifest && resp.StatusCode == http.StatusOK {
+		if err := p.target.checkHeader(resp); err != nil {
 			return err
 		}
 	}
+
 	var body []byte
-	length := resp.ContentLength
 	if !empty {
 		limit := int64(maxList)
-		if p.target.kind == manifest {
+		if isManifest {
 			limit = maxManifest
 		}
 		buf, release, err := p.handler.buffers.read(ctx, resp.Body, resp.ContentLength, limit)
@@ -62,13 +76,19 @@ func (p *pull) proxy() error {
 		defer release()
 		body = buf.Bytes()
 	}
-	if p.target.kind == manifest {
+
+	var err error
+	length := resp.ContentLength
+	if isManifest {
 		err = p.learnFrom(resp, ep, body, empty)
 	} else {
-		if link := rewriteLinks(resp.Header["Link"], resp.Request.URL, p.onward.at.repository, p.target.name); link != "" {
+		link := rewriteLinks(resp.Header["Link"], resp.Request.URL, p.onward.at.repository, p.target.name)
+		if link != "" {
 			p.w.Header().Set("Link", link)
 		}
-		if p.onward.at.repository != p.target.name || p.withdrawals() != nil {
+
+		renamed := p.onward.at.repository != p.target.name
+		if renamed || p.withdrawals() != nil {
 			length = -1 // another name or fewer tags, another length
 			if p.target.kind == tags && !empty {
 				body, err = p.listedTags(body)
@@ -78,13 +98,13 @@ func (p *pull) proxy() error {
 	if err != nil {
 		return err
 	}
-	if !empty {
-		length = int64(len(body))
+
+	if empty {
+		p.writeHeader(resp, length)
+		return nil
 	}
-	p.writeHeader(resp, length)
-	if !empty {
-		_ = p.write(body) // an error affects only this client
-	}
+	p.writeHeader(resp, int64(len(body)))
+	_ = p.write(body) // an error affects only this client
 	return nil
 }
 
@@ -95,8 +115,10 @@ func (p *pull) fetch(ctx context.Context) (resp *http.Response, from endpoint, e
 		if unreached != nil {
 			return unreached
 		}
+
 		from = ep
-		if resp, err = p.onward.fetchFrom(ctx, ep); err != nil || resp.StatusCode < http.StatusBadRequest {
+		resp, err = p.onward.fetchFrom(ctx, ep)
+		if err != nil || resp.StatusCode < http.StatusBadRequest {
 			return err
 		}
 		defer discard(resp)
@@ -121,13 +143,15 @@ func (p *pull) learnFrom(resp *http.Response, ep endpoint, body []byte, empty bo
 	digest := digestOf(resp)
 	if !empty {
 		var err error
-		if digest, err = p.target.verify(resp, body); err != nil {
+		digest, err = p.target.verify(resp, body)
+		if err != nil {
 			return err
 		}
 	}
 	if err := p.recheck(digest); err != nil {
 		return err
 	}
+
 	if p.target.byDigest() && digestOf(resp) == "" {
 		resp.Header.Set("Docker-Content-Digest", p.target.reference) // clients continue by digest
 	}
@@ -147,28 +171,35 @@ func (p *pull) writeHeader(resp *http.Response, length int64) {
 	if p.hasMirrors() && !p.private {
 		header["Cache-Control"] = onlyClient
 	}
+
 	if resp.StatusCode == http.StatusNotModified {
 		delete(header, "Content-Type")
 	} else if length >= 0 {
 		header.Set("Content-Length", strconv.FormatInt(length, 10))
 	}
+
 	p.handler.metrics.answers.WithLabelValues(p.target.kind.String(), "proxied").Inc()
 	p.w.WriteHeader(resp.StatusCode)
 }
 
 // proxyBlob streams a blob from a registry that doesn't redirect to its storage.
 func (p *pull) proxyBlob(resp *http.Response, ep endpoint, empty bool) error {
-	if got := digestOf(resp); got != "" && sameAlgorithm(got, p.target.reference) && got != p.target.reference {
+	got := digestOf(resp)
+	if contradicts(got, p.target.reference) {
 		return badAnswer("it has %.80q for this digest", got)
 	}
+
 	p.record(resp.StatusCode, "", ep)
-	if encoding := resp.Header["Content-Encoding"]; len(encoding) > 0 && resp.StatusCode != http.StatusNotModified {
+
+	encoding := resp.Header["Content-Encoding"]
+	if len(encoding) > 0 && resp.StatusCode != http.StatusNotModified {
 		p.w.Header()["Content-Encoding"] = encoding
 	}
 	p.writeHeader(resp, resp.ContentLength)
 	if empty {
 		return nil
 	}
+
 	if err := p.stream(resp); err != nil {
 		// The status is sent. Only a broken connection tells the client that the blob is
 		// incomplete.
@@ -188,7 +219,8 @@ func (p *pull) stream(resp *http.Response) error {
 	for {
 		n, err := resp.Body.Read(chunk[:])
 		if n > 0 {
-			if sent += int64(n); sent > maxBlob {
+			sent += int64(n)
+			if sent > maxBlob {
 				return fmt.Errorf("%w: over %d bytes", errTooLong, int64(maxBlob))
 			}
 			if err := p.write(chunk[:n]); err != nil {
@@ -196,6 +228,7 @@ func (p *pull) stream(resp *http.Response) error {
 			}
 			p.handler.metrics.streamed.Add(float64(n))
 		}
+
 		switch {
 		case err == io.EOF && resp.ContentLength >= 0 && sent != resp.ContentLength:
 			return fmt.Errorf("%w: %d bytes of %d", errTooShort, sent, resp.ContentLength)

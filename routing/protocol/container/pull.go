@@ -34,10 +34,10 @@ type pull struct {
 	// unreached is the error of the first endpoint if it has already failed for this request.
 	unreached error
 
-	// checked is the digest of the requested tag, if it was compared with withdrawn versions.
-	checked string
+	// checkedDigest is the digest of the requested tag, if it was compared with withdrawn versions.
+	checkedDigest string
 
-	// noDeadlines is true once w has turned out to have none.
+	// noDeadlines is true once w has turned out not to support write deadlines.
 	noDeadlines bool
 }
 
@@ -48,63 +48,78 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		return refuse(http.StatusNotFound, codeNameUnknown, "repository name not known to registry")
 	}
 	registries.own = registries.endpoints[0]
+
 	p := &pull{
-		handler: h, w: w, r: r, target: t, rule: rule, recordEvent: record, upstream: registries,
-		onward: registryRequest{handler: h, target: t, method: r.Method, owner: registries.owner},
+		handler:     h,
+		w:           w,
+		r:           r,
+		target:      t,
+		rule:        rule,
+		recordEvent: record,
+		upstream:    registries,
+		onward:      registryRequest{handler: h, target: t, method: r.Method, owner: registries.owner},
 	}
-	if t.kind == tags || t.kind == referrers {
+	if t.isList() {
 		p.onward.query = r.URL.RawQuery
 	}
 	if t.kind == manifest && !t.byDigest() {
 		w.Header()["Vary"] = varyAccept
 	}
+
+	// Find out whether the client pulls with credentials.
 	if registries.mayNeedCredentials() {
-		if err := p.present(); err != nil {
+		if err := p.authenticate(); err != nil {
 			return err
 		}
 		w.Header().Set("Vary", "Accept, Authorization")
 		p.private = p.onward.authenticated()
 	}
+
+	// Choose the registries. Credentials only go to the image's own.
 	if p.private {
 		w.Header().Set("Cache-Control", "private, no-store")
 		p.upstream.endpoints = registries.endpoints[:1]
-	} else if p.hasMirrors() || len(registries.endpoints) > 1 {
+	} else {
 		p.addMirrors()
-		p.prefer()
+		p.skipDownEndpoints()
 	}
-	var err error
-	if pkg := rule.Package; pkg != nil && len(pkg.Withdrawn) > 0 {
-		err = p.avoidWithdrawn()
-	}
+
+	err := p.avoidWithdrawn()
 	if err == nil {
 		err = p.serve()
 	}
-	if p.private || errors.Is(err, errWithdrawn) {
+	if err == nil || p.private || errors.Is(err, errWithdrawn) {
 		return err
 	}
+
 	p.recordFailure(err)
-	if err != nil && registries.mayNeedCredentials() && !answered(err) && r.Context().Err() == nil {
+	clientLeft := r.Context().Err() != nil
+	if registries.mayNeedCredentials() && !answered(err) && !clientLeft {
 		// It is unknown whether the image is public, so don't create a package.
 		return fmt.Errorf("%w: %w", errNotPublic, err)
 	}
 	return err
 }
 
-// serve redirects the client to the registry if that is known to work, or else acts as a proxy.
+// serve responds from the cache if it can. Otherwise, it redirects the client to the registry if
+// that is known to work, or else acts as a proxy.
 func (p *pull) serve() error {
-	first, shared := p.upstream.endpoints[0], p.target.kind == manifest && !p.private
+	first := p.upstream.endpoints[0]
+	shared := p.target.kind == manifest && !p.private // one response can serve many clients
 	if shared && p.serveCached() {
 		return nil
 	}
+
 	redirect, err := p.mayRedirect(first)
-	if redirect && p.mayLack(first) && !p.has(first) {
-		return p.serveFromNext()
-	}
 	if redirect {
+		if p.mayLack(first) && !p.existsAt(first) {
+			return p.serveFromNext()
+		}
 		p.open = true
 		p.redirect(http.StatusFound, first.url(p.target.rest()), first)
 		return nil
 	}
+
 	p.unreached = err
 	p.onward.out = outgoing(p.r, p.target)
 	if shared {
@@ -119,28 +134,34 @@ func (p *pull) serve() error {
 // can't be reached.
 func (p *pull) mayRedirect(ep endpoint) (bool, error) {
 	switch {
-	case p.upstream.alwaysProxy, p.private, ep.scheme != "https" && p.handler.sources.Resolve(p.r).Secure:
+	case p.upstream.alwaysProxy, p.private:
 		return false, nil
-	case (p.target.kind == tags || p.target.kind == referrers) && ep.repository != p.target.name:
+	case ep.scheme != "https" && p.handler.sources.Resolve(p.r).Secure:
+		return false, nil
+	case p.target.isList() && ep.repository != p.target.name:
 		return false, nil
 	case p.target.kind == manifest && p.handler.manifests.needToken.Contains(ep):
 		return false, nil // the next request to the registry shows whether that has changed
 	}
-	d, err := p.handler.anonymous.of(p.r.Context(), ep)
-	if err == nil && d.access == accessOpen {
-		d, err = p.handler.anonymous.repository(p.r.Context(), ep, p.target.rest())
+
+	required, err := p.handler.anonymous.of(p.r.Context(), ep)
+	if err == nil && required.access == accessOpen {
+		// The registry's root is open, but the repository may not be.
+		required, err = p.handler.anonymous.repository(p.r.Context(), ep, p.target.rest())
 	}
-	return d.access == accessOpen, err
+	return required.access == accessOpen, err
 }
 
 // redirect redirects the client, and records it. The query is kept for lists only; manifests
 // and blobs have none.
 func (p *pull) redirect(status int, location string, ep endpoint) {
-	if (p.target.kind == tags || p.target.kind == referrers) && p.r.URL.RawQuery != "" && !strings.Contains(location, "?") {
+	if p.target.isList() && p.r.URL.RawQuery != "" && !strings.Contains(location, "?") {
 		location += "?" + p.r.URL.RawQuery
 	}
+
 	p.record(status, "", ep)
 	p.handler.metrics.answers.WithLabelValues(p.target.kind.String(), "redirect").Inc()
+
 	header := p.w.Header()
 	header.Set("Location", location)
 	header.Set("Content-Length", "0")
@@ -165,6 +186,7 @@ func (p *pull) write(b []byte) error {
 		p.noDeadlines = control.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil
 		defer control.SetWriteDeadline(time.Time{}) //nolint:errcheck // the next write reports a closed connection
 	}
+
 	_, err := p.w.Write(b)
 	return err
 }

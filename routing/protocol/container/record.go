@@ -18,10 +18,14 @@ func (p *pull) record(status int, digest string, ep endpoint) {
 	if p.target.byDigest() {
 		digest = p.target.reference
 	}
+
 	p.recordEvent(p.rule, func(e *event.Event) {
 		e.Type = event.BlobFetch
-		e.Reference, e.Digest = p.target.reference, digest
-		e.Status, e.OriginHost = status, ep.host
+		e.Reference = p.target.reference
+		e.Digest = digest
+		e.Status = status
+		e.OriginHost = ep.host
+
 		if p.rule.Package == nil { // a collection's, at its first pull
 			e.Package, e.PackageType = p.target.name, "docker"
 			if packages := p.handler.firstPulls.packages; packages != nil {
@@ -31,11 +35,14 @@ func (p *pull) record(status int, digest string, ep endpoint) {
 		if p.target.kind == blob {
 			return
 		}
+
 		e.Type = event.ManifestFetch
-		if p.rule.Package == nil && p.r.Method == http.MethodGet && (status == http.StatusOK || p.open) {
+		pulled := p.r.Method == http.MethodGet && (status == http.StatusOK || p.open)
+		if pulled && p.rule.Package == nil {
 			// Not before, because recordEvent does nothing for clients that ask not to be tracked.
 			p.handler.firstPulls.offer(p.rule.Collection, p.target.name)
 		}
+
 		known := p.handler.metadata.get(ep, digest)
 		if known.os != "" {
 			// More reliable than the User-Agent, which describes the client, not the image.
@@ -44,6 +51,7 @@ func (p *pull) record(status int, digest string, ep endpoint) {
 		if known.companion {
 			e.Uncounted = event.Companion
 		}
+
 		e.Version = p.versionOf(ep, digest, known)
 		if !p.target.byDigest() {
 			p.recordTagRequest(ep, digest)
@@ -68,28 +76,41 @@ func (p *pull) tagRequestKeyOf(ep endpoint) tagRequestKey {
 func (p *pull) recordTagRequest(ep endpoint, digest string) {
 	key := p.tagRequestKeyOf(ep)
 	p.handler.tagRequests.add(key, p.target.reference, digest)
-	if digest != "" || !p.open || p.r.Method != http.MethodHead {
+
+	// After a HEAD request that was redirected, the client continues with a digest that we haven't seen.
+	redirectedHead := p.open && p.r.Method == http.MethodHead
+	if digest != "" || !redirectedHead {
 		return
 	}
-	a := &registryRequest{handler: p.handler, target: p.target, method: http.MethodHead, out: outgoing(p.r, p.target)}
+
+	a := &registryRequest{
+		handler: p.handler,
+		target:  p.target,
+		method:  http.MethodHead,
+		out:     outgoing(p.r, p.target),
+	}
 	accept := a.out.Get("Accept")
 	kept := keyOfManifest(ep, p.target, accept)
 	if h := p.handler.manifests.get(kept, false, false); h != nil {
 		p.handler.tagRequests.setDigest(key, p.target.reference, h.digest)
 		return
 	}
+
 	select {
 	case p.handler.tagRequests.slots <- struct{}{}:
 	default:
 		return // people don't pull this many tags at once
 	}
+
 	// It outlives the request by resolveDeadline at most.
 	ctx := context.WithoutCancel(p.r.Context())
 	go func() {
 		defer func() { <-p.handler.tagRequests.slots }()
 		ctx, cancel := context.WithTimeoutCause(ctx, resolveDeadline, origin.ErrTimeout)
 		defer cancel()
-		if h, err := a.share(ctx, ep, kept, accept); err == nil && h.digest != "" {
+
+		h, err := a.fetchShared(ctx, ep, kept, accept)
+		if err == nil && h.digest != "" {
 			a.handler.tagRequests.setDigest(key, a.target.reference, h.digest)
 		}
 	}()
@@ -104,18 +125,26 @@ func (p *pull) versionOf(ep endpoint, digest string, known manifestMetadata) str
 }
 
 // recordFailure records that an image couldn't be pulled because its registry is down, denies
-// access or has paused the gateway.
+// access or has paused the gateway. err is not nil.
 func (p *pull) recordFailure(err error) {
-	if err == nil || p.target.kind != manifest || p.rule.Package == nil || p.r.Context().Err() != nil {
+	clientLeft := p.r.Context().Err() != nil
+	if p.target.kind != manifest || p.rule.Package == nil || clientLeft {
 		return
 	}
+
+	// If the image allows private pulls, a denial only means that the client has to log in.
 	status := refusalFor(err).status
 	denied := (status == http.StatusUnauthorized || status == http.StatusForbidden) && !p.upstream.credentialPolicy.allowed
-	if status < 500 && !isLimit(status) && !denied || status == http.StatusLoopDetected {
+	down := status >= 500 && status != http.StatusLoopDetected
+	if !down && !denied && !isLimit(status) {
 		return
 	}
+
 	p.recordEvent(p.rule, func(e *event.Event) {
-		e.Type, e.Reference = event.ManifestFetch, p.target.reference
-		e.Status, e.OriginHost, e.Uncounted = status, p.upstream.endpoints[0].host, event.Failed
+		e.Type = event.ManifestFetch
+		e.Reference = p.target.reference
+		e.Status = status
+		e.OriginHost = p.upstream.endpoints[0].host
+		e.Uncounted = event.Failed
 	})
 }

@@ -70,7 +70,8 @@ func (e *refusal) set(name, value string) {
 
 // retryAfter forwards a registry's Retry-After header.
 func (e *refusal) retryAfter(resp *http.Response) {
-	if after := resp.Header.Get("Retry-After"); after != "" && len(after) <= 64 {
+	after := resp.Header.Get("Retry-After")
+	if after != "" && len(after) <= 64 {
 		e.set("Retry-After", after)
 	}
 }
@@ -111,10 +112,12 @@ func (e *refusal) write(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		body = []byte(`{"errors":[{"code":"UNKNOWN","message":""}]}`) // two strings always encode
 	}
+
 	header := w.Header()
 	maps.Copy(header, e.header)
 	header.Set("Content-Type", "application/json; charset=utf-8")
 	header.Set("Content-Length", strconv.Itoa(len(body)))
+
 	w.WriteHeader(e.status)
 	if r.Method != http.MethodHead {
 		_, _ = w.Write(body)
@@ -129,9 +132,12 @@ const (
 
 // refusalFor returns the response to an error.
 func refusalFor(err error) *refusal {
+	// These errors have their own response, even if they wrap a refusal.
+	aboutAccess := errors.Is(err, errUnchecked) || errors.Is(err, errNotPublic) || errors.Is(err, errStored)
+
 	var e *refusal
 	switch {
-	case errors.As(err, &e) && !errors.Is(err, errUnchecked) && !errors.Is(err, errNotPublic) && !errors.Is(err, errStored):
+	case !aboutAccess && errors.As(err, &e):
 		return e
 	case errors.Is(err, errNotPublic):
 		return refuse(http.StatusUnauthorized, codeUnauthorized, "this image is not public").because(err)
@@ -176,29 +182,33 @@ func refusalOf(resp *http.Response, t target, ep endpoint) *refusal {
 	case status == http.StatusLoopDetected: // reported by another gateway, which is not down
 		code, message = codeUnavailable, "the registry of this image redirects back to this gateway"
 	case status < 400, status >= 500, status == http.StatusRequestTimeout:
-		status, code, message = http.StatusBadGateway, codeUnavailable, fmt.Sprintf("the registry of this image returned status %d", status)
+		code, message = codeUnavailable, fmt.Sprintf("the registry of this image returned status %d", status)
+		status = http.StatusBadGateway
 	}
 
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBody))
 	var parsed errorBody
 	if json.Unmarshal(body, &parsed) == nil && len(parsed.Errors) > 0 && status < 500 {
 		first := parsed.Errors[0]
-		if wellKnown(first.Code) {
+		if isKnownCode(first.Code) {
 			code = first.Code
 		}
-		if text := first.Message; text != "" && len(text) <= maxErrorMessage && utf8.ValidString(text) {
+		text := first.Message
+		if text != "" && len(text) <= maxErrorMessage && utf8.ValidString(text) {
 			message = strings.ReplaceAll(text, ep.repository, t.name)
 		}
 	}
+
 	e := refuse(status, code, message).because(fmt.Errorf("%s answered %d", ep.host, resp.StatusCode))
 	e.retryAfter(resp)
-	if rng := resp.Header.Get("Content-Range"); rng != "" && status == http.StatusRequestedRangeNotSatisfiable {
-		e.set("Content-Range", rng)
+	contentRange := resp.Header.Get("Content-Range")
+	if contentRange != "" && status == http.StatusRequestedRangeNotSatisfiable {
+		e.set("Content-Range", contentRange)
 	}
 	return e
 }
 
-func wellKnown(code string) bool {
+func isKnownCode(code string) bool {
 	switch code {
 	case codeBlobUnknown, codeDigestInvalid, codeManifestUnknown, codeNameInvalid, codeNameUnknown, codeUnauthorized,
 		codeDenied, codeUnsupported, codeTooMany, codeRangeInvalid, codeUnknown, codeUnavailable,

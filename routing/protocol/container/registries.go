@@ -36,9 +36,11 @@ var tokenHosts = map[string]string{
 // library/alpine. Registries to which somebody copied it may have it as alpine. It returns false for other images.
 func officialCopy(image *catalog.Image, copied endpoint) (endpoint, bool) {
 	first := resolve(image.Registry, image.Repository, false)
-	if first.host != dockerHub.host || image.Repository == first.repository || copied.repository != image.Repository {
+	hasShortName := first.host == dockerHub.host && image.Repository != first.repository
+	if !hasShortName || copied.repository != image.Repository {
 		return endpoint{}, false
 	}
+
 	copied.repository = first.repository
 	return copied, true
 }

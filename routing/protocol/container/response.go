@@ -9,17 +9,21 @@ import (
 	"strings"
 )
 
-// checked validates the headers of a response that should contain a manifest.
-func (t target) checked(resp *http.Response) error {
-	if encoding := resp.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
+// checkHeader validates the headers of a response that should contain a manifest.
+func (t target) checkHeader(resp *http.Response) error {
+	encoding := resp.Header.Get("Content-Encoding")
+	if encoding != "" && encoding != "identity" {
 		return badAnswer("its manifest has the unsupported encoding %.32q", encoding)
 	}
 	if isPage(resp) {
 		return badAnswer("it sent a web page instead of a manifest")
 	}
-	if got := digestOf(resp); t.byDigest() && got != "" && sameAlgorithm(got, t.reference) && got != t.reference {
+
+	got := digestOf(resp)
+	if t.byDigest() && contradicts(got, t.reference) {
 		return badAnswer("it has %.80q for this digest", got)
 	}
+
 	if resp.ContentLength > maxManifest {
 		return badAnswer("its manifest has %d bytes", resp.ContentLength)
 	}
@@ -43,7 +47,8 @@ func (t target) verify(resp *http.Response, body []byte) (digest string, err err
 		}
 	case t.byDigest():
 		// Clients check the digest as well, but some store the manifest first.
-		if computed, known := compute(t.reference, body); known && computed != t.reference {
+		computed, known := compute(t.reference, body)
+		if known && computed != t.reference {
 			return "", badAnswer("its manifest has the digest %s", computed)
 		}
 		digest = t.reference
@@ -72,8 +77,8 @@ func isSigned(contentType string) bool {
 // content in the context of our host.
 func safeContentType(contentType string) string {
 	kind, _, err := mime.ParseMediaType(contentType)
-	if err != nil || !strings.HasPrefix(kind, "application/") ||
-		strings.Contains(kind, "html") || strings.Contains(kind, "xml") || strings.Contains(kind, "script") {
+	executable := strings.Contains(kind, "html") || strings.Contains(kind, "xml") || strings.Contains(kind, "script")
+	if err != nil || !strings.HasPrefix(kind, "application/") || executable {
 		return "application/octet-stream"
 	}
 	return contentType
@@ -87,15 +92,25 @@ func digestOf(resp *http.Response) string {
 	return ""
 }
 
-func sameAlgorithm(a, b string) bool {
-	algorithm, _, _ := strings.Cut(a, ":")
-	return strings.HasPrefix(b, algorithm+":")
+// contradicts reports whether the digest in a response shows that it has other content than was
+// requested. One that is missing, or of another algorithm, shows nothing.
+func contradicts(got, requested string) bool {
+	algorithm, _, _ := strings.Cut(got, ":")
+	sameAlgorithm := strings.HasPrefix(requested, algorithm+":")
+	return got != "" && sameAlgorithm && got != requested
+}
+
+// hasDigest reports whether a body is proven to have a digest. It is false for unknown algorithms.
+func hasDigest(body []byte, digest string) bool {
+	computed, known := compute(digest, body)
+	return known && computed == digest
 }
 
 // compute returns the digest of body with the algorithm of another digest. known is false if the
 // algorithm is unknown.
 func compute(like string, body []byte) (digest string, known bool) {
-	switch algorithm, _, _ := strings.Cut(like, ":"); algorithm {
+	algorithm, _, _ := strings.Cut(like, ":")
+	switch algorithm {
 	case "sha256":
 		sum := sha256.Sum256(body)
 		return "sha256:" + hex.EncodeToString(sum[:]), true

@@ -16,79 +16,112 @@ func (p *pull) manifestKey(ep endpoint) manifestKey {
 // serveCached responds with the manifest if it is up to date in the cache, and reports whether it did. It asks no
 // registry, because one may hang. It leaves registries without tokens alone, to which clients are redirected.
 func (p *pull) serveCached() bool {
-	from := func(ep endpoint) bool {
+	serveFrom := func(ep endpoint) bool {
 		if !p.handler.manifests.needToken.Contains(ep) {
 			return false
 		}
 		h := p.handler.manifests.get(p.manifestKey(ep), p.r.Method == http.MethodGet, false)
-		return h != nil && p.writeCached(h, ep, "cached") == nil
+		if h == nil {
+			return false
+		}
+		err := p.writeCached(h, ep, "cached")
+		return err == nil
 	}
-	return from(p.upstream.endpoints[0]) || p.target.byDigest() && slices.ContainsFunc(p.upstream.ownIfDown(), from)
+
+	if serveFrom(p.upstream.endpoints[0]) {
+		return true
+	}
+
+	// A digest means the same manifest everywhere, so the copy from a registry that is down will do.
+	// For a tag, a failover may have a newer one.
+	return p.target.byDigest() && slices.ContainsFunc(p.upstream.ownIfDown(), serveFrom)
 }
 
 // serveShared responds with a public manifest: a cached one, or else from the first registry
 // that has it, or else a cached one that is no longer confirmed.
 func (p *pull) serveShared() error {
-	accept, body := p.onward.out.Get("Accept"), p.r.Method == http.MethodGet
-	large := false
+	accept := p.onward.out.Get("Accept")
+	needsBody := p.r.Method == http.MethodGet
+	tooLarge := false
+
 	allFailed, err := p.tryEach(p.r.Context(), func(ep endpoint, unreached error) error {
 		key := keyOfManifest(ep, p.target, accept)
-		if h := p.handler.manifests.get(key, body, false); h != nil {
+		if h := p.handler.manifests.get(key, needsBody, false); h != nil {
 			return p.writeCached(h, ep, "cached")
 		}
-		if _, large = p.handler.manifests.large.Get(key); large {
+
+		_, tooLarge = p.handler.manifests.tooLarge.Get(key)
+		if tooLarge {
 			return nil
 		}
 		if unreached != nil {
 			return unreached
 		}
-		h, err := p.onward.share(p.r.Context(), ep, key, accept)
-		switch away, redirects := errors.AsType[*redirectError](err); {
+
+		h, err := p.onward.fetchShared(p.r.Context(), ep, key, accept)
+		redirect, isRedirect := errors.AsType[*redirectError](err)
+		switch {
 		case err == nil:
 			return p.writeCached(h, ep, "proxied")
-		case redirects:
-			p.redirect(away.status, away.location, ep)
+		case isRedirect:
+			p.redirect(redirect.status, redirect.location, ep)
+			return nil
 		case errors.Is(err, errLarge):
-			large = true
+			tooLarge = true
+			return nil
 		default:
 			return err
 		}
-		return nil
 	})
-	if large {
+
+	switch {
+	case tooLarge:
 		return p.proxy()
-	}
-	if !allFailed {
+	case allFailed:
+		return p.serveStale(err)
+	default:
 		return err
 	}
-	return p.serveStale(err)
 }
 
 // serveStale responds with a cached manifest that no registry could confirm because of err. Without one, it
 // returns err.
 func (p *pull) serveStale(err error) error {
-	h, ep := p.stale(slices.Concat(p.upstream.endpoints, p.upstream.ownIfDown()), p.r.Method == http.MethodGet)
-	if h == nil || p.target.kind != manifest || p.recheck(h.digest) != nil {
+	endpoints := slices.Concat(p.upstream.endpoints, p.upstream.ownIfDown())
+	h, ep := p.findStale(endpoints, p.r.Method == http.MethodGet)
+	if h == nil || p.target.kind != manifest {
 		return err
 	}
+	if p.recheck(h.digest) != nil {
+		return err // the copy may be of a withdrawn version
+	}
+
 	p.handler.logger.Debug("serving the cached manifest", "origin", ep.host, "err", err)
 	p.w.Header().Set("Warning", staleWarning)
 	return p.writeCached(h, ep, "stale")
 }
 
-// stale returns the requested manifest, also an outdated one, from the first registry that has answered such a client.
-// Otherwise, it returns what the image's own registry has answered another client, or nil.
-func (p *pull) stale(endpoints []endpoint, body bool) (other *cachedManifest, from endpoint) {
+// findStale returns the requested manifest, also an outdated one, from the first registry that has
+// answered a client with the same accepted types. Otherwise, it returns what the image's own
+// registry has answered another client, or nil.
+//
+// containerd pulls a tag from the image's registry R. R fails, and skopeo gets a newer image from
+// the failover F. Then F fails too. skopeo gets its own copy from F although R comes first, because
+// containerd's copy from R would take it back to the old image.
+func (p *pull) findStale(endpoints []endpoint, body bool) (fallback *cachedManifest, from endpoint) {
 	for _, ep := range endpoints {
 		key := p.manifestKey(ep)
-		switch h := p.handler.manifests.get(key, body, true); {
-		case h != nil && p.handler.manifests.kept.Entry(key).Value != nil:
+		h := p.handler.manifests.get(key, body, true)
+
+		answeredSameTypes := h != nil && p.handler.manifests.kept.Entry(key).Value != nil
+		if answeredSameTypes {
 			return h, ep
-		case ep == p.upstream.own:
-			other, from = h, ep
+		}
+		if ep == p.upstream.own {
+			fallback, from = h, ep
 		}
 	}
-	return other, from
+	return fallback, from
 }
 
 // staleWarning marks a manifest that its registry could not confirm. The OCI distribution
@@ -101,25 +134,30 @@ func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) error
 	if err := p.recheck(h.digest); err != nil {
 		return err
 	}
-	status := http.StatusOK
+
 	header := p.w.Header()
 	for name, values := range h.header {
 		if name == "Warning" && len(header[name]) > 0 {
-			values = append(values[:len(values):len(values)], header[name]...)
+			// Clipped, so that append never writes to the cache's slice.
+			values = append(slices.Clip(values), header[name]...)
 		}
 		header[name] = values
 	}
 	if p.hasMirrors() {
 		header["Cache-Control"] = onlyClient
 	}
+
+	status := http.StatusOK
 	if unchanged(p.r.Header["If-None-Match"], h) {
 		status = http.StatusNotModified
 		delete(header, "Content-Type")
 	} else if h.length >= 0 {
 		header.Set("Content-Length", strconv.FormatInt(h.length, 10))
 	}
+
 	p.record(status, h.digest, ep)
 	p.handler.metrics.answers.WithLabelValues(p.target.kind.String(), outcome).Inc()
+
 	p.w.WriteHeader(status)
 	if status == http.StatusOK && p.r.Method == http.MethodGet {
 		_ = p.write(h.body) // an error affects only this client
@@ -136,7 +174,11 @@ func unchanged(conditions []string, h *cachedManifest) bool {
 		}
 		for tag := range strings.SplitSeq(line, ",") {
 			tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
-			if tag == "*" || tag != "" && tag == etag || h.digest != "" && tag == `"`+h.digest+`"` {
+			isETag := tag != "" && tag == etag
+			if tag == "*" || isETag {
+				return true
+			}
+			if h.digest != "" && tag == `"`+h.digest+`"` {
 				return true
 			}
 		}

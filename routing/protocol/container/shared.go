@@ -22,18 +22,26 @@ type redirectError struct {
 
 func (e *redirectError) Error() string { return "registry redirects the manifest" }
 
-// share gets a manifest from a registry, in one request for all clients that currently want it.
-func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKey, accept string) (*cachedManifest, error) {
+// fetchShared gets a manifest from a registry, in one request for all clients that currently want it.
+func (a *registryRequest) fetchShared(ctx context.Context, ep endpoint, key manifestKey, accept string) (*cachedManifest, error) {
 	// Forward only the client's headers that affect the response, because it is shared.
-	shared := &registryRequest{handler: a.handler, target: a.target, owner: a.owner, out: http.Header{
-		"User-Agent": {userAgent}, "Accept-Encoding": {"identity"}, "Via": a.out["Via"],
-	}}
+	shared := &registryRequest{
+		handler: a.handler,
+		target:  a.target,
+		owner:   a.owner,
+		out: http.Header{
+			"User-Agent":      {userAgent},
+			"Accept-Encoding": {"identity"},
+			"Via":             a.out["Via"],
+		},
+	}
 	switch {
 	case a.target.byDigest():
 		shared.out["Accept"] = []string{anyManifest} // the type can't change the manifest
 	case accept != "":
 		shared.out["Accept"] = []string{accept}
 	}
+
 	// A request that came back through other gateways must not wait for itself, so Via is part
 	// of the key.
 	flight := a.method + " " + key.url(key.reference) + " " + key.accept + " " + a.out.Get("Via")
@@ -42,15 +50,17 @@ func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKe
 		if h := a.handler.manifests.get(key, a.method == http.MethodGet, false); h != nil {
 			return h, nil
 		}
+
 		h, err := shared.refresh(ctx, ep, key, a.method)
 		if err != nil && ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
+
 		switch {
 		case errors.Is(err, errNotPublic):
-			a.handler.manifests.closed.Add(ep, time.Now())
+			a.handler.manifests.deniedAt.Add(ep, time.Now())
 		case errors.Is(err, errLarge):
-			a.handler.manifests.large.Put(key, struct{}{}, largeTTL)
+			a.handler.manifests.tooLarge.Put(key, struct{}{}, largeTTL)
 		}
 		return h, err
 	})
@@ -59,22 +69,30 @@ func (a *registryRequest) share(ctx context.Context, ep endpoint, key manifestKe
 // refresh requests a manifest from a registry. It tries HEAD first if that may be enough, because
 // registries don't count these requests.
 func (a *registryRequest) refresh(ctx context.Context, ep endpoint, key manifestKey, method string) (*cachedManifest, error) {
-	if method == http.MethodHead || a.handler.manifests.has(key) {
-		h, err := a.describe(ctx, ep, key)
-		switch {
-		case err != nil && (method == http.MethodHead || !answered(err) || isBusy(err) || errors.Is(err, errNotPublic)):
-			return nil, err
-		case err == nil && (method == http.MethodHead || h.body != nil):
+	onlyHeader := method == http.MethodHead
+	if onlyHeader || a.handler.manifests.mayHave(key) {
+		h, err := a.head(ctx, ep, key)
+		if err == nil && (onlyHeader || h.body != nil) {
 			return h, nil
 		}
+		if err != nil && (onlyHeader || getWouldFail(err)) {
+			return nil, err
+		}
 	}
+
 	h, err := a.get(ctx, ep, key)
 	if isBusy(err) {
-		if h, ok := a.byQuota(ctx, ep, key); ok {
+		if h, ok := a.getWithStoredCredential(ctx, ep, key); ok {
 			return h, nil
 		}
 	}
 	return h, err
+}
+
+// getWouldFail reports whether the error of a HEAD request makes a GET pointless: the registry has
+// failed, is busy or requires credentials. After other refusals, such as 404 or 405, the GET decides.
+func getWouldFail(err error) bool {
+	return !answered(err) || isBusy(err) || errors.Is(err, errNotPublic)
 }
 
 // request requests a manifest anonymously. The response has a manifest, or its header.
@@ -84,10 +102,11 @@ func (a *registryRequest) request(ctx context.Context, ep endpoint, key manifest
 	if err != nil {
 		return nil, err
 	}
-	if err := a.usable(resp, ep, key); err != nil {
+	if err := a.checkResponse(resp, ep, key); err != nil {
 		discard(resp)
 		return nil, err
 	}
+
 	if resp.Request.Header["Authorization"] != nil {
 		a.handler.manifests.needToken.Add(ep, struct{}{})
 	} else {
@@ -103,6 +122,7 @@ func (a *registryRequest) get(ctx context.Context, ep endpoint, key manifestKey)
 		return nil, err
 	}
 	defer discard(resp)
+
 	body, err := a.readKept(ctx, resp)
 	if err != nil {
 		return nil, err
@@ -111,8 +131,14 @@ func (a *registryRequest) get(ctx context.Context, ep endpoint, key manifestKey)
 	if err != nil {
 		return nil, err
 	}
-	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: int64(len(body)), body: body}
-	if computed, known := compute(digest, body); known && computed == digest {
+
+	h := &cachedManifest{
+		digest: digest,
+		header: headerOf(resp, digest),
+		length: int64(len(body)),
+		body:   body,
+	}
+	if hasDigest(body, digest) {
 		a.handler.manifests.keep(key, h)
 	}
 	a.learn(ep, h)
@@ -124,6 +150,7 @@ func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]
 	if resp.ContentLength > maxKept {
 		return nil, errLarge
 	}
+
 	buf, release, err := a.handler.buffers.read(ctx, resp.Body, resp.ContentLength, maxKept)
 	if errors.Is(err, errTooLong) {
 		return nil, errLarge
@@ -132,16 +159,18 @@ func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]
 		return nil, unreadable(err)
 	}
 	defer release()
+
 	return append([]byte{}, buf.Bytes()...), nil
 }
 
-// describe sends a HEAD request. It returns the cached manifest if that is unchanged.
-func (a *registryRequest) describe(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, error) {
+// head sends a HEAD request. It returns the cached manifest if that is unchanged.
+func (a *registryRequest) head(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, error) {
 	resp, err := a.request(ctx, ep, key, http.MethodHead)
 	if err != nil {
 		return nil, err
 	}
 	defer discard(resp)
+
 	digest := digestOf(resp)
 	if a.target.byDigest() {
 		digest = a.target.reference
@@ -150,37 +179,41 @@ func (a *registryRequest) describe(ctx context.Context, ep endpoint, key manifes
 	if digest == "" {
 		return h, nil // it can only answer HEAD requests, and is not cached
 	}
+
 	known := a.handler.manifests.confirm(ep, digest)
 	a.handler.manifests.keep(key, h)
 	a.learn(ep, h)
+
 	if known != nil {
 		return known, nil
 	}
 	return h, nil
 }
 
-// usable returns an error unless a response contains a manifest. It removes the manifest from the
-// cache if it no longer exists or is no longer public.
-func (a *registryRequest) usable(resp *http.Response, ep endpoint, key manifestKey) error {
+// checkResponse returns an error unless a response contains a manifest. It removes the manifest from
+// the cache if it no longer exists or is no longer public.
+func (a *registryRequest) checkResponse(resp *http.Response, ep endpoint, key manifestKey) error {
 	switch {
 	case origin.IsRedirect(resp.StatusCode):
 		_, location, err := origin.Location(resp)
 		if err != nil {
 			return badAnswer("%w", err)
 		}
-		return &redirectError{resp.StatusCode, location}
+		return &redirectError{status: resp.StatusCode, location: location}
 	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusGone:
 		// Only a registry answers in JSON, not a proxy that has lost it.
-		a.handler.manifests.forget(key, strings.Contains(resp.Header.Get("Content-Type"), "json"))
+		fromRegistry := strings.Contains(resp.Header.Get("Content-Type"), "json")
+		a.handler.manifests.forget(key, fromRegistry)
 	}
+
 	if resp.StatusCode != http.StatusOK {
 		e := refusalOf(resp, a.target, ep)
 		if e.status == http.StatusForbidden {
-			a.handler.manifests.closed.Add(ep, time.Now())
+			a.handler.manifests.deniedAt.Add(ep, time.Now())
 		}
 		return e
 	}
-	return a.target.checked(resp)
+	return a.target.checkHeader(resp)
 }
 
 // headerOf returns the header of a response for clients.
@@ -199,37 +232,57 @@ func headerOf(resp *http.Response, digest string) http.Header {
 	return header
 }
 
-// byQuota uses a stored credential to fetch a public manifest if the registry limits requests
-// from one address.
+// getWithStoredCredential fetches a public manifest with a stored credential, if the registry limits
+// requests from one address.
 //
 // The result may be cached for all clients although it was fetched with a credential, because
 // the registry has just returned its digest to an anonymous request. All other data that
 // clients get is from the anonymous response. If there was none, nothing is fetched.
-func (a *registryRequest) byQuota(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, bool) {
+func (a *registryRequest) getWithStoredCredential(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, bool) {
 	if a.handler.vault == nil {
 		return nil, false
 	}
 	cr, ok := a.handler.vault.Credential(a.owner, ep.host)
 	if !ok {
-		if cr, ok = a.handler.vault.Credential("", ep.host); !ok {
-			return nil, false
-		}
+		cr, ok = a.handler.vault.Credential("", ep.host) // the operator's
 	}
-	if a.handler.pauses.left(pauseKey{cr.account(), ep.root(), http.MethodGet + " " + manifest.String(), ep.repository}) > 0 {
+	if !ok {
 		return nil, false
 	}
-	public, err := a.describe(ctx, ep, key)
+
+	// The credential has a limit too.
+	pause := pauseKey{
+		account:    cr.account(),
+		server:     ep.root(),
+		operation:  http.MethodGet + " " + manifest.String(),
+		repository: ep.repository,
+	}
+	if a.handler.pauses.left(pause) > 0 {
+		return nil, false
+	}
+
+	// Ask anonymously for the digest. Its manifest may be cached already.
+	public, err := a.head(ctx, ep, key)
 	if err != nil || public.body != nil {
 		return public, err == nil
 	}
 	if _, known := compute(public.digest, nil); !known {
 		return nil, false
 	}
-	by := &registryRequest{
-		handler: a.handler, target: target{kind: manifest, name: a.target.name, reference: public.digest}, method: http.MethodGet,
-		out: http.Header{"User-Agent": {userAgent}, "Accept-Encoding": {"identity"}, "Via": a.out["Via"], "Accept": {anyManifest}},
+
+	// Fetch exactly that digest.
+	byDigest := &registryRequest{
+		handler: a.handler,
+		target:  target{kind: manifest, name: a.target.name, reference: public.digest},
+		method:  http.MethodGet,
+		out: http.Header{
+			"User-Agent":      {userAgent},
+			"Accept-Encoding": {"identity"},
+			"Via":             a.out["Via"],
+			"Accept":          {anyManifest},
+		},
 	}
-	resp, err := by.fetchStored(ctx, ep, cr)
+	resp, err := byDigest.fetchStored(ctx, ep, cr)
 	if err != nil {
 		a.handler.logger.Debug("cannot use the stored credential", "origin", ep.host, "err", err)
 		return nil, false
@@ -238,14 +291,18 @@ func (a *registryRequest) byQuota(ctx context.Context, ep endpoint, key manifest
 	if resp.StatusCode != http.StatusOK {
 		return nil, false
 	}
+
 	body, err := a.readKept(ctx, resp)
-	if err != nil {
+	if err != nil || !hasDigest(body, public.digest) {
 		return nil, false
 	}
-	if computed, _ := compute(public.digest, body); computed != public.digest {
-		return nil, false
+
+	h := &cachedManifest{
+		digest: public.digest,
+		header: public.header,
+		length: int64(len(body)),
+		body:   body,
 	}
-	h := &cachedManifest{digest: public.digest, header: public.header, length: int64(len(body)), body: body}
 	a.handler.manifests.keep(key, h)
 	a.learn(ep, h)
 	return h, true

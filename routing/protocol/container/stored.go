@@ -35,8 +35,8 @@ const refreshName = "<token>"
 // account identifies the credential for [pauses].
 func (cr *Credential) account() uint64 { return fingerprint(fmt.Sprint(cr.ID, " ", cr.Version)) }
 
-// refused describes the problem if a registry rejects the credential.
-func (cr *Credential) refused() string {
+// refusalDetail describes the problem if a registry rejects the credential.
+func (cr *Credential) refusalDetail() string {
 	if cr.Helper != nil {
 		return "it rejected the credentials of the credential helper; check which account the helper uses on this node"
 	}
@@ -81,16 +81,17 @@ const storedTimeout = 2 * time.Minute
 // authorizationOf returns the Authorization header for a repository, from a stored credential. kept
 // reports whether it was cached.
 func (h *Handler) authorizationOf(ctx context.Context, cr Credential, ep endpoint) (authorization string, kept bool, err error) {
-	key := vaultKey{cr.ID, cr.Version, ep}
+	key := vaultKey{id: cr.ID, version: cr.Version, endpoint: ep}
 	if known, ok := h.vaultTokens.Get(key); ok {
 		return known, true, nil
 	}
+
 	authorization, err = h.vaultTokens.Load(ctx, key, func(ctx context.Context) (string, time.Duration, error) {
 		g, err := h.exchangeStored(ctx, cr, ep)
 		h.metrics.stored.WithLabelValues(outcomeOf(err)).Inc()
 		if err != nil {
 			if errors.Is(err, errCredentials) {
-				h.report(ep, cr.Owner, cr.refused())
+				h.reportProblem(ep, cr.Owner, cr.refusalDetail())
 				err = fmt.Errorf("%w: %w", errStored, err)
 			}
 			if errors.Is(err, errUnchecked) {
@@ -98,11 +99,13 @@ func (h *Handler) authorizationOf(ctx context.Context, cr Credential, ep endpoin
 			}
 			return "", 0, err
 		}
-		h.problems.Remove(problemKey{ep.host, cr.Owner, cr.refused()})
+		h.problems.Remove(problemKey{registry: ep.host, owner: cr.Owner, detail: cr.refusalDetail()})
+
+		ttl := g.lifetime - g.lifetime/10
 		if g.kind == tokenAnonymous {
-			return "", g.lifetime - g.lifetime/10, nil
+			return "", ttl, nil
 		}
-		return g.authorization(), g.lifetime - g.lifetime/10, nil
+		return g.authorization(), ttl, nil
 	})
 	return authorization, false, err
 }
@@ -120,7 +123,11 @@ func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint
 	if cr.Helper == nil {
 		return h.exchange(ctx, q)
 	}
-	refused, refusal := "", error(nil)
+
+	// The helper's password has expired, so the registry rejects it. The helper is told which one
+	// that was, and returns another. If that is the same one, or is rejected too, the login fails.
+	var refused string // the rejected password
+	var refusal error
 	for {
 		username, password, err := cr.Helper.Get(ctx, refused)
 		if err != nil {
@@ -130,6 +137,7 @@ func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint
 		if password == refused {
 			return grant{}, refusal
 		}
+
 		q.credentials = credentials{user: username, password: password}
 		if username == refreshName {
 			q.credentials = credentials{refresh: password}
@@ -150,13 +158,18 @@ func (a *registryRequest) fetchStored(ctx context.Context, ep endpoint, cr Crede
 			return nil, err
 		}
 		resp, err := a.send(ctx, ep, cr.account(), authorization)
-		// Amazon's registries return 403 for expired passwords.
-		expired := err == nil && (resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden && kept && cr.Helper != nil)
-		if !expired {
+		if err != nil {
 			return resp, err
 		}
+
+		// Amazon's registries return 403 for expired passwords.
+		mayHaveExpired := resp.StatusCode == http.StatusForbidden && kept && cr.Helper != nil
+		if resp.StatusCode != http.StatusUnauthorized && !mayHaveExpired {
+			return resp, nil
+		}
+
 		discard(resp)
-		a.handler.vaultTokens.Remove(vaultKey{cr.ID, cr.Version, ep})
+		a.handler.vaultTokens.Remove(vaultKey{id: cr.ID, version: cr.Version, endpoint: ep})
 		if !kept {
 			return nil, fmt.Errorf("%w: token is refused", errStored)
 		}

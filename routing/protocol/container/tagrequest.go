@@ -46,7 +46,8 @@ type tagRequest struct {
 
 func newTagRequests() *tagRequests {
 	return &tagRequests{
-		seed: maphash.MakeSeed(), slots: make(chan struct{}, maxResolutions),
+		seed:  maphash.MakeSeed(),
+		slots: make(chan struct{}, maxResolutions),
 		cache: must(lru.New[tagRequestKey, []tagRequest](maxTagRequests)),
 	}
 }
@@ -88,27 +89,34 @@ func (i *tagRequests) setDigest(key tagRequestKey, tag, digest string) {
 // tag, or the digest is in no image index, it pulls by digest: that counts as a pull of the tag
 // by which others reached it. Otherwise, the digest could belong to several pulls, and the tag
 // is "".
+//
+// The tags 1.4 and latest have one digest. A sends HEAD for 1.4, B sends HEAD for latest, and both
+// fetch the digest: A's request counts for 1.4, and B's for latest.
 func (i *tagRequests) tag(key tagRequestKey, digest string, known manifestMetadata) string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
+	var recent, unresolved int // the source's tags of the last minute, and those without a digest
+	var unresolvedTag string
 	list, _ := i.cache.Get(key)
-	recent, open, tag := 0, 0, ""
 	for _, e := range list {
 		switch {
 		case time.Since(e.at) >= tagRequestTTL:
 			continue
 		case e.digest == "":
-			open++
-			tag = e.tag
+			unresolved++
+			unresolvedTag = e.tag
 		case e.digest == digest, e.digest == known.index:
 			return e.tag
 		}
 		recent++
 	}
+
+	taggedOutsideIndex := known.tag != "" && known.index == ""
 	switch {
-	case open == 1:
-		return tag
-	case recent == 0, known.tag != "" && known.index == "":
+	case unresolved == 1:
+		return unresolvedTag
+	case recent == 0, taggedOutsideIndex:
 		i.addLocked(key, known.tag, digest) // for the requests that follow
 		return known.tag
 	}

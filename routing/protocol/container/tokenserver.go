@@ -64,6 +64,7 @@ func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images
 	if err != nil {
 		return err
 	}
+
 	if !req.given {
 		h.writeGrant(w, r, anonymousGrant, req)
 		return nil
@@ -71,7 +72,10 @@ func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images
 	if !client.Secure {
 		return insecure()
 	}
-	if g, ok, err := h.gatewayLogin(req, host); ok {
+
+	// A gateway token is checked here, and never sent to a registry.
+	g, isGatewayToken, err := h.gatewayLogin(req, host)
+	if isGatewayToken {
 		h.metrics.gatewayLogins.WithLabelValues(outcomeOf(err)).Inc()
 		if err != nil {
 			return err
@@ -79,15 +83,19 @@ func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images
 		h.writeGrant(w, r, g, req)
 		return nil
 	}
+
+	// Other credentials are for a registry, if there is one that can check them.
 	q, ok := h.loginRequestOf(req, host)
 	if !ok {
-		if h.takesGatewayTokens(req.names, host) || req.scopes == 0 && len(host.PrivateRegistries()) == 0 {
+		loginWithoutRegistry := req.scopes == 0 && len(host.PrivateRegistries()) == 0
+		if loginWithoutRegistry || h.takesGatewayTokens(req.names, host) {
 			// Only gateway tokens are valid here, and this isn't one.
 			return errCredentials
 		}
 		h.writeGrant(w, r, anonymousGrant, req)
 		return nil
 	}
+
 	if req.refresh != "" {
 		p, ok := parseClientToken(req.refresh)
 		if !ok || p.kind != tokenRefresh || p.registry != q.at.root() {
@@ -95,7 +103,8 @@ func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images
 		}
 		q.credentials.refresh = p.value
 	}
-	g, err := h.login(r, q)
+
+	g, err = h.login(r, q)
 	if err != nil {
 		return err
 	}
@@ -135,9 +144,14 @@ func (h *Handler) loginRequestOf(req tokenRequest, host images) (q loginRequest,
 		if !known || !up.credentialPolicy.allowed {
 			continue
 		}
+
 		ep := up.endpoints[0]
 		if !ok {
-			q.credentialPolicy, q.owner, q.at, ok = up.credentialPolicy, up.owner, ep, true
+			// The first image that allows private pulls selects the registry.
+			q.credentialPolicy = up.credentialPolicy
+			q.owner = up.owner
+			q.at = ep
+			ok = true
 		}
 		if ep.registry() == q.at.registry() && up.credentialPolicy == q.credentialPolicy {
 			q.repositories = append(q.repositories, ep.repository)
@@ -146,7 +160,10 @@ func (h *Handler) loginRequestOf(req tokenRequest, host images) (q loginRequest,
 	if req.scopes > 0 {
 		return q, ok
 	}
-	if list := host.PrivateRegistries(); len(list) == 1 {
+
+	// A login without a scope can only be checked if the host has one such registry.
+	list := host.PrivateRegistries()
+	if len(list) == 1 {
 		q.credentialPolicy = credentialPolicy{allowed: true, tokenHost: list[0].TokenHost}
 		q.at = resolve(list[0].Registry, "", list[0].PlainHTTP).registry()
 		return q, true
@@ -160,13 +177,16 @@ func readTokenRequest(w http.ResponseWriter, r *http.Request) (tokenRequest, err
 	bad := func(message string) (tokenRequest, error) {
 		return req, refuse(http.StatusBadRequest, codeUnsupported, message)
 	}
+
 	var form url.Values
 	var err error
 	switch r.Method {
 	case http.MethodGet:
-		if form, err = url.ParseQuery(r.URL.RawQuery); err != nil || len(r.URL.RawQuery) > maxForm {
+		form, err = url.ParseQuery(r.URL.RawQuery)
+		if err != nil || len(r.URL.RawQuery) > maxForm {
 			return bad("invalid query")
 		}
+
 		if r.Header.Get("Authorization") != "" {
 			user, password, ok := r.BasicAuth()
 			if !ok {
@@ -176,8 +196,10 @@ func readTokenRequest(w http.ResponseWriter, r *http.Request) (tokenRequest, err
 			req.given = user != "" || password != ""
 		}
 		req.offline = form.Get("offline_token") == "true"
+
 	case http.MethodPost:
-		if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/x-www-form-urlencoded" {
+		kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+		if kind != "application/x-www-form-urlencoded" {
 			return bad("the body must be a form")
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
@@ -185,29 +207,35 @@ func readTokenRequest(w http.ResponseWriter, r *http.Request) (tokenRequest, err
 			return bad("invalid form")
 		}
 		form = r.PostForm
+
 		req.given = true
 		switch form.Get("grant_type") {
 		case "password":
 			req.user, req.password = form.Get("username"), form.Get("password")
 		case "refresh_token":
-			if req.credentials.refresh = form.Get("refresh_token"); req.credentials.refresh == "" {
+			req.credentials.refresh = form.Get("refresh_token")
+			if req.credentials.refresh == "" {
 				return bad("refresh_token is missing")
 			}
 		default:
 			return bad("grant_type must be password or refresh_token")
 		}
 		req.offline = form.Get("access_type") == "offline"
+
 	default:
 		e := refuse(http.StatusMethodNotAllowed, codeUnsupported, "tokens must be requested with GET or POST")
 		e.set("Allow", "GET, POST")
 		return req, e
 	}
+
 	if strings.IndexByte(req.user, ':') >= 0 {
 		return bad("the username must not contain a colon") // RFC 7617 section 2: it would end there
 	}
+
 	for _, line := range form["scope"] {
 		for scope := range strings.FieldsSeq(line) {
-			if req.scopes++; req.scopes > maxScopes {
+			req.scopes++
+			if req.scopes > maxScopes {
 				return bad("too many scopes")
 			}
 			if name, ok := pullScope(scope); ok {
@@ -224,9 +252,11 @@ func readTokenRequest(w http.ResponseWriter, r *http.Request) (tokenRequest, err
 func pullScope(scope string) (name string, ok bool) {
 	kind, rest, _ := strings.Cut(scope, ":")
 	i := strings.LastIndexByte(rest, ':')
-	if i < 0 || kind != "repository" && !strings.HasPrefix(kind, "repository(") {
+	isRepository := kind == "repository" || strings.HasPrefix(kind, "repository(")
+	if i < 0 || !isRepository {
 		return "", false
 	}
+
 	name = rest[:i]
 	for action := range strings.SplitSeq(rest[i+1:], ",") {
 		if action == "pull" || action == "*" {
@@ -240,20 +270,24 @@ func pullScope(scope string) (name string, ok bool) {
 func (h *Handler) writeGrant(w http.ResponseWriter, r *http.Request, g grant, req tokenRequest) {
 	text := g.clientToken.String()
 	answer := tokenAnswer{
-		Token: text, AccessToken: text, ExpiresIn: max(1, float64(int64(g.lifetime/time.Second))),
-		IssuedAt: time.Now().UTC().Format(time.RFC3339),
+		Token:       text,
+		AccessToken: text,
+		ExpiresIn:   max(1, float64(int64(g.lifetime/time.Second))),
+		IssuedAt:    time.Now().UTC().Format(time.RFC3339),
 	}
 	if g.refresh != "" {
-		answer.RefreshToken = clientToken{tokenRefresh, g.registry, g.refresh}.String()
+		answer.RefreshToken = clientToken{kind: tokenRefresh, registry: g.registry, value: g.refresh}.String()
 	}
 	if r.Method == http.MethodPost {
 		answer.TokenType = "Bearer"
 		answer.Scope = slicesx.Join(req.names, " ", func(name string) string { return "repository:" + name + ":pull" })
 	}
+
 	body, err := json.Marshal(&answer)
 	if err != nil {
 		body = []byte("{}") // texts and a number always encode
 	}
+
 	header := w.Header()
 	header.Set("Content-Type", "application/json")
 	header.Set("Content-Length", strconv.Itoa(len(body)))

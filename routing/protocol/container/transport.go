@@ -15,10 +15,13 @@ func follow(transport http.RoundTripper, req *http.Request, hops int, inside fun
 		if err != nil || !origin.IsRedirect(resp.StatusCode) || !inside(resp) {
 			return resp, err
 		}
-		if hops--; hops < 0 {
+
+		hops--
+		if hops < 0 {
 			discard(resp)
 			return nil, badAnswer("it redirects without end")
 		}
+
 		req, err = origin.Next(resp)
 		discard(resp)
 		if err != nil {

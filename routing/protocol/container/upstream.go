@@ -1,6 +1,7 @@
 package container
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/table"
@@ -30,15 +31,18 @@ func upstreamOf(rule *table.Rule, name string) (upstream, bool) {
 	if rule == nil {
 		return upstream{}, false
 	}
-	if c := rule.Collection; c != nil && rule.Package == nil {
+
+	if rule.Collection != nil && rule.Package == nil {
+		c := rule.Collection
 		return upstream{
 			endpoints:        []endpoint{resolve(c.Registry, name, c.PlainHTTP)},
 			owner:            c.Owner,
 			alwaysProxy:      c.AlwaysProxy,
-			credentialPolicy: credentialPolicy{c.AllowPrivatePulls, c.TokenHost},
+			credentialPolicy: credentialPolicy{allowed: c.AllowPrivatePulls, tokenHost: c.TokenHost},
 			stored:           c.ServeStored,
 		}, true
 	}
+
 	if rule.Package == nil || rule.Package.Image == nil {
 		return upstream{}, false
 	}
@@ -47,14 +51,16 @@ func upstreamOf(rule *table.Rule, name string) (upstream, bool) {
 		endpoints:        make([]endpoint, 0, 1+len(image.FailoverRegistries)),
 		owner:            rule.Package.Owner,
 		alwaysProxy:      image.AlwaysProxy,
-		credentialPolicy: credentialPolicy{image.AllowPrivatePulls, image.TokenHost},
+		credentialPolicy: credentialPolicy{allowed: image.AllowPrivatePulls, tokenHost: image.TokenHost},
 		stored:           image.ServeStored,
 	}
+
 	s.endpoints = append(s.endpoints, resolve(image.Registry, image.Repository, image.PlainHTTP))
 	for _, host := range image.FailoverRegistries {
 		copied := resolve(host, image.Repository, image.PlainHTTP)
 		if official, ok := officialCopy(image, copied); ok {
-			s.endpoints, s.mirrors = append(s.endpoints, official), append(s.mirrors, official)
+			s.endpoints = append(s.endpoints, official)
+			s.mirrors = append(s.mirrors, official)
 		}
 		s.endpoints = append(s.endpoints, copied)
 	}
@@ -63,6 +69,9 @@ func upstreamOf(rule *table.Rule, name string) (upstream, bool) {
 
 // mayNeedCredentials reports whether pulls may need credentials.
 func (s *upstream) mayNeedCredentials() bool { return s.credentialPolicy.allowed || s.stored }
+
+// isMirror reports whether an endpoint may lack images that the next ones have.
+func (s *upstream) isMirror(ep endpoint) bool { return slices.Contains(s.mirrors, ep) }
 
 // endpoint is one repository at one registry.
 type endpoint struct {

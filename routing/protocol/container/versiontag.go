@@ -30,6 +30,7 @@ func VersionOf(tag string) string {
 		}
 		tag = m[1]
 	}
+
 	tag = catalog.BareVersion(tag)
 	end := 1
 	for !isVariant(tag[end:]) {
@@ -52,11 +53,15 @@ func Covers(version, tag string) bool {
 func cutVersion(version, tag string) (before, after string, ok bool) {
 	version = tagOf(version)
 	for i := range len(tag) {
-		if i > 0 && (!isSeparator(rune(tag[i-1])) || versionTag.MatchString(tag)) {
+		// The version begins the tag, or follows a prefix that isn't a version itself.
+		mayBeginHere := i == 0 || isSeparator(rune(tag[i-1])) && !versionTag.MatchString(tag)
+		if !mayBeginHere {
 			continue
 		}
+
 		rest := catalog.BareVersion(tag[i:])
-		if len(rest) >= len(version) && strings.EqualFold(rest[:len(version)], version) && isVariant(rest[len(version):]) {
+		hasVersion := len(rest) >= len(version) && strings.EqualFold(rest[:len(version)], version)
+		if hasVersion && isVariant(rest[len(version):]) {
 			return tag[:len(tag)-len(rest)], rest[len(version):], true
 		}
 	}
@@ -74,14 +79,21 @@ func inLine(line, version string) bool {
 // latest, stable, a line of both versions, or a word of the variant. Clients that ask for sha-abc1234 want no other image.
 func movesBack(tag, variant, from, to string) bool {
 	moving := append(strings.FieldsFunc(variant, isSeparator), "latest", "stable")
-	return !slices.ContainsFunc(strings.FieldsFunc(tag, isSeparator), func(word string) bool {
-		return !slices.Contains(moving, word) && (!inLine(word, from) || !inLine(word, to))
-	})
+	for _, word := range strings.FieldsFunc(tag, isSeparator) {
+		isLineOfBoth := inLine(word, from) && inLine(word, to)
+		if !isLineOfBoth && !slices.Contains(moving, word) {
+			return false
+		}
+	}
+	return true
 }
+
+// tagForm is what stands before and after the version in a tag.
+type tagForm struct{ before, after string }
 
 // tagForms returns what may stand before and after a version in the tags that a moving tag follows: alpine and
 // 1.4-alpine follow 1.4.2-alpine.
-func tagForms(tag string) (forms [][2]string) {
+func tagForms(tag string) (forms []tagForm) {
 	variants := []string{""}
 	if i := strings.IndexAny(tag, "-_"); i > 0 {
 		variants = append(variants, tag[i:])
@@ -89,8 +101,9 @@ func tagForms(tag string) (forms [][2]string) {
 	if tag != "latest" && !versionTag.MatchString(tag) {
 		variants = append(variants, "-"+tag)
 	}
+
 	for _, variant := range slices.Backward(variants) {
-		forms = append(forms, [2]string{"", variant}, [2]string{"v", variant})
+		forms = append(forms, tagForm{after: variant}, tagForm{before: "v", after: variant})
 	}
 	return forms
 }

@@ -18,7 +18,6 @@ import (
 const (
 	maxCompared  = 10 // withdrawn versions without stored digests that a tag is compared with, the highest ones
 	withdrawnTTL = time.Minute
-	maxTagPages  = 20
 )
 
 // withdrawals returns the package if versions of it are withdrawn, and else nil.
@@ -29,13 +28,17 @@ func (p *pull) withdrawals() *catalog.Package {
 	return nil
 }
 
-// avoidWithdrawn refuses the tags of withdrawn versions, and other tags with their digests. It changes a moving one into
-// the tag of the version before: registries that pull through would answer an error with what they have cached.
+// avoidWithdrawn refuses the tags of withdrawn versions, and other tags with their digests.
+//
+// A moving tag is changed instead of refused. 1.4.2 is withdrawn, and latest still has its digest:
+// the request for latest becomes one for 1.4.1. Registries that pull through would answer an error
+// with what they have cached, which is the withdrawn image.
 func (p *pull) avoidWithdrawn() error {
-	pkg, tag := p.withdrawals(), p.target.reference
+	pkg := p.withdrawals()
 	if pkg == nil {
 		return nil
 	}
+
 	if p.target.kind == tags {
 		p.upstream.alwaysProxy = true // for [pull.listedTags]
 		p.r.Header.Del("If-None-Match")
@@ -44,57 +47,104 @@ func (p *pull) avoidWithdrawn() error {
 	if p.target.kind != manifest || p.target.byDigest() {
 		return nil
 	}
-	denied := func(w *catalog.Withdrawal) error {
-		return refuse(http.StatusForbidden, codeDenied, releases.Withdrawn(pkg, w)).because(errWithdrawn)
+
+	// The name of the tag may be enough to decide.
+	tag := p.target.reference
+	withdrawal := releases.WithdrawalOf(pkg, Covers, tag)
+	candidates := comparedWith(pkg, tag)
+	if withdrawal != nil && !p.upstream.mayNeedCredentials() {
+		return withdrawnError(pkg, withdrawal)
 	}
-	w, candidates := releases.WithdrawalOf(pkg, Covers, tag), comparedWith(pkg, tag)
-	if w != nil && !p.upstream.mayNeedCredentials() {
-		return denied(w)
-	}
-	if w == nil && len(candidates) == 0 {
+	if withdrawal == nil && len(candidates) == 0 {
 		return nil
 	}
-	digest, err := p.lookup(tag).digest(p.r.Context()) // which also keeps the reason from clients without access
+
+	// Ask for the tag's digest. That also keeps the reason of a withdrawal from clients without access.
+	digest, err := p.forTag(tag).digest(p.r.Context())
 	switch {
 	case err != nil:
 		return err
-	case w != nil:
-		return denied(w)
+	case withdrawal != nil:
+		return withdrawnError(pkg, withdrawal)
 	case digest == "":
 		return nil
 	}
+
 	for _, w := range candidates {
-		same, err := p.tagsWith(w, digest)
+		sameImage, err := p.tagsWith(w, digest)
 		if err != nil {
 			return err
 		}
-		if len(same) == 0 {
+		if len(sameImage) == 0 {
 			continue
 		}
-		previous := pkg.Instead(w.Version)
-		for _, other := range same {
-			before, after, ok := cutVersion(w.Version, other)
-			if !ok || previous == "" || !movesBack(tag, before+after, w.Version, previous) {
-				continue
-			}
-			instead := before + tagOf(previous) + after
-			if known, err := p.knownDigest(instead); err == nil && known != "" && known != digest {
-				p.target.reference, p.onward.target.reference = instead, instead
-				return nil
-			}
+
+		previous, ok := p.previousTag(w, sameImage, digest)
+		if !ok {
+			return withdrawnError(pkg, w)
 		}
-		return denied(w)
+		p.target.reference = previous
+		p.onward.target.reference = previous
+		return nil
 	}
-	p.checked = digest
+
+	p.checkedDigest = digest
 	return nil
 }
 
-// refuseWithdrawn returns an error if the requested tag must not have a digest. It is a failure of the registry, so
-// that the next one is tried.
-func (p *pull) refuseWithdrawn(digest string) error {
-	for _, w := range comparedWith(p.rule.Package, p.target.reference) {
-		if same, err := p.tagsWith(w, digest); err != nil || len(same) > 0 {
-			return cmp.Or[error](err, refuse(http.StatusServiceUnavailable, codeUnavailable, "a registry of this image has a withdrawn version under this tag; try again"))
+// previousTag returns the tag to serve instead of the requested one, whose digest is that of a
+// withdrawn version. sameImage are that version's tags with the digest: for 1.4.2-alpine, the result
+// may be 1.4.1-alpine. ok is false if the requested tag doesn't move, or the version before isn't
+// known to have another image.
+func (p *pull) previousTag(w *catalog.Withdrawal, sameImage []string, digest string) (tag string, ok bool) {
+	previous := p.rule.Package.Instead(w.Version)
+	if previous == "" {
+		return "", false
+	}
+
+	for _, withdrawnTag := range sameImage {
+		before, after, ok := cutVersion(w.Version, withdrawnTag)
+		if !ok || !movesBack(p.target.reference, before+after, w.Version, previous) {
+			continue
+		}
+
+		instead := before + tagOf(previous) + after
+		known, err := p.knownDigest(instead)
+		if err == nil && known != "" && known != digest {
+			return instead, true
+		}
+	}
+	return "", false
+}
+
+// withdrawnError returns the response to a request for a withdrawn version.
+func withdrawnError(pkg *catalog.Package, w *catalog.Withdrawal) error {
+	return refuse(http.StatusForbidden, codeDenied, releases.Withdrawn(pkg, w)).because(errWithdrawn)
+}
+
+// recheck returns an error if the requested tag is about to be served with a withdrawn image.
+//
+// [pull.avoidWithdrawn] finds a good digest for latest at the image's registry. The registry then
+// answers the GET with 429, and a failover that lags behind still has the withdrawn image as latest.
+// The tag can also move between the two requests, or come from an older entry of the cache.
+//
+// The error is a failure of the registry, so that the next one is tried.
+func (p *pull) recheck(digest string) error {
+	pkg := p.withdrawals()
+	if pkg == nil || p.target.byDigest() {
+		return nil
+	}
+	if digest == "" || digest == p.checkedDigest {
+		return nil
+	}
+
+	for _, w := range comparedWith(pkg, p.target.reference) {
+		sameImage, err := p.tagsWith(w, digest)
+		if err != nil {
+			return err
+		}
+		if len(sameImage) > 0 {
+			return refuse(http.StatusServiceUnavailable, codeUnavailable, "a registry of this image has a withdrawn version under this tag; try again")
 		}
 	}
 	return nil
@@ -107,12 +157,14 @@ func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, er
 	if len(digests) == 0 {
 		digests = map[string]string{}
 		for _, form := range tagForms(p.target.reference) {
-			tag := form[0] + tagOf(w.Version) + form[1]
-			if digests[tag], err = p.knownDigest(tag); err != nil {
+			tag := form.before + tagOf(w.Version) + form.after
+			digests[tag], err = p.knownDigest(tag)
+			if err != nil {
 				return nil, err
 			}
 		}
 	}
+
 	for tag, d := range digests {
 		if d == digest {
 			list = append(list, tag)
@@ -132,24 +184,36 @@ func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
 	if versionTag.MatchString(tag) {
 		line = VersionOf(tag)
 	}
+
 	var stored, others []*catalog.Withdrawal
 	for i, w := range pkg.Withdrawn {
-		switch {
-		case !w.UndoneAt.IsZero(), strings.Contains(line, ".") && !inLine(line, w.Version):
-		case len(w.Digests) > 0:
+		undone := !w.UndoneAt.IsZero()
+		if undone {
+			continue
+		}
+		otherLine := strings.Contains(line, ".") && !inLine(line, w.Version)
+		if otherLine {
+			continue
+		}
+
+		if len(w.Digests) > 0 {
 			stored = append(stored, &pkg.Withdrawn[i])
-		default:
+		} else {
 			others = append(others, &pkg.Withdrawn[i])
 		}
 	}
+
 	slices.SortFunc(others, func(a, b *catalog.Withdrawal) int { return releases.Compare(b.Version, a.Version) })
 	return append(stored, others[:min(len(others), maxCompared)]...)
 }
 
-// lookup returns a copy of the pull that asks for another tag. It may outlive the request.
-func (p *pull) lookup(tag string) *pull {
+// forTag returns a copy of the pull that asks for another tag. It may outlive the request.
+func (p *pull) forTag(tag string) *pull {
 	q := *p
-	q.target.reference, q.onward.target.reference, q.onward.method = tag, tag, http.MethodHead
+	q.target.reference = tag
+	q.onward.target.reference = tag
+	q.onward.method = http.MethodHead
+
 	q.onward.out = outgoing(p.r, q.target)
 	q.onward.out.Del("If-None-Match")
 	q.onward.out.Del("If-Modified-Since")
@@ -166,9 +230,10 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 		defer discard(resp)
 		return digestOf(resp), nil
 	}
+
 	accept := p.onward.out.Get("Accept")
 	allFailed, err := p.tryEach(ctx, func(ep endpoint, _ error) error {
-		h, err := p.onward.share(ctx, ep, keyOfManifest(ep, p.target, accept), accept)
+		h, err := p.onward.fetchShared(ctx, ep, keyOfManifest(ep, p.target, accept), accept)
 		if err == nil {
 			digest = h.digest
 		} else if errors.As(err, new(*redirectError)) {
@@ -176,8 +241,10 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 		}
 		return err
 	})
-	if h, _ := p.stale(p.upstream.endpoints, false); allFailed && h != nil {
-		return h.digest, nil
+
+	stale, _ := p.findStale(p.upstream.endpoints, false)
+	if allFailed && stale != nil {
+		return stale.digest, nil
 	}
 	return digest, err
 }
@@ -185,21 +252,26 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 // knownDigest returns the digest of a version's tag, or "" if it never had one. The last one stays known while the
 // registry is down, and after the tag was deleted. Only clients that could read the moving tag get here.
 func (p *pull) knownDigest(tag string) (string, error) {
-	q := p.lookup(tag)
+	q := p.forTag(tag)
 	key := keyOfManifest(p.upstream.endpoints[0], q.target, q.onward.out.Get("Accept"))
 	known := p.handler.versionDigests.Entry(key)
 	if time.Now().Before(known.Until) || !validTag.MatchString(tag) {
 		return known.Value, nil
 	}
-	e, err := p.handler.versionDigests.Refresh(p.r.Context(), key, known, origin.Gateways(p.r.Header), origin.Forever, func(ctx context.Context) (string, time.Duration, error) {
+
+	fetch := func(ctx context.Context) (string, time.Duration, error) {
 		digest, err := q.digest(ctx)
 		if answered(err) && !isBusy(err) {
-			digest, err = known.Value, nil
+			// The tag is gone or denied, but a moving tag may still have its image.
+			return known.Value, withdrawnTTL, nil
 		}
 		return digest, withdrawnTTL, err
-	})
-	if !e.Checked.IsZero() {
-		err = nil
+	}
+	e, err := p.handler.versionDigests.Refresh(p.r.Context(), key, known, origin.Gateways(p.r.Header), origin.Forever, fetch)
+
+	everAnswered := !e.Checked.IsZero()
+	if everAnswered {
+		return e.Value, nil
 	}
 	return e.Value, err
 }
@@ -214,19 +286,15 @@ func (p *pull) listedTags(body []byte) ([]byte, error) {
 	if list == nil {
 		return body, nil
 	}
+
 	list["name"], _ = json.Marshal(p.target.name) // strings always encode
-	var names []string
-	if pkg := p.withdrawals(); pkg != nil && json.Unmarshal(list["tags"], &names) == nil {
-		list["tags"], _ = json.Marshal(slices.DeleteFunc(names, func(tag string) bool { return releases.WithdrawalOf(pkg, Covers, tag) != nil }))
+
+	if pkg := p.withdrawals(); pkg != nil {
+		var names []string
+		if err := json.Unmarshal(list["tags"], &names); err == nil {
+			isWithdrawn := func(tag string) bool { return releases.WithdrawalOf(pkg, Covers, tag) != nil }
+			list["tags"], _ = json.Marshal(slices.DeleteFunc(names, isWithdrawn))
+		}
 	}
 	return json.Marshal(list)
-}
-
-// recheck returns an error if a tag has changed to a withdrawn image since it was checked. A failover that lags
-// behind can also have one.
-func (p *pull) recheck(digest string) error {
-	if pkg := p.rule.Package; pkg == nil || len(pkg.Withdrawn) == 0 || p.target.byDigest() || digest == "" || digest == p.checked {
-		return nil
-	}
-	return p.refuseWithdrawn(digest)
 }
