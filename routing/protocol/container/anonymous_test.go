@@ -96,7 +96,10 @@ func TestNoRedirectFromHTTPSToHTTP(t *testing.T) {
 		tls       bool
 		want      int
 	}{
-		{"http to http", true, false, 302}, {"http to https", false, false, 302}, {"https to https", false, true, 302}, {"https to http", true, true, 200},
+		{name: "http to http", plainHTTP: true, want: 302},
+		{name: "http to https", want: 302},
+		{name: "https to https", tls: true, want: 302},
+		{name: "https to http", plainHTTP: true, tls: true, want: 200},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := New(Options{Origins: fakeOrigins(func(r *http.Request) (*http.Response, error) {

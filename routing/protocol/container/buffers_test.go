@@ -16,17 +16,17 @@ func TestReadChecksBodyLength(t *testing.T) {
 		length, limit int64
 		want          error
 	}{
-		{"known length", "some", 4, 10, nil},
-		{"unknown length", "some", -1, 10, nil},
-		{"empty", "", 0, 10, nil},
-		{"at the limit", "0123456789", -1, 10, nil},
-		{"over the limit", "0123456789a", -1, 10, errTooLong},
-		{"shorter than its length", "some", 5, 10, errTooShort},
-		{"big", big, int64(len(big)), 1 << 20, nil},
-		{"big, unknown length", big, -1, 1 << 20, nil},
-		{"too big", big, -1, smallBody + 9, errTooLong},
-		{"largest small body", big[:smallBody], -1, smallBody, nil},
-		{"one byte over", big[:smallBody+1], -1, smallBody, errTooLong},
+		{name: "known length", body: "some", length: 4, limit: 10},
+		{name: "unknown length", body: "some", length: -1, limit: 10},
+		{name: "empty", body: "", length: 0, limit: 10},
+		{name: "at the limit", body: "0123456789", length: -1, limit: 10},
+		{name: "over the limit", body: "0123456789a", length: -1, limit: 10, want: errTooLong},
+		{name: "shorter than its length", body: "some", length: 5, limit: 10, want: errTooShort},
+		{name: "big", body: big, length: int64(len(big)), limit: 1 << 20},
+		{name: "big, unknown length", body: big, length: -1, limit: 1 << 20},
+		{name: "too big", body: big, length: -1, limit: smallBody + 9, want: errTooLong},
+		{name: "largest small body", body: big[:smallBody], length: -1, limit: smallBody},
+		{name: "one byte over", body: big[:smallBody+1], length: -1, limit: smallBody, want: errTooLong},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			b := newBuffers()

@@ -102,27 +102,110 @@ func TestWhatOneClientLearnsOfATagHoldsDuringAnOutage(t *testing.T) {
 	)
 	type step struct{ request, answer string }
 	for name, tt := range map[string]struct {
-		before        []step
-		request, want string
+		before  []step // pulls while the registry is up, with its answers
+		request string // during the outage
+		want    string
 	}{
-		"another client has pulled it":               {[]step{{containerd, "200 a" + index}}, skopeo, "200 stale a"},
-		"it has moved":                               {[]step{{skopeo, "200 a" + index}, {containerd, "200 b" + index}}, skopeo, "200 stale b"},
-		"only the new digest is known":               {[]step{{skopeo, "200 a" + index}, {headTag + all, "200 b" + index}}, skopeo, "200 stale a"},
-		"the client accepts anything":                {[]step{{getTag + "|Accept: */*", "200 a"}, {containerd, "200 b" + index}}, getTag + "|Accept: */*", "200 stale b"},
-		"it was deleted":                             {[]step{{skopeo, "200 a" + index}, {containerd, "404"}}, skopeo, "503"},
-		"this client has got 404":                    {[]step{{skopeo, "200 a" + index}, {skopeo, "404|Content-Type: text/plain"}}, skopeo, "503"},
-		"a proxy has lost the registry":              {[]step{{skopeo, "200 a" + index}, {containerd, "404|Content-Type: text/plain"}}, skopeo, "200 stale a"},
-		"an Accept is malformed":                     {[]step{{skopeo, "200 a" + index}, {getTag + strings.ReplaceAll(all, ",", ";"), "200 amd64"}}, skopeo, "200 stale a"},
-		"the client accepts no index":                {[]step{{containerd, "200 a" + index}}, old, "503"},
-		"an old client got one platform":             {[]step{{old, "200 amd64|Content-Type: a/b"}}, skopeo, "503"},
-		"a client that accepts only indexes got 404": {[]step{{skopeo, "200 a"}, {getTag + indexes, "404"}}, skopeo, "200 stale a"},
-		"an old client got 404":                      {[]step{{skopeo, "200 a" + index}, {old, "404"}}, skopeo, "200 stale a"},
+		"another client has pulled it": {
+			before: []step{
+				{request: containerd, answer: "200 a" + index},
+			},
+			request: skopeo,
+			want:    "200 stale a",
+		},
+		"it has moved": {
+			before: []step{
+				{request: skopeo, answer: "200 a" + index},
+				{request: containerd, answer: "200 b" + index},
+			},
+			request: skopeo,
+			want:    "200 stale b",
+		},
+		"only the new digest is known": {
+			before: []step{
+				{request: skopeo, answer: "200 a" + index},
+				{request: headTag + all, answer: "200 b" + index},
+			},
+			request: skopeo,
+			want:    "200 stale a",
+		},
+		"the client accepts anything": {
+			before: []step{
+				{request: getTag + "|Accept: */*", answer: "200 a"},
+				{request: containerd, answer: "200 b" + index},
+			},
+			request: getTag + "|Accept: */*",
+			want:    "200 stale b",
+		},
+		"it was deleted": {
+			before: []step{
+				{request: skopeo, answer: "200 a" + index},
+				{request: containerd, answer: "404"},
+			},
+			request: skopeo,
+			want:    "503",
+		},
+		"this client has got 404": {
+			before: []step{
+				{request: skopeo, answer: "200 a" + index},
+				{request: skopeo, answer: "404|Content-Type: text/plain"},
+			},
+			request: skopeo,
+			want:    "503",
+		},
+		"a proxy has lost the registry": {
+			before: []step{
+				{request: skopeo, answer: "200 a" + index},
+				{request: containerd, answer: "404|Content-Type: text/plain"},
+			},
+			request: skopeo,
+			want:    "200 stale a",
+		},
+		"an Accept is malformed": {
+			before: []step{
+				{request: skopeo, answer: "200 a" + index},
+				{request: getTag + strings.ReplaceAll(all, ",", ";"), answer: "200 amd64"},
+			},
+			request: skopeo,
+			want:    "200 stale a",
+		},
+		"the client accepts no index": {
+			before: []step{
+				{request: containerd, answer: "200 a" + index},
+			},
+			request: old,
+			want:    "503",
+		},
+		"an old client got one platform": {
+			before: []step{
+				{request: old, answer: "200 amd64|Content-Type: a/b"},
+			},
+			request: skopeo,
+			want:    "503",
+		},
+		"a client that accepts only indexes got 404": {
+			before: []step{
+				{request: skopeo, answer: "200 a"},
+				{request: getTag + indexes, answer: "404"},
+			},
+			request: skopeo,
+			want:    "200 stale a",
+		},
+		"an old client got 404": {
+			before: []step{
+				{request: skopeo, answer: "200 a" + index},
+				{request: old, answer: "404"},
+			},
+			request: skopeo,
+			want:    "200 stale a",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scripted(t, catalog.Image{}, func(s *script) {
 				for _, step := range tt.before {
 					s.answers["/manifests/1"] = step.answer
-					s.expect(step.request, step.answer[:3])
+					status := step.answer[:3]
+					s.expect(step.request, status)
 					time.Sleep(tagTTL)
 				}
 				s.answers["/manifests/1"] = "503"
@@ -285,18 +368,18 @@ func TestRegistryFailuresAreRecorded(t *testing.T) {
 		private         bool
 		want            int // status of the event; 0: none
 	}{
-		{getTag, "503", false, 503},
-		{headTag, "500", false, 502}, // as containerd sends it
-		{getTag, "429", false, 429},
-		{getTag, "403", false, 403},
-		{getTag, "403", true, 0}, // the client must log in
-		{getTag, "401", false, 401},
-		{getTag, "402", false, 402},
-		{getTag, "503", true, 503},
-		{getTag + asUser, "503", true, 0},
-		{getTag, "508", false, 0},
-		{getTag, "404", false, 0},
-		{"GET blobs/" + someSHA256, "503", false, 0},
+		{request: getTag, answer: "503", want: 503},
+		{request: headTag, answer: "500", want: 502}, // as containerd sends it
+		{request: getTag, answer: "429", want: 429},
+		{request: getTag, answer: "403", want: 403},
+		{request: getTag, answer: "403", private: true, want: 0}, // the client must log in
+		{request: getTag, answer: "401", want: 401},
+		{request: getTag, answer: "402", want: 402},
+		{request: getTag, answer: "503", private: true, want: 503},
+		{request: getTag + asUser, answer: "503", private: true, want: 0},
+		{request: getTag, answer: "508", want: 0},
+		{request: getTag, answer: "404", want: 0},
+		{request: "GET blobs/" + someSHA256, answer: "503", want: 0},
 	} {
 		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: tt.private}}, func(s *script) {
 			s.answers["r.test"] = tt.answer
@@ -418,7 +501,10 @@ func TestNormalAccept(t *testing.T) {
 func TestOnlyPublicResponsesMayBeStoredByOthers(t *testing.T) {
 	for _, request := range []string{getTag, "GET blobs/" + sum("a"), "GET tags/list"} {
 		for _, tt := range []struct{ mirrorFor, as, want string }{
-			{"", "", "public"}, {"DE", "", "private"}, {"", asUser, "private, no-store"}, {"CN", asUser, "private, no-store"},
+			{want: "public"},
+			{mirrorFor: "DE", want: "private"},
+			{as: asUser, want: "private, no-store"},
+			{mirrorFor: "CN", as: asUser, want: "private, no-store"},
 		} {
 			image := catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
 			if tt.mirrorFor != "" {
@@ -448,13 +534,13 @@ func TestPrivateManifestsAreCheckedAndPassedOn(t *testing.T) {
 			s.t.Errorf("the registry got %v, and the client %v", s.header, w.Header())
 		}
 		for _, tt := range []struct{ request, answer, want string }{
-			{"GET " + byDigest, "200 b|Docker-Content-Digest: ", "502"},
-			{"HEAD " + byDigest, "200 b", "502"},
-			{getTag, "200 b|Docker-Content-Digest: " + sum("a"), "502"},
-			{getTag, "200 a|Content-Encoding: identity", "200 a"},
-			{getTag, "206 a", "502"},
-			{getTag, "304", "304"},
-			{getTag, "504", "504"}, // the failover gets no token
+			{request: "GET " + byDigest, answer: "200 b|Docker-Content-Digest: ", want: "502"},
+			{request: "HEAD " + byDigest, answer: "200 b", want: "502"},
+			{request: getTag, answer: "200 b|Docker-Content-Digest: " + sum("a"), want: "502"},
+			{request: getTag, answer: "200 a|Content-Encoding: identity", want: "200 a"},
+			{request: getTag, answer: "206 a", want: "502"},
+			{request: getTag, answer: "304", want: "304"},
+			{request: getTag, answer: "504", want: "504"}, // the failover gets no token
 		} {
 			s.answers["r.test"] = tt.answer
 			s.expect(tt.request+asUser, tt.want)

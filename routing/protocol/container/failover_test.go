@@ -11,18 +11,35 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
+// anyServerError makes [script.expect] accept the statuses 500 to 509.
+const anyServerError = "50"
+
 func TestFailoverToAnotherRegistry(t *testing.T) {
-	for failure, status := range map[string]string{"503": "503", "refuse": "502", "hang": "504", "402": "402", "429|Retry-After: 60": "429"} {
+	for _, tt := range []struct {
+		failure string // the answer of the image's registry
+		want    string // for what no failover has
+	}{
+		{failure: "503", want: "503"},
+		{failure: "refuse", want: "502"},
+		{failure: "hang", want: "504"},
+		{failure: "402", want: "402"},
+		{failure: "429|Retry-After: 60", want: "429"},
+	} {
 		scripted(t, catalog.Image{FailoverRegistries: []string{"lacking.test", "copy.test"}}, func(s *script) {
-			s.answers = map[string]string{"r.test": failure, "copy.test/v2/acme/app/manifests/1": "200 a", "copy.test/v2/acme/app/blobs/" + sum("b"): "200 b"}
+			s.answers = map[string]string{
+				"r.test":                                  tt.failure,
+				"copy.test/v2/acme/app/manifests/1":       "200 a",
+				"copy.test/v2/acme/app/blobs/" + sum("b"): "200 b",
+			}
 			s.expect(getTag, "200 a")
 			s.expect("GET blobs/"+sum("b"), "200 b")
 			if len(s.events) != 2 || s.events[0].OriginHost != "copy.test" || s.events[1].OriginHost != "copy.test" {
-				s.t.Errorf("%s: got the events %+v, want two at copy.test", failure, s.events)
+				s.t.Errorf("%s: got the events %+v, want two at copy.test", tt.failure, s.events)
 			}
+
 			// The first registry may have what the others lack.
-			s.expect("GET manifests/other", status)
-			s.expect("GET blobs/"+someSHA256, status)
+			s.expect("GET manifests/other", tt.want)
+			s.expect("GET blobs/"+someSHA256, tt.want)
 		})
 	}
 }
@@ -62,46 +79,131 @@ func TestCachedManifestsOutliveARegistryThatIsDown(t *testing.T) {
 				s.ask("GET manifests/2") // shows whether the failover is open
 				s.expect("GET manifests/"+sum("a"), "200 stale a")
 				s.expect(getTag, "200 stale a")
-				s.expect("GET blobs/"+sum("a"), "50")
+				s.expect("GET blobs/"+sum("a"), anyServerError)
 			})
 		})
 	}
 }
 
-// Each step has the answers of the registry, and of its mirror or failover.
+// In each step, a client pulls latest. From the second step on, the image "bad" is withdrawn.
 func TestTagsWithSeveralRegistriesDuringFaults(t *testing.T) {
-	type step struct{ registry, other, want string } // "HEAD answer/GET answer" if they differ
+	// server is what a registry does with requests for the tag. Answers are as in [script].
+	type server struct {
+		head, get string
+		down      bool // according to health checks
+	}
+	type step struct {
+		registry server // the image's own
+		other    server // its mirror or failover
+		want     string // as for [script.expect]
+	}
+	answers := func(answer string) server { return server{head: answer, get: answer} }
+	down := server{down: true}
+
 	mirror := catalog.Image{Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "f.test"}}}
 	failover := catalog.Image{FailoverRegistries: []string{"f.test"}}
+
 	for name, tt := range map[string]struct {
 		image catalog.Image
 		steps []step
 	}{
-		"a failover that is down brings nothing back":      {failover, []step{{"503", "200 old", "200 old"}, {"401", "down", "502"}}},
-		"the failover's later copy counts":                 {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 new", "200 new"}, {"down", "503", "200 stale new"}}},
-		"a deleted tag stays deleted":                      {mirror, []step{{"404", "200 old", "200 old"}, {"200 new", "down", "200 new"}, {"404", "down", "404"}, {"503", "down", "503"}}},
-		"the failover comes before a copy":                 {failover, []step{{"200 old", "404", "200 old"}, {"hang", "200 new", "200 new"}}},
-		"a slow mirror hides no refusal":                   {mirror, []step{{"200 old", "404", "200 old"}, {"401", "hang", "401"}}},
-		"one registry confirms another's":                  {failover, []step{{"200 old", "404", "200 old"}, {"down", "200 old/429", "200 stale old"}}},
-		"a copy is withdrawn, and the check had no digest": {failover, []step{{"200 bad", "404", "200 bad"}, {"down", "200 new|Docker-Content-Digest: /429", "502"}}},
-		"a copy is withdrawn":                              {failover, []step{{"200 bad", "404", "200 bad"}, {"down", "200 new/429", "50"}}},
-		"a lagging failover has it still":                  {failover, []step{{"200 old", "404", "200 old"}, {"200 new/429", "200 bad", "429"}}},
-		"a mirror has dropped the tag":                     {mirror, []step{{"404", "200 old", "200 old"}, {"200 old", "404", "200 old"}, {"503", "404", "200 stale old"}}},
-		"it moves after the check":                         {failover, []step{{"200 old", "404", "200 old"}, {"200 new/200 newer", "404", "200 newer"}}},
+		"a failover that is down brings nothing back": {
+			image: failover,
+			steps: []step{
+				{registry: answers("503"), other: answers("200 old"), want: "200 old"},
+				{registry: answers("401"), other: down, want: "502"},
+			},
+		},
+		"the failover's later copy counts": {
+			image: failover,
+			steps: []step{
+				{registry: answers("200 old"), other: answers("404"), want: "200 old"},
+				{registry: down, other: answers("200 new"), want: "200 new"},
+				{registry: down, other: answers("503"), want: "200 stale new"},
+			},
+		},
+		"a deleted tag stays deleted": {
+			image: mirror,
+			steps: []step{
+				{registry: answers("404"), other: answers("200 old"), want: "200 old"},
+				{registry: answers("200 new"), other: down, want: "200 new"},
+				{registry: answers("404"), other: down, want: "404"},
+				{registry: answers("503"), other: down, want: "503"},
+			},
+		},
+		"the failover comes before a copy": {
+			image: failover,
+			steps: []step{
+				{registry: answers("200 old"), other: answers("404"), want: "200 old"},
+				{registry: answers("hang"), other: answers("200 new"), want: "200 new"},
+			},
+		},
+		"a slow mirror hides no refusal": {
+			image: mirror,
+			steps: []step{
+				{registry: answers("200 old"), other: answers("404"), want: "200 old"},
+				{registry: answers("401"), other: answers("hang"), want: "401"},
+			},
+		},
+		"one registry confirms another's": {
+			image: failover,
+			steps: []step{
+				{registry: answers("200 old"), other: answers("404"), want: "200 old"},
+				{registry: down, other: server{head: "200 old", get: "429"}, want: "200 stale old"},
+			},
+		},
+		"a copy is withdrawn, and the check had no digest": {
+			image: failover,
+			steps: []step{
+				{registry: answers("200 bad"), other: answers("404"), want: "200 bad"},
+				{registry: down, other: server{head: "200 new|Docker-Content-Digest: ", get: "429"}, want: "502"},
+			},
+		},
+		"a copy is withdrawn": {
+			image: failover,
+			steps: []step{
+				{registry: answers("200 bad"), other: answers("404"), want: "200 bad"},
+				{registry: down, other: server{head: "200 new", get: "429"}, want: anyServerError},
+			},
+		},
+		"a lagging failover has it still": {
+			image: failover,
+			steps: []step{
+				{registry: answers("200 old"), other: answers("404"), want: "200 old"},
+				{registry: server{head: "200 new", get: "429"}, other: answers("200 bad"), want: "429"},
+			},
+		},
+		"a mirror has dropped the tag": {
+			image: mirror,
+			steps: []step{
+				{registry: answers("404"), other: answers("200 old"), want: "200 old"},
+				{registry: answers("200 old"), other: answers("404"), want: "200 old"},
+				{registry: answers("503"), other: answers("404"), want: "200 stale old"},
+			},
+		},
+		"it moves after the check": {
+			image: failover,
+			steps: []step{
+				{registry: answers("200 old"), other: answers("404"), want: "200 old"},
+				{registry: server{head: "200 new", get: "200 newer"}, other: answers("404"), want: "200 newer"},
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scripted(t, tt.image, func(s *script) {
+				setUp := func(host string, state server) {
+					s.down[host] = state.down
+					s.answers["HEAD "+host+"/v2/acme/app/manifests/latest"] = state.head
+					s.answers["GET "+host+"/v2/acme/app/manifests/latest"] = state.get
+				}
+
 				for _, step := range tt.steps {
-					for host, answer := range map[string]string{"r.test": step.registry, "f.test": step.other} {
-						head, get, differ := strings.Cut(answer, "/")
-						if s.down[host] = answer == "down"; !differ {
-							get = head
-						}
-						s.answers["HEAD "+host+"/v2/acme/app/manifests/latest"], s.answers["GET "+host+"/v2/acme/app/manifests/latest"] = head, get
-					}
+					setUp("r.test", step.registry)
+					setUp("f.test", step.other)
 					s.expect("GET manifests/latest|Accept: "+anyManifest, step.want)
+
 					s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.4.2", Digests: map[string]string{"1.4.2": sum("bad")}}}
-					time.Sleep(2 * wholeTimeout)
+					time.Sleep(2 * wholeTimeout) // the cached tag expires
 				}
 			})
 		})
@@ -109,15 +211,24 @@ func TestTagsWithSeveralRegistriesDuringFaults(t *testing.T) {
 }
 
 func TestOpenRegistriesLackTheImageOfOneThatIsDown(t *testing.T) {
-	for want, image := range map[string]catalog.Image{
-		"502": {Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "f.test"}}},
-		"302 https://g.test/v2/acme/app/manifests/1": {FailoverRegistries: []string{"f.test", "g.test"}},
+	for _, tt := range []struct {
+		image catalog.Image
+		want  string // for a tag that f.test lacks and g.test has
+	}{
+		{
+			image: catalog.Image{Mirrors: []catalog.Mirror{{For: []string{"CN"}, Origin: "f.test"}}},
+			want:  "502",
+		},
+		{
+			image: catalog.Image{FailoverRegistries: []string{"f.test", "g.test"}},
+			want:  "302 https://g.test/v2/acme/app/manifests/1",
+		},
 	} {
-		scripted(t, image, func(s *script) {
+		scripted(t, tt.image, func(s *script) {
 			s.answers = map[string]string{"f.test/v2/": "200", "f.test/v2/acme/app/manifests/2": "200 b", "g.test": "200 a"}
 			s.down["r.test"] = true
 			s.expect("GET manifests/2", "302 https://f.test/")
-			s.expect(getTag, want)
+			s.expect(getTag, tt.want)
 		})
 	}
 }
@@ -184,13 +295,23 @@ func TestMirrorsThatFailAreSkipped(t *testing.T) {
 }
 
 func TestOnlyRedirectsForTheSameManifestAreFollowed(t *testing.T) {
-	for location, followed := range map[string]bool{
-		"https://b.test/v2/x/manifests/1": true, "http://b.test/v2/x/manifests/1": false, "https://b.test/v2/x/manifests/2": false,
-		"https://b.test/v2/x/manifests/1?signed": false, "https://r.test/storage/manifests/1": false,
+	for _, tt := range []struct {
+		location string
+		followed bool // by the gateway; otherwise, the client gets the redirect
+	}{
+		{location: "https://b.test/v2/x/manifests/1", followed: true},
+		{location: "http://b.test/v2/x/manifests/1"},
+		{location: "https://b.test/v2/x/manifests/2"},
+		{location: "https://b.test/v2/x/manifests/1?signed"},
+		{location: "https://r.test/storage/manifests/1"},
 	} {
 		scripted(t, catalog.Image{}, func(s *script) {
-			s.answers = map[string]string{"/acme/app/manifests/1": "307|Location: " + location, "b.test": "200 a"}
-			s.expect(getTag, map[bool]string{true: "200 a after [GET GET]", false: "307 " + location + " after [GET]"}[followed])
+			s.answers = map[string]string{"/acme/app/manifests/1": "307|Location: " + tt.location, "b.test": "200 a"}
+			if tt.followed {
+				s.expect(getTag, "200 a after [GET GET]")
+			} else {
+				s.expect(getTag, "307 "+tt.location+" after [GET]")
+			}
 		})
 	}
 }

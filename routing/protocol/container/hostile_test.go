@@ -260,12 +260,18 @@ func TestServersThatHangAreWaitedForOnce(t *testing.T) {
 	for _, tt := range []struct {
 		hangs, request string
 		limit          time.Duration
-	}{{"/v2/", getTag, probeTimeout}, {"/token", getTag, tokenTimeout}, {"/manifests/1", getTag, wholeTimeout}, {"/tags/list", "GET tags/list", wholeTimeout}} {
+	}{
+		{hangs: "/v2/", request: getTag, limit: probeTimeout},
+		{hangs: "/token", request: getTag, limit: tokenTimeout},
+		{hangs: "/manifests/1", request: getTag, limit: wholeTimeout},
+		{hangs: "/tags/list", request: "GET tags/list", limit: wholeTimeout},
+	} {
 		scripted(t, catalog.Image{}, func(s *script) {
 			s.answers = map[string]string{"/v2/": withToken, "/token": `200 {"token": "t"}`}
 			s.answers[tt.hangs] = "hang"
 			began := time.Now()
-			if s.expect(tt.request, `504 {"errors":[{"code":"UNAVAILABLE"`); time.Since(began).Round(time.Second) != tt.limit {
+			s.expect(tt.request, `504 {"errors":[{"code":"UNAVAILABLE"`)
+			if time.Since(began).Round(time.Second) != tt.limit {
 				s.t.Errorf("%s hangs: the client waited %s, want %s", tt.hangs, time.Since(began), tt.limit)
 			}
 		})

@@ -196,17 +196,21 @@ func TestRejectedStoredPasswordIsRarelyResent(t *testing.T) {
 
 func TestOutageOfALoginIsNoWrongPassword(t *testing.T) {
 	const unchecked, basic = `401 {"errors":[{"code":"UNAUTHORIZED","message":"cannot check`, `401|Www-Authenticate: Basic realm="x"`
-	for _, tt := range []struct{ challenge, answer, want string }{
-		{withToken, "503", unchecked},
-		{withToken, "refuse", unchecked},
-		{withToken, "hang", unchecked},
-		{withToken, "200 <html>", unchecked},
-		{withToken, "302|Location: https://other.test/", unchecked}, // it would get the password
-		{withToken, "429|Retry-After: 7", "429 7"},
-		{basic, "503", unchecked},
-		{basic, "refuse", unchecked},
-		{"refuse", "", unchecked},
-		{"401|Www-Authenticate: Negotiate", "", unchecked},
+	for _, tt := range []struct {
+		challenge string // the registry's answer without credentials
+		answer    string // to the login; empty: none is sent
+		want      string
+	}{
+		{challenge: withToken, answer: "503", want: unchecked},
+		{challenge: withToken, answer: "refuse", want: unchecked},
+		{challenge: withToken, answer: "hang", want: unchecked},
+		{challenge: withToken, answer: "200 <html>", want: unchecked},
+		{challenge: withToken, answer: "302|Location: https://other.test/", want: unchecked}, // it would get the password
+		{challenge: withToken, answer: "429|Retry-After: 7", want: "429 7"},
+		{challenge: basic, answer: "503", want: unchecked},
+		{challenge: basic, answer: "refuse", want: unchecked},
+		{challenge: "refuse", want: unchecked},
+		{challenge: "401|Www-Authenticate: Negotiate", want: unchecked},
 	} {
 		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
 			login := func(password int, answer, want string) {
@@ -217,7 +221,9 @@ func TestOutageOfALoginIsNoWrongPassword(t *testing.T) {
 			for password := range maxFailures + 1 {
 				login(password, tt.answer, tt.want)
 			}
-			if time.Sleep(7 * time.Second); tt.answer != "" {
+
+			time.Sleep(7 * time.Second) // until the pause of the 429 is over
+			if tt.answer != "" {
 				login(maxFailures, `200 {"token": "t"}`, `200 {"token":`)
 			}
 		})
@@ -247,13 +253,13 @@ func TestPasswordsOnlyReachTrustedTokenServers(t *testing.T) {
 		registry, tokenHost, realm string
 		want                       bool
 	}{
-		{"r.test", "", "https://R.test:443/token", true},
-		{"r.test", "", "http://r.test/token", false},
-		{"r.test", "", "https://user@r.test/token", false},
-		{"r.test", "auth.test:443", "https://auth.test/token", true},
-		{"r.test", "auth.test", "https://r.test/token", false},
-		{"r.test", "", "https://auth.docker.io/token", false},
-		{"docker.io", "", "https://auth.docker.io/token", true},
+		{registry: "r.test", realm: "https://R.test:443/token", want: true},
+		{registry: "r.test", realm: "http://r.test/token", want: false},
+		{registry: "r.test", realm: "https://user@r.test/token", want: false},
+		{registry: "r.test", tokenHost: "auth.test:443", realm: "https://auth.test/token", want: true},
+		{registry: "r.test", tokenHost: "auth.test", realm: "https://r.test/token", want: false},
+		{registry: "r.test", realm: "https://auth.docker.io/token", want: false},
+		{registry: "docker.io", realm: "https://auth.docker.io/token", want: true},
 	} {
 		realm, _ := url.Parse(tt.realm)
 		if got := new(Handler).mayReceive(realm, loginRequest{at: resolve(tt.registry, "a", false), credentialPolicy: credentialPolicy{true, tt.tokenHost}}); got != tt.want {

@@ -18,20 +18,20 @@ func TestRetryAfterFormats(t *testing.T) {
 		name, after, body string
 		want              time.Duration
 	}{
-		{"seconds", "17", "", 17 * time.Second},
-		{"zero seconds", "0", "", 0},
-		{"date", "Tue, 22 Dec 2026 10:01:30 GMT", "", 90 * time.Second},
-		{"date that has passed", "Tue, 22 Dec 2026 09:00:00 GMT", "", 0},
-		{"Unix time", "1797933605", "", 5 * time.Second},
-		{"Go duration", "985.86µs", "", 985860 * time.Nanosecond},
-		{"Go duration in Latin-1", "985.86\xb5s", "", 985860 * time.Nanosecond},
-		{"negative duration", "-3s", "", 0},
-		{"number too large", "99999999999999999999999", "", longestPause},
-		{"month", "2592000", "", longestPause},
-		{"no header", "", "", defaultPause},
-		{"invalid", "soon", "", defaultPause},
-		{"message", "", `{"errors":[{"code":"TOOMANYREQUESTS","message":"retry-after: 985.86µs, allowed: 44000/minute"}]}`, 985860 * time.Nanosecond},
-		{"message without a time", "", `{"errors":[{"code":"TOOMANYREQUESTS","message":"slow down"}]}`, defaultPause},
+		{name: "seconds", after: "17", want: 17 * time.Second},
+		{name: "zero seconds", after: "0", want: 0},
+		{name: "date", after: "Tue, 22 Dec 2026 10:01:30 GMT", want: 90 * time.Second},
+		{name: "date that has passed", after: "Tue, 22 Dec 2026 09:00:00 GMT", want: 0},
+		{name: "Unix time", after: "1797933605", want: 5 * time.Second},
+		{name: "Go duration", after: "985.86µs", want: 985860 * time.Nanosecond},
+		{name: "Go duration in Latin-1", after: "985.86\xb5s", want: 985860 * time.Nanosecond},
+		{name: "negative duration", after: "-3s", want: 0},
+		{name: "number too large", after: "99999999999999999999999", want: longestPause},
+		{name: "month", after: "2592000", want: longestPause},
+		{name: "no header", want: defaultPause},
+		{name: "invalid", after: "soon", want: defaultPause},
+		{name: "message", body: `{"errors":[{"code":"TOOMANYREQUESTS","message":"retry-after: 985.86µs, allowed: 44000/minute"}]}`, want: 985860 * time.Nanosecond},
+		{name: "message without a time", body: `{"errors":[{"code":"TOOMANYREQUESTS","message":"slow down"}]}`, want: defaultPause},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			resp := reply(nil, http.StatusTooManyRequests, tt.body, "Date", date)
@@ -92,11 +92,11 @@ func TestRateLimitPausesOnlyRefusedRequests(t *testing.T) {
 		header        []string
 		paused        []string
 	}{
-		{"manifest", app, nil, []string{app}},
-		{"manifests, by client address", app, []string{"Docker-Ratelimit-Source", "192.0.2.1"}, []string{app, other}},
-		{"layer", layer, nil, []string{layer}},
-		{"token server", token, nil, []string{token, more}},
-		{"whole registry", root, nil, []string{app, other, layer, root, token, more}},
+		{name: "manifest", refused: app, paused: []string{app}},
+		{name: "manifests, by client address", refused: app, header: []string{"Docker-Ratelimit-Source", "192.0.2.1"}, paused: []string{app, other}},
+		{name: "layer", refused: layer, paused: []string{layer}},
+		{name: "token server", refused: token, paused: []string{token, more}},
+		{name: "whole registry", refused: root, paused: []string{app, other, layer, root, token, more}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -26,9 +26,21 @@ type script struct {
 	pkg  *catalog.Package
 	down map[string]bool // by host, according to health checks
 
-	// answers has what servers respond: "hang", "refuse" or "STATUS[ BODY][|NAME: VALUE]...". A key is the end of a
-	// URL, or a host. It may follow the method, and that may follow "as TOKEN". The default is 404, and at /v2/ 403,
-	// so that the gateway is a proxy.
+	// answers has what servers respond, by request. A value is one of:
+	//
+	//	"200 a"                 a status and a body, whose digest is sum("a")
+	//	"429|Retry-After: 60"   a status, perhaps a body, and header fields
+	//	"hang"                  no response
+	//	"refuse"                no connection
+	//
+	// A key is one of the following. The longest that matches is used, and a host only if no other matches.
+	//
+	//	"r.test"                every request to a host
+	//	"/manifests/1"          the end of a URL
+	//	"HEAD /manifests/1"     the same, with this method
+	//	"as t /manifests/1"     the same, with the token t; a method may follow the token
+	//
+	// The default is 404, and at /v2/ 403, so that the gateway is a proxy.
 	answers map[string]string
 
 	mu     sync.Mutex
@@ -56,16 +68,8 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 		s.mu.Unlock()
 	}
 	time.Sleep(time.Millisecond) // so that concurrent requests overlap
-	answer, longest := map[bool]string{true: "403", false: "404"}[r.URL.Path == "/v2/"], -1
-	for key, value := range s.answers {
-		end := strings.TrimPrefix(strings.TrimPrefix(key, "as "+strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")+" "), r.Method+" ")
-		switch {
-		case key == r.URL.Host && longest < 0:
-			answer = value
-		case len(key) > longest && (strings.HasSuffix(r.URL.Host+r.URL.Path, end) || strings.HasSuffix(r.URL.String(), end)):
-			answer, longest = value, len(key)
-		}
-	}
+
+	answer := s.answerTo(r)
 	switch answer {
 	case "hang":
 		<-r.Context().Done()
@@ -73,6 +77,7 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 	case "refuse":
 		return nil, errors.New("connection refused")
 	}
+
 	lines := strings.Split(answer, "|")
 	code, body, _ := strings.Cut(lines[0], " ")
 	status, _ := strconv.Atoi(code)
@@ -82,6 +87,29 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp.Header.Set(name, value)
 	}
 	return resp, nil
+}
+
+// answerTo returns the value of s.answers for a request.
+func (s *script) answerTo(r *http.Request) string {
+	answer := "404"
+	if r.URL.Path == "/v2/" {
+		answer = "403"
+	}
+
+	token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+	longest := -1
+	for key, value := range s.answers {
+		end := strings.TrimPrefix(key, "as "+token+" ")
+		end = strings.TrimPrefix(end, r.Method+" ")
+		matches := strings.HasSuffix(r.URL.Host+r.URL.Path, end) || strings.HasSuffix(r.URL.String(), end)
+		switch {
+		case key == r.URL.Host && longest < 0:
+			answer = value
+		case matches && len(key) > longest:
+			answer, longest = value, len(key)
+		}
+	}
+	return answer
 }
 
 func sum(body string) string {
@@ -101,6 +129,7 @@ func (s *script) ask(request string) *httptest.ResponseRecorder {
 		name, value, _ := strings.Cut(line, ": ")
 		r.Header.Add(name, value)
 	}
+
 	s.serve(w, r, fakeHost{"app": {Kind: table.ImageRule, Package: s.pkg}}, func(_ *table.Rule, fill func(*event.Event)) {
 		var e event.Event
 		fill(&e)
@@ -111,8 +140,13 @@ func (s *script) ask(request string) *httptest.ResponseRecorder {
 	return w
 }
 
-// expect compares the beginning of "STATUS[ stale][ RETRY-AFTER] LOCATION-OR-BODY" with want. After " after ", want
-// may list the methods of the requests for manifests since the last call.
+// expect sends a request as [script.ask] does. The response, written as
+// "STATUS[ stale][ RETRY-AFTER] LOCATION-OR-BODY", must begin with want:
+//
+//	"200 a"                 the body begins with a, and there is no warning
+//	"200 stale a"           the same, with the warning of an unconfirmed manifest
+//	"302 https://r.test/"   a redirect to anywhere on that host
+//	"200 a after [HEAD]"    and registries got exactly these requests for manifests since the last call
 func (s *script) expect(request, want string) *httptest.ResponseRecorder {
 	s.t.Helper()
 	w := s.ask(request)
@@ -121,6 +155,7 @@ func (s *script) expect(request, want string) *httptest.ResponseRecorder {
 		got += " stale"
 	}
 	got = strings.TrimSpace(got+" "+w.Header().Get("Retry-After")) + " " + cmp.Or(w.Header().Get("Location"), w.Body.String())
+
 	response, sent, compared := strings.Cut(want, " after ")
 	if !strings.HasPrefix(got, response) || compared && fmt.Sprint(s.sent) != sent {
 		s.t.Errorf("%.80s: got %.200s after %v, want %.200s", request, got, s.sent, want)

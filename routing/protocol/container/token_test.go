@@ -205,16 +205,16 @@ func TestInvalidTokenResponses(t *testing.T) {
 		header []string
 		want   int // status of the refusal; 0: errNotPublic
 	}{
-		{"not JSON", 200, `<html>`, nil, 502},
-		{"no token", 200, `{}`, nil, 502},
-		{"token with a line break", 200, `{"token":"a\r\nX-Evil: 1"}`, nil, 502},
-		{"token too large", 200, `{"token":"` + strings.Repeat("a", 2*maxTokenAnswer) + `"}`, nil, 502},
-		{"server error", 500, "", nil, 502},
-		{"rate limit", 429, "", []string{"Retry-After", "7"}, 429},
-		{"redirect to HTTP", 302, "", []string{"Location", "http://auth.example/token"}, 502},
-		{"endless redirects", 302, "", []string{"Location", "deeper/token"}, 502},
-		{"unauthorized", 401, "", nil, 0},
-		{"forbidden", 403, "", nil, 0},
+		{name: "not JSON", status: 200, body: `<html>`, want: 502},
+		{name: "no token", status: 200, body: `{}`, want: 502},
+		{name: "token with a line break", status: 200, body: `{"token":"a\r\nX-Evil: 1"}`, want: 502},
+		{name: "token too large", status: 200, body: `{"token":"` + strings.Repeat("a", 2*maxTokenAnswer) + `"}`, want: 502},
+		{name: "server error", status: 500, want: 502},
+		{name: "rate limit", status: 429, header: []string{"Retry-After", "7"}, want: 429},
+		{name: "redirect to HTTP", status: 302, header: []string{"Location", "http://auth.example/token"}, want: 502},
+		{name: "endless redirects", status: 302, header: []string{"Location", "deeper/token"}, want: 502},
+		{name: "unauthorized", status: 401, want: 0},
+		{name: "forbidden", status: 403, want: 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tokens := newAnonymousAuth(roundTrip(func(r *http.Request) (*http.Response, error) {

@@ -147,14 +147,19 @@ func TestWithdrawnImageStaysStoppedWhileTheRegistryIsDown(t *testing.T) {
 }
 
 func TestMovingTagsGoBackOnlyToAnotherImage(t *testing.T) {
-	for _, tt := range []struct{ previous, atPrevious, atWithdrawn, want string }{
-		{"1.1", "200 good", "200 bad", "200 good"},
-		{"", "200 good", "200 bad", "403"},
-		{"1.1", "200 bad", "200 bad", "403"},
-		{"1.1", "404", "200 bad", "403"},
-		{"1.1", "503", "200 bad", "403"},
-		{"1.1", "200 good", "429", "429"},
-		{"1.1", "200 good", "404", "200 bad"},
+	for _, tt := range []struct {
+		previous    string // the version before the withdrawn 1.2
+		atPrevious  string // the registry's answer for v1.1
+		atWithdrawn string // and for v1.2
+		want        string // for latest, which has the image "bad"
+	}{
+		{previous: "1.1", atPrevious: "200 good", atWithdrawn: "200 bad", want: "200 good"},
+		{previous: "", atPrevious: "200 good", atWithdrawn: "200 bad", want: "403"},
+		{previous: "1.1", atPrevious: "200 bad", atWithdrawn: "200 bad", want: "403"},
+		{previous: "1.1", atPrevious: "404", atWithdrawn: "200 bad", want: "403"},
+		{previous: "1.1", atPrevious: "503", atWithdrawn: "200 bad", want: "403"},
+		{previous: "1.1", atPrevious: "200 good", atWithdrawn: "429", want: "429"},
+		{previous: "1.1", atPrevious: "200 good", atWithdrawn: "404", want: "200 bad"},
 	} {
 		scripted(t, catalog.Image{}, func(s *script) {
 			s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Previous: tt.previous}}
