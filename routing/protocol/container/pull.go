@@ -95,7 +95,7 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 	p.recordFailure(err)
 	clientLeft := r.Context().Err() != nil
 	if registries.mayNeedCredentials() && !answered(err) && !clientLeft {
-		// It is unknown whether the image is public, so don't create a package.
+		// The registry has failed, so it is unknown whether the image is public. The client gets 401.
 		return fmt.Errorf("%w: %w", errNotPublic, err)
 	}
 	return err

@@ -80,8 +80,11 @@ func inLine(line, version string) bool {
 func movesBack(tag, variant, from, to string) bool {
 	moving := append(strings.FieldsFunc(variant, isSeparator), "latest", "stable")
 	for _, word := range strings.FieldsFunc(tag, isSeparator) {
+		if slices.Contains(moving, word) {
+			continue
+		}
 		isLineOfBoth := inLine(word, from) && inLine(word, to)
-		if !isLineOfBoth && !slices.Contains(moving, word) {
+		if !isLineOfBoth {
 			return false
 		}
 	}
