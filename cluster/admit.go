@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -223,12 +221,6 @@ func removedReason(id string) string {
 		"start it with a different, empty --data-dir. Keep the old directory if it may have events that no other node has", id)
 }
 
-// present reports whether gossip considers a node to be running.
-func (c *Cluster) present(id string) bool {
-	m, ok := c.gossip.Member(id)
-	return ok && m.State.Present()
-}
-
 // decideAdmission returns the node's new record in the catalog, or nil if the current one is
 // correct, or the reason why the node may not join. present reports whether another node is running.
 func decideAdmission(view *catalog.View, in rpc.JoinRequest, key ed25519.PublicKey, present func(id string) bool) (*catalog.Node, *rpc.Error) {
@@ -297,55 +289,4 @@ func (c *Cluster) admissionAnswer(in rpc.JoinRequest, key ed25519.PublicKey, ver
 		})
 	}
 	return out, nil
-}
-
-// certify signs a node's certificate according to its record in the catalog.
-func (c *Cluster) certify(node *catalog.Node, csr []byte) ([]byte, error) {
-	authority := c.ring.Authority()
-	if authority == nil {
-		return nil, rpc.Errorf(rpc.CodeUnavailable, "the leader doesn't have the key of the certificate authority yet; the node keeps trying")
-	}
-	return authority.Sign(csr, keys.NodeIdentity{
-		ID: node.ID, ClusterID: c.ring.Key().ClusterID, PublicKey: node.PublicKey, AsOf: c.View().Version(),
-	}, node.Voter, time.Now())
-}
-
-// commit proposes a command on this node, which must be the leader.
-func (c *Cluster) commit(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
-	group := c.raft.group()
-	if group == nil {
-		return catalog.Result{}, consensus.ErrNotLeader
-	}
-	c.preferNewer(ctx, group, func() (*catalog.Command, error) { return cmd, nil })
-	return c.proposeNewer(ctx, group, func() (catalog.Result, error) { return group.Propose(ctx, cmd) })
-}
-
-// command creates a command with this node as the actor.
-func (c *Cluster) command(ops ...catalog.Op) *catalog.Command {
-	return catalog.NewCommand(time.Now(), catalog.Actor{Kind: "node", ID: c.opts.NodeID, Name: c.opts.Name, Operator: true}, ops...)
-}
-
-// versionOf returns the version of a node's record, for a conditional change. It is zero if there
-// is no record.
-func versionOf(n *catalog.Node) *uint64 {
-	version := uint64(0)
-	if n != nil {
-		version = n.Version
-	}
-	return &version
-}
-
-// refusalOf returns the reason if this node can't continue after the error, or nil if it can retry.
-func refusalOf(err error) *Refusal {
-	var e *rpc.Error
-	switch {
-	case errors.As(err, &e):
-		switch e.Code {
-		case rpc.CodeWrongKey, rpc.CodeOtherCluster, rpc.CodeNameTaken, rpc.CodeRemoved, rpc.CodeOtherKey, rpc.CodeCopy, rpc.CodeClockOff, rpc.CodeVersion:
-			return &Refusal{e.Message}
-		}
-	case errors.Is(err, keys.ErrPin), errors.Is(err, keys.ErrUntrusted), errors.Is(err, keys.ErrOtherCluster):
-		return &Refusal{fmt.Sprintf("the cluster of the --join address uses a different key (%v); copy cluster.key from the data directory of one of its members, and set --cluster-key-file to the copy", err)}
-	}
-	return nil
 }

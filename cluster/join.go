@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +16,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/text"
-	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -193,40 +191,6 @@ func (c *Cluster) recheck() {
 	loop.Wake(c.joinAgain)
 }
 
-// seeds returns the addresses at which other members may run: those in --join and the last known
-// ones. Host names are resolved here, because one name may stand for all members, including this
-// node.
-func (c *Cluster) seeds(ctx context.Context) []string {
-	var seeds []string
-	add := func(s string) {
-		if !slices.Contains(seeds, s) {
-			seeds = append(seeds, s)
-		}
-	}
-	for _, seed := range c.opts.Join {
-		addresses, err := membership.Resolve(ctx, seed)
-		if err != nil {
-			add(seed) // the attempt to join reports an invalid address
-		}
-		for _, at := range addresses {
-			if !c.isSelf(at) {
-				add(at.String())
-			}
-		}
-	}
-	for _, p := range c.peers.all() {
-		if at, err := netip.ParseAddrPort(cmp.Or(p.Cluster, p.Gossip)); err == nil && !c.isSelf(at) {
-			add(at.String())
-		}
-	}
-	if len(seeds) == 0 && !c.Known() {
-		for _, m := range c.nearest() { // members that have contacted this node
-			add(m.Address.String())
-		}
-	}
-	return seeds
-}
-
 // join requests this node's admission from the member at an address, and joins the gossip.
 func (c *Cluster) join(ctx context.Context, seed string) error {
 	csr, err := c.ring.CSR()
@@ -368,4 +332,19 @@ func (c *Cluster) fail(err error) {
 	case c.failed <- err:
 	default: // the first reason is enough
 	}
+}
+
+// refusalOf returns the reason if this node can't continue after the error, or nil if it can retry.
+func refusalOf(err error) *Refusal {
+	var e *rpc.Error
+	switch {
+	case errors.As(err, &e):
+		switch e.Code {
+		case rpc.CodeWrongKey, rpc.CodeOtherCluster, rpc.CodeNameTaken, rpc.CodeRemoved, rpc.CodeOtherKey, rpc.CodeCopy, rpc.CodeClockOff, rpc.CodeVersion:
+			return &Refusal{e.Message}
+		}
+	case errors.Is(err, keys.ErrPin), errors.Is(err, keys.ErrUntrusted), errors.Is(err, keys.ErrOtherCluster):
+		return &Refusal{fmt.Sprintf("the cluster of the --join address uses a different key (%v); copy cluster.key from the data directory of one of its members, and set --cluster-key-file to the copy", err)}
+	}
+	return nil
 }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/membership"
-	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // Role is a member's role in the consensus group.
@@ -89,37 +87,6 @@ type Member struct {
 	Report *Report `json:"report,omitempty"`
 }
 
-// Report is a node's own data.
-type Report struct {
-	Time           time.Time `json:"time"` // according to its clock
-	Started        time.Time `json:"started"`
-	Votes          bool      `json:"votes"` // runs raft
-	Term           uint64    `json:"term"`
-	AppliedIndex   uint64    `json:"applied_index"` // zero on nodes that do not vote
-	CommitIndex    uint64    `json:"commit_index"`
-	CatalogVersion uint64    `json:"catalog_version"`
-	Digest         string    `json:"digest"`             // of the catalog, hex
-	Behind         uint64    `json:"behind"`             // how many announced versions it is missing
-	Diverged       bool      `json:"diverged,omitempty"` // whether its raft state has differed from the served catalog since the start
-	Leader         string    `json:"leader"`             // ID of the leader known to it, or empty
-
-	// LeaderContact is the time of a voter's last contact with the leader.
-	LeaderContact *time.Time `json:"leader_contact,omitempty"`
-
-	CertificateExpires time.Time `json:"certificate_expires"`
-	ClockOffset        float64   `json:"clock_offset_ms"` // compared with the node that asked; accurate to half the round-trip time
-
-	Vitals Vitals `json:"vitals"`
-
-	// Peers are the last known addresses of the other members, for nodes that were off.
-	Peers []peer `json:"-" cbor:"peers,omitempty"`
-}
-
-const (
-	reportTimeout = time.Second // for one member
-	reportsAtOnce = 32
-)
-
 // Alone reports whether the cluster has no other member.
 func (c *Cluster) Alone() bool {
 	view := c.View()
@@ -170,28 +137,6 @@ func (c *Cluster) Members(ctx context.Context) []Member {
 	}
 	return members
 }
-
-// ask requests a member's report and measures the round trip.
-func (c *Cluster) ask(ctx context.Context, m *Member) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	begun := c.now()
-	var r Report
-	if err := c.client.Call(ctx, rpc.Peer{ID: m.ID}, pathReport, nil, &r); err != nil {
-		return
-	}
-	now := c.now()
-	took := now.Sub(begun)
-	// The report was probably created half way through the round trip.
-	r.ClockOffset = milliseconds(r.Time.Sub(begun.Add(took / 2)))
-	m.Report, m.LastContact = &r, &now
-	m.CatalogVersion = max(m.CatalogVersion, r.CatalogVersion)
-	if m.RoundTrip == 0 {
-		m.RoundTrip = milliseconds(took)
-	}
-}
-
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // Roster returns the nodes in the catalog as gossip sees them, including those that left. It
 // requests no reports.
@@ -263,36 +208,6 @@ func (c *Cluster) describe(m *Member, g membership.Member) {
 	m.RoundTrip = milliseconds(g.RTT)
 }
 
-func hexDigest(view *catalog.View) string {
-	digest := view.Digest()
-	return hex.EncodeToString(digest[:])
-}
-
-// Report returns this node's own data.
-func (c *Cluster) Report() Report {
-	view := c.View()
-	r := Report{
-		Time: c.now(), Started: c.started, CatalogVersion: view.Version(), Digest: hexDigest(view),
-		Behind: c.replica.Behind(), Leader: c.Leader(), Diverged: c.diverged.Load(), Peers: c.peers.all(),
-	}
-	if group := c.raft.group(); group != nil {
-		s := group.Status()
-		r.Votes, r.Term, r.AppliedIndex, r.CommitIndex = true, s.Term, s.AppliedIndex, s.CommitIndex
-		if at := group.LastContact(); !at.IsZero() {
-			r.LeaderContact = &at
-		}
-	} else {
-		_, r.Term, _ = c.leader.now()
-	}
-	if cert := c.ring.Certificate(); cert != nil {
-		r.CertificateExpires = cert.NotAfter
-	}
-	if c.opts.Vitals != nil {
-		r.Vitals = c.opts.Vitals()
-	}
-	return r
-}
-
 // Role returns this node's role in the consensus group.
 func (c *Cluster) Role() Role {
 	switch {
@@ -327,4 +242,51 @@ func (c *Cluster) Voters() (ids []string) {
 		}
 	}
 	return ids
+}
+
+// isMember reports whether the catalog counts a node as a member.
+func (c *Cluster) isMember(id string) bool {
+	n := c.View().NodeByID(id)
+	return n != nil && n.State == catalog.NodeMember
+}
+
+// present reports whether gossip considers a node to be running.
+func (c *Cluster) present(id string) bool {
+	m, ok := c.gossip.Member(id)
+	return ok && m.State.Present()
+}
+
+// others reports whether any other member is running.
+func (c *Cluster) others() bool {
+	for _, m := range c.gossip.Members() {
+		if !m.Self && m.State.Present() {
+			return true
+		}
+	}
+	return false
+}
+
+// unresponsive returns the names of matching members that don't respond.
+func (c *Cluster) unresponsive(which func(*catalog.Node) bool) []string {
+	var names []string
+	for n := range c.View().Nodes() {
+		if n.State != catalog.NodeMember || n.ID == c.opts.NodeID || !which(n) {
+			continue
+		}
+		if m, ok := c.gossip.Member(n.ID); !ok || !m.State.Present() {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// namesOf returns the names of nodes, or the IDs of unknown ones.
+func (c *Cluster) namesOf(ids []string) (names []string) {
+	for _, id := range ids {
+		if n := c.View().NodeByID(id); n != nil {
+			id = n.Name
+		}
+		names = append(names, id)
+	}
+	return names
 }

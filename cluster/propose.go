@@ -198,3 +198,28 @@ func proposalError(err error) error {
 	}
 	return err
 }
+
+// commit proposes a command on this node, which must be the leader.
+func (c *Cluster) commit(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
+	group := c.raft.group()
+	if group == nil {
+		return catalog.Result{}, consensus.ErrNotLeader
+	}
+	c.preferNewer(ctx, group, func() (*catalog.Command, error) { return cmd, nil })
+	return c.proposeNewer(ctx, group, func() (catalog.Result, error) { return group.Propose(ctx, cmd) })
+}
+
+// command creates a command with this node as the actor.
+func (c *Cluster) command(ops ...catalog.Op) *catalog.Command {
+	return catalog.NewCommand(time.Now(), catalog.Actor{Kind: "node", ID: c.opts.NodeID, Name: c.opts.Name, Operator: true}, ops...)
+}
+
+// versionOf returns the version of a node's record, for a conditional change. It is zero if there
+// is no record.
+func versionOf(n *catalog.Node) *uint64 {
+	version := uint64(0)
+	if n != nil {
+		version = n.Version
+	}
+	return &version
+}

@@ -229,37 +229,3 @@ func (s LogState) nodeID(name string) string {
 	}
 	return found
 }
-
-// reopen starts raft from the log on disk. If the log is damaged and the other voters have a
-// majority, the node continues without a vote until they add it again.
-func (s *raftMember) reopen() error {
-	// A node that was added to a group and stopped before it knew that must not create its own.
-	err := s.open(s.c.othersHaveQuorum())
-	if errors.Is(err, consensus.ErrDamaged) && s.c.othersHaveQuorum() {
-		return s.c.resetRaft(err)
-	}
-	return err
-}
-
-// othersHaveQuorum reports whether the group has a majority without this node, as far as the
-// catalog on this node's disk knows.
-func (c *Cluster) othersHaveQuorum() bool {
-	all := c.Voters()
-	others := len(all)
-	if slices.Contains(all, c.opts.NodeID) {
-		others--
-	}
-	return others > len(all)/2
-}
-
-// resetRaft makes a voter whose log can't be read continue without a vote. It must not vote
-// with an older or an empty log, because that could undo entries that it had confirmed. The
-// leader notices that it doesn't run raft, removes it from the group and adds it again.
-func (c *Cluster) resetRaft(damage error) error {
-	path, err := consensus.SetAside(c.opts.Dir)
-	if err != nil {
-		return errors.Join(damage, err)
-	}
-	c.log.Error("moved damaged raft data aside; fetching it again from the other voters", "path", path, "err", damage)
-	return nil
-}

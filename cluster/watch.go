@@ -2,12 +2,9 @@ package cluster
 
 import (
 	"context"
-	"crypto/ed25519"
-	"errors"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
@@ -134,36 +131,4 @@ func (w *watch) checkLeader(now time.Time) {
 		w.logged = true
 		w.c.log.Error("the configuration can't be changed", "err", err)
 	}
-}
-
-// isMember reports whether the catalog counts a node as a member.
-func (c *Cluster) isMember(id string) bool {
-	n := c.View().NodeByID(id)
-	return n != nil && n.State == catalog.NodeMember
-}
-
-var (
-	errRemoved  = errors.New("the node was removed from the cluster")
-	errLeft     = errors.New("the node has left the cluster")
-	errOtherKey = errors.New("the node's private key has changed")
-	errUnseated = errors.New("the node is no longer a voter")
-)
-
-// allowed returns an error if a node with a valid certificate must be rejected. A node that is
-// not in this catalog yet was admitted a moment ago, because only the leader can have issued
-// its certificate.
-func (c *Cluster) allowed(peer keys.NodeIdentity) error {
-	view := c.View()
-	n := view.NodeByID(peer.ID)
-	switch {
-	case n == nil:
-		return nil
-	case n.State == catalog.NodeRemoved:
-		return errRemoved
-	case n.State == catalog.NodeLeft && !c.votes(peer.ID) && peer.AsOf <= view.Version(): // or else it has returned, and this catalog is outdated
-		return errLeft
-	case !peer.PublicKey.Equal(ed25519.PublicKey(n.PublicKey)):
-		return errOtherKey
-	}
-	return nil
 }

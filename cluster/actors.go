@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/thejerf/suture/v4"
+
+	"github.com/tallygate/tallygate/cluster/consensus"
+)
+
+// Services returns the long-running tasks, for a supervisor.
+func (c *Cluster) Services() []suture.Service {
+	return []suture.Service{
+		actor{"catalog replica", c.replica.Serve},
+		actor{"cluster watch", (&watch{c: c}).serve},
+		actor{"cluster certificate", c.renewCertificates},
+		actor{"cluster authorities", c.completeAuthorities},
+		actor{"cluster hello", c.keepJoined},
+		actor{"cluster gossip", c.rejoin},
+		actor{"cluster search", c.searchEmpty},
+	}
+}
+
+// actor is a named service.
+type actor struct {
+	name  string
+	serve func(context.Context) error
+}
+
+func (a actor) String() string                  { return a.name }
+func (a actor) Serve(ctx context.Context) error { return a.serve(ctx) }
+
+// Duty is a task that only the leader runs. See [consensus.Duty].
+type Duty = consensus.Duty
+
+func (c *Cluster) openDuties() error {
+	manager, err := c.newManager()
+	if err != nil {
+		return err
+	}
+	c.duties = append([]Duty{
+		manager.Duty(),
+		{Name: "data-keys", Run: c.dataKeys},
+		{Name: "key-rotation", Run: c.driveRotation},
+	}, c.opts.Duties...)
+	return c.newMetrics()
+}
+
+// stuckAfter is how long a duty may take to end before it is reported.
+const stuckAfter = 10 * time.Second
+
+// StuckDuties returns an error that names the leader's duties that should have ended and still run, with
+// the remedy, or nil if there are none.
+func (c *Cluster) StuckDuties() error { return c.stuckDuties(time.Now()) }
+
+func (c *Cluster) stuckDuties(now time.Time) error {
+	var names []string
+	var oldest time.Time
+	for i := range c.duties {
+		since := c.duties[i].StoppingSince()
+		if since.IsZero() || now.Sub(since) < stuckAfter {
+			continue
+		}
+		names = append(names, c.duties[i].Name)
+		if oldest.IsZero() || since.Before(oldest) {
+			oldest = since
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("a task of the leader hangs (%s): it should have ended at %s UTC, when this node stopped being the leader. Restart this node. Until then, nobody does this work while it leads",
+		strings.Join(names, ", "), oldest.UTC().Format(time.DateTime))
+}

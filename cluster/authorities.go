@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+type nextAuthority struct {
+	Sealed []byte `json:"sealed"` // encrypted with the current key
+}
+
+// sendAuthority sends a new certificate authority to all running voters.
+func (c *Cluster) sendAuthority(ctx context.Context, a *keys.Authority) error {
+	if err := c.ring.SetAuthority(a); err != nil {
+		return err
+	}
+	sealed := a.Seal(c.ring.Key())
+	for _, m := range c.nearest() {
+		if !c.votes(m.ID) {
+			continue
+		}
+		if err := c.client.Call(ctx, rpc.Peer{ID: m.ID}, pathNextAuthority, nextAuthority{sealed}, nil); err != nil {
+			return fmt.Errorf("send the new certificate authority to voter %s: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+// shareRotation sends the authority of the current rotation, if any, to a node that is about to get a vote. The
+// node may replace the only voter that has it. The catalog already lists the node as a voter, so a later
+// rotation includes it from the start.
+func (c *Cluster) shareRotation(ctx context.Context, id string) error {
+	c.rotating.Lock()
+	cl := c.View().Cluster()
+	c.rotating.Unlock()
+	if cl == nil || cl.Rotation == nil {
+		return nil
+	}
+	generation := cl.Rotation.Generation
+	if !c.await(ctx, func() bool { return c.ring.Key().Newest() >= generation }) {
+		return ctx.Err()
+	}
+	a := c.ring.AuthorityOf(generation)
+	if a == nil {
+		return nil // both nodes fetch it from another voter
+	}
+	return c.client.Call(ctx, rpc.Peer{ID: id}, pathNextAuthority, nextAuthority{a.Seal(c.ring.Key())}, nil)
+}
+
+func (c *Cluster) handleNextAuthority(ctx context.Context, in nextAuthority) (struct{}, error) {
+	if err := c.fromVoter(ctx); err != nil {
+		return struct{}{}, err
+	}
+	return struct{}{}, c.addAuthorities([][]byte{in.Sealed})
+}
+
+// sealedAuthorities returns the authorities whose private keys this voter has, encrypted with the cluster
+// key.
+func (c *Cluster) sealedAuthorities() (sealed [][]byte) {
+	key := c.ring.Key()
+	for _, g := range key.Generations {
+		if a := c.ring.AuthorityOf(g.Number); a != nil {
+			sealed = append(sealed, a.Seal(key))
+		}
+	}
+	return sealed
+}
+
+func (c *Cluster) handleAuthorities(ctx context.Context, _ struct{}) ([][]byte, error) {
+	if err := c.fromVoter(ctx); err != nil {
+		return nil, err
+	}
+	return c.sealedAuthorities(), nil
+}
+
+// completeAuthorities gets the private keys of authorities that this voter lacks from another one,
+// because it was off during a forced rotation. As the leader, it could issue no certificates without them.
+func (c *Cluster) completeAuthorities(ctx context.Context) error {
+	for c.await(ctx, c.lacksAuthority) {
+		if err := c.fetchAuthorities(ctx); err != nil && ctx.Err() == nil {
+			c.log.Warn("cannot get the key of the certificate authority from another voter; retrying", "err", err)
+		}
+		_ = loop.Sleep(ctx, watchEvery)
+	}
+	return ctx.Err()
+}
+
+func (c *Cluster) lacksAuthority() bool {
+	return c.raft.group() != nil && c.votes(c.opts.NodeID) && len(c.sealedAuthorities()) < len(c.ring.Key().Generations)
+}
+
+func (c *Cluster) fetchAuthorities(ctx context.Context) error {
+	failed := errors.New("no other voter is running")
+	for _, m := range c.nearest() {
+		if !c.votes(m.ID) {
+			continue
+		}
+		callCtx, cancel := context.WithTimeout(ctx, reportTimeout)
+		var sealed [][]byte
+		err := c.client.Call(callCtx, rpc.Peer{ID: m.ID}, pathAuthorities, nil, &sealed)
+		cancel()
+		if err == nil {
+			err = c.addAuthorities(sealed)
+		}
+		if !c.lacksAuthority() {
+			c.log.Info("received the key of the certificate authority", "peer", m.ID)
+			return nil
+		}
+		failed = cmp.Or(err, fmt.Errorf("voter %s doesn't have it either", m.Name))
+	}
+	return failed
+}
+
+// addAuthorities stores authorities from another voter.
+func (c *Cluster) addAuthorities(sealed [][]byte) error {
+	for _, s := range sealed {
+		a, err := keys.OpenAuthority(c.ring.Key(), s)
+		if err == nil {
+			err = c.ring.SetAuthority(a)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

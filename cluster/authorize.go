@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/membership"
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+var (
+	errRemoved  = errors.New("the node was removed from the cluster")
+	errLeft     = errors.New("the node has left the cluster")
+	errOtherKey = errors.New("the node's private key has changed")
+	errUnseated = errors.New("the node is no longer a voter")
+)
+
+// allowed returns an error if a node with a valid certificate must be rejected. A node that is
+// not in this catalog yet was admitted a moment ago, because only the leader can have issued
+// its certificate.
+func (c *Cluster) allowed(peer keys.NodeIdentity) error {
+	view := c.View()
+	n := view.NodeByID(peer.ID)
+	switch {
+	case n == nil:
+		return nil
+	case n.State == catalog.NodeRemoved:
+		return errRemoved
+	case n.State == catalog.NodeLeft && !c.votes(peer.ID) && peer.AsOf <= view.Version(): // or else it has returned, and this catalog is outdated
+		return errLeft
+	case !peer.PublicKey.Equal(ed25519.PublicKey(n.PublicKey)):
+		return errOtherKey
+	}
+	return nil
+}
+
+// refuse rejects gossip of nodes that are not members in the catalog. Unknown nodes are accepted,
+// because they may have been admitted a moment ago.
+func (c *Cluster) refuse(m membership.Meta) error {
+	view := c.replica.View()
+	if n := view.NodeByID(m.ID); n != nil {
+		if n.State == catalog.NodeRemoved {
+			return fmt.Errorf("node %s was removed", m.ID)
+		}
+		return nil
+	}
+	if n := view.NodeByName(m.Name); n != nil && !c.votes(m.ID) { // or else this catalog is outdated
+		c.nameTaken.Store(true)
+		return fmt.Errorf("node %s has the name %q, which belongs to node %s", m.ID, m.Name, n.ID)
+	}
+	return nil
+}
+
+// votes reports whether a node may belong to the consensus group. While the catalog is older than this
+// node's admission, the voters that the leader named count too: all others may be gone.
+func (c *Cluster) votes(id string) bool {
+	view := c.View()
+	n := view.NodeByID(id)
+	if n != nil && n.Voter {
+		return true
+	}
+	named, version := c.joined.latest()
+	return (n == nil || view.Version() < version) && slices.Contains(named, id)
+}
+
+// checkVote rejects raft connections of a former voter that still has its certificate, because it
+// was off when it lost its vote. Newer certificates than this node's catalog are accepted, so that
+// a voter that was off itself can be reached by the current voters.
+func (c *Cluster) checkVote(peer keys.NodeIdentity) error {
+	if n := c.View().NodeByID(peer.ID); n != nil && !n.Voter && n.Unseated > 0 && peer.AsOf <= n.Unseated {
+		return errUnseated
+	}
+	return nil
+}
+
+// fromVoter rejects requests of nodes that are not voters.
+func (c *Cluster) fromVoter(ctx context.Context) error {
+	peer := rpc.PeerFrom(ctx)
+	if !peer.Voter || !c.votes(peer.ID) {
+		return rpc.Errorf(rpc.CodeForbidden, "node %s is not a voter", peer.ID)
+	}
+	return nil
+}
+
+// ServerTLS returns the configuration for a listener that only accepts members.
+func (c *Cluster) ServerTLS() *tls.Config {
+	return c.ring.ServerTLS(keys.TLSOptions{Allowed: c.allowed})
+}
+
+// ClientTLS returns the configuration for connections to such a listener of a node.
+func (c *Cluster) ClientTLS(node string) *tls.Config {
+	return c.ring.ClientTLS(node, keys.TLSOptions{Allowed: c.allowed})
+}

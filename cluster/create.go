@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+)
+
+// creatingPath returns the path of a file that contains the ID of a new cluster until its first start has
+// succeeded. After a failed start, the node would otherwise look like a voter that has lost its log, which
+// must never create a new one.
+func (c *Cluster) creatingPath() string { return filepath.Join(c.opts.Dir, "creating") }
+
+// beginCreation marks the cluster as unfinished, and issues its first certificate.
+func (c *Cluster) beginCreation() error {
+	if err := durable.WriteFile(c.creatingPath(), []byte(c.ring.Key().ClusterID)); err != nil {
+		return err
+	}
+	return c.signSelf()
+}
+
+// creating reports whether this node has begun to create its cluster, and has no catalog yet. A restore
+// creates a cluster with another ID.
+func (c *Cluster) creating() bool {
+	id, _ := os.ReadFile(c.creatingPath()) // usually missing
+	return string(id) == c.ring.Key().ClusterID && !c.Known()
+}
+
+// endCreation deletes the mark of beginCreation, if there is one.
+func (c *Cluster) endCreation() error {
+	if !exists(c.creatingPath()) {
+		return nil
+	}
+	return durable.Remove(c.creatingPath())
+}
+
+// aloneTimeout limits the writes of a cluster of one at its start.
+const aloneTimeout = 30 * time.Second
+
+// initSingleNode updates the catalog of a cluster of one at its start: it adds the cluster's and
+// this node's records if they are missing, and updates the node's name, region and address.
+func (c *Cluster) initSingleNode() error {
+	group := c.raft.group()
+	if group == nil || len(group.Servers()) != 1 {
+		return nil // its log is lost, or the catalog on disk doesn't include the other voters yet
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, aloneTimeout)
+	defer cancel()
+	view := c.View()
+	var ops []catalog.Op
+	if view.Cluster() == nil {
+		ops = append(ops, catalog.Op{IfVersion: new(uint64), Cluster: &catalog.Cluster{
+			ID: catalog.ClusterObject, ClusterID: c.ring.Key().ClusterID,
+			KeyGeneration: c.ring.Key().Generation(), Authorities: c.ring.Authorities(),
+		}})
+		if view.Count(catalog.KindDataKey) == 0 { // later, a duty creates it
+			ops = append(ops, catalog.Op{DataKey: c.sealer.NewDataKey(), IfVersion: new(uint64)})
+		}
+	}
+	known := view.NodeByID(c.opts.NodeID)
+	node := &catalog.Node{
+		ID: c.opts.NodeID, Name: c.opts.Name, Region: c.opts.Region, State: catalog.NodeMember,
+		PublicKey: c.ring.PublicKey(), Voter: true,
+	}
+	if known == nil || known.Name != node.Name || known.Region != node.Region || known.State != node.State || !known.Voter {
+		if known != nil {
+			node.Meta = known.Meta
+		}
+		ops = append(ops, catalog.Op{Node: node, IfVersion: versionOf(known)})
+	}
+	if len(ops) > 0 {
+		result, err := group.Propose(ctx, c.command(ops...))
+		if err = errors.Join(err, result.Err()); err != nil {
+			return fmt.Errorf("save the cluster's first node: %w", err)
+		}
+	}
+	servers := group.Servers()
+	if len(servers) == 1 && servers[0].Address != c.address {
+		if err := group.AddVoter(ctx, c.opts.NodeID, c.address); err != nil {
+			return fmt.Errorf("save this node's address: %w", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,193 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+const pathDepart = "/v1/depart"
+
+// departTimeout limits one attempt of the leader to remove a node.
+const departTimeout = 20 * time.Second
+
+const (
+	codeUnknown     = "unknown_member"
+	codeLosesEvents = "loses_events"
+)
+
+const codeQuorum = "quorum"
+
+// departure is a request to remove a node, or of a node to leave.
+type departure struct {
+	Node  string            `json:"node"` // name or ID
+	State catalog.NodeState `json:"state"`
+	// Keep makes the leader refuse if events would be lost. Older versions don't send it.
+	Keep bool `json:"keep,omitempty"`
+}
+
+type departed struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	Lost string `json:"lost,omitempty"` // the events that no other node has, if any
+}
+
+// outgoingNode is the node that the leader is taking out of the cluster.
+type outgoingNode struct {
+	mu sync.Mutex // guards id; held while a node gets a vote
+	id string     // empty if there is none
+}
+
+func (o *outgoingNode) set(id string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.id = id
+}
+
+func (c *Cluster) handleDeparture(ctx context.Context, d departure) (departed, error) {
+	if d.State == catalog.NodeLeft && rpc.PeerFrom(ctx).ID != d.Node {
+		return departed{}, rpc.Errorf(rpc.CodeForbidden, "only the node itself can leave; use `tallygate remove` for others")
+	}
+	// Don't use the request's context: the caller may become a voter because of this request, which
+	// closes its connections. It then repeats the request and waits for this attempt.
+	return c.removeNode(c.ctx, d)
+}
+
+// removeNode removes a node, on the leader. It is removed from the consensus group first, so that it
+// never counts towards a majority after it has gone.
+func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error) {
+	group := c.raft.group()
+	if group == nil || !c.leads() {
+		return departed{}, errNotLeader
+	}
+	// One at a time: of two nodes with each other's last copy of events, only one may leave.
+	c.departing.Lock()
+	defer c.departing.Unlock()
+	defer c.replaced.Store(nil)
+	n := c.find(d.Node)
+	if n == nil {
+		return departed{}, rpc.Errorf(codeUnknown, "%v: %q", ErrUnknownMember, d.Node)
+	}
+	out := departed{ID: n.ID, Name: n.Name}
+	if n.State == d.State {
+		return out, nil
+	}
+	// `leave` has already checked the events of a node that ran it. A replaced node may still have unread events.
+	if c.opts.WouldLose != nil && (n.State == catalog.NodeMember || c.hasSuccessor(n)) {
+		var remedy string
+		if out.Lost, remedy = c.opts.WouldLose(ctx, n); out.Lost != "" && d.Keep {
+			return out, rpc.Errorf(codeLosesEvents, "%s", losesEvents(out.Lost, remedy))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, departTimeout)
+	defer cancel()
+	c.outgoing.set(n.ID)
+	defer c.outgoing.set("")
+	if err := c.removeVoter(ctx, group, n); err != nil {
+		return out, err
+	}
+	if d.State == catalog.NodeRemoved {
+		// A running node learns of its removal when it requests its admission again. It can only be
+		// asked to do that before the removal. Otherwise, it is rejected when it returns.
+		callCtx, cancel := context.WithTimeout(ctx, reportTimeout)
+		if err := c.client.Call(callCtx, rpc.Peer{ID: n.ID}, pathRecheck, nil, nil); err != nil {
+			c.log.Info("cannot notify the removed node", "peer", n.ID, "err", err)
+		}
+		cancel()
+	}
+	for range admitAttempts {
+		now := c.View().NodeByID(n.ID)
+		next := *now
+		if now.Voter {
+			next.Unseated = c.View().Version()
+		}
+		next.Voter, next.State = false, d.State
+		result, err := c.commit(ctx, c.command(catalog.Op{Node: &next, IfVersion: &now.Version}))
+		if err != nil {
+			return out, rpc.Errorf(codeNotLeader, "%v", err)
+		}
+		if len(result.Errors) == 0 {
+			c.log.Info("node removed from the cluster", "peer", n.ID, "name", n.Name, "state", string(d.State), "lost", out.Lost)
+			return out, nil
+		}
+	}
+	return out, rpc.Errorf(rpc.CodeUnavailable, "the node was changed at the same time; try again")
+}
+
+// hasSuccessor reports whether another node took the name of one that has left.
+func (c *Cluster) hasSuccessor(n *catalog.Node) bool {
+	for other := range c.View().Nodes() {
+		if other.Name == n.Name && other.Version > n.Version {
+			return true
+		}
+	}
+	return false
+}
+
+func losesEvents(lost, remedy string) string {
+	return lost + "; " + remedy + ", or use --force to lose them"
+}
+
+// removeVoter removes a node from the consensus group, if it belongs to it.
+func (c *Cluster) removeVoter(ctx context.Context, group *consensus.Consensus, n *catalog.Node) error {
+	member, onlyVoter := false, true
+	for _, s := range group.Servers() {
+		if s.ID == n.ID {
+			member = true
+		} else if s.Voter {
+			onlyVoter = false
+		}
+	}
+	if !member {
+		return nil
+	}
+	if onlyVoter {
+		if err := c.awaitSecondVoter(ctx, group, n); err != nil {
+			return err
+		}
+	}
+	var err error
+	if n.ID != c.opts.NodeID {
+		err = group.RemoveServer(ctx, n.ID)
+	} else if err = group.CheckRemoval(ctx, n.ID); err == nil {
+		// The next leader removes this node.
+		if err = group.TransferLeadership(ctx); err == nil || errors.Is(err, consensus.ErrNotLeader) {
+			err = errors.New("leadership was transferred")
+		}
+	}
+	var few *consensus.SilentVotersError
+	switch {
+	case errors.As(err, &few):
+		silent := strings.Join(c.namesOf(few.Silent), " and ")
+		return rpc.Errorf(codeQuorum, "without %s, the cluster would have %s and could not elect a leader, because %s doesn't respond; start it again, or remove it first if it is permanently lost",
+			n.Name, text.Count(few.Voters, "voter", "voters"), silent)
+	case err != nil:
+		return rpc.Errorf(codeNotLeader, "%v", err)
+	}
+	return nil
+}
+
+// awaitSecondVoter waits until there is a second voter that can become the leader when the only one
+// leaves. The duty that chooses voters adds one, because the leaving node doesn't count as a
+// candidate until the departure has ended.
+func (c *Cluster) awaitSecondVoter(ctx context.Context, group *consensus.Consensus, leaving *catalog.Node) error {
+	c.replaced.Store(&leaving.ID)
+	for {
+		for _, s := range group.Servers() {
+			if s.Voter && s.ID != leaving.ID {
+				return nil
+			}
+		}
+		if loop.Sleep(ctx, retryFirst) != nil {
+			return rpc.Errorf(rpc.CodeUnavailable, "no other node could replace it as a voter yet; see the log of %s", leaving.Name)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/replication"
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+// Open starts this node's part of the cluster: keys, listeners and the data on disk. It returns
+// once the node serves its last known catalog, without waiting for other nodes. A cluster of
+// one is then writable; any other node is once it has found the leader. Only a node that joins
+// for the first time has no catalog yet: wait for [Cluster.Joined].
+//
+// The caller supervises [Cluster.Services]. Errors: a *[Refusal] with the remedy, and errors of
+// the listeners, the disk and keys.
+func Open(opts Options) (_ *Cluster, err error) {
+	if opts.Logger == nil {
+		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+	c := &Cluster{
+		opts: opts, log: opts.Logger.With("component", "cluster"), started: time.Now(),
+		admitted: make(chan struct{}), failed: make(chan error, 1), replacedBy: make(chan error, 1),
+		woken: make(chan struct{}, 1), renewNow: make(chan struct{}, 1), joinAgain: make(chan struct{}, 1),
+		deltas: replication.NewLog(0, 0),
+	}
+	c.raft.c = c
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, c.Close(context.Background()))
+		}
+	}()
+
+	if err := os.MkdirAll(opts.Dir, 0o700); err != nil {
+		return nil, err
+	}
+	if exists(filepath.Join(opts.Dir, restoringFileName)) {
+		return nil, &Refusal{fmt.Sprintf("restoring a backup into %s was interrupted; run `tallygate restore` again before you start the node", opts.Dir)}
+	}
+	kind, err := c.openKeys()
+	if err != nil {
+		return nil, err
+	}
+	c.sealer = keys.NewSealer(c.ring)
+	if kind == firstNode && c.ring.Certificate() == nil {
+		if err := c.beginCreation(); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.openCatalog(); err != nil {
+		return nil, err
+	}
+	if c.creating() {
+		if len(opts.Join) > 0 {
+			return nil, &Refusal{fmt.Sprintf("the first start in %s began to create a new cluster, and didn't finish. To finish it, start once without --join. To join another cluster, start with an empty --data-dir and a copy of a member's %s", opts.Dir, keyFileName)}
+		}
+		kind = firstNode
+	}
+	if err := c.openNetwork(); err != nil {
+		return nil, err
+	}
+	if err := c.openDuties(); err != nil {
+		return nil, err
+	}
+	if err := consensus.FinishRemoval(opts.Dir); err != nil {
+		return nil, err
+	}
+	hasLog := consensus.Exists(opts.Dir)
+	if kind == firstNode && !hasLog && c.Known() {
+		kind = restart // it has lost files; a new log would replace its catalog by an empty one
+	}
+	if kind == firstNode || kind == restart && hasLog {
+		if err := c.raft.reopen(); err != nil {
+			return nil, err
+		}
+	}
+	if kind == firstNode || c.Alone() {
+		if err := c.initSingleNode(); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.endCreation(); err != nil {
+		return nil, err
+	}
+	if c.Known() {
+		c.updateCommonFormat()
+	}
+	return c, nil
+}
+
+// openCatalog opens the catalog on disk.
+func (c *Cluster) openCatalog() (err error) {
+	clusterID := c.ring.Key().ClusterID
+	c.peers = openPeers(c.opts.Dir)
+	c.replica, err = replication.Open(replication.Options{
+		Dir: c.opts.Dir, ClusterID: clusterID, Log: c.deltas, OnCommit: c.viewChanged,
+		NodeID: c.opts.NodeID, Sign: c.ring.Sign, Gossip: broadcasts{c}, Fetch: fetcher{c},
+		Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+	})
+	if err != nil {
+		return err
+	}
+	c.onClose(c.replica.Close)
+	return nil
+}
+
+// openNetwork opens the two ports. It doesn't contact other nodes.
+func (c *Cluster) openNetwork() (err error) {
+	if c.host, err = advertised(c.opts.Advertise, c.opts.GossipListen); err != nil {
+		return err
+	}
+	if c.listener, err = net.Listen("tcp", c.opts.ClusterListen); err != nil {
+		return fmt.Errorf("--cluster-listen %s: %w", c.opts.ClusterListen, err)
+	}
+	c.onClose(c.listener.Close)
+	c.address = withPort(netip.AddrPortFrom(c.host, 0), portOf(c.listener.Addr()))
+	c.client = rpc.NewClient(rpc.ClientOptions{
+		Keyring: c.ring, Allowed: c.allowed, Resolve: c.resolve, Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+	})
+	c.onClose(c.client.Close)
+	c.mux = rpc.NewMux(rpc.MuxOptions{
+		Keyring: c.ring, Allowed: c.allowed, Votes: c.checkVote, Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+	})
+	c.onClose(c.mux.Close)
+	if err := c.newGossip(); err != nil {
+		return err
+	}
+	c.onClose(c.gossip.Close)
+	c.registerHandlers()
+	c.work.Go(func() {
+		if err := c.mux.Serve(c.ctx, c.listener); err != nil && c.ctx.Err() == nil {
+			c.log.Error("the cluster listener is closed", "err", err)
+		}
+	})
+	return nil
+}

@@ -1,0 +1,96 @@
+package cluster
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/tallygate/tallygate/cluster/membership"
+)
+
+// peer is the last known address of a member.
+type peer struct {
+	ID      string `json:"id"`
+	Name    string `json:"name"`
+	Region  string `json:"region"`
+	Gossip  string `json:"gossip"`  // HOST:PORT
+	Cluster string `json:"cluster"` // HOST:PORT
+}
+
+// peers are the last known addresses of the members. They are stored on disk, so that the node
+// finds the cluster after a restart without --join.
+type peers struct {
+	path string
+
+	mu   sync.Mutex // guards the fields below
+	list []peer     // by id
+}
+
+// openPeers reads the file. An unreadable file is ignored, because --join and gossip provide the
+// addresses again.
+func openPeers(dir string) *peers {
+	p := &peers{path: filepath.Join(dir, "peers.json")}
+	if data, err := os.ReadFile(p.path); err == nil {
+		json.Unmarshal(data, &p.list) //nolint:errcheck // unreadable: see above
+	}
+	return p
+}
+
+// learn stores the addresses of current members. It keeps those of absent nodes while they are
+// members in the catalog.
+func (p *peers) learn(members []membership.Member, belongs func(id string) bool) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	known := make(map[string]peer)
+	for _, one := range p.list {
+		if belongs(one.ID) {
+			known[one.ID] = one
+		}
+	}
+	for _, m := range members {
+		if m.Self || !m.State.Present() || !belongs(m.ID) || !m.Address.IsValid() {
+			continue
+		}
+		known[m.ID] = peer{
+			ID: m.ID, Name: m.Name, Region: m.Region,
+			Gossip: m.Address.String(), Cluster: withPort(m.Address, m.ClusterPort),
+		}
+	}
+	list := slices.SortedFunc(maps.Values(known), func(a, b peer) int { return cmp.Compare(a.ID, b.ID) })
+	if slices.Equal(list, p.list) {
+		return nil
+	}
+	p.list = list
+	return p.write()
+}
+
+// write replaces the file. It isn't synced, because the node can do without it.
+func (p *peers) write() error {
+	data, err := json.MarshalIndent(p.list, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(p.path+".new", data, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(p.path+".new", p.path)
+}
+
+func (p *peers) all() []peer {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.list)
+}
+
+func (p *peers) address(id string) string {
+	for _, one := range p.all() {
+		if one.ID == id {
+			return one.Cluster
+		}
+	}
+	return ""
+}

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"context"
+	"encoding/hex"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/rpc"
+)
+
+// Report is a node's own data.
+type Report struct {
+	Time           time.Time `json:"time"` // according to its clock
+	Started        time.Time `json:"started"`
+	Votes          bool      `json:"votes"` // runs raft
+	Term           uint64    `json:"term"`
+	AppliedIndex   uint64    `json:"applied_index"` // zero on nodes that do not vote
+	CommitIndex    uint64    `json:"commit_index"`
+	CatalogVersion uint64    `json:"catalog_version"`
+	Digest         string    `json:"digest"`             // of the catalog, hex
+	Behind         uint64    `json:"behind"`             // how many announced versions it is missing
+	Diverged       bool      `json:"diverged,omitempty"` // whether its raft state has differed from the served catalog since the start
+	Leader         string    `json:"leader"`             // ID of the leader known to it, or empty
+
+	// LeaderContact is the time of a voter's last contact with the leader.
+	LeaderContact *time.Time `json:"leader_contact,omitempty"`
+
+	CertificateExpires time.Time `json:"certificate_expires"`
+	ClockOffset        float64   `json:"clock_offset_ms"` // compared with the node that asked; accurate to half the round-trip time
+
+	Vitals Vitals `json:"vitals"`
+
+	// Peers are the last known addresses of the other members, for nodes that were off.
+	Peers []peer `json:"-" cbor:"peers,omitempty"`
+}
+
+const (
+	reportTimeout = time.Second // for one member
+	reportsAtOnce = 32
+)
+
+// Report returns this node's own data.
+func (c *Cluster) Report() Report {
+	view := c.View()
+	r := Report{
+		Time: c.now(), Started: c.started, CatalogVersion: view.Version(), Digest: hexDigest(view),
+		Behind: c.replica.Behind(), Leader: c.Leader(), Diverged: c.diverged.Load(), Peers: c.peers.all(),
+	}
+	if group := c.raft.group(); group != nil {
+		s := group.Status()
+		r.Votes, r.Term, r.AppliedIndex, r.CommitIndex = true, s.Term, s.AppliedIndex, s.CommitIndex
+		if at := group.LastContact(); !at.IsZero() {
+			r.LeaderContact = &at
+		}
+	} else {
+		_, r.Term, _ = c.leader.now()
+	}
+	if cert := c.ring.Certificate(); cert != nil {
+		r.CertificateExpires = cert.NotAfter
+	}
+	if c.opts.Vitals != nil {
+		r.Vitals = c.opts.Vitals()
+	}
+	return r
+}
+
+func hexDigest(view *catalog.View) string {
+	digest := view.Digest()
+	return hex.EncodeToString(digest[:])
+}
+
+// ask requests a member's report and measures the round trip.
+func (c *Cluster) ask(ctx context.Context, m *Member) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	begun := c.now()
+	var r Report
+	if err := c.client.Call(ctx, rpc.Peer{ID: m.ID}, pathReport, nil, &r); err != nil {
+		return
+	}
+	now := c.now()
+	took := now.Sub(begun)
+	// The report was probably created half way through the round trip.
+	r.ClockOffset = milliseconds(r.Time.Sub(begun.Add(took / 2)))
+	m.Report, m.LastContact = &r, &now
+	m.CatalogVersion = max(m.CatalogVersion, r.CatalogVersion)
+	if m.RoundTrip == 0 {
+		m.RoundTrip = milliseconds(took)
+	}
+}
+
+func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -1,0 +1,188 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+)
+
+// RestoreOptions describe a backup and the node on which it is restored.
+type RestoreOptions struct {
+	Dir        string // data directory of the node
+	NodeID     string
+	Backup     io.Reader
+	Passphrase string
+	Replace    bool         // move the catalog and keys in Dir to replaced-TIME there; otherwise they are an error
+	OldKeyFile string       // of the original cluster, for a backup without a passphrase; may be empty
+	Logger     *slog.Logger // nil: discarded
+
+	// Attachments restores the backup's attachments. If it is nil, they are ignored. After an
+	// error, the restore is incomplete and can be repeated.
+	Attachments func(map[string][]byte) error
+}
+
+// Restored is the result of a restore.
+type Restored struct {
+	backup.Header
+	Lost []string // secrets that can't be decrypted, with the consequence and the remedy
+}
+
+// restoringFileName is the name of a file that exists during a restore. A node that is started
+// after an interrupted restore would otherwise create an empty cluster.
+const restoringFileName = "restoring"
+
+// replacedPrefix begins the names of the directories with what restores replaced.
+const replacedPrefix = "replaced-"
+
+// restoredFileName is the name of a file with the IDs of the clusters that were restored or replaced, one
+// in a line. The operator's key file may still be that of such a cluster.
+const restoredFileName = "restored"
+
+func restoredFrom(dir string) []string {
+	b, _ := os.ReadFile(filepath.Join(dir, restoredFileName)) // usually missing
+	return strings.Fields(string(b))
+}
+
+// noteRestored adds the cluster of a backup to the file of restoredFrom, and the one that it replaces.
+func noteRestored(dir, clusterID string) error {
+	ids := append(restoredFrom(dir), clusterID)
+	if key, err := keys.ReadKey(filepath.Join(dir, keyFileName)); err == nil {
+		ids = append(ids, key.ClusterID)
+	}
+	slices.Sort(ids)
+	return durable.WriteFile(filepath.Join(dir, restoredFileName), []byte(strings.Join(slices.Compact(ids), "\n")+"\n"))
+}
+
+// catalogFiles are what a data directory has of its cluster.
+var catalogFiles = []string{"raft", "keys", keyFileName, "replica"}
+
+// CheckRestore returns the *[Refusal] that [Restore] would return for a data directory, without changing it.
+func CheckRestore(dir string, replace bool) error {
+	if replace || exists(filepath.Join(dir, restoringFileName)) {
+		return nil
+	}
+	for _, name := range catalogFiles {
+		if exists(filepath.Join(dir, name)) {
+			return &Refusal{fmt.Sprintf("%s already contains the data of a node (%s); to keep its events and replace its catalog, add --replace, otherwise restore into an empty --data-dir", dir, name)}
+		}
+	}
+	return nil
+}
+
+// Restore creates a new cluster from a backup in a data directory. The node must not run, and is
+// then started normally. An interrupted restore can be repeated. Errors: a *[Refusal] if the
+// directory contains a catalog and Replace is not set, and those of the backup.
+func Restore(o RestoreOptions) (*Restored, error) {
+	restoring := filepath.Join(o.Dir, restoringFileName)
+	// While the former files are moved, the marker contains where to. What is there later belongs to the
+	// interrupted restore.
+	aside, err := os.ReadFile(restoring)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if err := CheckRestore(o.Dir, o.Replace); err != nil {
+		return nil, err
+	}
+
+	again := err == nil && len(aside) == 0
+	var replaced []string
+	for _, name := range catalogFiles {
+		if again {
+			if err := os.RemoveAll(filepath.Join(o.Dir, name)); err != nil {
+				return nil, err
+			}
+		}
+		if exists(filepath.Join(o.Dir, name)) {
+			replaced = append(replaced, name)
+		}
+	}
+
+	b, err := backup.Read(o.Backup, o.Passphrase)
+	if err != nil {
+		return nil, err
+	}
+	if o.OldKeyFile != "" {
+		key, err := keys.ReadKey(o.OldKeyFile)
+		if err != nil {
+			return nil, err
+		}
+		if err := b.Unlock(key); err != nil {
+			return nil, err
+		}
+	}
+	logger := o.Logger
+	if logger == nil {
+		logger = slog.New(slog.DiscardHandler)
+	}
+	c := &Cluster{opts: Options{Dir: o.Dir, NodeID: o.NodeID, Logger: logger}, log: logger}
+	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := noteRestored(o.Dir, b.ClusterID); err != nil {
+		return nil, err
+	}
+	if len(replaced) > 0 {
+		if len(aside) == 0 {
+			aside = []byte(replacedPrefix + time.Now().UTC().Format("20060102T150405.000Z"))
+		}
+		if err := moveAside(o.Dir, string(aside), replaced); err != nil {
+			return nil, err
+		}
+	}
+	if err := durable.WriteFile(restoring, nil); err != nil {
+		return nil, err
+	}
+	if err := c.newKeys(); err != nil {
+		return nil, err
+	}
+	// With a certificate, the node starts as a member of its new cluster, even if its settings have
+	// --join.
+	if err := c.signSelf(); err != nil {
+		return nil, err
+	}
+	made, err := b.Restore(keys.NewSealer(c.ring))
+	if err != nil {
+		return nil, err
+	}
+	if err := consensus.Begin(o.Dir, o.NodeID, o.NodeID, made.View, logger); err != nil {
+		return nil, err
+	}
+	if o.Attachments != nil {
+		if err := o.Attachments(b.Attachments); err != nil {
+			return nil, err
+		}
+	}
+	if err := durable.Remove(restoring); err != nil {
+		return nil, err
+	}
+	return &Restored{Header: b.Header, Lost: made.Lost}, nil
+}
+
+// moveAside moves files of a data directory to a directory in it. If that is interrupted, the node doesn't
+// start, and the next restore continues.
+func moveAside(dir, aside string, files []string) error {
+	if err := durable.WriteFile(filepath.Join(dir, restoringFileName), []byte(aside)); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(dir, aside), 0o700); err != nil {
+		return err
+	}
+	for _, name := range files {
+		if err := os.Rename(filepath.Join(dir, name), filepath.Join(dir, aside, name)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(durable.SyncDir(filepath.Join(dir, aside)), durable.SyncDir(dir))
+}

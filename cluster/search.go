@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/membership"
+)
+
+// awaitContact explains why an empty node without --join waits. Its key file shows that the cluster exists, so
+// it must not create another one. The members look for it; see searchEmpty.
+func (c *Cluster) awaitContact() {
+	err := fmt.Errorf("the key file %s belongs to an existing cluster, and this node's data directory is empty. It waits for a member that contacts it: "+
+		"set --join to a member to speed this up. If no node has the cluster's data any more, restore a backup, or delete the key file to create a new cluster", c.keyPath())
+	if c.otherKey.Load() {
+		err = fmt.Errorf("the key file %s is outdated: members of the cluster contact this node, but use another key. "+
+			"Replace the file by a copy of the current cluster.key from the data directory of a member, and restart this node", c.keyPath())
+	}
+	if c.joined.setFailed(err) {
+		c.log.Error("waiting for the cluster", "err", err)
+	}
+}
+
+// searchEvery is the interval at which nodes look for empty ones.
+const searchEvery = 2 * time.Second
+
+// searchEmpty contacts the addresses of members that are away. An empty node without --join may run
+// there, which has no other way to find the cluster.
+func (c *Cluster) searchEmpty(ctx context.Context) error {
+	for c.await(ctx, c.missesMembers) && loop.Sleep(ctx, searchEvery) == nil {
+		if !c.Known() || c.leaving.Load() {
+			continue
+		}
+		for _, at := range c.vacant(ctx) {
+			if err := c.gossip.Contact(ctx, at); err == nil {
+				c.log.Debug("contacted a node at the address of one that is away", "address", at)
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// missesMembers reports whether any member doesn't respond.
+func (c *Cluster) missesMembers() bool {
+	return len(c.unresponsive(func(*catalog.Node) bool { return true })) > 0
+}
+
+// vacant returns the addresses at which members that are away may run: their last known ones, and those
+// in --join that no running member has.
+func (c *Cluster) vacant(ctx context.Context) []netip.AddrPort {
+	if !c.missesMembers() {
+		return nil
+	}
+	var list []netip.AddrPort
+	for _, seed := range c.opts.Join {
+		addresses, _ := membership.Resolve(ctx, seed) // unknown hosts are skipped
+		list = append(list, addresses...)
+	}
+	for _, p := range c.peers.all() {
+		if at, err := netip.ParseAddrPort(p.Gossip); err == nil {
+			list = append(list, at)
+		}
+	}
+	taken := make(map[netip.AddrPort]bool)
+	for _, m := range c.gossip.Members() {
+		if m.State.Present() {
+			taken[m.Address] = true
+		}
+	}
+	return slices.DeleteFunc(list, func(at netip.AddrPort) bool {
+		again := taken[at]
+		taken[at] = true
+		return again || c.isSelf(at)
+	})
+}
