@@ -36,14 +36,17 @@ func (a actor) Serve(ctx context.Context) error { return a.serve(ctx) }
 // Duty is a task that only the leader runs. See [consensus.Duty].
 type Duty = consensus.Duty
 
+// openDuties lists the leader's duties. They run with raft, and not under the caller's supervisor: see
+// [consensus.Consensus.RunDuties].
 func (c *Cluster) openDuties() error {
 	manager, err := c.newManager()
 	if err != nil {
 		return err
 	}
+
 	c.duties = append([]Duty{
 		manager.Duty(),
-		{Name: "data-keys", Run: c.dataKeys},
+		{Name: "data-keys", Run: c.maintainDataKeys},
 		{Name: "key-rotation", Run: c.driveRotation},
 	}, c.opts.Duties...)
 	return c.newMetrics()
@@ -64,11 +67,13 @@ func (c *Cluster) stuckDuties(now time.Time) error {
 		if since.IsZero() || now.Sub(since) < stuckAfter {
 			continue
 		}
+
 		names = append(names, c.duties[i].Name)
 		if oldest.IsZero() || since.Before(oldest) {
 			oldest = since
 		}
 	}
+
 	if len(names) == 0 {
 		return nil
 	}

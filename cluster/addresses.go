@@ -19,6 +19,7 @@ func advertised(given, listen string) (netip.Addr, error) {
 		}
 		return a.Unmap(), nil
 	}
+
 	host, _, err := net.SplitHostPort(listen)
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("listen address %q: %w", listen, err)
@@ -29,24 +30,34 @@ func advertised(given, listen string) (netip.Addr, error) {
 	if a, err := netip.ParseAddr(host); err == nil && !a.IsUnspecified() {
 		return a.Unmap(), nil
 	}
+	return interfaceAddress()
+}
+
+// interfaceAddress returns the first address of this machine that is neither loopback nor link-local, preferably
+// IPv4, or else 127.0.0.1.
+func interfaceAddress() (netip.Addr, error) {
 	interfaces, err := net.Interfaces()
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("cannot find an address to advertise: %w; set --advertise", err)
 	}
+
 	best := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	for _, i := range interfaces {
 		if i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0 { // it may have an anycast address
 			continue
 		}
+
 		addresses, _ := i.Addrs() // fails if the interface has just disappeared
 		for _, address := range addresses {
 			prefix, err := netip.ParsePrefix(address.String())
 			if err != nil {
 				continue
 			}
-			switch a := prefix.Addr().Unmap(); {
-			case a.IsLoopback() || a.IsLinkLocalUnicast():
-			case best.IsLoopback(), best.Is6() && a.Is4():
+
+			a := prefix.Addr().Unmap()
+			usable := !a.IsLoopback() && !a.IsLinkLocalUnicast()
+			better := best.IsLoopback() || best.Is6() && a.Is4()
+			if usable && better {
 				best = a
 			}
 		}
@@ -56,15 +67,11 @@ func advertised(given, listen string) (netip.Addr, error) {
 
 // isSelf reports whether an address belongs to one of this node's two ports.
 func (c *Cluster) isSelf(at netip.AddrPort) bool {
-	for _, port := range []struct {
-		listen string
-		number uint16
-	}{{c.opts.GossipListen, c.gossip.Address().Port()}, {c.opts.ClusterListen, portOf(c.listener.Addr())}} {
-		if at.Port() == port.number && (at.Addr() == c.host || listensOn(port.listen, at.Addr())) {
-			return true
-		}
+	reaches := func(listen string, port uint16) bool {
+		return at.Port() == port && (at.Addr() == c.host || listensOn(listen, at.Addr()))
 	}
-	return false
+	return reaches(c.opts.GossipListen, c.gossip.Address().Port()) ||
+		reaches(c.opts.ClusterListen, portOf(c.listener.Addr()))
 }
 
 // listensOn reports whether a listener on this machine with the listen address HOST:PORT accepts
@@ -80,16 +87,25 @@ func listensOn(listen string, a netip.Addr) bool {
 	if bound, err := netip.ParseAddr(host); err == nil && !bound.IsUnspecified() {
 		return bound.Unmap() == a
 	}
+
+	// It listens on all addresses of this machine.
+	if a.IsLoopback() {
+		return true
+	}
 	interfaces, err := net.InterfaceAddrs()
-	return a.IsLoopback() || err == nil && slices.ContainsFunc(interfaces, func(i net.Addr) bool {
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(interfaces, func(i net.Addr) bool {
 		prefix, err := netip.ParsePrefix(i.String())
 		return err == nil && prefix.Addr().Unmap() == a
 	})
 }
 
-// local returns the address at which this node itself reaches one of its listeners.
-func local(l net.Addr) string {
-	if a := l.(*net.TCPAddr).AddrPort(); !a.Addr().IsUnspecified() {
+// localAddress returns the address at which this node itself reaches one of its listeners.
+func localAddress(l net.Addr) string {
+	a := l.(*net.TCPAddr).AddrPort()
+	if !a.Addr().IsUnspecified() {
 		return a.String()
 	}
 	return fmt.Sprintf("127.0.0.1:%d", portOf(l))

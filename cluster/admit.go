@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -15,6 +16,15 @@ import (
 // admitAttempts limits how often an admission is decided again because of concurrent changes.
 const admitAttempts = 5
 
+// admissions is the leader's state for admitting nodes. Admissions run concurrently: each is a conditional
+// change of the catalog, so raft orders them.
+type admissions struct {
+	// format is held for reading by each admission, and for writing while the catalog's format is raised.
+	// Otherwise, the leader could find that all members read a newer format, admit B of the previous
+	// release, and then switch to a format that B can't read.
+	format sync.RWMutex
+}
+
 // handleJoin handles the request of a node that has proven to have the cluster key. The leader
 // admits it; other members forward the request to the leader.
 func (c *Cluster) handleJoin(ctx context.Context, in rpc.JoinRequest) (rpc.JoinAnswer, error) {
@@ -23,16 +33,20 @@ func (c *Cluster) handleJoin(ctx context.Context, in rpc.JoinRequest) (rpc.JoinA
 			"this is cluster %s, but the node belongs to cluster %s; set --join to a member of its own cluster, or start it with an empty --data-dir",
 			c.ring.Key().ClusterID, in.ClusterID)
 	}
+
 	offset := in.Clock.Sub(c.now()) // measured here, because forwarding the request takes time
-	offset = distance(offset, c.clocks(ctx))
+	offset = distanceFromMedian(offset, c.clockOffsets(ctx))
+
 	if c.Leader() == "" {
-		if node := c.returning(in); node != nil {
+		node := c.returningMember(in)
+		if node != nil {
 			c.contactReturning(in)
 			if out, ok := c.certifyStranded(in, node); ok {
 				return out, nil
 			}
 		}
 	}
+
 	var out rpc.JoinAnswer
 	err := c.askLeader(ctx, func() (err error) {
 		out, err = c.admit(ctx, in, offset)
@@ -46,34 +60,48 @@ func (c *Cluster) handleJoin(ctx context.Context, in rpc.JoinRequest) (rpc.JoinA
 	return out, err
 }
 
-// returning returns the member that a request is from, or nil if it is from another node.
-func (c *Cluster) returning(in rpc.JoinRequest) *catalog.Node {
+// returningMember returns the member that a request is from, or nil if it is from another node.
+func (c *Cluster) returningMember(in rpc.JoinRequest) *catalog.Node {
 	node := c.View().NodeByID(in.NodeID)
+	if node == nil || node.State != catalog.NodeMember {
+		return nil
+	}
+
 	key, err := keys.RequestKey(in.CSR)
-	if err != nil || node == nil || node.State != catalog.NodeMember || !key.Equal(ed25519.PublicKey(node.PublicKey)) {
+	if err != nil || !key.Equal(ed25519.PublicKey(node.PublicKey)) {
 		return nil
 	}
 	return node
 }
 
-// certifyStranded issues a certificate without a leader. A voter that has missed a forced rotation has the new key from
-// its operator, but a certificate of the old authority, and its vote may be needed to elect one.
+// certifyStranded issues a certificate without a leader, and reports whether it did.
+//
+// Voter B is off during a forced rotation, and its operator gives it the new key. Voter C fails. A needs B's
+// vote to become the leader, but rejects B's certificate, which is from the old authority.
 func (c *Cluster) certifyStranded(in rpc.JoinRequest, node *catalog.Node) (rpc.JoinAnswer, bool) {
 	key := c.ring.Key()
 	if !in.Stranded || !node.Voter || in.KeyGeneration != key.Newest() {
 		return rpc.JoinAnswer{}, false
 	}
+
 	cert, err := c.certify(node, in.CSR) // only voters can
-	return rpc.JoinAnswer{ClusterID: key.ClusterID, Certificate: cert, Authorities: c.ring.Authorities(), OnlyCertificate: true}, err == nil
+	answer := rpc.JoinAnswer{
+		ClusterID:       key.ClusterID,
+		Certificate:     cert,
+		Authorities:     c.ring.Authorities(),
+		OnlyCertificate: true,
+	}
+	return answer, err == nil
 }
 
 // contactReturning contacts the gossip of a member that asks to be admitted while there is no leader
 // to do it. After a restart of all nodes at new addresses, this is how voters find each
 // other, and only then can they elect one.
 func (c *Cluster) contactReturning(in rpc.JoinRequest) {
-	if m, ok := c.gossip.Member(in.NodeID); ok && m.State.Present() {
+	if c.isRunning(in.NodeID) {
 		return
 	}
+
 	c.work.Go(func() {
 		if _, err := c.gossip.Join(c.ctx, []string{in.GossipAddress}); err != nil && c.ctx.Err() == nil {
 			c.log.Debug("cannot reach the gossip port of a returning member", "peer", in.NodeID, "err", err)
@@ -103,6 +131,7 @@ func (c *Cluster) admit(ctx context.Context, in rpc.JoinRequest, offset time.Dur
 	if err != nil {
 		return rpc.JoinAnswer{}, rpc.Errorf(rpc.CodeBadRequest, "%v", err)
 	}
+
 	if err := c.checkCompatible(in, offset); err != nil {
 		c.log.Info("join refused", "peer", in.NodeID, "reason", err)
 		return rpc.JoinAnswer{}, err
@@ -115,39 +144,50 @@ func (c *Cluster) admit(ctx context.Context, in rpc.JoinRequest, offset time.Dur
 		c.log.Debug("a new node waits", "peer", in.NodeID, "reason", err)
 		return rpc.JoinAnswer{}, err
 	}
+
 	// Not earlier, because the steps above may take long.
-	c.admitting.RLock()
-	defer c.admitting.RUnlock()
+	c.admissions.format.RLock()
+	defer c.admissions.format.RUnlock()
 	if err := c.checkFormat(in); err != nil {
 		return rpc.JoinAnswer{}, err
 	}
-	var version uint64
-	for range admitAttempts {
-		view := c.View()
-		node, refused := decideAdmission(view, in, key, c.present)
-		if refused != nil {
-			c.log.Info("join refused", "peer", in.NodeID, "reason", refused.Message)
-			return rpc.JoinAnswer{}, refused
-		}
-		if node == nil { // the catalog is already correct
-			version = view.Version()
-			break
-		}
-		result, err := c.commit(ctx, c.command(catalog.Op{Node: node, IfVersion: versionOf(view.NodeByID(node.ID))}))
-		if err != nil {
-			return rpc.JoinAnswer{}, rpc.Errorf(codeNotLeader, "%v", err)
-		}
-		if len(result.Errors) == 0 {
-			version = result.Version
-			c.log.Info("node admitted", "peer", in.NodeID, "name", in.Name, "region", in.Region, "version", in.Version)
-			break
-		}
-		// The node was changed concurrently, or the view is outdated: decide again.
+
+	version, err := c.commitAdmission(ctx, in, key)
+	if err != nil {
+		return rpc.JoinAnswer{}, err
 	}
 	if version == 0 {
 		return rpc.JoinAnswer{}, rpc.Errorf(rpc.CodeUnavailable, "too many nodes are joining or leaving at once; the node keeps trying")
 	}
-	return c.admissionAnswer(in, key, version)
+	return c.admissionAnswer(in, version)
+}
+
+// commitAdmission writes a node's record, and returns a version of the catalog that has it. The version is zero
+// if every attempt conflicted with another change.
+func (c *Cluster) commitAdmission(ctx context.Context, in rpc.JoinRequest, key ed25519.PublicKey) (uint64, error) {
+	for range admitAttempts {
+		view := c.View()
+		node, refused := decideAdmission(view, in, key, c.isRunning)
+		if refused != nil {
+			c.log.Info("join refused", "peer", in.NodeID, "reason", refused.Message)
+			return 0, refused
+		}
+		if node == nil { // the catalog is already correct
+			return view.Version(), nil
+		}
+
+		op := catalog.Op{Node: node, IfVersion: versionOf(view.NodeByID(node.ID))}
+		result, err := c.commit(ctx, c.command(op))
+		if err != nil {
+			return 0, rpc.Errorf(codeNotLeader, "%v", err)
+		}
+		if len(result.Errors) == 0 {
+			c.log.Info("node admitted", "peer", in.NodeID, "name", in.Name, "region", in.Region, "version", in.Version)
+			return result.Version, nil
+		}
+		// The node was changed concurrently, or the view is outdated: decide again.
+	}
+	return 0, nil
 }
 
 // copyTimeout is how long a node may take to confirm that it still runs at its previous
@@ -161,12 +201,14 @@ func (c *Cluster) checkCopy(ctx context.Context, in rpc.JoinRequest) error {
 	if in.Started.IsZero() {
 		return nil
 	}
+
 	at, started := c.address, c.started
 	if in.NodeID != c.opts.NodeID {
 		at = c.peers.address(in.NodeID)
 		if at == "" || at == in.ClusterAddress {
 			return nil
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 		defer cancel()
 		var r Report
@@ -175,6 +217,7 @@ func (c *Cluster) checkCopy(ctx context.Context, in rpc.JoinRequest) error {
 		}
 		started = r.Started
 	}
+
 	if started.Equal(in.Started) {
 		return nil // one node with two addresses
 	}
@@ -190,24 +233,34 @@ func (c *Cluster) checkCompatible(in rpc.JoinRequest, offset time.Duration) erro
 	if err := c.checkFormat(in); err != nil {
 		return err
 	}
-	if offset.Abs() > maxClockOff {
-		if known := c.View().NodeByID(in.NodeID); known != nil && known.State != catalog.NodeRemoved {
-			c.log.Error("the clock of a node differs from the other members' clocks; correct it", "peer", in.NodeID, "name", known.Name, "offset", offset)
-			return nil
-		}
-		side := "ahead of"
-		if offset < 0 {
-			side = "behind"
-		}
-		return rpc.Errorf(rpc.CodeClockOff,
-			"the node's clock is %v %s the cluster's, and the limit is %v; correct it, and keep it synchronized with chrony or systemd-timesyncd",
-			offset.Abs().Round(time.Millisecond), side, maxClockOff)
-	}
-	return nil
+	return c.checkClock(in, offset)
 }
 
+// checkClock rejects a new node whose clock is too far off. For a known one, it only logs that; see maxClockOff.
+func (c *Cluster) checkClock(in rpc.JoinRequest, offset time.Duration) error {
+	if offset.Abs() <= maxClockOff {
+		return nil
+	}
+
+	known := c.View().NodeByID(in.NodeID)
+	if known != nil && known.State != catalog.NodeRemoved {
+		c.log.Error("the clock of a node differs from the other members' clocks; correct it", "peer", in.NodeID, "name", known.Name, "offset", offset)
+		return nil
+	}
+
+	side := "ahead of"
+	if offset < 0 {
+		side = "behind"
+	}
+	return rpc.Errorf(rpc.CodeClockOff,
+		"the node's clock is %v %s the cluster's, and the limit is %v; correct it, and keep it synchronized with chrony or systemd-timesyncd",
+		offset.Abs().Round(time.Millisecond), side, maxClockOff)
+}
+
+// checkFormat rejects a node that can't read the format in which the catalog is written.
 func (c *Cluster) checkFormat(in rpc.JoinRequest) error {
-	if written := c.View().Format(); in.Formats.Min > written || in.Formats.Max < written {
+	written := c.View().Format()
+	if in.Formats.Min > written || in.Formats.Max < written {
 		return rpc.Errorf(rpc.CodeVersion,
 			"the node (%s) reads catalog formats %d to %d, but this cluster (%s) writes format %d; run the same version as the other members",
 			in.Version, in.Formats.Min, in.Formats.Max, c.opts.Version, written)
@@ -228,6 +281,7 @@ func decideAdmission(view *catalog.View, in rpc.JoinRequest, key ed25519.PublicK
 	if known != nil && known.State == catalog.NodeRemoved { // before the name, which may belong to its successor
 		return nil, rpc.Errorf(rpc.CodeRemoved, "%s", removedReason(in.NodeID))
 	}
+
 	other := view.NodeByName(in.Name)
 	if isReplaced(in, known, other) {
 		return decideReplaced(in, key, known, other)
@@ -239,7 +293,14 @@ func decideAdmission(view *catalog.View, in rpc.JoinRequest, key ed25519.PublicK
 		}
 		return nil, rpc.Errorf(rpc.CodeNameTaken, "the name %q belongs to another node (%s, region %s); %s", in.Name, other.ID, other.Region, remedy)
 	}
-	node := &catalog.Node{ID: in.NodeID, Name: in.Name, Region: in.Region, State: catalog.NodeMember, PublicKey: key}
+
+	node := &catalog.Node{
+		ID:        in.NodeID,
+		Name:      in.Name,
+		Region:    in.Region,
+		State:     catalog.NodeMember,
+		PublicKey: key,
+	}
 	if known == nil {
 		return node, nil
 	}
@@ -247,46 +308,75 @@ func decideAdmission(view *catalog.View, in rpc.JoinRequest, key ed25519.PublicK
 		return nil, rpc.Errorf(rpc.CodeOtherKey,
 			"the private key of node %s has changed; restore its complete data directory, or start with an empty one", in.NodeID)
 	}
+
 	node.Voter, node.Unseated, node.Meta = known.Voter, known.Unseated, known.Meta
-	if known.Name == node.Name && known.Region == node.Region && known.State == node.State {
+	if sameListing(known, node) {
 		return nil, nil
 	}
 	return node, nil
 }
 
+// sameListing reports whether two records of a node have the same name, region and state.
+func sameListing(a, b *catalog.Node) bool {
+	return a.Name == b.Name && a.Region == b.Region && a.State == b.State
+}
+
 // admissionAnswer returns the response to an admitted node.
-func (c *Cluster) admissionAnswer(in rpc.JoinRequest, key ed25519.PublicKey, version uint64) (rpc.JoinAnswer, error) {
+func (c *Cluster) admissionAnswer(in rpc.JoinRequest, version uint64) (rpc.JoinAnswer, error) {
 	view := c.View()
 	node := view.NodeByID(in.NodeID)
 	if node == nil {
 		return rpc.JoinAnswer{}, rpc.Errorf(rpc.CodeUnavailable, "the node was admitted but is not visible to the cluster yet; it keeps trying")
 	}
+
 	cert, err := c.certify(node, in.CSR)
 	if err != nil {
 		return rpc.JoinAnswer{}, err
 	}
 	out := rpc.JoinAnswer{
-		ClusterID: c.ring.Key().ClusterID, Certificate: cert, Authorities: c.ring.Authorities(),
-		CatalogVersion: version, Clock: time.Now(), Formats: rpc.Formats{Min: 1, Max: view.Format()},
+		ClusterID:      c.ring.Key().ClusterID,
+		Certificate:    cert,
+		Authorities:    c.ring.Authorities(),
+		CatalogVersion: version,
+		Clock:          time.Now(),
+		Formats:        rpc.Formats{Min: 1, Max: view.Format()},
 	}
-	if successor := view.NodeByName(in.Name); isReplaced(in, node, successor) {
+
+	successor := view.NodeByName(in.Name)
+	if isReplaced(in, node, successor) {
 		out.Replaced, out.Name = replacedReason(node, successor), node.Name
 	}
-	if present := c.ring.Key(); in.KeyGeneration < present.Newest() {
+
+	current := c.ring.Key()
+	if in.KeyGeneration < current.Newest() {
 		// The node has proven to know an older generation of the key, so it can decrypt the new one
 		// with that.
-		if old, err := present.Using(in.KeyGeneration); err == nil {
-			out.SealedKey = old.SealNext(present)
+		if old, err := current.Using(in.KeyGeneration); err == nil {
+			out.SealedKey = old.SealNext(current)
 		}
 	}
+
+	out.Members = c.membersToContact(view, in.NodeID)
+	return out, nil
+}
+
+// membersToContact returns the running members whose gossip an admitted node joins.
+func (c *Cluster) membersToContact(view *catalog.View, admittedID string) (list []rpc.JoinMember) {
 	for _, m := range c.gossip.Members() {
-		if n := view.NodeByID(m.ID); m.ID == in.NodeID || !m.State.Present() || n == nil || n.State != catalog.NodeMember {
+		n := view.NodeByID(m.ID)
+		isMember := n != nil && n.State == catalog.NodeMember
+		if m.ID == admittedID || !m.State.Present() || !isMember {
 			continue
 		}
-		out.Members = append(out.Members, rpc.JoinMember{
-			ID: m.ID, Name: m.Name, Region: m.Region, Voter: c.votes(m.ID),
-			GossipAddress: m.Address.String(), ClusterAddress: withPort(m.Address, m.ClusterPort),
+
+		list = append(list, rpc.JoinMember{
+			ID:             m.ID,
+			Name:           m.Name,
+			Region:         m.Region,
+			Voter:          c.votes(m.ID),
+			GossipAddress:  m.Address.String(),
+			ClusterAddress: withPort(m.Address, m.ClusterPort),
 		})
 	}
-	return out, nil
+	return list
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
+// nextAuthority is a certificate authority on its way to a voter.
 type nextAuthority struct {
 	Sealed []byte `json:"sealed"` // encrypted with the current key
 }
@@ -20,6 +21,7 @@ func (c *Cluster) sendAuthority(ctx context.Context, a *keys.Authority) error {
 	if err := c.ring.SetAuthority(a); err != nil {
 		return err
 	}
+
 	sealed := a.Seal(c.ring.Key())
 	for _, m := range c.nearest() {
 		if !c.votes(m.ID) {
@@ -36,16 +38,19 @@ func (c *Cluster) sendAuthority(ctx context.Context, a *keys.Authority) error {
 // node may replace the only voter that has it. The catalog already lists the node as a voter, so a later
 // rotation includes it from the start.
 func (c *Cluster) shareRotation(ctx context.Context, id string) error {
-	c.rotating.Lock()
+	// A rotation that is starting may have skipped the node, so wait until the catalog shows it.
+	c.rotations.starting.Lock()
 	cl := c.View().Cluster()
-	c.rotating.Unlock()
+	c.rotations.starting.Unlock()
 	if cl == nil || cl.Rotation == nil {
 		return nil
 	}
+
 	generation := cl.Rotation.Generation
 	if !c.await(ctx, func() bool { return c.ring.Key().Newest() >= generation }) {
 		return ctx.Err()
 	}
+
 	a := c.ring.AuthorityOf(generation)
 	if a == nil {
 		return nil // both nodes fetch it from another voter
@@ -65,7 +70,8 @@ func (c *Cluster) handleNextAuthority(ctx context.Context, in nextAuthority) (st
 func (c *Cluster) sealedAuthorities() (sealed [][]byte) {
 	key := c.ring.Key()
 	for _, g := range key.Generations {
-		if a := c.ring.AuthorityOf(g.Number); a != nil {
+		a := c.ring.AuthorityOf(g.Number)
+		if a != nil {
 			sealed = append(sealed, a.Seal(key))
 		}
 	}
@@ -91,16 +97,20 @@ func (c *Cluster) completeAuthorities(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// lacksAuthority reports whether this node is a voter without the authority of one of its key's generations.
 func (c *Cluster) lacksAuthority() bool {
-	return c.raft.group() != nil && c.votes(c.opts.NodeID) && len(c.sealedAuthorities()) < len(c.ring.Key().Generations)
+	votes := c.raft.group() != nil && c.votes(c.opts.NodeID)
+	return votes && len(c.sealedAuthorities()) < len(c.ring.Key().Generations)
 }
 
+// fetchAuthorities asks one running voter after the other until this node has all authorities.
 func (c *Cluster) fetchAuthorities(ctx context.Context) error {
 	failed := errors.New("no other voter is running")
 	for _, m := range c.nearest() {
 		if !c.votes(m.ID) {
 			continue
 		}
+
 		callCtx, cancel := context.WithTimeout(ctx, reportTimeout)
 		var sealed [][]byte
 		err := c.client.Call(callCtx, rpc.Peer{ID: m.ID}, pathAuthorities, nil, &sealed)
@@ -108,6 +118,7 @@ func (c *Cluster) fetchAuthorities(ctx context.Context) error {
 		if err == nil {
 			err = c.addAuthorities(sealed)
 		}
+
 		if !c.lacksAuthority() {
 			c.log.Info("received the key of the certificate authority", "peer", m.ID)
 			return nil

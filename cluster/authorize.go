@@ -27,12 +27,18 @@ var (
 func (c *Cluster) allowed(peer keys.NodeIdentity) error {
 	view := c.View()
 	n := view.NodeByID(peer.ID)
-	switch {
-	case n == nil:
+	if n == nil {
 		return nil
+	}
+
+	// B leaves and returns while this node is cut off. This catalog still says that B has left, but B's
+	// certificate is newer than the catalog, or the leader has named B as a voter.
+	hasLeft := n.State == catalog.NodeLeft && !c.votes(peer.ID) && peer.AsOf <= view.Version()
+
+	switch {
 	case n.State == catalog.NodeRemoved:
 		return errRemoved
-	case n.State == catalog.NodeLeft && !c.votes(peer.ID) && peer.AsOf <= view.Version(): // or else it has returned, and this catalog is outdated
+	case hasLeft:
 		return errLeft
 	case !peer.PublicKey.Equal(ed25519.PublicKey(n.PublicKey)):
 		return errOtherKey
@@ -40,17 +46,20 @@ func (c *Cluster) allowed(peer keys.NodeIdentity) error {
 	return nil
 }
 
-// refuse rejects gossip of nodes that are not members in the catalog. Unknown nodes are accepted,
+// checkGossip rejects gossip of nodes that are not members in the catalog. Unknown nodes are accepted,
 // because they may have been admitted a moment ago.
-func (c *Cluster) refuse(m membership.Meta) error {
+func (c *Cluster) checkGossip(m membership.Meta) error {
 	view := c.replica.View()
-	if n := view.NodeByID(m.ID); n != nil {
-		if n.State == catalog.NodeRemoved {
+	known := view.NodeByID(m.ID)
+	if known != nil {
+		if known.State == catalog.NodeRemoved {
 			return fmt.Errorf("node %s was removed", m.ID)
 		}
 		return nil
 	}
-	if n := view.NodeByName(m.Name); n != nil && !c.votes(m.ID) { // or else this catalog is outdated
+
+	n := view.NodeByName(m.Name)
+	if n != nil && !c.votes(m.ID) { // or else this catalog is outdated
 		c.nameTaken.Store(true)
 		return fmt.Errorf("node %s has the name %q, which belongs to node %s", m.ID, m.Name, n.ID)
 	}
@@ -65,15 +74,19 @@ func (c *Cluster) votes(id string) bool {
 	if n != nil && n.Voter {
 		return true
 	}
+
 	named, version := c.joined.latest()
-	return (n == nil || view.Version() < version) && slices.Contains(named, id)
+	outdated := n == nil || view.Version() < version
+	return outdated && slices.Contains(named, id)
 }
 
 // checkVote rejects raft connections of a former voter that still has its certificate, because it
 // was off when it lost its vote. Newer certificates than this node's catalog are accepted, so that
 // a voter that was off itself can be reached by the current voters.
 func (c *Cluster) checkVote(peer keys.NodeIdentity) error {
-	if n := c.View().NodeByID(peer.ID); n != nil && !n.Voter && n.Unseated > 0 && peer.AsOf <= n.Unseated {
+	n := c.View().NodeByID(peer.ID)
+	lostVote := n != nil && !n.Voter && n.Unseated > 0
+	if lostVote && peer.AsOf <= n.Unseated {
 		return errUnseated
 	}
 	return nil

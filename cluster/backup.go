@@ -31,8 +31,13 @@ func (c *Cluster) Backup(ctx context.Context, w io.Writer, o BackupOptions) (bac
 	if err := c.refreshForBackup(ctx); err != nil {
 		c.log.Warn("cannot get the leader's newest changes; the backup has the catalog of this node", "version", c.View().Version(), "err", err)
 	}
+
 	return backup.Write(w, c.View(), c.sealer, backup.Options{
-		Passphrase: o.Passphrase, NoPassphrase: o.NoPassphrase, Attachments: o.Attachments, Now: time.Now(), Build: c.opts.Version,
+		Passphrase:   o.Passphrase,
+		NoPassphrase: o.NoPassphrase,
+		Attachments:  o.Attachments,
+		Now:          time.Now(),
+		Build:        c.opts.Version,
 	})
 }
 
@@ -42,8 +47,13 @@ func (c *Cluster) refreshForBackup(ctx context.Context) error {
 	defer cancel()
 	ctx, cancel = c.whileElectable(ctx)
 	defer cancel()
+
 	for {
-		if err := c.Refresh(ctx); err == nil || !retryable(err) || loop.Sleep(ctx, retryMax) != nil {
+		err := c.Refresh(ctx)
+		if err == nil || !retryable(err) {
+			return err
+		}
+		if loop.Sleep(ctx, retryMax) != nil {
 			return err
 		}
 	}

@@ -54,6 +54,7 @@ func (c *Cluster) renewCertificates(ctx context.Context) error {
 				retry = renewAgain
 			}
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-c.renewNow:
@@ -74,7 +75,7 @@ var errExpired = errors.New("this node's certificate has expired, so other membe
 func (c *Cluster) renew(ctx context.Context) error {
 	if c.ring.Expired(time.Now()) {
 		if c.ring.Authority() == nil {
-			c.recheck()
+			c.recheckAdmission()
 			return errExpired
 		}
 		if err := c.signSelf(); err != nil {
@@ -83,38 +84,48 @@ func (c *Cluster) renew(ctx context.Context) error {
 		c.log.Info("expired certificate replaced", "expires", c.ring.Certificate().NotAfter)
 		return nil
 	}
+
 	csr, err := c.ring.CSR()
 	if err != nil {
 		return err
 	}
 	old := c.ring.Certificate()
-	var out certificateAnswer
-	if id := c.Leader(); id == c.opts.NodeID {
-		out, err = c.issue(c.opts.NodeID, csr)
-	} else if id == "" {
-		err = ErrNoLeader
-	} else {
-		err = c.client.Call(ctx, rpc.Peer{ID: id}, pathCertificate, certificateRequest{csr}, &out)
-	}
+	out, err := c.requestCertificate(ctx, csr)
 	if err != nil {
 		if c.ring.RenewAt().IsZero() {
-			c.recheck() // the others may no longer trust the certificate's authority
+			c.recheckAdmission() // the others may no longer trust the certificate's authority
 		}
 		return err
 	}
 	if !old.Equal(c.ring.Certificate()) {
 		return errors.New("this node's role changed in the meantime")
 	}
+
 	if err := c.ring.SetAuthorities(out.Authorities); err != nil {
 		return err
 	}
 	if err := c.ring.SetCertificate(out.Certificate); err != nil {
 		return err
 	}
+
 	c.reportKey()
 	c.wake()
 	c.log.Info("certificate renewed", "expires", c.ring.Certificate().NotAfter)
 	return nil
+}
+
+// requestCertificate asks the leader once.
+func (c *Cluster) requestCertificate(ctx context.Context, csr []byte) (out certificateAnswer, err error) {
+	leaderID := c.Leader()
+	switch leaderID {
+	case c.opts.NodeID:
+		return c.issueCertificate(c.opts.NodeID, csr)
+	case "":
+		return out, ErrNoLeader
+	}
+
+	err = c.client.Call(ctx, rpc.Peer{ID: leaderID}, pathCertificate, certificateRequest{csr}, &out)
+	return out, err
 }
 
 // signSelf issues this node's certificate itself, which only voters can: the first certificate of
@@ -129,8 +140,10 @@ func (c *Cluster) signSelf() error {
 	if authority == nil {
 		return errors.New("this node doesn't have the private key of the cluster's certificate authority")
 	}
+
 	id := c.ring.Identity()
-	cert, err := authority.Sign(csr, id, id.Voter || c.ring.Certificate() == nil, time.Now())
+	asVoter := id.Voter || c.ring.Certificate() == nil
+	cert, err := authority.Sign(csr, id, asVoter, time.Now())
 	if err != nil {
 		return err
 	}
@@ -143,18 +156,22 @@ func (c *Cluster) handleCertificate(ctx context.Context, in certificateRequest) 
 	if !c.leads() {
 		return certificateAnswer{}, errNotLeader
 	}
-	return c.issue(rpc.PeerFrom(ctx).ID, in.CSR)
+	return c.issueCertificate(rpc.PeerFrom(ctx).ID, in.CSR)
 }
 
-func (c *Cluster) issue(id string, csr []byte) (certificateAnswer, error) {
+// issueCertificate signs a member's certificate request, on the leader.
+func (c *Cluster) issueCertificate(id string, csr []byte) (certificateAnswer, error) {
 	node := c.View().NodeByID(id)
 	if node == nil || node.State != catalog.NodeMember {
 		return certificateAnswer{}, rpc.Errorf(rpc.CodeForbidden, "node %s is not a member", id)
 	}
+
 	as := *node
-	if group := c.raft.group(); group != nil && !as.Voter { // a future voter needs raft to catch up
+	group := c.raft.group()
+	if group != nil && !as.Voter { // a future voter needs raft to catch up
 		as.Voter = slices.ContainsFunc(group.Servers(), func(s consensus.Server) bool { return s.ID == id })
 	}
+
 	cert, err := c.certify(&as, csr)
 	if err != nil {
 		return certificateAnswer{}, fmt.Errorf("sign a certificate: %w", err)
@@ -168,7 +185,12 @@ func (c *Cluster) certify(node *catalog.Node, csr []byte) ([]byte, error) {
 	if authority == nil {
 		return nil, rpc.Errorf(rpc.CodeUnavailable, "the leader doesn't have the key of the certificate authority yet; the node keeps trying")
 	}
-	return authority.Sign(csr, keys.NodeIdentity{
-		ID: node.ID, ClusterID: c.ring.Key().ClusterID, PublicKey: node.PublicKey, AsOf: c.View().Version(),
-	}, node.Voter, time.Now())
+
+	identity := keys.NodeIdentity{
+		ID:        node.ID,
+		ClusterID: c.ring.Key().ClusterID,
+		PublicKey: node.PublicKey,
+		AsOf:      c.View().Version(),
+	}
+	return authority.Sign(csr, identity, node.Voter, time.Now())
 }

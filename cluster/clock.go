@@ -15,14 +15,14 @@ const maxClockOff = 10 * time.Second
 // it if negative. known is false if no other node responds. It asks them all, which takes up to a
 // second.
 func (c *Cluster) ClockOffset(ctx context.Context) (off time.Duration, known bool) {
-	clocks := c.clocks(ctx)
-	low, high := middle(clocks)
+	clocks := c.clockOffsets(ctx)
+	low, high := middleValues(clocks)
 	return -(low + high) / 2, len(clocks) > 1
 }
 
-// clocks returns how far the clocks of the responding members are ahead of this node's clock. The list
+// clockOffsets returns how far the clocks of the responding members are ahead of this node's clock. The list
 // includes this node.
-func (c *Cluster) clocks(ctx context.Context) (offsets []time.Duration) {
+func (c *Cluster) clockOffsets(ctx context.Context) (offsets []time.Duration) {
 	for _, m := range c.Members(ctx) {
 		if m.Report != nil {
 			offsets = append(offsets, time.Duration(m.Report.ClockOffset*float64(time.Millisecond)))
@@ -31,19 +31,19 @@ func (c *Cluster) clocks(ctx context.Context) (offsets []time.Duration) {
 	return offsets
 }
 
-// distance returns how far a clock is from the median of others. With an even number of them, it is
+// distanceFromMedian returns how far a clock is from the median of others. With an even number of them, it is
 // the distance from the nearer of the middle two, because nobody knows which of two members is wrong.
-func distance(clock time.Duration, others []time.Duration) time.Duration {
-	low, high := middle(others)
+func distanceFromMedian(clock time.Duration, others []time.Duration) time.Duration {
+	low, high := middleValues(others)
 	if (clock - low).Abs() < (clock - high).Abs() {
 		return clock - low
 	}
 	return clock - high
 }
 
-// middle returns the median of a list twice, or the middle two values if their number is even. An empty
+// middleValues returns the median of a list twice, or the middle two values if their number is even. An empty
 // list has the median zero.
-func middle(list []time.Duration) (low, high time.Duration) {
+func middleValues(list []time.Duration) (low, high time.Duration) {
 	if len(list) == 0 {
 		return 0, 0
 	}

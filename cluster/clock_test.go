@@ -26,7 +26,7 @@ func TestClocksAreComparedWithTheMedian(t *testing.T) {
 		"before both middle ones of four": {0, []time.Duration{8 * h, 2 * h, 1 * h, 3 * h}, -2 * h},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := distance(tt.clock, tt.others); got != tt.want {
+			if got := distanceFromMedian(tt.clock, tt.others); got != tt.want {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
 		})

@@ -24,6 +24,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,65 +38,75 @@ import (
 )
 
 // Cluster is this node's part in the cluster. It is safe for concurrent use.
+//
+// Its fields are grouped by their owner: the code that changes them. Anybody may read the atomic ones.
 type Cluster struct {
-	opts    Options
-	log     *slog.Logger
-	started time.Time
-
-	ring   *keys.Keyring
-	sealer *keys.Sealer
-
+	// Set by Open, and constant afterwards.
+	opts     Options
+	log      *slog.Logger
+	started  time.Time
 	listener net.Listener // of the cluster port
 	host     netip.Addr   // as other nodes reach it
 	address  string       // of the cluster port, as other nodes reach it
-	mux      *rpc.Mux
-	client   *rpc.Client
-	gossip   *membership.Membership
-	peers    *peers
+	duties   []consensus.Duty
 
-	deltas   *replication.Log
-	replica  *replication.Replica
-	progress progress
+	// Parts that guard their own state.
+	ring    *keys.Keyring
+	sealer  *keys.Sealer
+	mux     *rpc.Mux
+	client  *rpc.Client
+	gossip  *membership.Membership
+	peers   *peers
+	deltas  *replication.Log
+	replica *replication.Replica
+	raft    raftMember
+	leader  leader
 
+	// Owned by the callbacks of the replica and of raft's state machine (view.go).
+	progress    progress
 	contradicts atomic.Bool // the raft state differs from the served view; the next write repairs that
 	diverged    atomic.Bool // whether that has happened since the start
 
-	lostDisk  atomic.Bool   // see suspectLostDisk
-	otherKey  atomic.Bool   // members have sent gossip that this node's key can't decrypt
-	nameTaken atomic.Bool   // gossip of a node was rejected because of its name; see findLeader
-	ledAt     atomic.Uint64 // the catalog's version when this node last began to lead, with its log applied
+	// Owned by the callbacks of gossip (gossip.go).
+	lostDisk  atomic.Bool // see suspectLostDisk
+	otherKey  atomic.Bool // members have sent gossip that this node's key can't decrypt
+	nameTaken atomic.Bool // gossip of a node was rejected because of its name; findLeader resets it
 
-	raft   raftMember
-	duties []consensus.Duty
-	leader leader
-
-	rotating  sync.Mutex             // starts one rotation at a time
-	wrapping  sync.Mutex             // guards against encrypting the data keys concurrently
-	forced    atomic.Int64           // generation of a rotation that ignores absent members
-	departing sync.Mutex             // removes one node at a time
-	outgoing  outgoingNode           // gets no vote
-	leaving   atomic.Bool            // this node has asked to leave the cluster
-	accepted  atomic.Bool            // the leader accepted this node's certificate just before it asked to leave
-	replaced  atomic.Pointer[string] // ID of the only voter while it is leaving, otherwise nil
-	admitting sync.RWMutex           // held for writing while the format is raised, so that no node is admitted
-
+	// Owned by the service "cluster hello" (join.go).
+	joinAgain    chan struct{} // wakes it
 	joined       joinedState
 	admitted     chan struct{} // closed when the cluster has admitted this node
 	admittedOnce sync.Once
-	failed       chan error    // the reason why this node can't continue; capacity 1
-	replacedBy   chan error    // see Replaced; capacity 1
-	woken        chan struct{} // wakes the watch
-	watched      signal        // after each check of the watch
-	common       atomic.Int32  // see CommonFormat; 0: not known yet
-	joinAgain    chan struct{}
-	renewNow     chan struct{}
+	replacedBy   chan error // see Replaced; capacity 1
+	failed       chan error // why this node can't continue; capacity 1; the watch sends too
 
-	ctx    context.Context // canceled by Close
-	cancel context.CancelFunc
-	work   sync.WaitGroup
-	undo   []func() error // run by Close in reverse order
-	once   sync.Once
-	err    error // returned by Close
+	// Owned by the service "cluster watch" (watch.go).
+	woken        chan struct{} // wakes it
+	watched      signal        // notified after each check
+	commonFormat atomic.Int32  // 0: not known yet; whoever needs it sooner updates it too
+
+	// Owned by the service "cluster certificate" (certificates.go).
+	renewNow chan struct{} // wakes it
+
+	// Owned by Leave, on the node that leaves (leave.go).
+	leaving      atomic.Bool // this node has asked to leave the cluster
+	certAccepted atomic.Bool // the leader accepted this node's certificate just before it asked to leave
+
+	// Owned by the leader's decisions, which run in the goroutine of the request or duty that needs them.
+	admissions admissions
+	departures departures
+	rotations  rotations
+
+	// Owned by the duty "data-keys" (datakeys.go).
+	ledAt atomic.Uint64 // the catalog's version when this node last began to lead, with its log applied
+
+	// Owned by Open and Close.
+	ctx       context.Context // canceled by Close
+	cancel    context.CancelFunc
+	work      sync.WaitGroup
+	undo      []func() error // run by Close in reverse order
+	closeOnce sync.Once
+	closeErr  error
 }
 
 // Sealer encrypts and decrypts the catalog's secrets.
@@ -127,7 +138,9 @@ func (c *Cluster) Ready() error {
 	case c.lostDisk.Load() && c.View().Count(catalog.KindPackage) == 0:
 		return errLostDisk
 	}
-	if group := c.raft.group(); group != nil {
+
+	group := c.raft.group()
+	if group != nil {
 		return group.Status().Err
 	}
 	return nil
@@ -141,22 +154,28 @@ const leaveTimeout = time.Second
 // Close announces the stop to the members and closes raft, the ports and the files, in this order.
 // Call it after the services have ended. Further calls return the same error.
 func (c *Cluster) Close(ctx context.Context) error {
-	c.once.Do(func() {
-		if c.gossip != nil && c.others() {
-			ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
-			if err := c.gossip.Leave(ctx); err != nil {
-				c.log.Debug("cannot notify members that this node is stopping", "err", err)
-			}
-			cancel()
+	c.closeOnce.Do(func() { c.closeErr = c.shutDown(ctx) })
+	return c.closeErr
+}
+
+func (c *Cluster) shutDown(ctx context.Context) error {
+	if c.gossip != nil && c.othersRun() {
+		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+		if err := c.gossip.Leave(ctx); err != nil {
+			c.log.Debug("cannot notify members that this node is stopping", "err", err)
 		}
-		c.err = c.raft.leave(false)
-		c.cancel()
-		for i := len(c.undo) - 1; i >= 0; i-- {
-			if err := c.undo[i](); err != nil && !errors.Is(err, net.ErrClosed) {
-				c.err = errors.Join(c.err, err)
-			}
+		cancel()
+	}
+
+	failed := c.raft.leave(false)
+	c.cancel()
+
+	for _, undo := range slices.Backward(c.undo) {
+		if err := undo(); err != nil && !errors.Is(err, net.ErrClosed) {
+			failed = errors.Join(failed, err)
 		}
-		c.work.Wait()
-	})
-	return c.err
+	}
+
+	c.work.Wait()
+	return failed
 }

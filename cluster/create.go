@@ -50,36 +50,19 @@ func (c *Cluster) initSingleNode() error {
 	if group == nil || len(group.Servers()) != 1 {
 		return nil // its log is lost, or the catalog on disk doesn't include the other voters yet
 	}
+
 	ctx, cancel := context.WithTimeout(c.ctx, aloneTimeout)
 	defer cancel()
+
 	view := c.View()
-	var ops []catalog.Op
-	if view.Cluster() == nil {
-		ops = append(ops, catalog.Op{IfVersion: new(uint64), Cluster: &catalog.Cluster{
-			ID: catalog.ClusterObject, ClusterID: c.ring.Key().ClusterID,
-			KeyGeneration: c.ring.Key().Generation(), Authorities: c.ring.Authorities(),
-		}})
-		if view.Count(catalog.KindDataKey) == 0 { // later, a duty creates it
-			ops = append(ops, catalog.Op{DataKey: c.sealer.NewDataKey(), IfVersion: new(uint64)})
-		}
-	}
-	known := view.NodeByID(c.opts.NodeID)
-	node := &catalog.Node{
-		ID: c.opts.NodeID, Name: c.opts.Name, Region: c.opts.Region, State: catalog.NodeMember,
-		PublicKey: c.ring.PublicKey(), Voter: true,
-	}
-	if known == nil || known.Name != node.Name || known.Region != node.Region || known.State != node.State || !known.Voter {
-		if known != nil {
-			node.Meta = known.Meta
-		}
-		ops = append(ops, catalog.Op{Node: node, IfVersion: versionOf(known)})
-	}
+	ops := append(c.clusterRecordOps(view), c.ownRecordOps(view)...)
 	if len(ops) > 0 {
 		result, err := group.Propose(ctx, c.command(ops...))
 		if err = errors.Join(err, result.Err()); err != nil {
 			return fmt.Errorf("save the cluster's first node: %w", err)
 		}
 	}
+
 	servers := group.Servers()
 	if len(servers) == 1 && servers[0].Address != c.address {
 		if err := group.AddVoter(ctx, c.opts.NodeID, c.address); err != nil {
@@ -87,4 +70,45 @@ func (c *Cluster) initSingleNode() error {
 		}
 	}
 	return nil
+}
+
+// clusterRecordOps returns the operations that add the cluster's record, or none if it exists.
+func (c *Cluster) clusterRecordOps(view *catalog.View) []catalog.Op {
+	if view.Cluster() != nil {
+		return nil
+	}
+
+	record := &catalog.Cluster{
+		ID:            catalog.ClusterObject,
+		ClusterID:     c.ring.Key().ClusterID,
+		KeyGeneration: c.ring.Key().Generation(),
+		Authorities:   c.ring.Authorities(),
+	}
+	ops := []catalog.Op{{Cluster: record, IfVersion: new(uint64)}}
+
+	if view.Count(catalog.KindDataKey) == 0 { // later, a duty creates it
+		ops = append(ops, catalog.Op{DataKey: c.sealer.NewDataKey(), IfVersion: new(uint64)})
+	}
+	return ops
+}
+
+// ownRecordOps returns the operation that lists this node as a voter, or none if its record is correct.
+func (c *Cluster) ownRecordOps(view *catalog.View) []catalog.Op {
+	node := &catalog.Node{
+		ID:        c.opts.NodeID,
+		Name:      c.opts.Name,
+		Region:    c.opts.Region,
+		State:     catalog.NodeMember,
+		PublicKey: c.ring.PublicKey(),
+		Voter:     true,
+	}
+
+	known := view.NodeByID(c.opts.NodeID)
+	if known != nil {
+		if known.Voter && sameListing(known, node) {
+			return nil
+		}
+		node.Meta = known.Meta
+	}
+	return []catalog.Op{{Node: node, IfVersion: versionOf(known)}}
 }

@@ -9,13 +9,15 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// dataKeys is a duty of the leader. It keeps a data key in the catalog, encrypted with the current
+// maintainDataKeys is a duty of the leader. It keeps a data key in the catalog, encrypted with the current
 // cluster key.
-func (c *Cluster) dataKeys(ctx context.Context, term uint64) error {
+func (c *Cluster) maintainDataKeys(ctx context.Context, term uint64) error {
 	c.ledAt.Store(c.View().Version())
 	c.wake()
+
 	for {
-		if err := c.rewrap(ctx, term); err != nil && ctx.Err() == nil && !errors.Is(err, errOtherGeneration) {
+		err := c.rewrap(ctx, term)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, errOtherGeneration) {
 			c.log.Warn("cannot encrypt the data keys with the new cluster key", "err", err)
 		}
 		if loop.Sleep(ctx, 5*time.Second) != nil {
@@ -30,7 +32,8 @@ var errOtherGeneration = errors.New("the leader doesn't use the cluster's key ye
 
 // generationInUse returns the generation of the key that all nodes are to send with.
 func generationInUse(cl *catalog.Cluster) int {
-	if r := cl.Rotation; r != nil && r.Stage == catalog.RotationUse {
+	r := cl.Rotation
+	if r != nil && r.Stage == catalog.RotationUse {
 		return r.Generation
 	}
 	return cl.KeyGeneration
@@ -39,12 +42,15 @@ func generationInUse(cl *catalog.Cluster) int {
 // rewrap creates a data key if the cluster has none yet, and encrypts all data keys with the
 // current cluster key.
 func (c *Cluster) rewrap(ctx context.Context, term uint64) error {
-	c.wrapping.Lock()
-	defer c.wrapping.Unlock()
+	c.rotations.wrapping.Lock()
+	defer c.rotations.wrapping.Unlock()
+
 	view := c.View()
-	if cl := view.Cluster(); cl == nil || generationInUse(cl) != c.ring.Key().Generation() {
+	cl := view.Cluster()
+	if cl == nil || generationInUse(cl) != c.ring.Key().Generation() {
 		return errOtherGeneration
 	}
+
 	ops, err := c.sealer.Rewrap(view)
 	if view.Count(catalog.KindDataKey) == 0 {
 		ops = append(ops, catalog.Op{DataKey: c.sealer.NewDataKey(), IfVersion: new(uint64)})
@@ -52,6 +58,7 @@ func (c *Cluster) rewrap(ctx context.Context, term uint64) error {
 	if len(ops) == 0 {
 		return err
 	}
+
 	result, failed := c.ProposeAs(ctx, term, c.command(ops...))
 	return errors.Join(err, failed, result.Err())
 }

@@ -109,7 +109,8 @@ func TestDecideAdmission(t *testing.T) {
 		n, refused := decideAdmission(view, in, tt.key, func(id string) bool { return id != "stopped" })
 		got := "unchanged"
 		if refused != nil {
-			if got = refused.Code; strings.Contains(refused.Message, "tallygate remove") {
+			got = refused.Code
+			if strings.Contains(refused.Message, "tallygate remove") {
 				got += ", advised to remove it"
 			}
 		} else if n != nil {
@@ -131,14 +132,14 @@ func TestLimitsOfClocksAndFormatsOfNewNodes(t *testing.T) {
 		min, max int
 		code     string
 	}{
-		{"new", 10 * time.Second, f, f, ""},
-		{"new", 10*time.Second + 1, f, f, rpc.CodeClockOff},
-		{"new", -10*time.Second - 1, f, f, rpc.CodeClockOff},
-		{"a/b", 0, f, f, rpc.CodeBadRequest},
-		{"left", time.Hour, f, f, ""},
-		{"removed", time.Hour, f, f, rpc.CodeClockOff},
-		{"new", 0, 1, f - 1, rpc.CodeVersion},
-		{"new", 0, f + 1, f + 1, rpc.CodeVersion},
+		{id: "new", offset: 10 * time.Second, min: f, max: f, code: ""},
+		{id: "new", offset: 10*time.Second + 1, min: f, max: f, code: rpc.CodeClockOff},
+		{id: "new", offset: -10*time.Second - 1, min: f, max: f, code: rpc.CodeClockOff},
+		{id: "a/b", offset: 0, min: f, max: f, code: rpc.CodeBadRequest},
+		{id: "left", offset: time.Hour, min: f, max: f, code: ""},
+		{id: "removed", offset: time.Hour, min: f, max: f, code: rpc.CodeClockOff},
+		{id: "new", offset: 0, min: 1, max: f - 1, code: rpc.CodeVersion},
+		{id: "new", offset: 0, min: f + 1, max: f + 1, code: rpc.CodeVersion},
 	} {
 		if err := c.checkCompatible(rpc.JoinRequest{NodeID: tt.id, Formats: rpc.Formats{Min: tt.min, Max: tt.max}}, tt.offset); rpc.CodeOf(err) != tt.code {
 			t.Errorf("%+v: got %v", tt, err)
@@ -167,12 +168,12 @@ func TestOnlyMembersMayConnectAndGossip(t *testing.T) {
 			t.Errorf("case %d: got %v, want %v", i, tt[0], tt[1])
 		}
 	}
-	noError(t, errors.Join(c.refuse(membership.Meta{ID: "left", Name: "voter"}), c.refuse(membership.Meta{ID: "new", Name: "new"})))
-	wantError(t, c.refuse(membership.Meta{ID: "removed", Name: "new"}), "was removed")
-	wantError(t, c.refuse(membership.Meta{ID: "new", Name: "voter"}), "belongs to node voter")
-	_, err := c.issue("left", nil)
+	noError(t, errors.Join(c.checkGossip(membership.Meta{ID: "left", Name: "voter"}), c.checkGossip(membership.Meta{ID: "new", Name: "new"})))
+	wantError(t, c.checkGossip(membership.Meta{ID: "removed", Name: "new"}), "was removed")
+	wantError(t, c.checkGossip(membership.Meta{ID: "new", Name: "voter"}), "belongs to node voter")
+	_, err := c.issueCertificate("left", nil)
 	wantError(t, err, "is not a member")
-	_, err = c.issue("unknown", nil)
+	_, err = c.issueCertificate("unknown", nil)
 	wantError(t, err, "is not a member")
 
 	// Only a voter is trusted as one.
@@ -233,7 +234,8 @@ func TestWhenStrangersAtTheSeedsStopANode(t *testing.T) {
 
 	// Only a new, empty cluster suggests a lost disk.
 	for c, want := range map[*Cluster]error{alone: errLostDisk, serving: nil, member: nil} {
-		if c.suspectLostDisk(); !errors.Is(c.Ready(), want) {
+		c.suspectLostDisk()
+		if !errors.Is(c.Ready(), want) {
 			t.Errorf("after gossip of another cluster: got %v, want %v", c.Ready(), want)
 		}
 	}
@@ -273,16 +275,16 @@ func TestLeaderOfTheLatestTermIsBelieved(t *testing.T) {
 		state membership.State
 		want  string
 	}{
-		{"a", 5, membership.StateAlive, "a"},
-		{"b", 4, membership.StateAlive, "a"},
-		{"b", 0, membership.StateAlive, "a"},
-		{"b", 6, membership.StateSuspect, "b"},
-		{"b", 6, membership.StateDead, ""},
-		{"a", 5, membership.StateAlive, "a"},
-		{"a", 0, membership.StateAlive, ""},
-		{"a", 9, membership.StateAlive, "a"},
-		{"a", 3, membership.StateAlive, "a"}, // the higher term was forged
-		{"b", 4, membership.StateAlive, "b"},
+		{id: "a", term: 5, state: membership.StateAlive, want: "a"},
+		{id: "b", term: 4, state: membership.StateAlive, want: "a"},
+		{id: "b", term: 0, state: membership.StateAlive, want: "a"},
+		{id: "b", term: 6, state: membership.StateSuspect, want: "b"},
+		{id: "b", term: 6, state: membership.StateDead, want: ""},
+		{id: "a", term: 5, state: membership.StateAlive, want: "a"},
+		{id: "a", term: 0, state: membership.StateAlive, want: ""},
+		{id: "a", term: 9, state: membership.StateAlive, want: "a"},
+		{id: "a", term: 3, state: membership.StateAlive, want: "a"}, // the higher term was forged
+		{id: "b", term: 4, state: membership.StateAlive, want: "b"},
 	} {
 		c.learnLeader(membership.Member{Meta: membership.Meta{ID: tt.id, Extra: map[uint16]uint64{factLeads: tt.term}}, State: tt.state})
 		if got := c.Leader(); got != tt.want {
@@ -322,7 +324,8 @@ func TestQuorumNeedsMoreThanHalfOfTheVoters(t *testing.T) {
 	w.checkLeader(now)
 	w.checkLeader(now.Add(leaderlessAfter))
 	c.leader.learn("edge", 1)
-	if w.checkLeader(now); w.logged || !w.leaderless.IsZero() {
+	w.checkLeader(now)
+	if w.logged || !w.leaderless.IsZero() {
 		t.Errorf("with a leader, the watch has logged=%t, and no leader since %v", w.logged, w.leaderless)
 	}
 }
@@ -337,7 +340,11 @@ func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
 		stage catalog.RotationStage
 		force bool
 		want  string
-	}{{catalog.RotationTrust, false, "away old"}, {catalog.RotationUse, false, "away old trusts"}, {catalog.RotationUse, true, "old trusts"}} {
+	}{
+		{stage: catalog.RotationTrust, want: "away old"},
+		{stage: catalog.RotationUse, want: "away old trusts"},
+		{stage: catalog.RotationUse, force: true, want: "old trusts"},
+	} {
 		c.set(t, catalog.Op{Cluster: &catalog.Cluster{
 			ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}},
 			Rotation: &catalog.KeyRotation{Generation: 2, Stage: tt.stage, Sealed: []byte{1}},
@@ -345,7 +352,7 @@ func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
 		if begun, err := c.beginRotation(t.Context(), tt.force); tt.force && begun.Generation != 2 || !tt.force && rpc.CodeOf(err) != codeUnresponsive {
 			t.Errorf("another request with force=%t: got %+v, %v", tt.force, begun, err)
 		}
-		if got := strings.Join(c.lagging(), " "); got != tt.want {
+		if got := strings.Join(c.laggingMembers(), " "); got != tt.want {
 			t.Errorf("%+v: waits for %q", tt, got)
 		}
 	}
@@ -377,7 +384,7 @@ func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
 		}
 		return nil
 	})
-	c.replaced.Store(new("draining"))
+	c.departures.onlyVoter.Store(new("draining"))
 	if got := (clusterAdapter{c}).Candidates(); !got[1].Never || got[3].Never {
 		t.Errorf("while draining leaves, got %+v", got)
 	}
@@ -408,15 +415,15 @@ func TestOwnRegionAndTheLeaderAreAskedFirst(t *testing.T) {
 func TestNameOfSeveralNodesMeansTheLatest(t *testing.T) {
 	t.Parallel()
 	c := newIdle(t, listed("1", "n", catalog.NodeLeft), listed("3", "n", catalog.NodeLeft), listed("2", "n", catalog.NodeRemoved), listed("0", "n", catalog.NodeLeft))
-	if c.find("n").ID != "0" || c.find("3").ID != "3" {
-		t.Errorf("found %s by name and %s by ID", c.find("n").ID, c.find("3").ID)
+	if c.findNode("n").ID != "0" || c.findNode("3").ID != "3" {
+		t.Errorf("found %s by name and %s by ID", c.findNode("n").ID, c.findNode("3").ID)
 	}
 	if gone, _, err := c.Remove(t.Context(), "2", false); err != nil || gone.ID != "2" { // without a leader
 		t.Errorf("removing a removed node: %+v, %v", gone, err)
 	}
 	c.set(t, catalog.Op{Node: listed("4", "n", catalog.NodeLeft)})
 	c.set(t, catalog.Op{Node: memberNamed("other")})
-	if last := c.find("n"); last.ID != "4" || c.hasSuccessor(last) || !c.hasSuccessor(c.find("0")) {
+	if last := c.findNode("n"); last.ID != "4" || c.hasSuccessor(last) || !c.hasSuccessor(c.findNode("0")) {
 		t.Errorf("found %s by name, or the wrong one has a successor", last.ID)
 	}
 	if _, _, err := c.Remove(t.Context(), "unknown", false); !errors.Is(err, ErrUnknownMember) {
@@ -466,15 +473,18 @@ func TestWatchActsOnTheOwnStateInTheCatalog(t *testing.T) {
 	t.Parallel()
 	c := newIdle(t, memberNamed("self"))
 	w := &watch{c: c}
-	if w.check(); len(c.joinAgain)+len(c.failed) > 0 {
+	w.check()
+	if len(c.joinAgain)+len(c.failed) > 0 {
 		t.Error("a member joins again, or stops")
 	}
 	c.set(t, catalog.Op{Node: listed("self", "self", catalog.NodeLeft)})
-	if w.check(); len(c.joinAgain) != 1 || len(c.failed) > 0 {
+	w.check()
+	if len(c.joinAgain) != 1 || len(c.failed) > 0 {
 		t.Error("a replaced node doesn't ask for its admission")
 	}
 	c.set(t, catalog.Op{Node: listed("self", "self", catalog.NodeRemoved)})
-	if w.check(); len(c.failed) != 1 {
+	w.check()
+	if len(c.failed) != 1 {
 		t.Error("a removed node doesn't stop")
 	}
 }
@@ -485,24 +495,30 @@ func TestOnlyStrandedVotersGetACertificateWithoutALeader(t *testing.T) {
 	n := start(t, testOptions(t, "n1"))
 	csr, err := n.ring.CSR()
 	noError(t, err)
-	self := n.returning(rpc.JoinRequest{NodeID: n.ID(), CSR: csr})
-	if self == nil || newIdle(t, voterNamed("a")).returning(rpc.JoinRequest{NodeID: "a", CSR: csr}) != nil {
+	self := n.returningMember(rpc.JoinRequest{NodeID: n.ID(), CSR: csr})
+	if self == nil || newIdle(t, voterNamed("a")).returningMember(rpc.JoinRequest{NodeID: "a", CSR: csr}) != nil {
 		t.Fatal("a member isn't recognized by its key")
 	}
-	for i, tt := range []struct {
+	for _, tt := range []struct {
 		stranded, voter bool
 		generation      int
-	}{{true, true, 1}, {false, true, 1}, {true, false, 1}, {true, true, 0}} {
+		want            bool
+	}{
+		{stranded: true, voter: true, generation: 1, want: true},
+		{stranded: false, voter: true, generation: 1},
+		{stranded: true, voter: false, generation: 1},
+		{stranded: true, voter: true, generation: 0},
+	} {
 		node := *self
 		node.Voter = tt.voter
 		answer, ok := n.certifyStranded(rpc.JoinRequest{CSR: csr, Stranded: tt.stranded, KeyGeneration: tt.generation}, &node)
-		if ok != (i == 0) || ok != answer.OnlyCertificate {
+		if ok != tt.want || ok != answer.OnlyCertificate {
 			t.Errorf("%+v: got a certificate: %t", tt, ok)
 		}
 	}
 	left := listed("left", "left", catalog.NodeLeft)
 	left.PublicKey = n.ring.PublicKey()
-	if c := newIdle(t, left); c.returning(rpc.JoinRequest{NodeID: "left", CSR: csr}) != nil || c.returning(rpc.JoinRequest{NodeID: "unknown", CSR: csr}) != nil {
+	if c := newIdle(t, left); c.returningMember(rpc.JoinRequest{NodeID: "left", CSR: csr}) != nil || c.returningMember(rpc.JoinRequest{NodeID: "unknown", CSR: csr}) != nil {
 		t.Error("a node that is no member counts as one")
 	}
 }
@@ -516,10 +532,10 @@ func TestOnlyAnEmptyNodeReplacesOneThatIsAway(t *testing.T) {
 		in   rpc.JoinRequest
 		want string
 	}{
-		{rpc.JoinRequest{NodeID: "new", Name: "away"}, "cannot replace"}, // it tries, but isn't the leader
-		{rpc.JoinRequest{NodeID: "new", Name: "gossips"}, "was running a moment ago"},
-		{rpc.JoinRequest{NodeID: "new", Name: "away", CatalogVersion: 1}, "<nil>"},
-		{rpc.JoinRequest{NodeID: "other", Name: "away"}, "<nil>"},
+		{in: rpc.JoinRequest{NodeID: "new", Name: "away"}, want: "cannot replace"}, // it tries, but isn't the leader
+		{in: rpc.JoinRequest{NodeID: "new", Name: "gossips"}, want: "was running a moment ago"},
+		{in: rpc.JoinRequest{NodeID: "new", Name: "away", CatalogVersion: 1}, want: "<nil>"},
+		{in: rpc.JoinRequest{NodeID: "other", Name: "away"}, want: "<nil>"},
 	} {
 		if err := c.replacePredecessor(t.Context(), tt.in); !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s as %s: got %v, want %s", tt.in.NodeID, tt.in.Name, err, tt.want)
@@ -536,7 +552,7 @@ func TestWhereANodeLooksForMembers(t *testing.T) {
 	if got, want := c.seeds(t.Context()), []string{"127.0.0.1:1", runs, "127.0.0.1:3"}; !slices.Equal(got, want) {
 		t.Errorf("the seeds are %q, want %q", got, want)
 	}
-	if got := fmt.Sprint(c.vacant(t.Context())); got != "[127.0.0.1:1 127.0.0.1:2]" {
+	if got := fmt.Sprint(c.vacantAddresses(t.Context())); got != "[127.0.0.1:1 127.0.0.1:2]" {
 		t.Errorf("an empty node may run at %s", got)
 	}
 	c.peers.list[2].Cluster = "127.0.0.1:4" // gossip is newer
@@ -545,7 +561,7 @@ func TestWhereANodeLooksForMembers(t *testing.T) {
 			t.Errorf("%s is at %q, %v; want %q", id, got, err, want)
 		}
 	}
-	if c.set(t, catalog.Op{Node: listed("away", "away", catalog.NodeLeft)}); len(c.vacant(t.Context())) > 0 {
+	if c.set(t, catalog.Op{Node: listed("away", "away", catalog.NodeLeft)}); len(c.vacantAddresses(t.Context())) > 0 {
 		t.Error("the node searches although no member is away")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -19,12 +20,12 @@ const pathDepart = "/v1/depart"
 // departTimeout limits one attempt of the leader to remove a node.
 const departTimeout = 20 * time.Second
 
+// Codes of the leader's refusals of a departure.
 const (
 	codeUnknown     = "unknown_member"
 	codeLosesEvents = "loses_events"
+	codeQuorum      = "quorum"
 )
-
-const codeQuorum = "quorum"
 
 // departure is a request to remove a node, or of a node to leave.
 type departure struct {
@@ -34,10 +35,23 @@ type departure struct {
 	Keep bool `json:"keep,omitempty"`
 }
 
+// departed is the response to a departure.
 type departed struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	Lost string `json:"lost,omitempty"` // the events that no other node has, if any
+}
+
+// departures is the leader's state for taking nodes out of the cluster.
+type departures struct {
+	// mu is held for a whole departure, also while the leader waits for other nodes. B and C have the only
+	// copies of some events, and both ask to leave. If the leader checked C before B had left, each would count
+	// on the other's copy.
+	mu sync.Mutex
+
+	// The departure in progress writes these, and the duty "voters" reads them.
+	outgoing  outgoingNode           // gets no vote
+	onlyVoter atomic.Pointer[string] // ID of the only voter while it is leaving, otherwise nil
 }
 
 // outgoingNode is the node that the leader is taking out of the cluster.
@@ -56,6 +70,7 @@ func (c *Cluster) handleDeparture(ctx context.Context, d departure) (departed, e
 	if d.State == catalog.NodeLeft && rpc.PeerFrom(ctx).ID != d.Node {
 		return departed{}, rpc.Errorf(rpc.CodeForbidden, "only the node itself can leave; use `tallygate remove` for others")
 	}
+
 	// Don't use the request's context: the caller may become a voter because of this request, which
 	// closes its connections. It then repeats the request and waits for this attempt.
 	return c.removeNode(c.ctx, d)
@@ -68,11 +83,12 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 	if group == nil || !c.leads() {
 		return departed{}, errNotLeader
 	}
-	// One at a time: of two nodes with each other's last copy of events, only one may leave.
-	c.departing.Lock()
-	defer c.departing.Unlock()
-	defer c.replaced.Store(nil)
-	n := c.find(d.Node)
+
+	c.departures.mu.Lock()
+	defer c.departures.mu.Unlock()
+	defer c.departures.onlyVoter.Store(nil)
+
+	n := c.findNode(d.Node)
 	if n == nil {
 		return departed{}, rpc.Errorf(codeUnknown, "%v: %q", ErrUnknownMember, d.Node)
 	}
@@ -80,46 +96,66 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 	if n.State == d.State {
 		return out, nil
 	}
+
 	// `leave` has already checked the events of a node that ran it. A replaced node may still have unread events.
-	if c.opts.WouldLose != nil && (n.State == catalog.NodeMember || c.hasSuccessor(n)) {
+	mayHaveEvents := n.State == catalog.NodeMember || c.hasSuccessor(n)
+	if c.opts.WouldLose != nil && mayHaveEvents {
 		var remedy string
-		if out.Lost, remedy = c.opts.WouldLose(ctx, n); out.Lost != "" && d.Keep {
+		out.Lost, remedy = c.opts.WouldLose(ctx, n)
+		if out.Lost != "" && d.Keep {
 			return out, rpc.Errorf(codeLosesEvents, "%s", losesEvents(out.Lost, remedy))
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, departTimeout)
 	defer cancel()
-	c.outgoing.set(n.ID)
-	defer c.outgoing.set("")
+	c.departures.outgoing.set(n.ID)
+	defer c.departures.outgoing.set("")
+
 	if err := c.removeVoter(ctx, group, n); err != nil {
 		return out, err
 	}
 	if d.State == catalog.NodeRemoved {
-		// A running node learns of its removal when it requests its admission again. It can only be
-		// asked to do that before the removal. Otherwise, it is rejected when it returns.
-		callCtx, cancel := context.WithTimeout(ctx, reportTimeout)
-		if err := c.client.Call(callCtx, rpc.Peer{ID: n.ID}, pathRecheck, nil, nil); err != nil {
-			c.log.Info("cannot notify the removed node", "peer", n.ID, "err", err)
-		}
-		cancel()
+		c.notifyRemoved(ctx, n.ID)
 	}
+	if err := c.commitDeparture(ctx, n.ID, d.State); err != nil {
+		return out, err
+	}
+
+	c.log.Info("node removed from the cluster", "peer", n.ID, "name", n.Name, "state", string(d.State), "lost", out.Lost)
+	return out, nil
+}
+
+// notifyRemoved makes a running node request its admission again, which is how it learns of its removal. It can only
+// be asked to do that before the removal. A node that doesn't respond is rejected when it returns.
+func (c *Cluster) notifyRemoved(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+
+	if err := c.client.Call(ctx, rpc.Peer{ID: id}, pathRecheck, nil, nil); err != nil {
+		c.log.Info("cannot notify the removed node", "peer", id, "err", err)
+	}
+}
+
+// commitDeparture writes a node's new state to the catalog, and that it has no vote.
+func (c *Cluster) commitDeparture(ctx context.Context, id string, state catalog.NodeState) error {
 	for range admitAttempts {
-		now := c.View().NodeByID(n.ID)
-		next := *now
-		if now.Voter {
+		current := c.View().NodeByID(id)
+		next := *current
+		next.Voter, next.State = false, state
+		if current.Voter {
 			next.Unseated = c.View().Version()
 		}
-		next.Voter, next.State = false, d.State
-		result, err := c.commit(ctx, c.command(catalog.Op{Node: &next, IfVersion: &now.Version}))
+
+		result, err := c.commit(ctx, c.command(catalog.Op{Node: &next, IfVersion: &current.Version}))
 		if err != nil {
-			return out, rpc.Errorf(codeNotLeader, "%v", err)
+			return rpc.Errorf(codeNotLeader, "%v", err)
 		}
 		if len(result.Errors) == 0 {
-			c.log.Info("node removed from the cluster", "peer", n.ID, "name", n.Name, "state", string(d.State), "lost", out.Lost)
-			return out, nil
+			return nil
 		}
 	}
-	return out, rpc.Errorf(rpc.CodeUnavailable, "the node was changed at the same time; try again")
+	return rpc.Errorf(rpc.CodeUnavailable, "the node was changed at the same time; try again")
 }
 
 // hasSuccessor reports whether another node took the name of one that has left.
@@ -149,20 +185,20 @@ func (c *Cluster) removeVoter(ctx context.Context, group *consensus.Consensus, n
 	if !member {
 		return nil
 	}
+
 	if onlyVoter {
 		if err := c.awaitSecondVoter(ctx, group, n); err != nil {
 			return err
 		}
 	}
+
 	var err error
 	if n.ID != c.opts.NodeID {
 		err = group.RemoveServer(ctx, n.ID)
-	} else if err = group.CheckRemoval(ctx, n.ID); err == nil {
-		// The next leader removes this node.
-		if err = group.TransferLeadership(ctx); err == nil || errors.Is(err, consensus.ErrNotLeader) {
-			err = errors.New("leadership was transferred")
-		}
+	} else {
+		err = handOverLeadership(ctx, group, n.ID)
 	}
+
 	var few *consensus.SilentVotersError
 	switch {
 	case errors.As(err, &few):
@@ -175,11 +211,26 @@ func (c *Cluster) removeVoter(ctx context.Context, group *consensus.Consensus, n
 	return nil
 }
 
+// handOverLeadership makes another voter the leader, so that it removes this node. It always returns an error,
+// which makes the caller ask the next leader.
+func handOverLeadership(ctx context.Context, group *consensus.Consensus, self string) error {
+	if err := group.CheckRemoval(ctx, self); err != nil {
+		return err
+	}
+
+	err := group.TransferLeadership(ctx)
+	if err == nil || errors.Is(err, consensus.ErrNotLeader) {
+		return errors.New("leadership was transferred")
+	}
+	return err
+}
+
 // awaitSecondVoter waits until there is a second voter that can become the leader when the only one
 // leaves. The duty that chooses voters adds one, because the leaving node doesn't count as a
 // candidate until the departure has ended.
 func (c *Cluster) awaitSecondVoter(ctx context.Context, group *consensus.Consensus, leaving *catalog.Node) error {
-	c.replaced.Store(&leaving.ID)
+	c.departures.onlyVoter.Store(&leaving.ID)
+
 	for {
 		for _, s := range group.Servers() {
 			if s.Voter && s.ID != leaving.ID {

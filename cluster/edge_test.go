@@ -73,7 +73,7 @@ func TestOnlyVotersAreAcceptedAsLeader(t *testing.T) {
 	l.learn("forged", math.MaxUint64)
 	l.suspect("forged")
 	l.learn("true", 7)
-	if id, term, _ := l.now(); id != "true" || term != 7 {
+	if id, term, _ := l.current(); id != "true" || term != 7 {
 		t.Errorf("got leader %q in term %d, want the true one in term 7", id, term)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -16,7 +15,7 @@ import (
 // election, it repeats that until ctx ends.
 func (c *Cluster) askLeader(ctx context.Context, local func() error, remote func(context.Context, rpc.Peer) error) error {
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
-		_, _, changed := c.leader.now()
+		_, _, changed := c.leader.current()
 		var err error
 		if c.leads() {
 			err = local()
@@ -26,6 +25,7 @@ func (c *Cluster) askLeader(ctx context.Context, local func() error, remote func
 		if err == nil || !retryable(err) {
 			return err
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-changed:
@@ -53,6 +53,7 @@ func (c *Cluster) askVoters(ctx context.Context, changed <-chan struct{}, remote
 		case <-ctx.Done():
 		}
 	}()
+
 	err := ErrNoLeader
 	for _, peer := range c.leaderCandidates() {
 		err = remote(ctx, peer)
@@ -88,19 +89,22 @@ func (c *Cluster) leaderCandidates() []rpc.Peer {
 func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, local func() error) error {
 	ctx, cancel := c.whileElectable(ctx)
 	defer cancel()
+
 	err := c.askLeader(ctx, local, func(ctx context.Context, peer rpc.Peer) error {
 		err := c.client.Call(ctx, peer, path, in, out)
 		if !c.leaving.Load() {
 			return err
 		}
+
 		if errors.As(err, new(*rpc.Error)) {
-			c.accepted.Store(true)
+			c.certAccepted.Store(true)
 		}
-		if errors.Is(err, rpc.ErrRefused) && (c.accepted.Load() || !c.isMember(c.opts.NodeID)) {
-			return nil // this node has left, and the response was lost with the connection
+		if c.leftUnanswered(err) {
+			return nil
 		}
 		return err
 	})
+
 	var refused *rpc.Error
 	switch {
 	case !errors.As(err, &refused) || retryable(err):
@@ -114,7 +118,8 @@ func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, loca
 // timeoutError returns the error for a caller that has stopped waiting for the leader. last is the
 // error of the last attempt.
 func (c *Cluster) timeoutError(last error) error {
-	switch err := c.Leaderless(); {
+	err := c.Leaderless()
+	switch {
 	case err == nil:
 		return fmt.Errorf("%w (%w)", ErrLate, last)
 	case errors.Is(last, ErrNoLeader):
@@ -129,14 +134,16 @@ func (c *Cluster) timeoutError(last error) error {
 func (c *Cluster) whileElectable(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for led := time.Now(); loop.Sleep(ctx, retryMax) == nil; {
+		lastLed := time.Now()
+		for loop.Sleep(ctx, retryMax) == nil {
 			timeout := proposeTimeout
 			if c.withoutQuorum() {
 				timeout = cmp.Or(c.opts.patience, stuckTimeout)
 			}
+
 			if c.Leader() != "" {
-				led = time.Now()
-			} else if time.Since(led) > timeout {
+				lastLed = time.Now()
+			} else if time.Since(lastLed) > timeout {
 				cancel(ErrNoLeader)
 			}
 		}
@@ -150,7 +157,8 @@ func (c *Cluster) withoutQuorum() bool {
 	if c.Leader() != "" {
 		return false
 	}
+
 	voters := len(c.Voters())
-	away := len(c.unresponsive(func(n *catalog.Node) bool { return n.Voter }))
+	away := len(c.unresponsive(isVoter))
 	return voters > 0 && voters-away <= voters/2
 }

@@ -14,21 +14,29 @@ import (
 func (c *Cluster) newGossip() (err error) {
 	key := c.ring.Key()
 	c.gossip, err = membership.New(membership.Options{
-		NodeID: c.opts.NodeID, Name: c.opts.Name,
-		Bind: c.opts.GossipListen, Advertise: c.host,
-		Key: key, ClusterLabel: key.ClusterID, Meta: c.meta(),
-		OnStream: c.mux.ServeConn, OnOtherCluster: c.suspectLostDisk, OnOtherKey: func() { c.otherKey.Store(true) },
-		Events: c.onEvent,
-		Refuse: c.refuse,
-		Head:   c.head,
+		NodeID:         c.opts.NodeID,
+		Name:           c.opts.Name,
+		Bind:           c.opts.GossipListen,
+		Advertise:      c.host,
+		Key:            key,
+		ClusterLabel:   key.ClusterID,
+		Meta:           c.meta(),
+		OnStream:       c.mux.ServeConn,
+		OnOtherCluster: c.suspectLostDisk,
+		OnOtherKey:     func() { c.otherKey.Store(true) },
+		Events:         c.onEvent,
+		Refuse:         c.checkGossip,
+		Head:           c.head,
 		OnHead: func(from string, h membership.Head) {
 			c.replica.Announce(h.Version, h.Digest[:], from)
 		},
-		Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+		Logger:     c.opts.Logger,
+		Registerer: c.opts.Registerer,
 	})
 	if err != nil {
 		return fmt.Errorf("--gossip-listen %s: %w", c.opts.GossipListen, err)
 	}
+
 	c.gossip.OnBroadcast(kindCatalog, func(m membership.Message) { c.replica.Receive(m.Payload, "") })
 	return nil
 }
@@ -42,7 +50,13 @@ var errLostDisk = errors.New("this node has just created a new cluster, but memb
 // cluster sends gossip to it, because members keep trying to reach one that is missing. The
 // node continues to run, because anyone can send such a packet.
 func (c *Cluster) suspectLostDisk() {
-	if c.Alone() && c.View().Count(catalog.KindPackage) == 0 && !c.lostDisk.Swap(true) {
+	isNew := c.Alone() && c.View().Count(catalog.KindPackage) == 0
+	if !isNew {
+		return
+	}
+
+	logged := c.lostDisk.Swap(true)
+	if !logged {
 		c.log.Error("this node may have lost its disk", "err", errLostDisk)
 	}
 }
@@ -55,6 +69,7 @@ func (c *Cluster) onEvent(e membership.Event) {
 			c.replica.Announce(e.Member.CatalogVersion, e.Member.Digest[:], e.Member.ID)
 		}
 	}
+
 	if e.Kind == membership.EventGone {
 		c.client.Forget(e.Member.ID) // otherwise, calls in progress would wait for a timeout
 	}
@@ -65,6 +80,7 @@ func (c *Cluster) onEvent(e membership.Event) {
 // time.
 func (c *Cluster) nearest() []membership.Member {
 	members := slices.DeleteFunc(c.gossip.Members(), func(m membership.Member) bool { return m.Self || !m.State.Present() })
+
 	far := func(m membership.Member) int {
 		switch {
 		case m.State == membership.StateSuspect:
@@ -83,17 +99,21 @@ func (c *Cluster) nearest() []membership.Member {
 // resolve returns the address of a node's cluster port.
 func (c *Cluster) resolve(nodeID string) (string, error) {
 	if nodeID == c.opts.NodeID {
-		return local(c.listener.Addr()), nil
+		return localAddress(c.listener.Addr()), nil
 	}
+
 	if c.gossip != nil {
 		if m, ok := c.gossip.Member(nodeID); ok {
-			if address := withPort(m.Address, m.ClusterPort); address != "" {
+			address := withPort(m.Address, m.ClusterPort)
+			if address != "" {
 				return address, nil
 			}
 		}
 	}
-	if address := c.peers.address(nodeID); address != "" {
-		return address, nil
+
+	address := c.peers.address(nodeID)
+	if address == "" {
+		return "", fmt.Errorf("the address of node %s is unknown", nodeID)
 	}
-	return "", fmt.Errorf("the address of node %s is unknown", nodeID)
+	return address, nil
 }

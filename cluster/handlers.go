@@ -17,8 +17,10 @@ const (
 
 // registerHandlers registers the handlers for requests of other nodes.
 func (c *Cluster) registerHandlers() {
-	deltas := replication.NewServer(c.deltas, c.replica.View)
 	m := c.mux
+
+	// The catalog.
+	deltas := replication.NewServer(c.deltas, c.replica.View)
 	m.Handle(replication.DeltasPath, rpc.Func(0, func(ctx context.Context, req replication.DeltasRequest) (replication.DeltasAnswer, error) {
 		if req.From == onlyVersion {
 			return c.leaderVersion(ctx, c.raft.group())
@@ -33,16 +35,27 @@ func (c *Cluster) registerHandlers() {
 		return err
 	}))
 	m.Handle(pathPropose, rpc.Func(catalog.MaxCommandBytes+1<<10, c.handleProposals))
+
+	// Members.
 	m.Handle(pathAdmit, rpc.Func(0, c.handleAdmission))
-	m.Handle(pathCertificate, rpc.Func(0, c.handleCertificate))
+	m.Handle(pathDepart, rpc.Func(0, c.handleDeparture))
 	m.Handle(pathPromote, rpc.Func(0, c.handlePromotion))
 	m.Handle(pathDemote, rpc.Func(0, c.handleDemotion))
-	m.Handle(pathReport, rpc.Func(0, func(context.Context, struct{}) (Report, error) { return c.Report(), nil }))
-	m.Handle(pathRecheck, rpc.Func(0, func(context.Context, struct{}) (struct{}, error) { c.recheck(); return struct{}{}, nil }))
-	m.Handle(pathDepart, rpc.Func(0, c.handleDeparture))
+	m.Handle(pathReport, rpc.Func(0, func(context.Context, struct{}) (Report, error) {
+		return c.Report(), nil
+	}))
+	m.Handle(pathRecheck, rpc.Func(0, func(context.Context, struct{}) (struct{}, error) {
+		c.recheckAdmission()
+		return struct{}{}, nil
+	}))
+
+	// Keys and certificates.
+	m.Handle(pathCertificate, rpc.Func(0, c.handleCertificate))
 	m.Handle(pathRotate, rpc.Func(0, c.handleRotation))
 	m.Handle(pathNextAuthority, rpc.Func(0, c.handleNextAuthority))
 	m.Handle(pathAuthorities, rpc.Func(0, c.handleAuthorities))
+
+	// Nodes that authenticate with the cluster key instead of a certificate.
 	m.HandleJoin(rpc.JoinFunc(c.ring, c.handleJoin))
 }
 

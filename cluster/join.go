@@ -41,6 +41,20 @@ func (j *joinedState) latest() (voters []string, version uint64) {
 	return j.votes, j.needed
 }
 
+// setAdmitted records the voters and the catalog's version of an admission.
+func (j *joinedState) setAdmitted(answer rpc.JoinAnswer) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	j.votes = nil
+	for _, m := range answer.Members {
+		if m.Voter {
+			j.votes = append(j.votes, m.ID)
+		}
+	}
+	j.needed = answer.CatalogVersion
+}
+
 // setFailed records why this node isn't admitted, and reports whether that is new.
 func (j *joinedState) setFailed(err error) bool {
 	j.mu.Lock()
@@ -57,11 +71,13 @@ func (c *Cluster) keepJoined(ctx context.Context) error {
 		if err := c.requestAdmission(ctx); err != nil {
 			return err
 		}
+
 		select {
 		case <-c.joinAgain:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		// The node that rejected the request may have an outdated catalog, so retry after a
 		// second.
 		if loop.Sleep(ctx, time.Second) != nil {
@@ -75,43 +91,50 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 	logged := false
 	for pause := joinFirst; ; pause = min(2*pause, joinMax) {
 		seeds := c.seeds(ctx)
-		if len(seeds) == 0 {
-			if !c.Known() && len(c.opts.Join) == 0 {
-				c.awaitContact()
-				if loop.Sleep(ctx, joinFirst) != nil {
-					return ctx.Err()
-				}
-				continue
-			}
-			if !c.Known() {
-				c.fail(&Refusal{fmt.Sprintf("--join %s is the address of this node itself, which has not joined a cluster yet. "+
-					"To join a cluster, use the address of a member. To create a new one, start this node once without --join and without the key file %s",
-					strings.Join(c.opts.Join, ","), c.keyPath())})
-				return suture.ErrDoNotRestart
-			}
+		switch {
+		case len(seeds) > 0: // ask them, below
+		case c.Known():
 			return nil // it is the only member
+		case len(c.opts.Join) > 0:
+			c.fail(&Refusal{fmt.Sprintf("--join %s is the address of this node itself, which has not joined a cluster yet. "+
+				"To join a cluster, use the address of a member. To create a new one, start this node once without --join and without the key file %s",
+				strings.Join(c.opts.Join, ","), c.keyPath())})
+			return suture.ErrDoNotRestart
+		default:
+			c.awaitContact()
+			if loop.Sleep(ctx, joinFirst) != nil {
+				return ctx.Err()
+			}
+			continue
 		}
+
 		var failed []error
 		for _, seed := range seeds {
 			err := c.join(ctx, seed)
 			if err == nil {
 				return nil
 			}
-			if refused := refusalOf(err); refused != nil && !fromStranger(err) {
-				return c.refused(refused)
+
+			refused := refusalOf(err)
+			if refused != nil && !fromStranger(err) {
+				return c.stopRefused(refused)
 			}
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 			failed = append(failed, err)
 		}
-		if alone, refused := c.decideStrangers(failed); refused != nil {
-			return c.refused(refused)
-		} else if alone {
+
+		alone, refused := c.decideStrangers(failed)
+		if refused != nil {
+			return c.stopRefused(refused)
+		}
+		if alone {
 			// After a restore, nodes of the old cluster may still run at these addresses.
 			c.log.Error("another cluster runs at an address in --join, so this node continues alone; stop the node there, or change --join", "err", errors.Join(failed...))
 			return nil
 		}
+
 		c.joined.setFailed(errors.Join(failed...))
 		if !logged {
 			logged = true
@@ -123,8 +146,8 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 	}
 }
 
-// refused ends the requests for admission with the reason why this node can't continue.
-func (c *Cluster) refused(reason *Refusal) error {
+// stopRefused ends the requests for admission with the reason why this node can't continue.
+func (c *Cluster) stopRefused(reason *Refusal) error {
 	c.log.Error("the cluster rejected this node", "reason", reason.Reason)
 	c.fail(reason)
 	return suture.ErrDoNotRestart
@@ -150,18 +173,24 @@ func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *Refusal)
 	if first < 0 {
 		return false, nil
 	}
-	if c.Alone() && (c.View().Count(catalog.KindPackage) > 0 || len(restoredFrom(c.opts.Dir)) > 0) {
+
+	// A cluster of one that has packages, or was restored, is wanted.
+	inUse := c.Alone() && (c.View().Count(catalog.KindPackage) > 0 || len(restoredFrom(c.opts.Dir)) > 0)
+	if inUse {
 		return true, nil
 	}
-	others := !slices.Equal(c.Voters(), []string{c.opts.NodeID}) // without other voters, this node has the latest key
+
+	otherVoters := !slices.Equal(c.Voters(), []string{c.opts.NodeID}) // without them, this node has the latest key
 	for _, err := range failed {
-		wrong := fromStranger(err)
-		if !c.Known() || c.Alone() { // a wrong --join or key file, which an unreachable seed doesn't refute
-			wrong = wrong || errors.Is(err, rpc.ErrUnreachable)
+		var ownFault bool
+		if !c.Known() || c.Alone() {
+			// A wrong --join or key file, which an unreachable seed doesn't refute.
+			ownFault = fromStranger(err) || errors.Is(err, rpc.ErrUnreachable)
 		} else {
-			wrong = wrong && others && rpc.CodeOf(err) != rpc.CodeOtherCluster
+			// This node may have missed a rotation.
+			ownFault = fromStranger(err) && otherVoters && rpc.CodeOf(err) != rpc.CodeOtherCluster
 		}
-		if !wrong {
+		if !ownFault {
 			return false, nil
 		}
 	}
@@ -172,7 +201,7 @@ func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *Refusal)
 // The node may have been removed, and would not learn about it otherwise.
 func (c *Cluster) recheckIfRefused(err error) error {
 	if errors.Is(err, rpc.ErrRefused) {
-		c.recheck()
+		c.recheckAdmission()
 	}
 	return err
 }
@@ -184,7 +213,8 @@ func (c *Cluster) caughtUp(view *catalog.View) bool {
 	return needed > 0 && view.Version() >= needed
 }
 
-func (c *Cluster) recheck() {
+// recheckAdmission makes this node request its admission again.
+func (c *Cluster) recheckAdmission() {
 	if c.leaving.Load() {
 		return // it would join again
 	}
@@ -197,34 +227,25 @@ func (c *Cluster) join(ctx context.Context, seed string) error {
 	if err != nil {
 		return err
 	}
-	voter := "auto"
-	if c.opts.NeverVote {
-		voter = "never"
-	}
-	key := c.ring.Key()
-	answer, err := c.client.Join(ctx, seed, rpc.JoinRequest{
-		ClusterID: key.ClusterID, KeyGeneration: key.Newest(),
-		NodeID: c.opts.NodeID, Name: c.opts.Name, Region: c.opts.Region, CSR: csr,
-		Version: c.opts.Version, Formats: rpc.Formats{Min: 1, Max: catalog.Format}, Clock: time.Now(), Voter: voter, Started: c.started,
-		GossipAddress: c.gossip.Address().String(), ClusterAddress: c.address,
-		CatalogVersion: c.View().Version(), Unshared: c.opts.Unshared != nil && c.opts.Unshared(),
-		Stranded: c.stranded(),
-	})
+	answer, err := c.client.Join(ctx, seed, c.joinRequest(csr))
 	if err != nil {
 		return err
 	}
+
 	if answer.OnlyCertificate {
 		if err := c.ring.SetAuthorities(answer.Authorities); err != nil {
 			return err
 		}
 		return cmp.Or(c.ring.SetCertificate(answer.Certificate), ErrNoLeader)
 	}
+
 	if err := c.applyJoinAnswer(answer); err != nil {
 		return fmt.Errorf("process the response of %s: %w", seed, err)
 	}
 	if answer.Replaced != "" {
 		c.setReplaced(answer)
 	}
+
 	addresses := make([]string, 0, len(answer.Members))
 	for _, m := range answer.Members {
 		addresses = append(addresses, m.GossipAddress)
@@ -234,8 +255,37 @@ func (c *Cluster) join(ctx context.Context, seed string) error {
 			return fmt.Errorf("join the gossip of %s: %w", text.Count(len(addresses), "member", "members"), err)
 		}
 	}
+
 	c.log.Info("joined", "seed", seed, "members", len(answer.Members)+1, "catalog_version", answer.CatalogVersion)
 	return nil
+}
+
+// joinRequest describes this node to the leader.
+func (c *Cluster) joinRequest(csr []byte) rpc.JoinRequest {
+	voter := "auto"
+	if c.opts.NeverVote {
+		voter = "never"
+	}
+
+	key := c.ring.Key()
+	return rpc.JoinRequest{
+		ClusterID:      key.ClusterID,
+		KeyGeneration:  key.Newest(),
+		NodeID:         c.opts.NodeID,
+		Name:           c.opts.Name,
+		Region:         c.opts.Region,
+		CSR:            csr,
+		Version:        c.opts.Version,
+		Formats:        rpc.Formats{Min: 1, Max: catalog.Format},
+		Clock:          time.Now(),
+		Voter:          voter,
+		Started:        c.started,
+		GossipAddress:  c.gossip.Address().String(),
+		ClusterAddress: c.address,
+		CatalogVersion: c.View().Version(),
+		Unshared:       c.opts.Unshared != nil && c.opts.Unshared(),
+		Stranded:       c.stranded(),
+	}
 }
 
 // stranded reports whether this node is a voter that only a new certificate lets take part in an election.
@@ -246,15 +296,8 @@ func (c *Cluster) stranded() bool {
 // applyJoinAnswer stores what the leader sent to this node.
 func (c *Cluster) applyJoinAnswer(answer rpc.JoinAnswer) error {
 	// Before the key, which followRotation would delete unless it knows that the catalog is outdated.
-	c.joined.mu.Lock()
-	c.joined.votes = nil
-	for _, m := range answer.Members {
-		if m.Voter {
-			c.joined.votes = append(c.joined.votes, m.ID)
-		}
-	}
-	c.joined.needed = answer.CatalogVersion
-	c.joined.mu.Unlock()
+	c.joined.setAdmitted(answer)
+
 	if len(answer.SealedKey) > 0 {
 		next, err := c.ring.Key().OpenNext(answer.SealedKey)
 		if err != nil {
@@ -267,29 +310,44 @@ func (c *Cluster) applyJoinAnswer(answer rpc.JoinAnswer) error {
 	if err := c.ring.SetAuthorities(answer.Authorities); err != nil {
 		return err
 	}
+
 	// With the current key in the data directory, later starts don't need the operator's file, and new
 	// nodes can get a copy from here.
 	key := c.ring.Key()
-	if own, err := keys.ReadKey(c.ownKeyPath()); err != nil || !slices.Equal(own.Generations, key.Generations) {
+	own, err := keys.ReadKey(c.ownKeyPath())
+	if err != nil || !slices.Equal(own.Generations, key.Generations) {
 		if err := c.ring.SetKey(key); err != nil {
 			return err
 		}
 	}
-	if c.raft.group() != nil && c.ring.Identity().Voter && !c.ring.NeedsRenewal(time.Now()) {
-		// The leader has made this node a voter. The certificate in the answer may be from before
-		// that, and the other voters would reject it.
-	} else if err := c.ring.SetCertificate(answer.Certificate); err != nil {
-		if !errors.Is(err, keys.ErrExpired) || c.ring.RenewAt().IsZero() {
-			return err
-		}
-		// The clocks are too far apart. Continue with the previous certificate.
-		c.log.Error("the new certificate is not valid at this node's time; correct the clock of this node or of the leader", "err", err)
+
+	if err := c.storeJoinCertificate(answer.Certificate); err != nil {
+		return err
 	}
+
 	if answer.CatalogVersion > c.View().Version() {
 		c.replica.Announce(answer.CatalogVersion, nil, "")
 	}
 	c.admittedOnce.Do(func() { close(c.admitted) })
 	return nil
+}
+
+// storeJoinCertificate uses the certificate of an admission, unless the present one is better.
+func (c *Cluster) storeJoinCertificate(cert []byte) error {
+	// The leader admits B, and makes it a voter before B has processed the answer. The certificate in the answer
+	// is from before that, and the other voters would reject it.
+	votes := c.raft.group() != nil && c.ring.Identity().Voter
+	if votes && !c.ring.NeedsRenewal(time.Now()) {
+		return nil
+	}
+
+	err := c.ring.SetCertificate(cert)
+	if errors.Is(err, keys.ErrExpired) && !c.ring.RenewAt().IsZero() {
+		// The clocks are too far apart. Continue with the previous certificate.
+		c.log.Error("the new certificate is not valid at this node's time; correct the clock of this node or of the leader", "err", err)
+		return nil
+	}
+	return err
 }
 
 // Known reports whether the node has a catalog. Only a node that has never joined has none.
@@ -302,6 +360,7 @@ func (c *Cluster) Joined(ctx context.Context) error {
 	if c.Known() {
 		return nil
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := make(chan struct{})
@@ -340,7 +399,8 @@ func refusalOf(err error) *Refusal {
 	switch {
 	case errors.As(err, &e):
 		switch e.Code {
-		case rpc.CodeWrongKey, rpc.CodeOtherCluster, rpc.CodeNameTaken, rpc.CodeRemoved, rpc.CodeOtherKey, rpc.CodeCopy, rpc.CodeClockOff, rpc.CodeVersion:
+		case rpc.CodeWrongKey, rpc.CodeOtherCluster, rpc.CodeNameTaken, rpc.CodeRemoved,
+			rpc.CodeOtherKey, rpc.CodeCopy, rpc.CodeClockOff, rpc.CodeVersion:
 			return &Refusal{e.Message}
 		}
 	case errors.Is(err, keys.ErrPin), errors.Is(err, keys.ErrUntrusted), errors.Is(err, keys.ErrOtherCluster):

@@ -282,7 +282,8 @@ func newPair(t *testing.T) (voter, other *node) {
 	t.Helper()
 	nodes := newCluster(t, "eu", "us")
 	awaitStable(t, nodes, 1)
-	if voter = awaitLeader(t, nodes); voter == nodes[0] {
+	voter = awaitLeader(t, nodes)
+	if voter == nodes[0] {
 		return voter, nodes[1]
 	}
 	return voter, nodes[0]

@@ -29,6 +29,7 @@ func (c *Cluster) openKeys() (startKind, error) {
 	if err != nil {
 		return restart, err
 	}
+
 	hasLog := consensus.Exists(c.opts.Dir)
 	if given == nil && !exists(c.ownKeyPath()) {
 		if len(c.opts.Join) > 0 {
@@ -40,6 +41,7 @@ func (c *Cluster) openKeys() (startKind, error) {
 		}
 		return firstNode, c.newKeys()
 	}
+
 	c.ring, err = keys.OpenKeyring(c.opts.Dir, c.opts.NodeID, given, c.opts.Logger)
 	switch {
 	case errors.Is(err, keys.ErrOtherCluster):
@@ -51,19 +53,28 @@ func (c *Cluster) openKeys() (startKind, error) {
 		c.log.Warn("the key file is outdated, because the cluster key was replaced; using the one in the data directory. Replace the file by a copy of that",
 			"file", c.keyPath(), "used", c.ownKeyPath(), "err", err)
 	}
+	return c.kindOfStart(given != nil, hasLog)
+}
+
+// kindOfStart determines the kind of a start that has a cluster key. hasKeyFile is true if the operator's key file
+// is used.
+func (c *Cluster) kindOfStart(hasKeyFile, hasLog bool) (startKind, error) {
+	joins := len(c.opts.Join) > 0
 	switch {
 	case c.ring.Certificate() != nil:
 		return restart, nil
-	case len(c.opts.Join) > 0 && hasLog && c.ring.Authority() != nil:
+	case joins && hasLog && c.ring.Authority() != nil:
 		return restart, c.signSelf() // a voter whose certificate is damaged
-	case len(c.opts.Join) > 0 && hasLog:
+	case joins && hasLog:
 		return restart, &Refusal{fmt.Sprintf("%s contains the catalog of a separate cluster, which would be lost by joining another; start with an empty --data-dir, or without --join", c.opts.Dir)}
-	case len(c.opts.Join) > 0:
+	case joins:
 		return newNode, nil
 	case c.ring.Authority() != nil:
 		return firstNode, nil // the first start was interrupted
 	}
-	if (given != nil || keys.WasMember(c.opts.Dir)) && !hasLog {
+
+	clusterExists := hasKeyFile || keys.WasMember(c.opts.Dir)
+	if clusterExists && !hasLog {
 		return newNode, nil // its certificate is damaged, or it lost all but the key file elsewhere: see awaitContact
 	}
 	if hasLog {
@@ -90,6 +101,7 @@ func (c *Cluster) givenKey() (*keys.Key, error) {
 	if c.keyPath() == c.ownKeyPath() {
 		return nil, nil
 	}
+
 	key, err := keys.ReadKey(c.keyPath())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -110,6 +122,7 @@ func (c *Cluster) replacedCluster(id string) bool {
 	if slices.Contains(restoredFrom(c.opts.Dir), id) {
 		return true
 	}
+
 	// Older versions only kept the key of a cluster that they replaced.
 	files, _ := filepath.Glob(filepath.Join(c.opts.Dir, replacedPrefix+"*", keyFileName)) // the pattern is valid
 	return slices.ContainsFunc(files, func(file string) bool {
@@ -125,17 +138,28 @@ func (c *Cluster) updateKeyFile() error {
 	if path == c.ownKeyPath() {
 		return nil
 	}
+
 	file, err := keys.ReadKey(path)
-	if err != nil || file.ClusterID != key.ClusterID || file.Generation() > key.Generation() || file.Newest() > key.Newest() ||
-		slices.Equal(file.Generations, key.Generations) {
-		return nil // it is missing, belongs to another cluster, or is not older
+	if err != nil || !isOlderKey(file, key) {
+		return nil
 	}
+
 	f, err := os.OpenFile(path, os.O_WRONLY, 0) // the operator may have made only the file read-only
 	if err != nil {
 		return err
 	}
 	f.Close()
 	return key.Write(path)
+}
+
+// isOlderKey reports whether a key is an earlier state of the current one, of the same cluster.
+func isOlderKey(key, current *keys.Key) bool {
+	if key.ClusterID != current.ClusterID {
+		return false
+	}
+
+	ahead := key.Generation() > current.Generation() || key.Newest() > current.Newest()
+	return !ahead && !slices.Equal(key.Generations, current.Generations)
 }
 
 // newKeys creates the key and the certificate authority of a new cluster.
@@ -148,6 +172,7 @@ func (c *Cluster) newKeys() error {
 	if err != nil {
 		return err
 	}
+
 	// The authority's key is encrypted with the cluster key, which is random. Without the key
 	// file, which is written last, it is useless, and the next start creates new ones.
 	err = errors.Join(ring.SetAuthority(authority), ring.SetAuthorities([][]byte{authority.Certificate()}))
@@ -163,7 +188,9 @@ func (c *Cluster) saveKey(key *keys.Key) error {
 	if err := key.Write(c.ownKeyPath()); err != nil {
 		return err
 	}
-	if path := c.keyPath(); path != c.ownKeyPath() && !exists(path) {
+
+	path := c.keyPath()
+	if path != c.ownKeyPath() && !exists(path) {
 		return key.Write(path)
 	}
 	return nil

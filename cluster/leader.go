@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -28,9 +27,13 @@ type leader struct {
 func (l *leader) learn(id string, term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if term < l.term && id != l.id || l.id == id && l.term == term {
+
+	outdated := term < l.term && id != l.id
+	unchanged := term == l.term && id == l.id
+	if outdated || unchanged {
 		return
 	}
+
 	l.id, l.term = id, term
 	l.changed.notify()
 }
@@ -45,7 +48,8 @@ func (l *leader) suspect(id string) {
 	}
 }
 
-func (l *leader) now() (id string, term uint64, changed <-chan struct{}) {
+// current returns the leader, its term, and a channel that is closed when learn changes them.
+func (l *leader) current() (id string, term uint64, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.id, l.term, l.changed.next()
@@ -53,11 +57,13 @@ func (l *leader) now() (id string, term uint64, changed <-chan struct{}) {
 
 // Leader returns the ID of the leader known to this node, or "".
 func (c *Cluster) Leader() string {
-	if group := c.raft.group(); group != nil {
+	group := c.raft.group()
+	if group != nil {
 		id, _ := group.Leader()
 		return id
 	}
-	id, _, _ := c.leader.now()
+
+	id, _, _ := c.leader.current()
 	return id
 }
 
@@ -81,14 +87,18 @@ func (c *Cluster) Leaderless() error {
 	if c.Leader() != "" {
 		return nil
 	}
-	if away := c.unresponsive(func(n *catalog.Node) bool { return n.Voter }); len(away) > 0 {
+
+	away := c.unresponsive(isVoter)
+	if len(away) > 0 {
 		remedy := "Only if most voters are permanently lost, run `tallygate recover` on a remaining one"
 		if len(away) == len(c.Voters()) {
 			remedy = "Only if their data is permanently lost, make a `tallygate backup` of node " + c.opts.Name + ", and create a new cluster from it with `tallygate restore`"
 		}
 		return fmt.Errorf("%w. Start these voters again: %s. If they run at new addresses, restart this node with one of these in --join. %s", ErrNoLeader, strings.Join(away, ", "), remedy)
 	}
-	if c.votes(c.opts.NodeID) && c.raft.group() == nil && !c.othersHaveQuorum() {
+
+	lostLog := c.votes(c.opts.NodeID) && c.raft.group() == nil
+	if lostLog && !c.othersHaveQuorum() {
 		return fmt.Errorf("%w. It can't elect one, because this node's vote is needed and its raft data is lost. Make a `tallygate backup` of this node, and create a new cluster from it with `tallygate restore`", ErrNoLeader)
 	}
 	return fmt.Errorf("%w; try again in a moment", ErrNoLeader)
@@ -97,11 +107,14 @@ func (c *Cluster) Leaderless() error {
 // learnLeader records a member's claim to be the leader. Only claims of voters count, because the
 // leader receives other nodes' changes and its confirmations are trusted.
 func (c *Cluster) learnLeader(m membership.Member) {
-	if term := m.Extra[factLeads]; term > 0 && m.State.Present() && c.votes(m.ID) {
+	term := m.Extra[factLeads]
+	if term > 0 && m.State.Present() && c.votes(m.ID) {
 		c.leader.learn(m.ID, term)
 		return
 	}
-	if id, _, _ := c.leader.now(); id == m.ID {
+
+	leaderID, _, _ := c.leader.current()
+	if leaderID == m.ID {
 		c.leader.suspect(m.ID)
 	}
 }
@@ -113,10 +126,12 @@ func (c *Cluster) TransferLeadership(ctx context.Context) error {
 	if group == nil || !c.leads() {
 		return nil
 	}
+
 	another := func(s consensus.Server) bool { return s.Voter && s.ID != c.opts.NodeID }
 	if !slices.ContainsFunc(group.Servers(), another) {
 		return nil
 	}
+
 	if err := group.TransferLeadership(ctx); !errors.Is(err, consensus.ErrNotLeader) {
 		return err
 	}
@@ -125,7 +140,8 @@ func (c *Cluster) TransferLeadership(ctx context.Context) error {
 
 // CommitErr returns why no change succeeds although this node is the leader, or nil.
 func (c *Cluster) CommitErr() error {
-	if group := c.raft.group(); group != nil {
+	group := c.raft.group()
+	if group != nil {
 		return group.Stuck()
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // Leave takes this node out of the cluster until it is started again with the same data
@@ -21,29 +22,45 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 	if c.Alone() {
 		return "", &Refusal{"this is the only node of its cluster, so it can't leave; stop it instead"}
 	}
+
 	// The leader checks this again, but can only guess if it doesn't reach this node, and doesn't if the node has left already.
-	if self := c.View().NodeByID(c.opts.NodeID); !force && self != nil && c.opts.WouldLose != nil {
-		if lost, remedy := c.opts.WouldLose(ctx, self); lost != "" {
+	self := c.View().NodeByID(c.opts.NodeID)
+	if !force && self != nil && c.opts.WouldLose != nil {
+		lost, remedy := c.opts.WouldLose(ctx, self)
+		if lost != "" {
 			return "", LosesEvents{&Refusal{losesEvents(lost, remedy)}}
 		}
 	}
-	var out departed
-	// A node that has left is refused, but so is one whose certificate has expired.
+
+	// Find out whether the leader accepts this node's certificate; see leftUnanswered.
 	asking, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	if c.Refresh(asking) == nil {
-		c.accepted.Store(true)
+		c.certAccepted.Store(true)
 	}
+
 	c.leaving.Store(true)
-	if err := c.depart(ctx, departure{Node: c.opts.NodeID, State: catalog.NodeLeft, Keep: !force}, &out); err != nil {
+	var out departed
+	request := departure{Node: c.opts.NodeID, State: catalog.NodeLeft, Keep: !force}
+	if err := c.depart(ctx, request, &out); err != nil {
 		c.leaving.Store(false)
 		if errors.As(err, new(*Refusal)) {
-			c.accepted.Store(false) // it certainly hasn't left
+			c.certAccepted.Store(false) // it certainly hasn't left
 		}
 		return "", err
 	}
+
 	c.log.Info("this node has left the cluster", "lost", out.Lost)
 	return out.Lost, c.raft.leave(true)
+}
+
+// leftUnanswered reports whether the error of a call to the leader shows that this node has left.
+//
+// B asks to leave. The leader commits that, but the response is lost with the connection. B asks again, and the
+// leader refuses its certificate. That is only proof if B's catalog shows it too, or if the leader accepted the
+// certificate before: it also refuses one that has expired.
+func (c *Cluster) leftUnanswered(err error) bool {
+	return errors.Is(err, rpc.ErrRefused) && (c.certAccepted.Load() || !c.isMember(c.opts.NodeID))
 }
 
 // AwaitStaying is for a node that the leader has just asked about its events, in order to take it out of the cluster.
@@ -53,12 +70,17 @@ func (c *Cluster) AwaitStaying(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	for pause := cmp.Or(c.opts.patience, departTimeout+reportTimeout); loop.Sleep(ctx, pause) == nil; pause = searchEvery {
+
+	pause := cmp.Or(c.opts.patience, departTimeout+reportTimeout)
+	for loop.Sleep(ctx, pause) == nil {
+		pause = searchEvery
+
 		asking, cancel := context.WithTimeout(ctx, reportTimeout)
 		err := c.recheckIfRefused(c.Refresh(asking))
 		cancel()
+
 		if !c.isMember(c.opts.NodeID) {
-			c.recheck()
+			c.recheckAdmission()
 		} else if err == nil {
 			return
 		}
@@ -69,7 +91,7 @@ func (c *Cluster) AwaitStaying(ctx context.Context) {
 // its certificate. Without force, it fails while no other node has its events. lost describes
 // the events that are lost. Errors: [ErrUnknownMember], a *[Refusal], [ErrNoLeader], ctx's.
 func (c *Cluster) Remove(ctx context.Context, node string, force bool) (gone *catalog.Node, lost string, err error) {
-	n := c.find(node)
+	n := c.findNode(node)
 	switch {
 	case n == nil:
 		return nil, "", fmt.Errorf("%w: %q", ErrUnknownMember, node)
@@ -78,25 +100,27 @@ func (c *Cluster) Remove(ctx context.Context, node string, force bool) (gone *ca
 	case n.State == catalog.NodeRemoved:
 		return n, "", nil
 	}
+
 	var out departed
-	if err := c.depart(ctx, departure{Node: n.ID, State: catalog.NodeRemoved, Keep: !force}, &out); err != nil {
+	request := departure{Node: n.ID, State: catalog.NodeRemoved, Keep: !force}
+	if err := c.depart(ctx, request, &out); err != nil {
 		return nil, "", err
 	}
+
 	removed := *n
 	removed.State = catalog.NodeRemoved
 	return &removed, out.Lost, nil
 }
 
-// find returns a node by its name or ID. If no member has the name, it is the last node that had it, even
+// findNode returns a node by its name or ID. If no member has the name, it is the last node that had it, even
 // if that was removed: repeating a removal must not remove its predecessor.
-func (c *Cluster) find(node string) *catalog.Node {
+func (c *Cluster) findNode(node string) *catalog.Node {
 	view := c.View()
-	if n := view.NodeByName(node); n != nil {
+	n := cmp.Or(view.NodeByName(node), view.NodeByID(node))
+	if n != nil {
 		return n
 	}
-	if n := view.NodeByID(node); n != nil {
-		return n
-	}
+
 	var found *catalog.Node
 	for n := range view.Nodes() {
 		if n.Name == node && (found == nil || n.Version > found.Version) {
@@ -106,6 +130,7 @@ func (c *Cluster) find(node string) *catalog.Node {
 	return found
 }
 
+// depart asks the leader, which may be this node, to take a node out of the cluster.
 func (c *Cluster) depart(ctx context.Context, d departure, out *departed) error {
 	return c.callLeader(ctx, pathDepart, d, out, func() (err error) {
 		*out, err = c.removeNode(ctx, d)

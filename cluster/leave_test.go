@@ -43,8 +43,8 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 	var leader *node
 	opts := testOptions(t, "n1")
 	opts.WouldLose = func(context.Context, *catalog.Node) (lost, remedy string) {
-		if leader.departing.TryLock() {
-			leader.departing.Unlock()
+		if leader.departures.mu.TryLock() {
+			leader.departures.mu.Unlock()
 			t.Error("another departure could be decided at the same time")
 		}
 		return "some events", "wait"
@@ -57,15 +57,15 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 	}
 
 	// A node that the leader has refused to let go is a member like before.
-	if _, err := other.Leave(testContext(t), false); !errors.As(err, new(LosesEvents)) || other.leaving.Load() || other.accepted.Load() {
-		t.Errorf("got %v, leaving=%t, accepted=%t", err, other.leaving.Load(), other.accepted.Load())
+	if _, err := other.Leave(testContext(t), false); !errors.As(err, new(LosesEvents)) || other.leaving.Load() || other.certAccepted.Load() {
+		t.Errorf("got %v, leaving=%t, accepted=%t", err, other.leaving.Load(), other.certAccepted.Load())
 	}
 	gone, lost, err := leader.Remove(testContext(t), "n2", true)
 	noError(t, err)
 	if gone.ID != other.ID() || gone.State != catalog.NodeRemoved || lost != "some events" || !slices.Equal(leader.Removed(), []string{gone.ID}) {
 		t.Errorf("got %+v, lost %q, and the removed nodes %q", gone, lost, leader.Removed())
 	}
-	if leader.outgoing.id != "" {
+	if leader.departures.outgoing.id != "" {
 		t.Error("the departure has not ended")
 	}
 }
@@ -92,21 +92,24 @@ func TestNodeJoinsAgainUnlessItIsLeaving(t *testing.T) {
 	t.Parallel()
 	c := newIdle(t, memberNamed("self"), voterNamed("a"))
 	c.leaving.Store(true)
-	if c.recheck(); len(c.joinAgain) > 0 {
+	c.recheckAdmission()
+	if len(c.joinAgain) > 0 {
 		t.Error("a leaving node asks for its admission")
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := c.Leave(ended, false)
 	wantError(t, err, "canceled")
-	if c.recheckIfRefused(rpc.ErrUnreachable); len(c.joinAgain) > 0 {
+	c.recheckIfRefused(rpc.ErrUnreachable)
+	if len(c.joinAgain) > 0 {
 		t.Error("an unreachable peer makes the node ask for its admission")
 	}
-	if c.recheckIfRefused(rpc.ErrRefused); len(c.joinAgain) == 0 {
+	c.recheckIfRefused(rpc.ErrRefused)
+	if len(c.joinAgain) == 0 {
 		t.Error("after a failed attempt to leave, a rejected node doesn't ask for its admission")
 	}
 
-	c.outgoing.set("a")
+	c.departures.outgoing.set("a")
 	if err := (guardedGroup{c: c}).AddVoter(t.Context(), "a", ""); !errors.Is(err, errLeft) {
 		t.Errorf("a vote for a leaving node: %v", err)
 	}

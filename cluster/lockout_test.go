@@ -79,7 +79,8 @@ func TestNodeWithACatalogCreatesNoEmptyLog(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(filepath.Join(n.opts.Dir, "raft")), os.Remove(filepath.Join(n.opts.Dir, "keys", "node.crt"))); err != nil {
 		t.Fatal(err)
 	}
-	if n = n.restart(nil); n.Role() != RoleReplica || n.View().Organization("acme") == nil {
+	n = n.restart(nil)
+	if n.Role() != RoleReplica || n.View().Organization("acme") == nil {
 		t.Errorf("the node is a %s with %v; want its catalog and no log", n.Role(), n.View().Organization("acme"))
 	}
 }

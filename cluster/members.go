@@ -104,34 +104,43 @@ func (c *Cluster) Alone() bool {
 func (c *Cluster) Members(ctx context.Context) []Member {
 	view := c.View()
 	members := slices.DeleteFunc(c.Roster(), func(m Member) bool {
-		return m.State == StateLeft && (view.NodeByName(m.Name) != nil || strings.HasSuffix(m.Name, replacedSuffix(m.ID)))
+		if m.State != StateLeft {
+			return false
+		}
+		return view.NodeByName(m.Name) != nil || strings.HasSuffix(m.Name, replacedSuffix(m.ID))
 	})
+
 	slots := make(chan struct{}, reportsAtOnce)
 	var calls sync.WaitGroup
 	for i := range members {
 		m := &members[i]
-		switch {
-		case m.Self:
+		if m.Self {
 			r := c.Report()
 			m.Report = &r
 			m.CatalogVersion = r.CatalogVersion
 			continue
-		case m.State != StateAlive && m.State != StateDraining && m.State != StateSuspect:
+		}
+
+		mayRespond := m.State == StateAlive || m.State == StateDraining || m.State == StateSuspect
+		if !mayRespond {
 			continue
 		}
+
 		slots <- struct{}{}
 		calls.Go(func() {
 			defer func() { <-slots }()
-			c.ask(ctx, m)
+			c.requestReport(ctx, m)
 		})
 	}
 	calls.Wait()
+
 	newest := c.View().Version()
 	for _, m := range members {
 		newest = max(newest, m.CatalogVersion)
 	}
 	for i := range members {
-		if m := &members[i]; m.CatalogVersion > 0 && m.State.Present() {
+		m := &members[i]
+		if m.CatalogVersion > 0 && m.State.Present() {
 			m.CatalogLag = newest - m.CatalogVersion
 		}
 	}
@@ -148,30 +157,35 @@ func (c *Cluster) Roster() []Member {
 		heard[m.ID] = m
 		names[m.ID] = m.Name
 	}
+
 	leader := c.Leader()
 	var list []Member
 	for n := range view.Nodes() {
 		if n.State == catalog.NodeRemoved {
 			continue
 		}
+
 		m := Member{ID: n.ID, Name: n.Name, Region: n.Region, Role: RoleReplica, State: StateDead}
 		if g, ok := heard[n.ID]; ok {
-			c.describe(&m, g)
+			c.addGossipData(&m, g)
 			if g.SeenBy != "" {
 				m.ObservedBy = cmp.Or(names[g.SeenBy], g.SeenBy)
 			}
 		}
+
 		if n.State == catalog.NodeLeft {
 			m.State = StateLeft
 		} else if m.State == StateLeft {
 			m.State = StateStopped // gossip doesn't distinguish the two
 		}
+
 		switch {
 		case n.ID == leader && m.State.Present():
 			m.Role = RoleLeader
 		case n.Voter:
 			m.Role = RoleVoter
 		}
+
 		if n.ID == c.opts.NodeID {
 			m.Self, m.ObservedBy = true, c.opts.Name
 			if m.State == StateDead {
@@ -180,12 +194,15 @@ func (c *Cluster) Roster() []Member {
 		}
 		list = append(list, m)
 	}
-	slices.SortFunc(list, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+
+	slices.SortFunc(list, func(a, b Member) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
 	return list
 }
 
-// describe adds the data from gossip.
-func (c *Cluster) describe(m *Member, g membership.Member) {
+// addGossipData adds the data from gossip.
+func (c *Cluster) addGossipData(m *Member, g membership.Member) {
 	m.State = State(g.State)
 	m.Analytics = g.Roles.Has(membership.RoleAnalytics)
 	m.DNS = g.Roles.Has(membership.RoleDNS)
@@ -193,11 +210,13 @@ func (c *Cluster) describe(m *Member, g membership.Member) {
 	m.Public = publicOf(g)
 	m.Version, m.Format = g.Version, g.Formats[1]
 	m.CatalogVersion, m.KeyGeneration = g.CatalogVersion, g.KeyInUse
+
 	m.Gossip = g.Address.String()
 	m.Cluster = withPort(g.Address, g.ClusterPort)
 	m.Gateway = withPort(g.Address, g.GatewayPort)
 	m.Admin = withPort(g.Address, g.AdminPort)
 	m.NATS = withPort(g.Address, g.NATSPort)
+
 	m.ObservedBy = c.opts.Name
 	if !g.Since.IsZero() {
 		m.Since = &g.Since
@@ -250,14 +269,14 @@ func (c *Cluster) isMember(id string) bool {
 	return n != nil && n.State == catalog.NodeMember
 }
 
-// present reports whether gossip considers a node to be running.
-func (c *Cluster) present(id string) bool {
+// isRunning reports whether gossip considers a node to be running.
+func (c *Cluster) isRunning(id string) bool {
 	m, ok := c.gossip.Member(id)
 	return ok && m.State.Present()
 }
 
-// others reports whether any other member is running.
-func (c *Cluster) others() bool {
+// othersRun reports whether any other member is running.
+func (c *Cluster) othersRun() bool {
 	for _, m := range c.gossip.Members() {
 		if !m.Self && m.State.Present() {
 			return true
@@ -273,17 +292,22 @@ func (c *Cluster) unresponsive(which func(*catalog.Node) bool) []string {
 		if n.State != catalog.NodeMember || n.ID == c.opts.NodeID || !which(n) {
 			continue
 		}
-		if m, ok := c.gossip.Member(n.ID); !ok || !m.State.Present() {
+		if !c.isRunning(n.ID) {
 			names = append(names, n.Name)
 		}
 	}
 	return names
 }
 
+// anyNode and isVoter select nodes for unresponsive.
+func anyNode(*catalog.Node) bool   { return true }
+func isVoter(n *catalog.Node) bool { return n.Voter }
+
 // namesOf returns the names of nodes, or the IDs of unknown ones.
 func (c *Cluster) namesOf(ids []string) (names []string) {
 	for _, id := range ids {
-		if n := c.View().NodeByID(id); n != nil {
+		n := c.View().NodeByID(id)
+		if n != nil {
 			id = n.Name
 		}
 		names = append(names, id)

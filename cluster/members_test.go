@@ -36,7 +36,8 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 	for _, draining := range []bool{true, false} {
 		edge.SetDraining(draining)
 		edge.SetEvents(!draining)
-		if want.State, want.Events = StateAlive, EventsComplete; draining {
+		want.State, want.Events = StateAlive, EventsComplete
+		if draining {
 			want.State, want.Events = StateDraining, EventsIncomplete
 		}
 		eventually(t, "the announcement and a report", func() error {
@@ -46,7 +47,8 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 				!r.CertificateExpires.Equal(edge.ring.Certificate().NotAfter) || got.Since == nil || got.LastContact == nil || got.RoundTrip <= 0 {
 				return fmt.Errorf("got %+v with report %+v", got, r)
 			}
-			if got.Report, got.Since, got.LastContact, got.RoundTrip = nil, nil, nil, 0; !reflect.DeepEqual(got, want) {
+			got.Report, got.Since, got.LastContact, got.RoundTrip = nil, nil, nil, 0
+			if !reflect.DeepEqual(got, want) {
 				return fmt.Errorf("got %+v, want %+v", got, want)
 			}
 			return nil
@@ -78,7 +80,7 @@ func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
 	// A member that announces its stop has not left, and no longer leads.
 	c.set(t, catalog.Op{Node: voterNamed("stops")})
 	go c.meet(t, membership.Meta{ID: "stops", CatalogVersion: 1}).Leave(t.Context())
-	eventually(t, "the stop", holds(func() bool { return !c.present("stops") }))
+	eventually(t, "the stop", holds(func() bool { return !c.isRunning("stops") }))
 	c.leader.learn("stops", 1)
 	if m := c.Members(t.Context())[4]; m.State.Present() || m.State == StateLeft || m.Role != RoleVoter || m.CatalogLag != 0 {
 		t.Errorf("got %+v", m)
@@ -116,7 +118,8 @@ func TestMetricsOfASingleNode(t *testing.T) {
 	if got := gather(); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if n.stop(); len(gather()) > 0 {
+	n.stop()
+	if len(gather()) > 0 {
 		t.Error("metrics remain after Close")
 	}
 

@@ -26,12 +26,17 @@ const MaxPublic = 4
 func (c *Cluster) meta() membership.Meta {
 	key := c.ring.Key()
 	m := membership.Meta{
-		ID: c.opts.NodeID, Name: c.opts.Name, Region: c.opts.Region,
-		ClusterPort: portOf(c.listener.Addr()),
-		Version:     c.opts.Version, Formats: [2]int{1, catalog.Format},
-		KeyGeneration: key.Newest(), KeyInUse: key.Generation(),
-		Started: c.started.Unix(),
+		ID:            c.opts.NodeID,
+		Name:          c.opts.Name,
+		Region:        c.opts.Region,
+		ClusterPort:   portOf(c.listener.Addr()),
+		Version:       c.opts.Version,
+		Formats:       [2]int{1, catalog.Format},
+		KeyGeneration: key.Newest(),
+		KeyInUse:      key.Generation(),
+		Started:       c.started.Unix(),
 	}
+
 	if !c.opts.NeverVote {
 		m.Roles |= membership.RoleEligible
 	}
@@ -41,6 +46,7 @@ func (c *Cluster) meta() membership.Meta {
 	if c.opts.DNS {
 		m.Roles |= membership.RoleDNS
 	}
+
 	publicFacts(&m, c.opts.Public)
 	return m
 }
@@ -78,6 +84,7 @@ func publicOf(m membership.Member) (list []netip.Addr) {
 		b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, high), low)
 		list = append(list, netip.AddrFrom16([16]byte(b)).Unmap())
 	}
+
 	if len(list) == 0 && m.Address.IsValid() {
 		list = []netip.Addr{m.Address.Addr().Unmap()}
 	}

@@ -19,10 +19,12 @@ func (c *Cluster) newMetrics() error {
 	if c.opts.Registerer == nil {
 		return nil
 	}
+
 	m := &collector{c, make(map[string]*prometheus.Desc)}
 	add := func(name, help string, labels ...string) {
 		m.descs[name] = prometheus.NewDesc("tallygate_cluster_"+name, help, labels, nil)
 	}
+
 	add("members", "Nodes of the cluster, by state as seen by this node.", "state")
 	add("leader", "Whether this node is the leader (1) or not (0).")
 	add("voter", "Whether this node runs raft (1) or only receives changes by gossip (0).")
@@ -36,10 +38,14 @@ func (c *Cluster) newMetrics() error {
 	add("duties_stuck", "Whether a duty of the leader still runs although it should have ended (1) or not (0).")
 	add("leader_contact_seconds", "Time since this voter's last contact with the leader.")
 	add("round_trip_seconds", "Median round-trip time of gossip probes to members.")
+
 	if err := c.opts.Registerer.Register(m); err != nil {
 		return err
 	}
-	c.onClose(func() error { c.opts.Registerer.Unregister(m); return nil })
+	c.onClose(func() error {
+		c.opts.Registerer.Unregister(m)
+		return nil
+	})
 	return nil
 }
 
@@ -56,7 +62,15 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	gauge := func(name string, v float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(m.descs[name], prometheus.GaugeValue, v, labels...)
 	}
-	count := map[State]int{StateAlive: 0, StateSuspect: 0, StateDraining: 0, StateStopped: 0, StateLeft: 0, StateDead: 0}
+
+	count := map[State]int{ // every state has a series, also without members
+		StateAlive:    0,
+		StateSuspect:  0,
+		StateDraining: 0,
+		StateStopped:  0,
+		StateLeft:     0,
+		StateDead:     0,
+	}
 	var trips []float64
 	for _, member := range c.Roster() {
 		count[member.State]++
@@ -71,17 +85,22 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		slices.Sort(trips)
 		gauge("round_trip_seconds", trips[len(trips)/2])
 	}
-	_, term, _ := c.leader.now()
+
+	_, term, _ := c.leader.current()
 	group := c.raft.group()
 	if group != nil {
 		_, term = group.Leader()
-		if at := group.LastContact(); !at.IsZero() {
+		at := group.LastContact()
+		if !at.IsZero() {
 			gauge("leader_contact_seconds", time.Since(at).Seconds())
 		}
 	}
-	if cert := c.ring.Certificate(); cert != nil {
+
+	cert := c.ring.Certificate()
+	if cert != nil {
 		gauge("certificate_expiry_timestamp_seconds", float64(cert.NotAfter.Unix()))
 	}
+
 	cl := c.View().Cluster()
 	gauge("term", float64(term))
 	gauge("leader", metric.Bool(c.leads()))

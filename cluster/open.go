@@ -25,17 +25,7 @@ import (
 // The caller supervises [Cluster.Services]. Errors: a *[Refusal] with the remedy, and errors of
 // the listeners, the disk and keys.
 func Open(opts Options) (_ *Cluster, err error) {
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
-	c := &Cluster{
-		opts: opts, log: opts.Logger.With("component", "cluster"), started: time.Now(),
-		admitted: make(chan struct{}), failed: make(chan error, 1), replacedBy: make(chan error, 1),
-		woken: make(chan struct{}, 1), renewNow: make(chan struct{}, 1), joinAgain: make(chan struct{}, 1),
-		deltas: replication.NewLog(0, 0),
-	}
-	c.raft.c = c
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c := newUnopened(opts)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.Close(context.Background()))
@@ -48,6 +38,7 @@ func Open(opts Options) (_ *Cluster, err error) {
 	if exists(filepath.Join(opts.Dir, restoringFileName)) {
 		return nil, &Refusal{fmt.Sprintf("restoring a backup into %s was interrupted; run `tallygate restore` again before you start the node", opts.Dir)}
 	}
+
 	kind, err := c.openKeys()
 	if err != nil {
 		return nil, err
@@ -58,6 +49,7 @@ func Open(opts Options) (_ *Cluster, err error) {
 			return nil, err
 		}
 	}
+
 	if err := c.openCatalog(); err != nil {
 		return nil, err
 	}
@@ -67,46 +59,65 @@ func Open(opts Options) (_ *Cluster, err error) {
 		}
 		kind = firstNode
 	}
+
 	if err := c.openNetwork(); err != nil {
 		return nil, err
 	}
 	if err := c.openDuties(); err != nil {
 		return nil, err
 	}
-	if err := consensus.FinishRemoval(opts.Dir); err != nil {
+	if err := c.openRaft(kind); err != nil {
 		return nil, err
-	}
-	hasLog := consensus.Exists(opts.Dir)
-	if kind == firstNode && !hasLog && c.Known() {
-		kind = restart // it has lost files; a new log would replace its catalog by an empty one
-	}
-	if kind == firstNode || kind == restart && hasLog {
-		if err := c.raft.reopen(); err != nil {
-			return nil, err
-		}
-	}
-	if kind == firstNode || c.Alone() {
-		if err := c.initSingleNode(); err != nil {
-			return nil, err
-		}
 	}
 	if err := c.endCreation(); err != nil {
 		return nil, err
 	}
+
 	if c.Known() {
 		c.updateCommonFormat()
 	}
 	return c, nil
 }
 
+// newUnopened returns a Cluster without keys, files or ports. It can be closed.
+func newUnopened(opts Options) *Cluster {
+	if opts.Logger == nil {
+		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+
+	c := &Cluster{
+		opts:       opts,
+		log:        opts.Logger.With("component", "cluster"),
+		started:    time.Now(),
+		deltas:     replication.NewLog(0, 0),
+		joinAgain:  make(chan struct{}, 1),
+		admitted:   make(chan struct{}),
+		replacedBy: make(chan error, 1),
+		failed:     make(chan error, 1),
+		woken:      make(chan struct{}, 1),
+		renewNow:   make(chan struct{}, 1),
+	}
+	c.raft.c = c
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
 // openCatalog opens the catalog on disk.
 func (c *Cluster) openCatalog() (err error) {
 	clusterID := c.ring.Key().ClusterID
 	c.peers = openPeers(c.opts.Dir)
+
 	c.replica, err = replication.Open(replication.Options{
-		Dir: c.opts.Dir, ClusterID: clusterID, Log: c.deltas, OnCommit: c.viewChanged,
-		NodeID: c.opts.NodeID, Sign: c.ring.Sign, Gossip: broadcasts{c}, Fetch: fetcher{c},
-		Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+		Dir:        c.opts.Dir,
+		ClusterID:  clusterID,
+		NodeID:     c.opts.NodeID,
+		Log:        c.deltas,
+		OnCommit:   c.viewChanged,
+		Sign:       c.ring.Sign,
+		Gossip:     broadcasts{c},
+		Fetch:      fetcher{c},
+		Logger:     c.opts.Logger,
+		Registerer: c.opts.Registerer,
 	})
 	if err != nil {
 		return err
@@ -117,31 +128,70 @@ func (c *Cluster) openCatalog() (err error) {
 
 // openNetwork opens the two ports. It doesn't contact other nodes.
 func (c *Cluster) openNetwork() (err error) {
-	if c.host, err = advertised(c.opts.Advertise, c.opts.GossipListen); err != nil {
+	c.host, err = advertised(c.opts.Advertise, c.opts.GossipListen)
+	if err != nil {
 		return err
 	}
-	if c.listener, err = net.Listen("tcp", c.opts.ClusterListen); err != nil {
+
+	c.listener, err = net.Listen("tcp", c.opts.ClusterListen)
+	if err != nil {
 		return fmt.Errorf("--cluster-listen %s: %w", c.opts.ClusterListen, err)
 	}
 	c.onClose(c.listener.Close)
 	c.address = withPort(netip.AddrPortFrom(c.host, 0), portOf(c.listener.Addr()))
+
 	c.client = rpc.NewClient(rpc.ClientOptions{
-		Keyring: c.ring, Allowed: c.allowed, Resolve: c.resolve, Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+		Keyring:    c.ring,
+		Allowed:    c.allowed,
+		Resolve:    c.resolve,
+		Logger:     c.opts.Logger,
+		Registerer: c.opts.Registerer,
 	})
 	c.onClose(c.client.Close)
+
 	c.mux = rpc.NewMux(rpc.MuxOptions{
-		Keyring: c.ring, Allowed: c.allowed, Votes: c.checkVote, Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+		Keyring:    c.ring,
+		Allowed:    c.allowed,
+		Votes:      c.checkVote,
+		Logger:     c.opts.Logger,
+		Registerer: c.opts.Registerer,
 	})
 	c.onClose(c.mux.Close)
+
 	if err := c.newGossip(); err != nil {
 		return err
 	}
 	c.onClose(c.gossip.Close)
+
 	c.registerHandlers()
 	c.work.Go(func() {
 		if err := c.mux.Serve(c.ctx, c.listener); err != nil && c.ctx.Err() == nil {
 			c.log.Error("the cluster listener is closed", "err", err)
 		}
 	})
+	return nil
+}
+
+// openRaft starts raft if this node creates the cluster or has a log.
+func (c *Cluster) openRaft(kind startKind) error {
+	if err := consensus.FinishRemoval(c.opts.Dir); err != nil {
+		return err
+	}
+
+	hasLog := consensus.Exists(c.opts.Dir)
+	if kind == firstNode && !hasLog && c.Known() {
+		kind = restart // it has lost files; a new log would replace its catalog by an empty one
+	}
+
+	wasVoter := kind == restart && hasLog
+	if kind == firstNode || wasVoter {
+		if err := c.raft.reopen(); err != nil {
+			return err
+		}
+	}
+
+	if kind == firstNode || c.Alone() {
+		return c.initSingleNode()
+	}
 	return nil
 }

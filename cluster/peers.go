@@ -45,21 +45,28 @@ func openPeers(dir string) *peers {
 func (p *peers) learn(members []membership.Member, belongs func(id string) bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	known := make(map[string]peer)
 	for _, one := range p.list {
 		if belongs(one.ID) {
 			known[one.ID] = one
 		}
 	}
+
 	for _, m := range members {
-		if m.Self || !m.State.Present() || !belongs(m.ID) || !m.Address.IsValid() {
+		isRunningPeer := !m.Self && m.State.Present()
+		if !isRunningPeer || !belongs(m.ID) || !m.Address.IsValid() {
 			continue
 		}
 		known[m.ID] = peer{
-			ID: m.ID, Name: m.Name, Region: m.Region,
-			Gossip: m.Address.String(), Cluster: withPort(m.Address, m.ClusterPort),
+			ID:      m.ID,
+			Name:    m.Name,
+			Region:  m.Region,
+			Gossip:  m.Address.String(),
+			Cluster: withPort(m.Address, m.ClusterPort),
 		}
 	}
+
 	list := slices.SortedFunc(maps.Values(known), func(a, b peer) int { return cmp.Compare(a.ID, b.ID) })
 	if slices.Equal(list, p.list) {
 		return nil

@@ -44,15 +44,20 @@ func (c *Cluster) handlePromotion(ctx context.Context, in voterRequest) (voterAn
 	if err := c.raft.dropUnusable(in.CatalogVersion); err != nil {
 		return voterAnswer{}, err
 	}
+
 	// Voters with an older catalog would reject a certificate from before this node last lost its vote.
 	id := c.ring.Identity()
-	if group := c.raft.group(); group != nil && id.Voter && c.checkVote(id) == nil && c.ring.Authority() != nil {
+	group := c.raft.group()
+	hasVoterCertificate := id.Voter && c.checkVote(id) == nil
+	if group != nil && hasVoterCertificate && c.ring.Authority() != nil {
 		return progressOf(group), nil
 	}
+
 	if len(in.Certificate) == 0 {
 		csr, err := c.ring.CSR()
 		return voterAnswer{CSR: csr}, err
 	}
+
 	if err := c.addAuthorities(in.Signers); err != nil {
 		return voterAnswer{}, err
 	}
@@ -61,6 +66,7 @@ func (c *Cluster) handlePromotion(ctx context.Context, in voterRequest) (voterAn
 	}
 	c.reportKey() // a rotation may be waiting for this certificate
 	c.dropConnections()
+
 	if err := c.raft.open(true); err != nil {
 		return voterAnswer{}, err
 	}
@@ -73,10 +79,14 @@ func (c *Cluster) handleDemotion(ctx context.Context, in voterRequest) (voterAns
 	if err := c.fromVoter(ctx); err != nil {
 		return voterAnswer{}, err
 	}
+
 	// A late request of a former leader must not delete a log that the current one counts on.
-	if n := c.View().NodeByID(c.opts.NodeID); n != nil && n.Voter && in.CatalogVersion > 0 && in.CatalogVersion < n.Version {
+	self := c.View().NodeByID(c.opts.NodeID)
+	votesInNewerCatalog := self != nil && self.Voter && in.CatalogVersion < self.Version
+	if in.CatalogVersion > 0 && votesInNewerCatalog {
 		return voterAnswer{}, rpc.Errorf(rpc.CodeUnavailable, "the request is outdated: this node is a voter in a newer catalog")
 	}
+
 	if len(in.Certificate) == 0 {
 		if c.raft.group() != nil {
 			c.log.Info("leaving the consensus group")
@@ -87,6 +97,7 @@ func (c *Cluster) handleDemotion(ctx context.Context, in voterRequest) (voterAns
 		csr, err := c.ring.CSR()
 		return voterAnswer{CSR: csr}, err
 	}
+
 	err := errors.Join(c.ring.SetAuthorities(in.Authorities), c.ring.SetCertificate(in.Certificate))
 	c.reportKey()
 	c.dropConnections()

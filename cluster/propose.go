@@ -65,10 +65,13 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 		ctx, cancel = c.whileElectable(ctx)
 		defer cancel()
 	}
+
 	// A leader of an older version couldn't decode the command.
-	if view := c.View(); cmd.Format > view.Format() && len(c.unableToRead(view, cmd.Format)) > 0 {
+	view := c.View()
+	if cmd.Format > view.Format() && len(c.unableToRead(view, cmd.Format)) > 0 {
 		return catalog.Result{Version: view.Version(), Errors: []*catalog.Error{view.CheckFormat(cmd.Format)}}, nil
 	}
+
 	result, err := c.decide(ctx, cmd)
 	if err != nil {
 		return result, err
@@ -103,7 +106,8 @@ func (c *Cluster) decide(ctx context.Context, cmd *catalog.Command) (result cata
 		return err
 	}, func(ctx context.Context, peer rpc.Peer) (err error) {
 		if encoded == nil {
-			if encoded, err = encodeCommand(cmd); err != nil {
+			encoded, err = encodeCommand(cmd)
+			if err != nil {
 				return err
 			}
 		}
@@ -122,6 +126,7 @@ func encodeCommand(cmd *catalog.Command) ([]byte, error) {
 	if len(encoded) > catalog.MaxCommandBytes {
 		return nil, fmt.Errorf("%w: %d bytes, but the limit is %d; split it", consensus.ErrTooLarge, len(encoded), catalog.MaxCommandBytes)
 	}
+
 	_, err = catalog.DecodeCommand(encoded)
 	return encoded, err
 }
@@ -135,6 +140,7 @@ func (c *Cluster) proposeTo(ctx context.Context, peer rpc.Peer, command []byte) 
 	if len(d.Each) != 1 {
 		return catalog.Result{}, rpc.Errorf(rpc.CodeInternal, "node %s confirmed %d commands instead of 1", peer.ID, len(d.Each))
 	}
+
 	c.leader.learn(d.Leader, d.Term)
 	if d.Each[0].Failed != nil {
 		return catalog.Result{}, d.Each[0].Failed
@@ -145,12 +151,22 @@ func (c *Cluster) proposeTo(ctx context.Context, peer rpc.Peer, command []byte) 
 // retryable reports whether another attempt may succeed.
 func retryable(err error) bool {
 	switch {
-	case errors.Is(err, consensus.ErrTooLarge), errors.Is(err, rpc.ErrTooLarge), errors.Is(err, catalog.ErrCommandDamaged), errors.Is(err, ErrClosed):
+	case errors.Is(err, consensus.ErrTooLarge),
+		errors.Is(err, rpc.ErrTooLarge),
+		errors.Is(err, catalog.ErrCommandDamaged),
+		errors.Is(err, ErrClosed):
 		return false
-	case errors.Is(err, consensus.ErrNotLeader), errors.Is(err, consensus.ErrClosed), errors.Is(err, rpc.ErrUnreachable), errors.Is(err, rpc.ErrRefused),
-		errors.Is(err, rpc.ErrWrongNode), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, ErrNoLeader):
+	case errors.Is(err, consensus.ErrNotLeader),
+		errors.Is(err, consensus.ErrClosed),
+		errors.Is(err, rpc.ErrUnreachable),
+		errors.Is(err, rpc.ErrRefused),
+		errors.Is(err, rpc.ErrWrongNode),
+		errors.Is(err, context.DeadlineExceeded),
+		errors.Is(err, context.Canceled),
+		errors.Is(err, ErrNoLeader):
 		return true
 	}
+
 	switch rpc.CodeOf(err) {
 	case codeNotLeader, rpc.CodeUnavailable, rpc.CodeDeadlineExceeded, rpc.CodeCanceled, rpc.CodeInternal, rpc.CodeUnknownPath:
 		return true
@@ -164,16 +180,16 @@ func (c *Cluster) handleProposals(ctx context.Context, p proposals) (decisions, 
 	if group == nil {
 		return decisions{}, rpc.Errorf(codeNotLeader, "this node is not a voter")
 	}
+
 	id, term := group.Leader()
 	if id == c.opts.NodeID {
 		d := decisions{Leader: id, Term: term}
 		for _, command := range p.Commands {
-			c.preferNewer(ctx, group, func() (*catalog.Command, error) { return catalog.DecodeCommand(command) })
-			result, err := c.proposeNewer(ctx, group, func() (catalog.Result, error) { return group.ProposeEncoded(ctx, command) })
-			d.Each = append(d.Each, decision{Version: result.Version, Errors: result.Errors, Failed: rpc.AsError(proposalError(err))})
+			d.Each = append(d.Each, c.commitEncoded(ctx, group, command))
 		}
 		return d, nil
 	}
+
 	if id == "" || p.Forwarded {
 		return decisions{}, rpc.Errorf(codeNotLeader, "this node is not the leader")
 	}
@@ -184,6 +200,18 @@ func (c *Cluster) handleProposals(ctx context.Context, p proposals) (decisions, 
 		err = rpc.Errorf(codeNotLeader, "the leader did not respond: %v", err)
 	}
 	return d, err
+}
+
+// commitEncoded is like commit for a command of another node.
+func (c *Cluster) commitEncoded(ctx context.Context, group *consensus.Consensus, command []byte) decision {
+	c.preferNewer(ctx, group, func() (*catalog.Command, error) { return catalog.DecodeCommand(command) })
+	result, err := c.proposeNewer(ctx, group, func() (catalog.Result, error) { return group.ProposeEncoded(ctx, command) })
+
+	return decision{
+		Version: result.Version,
+		Errors:  result.Errors,
+		Failed:  rpc.AsError(proposalError(err)),
+	}
 }
 
 // proposalError adds the code that tells the caller whether to retry.
@@ -205,13 +233,15 @@ func (c *Cluster) commit(ctx context.Context, cmd *catalog.Command) (catalog.Res
 	if group == nil {
 		return catalog.Result{}, consensus.ErrNotLeader
 	}
+
 	c.preferNewer(ctx, group, func() (*catalog.Command, error) { return cmd, nil })
 	return c.proposeNewer(ctx, group, func() (catalog.Result, error) { return group.Propose(ctx, cmd) })
 }
 
 // command creates a command with this node as the actor.
 func (c *Cluster) command(ops ...catalog.Op) *catalog.Command {
-	return catalog.NewCommand(time.Now(), catalog.Actor{Kind: "node", ID: c.opts.NodeID, Name: c.opts.Name, Operator: true}, ops...)
+	self := catalog.Actor{Kind: "node", ID: c.opts.NodeID, Name: c.opts.Name, Operator: true}
+	return catalog.NewCommand(time.Now(), self, ops...)
 }
 
 // versionOf returns the version of a node's record, for a conditional change. It is zero if there

@@ -57,17 +57,17 @@ func TestRequestsThatNeedAVoterOrTheLeader(t *testing.T) {
 		in       any
 		code     string
 	}{
-		{edge, leader, pathPromote, nil, rpc.CodeForbidden},
-		{edge, leader, pathDemote, nil, rpc.CodeForbidden},
-		{edge, leader, pathAuthorities, nil, rpc.CodeForbidden},
-		{edge, leader, pathNextAuthority, nil, rpc.CodeForbidden},
-		{edge, leader, pathDepart, departure{Node: leader.ID(), State: catalog.NodeLeft}, rpc.CodeForbidden},
-		{edge, leader, pathDepart, departure{Node: "unknown", State: catalog.NodeRemoved}, codeUnknown},
-		{leader, edge, pathDepart, departure{Node: edge.ID(), State: catalog.NodeRemoved}, codeNotLeader},
-		{leader, edge, pathAdmit, nil, codeNotLeader},
-		{leader, edge, pathCertificate, nil, codeNotLeader},
-		{leader, edge, pathRotate, nil, codeNotLeader},
-		{leader, edge, pathPropose, nil, codeNotLeader},
+		{from: edge, to: leader, path: pathPromote, code: rpc.CodeForbidden},
+		{from: edge, to: leader, path: pathDemote, code: rpc.CodeForbidden},
+		{from: edge, to: leader, path: pathAuthorities, code: rpc.CodeForbidden},
+		{from: edge, to: leader, path: pathNextAuthority, code: rpc.CodeForbidden},
+		{from: edge, to: leader, path: pathDepart, in: departure{Node: leader.ID(), State: catalog.NodeLeft}, code: rpc.CodeForbidden},
+		{from: edge, to: leader, path: pathDepart, in: departure{Node: "unknown", State: catalog.NodeRemoved}, code: codeUnknown},
+		{from: leader, to: edge, path: pathDepart, in: departure{Node: edge.ID(), State: catalog.NodeRemoved}, code: codeNotLeader},
+		{from: leader, to: edge, path: pathAdmit, code: codeNotLeader},
+		{from: leader, to: edge, path: pathCertificate, code: codeNotLeader},
+		{from: leader, to: edge, path: pathRotate, code: codeNotLeader},
+		{from: leader, to: edge, path: pathPropose, code: codeNotLeader},
 	} {
 		var err error
 		eventually(t, "a response", holds(func() bool {
@@ -160,7 +160,7 @@ func TestDecisionOfTheLeaderReachesTheCaller(t *testing.T) {
 			return rpc.CodeOf(err) == code
 		}))
 	}
-	if id, term, _ := n.leader.now(); id != "next" || term != 99 {
+	if id, term, _ := n.leader.current(); id != "next" || term != 99 {
 		t.Errorf("the node knows the leader %q of term %d, want that of the response", id, term)
 	}
 }

@@ -32,9 +32,9 @@ func TestDivergenceIsReportedUntilARestart(t *testing.T) {
 		ready    error
 		diverged bool
 	}{
-		{after("a"), nil, false},
-		{after("b"), replication.ErrDiverged, true},
-		{after("b", "c"), nil, true},
+		{view: after("a"), ready: nil, diverged: false},
+		{view: after("b"), ready: replication.ErrDiverged, diverged: true},
+		{view: after("b", "c"), ready: nil, diverged: true},
 	} {
 		own.committed(step.view, nil)
 		if err := c.Ready(); !errors.Is(err, step.ready) || c.diverged.Load() != step.diverged {

@@ -56,11 +56,17 @@ func (s *raftMember) start(join bool) error {
 	voterState := &voterState{c: c}
 	transport := rpc.NewRaftTransport(c.mux, c.client, c.opts.NodeID, c.address, consensus.NewLogger(c.log))
 	opts := consensus.Options{
-		Dir: c.opts.Dir, NodeID: c.opts.NodeID, Store: catalog.NewStore(), Known: c.replica.View(),
-		OnApplied: voterState.applied, OnCommit: voterState.committed,
-		Transport: transport,
-		Join:      join, StallTimeout: c.opts.stall,
-		Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+		Dir:          c.opts.Dir,
+		NodeID:       c.opts.NodeID,
+		Store:        catalog.NewStore(),
+		Known:        c.replica.View(),
+		OnApplied:    voterState.applied,
+		OnCommit:     voterState.committed,
+		Transport:    transport,
+		Join:         join,
+		StallTimeout: c.opts.stall,
+		Logger:       c.opts.Logger,
+		Registerer:   c.opts.Registerer,
 	}
 	if c.opts.wrapTransport != nil {
 		opts.Transport = c.opts.wrapTransport(transport)
@@ -70,13 +76,16 @@ func (s *raftMember) start(join bool) error {
 	if err != nil {
 		return errors.Join(err, transport.Close())
 	}
+
 	ctx, stop := context.WithCancel(c.ctx)
 	s.stop = stop
 	s.current.Store(group)
 	c.announceRole()
+
 	s.work.Go(func() { s.follow(ctx, group) })
 	s.work.Go(func() {
-		if err := group.RunDuties(ctx, c.duties); err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
+		err := group.RunDuties(ctx, c.duties)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
 			c.log.Error("leader duties are not running", "err", err)
 		}
 	})
@@ -147,9 +156,12 @@ func (s *raftMember) restartIfWedged() {
 // leader with a catalog version: snapshots without a log, or a log from before a recovery. raft would
 // continue that log without the recovery's snapshot, and this node would stay in the lost history.
 func (s *raftMember) dropUnusable(version uint64) error {
-	if group := s.group(); group != nil && catalog.Renumberings(group.Status().CatalogVersion) < catalog.Renumberings(version) {
+	group := s.group()
+	fromBeforeRecovery := group != nil && catalog.Renumberings(group.Status().CatalogVersion) < catalog.Renumberings(version)
+	if fromBeforeRecovery {
 		return s.leave(true)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.group() != nil || consensus.Exists(s.c.opts.Dir) {
@@ -176,6 +188,7 @@ func (s *raftMember) follow(ctx context.Context, group *consensus.Consensus) {
 			// longer after each failure. Until then, other nodes provide the changes.
 			c.replica.Resume()
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -50,13 +50,16 @@ func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 	if err != nil {
 		return state, err
 	}
+
 	served, err := replication.Load(dir, logger)
 	if err != nil {
 		return state, err
 	}
-	if self := served.NodeByID(nodeID); self == nil || self.State != catalog.NodeMember {
+	self := served.NodeByID(nodeID)
+	if self == nil || self.State != catalog.NodeMember {
 		return state, nil
 	}
+
 	state.served = served
 	for n := range served.Nodes() {
 		if n.State != catalog.NodeMember {
@@ -79,6 +82,7 @@ func Recover(o RecoverOptions) error {
 	if err != nil && !errors.Is(err, consensus.ErrRecovering) {
 		return err
 	}
+
 	var lost []string
 	for _, name := range o.Lost {
 		lost = append(lost, state.nodeID(name))
@@ -93,18 +97,11 @@ func Recover(o RecoverOptions) error {
 		return &Refusal{fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
 			strings.Join(missing, " or "), strings.Join(missing, " --lost "))}
 	}
-	voting, unchecked := o.voting(state)
-	if len(voting) > 0 {
-		names, run := strings.Join(voting, " and "), "is still running as a voter"
-		if len(voting) > 1 {
-			run = "are still running as voters"
-		}
-		return &Refusal{fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
-			names, run, names)}
+
+	if err := o.checkNoVoterRuns(state); err != nil {
+		return err
 	}
-	if unchecked != nil {
-		return &Refusal{"cannot check whether other voters are running: " + unchecked.Error()}
-	}
+
 	address := o.NodeID
 	for _, s := range state.Servers {
 		if s.ID == o.NodeID {
@@ -112,66 +109,118 @@ func Recover(o RecoverOptions) error {
 		}
 	}
 	return consensus.Recover(consensus.Recovery{
-		Dir: o.Dir, NodeID: o.NodeID, Address: address, Lost: lost, Known: state.served, Time: time.Now(), Logger: o.Logger,
+		Dir:     o.Dir,
+		NodeID:  o.NodeID,
+		Address: address,
+		Lost:    lost,
+		Known:   state.served,
+		Time:    time.Now(),
+		Logger:  o.Logger,
 	})
 }
 
-// voting returns the names of the nodes that run as voters. It asks all members that this node or a
+// checkNoVoterRuns returns a *[Refusal] if another voter is running, or may be.
+func (o RecoverOptions) checkNoVoterRuns(state LogState) error {
+	running, unchecked := o.runningVoters(state)
+	if len(running) > 0 {
+		names, run := strings.Join(running, " and "), "is still running as a voter"
+		if len(running) > 1 {
+			run = "are still running as voters"
+		}
+		return &Refusal{fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
+			names, run, names)}
+	}
+
+	if unchecked != nil {
+		return &Refusal{"cannot check whether other voters are running: " + unchecked.Error()}
+	}
+	return nil
+}
+
+// runningVoters returns the names of the nodes that run as voters. It asks all members that this node or a
 // responding one knows, at their last known addresses and at those in Join, because the log may not
 // include all voters, and they may have moved. A voter in the state also counts if it responds
 // but can't be asked, because this node's certificate has expired or it has missed a rotation.
 // If unchecked isn't nil, there may be more; it includes the remedy.
-func (o RecoverOptions) voting(state LogState) (names []string, unchecked error) {
+func (o RecoverOptions) runningVoters(state LogState) (names []string, unchecked error) {
 	ring, err := keys.OpenKeyring(o.Dir, o.NodeID, nil, o.Logger)
 	if err != nil {
 		return nil, err
 	}
+
 	seeds, unchecked := o.seeds()
-	var mu sync.Mutex // guards the results and asked
-	asked := make(map[rpc.Peer]bool)
-	var calls sync.WaitGroup
-	var visit func(known []peer)
-	visit = func(known []peer) {
-		mu.Lock()
-		defer mu.Unlock()
-		for _, p := range known {
-			for _, at := range append([]string{p.Cluster}, seeds...) {
-				to := rpc.Peer{ID: p.ID, Address: at}
-				if p.ID == o.NodeID || asked[to] {
-					continue
-				}
-				asked[to] = true
-				calls.Go(func() {
-					// A client has one connection for each node ID, whatever the address.
-					client := rpc.NewClient(rpc.ClientOptions{Keyring: ring, Logger: o.Logger})
-					defer client.Close() //nolint:errcheck // it has written nothing
-					ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
-					defer cancel()
-					var r Report
-					err := client.Call(ctx, to, pathReport, nil, &r)
-					untrusted := errors.Is(err, keys.ErrUntrusted)
-					if err != nil {
-						// An untrusted certificate doesn't prove whose it is, so only the address does.
-						responds := errors.Is(err, rpc.ErrRefused) || untrusted && at == p.Cluster
-						r = Report{Votes: responds && slices.Contains(state.Voters, p.ID)}
-					}
-					visit(r.Peers)
-					mu.Lock()
-					defer mu.Unlock()
-					if r.Votes && !slices.Contains(names, p.Name) {
-						names = append(names, p.Name)
-					}
-					if untrusted && slices.Contains(seeds, at) {
-						unchecked = fmt.Errorf("a node with other keys responds at %s. Stop it, or leave it out of --join if it is no voter of this cluster", at)
-					}
-				})
+	s := &voterSearch{
+		opts:      o,
+		ring:      ring,
+		seeds:     seeds,
+		voters:    state.Voters,
+		asked:     make(map[rpc.Peer]bool),
+		unchecked: unchecked,
+	}
+	s.visit(state.withUnsavedPeers(openPeers(o.Dir).all()))
+	s.calls.Wait()
+
+	slices.Sort(s.running)
+	return s.running, s.unchecked
+}
+
+// voterSearch is the state of [RecoverOptions.runningVoters].
+type voterSearch struct {
+	opts   RecoverOptions
+	ring   *keys.Keyring
+	seeds  []string // addresses of the hosts in Join
+	voters []string // IDs, as far as this node knows them
+	calls  sync.WaitGroup
+
+	mu        sync.Mutex // guards the fields below
+	asked     map[rpc.Peer]bool
+	running   []string // names
+	unchecked error
+}
+
+// visit starts to ask each node at its last known address and at all seeds, unless it was asked there before.
+func (s *voterSearch) visit(known []peer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, p := range known {
+		for _, at := range append([]string{p.Cluster}, s.seeds...) {
+			to := rpc.Peer{ID: p.ID, Address: at}
+			if p.ID == s.opts.NodeID || s.asked[to] {
+				continue
 			}
+			s.asked[to] = true
+			s.calls.Go(func() { s.probe(p, at) })
 		}
 	}
-	visit(state.complete(openPeers(o.Dir).all()))
-	calls.Wait()
-	slices.Sort(names)
-	return names, unchecked
+}
+
+// probe asks a node at one address whether it votes, and visits the members that it knows.
+func (s *voterSearch) probe(p peer, at string) {
+	// A client has one connection for each node ID, whatever the address.
+	client := rpc.NewClient(rpc.ClientOptions{Keyring: s.ring, Logger: s.opts.Logger})
+	defer client.Close() //nolint:errcheck // it has written nothing
+	ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
+	defer cancel()
+
+	var r Report
+	err := client.Call(ctx, rpc.Peer{ID: p.ID, Address: at}, pathReport, nil, &r)
+	untrusted := errors.Is(err, keys.ErrUntrusted)
+	if err != nil {
+		// An untrusted certificate doesn't prove whose it is, so only the address does.
+		responds := errors.Is(err, rpc.ErrRefused) || untrusted && at == p.Cluster
+		r = Report{Votes: responds && slices.Contains(s.voters, p.ID)}
+	}
+	s.visit(r.Peers)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.Votes && !slices.Contains(s.running, p.Name) {
+		s.running = append(s.running, p.Name)
+	}
+	if untrusted && slices.Contains(s.seeds, at) {
+		s.unchecked = fmt.Errorf("a node with other keys responds at %s. Stop it, or leave it out of --join if it is no voter of this cluster", at)
+	}
 }
 
 // seeds returns the addresses of the hosts in Join, and the error of a lookup that failed. A name that doesn't exist is
@@ -179,9 +228,12 @@ func (o RecoverOptions) voting(state LogState) (names []string, unchecked error)
 func (o RecoverOptions) seeds() (all []string, failed error) {
 	for _, seed := range o.Join {
 		addresses, err := membership.Resolve(context.Background(), seed) // the resolver has timeouts
-		if dns, ok := errors.AsType[*net.DNSError](err); err != nil && (!ok || !dns.IsNotFound) {
+		dns, ok := errors.AsType[*net.DNSError](err)
+		notFound := ok && dns.IsNotFound
+		if err != nil && !notFound {
 			failed = fmt.Errorf("--join %s: %w. Try again, or give its IP address and port", seed, err)
 		}
+
 		for _, at := range addresses {
 			all = append(all, at.String())
 		}
@@ -189,14 +241,15 @@ func (o RecoverOptions) seeds() (all []string, failed error) {
 	return all, failed
 }
 
-// complete adds the nodes that are missing from the saved peers, whose file may be lost. Only members of the
+// withUnsavedPeers adds the nodes that are missing from the saved peers, whose file may be lost. Only members of the
 // group have an address in the log: the one at which they were added.
-func (s LogState) complete(saved []peer) []peer {
+func (s LogState) withUnsavedPeers(saved []peer) []peer {
 	add := func(id, address string) {
 		if !slices.ContainsFunc(saved, func(p peer) bool { return p.ID == id }) {
 			saved = append(saved, peer{ID: id, Name: s.NodeName(id), Cluster: address})
 		}
 	}
+
 	for _, server := range s.Servers {
 		add(server.ID, server.Address)
 	}
@@ -212,10 +265,7 @@ const recoverTimeout = 3 * time.Second
 
 // NodeName returns the name of a node, or its ID if the name is unknown.
 func (s LogState) NodeName(id string) string {
-	if name := s.Names[id]; name != "" {
-		return name
-	}
-	return id
+	return cmp.Or(s.Names[id], id)
 }
 
 // nodeID returns the ID of the node with a name, preferably of a voter, because a replaced node had the

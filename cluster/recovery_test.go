@@ -205,7 +205,8 @@ func TestRecoveryNeedsTheVotersOfTheServedCatalog(t *testing.T) {
 	wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID()}), "--lost new")
 	left := listed(n.ID(), "n1", catalog.NodeLeft)
 	left.PublicKey = n.ring.PublicKey()
-	if state = serve(catalog.Op{Node: left}); state.served != nil {
+	state = serve(catalog.Op{Node: left})
+	if state.served != nil {
 		t.Error("a recovery would continue from a catalog in which the node has left")
 	}
 }

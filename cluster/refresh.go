@@ -66,7 +66,7 @@ func (c *Cluster) Refresh(ctx context.Context) error {
 		return err
 	}
 
-	_, _, changed := c.leader.now()
+	_, _, changed := c.leader.current()
 	if c.Leader() == "" {
 		return ErrNoLeader
 	}
@@ -110,7 +110,8 @@ func (c *Cluster) leaderVersion(ctx context.Context, group *consensus.Consensus)
 		return latest, errNotLeader
 	}
 
-	switch id, _ := group.Leader(); id {
+	id, _ := group.Leader()
+	switch id {
 	case "":
 		err = consensus.ErrNotLeader
 	case c.opts.NodeID:

@@ -27,19 +27,26 @@ const codeReplacing = "replacing"
 // doesn't replace a node that is being upgraded.
 func (c *Cluster) replacePredecessor(ctx context.Context, in rpc.JoinRequest) error {
 	old := c.View().NodeByName(in.Name)
-	if old == nil || old.ID == in.NodeID || in.CatalogVersion > 0 || c.View().NodeByID(in.NodeID) != nil || c.responds(ctx, old.ID) {
+	if old == nil || old.ID == in.NodeID {
 		return nil
 	}
+	isNew := in.CatalogVersion == 0 && c.View().NodeByID(in.NodeID) == nil
+	if !isNew || c.responds(ctx, old.ID) {
+		return nil
+	}
+
 	grace := 2 * cmp.Or(c.opts.Grace, voters.DefaultGrace)
-	if away := c.awayFor(old.ID); away < grace {
+	if c.awayFor(old.ID) < grace {
 		return rpc.Errorf(codeReplacing, "the name %q belongs to a node (%s) that was running a moment ago. This node replaces it when it has been away for %v, and keeps trying",
 			in.Name, old.ID, grace)
 	}
+
 	// Don't use the request's context: the new node repeats its request.
 	out, err := c.removeNode(c.ctx, departure{Node: old.ID, State: catalog.NodeLeft})
 	if err != nil {
 		return rpc.Errorf(codeReplacing, "cannot replace the node (%s) that had the name %q yet: %v", old.ID, in.Name, err)
 	}
+
 	c.log.Warn("a new node replaces one that is away. Events that only the old one has are lost, unless it returns with its data directory",
 		"name", in.Name, "old", old.ID, "new", in.NodeID, "lost", out.Lost)
 	return nil
@@ -50,6 +57,7 @@ func (c *Cluster) responds(ctx context.Context, id string) bool {
 	if id == c.opts.NodeID {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	return c.client.Call(ctx, rpc.Peer{ID: id}, pathReport, nil, nil) == nil
@@ -77,21 +85,30 @@ func replacedSuffix(id string) string { return "-replaced-" + id[max(0, len(id)-
 // decideReplaced decides about a node that returns after another one has taken its name. It returns the
 // node's new record if it may hand over its events, or nil if the current one is correct.
 func decideReplaced(in rpc.JoinRequest, key ed25519.PublicKey, known, successor *catalog.Node) (*catalog.Node, *rpc.Error) {
-	if !in.Unshared && known.State == catalog.NodeLeft || !bytes.Equal(known.PublicKey, key) {
+	nothingToHandOver := !in.Unshared && known.State == catalog.NodeLeft
+	if nothingToHandOver || !bytes.Equal(known.PublicKey, key) {
 		return nil, rpc.Errorf(rpc.CodeNameTaken, "%s", replacedReason(known, successor))
 	}
+
 	node := *known
 	node.Name, node.Region, node.State = replacedName(in), in.Region, catalog.NodeMember
-	if known.Name == node.Name && known.Region == node.Region && known.State == node.State {
+	if sameListing(known, &node) {
 		return nil, nil
 	}
 	return &node, nil
 }
 
 // isReplaced reports whether a node was replaced by the one that has its name.
+//
+// B is away, and an empty node takes its name: B's record is marked as left. B returns with events, and is a
+// member again under its replacedName until it has handed them over. In both states, it counts as replaced.
 func isReplaced(in rpc.JoinRequest, known, successor *catalog.Node) bool {
-	return known != nil && successor != nil && successor.ID != known.ID &&
-		(known.State == catalog.NodeLeft || known.State == catalog.NodeMember && known.Name == replacedName(in))
+	if known == nil || successor == nil || successor.ID == known.ID {
+		return false
+	}
+
+	handsOver := known.State == catalog.NodeMember && known.Name == replacedName(in)
+	return known.State == catalog.NodeLeft || handsOver
 }
 
 func replacedReason(known, successor *catalog.Node) string {
@@ -107,6 +124,7 @@ func (c *Cluster) setReplaced(answer rpc.JoinAnswer) {
 		m.Name = answer.Name
 		m.Roles &^= membership.RoleEligible
 	})
+
 	select {
 	case c.replacedBy <- &Refusal{answer.Replaced}:
 	default: // already known

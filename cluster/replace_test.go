@@ -217,11 +217,11 @@ func TestReplacementDoesNotDelayOtherNodes(t *testing.T) {
 	opts.Grace = 100 * time.Millisecond
 	opts.WouldLose = func(context.Context, *catalog.Node) (lost, remedy string) {
 		asked = true
-		if !leader.admitting.TryLock() {
+		if !leader.admissions.format.TryLock() {
 			t.Error("admissions wait for the removal")
 			return "", ""
 		}
-		leader.admitting.Unlock()
+		leader.admissions.format.Unlock()
 		return "", ""
 	}
 	leader = start(t, opts)

@@ -48,11 +48,15 @@ func (f fetcher) Peers() []replication.Peer {
 	if f.c.gossip == nil {
 		return nil
 	}
+
 	leader := f.c.Leader()
 	var peers []replication.Peer
 	for _, m := range f.c.nearest() {
 		peers = append(peers, replication.Peer{
-			ID: m.ID, Voter: f.c.votes(m.ID), Leader: m.ID == leader, Version: m.CatalogVersion,
+			ID:      m.ID,
+			Voter:   f.c.votes(m.ID),
+			Leader:  m.ID == leader,
+			Version: m.CatalogVersion,
 		})
 	}
 	return peers

@@ -44,19 +44,30 @@ const (
 func (c *Cluster) Report() Report {
 	view := c.View()
 	r := Report{
-		Time: c.now(), Started: c.started, CatalogVersion: view.Version(), Digest: hexDigest(view),
-		Behind: c.replica.Behind(), Leader: c.Leader(), Diverged: c.diverged.Load(), Peers: c.peers.all(),
+		Time:           c.now(),
+		Started:        c.started,
+		CatalogVersion: view.Version(),
+		Digest:         hexDigest(view),
+		Behind:         c.replica.Behind(),
+		Leader:         c.Leader(),
+		Diverged:       c.diverged.Load(),
+		Peers:          c.peers.all(),
 	}
-	if group := c.raft.group(); group != nil {
+
+	group := c.raft.group()
+	if group != nil {
 		s := group.Status()
 		r.Votes, r.Term, r.AppliedIndex, r.CommitIndex = true, s.Term, s.AppliedIndex, s.CommitIndex
-		if at := group.LastContact(); !at.IsZero() {
+		at := group.LastContact()
+		if !at.IsZero() {
 			r.LeaderContact = &at
 		}
 	} else {
-		_, r.Term, _ = c.leader.now()
+		_, r.Term, _ = c.leader.current()
 	}
-	if cert := c.ring.Certificate(); cert != nil {
+
+	cert := c.ring.Certificate()
+	if cert != nil {
 		r.CertificateExpires = cert.NotAfter
 	}
 	if c.opts.Vitals != nil {
@@ -70,15 +81,17 @@ func hexDigest(view *catalog.View) string {
 	return hex.EncodeToString(digest[:])
 }
 
-// ask requests a member's report and measures the round trip.
-func (c *Cluster) ask(ctx context.Context, m *Member) {
+// requestReport requests a member's report and measures the round trip.
+func (c *Cluster) requestReport(ctx context.Context, m *Member) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
+
 	begun := c.now()
 	var r Report
 	if err := c.client.Call(ctx, rpc.Peer{ID: m.ID}, pathReport, nil, &r); err != nil {
 		return
 	}
+
 	now := c.now()
 	took := now.Sub(begun)
 	// The report was probably created half way through the round trip.

@@ -61,8 +61,10 @@ func noteRestored(dir, clusterID string) error {
 	if key, err := keys.ReadKey(filepath.Join(dir, keyFileName)); err == nil {
 		ids = append(ids, key.ClusterID)
 	}
+
 	slices.Sort(ids)
-	return durable.WriteFile(filepath.Join(dir, restoredFileName), []byte(strings.Join(slices.Compact(ids), "\n")+"\n"))
+	lines := strings.Join(slices.Compact(ids), "\n") + "\n"
+	return durable.WriteFile(filepath.Join(dir, restoredFileName), []byte(lines))
 }
 
 // catalogFiles are what a data directory has of its cluster.
@@ -73,6 +75,7 @@ func CheckRestore(dir string, replace bool) error {
 	if replace || exists(filepath.Join(dir, restoringFileName)) {
 		return nil
 	}
+
 	for _, name := range catalogFiles {
 		if exists(filepath.Join(dir, name)) {
 			return &Refusal{fmt.Sprintf("%s already contains the data of a node (%s); to keep its events and replace its catalog, add --replace, otherwise restore into an empty --data-dir", dir, name)}
@@ -96,37 +99,16 @@ func Restore(o RestoreOptions) (*Restored, error) {
 		return nil, err
 	}
 
-	again := err == nil && len(aside) == 0
-	var replaced []string
-	for _, name := range catalogFiles {
-		if again {
-			if err := os.RemoveAll(filepath.Join(o.Dir, name)); err != nil {
-				return nil, err
-			}
-		}
-		if exists(filepath.Join(o.Dir, name)) {
-			replaced = append(replaced, name)
-		}
-	}
-
-	b, err := backup.Read(o.Backup, o.Passphrase)
+	leftOver := err == nil && len(aside) == 0
+	replaced, err := filesToReplace(o.Dir, leftOver)
 	if err != nil {
 		return nil, err
 	}
-	if o.OldKeyFile != "" {
-		key, err := keys.ReadKey(o.OldKeyFile)
-		if err != nil {
-			return nil, err
-		}
-		if err := b.Unlock(key); err != nil {
-			return nil, err
-		}
+	b, err := o.readBackup()
+	if err != nil {
+		return nil, err
 	}
-	logger := o.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
-	c := &Cluster{opts: Options{Dir: o.Dir, NodeID: o.NodeID, Logger: logger}, log: logger}
+
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -141,22 +123,12 @@ func Restore(o RestoreOptions) (*Restored, error) {
 			return nil, err
 		}
 	}
+
 	if err := durable.WriteFile(restoring, nil); err != nil {
 		return nil, err
 	}
-	if err := c.newKeys(); err != nil {
-		return nil, err
-	}
-	// With a certificate, the node starts as a member of its new cluster, even if its settings have
-	// --join.
-	if err := c.signSelf(); err != nil {
-		return nil, err
-	}
-	made, err := b.Restore(keys.NewSealer(c.ring))
+	lost, err := o.createCluster(b)
 	if err != nil {
-		return nil, err
-	}
-	if err := consensus.Begin(o.Dir, o.NodeID, o.NodeID, made.View, logger); err != nil {
 		return nil, err
 	}
 	if o.Attachments != nil {
@@ -167,7 +139,61 @@ func Restore(o RestoreOptions) (*Restored, error) {
 	if err := durable.Remove(restoring); err != nil {
 		return nil, err
 	}
-	return &Restored{Header: b.Header, Lost: made.Lost}, nil
+	return &Restored{Header: b.Header, Lost: lost}, nil
+}
+
+// filesToReplace returns the catalogFiles that a data directory has. If they are left over from an interrupted
+// restore, it deletes them instead.
+func filesToReplace(dir string, leftOver bool) (names []string, err error) {
+	for _, name := range catalogFiles {
+		if leftOver {
+			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+				return nil, err
+			}
+		}
+		if exists(filepath.Join(dir, name)) {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+// readBackup reads the backup, and unlocks it with the original cluster's key if that is given.
+func (o RestoreOptions) readBackup() (*backup.Backup, error) {
+	b, err := backup.Read(o.Backup, o.Passphrase)
+	if err != nil || o.OldKeyFile == "" {
+		return b, err
+	}
+
+	key, err := keys.ReadKey(o.OldKeyFile)
+	if err != nil {
+		return nil, err
+	}
+	return b, b.Unlock(key)
+}
+
+// createCluster writes new keys, and a log with the backup's catalog. It returns [Restored.Lost].
+func (o RestoreOptions) createCluster(b *backup.Backup) (lost []string, err error) {
+	logger := o.Logger
+	if logger == nil {
+		logger = slog.New(slog.DiscardHandler)
+	}
+	c := &Cluster{opts: Options{Dir: o.Dir, NodeID: o.NodeID, Logger: logger}, log: logger}
+
+	if err := c.newKeys(); err != nil {
+		return nil, err
+	}
+	// With a certificate, the node starts as a member of its new cluster, even if its settings have
+	// --join.
+	if err := c.signSelf(); err != nil {
+		return nil, err
+	}
+
+	made, err := b.Restore(keys.NewSealer(c.ring))
+	if err != nil {
+		return nil, err
+	}
+	return made.Lost, consensus.Begin(o.Dir, o.NodeID, o.NodeID, made.View, logger)
 }
 
 // moveAside moves files of a data directory to a directory in it. If that is interrupted, the node doesn't
@@ -176,6 +202,7 @@ func moveAside(dir, aside string, files []string) error {
 	if err := durable.WriteFile(filepath.Join(dir, restoringFileName), []byte(aside)); err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(filepath.Join(dir, aside), 0o700); err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func TestVoterThatMissedARotationReturnsWithTheNewKey(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		_, err = nodes[2].issue(nodes[0].opts.NodeID, csr)
+		_, err = nodes[2].issueCertificate(nodes[0].opts.NodeID, csr)
 		return err
 	})
 	nodes[2].stop()
@@ -328,9 +328,9 @@ func TestOutdatedCatalogDoesNotDeleteANewKey(t *testing.T) {
 		admitted uint64 // version of the leader's catalog
 		keeps    bool
 	}{
-		{"before the admission", 0, true},
-		{"behind the leader", version + 1, true},
-		{"with the current catalog, which has lost the rotation", version, false},
+		{name: "before the admission", admitted: 0, keeps: true},
+		{name: "behind the leader", admitted: version + 1, keeps: true},
+		{name: "with the current catalog, which has lost the rotation", admitted: version, keeps: false},
 	} {
 		c.joined.mu.Lock()
 		c.joined.needed = step.admitted

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -36,12 +38,26 @@ const (
 // codeUnresponsive is returned if members don't respond and would keep the old key.
 const codeUnresponsive = "members_away"
 
+// rotation is the request to rotate the key.
 type rotation struct {
 	Force bool `json:"force"`
 }
 
 type rotationAnswer struct {
 	Generation int `json:"generation"` // the target generation of the cluster
+}
+
+// rotations is the leader's state for rotating the key. The stage itself is in the catalog.
+type rotations struct {
+	// starting is held from the decision to rotate until the catalog has the rotation. In between, the
+	// leader sends the new authority to the voters; see shareRotation.
+	starting sync.Mutex
+
+	// wrapping is held while the data keys are encrypted again, which the duties "data-keys" and
+	// "key-rotation" both do.
+	wrapping sync.Mutex
+
+	forced atomic.Int64 // generation of a rotation that ignores absent members
 }
 
 // RotateKey replaces the cluster key and the certificate authority without interruption, and
@@ -57,12 +73,14 @@ func (c *Cluster) RotateKey(ctx context.Context, force bool) error {
 	if err != nil {
 		return err
 	}
+
 	for {
-		if cl := c.View().Cluster(); cl != nil && cl.KeyGeneration >= begun.Generation && cl.Rotation == nil {
+		cl := c.View().Cluster()
+		if cl != nil && cl.KeyGeneration >= begun.Generation && cl.Rotation == nil {
 			return nil
 		}
 		if loop.Sleep(ctx, rotateEvery) != nil {
-			return fmt.Errorf("the rotation continues in the background (%w); it is waiting for: %s", ctx.Err(), strings.Join(c.lagging(), ", "))
+			return fmt.Errorf("the rotation continues in the background (%w); it is waiting for: %s", ctx.Err(), strings.Join(c.laggingMembers(), ", "))
 		}
 	}
 }
@@ -76,27 +94,31 @@ func (c *Cluster) handleRotation(ctx context.Context, in rotation) (rotationAnsw
 
 // beginRotation creates the next key, on the leader.
 func (c *Cluster) beginRotation(ctx context.Context, force bool) (rotationAnswer, error) {
-	c.rotating.Lock()
-	defer c.rotating.Unlock()
+	c.rotations.starting.Lock()
+	defer c.rotations.starting.Unlock()
+
 	cl := c.View().Cluster()
 	if cl == nil {
 		return rotationAnswer{}, rpc.Errorf(rpc.CodeUnavailable, "the cluster is not fully started yet; try again")
 	}
-	if away := c.unresponsive(func(*catalog.Node) bool { return true }); len(away) > 0 && !force {
+	away := c.unresponsive(anyNode)
+	if len(away) > 0 && !force {
 		return rotationAnswer{}, rpc.Errorf(codeUnresponsive,
 			"these members are not responding and would keep the old key: %s. Start them again, or remove them with `tallygate remove`. With --force, they need a copy of the new cluster.key to return",
 			strings.Join(away, ", "))
 	}
+
 	if force {
 		generation := cl.KeyGeneration + 1
 		if cl.Rotation != nil {
 			generation = cl.Rotation.Generation
 		}
-		c.forced.Store(int64(generation))
+		c.rotations.forced.Store(int64(generation))
 	}
 	if cl.Rotation != nil {
 		return rotationAnswer{Generation: cl.Rotation.Generation}, nil
 	}
+
 	next, authority, err := c.ring.Key().Rotate()
 	if err != nil {
 		return rotationAnswer{}, err
@@ -105,9 +127,15 @@ func (c *Cluster) beginRotation(ctx context.Context, force bool) (rotationAnswer
 	if err := c.sendAuthority(ctx, authority); err != nil {
 		return rotationAnswer{}, err
 	}
+
 	to := *cl
-	to.Rotation = &catalog.KeyRotation{Generation: next.Newest(), Stage: catalog.RotationTrust, Sealed: c.ring.Key().SealNext(next)}
+	to.Rotation = &catalog.KeyRotation{
+		Generation: next.Newest(),
+		Stage:      catalog.RotationTrust,
+		Sealed:     c.ring.Key().SealNext(next),
+	}
 	to.Authorities = append(slices.Clone(cl.Authorities), authority.Certificate())
+
 	result, err := c.commit(ctx, c.command(catalog.Op{Cluster: &to, IfVersion: &cl.Version}))
 	if err == nil {
 		err = result.Err()
@@ -115,6 +143,7 @@ func (c *Cluster) beginRotation(ctx context.Context, force bool) (rotationAnswer
 	if err != nil {
 		return rotationAnswer{}, rpc.Errorf(codeNotLeader, "%v", err)
 	}
+
 	c.log.Info("cluster key rotation started", "generation", next.Newest())
 	return rotationAnswer{Generation: next.Newest()}, nil
 }
@@ -127,6 +156,7 @@ func (c *Cluster) driveRotation(ctx context.Context, term uint64) error {
 		cl = c.View().Cluster()
 		return cl != nil && cl.Rotation != nil
 	}
+
 	for c.await(ctx, rotating) {
 		if err := c.advanceRotation(ctx, term, cl); err != nil && ctx.Err() == nil {
 			c.log.Warn("cluster key rotation waiting", "stage", string(cl.Rotation.Stage), "err", err)
@@ -136,6 +166,7 @@ func (c *Cluster) driveRotation(ctx context.Context, term uint64) error {
 	return ctx.Err()
 }
 
+// advanceRotation ends the current stage if no member lags behind.
 func (c *Cluster) advanceRotation(ctx context.Context, term uint64, cl *catalog.Cluster) error {
 	r := *cl.Rotation
 	if !c.ring.Key().Holds(r.Generation) {
@@ -144,11 +175,13 @@ func (c *Cluster) advanceRotation(ctx context.Context, term uint64, cl *catalog.
 	if c.ring.AuthorityOf(r.Generation) == nil {
 		// The authority was sent to the voters before the rotation began. A voter that was off then
 		// must not lead it.
-		return errors.Join(fmt.Errorf("this leader doesn't have the certificate authority of generation %d, so another voter must lead", r.Generation), c.TransferLeadership(ctx))
+		missing := fmt.Errorf("this leader doesn't have the certificate authority of generation %d, so another voter must lead", r.Generation)
+		return errors.Join(missing, c.TransferLeadership(ctx))
 	}
-	if len(c.lagging()) > 0 {
+	if len(c.laggingMembers()) > 0 {
 		return nil
 	}
+
 	next := *cl
 	switch r.Stage {
 	case catalog.RotationTrust:
@@ -162,10 +195,12 @@ func (c *Cluster) advanceRotation(ctx context.Context, term uint64, cl *catalog.
 		next.KeyGeneration = r.Generation
 		next.Authorities = [][]byte{c.ring.AuthorityOf(r.Generation).Certificate()}
 	}
+
 	result, err := c.ProposeAs(ctx, term, c.command(catalog.Op{Cluster: &next, IfVersion: &cl.Version}))
 	if err = errors.Join(err, result.Err()); err != nil {
 		return err
 	}
+
 	if next.Rotation == nil {
 		c.log.Info("cluster key rotation finished", "generation", next.KeyGeneration)
 	} else {
@@ -174,27 +209,34 @@ func (c *Cluster) advanceRotation(ctx context.Context, term uint64, cl *catalog.
 	return nil
 }
 
-// lagging returns the names of the members that have not completed the current stage. A forced
+// laggingMembers returns the names of the members that have not completed the current stage. A forced
 // rotation ignores members that don't respond.
-func (c *Cluster) lagging() []string {
+func (c *Cluster) laggingMembers() []string {
 	cl := c.View().Cluster()
 	if cl == nil || cl.Rotation == nil {
 		return nil
 	}
 	r := cl.Rotation
-	forced := c.forced.Load() == int64(r.Generation)
+	forced := c.rotations.forced.Load() == int64(r.Generation)
+
 	var names []string
 	for n := range c.View().Nodes() {
 		if n.State != catalog.NodeMember {
 			continue
 		}
+
 		m, known := c.gossip.Member(n.ID)
 		away := !known || !m.State.Present()
 		done := m.KeyGeneration >= r.Generation
 		if r.Stage == catalog.RotationUse {
 			done = m.KeyInUse >= r.Generation
 		}
-		if away && !forced || !away && !done {
+
+		lags := !done
+		if away {
+			lags = !forced
+		}
+		if lags {
 			names = append(names, n.Name)
 		}
 	}

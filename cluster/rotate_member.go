@@ -19,12 +19,14 @@ func (c *Cluster) followRotation(view *catalog.View) error {
 	if cl == nil {
 		return nil
 	}
+
 	key := c.ring.Key()
 	r := cl.Rotation
 	newest := cl.KeyGeneration
 	if r != nil {
 		newest = r.Generation
 	}
+
 	switch {
 	case key.Newest() > newest && !c.caughtUp(view):
 		// The key is from a rotation that this node has missed. If the current catalog doesn't have it
@@ -35,6 +37,7 @@ func (c *Cluster) followRotation(view *catalog.View) error {
 	case r == nil:
 		return c.settleKey(view)
 	}
+
 	if !key.Holds(r.Generation) {
 		next, err := key.OpenNext(r.Sealed)
 		if err != nil {
@@ -45,6 +48,7 @@ func (c *Cluster) followRotation(view *catalog.View) error {
 		}
 		c.log.Info("received the next cluster key", "generation", r.Generation)
 	}
+
 	if err := c.trustAuthorities(cl); err != nil {
 		return err
 	}
@@ -64,6 +68,7 @@ func (c *Cluster) settleKey(view *catalog.View) error {
 	if err := errors.Join(c.useGeneration(cl.KeyGeneration), c.trustAuthorities(cl)); err != nil {
 		return err
 	}
+
 	key := c.ring.Key()
 	if len(key.Generations) == 1 || c.ring.NeedsRenewal(time.Now()) {
 		return nil
@@ -73,6 +78,7 @@ func (c *Cluster) settleKey(view *catalog.View) error {
 			return nil // the leader will encrypt it again
 		}
 	}
+
 	only, err := key.Only(cl.KeyGeneration)
 	if err != nil {
 		return err
@@ -91,6 +97,7 @@ func (c *Cluster) useOwnKey(generation int) error {
 	if err != nil || !own.Holds(generation) {
 		return fmt.Errorf("the cluster uses key generation %d, which this node doesn't have; copy a cluster.key with that generation from another member to %s, and restart", generation, c.ownKeyPath())
 	}
+
 	c.log.Warn("the cluster doesn't use the key file; using the key in the data directory. Replace the file by a copy of that", "file", c.keyPath(), "used", c.ownKeyPath())
 	defer c.wake()
 	return c.setKey(own)
@@ -102,6 +109,7 @@ func (c *Cluster) useGeneration(generation int) error {
 	if key.Generation() == generation {
 		return nil
 	}
+
 	using, err := key.Using(generation)
 	if err != nil {
 		return err
@@ -128,6 +136,7 @@ func (c *Cluster) setKey(key *keys.Key) error {
 			return err
 		}
 	}
+
 	if err := c.updateKeyFile(); err != nil {
 		c.log.Info("cannot update the key file; replace it by a copy of the current cluster.key", "file", c.keyPath(), "err", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
@@ -21,6 +20,7 @@ func (c *Cluster) awaitContact() {
 		err = fmt.Errorf("the key file %s is outdated: members of the cluster contact this node, but use another key. "+
 			"Replace the file by a copy of the current cluster.key from the data directory of a member, and restart this node", c.keyPath())
 	}
+
 	if c.joined.setFailed(err) {
 		c.log.Error("waiting for the cluster", "err", err)
 	}
@@ -36,7 +36,7 @@ func (c *Cluster) searchEmpty(ctx context.Context) error {
 		if !c.Known() || c.leaving.Load() {
 			continue
 		}
-		for _, at := range c.vacant(ctx) {
+		for _, at := range c.vacantAddresses(ctx) {
 			if err := c.gossip.Contact(ctx, at); err == nil {
 				c.log.Debug("contacted a node at the address of one that is away", "address", at)
 			}
@@ -47,15 +47,16 @@ func (c *Cluster) searchEmpty(ctx context.Context) error {
 
 // missesMembers reports whether any member doesn't respond.
 func (c *Cluster) missesMembers() bool {
-	return len(c.unresponsive(func(*catalog.Node) bool { return true })) > 0
+	return len(c.unresponsive(anyNode)) > 0
 }
 
-// vacant returns the addresses at which members that are away may run: their last known ones, and those
+// vacantAddresses returns the addresses at which members that are away may run: their last known ones, and those
 // in --join that no running member has.
-func (c *Cluster) vacant(ctx context.Context) []netip.AddrPort {
+func (c *Cluster) vacantAddresses(ctx context.Context) []netip.AddrPort {
 	if !c.missesMembers() {
 		return nil
 	}
+
 	var list []netip.AddrPort
 	for _, seed := range c.opts.Join {
 		addresses, _ := membership.Resolve(ctx, seed) // unknown hosts are skipped
@@ -66,6 +67,7 @@ func (c *Cluster) vacant(ctx context.Context) []netip.AddrPort {
 			list = append(list, at)
 		}
 	}
+
 	taken := make(map[netip.AddrPort]bool)
 	for _, m := range c.gossip.Members() {
 		if m.State.Present() {
@@ -73,8 +75,8 @@ func (c *Cluster) vacant(ctx context.Context) []netip.AddrPort {
 		}
 	}
 	return slices.DeleteFunc(list, func(at netip.AddrPort) bool {
-		again := taken[at]
-		taken[at] = true
-		return again || c.isSelf(at)
+		skip := taken[at]
+		taken[at] = true // drops later duplicates
+		return skip || c.isSelf(at)
 	})
 }

@@ -21,6 +21,7 @@ func (c *Cluster) seeds(ctx context.Context) []string {
 			seeds = append(seeds, s)
 		}
 	}
+
 	for _, seed := range c.opts.Join {
 		addresses, err := membership.Resolve(ctx, seed)
 		if err != nil {
@@ -32,11 +33,13 @@ func (c *Cluster) seeds(ctx context.Context) []string {
 			}
 		}
 	}
+
 	for _, p := range c.peers.all() {
 		if at, err := netip.ParseAddrPort(cmp.Or(p.Cluster, p.Gossip)); err == nil && !c.isSelf(at) {
 			add(at.String())
 		}
 	}
+
 	if len(seeds) == 0 && !c.Known() {
 		for _, m := range c.nearest() { // members that have contacted this node
 			add(m.Address.String())
@@ -51,12 +54,14 @@ func (c *Cluster) rejoin(ctx context.Context) error {
 	if c.ring.Certificate() == nil || !c.Known() {
 		return suture.ErrDoNotRestart // keepJoined does it when the node is admitted
 	}
+
 	var addresses []string
 	for _, p := range c.peers.all() {
 		if p.Gossip != "" && c.isMember(p.ID) {
 			addresses = append(addresses, p.Gossip)
 		}
 	}
+
 	if len(addresses) > 0 {
 		if _, err := c.gossip.Join(ctx, addresses); err != nil && ctx.Err() == nil {
 			c.log.Debug("no member responds at its last known address", "err", err)

@@ -90,7 +90,8 @@ func TestNodeStartsAfterItsFilesBecameWritableForTheGroup(t *testing.T) {
 	if out, err := exec.Command("chmod", "-R", "ug+rw", n.opts.Dir).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
-	if n = n.restart(nil); n.ring.Certificate() == nil || n.ring.Authority() == nil {
+	n = n.restart(nil)
+	if n.ring.Certificate() == nil || n.ring.Authority() == nil {
 		t.Error("the node ignores its certificate or the key of the authority")
 	}
 }

@@ -20,12 +20,15 @@ func (c *Cluster) preferNewer(ctx context.Context, group *consensus.Consensus, c
 	if view.Format() >= catalog.AuditListsFormat || c.CommonFormat() < catalog.AuditListsFormat {
 		return
 	}
-	if leader, _ := group.Leader(); leader != c.opts.NodeID {
+
+	leaderID, _ := group.Leader()
+	if leaderID != c.opts.NodeID {
 		return
 	}
 	if decoded, err := cmd(); err != nil || !view.ChangesLists(decoded) {
 		return // proposing the command returns the error
 	}
+
 	if _, err := c.raiseFormat(ctx, group); err != nil {
 		c.log.Warn("cannot switch to a newer format of catalog commands", "err", err)
 	}
@@ -34,10 +37,13 @@ func (c *Cluster) preferNewer(ctx context.Context, group *consensus.Consensus, c
 // proposeNewer proposes a command, and again if it needed a newer format that every member can read.
 func (c *Cluster) proposeNewer(ctx context.Context, group *consensus.Consensus, propose func() (catalog.Result, error)) (catalog.Result, error) {
 	result, err := propose()
-	if err != nil || len(result.Errors) == 0 || result.Errors[0].Code != catalog.CodeCommandFormat {
+	needsNewer := len(result.Errors) > 0 && result.Errors[0].Code == catalog.CodeCommandFormat
+	if err != nil || !needsNewer {
 		return result, err
 	}
-	if raised, err := c.raiseFormat(ctx, group); err != nil || !raised {
+
+	raised, err := c.raiseFormat(ctx, group)
+	if err != nil || !raised {
 		return result, err
 	}
 	return propose()
@@ -51,6 +57,7 @@ func (c *Cluster) unableToRead(view *catalog.View, format int) (names []string) 
 		if n.State != catalog.NodeMember || n.ID == c.opts.NodeID {
 			continue
 		}
+
 		newest := view.Format()
 		if m, ok := c.gossip.Member(n.ID); ok {
 			newest = max(newest, m.Formats[1])
@@ -65,7 +72,8 @@ func (c *Cluster) unableToRead(view *catalog.View, format int) (names []string) 
 // CommonFormat returns the newest format of catalog commands that all members read. The catalog may
 // use an older one. It is updated after each change of the members.
 func (c *Cluster) CommonFormat() int {
-	if format := c.common.Load(); format > 0 {
+	format := c.commonFormat.Load()
+	if format > 0 {
 		return int(format)
 	}
 	return c.updateCommonFormat()
@@ -76,7 +84,8 @@ func (c *Cluster) updateCommonFormat() int {
 	for format > view.Format() && len(c.unableToRead(view, format)) > 0 {
 		format--
 	}
-	c.common.Store(int32(format))
+
+	c.commonFormat.Store(int32(format))
 	if c.opts.OnFormat != nil {
 		c.opts.OnFormat(int32(format))
 	}
@@ -85,13 +94,15 @@ func (c *Cluster) updateCommonFormat() int {
 
 // raiseFormat raises the catalog's format to the newest one that every member can read.
 func (c *Cluster) raiseFormat(ctx context.Context, group *consensus.Consensus) (raised bool, err error) {
-	c.admitting.Lock() // a node admitted in the meantime would not be counted
-	defer c.admitting.Unlock()
+	c.admissions.format.Lock() // a node admitted in the meantime would not be counted
+	defer c.admissions.format.Unlock()
+
 	view := c.View()
 	cl := view.Cluster()
 	if cl == nil || view.Format() >= catalog.Format {
 		return cl != nil, nil
 	}
+
 	format := c.updateCommonFormat()
 	if format < catalog.Format {
 		c.log.Info("some members can't read all changes; upgrade them", "format", catalog.Format, "behind", c.unableToRead(view, catalog.Format))
@@ -99,6 +110,7 @@ func (c *Cluster) raiseFormat(ctx context.Context, group *consensus.Consensus) (
 	if format == view.Format() {
 		return false, nil
 	}
+
 	next := *cl
 	next.Format = format
 	_, term := group.Leader()
@@ -106,6 +118,7 @@ func (c *Cluster) raiseFormat(ctx context.Context, group *consensus.Consensus) (
 	if err = errors.Join(err, result.Err()); err != nil {
 		return false, err
 	}
+
 	c.log.Info("switched to a newer format of catalog commands", "format", format)
 	return true, nil
 }

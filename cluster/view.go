@@ -57,6 +57,7 @@ func (c *Cluster) viewChanged(view *catalog.View, changes []catalog.Change) {
 	if view.Version() == 0 {
 		return // the node has not joined yet
 	}
+
 	if c.opts.OnCommit != nil {
 		c.opts.OnCommit(view, changes)
 	}
@@ -90,10 +91,15 @@ func (s *voterState) applied(batch []consensus.Applied) {
 			continue
 		}
 		s.deltas = append(s.deltas, &replication.Delta{
-			Version: a.Version, Digest: a.Digest, Term: a.Term, Command: a.Command,
+			Version: a.Version,
+			Digest:  a.Digest,
+			Term:    a.Term,
+			Command: a.Command,
 		})
 	}
-	if over := len(s.deltas) - maxReplayed; over > 0 {
+
+	over := len(s.deltas) - maxReplayed
+	if over > 0 {
 		s.deltas = append(s.deltas[:0], s.deltas[over:]...)
 	}
 }
@@ -104,6 +110,7 @@ func (s *voterState) committed(view *catalog.View, changes []catalog.Change) {
 	if view.Version() < s.c.replica.View().Version() {
 		return
 	}
+
 	deltas := s.deltas
 	s.deltas = nil
 	err := s.c.replica.Commit(view, changes, deltas)

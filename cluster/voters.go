@@ -17,32 +17,50 @@ type clusterAdapter struct{ c *Cluster }
 
 // Candidates implements [voters.Cluster].
 func (a clusterAdapter) Candidates() []voters.Candidate {
-	c := a.c
 	var list []voters.Candidate
-	for n := range c.View().Nodes() {
-		if n.State != catalog.NodeMember {
-			continue
+	for n := range a.c.View().Nodes() {
+		if n.State == catalog.NodeMember {
+			list = append(list, a.candidate(n))
 		}
-		v := voters.Candidate{ID: n.ID, Name: n.Name, Region: n.Region, Marked: n.Voter, Since: c.started}
-		if m, ok := c.gossip.Member(n.ID); ok {
-			v.Alive = m.State == membership.StateAlive || m.State == membership.StateDraining
-			v.Since = m.Since
-			v.Never = !m.Roles.Has(membership.RoleEligible)
-			v.Open = m.Roles.Has(membership.RoleVoter)
-			v.Draining = m.State == membership.StateDraining
-			written := c.View().Format() // older versions stop voting during an upgrade
-			v.Compatible = m.Formats[0] <= written && written <= m.Formats[1]
-			v.Address = withPort(m.Address, m.ClusterPort)
-		}
-		if replaced := c.replaced.Load(); replaced != nil && *replaced == n.ID {
-			v.Never = true
-		}
-		if n.ID == c.opts.NodeID {
-			v.Alive, v.Compatible, v.Open, v.Address, v.Since = true, true, c.raft.group() != nil, c.address, c.started
-		}
-		list = append(list, v)
 	}
 	return list
+}
+
+// candidate describes a member by its record and its gossip.
+func (a clusterAdapter) candidate(n *catalog.Node) voters.Candidate {
+	c := a.c
+	v := voters.Candidate{
+		ID:     n.ID,
+		Name:   n.Name,
+		Region: n.Region,
+		Marked: n.Voter,
+		Since:  c.started,
+	}
+
+	if m, ok := c.gossip.Member(n.ID); ok {
+		v.Alive = m.State == membership.StateAlive || m.State == membership.StateDraining
+		v.Since = m.Since
+		v.Never = !m.Roles.Has(membership.RoleEligible)
+		v.Open = m.Roles.Has(membership.RoleVoter)
+		v.Draining = m.State == membership.StateDraining
+		written := c.View().Format() // older versions stop voting during an upgrade
+		v.Compatible = m.Formats[0] <= written && written <= m.Formats[1]
+		v.Address = withPort(m.Address, m.ClusterPort)
+	}
+
+	leaving := c.departures.onlyVoter.Load()
+	if leaving != nil && *leaving == n.ID {
+		v.Never = true // see awaitSecondVoter
+	}
+
+	if n.ID == c.opts.NodeID {
+		v.Alive = true
+		v.Compatible = true
+		v.Open = c.raft.group() != nil
+		v.Address = c.address
+		v.Since = c.started
+	}
+	return v
 }
 
 // AwaitOthers implements [voters.Cluster].
@@ -71,10 +89,12 @@ func (a clusterAdapter) Demote(ctx context.Context, id string) error {
 func (a clusterAdapter) changeRole(ctx context.Context, path, id string, voter bool) error {
 	c, peer := a.c, rpc.Peer{ID: id}
 	in := voterRequest{CatalogVersion: c.View().Version()}
+
 	var first voterAnswer
 	if err := c.client.Call(ctx, peer, path, in, &first); err != nil || len(first.CSR) == 0 {
 		return err
 	}
+
 	node := c.View().NodeByID(id)
 	if node == nil || node.State != catalog.NodeMember {
 		return fmt.Errorf("node %s is not a member", id)
@@ -85,6 +105,7 @@ func (a clusterAdapter) changeRole(ctx context.Context, path, id string, voter b
 	if err != nil {
 		return err
 	}
+
 	in.Certificate, in.Authorities = cert, c.ring.Authorities()
 	if voter {
 		in.Signers = c.sealedAuthorities()
@@ -99,11 +120,13 @@ func (a clusterAdapter) SetVoter(ctx context.Context, term uint64, id string, vo
 	if node == nil || voter && node.Voter {
 		return nil
 	}
+
 	next := *node
 	next.Voter = voter
 	if !voter { // even if the node wasn't a voter yet, it has a voter's certificate
 		next.Unseated = view.Version()
 	}
+
 	result, err := a.c.ProposeAs(ctx, term, a.c.command(catalog.Op{Node: &next, IfVersion: &node.Version}))
 	if err != nil {
 		return err
@@ -135,9 +158,11 @@ func (g guardedGroup) AddVoter(ctx context.Context, id, address string) error {
 	if err := g.c.shareRotation(ctx, id); err != nil {
 		return fmt.Errorf("send the new certificate authority: %w", err)
 	}
-	g.c.outgoing.mu.Lock()
-	defer g.c.outgoing.mu.Unlock()
-	if id == g.c.outgoing.id || !g.c.isMember(id) {
+
+	outgoing := &g.c.departures.outgoing
+	outgoing.mu.Lock()
+	defer outgoing.mu.Unlock()
+	if id == outgoing.id || !g.c.isMember(id) {
 		return errLeft
 	}
 	return g.Consensus.AddVoter(ctx, id, address)
@@ -146,7 +171,15 @@ func (g guardedGroup) AddVoter(ctx context.Context, id, address string) error {
 // newManager returns the manager that chooses the voters.
 func (c *Cluster) newManager() (*voters.Manager, error) {
 	return voters.NewManager(voters.Options{
-		Planner: voters.Planner{Self: c.opts.NodeID, Grace: c.opts.Grace, Settle: c.opts.settle, Stable: c.opts.stable},
-		Cluster: clusterAdapter{c}, Group: func() voters.Group { return guardedGroup{c.raft.group(), c} }, Logger: c.opts.Logger, Registerer: c.opts.Registerer,
+		Planner: voters.Planner{
+			Self:   c.opts.NodeID,
+			Grace:  c.opts.Grace,
+			Settle: c.opts.settle,
+			Stable: c.opts.stable,
+		},
+		Cluster:    clusterAdapter{c},
+		Group:      func() voters.Group { return guardedGroup{c.raft.group(), c} },
+		Logger:     c.opts.Logger,
+		Registerer: c.opts.Registerer,
 	})
 }

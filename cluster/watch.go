@@ -33,6 +33,7 @@ func (w *watch) serve(ctx context.Context) error {
 	w.removed, w.demoted = make(map[string]bool), make(map[string]uint64)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-w.c.woken:
@@ -40,6 +41,7 @@ func (w *watch) serve(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		w.check()
 		w.c.watched.notify()
 		timer.Reset(watchEvery)
@@ -55,55 +57,73 @@ func (c *Cluster) await(ctx context.Context, condition func() bool) bool {
 	return c.watched.await(ctx, condition) && ctx.Err() == nil
 }
 
+// check brings this node in line with the catalog and with gossip.
 func (w *watch) check() {
 	c := w.c
 	view := c.View()
 	if view.Version() == 0 {
 		return
 	}
+
 	c.raft.restartIfWedged()
 	c.updateCommonFormat()
+
 	for n := range view.Nodes() {
-		if !n.Voter && n.Unseated > w.demoted[n.ID] {
-			w.demoted[n.ID] = n.Unseated
-			c.mux.DisconnectRaft(n.ID)
-		}
-		if n.ID == c.opts.NodeID && n.State != w.state {
-			w.state = n.State
-			if n.State == catalog.NodeLeft { // another node took its name while this one was cut off
-				c.recheck()
-			}
-		}
-		switch {
-		case n.State != catalog.NodeRemoved:
-		case n.ID == c.opts.NodeID:
-			c.fail(&Refusal{removedReason(n.ID)})
-		case !w.removed[n.ID]:
-			w.removed[n.ID] = true
-			c.mux.Disconnect(n.ID)
-			c.client.Forget(n.ID)
-			c.gossip.Forget(n.ID)
-		}
+		w.checkNode(n)
 	}
 	if view.NodeByID(c.opts.NodeID) == nil && c.caughtUp(view) {
-		c.recheck() // its admission was lost in a recovery
+		c.recheckAdmission() // its admission was lost in a recovery
 	}
+
 	if err := c.followRotation(view); err != nil {
 		c.log.Warn("cluster key rotation is waiting for this node", "err", err)
 	}
+
 	if c.Leader() == "" {
 		c.findLeader()
 	}
 	w.checkLeader(time.Now())
+
 	if err := c.peers.learn(c.gossip.Members(), c.isMember); err != nil {
 		c.log.Warn("cannot save the addresses of members; the next start needs --join", "err", err)
+	}
+}
+
+// checkNode reacts to a node that has lost its vote, has left or was removed.
+func (w *watch) checkNode(n *catalog.Node) {
+	c := w.c
+	isSelf := n.ID == c.opts.NodeID
+
+	if !n.Voter && n.Unseated > w.demoted[n.ID] {
+		w.demoted[n.ID] = n.Unseated
+		c.mux.DisconnectRaft(n.ID)
+	}
+
+	if isSelf && n.State != w.state {
+		w.state = n.State
+		if n.State == catalog.NodeLeft { // another node took its name while this one was cut off
+			c.recheckAdmission()
+		}
+	}
+
+	if n.State != catalog.NodeRemoved {
+		return
+	}
+	if isSelf {
+		c.fail(&Refusal{removedReason(n.ID)})
+	} else if !w.removed[n.ID] {
+		w.removed[n.ID] = true
+		c.mux.Disconnect(n.ID)
+		c.client.Forget(n.ID)
+		c.gossip.Forget(n.ID)
 	}
 }
 
 // findLeader looks for a leader that announced itself before this node knew it as a voter. If none of the
 // known voters runs, no peer can provide the catalog that lists it, but an admission names the current ones.
 func (c *Cluster) findLeader() {
-	claimed, voterRuns := c.nameTaken.Swap(false), false // the leader may be a node that this catalog rejects
+	claimed := c.nameTaken.Swap(false) // the leader may be a node that this catalog rejects
+	voterRuns := false
 	for _, m := range c.nearest() {
 		voterRuns = voterRuns || c.votes(m.ID)
 		if m.State == membership.StateAlive && m.Extra[factLeads] > 0 {
@@ -111,15 +131,17 @@ func (c *Cluster) findLeader() {
 			c.learnLeader(m)
 		}
 	}
+
 	if claimed && !voterRuns {
-		c.recheck()
+		c.recheckAdmission()
 	}
 }
 
 // checkLeader logs that there is no leader, and the remedy. raft only logs elections, and only on
 // voters.
 func (w *watch) checkLeader(now time.Time) {
-	switch err := w.c.Leaderless(); {
+	err := w.c.Leaderless()
+	switch {
 	case err == nil:
 		if w.logged {
 			w.c.log.Info("the cluster has a leader again", "peer", w.c.Leader(), "after", now.Sub(w.leaderless).Round(time.Second))

@@ -24,7 +24,7 @@ func TestVoterCertificateFromBeforeADemotionIsRefused(t *testing.T) {
 	if err := c.checkVote(old); err != nil {
 		t.Errorf("current voter: %v", err)
 	}
-	_, term, _ := c.leader.now()
+	_, term, _ := c.leader.current()
 	noError(t, (clusterAdapter{c}).SetVoter(t.Context(), term, other.ID, false))
 	demoted := c.View().NodeByID(other.ID)
 	if demoted.Unseated < old.AsOf {
