@@ -13,6 +13,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/membership"
+	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // awaitRefusal waits until the cluster refuses a node, and returns the reason.
@@ -349,5 +351,65 @@ func awaitFailure(t *testing.T, n *node) error {
 	case <-time.After(waitTimeout):
 		t.Fatalf("%s did not fail", n.opts.Name)
 		return nil
+	}
+}
+
+func TestWhenStrangersAtTheSeedsStopANode(t *testing.T) {
+	t.Parallel()
+	key, other, down, busy := rpc.Errorf(rpc.CodeWrongKey, "key"), rpc.Errorf(rpc.CodeOtherCluster, "other"), rpc.ErrUnreachable, rpc.Errorf(rpc.CodeUnavailable, "busy")
+	fresh, alone := newIdle(t), newIdle(t, voterNamed("self"))
+	member, onlyVoter := newIdle(t, memberNamed("self"), voterNamed("a")), newIdle(t, voterNamed("self"), memberNamed("a"))
+	serving := newIdle(t, voterNamed("self"))
+	serving.set(t, organization("acme").Ops[0], catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "p", Type: catalog.File}})
+	for name, tt := range map[string]struct {
+		c              *Cluster
+		failed         []error
+		alone, refused bool
+	}{
+		"new node, seeds down":                   {fresh, []error{down}, false, false},
+		"new node, a stranger and a seed down":   {fresh, []error{down, other}, false, true},
+		"new node, a stranger and a busy member": {fresh, []error{key, busy}, false, false},
+		"single node without packages":           {alone, []error{other}, false, true},
+		"single node with packages":              {serving, []error{other}, true, false},
+		"member, all have another key":           {member, []error{key, keys.ErrPin}, false, true},
+		"member, another key and a seed down":    {member, []error{key, down}, false, false},
+		"member, another cluster":                {member, []error{other}, false, false},
+		"only voter, all have another key":       {onlyVoter, []error{key}, false, false},
+	} {
+		if alone, refused := tt.c.decideStrangers(tt.failed); alone != tt.alone || (refused != nil) != tt.refused {
+			t.Errorf("%s: got alone=%t, %v", name, alone, refused)
+		}
+	}
+
+	// Only a new, empty cluster suggests a lost disk.
+	for c, want := range map[*Cluster]error{alone: errLostDisk, serving: nil, member: nil} {
+		c.suspectLostDisk()
+		if !errors.Is(c.Ready(), want) {
+			t.Errorf("after gossip of another cluster: got %v, want %v", c.Ready(), want)
+		}
+	}
+}
+
+func TestWhereANodeLooksForMembers(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("self"), memberNamed("away"), memberNamed("runs"))
+	runs := c.meet(t, membership.Meta{ID: "runs", ClusterPort: 7}).Address().String()
+	c.opts.Join = []string{c.GossipAddress(), c.ClusterAddress(), "127.0.0.1:1", runs, "127.0.0.1:1"}
+	c.peers.list = []peer{{ID: "away", Gossip: "127.0.0.1:2", Cluster: "127.0.0.1:3"}, {ID: "here", Gossip: c.GossipAddress()}, {ID: "runs", Gossip: runs}}
+	if got, want := c.seeds(t.Context()), []string{"127.0.0.1:1", runs, "127.0.0.1:3"}; !slices.Equal(got, want) {
+		t.Errorf("the seeds are %q, want %q", got, want)
+	}
+	if got := fmt.Sprint(c.vacantAddresses(t.Context())); got != "[127.0.0.1:1 127.0.0.1:2]" {
+		t.Errorf("an empty node may run at %s", got)
+	}
+	c.peers.list[2].Cluster = "127.0.0.1:4" // gossip is newer
+	for id, want := range map[string]string{"self": c.ClusterAddress(), "runs": "127.0.0.1:7", "away": "127.0.0.1:3", "unknown": ""} {
+		if got, err := c.resolve(id); got != want || (err != nil) != (want == "") {
+			t.Errorf("%s is at %q, %v; want %q", id, got, err, want)
+		}
+	}
+	c.set(t, catalog.Op{Node: listed("away", "away", catalog.NodeLeft)})
+	if len(c.vacantAddresses(t.Context())) > 0 {
+		t.Error("the node searches although no member is away")
 	}
 }

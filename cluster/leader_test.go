@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/membership"
 )
 
 func TestErrorsWithoutALeaderNameMissingVoters(t *testing.T) {
@@ -141,4 +143,68 @@ func TestStuckDutyIsReported(t *testing.T) {
 	}
 	noError(t, n.raft.open(false))
 	started(2)
+}
+
+func TestLeaderOfTheLatestTermIsBelieved(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, voterNamed("a"), voterNamed("b"))
+	for i, tt := range []struct {
+		id    string
+		term  uint64 // 0: it doesn't lead
+		state membership.State
+		want  string
+	}{
+		{id: "a", term: 5, state: membership.StateAlive, want: "a"},
+		{id: "b", term: 4, state: membership.StateAlive, want: "a"},
+		{id: "b", term: 0, state: membership.StateAlive, want: "a"},
+		{id: "b", term: 6, state: membership.StateSuspect, want: "b"},
+		{id: "b", term: 6, state: membership.StateDead, want: ""},
+		{id: "a", term: 5, state: membership.StateAlive, want: "a"},
+		{id: "a", term: 0, state: membership.StateAlive, want: ""},
+		{id: "a", term: 9, state: membership.StateAlive, want: "a"},
+		{id: "a", term: 3, state: membership.StateAlive, want: "a"}, // the higher term was forged
+		{id: "b", term: 4, state: membership.StateAlive, want: "b"},
+	} {
+		c.learnLeader(membership.Member{Meta: membership.Meta{ID: tt.id, Extra: map[uint16]uint64{factLeads: tt.term}}, State: tt.state})
+		if got := c.Leader(); got != tt.want {
+			t.Errorf("step %d: the leader is %q, want %q", i, got, tt.want)
+		}
+	}
+	c.leader.learn("b", 7)
+	if err := c.timeoutError(context.DeadlineExceeded); !errors.Is(err, ErrLate) || !slices.Equal(c.Voters(), []string{"b", "a"}) {
+		t.Errorf("with a leader, a timeout is %v, and the voters are %q", err, c.Voters())
+	}
+}
+
+func TestQuorumNeedsMoreThanHalfOfTheVoters(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, voterNamed("self"), voterNamed("a"), memberNamed("edge"))
+	check := func(voters string, lost, others bool) {
+		t.Helper()
+		if c.withoutQuorum() != lost || c.othersHaveQuorum() != others {
+			t.Errorf("%s: without a quorum: %t, the others could have one: %t", voters, c.withoutQuorum(), c.othersHaveQuorum())
+		}
+	}
+	check("one of two", true, false)
+	c.set(t, catalog.Op{Node: voterNamed("b")})
+	check("one of three", true, true)
+	c.meet(t, membership.Meta{ID: "a"})
+	check("two of three", false, true)
+	wantError(t, c.Leaderless(), "Start these voters again: b.")
+	wantError(t, c.Leaderless(), "tallygate recover")
+	wantError(t, newIdle(t, memberNamed("self"), voterNamed("a")).Leaderless(), "tallygate restore") // no voter is left
+	c.meet(t, membership.Meta{ID: "b"})
+	wantError(t, c.Leaderless(), "try again in a moment")
+	wantError(t, newIdle(t, voterNamed("self")).Leaderless(), "its raft data is lost")
+	wantError(t, newIdle(t, memberNamed("self")).Leaderless(), "try again in a moment")
+
+	// Each time without a leader is logged.
+	now, w := time.Now(), &watch{c: c}
+	w.checkLeader(now)
+	w.checkLeader(now.Add(leaderlessAfter))
+	c.leader.learn("edge", 1)
+	w.checkLeader(now)
+	if w.logged || !w.leaderless.IsZero() {
+		t.Errorf("with a leader, the watch has logged=%t, and no leader since %v", w.logged, w.leaderless)
+	}
 }

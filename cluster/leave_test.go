@@ -114,3 +114,22 @@ func TestNodeJoinsAgainUnlessItIsLeaving(t *testing.T) {
 		t.Errorf("a vote for a leaving node: %v", err)
 	}
 }
+
+func TestNameOfSeveralNodesMeansTheLatest(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, listed("1", "n", catalog.NodeLeft), listed("3", "n", catalog.NodeLeft), listed("2", "n", catalog.NodeRemoved), listed("0", "n", catalog.NodeLeft))
+	if c.findNode("n").ID != "0" || c.findNode("3").ID != "3" {
+		t.Errorf("found %s by name and %s by ID", c.findNode("n").ID, c.findNode("3").ID)
+	}
+	if gone, _, err := c.Remove(t.Context(), "2", false); err != nil || gone.ID != "2" { // without a leader
+		t.Errorf("removing a removed node: %+v, %v", gone, err)
+	}
+	c.set(t, catalog.Op{Node: listed("4", "n", catalog.NodeLeft)})
+	c.set(t, catalog.Op{Node: memberNamed("other")})
+	if last := c.findNode("n"); last.ID != "4" || c.hasSuccessor(last) || !c.hasSuccessor(c.findNode("0")) {
+		t.Errorf("found %s by name, or the wrong one has a successor", last.ID)
+	}
+	if _, _, err := c.Remove(t.Context(), "unknown", false); !errors.Is(err, ErrUnknownMember) {
+		t.Errorf("removing an unknown node: %v", err)
+	}
+}

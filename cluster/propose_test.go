@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -199,6 +200,31 @@ func TestJoinRequestAndAnswerDescribeBothNodes(t *testing.T) {
 			Members: []rpc.JoinMember{{ID: leader.ID(), Name: "n1", Region: "eu", Voter: true, GossipAddress: leader.GossipAddress(), ClusterAddress: leader.ClusterAddress()}},
 		}); !reflect.DeepEqual(out, want) {
 			t.Errorf("got %+v, want %+v", out, want)
+		}
+	}
+}
+
+func TestWhichErrorsAreRetriedAndWhichStopANode(t *testing.T) {
+	code := func(code string) error { return rpc.Errorf(code, "%s", code) }
+	for want, errs := range map[string][]error{
+		"retried": {
+			consensus.ErrNotLeader, consensus.ErrClosed, rpc.ErrUnreachable, rpc.ErrRefused, rpc.ErrWrongNode, context.DeadlineExceeded, context.Canceled, ErrNoLeader,
+			code(codeNotLeader), code(rpc.CodeUnavailable), code(rpc.CodeInternal), code(rpc.CodeUnknownPath),
+			proposalError(consensus.ErrNotLeader), proposalError(consensus.ErrClosed),
+		},
+		"returned": {
+			consensus.ErrTooLarge, catalog.ErrCommandDamaged, ErrClosed, code(rpc.CodeForbidden), code(codeQuorum), code(codeReplacing),
+			rpc.AsError(proposalError(consensus.ErrTooLarge)), rpc.AsError(proposalError(catalog.ErrCommandDamaged)), rpc.AsError(proposalError(catalog.ErrCommandFormat)),
+		},
+		"stops": {
+			code(rpc.CodeWrongKey), code(rpc.CodeOtherCluster), code(rpc.CodeNameTaken), code(rpc.CodeRemoved), code(rpc.CodeOtherKey), code(rpc.CodeCopy),
+			code(rpc.CodeClockOff), code(rpc.CodeVersion), keys.ErrPin, keys.ErrUntrusted, keys.ErrOtherCluster,
+		},
+	} {
+		for _, err := range errs {
+			if retryable(err) != (want == "retried") || (refusalOf(err) != nil) != (want == "stops") {
+				t.Errorf("%v: want %s", err, want)
+			}
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/membership"
+	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // newReplaceable returns a cluster of three voters like that of scripts/package/compose.yaml: the first node
@@ -314,5 +316,25 @@ func TestNodesWithoutACatalogCreateNoCluster(t *testing.T) {
 	})
 	if n.Known() {
 		t.Error("the node has created a cluster")
+	}
+}
+
+func TestOnlyAnEmptyNodeReplacesOneThatIsAway(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("away"), memberNamed("gossips"), memberNamed("other"))
+	c.opts.Grace = time.Nanosecond
+	c.meet(t, membership.Meta{ID: "gossips"})
+	for _, tt := range []struct {
+		in   rpc.JoinRequest
+		want string
+	}{
+		{in: rpc.JoinRequest{NodeID: "new", Name: "away"}, want: "cannot replace"}, // it tries, but isn't the leader
+		{in: rpc.JoinRequest{NodeID: "new", Name: "gossips"}, want: "was running a moment ago"},
+		{in: rpc.JoinRequest{NodeID: "new", Name: "away", CatalogVersion: 1}, want: "<nil>"},
+		{in: rpc.JoinRequest{NodeID: "other", Name: "away"}, want: "<nil>"},
+	} {
+		if err := c.replacePredecessor(t.Context(), tt.in); !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%s as %s: got %v, want %s", tt.in.NodeID, tt.in.Name, err, tt.want)
+		}
 	}
 }

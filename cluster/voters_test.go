@@ -2,10 +2,15 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/consensus/voters"
+	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -89,4 +94,34 @@ func TestRotationEndsAfterTheOnlyVoterHasLeft(t *testing.T) {
 	noError(t, <-left)
 	first.stop()
 	eventually(t, "the end of the rotation", holds(func() bool { return second.View().Cluster().KeyGeneration == begun.Generation }))
+}
+
+func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, voterNamed("self"), memberNamed("away"), memberNamed("draining"), memberNamed("old"), listed("left", "left", catalog.NodeLeft))
+	c.meet(t, membership.Meta{ID: "draining", Roles: membership.RoleEligible | membership.RoleVoter, Flags: membership.FlagDraining, Formats: [2]int{1, catalog.Format}, ClusterPort: 1})
+	c.meet(t, membership.Meta{ID: "old", Formats: [2]int{1, catalog.Format - 1}, ClusterPort: 2})
+	want := []voters.Candidate{
+		{ID: "away", Name: "away", Region: "eu"},
+		{ID: "draining", Name: "draining", Region: "eu", Address: "127.0.0.1:1", Alive: true, Compatible: true, Draining: true, Open: true},
+		{ID: "old", Name: "old", Region: "eu", Address: "127.0.0.1:2", Alive: true, Never: true},
+		{ID: "self", Name: "self", Region: "eu", Address: c.address, Alive: true, Compatible: true, Marked: true},
+	}
+	eventually(t, "the candidates", func() error {
+		got := clusterAdapter{c}.Candidates()
+		for i := range got {
+			if got[i].Since.Before(c.started) {
+				t.Errorf("%s has its state since before this node's start", got[i].ID)
+			}
+			got[i].Since = time.Time{}
+		}
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("got %+v", got)
+		}
+		return nil
+	})
+	c.departures.onlyVoter.Store(new("draining"))
+	if got := (clusterAdapter{c}).Candidates(); !got[1].Never || got[3].Never {
+		t.Errorf("while draining leaves, got %+v", got)
+	}
 }

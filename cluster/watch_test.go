@@ -40,3 +40,23 @@ func TestVoterCertificateFromBeforeADemotionIsRefused(t *testing.T) {
 	}
 	awaitStable(t, nodes, 3) // the leader makes it a voter again
 }
+
+func TestWatchActsOnTheOwnStateInTheCatalog(t *testing.T) {
+	t.Parallel()
+	c := newIdle(t, memberNamed("self"))
+	w := &watch{c: c}
+	w.check()
+	if len(c.joinAgain)+len(c.failed) > 0 {
+		t.Error("a member joins again, or stops")
+	}
+	c.set(t, catalog.Op{Node: listed("self", "self", catalog.NodeLeft)})
+	w.check()
+	if len(c.joinAgain) != 1 || len(c.failed) > 0 {
+		t.Error("a replaced node doesn't ask for its admission")
+	}
+	c.set(t, catalog.Op{Node: listed("self", "self", catalog.NodeRemoved)})
+	w.check()
+	if len(c.failed) != 1 {
+		t.Error("a removed node doesn't stop")
+	}
+}
