@@ -28,7 +28,7 @@ type Cluster struct {
 
 	// Format returns the newest format of catalog commands that all members read; see
 	// [recorder.Options]. It may be nil.
-	Format func() int32
+	Format func() int
 
 	// NATSListen is the address where other nodes read this node's stream, as host:port; port 0
 	// selects a free one. If empty, they can't read it. ServerTLS must request client

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -109,20 +108,16 @@ func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 
 func TestChangesOfTheCommonFormatAreReported(t *testing.T) {
 	t.Parallel()
-	var first, second atomic.Int32
-	opts := testOptions(t, "n1")
-	opts.OnFormat = first.Store
-	n1 := start(t, opts)
-	if format := first.Load(); format != catalog.Format {
+	n1 := start(t, testOptions(t, "n1"))
+	if format := n1.CommonFormat(); format != catalog.Format {
 		t.Errorf("a single node starts with format %d, want %d", format, catalog.Format)
 	}
-	opts = joinOptions(t, n1, "n2", "eu")
-	opts.OnFormat = second.Store
-	n2 := start(t, opts)
+
+	n2 := start(t, joinOptions(t, n1, "n2", "eu"))
 	eventually(t, "both nodes to report a format", func() error {
 		n2.announce(func(m *membership.Meta) { m.Formats[1] = 2 })
-		if first.Load() != 2 || second.Load() != catalog.Format { // n2 only pretends to the other
-			return fmt.Errorf("got the formats %d and %d", first.Load(), second.Load())
+		if n1.CommonFormat() != 2 || n2.CommonFormat() != catalog.Format { // n2 only pretends to the other
+			return fmt.Errorf("got the formats %d and %d", n1.CommonFormat(), n2.CommonFormat())
 		}
 		return nil
 	})

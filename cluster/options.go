@@ -58,10 +58,6 @@ type Options struct {
 	// everything may have changed. It must be fast, and must not call Propose or Close. May be nil.
 	OnCommit func(view *catalog.View, changes []catalog.Change)
 
-	// OnFormat is called with [Cluster.CommonFormat] whenever that may have changed, and before Open returns if
-	// the node has a catalog. It must be fast. May be nil.
-	OnFormat func(format int32)
-
 	// Serves returns when this node serves the catalog's version. Propose waits for it. May be nil.
 	Serves func(ctx context.Context, version uint64) error
 

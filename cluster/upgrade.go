@@ -86,9 +86,6 @@ func (c *Cluster) updateCommonFormat() int {
 	}
 
 	c.commonFormat.Store(int32(format))
-	if c.opts.OnFormat != nil {
-		c.opts.OnFormat(int32(format))
-	}
 	return format
 }
 

@@ -114,12 +114,12 @@ func (n *storageLayer) analyticsCluster() *analytics.Cluster {
 
 // commonFormat returns the newest catalog format that all members read, or 0 if that isn't known yet. A node
 // without a catalog knows no members, and would take its own format for theirs.
-func (n *process) commonFormat() int32 {
+func (n *process) commonFormat() int {
 	c := n.joined.get()
 	if c == nil || !c.Known() {
 		return 0
 	}
-	return int32(c.CommonFormat())
+	return c.CommonFormat()
 }
 
 // handleAnalyticsCalls lets other nodes ask the analytics of this one.

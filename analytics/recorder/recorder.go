@@ -43,7 +43,7 @@ type Options struct {
 	// Format returns the newest format of catalog commands that all members of the cluster read.
 	// Events get no fields that older members don't know. It is called for each event. If nil, all
 	// members have this release.
-	Format func() int32
+	Format func() int
 
 	// MaxDelay is how long a batch waits for more events; default 100 ms, because each batch costs a
 	// sync. A batch that a caller of Store waits for is appended as soon as the previous one is, or up
@@ -269,7 +269,7 @@ func (r *Recorder) complete(e *event.Event) {
 	}
 	e.Node, e.Region = cmp.Or(e.Node, r.opts.Node), cmp.Or(e.Region, r.opts.Region)
 	if r.opts.Format != nil {
-		e.Restrict(int(r.opts.Format()))
+		e.Restrict(r.opts.Format())
 	}
 }
 

@@ -379,7 +379,7 @@ func TestEventsHaveOnlyFieldsThatAllMembersKnow(t *testing.T) {
 	e := &event.Event{ID: [16]byte{1}, Time: time.Now(), Sender: event.Person, NetworkOwner: "DFN", Uncounted: event.Head}
 	whole, want := *e, *e
 	want.Restrict(1)
-	if New(Options{Format: func() int32 { return 1 }}).Record(e); !reflect.DeepEqual(*e, want) || reflect.DeepEqual(*e, whole) {
+	if New(Options{Format: func() int { return 1 }}).Record(e); !reflect.DeepEqual(*e, want) || reflect.DeepEqual(*e, whole) {
 		t.Errorf("got %+v, want %+v", e, want)
 	}
 }
