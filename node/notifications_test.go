@@ -21,10 +21,10 @@ func TestFailingDomains(t *testing.T) {
 		catalog.Op{Domain: &catalog.Domain{ID: "gone", Owner: "acme", Name: "get.acme.test", State: catalog.Failing}},
 		catalog.Op{Domain: &catalog.Domain{ID: "fine", Owner: "acme", Name: "dl.acme.test", State: catalog.Verified}},
 		catalog.Op{Package: &catalog.Package{ID: "rocket", Owner: "acme", Name: "rocket", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "dl.acme.test"}}}})
-	if list := n.failingDomains("acme", ""); len(list) != 1 || list[0].Origin != "get.acme.test" || !strings.Contains(list[0].Detail, "Fix the records") {
+	if list := (failures{n.problems}).ofDomains("acme", ""); len(list) != 1 || list[0].Origin != "get.acme.test" || !strings.Contains(list[0].Detail, "Fix the records") {
 		t.Errorf("got %+v, want get.acme.test", list)
 	}
-	if list := n.failingDomains("acme", "rocket"); len(list) != 0 {
+	if list := (failures{n.problems}).ofDomains("acme", "rocket"); len(list) != 0 {
 		t.Errorf("package with another domain: got %+v, want none", list)
 	}
 }
@@ -46,7 +46,7 @@ func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 	n.origins.SetFileChecks(origin.FileChecks{Changed: time.Now(), Refusals: []origin.Refusal{
 		refusal("rocket", "a.example"), refusal("agent", "b.example"), refusal("moon", "c.example"), refusal("deleted", "d.example"),
 	}})
-	of, err := n.failures(t.Context())
+	of, err := (failures{n.problems}).ofOrigins(t.Context())
 	noError(t, err)
 	for subject, want := range map[[2]string]string{
 		{"acme", ""}: "a.example b.example", {"acme", "rocket"}: "a.example", {"orbit", ""}: "c.example", {"orbit", "rocket"}: "",

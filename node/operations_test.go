@@ -96,7 +96,7 @@ func TestNodesWorkTogether(t *testing.T) {
 		awaitText(t, "Scheduled exports fail on n2", first.shows("/v1/status"))
 		awaitText(t, `tallygate_problems{check="backups",severity="warning"} 1`, first.shows("/metrics"))
 		awaitText(t, "Origin:"+problems.ExportFails, func() string {
-			list, err := first.clusterFailures(t.Context())
+			list, err := (failures{first.problems}).ofCluster(t.Context())
 			return fmt.Sprintf("%+v %v", list, err)
 		})
 		if !first.Status().Ready || !second.Status().Ready {
@@ -140,10 +140,10 @@ func TestNodesWorkTogether(t *testing.T) {
 		if len(info.Nodes) != 2 {
 			t.Errorf("got answers %+v, want two", info.Nodes)
 		}
-		served := func() string { return fmt.Sprintf("%+v", first.served(t.Context(), "get.acme.test", info.Serial)) }
+		served := func() string { return fmt.Sprintf("%+v", first.servedEverywhere(t.Context(), "get.acme.test", info.Serial)) }
 		awaitText(t, "has no HTTPS listener", served)
 		awaitText(t, "serves the new certificate", served)
-		awaitText(t, "still serves certificate "+info.Serial, func() string { return fmt.Sprint(first.served(t.Context(), "get.acme.test", "another")) })
+		awaitText(t, "still serves certificate "+info.Serial, func() string { return fmt.Sprint(first.servedEverywhere(t.Context(), "get.acme.test", "another")) })
 		if got := second.certificateOf("get.acme.test"); got.State != "valid" || !strings.Contains(got.Text, "You set this certificate") {
 			t.Errorf("after the upload: got %+v", got)
 		}
