@@ -25,6 +25,7 @@ import (
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/unmatched"
@@ -568,9 +569,8 @@ func TestProxyThatHidesClientsIsReported(t *testing.T) {
 }
 
 func TestRequiredOptions(t *testing.T) {
-	rules := tableOf(t, testCatalog())
-	r := &recorder{}
-	g, err := routing.New(routing.Options{Table: func() *table.Table { return rules }, Recorder: r})
+	complete := routingtest.Options(t, tableOf(t, testCatalog()))
+	g, err := routing.New(complete)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -579,24 +579,26 @@ func TestRequiredOptions(t *testing.T) {
 			t.Errorf("%s: got status %d, want %d", target, res.StatusCode, want)
 		}
 	}
-	if res := send(t, g, "GET", "/v2/acme/app/manifests/1", "", "Host: acme.docker."+base); res.StatusCode != 404 {
-		t.Errorf("image without a container handler: got status %d, want 404", res.StatusCode)
-	}
-	for name, opts := range map[string]routing.Options{
-		"no table": {Recorder: r}, "no recorder": {Table: func() *table.Table { return nil }},
-	} {
-		if _, err := routing.New(opts); err == nil {
-			t.Errorf("%s: got no error", name)
-		}
-	}
-	reg := prometheus.NewRegistry()
-	opts := routing.Options{Table: func() *table.Table { return nil }, Recorder: r, Registerer: reg}
-	if _, err := routing.New(opts); err != nil {
-		t.Error(err)
-	}
+
 	var already prometheus.AlreadyRegisteredError
-	if _, err := routing.New(opts); !errors.As(err, &already) {
+	if _, err := routing.New(complete); !errors.As(err, &already) {
 		t.Errorf("metrics registered twice: got error %v, want AlreadyRegisteredError", err)
+	}
+
+	// The complete options set what is required, and nothing else.
+	for i := range reflect.TypeFor[routing.Options]().NumField() {
+		opts := complete
+		field := reflect.ValueOf(&opts).Elem().Field(i)
+		if field.IsZero() {
+			continue
+		}
+		field.SetZero()
+
+		name := reflect.TypeFor[routing.Options]().Field(i).Name
+		_, err := routing.New(opts)
+		if want := "routing: missing options: " + name; err == nil || err.Error() != want {
+			t.Errorf("without %s: got error %v, want %s", name, err, want)
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package routing_test
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"net/netip"
@@ -9,17 +8,8 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/event/useragent"
-	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/routingtest"
 )
-
-// discardRecorder is a recorder that costs nothing, so that the gateway's own cost shows.
-type discardRecorder struct{}
-
-func (*discardRecorder) Record(*event.Event) {}
-
-func (*discardRecorder) Store(context.Context, []*event.Event) error { return nil }
 
 // discardWriter is a ResponseWriter that keeps only the status.
 type discardWriter struct {
@@ -55,18 +45,15 @@ func bench(b *testing.B, h http.Handler) {
 	}
 }
 
-// benchGateway returns a gateway with a real table and client recognition.
+// benchGateway returns a gateway with a real table and client recognition. Its recorder costs nothing, so
+// that the gateway's own cost shows.
 func benchGateway(tb testing.TB) *routing.Gateway {
-	t := tableOf(tb, testCatalog())
-	g, err := routing.New(routing.Options{
-		Table:          func() *table.Table { return t },
-		Recorder:       &discardRecorder{},
-		Clients:        useragent.New(),
-		Origins:        origins{},
-		TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
-		Node:           "node-1",
-		Region:         "eu",
-	})
+	opts := routingtest.Options(tb, tableOf(tb, testCatalog()))
+	opts.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
+	opts.Node = "node-1"
+	opts.Region = "eu"
+
+	g, err := routing.New(opts)
 	if err != nil {
 		tb.Fatal(err)
 	}

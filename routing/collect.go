@@ -17,20 +17,23 @@ import (
 
 // isEvents reports whether a rule belongs to an event package.
 func isEvents(rule *table.Rule) bool {
-	return rule.Kind == table.EventRule || rule.Package != nil && rule.Package.Type == catalog.Event
+	if rule.Kind == table.EventRule {
+		return true
+	}
+	return rule.Package != nil && rule.Package.Type == catalog.Event
 }
 
-// collect responds for a route without an outgoing URL. Each object of the body becomes an
+// collectEvents responds for a route without an outgoing URL. Each object of the body becomes an
 // event, or the request itself if there is no body. The response is 200 only after they are
 // stored.
-func (g *Gateway) collect(rq *request) {
+func (g *Gateway) collectEvents(rq *request) {
 	m := &rq.match
-	rq.allowPagesWithCredentials()
+	rq.allowCORSWithCredentials()
 	switch rq.r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodPost:
 	case http.MethodOptions:
 		rq.w.Header()["Allow"] = []string{collectMethods}
-		rq.preflight()
+		rq.sendPreflight()
 		return
 	default:
 		rq.notAllowed(collectMethods)
@@ -44,36 +47,44 @@ func (g *Gateway) collect(rq *request) {
 	allowed, byToken := collect.Allowed(access, rq.r.Header)
 	if !allowed {
 		rq.w.Header()["Www-Authenticate"] = []string{`Bearer realm="events"`}
-		rq.text(http.StatusUnauthorized, "These events require a token. Send it in the header Authorization: Bearer TOKEN")
+		rq.sendMessage(http.StatusUnauthorized, "These events require a token. Send it in the header Authorization: Bearer TOKEN")
 		return
 	}
 	if !rq.tracked {
-		rq.answer(http.StatusOK, nil, nil)
+		rq.sendReceipt(http.StatusOK, nil, nil)
 		return
 	}
 
-	c := collector{rq: rq, match: m, trusted: byToken || g.source.Trusted(rq.client.Addr)}
-	if !c.trusted && !g.opts.RateLimiter.Allow(rq.client.Addr, rq.now, 1) { // before the body is read
-		rq.tooMany()
+	c := collector{
+		rq:      rq,
+		match:   m,
+		trusted: byToken || g.source.Trusted(rq.client.Addr),
+	}
+
+	// The first event is charged before the body is read, and the others when their number is known.
+	if !c.charge(1) {
+		rq.tooManyEvents()
 		return
 	}
+
 	var fault *collect.Fault
 	if rq.r.Method == http.MethodPost {
 		fault = c.addBody()
 	} else {
 		c.addRequest()
 	}
-	if !c.trusted && !g.opts.RateLimiter.Allow(rq.client.Addr, rq.now, len(c.events)-1) {
-		rq.tooMany()
+	if !c.charge(len(c.events) - 1) {
+		rq.tooManyEvents()
 		return
 	}
-	g.store(rq, c.events, fault)
+
+	g.storeEvents(rq, c.events, fault)
 }
 
 const collectMethods = "GET, HEAD, POST, OPTIONS"
 
-// store stores events and sends the response.
-func (g *Gateway) store(rq *request, events []*event.Event, fault *collect.Fault) {
+// storeEvents stores events and sends the response.
+func (g *Gateway) storeEvents(rq *request, events []*event.Event, fault *collect.Fault) {
 	if len(events) > 0 {
 		ctx, cancel := context.WithTimeout(rq.r.Context(), g.opts.StoreTimeout)
 		defer cancel()
@@ -82,11 +93,12 @@ func (g *Gateway) store(rq *request, events []*event.Event, fault *collect.Fault
 			return
 		}
 	}
+
 	status := http.StatusOK
 	if fault != nil {
 		status = fault.Status
 	}
-	rq.answer(status, events, fault)
+	rq.sendReceipt(status, events, fault)
 }
 
 // collector creates the events of one request.
@@ -97,12 +109,19 @@ type collector struct {
 	events  []*event.Event
 }
 
+// charge takes n events from the client's rate limit, and reports whether that allows them.
+func (c *collector) charge(n int) bool {
+	rq := c.rq
+	return c.trusted || rq.gateway.opts.RateLimiter.Allow(rq.client.Addr, rq.now, n)
+}
+
 // addBody creates an event for each object in the body. An empty body is one event, as in a GET
 // request.
 func (c *collector) addBody() *collect.Fault {
 	limits := collect.DefaultLimits()
 	body := collect.ReadBody(c.rq.r, limits.Bytes)
 	defer body.Release()
+
 	objects, fault := collect.Parse(body.Bytes, body.Partial, limits, c.rq.now)
 	if len(objects) == 0 && fault == nil {
 		if len(body.Bytes) == 0 {
@@ -110,6 +129,7 @@ func (c *collector) addBody() *collect.Fault {
 		}
 		return nil
 	}
+
 	c.events = make([]*event.Event, 0, len(objects))
 	for i := range objects {
 		c.addObject(&objects[i])
@@ -119,14 +139,14 @@ func (c *collector) addBody() *collect.Fault {
 
 // addRequest creates an event from the request itself.
 func (c *collector) addRequest() {
-	e := c.event()
+	e := c.newEvent()
 	c.rq.setCaptures(e, c.match, c.match.File(c.rq.path, ""))
 	src := c.requestSource()
 	c.add(e, &src)
 }
 
-func (c *collector) event() *event.Event {
-	e := c.rq.event(c.match.Rule)
+func (c *collector) newEvent() *event.Event {
+	e := c.rq.newEvent(c.match.Rule)
 	e.Type = event.Custom
 	if p := c.match.Rule.Package; p != nil && p.Type == catalog.File {
 		e.Type = event.BinaryDownload // like files with an origin
@@ -145,21 +165,26 @@ func (c *collector) addObject(o *collect.Object) {
 	if source.OptedOut(o.Headers) {
 		return
 	}
-	e := c.event()
+
+	e := c.newEvent()
 	e.UniqueID = o.UniqueID
 	e.Type = cmp.Or(o.Type, e.Type)
 	if !o.Time.IsZero() {
 		e.Time = o.Time
 	}
+
 	o.Referrer = cmp.Or(o.Referrer, o.Headers.Get("Referer"))
 	if o.Referrer != "" {
 		e.Referer = variables.Referer(o.Referrer)
 	}
+
 	if o.Domain != "" {
-		if e.Domain = source.Host(o.Domain); e.Domain == "" {
-			e.Domain = event.Cut(o.Domain, 253)
+		e.Domain = source.Host(o.Domain)
+		if e.Domain == "" {
+			e.Domain = event.Cut(o.Domain, maxDomain)
 		}
 	}
+
 	o.UserAgent = cmp.Or(o.UserAgent, o.Headers.Get("User-Agent"))
 	if o.UserAgent != "" {
 		e.UserAgent = event.Cut(o.UserAgent, maxUserAgent)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -24,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -206,7 +206,32 @@ func (p fakeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *tab
 	_, _ = w.Write([]byte(host.Name()))
 }
 
-// testGateway is a gateway with fakes for everything that it uses.
+// fakePython serves indexes with a [fakeHandler]. If links or part is set, it replaces the method of that name.
+type fakePython struct {
+	routing.Python
+	links func(at string, change func(string) string) ([]byte, error)
+	part  func(w http.ResponseWriter, at string) int
+}
+
+func (fakePython) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc) {
+	fakeHandler("python").ServeHTTP(w, r, host, record)
+}
+
+func (p fakePython) Links(r *http.Request, at string, change func(string) string) ([]byte, error) {
+	if p.links != nil {
+		return p.links(at, change)
+	}
+	return p.Python.Links(r, at, change)
+}
+
+func (p fakePython) Part(w http.ResponseWriter, r *http.Request, at string) int {
+	if p.part != nil {
+		return p.part(w, at)
+	}
+	return p.Python.Part(w, r, at)
+}
+
+// testGateway is a gateway with the fakes that tests inspect.
 type testGateway struct {
 	*routing.Gateway
 	recorder *recorder
@@ -215,32 +240,38 @@ type testGateway struct {
 	registry *prometheus.Registry
 }
 
-func newTestGateway(tb testing.TB, change ...func(*routing.Options)) *testGateway {
+// newTestGateway returns a gateway for [testCatalog], after some changes of its options.
+func newTestGateway(tb testing.TB, changes ...func(*routing.Options)) *testGateway {
 	tb.Helper()
-	w := &testGateway{recorder: &recorder{}, enricher: &enricher{}, origins: origins{}, registry: prometheus.NewRegistry()}
-	t := tableOf(tb, testCatalog())
-	opts := routing.Options{
-		Table:          func() *table.Table { return t },
-		Recorder:       w.recorder,
-		Enricher:       w.enricher,
-		Clients:        clients{},
-		Origins:        w.origins,
-		Containers:     fakeHandler("containers"),
-		Python:         fakeHandler("python"),
-		TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
-		Node:           "node-1",
-		Region:         "eu",
-		Registerer:     w.registry,
-		Now:            func() time.Time { return now },
+	g := &testGateway{
+		recorder: &recorder{},
+		enricher: &enricher{},
+		origins:  origins{},
+		registry: prometheus.NewRegistry(),
 	}
-	for _, c := range change {
-		c(&opts)
+
+	opts := routingtest.Options(tb, tableOf(tb, testCatalog()))
+	opts.Recorder = g.recorder
+	opts.Enricher = g.enricher
+	opts.Clients = clients{}
+	opts.Origins = g.origins
+	opts.Containers = fakeHandler("containers")
+	opts.Python = fakePython{Python: opts.Python}
+	opts.Registerer = g.registry
+	opts.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
+	opts.Node = "node-1"
+	opts.Region = "eu"
+	opts.Now = func() time.Time { return now }
+	for _, change := range changes {
+		change(&opts)
 	}
+
 	var err error
-	if w.Gateway, err = routing.New(opts); err != nil {
+	g.Gateway, err = routing.New(opts)
+	if err != nil {
 		tb.Fatal(err)
 	}
-	return w
+	return g
 }
 
 // withCatalog returns an option for another catalog than the test catalog.
@@ -271,20 +302,8 @@ func withRoutes(t *testing.T, routes ...catalog.Route) func(*routing.Options) {
 	return withRocket(t, catalog.Package{Routes: routes})
 }
 
-// hosts is a transport that responds with a function. It opens no connections, so it works in a bubble, in which
-// the gateway's waits don't depend on the machine.
-type hosts func(http.ResponseWriter, *http.Request)
-
-func (h hosts) RoundTrip(r *http.Request) (*http.Response, error) {
-	w := httptest.NewRecorder()
-	h(w, r)
-	resp := w.Result()
-	resp.Request = r
-	return resp, nil
-}
-
 // withLatest returns an option to look up the latest versions at some hosts.
-func withLatest(t *testing.T, h hosts) func(*routing.Options) {
+func withLatest(t *testing.T, h routingtest.Transport) func(*routing.Options) {
 	versions := latest.New(h, filepath.Join(t.TempDir(), "latest.json"), slog.New(slog.DiscardHandler))
 	t.Cleanup(func() { versions.Close(context.Background()) })
 	return func(o *routing.Options) { o.Latest = versions }

@@ -32,11 +32,11 @@ func testWithdrawnFilesAreGone(t *testing.T) {
 		gone   = "410 # rocket 1.4.2 was withdrawn: It's $(bad)\n"
 	)
 	others := func(o *routing.Options) {
-		o.Part = func(w http.ResponseWriter, _ *http.Request, at string) int {
+		o.Python = fakePython{Python: o.Python, part: func(w http.ResponseWriter, at string) int {
 			w.WriteHeader(http.StatusPartialContent)
 			fmt.Fprint(w, "part of ", at)
 			return http.StatusPartialContent
-		}
+		}}
 	}
 	newTestGateway(t, lookups, others, withRocket(t, catalog.Package{
 		Withdrawn: []catalog.Withdrawal{{Version: "1.4.2", Reason: "It's $(bad)", Previous: "1.4.1"}},

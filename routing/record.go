@@ -13,19 +13,20 @@ import (
 
 // Limits of an event's columns, in bytes.
 const (
+	maxDomain    = 253
 	maxPath      = 2048
 	maxUserAgent = 1024
 )
 
-// event returns the event of a request, with the data that doesn't depend on the rule's kind. rule
+// newEvent returns the event of a request, with the data that doesn't depend on the rule's kind. rule
 // may be nil.
-func (rq *clientRequest) event(rule *table.Rule) *event.Event {
+func (rq *clientRequest) newEvent(rule *table.Rule) *event.Event {
 	e := new(event.Event)
 	rq.fillEvent(e, rule)
 	return e
 }
 
-// fillEvent fills e with the event of [clientRequest.event]. It reuses e's memory for variables.
+// fillEvent fills e with the event of [clientRequest.newEvent]. It reuses e's memory for variables.
 func (rq *clientRequest) fillEvent(e *event.Event, rule *table.Rule) {
 	g := rq.gateway
 	*e = event.Event{
@@ -40,6 +41,7 @@ func (rq *clientRequest) fillEvent(e *event.Event, rule *table.Rule) {
 		Node:      g.opts.Node,
 		Region:    g.opts.Region,
 	}
+
 	if rule != nil {
 		setRule(e, rule)
 	}
@@ -58,15 +60,11 @@ func setRule(e *event.Event, rule *table.Rule) {
 	}
 }
 
-// setClient sets the client of e from the User-Agent, and returns it.
-func (rq *clientRequest) setClient(e *event.Event) useragent.Client {
-	if rq.gateway.opts.Clients == nil {
-		return useragent.Client{}
-	}
+// setClient sets the client of e from the User-Agent.
+func (rq *clientRequest) setClient(e *event.Event) {
 	c := rq.gateway.opts.Clients.Recognize(e.UserAgent)
 	e.Client, e.ClientVersion, e.ClientClass = c.Name, c.Version, string(c.Class)
 	e.Platform, e.Arch, e.Bot = c.Platform, c.Arch, c.Bot
-	return c
 }
 
 // setCaptures sets the variables of e from a match and the other query parameters, and the columns
@@ -78,6 +76,7 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 		set.AddAll(m.Vars)
 		set.AddAll(m.Extra)
 	}
+
 	if e.Type == event.BinaryDownload {
 		set.ReadFileName(e, rq.path)
 		if e.Version == "" && file.Path != rq.path {
@@ -88,6 +87,7 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 		}
 		set.ReadFlatpakRef(e, first(rq.r.Header[flatpakRef]))
 	}
+
 	rq.setVariables(e, &set, m.Rule.Overrides)
 }
 
@@ -96,6 +96,7 @@ func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overri
 	if d := set.Dropped(); d > 0 {
 		rq.gateway.metrics.dropped.Add(float64(d))
 	}
+
 	e.Variables = set.List()
 	if len(e.Variables) > 0 {
 		variables.Fill(e, overrides)
@@ -104,33 +105,34 @@ func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overri
 
 // enrich adds data about the client and the source of the request, and decides whether the event
 // counts. It must be called last, because the address isn't available afterwards. rule may be nil.
-// If src is nil, the request's own source is used.
+// src is the source of a collected event, and nil for others, which have that of the request.
 func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
 	g := rq.gateway
 	e.Page = cmp.Or(e.Page, e.Referer)
+
 	var counts *bool
 	if rule != nil && rule.Route != nil {
 		counts = rule.Route.Counts
 	}
-	if src != nil && counts == nil {
+	collected := src != nil
+	if collected && counts == nil {
 		counts = new(true) // a route without a file exists only to be counted
 	}
-	if src != nil && rq.r.Method == http.MethodPost {
+	if collected && rq.r.Method == http.MethodPost {
 		e.SetCountable(nil, counts) // the body describes events that happened elsewhere
 	} else {
 		e.SetCountable(rq.r, counts)
 	}
-	if g.opts.Clients != nil {
-		if extra := g.opts.Clients.Recognize(e.UserAgent).Extra; len(extra) > 0 {
-			e.Variables = merge(e.Variables, extra)
-		}
+
+	client := g.opts.Clients.Recognize(e.UserAgent)
+	if len(client.Extra) > 0 {
+		e.Variables = merge(e.Variables, client.Extra)
 	}
-	if g.opts.Enricher != nil {
-		if src == nil {
-			src = &Source{Addr: rq.client.Addr, Header: rq.r.Header}
-		}
-		g.opts.Enricher.Enrich(e, *src)
+
+	if !collected {
+		src = &Source{Addr: rq.client.Addr, Header: rq.r.Header}
 	}
+	g.opts.Enricher.Enrich(e, *src)
 	e.Sender = useragent.Sender(e)
 }
 
@@ -150,8 +152,10 @@ func (rq *clientRequest) recoverPanic() {
 	if fault == nil {
 		return
 	}
+
 	rq.gateway.metrics.lost.Inc()
-	rq.gateway.logger.Error("event not recorded because of an internal error", "kind", rq.kind.String(), "err", fault, "stack", stacktrace.Stack())
+	rq.gateway.logger.Error("event not recorded because of an internal error",
+		"kind", rq.kind.String(), "err", fault, "stack", stacktrace.Stack())
 }
 
 // record is the [table.RecordFunc] of a request.
@@ -160,20 +164,15 @@ func (rq *clientRequest) record(rule *table.Rule, fill func(e *event.Event)) {
 		return
 	}
 	defer rq.recoverPanic()
-	e := rq.event(rule)
+
+	e := rq.newEvent(rule)
 	fill(e)
 	if len(e.Variables) > 0 {
 		var set variables.Set
 		set.AddAll(e.Variables)
 		rq.setVariables(e, &set, rule.Overrides)
 	}
+
 	rq.enrich(e, rule, nil)
 	rq.gateway.opts.Recorder.Record(e)
-}
-
-func first(values []string) string {
-	if len(values) == 0 {
-		return ""
-	}
-	return values[0]
 }

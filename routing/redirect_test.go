@@ -148,12 +148,12 @@ func TestLastRouteOfSeveralRedirectsCounts(t *testing.T) {
 func TestLinksOfPythonPagesLeadThroughTheGateway(t *testing.T) {
 	rules := withRoutes(t, catalog.Route{IncomingPath: "/whl/*", Kind: catalog.CatchAllRoute, OutgoingURL: new("https://origin.example/files/*")})
 	g := newTestGateway(t, rules, func(o *routing.Options) {
-		o.Links = func(_ *http.Request, at string, change func(string) string) ([]byte, error) {
+		o.Python = fakePython{Python: o.Python, links: func(at string, change func(string) string) ([]byte, error) {
 			if at != "https://origin.example/files/stable.html" {
 				return nil, http.ErrMissingFile
 			}
 			return []byte(change("https://origin.example/files/cu118/rocket-1.0-py3-none-any.whl#sha256=1") + " " + change("https://other.example/x.whl")), nil
-		}
+		}}
 	})
 	const accept = "Accept: application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html; q=0.1, text/html; q=0.01"
 	for request, want := range map[string]string{

@@ -23,7 +23,7 @@ type repeats struct {
 
 	mu      sync.Mutex
 	recent  [maxRepeats]sighting                 // by their key; one replaces another, so that none allocates; guarded by mu
-	updates *simplelru.LRU[uint64, *event.Event] // the last difference of an update, see [repeats.update]; guarded by mu
+	updates *simplelru.LRU[uint64, *event.Event] // the last difference of an update, see [repeats.foldUpdate]; guarded by mu
 }
 
 // sighting is when a client last requested something.
@@ -49,13 +49,32 @@ var difference = regexp.MustCompile(`(?i)[0-9][^/]*(?:\.(?:delta|xdelta|vcdiff|b
 const homebrew = "Homebrew"
 
 // fetchTwice are the programs that read a file for its metadata first, and then again.
-var fetchTwice = map[string]bool{homebrew: true, "npm": true, "pnpm": true, "yarn": true, "bun": true, "uv": true, "poetry": true, "pdm": true, "pipenv": true}
+var fetchTwice = map[string]bool{
+	homebrew: true,
+	"npm":    true,
+	"pnpm":   true,
+	"yarn":   true,
+	"bun":    true,
+	"uv":     true,
+	"poetry": true,
+	"pdm":    true,
+	"pipenv": true,
+}
 
 // fetchParts are the programs that fetch a file in small or scattered ranges, of which none looks like the start of a download.
-var fetchParts = map[string]bool{"BITS": true, "App Installer": true, "electron-builder": true}
+var fetchParts = map[string]bool{
+	"BITS":             true,
+	"App Installer":    true,
+	"electron-builder": true,
+}
 
 // takeOver are the download managers to which a browser hands a download that it has begun.
-var takeOver = map[string]bool{"AndroidDownloadManager": true, "Dalvik": true, "aria2": true, "JDownloader": true}
+var takeOver = map[string]bool{
+	"AndroidDownloadManager": true,
+	"Dalvik":                 true,
+	"aria2":                  true,
+	"JDownloader":            true,
+}
 
 func newRepeats() *repeats {
 	updates, err := simplelru.NewLRU[uint64, *event.Event](maxUpdates, nil)
@@ -65,99 +84,142 @@ func newRepeats() *repeats {
 	return &repeats{seed: maphash.MakeSeed(), updates: updates}
 }
 
-// update makes an update one download, of the version that is installed in the end. Updaters fetch the
-// differences to each version in between, and the whole program if these don't fit. If e continues an update,
-// update returns the event of the file before, which no longer counts. It must be recorded again, and replaces
-// the first one by its unique ID.
-func (r *repeats) update(e *event.Event, file string) (before *event.Event) {
+// foldUpdate makes an update one download, of the version that is installed in the end. Updaters fetch the
+// differences to each version in between, and the whole program if these don't fit.
+//
+// An updater fetches the difference to 1.1, which counts, and then the one to 1.2. For the second, foldUpdate
+// returns the event of the first, which no longer counts. It must be recorded again, and replaces the stored
+// one by its unique ID. If e doesn't continue an update, foldUpdate returns nil.
+func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event) {
 	if e.Type != event.BinaryDownload || !e.Countable || e.SourceID == [16]byte{} {
 		return nil
 	}
-	part := difference.MatchString(file)
+	isDifference := difference.MatchString(file)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !part && r.updates.Len() == 0 {
+	if !isDifference && r.updates.Len() == 0 {
 		return nil
 	}
-	name := file[strings.LastIndexByte(file, '/')+1:]
-	if i := strings.IndexAny(name, "0123456789"); i > 0 {
-		name = name[:i]
-	}
-	var h maphash.Hash
-	h.SetSeed(r.seed)
-	h.Write(e.SourceID[:])                                                                  //nolint:errcheck // never fails
-	h.WriteString(e.PackageID + "\n" + e.UserAgent + "\n" + strings.TrimRight(name, "-_.")) //nolint:errcheck // never fails
-	key := h.Sum64()
+
+	key := r.updateKey(e, file)
 	last, ok := r.updates.Get(key)
 	if ok && e.Time.Sub(last.Time) < updateTime {
 		// The same difference again is for another installation at this address.
-		newer := variables.CompareVersions(e.Version, last.Version)
-		if newer > 0 || !part && newer == 0 {
-			before = last
-			before.ID, before.Countable, before.Uncounted = event.NewID(e.Time), false, event.Range
+		order := variables.CompareVersions(e.Version, last.Version)
+		fallsBackToWhole := order == 0 && !isDifference
+		if order > 0 || fallsBackToWhole {
+			replaced = last
+			replaced.ID = event.NewID(e.Time)
+			exclude(replaced, event.Range)
 		}
 	}
-	if !part {
+
+	// The whole program ends an update. After a difference, another file may follow.
+	if !isDifference {
 		r.updates.Remove(key)
-		return before
+		return replaced
 	}
+
 	e.UniqueID = "update:" + event.FormatID(e.ID)
 	kept := *e
 	kept.Variables = slices.Clone(e.Variables)
 	r.updates.Add(key, &kept)
-	return before
+	return replaced
 }
 
-// fold makes an installation one download: it excludes e if an earlier request counts. It reports whether e is
-// a HEAD or a range that stands for a download, so that it counts if its file does. Requests are for the same file if
-// their paths and queries are equal.
-func (r *repeats) fold(e *event.Event, h http.Header, file, query string) (starts bool) {
+// updateKey identifies the updater of e, and the program that it updates: the file's name up to the version.
+func (r *repeats) updateKey(e *event.Event, file string) uint64 {
+	program := file[strings.LastIndexByte(file, '/')+1:]
+	if i := strings.IndexAny(program, "0123456789"); i > 0 {
+		program = program[:i]
+	}
+	program = strings.TrimRight(program, "-_.")
+
+	var h maphash.Hash
+	h.SetSeed(r.seed)
+	h.Write(e.SourceID[:])                                           //nolint:errcheck // never fails
+	h.WriteString(e.PackageID + "\n" + e.UserAgent + "\n" + program) //nolint:errcheck // never fails
+	return h.Sum64()
+}
+
+// foldInstallation makes an installation one download: it excludes e if an earlier request counts. It reports
+// whether e is a HEAD or a range that stands for a download, so that it counts if its file does. Requests are for
+// the same file if their paths and queries are equal.
+func (r *repeats) foldInstallation(e *event.Event, h http.Header, file, query string) (standsForDownload bool) {
 	if e.Type != event.BinaryDownload {
 		return false
 	}
-	exclude := func(reason string) { e.Uncounted, e.Countable = reason, false }
+
+	// One pull from an OSTree repository fetches many files. The first one counts.
 	if e.Countable && isOSTree(e, h) {
-		if r.seen(r.key(e, "ostree", first(h[flatpakRef])), e, updateTime, true) {
-			exclude(event.Range)
+		repeated := r.remember(r.key(e, "ostree", first(h[flatpakRef])), e, updateTime)
+		if repeated {
+			exclude(e, event.Range)
 		}
 		return false
 	}
+
 	if e.SourceID == [16]byte{} {
 		return false
 	}
+
 	ranges := first(h["Range"])
 	isPart := ranges != "" && (e.Countable || e.Uncounted == event.Range)
+	isBrowser := e.ClientClass == string(useragent.Browser)
+	isHomebrewHead := e.Client == homebrew && e.Uncounted == event.Head
+
 	switch {
 	case strings.HasSuffix(file, ".zsync"):
-		// zsync gets the changed parts from where this file says, which is often not the gateway.
-		if e.Countable {
-			r.seen(r.key(e, "zsync"), e, updateTime, true)
-			if r.seen(r.key(e, "twice", e.Path, query), e, repeatTime, true) {
-				exclude(event.SamePull)
-			}
+		// This file counts, because zsync gets the changed parts from where it says, which is often not the gateway.
+		if !e.Countable {
+			return false
 		}
-	case isPart && r.seen(r.key(e, "zsync"), e, updateTime, false):
-		r.seen(r.key(e, "zsync"), e, updateTime, true)
-		exclude(event.Range)
+		r.remember(r.key(e, "zsync"), e, updateTime)
+		repeated := r.remember(r.key(e, "twice", e.Path, query), e, repeatTime)
+		if repeated {
+			exclude(e, event.SamePull)
+		}
+
+	case isPart && r.seen(r.key(e, "zsync"), e, updateTime):
+		// These are the changed parts, after the .zsync file.
+		r.remember(r.key(e, "zsync"), e, updateTime)
+		exclude(e, event.Range)
+
 	case isPart && (fetchParts[e.Client] || strings.Contains(ranges, ",")):
-		if !r.seen(r.key(e, "parts", e.Path, query), e, partsTime, true) {
+		// The first of many ranges stands for the download.
+		repeated := r.remember(r.key(e, "parts", e.Path, query), e, partsTime)
+		if !repeated {
 			return true
 		}
-		exclude(event.Range)
-	case fetchTwice[e.Client] && e.Countable, e.Client == homebrew && e.Uncounted == event.Head:
-		if !r.seen(r.key(e, "twice", e.Path, query), e, repeatTime, true) {
+		exclude(e, event.Range)
+
+	case fetchTwice[e.Client] && e.Countable, isHomebrewHead:
+		// The first of two requests stands for the download.
+		repeated := r.remember(r.key(e, "twice", e.Path, query), e, repeatTime)
+		if !repeated {
 			return !e.Countable
 		}
-		exclude(event.SamePull)
+		exclude(e, event.SamePull)
+
 	case !e.Countable:
-	case takeOver[e.Client], isPart && e.ClientClass == string(useragent.Browser): // some use the name of the browser
-		if r.seen(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime, false) {
-			exclude(event.SamePull)
+		// There is nothing to exclude.
+
+	case takeOver[e.Client], isPart && isBrowser:
+		// A browser has begun the download, and a download manager continues. Some use the name of the browser.
+		if r.seen(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime) {
+			exclude(e, event.SamePull)
 		}
-	case e.ClientClass == string(useragent.Browser):
-		r.seen(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime, true)
+
+	case isBrowser:
+		r.remember(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime)
 	}
 	return false
+}
+
+// exclude keeps an event from counting.
+func exclude(e *event.Event, reason string) {
+	e.Uncounted, e.Countable = reason, false
 }
 
 // key identifies what the source of e requested from its package.
@@ -179,34 +241,25 @@ func (r *repeats) keyAt(who [16]byte, e *event.Event, what ...string) uint64 {
 	return h.Sum64()
 }
 
-// seen reports whether a key was remembered within some time before e, and optionally remembers it.
-func (r *repeats) seen(key uint64, e *event.Event, within time.Duration, remember bool) bool {
+// seen reports whether a key was remembered within some time before e.
+func (r *repeats) seen(key uint64, e *event.Event, within time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last, now := &r.recent[key%maxRepeats], e.Time.UnixNano()
-	seen := last.key == key && time.Duration(now-last.at) < within
-	if remember {
-		*last = sighting{key, now}
-	}
-	return seen
+	return r.recent[key%maxRepeats].isRecent(key, e, within)
 }
 
-// flatpakRef is the header in which Flatpak names what it pulls, such as app/org.acme.Rocket/x86_64/stable.
-const flatpakRef = "Flatpak-Ref"
+// remember remembers a key at the time of e. It returns what [repeats.seen] would have returned before.
+func (r *repeats) remember(key uint64, e *event.Event, within time.Duration) (repeated bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
-// isOSTree reports whether a request is for an OSTree repository, from which one pull fetches many files.
-func isOSTree(e *event.Event, h http.Header) bool {
-	return e.Client == "libostree" || len(h[flatpakRef]) > 0
+	last := &r.recent[key%maxRepeats]
+	repeated = last.isRecent(key, e, within)
+	*last = sighting{key: key, at: e.Time.UnixNano()}
+	return repeated
 }
 
-// installsCommit reports whether a request to an OSTree repository is for the content of an application, a runtime
-// or a system. Translations, debug data and the catalog of applications come with those, or with checks for updates.
-func installsCommit(path, ref string) bool {
-	kind, rest, _ := strings.Cut(ref, "/")
-	id, _, _ := strings.Cut(rest, "/")
-	if ref != "" && kind != "app" && kind != "runtime" ||
-		strings.HasSuffix(id, ".Locale") || strings.HasSuffix(id, ".Debug") || strings.HasSuffix(id, ".Sources") {
-		return false
-	}
-	return strings.Contains(path, "/deltas/") || strings.HasSuffix(path, ".dirtree") || strings.HasSuffix(path, ".filez")
+// isRecent reports whether s is a sighting of key, within some time before e.
+func (s sighting) isRecent(key uint64, e *event.Event, within time.Duration) bool {
+	return s.key == key && time.Duration(e.Time.UnixNano()-s.at) < within
 }

@@ -501,8 +501,8 @@ func TestRequests(t *testing.T) {
 		},
 		"an invalid host": {target: "/", headers: []string{"Host: a_b..c"}, want: want{status: 404, body: "Nothing is served on this host"}},
 		"no host":         {target: "/", headers: []string{"Host:"}, want: want{status: 404, body: "Nothing is served on this host"}},
-		"the base domain without pages": {
-			target: "/", headers: []string{"Host: " + base}, want: want{status: 404, body: "Nothing is published"},
+		"a missing page of the base domain": {
+			target: "/", headers: []string{"Host: " + base}, want: want{status: 404, body: "404 page not found"},
 		},
 		"CONNECT":   {method: "CONNECT", target: "acme.gateway." + base + ":443", headers: []string{ownHost}, want: want{status: 405, headers: "Allow: GET, HEAD, POST"}},
 		"TRACE":     {method: "TRACE", target: "/plain", headers: []string{ownHost, "Cookie: secret"}, want: want{status: 405, body: "takes GET, HEAD, POST only"}},

@@ -22,7 +22,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -48,11 +48,6 @@ func tableOf(t *testing.T, file string) *table.Table {
 }
 
 func noTokens(context.Context, string, string) (realm, service string, err error) { return "", "", nil }
-
-type discard struct{}
-
-func (discard) Record(*event.Event)                         {}
-func (discard) Store(context.Context, []*event.Event) error { return nil }
 
 const routes = `
 organizations: [{name: acme}]
@@ -119,7 +114,7 @@ func (c caddy) respond(method, uri string) (status int, location string) {
 
 func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 	rules := tableOf(t, routes)
-	gateway, err := routing.New(routing.Options{Table: func() *table.Table { return rules }, Recorder: discard{}})
+	gateway, err := routing.New(routingtest.Options(t, rules))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,27 +30,33 @@ type updateResponse struct {
 	Withdrawn   string `json:"withdrawn,omitempty"` // the reason
 }
 
-// checkUpdate responds to an installed program with the newest version, and records the
+// isUpdateCheck reports whether the route that matches is one for update checks.
+func isUpdateCheck(rq *request) bool { return rq.kind == kindCheck }
+
+// serveUpdateCheck responds to an installed program with the newest version, and records the
 // installation.
-func (g *Gateway) checkUpdate(rq *request) {
-	if rq.allowPages() {
+func (g *Gateway) serveUpdateCheck(rq *request) {
+	if rq.handleCORS() {
 		return
 	}
-	if m := rq.r.Method; m != http.MethodGet && m != http.MethodHead {
+	if !rq.isGetOrHead() {
 		rq.notAllowed("GET, HEAD, OPTIONS")
 		return
 	}
+
 	found, err := g.newestVersion(rq)
 	installed := rq.installedVersion()
-	if g.warn(&found, rq.match.Rule.Package, installed) && err != nil {
+	warned := g.addWarnings(&found, rq.match.Rule.Package, installed)
+	if warned && err != nil {
 		found.Version, err = installed, nil // the warning matters more than the update
 	}
+
 	if err != nil {
 		rq.unavailable("The newest version is unknown at the moment. Try again later.")
 	} else {
-		rq.version(found)
+		rq.sendVersion(found)
 	}
-	g.downloaded(rq, "", "")
+	g.recordDownload(rq, "", "")
 }
 
 // installedVersion returns the version that an update check names, or "".
@@ -61,67 +67,76 @@ func (rq *request) installedVersion() string {
 	return strings.ReplaceAll(e.Version, " ", "+") // which programs forget to escape
 }
 
-// warn adds what is known about the installed version, and reports whether that must not be used.
-func (g *Gateway) warn(found *updateResponse, p *catalog.Package, installed string) bool {
+// addWarnings adds what is known about the installed version, and reports whether that must not be used.
+func (g *Gateway) addWarnings(found *updateResponse, p *catalog.Package, installed string) bool {
 	if installed == "" {
 		return false
 	}
+
 	release, _, _ := strings.Cut(installed, "+")
 	if w := cmp.Or(p.Withdrawal(installed), p.Withdrawal(release)); w != nil {
 		found.Withdrawn = w.Reason
 	}
+
 	s := g.opts.Releases.Security(p, installed)
 	if s.Verdict != releases.Unknown {
 		found.Security = new(s.Verdict == releases.Affected)
 	}
 	if s.Verdict == releases.Affected {
-		found.Advisory, found.AdvisoryURL, found.Fixed = s.Advisories[0].ID, s.Advisories[0].URL, s.Fixed
+		found.Advisory = s.Advisories[0].ID
+		found.AdvisoryURL = s.Advisories[0].URL
+		found.Fixed = s.Fixed
 	}
+
 	return found.Withdrawn != "" || s.Verdict == releases.Affected
 }
 
 // newestVersion returns the version that the route has, or that of the package's files.
 func (g *Gateway) newestVersion(rq *request) (found updateResponse, err error) {
 	rule := rq.match.Rule
-	found.URL = rule.Package.Website
+
 	given := map[string]string{}
 	for _, list := range [][]table.Var{rq.match.Extra, rq.match.Vars} {
 		for _, v := range list {
 			given[v.Name] = v.Value
 		}
 	}
-	given["platform"], given["os"] = cmp.Or(given["platform"], given["os"]), cmp.Or(given["os"], given["platform"])
+	given["platform"] = cmp.Or(given["platform"], given["os"])
+	given["os"] = cmp.Or(given["os"], given["platform"])
+
 	version, file, err := g.opts.Latest.Newest(rq.r.Context(), rule.Package, rule.Route.LatestVersion, rule.Overrides, given)
-	if file != "" {
-		if !strings.HasPrefix(file, "//") {
-			file = "//" + rq.client.Authority + file
-		}
-		found.URL = "http:" + file
-		if rq.client.Secure {
-			found.URL = "https:" + file
-		}
+	switch {
+	case file == "":
+		found.URL = rule.Package.Website
+	case strings.HasPrefix(file, "//"): // on another domain
+		found.URL = rq.scheme() + ":" + file
+	default:
+		found.URL = rq.url(file)
 	}
 	found.Version = version
 	return found, err
 }
 
-// version sends the newest version: as text to clients that ask for it, otherwise as JSON.
-func (rq *clientRequest) version(found updateResponse) {
+// sendVersion sends the newest version: as text to clients that ask for it, otherwise as JSON.
+func (rq *clientRequest) sendVersion(found updateResponse) {
 	accept := strings.Join(rq.r.Header["Accept"], ",")
 	if strings.Contains(accept, "text/plain") && !strings.Contains(accept, "json") {
-		rq.text(http.StatusOK, found.Version)
+		rq.sendMessage(http.StatusOK, found.Version)
 		return
 	}
+
 	body, err := json.Marshal(found)
 	if err != nil {
 		panic(err) // strings can always be encoded
 	}
+
 	h := rq.w.Header()
 	h["Content-Type"] = []string{"application/json"}
 	h["X-Content-Type-Options"] = noSniff
 	h["Cache-Control"] = noStore // every check must reach the gateway
 	h["Content-Length"] = []string{strconv.Itoa(len(body) + 1)}
-	rq.reply(http.StatusOK)
+	rq.writeHeader(http.StatusOK)
+
 	if rq.r.Method != http.MethodHead {
 		_, _ = rq.w.Write(append(body, '\n')) // fails only if the client has disconnected
 	}
@@ -131,28 +146,39 @@ func (rq *clientRequest) version(found updateResponse) {
 // are recorded, because others may identify the installation.
 func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 	e.Type = event.UpdateCheck
+
 	set := variables.In(e.Variables)
-	for i, list := range [][]table.Var{m.Vars, m.Extra} {
-		for _, v := range list {
-			name := v.Name
-			switch text.Letters(name) {
-			case "os":
-				name = variables.Platform
-			case "localversion", "currentversion", "installedversion", "appversion": // as Velopack, Tauri and Sparkle call it
-				name = variables.Version
-			}
-			column := m.Rule.Overrides[name]
-			if variables.HasShape(name) || column == variables.Version || column == variables.Platform {
-				set.Add(name, v.Value)
-			} else if i == 0 {
-				e.Path, _, _ = strings.Cut(m.Rule.Route.IncomingPath, "?")
-			}
+	for _, v := range m.Vars {
+		if name, ok := installationVariable(v.Name, m.Rule); ok {
+			set.Add(name, v.Value)
+		} else {
+			// The path contains the value, so the route's template is recorded in its place.
+			e.Path, _, _ = strings.Cut(m.Rule.Route.IncomingPath, "?")
+		}
+	}
+	for _, v := range m.Extra {
+		if name, ok := installationVariable(v.Name, m.Rule); ok {
+			set.Add(name, v.Value)
 		}
 	}
 	rq.setVariables(e, &set, m.Rule.Overrides)
+
 	if e.Version == "" {
 		e.Version = event.Cut(agentVersion(e, m.Rule), variables.MaxValue)
 	}
+}
+
+// installationVariable returns the usual name for a variable of an update check, and whether it is recorded.
+func installationVariable(name string, rule *table.Rule) (usual string, recorded bool) {
+	switch text.Letters(name) {
+	case "os":
+		name = variables.Platform
+	case "localversion", "currentversion", "installedversion", "appversion": // as Velopack, Tauri and Sparkle call it
+		name = variables.Version
+	}
+
+	column := rule.Overrides[name]
+	return name, variables.HasShape(name) || column == variables.Version || column == variables.Platform
 }
 
 // agentVersion returns the version of a program in its User-Agent, or "". The program's name may be
@@ -160,19 +186,30 @@ func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 // libraries. If one sends a single unrelated name, it is its own.
 func agentVersion(e *event.Event, rule *table.Rule) string {
 	name, owner := text.Letters(rule.Package.Name), text.Letters(rule.Package.Owner)
-	first, before := "", ""
-	single := strings.Count(e.UserAgent, "/") == 1
+	hasOneProduct := strings.Count(e.UserAgent, "/") == 1
+	mayBeLibrary := rule.Route.OutgoingURL != nil && hasOneProduct
+
+	firstVersion := "" // used if no product has the package's name
+	before := ""       // the letters before the current slash
 	for i, part := range strings.Split(e.UserAgent, "/") {
 		version, _, _ := strings.Cut(part, " ")
-		switch {
-		case i > 0 && name != "" && strings.HasSuffix(before, name):
+
+		followsName := i > 0 && name != "" && strings.HasSuffix(before, name)
+		if followsName {
 			return version
-		case i == 1 && e.ClientClass == "" && before != "mozilla" && (rule.Route.OutgoingURL == nil || !single || related(before, name) || related(before, owner)):
-			first = version // of an unknown program, not of one like curl
 		}
+
+		if i == 1 {
+			isUnknownProgram := e.ClientClass == "" && before != "mozilla" // not one like curl
+			isLibrary := mayBeLibrary && !related(before, name) && !related(before, owner)
+			if isUnknownProgram && !isLibrary {
+				firstVersion = version
+			}
+		}
+
 		before += text.Letters(part)
 	}
-	return first
+	return firstVersion
 }
 
 // related reports whether one of two names begins with the other.

@@ -10,12 +10,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
+	"github.com/tallygate/tallygate/routing/routingtest"
 )
 
 // withCharts returns an option for Helm repositories at /charts/ of each host. Their charts are on git.HOST.
 func withCharts(o *routing.Options) {
 	o.Locate = inCountry
-	o.Helm = helm.New(hosts(func(w http.ResponseWriter, r *http.Request) {
+	o.Helm = helm.New(routingtest.Transport(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/down/index.yaml":
 			w.WriteHeader(http.StatusBadGateway)
@@ -77,7 +78,7 @@ func TestHelmMirrors(t *testing.T) {
 
 func TestRoutesWithoutAnOriginFetchNothing(t *testing.T) {
 	parts := func(o *routing.Options) {
-		o.Part = func(http.ResponseWriter, *http.Request, string) int { panic("no origin") }
+		o.Python = fakePython{Python: o.Python, part: func(http.ResponseWriter, string) int { panic("no origin") }}
 	}
 	g := newTestGateway(t, withCharts, parts, withRoutes(t, catalog.Route{IncomingPath: "/ping/{+path}"}))
 	g.expect(t, map[string]string{

@@ -1,0 +1,81 @@
+package routing
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// isApt reports whether a request is for the host's apt repository.
+func isApt(rq *request) bool { return rq.aptPackages() != nil }
+
+// aptPackages returns the packages of the apt repository that a request is for, or nil. It
+// caches them, because the lookup allocates.
+func (rq *request) aptPackages() []*catalog.Package {
+	if rq.aptCache == nil {
+		rq.aptCache = rq.table.Apt(rq.host, rq.path, rq.match.Rule)
+	}
+	return rq.aptCache
+}
+
+// serveApt serves the apt repository of a host. Only its .deb files are recorded.
+func (g *Gateway) serveApt(rq *request) {
+	rq.kind = kindApt
+	if !rq.isGetOrHead() {
+		rq.notAllowed("GET, HEAD")
+		return
+	}
+
+	name := strings.TrimPrefix(rq.path, "/apt/")
+	if pool := apt.PoolPath.FindStringSubmatch(name); pool != nil {
+		sha256, arch := pool[1], pool[2]
+		g.sendDeb(rq, sha256, arch)
+		return
+	}
+
+	index, err := g.opts.Apt.Index(rq.host.Owner(), rq.host.Domain())
+	if err != nil || index.Date.IsZero() {
+		rq.sendMessage(http.StatusServiceUnavailable, "This apt repository isn't ready: it needs keys, and a release with .deb files. "+
+			"Its maintainers see more on the package's page.")
+		return
+	}
+
+	content, ok := index.File(name, rq.url("/apt/"))
+	if !ok {
+		rq.sendMessage(http.StatusNotFound, "This apt repository has no such file.")
+		return
+	}
+	rq.sendText(http.StatusOK, content)
+}
+
+// sendDeb redirects to the file with a digest. It doesn't ask the index, which clients keep and the leader may not
+// have updated yet.
+func (g *Gateway) sendDeb(rq *request, sha256, arch string) {
+	refusal := "This file was replaced or deleted. Run apt update."
+
+	for _, p := range rq.aptPackages() {
+		known := g.opts.Releases.Of(p)[0]
+		for _, release := range known.Releases() {
+			for i := range release.Files {
+				file := &release.Files[i]
+				if file.SHA256 != sha256 || file.Gone || known.HeldBack(release, file) {
+					continue
+				}
+				if w := known.Withdrawal(release); w != nil {
+					refusal = releases.Withdrawn(p, w)
+					continue // another release may have the same file
+				}
+
+				found := releasedFile{known: known, release: release, file: file}
+				g.sendReleasedFile(rq, found, install.System{OS: "linux", Arch: arch})
+				return
+			}
+		}
+	}
+
+	rq.sendMessage(http.StatusGone, refusal)
+}

@@ -1,0 +1,54 @@
+package routing
+
+import "net/http"
+
+// A browser only lets a page read a response from another origin if every response on the way
+// allows it, including redirects (https://fetch.spec.whatwg.org/#http-cors-protocol).
+// Everything that the functions below allow is public.
+
+// handleCORS lets pages of any origin read the response to a request without credentials. It
+// reports whether the request was a preflight, to which it responds.
+func (rq *clientRequest) handleCORS() (answered bool) {
+	h := rq.w.Header()
+	h["Access-Control-Allow-Origin"] = anyOrigin
+	h["Cross-Origin-Resource-Policy"] = crossOrigin
+
+	isPreflight := rq.r.Method == http.MethodOptions && len(rq.r.Header["Access-Control-Request-Method"]) > 0
+	if isPreflight {
+		rq.sendPreflight()
+	}
+	return isPreflight
+}
+
+// allowCORSWithCredentials also allows requests with credentials: navigator.sendBeacon always
+// sends them, and fetch does if requested. Browsers then require the page's origin in the response.
+// The gateway sets and reads no cookies, so a page gains nothing by them.
+func (rq *clientRequest) allowCORSWithCredentials() {
+	h := rq.w.Header()
+	h["Access-Control-Allow-Origin"] = anyOrigin
+	h["Cross-Origin-Resource-Policy"] = crossOrigin
+
+	if page := rq.r.Header["Origin"]; len(page) > 0 {
+		h["Access-Control-Allow-Origin"] = page[:1]
+		h["Access-Control-Allow-Credentials"] = []string{"true"}
+		h["Vary"] = []string{"Origin"}
+	}
+}
+
+// sendPreflight responds to a preflight request, and allows any method and header. Nothing is recorded,
+// because the actual request follows.
+func (rq *clientRequest) sendPreflight() {
+	h := rq.w.Header()
+	h["Access-Control-Allow-Methods"] = rq.r.Header["Access-Control-Request-Method"]
+	h["Access-Control-Allow-Headers"] = rq.r.Header["Access-Control-Request-Headers"]
+	h["Access-Control-Max-Age"] = []string{"86400"}
+	rq.writeHeader(http.StatusNoContent)
+}
+
+var (
+	anyOrigin = []string{"*"}
+
+	// Pages that are isolated from other sites only embed what allows it, on each redirect too
+	// (https://fetch.spec.whatwg.org/#cross-origin-resource-policy-header).
+	crossOrigin = []string{"cross-origin"}
+)

@@ -1,0 +1,55 @@
+package routing
+
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// chooseOrigin returns the location at the first origin that is up, and its host: one of the client's mirrors,
+// or else a general origin. If all are down, it returns that of the first, because it may work again. Clients
+// that use HTTPS get an origin without it only if there is no other, because many refuse it.
+func (g *Gateway) chooseOrigin(rq *request) (location, host string, err error) {
+	m := &rq.match
+	if m.HasMirrors() {
+		m.Prefer(g.opts.Locate(rq.r))
+	}
+
+	firstLocation, firstHost, err := m.Location(0)
+	if err != nil || m.Origins() == 1 {
+		return firstLocation, firstHost, err
+	}
+
+	plain := -1 // the first origin that is up, but has no HTTPS
+	for i := range m.Origins() {
+		location, host, err = m.Location(i)
+		if err != nil || !g.isUp(m, location, host) {
+			continue
+		}
+
+		downgrades := rq.client.Secure && !strings.HasPrefix(location, "https://")
+		if !downgrades {
+			return location, host, nil
+		}
+		if plain < 0 {
+			plain = i
+		}
+	}
+
+	if plain > 0 {
+		return m.Location(plain)
+	}
+	return firstLocation, firstHost, nil
+}
+
+// isUp reports whether the origin of a location, whose host this is, responds and serves the package.
+func (g *Gateway) isUp(m *table.Match, location, host string) bool {
+	scheme, _, _ := strings.Cut(location, "://")
+	at := origin.At(scheme, host)
+
+	if p := m.Rule.Package; p != nil && !g.opts.Origins.Serves(p.ID, at) {
+		return false
+	}
+	return g.opts.Origins.Up(at)
+}

@@ -1,0 +1,163 @@
+package routing
+
+import (
+	"bytes"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/protocol/helm"
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// A Helm repository is a route that leads to an index.yaml. Its charts may be on other hosts, from
+// where Helm would download them uncounted. So the gateway serves the index itself, with links of the
+// form /charts/index.yaml/HOST/rocket-1.2.0.tgz, and redirects these to the original URLs.
+
+// helmIndex is the end of the path of a Helm repository's index.
+const helmIndex = "/" + helm.File
+
+// isHelmIndex reports whether a request is for the index of a Helm repository.
+func isHelmIndex(rq *request) bool {
+	return strings.HasSuffix(rq.path, helmIndex) && hasOrigin(rq)
+}
+
+// serveHelmIndex serves the index of a Helm repository with links through the gateway. If none
+// is needed, or the index can't be read, it redirects to the origin.
+func (g *Gateway) serveHelmIndex(rq *request) {
+	if rq.handleCORS() {
+		return
+	}
+
+	location, host, err := g.chooseOrigin(rq)
+	if err != nil {
+		g.notFound(rq)
+		return
+	}
+
+	if index := g.rewrittenHelmIndex(rq, location); index != nil {
+		rq.sendHelmIndex(index)
+	} else {
+		rq.sendRedirect(location)
+	}
+	g.recordDownload(rq, location, host)
+}
+
+// rewrittenHelmIndex returns the index at a location with links through the gateway, or nil if the
+// client has to get it from there.
+func (g *Gateway) rewrittenHelmIndex(rq *request, location string) *helm.Index {
+	// A query may contain a client's credentials, and each value would need its own index.
+	sameForAll := rq.isGetOrHead() && rq.query == "" && strings.HasSuffix(location, helmIndex)
+	if !sameForAll || rq.isFromGateway() {
+		return nil
+	}
+
+	index, err := g.opts.Helm.Get(rq.r.Context(), location)
+	if err != nil || index.Body == nil {
+		return nil
+	}
+	return index
+}
+
+func (rq *request) sendHelmIndex(index *helm.Index) {
+	scope := "public"
+	if rq.match.HasMirrors() {
+		scope = "private" // a shared cache may be used from several countries
+	}
+
+	h := rq.w.Header()
+	h["Content-Type"] = []string{"application/yaml"}
+	h["X-Content-Type-Options"] = noSniff
+	h["Cache-Control"] = []string{scope + ", max-age=" + strconv.Itoa(int(helm.TTL/time.Second))}
+	h["Etag"] = []string{index.ETag}
+
+	w := &statusWriter{ResponseWriter: rq.w}
+	http.ServeContent(w, rq.r, "", time.Time{}, bytes.NewReader(index.Body))
+	rq.status = w.status
+}
+
+// cutChartLink splits the path of a link to a chart into the path of its index and the rest.
+func cutChartLink(path string) (indexPath, link string, ok bool) {
+	folder, link, ok := strings.Cut(path, helmIndex+"/")
+	if !ok {
+		return "", "", false
+	}
+	return path[:len(folder)+len(helmIndex)], link, true
+}
+
+// isHelmChart reports whether a request follows a link in an index that one of the host's routes leads to.
+func isHelmChart(rq *request) bool {
+	indexPath, _, ok := cutChartLink(rq.path)
+	return ok && rq.host.Match(indexPath, "", &rq.scratch) && rq.scratch.Origins() > 0
+}
+
+// serveHelmChart redirects a link in a rewritten index to the chart's original URL.
+func (g *Gateway) serveHelmChart(rq *request) {
+	// The chart belongs to the route of its index, which isHelmChart has found.
+	indexPath, link, _ := cutChartLink(rq.path)
+	rq.host.Match(indexPath, "", &rq.match)
+	rq.kind = ruleKind(rq.match.Rule)
+
+	if rq.handleCORS() {
+		return
+	}
+
+	chart, err := g.findChart(rq, link)
+	if err != nil {
+		rq.unavailable("The index of this Helm repository is unavailable. Try again later.")
+		return
+	}
+	if chart == "" {
+		g.redirectUnlistedChart(rq)
+		return
+	}
+	if w := rq.withdrawalOf(chart); w != nil {
+		rq.refuseWithdrawn(w)
+		return
+	}
+
+	rq.sendRedirect(chart)
+
+	// If the chart is on one of this cluster's hosts, the next request counts.
+	u, err := url.Parse(chart)
+	if err == nil && rq.table.Host(source.Host(u.Host)) == nil {
+		g.recordDownload(rq, "", u.Host)
+	}
+}
+
+// findChart returns the original URL of a link, or "" if no index has it. It returns an error if
+// an index that can't be read may have it.
+//
+// It also tries the mirrors for other places, because Helm keeps an index for long: a laptop gets
+// the index of the mirror for China, and installs a chart from Germany a week later.
+func (g *Gateway) findChart(rq *request, link string) (string, error) {
+	var failure error
+	for i := range rq.match.Rule.Route.Origins() {
+		location, _, err := rq.match.Expand(i)
+		if err != nil {
+			continue
+		}
+
+		chart, err := g.opts.Helm.Chart(rq.r.Context(), location, link)
+		if err != nil {
+			failure = err
+			continue
+		}
+		if chart != "" {
+			return chart, nil
+		}
+	}
+	return "", failure
+}
+
+// redirectUnlistedChart treats a path that only looks like a link to a chart as that of a file.
+func (g *Gateway) redirectUnlistedChart(rq *request) {
+	matched := rq.host.Match(rq.path, rq.query, &rq.match)
+	if matched && hasOrigin(rq) {
+		g.redirect(rq)
+	} else {
+		g.notFound(rq)
+	}
+}

@@ -1,0 +1,28 @@
+package routing
+
+import (
+	"errors"
+
+	"github.com/tallygate/tallygate/routing/releases/latest"
+)
+
+// isLatest reports whether a request for a file has "latest" instead of a version.
+func isLatest(rq *request) bool {
+	return hasOrigin(rq) && rq.kind != kindCheck && latest.Requested(&rq.match)
+}
+
+// serveLatest redirects the client to the newest version of a file. If there is none, the origin gets the
+// request for "latest".
+func (g *Gateway) serveLatest(rq *request) {
+	_, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // which logs errors
+
+	// A host of releases, such as GitHub, would answer "latest" with 404, and the client wouldn't try again.
+	lookupFailed := err != nil && !errors.Is(err, latest.ErrNone)
+	outgoing := rq.match.Rule.Route.OutgoingURL
+	if lookupFailed && outgoing != nil && latest.HasReleases(*outgoing) {
+		rq.unavailable(`The latest version is unknown at the moment. Try again later, or use a version instead of "latest".`)
+		return
+	}
+
+	g.redirect(rq)
+}

@@ -1,0 +1,168 @@
+package routing
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/protocol/helm"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/unmatched"
+)
+
+// Options are the dependencies and settings of a [Gateway]. Tests start from those of package
+// routingtest.
+type Options struct {
+	// The dependencies in this first part are all required.
+
+	// Table returns the current table without blocking. If it returns nil, the catalog is not loaded
+	// yet, and requests get 503.
+	Table func() *table.Table
+
+	Recorder Recorder
+	Enricher Enricher
+	Clients  Clients
+	Origins  Origins
+
+	// Locate returns where a client is, for routes with mirrors. Nothing is recorded, so it is also
+	// called for clients that ask not to be tracked.
+	Locate func(*http.Request) catalog.Place
+
+	// Containers serves images, at the paths under /v2/.
+	Containers Containers
+
+	// Python serves package indexes, and fetches what Python installers can't get by a redirect.
+	Python Python
+
+	// Helm fetches the indexes of Helm repositories.
+	Helm *helm.Indexes
+
+	// Apt has the indexes of apt repositories.
+	Apt *apt.Repositories
+
+	// Latest finds the newest version for requests that have "latest" instead of one.
+	Latest *latest.Versions
+
+	// Releases has the releases and advisories of packages.
+	Releases *releases.Lists
+
+	// Base serves the base domain's own pages (badges, status page). npm install events are not
+	// passed to it.
+	Base http.Handler
+
+	// BaseServes reports whether Base gets a request to the gateway's address, although an owner is served there.
+	BaseServes func(*http.Request) bool
+
+	// Front returns what serves "/" on an owner's host where no route does, or nil for nothing.
+	Front func(*table.Host) http.Handler
+
+	// Unmatched counts requests that nothing serves.
+	Unmatched *unmatched.Counter
+
+	// Proxies finds proxies that should be trusted.
+	Proxies *source.Proxies
+
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+
+	// The settings below may be left out.
+
+	// TrustedProxies are the proxies whose data about the client is used; see package source.
+	TrustedProxies []netip.Prefix
+
+	// FormerBases are earlier base domains. Their hosts are served like those of the table's.
+	FormerBases []string
+
+	Node   string // the node's name, for events
+	Region string // the node's region, for events
+
+	// RateLimiter limits the events of clients without a token. If nil, they are not limited.
+	RateLimiter *collect.RateLimiter
+
+	// StoreTimeout limits how long a client waits until its events are stored, before it is
+	// asked to retry. Zero means 10 s.
+	StoreTimeout time.Duration
+
+	// Now is the clock. Nil means time.Now.
+	Now func() time.Time
+}
+
+// missing returns the names of the required options that are not set.
+func (o *Options) missing() []string {
+	var names []string
+	require := func(name string, set bool) {
+		if !set {
+			names = append(names, name)
+		}
+	}
+
+	require("Table", o.Table != nil)
+	require("Recorder", o.Recorder != nil)
+	require("Enricher", o.Enricher != nil)
+	require("Clients", o.Clients != nil)
+	require("Origins", o.Origins != nil)
+	require("Locate", o.Locate != nil)
+	require("Containers", o.Containers != nil)
+	require("Python", o.Python != nil)
+	require("Helm", o.Helm != nil)
+	require("Apt", o.Apt != nil)
+	require("Latest", o.Latest != nil)
+	require("Releases", o.Releases != nil)
+	require("Base", o.Base != nil)
+	require("BaseServes", o.BaseServes != nil)
+	require("Front", o.Front != nil)
+	require("Unmatched", o.Unmatched != nil)
+	require("Proxies", o.Proxies != nil)
+	require("Logger", o.Logger != nil)
+	require("Registerer", o.Registerer != nil)
+	return names
+}
+
+// Recorder records events.
+type Recorder interface {
+	// Record records an event and never blocks. If its queue is full, it drops and counts the
+	// event. The caller may reuse the event afterwards.
+	Record(e *event.Event)
+
+	// Store returns nil after all events are stored, or else ErrUnavailable.
+	Store(ctx context.Context, events []*event.Event) error
+}
+
+// ErrUnavailable is returned by [Recorder.Store] if events can't be stored now, because the spool
+// is full or broken.
+var ErrUnavailable = event.ErrUnavailable
+
+// Enricher adds data about the source of a request: keyed hashes, the country and the network. Only
+// the Enricher uses the address.
+type Enricher interface {
+	Enrich(e *event.Event, src Source)
+}
+
+// Source is where a request came from.
+type Source = event.Source
+
+// Clients recognizes clients by their User-Agent, like [useragent.Recognizer].
+type Clients interface {
+	Recognize(userAgent string) useragent.Client
+}
+
+// Origins provides the health of origins, like [origin.Pool]. It must not block.
+type Origins interface {
+	// Up reports whether to send clients to an origin, named as by [origin.At].
+	Up(origin string) bool
+
+	// Serves reports whether an origin serves the files of a package.
+	Serves(packageID, origin string) bool
+}

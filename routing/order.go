@@ -1,0 +1,126 @@
+package routing
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// handler serves one kind of request. To add a protocol, write its two functions in a file of its
+// name, and add a line to one of the lists below. In each list, the first handler that matches serves.
+type handler struct {
+	name string
+
+	// match reports whether the handler serves a request. It doesn't respond, and changes nothing
+	// that another handler would see.
+	match func(*request) bool
+
+	serve func(*Gateway, *request)
+}
+
+// onEveryHost comes first. It takes all requests for unknown hosts, so that request.host is set
+// for the other lists.
+var onEveryHost = []handler{
+	{"npm install event", isNPMInstall, (*Gateway).serveNPMInstall},
+	{"gateway's own page", isBasePage, (*Gateway).serveBase},
+	{"health check", isHealthCheck, (*Gateway).serveBase},
+	{"unknown host", isUnknownHost, (*Gateway).unknownHost},
+}
+
+// onStaticHost is for static.BASE.
+var onStaticHost = []handler{
+	{"tracking pixel", isPixelPath, (*Gateway).servePixel},
+}
+
+// onDockerHost is for OWNER.docker.BASE.
+var onDockerHost = []handler{
+	{"images", isImageOnDockerHost, (*Gateway).serveImages},
+}
+
+// The next three lists are for hosts with routes: OWNER.gateway.BASE and custom domains.
+
+// beforeRoutes is tried before the request is matched with the host's routes.
+var beforeRoutes = []handler{
+	{"images", isImageBesideRoutes, (*Gateway).serveImages},
+	{"tracking pixel", isPixelBesideRoutes, (*Gateway).servePixel},
+	{"Helm chart", isHelmChart, (*Gateway).serveHelmChart},
+}
+
+// besideRoutes has the protocols with fixed paths, which only some routes take away from them.
+// request.match.Rule is the rule that matches, or nil.
+var besideRoutes = []handler{
+	{"Python package index", isPythonIndex, (*Gateway).servePythonIndex},
+	{"install script", isInstaller, (*Gateway).serveInstaller},
+	{"apt repository", isApt, (*Gateway).serveApt},
+}
+
+// onRoute has the ways to serve a rule that matches. request.match.Rule and request.kind are set.
+var onRoute = []handler{
+	{"Helm index", isHelmIndex, (*Gateway).serveHelmIndex},
+	{"Python page of links", isPythonLinks, (*Gateway).servePythonLinks},
+	{"range of a wheel", isWheelRange, (*Gateway).serveWheelRange},
+	{"latest version", isLatest, (*Gateway).serveLatest},
+	{"redirect", hasOrigin, (*Gateway).redirect},
+	{"update check", isUpdateCheck, (*Gateway).serveUpdateCheck},
+	{"collected events", always, (*Gateway).collectEvents},
+}
+
+// noHandler responds if nothing in the lists matches.
+var noHandler = &handler{"front page, or not found", always, (*Gateway).notFound}
+
+func always(*request) bool { return true }
+
+// findHandler returns the handler for a request whose host has been looked up.
+func (rq *request) findHandler() *handler {
+	if h := firstMatch(onEveryHost, rq); h != nil {
+		return h
+	}
+
+	switch rq.host.Kind() {
+	case table.StaticHost:
+		return cmp.Or(firstMatch(onStaticHost, rq), noHandler)
+	case table.DockerHost:
+		return cmp.Or(firstMatch(onDockerHost, rq), noHandler)
+	}
+
+	h := rq.matchRoutes()
+	if h == nil && strings.Contains(rq.path, "//") {
+		// A script has joined https://get.acme.org/ and /dl/1.2.
+		rq.path = doubleSlashes.ReplaceAllString(rq.path, "/")
+		h = rq.matchRoutes()
+	}
+	return cmp.Or(h, noHandler)
+}
+
+var doubleSlashes = regexp.MustCompile("//+")
+
+// matchRoutes returns the handler for a request on a host with routes, or nil. It sets rq.match
+// and rq.kind for the lists that need them.
+func (rq *request) matchRoutes() *handler {
+	if h := firstMatch(beforeRoutes, rq); h != nil {
+		return h
+	}
+
+	matched := rq.host.Match(rq.path, rq.query, &rq.match)
+	if h := firstMatch(besideRoutes, rq); h != nil {
+		return h
+	}
+	if !matched {
+		return nil
+	}
+
+	rq.kind = ruleKind(rq.match.Rule)
+	return firstMatch(onRoute, rq)
+}
+
+// firstMatch returns the first handler of a list that matches a request, or nil.
+func firstMatch(list []handler, rq *request) *handler {
+	for i := range list {
+		if list[i].match(rq) {
+			return &list[i]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+package routing
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Python serves Python installers, like [python.Handler].
+type Python interface {
+	// ServeHTTP serves the package index of a host, at the paths under /simple/.
+	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
+
+	// Links fetches the page of links at a URL, and replaces each link by what change returns for it.
+	Links(r *http.Request, at string, change func(string) string) ([]byte, error)
+
+	// Part responds with the requested range of the file at a URL, or redirects there.
+	Part(w http.ResponseWriter, r *http.Request, at string) (status int)
+}
+
+// isPythonIndex reports whether a request is for the host's package index.
+func isPythonIndex(rq *request) bool {
+	return rq.host.ServesIndex(rq.path, rq.match.Rule)
+}
+
+// servePythonIndex passes a request to Options.Python.
+func (g *Gateway) servePythonIndex(rq *request) {
+	rq.kind = kindPython
+	if rq.handleCORS() {
+		return
+	}
+
+	rq.delegate(func(c *clientRequest, w http.ResponseWriter) {
+		g.opts.Python.ServeHTTP(w, c.r, rq.host, c.record)
+	})
+}
+
+// isPythonLinks reports whether an installer asks a catch-all for a page of links, as
+// pip install --find-links does.
+func isPythonLinks(rq *request) bool {
+	return rq.match.Rule.Kind == table.CatchAllRule && hasOrigin(rq) && python.WantsLinks(rq.r)
+}
+
+// servePythonLinks serves the origin's page with links through the gateway. If there is no such page,
+// it redirects to the origin.
+func (g *Gateway) servePythonLinks(rq *request) {
+	location, host, err := g.chooseOrigin(rq)
+	if err != nil || rq.isFromGateway() {
+		g.redirect(rq)
+		return
+	}
+
+	page, err := g.opts.Python.Links(rq.r, location, rq.match.PathOf)
+	if err != nil {
+		g.redirect(rq)
+		return
+	}
+
+	h := rq.w.Header()
+	h["Content-Type"] = []string{"text/html; charset=utf-8"}
+	h["X-Content-Type-Options"] = noSniff
+	h["Cache-Control"] = noStore
+	h["Content-Length"] = []string{strconv.Itoa(len(page))}
+	rq.writeHeader(http.StatusOK)
+	_, _ = rq.w.Write(page) // fails only if the client has disconnected
+
+	g.recordDownload(rq, location, host)
+}
+
+// isWheelRange reports whether a request is for a part of a wheel. Installers read its metadata that way.
+func isWheelRange(rq *request) bool {
+	return len(rq.r.Header["Range"]) > 0 && strings.HasSuffix(rq.path, ".whl") && hasOrigin(rq)
+}
+
+// serveWheelRange responds with a small part of a wheel. Requests for larger parts are redirected.
+func (g *Gateway) serveWheelRange(rq *request) {
+	location, host, err := g.chooseOrigin(rq)
+	if err != nil {
+		g.notFound(rq)
+		return
+	}
+	if w := rq.withdrawalOf(location); w != nil {
+		rq.refuseWithdrawn(w)
+		return
+	}
+
+	rq.w.Header()["Cache-Control"] = noStore
+	rq.status = g.opts.Python.Part(rq.w, rq.r, location)
+	g.recordDownload(rq, location, host)
+}

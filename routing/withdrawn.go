@@ -1,0 +1,67 @@
+package routing
+
+import (
+	"cmp"
+	"net/http"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// packageRevision matches what distributions add to a version: 1.4.2-1, 1.4.2-1.el9, 1.4.2-r0.
+var packageRevision = regexp.MustCompile(`-r?[0-9].*$`)
+
+// withdrawalOf returns the withdrawal that forbids a redirect to a location, or nil. A withdrawal
+// covers whatever belongs to the version's release, and whatever would count as this version.
+func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
+	m := &rq.match
+	p := m.Rule.Package
+	if p == nil || len(p.Withdrawn) == 0 {
+		return nil
+	}
+	if rq.kind == kindCheck {
+		return nil // the users of a withdrawn version need the update most
+	}
+
+	// The release in the origin's URL: /releases/download/v1.4.2/linux.tgz.
+	_, tag, _ := releases.Locate(location)
+	_, tagged := releases.SplitTag(tag)
+	w := p.Withdrawal(tagged)
+
+	// The version that the download would count as.
+	e := &event.Event{Type: event.BinaryDownload, Package: p.Name}
+	file := m.File(rq.path, location)
+	rq.setCaptures(e, m, file)
+	if m.Rule.Kind == table.CatchAllRule && !rq.asksForArtifact(e, file.Path) {
+		return w // the manual at /docs/1.4.2/index.html stays available
+	}
+	w = cmp.Or(w, p.Withdrawal(e.Version), p.Withdrawal(packageRevision.ReplaceAllString(e.Version, "")))
+
+	// A folder in a path that the client chose: /1.4.2/rocket-cuda12.1.tgz would count as 12.1.
+	routeHasVersion := slices.ContainsFunc(m.Vars, func(v table.Var) bool { return v.Name == variables.Version })
+	if file.Chosen && !routeHasVersion {
+		for folder := range strings.SplitSeq(path.Dir(file.Path), "/") {
+			w = cmp.Or(w, p.Withdrawal(folder))
+		}
+	}
+	return w
+}
+
+// refuseWithdrawn responds with 410 and the reason for a withdrawal.
+func (rq *request) refuseWithdrawn(w *catalog.Withdrawal) {
+	message := releases.Withdrawn(rq.match.Rule.Package, w)
+
+	_, isScript := shellOf(rq.path)
+	isBrowser := strings.Contains(first(rq.r.Header["Accept"]), "text/html")
+	if !isScript && !isBrowser {
+		message = "# " + message // curl without -f may still pass it to a shell
+	}
+	rq.sendMessage(http.StatusGone, message)
+}
