@@ -101,8 +101,6 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		Locate:         n.locator(),
 		Containers:     images,
 		Python:         index,
-		Links:          index.Links,
-		Part:           index.Part,
 		Helm:           helm.New(n.origins.Transport(), n.component("helm")),
 		Latest:         n.latest,
 		Releases:       n.releases.lists,
