@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"sync"
 	"time"
 
@@ -19,24 +20,32 @@ func (s *Server) SetDraining(on bool) { s.leaving.Store(on) }
 func (s *Server) Drain(ctx context.Context) error {
 	s.SetDraining(true)
 	s.open.wait(ctx, s.opts.Patience)
+
+	// Let the connections that are on their way arrive, and refuse later ones.
 	s.mu.Lock()
-	if l := s.listener; l != nil && s.opts.Patience > 0 && quiesce(l) {
-		s.mu.Unlock()
-		s.awaitPending(ctx, l)
-		s.mu.Lock()
+	if l := s.listener; l != nil && s.opts.Patience > 0 {
+		quiesced := quiesce(l)
+		if quiesced {
+			s.mu.Unlock()
+			s.awaitPending(ctx, l)
+			s.mu.Lock()
+		}
 	}
 	s.draining = true
 	servers, l, udp := s.http, s.listener, s.udp
 	s.mu.Unlock()
+
 	if udp != nil {
 		defer udp.drain(ctx)
 	}
-	if len(servers) == 0 {
-		if l != nil {
-			return l.Close()
-		}
-		return nil
+	if len(servers) == 0 && l != nil {
+		return l.Close() // bound, but never served
 	}
+	return shutDown(ctx, servers)
+}
+
+// shutDown waits for the active requests of all servers. When the context ends, it closes their connections.
+func shutDown(ctx context.Context, servers []*http.Server) error {
 	failed := make([]error, len(servers))
 	var ending sync.WaitGroup
 	for i, srv := range servers {
@@ -46,6 +55,7 @@ func (s *Server) Drain(ctx context.Context) error {
 			}
 		})
 	}
+
 	ending.Wait()
 	return errors.Join(failed...)
 }
@@ -68,32 +78,20 @@ const (
 func (s *Server) awaitPending(ctx context.Context, l net.Listener) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTime+settleTime)
 	defer cancel()
+
 	pause := handshakeTime
-	for quiet := 0; quiet < settled; pause = time.Millisecond {
-		if loop.Sleep(ctx, pause) != nil {
+	quiet := 0 // consecutive checks without a waiting connection
+	for quiet < settled {
+		if err := loop.Sleep(ctx, pause); err != nil {
 			return
 		}
-		if quiet++; unaccepted(l) > 0 || s.open.fresh.Load() > 0 {
-			quiet = 0
-		}
-	}
-}
+		pause = time.Millisecond
 
-// wait waits until no connection is open, or until the time is over.
-func (c *connections) wait(ctx context.Context, limit time.Duration) {
-	c.mu.Lock()
-	if len(c.open) == 0 || limit <= 0 {
-		c.mu.Unlock()
-		return
-	}
-	if c.none == nil {
-		c.none = make(chan struct{})
-	}
-	none := c.none
-	c.mu.Unlock()
-	select {
-	case <-none:
-	case <-time.After(limit):
-	case <-ctx.Done():
+		waiting := unaccepted(l) > 0 || s.open.fresh.Load() > 0
+		if waiting {
+			quiet = 0
+		} else {
+			quiet++
+		}
 	}
 }

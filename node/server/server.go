@@ -15,7 +15,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -96,11 +95,14 @@ type Server struct {
 
 // New returns a server that is not bound yet.
 func New(opts Options) *Server {
-	if opts.HeaderTime == 0 {
-		opts.HeaderTime = headerTime
-	}
+	opts.HeaderTime = cmp.Or(opts.HeaderTime, headerTime)
 	opts.BodyTime = cmp.Or(opts.BodyTime, bodyTime)
-	return &Server{opts: opts, address: opts.Address, open: connections{limit: opts.ConnLimit}}
+
+	return &Server{
+		opts:    opts,
+		address: opts.Address,
+		open:    connections{limit: opts.ConnLimit},
+	}
 }
 
 // SetHandler sets the handler, for one that needs the bound address.
@@ -114,6 +116,7 @@ func (s *Server) Bind() error {
 	return s.bind()
 }
 
+// bind opens the listener. The caller holds s.mu.
 func (s *Server) bind() error {
 	if s.opts.Network == "unix" {
 		// The socket file of a killed process would make Listen fail.
@@ -121,24 +124,29 @@ func (s *Server) bind() error {
 			return err
 		}
 	}
+
 	var config net.ListenConfig
 	config.SetMultipathTCP(false) // quiesce needs a socket filter, which MPTCP doesn't support
 	l, err := config.Listen(context.Background(), s.opts.Network, s.address)
 	if err != nil {
 		return fmt.Errorf("listen for %s: %w", s.opts.Name, err)
 	}
+
 	if s.opts.Network == "unix" {
 		if err := os.Chmod(s.address, s.opts.Mode); err != nil {
 			l.Close()
 			return err
 		}
 	}
+
 	if s.opts.HTTP3 {
-		if s.udp, err = newHTTP3Server(l.Addr().String(), &s.opts); err != nil {
+		s.udp, err = newHTTP3Server(l.Addr().String(), &s.opts)
+		if err != nil {
 			l.Close()
 			return err
 		}
 	}
+
 	s.listener, s.address = l, l.Addr().String()
 	return nil
 }
@@ -169,57 +177,23 @@ func (s *Server) String() string { return "server " + s.opts.Name }
 
 // Serve accepts connections until the context ends or the server is drained.
 func (s *Server) Serve(ctx context.Context) error {
-	s.mu.Lock()
-	if s.draining {
-		s.mu.Unlock()
-		return suture.ErrDoNotRestart
+	srv, l, udp, err := s.startRun()
+	if err != nil {
+		return err
 	}
-	if s.listener == nil {
-		if err := s.bind(); err != nil {
-			s.mu.Unlock()
-			return err
-		}
-	}
-	l, udp := s.listener, s.udp
-	handler := s.closeWhenDraining(framed(s.opts.Handler, s.opts.BodyTime))
-	if udp != nil {
-		handler = udp.announce(handler)
-		go udp.serve(s)
-	}
-	srv := &http.Server{
-		Handler:           recovered(handler, s.opts.Logger),
-		ConnState:         s.open.follow,
-		ReadHeaderTimeout: s.opts.HeaderTime, // bounds TLS handshakes, too
-		IdleTimeout:       idleTime,
-		MaxHeaderBytes:    maxHeaderBytes,
-		// Its messages name client addresses, which must not reach a log.
-		ErrorLog: log.New(io.Discard, "", 0),
-	}
-	s.http = append(s.http, srv)
-	s.mu.Unlock()
 
 	stop := context.AfterFunc(ctx, func() { l.Close() })
 	defer stop()
-	// After a panic below, the next Serve binds again. Open connections continue in their own
-	// goroutines.
-	defer func() {
-		l.Close()
-		if udp != nil && !s.isDraining() {
-			udp.close()
-		}
-		s.mu.Lock()
-		if s.listener == l {
-			s.listener = nil
-		}
-		s.mu.Unlock()
-	}()
-	var err error
+	defer s.endRun(l, udp)
+
+	limited := listener{Listener: l, server: s}
 	if s.opts.Certificates != nil {
 		srv.TLSConfig = tlsConfig(s.opts.Certificates)
-		err = srv.ServeTLS(listener{l, s}, "", "")
+		err = srv.ServeTLS(limited, "", "")
 	} else {
-		err = srv.Serve(listener{l, s})
+		err = srv.Serve(limited)
 	}
+
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -229,22 +203,51 @@ func (s *Server) Serve(ctx context.Context) error {
 	return err
 }
 
-// Certificates provides the certificate of a TLS listener. It is called for each handshake,
-// from many goroutines, so that a certificate can change while connections continue.
-type Certificates interface {
-	// GetCertificate returns the certificate for a ClientHello. An error ends the handshake. It
-	// is not logged, because net/http would add the client's address.
-	GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
+// startRun prepares one run of Serve: it binds if necessary, starts HTTP/3, and returns a new HTTP server with
+// the listeners. The one for HTTP/3 may be nil.
+func (s *Server) startRun() (*http.Server, net.Listener, *http3Server, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.draining {
+		return nil, nil, nil, suture.ErrDoNotRestart
+	}
+	if s.listener == nil {
+		if err := s.bind(); err != nil {
+			return nil, nil, nil, err
+		}
+	}
+
+	handler := s.closeWhenDraining(framed(s.opts.Handler, s.opts.BodyTime))
+	if s.udp != nil {
+		handler = s.udp.announce(handler)
+		go s.udp.serve(s)
+	}
+
+	srv := &http.Server{
+		Handler:           recovered(handler, s.opts.Logger),
+		ConnState:         s.open.track,
+		ReadHeaderTimeout: s.opts.HeaderTime, // bounds TLS handshakes, too
+		IdleTimeout:       idleTime,
+		MaxHeaderBytes:    maxHeaderBytes,
+		// Its messages name client addresses, which must not reach a log.
+		ErrorLog: log.New(io.Discard, "", 0),
+	}
+	s.http = append(s.http, srv)
+	return srv, s.listener, s.udp, nil
 }
 
-// tlsConfig returns the configuration of a listener: TLS 1.3, or 1.2 with forward secrecy (RFC
-// 9325, sections 3.1.1 and 4.1; Go's default cipher suites), HTTP/2 and HTTP/1.1. It also accepts
-// the ALPN protocol acme-tls/1, by which a certificate authority validates a name (RFC 8737,
-// section 3); net/http then closes the connection.
-func tlsConfig(certificates Certificates) *tls.Config {
-	return &tls.Config{
-		MinVersion:     tls.VersionTLS12,
-		NextProtos:     []string{"h2", "http/1.1", "acme-tls/1"},
-		GetCertificate: certificates.GetCertificate,
+// endRun closes the listeners of a run, so that after a panic, the next Serve binds again. Open connections
+// continue in their own goroutines.
+func (s *Server) endRun(l net.Listener, udp *http3Server) {
+	l.Close()
+	if udp != nil && !s.isDraining() {
+		udp.close()
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.listener == l {
+		s.listener = nil
 	}
 }
