@@ -267,19 +267,30 @@ func TestClientsCountOncePerInstallation(t *testing.T) {
 		catalog.Route{IncomingPath: "/download.php?file={file}", OutgoingURL: new("https://origin.example/get.php?f={file}")},
 		catalog.Route{IncomingPath: "/rocket.tgz?from={from}", OutgoingURL: new("https://origin.example/rocket.tgz?from={from}")},
 	)
+
 	now, agent := time.Now(), ""
 	g := newTestGateway(t, rules, oneMachine(&now))
 	for line := range strings.SplitSeq(strings.TrimSpace(clientRequests), "\n") {
-		request, ok := strings.CutPrefix(line, "\t")
-		if !ok {
-			if agent, ok = strings.CutPrefix(line, "+"); !ok {
+		request, isRequest := strings.CutPrefix(line, "\t")
+		if !isRequest {
+			var sameMachine bool
+			agent, sameMachine = strings.CutPrefix(line, "+")
+			if !sameMachine {
 				now = now.Add(24 * time.Hour)
 			}
 			continue
 		}
+
 		request, want, _ := strings.Cut(request, " => ")
+		parts := strings.Split(request, " | ")
+		method, target, headers := "GET", parts[0], parts[1:]
+		if !strings.HasPrefix(target, "/") {
+			method, target, _ = strings.Cut(target, " ")
+		}
+
 		now = now.Add(time.Second)
-		g.ask(t, strings.ReplaceAll(request, " | ", "|")+"|User-Agent: "+agent)
+		g.ask(t, method, target, append(headers, "User-Agent: "+agent)...)
+
 		e, got := g.recorder.take()[0], ""
 		if e.Uncounted == "" {
 			got = cmp.Or(e.Version, "-") + " " + cmp.Or(e.Platform, "-") + " " + cmp.Or(e.Arch, "-")

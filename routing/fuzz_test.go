@@ -28,6 +28,7 @@ func FuzzGateway(f *testing.F) {
 	} {
 		f.Add([]byte(s), true)
 	}
+
 	g := newTestGateway(f)
 	f.Fuzz(func(t *testing.T, raw []byte, trusted bool) {
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(raw)))
@@ -38,12 +39,14 @@ func FuzzGateway(f *testing.F) {
 		if trusted {
 			r.RemoteAddr = "10.0.0.1:4711"
 		}
+
 		w := httptest.NewRecorder()
 		g.ServeHTTP(w, r)
 		g.recorder.take()
 		g.enricher.mu.Lock()
 		g.enricher.sources = nil
 		g.enricher.mu.Unlock()
+
 		if w.Code >= 500 {
 			t.Errorf("got status %d", w.Code)
 		}
@@ -54,19 +57,24 @@ func FuzzGateway(f *testing.F) {
 				}
 			}
 		}
+
 		if loc := w.Header().Get("Location"); loc != "" {
 			for i := range len(loc) {
-				if c := loc[i]; c <= ' ' || c >= 0x7f || c == '"' || c == '<' || c == '>' || c == '\\' {
+				c := loc[i]
+				printable := c > ' ' && c < 0x7f
+				if !printable || strings.IndexByte(`"<>\`, c) >= 0 {
 					t.Errorf("got location %q with an invalid character", loc)
 					break
 				}
 			}
+
 			host, _, _ := strings.Cut(strings.TrimPrefix(loc, "https://"), "/")
 			host, _, _ = strings.Cut(host, "?")
 			if !strings.HasPrefix(loc, "https://") || !strings.HasSuffix(strings.TrimSuffix(host, ":8443"), ".example") || strings.Contains(host, "@") {
 				t.Errorf("got location %q with the wrong host", loc)
 			}
 		}
+
 		if ct := w.Header().Get("Content-Type"); strings.Contains(ct, "html") {
 			t.Errorf("got content type %s, want no HTML", ct)
 		}

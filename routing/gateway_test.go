@@ -27,7 +27,10 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-const base = "gateway.test"
+const (
+	base    = "gateway.test"
+	ownHost = "Host: acme.gateway." + base
+)
 
 var (
 	now        = time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
@@ -111,6 +114,7 @@ func tableOf(tb testing.TB, ops []catalog.Op) *table.Table {
 	for _, err := range result.Errors {
 		tb.Fatal(err)
 	}
+
 	t, err := table.Build(store.View(), table.Options{BaseDomain: base})
 	if err != nil {
 		tb.Fatal(err)
@@ -201,6 +205,7 @@ func (p fakeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request, host *tab
 		e.Variables = []event.Variable{{Name: "os", Value: "darwin"}}
 	})
 	record(nil, func(*event.Event) { panic("an event without a rule must not be filled") })
+
 	w.Header().Set("X-Part", string(p))
 	w.WriteHeader(http.StatusTeapot)
 	_, _ = w.Write([]byte(host.Name()))
@@ -288,11 +293,13 @@ func withRocket(t *testing.T, p catalog.Package) func(*routing.Options) {
 func rocketCatalog(p catalog.Package) []catalog.Op {
 	ops := testCatalog()
 	site := &ops[slices.IndexFunc(ops, func(op catalog.Op) bool { return op.Package != nil && op.Package.Name == "site" })]
+
 	p.ID, p.Owner, p.Name, p.Type, p.Domains = site.Package.ID, "acme", "rocket", catalog.File, site.Package.Domains
 	for i := range p.Routes {
 		r := &p.Routes[i]
 		r.ID, r.Kind = fmt.Sprint("r", i), r.Kind.For(r.IncomingPath)
 	}
+
 	site.Package = &p
 	return ops
 }
@@ -309,26 +316,51 @@ func withLatest(t *testing.T, h routingtest.Transport) func(*routing.Options) {
 	return func(o *routing.Options) { o.Latest = versions }
 }
 
-// ask sends "[METHOD ]TARGET[|HEADER]..." to go.acme.com, and returns the status and the location, or else the body.
-func (g *testGateway) ask(t *testing.T, request string) string {
+// get requests a target from go.acme.com, and returns the response in the form of [exchange.want].
+func (g *testGateway) get(t *testing.T, target string, headers ...string) string {
 	t.Helper()
-	method, headers := "GET", strings.Split(request, "|")
-	if request[0] != '/' {
-		method, headers[0], _ = strings.Cut(headers[0], " ")
-	}
-	resp := send(t, g, method, headers[0], "", append(headers[1:], "Host: go.acme.com")...)
+	return g.ask(t, http.MethodGet, target, headers...)
+}
+
+// ask is like [testGateway.get] for any method. An empty one is GET.
+func (g *testGateway) ask(t *testing.T, method, target string, headers ...string) string {
+	t.Helper()
+	headers = append(slices.Clone(headers), "Host: go.acme.com")
+	resp := send(t, g, cmp.Or(method, http.MethodGet), target, "", headers...)
 	return fmt.Sprint(resp.StatusCode, " ", cmp.Or(resp.Header.Get("Location"), read(t, resp)))
 }
 
-// expect compares the beginnings of responses, as [testGateway.ask] returns them. Events follow after " => ";
-// errors have none by default.
-func (g *testGateway) expect(t *testing.T, responses map[string]string) {
+// exchange is a request to go.acme.com, and what it should cause.
+type exchange struct {
+	method  string // empty for GET
+	target  string
+	headers []string // "Name: value"
+
+	// want is the beginning of the response: its status, a space, and the location or else the body.
+	want string
+
+	// events are the recorded events, in the form of [describe]. If it is empty, they are not compared,
+	// unless noEvents is set or the status is an error. Then there must be none.
+	events   string
+	noEvents bool
+}
+
+// expect sends requests, and compares their responses and events.
+func (g *testGateway) expect(t *testing.T, exchanges []exchange) {
 	t.Helper()
-	for request, want := range responses {
-		got, events := g.ask(t, request), describeAll(g.recorder.take())
-		want, wantEvents, compared := strings.Cut(want, " => ")
-		if !strings.HasPrefix(got, want) || (compared || want[0] >= '4') && events != wantEvents {
-			t.Errorf("%s: got %.200q and the events %q, want %q and %q", request, got, events, want, wantEvents)
+	for _, x := range exchanges {
+		request := fmt.Sprintf("%s %s %q", cmp.Or(x.method, http.MethodGet), x.target, x.headers)
+
+		got := g.ask(t, x.method, x.target, x.headers...)
+		if !strings.HasPrefix(got, x.want) {
+			t.Errorf("%s: got %.200q, want %q", request, got, x.want)
+		}
+
+		events := describeAll(g.recorder.take())
+		isError := x.want[0] >= '4'
+		compared := x.events != "" || x.noEvents || isError
+		if compared && events != x.events {
+			t.Errorf("%s: got the events %q, want %q", request, events, x.events)
 		}
 	}
 }

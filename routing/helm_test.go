@@ -30,33 +30,51 @@ func withCharts(o *routing.Options) {
 
 func TestHelmCharts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const index, origin, event = "/charts/index.yaml", "302 https://o.test", " => binary-download package=rocket "
-		const preflight = "|Access-Control-Request-Method: GET"
+		const (
+			index    = "/charts/index.yaml"
+			origin   = "302 https://o.test"
+			download = "binary-download package=rocket "
+		)
+		preflight := []string{"Access-Control-Request-Method: GET"}
 		g := newTestGateway(t, withCharts, withRocket(t, catalog.Package{
 			Withdrawn: []catalog.Withdrawal{{Version: "1.1.0", Reason: "Broken"}},
 			Routes:    []catalog.Route{{IncomingPath: "/*", OutgoingURL: new("https://o.test/*")}, {IncomingPath: "/t/{+path}", OutgoingURL: new("https://o.test/t/{+path}")}},
 		}))
+
 		resp := send(t, g, "GET", index, "", "Host: go.acme.com", "DNT: 1")
 		check(t, resp, http.StatusOK, "", "Cache-Control: public, max-age=60\nContent-Type: application/yaml\nX-Content-Type-Options: nosniff", "entries:")
 		etag := resp.Header.Get("Etag")
-		g.expect(t, map[string]string{
-			index:                                                           "200 entries:" + event + "origin=o.test 200",
-			"HEAD " + index:                                                 "200 " + event + "origin=o.test 200",
-			index + "|If-None-Match: " + etag:                               "304 " + event + "origin=o.test 304",
-			index + "/git.o.test/rocket-1.2.0.tgz":                          "302 https://git.o.test/rocket-1.2.0.tgz" + event + "version=1.2.0 origin=git.o.test counted 302 {package_name:rocket}",
-			index + "/git.o.test/rocket-1.2.0.tgz.prov":                     "302 https://git.o.test/rocket-1.2.0.tgz.prov" + event + "version=1.2.0 origin=git.o.test 302",
-			index + "/go.acme.com/rocket-1.2.0.tgz":                         "302 https://go.acme.com/rocket-1.2.0.tgz => ", // it counts there
-			index + "/old.test/rocket-1.1.0.tgz":                            "410 # rocket 1.1.0 was withdrawn",
-			index + "/unlisted.test/x.tgz":                                  origin + index + "/unlisted.test/x.tgz" + event + "origin=o.test counted 302",
-			index + "|Via: 1.1 tallygate-helm":                              origin + index + event + "origin=o.test 302", // another gateway changes the links itself
-			index + "?token=secret":                                         origin + index + "?token=secret",
-			"POST " + index:                                                 "307 ",
-			"OPTIONS " + index + preflight:                                  "204  => ",
-			"OPTIONS " + index + "/git.o.test/rocket-1.2.0.tgz" + preflight: "204  => ",
-			"/t/../index.yaml":                                              "404 ",
-			"/docs/index.yaml":                                              origin + "/docs/index.yaml" + event + "origin=o.test 302",
-			"/down/index.yaml":                                              origin + "/down/index.yaml",
-			"/down/index.yaml/git.test/x.tgz":                               "503 ",
+
+		g.expect(t, []exchange{
+			{target: index, want: "200 entries:", events: download + "origin=o.test 200"},
+			{method: "HEAD", target: index, want: "200 ", events: download + "origin=o.test 200"},
+			{target: index, headers: []string{"If-None-Match: " + etag}, want: "304 ", events: download + "origin=o.test 304"},
+			{
+				target: index + "/git.o.test/rocket-1.2.0.tgz",
+				want:   "302 https://git.o.test/rocket-1.2.0.tgz",
+				events: download + "version=1.2.0 origin=git.o.test counted 302 {package_name:rocket}",
+			},
+			{
+				target: index + "/git.o.test/rocket-1.2.0.tgz.prov",
+				want:   "302 https://git.o.test/rocket-1.2.0.tgz.prov",
+				events: download + "version=1.2.0 origin=git.o.test 302",
+			},
+			{target: index + "/go.acme.com/rocket-1.2.0.tgz", want: "302 https://go.acme.com/rocket-1.2.0.tgz", noEvents: true}, // it counts there
+			{target: index + "/old.test/rocket-1.1.0.tgz", want: "410 # rocket 1.1.0 was withdrawn"},
+			{
+				target: index + "/unlisted.test/x.tgz",
+				want:   origin + index + "/unlisted.test/x.tgz",
+				events: download + "origin=o.test counted 302",
+			},
+			{target: index, headers: []string{"Via: 1.1 tallygate-helm"}, want: origin + index, events: download + "origin=o.test 302"}, // another gateway changes the links itself
+			{target: index + "?token=secret", want: origin + index + "?token=secret"},
+			{method: "POST", target: index, want: "307 "},
+			{method: "OPTIONS", target: index, headers: preflight, want: "204 ", noEvents: true},
+			{method: "OPTIONS", target: index + "/git.o.test/rocket-1.2.0.tgz", headers: preflight, want: "204 ", noEvents: true},
+			{target: "/t/../index.yaml", want: "404 "},
+			{target: "/docs/index.yaml", want: origin + "/docs/index.yaml", events: download + "origin=o.test 302"},
+			{target: "/down/index.yaml", want: origin + "/down/index.yaml"},
+			{target: "/down/index.yaml/git.test/x.tgz", want: "503 "},
 		})
 	})
 }
@@ -70,7 +88,9 @@ func TestHelmMirrors(t *testing.T) {
 			resp := send(t, g, "GET", "/charts/index.yaml", "", "Host: go.acme.com", "Country: "+country)
 			check(t, resp, http.StatusOK, "", "Cache-Control: private, max-age=60\nAccess-Control-Allow-Origin: *", "index.yaml/"+chart)
 			for _, from := range []string{"CN", "DE"} { // links also work from other countries
-				g.expect(t, map[string]string{"/charts/index.yaml/" + chart + "|Country: " + from: "302 https://" + chart})
+				g.expect(t, []exchange{
+					{target: "/charts/index.yaml/" + chart, headers: []string{"Country: " + from}, want: "302 https://" + chart},
+				})
 			}
 		}
 	})
@@ -81,7 +101,10 @@ func TestRoutesWithoutAnOriginFetchNothing(t *testing.T) {
 		o.Python = fakePython{Python: o.Python, part: func(http.ResponseWriter, string) int { panic("no origin") }}
 	}
 	g := newTestGateway(t, withCharts, parts, withRoutes(t, catalog.Route{IncomingPath: "/ping/{+path}"}))
-	g.expect(t, map[string]string{
-		"/ping/index.yaml": `200 {"stored":1`, "/ping/index.yaml/x.tgz": `200 {"stored":1`, "/ping/x.whl|Range: bytes=-9": `200 {"stored":1`, "/other/index.yaml/x.tgz": "404 ",
+	g.expect(t, []exchange{
+		{target: "/ping/index.yaml", want: `200 {"stored":1`},
+		{target: "/ping/index.yaml/x.tgz", want: `200 {"stored":1`},
+		{target: "/ping/x.whl", headers: []string{"Range: bytes=-9"}, want: `200 {"stored":1`},
+		{target: "/other/index.yaml/x.tgz", want: "404 "},
 	})
 }

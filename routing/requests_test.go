@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -69,6 +70,7 @@ func send(tb testing.TB, h http.Handler, method, target, body string, headers ..
 		fmt.Fprintf(&b, "Content-Length: %d\r\n", len(body))
 	}
 	b.WriteString("\r\n" + body)
+
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(b.String())))
 	if err != nil {
 		tb.Fatal(err)
@@ -77,6 +79,15 @@ func send(tb testing.TB, h http.Handler, method, target, body string, headers ..
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
 	return w.Result()
+}
+
+func read(t *testing.T, res *http.Response) string {
+	t.Helper()
+	body, err := io.ReadAll(res.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(body)
 }
 
 func TestRequests(t *testing.T) {
@@ -515,9 +526,13 @@ func TestRequests(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := newTestGateway(t)
 			res := send(t, g, cmp.Or(tt.method, "GET"), tt.target, tt.body, tt.headers...)
-			if got := check(t, res, tt.want.status, tt.want.location, tt.want.headers, tt.want.body); tt.method == "HEAD" && tt.want.location != "" && got != "" {
-				t.Errorf("got body %q for HEAD, want none", got)
+
+			body := check(t, res, tt.want.status, tt.want.location, tt.want.headers, tt.want.body)
+			redirectsHead := tt.method == "HEAD" && tt.want.location != ""
+			if redirectsHead && body != "" {
+				t.Errorf("got body %q for HEAD, want none", body)
 			}
+
 			events := g.recorder.take()
 			if got := describeAll(events); got != tt.want.events {
 				t.Errorf("got events\n%s\nwant\n%s", got, tt.want.events)
@@ -549,6 +564,7 @@ func check(t *testing.T, res *http.Response, status int, location, headers, body
 			t.Errorf("got header %s: %q, want %q", name, got, strings.TrimSpace(value))
 		}
 	}
+
 	got := read(t, res)
 	if !strings.Contains(got, body) {
 		t.Errorf("got body %s, want %s", got, body)

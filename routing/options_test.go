@@ -1,0 +1,46 @@
+package routing_test
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/routingtest"
+)
+
+func TestRequiredOptions(t *testing.T) {
+	complete := routingtest.Options(t, tableOf(t, testCatalog()))
+	g, err := routing.New(complete)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for target, want := range map[string]int{"/plain": 302, "/safe/a": 302, "/ping/1": 200, "/simple/onlypy/": 404} {
+		if res := send(t, g, "GET", target, "", ownHost); res.StatusCode != want {
+			t.Errorf("%s: got status %d, want %d", target, res.StatusCode, want)
+		}
+	}
+
+	var already prometheus.AlreadyRegisteredError
+	if _, err := routing.New(complete); !errors.As(err, &already) {
+		t.Errorf("metrics registered twice: got error %v, want AlreadyRegisteredError", err)
+	}
+
+	// The complete options set what is required, and nothing else.
+	for i := range reflect.TypeFor[routing.Options]().NumField() {
+		opts := complete
+		field := reflect.ValueOf(&opts).Elem().Field(i)
+		if field.IsZero() {
+			continue
+		}
+		field.SetZero()
+
+		name := reflect.TypeFor[routing.Options]().Field(i).Name
+		_, err := routing.New(opts)
+		if want := "routing: missing options: " + name; err == nil || err.Error() != want {
+			t.Errorf("without %s: got error %v, want %s", name, err, want)
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package routing_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+func TestLongAndInvalidTextIsTruncated(t *testing.T) {
+	g := newTestGateway(t)
+	send(t, g, "GET", "/moved/"+strings.Repeat("a", 9000)+"?x="+strings.Repeat("b", 9000)+strings.Repeat("&y=1", 500), "", ownHost,
+		"User-Agent: \xff"+strings.Repeat("u", 9000), "Referer: "+strings.Repeat("r", 9000))
+	e := g.recorder.take()[0]
+	if len(e.Path) > 2048 || len(e.UserAgent) > 1024 || len(e.Referer) > 2048 || len(e.Variables) > 128 {
+		t.Errorf("got path of %d bytes, user agent of %d, referer of %d, and %d variables", len(e.Path), len(e.UserAgent), len(e.Referer), len(e.Variables))
+	}
+	if !strings.HasPrefix(e.UserAgent, "\uFFFDu") {
+		t.Errorf("got user agent %.8q, want the invalid byte replaced", e.UserAgent)
+	}
+
+	long := strings.Repeat("u", 2000)
+	_, e = collectFrom(t, "203.0.113.9:1", "POST", "/collect/app", fmt.Sprintf(`{"$user_agent":%q,"$domain":"?%s"}`, long, long))
+	if len(e.UserAgent) != 1024 || len(e.Domain) != 253 {
+		t.Errorf("from a body: got a user agent of %d bytes and a domain of %d", len(e.UserAgent), len(e.Domain))
+	}
+}
+
+// Redirects, pixels and pulls must not wait until events are stored.
+func TestRedirectsDoNotWaitForStore(t *testing.T) {
+	g := newTestGateway(t)
+	g.recorder.stuck = true // Store blocks
+	send(t, g, "GET", "/plain", "", ownHost)
+	send(t, g, "GET", "/a.png?x-pxid=px-1", "", "Host: static."+base)
+	send(t, g, "GET", "/v2/", "", "Host: acme.docker."+base)
+	if g.recorder.recorded != 3 {
+		t.Errorf("got %d events, want 3", g.recorder.recorded)
+	}
+}
+
+// Requests reuse memory of earlier ones. Data of one must never appear in another.
+func TestConcurrentRequestsDoNotMix(t *testing.T) {
+	g := newTestGateway(t)
+	var wg sync.WaitGroup
+	for worker := range 8 {
+		wg.Go(func() {
+			for i := range 100 {
+				version := fmt.Sprintf("%d.%d", worker, i)
+				res := send(t, g, "GET", "/files/"+version+"/skates-linux.tar.gz?v="+version, "", ownHost)
+				if want := "https://origin.example/linux/skates-" + version + ".tar.gz?v=" + version; res.Header.Get("Location") != want {
+					t.Errorf("got location %s, want %s", res.Header.Get("Location"), want)
+				}
+			}
+		})
+	}
+	wg.Wait()
+
+	seen := map[string]bool{}
+	for _, e := range g.recorder.take() {
+		want := []event.Variable{{Name: "platform", Value: "linux"}, {Name: "v", Value: e.Version}, {Name: "version", Value: e.Version}}
+		if !slices.Equal(e.Variables, want) || e.Path != "/files/"+e.Version+"/skates-linux.tar.gz" {
+			t.Errorf("got event %s with path %s", describe(e), e.Path)
+		}
+		seen[e.Version] = true
+	}
+	if len(seen) != 800 {
+		t.Errorf("got %d different events, want 800", len(seen))
+	}
+}
+
+// recordKeeper stores the RecordFunc of its request.
+type recordKeeper struct{ record *table.RecordFunc }
+
+func (p recordKeeper) ServeHTTP(_ http.ResponseWriter, _ *http.Request, _ *table.Host, record table.RecordFunc) {
+	*p.record = record
+}
+
+func TestNoteKeepsItsRequest(t *testing.T) {
+	var record table.RecordFunc
+	g := newTestGateway(t, func(o *routing.Options) { o.Containers = recordKeeper{&record} })
+	send(t, g, "GET", "/v2/first", "", "Host: acme.docker."+base)
+	send(t, g, "GET", "/plain", "", ownHost)
+	g.recorder.take()
+	record(&table.Rule{Package: &catalog.Package{Name: "p"}}, func(*event.Event) {})
+	if events := g.recorder.take(); len(events) != 1 || events[0].Path != "/v2/first" {
+		t.Errorf("got events %s, want one with path /v2/first", describeAll(events))
+	}
+}
+
+// Reports find events by these columns, which [describe] leaves out.
+func TestEventsNameTheirPackageAndClient(t *testing.T) {
+	for _, tt := range []struct{ method, target, body, want string }{
+		{"GET", "/ping/1", "", "file-1 file  acme.gateway." + base},
+		{"GET", "http://px.acme.com/a.png?x-pxid=px-1&x-pxid=other", "", "file-1 file px-1 px.acme.com"},
+		{"POST", "/collect/app", `{"$domain":"Shop.Example:80"}`, "ev-1 event  shop.example"},
+		{"POST", "/package-event/install/npm%2D1", "{}", "npm-1 npm  acme.gateway." + base},
+	} {
+		g := newTestGateway(t)
+		send(t, g, tt.method, tt.target, tt.body, ownHost, "User-Agent: curl/8.5")
+		e, src := g.recorder.take()[0], g.enricher.sources[0]
+		if got := strings.Join([]string{e.PackageID, e.PackageType, e.PixelID, e.Domain}, " "); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.target, got, tt.want)
+		}
+		if e.ClientVersion != "8.5" || e.ClientClass != "client" || src.Addr.String() != "203.0.113.9" || src.Header.Get("User-Agent") != e.UserAgent {
+			t.Errorf("%s: got %+v from %v", tt.target, e, src)
+		}
+	}
+	g := newTestGateway(t)
+	send(t, g, "GET", "/plain", "", ownHost, "User-Agent: pip/24")
+	if g.recorder.take()[0].Sender != event.Automation {
+		t.Error("a download by a CI job isn't recorded as automation")
+	}
+}
+
+func TestRoutesDecideWhatCounts(t *testing.T) {
+	const redirect, receipt = "302 https://o.test/", "200 {"
+	const file, ping = "binary-download package=rocket origin=o.test ", "binary-download package=rocket "
+	newTestGateway(t, withRoutes(t,
+		catalog.Route{IncomingPath: "/a.tgz", OutgoingURL: new("https://o.test/a.tgz"), Counts: new(false)},
+		catalog.Route{IncomingPath: "/a.sig", OutgoingURL: new("https://o.test/a.sig"), Counts: new(true)},
+		catalog.Route{IncomingPath: "/b.sig"},
+		catalog.Route{IncomingPath: "/quiet", Counts: new(false)},
+	)).expect(t, []exchange{
+		{target: "/a.tgz", want: redirect, events: file + "302"},
+		{target: "/a.sig", want: redirect, events: file + "counted 302"},
+		{target: "/b.sig", want: receipt, events: ping + "counted 200"},
+		{target: "/quiet", want: receipt, events: ping + "200"},
+		{method: "POST", target: "/quiet", want: receipt, events: ping + "200"},
+	})
+}
