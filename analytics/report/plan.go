@@ -47,9 +47,9 @@ func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*pla
 	p := &plan{db: r.db, filter: q, rest: []span{q.span()}, archived: span{beginning, forever}}
 	db, ok := r.db.(Connector)
 	if !ok {
-		return MemoryError(f(p))
+		return r.memoryError(f(p))
 	}
-	return MemoryError(ReadOnly(ctx, db, func(conn *sql.Conn) error {
+	return r.memoryError(ReadOnly(ctx, db, func(conn *sql.Conn) error {
 		p.db = conn
 		if err := conn.QueryRowContext(ctx, "SELECT coalesce(epoch_us(min(oldest)), ?::BIGINT), coalesce(epoch_us(max(newest)), ?::BIGINT) FROM archive_files",
 			int64(forever), int64(beginning)).Scan(&p.archived.from, &p.archived.to); err != nil {

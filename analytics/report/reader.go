@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/duckdb/duckdb-go/v2"
 )
 
 // ErrDisabled is returned by every method of a [Reader] on a node without a store.
@@ -118,10 +116,17 @@ func (p *plan) latest(ctx context.Context, q Query, limit int) ([]Latest, error)
 // for users.
 var ErrMemory = errors.New("this needs more memory than the node has for analytics: choose a shorter period or fewer columns, or ask an operator to increase --analytics-memory")
 
-// MemoryError returns err, marked as [ErrMemory] if DuckDB ran out of memory.
-func MemoryError(err error) error {
-	if fault, ok := errors.AsType[*duckdb.Error](err); ok && fault.Type == duckdb.ErrorTypeOutOfMemory {
-		return fmt.Errorf("%w (%w)", ErrMemory, err)
+// MemoryLimited is a [Querier] that can run out of memory. *store.Store implements it. Only the driver's
+// error type tells that it did, and this package doesn't import the driver: the API shares its types with clients.
+type MemoryLimited interface {
+	// MemoryError returns err, marked as [ErrMemory] if the database ran out of memory.
+	MemoryError(err error) error
+}
+
+// memoryError returns err, marked as [ErrMemory] if the database ran out of memory.
+func (r *Reader) memoryError(err error) error {
+	if db, ok := r.db.(MemoryLimited); ok {
+		return db.MemoryError(err)
 	}
 	return err
 }

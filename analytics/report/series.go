@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/duckdb/duckdb-go/v2"
+	"github.com/google/uuid"
 )
 
 // Series returns the count of each bucket in the query's zone, oldest first, including those with
@@ -219,7 +219,7 @@ func (p *plan) mergedSeries(ctx context.Context, b *buckets) ([]Point, error) {
 		s.Add(" AND counted AND origin_id IS NOT NULL")
 		err := p.each(ctx, &s, func(rows *sql.Rows) error {
 			var bucket int64
-			var source duckdb.UUID
+			var source uuid.UUID
 			if err := rows.Scan(&bucket, &source); err != nil {
 				return err
 			}

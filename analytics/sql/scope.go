@@ -13,6 +13,7 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -74,7 +75,7 @@ func (r *Runner) explain(scope Scope, err error) error {
 	if exceedsDepth(failed.Error()) {
 		return errTooDeep
 	}
-	if errors.Is(report.MemoryError(failed.Err), report.ErrMemory) {
+	if errors.Is(store.MemoryError(failed.Err), report.ErrMemory) {
 		failed.Err = rewordedError{report.ErrMemory.Error(), failed.Err}
 		return err
 	}

@@ -93,7 +93,7 @@ func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (r
 	switch {
 	case err != nil && len(b.days) > 1: // fewer days need less memory, or leave out the one that fails
 		s.pace.rows = b.rows / 2
-		if errors.Is(report.MemoryError(err), report.ErrMemory) {
+		if errors.Is(MemoryError(err), report.ErrMemory) {
 			return true, nil
 		}
 		return false, err

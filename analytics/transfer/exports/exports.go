@@ -21,6 +21,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	query "github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/analytics/store"
 )
 
 // Errors that callers check for.
@@ -219,7 +220,7 @@ func (e *Exporter) write(ctx context.Context, w io.Writer, q Query) (rows int64,
 	if err != nil && ctx.Err() != nil {
 		err = errors.Join(context.Cause(ctx), err)
 	}
-	return x.rows, report.MemoryError(err)
+	return x.rows, store.MemoryError(err)
 }
 
 // export is a running export.

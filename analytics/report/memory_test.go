@@ -1,0 +1,32 @@
+package report_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"testing"
+
+	"github.com/duckdb/duckdb-go/v2"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/store"
+)
+
+// failingStore is a store whose connections fail with err.
+type failingStore struct {
+	*store.Store
+	err error
+}
+
+func (s failingStore) Conn(context.Context) (*sql.Conn, error) { return nil, s.err }
+
+func TestReportsTellWhenTheStoreRunsOutOfMemory(t *testing.T) {
+	s := openStore(t, 0)
+	for fault, want := range map[duckdb.ErrorType]bool{duckdb.ErrorTypeOutOfMemory: true, duckdb.ErrorTypeIO: false} {
+		cause := &duckdb.Error{Type: fault, Msg: "test"}
+		_, err := report.New(failingStore{s, cause}).Totals(t.Context(), report.Query{})
+		if !errors.Is(err, cause) || errors.Is(err, report.ErrMemory) != want {
+			t.Errorf("error type %d: got %v, want the cause, and ErrMemory: %t", fault, err, want)
+		}
+	}
+}
