@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/ranking"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -171,20 +172,10 @@ func (s *handler) suggestions(st state) []suggestion {
 	return suggestions
 }
 
-// Step is a step to the first counted download. Its JSON is part of GET /v1/status.
-type Step struct {
-	Name   string `json:"name"` // "domain", "https", "networks", "package" or "download"
-	Title  string `json:"title"`
-	Done   bool   `json:"done"`           // checked, not assumed
-	Busy   bool   `json:"busy,omitempty"` // in progress
-	Detail string `json:"detail"`         // what the check found
-	Todo   string `json:"todo,omitempty"`
-}
-
 // Setup shows the steps to the first counted download, for operators.
 type Setup interface {
 	// Steps returns the steps, or nil once all were done.
-	Steps(ctx context.Context) []Step
+	Steps(ctx context.Context) []firststeps.Step
 
 	// FetchNetworks starts to download the missing network databases on all nodes.
 	FetchNetworks(ctx context.Context)
@@ -193,7 +184,7 @@ type Setup interface {
 // steps is the panel with the steps to the first counted download.
 type steps struct {
 	frame
-	Steps []Step
+	Steps []firststeps.Step
 	Done  int
 	Busy  bool // a step is in progress, so the browser loads the panel again
 	Fetch bool // the session may download network databases

@@ -15,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/node/welcome"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/protocol/container"
-	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/figures/firststeps"
 )
 
 // Cluster manages the cluster. The node implements it with a [cluster.Cluster].
@@ -156,7 +156,7 @@ type Status struct {
 	Listeners []welcome.Listener `json:"listeners,omitempty"`
 
 	// Steps are the first steps after the installation. They are omitted if all are done.
-	Steps []figures.Step `json:"first_steps,omitempty"`
+	Steps []firststeps.Step `json:"first_steps,omitempty"`
 
 	// NeedsAttention has all problems of the cluster. The two fields below have some of this node only.
 	NeedsAttention problems.List `json:"needs_attention"`

@@ -28,7 +28,7 @@ import (
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/unmatched"
-	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/operate"
 )
 
@@ -115,7 +115,7 @@ type Operations struct {
 	complete   atomic.Bool // all first steps were done
 	downloaded atomic.Bool // a download was counted
 
-	recentSteps recent[[]figures.Step] // for /v1/status, which monitoring asks often
+	recentSteps recent[[]firststeps.Step] // for /v1/status, which monitoring asks often
 }
 
 // New returns the operations, and registers the handlers for requests from other nodes.

@@ -18,7 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/figures/firststeps"
 )
 
 const pathFetchNetworks = "/v1/networks/fetch" // asks a node to download its missing network databases
@@ -60,19 +60,19 @@ func (o *Operations) FetchNetworks(ctx context.Context) {
 }
 
 // RecentSteps returns the steps, at most a second old.
-func (o *Operations) RecentSteps(ctx context.Context) []figures.Step {
-	return o.recentSteps.get(stepsAge, func() []figures.Step { return o.Steps(ctx) })
+func (o *Operations) RecentSteps(ctx context.Context) []firststeps.Step {
+	return o.recentSteps.get(stepsAge, func() []firststeps.Step { return o.Steps(ctx) })
 }
 
 // Steps checks what a gateway needs for its first counted download. It returns nil once
 // everything was done.
-func (o *Operations) Steps(ctx context.Context) []figures.Step {
+func (o *Operations) Steps(ctx context.Context) []firststeps.Step {
 	if o.complete.Load() {
 		return nil
 	}
 	domain, https := o.reachSteps(ctx)
-	list := []figures.Step{domain, https, o.networksStep(ctx), o.packageStep(), o.downloadStep(ctx)}
-	if slices.ContainsFunc(list, func(s figures.Step) bool { return !s.Done }) {
+	list := []firststeps.Step{domain, https, o.networksStep(ctx), o.packageStep(), o.downloadStep(ctx)}
+	if slices.ContainsFunc(list, func(s firststeps.Step) bool { return !s.Done }) {
 		return list
 	}
 	o.complete.Store(true)
@@ -80,13 +80,13 @@ func (o *Operations) Steps(ctx context.Context) []figures.Step {
 }
 
 // reachSteps returns the steps for the domain and for HTTPS: from the checks of the gateway's address, if it has one.
-func (o *Operations) reachSteps(ctx context.Context) (domain, https figures.Step) {
+func (o *Operations) reachSteps(ctx context.Context) (domain, https firststeps.Step) {
 	if o.opts.Cluster.View().Address().Host() == "" {
 		domain, host := o.domainStep(ctx)
 		return domain, o.httpsStep(ctx, host)
 	}
-	domain = figures.Step{Name: "domain", Title: "Domain", Detail: "The check took too long."}
-	https = figures.Step{Name: "https", Title: "HTTPS", Detail: "Certificates are checked once a domain points to this gateway.", Todo: "Set up the domain first."}
+	domain = firststeps.Step{Name: "domain", Title: "Domain", Detail: "The check took too long."}
+	https = firststeps.Step{Name: "https", Title: "HTTPS", Detail: "Certificates are checked once a domain points to this gateway.", Todo: "Set up the domain first."}
 	status, _ := o.opts.Address.Status(ctx) // only fails if ctx has ended
 	for _, c := range status.Checks {
 		step := &https
@@ -105,8 +105,8 @@ func (o *Operations) reachSteps(ctx context.Context) (domain, https figures.Step
 }
 
 // domainStep also returns a host that points to the gateway, or "".
-func (o *Operations) domainStep(ctx context.Context) (s figures.Step, host string) {
-	s = figures.Step{Name: "domain", Title: "Domain"}
+func (o *Operations) domainStep(ctx context.Context) (s firststeps.Step, host string) {
+	s = firststeps.Step{Name: "domain", Title: "Domain"}
 	view, base := o.opts.Cluster.View(), o.opts.BaseDomain
 	var open *catalog.Domain
 	for d := range view.Domains() {
@@ -152,8 +152,8 @@ func (o *Operations) someOwner() string {
 	return ""
 }
 
-func (o *Operations) httpsStep(ctx context.Context, host string) figures.Step {
-	s := figures.Step{Name: "https", Title: "HTTPS"}
+func (o *Operations) httpsStep(ctx context.Context, host string) firststeps.Step {
+	s := firststeps.Step{Name: "https", Title: "HTTPS"}
 	if owner := o.someOwner(); owner != "" && host == o.opts.BaseDomain {
 		host = owner + ".docker." + host
 	}
@@ -204,8 +204,8 @@ func (o *Operations) checkTLS(ctx context.Context, host string) error {
 	return tls.Client(near, config).HandshakeContext(ctx)
 }
 
-func (o *Operations) networksStep(ctx context.Context) figures.Step {
-	s := figures.Step{Name: "networks", Title: "Network databases"}
+func (o *Operations) networksStep(ctx context.Context) firststeps.Step {
+	s := firststeps.Step{Name: "networks", Title: "Network databases"}
 	all := o.insights(ctx)
 	var missing []string
 	for _, id := range slices.Sorted(maps.Keys(all)) {
@@ -239,16 +239,16 @@ func (o *Operations) networksStep(ctx context.Context) figures.Step {
 	return s
 }
 
-func (o *Operations) packageStep() figures.Step {
-	s := figures.Step{Name: "package", Title: "First package", Done: o.someOwner() != "", Detail: "The catalog has packages."}
+func (o *Operations) packageStep() firststeps.Step {
+	s := firststeps.Step{Name: "package", Title: "First package", Done: o.someOwner() != "", Detail: "The catalog has packages."}
 	if !s.Done {
 		s.Detail, s.Todo = "The catalog has no packages.", "Create one on the Overview page, or with `tallygate apply`."
 	}
 	return s
 }
 
-func (o *Operations) downloadStep(ctx context.Context) figures.Step {
-	s := figures.Step{Name: "download", Title: "First download", Done: o.downloaded.Load(), Detail: "Downloads are counted."}
+func (o *Operations) downloadStep(ctx context.Context) firststeps.Step {
+	s := firststeps.Step{Name: "download", Title: "First download", Done: o.downloaded.Load(), Detail: "Downloads are counted."}
 	if s.Done {
 		return s
 	}

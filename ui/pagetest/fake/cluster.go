@@ -17,17 +17,17 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/unmatched"
-	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/operate"
 )
 
 // Operations is the state of a cluster's nodes.
 type Operations struct {
 	State   operate.Cluster
-	Fail    error          // of every change, if set
-	Refusal string         // why nothing can be removed; empty: it can
-	Loses   string         // the events that are lost with any node; empty: none
-	First   []figures.Step // Steps
+	Fail    error             // of every change, if set
+	Refusal string            // why nothing can be removed; empty: it can
+	Loses   string            // the events that are lost with any node; empty: none
+	First   []firststeps.Step // Steps
 
 	Faults  map[string][]problems.Fault // by the name of the node
 	Origins map[string][]origin.Health
@@ -36,7 +36,7 @@ type Operations struct {
 }
 
 // Steps implements figures.Setup.
-func (o *Operations) Steps(context.Context) []figures.Step {
+func (o *Operations) Steps(context.Context) []firststeps.Step {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.First)
@@ -55,8 +55,8 @@ func (o *Operations) FetchNetworks(context.Context) {
 }
 
 // SampleSteps returns the steps of a gateway that has a domain and HTTPS.
-func SampleSteps() []figures.Step {
-	return []figures.Step{
+func SampleSteps() []firststeps.Step {
+	return []firststeps.Step{
 		{Name: "domain", Title: "Domain", Done: true, Detail: "get.acme.example points to this gateway."},
 		{Name: "https", Title: "HTTPS", Done: true, Detail: "get.acme.example has a valid certificate."},
 		{Name: "networks", Title: "Network databases", Detail: "Without them, the country and company of a download stay unknown forever, because addresses aren’t stored. gw-fra-1 has no country.mmdb or asn.mmdb.", Todo: "Download them on the Overview page, or with `tallygate geo update`."},
