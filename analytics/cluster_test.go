@@ -29,10 +29,10 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -287,7 +287,7 @@ func (c *cluster) settled(nodes ...*node) {
 		for _, n := range nodes {
 			until(c.t, n.self+" has the events of "+owner.self, func() bool {
 				return n.store == nil || last == 0 ||
-					slices.ContainsFunc(n.manager.Streams(), func(s ingest.Status) bool { return s.Node == owner.self && s.Sequence >= last })
+					slices.ContainsFunc(n.manager.Streams(), func(s status.Stream) bool { return s.Node == owner.self && s.Sequence >= last })
 			})
 		}
 	}

@@ -6,22 +6,20 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
-	"github.com/tallygate/tallygate/analytics/ingest"
-	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/spool"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 // Status describes recording and storage for operators.
 type Status struct {
-	Recorder recorder.Stats       `json:"recorder"`
-	Spool    spool.Status         `json:"spool"`
-	Store    *StoreStatus         `json:"store,omitempty"` // nil: no store on this node
-	Streams  []ingest.Status      `json:"streams,omitempty"`
-	Salt     enrich.SaltStatus    `json:"salt"`
-	Clock    string               `json:"clock,omitempty"`    // why no old data is deleted now
-	CatchUp  *peers.CatchUpStatus `json:"catch_up,omitempty"` // nil: no store, or no other nodes
+	Recorder recorder.Stats    `json:"recorder"`
+	Spool    spool.Status      `json:"spool"`
+	Store    *StoreStatus      `json:"store,omitempty"` // nil: no store on this node
+	Streams  []status.Stream   `json:"streams,omitempty"`
+	Salt     enrich.SaltStatus `json:"salt"`
+	Clock    string            `json:"clock,omitempty"`    // why no old data is deleted now
+	CatchUp  *status.CatchUp   `json:"catch_up,omitempty"` // nil: no store, or no other nodes
 
 	Networks []geo.Database `json:"networks,omitempty"` // network databases in use
 }
@@ -43,7 +41,7 @@ type StoreStatus struct {
 	FileBytes    int64 `json:"file_bytes,omitempty"`
 	MissingFiles int   `json:"missing_files,omitempty"`
 
-	Bucket *bucket.ArchiveStatus `json:"bucket,omitempty"` // nil: none
+	Bucket *status.Archive `json:"bucket,omitempty"` // nil: none
 }
 
 // Status returns the current state. It reads the store.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
-	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
@@ -182,7 +182,7 @@ func (n *gatewayLayer) registryFaults() (faults faultList) {
 
 // destroyedEvents describes the events that a node's spool lost before this node read them. The count
 // starts again when this node has copied events from another one.
-func (n *clusterLayer) destroyedEvents(stream ingest.Status) problems.Fault {
+func (n *clusterLayer) destroyedEvents(stream status.Stream) problems.Fault {
 	name := stream.Node
 	if owner := n.cluster.View().NodeByID(stream.Node); owner != nil {
 		name = owner.Name

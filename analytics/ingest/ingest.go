@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/routing/event"
@@ -163,7 +164,7 @@ func (r *Reader) committed(part []received, rows []store.Row) {
 	if n := len(rows); n > 0 {
 		r.opts.Metrics.delay.Observe(now.Sub(rows[n-1].Time).Seconds())
 	}
-	r.update(func(s *Status) {
+	r.update(func(s *status.Stream) {
 		s.Sequence, s.Pending, s.Updated, s.Error = last.message.Sequence, last.pending, now, ""
 		s.Events += int64(len(rows))
 		s.Unreadable += int64(unreadable)

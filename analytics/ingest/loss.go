@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 // Messages can be missing at three places of a stream. At the beginning, the stream starts after the
@@ -75,7 +76,7 @@ func (r *Reader) count(lost Gap, destroyedFrom uint64) {
 
 	n := lost.To - lost.From
 	r.opts.Metrics.lost.Add(float64(n))
-	r.update(func(s *Status) {
+	r.update(func(s *status.Stream) {
 		s.Lost += int64(n)
 		if destroyedFrom < lost.To {
 			s.Destroyed += int64(lost.To - destroyedFrom)

@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -96,7 +97,7 @@ func (s *smallSpool) append(n int) {
 }
 
 // read runs a new reader until it has reported the end of the stream.
-func (s *smallSpool) read() Status {
+func (s *smallSpool) read() status.Stream {
 	s.t.Helper()
 	w := NewWriter(s.store, nil)
 	r := New(Options{
@@ -112,8 +113,8 @@ func (s *smallSpool) read() Status {
 	running.Go(func() { r.Serve(ctx) })
 
 	s.until("everything is read", func() bool {
-		status := r.Status()
-		return status.Segments != nil && status.Error == "" && status.Sequence >= s.Status().Last
+		st := r.Status()
+		return st.Segments != nil && st.Error == "" && st.Sequence >= s.Status().Last
 	})
 	return r.Status()
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/metric"
@@ -61,7 +61,7 @@ type Reader struct {
 	log  *slog.Logger
 
 	mu     sync.Mutex // guards status
-	status Status
+	status status.Stream
 
 	stored chan struct{} // capacity 1; the position has changed
 	wake   chan struct{} // capacity 1; skips the wait before the next connection
@@ -79,26 +79,6 @@ type Reader struct {
 	batch []byte // the last one, unpacked; used only by Serve
 }
 
-// Status describes how far a stream has been read. Counts are since the start.
-type Status struct {
-	Node       string    `json:"node"`
-	Sequence   uint64    `json:"sequence"`   // last stored, or the start position
-	Pending    uint64    `json:"pending"`    // unread messages when the last one was read
-	Events     int64     `json:"events"`     // stored
-	Lost       int64     `json:"lost"`       // messages missing from the stream
-	Unreadable int64     `json:"unreadable"` // messages set aside because they can't be decoded
-	Updated    time.Time `json:"updated,omitzero"`
-	Error      string    `json:"error,omitempty"` // why reading has stopped
-
-	// Destroyed is the part of Lost and Unreadable that the spool hasn't deleted on purpose, so a damaged
-	// file or a power failure took it. DestroyedAt is when the last of these messages was noticed.
-	Destroyed   int64     `json:"destroyed,omitempty"`
-	DestroyedAt time.Time `json:"destroyed_at,omitzero"`
-
-	// Segments are the stream's incarnations when it was last opened, or nil if it hasn't been opened yet.
-	Segments []spool.Segment `json:"-"`
-}
-
 // New returns a reader. It reads while [Reader.Serve] runs.
 func New(o Options) *Reader {
 	o.Ahead = cmp.Or(o.Ahead, 128)
@@ -112,7 +92,7 @@ func New(o Options) *Reader {
 	return &Reader{
 		opts:    o,
 		log:     o.Logger.With("component", "ingest", "stream", o.Stream),
-		status:  Status{Node: o.Node},
+		status:  status.Stream{Node: o.Node},
 		counted: map[Gap]bool{},
 		stored:  make(chan struct{}, 1),
 		wake:    make(chan struct{}, 1),
@@ -120,7 +100,7 @@ func New(o Options) *Reader {
 }
 
 // Status returns the current state.
-func (r *Reader) Status() Status {
+func (r *Reader) Status() status.Stream {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.status
@@ -160,7 +140,7 @@ func (r *Reader) Serve(ctx context.Context) error {
 		case failures == patientFailures:
 			r.log.Warn("still cannot read a node's events; they wait on that node", "err", err)
 		}
-		r.update(func(s *Status) { s.Error = fmt.Sprint(err) })
+		r.update(func(s *status.Stream) { s.Error = fmt.Sprint(err) })
 		if !pause(ctx, min(minBackoff<<min(failures, 10), maxConnectBackoff), r.wake) {
 			return ctx.Err()
 		}
@@ -201,7 +181,7 @@ func (r *Reader) commit(ctx context.Context, batch []received) error {
 		if failures == 1 {
 			r.log.Error("cannot store events; retrying", "err", err, "messages", len(part))
 		}
-		r.update(func(s *Status) { s.Error = "write events: " + err.Error() })
+		r.update(func(s *status.Stream) { s.Error = "write events: " + err.Error() })
 		if len(part) == 1 && failures >= maxMessageTries && part[0].message.Unreadable == nil && !isStoreError(err) {
 			aside := part[0].message
 			aside.Events, aside.Unreadable, aside.Reason = nil, part[0].payload, err.Error()
@@ -253,7 +233,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-func (r *Reader) update(f func(*Status)) {
+func (r *Reader) update(f func(*status.Stream)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f(&r.status)

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 // errGap ends a session in which messages are missing. The next session checks again.
@@ -77,7 +78,7 @@ func (r *Reader) session(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read stream: %w", err)
 	}
-	r.update(func(s *Status) {
+	r.update(func(s *status.Stream) {
 		s.Sequence, s.Error = start.next-1, ""
 		s.Segments = segments
 		s.Pending = info.State.LastSeq - min(info.State.LastSeq, start.next-1)

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -103,7 +104,7 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 	var feed Feed
 	events, _ := feed.Subscribe()
 	// read runs a new reader until the stream's owner knows that it has everything.
-	read := func() (gaps []Gap, status Status) {
+	read := func() (gaps []Gap, st status.Stream) {
 		t.Helper()
 		refusal := errors.New("the disk is full") // nothing may be skipped without a record
 		w := NewWriter(s, nil)

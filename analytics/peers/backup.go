@@ -6,24 +6,16 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // ErrNoStore is returned by [OpenCopy] if there is no store to ask.
 var ErrNoStore = errors.New("no analytics node answers")
 
-// CopyInfo describes a copy of a store in a backup. Later versions must be able to read its JSON.
-type CopyInfo struct {
-	Contents store.Contents `json:"contents"`
-	Bytes    int64          `json:"bytes"`
-	Node     string         `json:"node"`            // name of the node that made it
-	Lacks    string         `json:"lacks,omitempty"` // events that its store was known to lack
-}
-
 // Copy is the database file of a snapshot, as it arrives. Reading fails if it is cut short.
 type Copy struct {
-	CopyInfo
+	status.CopyInfo
 	io.ReadCloser
 }
 
@@ -105,7 +97,7 @@ func (s copySource) open(ctx context.Context) (*Copy, error) {
 		return nil, errors.Join(err, copied.Close())
 	}
 
-	info := CopyInfo{
+	info := status.CopyInfo{
 		Contents: head.Contents,
 		Bytes:    head.Size,
 		Node:     s.node,

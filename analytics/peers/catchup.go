@@ -10,17 +10,9 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
-
-// CatchUpStatus describes what the store lacks, and what is done about it.
-type CatchUpStatus struct {
-	Gaps    int       `json:"gaps"`              // parts of streams that were skipped
-	From    string    `json:"from,omitempty"`    // the node whose database is being copied
-	Copied  time.Time `json:"copied,omitzero"`   // time of the last copy
-	Problem string    `json:"problem,omitempty"` // why missing events can't be copied
-	Lacks   string    `json:"lacks,omitempty"`   // events that other nodes have, or may have, and this store doesn't
-}
 
 // CatchUpOptions configure a [CatchUp].
 type CatchUpOptions struct {
@@ -45,7 +37,7 @@ type CatchUp struct {
 	log  *slog.Logger
 
 	mu          sync.Mutex // guards the fields below
-	status      CatchUpStatus
+	status      status.CatchUp
 	lastAnswers map[string]lastAnswer // by node
 	storeless   map[string]bool       // nodes that had no store when they were last heard of
 
@@ -110,7 +102,7 @@ func (c *CatchUp) Lacks() string {
 func (c *CatchUp) String() string { return "catch-up" }
 
 // Status returns the current state.
-func (c *CatchUp) Status() CatchUpStatus {
+func (c *CatchUp) Status() status.CatchUp {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -120,7 +112,7 @@ func (c *CatchUp) Status() CatchUpStatus {
 	return status
 }
 
-func (c *CatchUp) updateStatus(f func(*CatchUpStatus)) {
+func (c *CatchUp) updateStatus(f func(*status.CatchUp)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f(&c.status)
@@ -216,7 +208,7 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		c.setLacks("")
 	}
 
-	c.updateStatus(func(s *CatchUpStatus) {
+	c.updateStatus(func(s *status.CatchUp) {
 		if problem != "" && s.Problem != problem {
 			c.log.Warn("events are missing; retrying", "detail", problem)
 		}
@@ -246,10 +238,10 @@ func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copie
 		c.log.Info("events are missing that are no longer in any stream; copying the database of another node", "peer", from.ID, "detail", reason)
 	}
 
-	c.updateStatus(func(s *CatchUpStatus) { s.From = from.ID })
+	c.updateStatus(func(s *status.CatchUp) { s.From = from.ID })
 	start := time.Now()
 	err = c.copyFrom(ctx, from)
-	c.updateStatus(func(s *CatchUpStatus) { s.From = "" })
+	c.updateStatus(func(s *status.CatchUp) { s.From = "" })
 
 	c.sourceBusy = isCopying(err)
 	if c.sourceBusy {
@@ -272,7 +264,7 @@ func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copie
 	for node, outdated := range c.compared {
 		c.compared[node] = comparison{at: outdated.at}
 	}
-	c.updateStatus(func(s *CatchUpStatus) {
+	c.updateStatus(func(s *status.CatchUp) {
 		s.Copied = time.Now()
 		s.Problem = ""
 	})
@@ -281,7 +273,7 @@ func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copie
 
 // needsCopy describes events that another store has, and that ours will get from no stream. known is false if
 // that depends on a stream that can't be read now. abandoned is [CatchUp.streamAbandoned].
-func needsCopy(ours, theirs Coverage, streams []ingest.Status, abandoned func(node string) bool) (reason string, known bool) {
+func needsCopy(ours, theirs Coverage, streams []status.Stream, abandoned func(node string) bool) (reason string, known bool) {
 	if ours.Partial && !theirs.Partial {
 		return "files of old events", true
 	}
@@ -311,20 +303,20 @@ func needsCopy(ours, theirs Coverage, streams []ingest.Status, abandoned func(no
 }
 
 // openStream returns the status of a node's stream. ok is false if it can't be read now.
-func openStream(streams []ingest.Status, node string) (_ ingest.Status, ok bool) {
+func openStream(streams []status.Stream, node string) (_ status.Stream, ok bool) {
 	for _, s := range streams {
 		if s.Node == node && s.Segments != nil && s.Error == "" {
 			return s, true
 		}
 	}
-	return ingest.Status{}, false
+	return status.Stream{}, false
 }
 
 // willRead reports whether a reader has the end of a range ahead of it, and the stream still has that end.
 //
 // B reads the stream of A up to message 100. A loses power, and with it the messages after 90, so its next incarnation
 // begins at 91. Our reader, which is at 80, will never get 91 to 100 of the old one: only B has them.
-func willRead(s ingest.Status, g ingest.Gap) bool {
+func willRead(s status.Stream, g ingest.Gap) bool {
 	i := slices.IndexFunc(s.Segments, func(s spool.Segment) bool { return s.Incarnation == g.Incarnation })
 	if i < 0 {
 		return false

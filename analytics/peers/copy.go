@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -28,9 +29,9 @@ func isCopying(err error) bool {
 
 // copyHead comes before the file.
 type copyHead struct {
-	Contents store.Contents `json:"contents"`
-	Gaps     []ingest.Gap   `json:"gaps"`
-	Size     int64          `json:"size"`
+	Contents status.Contents `json:"contents"`
+	Gaps     []ingest.Gap    `json:"gaps"`
+	Size     int64           `json:"size"`
 }
 
 // copyFrom replaces our store with a copy of another node's, to which it adds what only ours has.
@@ -178,7 +179,7 @@ func (c *CatchUp) Handlers() map[string]http.Handler {
 }
 
 // sendCopy writes a copy of the store, unless it is writing another one.
-func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(context.Context) (string, store.Contents, error)) (err error) {
+func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(context.Context) (string, status.Contents, error)) (err error) {
 	select {
 	case c.copies <- struct{}{}:
 		defer func() { <-c.copies }()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -108,8 +109,8 @@ func TestStoreContainsAnotherOnlyIfItKeepsItsRows(t *testing.T) {
 
 func TestOnlyEventsThatNoStreamProvidesAreCopied(t *testing.T) {
 	// reading returns a reader of node a. Each incarnation has 100 sequences.
-	reading := func(sequence uint64, incarnations ...string) ingest.Status {
-		s := ingest.Status{Node: "a", Sequence: sequence}
+	reading := func(sequence uint64, incarnations ...string) status.Stream {
+		s := status.Stream{Node: "a", Sequence: sequence}
 		for i, id := range incarnations {
 			s.Segments = append(s.Segments, spool.Segment{Incarnation: id, First: uint64(i)*100 + 1})
 		}
@@ -120,7 +121,7 @@ func TestOnlyEventsThatNoStreamProvidesAreCopied(t *testing.T) {
 	const events, files, nothing, unknown = "events of node a", "files of old events", "", "?"
 	for name, test := range map[string]struct {
 		ours, theirs Coverage
-		stream       ingest.Status
+		stream       status.Stream
 		gone         bool
 		want         string
 	}{
@@ -130,18 +131,18 @@ func TestOnlyEventsThatNoStreamProvidesAreCopied(t *testing.T) {
 		"the stream has all of an incarnation":     {ours: upTo(9), theirs: upTo(100), stream: reading(9, "1", "2"), want: nothing},
 		"the stream lost its end":                  {ours: upTo(9), theirs: upTo(101), stream: reading(9, "1", "2"), want: events},
 		"the stream lost an incarnation":           {ours: upTo(4), theirs: upTo(9), stream: reading(4, "2"), want: events},
-		"the stream isn't open yet":                {ours: Coverage{}, theirs: upTo(9), stream: ingest.Status{Node: "a"}, want: unknown},
+		"the stream isn't open yet":                {ours: Coverage{}, theirs: upTo(9), stream: status.Stream{Node: "a"}, want: unknown},
 		"the stream can't be read":                 {ours: upTo(4), theirs: upTo(9), stream: broken, want: unknown},
-		"the node is gone":                         {ours: upTo(4), theirs: upTo(9), stream: ingest.Status{}, gone: true, want: events},
+		"the node is gone":                         {ours: upTo(4), theirs: upTo(9), stream: status.Stream{}, gone: true, want: events},
 		"they have some of our gap":                {ours: upTo(30, 5, 20), theirs: upTo(5), stream: broken, want: events},
 		"they have the same gap":                   {ours: upTo(30, 5, 20), theirs: upTo(28, 5, 20), stream: reading(30, "1"), want: nothing},
 		"they end before our gap":                  {ours: upTo(30, 5, 20), theirs: upTo(4), stream: reading(30, "1"), want: nothing},
 		"each has the gap of the other":            {ours: upTo(30, 5, 10), theirs: upTo(30, 15, 20), stream: reading(30, "1"), want: events},
 		"files are missing here":                   {ours: partial(upTo(9)), theirs: upTo(9), stream: reading(9, "1"), want: files},
 		"files are missing on both":                {ours: partial(upTo(9)), theirs: partial(upTo(9)), stream: reading(9, "1"), want: nothing},
-		"only another node's stream has that name": {ours: upTo(8), theirs: upTo(9), stream: ingest.Status{Node: "b", Segments: broken.Segments}, want: unknown},
+		"only another node's stream has that name": {ours: upTo(8), theirs: upTo(9), stream: status.Stream{Node: "b", Segments: broken.Segments}, want: unknown},
 	} {
-		got, known := needsCopy(test.ours, test.theirs, []ingest.Status{test.stream}, func(string) bool { return test.gone })
+		got, known := needsCopy(test.ours, test.theirs, []status.Stream{test.stream}, func(string) bool { return test.gone })
 		if !known {
 			got += unknown
 		}

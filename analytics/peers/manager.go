@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 // ErrNoAddress is returned if the address of a node's stream is unknown.
@@ -277,16 +278,16 @@ func (m *Manager) connect(node string) (*nats.Conn, error) {
 }
 
 // Streams returns the read position of each stream, this node's own first.
-func (m *Manager) Streams() []ingest.Status {
+func (m *Manager) Streams() []status.Stream {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	list := make([]ingest.Status, 0, len(m.readers))
+	list := make([]status.Stream, 0, len(m.readers))
 	for _, r := range m.readers {
 		list = append(list, r.reader.Status())
 	}
 
-	slices.SortFunc(list, func(a, b ingest.Status) int {
+	slices.SortFunc(list, func(a, b status.Stream) int {
 		if a.Node == m.opts.Self {
 			return -1
 		} else if b.Node == m.opts.Self {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 // A store's position also passes events that it drops or deletes, and that a store with a longer retention would keep. So
@@ -56,7 +56,7 @@ func longestFirst(a, b Other) int {
 //
 // We keep a year, and B a month. A copy of B moves our positions past messages whose events B has deleted. From then on
 // our readers skip these messages, although a stream may still have them. So we first get all that we can elsewhere.
-func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, others []Other, streams []ingest.Status) (reading bool, err error) {
+func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, others []Other, streams []status.Stream) (reading bool, err error) {
 	if !ours.keepsLonger(from.Coverage) {
 		return false, nil
 	}

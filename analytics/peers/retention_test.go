@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 func TestShorterRetentionIsCopiedLast(t *testing.T) {
@@ -17,13 +17,13 @@ func TestShorterRetentionIsCopiedLast(t *testing.T) {
 	from := Other{Peer{ID: "short", Analytics: true, Alive: true}, keeping(30, upTo(9))}
 	long, down := Peer{ID: "long", Analytics: true, Alive: true}, Peer{ID: "long", Analytics: true}
 	away := Peer{ID: "a", NATSAddress: "x"}
-	open := []ingest.Status{{Node: "a", Sequence: 5, Segments: []spool.Segment{{Incarnation: "1", First: 1}}}}
+	open := []status.Stream{{Node: "a", Sequence: 5, Segments: []spool.Segment{{Incarnation: "1", First: 1}}}}
 	skipped := upTo(9, 2, 4)
 	for name, test := range map[string]struct {
 		ours    Coverage
 		node    Peer
 		others  []Other
-		streams []ingest.Status
+		streams []status.Stream
 		reading bool
 		waits   string
 	}{

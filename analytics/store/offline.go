@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -30,7 +31,7 @@ func with(ctx context.Context, o Options, f func(*Store) error) error {
 }
 
 // Unpack makes a snapshot the database in o.Dir, which must have none. It checks and upgrades it.
-func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected Contents) error {
+func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.Contents) error {
 	return with(ctx, o, func(s *Store) error {
 		path, err := s.Receive(snapshot)
 		if err != nil {
@@ -76,7 +77,7 @@ func AddTo(ctx context.Context, o Options, other string) error {
 }
 
 // Summarize returns what the store in o.Dir has.
-func Summarize(ctx context.Context, o Options) (summary Summary, err error) {
+func Summarize(ctx context.Context, o Options) (summary status.Summary, err error) {
 	err = with(ctx, o, func(s *Store) error {
 		summary, err = s.Summary(ctx)
 		return err

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 // A node that lacks events which are no longer in any stream copies the whole database of
@@ -20,7 +22,7 @@ import (
 // including those of newer versions and the positions of the streams, and is installed with one
 // rename, after it has got what only this node had (merge.go).
 
-// ErrSnapshot is returned for a file that doesn't match its [Contents].
+// ErrSnapshot is returned for a file that doesn't match its [status.Contents].
 var ErrSnapshot = errors.New("the copy of the database is incomplete")
 
 // ErrMissing is returned by [Store.Snapshot] while files of old events can't be read. Otherwise, an
@@ -39,24 +41,16 @@ func (e snapshotDiskError) Error() string {
 
 func (snapshotDiskError) Unwrap() error { return ErrDisk }
 
-// Contents describes a snapshot.
-type Contents struct {
-	Rows int64  `json:"rows"`
-	Hash string `json:"hash"` // see [Store.Hash]
-
-	Summary Summary `json:"summary,omitzero"` // zero from nodes of earlier releases
-}
-
 // Snapshot writes a consistent copy of the database to a new file and returns its path and
 // contents. The caller removes it. Writes continue, but the write-ahead log isn't merged into
 // the database until the copy is finished. The disk must have space for a second database.
-func (s *Store) Snapshot(ctx context.Context) (path string, c Contents, err error) {
+func (s *Store) Snapshot(ctx context.Context) (path string, c status.Contents, err error) {
 	return s.snapshot(ctx, true)
 }
 
 // SnapshotOfReadable is [Store.Snapshot] without the events of missing files, if there are any. It is for
 // backups, which replace no store.
-func (s *Store) SnapshotOfReadable(ctx context.Context) (path string, c Contents, err error) {
+func (s *Store) SnapshotOfReadable(ctx context.Context) (path string, c status.Contents, err error) {
 	return s.snapshot(ctx, false)
 }
 
@@ -69,7 +63,7 @@ func (s *Store) snapshotBytes() int64 {
 	return size
 }
 
-func (s *Store) snapshot(ctx context.Context, whole bool) (path string, c Contents, err error) {
+func (s *Store) snapshot(ctx context.Context, whole bool) (path string, c status.Contents, err error) {
 	ctx, done := s.Disposable(ctx)
 	defer done()
 	defer func() {
@@ -209,7 +203,7 @@ func (s *Store) Receive(r io.Reader) (path string, err error) {
 
 // Verify opens a received copy, upgrades it, and compares it with the expected contents. It returns
 // how far the copy has each stream.
-func (s *Store) Verify(ctx context.Context, path string, expected Contents) (_ []Position, err error) {
+func (s *Store) Verify(ctx context.Context, path string, expected status.Contents) (_ []Position, err error) {
 	db, err := s.connect(ctx, path)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
@@ -311,7 +305,7 @@ func (s *Store) Hash(ctx context.Context) (string, error) {
 }
 
 // contents counts and hashes the rows and the positions.
-func contents(ctx context.Context, db database, table string) (c Contents, err error) {
+func contents(ctx context.Context, db database, table string) (c status.Contents, err error) {
 	err = db.QueryRowContext(ctx, `SELECT count(*), concat_ws('-', count(*),
 		format('{:x}', coalesce(bit_xor(h), 0)), format('{:x}', (coalesce(sum(h), 0) % 18446744073709551616)::UBIGINT))
 		FROM (SELECT `+rowHash+` AS h FROM `+table+`)`).Scan(&c.Rows, &c.Hash)

@@ -12,6 +12,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -187,13 +188,13 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		data []byte
-		want Contents
+		want status.Contents
 	}{
 		"truncated":       {whole[:len(whole)/2], contents},
 		"empty":           {nil, contents},
 		"other data":      {bytes.Repeat([]byte("x"), len(whole)), contents},
-		"other row count": {whole, Contents{Rows: contents.Rows + 1, Hash: contents.Hash}},
-		"other hash":      {whole, Contents{Rows: contents.Rows, Hash: "0-0-0"}},
+		"other row count": {whole, status.Contents{Rows: contents.Rows + 1, Hash: contents.Hash}},
+		"other hash":      {whole, status.Contents{Rows: contents.Rows, Hash: "0-0-0"}},
 	} {
 		received, err := to.Receive(bytes.NewReader(c.data))
 		if err != nil {

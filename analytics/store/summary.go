@@ -4,26 +4,15 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"time"
+
+	"github.com/tallygate/tallygate/analytics/status"
 )
-
-// Summary tells people what a store, or a copy of it, has.
-type Summary struct {
-	Events    int64 `json:"events"`    // rows
-	Downloads int64 `json:"downloads"` // as reports count them, with those of expired days
-
-	// First and Last are the first and last day with events or totals, or zero.
-	First time.Time `json:"first,omitzero"`
-	Last  time.Time `json:"last,omitzero"`
-
-	ExpiredDays int64 `json:"expired_days,omitempty"` // of which only totals are left
-}
 
 // knownDays selects the days with events or totals.
 const knownDays = `SELECT day FROM rolled_days UNION ALL SELECT day FROM unrolled_days`
 
 // Summary returns what the store has now.
-func (s *Store) Summary(ctx context.Context) (summary Summary, err error) {
+func (s *Store) Summary(ctx context.Context) (summary status.Summary, err error) {
 	err = s.read(ctx, func(conn *sql.Conn) error {
 		summary, err = summarize(ctx, conn)
 		return err
@@ -31,7 +20,7 @@ func (s *Store) Summary(ctx context.Context) (summary Summary, err error) {
 	return summary, err
 }
 
-func summarize(ctx context.Context, db database) (s Summary, err error) {
+func summarize(ctx context.Context, db database) (s status.Summary, err error) {
 	var first, last sql.NullTime
 	err = db.QueryRowContext(ctx, `SELECT
 			(SELECT count(*) FROM events_all),

@@ -16,9 +16,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
@@ -193,7 +192,7 @@ func receiveBackup(env *environment, to io.Writer, answer *http.Response) (size 
 
 // describe says what the file has.
 func (c *backupCommand) describe(w, warnings io.Writer, header http.Header) {
-	var copied peers.CopyInfo
+	var copied status.CopyInfo
 	encoded, _ := base64.StdEncoding.DecodeString(header.Get(admin.BackupStatistics))
 	if json.Unmarshal(encoded, &copied) != nil {
 		fmt.Fprintln(w, "it has the catalog, and no statistics")
@@ -214,7 +213,7 @@ func warnOfLack(w io.Writer, lacks string) {
 }
 
 // statisticsText describes a store, such as "9 downloads and 12 events from 2026-01-05 to 2026-12-26".
-func statisticsText(s store.Summary) string {
+func statisticsText(s status.Summary) string {
 	events := display.Plural(s.Events, "event", "events")
 	if s.First.IsZero() {
 		return events

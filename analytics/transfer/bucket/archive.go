@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/metric"
@@ -35,7 +36,7 @@ type Store interface {
 	Positions(ctx context.Context) ([]store.Position, error)
 	TotalsStamp(ctx context.Context) (string, error)
 	WriteTotals(ctx context.Context) (path string, err error)
-	Summary(ctx context.Context) (store.Summary, error)
+	Summary(ctx context.Context) (status.Summary, error)
 }
 
 // ArchiveOptions configure an [Archive].
@@ -78,15 +79,7 @@ type Archive struct {
 	secrets map[string]string // digests of the catalog and the salts that were written since the start, by name
 
 	mu     sync.Mutex
-	status ArchiveStatus
-}
-
-// ArchiveStatus is the state of the copy.
-type ArchiveStatus struct {
-	Files   int       `json:"files"`            // complete files of months in the bucket
-	Pending int       `json:"pending"`          // missing ones
-	Updated time.Time `json:"updated,omitzero"` // last time that nothing was missing since the start
-	Error   string    `json:"error,omitempty"`  // of the last attempt
+	status status.Archive
 }
 
 // NewArchive returns an archive. It doesn't connect.
@@ -126,7 +119,7 @@ func (a *Archive) Serve(ctx context.Context) error {
 }
 
 // Status returns the present state.
-func (a *Archive) Status() ArchiveStatus {
+func (a *Archive) Status() status.Archive {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.status
@@ -137,13 +130,13 @@ func (a *Archive) Sync(ctx context.Context) error {
 	r := &round{Archive: a, began: time.Now(), pending: len(a.opts.Store.Archived())}
 	err := r.run(ctx)
 
-	status := a.Status()
-	status.Files, status.Pending = r.copied, r.pending
+	next := a.Status()
+	next.Files, next.Pending = r.copied, r.pending
 	switch {
 	case err == nil:
-		status.Updated, status.Error = time.Now(), r.loss()
+		next.Updated, next.Error = time.Now(), r.loss()
 	case !errors.Is(err, store.ErrMoved):
-		status.Error = err.Error()
+		next.Error = err.Error()
 		a.metrics.failures.Inc()
 	}
 	if err == nil && a.opts.OnRound != nil {
@@ -152,6 +145,6 @@ func (a *Archive) Sync(ctx context.Context) error {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.status = status
+	a.status = next
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -33,7 +34,7 @@ func (m *fakeArchive) ExportDir() string                               { return 
 func (m *fakeArchive) Archived() []store.ArchivedFile                  { return m.list }
 func (m *fakeArchive) RecentDays(context.Context) ([]store.Day, error) { return nil, nil }
 
-func (m *fakeArchive) Summary(context.Context) (store.Summary, error)      { return store.Summary{}, nil }
+func (m *fakeArchive) Summary(context.Context) (status.Summary, error)     { return status.Summary{}, nil }
 func (m *fakeArchive) Positions(context.Context) ([]store.Position, error) { return nil, nil }
 func (m *fakeArchive) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
 
@@ -243,15 +244,15 @@ func TestArchiveIsCopiedRegularlyAndSoonAfterAFailure(t *testing.T) {
 		go a.Serve(t.Context())
 		for _, want := range []struct {
 			minute int
-			ArchiveStatus
+			status.Archive
 		}{
-			{9, ArchiveStatus{Pending: 1, Error: "write bucket: test"}},
-			{29, ArchiveStatus{Files: 1, Updated: begun.Add(10 * time.Minute)}},
-			{31, ArchiveStatus{Files: 1, Updated: begun.Add(30 * time.Minute)}},
+			{9, status.Archive{Pending: 1, Error: "write bucket: test"}},
+			{29, status.Archive{Files: 1, Updated: begun.Add(10 * time.Minute)}},
+			{31, status.Archive{Files: 1, Updated: begun.Add(30 * time.Minute)}},
 		} {
 			time.Sleep(time.Duration(want.minute)*time.Minute - time.Since(begun))
-			if got := a.Status(); fmt.Sprint(got) != fmt.Sprint(want.ArchiveStatus) {
-				t.Errorf("after %d minutes: got %+v, want %+v", want.minute, got, want.ArchiveStatus)
+			if got := a.Status(); fmt.Sprint(got) != fmt.Sprint(want.Archive) {
+				t.Errorf("after %d minutes: got %+v, want %+v", want.minute, got, want.Archive)
 			}
 		}
 	})

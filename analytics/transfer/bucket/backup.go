@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
@@ -110,7 +110,7 @@ func (b *Backup) readList(ctx context.Context) (*fileList, error) {
 func (b *Backup) Time() time.Time { return b.list.Time }
 
 // Summary returns what the node had at that time.
-func (b *Backup) Summary() store.Summary { return b.list.Summary }
+func (b *Backup) Summary() status.Summary { return b.list.Summary }
 
 // HasEarlierEvents reports whether the archive has files of a database that its node doesn't have. They may have
 // more events than [Backup.Summary] says.

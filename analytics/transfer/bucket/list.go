@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -41,9 +42,9 @@ func isListable(name string) bool {
 // fileList is the content of listFile. Its files always exist, and together have all events up to its time:
 // a file is written before it is listed, and deleted after it has left the list.
 type fileList struct {
-	Format  int           `json:"format"`
-	Time    time.Time     `json:"time"`
-	Summary store.Summary `json:"summary"` // of the node's store at that time
+	Format  int            `json:"format"`
+	Time    time.Time      `json:"time"`
+	Summary status.Summary `json:"summary"` // of the node's store at that time
 
 	// The files of the database with this suffix have every event up to these positions.
 	Suffix    string           `json:"suffix,omitempty"`

@@ -50,7 +50,7 @@ func (a *API) backupSaved(_ *api.Call, in *BackupSaved) (*BackupSaved, error) {
 const (
 	// BackupFailed is the trailer with the reason why a backup is incomplete.
 	BackupFailed = "X-Backup-Failed"
-	// BackupStatistics is the header of a backup with statistics. It has their [peers.CopyInfo] as JSON in base64.
+	// BackupStatistics is the header of a backup with statistics. It has their [status.CopyInfo] as JSON in base64.
 	BackupStatistics = "X-Backup-Statistics"
 )
 

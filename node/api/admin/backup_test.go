@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 // fakeBackups writes the request, and fails if it has no passphrase.
@@ -24,7 +25,7 @@ func (b *fakeBackups) OpenStatistics(context.Context) (*peers.Copy, error) {
 	if b.noStore {
 		return nil, peers.ErrNoStore
 	}
-	return &peers.Copy{CopyInfo: peers.CopyInfo{Node: "oslo"}, ReadCloser: io.NopCloser(strings.NewReader(""))}, nil
+	return &peers.Copy{CopyInfo: status.CopyInfo{Node: "oslo"}, ReadCloser: io.NopCloser(strings.NewReader(""))}, nil
 }
 
 func (*fakeBackups) Write(_ context.Context, w io.Writer, r BackupRequest, statistics *peers.Copy) error {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster/backup"
@@ -73,7 +73,7 @@ func fullBackup(t *testing.T) []byte {
 	database, err := os.Open(path)
 	must(t, err)
 	defer database.Close()
-	description, err := json.Marshal(peers.CopyInfo{Contents: contents})
+	description, err := json.Marshal(status.CopyInfo{Contents: contents})
 	must(t, err)
 
 	var file bytes.Buffer

@@ -13,8 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/peers"
-	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -55,10 +54,10 @@ type Contents struct {
 
 // Statistics describes the statistics in a backup.
 type Statistics struct {
-	store.Summary           // without days if an earlier release made the copy
-	Time          time.Time // when they were up to date; zero for the archive of an earlier release
-	Lacks         string    // events that the store was known to lack
-	MayHaveMore   bool      // than the summary says, in the files of an earlier database
+	status.Summary           // without days if an earlier release made the copy
+	Time           time.Time // when they were up to date; zero for the archive of an earlier release
+	Lacks          string    // events that the store was known to lack
+	MayHaveMore    bool      // than the summary says, in the files of an earlier database
 }
 
 // opened is a backup that was read up to its statistics.
@@ -71,7 +70,7 @@ type opened struct {
 	// One of them has the statistics, if there are any.
 	archive  *bucket.Backup
 	database io.Reader
-	copied   peers.CopyInfo // describes database
+	copied   status.CopyInfo // describes database
 
 	close func() error
 }

@@ -1,0 +1,31 @@
+package status
+
+import "time"
+
+// CopyInfo describes a copy of a store in a backup. Later versions must be able to read its JSON.
+type CopyInfo struct {
+	Contents Contents `json:"contents"`
+	Bytes    int64    `json:"bytes"`
+	Node     string   `json:"node"`            // name of the node that made it
+	Lacks    string   `json:"lacks,omitempty"` // events that its store was known to lack
+}
+
+// Contents describes a snapshot of a store.
+type Contents struct {
+	Rows int64  `json:"rows"`
+	Hash string `json:"hash"` // see Store.Hash in package store
+
+	Summary Summary `json:"summary,omitzero"` // zero from nodes of earlier releases
+}
+
+// Summary tells people what a store, or a copy of it, has.
+type Summary struct {
+	Events    int64 `json:"events"`    // rows
+	Downloads int64 `json:"downloads"` // as reports count them, with those of expired days
+
+	// First and Last are the first and last day with events or totals, or zero.
+	First time.Time `json:"first,omitzero"`
+	Last  time.Time `json:"last,omitzero"`
+
+	ExpiredDays int64 `json:"expired_days,omitempty"` // of which only totals are left
+}

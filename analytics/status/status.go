@@ -1,0 +1,47 @@
+// Package status has the types in which a node describes its analytics: the state of recording and storage, and
+// the contents of a copy of the store. The command line decodes them from responses of the API, so this package must
+// not import DuckDB. Other releases read their JSON.
+package status
+
+import (
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/spool"
+)
+
+// Stream describes how far a stream has been read. Counts are since the start.
+type Stream struct {
+	Node       string    `json:"node"`
+	Sequence   uint64    `json:"sequence"`   // last stored, or the start position
+	Pending    uint64    `json:"pending"`    // unread messages when the last one was read
+	Events     int64     `json:"events"`     // stored
+	Lost       int64     `json:"lost"`       // messages missing from the stream
+	Unreadable int64     `json:"unreadable"` // messages set aside because they can't be decoded
+	Updated    time.Time `json:"updated,omitzero"`
+	Error      string    `json:"error,omitempty"` // why reading has stopped
+
+	// Destroyed is the part of Lost and Unreadable that the spool hasn't deleted on purpose, so a damaged
+	// file or a power failure took it. DestroyedAt is when the last of these messages was noticed.
+	Destroyed   int64     `json:"destroyed,omitempty"`
+	DestroyedAt time.Time `json:"destroyed_at,omitzero"`
+
+	// Segments are the stream's incarnations when it was last opened, or nil if it hasn't been opened yet.
+	Segments []spool.Segment `json:"-"`
+}
+
+// CatchUp describes what a store lacks, and what is done about it.
+type CatchUp struct {
+	Gaps    int       `json:"gaps"`              // parts of streams that were skipped
+	From    string    `json:"from,omitempty"`    // the node whose database is being copied
+	Copied  time.Time `json:"copied,omitzero"`   // time of the last copy
+	Problem string    `json:"problem,omitempty"` // why missing events can't be copied
+	Lacks   string    `json:"lacks,omitempty"`   // events that other nodes have, or may have, and this store doesn't
+}
+
+// Archive is the state of the copy of the events in a bucket.
+type Archive struct {
+	Files   int       `json:"files"`            // complete files of months in the bucket
+	Pending int       `json:"pending"`          // missing ones
+	Updated time.Time `json:"updated,omitzero"` // last time that nothing was missing since the start
+	Error   string    `json:"error,omitempty"`  // of the last attempt
+}
