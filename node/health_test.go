@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/node/config"
 )
@@ -83,9 +83,9 @@ func TestHealthChecks(t *testing.T) {
 		}
 	}
 
-	var recording analytics.Status
+	var recording status.Recording
 	noError(t, json.Unmarshal([]byte(`{"clock":"stepped","streams":[{"error":"all read"},{"error":"stuck","pending":1},{"error":"again","pending":1}]}`), &recording))
-	recording.Store = &analytics.StoreStatus{MissingFiles: 1}
+	recording.Store = &status.Store{MissingFiles: 1}
 	faults := n.observed(&recording).Faults
 	for _, want := range []problems.Fault{
 		{Kind: problems.StoreFails, Detail: "stuck"}, {Kind: problems.ClockDoubted, Detail: "stepped"}, {Kind: problems.ArchiveDamaged, Detail: "1 file is missing or damaged"},

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/status"
@@ -64,7 +63,7 @@ func (l *faultList) addErr(kind string, err error, remedy string) {
 }
 
 // observed returns what is wrong with this node, for the list of problems on all nodes.
-func (n *gatewayLayer) observed(recording *analytics.Status) problems.Observed {
+func (n *gatewayLayer) observed(recording *status.Recording) problems.Observed {
 	o := problems.Observed{
 		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(recording), storeFaults(recording), n.registryFaults()),
 	}
@@ -117,7 +116,7 @@ func (n *gatewayLayer) gatewayFaults() (faults faultList) {
 }
 
 // eventFaults returns the events that are lost, or missing from this node's reports.
-func (n *clusterLayer) eventFaults(recording *analytics.Status) (faults faultList) {
+func (n *clusterLayer) eventFaults(recording *status.Recording) (faults faultList) {
 	// While recording is stopped, that fault says more.
 	lastDrop := n.analytics.Recorder().LastDrop()
 	if time.Since(lastDrop) < lossShown && n.analytics.Ready() == nil {
@@ -150,7 +149,7 @@ func (n *clusterLayer) eventFaults(recording *analytics.Status) (faults faultLis
 }
 
 // storeFaults returns what is wrong with the clock, the files and the databases on which statistics depend.
-func storeFaults(recording *analytics.Status) (faults faultList) {
+func storeFaults(recording *status.Recording) (faults faultList) {
 	faults.add(problems.ClockDoubted, recording.Clock, "")
 
 	store := recording.Store

@@ -6,8 +6,44 @@ package status
 import (
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/enrich"
+	"github.com/tallygate/tallygate/analytics/enrich/geo"
+	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/spool"
 )
+
+// Recording describes recording and storage for operators.
+type Recording struct {
+	Recorder recorder.Stats    `json:"recorder"`
+	Spool    spool.Status      `json:"spool"`
+	Store    *Store            `json:"store,omitempty"` // nil: no store on this node
+	Streams  []Stream          `json:"streams,omitempty"`
+	Salt     enrich.SaltStatus `json:"salt"`
+	Clock    string            `json:"clock,omitempty"`    // why no old data is deleted now
+	CatchUp  *CatchUp          `json:"catch_up,omitempty"` // nil: no store, or no other nodes
+
+	Networks []geo.Database `json:"networks,omitempty"` // network databases in use
+}
+
+// Store is the state of the database.
+type Store struct {
+	Events int64     `json:"events"` // rows
+	Oldest time.Time `json:"oldest,omitzero"`
+	Newest time.Time `json:"newest,omitzero"`
+	Bytes  int64     `json:"bytes"` // on disk, without files of old events
+	Error  string    `json:"error,omitempty"`
+
+	FirstDay time.Time `json:"first_day,omitzero"` // with events or totals
+
+	// Files of old events, and their rows. MissingFiles are recorded, but don't exist or are
+	// damaged.
+	Files        int   `json:"files,omitempty"`
+	FileEvents   int64 `json:"file_events,omitempty"`
+	FileBytes    int64 `json:"file_bytes,omitempty"`
+	MissingFiles int   `json:"missing_files,omitempty"`
+
+	Bucket *Archive `json:"bucket,omitempty"` // nil: none
+}
 
 // Stream describes how far a stream has been read. Counts are since the start.
 type Stream struct {

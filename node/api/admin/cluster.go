@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
@@ -147,7 +147,7 @@ type Status struct {
 	Checks     []Check          `json:"checks"`
 	Raft       Raft             `json:"raft"`
 	Catalog    Catalog          `json:"catalog"`
-	Recording  analytics.Status `json:"recording"`
+	Recording  status.Recording `json:"recording"`
 
 	// PublicName is the name at which people reach the gateway. It is omitted until one is set.
 	PublicName string `json:"public_name,omitempty"`

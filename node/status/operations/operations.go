@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -105,7 +106,7 @@ type Options struct {
 	Authorities *x509.CertPool
 	Certificate func(host string) domains.Certificate
 	Drain       func(on bool) // drains this node, or makes it accept new clients again
-	Observed    func(*analytics.Status) problems.Observed
+	Observed    func(*status.Recording) problems.Observed
 	Logger      *slog.Logger
 }
 
