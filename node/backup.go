@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/datadir"
 )
 
@@ -25,7 +25,7 @@ func (b backups) OpenStatistics(ctx context.Context) (*peers.Copy, error) {
 	return b.n.analytics.OpenCopy(ctx)
 }
 
-func (b backups) Write(ctx context.Context, w io.Writer, r admin.BackupRequest, statistics *peers.Copy) error {
+func (b backups) Write(ctx context.Context, w io.Writer, r wire.BackupRequest, statistics *peers.Copy) error {
 	o := cluster.BackupOptions{Passphrase: r.Passphrase, NoPassphrase: r.NoPassphrase, Attachments: map[string][]byte{}}
 	if !r.NoSalt {
 		for month, salt := range b.n.analytics.Salts() {

@@ -17,18 +17,18 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/node/version"
 )
 
 // Ready returns the node's readiness checks, followed by warnings, which have OK set: the node still accepts clients.
-func (n *gatewayLayer) Ready() []admin.Check {
-	check := func(name, problem string) admin.Check {
-		return admin.Check{Name: name, OK: problem == "", Message: problem}
+func (n *gatewayLayer) Ready() []wire.Check {
+	check := func(name, problem string) wire.Check {
+		return wire.Check{Name: name, OK: problem == "", Message: problem}
 	}
-	checks := []admin.Check{
+	checks := []wire.Check{
 		check("catalog", n.catalogProblem()),
 		check("recording", n.recordingProblem()),
 		check("listeners", n.listenerProblem()),
@@ -36,7 +36,7 @@ func (n *gatewayLayer) Ready() []admin.Check {
 	}
 
 	warn := func(name, message string) {
-		checks = append(checks, admin.Check{Name: name, OK: true, Message: message})
+		checks = append(checks, wire.Check{Name: name, OK: true, Message: message})
 	}
 	if err := n.cluster.StuckDuties(); err != nil {
 		warn("duties", err.Error())
@@ -90,8 +90,8 @@ func (n *listenerLayer) drainProblem() string {
 }
 
 // allOK reports whether the checks let the node accept clients.
-func allOK(checks []admin.Check) bool {
-	return !slices.ContainsFunc(checks, func(c admin.Check) bool { return !c.OK })
+func allOK(checks []wire.Check) bool {
+	return !slices.ContainsFunc(checks, func(c wire.Check) bool { return !c.OK })
 }
 
 // answerReady reports whether the node accepts traffic. Reasons are only available on the admin listener.
@@ -105,7 +105,7 @@ func (n *gatewayLayer) answerReady(w http.ResponseWriter, r *http.Request) {
 }
 
 // Status returns the node's status.
-func (n *adminLayer) Status() admin.Status {
+func (n *adminLayer) Status() wire.Status {
 	view := n.cluster.View()
 	digest := view.Digest()
 	raft := n.cluster.Report()
@@ -115,7 +115,7 @@ func (n *adminLayer) Status() admin.Status {
 	recording := n.analytics.Status(ctx)
 	checks := n.Ready()
 
-	s := admin.Status{
+	s := wire.Status{
 		Name:    n.settings.Name,
 		ID:      n.id,
 		Region:  n.settings.Region,
@@ -130,13 +130,13 @@ func (n *adminLayer) Status() admin.Status {
 
 		Ready:  allOK(checks),
 		Checks: checks,
-		Raft: admin.Raft{
+		Raft: wire.Raft{
 			State:        string(n.cluster.Role()),
 			Term:         raft.Term,
 			AppliedIndex: raft.AppliedIndex,
 			CommitIndex:  raft.CommitIndex,
 		},
-		Catalog: admin.Catalog{
+		Catalog: wire.Catalog{
 			Version:       view.Version(),
 			Digest:        hex.EncodeToString(digest[:]),
 			Organizations: view.Count(catalog.KindOrganization),
@@ -149,7 +149,7 @@ func (n *adminLayer) Status() admin.Status {
 
 		ResidentBytes: residentBytes(),
 		Goroutines:    runtime.NumGoroutine(),
-		Limits: admin.Limits{
+		Limits: wire.Limits{
 			Memory:    config.MachineMemory(),
 			Go:        debug.SetMemoryLimit(-1),
 			Analytics: n.settings.AnalyticsMemory,

@@ -23,8 +23,8 @@ import (
 	"github.com/tallygate/tallygate/node/config"
 )
 
-// A wire is a setting with an unusual value, and its effect. A setting can have several.
-type wire struct {
+// A wiring is a setting with an unusual value, and its effect. A setting can have several.
+type wiring struct {
 	on      *testNode // gets the value
 	setting string    // name of a flag or an environment variable
 	value   string
@@ -38,7 +38,7 @@ func TestEverySettingHasItsEffect(t *testing.T) {
 	w := newWorld(t)
 	wires := slices.Concat(w.listenerWires(), w.gatewayWires(), w.clusterWires(), w.nameWires(), w.accountWires(), w.eventWires(), w.hiddenWires())
 	for _, name := range settingNames(t) {
-		if !slices.ContainsFunc(wires, func(row wire) bool { return row.setting == name }) {
+		if !slices.ContainsFunc(wires, func(row wiring) bool { return row.setting == name }) {
 			t.Errorf("%s has no row: add an unusual value, and what shows it", name)
 		}
 	}
@@ -79,7 +79,7 @@ func settingNames(t *testing.T) (names []string) {
 	return names
 }
 
-func (w *world) listenerWires() []wire {
+func (w *world) listenerWires() []wiring {
 	t, first, alone := w.t, w.first, w.alone
 	cert, key := certtest.Files(t, time.Now().Add(time.Hour), "get.acme.test")
 	adminCert, adminKey := certtest.Files(t, time.Now().Add(time.Hour), "admin.acme.test")
@@ -128,7 +128,7 @@ func (w *world) listenerWires() []wire {
 		}
 		return alone.shows("/metrics")()
 	}
-	return []wire{
+	return []wiring{
 		{alone, "gateway-listen", "127.0.0.11:0", listens(alone, "downloads", "127.0.0.11"), "open at 127.0.0.11:"},
 		{alone, "admin-listen", "127.0.0.12:0", listens(alone, "admin pages", "127.0.0.12"), "open at 127.0.0.12:"},
 		{alone, "gossip-listen", "127.0.0.13:0", listens(alone, "cluster: gossip", "127.0.0.13"), "open at 127.0.0.13:"},
@@ -150,7 +150,7 @@ func (w *world) listenerWires() []wire {
 	}
 }
 
-func (w *world) gatewayWires() []wire {
+func (w *world) gatewayWires() []wiring {
 	t, first, alone := w.t, w.first, w.alone
 	manifest := w.file(`{"rules": [{"type": "file-v1", "domain": "dl.orbit.test", "package-id": "p", "incoming-path": "/m", "outgoing-url": "https://origin.example/m"}]}`)
 	helper := w.file("#!/bin/sh\necho '{\"Username\": \"robot\", \"Secret\": \"from-helper\"}'\n")
@@ -181,7 +181,7 @@ func (w *world) gatewayWires() []wire {
 		}
 	}
 	const counts = "/v2/packages/acme/p-rocket/public-counts"
-	return []wire{
+	return []wiring{
 		{first, "base-domain", wiredBases, w.gets(first, wiredHost, "/mirror/1"), "302 Found"},
 		{first, "base-domain", wiredBases, w.gets(first, "acme.gateway.old.example.net", "/mirror/1"), "302 Found"},
 		{w.second, "base-domain", wiredBases, w.second.shows("/v1/status"), `"public_name": "dl.example.net"`},
@@ -208,7 +208,7 @@ func (w *world) gatewayWires() []wire {
 	}
 }
 
-func (w *world) clusterWires() []wire {
+func (w *world) clusterWires() []wiring {
 	first, second, alone := w.first, w.second, w.alone
 	member := func(n *testNode, name string) func() string {
 		return func() string {
@@ -221,7 +221,7 @@ func (w *world) clusterWires() []wire {
 		}
 	}
 	logged := func(n *testNode) func() string { return func() string { return n.log.String() } }
-	return []wire{
+	return []wiring{
 		{first, "data-dir", w.dataDir, w.files(w.dataDir), "admin.sock"},
 		{first, "name", "oslo-1", member(second, "oslo-1"), "State:alive"},
 		{first, "name", "oslo-1", w.downloadFrom("9.9.9.9", "node"), "oslo-1"},
@@ -239,7 +239,7 @@ func (w *world) clusterWires() []wire {
 	}
 }
 
-func (w *world) nameWires() []wire {
+func (w *world) nameWires() []wiring {
 	t, first := w.t, w.first
 	resolves := func(qtype uint16, name, client string) func() string {
 		return func() string {
@@ -265,7 +265,7 @@ func (w *world) nameWires() []wire {
 		return fmt.Sprint(regexp.MustCompile(`result="limited"} [1-9]`).MatchString(first.shows("/metrics")()))
 	}
 	hookLog := filepath.Join(t.TempDir(), "hook")
-	return []wire{
+	return []wiring{
 		{first, "public-address", "192.0.2.7", resolves(dns.TypeA, wiredHost, "9.9.1.0"), "192.0.2.7"},
 		{w.second, "public-address", "192.0.2.8", resolves(dns.TypeA, wiredHost, "9.9.9.0"), "192.0.2.8"},
 		{first, "dns-regions", "north=NO,south=IT", resolves(dns.TypeA, wiredHost, "9.9.9.0"), "192.0.2.8"}, // from Switzerland
@@ -286,7 +286,7 @@ func (w *world) nameWires() []wire {
 	}
 }
 
-func (w *world) accountWires() []wire {
+func (w *world) accountWires() []wiring {
 	t, first, alone := w.t, w.first, w.alone
 	provider := providertest.New(t)
 	// The provider checks the client and the URL to return to. It doesn't call lou's address verified.
@@ -307,7 +307,7 @@ func (w *world) accountWires() []wire {
 	})
 	const token = "an-unusual-token-of-the-operator"
 	const mailed = "From: \"Wired\" <wired@example.org>"
-	return []wire{
+	return []wiring{
 		{first, "admin-url", "https://gate.example.org", func() string { return first.post("/v1/sign-in-links", "{}").URL }, "https://gate.example.org/sign-in/link"},
 		{first, "admin-url", "https://gate.example.org", func() string { return fmt.Sprint(first.operator().cookies) }, "__Host-"},
 		{first, "oidc-issuer", provider.Server.URL, signIn, "200 OK"},
@@ -328,7 +328,7 @@ func (w *world) accountWires() []wire {
 	}
 }
 
-func (w *world) eventWires() []wire {
+func (w *world) eventWires() []wiring {
 	t, first, alone, lost := w.t, w.first, w.alone, w.lost
 	exports, databases := t.TempDir(), t.TempDir()
 	// With this delay, it is noon of the first day that isn't due.
@@ -340,7 +340,7 @@ func (w *world) eventWires() []wire {
 	}
 	archive := w.t.TempDir()
 	natsCert, natsKey := certtest.Files(t, time.Now().Add(time.Hour), "client.example")
-	return []wire{
+	return []wiring{
 		{first, "geo-country", filepath.Join(databases, "places.mmdb"), w.files(databases), "places.mmdb"},
 		{first, "geo-asn", filepath.Join(databases, "systems.mmdb"), w.files(databases), "systems.mmdb"},
 		{first, "geo-country-url", w.countries, w.downloadFrom("9.9.8.8", "country"), "SE"},
@@ -372,7 +372,7 @@ func (w *world) eventWires() []wire {
 }
 
 // hiddenWires returns the effects that a quick test can't see from outside. They are read where they are used.
-func (w *world) hiddenWires() []wire {
+func (w *world) hiddenWires() []wiring {
 	first, lost := w.first, w.lost
 	// inside returns an unexported field of a node's part.
 	inside := func(n *testNode, path string) func() string {
@@ -388,7 +388,7 @@ func (w *world) hiddenWires() []wire {
 		_, err := parseFlags(w.t, "--admin-listen=192.0.2.7:8090", "--admin-insecure").Validate()
 		return fmt.Sprint("refused: ", err)
 	}
-	return []wire{
+	return []wiring{
 		// It shows after a power failure.
 		{lost, "spool-sync", "7s", inside(lost, "analytics.spool.opts.Sync"), "Interval:7000000000"},
 		// SQL doesn't show settings, and a query that needs more uses temporary files.

@@ -92,7 +92,7 @@ func parseFlags(t *testing.T, flags ...string) *config.Config {
 }
 
 // start starts the nodes with their settings, and makes them send messages.
-func (w *world) start(wires []wire) {
+func (w *world) start(wires []wiring) {
 	t := w.t
 	w.prepare()
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "10")

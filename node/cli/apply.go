@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 type applyCommand struct {
@@ -60,7 +60,7 @@ func withOutcome(err error) error {
 	switch {
 	case !ok || len(refused.Errors) == 0:
 		return err
-	case refused.Title == admin.PartlyApplied:
+	case refused.Title == wire.PartlyApplied:
 		return errors.Join(err, errors.New("apply the file again to continue"))
 	}
 	return errors.Join(err, errors.New("nothing was applied"))
@@ -82,6 +82,6 @@ func (c *applyCommand) read(stdin io.Reader) (name string, data []byte, err erro
 			size = info.Size()
 		}
 	}
-	data, err = admin.ReadFile(in, size, admin.MaxApplyBytes)
+	data, err = wire.ReadFile(in, size, wire.MaxApplyBytes)
 	return name, data, err
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 type sqlCommand struct {
@@ -53,7 +53,7 @@ func (c *sqlCommand) Run(ctx context.Context, env *environment) error {
 	if _, err := io.Copy(env.stdout, answer.Body); err != nil {
 		return fmt.Errorf("the response was incomplete: %w", err)
 	}
-	if rows := answer.Trailer.Get(admin.TruncatedTrailer); rows != "" {
+	if rows := answer.Trailer.Get(wire.TruncatedTrailer); rows != "" {
 		return fmt.Errorf("the result was truncated after %s rows; add a WHERE clause, or fetch it in parts with LIMIT and OFFSET", rows)
 	}
 	return nil
@@ -72,7 +72,7 @@ func (c *statusCommand) Run(ctx context.Context, env *environment) error {
 	if c.Ready {
 		return c.checkReady(ctx, env)
 	}
-	var s admin.Status
+	var s wire.Status
 	if err := c.ask(ctx, "GET", "/v1/status", nil, nil, &s); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (c *statusCommand) checkReady(ctx context.Context, env *environment) error 
 		return err
 	}
 	defer answer.Body.Close()
-	var r admin.Readiness
+	var r wire.Readiness
 	if err := json.NewDecoder(answer.Body).Decode(&r); err != nil {
 		return fmt.Errorf("the node returned %s without its readiness: %w", answer.Status, err)
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -78,7 +78,7 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
 		}
 	}()
 
-	answer, err := c.request(ctx, env, admin.BackupRequest{
+	answer, err := c.request(ctx, env, wire.BackupRequest{
 		Passphrase:   secret,
 		NoPassphrase: c.NoPassphrase,
 		Statistics:   !c.CatalogOnly,
@@ -99,7 +99,7 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
 	}
 
 	// A node of an earlier release doesn't know this request, and has counted the backup already.
-	saved := admin.BackupSaved{Statistics: answer.Header.Get(admin.BackupStatistics) != ""}
+	saved := wire.BackupSaved{Statistics: answer.Header.Get(wire.BackupStatistics) != ""}
 	_ = c.ask(ctx, "POST", "/v1/cluster/backup/saved", nil, saved, &saved)
 
 	fmt.Fprintf(f.messages, "%s: %s\n", f.name, bytesText(size))
@@ -148,11 +148,11 @@ func (c *backupCommand) keep(f *outputFile) error {
 }
 
 // request returns the response when the node begins to send the backup.
-func (c *backupCommand) request(ctx context.Context, env *environment, r admin.BackupRequest) (*http.Response, error) {
+func (c *backupCommand) request(ctx context.Context, env *environment, r wire.BackupRequest) (*http.Response, error) {
 	if r.Statistics && stdoutIsTerminal(env.stderr) {
 		defer afterAWhile(env, "waiting for an analytics node to copy the statistics; it makes one copy at a time")()
 	}
-	send := func(r admin.BackupRequest) (*http.Response, error) {
+	send := func(r wire.BackupRequest) (*http.Response, error) {
 		body, err := json.Marshal(r)
 		if err != nil {
 			return nil, err
@@ -173,7 +173,7 @@ func (c *backupCommand) request(ctx context.Context, env *environment, r admin.B
 	if r.Statistics {
 		fmt.Fprintln(env.stderr, "warning: the backup has no statistics, because the node runs an older version; upgrade it, or use another node")
 	}
-	return send(admin.BackupRequest{Passphrase: r.Passphrase, NoPassphrase: r.NoPassphrase})
+	return send(wire.BackupRequest{Passphrase: r.Passphrase, NoPassphrase: r.NoPassphrase})
 }
 
 func receiveBackup(env *environment, to io.Writer, answer *http.Response) (size int64, err error) {
@@ -183,7 +183,7 @@ func receiveBackup(env *environment, to io.Writer, answer *http.Response) (size 
 	if size, err = io.Copy(to, body); err != nil {
 		return 0, err
 	}
-	if failed := answer.Trailer.Get(admin.BackupFailed); failed != "" {
+	if failed := answer.Trailer.Get(wire.BackupFailed); failed != "" {
 		why, _ := base64.StdEncoding.DecodeString(failed)
 		return 0, errors.New(string(why))
 	}
@@ -193,7 +193,7 @@ func receiveBackup(env *environment, to io.Writer, answer *http.Response) (size 
 // describe says what the file has.
 func (c *backupCommand) describe(w, warnings io.Writer, header http.Header) {
 	var copied status.CopyInfo
-	encoded, _ := base64.StdEncoding.DecodeString(header.Get(admin.BackupStatistics))
+	encoded, _ := base64.StdEncoding.DecodeString(header.Get(wire.BackupStatistics))
 	if json.Unmarshal(encoded, &copied) != nil {
 		fmt.Fprintln(w, "it has the catalog, and no statistics")
 		return

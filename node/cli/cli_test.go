@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -262,9 +262,9 @@ func TestOutputFilesCanBeStandardOutput(t *testing.T) {
 
 func TestTruncatedResultFails(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Trailer", admin.TruncatedTrailer)
+		w.Header().Set("Trailer", wire.TruncatedTrailer)
 		io.WriteString(w, "1\n") //nolint:errcheck // the client is in this test
-		w.Header().Set(admin.TruncatedTrailer, "1000000")
+		w.Header().Set(wire.TruncatedTrailer, "1000000")
 	}))
 	defer node.Close()
 	code, stdout, stderr := runCLI(t, "sql", "--addr", node.URL, "--token", "t", "--format", "csv", "from events")
@@ -275,10 +275,10 @@ func TestTruncatedResultFails(t *testing.T) {
 
 func TestBackupFiles(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Trailer", admin.BackupFailed)
+		w.Header().Set("Trailer", wire.BackupFailed)
 		body, _ := io.ReadAll(r.Body)
 		if _, _ = w.Write(body); bytes.Contains(body, []byte(`"no_passphrase":true`)) {
-			w.Header().Set(admin.BackupFailed, "ZGlzaw==")
+			w.Header().Set(wire.BackupFailed, "ZGlzaw==")
 		}
 	}))
 	defer node.Close()

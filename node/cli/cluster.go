@@ -10,7 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/datadir"
 )
 
@@ -20,7 +20,7 @@ type membersCommand struct {
 }
 
 func (c *membersCommand) Run(ctx context.Context, env *environment) error {
-	var s admin.ClusterStatus
+	var s wire.ClusterStatus
 	if err := c.ask(ctx, "GET", "/v1/cluster", nil, nil, &s); err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 type credentialSetCommand struct {
@@ -27,10 +27,10 @@ func (c *credentialSetCommand) Run(ctx context.Context, env *environment) error 
 	if err != nil {
 		return err
 	}
-	in := admin.NewCredential{Password: password}
+	in := wire.NewCredential{Password: password}
 	in.Owner, in.Registry, in.Username = c.Owner, c.Registry, c.Username
 	in.TokenHost, in.ServePrivate = c.TokenHost, c.ServePrivate
-	var stored admin.Credential
+	var stored wire.Credential
 	if err := c.ask(ctx, "POST", "/v1/credentials", nil, in, &stored); err != nil {
 		return err
 	}
@@ -45,12 +45,12 @@ type credentialListCommand struct {
 
 func (c *credentialListCommand) Run(ctx context.Context, env *environment) error {
 	var answer struct {
-		Credentials []admin.Credential `json:"credentials"`
+		Credentials []wire.Credential `json:"credentials"`
 	}
 	if err := c.ask(ctx, "GET", "/v1/credentials", nil, nil, &answer); err != nil {
 		return err
 	}
-	return list(c.output, env.stdout, answer.Credentials, "ID,OWNER,REGISTRY,USERNAME,SERVES PRIVATE,UPDATED", func(cr admin.Credential) []any {
+	return list(c.output, env.stdout, answer.Credentials, "ID,OWNER,REGISTRY,USERNAME,SERVES PRIVATE,UPDATED", func(cr wire.Credential) []any {
 		return []any{cr.ID, cmp.Or(cr.Owner, "(operator)"), cr.Registry, cr.Username, text.YesNo(cr.ServePrivate), cr.UpdatedAt.Format("2006-01-02")}
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/domains"
@@ -160,7 +160,7 @@ type certificateSetCommand struct {
 }
 
 func (c *certificateSetCommand) Run(ctx context.Context, env *environment) error {
-	in := admin.NewCertificate{Domain: c.Domain}
+	in := wire.NewCertificate{Domain: c.Domain}
 	for _, part := range []struct {
 		file string
 		into *string
@@ -231,7 +231,7 @@ type certificateRenewCommand struct {
 
 func (c *certificateRenewCommand) Run(ctx context.Context, env *environment) error {
 	var renewed certificates.Info
-	if err := c.ask(ctx, "POST", "/v1/certificates/"+url.PathEscape(c.Domain)+"/renew", nil, admin.Renewal{Revoke: c.Revoke}, &renewed); err != nil {
+	if err := c.ask(ctx, "POST", "/v1/certificates/"+url.PathEscape(c.Domain)+"/renew", nil, wire.Renewal{Revoke: c.Revoke}, &renewed); err != nil {
 		return err
 	}
 	if renewed.Serial == "" {

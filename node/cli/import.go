@@ -23,7 +23,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/api/transfer"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 type importCommand struct {
@@ -81,11 +81,11 @@ func (c *importCommand) Run(ctx context.Context, env *environment) (err error) {
 			return err
 		}
 		if len(earlier) > 0 {
-			header = append(header, transfer.ContinuesHeader, strings.Join(earlier, ","))
+			header = append(header, wire.ContinuesHeader, strings.Join(earlier, ","))
 		}
 	}
 	if key != "" {
-		header = append(header, transfer.KeyHeader, key)
+		header = append(header, wire.KeyHeader, key)
 	}
 	resp, err := c.do(watching, http.MethodPost, path, url.Values{"progress": {"true"}}, in, append(header, c.describe(in)...)...)
 	if err != nil && ctx.Err() != nil {
@@ -187,7 +187,7 @@ const maxContinues = 100
 
 // probable returns the keys to send, if there are many: the longest ones that known imports have, then
 // others, because older nodes don't list the targets of imports.
-func probable(keys []string, known []transfer.Import) []string {
+func probable(keys []string, known []wire.Import) []string {
 	if len(keys) <= maxContinues {
 		return keys
 	}
@@ -242,7 +242,7 @@ func keysOf(r io.Reader, sizes []int64) (key string, beginnings []string, err er
 const importsPage = 100
 
 // imported returns the owner's finished imports.
-func (c *importCommand) imported(ctx context.Context) (all []transfer.Import, err error) {
+func (c *importCommand) imported(ctx context.Context) (all []wire.Import, err error) {
 	query := url.Values{"status": {"done"}, "per_page": {strconv.Itoa(importsPage)}}
 	for {
 		page, err := c.importsOf(ctx, query)
@@ -256,7 +256,7 @@ func (c *importCommand) imported(ctx context.Context) (all []transfer.Import, er
 
 const noList = "nothing was imported, because the earlier imports can't be listed"
 
-func (c *importCommand) importsOf(ctx context.Context, query url.Values) ([]transfer.Import, error) {
+func (c *importCommand) importsOf(ctx context.Context, query url.Values) ([]wire.Import, error) {
 	resp, err := c.do(ctx, http.MethodGet, "/v2/imports/"+url.PathEscape(c.Owner), query, nil)
 	if err != nil {
 		return nil, err
@@ -272,7 +272,7 @@ func (c *importCommand) importsOf(ctx context.Context, query url.Values) ([]tran
 		return nil, fmt.Errorf("%s: %s", noList, cmp.Or(e.Message, resp.Status))
 	}
 	var list struct {
-		Imports []transfer.Import `json:"event_imports"`
+		Imports []wire.Import `json:"event_imports"`
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&list); err != nil {
 		return nil, fmt.Errorf("%s: %w", noList, err)
@@ -286,7 +286,7 @@ func (c *importCommand) tell(env *environment, resp *http.Response) error {
 	if err != nil {
 		return err
 	}
-	var i transfer.Import
+	var i wire.Import
 	if json.Unmarshal(data, &i) != nil || i.ID == "" {
 		var e api.Error
 		if json.Unmarshal(data, &e) == nil && e.Message != "" {

@@ -19,7 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 // output selects the output format: a table for people, or JSON or YAML with the API's
@@ -144,13 +144,13 @@ func sending(env *environment, body io.Reader, size int64, what string) (io.Read
 	return &r, bar
 }
 
-// watching shows the progress that a node reports with [admin.ProgressHeader]. Call the
+// watching shows the progress that a node reports with [wire.ProgressHeader]. Call the
 // returned function to remove the bar.
 func watching(ctx context.Context, env *environment, what string) (context.Context, func()) {
 	var bar *progressbar.ProgressBar
 	begun := time.Now()
 	trace := &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
-		done, total, ok := strings.Cut(header.Get(admin.ProgressHeader), "/")
+		done, total, ok := strings.Cut(header.Get(wire.ProgressHeader), "/")
 		of, err := strconv.ParseInt(total, 10, 64)
 		if !ok || err != nil || time.Since(begun) < barDelay {
 			return nil

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 func TestCompletion(t *testing.T) {
@@ -52,7 +52,7 @@ func TestOutputFormats(t *testing.T) {
 func TestProgressResponsesAreNotTheResult(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		for i := range 20 { // more than clients accept by default
-			w.Header().Set(admin.ProgressHeader, fmt.Sprintf("%d/20", i))
+			w.Header().Set(wire.ProgressHeader, fmt.Sprintf("%d/20", i))
 			w.WriteHeader(http.StatusProcessing)
 		}
 		fmt.Fprintln(w, "20 to create")

@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/address"
 )
 
@@ -26,14 +26,14 @@ type userCreateCommand struct {
 }
 
 func (c *userCreateCommand) Run(ctx context.Context, env *environment) error {
-	in := admin.NewUser{Name: c.Name, Email: c.Email, Operator: c.Operator}
+	in := wire.NewUser{Name: c.Name, Email: c.Email, Operator: c.Operator}
 	var err error
 	if c.PasswordStdin {
 		if in.Password, err = readPassword(env.stdin); err != nil {
 			return err
 		}
 	}
-	var made admin.KnownUser
+	var made wire.KnownUser
 	if err := c.ask(ctx, "POST", "/v1/users", nil, in, &made); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func readSecret(in io.Reader, what, flag string) (string, error) {
 
 // createLink sends a request that creates a sign-in link, and prints the link.
 func (c *remote) createLink(ctx context.Context, env *environment, path string, in any) error {
-	var link admin.SignInLink
+	var link wire.SignInLink
 	if err := c.ask(ctx, "POST", path, nil, in, &link); err != nil {
 		return err
 	}
@@ -88,12 +88,12 @@ type userListCommand struct {
 
 func (c *userListCommand) Run(ctx context.Context, env *environment) error {
 	var answer struct {
-		Users []admin.KnownUser `json:"users"`
+		Users []wire.KnownUser `json:"users"`
 	}
 	if err := c.ask(ctx, "GET", "/v1/users", nil, nil, &answer); err != nil {
 		return err
 	}
-	return list(c.output, env.stdout, answer.Users, "NAME,E-MAIL,OPERATOR,SIGN-IN,SESSIONS,STATE", func(u admin.KnownUser) []any {
+	return list(c.output, env.stdout, answer.Users, "NAME,E-MAIL,OPERATOR,SIGN-IN,SESSIONS,STATE", func(u wire.KnownUser) []any {
 		var ways []string
 		if u.Password {
 			ways = append(ways, "password")
@@ -130,11 +130,11 @@ func (c *userPasswordCommand) Run(ctx context.Context, env *environment) error {
 	if err != nil {
 		return err
 	}
-	_, err = changeUser(ctx, &c.remote, c.Name, admin.UserChange{Password: &password})
+	_, err = changeUser(ctx, &c.remote, c.Name, wire.UserChange{Password: &password})
 	return err
 }
 
-func changeUser(ctx context.Context, c *remote, name string, change admin.UserChange) (changed admin.KnownUser, err error) {
+func changeUser(ctx context.Context, c *remote, name string, change wire.UserChange) (changed wire.KnownUser, err error) {
 	err = c.ask(ctx, "PATCH", "/v1/users/"+url.PathEscape(name), nil, change, &changed)
 	return changed, err
 }
@@ -145,7 +145,7 @@ type userDisableCommand struct {
 }
 
 func (c *userDisableCommand) Run(ctx context.Context, env *environment) error {
-	changed, err := changeUser(ctx, &c.remote, c.Name, admin.UserChange{Disabled: new(true)})
+	changed, err := changeUser(ctx, &c.remote, c.Name, wire.UserChange{Disabled: new(true)})
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ type userEnableCommand struct {
 }
 
 func (c *userEnableCommand) Run(ctx context.Context) error {
-	_, err := changeUser(ctx, &c.remote, c.Name, admin.UserChange{Disabled: new(false)})
+	_, err := changeUser(ctx, &c.remote, c.Name, wire.UserChange{Disabled: new(false)})
 	return err
 }
 
@@ -173,7 +173,7 @@ type userEmailCommand struct {
 }
 
 func (c *userEmailCommand) Run(ctx context.Context) error {
-	_, err := changeUser(ctx, &c.remote, c.Name, admin.UserChange{Email: &c.Email})
+	_, err := changeUser(ctx, &c.remote, c.Name, wire.UserChange{Email: &c.Email})
 	return err
 }
 
@@ -193,7 +193,7 @@ type tokenListCommand struct {
 
 func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
 	var answer struct {
-		Tokens []admin.KnownToken `json:"tokens"`
+		Tokens []wire.KnownToken `json:"tokens"`
 	}
 	if err := c.ask(ctx, "GET", "/v1/tokens", nil, nil, &answer); err != nil {
 		return err
@@ -204,7 +204,7 @@ func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
 		}
 		return t.Local().Format(time.DateTime)
 	}
-	return list(c.output, env.stdout, answer.Tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES", func(t admin.KnownToken) []any {
+	return list(c.output, env.stdout, answer.Tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES", func(t wire.KnownToken) []any {
 		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt)}
 	})
 }
@@ -227,14 +227,14 @@ type tokenCreateCommand struct {
 }
 
 func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
-	in := admin.Token{Name: c.Name, User: c.User, Scopes: c.Scopes}
+	in := wire.Token{Name: c.Name, User: c.User, Scopes: c.Scopes}
 	if c.Expires < 0 {
 		return usage("--expires %s: must be the time from now on, such as 720h", c.Expires)
 	}
 	if c.Expires > 0 {
 		in.ExpiresAt = time.Now().Add(c.Expires).UTC()
 	}
-	var made admin.Token
+	var made wire.Token
 	if err := c.ask(ctx, "POST", "/v1/tokens", nil, in, &made); err != nil {
 		return err
 	}

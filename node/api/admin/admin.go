@@ -21,6 +21,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/protocol/apt"
@@ -38,8 +39,8 @@ type Options struct {
 	Access *access.Control
 	Routes publish.Checker // also the default of Check
 	SQL    SQL
-	Status func() Status
-	Ready  func() []Check
+	Status func() wire.Status
+	Ready  func() []wire.Check
 	Pages  http.Handler // the admin UI
 
 	// Session returns the session's secret in a request, or "".
@@ -122,7 +123,7 @@ func New(opts Options) *API {
 	a.mux.HandleFunc("POST /v1/apply", a.public.Handle(false, catalog.ScopeWrite, a.apply))
 	a.mux.HandleFunc("GET /v1/export", a.public.Handle(false, catalog.ScopeRead, a.export))
 	handle(a, "POST /v1/commands", catalog.ScopeWrite, a.command)
-	handle(a, "GET /v1/status", catalog.ScopeRead, func(*api.Call, *none) (Status, error) { return a.opts.Status(), nil })
+	handle(a, "GET /v1/status", catalog.ScopeRead, func(*api.Call, *none) (wire.Status, error) { return a.opts.Status(), nil })
 	handle(a, "GET /v1/pixels", catalog.ScopeRead, a.pixels)
 	a.mux.HandleFunc("POST /v1/sql", a.public.Handle(false, catalog.ScopeSQL, a.sql))
 	a.handleStream("GET /v1/explain", catalog.ScopeRead, a.explain)

@@ -24,6 +24,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
@@ -51,13 +52,13 @@ type fixture struct {
 	t      *testing.T
 	api    *API
 	access *access.Control
-	ready  []Check
+	ready  []wire.Check
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	c := local{catalog.NewStore()}
-	f := &fixture{t: t, access: access.New(access.Options{Catalog: c}), ready: []Check{{Name: "catalog", OK: true}}}
+	f := &fixture{t: t, access: access.New(access.Options{Catalog: c}), ready: []wire.Check{{Name: "catalog", OK: true}}}
 	built := func() *table.Table {
 		built, err := table.Build(c.View(), table.Options{BaseDomain: "base.test"})
 		if err != nil {
@@ -68,8 +69,8 @@ func newFixture(t *testing.T) *fixture {
 	f.api = New(Options{
 		Options: api.Options{Catalog: c, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler)},
 		Access:  f.access, Routes: publish.Checker{Table: built},
-		SQL: &sql.Runner{}, Status: func() Status { return Status{Name: "n1"} },
-		Ready: func() []Check { return f.ready },
+		SQL: &sql.Runner{}, Status: func() wire.Status { return wire.Status{Name: "n1"} },
+		Ready: func() []wire.Check { return f.ready },
 		Pages: http.NotFoundHandler(),
 		Session: func(r *http.Request) string {
 			if c, err := r.Cookie("session"); err == nil {
@@ -121,7 +122,7 @@ func (f *fixture) as(token, method, target, body string) *httptest.ResponseRecor
 func (f *fixture) tokenOf(user string) string {
 	f.t.Helper()
 	f.expect("POST", "/v1/users", `{"name":"`+user+`"}`, 201)
-	var made Token
+	var made wire.Token
 	noError(f.t, json.Unmarshal([]byte(f.expect("POST", "/v1/tokens", `{"name":"all","user":"`+user+`"}`, 200)), &made))
 	return made.Secret
 }
@@ -362,7 +363,7 @@ func TestReadiness(t *testing.T) {
 	if w := f.do(f.api.Remote(), "GET", "/readyz", ""); w.Code != 200 {
 		t.Errorf("/readyz: got status %d, want 200", w.Code)
 	}
-	f.ready = append(f.ready, Check{Name: "recording", Message: "disk full"})
+	f.ready = append(f.ready, wire.Check{Name: "recording", Message: "disk full"})
 	if w := f.do(f.api.Remote(), "GET", "/readyz", ""); w.Code != 503 || !strings.Contains(w.Body.String(), "disk full") || !strings.Contains(w.Body.String(), `"ready": false`) {
 		t.Errorf("/readyz with a failed check: got %d %s, want 503 with its message", w.Code, w.Body)
 	}
@@ -450,7 +451,7 @@ func TestLargeFilesAreRefused(t *testing.T) {
 	}
 	const limit = 2 << 20
 	for _, size := range []int{0, limit, limit + 1} { // unknown to the reader
-		data, err := ReadFile(strings.NewReader(strings.Repeat("x", size)), -1, limit)
+		data, err := wire.ReadFile(strings.NewReader(strings.Repeat("x", size)), -1, limit)
 		if (err != nil) != (size > limit) || err == nil && len(data) != size {
 			t.Errorf("%d bytes: got %d, %v", size, len(data), err)
 		}

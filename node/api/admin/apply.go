@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog/manifest"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
@@ -27,9 +27,6 @@ import (
 )
 
 const (
-	// MaxApplyBytes is the maximum size of a catalog file. 100,000 packages take about 30 MB.
-	MaxApplyBytes = 512 << 20
-
 	// maxOwnersBytes is the maximum size of files from users who aren't operators, because
 	// applying one needs 50 times its size in memory.
 	maxOwnersBytes = 8 << 20
@@ -44,9 +41,6 @@ const (
 	// raft entry that blocks all others.
 	maxApplyOps = 2000
 )
-
-// PartlyApplied is the title of the error for a large file of which a later command was rejected.
-const PartlyApplied = "the first part of the file was applied, and the rest was rejected"
 
 // ApplyOptions has the file to apply, and the actor.
 type ApplyOptions struct {
@@ -188,7 +182,7 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 		if len(result.Errors) > 0 {
 			rejected, first := api.Rejected(result.Errors), done == len(cmd.Ops)
 			if !first {
-				rejected.Title = PartlyApplied
+				rejected.Title = wire.PartlyApplied
 			} else if result.Version > view.Version() && onlyMismatches(result.Errors) {
 				behind = result.Version
 			}
@@ -202,10 +196,6 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 func onlyMismatches(errs []*catalog.Error) bool {
 	return !slices.ContainsFunc(errs, func(e *catalog.Error) bool { return e.Code != catalog.CodeVersionMismatch })
 }
-
-// ProgressHeader shows the progress of long operations, as DONE/TOTAL, in 102 responses (RFC
-// 2518, section 10.1) before the final one.
-const ProgressHeader = "X-Progress"
 
 func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	q := c.URL.Query()
@@ -224,7 +214,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		return &api.Error{Status: http.StatusBadRequest, Title: "unknown format " + strconv.Quote(format), Message: "use catalog or manifest"}
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTime)) // if it isn't supported, no deadline is needed
-	limit := int64(MaxApplyBytes)
+	limit := int64(wire.MaxApplyBytes)
 	var owns func(owner string) bool // nil if the caller may change the whole catalog
 	if !c.Caller.Operator() {
 		limit = maxOwnersBytes
@@ -232,7 +222,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 			return c.Caller.Role(a.opts.Catalog.View(), owner).Includes(catalog.RoleAdmin)
 		}
 	}
-	data, err := ReadFile(c.Body, c.ContentLength, limit)
+	data, err := wire.ReadFile(c.Body, c.ContentLength, limit)
 	if err != nil {
 		return err
 	}
@@ -248,12 +238,12 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		Prune: flags["prune"], DryRun: flags["dry_run"], Users: c.Caller.May(catalog.ScopeCluster), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Progress: func(done, total int) {
 			if flags["progress"] { // some clients mistake a 102 for the response
-				w.Header().Set(ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))
+				w.Header().Set(wire.ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))
 				w.WriteHeader(http.StatusProcessing)
 			}
 		},
 	})
-	w.Header().Del(ProgressHeader)
+	w.Header().Del(wire.ProgressHeader)
 	if err != nil {
 		return err
 	}
@@ -268,27 +258,6 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		a.opts.Routes.WarnOfLoops(w, a.opts.Catalog.View(), owns, time.Now().Add(maxWarnTime))
 	}
 	return nil
-}
-
-// ReadFile reads a file to apply. size is negative if it is unknown. A file that exceeds the limit
-// is refused without reading it, if its size shows that. Errors are of type *api.Error.
-func ReadFile(r io.Reader, size, limit int64) ([]byte, error) {
-	var parts [][]byte // a growing buffer would need twice the limit to refuse a file
-	for read := int64(0); max(size, read) <= limit; {
-		part, err := io.ReadAll(io.LimitReader(r, 1<<20))
-		if err != nil {
-			return nil, &api.Error{Status: http.StatusBadRequest, Title: "cannot read the file", Message: err.Error()}
-		}
-		if len(part) == 0 {
-			return bytes.Join(parts, nil), nil
-		}
-		parts, read = append(parts, part), read+int64(len(part))
-	}
-	message := fmt.Sprintf("the limit is %d MiB; split it, and apply each part without --prune", limit>>20)
-	if limit < MaxApplyBytes {
-		message += ", or ask an operator to apply it"
-	}
-	return nil, &api.Error{Status: http.StatusRequestEntityTooLarge, Code: "body-too-large", Title: "the file is too large", Message: message}
 }
 
 // maxWarnTime limits the search for redirect loops.

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 // laggingCatalog returns an outdated view a few times.
@@ -151,7 +152,7 @@ func TestApplyGivesUpIfOthersKeepChangingTheCatalog(t *testing.T) {
 		if err == nil || !slices.Equal(c.sizes, tt.want) {
 			t.Errorf("got %v after commands of %d operations, want an error after %d", err, c.sizes, tt.want)
 		}
-		if partly := strings.Contains(fmt.Sprint(err), PartlyApplied); partly != (tt.accepts > 0) {
+		if partly := strings.Contains(fmt.Sprint(err), wire.PartlyApplied); partly != (tt.accepts > 0) {
 			t.Errorf("got %v after %d accepted commands", err, tt.accepts)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 // Backups writes backups.
@@ -20,42 +21,18 @@ type Backups interface {
 	// OpenStatistics returns a copy of the statistics, which may take long to make. The caller must close it.
 	OpenStatistics(ctx context.Context) (*peers.Copy, error)
 	// Write writes a backup of the catalog, with the statistics unless they are nil.
-	Write(ctx context.Context, w io.Writer, r BackupRequest, statistics *peers.Copy) error
+	Write(ctx context.Context, w io.Writer, r wire.BackupRequest, statistics *peers.Copy) error
 	// Saved records that a backup exists.
 	Saved(withStatistics bool)
 }
 
-// BackupRequest is the body of a request for a backup.
-type BackupRequest struct {
-	Passphrase   string `json:"passphrase"`
-	NoPassphrase bool   `json:"no_passphrase"`
-
-	Statistics bool `json:"statistics,omitempty"` // add all events and totals
-	NoSalt     bool `json:"no_salt,omitempty"`    // leave out the key of this month's pseudonyms
-
-	// Confirm is true if the client will tell when it has saved the file. Otherwise, the backup counts when it is sent.
-	Confirm bool `json:"confirm,omitempty"`
-}
-
-// BackupSaved is the body with which a client confirms a backup.
-type BackupSaved struct {
-	Statistics bool `json:"statistics"`
-}
-
-func (a *API) backupSaved(_ *api.Call, in *BackupSaved) (*BackupSaved, error) {
+func (a *API) backupSaved(_ *api.Call, in *wire.BackupSaved) (*wire.BackupSaved, error) {
 	a.opts.Backups.Saved(in.Statistics)
 	return in, nil
 }
 
-const (
-	// BackupFailed is the trailer with the reason why a backup is incomplete.
-	BackupFailed = "X-Backup-Failed"
-	// BackupStatistics is the header of a backup with statistics. It has their [status.CopyInfo] as JSON in base64.
-	BackupStatistics = "X-Backup-Statistics"
-)
-
 func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
-	var in BackupRequest
+	var in wire.BackupRequest
 	if err := readJSON(r, &in); err != nil {
 		return err
 	}
@@ -75,7 +52,7 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 	}
 
 	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Trailer", BackupFailed)
+	w.Header().Set("Trailer", wire.BackupFailed)
 	out := &backupWriter{w: w}
 	err := a.opts.Backups.Write(r.Context(), out, in, statistics)
 	if err == nil && !in.Confirm {
@@ -84,7 +61,7 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 	if err == nil || !out.begun {
 		return err
 	}
-	w.Header().Set(BackupFailed, base64.StdEncoding.EncodeToString([]byte(err.Error())))
+	w.Header().Set(wire.BackupFailed, base64.StdEncoding.EncodeToString([]byte(err.Error())))
 	a.opts.Logger.Error("backup interrupted", "err", err)
 	return nil
 }
@@ -119,7 +96,7 @@ func (a *API) openStatistics(w http.ResponseWriter, r *api.Call) (*peers.Copy, e
 			if err != nil {
 				return nil, errors.Join(err, statistics.Close())
 			}
-			w.Header().Set(BackupStatistics, base64.StdEncoding.EncodeToString(info))
+			w.Header().Set(wire.BackupStatistics, base64.StdEncoding.EncodeToString(info))
 			return statistics, nil
 		}
 	}

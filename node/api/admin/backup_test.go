@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 // fakeBackups writes the request, and fails if it has no passphrase.
@@ -28,7 +29,7 @@ func (b *fakeBackups) OpenStatistics(context.Context) (*peers.Copy, error) {
 	return &peers.Copy{CopyInfo: status.CopyInfo{Node: "oslo"}, ReadCloser: io.NopCloser(strings.NewReader(""))}, nil
 }
 
-func (*fakeBackups) Write(_ context.Context, w io.Writer, r BackupRequest, statistics *peers.Copy) error {
+func (*fakeBackups) Write(_ context.Context, w io.Writer, r wire.BackupRequest, statistics *peers.Copy) error {
 	fmt.Fprintf(w, "passphrase %s, salt %t, statistics %t", r.Passphrase, !r.NoSalt, statistics != nil)
 	if r.NoPassphrase {
 		return errors.New("disk failed")
@@ -44,12 +45,12 @@ func TestBackups(t *testing.T) {
 	f.expect("POST", path, `{"passphrase":"long enough"}`, 200, "passphrase long enough, salt true, statistics false")
 	f.expect("POST", path, complete, 200, "salt false, statistics true")
 
-	info, _ := base64.StdEncoding.DecodeString(f.do(f.api.Local(), "POST", path, complete).Header().Get(BackupStatistics))
+	info, _ := base64.StdEncoding.DecodeString(f.do(f.api.Local(), "POST", path, complete).Header().Get(wire.BackupStatistics))
 	if !strings.Contains(string(info), `"node":"oslo"`) {
 		t.Errorf("the statistics are described as %q", info)
 	}
 
-	trailer := f.do(f.api.Local(), "POST", path, `{"no_passphrase":true}`).Result().Trailer.Get(BackupFailed)
+	trailer := f.do(f.api.Local(), "POST", path, `{"no_passphrase":true}`).Result().Trailer.Get(wire.BackupFailed)
 	if trailer != base64.StdEncoding.EncodeToString([]byte("disk failed")) {
 		t.Errorf("an incomplete backup has the trailer %q", trailer)
 	}

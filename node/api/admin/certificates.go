@@ -7,20 +7,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/certificates"
 )
-
-// Renewal is a request to replace an issued certificate.
-type Renewal struct {
-	Revoke bool `json:"revoke"` // ask the issuer to revoke the old certificate, because its key may have leaked
-}
-
-// NewCertificate is a certificate to upload for a domain, with its key.
-type NewCertificate struct {
-	Domain      string `json:"domain"`
-	Certificate string `json:"certificate"` // PEM: the server's, then intermediate ones
-	Key         string `json:"key"`         // PEM, not encrypted
-}
 
 func (a *API) mountCertificates() {
 	if a.opts.Certificates == nil {
@@ -43,7 +32,7 @@ func (a *API) mountCertificates() {
 
 // setCertificate stores an uploaded certificate for a domain and replaces the current one. The response
 // contains the certificate that clients get from each node.
-func (a *API) setCertificate(c *api.Call, in *NewCertificate) (info certificates.Info, err error) {
+func (a *API) setCertificate(c *api.Call, in *wire.NewCertificate) (info certificates.Info, err error) {
 	op, info, err := a.opts.Certificates.Put(in.Domain, []byte(in.Certificate), []byte(in.Key))
 	var wrong *certificates.Mistake
 	switch {
@@ -66,7 +55,7 @@ func mistake(title string, wrong *certificates.Mistake) error {
 }
 
 // renewCertificate renews a certificate, and responds once this node has the new one.
-func (a *API) renewCertificate(c *api.Call, in *Renewal) (certificates.Info, error) {
+func (a *API) renewCertificate(c *api.Call, in *wire.Renewal) (certificates.Info, error) {
 	info, err := a.opts.Certificates.Renew(c.Context(), c.PathValue("domain"), in.Revoke)
 	var wrong *certificates.Mistake
 	switch {

@@ -7,15 +7,11 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/alerts/problems"
-	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/welcome"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/routing/protocol/container"
-	"github.com/tallygate/tallygate/ui/figures/firststeps"
 )
 
 // Cluster manages the cluster. The node implements it with a [cluster.Cluster].
@@ -32,17 +28,6 @@ type Cluster interface {
 	SetDraining(on bool)
 	// Leave removes this node from the cluster and stops the process. lost is as for Remove.
 	Leave(ctx context.Context, force bool) (lost string, err error)
-}
-
-// ClusterStatus is the state of the cluster as one node sees it.
-type ClusterStatus struct {
-	ID             string           `json:"id"`
-	Leader         string           `json:"leader,omitempty"`  // name, or empty
-	Problem        string           `json:"problem,omitempty"` // why the configuration can't be changed now
-	CatalogVersion uint64           `json:"catalog_version"`   // the newest that any member has
-	KeyGeneration  int              `json:"key_generation"`
-	RotationStage  string           `json:"rotation_stage,omitempty"` // trust or use, while the key is rotated
-	Members        []cluster.Member `json:"members"`
 }
 
 // Timings of operations on the cluster.
@@ -97,11 +82,11 @@ type forced struct {
 	Force bool `json:"force"`
 }
 
-func (a *API) cluster(r *api.Call, _ *none) (ClusterStatus, error) {
+func (a *API) cluster(r *api.Call, _ *none) (wire.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), membersTimeout)
 	defer cancel()
 	c := a.opts.Cluster
-	s := ClusterStatus{CatalogVersion: c.View().Version(), Members: c.Members(ctx)}
+	s := wire.ClusterStatus{CatalogVersion: c.View().Version(), Members: c.Members(ctx)}
 	if cl := c.View().Cluster(); cl != nil {
 		s.ID, s.KeyGeneration = cl.ClusterID, cl.KeyGeneration
 		if cl.Rotation != nil {
@@ -120,83 +105,6 @@ func (a *API) cluster(r *api.Call, _ *none) (ClusterStatus, error) {
 	return s, nil
 }
 
-// Check is one condition of readiness.
-type Check struct {
-	Name    string `json:"name"`
-	OK      bool   `json:"ok"`                // if false, clients should use another node
-	Message string `json:"message,omitempty"` // the problem and the remedy
-}
-
-// Readiness is the response of /readyz.
-type Readiness struct {
-	Ready  bool    `json:"ready"`
-	Checks []Check `json:"checks"`
-}
-
-// Status is the status of a node.
-type Status struct {
-	Name       string           `json:"name"`
-	ID         string           `json:"id"`
-	Region     string           `json:"region"`
-	Version    string           `json:"version"`
-	Started    time.Time        `json:"started"`
-	Gateway    string           `json:"gateway"`               // bound addresses
-	GatewayTLS string           `json:"gateway_tls,omitempty"` // empty: off
-	Admin      string           `json:"admin"`
-	Ready      bool             `json:"ready"`
-	Checks     []Check          `json:"checks"`
-	Raft       Raft             `json:"raft"`
-	Catalog    Catalog          `json:"catalog"`
-	Recording  status.Recording `json:"recording"`
-
-	// PublicName is the name at which people reach the gateway. It is omitted until one is set.
-	PublicName string `json:"public_name,omitempty"`
-
-	// Listeners are all open ports.
-	Listeners []welcome.Listener `json:"listeners,omitempty"`
-
-	// Steps are the first steps after the installation. They are omitted if all are done.
-	Steps []firststeps.Step `json:"first_steps,omitempty"`
-
-	// NeedsAttention has all problems of the cluster. The two fields below have some of this node only.
-	NeedsAttention problems.List `json:"needs_attention"`
-
-	// Registries has problems of registries that owners have to fix.
-	Registries []container.Problem `json:"registries,omitempty"`
-
-	// Problems are further ones that operators have to fix, each with the remedy.
-	Problems []string `json:"problems,omitempty"`
-
-	ResidentBytes int64  `json:"resident_bytes"`
-	Limits        Limits `json:"limits"`
-	Goroutines    int    `json:"goroutines"`
-}
-
-// Limits has a node's size limits in bytes.
-type Limits struct {
-	Memory    int64 `json:"memory"`    // of the machine or the cgroup; 0: unknown
-	Go        int64 `json:"go"`        // GOMEMLIMIT
-	Analytics int64 `json:"analytics"` // --analytics-memory
-	Spool     int64 `json:"spool"`     // --spool-max-bytes
-}
-
-// Raft is the state of consensus as this node sees it.
-type Raft struct {
-	State        string `json:"state"`
-	Term         uint64 `json:"term"`
-	AppliedIndex uint64 `json:"applied_index"`
-	CommitIndex  uint64 `json:"commit_index"`
-	Problem      string `json:"problem,omitempty"` // why the configuration can't be changed now
-}
-
-// Catalog has the version and size of the replicated state.
-type Catalog struct {
-	Version       uint64 `json:"version"`
-	Digest        string `json:"digest"`
-	Organizations int    `json:"organizations"`
-	Packages      int    `json:"packages"`
-}
-
 // healthz reports that the process is running. It checks nothing else.
 func (a *API) healthz(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -213,11 +121,11 @@ func (a *API) readyz(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if address.Arrived(r) {
-		checks = []Check{} // their messages have paths, addresses and errors, and anybody can ask there
+		checks = []wire.Check{} // their messages have paths, addresses and errors, and anybody can ask there
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	if err := writeJSON(w, Readiness{Ready: code == http.StatusOK, Checks: checks}); err != nil {
+	if err := writeJSON(w, wire.Readiness{Ready: code == http.StatusOK, Checks: checks}); err != nil {
 		a.opts.Logger.Debug("cannot send readiness response", "err", err)
 	}
 }

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/releases"
 )
@@ -19,30 +19,11 @@ type Sealer interface {
 	Seal(view *catalog.View, name string, plain []byte) (sealed []byte, err error)
 }
 
-// Credential has the visible data of a credential for a registry. The password can't be read.
-type Credential struct {
-	ID           string    `json:"id"`
-	Owner        string    `json:"owner,omitempty"` // empty for the operator's
-	Registry     string    `json:"registry"`
-	Username     string    `json:"username"`
-	TokenHost    string    `json:"token_host,omitempty"`
-	ServePrivate bool      `json:"serve_private,omitempty"`
-	CreatedAt    time.Time `json:"created_at,omitzero"`
-	UpdatedAt    time.Time `json:"updated_at,omitzero"`
-	Version      uint64    `json:"version,omitempty"` // of the catalog that changed it last
-}
-
-// NewCredential is the request body to set a credential.
-type NewCredential struct {
-	Credential
-	Password string `json:"password"`
-}
-
 // maxPassword is the maximum length of a password in bytes.
 const maxPassword = 4 << 10
 
-func credentialOf(cr *catalog.Credential) Credential {
-	return Credential{
+func credentialOf(cr *catalog.Credential) wire.Credential {
+	return wire.Credential{
 		ID: cr.ID, Owner: cr.Owner, Registry: cr.Registry, Username: cr.Username, TokenHost: cr.TokenHost,
 		ServePrivate: cr.ServePrivate, CreatedAt: cr.CreatedAt, UpdatedAt: cr.UpdatedAt, Version: cr.Version,
 	}
@@ -58,7 +39,7 @@ func (a *API) mountCredentials() {
 
 // setCredential stores an owner's credential for a registry and replaces the current one. The password is
 // encrypted on this node.
-func (a *API) setCredential(c *api.Call, in *NewCredential) (out Credential, err error) {
+func (a *API) setCredential(c *api.Call, in *wire.NewCredential) (out wire.Credential, err error) {
 	e := &api.Error{Status: http.StatusUnprocessableEntity, Title: "invalid credential"}
 	switch {
 	case in.Password == "":

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 // With only the scope write, a token's holder could otherwise become an operator.
@@ -31,7 +32,7 @@ func TestNewTokenHasNoMoreRightsThanItsCreator(t *testing.T) {
 		t.Errorf("got status %d: %s", w.Code, w.Body)
 	}
 	made := f.as(first, "POST", "/v1/tokens", `{"name":"x"}`)
-	var second Token
+	var second wire.Token
 	if err := json.Unmarshal(made.Body.Bytes(), &second); err != nil || len(second.Scopes) != 2 {
 		t.Fatalf("got status %d: %s", made.Code, made.Body)
 	}

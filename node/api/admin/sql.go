@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 // sqlError returns the error to send to the caller.
@@ -19,10 +20,6 @@ func sqlError(err error) error {
 	}
 	return err
 }
-
-// TruncatedTrailer follows a truncated SQL response, and contains the minimum number of rows in
-// the full result.
-const TruncatedTrailer = "Tallygate-Truncated"
 
 // sqlScope returns the result of [sql.ScopeOf], with the error for the caller.
 func (a *API) sqlScope(c *api.Call, owner string) (sql.Scope, error) {
@@ -67,13 +64,13 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call) error {
 	var result sql.Result
 	err = exports.Respond(w, c.Request, a.opts.Logger, func() {
 		w.Header().Set("Content-Type", format.ContentType())
-		w.Header().Set("Trailer", TruncatedTrailer)
+		w.Header().Set("Trailer", wire.TruncatedTrailer)
 	}, func(out io.Writer) (err error) {
 		result, err = a.opts.SQL.Write(c.Context(), out, scope, in.Query, format)
 		return err
 	})
 	if err == nil && result.Truncated {
-		w.Header().Set(TruncatedTrailer, strconv.FormatInt(result.Rows, 10))
+		w.Header().Set(wire.TruncatedTrailer, strconv.FormatInt(result.Rows, 10))
 	}
 	return sqlError(err)
 }

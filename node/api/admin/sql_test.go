@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 // brokenStore is a store with a damaged file.
@@ -100,7 +101,7 @@ func TestTruncatedSQLResultHasATrailer(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			answer := f.do(f.api.Local(), "POST", "/v1/sql", `{"query":"`+tt.query+`","format":"csv"}`).Result()
-			if got := answer.Trailer.Get(TruncatedTrailer); got != tt.want || answer.StatusCode != http.StatusOK {
+			if got := answer.Trailer.Get(wire.TruncatedTrailer); got != tt.want || answer.StatusCode != http.StatusOK {
 				t.Errorf("status %d, trailer %q, want %q", answer.StatusCode, got, tt.want)
 			}
 		})

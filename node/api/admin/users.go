@@ -11,48 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
-
-// KnownUser is a user as shown to operators. It includes the sign-in methods, but no secrets.
-type KnownUser struct {
-	ID           string    `json:"id"`
-	Name         string    `json:"name"`
-	Email        string    `json:"email,omitempty"`
-	Operator     bool      `json:"operator"`
-	Disabled     bool      `json:"disabled"`
-	Password     bool      `json:"password"`           // whether a password is set
-	SecondFactor bool      `json:"second_factor"`      // whether signing in requires a code
-	Identity     string    `json:"identity,omitempty"` // issuer of the linked identity
-	Sessions     int       `json:"sessions"`
-	CreatedAt    time.Time `json:"created_at,omitzero"`
-
-	// OnlyOwnerOf has the organizations without an enabled owner, after this user was disabled.
-	OnlyOwnerOf []string `json:"only_owner_of,omitempty"`
-}
-
-// NewUser is the request body to create a user.
-type NewUser struct {
-	Name     string `json:"name"`
-	Email    string `json:"email,omitempty"`
-	Operator bool   `json:"operator,omitempty"`
-	Password string `json:"password,omitempty"`
-}
-
-// UserChange has changes to how a user signs in. Nil fields stay unchanged.
-type UserChange struct {
-	Email    *string `json:"email,omitempty"`
-	Password *string `json:"password,omitempty"`
-	Disabled *bool   `json:"disabled,omitempty"`
-}
-
-// SignInLink is a single-use link to sign in.
-type SignInLink struct {
-	ListenerURL string `json:"listener_url,omitempty"` // the same link at the admin listener, for operators
-
-	URL       string    `json:"url"`
-	User      string    `json:"user"`
-	ExpiresAt time.Time `json:"expires_at"`
-}
 
 // LinkURL returns the URL of the page that redeems a sign-in link. The page requires a click, so that link
 // previews of chat programs don't use up the link.
@@ -63,7 +23,7 @@ func LinkURL(base, secret string) string {
 func (a *API) mountUsers() {
 	handle(a, "GET /v1/users", catalog.ScopeRead, func(*api.Call, *none) (map[string]any, error) {
 		view := a.opts.Catalog.View()
-		list := []KnownUser{}
+		list := []wire.KnownUser{}
 		for u := range view.Users() {
 			list = append(list, known(view, u))
 		}
@@ -71,7 +31,7 @@ func (a *API) mountUsers() {
 	})
 	a.handleStream("POST /v1/users", catalog.ScopeCluster, a.newUser)
 	handle(a, "PATCH /v1/users/{name}", catalog.ScopeCluster, a.changeUser)
-	handle(a, "POST /v1/users/{name}/reset", catalog.ScopeCluster, func(c *api.Call, _ *none) (*SignInLink, error) {
+	handle(a, "POST /v1/users/{name}/reset", catalog.ScopeCluster, func(c *api.Call, _ *none) (*wire.SignInLink, error) {
 		name := c.PathValue("name")
 		secret, expires, err := a.opts.Access.Reset(c.Context(), c.Actor(), name)
 		if err != nil {
@@ -82,7 +42,7 @@ func (a *API) mountUsers() {
 	handle(a, "POST /v1/sign-in-links", catalog.ScopeCluster, func(c *api.Call, in *struct {
 		User string `json:"user"`
 	},
-	) (*SignInLink, error) {
+	) (*wire.SignInLink, error) {
 		name := cmp.Or(in.User, access.OperatorName)
 		if name != access.OperatorName && a.opts.Catalog.View().UserByName(name) == nil {
 			return nil, &api.Error{Status: http.StatusUnprocessableEntity, Title: "user not found", Errors: []api.FieldError{{Field: "user", Message: "no user is named " + name}}}
@@ -96,16 +56,16 @@ func (a *API) mountUsers() {
 }
 
 // link returns a sign-in link. Operators also get it for the admin listener, to correct a wrong address.
-func (a *API) link(user, secret string, expires time.Time) *SignInLink {
-	link := &SignInLink{URL: LinkURL(a.opts.BaseURL(), secret), User: user, ExpiresAt: expires}
+func (a *API) link(user, secret string, expires time.Time) *wire.SignInLink {
+	link := &wire.SignInLink{URL: LinkURL(a.opts.BaseURL(), secret), User: user, ExpiresAt: expires}
 	if u := a.opts.Catalog.View().UserByName(user); a.opts.ListenerURL != nil && (u == nil || u.Operator) && a.opts.ListenerURL() != a.opts.BaseURL() {
 		link.ListenerURL = LinkURL(a.opts.ListenerURL(), secret)
 	}
 	return link
 }
 
-func known(view *catalog.View, u *catalog.User) KnownUser {
-	k := KnownUser{ID: u.ID, Name: u.Name, Operator: u.Operator, CreatedAt: u.CreatedAt}
+func known(view *catalog.View, u *catalog.User) wire.KnownUser {
+	k := wire.KnownUser{ID: u.ID, Name: u.Name, Operator: u.Operator, CreatedAt: u.CreatedAt}
 	if l := view.Login(u.ID); l != nil {
 		k.Email, k.Disabled, k.Password = l.Email, l.Disabled, l.Password != ""
 		k.SecondFactor = l.Factor != nil && l.Factor.Confirmed
@@ -122,7 +82,7 @@ func known(view *catalog.View, u *catalog.User) KnownUser {
 }
 
 func (a *API) newUser(w http.ResponseWriter, c *api.Call) error {
-	var in NewUser
+	var in wire.NewUser
 	if err := readJSON(c, &in); err != nil {
 		return err
 	}
@@ -139,7 +99,7 @@ func (a *API) newUser(w http.ResponseWriter, c *api.Call) error {
 	return writeJSON(w, known(view, user))
 }
 
-func (a *API) changeUser(c *api.Call, in *UserChange) (k KnownUser, err error) {
+func (a *API) changeUser(c *api.Call, in *wire.UserChange) (k wire.KnownUser, err error) {
 	name := c.PathValue("name")
 	if err := a.opts.Access.ChangeLogin(c.Context(), c.Actor(), name, access.LoginChange(*in)); err != nil {
 		return k, userError(err)
@@ -193,36 +153,15 @@ func userError(err error) error {
 	return err
 }
 
-// KnownToken is the visible data of an API token. It doesn't contain the secret, which is never
-// stored.
-type KnownToken struct {
-	ID        string          `json:"id"`
-	Name      string          `json:"name"`
-	User      string          `json:"user"`
-	Scopes    []catalog.Scope `json:"scopes"`
-	CreatedAt time.Time       `json:"created_at,omitzero"`
-	ExpiresAt time.Time       `json:"expires_at,omitzero"`
-	LastUsed  time.Time       `json:"last_used_at,omitzero"` // with a precision of one hour; zero: never
-}
-
-// Token is the response to the creation of an API token. Only this response contains the secret.
-type Token struct {
-	Name      string          `json:"name"`
-	User      string          `json:"user"`
-	Secret    string          `json:"secret"`
-	Scopes    []catalog.Scope `json:"scopes"`
-	ExpiresAt time.Time       `json:"expires_at,omitzero"`
-}
-
 // AllScopes has all scopes of tokens.
 var AllScopes = []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite, catalog.ScopeExport, catalog.ScopeSQL, catalog.ScopeCluster}
 
 func (a *API) mountTokens() {
 	handle(a, "GET /v1/tokens", catalog.ScopeRead, func(*api.Call, *none) (map[string]any, error) {
 		view := a.opts.Catalog.View()
-		list := []KnownToken{}
+		list := []wire.KnownToken{}
 		for t := range view.Tokens() {
-			known := KnownToken{ID: t.ID, Name: t.Name, Scopes: t.Scopes, CreatedAt: t.CreatedAt, ExpiresAt: t.ExpiresAt, LastUsed: t.LastUsedAt}
+			known := wire.KnownToken{ID: t.ID, Name: t.Name, Scopes: t.Scopes, CreatedAt: t.CreatedAt, ExpiresAt: t.ExpiresAt, LastUsed: t.LastUsedAt}
 			if user := view.User(t.UserID); user != nil {
 				known.User = user.Name
 			}
@@ -234,7 +173,7 @@ func (a *API) mountTokens() {
 	handle(a, "DELETE /v1/tokens/{id}", catalog.ScopeCluster, a.remove(catalog.KindToken))
 }
 
-func (a *API) newToken(c *api.Call, in *Token) (*Token, error) {
+func (a *API) newToken(c *api.Call, in *wire.Token) (*wire.Token, error) {
 	in.User = cmp.Or(in.User, access.OperatorName)
 	e := &api.Error{Status: http.StatusUnprocessableEntity, Title: "invalid token request"}
 	wrong := func(field, message string) {

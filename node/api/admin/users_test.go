@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 func TestUsers(t *testing.T) {
@@ -20,7 +21,7 @@ func TestUsers(t *testing.T) {
 	if made.Code != http.StatusCreated || made.Header().Get("Content-Type") != "application/json" {
 		t.Fatalf("got status %d: %s", made.Code, made.Body)
 	}
-	var user KnownUser
+	var user wire.KnownUser
 	if err := json.Unmarshal(made.Body.Bytes(), &user); err != nil || user.Email != "kim@example.org" || !user.Password || user.Operator {
 		t.Errorf("got user %+v, %v", user, err)
 	}
@@ -81,7 +82,7 @@ func TestDisablingAUserNamesOrganizationsWithoutAnOwner(t *testing.T) {
 	}
 	f.expect("PATCH", "/v1/users/lou", `{"email":"lou@example.org"}`, 200) // a login that isn't disabled
 	for _, step := range [][]string{{"kim", "alone"}, {"lou", "both", "guest"}} {
-		var user KnownUser
+		var user wire.KnownUser
 		noError(t, json.Unmarshal([]byte(f.expect("PATCH", "/v1/users/"+step[0], `{"disabled":true}`, 200)), &user))
 		if slices.Sort(user.OnlyOwnerOf); !user.Disabled || !slices.Equal(user.OnlyOwnerOf, step[1:]) {
 			t.Errorf("got %+v, want the only owner of %s", user, step[1:])

@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 const (
@@ -27,9 +28,9 @@ func Document(api *huma.OpenAPI) {
 		{"/v2/tracking-pixels/{owner}/{id}/import", "importTrackingPixelEvents", "of one tracking pixel"},
 		{"/v2/{owner}/import", "importEvents", "of several packages and tracking pixels, which each line specifies"},
 	} {
-		op := d.add(http.MethodPost, into.path, into.id, importsTag, "Import events "+into.of, http.StatusOK, reflect.TypeFor[Import](),
-			headerParam(KeyHeader, "Idempotency key. Sending the body again with the same key resumes an interrupted import and never counts events twice"),
-			headerParam(ContinuesHeader, "Keys of earlier bodies that this one begins with, separated by commas: their lines are passed over. A key of a body that ended within a line is followed by "+imports.CutLine),
+		op := d.add(http.MethodPost, into.path, into.id, importsTag, "Import events "+into.of, http.StatusOK, reflect.TypeFor[wire.Import](),
+			headerParam(wire.KeyHeader, "Idempotency key. Sending the body again with the same key resumes an interrupted import and never counts events twice"),
+			headerParam(wire.ContinuesHeader, "Keys of earlier bodies that this one begins with, separated by commas: their lines are passed over. A key of a body that ended within a line is followed by "+imports.CutLine),
 			queryParam(progressParam, "true: respond when reports include the events. Until then, responses with status 102 show the progress", []string{"true", "false"}))
 		op.RequestBody = &huma.RequestBody{
 			Required: true, Description: "One JSON event per line, or a CSV export of events. Can be compressed with gzip",
@@ -38,7 +39,7 @@ func Document(api *huma.OpenAPI) {
 	}
 	d.add(http.MethodGet, "/v2/imports/{owner}", "getImports", importsTag, "List imports, newest first", http.StatusOK, reflect.TypeFor[importPage](),
 		queryParam("status", "Return only imports in this state. Can be repeated", nil), queryParam("after", "Return only imports after this one, to get the next page", nil), queryParam("per_page", "Imports per page", nil))
-	d.add(http.MethodGet, "/v2/imports/{owner}/{id}", "getImport", importsTag, "Get an import", http.StatusOK, reflect.TypeFor[Import]())
+	d.add(http.MethodGet, "/v2/imports/{owner}/{id}", "getImport", importsTag, "Get an import", http.StatusOK, reflect.TypeFor[wire.Import]())
 	d.add(http.MethodGet, "/v2/imports/{owner}/{id}/log", "getImportLog", importsTag, "Get all errors and warnings of an import", http.StatusOK, nil)
 	d.add(http.MethodPost, "/v2/imports/{owner}/{id}/abort", "abortImport", importsTag, "Stop an import. Events already imported are kept", http.StatusNoContent, nil)
 

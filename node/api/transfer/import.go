@@ -21,17 +21,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/event"
 )
-
-// KeyHeader identifies a body, so that a repeated one is recognized on any node
-// (draft-ietf-httpapi-idempotency-key-header).
-const KeyHeader = "Idempotency-Key"
-
-// ContinuesHeader has keys of earlier bodies that this one begins with, separated by commas:
-// see [imports.Request].
-const ContinuesHeader = "Tallygate-Continues"
 
 const maxKey = 255 // bytes of a key
 
@@ -49,29 +41,12 @@ func (h *Handler) importRoutes() {
 	h.handle("POST /v2/imports/{owner}/{id}/abort", h.abortImport)
 }
 
-// An Import is the state of an import as in responses.
-type Import struct {
-	ID       string         `json:"id"`
-	Owner    string         `json:"owner"`
-	Target   string         `json:"target,omitempty"` // see [imports.Import]
-	Status   imports.Status `json:"status"`
-	Total    int64          `json:"events_total"`
-	Imported int64          `json:"events_successfully_imported"`
-	Failed   int64          `json:"events_failed_to_import"`
-	Errors   []imports.Log  `json:"error_log_sample"`
-	Warnings []imports.Log  `json:"warning_log_sample"`
-	Size     int64          `json:"size,omitempty"`              // bytes of the body, decompressed, once it is done
-	Reported bool           `json:"events_in_reports,omitempty"` // known only after [progressParam]
-	Created  time.Time      `json:"created_at"`
-	Updated  time.Time      `json:"updated_at"`
-}
-
 type importPage struct {
-	Imports []Import `json:"event_imports"`
+	Imports []wire.Import `json:"event_imports"`
 }
 
-func importOf(i imports.Import) Import {
-	return Import{
+func importOf(i imports.Import) wire.Import {
+	return wire.Import{
 		ID: i.ID, Owner: i.Owner, Target: i.Target, Status: i.Status, Total: i.Total, Imported: i.Imported, Failed: i.Failed, Size: i.Size,
 		Errors: append([]imports.Log{}, i.Errors...), Warnings: append([]imports.Log{}, i.Warnings...), Created: i.CreatedAt, Updated: i.UpdatedAt,
 	}
@@ -87,9 +62,9 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 	if r.PathValue("id") != "" && !to.known() {
 		return notFound("the owner has no package or tracking pixel with this ID")
 	}
-	q := imports.Request{Owner: owner, Former: view.NamesOf(owner)[1:], Target: to.name(), Key: strings.TrimSpace(r.Header.Get(KeyHeader))}
+	q := imports.Request{Owner: owner, Former: view.NamesOf(owner)[1:], Target: to.name(), Key: strings.TrimSpace(r.Header.Get(wire.KeyHeader))}
 	if len(q.Key) > maxKey {
-		return refuse(http.StatusUnprocessableEntity, "invalid-key", KeyHeader+" is longer than 255 bytes")
+		return refuse(http.StatusUnprocessableEntity, "invalid-key", wire.KeyHeader+" is longer than 255 bytes")
 	}
 	q.Since = map[string]time.Time{}
 	for _, name := range view.NamesOf(owner) {
@@ -103,7 +78,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 	control := http.NewResponseController(w)
 	body := &deadlineReader{r: r.Body, control: control, timeout: h.opts.IdleTimeout}
 	q.Interrupt = body.interrupt
-	if text := r.Header.Get(ContinuesHeader); text != "" {
+	if text := r.Header.Get(wire.ContinuesHeader); text != "" {
 		q.Continues = strings.Split(text, ",")
 	}
 	in, err := h.upload(r.Header, body, owner, to)
@@ -129,7 +104,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 		return refuse(http.StatusUnprocessableEntity, "invalid-key", imports.ErrOtherBody.Error()+"; use a new key for each file, or tallygate import without --key")
 	case errors.Is(err, imports.ErrDiverged):
 		return refuse(http.StatusUnprocessableEntity, "different-file", imports.ErrDiverged.Error()+": "+state.ID+"; if that import was interrupted, "+
-			"finish it first; to import all lines of this file, including those in common, send it with a new "+KeyHeader+" or --key")
+			"finish it first; to import all lines of this file, including those in common, send it with a new "+wire.KeyHeader+" or --key")
 	case errors.Is(err, imports.ErrAway):
 		return nodeAway()
 	case errors.Is(err, event.ErrUnavailable):
@@ -166,9 +141,9 @@ func (h *Handler) awaitReports(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // the body's deadline would end the request
-	defer w.Header().Del(admin.ProgressHeader)
+	defer w.Header().Del(wire.ProgressHeader)
 	return h.opts.Reported(r.Context(), func(done, total uint64) {
-		w.Header().Set(admin.ProgressHeader, fmt.Sprintf("%d/%d", done, total))
+		w.Header().Set(wire.ProgressHeader, fmt.Sprintf("%d/%d", done, total))
 		w.WriteHeader(http.StatusProcessing)
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 // The command can't tell from the bytes whether these logs end within a line or a row.
@@ -27,12 +28,12 @@ func TestGrownLogsCountOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			env := newTestEnv(t)
 			const path = "/v2/packages/acme/rocket/import"
-			env.importBody(path, tt.first, map[string]string{KeyHeader: "monday"})
-			env.importBody(path, tt.first+tt.more, map[string]string{KeyHeader: "tuesday", ContinuesHeader: "monday" + tt.suffix})
+			env.importBody(path, tt.first, map[string]string{wire.KeyHeader: "monday"})
+			env.importBody(path, tt.first+tt.more, map[string]string{wire.KeyHeader: "tuesday", wire.ContinuesHeader: "monday" + tt.suffix})
 			if got := env.query("SELECT count(*) FROM events"); got != "2" {
 				t.Errorf("%s events are stored, want 2", got)
 			}
-			header := map[string]string{KeyHeader: "wednesday", ContinuesHeader: "tuesday"}
+			header := map[string]string{wire.KeyHeader: "wednesday", wire.ContinuesHeader: "tuesday"}
 			status, _, answer := env.ask(http.MethodPost, path, "ada", header, strings.NewReader(strings.ReplaceAll(tt.first+tt.more, "5", "6")))
 			if status != http.StatusUnprocessableEntity || !strings.Contains(answer, "--key") {
 				t.Errorf("another log: got status %d and %s, want 422 with the remedy", status, answer)
@@ -57,7 +58,7 @@ func TestKeysAndListsOfImports(t *testing.T) {
 	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "left-pad", Type: catalog.File}})
 	const path, line = "/v2/packages/acme/rocket/import", `{"$time":"2026-10-05T08:30:00Z","$unique_id":"u"}` + "\n"
 	longest := strings.Repeat("k", maxKey)
-	first, second := env.importBody(path, line, map[string]string{KeyHeader: longest}), env.importBody(path, line, nil)
+	first, second := env.importBody(path, line, map[string]string{wire.KeyHeader: longest}), env.importBody(path, line, nil)
 	if got := env.query("SELECT count(*) FROM events"); got != "1" || first.Size != int64(len(line)) || first.Target != "package p-file" {
 		t.Errorf("%s events with the same ID are stored after %+v", got, first)
 	}
@@ -75,7 +76,7 @@ func TestKeysAndListsOfImports(t *testing.T) {
 		{"GET", "/v2/imports/acme?status=done,lost", "", "", 422, "status must be", ""},
 		{"GET", "/v2/imports/acme?after=1", "", "", 422, "after must be", ""},
 	} {
-		status, _, got := env.ask(tt.method, tt.path, "ada", map[string]string{KeyHeader: tt.key}, strings.NewReader(tt.body))
+		status, _, got := env.ask(tt.method, tt.path, "ada", map[string]string{wire.KeyHeader: tt.key}, strings.NewReader(tt.body))
 		if status != tt.status || !strings.Contains(got, tt.want) || status == http.StatusOK && strings.Contains(got, tt.not) {
 			t.Errorf("%s %s: got %d %s, want %d with %q", tt.method, tt.path, status, got, tt.status, tt.want)
 		}
@@ -109,7 +110,7 @@ func TestImportOfASilentClientEnds(t *testing.T) {
 func TestRunningImportIsNotStartedAgain(t *testing.T) {
 	env := newTestEnv(t)
 	const path, line = "/v2/packages/acme/rocket/import", `{"$time":"2026-10-05T08:30:00Z"}` + "\n"
-	key := map[string]string{KeyHeader: "october"}
+	key := map[string]string{wire.KeyHeader: "october"}
 	body, more := io.Pipe()
 	var first sync.WaitGroup
 	first.Go(func() { env.ask("POST", path, "ada", key, io.MultiReader(strings.NewReader(line), body)) })

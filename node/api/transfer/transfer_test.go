@@ -28,6 +28,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 )
@@ -143,13 +144,13 @@ func (env *testEnv) ask(method, path, token string, header map[string]string, bo
 }
 
 // importBody imports a body as ada, an admin of acme.
-func (env *testEnv) importBody(path, text string, header map[string]string) Import {
+func (env *testEnv) importBody(path, text string, header map[string]string) wire.Import {
 	env.t.Helper()
 	status, _, answer := env.ask("POST", path, "ada", header, strings.NewReader(text))
 	if status != http.StatusOK {
 		env.t.Fatalf("status %d: %s", status, answer)
 	}
-	var i Import
+	var i wire.Import
 	noError(env.t, json.Unmarshal([]byte(answer), &i))
 	return i
 }
@@ -259,7 +260,7 @@ func TestRepeatedImportAddsMissingEvents(t *testing.T) {
 	}
 	again := func(imported, failed int64, packages string) {
 		t.Helper()
-		i := env.importBody("/v2/acme/import", text.String(), map[string]string{KeyHeader: "history"})
+		i := env.importBody("/v2/acme/import", text.String(), map[string]string{wire.KeyHeader: "history"})
 		if i.Imported != imported || i.Failed != failed {
 			t.Errorf("got %+v, want %d imported, %d failed", i, imported, failed)
 		}
@@ -602,7 +603,7 @@ func FuzzLines(f *testing.F) {
 func TestRepeatedImportCountsOnceAfterARename(t *testing.T) {
 	env := newTestEnv(t)
 	const events = `{"$time":"2026-10-05T08:30:00Z","$package":"rocket"}` + "\n" + `{"$time":"2026-10-06T08:30:00Z","$package":"rocket"}` + "\n"
-	key := map[string]string{KeyHeader: "october"}
+	key := map[string]string{wire.KeyHeader: "october"}
 	before := env.importBody("/v2/acme/import", events, key)
 	renamed := *env.catalog.View().Organization("acme")
 	renamed.Name = "zenith"
@@ -621,7 +622,7 @@ func TestRepeatedImportCountsOnceAfterARename(t *testing.T) {
 func TestImportsOfADeletedOrganizationAreHiddenFromOthersWithItsName(t *testing.T) {
 	env := newTestEnv(t)
 	env.apply(catalog.Op{Membership: &catalog.Membership{ID: "m4", OrganizationID: "o2", UserID: "u-admin", Role: catalog.RoleOwner}})
-	old := env.importBody("/v2/other/import", `{"$time":"2026-10-05T08:30:00Z","$package":"theirs"}`+"\n", map[string]string{KeyHeader: "october"})
+	old := env.importBody("/v2/other/import", `{"$time":"2026-10-05T08:30:00Z","$package":"theirs"}`+"\n", map[string]string{wire.KeyHeader: "october"})
 	env.apply(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-other"}})
 	env.apply(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindOrganization, ID: "o2"}})
 	env.apply(
@@ -633,7 +634,7 @@ func TestImportsOfADeletedOrganizationAreHiddenFromOthersWithItsName(t *testing.
 			t.Errorf("%q: status %d, %s; want %d and no old import", path, status, text, want)
 		}
 	}
-	status, _, text := env.ask("POST", "/v2/other/import", "bob", map[string]string{KeyHeader: "october"}, strings.NewReader("{}\n"))
+	status, _, text := env.ask("POST", "/v2/other/import", "bob", map[string]string{wire.KeyHeader: "october"}, strings.NewReader("{}\n"))
 	if status != http.StatusOK || strings.Contains(text, old.ID) {
 		t.Errorf("import with the key of the old one: status %d, %s", status, text)
 	}

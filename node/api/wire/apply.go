@@ -1,0 +1,41 @@
+package wire
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/tallygate/tallygate/node/api"
+)
+
+// MaxApplyBytes is the maximum size of a catalog file. 100,000 packages take about 30 MB.
+const MaxApplyBytes = 512 << 20
+
+// PartlyApplied is the title of the error for a large file of which a later command was rejected.
+const PartlyApplied = "the first part of the file was applied, and the rest was rejected"
+
+// ProgressHeader shows the progress of long operations, as DONE/TOTAL, in 102 responses (RFC
+// 2518, section 10.1) before the final one.
+const ProgressHeader = "X-Progress"
+
+// ReadFile reads a file to apply. size is negative if it is unknown. A file that exceeds the limit
+// is refused without reading it, if its size shows that. Errors are of type *api.Error.
+func ReadFile(r io.Reader, size, limit int64) ([]byte, error) {
+	var parts [][]byte // a growing buffer would need twice the limit to refuse a file
+	for read := int64(0); max(size, read) <= limit; {
+		part, err := io.ReadAll(io.LimitReader(r, 1<<20))
+		if err != nil {
+			return nil, &api.Error{Status: http.StatusBadRequest, Title: "cannot read the file", Message: err.Error()}
+		}
+		if len(part) == 0 {
+			return bytes.Join(parts, nil), nil
+		}
+		parts, read = append(parts, part), read+int64(len(part))
+	}
+	message := fmt.Sprintf("the limit is %d MiB; split it, and apply each part without --prune", limit>>20)
+	if limit < MaxApplyBytes {
+		message += ", or ask an operator to apply it"
+	}
+	return nil, &api.Error{Status: http.StatusRequestEntityTooLarge, Code: "body-too-large", Title: "the file is too large", Message: message}
+}

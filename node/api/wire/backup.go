@@ -1,0 +1,25 @@
+package wire
+
+// BackupRequest is the body of a request for a backup.
+type BackupRequest struct {
+	Passphrase   string `json:"passphrase"`
+	NoPassphrase bool   `json:"no_passphrase"`
+
+	Statistics bool `json:"statistics,omitempty"` // add all events and totals
+	NoSalt     bool `json:"no_salt,omitempty"`    // leave out the key of this month's pseudonyms
+
+	// Confirm is true if the client will tell when it has saved the file. Otherwise, the backup counts when it is sent.
+	Confirm bool `json:"confirm,omitempty"`
+}
+
+// BackupSaved is the body with which a client confirms a backup.
+type BackupSaved struct {
+	Statistics bool `json:"statistics"`
+}
+
+const (
+	// BackupFailed is the trailer with the reason why a backup is incomplete.
+	BackupFailed = "X-Backup-Failed"
+	// BackupStatistics is the header of a backup with statistics. It has their [status.CopyInfo] as JSON in base64.
+	BackupStatistics = "X-Backup-Statistics"
+)

@@ -1,0 +1,32 @@
+package wire
+
+import (
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+)
+
+// KeyHeader identifies a body, so that a repeated one is recognized on any node
+// (draft-ietf-httpapi-idempotency-key-header).
+const KeyHeader = "Idempotency-Key"
+
+// ContinuesHeader has keys of earlier bodies that this one begins with, separated by commas:
+// see [imports.Request].
+const ContinuesHeader = "Tallygate-Continues"
+
+// An Import is the state of an import as in responses.
+type Import struct {
+	ID       string         `json:"id"`
+	Owner    string         `json:"owner"`
+	Target   string         `json:"target,omitempty"` // see [imports.Import]
+	Status   imports.Status `json:"status"`
+	Total    int64          `json:"events_total"`
+	Imported int64          `json:"events_successfully_imported"`
+	Failed   int64          `json:"events_failed_to_import"`
+	Errors   []imports.Log  `json:"error_log_sample"`
+	Warnings []imports.Log  `json:"warning_log_sample"`
+	Size     int64          `json:"size,omitempty"`              // bytes of the body, decompressed, once it is done
+	Reported bool           `json:"events_in_reports,omitempty"` // known only after a request with progress=true
+	Created  time.Time      `json:"created_at"`
+	Updated  time.Time      `json:"updated_at"`
+}
