@@ -25,6 +25,33 @@ var mayImport = map[string][]string{
 	"ui/pagetest": {"cluster", "routing", "analytics", "ui", "node/api", "scripts/browser"},
 }
 
+// withoutDuckDB has the packages with the types that the command line shares with the API. They must not import
+// DuckDB, even through others, so that a client can use them without a C++ library. Their tests may.
+var withoutDuckDB = []string{
+	"node/api",         // the public API, and errors
+	"node/api/wire",    // operations for the command line, and imports
+	"analytics/status", // the state of analytics, and the contents of backups
+}
+
+func TestSharedTypesDoNotImportDuckDB(t *testing.T) {
+	for _, path := range withoutDuckDB {
+		const format = `{{range .Imports}}{{$.ImportPath}} {{.}}{{"\n"}}{{end}}`
+		out, err := exec.Command("go", "list", "-deps", "-f", format, "github.com/tallygate/tallygate/"+path).Output()
+		if err != nil {
+			t.Fatalf("go list %s: %v", path, err)
+		}
+
+		for line := range strings.Lines(string(out)) {
+			importer, imported, _ := strings.Cut(strings.TrimSpace(line), " ")
+			if isDuckDB(imported) && !isDuckDB(importer) {
+				t.Errorf("%s depends on %s, which imports %s", path, importer, imported)
+			}
+		}
+	}
+}
+
+func isDuckDB(path string) bool { return strings.HasPrefix(path, "github.com/duckdb/") }
+
 func TestImportBoundaries(t *testing.T) {
 	out, err := exec.Command("go", "list", "-test", "-json=ImportPath,Imports", "github.com/tallygate/tallygate/...").Output()
 	if err != nil {
