@@ -465,7 +465,7 @@ func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
 }
 
 func TestOptionsReachTheirComponents(t *testing.T) {
-	n := start(t, Options{SpoolBytes: 5 << 20, ArchiveAfter: 1, ArchiveURL: t.TempDir()})
+	n := start(t, Options{SpoolBytes: 5 << 20, ArchiveAfter: 1, Archive: Archive{URL: t.TempDir()}})
 	if limit := streamOf(t, n.Analytics).CachedInfo().Config.MaxBytes; limit != 5<<20 {
 		t.Errorf("the spool has a limit of %d bytes", limit)
 	}
