@@ -123,6 +123,10 @@ func (r *Reader) receive(msg jetstream.Msg, segments []spool.Segment, next uint6
 	if err != nil {
 		incarnation = incarnationOf(segmentAt(segments, sequence))
 	}
+	if err := r.checkIncarnation(incarnation, segments, sequence); err != nil {
+		return received{}, err
+	}
+
 	if sequence > next {
 		if r.gap != sequence {
 			r.gap = sequence
@@ -176,4 +180,21 @@ func (r *Reader) committed(part []received, rows []store.Row) {
 	if feed := r.opts.Feed; feed != nil && feed.subscribed.Load() > 0 {
 		feed.send(rows)
 	}
+}
+
+// checkIncarnation returns errNewIncarnation for a message that is newer than the history which the session began
+// with. The session's position may then be wrong: the reader has stored 20 messages, the spool loses the last 10,
+// and the reader connects before the spool has noted that. It waits for message 21, and would skip the 10 new ones
+// before that.
+//
+// Each incarnation ends only one session, so that a damaged history can't keep its messages from being read.
+func (r *Reader) checkIncarnation(incarnation [16]byte, segments []spool.Segment, sequence uint64) error {
+	newest := segments[len(segments)-1]
+	isKnown := sequence < newest.First || incarnation == incarnationOf(newest)
+	if isKnown || incarnation == r.unlisted {
+		return nil
+	}
+
+	r.unlisted = incarnation
+	return errNewIncarnation
 }

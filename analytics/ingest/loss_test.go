@@ -3,6 +3,7 @@ package ingest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -12,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
@@ -309,3 +312,46 @@ func TestMessagesThatTheSpoolHasDeletedAreNotDestroyed(t *testing.T) {
 		t.Errorf("a new reader: %+v", fresh)
 	}
 }
+
+// The reader's connection outlives a start of the spool here, as it does with --nats-url, or if it connects while
+// the spool starts.
+func TestReaderFindsMessagesThatReuseLostSequences(t *testing.T) {
+	s := newSmallSpool(t)
+	s.append(20)
+	s.read()
+	before := s.Status().Incarnation
+	s.crash()
+	s.change("msgs/1.blk", cutInHalf)
+	s.open(s.dir)
+	s.append(20)
+
+	r := New(Options{Node: "n1", Store: s.store})
+	staleHistory := []spool.Segment{{Incarnation: before, First: 1}}
+	next := message{sequence: 21, incarnation: s.Status().Incarnation}
+	if _, err := r.receive(next, staleHistory, 21); !errors.Is(err, errNewIncarnation) {
+		t.Fatalf("a message of the new incarnation: got %v, want the session to end", err)
+	}
+	if _, err := r.receive(next, staleHistory, 21); err != nil {
+		t.Errorf("if the history still lacks the incarnation: got %v, want the message", err)
+	}
+
+	s.read() // the next session
+	if got := len(s.store.stored); got != 40 {
+		t.Errorf("stored %d messages, want 40", got)
+	}
+}
+
+// message is a message of a stream without a body.
+type message struct {
+	jetstream.Msg
+	sequence    uint64
+	incarnation string
+}
+
+func (m message) Metadata() (*jetstream.MsgMetadata, error) {
+	return &jetstream.MsgMetadata{Sequence: jetstream.SequencePair{Stream: m.sequence}}, nil
+}
+
+func (m message) Headers() nats.Header { return nats.Header{"Tallygate-Incarnation": {m.incarnation}} }
+
+func (message) Data() []byte { return nil }

@@ -69,6 +69,9 @@ type Reader struct {
 	// gap is the sequence at which messages were missing. They are considered lost if they are
 	// still missing after a reconnect. Used only by Serve.
 	gap uint64
+
+	// unlisted is the last incarnation that has ended a session because the stream's history didn't have it.
+	unlisted [16]byte
 	// counted has the losses that an earlier session has found. Used only by Serve.
 	counted map[Gap]bool
 	// offsets has the stored positions at the start of the session, and deleted is [spool.History.Deleted]
@@ -134,7 +137,7 @@ func (r *Reader) Serve(ctx context.Context) error {
 			failures = 0
 		}
 		switch {
-		case errors.Is(err, errGap):
+		case errors.Is(err, errGap), errors.Is(err, errNewIncarnation):
 		case failures == 0:
 			r.log.Info("cannot read a node's events; reconnecting", "err", err)
 		case failures == patientFailures:

@@ -20,6 +20,9 @@ import (
 // errGap ends a session in which messages are missing. The next session checks again.
 var errGap = errors.New("messages are missing")
 
+// errNewIncarnation ends a session that has outlived a start of the spool. The next session reads the history again.
+var errNewIncarnation = errors.New("the node has opened its spool again")
+
 // Timing of a session.
 const (
 	heartbeat = 2 * time.Second
