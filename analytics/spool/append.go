@@ -29,6 +29,10 @@ func (s *Spool) Append(ctx context.Context, batchID string, payload []byte) (uin
 	if run == nil {
 		return 0, ErrBroken
 	}
+	// A check that was under way when the session failed may have cleared the fault that Writable reports.
+	if err := run.failure(); err != nil {
+		return 0, err
+	}
 	if err := s.checkRoom(len(payload)); err != nil {
 		return 0, err
 	}
@@ -143,6 +147,9 @@ func (s *Spool) noteFailure(run *session, batchID string, err error) {
 	s.mu.Lock()
 	s.uncertain = batchID
 	s.mu.Unlock()
+	if run.blocks != nil {
+		run.blocks.forgetSize()
+	}
 
 	fault := publishFault(err)
 	switch {

@@ -76,7 +76,17 @@ type blocks struct {
 
 	mu     sync.Mutex // guards the fields below
 	newest int        // number of the newest file whose name is synced
-	size   int64      // its size after the last message
+	size   int64      // its size after the last message, or unknownSize
+}
+
+const unknownSize = -1
+
+// forgetSize is called after a failed write. That may have made the file grow, so growth doesn't show that the next
+// message is in the same file.
+func (b *blocks) forgetSize() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.size = unknownSize
 }
 
 func (s *Spool) newBlocks() *blocks {
@@ -90,7 +100,8 @@ func (b *blocks) syncName(size int) error {
 	defer b.mu.Unlock()
 
 	info, err := os.Stat(b.path(b.newest))
-	if err == nil && info.Size() > b.size+int64(size) {
+	inSameFile := err == nil && b.size != unknownSize && info.Size() > b.size+int64(size)
+	if inSameFile {
 		b.size = info.Size()
 		return nil
 	}
