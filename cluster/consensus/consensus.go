@@ -285,7 +285,12 @@ func (c *Consensus) start(opts Options) (err error) {
 	if err != nil {
 		return fmt.Errorf("list raft snapshots in %s: %w", f.snapshots.dir, err)
 	}
-	log := &logStore{LogStore: f.store, snapshots: f.snapshots.SnapshotStore, stallTimeout: cmp.Or(opts.StallTimeout, stallTimeout)}
+	log := &logStore{
+		LogStore:     f.store,
+		snapshots:    f.snapshots.SnapshotStore,
+		stallTimeout: cmp.Or(opts.StallTimeout, stallTimeout),
+		closing:      c.closing,
+	}
 	if opts.wrapLog != nil {
 		log.LogStore = opts.wrapLog(f.store)
 	}

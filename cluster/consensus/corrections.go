@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"runtime"
 	"slices"
@@ -89,7 +90,9 @@ type logStore struct {
 	raft.LogStore
 	snapshots    raft.SnapshotStore
 	stallTimeout time.Duration
+	closing      <-chan struct{}
 
+	truncated atomic.Bool             // entries were deleted at the end, and their replacements aren't stored yet
 	writing   atomic.Int64            // when the current write started, in Unix nanoseconds, or zero
 	base      atomic.Pointer[entryID] // the end of the snapshot from the start or from the leader, or nil
 	discarded atomic.Uint64           // the last entry that contradicted base, until raft has replaced them; or zero
@@ -106,6 +109,7 @@ func (l *logStore) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if to >= last { // the leader's entries replace these
+		l.truncated.Store(true)
 		return l.LogStore.DeleteRange(from, to)
 	}
 
@@ -195,14 +199,29 @@ func (l *logStore) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
-// StoreLogs implements [raft.LogStore].
+// StoreLogs implements [raft.LogStore]. It waits while entries that replace deleted ones can't be written.
+// After an error, raft would keep the index of the last deleted entry, and reject the leader's entries until
+// a restart, because it can't read its own. While the node waits, it neither votes nor leads.
+//
+// A TODO in the library's appendEntries, TestFollowerContinuesIfAWriteFailsAfterATruncation.
 func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	l.writing.Store(time.Now().UnixNano())
 	defer l.writing.Store(0)
 
-	if err := l.LogStore.StoreLogs(logs); err != nil {
+	err := l.LogStore.StoreLogs(logs)
+	for err != nil && l.truncated.Load() {
+		select {
+		case <-time.After(retryEvery):
+		case <-l.closing:
+			return err
+		}
+		err = l.LogStore.StoreLogs(logs)
+	}
+	if err != nil {
 		return err
 	}
+
+	l.truncated.Store(false)
 	l.discarded.Store(0)
 	return nil
 }
@@ -284,8 +303,9 @@ func (t *transport) pass(ctx context.Context, rpc raft.RPC) {
 
 // install lets raft install a snapshot, and aligns the log with it before raft gets the next request.
 func (t *transport) install(ctx context.Context, rpc raft.RPC, snapshot entryID) {
+	data := &snapshotReader{from: rpc.Reader, timeout: t.log.stallTimeout}
 	responded := make(chan raft.RPCResponse, 1)
-	t.pass(ctx, raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: responded})
+	t.pass(ctx, raft.RPC{Command: rpc.Command, Reader: data, RespChan: responded})
 
 	var r raft.RPCResponse
 	select {
@@ -297,7 +317,54 @@ func (t *transport) install(ctx context.Context, rpc raft.RPC, snapshot entryID)
 	if response, ok := r.Response.(*raft.InstallSnapshotResponse); ok && response.Success {
 		r.Error = t.log.installed(snapshot)
 	}
-	rpc.Respond(r.Response, r.Error)
+	if data.stalled == nil {
+		rpc.Respond(r.Response, r.Error)
+		return
+	}
+
+	// After the response, the connection is read for the next request. So the snapshot must have ended.
+	go func() {
+		<-data.stalled
+		_, _ = io.Copy(io.Discard, rpc.Reader) // after an error, the connection is closed anyway
+		rpc.Respond(r.Response, r.Error)
+	}()
+}
+
+var errSnapshotStalled = errors.New("the leader has stopped sending its snapshot")
+
+// snapshotReader fails if no data of a snapshot arrives for the timeout. raft reads a snapshot on its main
+// goroutine, and casts no vote meanwhile. If the leader A hangs while it sends one to C, then B could not be elected.
+//
+// This is a choice of ours, without a report. TestStalledSnapshotDoesNotBlockAMember.
+type snapshotReader struct {
+	from    io.Reader
+	timeout time.Duration
+	buffer  []byte
+	stalled <-chan struct{} // set after the timeout; closed when that read has returned
+}
+
+func (s *snapshotReader) Read(p []byte) (int, error) {
+	if s.stalled != nil {
+		return 0, errSnapshotStalled
+	}
+
+	// The read may outlast this call, so it can't use p.
+	s.buffer = slices.Grow(s.buffer[:0], len(p))[:len(p)]
+	var n int
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		n, err = s.from.Read(s.buffer)
+	}()
+
+	select {
+	case <-done:
+		return copy(p, s.buffer[:n]), err
+	case <-time.After(s.timeout):
+		s.stalled = done
+		return 0, errSnapshotStalled
+	}
 }
 
 // limitCommit lets a request commit only entries that it shows to be the leader's (the raft paper,

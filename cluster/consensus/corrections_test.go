@@ -27,18 +27,23 @@ type puppet struct {
 
 const puppetAddress = "puppet"
 
-func newPuppet(t *testing.T) *puppet {
+func newPuppet(t *testing.T, change ...func(*Options)) *puppet {
 	p := &puppet{t: t, dir: t.TempDir()}
-	p.start()
+	p.start(change...)
 	return p
 }
 
-func (p *puppet) start() {
+func (p *puppet) start(change ...func(*Options)) {
 	_, own := raft.NewInmemTransport(puppetAddress)
 	_, p.peer = raft.NewInmemTransportWithTimeout("peer", time.Minute)
 	p.peer.Connect(puppetAddress, own)
 	p.store = catalog.NewStore()
-	p.Consensus = open(p.t, p.dir, func(o *Options) { o.Transport, o.Join, o.Store, o.lease = own, true, p.store, time.Hour })
+	p.Consensus = open(p.t, p.dir, func(o *Options) {
+		o.Transport, o.Join, o.Store, o.lease = own, true, p.store, time.Hour
+		for _, c := range change {
+			c(o)
+		}
+	})
 }
 
 func sentBy(id string) raft.RPCHeader {
@@ -126,6 +131,62 @@ func TestSnapshotDiscardsALogThatContradictsIt(t *testing.T) {
 				t.Errorf("raft's log ends with entry %d, want 7", got)
 			}
 		})
+	}
+}
+
+// failingOnce is a log whose first write after a deletion fails.
+type failingOnce struct {
+	raft.LogStore
+	deleted bool
+}
+
+func (f *failingOnce) DeleteRange(from, to uint64) error {
+	f.deleted = true
+	return f.LogStore.DeleteRange(from, to)
+}
+
+func (f *failingOnce) StoreLogs(logs []*raft.Log) error {
+	if f.deleted {
+		f.deleted = false
+		return errors.New("no space left on device")
+	}
+	return f.LogStore.StoreLogs(logs)
+}
+
+func TestFollowerContinuesIfAWriteFailsAfterATruncation(t *testing.T) {
+	p := newPuppet(t, func(o *Options) {
+		o.wrapLog = func(l raft.LogStore) raft.LogStore { return &failingOnce{LogStore: l} }
+	})
+	p.fill(5)
+
+	p.send(3, entryID{index: 1, term: 1}, 2, p.entries(3, 2, 3))
+	p.wantLog(3)
+	p.wantOnly("org-302")
+}
+
+func TestStalledSnapshotDoesNotBlockAMember(t *testing.T) {
+	p := newPuppet(t, func(o *Options) { o.StallTimeout = 50 * time.Millisecond })
+	p.fill(1)
+
+	data, sender := io.Pipe()
+	installed := make(chan error)
+	go func() {
+		request := raft.InstallSnapshotRequest{
+			RPCHeader: sentBy("x"), SnapshotVersion: raft.SnapshotVersionMax, Term: 3, LastLogIndex: 5, LastLogTerm: 3,
+			Configuration: raft.EncodeConfiguration(p.group()), ConfigurationIndex: 1, Size: 1000,
+		}
+		installed <- p.peer.InstallSnapshot(p.id, puppetAddress, &request, new(raft.InstallSnapshotResponse), data)
+	}()
+	_, err := sender.Write([]byte("the beginning"))
+	noError(t, err)
+
+	// The next leader gets a response while the first one still hangs.
+	p.send(4, entryID{index: 1, term: 1}, 2, p.entries(4, 2, 2))
+	p.wantOnly("org-402")
+
+	noError(t, sender.Close())
+	if err := <-installed; !errors.Is(err, errSnapshotStalled) {
+		t.Errorf("the first leader got %v, want %v", err, errSnapshotStalled)
 	}
 }
 
