@@ -222,6 +222,7 @@ func bindListeners(member *clusterLayer) (_ *listenerLayer, err error) {
 		if err := s.Bind(); err != nil {
 			return nil, err
 		}
+		n.stack.Push(s.String(), func(context.Context) error { return s.Unbind() })
 	}
 	return n, nil
 }

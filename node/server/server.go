@@ -251,3 +251,15 @@ func (s *Server) endRun(l net.Listener, udp *http3Server) {
 		s.listener = nil
 	}
 }
+
+// Unbind closes a listener that was bound but never served, as after a failed start. Otherwise it does nothing.
+func (s *Server) Unbind() error {
+	s.mu.Lock()
+	unused := len(s.http) == 0 && !s.draining
+	s.mu.Unlock()
+
+	if !unused {
+		return nil
+	}
+	return s.Drain(context.Background())
+}
