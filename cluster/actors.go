@@ -18,8 +18,8 @@ func (c *Cluster) Services() []suture.Service {
 		actor{"cluster watch", (&watch{c: c}).serve},
 		actor{"cluster certificate", c.renewCertificates},
 		actor{"cluster authorities", c.completeAuthorities},
-		actor{"cluster hello", c.keepJoined},
-		actor{"cluster gossip", c.rejoin},
+		actor{"cluster admission", c.keepJoined},
+		actor{"cluster rejoin", c.rejoin},
 		actor{"cluster search", c.searchEmpty},
 	}
 }

@@ -72,7 +72,7 @@ type Cluster struct {
 	otherKey  atomic.Bool // members have sent gossip that this node's key can't decrypt
 	nameTaken atomic.Bool // gossip of a node was rejected because of its name; findLeader resets it
 
-	// Owned by the service "cluster hello" (join.go).
+	// Owned by the service "cluster admission" (join.go).
 	joinAgain    chan struct{} // wakes it
 	joined       joinedState
 	admitted     chan struct{} // closed when the cluster has admitted this node

@@ -95,7 +95,7 @@ func (c *Cluster) ProposeAs(ctx context.Context, term uint64, cmd *catalog.Comma
 	if group == nil {
 		return catalog.Result{}, consensus.ErrNotLeader
 	}
-	return c.proposeNewer(ctx, group, func() (catalog.Result, error) { return group.ProposeAs(ctx, term, cmd) })
+	return c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.ProposeAs(ctx, term, cmd) })
 }
 
 // decide proposes a command to the leader, and repeats that during an election.
@@ -204,8 +204,8 @@ func (c *Cluster) handleProposals(ctx context.Context, p proposals) (decisions, 
 
 // commitEncoded is like commit for a command of another node.
 func (c *Cluster) commitEncoded(ctx context.Context, group *consensus.Consensus, command []byte) decision {
-	c.preferNewer(ctx, group, func() (*catalog.Command, error) { return catalog.DecodeCommand(command) })
-	result, err := c.proposeNewer(ctx, group, func() (catalog.Result, error) { return group.ProposeEncoded(ctx, command) })
+	c.raiseFormatForAudit(ctx, group, func() (*catalog.Command, error) { return catalog.DecodeCommand(command) })
+	result, err := c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.ProposeEncoded(ctx, command) })
 
 	return decision{
 		Version: result.Version,
@@ -234,8 +234,8 @@ func (c *Cluster) commit(ctx context.Context, cmd *catalog.Command) (catalog.Res
 		return catalog.Result{}, consensus.ErrNotLeader
 	}
 
-	c.preferNewer(ctx, group, func() (*catalog.Command, error) { return cmd, nil })
-	return c.proposeNewer(ctx, group, func() (catalog.Result, error) { return group.Propose(ctx, cmd) })
+	c.raiseFormatForAudit(ctx, group, func() (*catalog.Command, error) { return cmd, nil })
+	return c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.Propose(ctx, cmd) })
 }
 
 // command creates a command with this node as the actor.

@@ -12,10 +12,10 @@ import (
 // format of the catalog raises the format, if every member can read it. Until then, the previous
 // release can be installed again.
 
-// preferNewer raises the format before a command whose audit entry is better in a newer one, if every
+// raiseFormatForAudit raises the format before a command whose audit entry is better in a newer one, if every
 // member can read that. Otherwise, the command is applied in the present format. cmd is only called
 // if the format can be raised.
-func (c *Cluster) preferNewer(ctx context.Context, group *consensus.Consensus, cmd func() (*catalog.Command, error)) {
+func (c *Cluster) raiseFormatForAudit(ctx context.Context, group *consensus.Consensus, cmd func() (*catalog.Command, error)) {
 	view := c.View()
 	if view.Format() >= catalog.AuditListsFormat || c.CommonFormat() < catalog.AuditListsFormat {
 		return
@@ -34,8 +34,8 @@ func (c *Cluster) preferNewer(ctx context.Context, group *consensus.Consensus, c
 	}
 }
 
-// proposeNewer proposes a command, and again if it needed a newer format that every member can read.
-func (c *Cluster) proposeNewer(ctx context.Context, group *consensus.Consensus, propose func() (catalog.Result, error)) (catalog.Result, error) {
+// proposeRaisingFormat proposes a command, and again if it needed a newer format that every member can read.
+func (c *Cluster) proposeRaisingFormat(ctx context.Context, group *consensus.Consensus, propose func() (catalog.Result, error)) (catalog.Result, error) {
 	result, err := propose()
 	needsNewer := len(result.Errors) > 0 && result.Errors[0].Code == catalog.CodeCommandFormat
 	if err != nil || !needsNewer {

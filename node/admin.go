@@ -63,6 +63,8 @@ func (n *adminLayer) newAPI(pages http.Handler, transfers *transfer.Handler) *ad
 		SQL:      n.analytics.SQL(),
 		Routes:   n.routeChecker(),
 
+		CommonFormat: n.cluster.CommonFormat,
+
 		Access:  n.access,
 		Session: n.sessionSecret,
 		Sealer:  n.cluster.Sealer(),

@@ -61,14 +61,15 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 	}
 
 	applied, err := admin.Apply(ctx, admin.ApplyOptions{
-		Catalog:    n.cluster,
-		BaseDomain: n.settings.BaseDomain,
-		Name:       filepath.Base(path),
-		Data:       data,
-		Manifest:   true,
-		Owner:      n.settings.ManifestOwner,
-		Users:      true,
-		Actor:      catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
+		Catalog:      n.cluster,
+		CommonFormat: n.cluster.CommonFormat,
+		BaseDomain:   n.settings.BaseDomain,
+		Name:         filepath.Base(path),
+		Data:         data,
+		Manifest:     true,
+		Owner:        n.settings.ManifestOwner,
+		Users:        true,
+		Actor:        catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
 	})
 	if err != nil {
 		return fmt.Errorf("import %s: %w", path, err)

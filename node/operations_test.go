@@ -140,7 +140,9 @@ func TestNodesWorkTogether(t *testing.T) {
 		if len(info.Nodes) != 2 {
 			t.Errorf("got answers %+v, want two", info.Nodes)
 		}
-		served := func() string { return fmt.Sprintf("%+v", first.servedEverywhere(t.Context(), "get.acme.test", info.Serial)) }
+		served := func() string {
+			return fmt.Sprintf("%+v", first.servedEverywhere(t.Context(), "get.acme.test", info.Serial))
+		}
 		awaitText(t, "has no HTTPS listener", served)
 		awaitText(t, "serves the new certificate", served)
 		awaitText(t, "still serves certificate "+info.Serial, func() string { return fmt.Sprint(first.servedEverywhere(t.Context(), "get.acme.test", "another")) })

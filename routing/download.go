@@ -36,15 +36,13 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 	file := m.File(rq.path, location)
 	rq.setFile(e, file)
-	uncountedByPath := e.Uncounted
+	reasonOfPath := e.Uncounted // enrich adds the reasons of the request, such as HEAD or a range
 	rq.enrich(e, m.Rule, nil)
 
 	// Several requests may be one installation.
 	standsForDownload := g.repeats.foldInstallation(e, rq.r.Header, file.Path, rq.query)
 	if standsForDownload {
-		// It counts despite its method or range, unless its path is a reason not to.
-		e.Uncounted = uncountedByPath
-		e.SetCountable(nil, m.Rule.Route.Counts)
+		countDespiteRequest(e, reasonOfPath, m.Rule)
 	}
 
 	// Several files may be one update.
@@ -54,6 +52,12 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	}
 
 	g.opts.Recorder.Record(e)
+}
+
+// countDespiteRequest decides again whether an event counts, without regard to the method and range of its request.
+func countDespiteRequest(e *event.Event, reasonOfPath string, rule *table.Rule) {
+	e.Uncounted = reasonOfPath
+	e.SetCountable(nil, rule.Route.Counts)
 }
 
 // setFile makes e the download of a file, and gives it a reason not to count if the file's path has one.

@@ -104,7 +104,8 @@ func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overri
 }
 
 // enrich adds data about the client and the source of the request, and decides whether the event
-// counts. It must be called last, because the address isn't available afterwards. rule may be nil.
+// counts. It needs the event's type, file and version. Afterwards, the event has no address, and only
+// its User-Agent and whether it counts may change. rule may be nil.
 // src is the source of a collected event, and nil for others, which have that of the request.
 func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
 	g := rq.gateway

@@ -25,7 +25,7 @@ func (g *Gateway) redirect(rq *request) {
 	}
 
 	if p := rq.match.Rule.Package; p != nil && len(p.Withdrawn) > 0 {
-		location = g.opts.Releases.Instead(p, location)
+		location = g.opts.Releases.AvoidWithdrawn(p, location)
 	}
 	if w := rq.withdrawalOf(location); w != nil {
 		rq.refuseWithdrawn(w)

@@ -285,7 +285,8 @@ func (r *Recorder) signal() {
 }
 
 // Serve appends batches to the spool until ctx ends. It may be started again after it returned or
-// panicked: the current batch keeps its ID, so no event is lost or counted twice.
+// panicked: the current batch keeps its ID, so no event is counted twice. A batch that panics three
+// times is dropped and counted.
 func (r *Recorder) Serve(ctx context.Context) error {
 	select {
 	case r.turn <- struct{}{}:

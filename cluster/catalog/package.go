@@ -323,6 +323,9 @@ func (p *Package) HasMirrors() bool {
 		slices.ContainsFunc(p.Routes, func(r Route) bool { return len(r.Mirrors) > 0 })
 }
 
+// PyPI is the index of Python packages that name no other one and list no files.
+const PyPI = "https://pypi.org/simple/"
+
 // PythonProject is a project in a package index (PEP 503).
 type PythonProject struct {
 	Project string `json:"project"` // normalized by PEP 503

@@ -207,7 +207,7 @@ func (t *transfers) release(op *Op) Op {
 			image.Name, p.Image = temporary, &image
 		}
 		if p.Index != nil {
-			p.Index = &PythonProject{Project: temporary, RepositoryURL: "https://pypi.org/simple/", PlainHTTP: p.Index.PlainHTTP}
+			p.Index = &PythonProject{Project: temporary, RepositoryURL: PyPI, PlainHTTP: p.Index.PlainHTTP}
 		}
 		return Op{Package: &p, IfVersion: version}
 	case op.Pixel != nil:

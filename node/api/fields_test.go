@@ -191,7 +191,7 @@ func TestFieldsThatFollowOthers(t *testing.T) {
 	// Names that differ from the package's were chosen, and stay.
 	image, project := *env.catalog.View().Package("docker2"), *env.catalog.View().Package("python2")
 	image.Image = &catalog.Image{Name: "short", Registry: "ghcr.io", Repository: "acme/other", AlwaysProxy: true}
-	project.Index = &catalog.PythonProject{Project: "tires", RepositoryURL: defaultIndex}
+	project.Index = &catalog.PythonProject{Project: "tires", RepositoryURL: catalog.PyPI}
 	env.apply(catalog.Op{Package: &image}, catalog.Op{Package: &project})
 	env.as("ann", "PUT", acme+"/docker2", `{"name":"acme/next","backend_registry":"ghcr.io"}`).expect(t, 200)
 	if got := env.catalog.View().Package("docker2").Image; got.PublicName() != "short" || !got.AlwaysProxy {

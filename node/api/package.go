@@ -113,8 +113,6 @@ func (b *NewPackage) fit(t catalog.PackageType) error {
 	return nil
 }
 
-const defaultIndex = "https://pypi.org/simple/"
-
 func value(s *string) string {
 	if s == nil {
 		return ""
@@ -212,7 +210,7 @@ func newPackage(c *Call, id string, b *NewPackage) (*catalog.Package, []catalog.
 		}
 		p.Image.Mirrors = mirrorsOf(b.Mirrors)
 	case catalog.Python:
-		p.Index = &catalog.PythonProject{Project: catalog.NormalizePythonProject(p.Name), RepositoryURL: defaultIndex}
+		p.Index = &catalog.PythonProject{Project: catalog.NormalizePythonProject(p.Name), RepositoryURL: catalog.PyPI}
 		if b.RepositoryURL != nil {
 			p.Index.RepositoryURL = *b.RepositoryURL
 		}
@@ -287,7 +285,7 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 			index.Project = catalog.NormalizePythonProject(p.Name)
 		}
 		if b.RepositoryURL == nil {
-			return nil, invalid(catalog.CodeRepositoryURLInvalid, "repository_url", "must be the URL of the origin's simple index, such as "+defaultIndex)
+			return nil, invalid(catalog.CodeRepositoryURLInvalid, "repository_url", "must be the URL of the origin's simple index, such as "+catalog.PyPI)
 		}
 		index.RepositoryURL = *b.RepositoryURL
 		if index.RepositoryURL == "" && len(index.Files) == 0 {

@@ -230,9 +230,9 @@ func (k Known) LatestWith(name func(version string) string) *Release {
 	return k.Latest(func(r *Release) bool { return r.File(name(k.Version(r.Tag))) != nil })
 }
 
-// Instead returns where a link to the host's latest release, .../releases/latest/download/FILE, must lead while that
+// AvoidWithdrawn returns where a link to the host's latest release, .../releases/latest/download/FILE, must lead while that
 // is withdrawn, or else the link. It doesn't wait.
-func (l *Lists) Instead(p *catalog.Package, link string) string {
+func (l *Lists) AvoidWithdrawn(p *catalog.Package, link string) string {
 	project, name, found := strings.Cut(link, "/releases/latest/download/")
 	if !found {
 		return link

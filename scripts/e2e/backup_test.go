@@ -148,7 +148,7 @@ func answers(t *testing.T, n *harness.Node, until time.Time) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for _, view := range []string{"events", "downloads", "daily", "companies", "packages"} {
-		all[view] = fmt.Sprint(n.SQL("SELECT count(*), sum(hash(v))::VARCHAR FROM " + view + " v"))
+		all[view] = fmt.Sprint(n.SQL("SELECT count(*), sum(hash(v))::VARCHAR FROM %s v", view))
 	}
 
 	period := url.Values{"start_date": {until.AddDate(0, 0, -365).Format(time.DateOnly)}, "end_date": {until.Format(time.DateOnly)}}.Encode()

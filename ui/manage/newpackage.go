@@ -115,7 +115,7 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 		case catalog.Event:
 			data.Form.Routes = []routeForm{{Path: "/events"}}
 		case catalog.Python:
-			data.Form.Index = paste.PyPI
+			data.Form.Index = catalog.PyPI
 		}
 	}
 	if s.mayAddOwner(user) && data.Asked == "" {

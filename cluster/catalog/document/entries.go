@@ -373,7 +373,7 @@ func (e entry) python(name string) *catalog.PythonProject {
 		index.Files = append(index.Files, f)
 	})
 	if index.RepositoryURL == "" && len(index.Files) == 0 {
-		index.RepositoryURL = defaultIndex
+		index.RepositoryURL = catalog.PyPI
 	}
 	return index
 }

@@ -9,9 +9,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
-// defaultIndex hosts Python packages without a repository_url and files.
-const defaultIndex = "https://pypi.org/simple/"
-
 // sections are the top-level keys of a file.
 var sections = []string{"owner", "organizations", "users", "packages", "domains", "pixels", "collections", "networks"}
 

@@ -76,6 +76,9 @@ type Options struct {
 
 	// Origin is the site that browsers see, if a proxy changes the Host of requests, or empty.
 	Origin string
+
+	// CommonFormat is [ApplyOptions].CommonFormat.
+	CommonFormat func() int
 }
 
 // SQL runs queries, here or on another node.

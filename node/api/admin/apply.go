@@ -48,6 +48,9 @@ type ApplyOptions struct {
 	BaseDomain string                                                 // its names can't be claimed
 	Check      func(*catalog.View, *catalog.Command) []*catalog.Error // as in [api.Options]. Default: that of a [publish.Checker]
 
+	// CommonFormat returns [document.PlanOptions].Format. If it is nil, that is zero.
+	CommonFormat func() int
+
 	Name     string // of the file, for messages
 	Data     []byte
 	Manifest bool   // the file is a gateway manifest instead of a catalog file
@@ -99,8 +102,8 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	options := document.PlanOptions{
 		Prune: o.Prune, Includes: table.PatternTakes, Owner: o.Owner, NewID: catalog.NewID, Now: o.Now.UTC(), Actor: o.Actor, Owns: o.Owns,
 	}
-	if c, ok := o.Catalog.(interface{ CommonFormat() int }); ok {
-		options.Format = c.CommonFormat()
+	if o.CommonFormat != nil {
+		options.Format = o.CommonFormat()
 	}
 	for attempt := 0; ; attempt++ {
 		applied, behind, err := o.apply(ctx, doc, options)
@@ -170,7 +173,7 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 		return applied, 0, nil
 	}
 	done := 0
-	for _, cmd := range plan.Commands(maxApplyOps, catalog.NewID) {
+	for i, cmd := range plan.Commands(maxApplyOps, catalog.NewID) {
 		if o.Progress != nil {
 			o.Progress(min(done, len(plan.Ops)), len(plan.Ops))
 		}
@@ -180,8 +183,8 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 			return nil, 0, err
 		}
 		if len(result.Errors) > 0 {
-			rejected, first := api.Rejected(result.Errors), done == len(cmd.Ops)
-			if !first {
+			rejected := api.Rejected(result.Errors)
+			if i > 0 {
 				rejected.Title = wire.PartlyApplied
 			} else if result.Version > view.Version() && onlyMismatches(result.Errors) {
 				behind = result.Version
@@ -233,7 +236,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		return c.Context().Err()
 	}
 	applied, err := Apply(c.Context(), ApplyOptions{
-		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check,
+		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat,
 		Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: flags["dry_run"], Users: c.Caller.May(catalog.ScopeCluster), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Progress: func(done, total int) {
@@ -308,11 +311,18 @@ func onlyPlainHTTP(r *catalog.Route) bool {
 		if err != nil {
 			return true
 		}
-		name := u.Hostname()
-		_, err = netip.ParseAddr(name)
-		_, last, dotted := strings.Cut(name[max(0, strings.LastIndexByte(name, '.')):], ".")
-		return err == nil || !dotted || slices.Contains([]string{"localhost", "local", "internal", "lan", "arpa", "test"}, last)
+		return isLocalName(u.Hostname())
 	})
+}
+
+// isLocalName reports whether a host is an IP address, or a name that isn't in the public DNS.
+func isLocalName(host string) bool {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return true
+	}
+
+	dot := strings.LastIndexByte(host, '.')
+	return dot < 0 || slices.Contains([]string{"localhost", "local", "internal", "lan", "arpa", "test"}, host[dot+1:])
 }
 
 // mistakes returns an error with the first errors of a file, and the number of the others.

@@ -107,11 +107,8 @@ func fromReference(text string) (*Found, error) {
 	return fromImage(image), nil
 }
 
-// PyPI is the default package index.
-const PyPI = "https://pypi.org/simple/"
-
 func fromProject(name, index string) *Found {
-	index = cmp.Or(index, PyPI)
+	index = cmp.Or(index, catalog.PyPI)
 	if !strings.HasSuffix(index, "/") {
 		index += "/"
 	}
