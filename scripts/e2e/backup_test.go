@@ -243,8 +243,12 @@ func TestAYearComesBackFromEachKindOfBackup(t *testing.T) {
 		if health := original.Run("health"); strings.Contains(health, "one disk") {
 			t.Errorf("after a backup, health says:\n%s", health)
 		}
-		if got := original.Run("export", "--file", file, "--passphrase-file", passphrase); got != original.Run("export") {
-			t.Errorf("the catalog in the file is\n%s", got)
+
+		// The first line has the catalog's version, which also grows when the node notes the use of a token.
+		_, inFile, _ := strings.Cut(original.Run("export", "--file", file, "--passphrase-file", passphrase), "\n")
+		_, onNode, _ := strings.Cut(original.Run("export"), "\n")
+		if inFile != onNode || !strings.Contains(inFile, "name: rocket") {
+			t.Errorf("the catalog in the file is\n%s\nwant\n%s", inFile, onNode)
 		}
 		restore(t, []string{file})
 	})
