@@ -181,12 +181,15 @@ func (w *witness) readVersion(_ context.Context, m *member) error {
 }
 
 func (w *witness) readRows(_ context.Context, m *member) error {
-	if !hasStore(m) {
-		return nil // it would show the rows of another node
+	if own, err := usesOwnStore(m); !own {
+		return err
 	}
 	before := w.testimonyOf(m).rows
 	result, err := m.TrySQL("SELECT count(*) n FROM events WHERE type = 'event'")
 	if err != nil {
+		return err
+	}
+	if own, err := usesOwnStore(m); !own {
 		return err
 	}
 
@@ -196,6 +199,22 @@ func (w *witness) readRows(_ context.Context, m *member) error {
 	}
 	w.note(m, func(seen *testimony) { seen.rows = max(seen.rows, rows) })
 	return nil
+}
+
+// usesOwnStore reports whether a node answers queries from its own store. While it believes that this lacks
+// events, it asks another node, which may be ahead of it or behind.
+func usesOwnStore(m *member) (bool, error) {
+	if !hasStore(m) {
+		return false, nil
+	}
+
+	var status struct {
+		Recording struct {
+			CatchUp struct{ Lacks string } `json:"catch_up"`
+		}
+	}
+	err := m.Call(http.MethodGet, "/v1/status", nil, &status)
+	return err == nil && status.Recording.CatchUp.Lacks == "", err
 }
 
 func hasStore(m *member) bool { return !slices.Contains(m.Options().Args, "--no-analytics") }
