@@ -203,7 +203,7 @@ func (l *logStore) GetLog(index uint64, entry *raft.Log) error {
 // After an error, raft would keep the index of the last deleted entry, and reject the leader's entries until
 // a restart, because it can't read its own. While the node waits, it neither votes nor leads.
 //
-// A TODO in the library's appendEntries, TestFollowerContinuesIfAWriteFailsAfterATruncation.
+// A comment in the library's appendEntries admits this. TestFollowerContinuesIfAWriteFailsAfterATruncation.
 func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	l.writing.Store(time.Now().UnixNano())
 	defer l.writing.Store(0)
