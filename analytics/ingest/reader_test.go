@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +22,8 @@ import (
 
 // fakeStore records the sequences of stored messages. If fail returns an error, the write fails.
 type fakeStore struct {
+	mu sync.Mutex // held during Write, for tests that look while a writer runs
+
 	stored  []uint64
 	aside   []uint64
 	writes  int
@@ -29,6 +32,9 @@ type fakeStore struct {
 }
 
 func (s *fakeStore) Write(_ context.Context, messages []store.Message) (store.Result, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
 	s.writes++
 	if s.fail != nil {
 		if err := s.fail(s.writes, messages); err != nil {
@@ -239,7 +245,11 @@ func TestOneFailingStreamDoesNotStopTheOthers(t *testing.T) {
 		expect := func(after time.Duration, writes, stored int) {
 			t.Helper()
 			time.Sleep(after)
-			if synctest.Wait(); s.writes != writes || len(s.stored) != stored {
+			synctest.Wait()
+
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if s.writes != writes || len(s.stored) != stored {
 				t.Errorf("%d writes stored %v, want %d and %d messages", s.writes, s.stored, writes, stored)
 			}
 		}
