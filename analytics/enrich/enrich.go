@@ -57,8 +57,7 @@ func New(salts *Salts, networks Networks) *Enricher {
 }
 
 // Enrich sets SourceID, EndpointID, and the fields derived from location and network. Without a
-// valid address they stay unknown. It removes variables that contain an address. It uses the current month's salt, even for past events,
-// because older salts no longer exist.
+// valid address they stay unknown. It removes variables that contain an address.
 func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	RemoveAddresses(e, src.Addr)
 	if !src.Addr.IsValid() {
@@ -71,11 +70,11 @@ func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	addr := src.Addr.Unmap().WithZone("")
 	n.judge.Load().ExcludeAddress(e, addr)
 	h := key.hashes.Get().(*hasher)
-	e.EndpointID = h.sum(appendEndpoint(append(h.data[:0], 'e'), addr))
+	e.EndpointID = h.sum(appendEndpoint(key.prefix(h, 'e', e.Time), addr))
 	if e.Type == event.UpdateCheck {
-		e.SourceID = h.sum(appendInstallation(append(h.data[:0], 'i'), addr, e))
+		e.SourceID = h.sum(appendInstallation(key.prefix(h, 'i', e.Time), addr, e))
 	} else {
-		e.SourceID = h.sum(appendSource(append(h.data[:0], 'o'), addr, e, src))
+		e.SourceID = h.sum(appendSource(key.prefix(h, 'o', e.Time), addr, e, src))
 	}
 	key.hashes.Put(h)
 	var found geo.Result
@@ -201,6 +200,18 @@ func newKey(salt []byte, until time.Time) *key {
 // covers reports whether the key may be used at a time. It may not be used long before its month:
 // otherwise, a clock that was wrong once would keep its salt in use.
 func (k *key) covers(t time.Time) bool { return t.Before(k.until) && !t.Before(k.from) }
+
+// prefix begins the data of a pseudonym, in the hasher's memory. An event of another month is hashed with this salt,
+// too, because its own no longer exists. Its month is then a part of the data, so that the months of an import can't be
+// linked with each other or with today's visitors.
+func (k *key) prefix(h *hasher, kind byte, at time.Time) []byte {
+	b := h.data[:0]
+	inOwnMonth := at.IsZero() || at.Before(k.until) && !at.Before(k.from.Add(keyLead))
+	if !inOwnMonth {
+		b = at.UTC().AppendFormat(append(b, 'm'), "2006-01")
+	}
+	return append(b, kind)
+}
 
 // sum is HMAC-SHA256 (RFC 2104) cut to 64 bits, or to 128 for salts of earlier versions. Random
 // bits can't be compressed, and any two of ten million visitors have the same 64 bits with a

@@ -61,6 +61,28 @@ func TestPseudonymsChangeWithTheMonth(t *testing.T) {
 	})
 }
 
+func TestImportedMonthsCannotBeLinked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it is 1 January 2000
+		n := enricher(t)
+		seen := map[[16]byte]string{}
+		for _, at := range []string{"2000-01-01 00:00:00", "2000-01-31 23:59:59", "1999-12-31 23:59:59", "1999-12-01 00:00:00", "1998-12-01 00:00:00"} {
+			var e event.Event
+			e.Time, _ = time.Parse(time.DateTime, at)
+			n.Enrich(&e, source("192.0.2.1"))
+
+			for _, id := range [][16]byte{e.SourceID, e.EndpointID} {
+				if month, ok := seen[id]; ok && month != at[:7] {
+					t.Errorf("%s has a pseudonym of %s", at, month)
+				}
+				seen[id] = at[:7]
+			}
+		}
+		if len(seen) != 6 {
+			t.Errorf("three months have %d pseudonyms, want two each", len(seen))
+		}
+	})
+}
+
 func TestLocate(t *testing.T) {
 	n, addr := enricher(t), netip.MustParseAddr("198.51.100.7")
 	n.networks = fakeDatabase{addr, geo.Result{Country: "DE", ASN: 680}}
