@@ -1,0 +1,125 @@
+// Package accesslog reads the lines of access logs that web servers and CDNs write. It takes only the fields
+// that it knows, and drops all others. Package routing decides what a request counts as.
+//
+// The format is recognized for each line, so a log may change its format, or contain other messages.
+package accesslog
+
+import (
+	"errors"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+)
+
+// Request is what a line says about one request. Unknown values are zero.
+type Request struct {
+	Time   time.Time
+	Addr   netip.Addr
+	Host   string // in lower case, without a port
+	Method string
+	Target string // the path and the query, as the client sent them
+	Status int
+	Size   int64       // of the response, in bytes; -1: unknown
+	Header http.Header // those that the log has, and that decide what a request counts as
+	ID     string      // that a CDN gave to the request
+
+	// LogsRanges reports whether the line would have the header Range if the client had sent one.
+	LogsRanges bool
+}
+
+// Path returns the target without its query.
+func (r *Request) Path() string {
+	path, _, _ := strings.Cut(r.Target, "?")
+	return path
+}
+
+// UserAgent returns the header, or "".
+func (r *Request) UserAgent() string {
+	if values := r.Header["User-Agent"]; len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+// ErrNoRequest is returned for a line that is valid but has no request: a comment, another message of the server,
+// or a connection on which the client didn't speak HTTP.
+var ErrNoRequest = errors.New("the line has no request")
+
+// The other errors of [Parser.Parse]. None quotes the line, because it has an address.
+var (
+	errUnknown    = errors.New("not in a known format; describe the format with --log-format")
+	errIncomplete = errors.New("the line is incomplete")
+	errEvent      = errors.New("this is an event, not a line of an access log; import files of events separately")
+)
+
+// Parser reads the lines of one file, in their order. It is not safe for concurrent use.
+type Parser struct {
+	format Format
+	table  table // the columns that the last #Fields line has named
+	clock  clock
+
+	values  values
+	request Request
+	headers [fields]string // memory for request.Header
+
+	hadAgent bool // the format of the last request has a User-Agent
+}
+
+// NewParser returns a parser. With the zero Format, it reads the formats that it recognizes.
+func NewParser(f Format) *Parser {
+	return &Parser{format: f, request: Request{Header: http.Header{}}}
+}
+
+// Parse returns the request of a line without its line break. The result is valid until the next call, but its
+// strings may be kept. cut is true for a last line that has no line break, which the server may still be writing.
+func (p *Parser) Parse(line string, cut bool) (*Request, error) {
+	p.values = values{}
+	if err := p.split(line); err != nil {
+		return nil, err
+	}
+
+	// A line of the combined format that ends after the size looks like one of the common format.
+	hasAgent := p.values.has(userAgent)
+	if cut && p.hadAgent && !hasAgent {
+		return nil, errIncomplete
+	}
+	p.hadAgent = hasAgent
+
+	if err := p.convert(); err != nil {
+		return nil, err
+	}
+	return &p.request, nil
+}
+
+// split sets p.values.
+func (p *Parser) split(line string) error {
+	v := &p.values
+	switch {
+	case strings.HasPrefix(line, "#"):
+		p.table.readComment(line)
+		return ErrNoRequest
+	case p.format.template != nil:
+		return p.format.template.split(line, v)
+	case strings.HasPrefix(line, "{"):
+		return p.format.splitJSON(line, v)
+	case p.table.columns != nil && p.table.split(line, v):
+		return nil
+	case splitBunny(line, v):
+		return nil
+	}
+
+	for _, split := range []func(string, *values) error{splitCommon, splitS3} {
+		*v = values{}
+		if err := split(line, v); !errors.Is(err, errUnknown) {
+			return err
+		}
+	}
+
+	// Syslog and container runtimes put their own text before the JSON.
+	if start := strings.Index(line, ` {"`); start >= 0 && strings.HasSuffix(line, "}") {
+		*v = values{}
+		return p.format.splitJSON(line[start+1:], v)
+	}
+	return errUnknown
+}

@@ -1,0 +1,170 @@
+package accesslog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/protocol/collect/timestamp"
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// convert makes p.request of p.values.
+func (p *Parser) convert() (err error) {
+	v, r := &p.values, &p.request
+
+	if r.Time, err = p.clock.parse(v.text[date], v.text[timeOfDay]); err != nil {
+		return err
+	}
+	if r.Status, err = strconv.Atoi(cmp.Or(v.text[status], "0")); err != nil {
+		return errors.New("the status is not a number")
+	}
+	if r.Size, err = strconv.ParseInt(v.text[size], 10, 64); err != nil {
+		r.Size = -1
+	}
+
+	r.Method, r.Host, r.Target = requestLine(v)
+	if !strings.HasPrefix(r.Target, "/") {
+		return ErrNoRequest
+	}
+
+	r.Addr = clientAddress(v.text[address], v.text[forwardedFor])
+	r.ID = v.text[requestID]
+	p.convertHeaders()
+	return nil
+}
+
+// convertHeaders sets the headers of p.request.
+func (p *Parser) convertHeaders() {
+	v, r := &p.values, &p.request
+
+	r.LogsRanges = v.has(byteRange)
+	if r.Status == http.StatusPartialContent && v.text[byteRange] == "" && v.text[rangeStart] != "" {
+		v.text[byteRange] = "bytes=" + v.text[rangeStart] + "-" + v.text[rangeEnd]
+	}
+
+	clear(r.Header)
+	for f := userAgent; f < fields; f++ {
+		if v.text[f] != "" {
+			p.headers[f] = v.text[f]
+			r.Header[headerNames[f]] = p.headers[f : f+1 : f+1]
+		}
+	}
+}
+
+// requestLine returns the method, the host, and the path with the query.
+func requestLine(v *values) (verb, hostName, target string) {
+	verb, target, _ = strings.Cut(v.text[request], " ")
+	if strings.HasPrefix(verb, "/") {
+		verb, target = "", v.text[request]
+	}
+	if end := strings.LastIndex(target, " HTTP/"); end >= 0 {
+		target = target[:end]
+	}
+
+	// The first line has what the client sent. nginx's $uri is decoded, and may have been rewritten.
+	hasOwnPath := target == "" || v.rank[path] == bestRank
+	if hasOwnPath {
+		target = v.text[path]
+	}
+	if q := strings.TrimPrefix(v.text[query], "?"); q != "" && !strings.Contains(target, "?") {
+		target += "?" + q
+	}
+
+	hostName = v.text[host]
+	if !strings.HasPrefix(target, "/") {
+		if _, rest, isURL := strings.Cut(target, "://"); isURL {
+			hostName, rest, _ = strings.Cut(rest, "/")
+			target = "/" + rest
+		}
+	}
+
+	return cmp.Or(v.text[method], verb, http.MethodGet), source.Host(hostName), target
+}
+
+// clientAddress returns the client's address. logged is that of the connection, or a list that begins with the client's.
+//
+// A private address is that of a proxy, if X-Forwarded-For has a public one. The last of these is used, because a
+// client can send the earlier ones itself.
+func clientAddress(logged, forwarded string) netip.Addr {
+	var addr netip.Addr
+	for text := range strings.SplitSeq(logged, ",") {
+		if !isPublic(addr) {
+			addr = cmp.Or(parseAddress(text), addr)
+		}
+	}
+	if isPublic(addr) || forwarded == "" {
+		return addr
+	}
+
+	for _, text := range slices.Backward(strings.Split(forwarded, ",")) {
+		if hop := parseAddress(text); isPublic(hop) {
+			return hop
+		}
+	}
+	return addr
+}
+
+// parseAddress parses an address that may have a port. The result is invalid for other text, such as a host name.
+func parseAddress(text string) netip.Addr {
+	text = strings.TrimSpace(text)
+	if addr, err := netip.ParseAddr(text); err == nil {
+		return addr.Unmap()
+	}
+	return source.Peer(text)
+}
+
+func isPublic(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
+
+// clock parses times. It remembers the last one, because many lines have the same.
+type clock struct {
+	text string
+	time time.Time
+}
+
+// commonTime is the layout of times in the common log format.
+const commonTime = "02/Jan/2006:15:04:05 -0700"
+
+// parse parses a time. day is ignored if the time has its own date.
+func (c *clock) parse(day, text string) (time.Time, error) {
+	lacksDate := text == "" || strings.IndexByte(text, ':') == len("15")
+	if day != "" && lacksDate {
+		text = day + " " + text
+	}
+
+	text = strings.Trim(text, "[] ")
+	if text == "" {
+		return time.Time{}, errors.New("the time is missing")
+	}
+	if text == c.text {
+		return c.time, nil
+	}
+
+	t, err := parseTime(text)
+	if err == nil {
+		c.text, c.time = text, t
+	}
+	return t, err
+}
+
+func parseTime(text string) (time.Time, error) {
+	if strings.IndexByte(text, ':') == len("02/Jan/2006") && text[2] == '/' {
+		t, err := time.Parse(commonTime, text)
+		if err != nil {
+			return t, errors.New("the time is not like 17/May/2015:10:05:03 +0000")
+		}
+		return t.UTC(), nil
+	}
+
+	t, err := timestamp.Parse(text)
+	if err != nil {
+		return t, fmt.Errorf("the time %w", err)
+	}
+	return t, nil
+}

@@ -1,0 +1,46 @@
+package accesslog
+
+import (
+	"errors"
+	"strings"
+	"time"
+)
+
+// maxDetected is how many lines are searched for a request. Servers write other messages when they start.
+const maxDetected = 1000
+
+// Detector decides from the first lines of a file whether it is an access log.
+type Detector struct {
+	parser *Parser
+	lines  int
+
+	IsLog bool
+	Start time.Time // of the first request
+}
+
+// NewDetector returns a detector for logs in a format, which may be the zero Format.
+func NewDetector(f Format) *Detector { return &Detector{parser: NewParser(f)} }
+
+// Add reads the next line that isn't empty, and reports whether that has decided it.
+func (d *Detector) Add(line string) (decided bool) {
+	d.lines++
+	r, err := d.parser.Parse(line, false)
+	v := &d.parser.values
+
+	// An export of events has a time, a path and a status, too.
+	isJSON := strings.HasPrefix(line, "{")
+	mayBeExport := isJSON && !v.has(method) && !v.has(request) && !d.parser.format.Given()
+
+	switch {
+	case mayBeExport && v.has(status):
+		return true
+	case err == nil:
+		d.IsLog, d.Start = true, r.Time
+		return true
+	case errors.Is(err, ErrNoRequest):
+		d.IsLog = d.IsLog || v.has(status) || v.has(logger) || d.parser.table.columns != nil
+	case isJSON && !errors.Is(err, errJSON), errors.Is(err, errEvent):
+		return true
+	}
+	return d.lines >= maxDetected
+}

@@ -1,0 +1,148 @@
+package accesslog
+
+import (
+	"net/textproto"
+	"strings"
+)
+
+// field is something that a line can say about a request.
+type field uint8
+
+const (
+	timeOfDay field = iota // with the date, unless that has a field of its own
+	date
+	address
+	forwardedFor
+	host
+	method
+	path // may have the query, or be a whole URL
+	query
+	request // the first line of the request, or only its method
+	status
+	size
+	requestID
+	logger // of Caddy
+	rangeStart
+	rangeEnd
+
+	// The rest are the request's headers.
+	userAgent
+	referer
+	byteRange
+	ifNoneMatch
+	ifModifiedSince
+	doNotTrack
+	privacyControl
+	accept
+	acceptLanguage
+	fetchDest
+	fetchMode
+	secPurpose
+	purpose
+	flatpakRef
+
+	fields // their number
+)
+
+// known has each field's name for --fields, and its names in logs, the most reliable first. They are nginx's variables,
+// and the keys or columns of Caddy, Traefik, Cloudflare, CloudFront, Google Cloud and the usual JSON formats, as
+// [normalName] writes them. The names of headers are added by [newAliases].
+var known = [fields]struct{ name, aliases string }{
+	timeOfDay: {"time", "msec startutc edgestarttimestamp time_iso8601 time_local ts timestamp @timestamp date_time datetime time"},
+	date:      {"date", "date"},
+	address: {"address", "request.client_ip request.remote_ip request.remote_addr clienthost clientip c_ip httprequest.remoteip " +
+		"remote_addr client_ip remote_ip ip clientaddr"},
+	forwardedFor: {"x_forwarded_for", "proxy_add_x_forwarded_for"},
+	host:         {"host", "request.host requesthost clientrequesthost x_host_header cs_host request_host host http_host vhost cs(host) server_name"},
+	method:       {"method", "request.method requestmethod clientrequestmethod cs_method httprequest.requestmethod request_method method"},
+	path: {"path", "request.uri requestpath clientrequesturi cs_uri_stem httprequest.requesturl request_uri url request_url " +
+		"request_path clientrequestpath uri path"},
+	query:      {"query", "cs_uri_query request_query query_string args"},
+	request:    {"request", "request"},
+	status:     {"status", "downstreamstatus edgeresponsestatus sc_status httprequest.status status response_status status_code"},
+	size:       {"size", "downstreamcontentsize edgeresponsebodybytes edgeresponsebytes sc_bytes httprequest.responsesize body_bytes_sent size response_bytes bytes bytes_sent"},
+	requestID:  {"request_id", "rayid x_edge_request_id request_id"},
+	logger:     {"", "logger"},
+	rangeStart: {"", "sc_range_start"},
+	rangeEnd:   {"", "sc_range_end"},
+
+	userAgent:       {"user_agent", "clientrequestuseragent httprequest.useragent http.useragent request_user_agent useragent agent"},
+	referer:         {"referer", "clientrequestreferer httprequest.referer http.referer request_referer http_referrer referrer"},
+	byteRange:       {name: "range"},
+	ifNoneMatch:     {name: "if_none_match"},
+	ifModifiedSince: {name: "if_modified_since"},
+	doNotTrack:      {name: "dnt"},
+	privacyControl:  {name: "sec_gpc"},
+	accept:          {name: "accept"},
+	acceptLanguage:  {name: "accept_language"},
+	fetchDest:       {name: "sec_fetch_dest"},
+	fetchMode:       {name: "sec_fetch_mode"},
+	secPurpose:      {name: "sec_purpose"},
+	purpose:         {name: "purpose"},
+	flatpakRef:      {name: "flatpak_ref"},
+}
+
+// alias is a name of a field in logs. If a line has several, the value with the highest rank is used.
+type alias struct {
+	field field
+	rank  uint8
+}
+
+// bestRank is that of names which a user has given.
+const bestRank = 255
+
+var aliases, headerNames = newAliases()
+
+// newAliases returns the fields by their names in logs, and the canonical names of the headers.
+func newAliases() (all map[string]alias, headers [fields]string) {
+	all = map[string]alias{}
+	for f := range fields {
+		names := strings.Fields(known[f].aliases)
+
+		if name := known[f].name; f >= userAgent || f == forwardedFor {
+			headers[f] = textproto.CanonicalMIMEHeaderKey(strings.ReplaceAll(name, "_", "-"))
+			names = append(names, "http_"+name, "request.headers."+name, "request_"+name, "requestheaders."+name, "cs("+name+")", name)
+		}
+
+		for i, name := range names {
+			all[name] = alias{f, uint8(len(names) - i)}
+		}
+	}
+	return all, headers
+}
+
+// NginxVariables returns the variables of nginx with all that a [Request] has. As keys of JSON, they are recognized.
+func NginxVariables() []string {
+	names := []string{"msec", "remote_addr", "http_x_forwarded_for", "host", "request_method", "request_uri", "status", "body_bytes_sent"}
+	for f := userAgent; f < fields; f++ {
+		names = append(names, "http_"+known[f].name)
+	}
+	return names
+}
+
+// normalName returns a name in lower case, with underscores for hyphens.
+func normalName(name string) string { return strings.ReplaceAll(strings.ToLower(name), "-", "_") }
+
+// values has the text of a line's fields.
+type values struct {
+	text [fields]string
+	rank [fields]uint8 // zero: the line's format lacks the field
+}
+
+// has reports whether the format of the line has a field, even if it is empty.
+func (v *values) has(f field) bool { return v.rank[f] > 0 }
+
+// set sets a field that has one place in the format.
+func (v *values) set(f field, text string) { v.offer(alias{f, 1}, text) }
+
+// offer sets a field, unless it has a better value. "-" is empty.
+func (v *values) offer(a alias, text string) {
+	if text == "-" {
+		text = ""
+	}
+
+	isBetter := text != "" && a.rank > v.rank[a.field]
+	if isBetter || v.text[a.field] == "" {
+		v.text[a.field], v.rank[a.field] = text, a.rank
+	}
+}

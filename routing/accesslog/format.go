@@ -1,0 +1,68 @@
+package accesslog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Format describes a log that isn't recognized by itself. It is immutable, and the zero Format describes nothing.
+type Format struct {
+	template *template
+	names    map[string]alias // of JSON fields, as the user has given them
+	named    [fields]bool
+}
+
+// NewFormat returns the format that a user describes, by nginx's log_format or by the names of JSON fields, as in
+// "time=started,path=request.url". Both may be empty. The error names the remedy.
+func NewFormat(logFormat, jsonFields string) (f Format, err error) {
+	switch {
+	case logFormat != "" && jsonFields != "":
+		return f, errors.New("give either a log format or the names of JSON fields")
+	case logFormat != "":
+		f.template, err = parseTemplate(logFormat)
+	case jsonFields != "":
+		err = f.nameFields(jsonFields)
+	}
+	return f, err
+}
+
+// Given reports whether a user has described the format.
+func (f *Format) Given() bool { return f.template != nil || f.names != nil }
+
+// nameFields reads a list of FIELD=NAME.
+func (f *Format) nameFields(list string) error {
+	f.names = map[string]alias{}
+	for pair := range strings.SplitSeq(list, ",") {
+		own, name, _ := strings.Cut(pair, "=")
+		own, name = strings.TrimSpace(normalName(own)), strings.TrimSpace(normalName(name))
+
+		at := slices.IndexFunc(known[:], func(k struct{ name, aliases string }) bool { return k.name == own })
+		if at < 0 || own == "" || name == "" {
+			return fmt.Errorf("%q doesn't name a field; write FIELD=NAME, where FIELD is one of: %s", pair, fieldNames())
+		}
+		f.names[name] = alias{field(at), bestRank}
+		f.named[at] = true
+	}
+	return nil
+}
+
+func fieldNames() string {
+	var names []string
+	for _, k := range known {
+		if k.name != "" {
+			names = append(names, k.name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// lookUp returns the field that a name in JSON means. The user's name for a field replaces the usual ones.
+func (f *Format) lookUp(name string) (a alias, ok bool) {
+	if a, ok = f.names[name]; ok {
+		return a, true
+	}
+	a, ok = aliases[name]
+	return a, ok && !f.named[a.field]
+}

@@ -1,0 +1,91 @@
+package accesslog
+
+import (
+	"net/http"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+func requestAt(second int, target string) *Request {
+	return &Request{
+		Time: time.Date(2026, 11, 2, 0, 0, second, 0, time.UTC), Host: "get.acme.test", Method: "GET", Target: target,
+		Status: 200, Size: 4000, Header: http.Header{"User-Agent": {"curl/8"}},
+	}
+}
+
+// importFiles adds the IDs of one command's files to stored.
+func importFiles(stored map[string]bool, files ...[]*Request) {
+	ids := NewIDs("")
+	for _, file := range files {
+		ids.BeginFile()
+		for _, r := range file {
+			stored[ids.Next(r)] = true
+		}
+	}
+}
+
+// Stored events have these IDs.
+func TestIDsNeverChange(t *testing.T) {
+	ids, r := NewIDs(""), requestAt(0, "/a")
+	first := ids.Next(r)
+
+	r.Addr, r.Target = netip.MustParseAddr("198.51.100.4"), "/a?from=198.51.100.4"
+	if second := ids.Next(r); first != "log:NomeYoIPrGsFqYtI" || second != first+":1" {
+		t.Errorf("got %s and %s", first, second)
+	}
+	if other := NewIDs("web2").Next(r); other == first {
+		t.Error("the name of the server doesn't enter the ID")
+	}
+}
+
+func TestEqualLinesOfOneCommand(t *testing.T) {
+	a, b, c := requestAt(0, "/a"), requestAt(1, "/a"), requestAt(2, "/a")
+	late := requestAt(2*3600, "/a")
+
+	for name, tt := range map[string]struct {
+		files [][]*Request
+		want  int
+	}{
+		"out of order":         {[][]*Request{{b, c, b, a, b}}, 5},
+		"across a rotation":    {[][]*Request{{a, b}, {b, c}}, 4},
+		"a copy":               {[][]*Request{{a, b, b}, {a, b, b}}, 3},
+		"a copy of one second": {[][]*Request{{a, a}, {a, a}}, 2},
+		"overlapping files":    {[][]*Request{{a, b, c}, {b, c, late}}, 4},
+		"a pipe that repeats":  {[][]*Request{{a, a, late, a, a, late}}, 3},
+	} {
+		stored := map[string]bool{}
+		if importFiles(stored, tt.files...); len(stored) != tt.want {
+			t.Errorf("%s: got %d IDs, want %d", name, len(stored), tt.want)
+		}
+	}
+}
+
+func TestPartsOfALogAddNothingToTheWhole(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var log []*Request
+		second := 0
+		for range rapid.IntRange(1, 60).Draw(t, "lines") {
+			second += rapid.SampledFrom([]int{0, 0, 0, 1, 1800, 3601}).Draw(t, "step")
+			delay := rapid.SampledFrom([]int{0, 0, 1, 1800}).Draw(t, "delay")
+			log = append(log, requestAt(second-delay, rapid.SampledFrom([]string{"/a", "/b"}).Draw(t, "path")))
+		}
+
+		stored := map[string]bool{}
+		if importFiles(stored, log); len(stored) != len(log) {
+			t.Fatalf("%d lines have %d IDs", len(log), len(stored))
+		}
+
+		for range 5 {
+			at := rapid.SliceOfN(rapid.IntRange(0, len(log)), 3, 3).Draw(t, "cuts")
+			slices.Sort(at)
+			importFiles(stored, log[at[0]:at[1]], log[at[1]:at[2]])
+		}
+		if len(stored) != len(log) {
+			t.Fatalf("%d lines have %d IDs after parts were imported again", len(log), len(stored))
+		}
+	})
+}

@@ -1,0 +1,108 @@
+package accesslog
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/tidwall/gjson"
+)
+
+var (
+	errJSON     = errors.New("not valid JSON; if the object continues on the next line, use `jq -c .`")
+	errNoTime   = errors.New("no field with the time was found; name it, as in --fields time=started_at")
+	errNoPath   = errors.New("no field with the path was found; name it, as in --fields path=request.url")
+	errNoStatus = errors.New("no field with the status was found; name it, as in --fields status=response.code")
+)
+
+// splitJSON splits a line that is a JSON object.
+func (f *Format) splitJSON(line string, v *values) error {
+	if !gjson.Valid(line) {
+		// Without escape=json, nginx writes \x22 for a quote.
+		line = strings.ReplaceAll(line, `\x`, `\u00`)
+		if !gjson.Valid(line) {
+			return errJSON
+		}
+	}
+
+	w := walk{format: f, values: v}
+	w.visit("", gjson.Parse(line))
+
+	// Caddy also logs errors with their request and status, and the requests of its proxy.
+	isOtherLogger := strings.HasPrefix(v.text[logger], "http.") && !strings.HasPrefix(v.text[logger], "http.log.access")
+	isOtherMessage := w.hasLevel && !v.has(status)
+	switch {
+	case w.isEvent:
+		return errEvent
+	case isOtherLogger, isOtherMessage:
+		return ErrNoRequest
+	case !v.has(timeOfDay) && !v.has(date):
+		return errNoTime
+	case !v.has(path) && !v.has(request):
+		return errNoPath
+	case !v.has(status):
+		return errNoStatus
+	}
+
+	if v.has(requestID) && w.isCloudFront {
+		decodeCloudFront(v)
+	}
+	return nil
+}
+
+// walk collects the known fields of an object.
+type walk struct {
+	format *Format
+	values *values
+
+	isEvent      bool // it has a field such as $time
+	isCloudFront bool
+	hasLevel     bool // as all messages of Caddy and Traefik have
+}
+
+// maxDepth limits how deep objects are searched for fields.
+const maxDepth = 5
+
+// visit reads an object. The names of its fields begin with prefix.
+func (w *walk) visit(prefix string, object gjson.Result) {
+	object.ForEach(func(key, value gjson.Result) bool {
+		name := prefix + normalName(key.Str)
+		w.note(name)
+
+		if value.IsObject() {
+			if strings.Count(name, ".") < maxDepth {
+				w.visit(name+".", value)
+			}
+			return true
+		}
+
+		if a, ok := w.format.lookUp(name); ok {
+			w.values.offer(a, textOf(value))
+		}
+		return true
+	})
+}
+
+// note records what the name of a field shows about the line.
+func (w *walk) note(name string) {
+	switch {
+	case strings.HasPrefix(name, "$"):
+		w.isEvent = true
+	case name == "level":
+		w.hasLevel = true
+	case name == "x_edge_request_id":
+		w.isCloudFront = true
+	case name == "request.headers": // Caddy logs all that the client has sent
+		w.values.set(byteRange, "")
+	}
+}
+
+// textOf returns a value as text. Of a list, such as a header's values, it returns the first.
+func textOf(value gjson.Result) string {
+	if value.IsArray() {
+		value = value.Get("0")
+	}
+	if value.Type == gjson.Number {
+		return value.Raw // a float64 would round a time in nanoseconds
+	}
+	return value.String()
+}
