@@ -12,7 +12,8 @@ var group = regexp.MustCompile(`\$([1-9])`)
 // caddy writes a Caddyfile.
 func (w *writer) caddy(b io.Writer) {
 	for _, s := range w.sites {
-		fmt.Fprintf(b, "\n%s {\n\tmap {method} {found} {\n\t\tGET 302\n\t\tHEAD 302\n\t\tdefault 307\n\t}\n", s.name)
+		fmt.Fprintf(b, "\n%s {\n\tlog {\n\t\toutput file %s\n\t\tformat json\n\t}\n", s.name, logPath("caddy"))
+		fmt.Fprint(b, "\tmap {method} {found} {\n\t\tGET 302\n\t\tHEAD 302\n\t\tdefault 307\n\t}\n")
 		fmt.Fprint(b, "\tmap {uri} {answer} {target} {\n")
 		about := ""
 		for _, r := range s.responses {

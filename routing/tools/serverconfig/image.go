@@ -79,11 +79,11 @@ var encodedNames = strings.NewReplacer("[^/]+", "[^/%&]+", ".+", "[^&]+", "/", "
 func quote(s string) string { return regexp.QuoteMeta(url.PathEscape(s)) }
 
 // projectPage returns the page of a Python project (PEP 503), in one line.
-func projectPage(files []catalog.PythonFile) string {
+func projectPage(project string, files []catalog.PythonFile) string {
 	var b strings.Builder
 	b.WriteString("<!DOCTYPE html>")
 	for _, f := range files {
-		link := f.URL
+		link := "/simple/" + project + "/" + url.PathEscape(f.FileName) // not the file's own URL, so that the log has the download
 		if f.Hash != "" {
 			link += "#" + f.HashType + "=" + f.Hash
 		}

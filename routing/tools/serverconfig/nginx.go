@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/routing/accesslog"
 )
 
 // maxNginxText is the longest text in a configuration, in bytes, with room for its quotes. nginx
@@ -14,6 +16,7 @@ const maxNginxText = 3500
 // nginx writes a file for the directory conf.d or sites-enabled, which is included in the block http.
 func (w *writer) nginx(b io.Writer) {
 	fmt.Fprint(b, "\nmap $request_method $tallygate_found {\n\tGET 302;\n\tHEAD 302;\n\tdefault 307;\n}\n")
+	nginxLogFormat(b)
 	for i, s := range w.sites {
 		answer := fmt.Sprintf("$tallygate_%d", i+1)
 		fmt.Fprintf(b, "\nmap $request_uri %s {\n", answer)
@@ -34,6 +37,7 @@ func (w *writer) nginx(b io.Writer) {
 			fmt.Fprintf(b, "\t%s %s;\n", quoted("~"+r.expr), quoted(code+" "+r.text))
 		}
 		fmt.Fprintf(b, "}\nserver {\n\tlisten 80;\n\tlisten [::]:80;\n\tserver_name %s;\n", s.name)
+		fmt.Fprintf(b, "\taccess_log %s tallygate;\n", logPath("nginx"))
 		if len(s.images) > 0 {
 			s.nginxImages(b)
 		}
@@ -44,6 +48,18 @@ func (w *writer) nginx(b io.Writer) {
 		}
 		fmt.Fprint(b, "\t\treturn 404;\n\t}\n}\n")
 	}
+}
+
+// nginxLogFormat writes the format of a log with all that an import reads.
+func nginxLogFormat(b io.Writer) {
+	fmt.Fprint(b, "\nlog_format tallygate escape=json '{'")
+	for i, name := range accesslog.NginxVariables() {
+		if i > 0 {
+			fmt.Fprint(b, ",'")
+		}
+		fmt.Fprintf(b, "\n\t'\"%s\":\"$%s\"", name, name)
+	}
+	fmt.Fprint(b, "}';\n")
 }
 
 var nginxEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)

@@ -306,6 +306,7 @@ func (w *writer) project(s *site, r *table.Rule) {
 			w.differ(about, "installers find withdrawn versions on the origin's page; yank them there")
 		}
 		s.add(response{about: about, expr: "(?i)" + project + "/?(?:[?]|$)", code: found, text: strings.ReplaceAll(index.RepositoryURL+index.Project+"/", "$", "%24")})
+		w.differ(about, "installers get the files from the origin, so the log has no downloads")
 		if strings.HasPrefix(index.RepositoryURL, "https://pypi.org/") {
 			dir := "/" + index.Project[:1] + "/" + index.Project + "/"
 			s.add(
@@ -325,7 +326,7 @@ func (w *writer) project(s *site, r *table.Rule) {
 			files = append(files, f)
 		}
 	}
-	page := projectPage(files)
+	page := projectPage(index.Project, files)
 	if w.opts.Format == "nginx" && len(page) > maxNginxText {
 		w.differ(about, "its page with links to the files is too long for nginx; only links to single files work")
 	} else {

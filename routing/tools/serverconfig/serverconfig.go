@@ -94,7 +94,8 @@ func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error 
 	}
 	b := bufio.NewWriter(out)
 	fmt.Fprintf(b, "%s%s configuration for the addresses of a Tallygate catalog.\n", comment, map[string]string{"caddy": "Caddy", "nginx": "nginx"}[o.Format])
-	fmt.Fprintf(b, "%sNothing is counted, so there are no badges. Downloads always go to the first origin.\n", comment)
+	fmt.Fprintf(b, "%sTo count downloads, run: tallygate import --owner OWNER --follow %s\n", comment, logPath(o.Format))
+	fmt.Fprintf(b, "%sThat log has the addresses of clients. There are no badges. Downloads always go to the first origin.\n", comment)
 	fmt.Fprintf(b, "%sPaths reach the origin as clients encode them. Amazon S3 reads a + in them as a space.\n", comment)
 	fmt.Fprintf(b, "%sIn URLs, \"latest\" isn't replaced by the newest version.\n", comment)
 	fmt.Fprintf(b, "%sAddresses with a doubled slash aren't served.\n", comment)
@@ -116,6 +117,9 @@ const (
 	comment    = "# "
 	difference = comment + "- "
 )
+
+// logPath returns the access log of a server. Debian's packages create its folder for them.
+func logPath(format string) string { return "/var/log/" + format + "/tallygate.log" }
 
 // Differences returns what a configuration lists as different from the gateway.
 func Differences(config string) (list []string) {

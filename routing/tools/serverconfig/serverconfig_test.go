@@ -200,7 +200,7 @@ collections:
 			t.Fatal(err)
 		}
 		all := strings.Join(Differences(b.String()), "\n")
-		if strings.Contains(all, "too long for nginx") != (format == "nginx") || strings.Contains(b.String(), "<a href='https://o.test/1'>long-1.zip") != (format == "caddy") {
+		if strings.Contains(all, "too long for nginx") != (format == "nginx") || strings.Contains(b.String(), "<a href='/simple/long/long-1.zip'>long-1.zip") != (format == "caddy") {
 			t.Errorf("%s: want the long page only for Caddy, and a difference only for nginx:\n%s", format, all)
 		}
 		for _, want := range []string{
