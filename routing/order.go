@@ -18,57 +18,60 @@ type handler struct {
 	match func(*request) bool
 
 	serve func(*Gateway, *request)
+
+	// replay records such a request from an access log. If it is nil, no route serves the request there.
+	replay *replay
 }
 
 // onEveryHost comes first. It takes all requests for unknown hosts, so that request.host is set
 // for the other lists.
 var onEveryHost = []handler{
-	{"npm install event", isNPMInstall, (*Gateway).serveNPMInstall},
-	{"gateway's own page", isBasePage, (*Gateway).serveBase},
-	{"health check", isHealthCheck, (*Gateway).serveBase},
-	{"unknown host", isUnknownHost, (*Gateway).unknownHost},
+	{"npm install event", isNPMInstall, (*Gateway).serveNPMInstall, nil},
+	{"gateway's own page", isBasePage, (*Gateway).serveBase, nil},
+	{"health check", isHealthCheck, (*Gateway).serveBase, nil},
+	{"unknown host", isUnknownHost, (*Gateway).unknownHost, nil},
 }
 
 // onStaticHost is for static.BASE.
 var onStaticHost = []handler{
-	{"tracking pixel", isPixelPath, (*Gateway).servePixel},
+	{"tracking pixel", isPixelPath, (*Gateway).servePixel, loggedPixel},
 }
 
 // onDockerHost is for OWNER.docker.BASE.
 var onDockerHost = []handler{
-	{"images", isImageOnDockerHost, (*Gateway).serveImages},
+	{"images", isImageOnDockerHost, (*Gateway).serveImages, loggedImage},
 }
 
 // The next three lists are for hosts with routes: OWNER.gateway.BASE and custom domains.
 
 // beforeRoutes is tried before the request is matched with the host's routes.
 var beforeRoutes = []handler{
-	{"images", isImageBesideRoutes, (*Gateway).serveImages},
-	{"tracking pixel", isPixelBesideRoutes, (*Gateway).servePixel},
-	{"Helm chart", isHelmChart, (*Gateway).serveHelmChart},
+	{"images", isImageBesideRoutes, (*Gateway).serveImages, loggedImage},
+	{"tracking pixel", isPixelBesideRoutes, (*Gateway).servePixel, loggedPixel},
+	{"Helm chart", isHelmChart, (*Gateway).serveHelmChart, nil},
 }
 
 // besideRoutes has the protocols with fixed paths, which only some routes take away from them.
 // request.match.Rule is the rule that matches, or nil.
 var besideRoutes = []handler{
-	{"Python package index", isPythonIndex, (*Gateway).servePythonIndex},
-	{"install script", isInstaller, (*Gateway).serveInstaller},
-	{"apt repository", isApt, (*Gateway).serveApt},
+	{"Python package index", isPythonIndex, (*Gateway).servePythonIndex, loggedPython},
+	{"install script", isInstaller, (*Gateway).serveInstaller, nil},
+	{"apt repository", isApt, (*Gateway).serveApt, nil},
 }
 
 // onRoute has the ways to serve a rule that matches. request.match.Rule and request.kind are set.
 var onRoute = []handler{
-	{"Helm index", isHelmIndex, (*Gateway).serveHelmIndex},
-	{"Python page of links", isPythonLinks, (*Gateway).servePythonLinks},
-	{"range of a wheel", isWheelRange, (*Gateway).serveWheelRange},
-	{"latest version", isLatest, (*Gateway).serveLatest},
-	{"redirect", hasOrigin, (*Gateway).redirect},
-	{"update check", isUpdateCheck, (*Gateway).serveUpdateCheck},
-	{"collected events", always, (*Gateway).collectEvents},
+	{"Helm index", isHelmIndex, (*Gateway).serveHelmIndex, loggedFile},
+	{"Python page of links", isPythonLinks, (*Gateway).servePythonLinks, loggedFile},
+	{"range of a wheel", isWheelRange, (*Gateway).serveWheelRange, loggedFile},
+	{"latest version", isLatest, (*Gateway).serveLatest, loggedFile},
+	{"redirect", hasOrigin, (*Gateway).redirect, loggedFile},
+	{"update check", isUpdateCheck, (*Gateway).serveUpdateCheck, loggedFile},
+	{"collected events", always, (*Gateway).collectEvents, loggedEvent},
 }
 
 // noHandler responds if nothing in the lists matches.
-var noHandler = &handler{"front page, or not found", always, (*Gateway).notFound}
+var noHandler = &handler{"front page, or not found", always, (*Gateway).notFound, nil}
 
 func always(*request) bool { return true }
 
@@ -77,7 +80,11 @@ func (rq *request) findHandler() *handler {
 	if h := firstMatch(onEveryHost, rq); h != nil {
 		return h
 	}
+	return rq.findHandlerOfHost()
+}
 
+// findHandlerOfHost returns the handler for a request to a host that is served.
+func (rq *request) findHandlerOfHost() *handler {
 	switch rq.host.Kind() {
 	case table.StaticHost:
 		return cmp.Or(firstMatch(onStaticHost, rq), noHandler)

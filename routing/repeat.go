@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"hash/maphash"
 	"net/http"
 	"regexp"
@@ -77,11 +78,15 @@ var takeOver = map[string]bool{
 }
 
 func newRepeats() *repeats {
-	updates, err := simplelru.NewLRU[uint64, *event.Event](maxUpdates, nil)
+	return &repeats{seed: maphash.MakeSeed(), updates: newLRU[*event.Event](maxUpdates)}
+}
+
+func newLRU[V any](size int) *simplelru.LRU[uint64, V] {
+	cache, err := simplelru.NewLRU[uint64, V](size, nil)
 	if err != nil {
-		panic(err) // the size is a positive constant
+		panic(err) // sizes are positive constants
 	}
-	return &repeats{seed: maphash.MakeSeed(), updates: updates}
+	return cache
 }
 
 // foldUpdate makes an update one download, of the version that is installed in the end. Updaters fetch the
@@ -104,7 +109,7 @@ func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event
 
 	key := r.updateKey(e, file)
 	last, ok := r.updates.Get(key)
-	if ok && e.Time.Sub(last.Time) < updateTime {
+	if ok && e.Time.Sub(last.Time).Abs() < updateTime {
 		// The same difference again is for another installation at this address.
 		order := variables.CompareVersions(e.Version, last.Version)
 		fallsBackToWhole := order == 0 && !isDifference
@@ -121,7 +126,7 @@ func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event
 		return replaced
 	}
 
-	e.UniqueID = "update:" + event.FormatID(e.ID)
+	e.UniqueID = cmp.Or(e.UniqueID, "update:"+event.FormatID(e.ID))
 	kept := *e
 	kept.Variables = slices.Clone(e.Variables)
 	r.updates.Add(key, &kept)
@@ -217,6 +222,30 @@ func (r *repeats) foldInstallation(e *event.Event, h http.Header, file, query st
 	return false
 }
 
+// ImportedRequests decides whether imported events count, by the headers of their requests. Its zero value is ready to
+// use. It is not safe for concurrent use.
+type ImportedRequests struct {
+	repeats *repeats // nil until there is a request for a part
+}
+
+// Count decides whether an enriched event counts, as for a GET request with these headers.
+func (i *ImportedRequests) Count(e *event.Event, h http.Header) {
+	e.Uncounted = ""
+	e.SetCountable(&http.Request{Method: http.MethodGet, Header: h}, nil)
+	if len(h["Range"]) == 0 {
+		return
+	}
+
+	if i.repeats == nil {
+		i.repeats = newRepeats()
+	}
+	file := e.Version + " " + e.Platform + " " + e.Arch // the event has no path
+	if standsForDownload := i.repeats.foldInstallation(e, h, "", file); standsForDownload {
+		e.Uncounted = ""
+		e.SetCountable(nil, nil)
+	}
+}
+
 // exclude keeps an event from counting.
 func exclude(e *event.Event, reason string) {
 	e.Uncounted, e.Countable = reason, false
@@ -241,7 +270,7 @@ func (r *repeats) keyAt(who [16]byte, e *event.Event, what ...string) uint64 {
 	return h.Sum64()
 }
 
-// seen reports whether a key was remembered within some time before e.
+// seen reports whether a key was remembered within some time of e.
 func (r *repeats) seen(key uint64, e *event.Event, within time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -259,7 +288,7 @@ func (r *repeats) remember(key uint64, e *event.Event, within time.Duration) (re
 	return repeated
 }
 
-// isRecent reports whether s is a sighting of key, within some time before e.
+// isRecent reports whether s is a sighting of key, within some time of e. The lines of a log aren't in order.
 func (s sighting) isRecent(key uint64, e *event.Event, within time.Duration) bool {
-	return s.key == key && time.Duration(e.Time.UnixNano()-s.at) < within
+	return s.key == key && time.Duration(e.Time.UnixNano()-s.at).Abs() < within
 }

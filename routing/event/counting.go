@@ -26,6 +26,7 @@ const (
 	Update      = "update-check" // an [UpdateCheck], which counts as an active installation
 	Visit       = "visit"        // a person opened the address of an [UpdateCheck] in a browser
 	Inspection  = "inspection"   // a verifier of signatures or an update watcher read a manifest
+	Redirected  = "redirected"   // in an access log: the server redirected it to itself, and the next request counts
 
 	// SamePull is set by the store if an earlier request of the same pull counts.
 	SamePull = "same-pull"
@@ -43,7 +44,7 @@ const (
 // event's type, path, reference and Bot. Uncounted must already be [Failed] if the origin failed,
 // [Companion] if a manifest is known to be attached to an image, and [Index] if a path that the client
 // chose isn't that of an artifact. If the query selects the file, it must be the [FileReason] of that.
-// r is the request of the event, or nil for an imported event. counts is the route's setting in the catalog;
+// r is the request of the event, or nil if that is unknown. counts is the route's setting in the catalog;
 // if nil, the file name decides.
 func (e *Event) SetCountable(r *http.Request, counts *bool) {
 	// Microsoft Office fetches a link before it opens it in the browser. Its requests for images are views.
@@ -120,10 +121,10 @@ func prefetches(h http.Header) bool {
 	return false
 }
 
-// probeBytes is the largest range with which clients read a file's size, type or metadata without
+// ProbeBytes is the largest range with which clients read a file's size, type or metadata without
 // downloading it. pip reads 10 KiB of a wheel at a time, and uv 16 KiB. They download even a wheel
 // that fits into one range again.
-const probeBytes = 16 << 10
+const ProbeBytes = 16 << 10
 
 // continuesDownload reports whether a request is for a range that doesn't start a download: the rest
 // of an interrupted one, a part that a download manager fetches in parallel, or metadata.
@@ -141,7 +142,7 @@ func continuesDownload(h http.Header) bool {
 	}
 	last, _, _ = strings.Cut(last, ",") // several ranges at once
 	to, err := strconv.ParseUint(strings.TrimSpace(last), 10, 64)
-	return err == nil && to < probeBytes
+	return err == nil && to < ProbeBytes
 }
 
 // inspectors are parts of the names, in lower case, of programs that read an image's manifest to verify its

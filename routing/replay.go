@@ -1,0 +1,309 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// The reasons why a logged request has no event. Another one is its status, as in "status-404".
+const (
+	OtherHost = "other-host" // the owner has no such domain
+	NoRoute   = "no-route"
+	Ambiguous = "ambiguous"    // the line has no host, and routes of several packages match
+	OptedOut  = "do-not-track" // the client asked not to be tracked
+	NoEvent   = "no-event"     // the gateway records none either, or needs what a log lacks, such as a request's body
+)
+
+// ReplayOptions are the dependencies and settings of a [Replayer].
+type ReplayOptions struct {
+	View       table.View
+	BaseDomain string
+	Owner      string
+
+	// Package, if not nil, is the only one whose routes apply, whatever the host of a request.
+	Package *catalog.Package
+	// Domain, if not empty, is the host of all requests.
+	Domain string
+
+	// IDs gives the events their unique IDs.
+	IDs *accesslog.IDs
+	// ImageID returns the ID of the package for an image of a collection that has none yet.
+	ImageID func(collection *catalog.Collection, repository string, pulled bool) string
+
+	Enricher Enricher
+	Clients  Clients
+	Logger   *slog.Logger
+
+	Node   string // the node's name, for events
+	Region string
+}
+
+// Replayer makes events of the requests in another server's access log. They take the way of live requests: the lists in
+// order.go find the rule, and the same functions record it. No origin is asked, and nothing is sent.
+//
+// It remembers earlier requests, and is not safe for concurrent use.
+type Replayer struct {
+	opts    ReplayOptions
+	gateway *Gateway
+	hosts   []*table.Host // the owner's
+	byName  map[string]*table.Host
+
+	files  *loggedFiles
+	images *loggedTags
+
+	// The current request.
+	line   *accesslog.Request
+	id     string // of its event
+	http   http.Request
+	rq     request
+	result Replayed
+}
+
+// Replayed is what a logged request has led to.
+type Replayed struct {
+	Event   *event.Event // nil if there is none
+	LeftOut string       // why there is none
+
+	// Retracted is the event of an earlier request that no longer counts because of this one, or nil. It has the unique ID
+	// of the event that it replaces.
+	Retracted *event.Event
+}
+
+// UnknownDomainError is returned for a domain that the owner doesn't have.
+type UnknownDomainError struct {
+	Known []string
+}
+
+func (e *UnknownDomainError) Error() string {
+	return "the owner has no packages at this domain; use one of: " + strings.Join(e.Known, ", ")
+}
+
+// NewReplayer returns a Replayer, or an [*UnknownDomainError].
+func NewReplayer(opts ReplayOptions) (*Replayer, error) {
+	base := cmp.Or(opts.BaseDomain, catalog.LocalBase) // or packages without a domain would have no host
+	t, hosts, err := table.BuildSubset(opts.View, table.Options{BaseDomain: base}, opts.Owner, opts.Package)
+	if err != nil {
+		return nil, err
+	}
+	m, err := newMetrics(prometheus.NewRegistry()) // logged requests aren't this gateway's
+	if err != nil {
+		return nil, err
+	}
+
+	r := &Replayer{opts: opts, hosts: hosts, byName: map[string]*table.Host{}, files: newLoggedFiles(), images: newLoggedTags()}
+	var names []string
+	for _, h := range hosts {
+		r.byName[h.Name()] = h
+		names = append(names, h.Name())
+	}
+	if opts.Domain != "" && r.byName[opts.Domain] == nil && opts.Package == nil {
+		return nil, &UnknownDomainError{Known: names}
+	}
+
+	r.gateway = &Gateway{
+		opts:    Options{Recorder: replayHooks{r}, Enricher: replayHooks{r}, Clients: opts.Clients, Node: opts.Node, Region: opts.Region},
+		source:  source.New(nil),
+		logger:  opts.Logger,
+		metrics: m,
+		repeats: newRepeats(),
+	}
+	r.rq.gateway, r.rq.table, r.rq.r = r.gateway, t, &r.http
+	r.http.URL = new(url.URL)
+	return r, nil
+}
+
+// Replay makes the event of a request. It changes the request's headers.
+func (r *Replayer) Replay(line *accesslog.Request) Replayed {
+	r.line, r.id, r.result = line, "", Replayed{}
+	r.read()
+
+	how, rule, leftOut := r.find()
+	switch {
+	case leftOut != "":
+		return Replayed{LeftOut: leftOut}
+	case !r.rq.tracked:
+		return Replayed{LeftOut: OptedOut}
+	case succeeded(line.Status):
+		r.addConditionalHeader()
+		how.record(r, rule)
+	}
+
+	if how == loggedFile {
+		r.retractRedirect()
+	}
+
+	switch {
+	case !succeeded(line.Status):
+		r.result.LeftOut = "status-" + strconv.Itoa(line.Status)
+	case r.result.Event == nil:
+		r.result.LeftOut = NoEvent
+	}
+	return r.result
+}
+
+// succeeded reports whether a client got a file, a redirect to it, or the confirmation of its copy.
+func succeeded(status int) bool { return status >= http.StatusOK && status < http.StatusBadRequest }
+
+// read makes the current line the request, without its client's address in other fields.
+func (r *Replayer) read() {
+	line, rq := r.line, &r.rq
+
+	if line.Addr.IsValid() {
+		address := line.Addr.String()
+		line.Target = strings.ReplaceAll(line.Target, "="+address, "=")
+		for _, values := range line.Header {
+			values[0] = withoutAddress(values[0], address)
+		}
+	}
+
+	r.http.Method, r.http.RequestURI, r.http.Header = line.Method, line.Target, line.Header
+	rq.now, rq.status = line.Time, line.Status
+	rq.client = source.Client{Addr: line.Addr}
+	rq.tracked = !source.OptedOut(line.Header)
+}
+
+// withoutAddress removes an address from a text, where proxies and scanners put it.
+func withoutAddress(text, address string) string { return strings.ReplaceAll(text, address, "") }
+
+// addConditionalHeader adds the header that a request with the status 304 has had. Most logs lack it.
+func (r *Replayer) addConditionalHeader() {
+	if r.line.Status == http.StatusNotModified {
+		r.line.Header["If-None-Match"] = []string{"*"}
+	}
+}
+
+// find returns how to record the current request, and its rule, which may be nil. If the owner doesn't serve it, it
+// returns the reason.
+func (r *Replayer) find() (how *replay, rule *table.Rule, leftOut string) {
+	name := cmp.Or(r.opts.Domain, r.line.Host)
+	host := r.byName[name]
+	if host == nil && name != "" {
+		host = r.rq.table.Host(r.gateway.currentHost(r.rq.table, name)) // a former name, or that of pixels
+	}
+
+	if host != nil {
+		if how, rule = r.findAt(host); how != nil {
+			return how, rule, ""
+		}
+	}
+
+	switch {
+	case name == "" || r.opts.Package != nil:
+		return r.findAtAnyHost()
+	case host == nil:
+		return nil, nil, OtherHost
+	}
+	return nil, nil, NoRoute
+}
+
+// findAtAnyHost is [Replayer.find] for a request whose host is unknown.
+func (r *Replayer) findAtAnyHost() (how *replay, rule *table.Rule, leftOut string) {
+	var found *table.Host
+	for _, host := range r.hosts {
+		hostsHow, hostsRule := r.findAt(host)
+		switch {
+		case hostsHow == nil:
+		case rule == nil:
+			found, how, rule = host, hostsHow, hostsRule
+		case hostsRule != nil && (hostsRule.Package != rule.Package || hostsRule.Collection != rule.Collection):
+			return nil, nil, Ambiguous
+		}
+	}
+
+	switch {
+	case found == nil:
+		return nil, nil, NoRoute
+	case found != r.rq.host:
+		how, rule = r.findAt(found) // for its match
+	}
+	return how, rule, ""
+}
+
+// findAt matches the current request at a host. how is nil if nothing serves it there.
+func (r *Replayer) findAt(host *table.Host) (how *replay, rule *table.Rule) {
+	rq := &r.rq
+	rq.host, rq.aptCache = host, nil
+	rq.path, rq.query = target(rq.r)
+
+	// An event has the domain that the client used, unless that is an address.
+	rq.client.Host = cmp.Or(r.opts.Domain, r.line.Host)
+	if rq.client.Host == "" || source.Peer(rq.client.Host).IsValid() {
+		rq.client.Host = host.Name()
+	}
+
+	how = rq.findHandlerOfHost().replay
+	if how == nil {
+		return nil, nil
+	}
+	rule, ok := how.find(rq)
+	if !ok {
+		return nil, nil
+	}
+	return how, rule
+}
+
+// replay is how the logged requests of a [handler] are recorded.
+type replay struct {
+	// find returns the rule of a request, which may be nil. ok is false if the gateway would respond with 404.
+	find func(*request) (rule *table.Rule, ok bool)
+	// record records the current request, which has succeeded.
+	record func(*Replayer, *table.Rule)
+}
+
+var (
+	loggedFile   = &replay{matchedRule, (*Replayer).recordFile}
+	loggedImage  = &replay{findLoggedImage, (*Replayer).recordImage}
+	loggedPython = &replay{findLoggedPython, (*Replayer).recordPython}
+	loggedEvent  = &replay{matchedRule, (*Replayer).recordEvent}
+	loggedPixel  = &replay{
+		find:   func(*request) (*table.Rule, bool) { return nil, true },
+		record: func(r *Replayer, _ *table.Rule) { r.gateway.recordPixelView(&r.rq) },
+	}
+)
+
+func matchedRule(rq *request) (*table.Rule, bool) { return rq.match.Rule, true }
+
+// replayHooks are the Enricher and the Recorder of a replayer's gateway.
+type replayHooks struct{ r *Replayer }
+
+// Enrich also sets the unique ID, before [repeats] keep a copy of the event.
+func (h replayHooks) Enrich(e *event.Event, src Source) {
+	h.r.id = h.r.opts.IDs.Next(h.r.line)
+	e.UniqueID = h.r.id
+	e.Status = h.r.line.Status
+	e.OriginHost = "" // the other server may have had other origins
+
+	h.r.opts.Enricher.Enrich(e, src)
+}
+
+func (h replayHooks) Record(e *event.Event) {
+	kept := *e
+	kept.Variables = slices.Clone(e.Variables)
+
+	if e.UniqueID == h.r.id {
+		h.r.result.Event = &kept
+	} else {
+		h.r.result.Retracted = &kept
+	}
+}
+
+func (h replayHooks) Store(_ context.Context, events []*event.Event) error {
+	for _, e := range events {
+		h.Record(e)
+	}
+	return nil
+}

@@ -1,0 +1,216 @@
+package routing
+
+import (
+	"hash/maphash"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Most logs lack the headers by which live requests are judged. This file infers them from the status, the size
+// and the client's earlier requests.
+
+// loggedFiles remembers what clients have requested recently.
+type loggedFiles struct {
+	seed      maphash.Seed
+	parts     *simplelru.LRU[uint64, parts]       // by client and file
+	redirects *simplelru.LRU[uint64, event.Event] // that count; by client, and by file or package
+}
+
+// parts is what a client has fetched of a file.
+type parts struct {
+	at      time.Time // of the last request
+	size    int64     // of all parts
+	counted bool      // a request counts
+	byPart  bool      // and that is one for a part
+}
+
+// maxLoggedClients is how many recent requests a [Replayer] remembers for each purpose.
+const maxLoggedClients = 1 << 14
+
+func newLoggedFiles() *loggedFiles {
+	return &loggedFiles{
+		seed:      maphash.MakeSeed(),
+		parts:     newLRU[parts](maxLoggedClients),
+		redirects: newLRU[event.Event](maxLoggedClients),
+	}
+}
+
+// keyOf identifies the client of a request, together with a text.
+func (f *loggedFiles) keyOf(line *accesslog.Request, what string) uint64 {
+	type key struct {
+		addr        [16]byte
+		agent, what string
+	}
+	return maphash.Comparable(f.seed, key{line.Addr.As16(), line.UserAgent(), what})
+}
+
+// recordFile records a request that a route would have redirected, or an update check.
+func (r *Replayer) recordFile(*table.Rule) {
+	rq := &r.rq
+
+	var location, host string
+	if hasOrigin(rq) {
+		var err error
+		if location, host, err = rq.match.Location(0); err != nil {
+			return
+		}
+	}
+	if !isRedirect(r.line.Status) {
+		host = "" // the server had the file itself, so the request didn't lead to another route
+	}
+
+	if rq.kind != kindCheck {
+		rq.match.Extra = slices.DeleteFunc(rq.match.Extra, func(v table.Var) bool { return !isKnownParameter(v.Name, rq.match.Rule) })
+		r.addRangeHeader()
+		r.addDestinationHeader()
+	}
+	r.gateway.recordDownload(rq, location, host)
+}
+
+// isKnownParameter reports whether a query parameter that isn't in the route is recorded. Other servers get
+// signatures and tokens that way.
+func isKnownParameter(name string, rule *table.Rule) bool {
+	return variables.HasShape(name) || name == variables.Page || rule.Overrides[name] != "" || strings.HasPrefix(name, "utm_")
+}
+
+func isRedirect(status int) bool {
+	return status > http.StatusMultipleChoices && status < http.StatusBadRequest && status != http.StatusNotModified
+}
+
+// The values of Range that stand for an unknown one.
+var (
+	firstPart = []string{"bytes=0-"}
+	laterPart = []string{"bytes=1-"}
+)
+
+// splitsFiles are the download managers that follow a redirect again for each part.
+var splitsFiles = map[string]bool{"aria2": true, "axel": true, "JDownloader": true}
+
+// addRangeHeader gives a request for an unknown part the header that lets all parts count once, in whatever order the
+// log has them. A request for the whole file counts. If there is none before, the part counts with which the client has more
+// than a probe, and it stands for a request for the whole file that follows: nginx writes a line when its transfer ends.
+func (r *Replayer) addRangeHeader() {
+	line := r.line
+	if line.LogsRanges || len(line.Header["Range"]) > 0 || line.Method != http.MethodGet {
+		return
+	}
+
+	key := r.files.keyOf(line, line.Target)
+	isPart := line.Status == http.StatusPartialContent
+	size := line.Size
+
+	switch {
+	case isRedirect(line.Status) && splitsFiles[r.opts.Clients.Recognize(line.UserAgent()).Name]:
+		key, isPart, size = key+uint64(line.Status), true, -1
+	case !isPart && line.Status != http.StatusOK:
+		return
+	}
+
+	p, _ := r.files.parts.Get(key)
+	if line.Time.Sub(p.at).Abs() >= partsTime {
+		p = parts{}
+	}
+	p.at, p.size = line.Time, p.size+size
+	isProbe := size >= 0 && p.size <= event.ProbeBytes
+
+	switch {
+	case !isPart && p.byPart:
+		line.Header["Range"], p.byPart = laterPart, false
+	case !isPart:
+		p.counted = true
+	case p.counted || isProbe:
+		line.Header["Range"] = laterPart
+	default:
+		line.Header["Range"], p.counted, p.byPart = firstPart, true, true
+	}
+	r.files.parts.Add(key, p)
+}
+
+// shownByBrowsers are the extensions of files that browsers show, or load for a page, instead of saving them.
+var shownByBrowsers = slicesx.Set(strings.Fields(
+	".css .js .mjs .map .wasm .swf .png .jpg .jpeg .gif .svg .webp .avif .ico .bmp .woff .woff2 .ttf .otf .eot " + // parts of pages
+		".pdf .txt .md .xml .json .log .conf .patch .diff .c .h .cc .cpp .go .java .pl .pm .py .rb .rs .sh .vim")) // documents and source files
+
+// maxPageSize is the size up to which a file that a browser gets is taken for a page, unless it is a package.
+const maxPageSize = 256 << 10
+
+// addDestinationHeader marks a request for a page, or for a part of one, as browsers do with Sec-Fetch-Dest. Otherwise,
+// a route such as /* would count the whole website of a host.
+func (r *Replayer) addDestinationHeader() {
+	line := r.line
+	if len(line.Header["Sec-Fetch-Dest"]) > 0 || !r.rq.match.Rule.ChosenFile {
+		return
+	}
+	name := strings.ToLower(r.rq.path)
+	if event.IsPackage(name) {
+		return
+	}
+
+	extension := path.Ext(name)
+	isPage := strings.Contains(extension, "htm") || extension == ".json" && strings.Contains(name, "/api/")
+
+	class := r.opts.Clients.Recognize(line.UserAgent()).Class
+	mayBeBrowser := class != useragent.Tool && class != useragent.Automation && class != useragent.Mirror
+	isSmall := line.Status == http.StatusOK && line.Size >= 0 && line.Size <= maxPageSize
+
+	if isPage || mayBeBrowser && shownByBrowsers[extension] || class == useragent.Browser && isSmall {
+		line.Header["Sec-Fetch-Dest"] = []string{"image"}
+	}
+}
+
+// retractRedirect keeps a download from counting twice if the server redirected it to itself: from HTTP to HTTPS, or from
+// "latest" to a version. A log doesn't say where a redirect leads, so it counts until the client's next request shows that.
+func (r *Replayer) retractRedirect() {
+	line, e := r.line, r.result.Event
+	if line.Method != http.MethodGet || !line.Addr.IsValid() {
+		return
+	}
+
+	counts := e != nil && e.Countable
+	if !(counts && isRedirect(line.Status)) && r.files.redirects.Len() == 0 {
+		return
+	}
+	sameFile := r.files.keyOf(line, line.Target)
+	samePackage := r.files.keyOf(line, r.rq.match.Rule.Package.ID)
+
+	isServed := line.Status == http.StatusOK || line.Status == http.StatusPartialContent
+	r.retract(sameFile, partsTime, func(status int) bool {
+		isPermanent := status == http.StatusMovedPermanently || status == http.StatusPermanentRedirect
+		return isServed || isPermanent && line.Status != status
+	})
+	r.retract(samePackage, updateTime, func(int) bool { return counts && hasOwnVersion(e) })
+
+	if counts && isRedirect(line.Status) {
+		r.files.redirects.Add(sameFile, *e)
+		if !hasOwnVersion(e) && strings.Contains(strings.ToLower(line.Target), "latest") {
+			r.files.redirects.Add(samePackage, *e)
+		}
+	}
+}
+
+func hasOwnVersion(e *event.Event) bool { return e.Version != "" && e.Version != "latest" }
+
+// retract retracts the redirect with a key, if it is recent, and if it has led to the current request by its status.
+func (r *Replayer) retract(key uint64, within time.Duration, ledHere func(status int) bool) {
+	redirect, ok := r.files.redirects.Peek(key)
+	if !ok || r.result.Retracted != nil || r.line.Time.Sub(redirect.Time).Abs() >= within || !ledHere(redirect.Status) {
+		return
+	}
+
+	r.files.redirects.Remove(key)
+	retracted := redirect
+	exclude(&retracted, event.Redirected)
+	r.result.Retracted = &retracted
+}

@@ -1,0 +1,75 @@
+package table
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// BuildSubset is like [Build] for the rules of one owner, or for those of one package if only isn't nil. It also returns
+// the owner's hosts by name. These include domains that aren't served, because their DNS records still lead elsewhere.
+func BuildSubset(src View, opts Options, owner string, only *catalog.Package) (*Table, []*Host, error) {
+	t, err := Build(subset{View: src, owner: owner, only: only}, opts)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	var hosts []*Host
+	t.hosts.all(func(_ uint64, slot hostSlot) bool {
+		for h := slot.host; h != nil; h = h.other {
+			if h.owner == owner {
+				hosts = append(hosts, h)
+			}
+		}
+		return true
+	})
+	slices.SortFunc(hosts, func(a, b *Host) int { return strings.Compare(a.name, b.name) })
+	return t, hosts, nil
+}
+
+// subset is a view with the objects of one owner, or of one package.
+type subset struct {
+	View
+	owner string
+	only  *catalog.Package
+}
+
+func (s subset) Packages() iter.Seq[*catalog.Package] {
+	if s.only != nil {
+		return slices.Values([]*catalog.Package{s.only})
+	}
+	return s.PackagesOf(s.owner)
+}
+
+func (s subset) Collections() iter.Seq[*catalog.Collection] {
+	return where(s.CollectionsOf(s.owner), func(*catalog.Collection) bool { return s.only == nil })
+}
+
+func (s subset) Domains() iter.Seq[*catalog.Domain] {
+	return where(s.View.Domains(), func(d *catalog.Domain) bool { return d.Owner == s.owner })
+}
+
+func (s subset) Pixels() iter.Seq[*catalog.Pixel] { return where(s.View.Pixels(), s.hasPixel) }
+
+func (s subset) Pixel(id string) *catalog.Pixel {
+	if px := s.View.Pixel(id); px != nil && s.hasPixel(px) {
+		return px
+	}
+	return nil
+}
+
+func (s subset) hasPixel(px *catalog.Pixel) bool {
+	return px.Owner == s.owner && (s.only == nil || px.PackageID == s.only.ID)
+}
+
+func where[T any](all iter.Seq[T], keep func(T) bool) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for v := range all {
+			if keep(v) && !yield(v) {
+				return
+			}
+		}
+	}
+}
