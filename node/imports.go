@@ -20,7 +20,7 @@ func (n *storageLayer) openImports() (*imports.Manager, error) {
 }
 
 // newTransfer returns the handler for the API's imports and exports, and lets the nodes see each other's imports.
-func (n *clusterLayer) newTransfer(own *imports.Manager) *transfer.Handler {
+func (n *gatewayLayer) newTransfer(own *imports.Manager) *transfer.Handler {
 	mux, _ := n.cluster.RPC()
 	for path, handler := range peers.ImportHandlers(own) {
 		mux.Handle(path, handler)
@@ -48,5 +48,9 @@ func (n *clusterLayer) newTransfer(own *imports.Manager) *transfer.Handler {
 		Node:     n.settings.Name,
 		Region:   n.settings.Region,
 		Logger:   n.component("transfer"),
+
+		BaseDomain:     n.settings.BaseDomain,
+		Retention:      n.settings.Retention,
+		RequestPackage: n.images.RequestPackage,
 	})
 }

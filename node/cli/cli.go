@@ -42,7 +42,7 @@ type grammar struct {
 	Update   updateCommand   `cmd:"" help:"Update a catalog object."`
 	Delete   deleteCommand   `cmd:"" help:"Delete a catalog object. Its recorded events are kept."`
 	SQL      sqlCommand      `cmd:"" name:"sql" help:"Run a read-only SQL query on recorded events."`
-	Import   importCommand   `cmd:"" help:"Import past events from a file."`
+	Import   importCommand   `cmd:"" help:"Import access logs or past events."`
 	Status   statusCommand   `cmd:"" help:"Show node status."`
 	Profile  profileCommand  `cmd:"" help:"Save a CPU, memory or other profile of a node for go tool pprof."`
 	Health   healthCommand   `cmd:"" help:"Show domains and origins that have problems."`

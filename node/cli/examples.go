@@ -77,6 +77,8 @@ func (sqlCommand) Help() string {
 func (importCommand) Help() string {
 	return `Examples:
 
+  tallygate import --owner acme --dry-run /var/log/nginx/access.log*
+  tallygate import --owner acme --follow /var/log/nginx/access.log*
   tallygate import --owner acme --package rocket old-downloads.ndjson.gz
   tallygate import --owner acme export-of-events.csv`
 }

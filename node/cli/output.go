@@ -144,12 +144,16 @@ func sending(env *environment, body io.Reader, size int64, what string) (io.Read
 	return &r, bar
 }
 
-// watching shows the progress that a node reports with [wire.ProgressHeader]. Call the
+// watching shows the progress that a node reports with [wire.ProgressHeader], and its warnings. Call the
 // returned function to remove the bar.
 func watching(ctx context.Context, env *environment, what string) (context.Context, func()) {
 	var bar *progressbar.ProgressBar
 	begun := time.Now()
 	trace := &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
+		if warning := header.Get(wire.WarningHeader); warning != "" {
+			fmt.Fprintln(env.stderr, "warning:", warning)
+		}
+
 		done, total, ok := strings.Cut(header.Get(wire.ProgressHeader), "/")
 		of, err := strconv.ParseInt(total, 10, 64)
 		if !ok || err != nil || time.Since(begun) < barDelay {

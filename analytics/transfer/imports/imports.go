@@ -10,7 +10,7 @@
 //
 // A line is skipped, or replaces a stored event, only if the body up to the end of the line's [Span] has
 // that span's mark. Every other line gets a unique ID that no other line has had. If a body turns out to
-// differ after lines were skipped, it is refused. See analytics/DESIGN.md.
+// differ after lines were skipped, it is refused. Access logs need none of this: see [Manager.RunStream] and analytics/DESIGN.md.
 package imports
 
 import (
@@ -56,12 +56,6 @@ var (
 	ErrStopped = fmt.Errorf("the node stops: %w", event.ErrUnavailable)
 )
 
-// FormatError is the error of a body in a format that can't be imported. It names the format and
-// the remedy (HTTP 415). No import is created.
-type FormatError string
-
-func (e FormatError) Error() string { return string(e) }
-
 // Import is the state of one import.
 type Import struct {
 	ID     string `json:"id"`
@@ -78,6 +72,11 @@ type Import struct {
 	Failed   int64 `json:"failed"`   // lines without an event
 	Lines    int64 `json:"lines"`    // lines, empty ones too, whose events are durable
 	Size     int64 `json:"size"`     // bytes of the whole body, decompressed; 0: unknown
+
+	// AccessLog is true for an import that has no spans: see [Manager.RunStream].
+	AccessLog bool `json:"access_log,omitempty"`
+	// Summary is nil until the import has ended. After an interruption, it has only the lines of the last attempt.
+	Summary *Summary `json:"summary,omitempty"`
 
 	// Missing is the number of lines whose package or pixel did not exist, and Artifacts is
 	// [Request.Artifacts] of that time. When it has changed, these lines are read again.
@@ -168,6 +167,23 @@ type Request struct {
 
 	// Undone has the [Import.RecordedAs] of imports that are excluded. The body isn't compared with them.
 	Undone []string `json:"-"`
+
+	// LastUndo is when the latest of these was excluded, or zero.
+	LastUndo time.Time `json:"-"`
+
+	// AccessLog is true if a stream is one.
+	AccessLog bool `json:"-"`
+
+	// Appends is the ID of an import that a stream adds its lines to. If this node can't, it begins a new one.
+	Appends string `json:"-"`
+
+	// DryRun makes a stream store nothing.
+	DryRun bool `json:"-"`
+
+	// RetainsFrom is the first day within the retention, or zero. Warn gets a message before an earlier event is
+	// stored. It may be nil.
+	RetainsFrom time.Time            `json:"-"`
+	Warn        func(message string) `json:"-"`
 
 	// Untraced is set while some nodes can't store the import of an event. The import then can't be undone.
 	Untraced bool `json:"-"`

@@ -16,7 +16,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -113,7 +112,7 @@ func TestRunningImportsShowTheirProgress(t *testing.T) {
 		if list := n.List("acme", []Status{Importing}, "", 10); len(list) != 1 || list[0].Imported != 4 {
 			t.Errorf("got the list %+v", list)
 		}
-		n.expectLog(u.finish(), "3 info: 3 events imported, 0 failed", "4 info: 4 events imported, 0 failed")
+		n.expectLog(u.finish(), "3 info: 3 events imported, 0 failed", "0 warning: "+repeatable, "4 info: 4 events imported, 0 failed")
 	})
 }
 
@@ -148,13 +147,6 @@ func TestNothingIsStoredThatTheStateDoesNotName(t *testing.T) {
 		u.wait(event.ErrUnavailable)
 		n.send(acme, "b\n", fs.ErrNotExist, 0)
 	})
-}
-
-func TestOtherFormatsCreateNoImport(t *testing.T) {
-	n, format := newNode(t, Options{}), FormatError("a spreadsheet")
-	if n.run(acme, NewLines(iotest.ErrReader(format)), format, 0); len(n.List("acme", nil, "", 1)) > 0 {
-		t.Error("an import was created")
-	}
 }
 
 func TestEmptyBodiesAreImported(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 type Log struct {
 	Type    string `json:"type"`
 	Class   string `json:"class"`
+	File    string `json:"file,omitempty"` // its name, if the body has several
 	Line    int64  `json:"line,omitempty"` // from 1
 	Message string `json:"human_friendly_message"`
 
@@ -29,7 +30,10 @@ const (
 	Progress         = "progress"
 	FailedToDecode   = "failed-to-decode"
 	ArtifactNotFound = "artifact-not-found"
-	Ignored          = "ignored" // columns or values of several lines
+	Ignored          = "ignored"      // columns or values of several lines
+	DamagedFile      = "damaged-file" // one of several
+	Retention        = "beyond-retention"
+	Repeatable       = "counts-twice-if-repeated"
 
 	Info    = "info"
 	Warning = "warning"
@@ -45,9 +49,9 @@ const (
 // sample adds an entry to the state, up to the limits. Warnings about the whole body come first.
 func (r *run) sample(l Log) {
 	switch {
-	case l.Class == Failure && len(r.state.Errors) < maxSamples:
+	case l.Class == Failure && len(r.state.Errors) < maxSamples, l.Type == DamagedFile && len(r.state.Errors) < 2*maxSamples:
 		r.state.Errors = append(slices.Clip(r.state.Errors), l)
-	case l.Class == Warning && l.Type == Ignored:
+	case l.Class == Warning && (l.Type == Ignored || l.Type == Retention || l.Type == Repeatable):
 		r.state.Warnings = append([]Log{l}, r.state.Warnings...)
 	case l.Class == Warning && len(r.state.Warnings) < maxSamples:
 		r.state.Warnings = append(slices.Clip(r.state.Warnings), l)
@@ -71,6 +75,12 @@ func (r *run) addLog(l Log) {
 
 	r.state.Logged++
 	r.unsaved = append(r.unsaved, l)
+}
+
+func (r *run) addLogs(list []Log) {
+	for _, l := range list {
+		r.addLog(l)
+	}
 }
 
 // logProgress adds the counts to the log.

@@ -3,7 +3,6 @@ package imports
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -124,27 +123,14 @@ func Open(o Options) (*Manager, error) {
 // started: [ErrTooMany], [ErrRunning], [ErrOtherBody], [ErrDiverged], [ErrBody], [ErrAborted],
 // [ErrStopped], ctx's, or [event.ErrUnavailable] if the events can't be stored.
 func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decoder) (Import, error) {
-	r := &run{m: m, q: &q, undone: knownImports{}, ended: make(chan struct{})}
-	r.began = m.opts.Now().UTC().Format("2006-01-02T15:04:05.000000Z")
-	r.ctx, r.cancel = context.WithCancelCause(ctx)
-	defer r.cancel(nil)
-	r.body = &reader{ctx: r.ctx, records: body, decoder: decode, hash: sha256.New()}
-
-	if err := m.acquireSlot(ctx, r); err != nil {
-		m.metrics.refused.Inc()
+	r, release, err := m.begin(ctx, &q)
+	if err != nil {
 		return Import{}, err
 	}
-	defer m.releaseSlot(r)
+	defer release()
+	r.body = newReader(r.ctx, body, decode)
 
-	if q.Interrupt != nil {
-		stop := context.AfterFunc(r.ctx, q.Interrupt)
-		defer stop()
-	}
-
-	_, err := r.body.peek(0) // waits for the client: it has no id yet
-	if format, ok := errors.AsType[FormatError](err); ok {
-		return Import{}, format
-	}
+	_, _ = r.body.peek(0) // waits for the client: it has no id yet
 
 	repeated, err := r.resume()
 	if err != nil {
@@ -166,6 +152,29 @@ func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decod
 		r.state.Size = q.Size()
 	}
 	return m.finish(r, err), err
+}
+
+// begin returns a run that has a slot. The caller must call release.
+func (m *Manager) begin(ctx context.Context, q *Request) (r *run, release func(), err error) {
+	r = &run{m: m, q: q, body: new(reader), undone: knownImports{}, tally: newTally(), ended: make(chan struct{})}
+	r.began = m.opts.Now().UTC().Format("2006-01-02T15:04:05.000000Z")
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+
+	if err := m.acquireSlot(ctx, r); err != nil {
+		r.cancel(nil)
+		m.metrics.refused.Inc()
+		return nil, nil, err
+	}
+
+	stop := func() bool { return false }
+	if q.Interrupt != nil {
+		stop = context.AfterFunc(r.ctx, q.Interrupt)
+	}
+	return r, func() {
+		stop()
+		m.releaseSlot(r)
+		r.cancel(nil)
+	}, nil
 }
 
 // Stop ends all imports and rejects new ones. Events that were already read are stored; a

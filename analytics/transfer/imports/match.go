@@ -31,7 +31,7 @@ func (m *Manager) matching(q *Request, first []byte) (list []Match) {
 	}
 
 	for _, i := range m.imports {
-		if matches(i) {
+		if !i.AccessLog && matches(i) {
 			list = append(list, Match{Import: *i, Tags: i.tags, Key: m.key})
 		}
 	}

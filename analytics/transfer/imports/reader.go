@@ -47,6 +47,10 @@ type reader struct {
 	consumed int
 }
 
+func newReader(ctx context.Context, records Records, decoder Decoder) *reader {
+	return &reader{ctx: ctx, records: records, decoder: decoder, hash: sha256.New()}
+}
+
 // peek returns the record that comes after n others that aren't consumed, or [io.EOF], or why the import is interrupted.
 func (b *reader) peek(n int) (record, error) {
 	for len(b.ahead) <= n && b.err == nil && b.ctx.Err() == nil {
@@ -81,8 +85,8 @@ func (b *reader) read() {
 	case errors.Is(err, io.EOF):
 		b.err = io.EOF
 		return
-	case err != nil && !errors.As(err, new(*tooLong)):
-		b.err = fmt.Errorf("%w: %w", ErrBody, err)
+	case err != nil && !IsTooLong(err):
+		b.err = bodyError(err)
 		b.broken.Store(true)
 		return
 	}
@@ -109,3 +113,6 @@ func (b *reader) read() {
 	}
 	b.ahead = append(b.ahead, next)
 }
+
+// bodyError returns an error of reading the body as an [ErrBody].
+func bodyError(err error) error { return fmt.Errorf("%w: %w", ErrBody, err) }

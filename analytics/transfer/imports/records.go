@@ -23,6 +23,12 @@ func (t *tooLong) Error() string {
 	return fmt.Sprintf("%s is longer than %d bytes; put each event on a line of its own", t.what, MaxRecord)
 }
 
+// IsTooLong reports whether an error of [Records.Next] concerns one record only, so that the next can be read.
+func IsTooLong(err error) bool {
+	_, ok := errors.AsType[*tooLong](err)
+	return ok
+}
+
 var errEndless = errors.New("a line without an end")
 
 // StartsWithLongArray reports whether the first line begins a JSON array and is longer than [MaxRecord].

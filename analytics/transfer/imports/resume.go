@@ -367,14 +367,19 @@ func (r *run) register(before knownImports) error {
 	r.state.Marked = true
 	r.state.Tag = tagOf(m.key, r.body.first)
 	r.state.CreatedAt = cmp.Or(r.state.CreatedAt, m.opts.Now().UTC())
+	return r.announce()
+}
 
+// announce saves the first state of a run, and lists it as running. The caller holds the manager's mu.
+func (r *run) announce() error {
 	state := r.snapshot()
 	if err := r.save(state, true); err != nil {
 		return err
 	}
-	m.imports[state.ID] = state
-	m.running[state.ID] = r
-	m.prune()
+
+	r.m.imports[state.ID] = state
+	r.m.running[state.ID] = r
+	r.m.prune()
 	return nil
 }
 

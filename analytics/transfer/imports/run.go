@@ -37,6 +37,11 @@ type run struct {
 	saved    time.Time
 	reported time.Time
 
+	tally    *tally
+	earlier  *Summary // of the import that a stream appends to; may be nil
+	appends  bool
+	lacksIDs bool // an event had no unique ID of its own
+
 	batch   []*event.Event
 	pending Span // the lines of the batch, and those between them that have no event
 }
@@ -49,13 +54,19 @@ func (r *run) importRest() error {
 	if err := r.importLines(r.state.Series, math.MaxInt64, nil); err != nil {
 		return err
 	}
+
+	r.warnOfRetention()
+	if r.lacksIDs && r.q.Key == "" {
+		r.addLog(Log{Type: Repeatable, Class: Warning, Message: repeatable})
+	}
 	if d, ok := r.body.decoder.(Summarizer); ok {
-		for _, l := range d.Summary() {
-			r.addLog(l)
-		}
+		r.addLogs(d.Summary())
 	}
 	return nil
 }
+
+const repeatable = "these events count twice if they are sent again, because they have no $unique_id and the import has no key; " +
+	"give `tallygate import` the files instead of a pipe, or add $unique_id"
 
 // importLines stores the events of the next lines, up to the line last or the end of the body. It only
 // counts those in stored.
@@ -104,9 +115,10 @@ func (r *run) add(series string, next record, stored bool) {
 	case next.event != nil:
 		if next.event.UniqueID == "" {
 			next.event.UniqueID = series + ":" + strconv.FormatInt(next.line, 10)
+			r.lacksIDs = true
 		}
-		next.event.ImportID, next.event.Imported = r.state.RecordedAs, r.began
-		r.batch = append(r.batch, next.event)
+		r.count(next.event)
+		r.addEvent(next.event)
 		r.pending.Imported++
 		r.pending.Stored.add(r.pending.Records - 1)
 	default:
@@ -123,6 +135,12 @@ func (r *run) add(series string, next record, stored bool) {
 	if r.registered() && inFirstBatch {
 		r.publish(r.snapshot())
 	}
+}
+
+// addEvent puts an event into the batch.
+func (r *run) addEvent(e *event.Event) {
+	e.ImportID, e.Imported = r.state.RecordedAs, r.began
+	r.batch = append(r.batch, e)
 }
 
 // store makes the batch durable. Its span is saved as pending before, so that the state names every line
@@ -197,6 +215,10 @@ func (r *run) snapshot() *Import {
 	}
 
 	i := r.state
+	if i.AccessLog || r.q.DryRun { // a stream has its counts in the state
+		return &i
+	}
+
 	var sum Span
 	for _, s := range i.Spans {
 		sum.join(s)
@@ -243,7 +265,14 @@ func (m *Manager) finish(r *run, err error) Import {
 		r.addLog(Log{Type: Progress, Class: Failure, Line: r.body.line, Message: abortReason(err)})
 	} else {
 		r.state.Status = Done
-		r.logProgress()
+		if !r.appends {
+			r.logProgress()
+		}
+	}
+
+	r.state.Summary = r.tally.summary(r.earlier)
+	if r.q.DryRun {
+		return *r.snapshot()
 	}
 	m.metrics.imports.WithLabelValues(string(r.state.Status)).Inc()
 

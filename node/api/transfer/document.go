@@ -31,10 +31,19 @@ func Document(api *huma.OpenAPI) {
 		op := d.add(http.MethodPost, into.path, into.id, importsTag, "Import events "+into.of, http.StatusOK, reflect.TypeFor[wire.Import](),
 			headerParam(wire.KeyHeader, "Idempotency key. Sending the body again with the same key resumes an interrupted import and never counts events twice"),
 			headerParam(wire.ContinuesHeader, "Keys of earlier bodies that this one begins with, separated by commas: their lines are passed over. A key of a body that ended within a line is followed by "+imports.CutLine),
-			queryParam(progressParam, "true: respond when reports include the events. Until then, responses with status 102 show the progress", []string{"true", "false"}))
+			queryParam(progressParam, "true: respond when reports include the events. Until then, responses with status 102 show the progress", []string{"true", "false"}),
+			queryParam(wire.DryRunParam, "true: store nothing, and only return the summary", []string{"true", "false"}),
+			queryParam(wire.LogFormatParam, "nginx's log_format of an access log that isn't recognized", nil),
+			queryParam(wire.FieldsParam, "Fields of an access log in JSON that aren't recognized, such as time=started,path=request.url", nil),
+			queryParam(wire.DomainParam, "Domain whose routes apply to all lines of an access log", nil),
+			queryParam(wire.ServerParam, "Name of the server that wrote an access log, so that equal lines of several servers all count", nil),
+			queryParam(wire.AppendParam, "ID of the import of an access log that the lines are added to. If the node can't, it begins a new import", nil),
+			queryParam(wire.ContextParam, "Number of lines at the beginning of an access log that were imported before, and only show what the next ones belong to", nil))
 		op.RequestBody = &huma.RequestBody{
-			Required: true, Description: "One JSON event per line, or a CSV export of events. Can be compressed with gzip",
-			Content: map[string]*huma.MediaType{"application/x-ndjson": textBody(), "text/csv": textBody()},
+			Required: true,
+			Description: "One JSON event per line, a CSV export of events, or an access log. Can be compressed with gzip or zstd. " +
+				"Several access logs are the parts of a form, oldest first",
+			Content: map[string]*huma.MediaType{"application/x-ndjson": textBody(), "text/csv": textBody(), "text/plain": textBody(), "multipart/form-data": textBody()},
 		}
 	}
 	d.add(http.MethodGet, "/v2/imports/{owner}", "getImports", importsTag, "List imports, newest first", http.StatusOK, reflect.TypeFor[importPage](),

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"slices"
 	"strconv"
@@ -49,25 +48,69 @@ func importOf(i imports.Import) wire.Import {
 	return wire.Import{
 		ID: i.ID, RecordedAs: i.RecordedAs, Owner: i.Owner, Target: i.Target, Status: i.Status, Total: i.Total, Imported: i.Imported, Failed: i.Failed, Size: i.Size,
 		Errors: append([]imports.Log{}, i.Errors...), Warnings: append([]imports.Log{}, i.Warnings...), Created: i.CreatedAt, Updated: i.UpdatedAt,
+		AccessLog: i.AccessLog, Summary: i.Summary,
 	}
 }
 
 // importInto imports a body for one artifact, or for several of an owner.
 func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact) error {
-	view, owner := h.opts.View(), r.PathValue("owner")
-
 	if err := h.admit(r, to.pkg, catalog.ScopeWrite, catalog.RoleAdmin); err != nil {
 		return err
 	}
 	if r.PathValue("id") != "" && !to.known() {
 		return notFound("the owner has no package or tracking pixel with this ID")
 	}
-	q := imports.Request{Owner: owner, Former: view.NamesOf(owner)[1:], Target: to.name(), Key: strings.TrimSpace(r.Header.Get(wire.KeyHeader))}
-	if len(q.Key) > maxKey {
-		return refuse(http.StatusUnprocessableEntity, "invalid-key", wire.KeyHeader+" is longer than 255 bytes")
+
+	view, query := h.opts.View(), r.URL.Query()
+	q, err := h.requestOf(r, view, to)
+	if err != nil {
+		return err
 	}
-	q.Undone, q.Untraced = undoneImports(view, owner), h.opts.Format() < catalog.CorrectionsFormat
-	q.Since = map[string]time.Time{}
+
+	body := &deadlineReader{r: r.Body, control: http.NewResponseController(w), timeout: h.opts.IdleTimeout}
+	in, err := h.newUpload(r.Header, body, q.Owner, to)
+	if err != nil {
+		return err
+	}
+	if in.logOptions, err = parseLogOptions(query); err != nil {
+		return err
+	}
+
+	q.Interrupt, q.Size = body.interrupt, func() int64 { return in.size }
+	showsProgress := query.Get(progressParam) == "true"
+	if showsProgress && !q.DryRun {
+		q.Warn = func(message string) { sendWarning(w, message) }
+	}
+
+	state, err := h.run(r.Context(), &q, in, view, to)
+	reported := err == nil && showsProgress && !q.DryRun && h.awaitReports(w, r)
+	return respondToImport(w, state, reported, err)
+}
+
+// requestOf returns the import that a request asks for, without what depends on its body.
+func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (imports.Request, error) {
+	owner, query := r.PathValue("owner"), r.URL.Query()
+	q := imports.Request{
+		Owner:    owner,
+		Former:   view.NamesOf(owner)[1:],
+		Target:   to.name(),
+		Key:      strings.TrimSpace(r.Header.Get(wire.KeyHeader)),
+		Since:    map[string]time.Time{},
+		Appends:  query.Get(wire.AppendParam),
+		Untraced: h.opts.Format() < catalog.CorrectionsFormat,
+	}
+	if len(q.Key) > maxKey {
+		return q, refuse(http.StatusUnprocessableEntity, "invalid-key", wire.KeyHeader+" is longer than 255 bytes")
+	}
+
+	if query.Has(wire.DryRunParam) {
+		var err error
+		if q.DryRun, err = strconv.ParseBool(query.Get(wire.DryRunParam)); err != nil {
+			return q, invalidParameter(wire.DryRunParam + " must be true or false")
+		}
+	}
+
+	q.Undone, q.LastUndo = undoneImports(view, owner)
 	for _, name := range view.NamesOf(owner) {
 		if since := view.IDs().Since(name); !since.IsZero() {
 			q.Since[name] = since
@@ -76,27 +119,49 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 	if !to.known() {
 		q.Artifacts = artifactsOf(view, owner)
 	}
-	control := http.NewResponseController(w)
-	body := &deadlineReader{r: r.Body, control: control, timeout: h.opts.IdleTimeout}
-	q.Interrupt = body.interrupt
 	if text := r.Header.Get(wire.ContinuesHeader); text != "" {
 		q.Continues = strings.Split(text, ",")
 	}
-	in, err := h.upload(r.Header, body, owner, to)
-	if err != nil {
-		return err
+	if h.opts.Retention > 0 {
+		q.RetainsFrom = h.opts.Now().Add(-h.opts.Retention).UTC().Truncate(24 * time.Hour)
 	}
-	q.Size = func() int64 { return in.size }
-	state, err := h.opts.Imports.Run(r.Context(), q, in, in)
-	reported := err == nil && r.URL.Query().Get(progressParam) == "true" && h.awaitReports(w, r)
-	var format imports.FormatError
+	return q, nil
+}
+
+// run imports an upload in the way that fits its format.
+func (h *Handler) run(ctx context.Context, q *imports.Request, in *upload, view *catalog.View, to artifact) (imports.Import, error) {
+	if err := in.open(); err != nil {
+		return imports.Import{}, err
+	}
+
+	switch {
+	case in.hasLogs():
+		logs, err := h.openLogs(in, view, q, to)
+		if err != nil {
+			return imports.Import{}, err
+		}
+		q.AccessLog = true
+		return h.opts.Imports.RunStream(ctx, *q, logs)
+	case q.DryRun:
+		return h.opts.Imports.RunStream(ctx, *q, imports.Decoded(in, in))
+	}
+	return h.opts.Imports.Run(ctx, *q, in, in)
+}
+
+// sendWarning sends a warning while the body is still being read.
+func sendWarning(w http.ResponseWriter, message string) {
+	w.Header().Set(wire.WarningHeader, message)
+	w.WriteHeader(http.StatusProcessing)
+	w.Header().Del(wire.WarningHeader)
+}
+
+// respondToImport sends the state of an import that has ended, or returns the error to send.
+func respondToImport(w http.ResponseWriter, state imports.Import, reported bool, err error) error {
 	switch {
 	case err == nil, errors.Is(err, imports.ErrAborted):
 		answer := importOf(state)
 		answer.Reported = reported
 		writeJSON(w, http.StatusOK, answer)
-	case errors.As(err, &format):
-		return refuse(http.StatusUnsupportedMediaType, "unsupported-format", format.Error())
 	case errors.Is(err, imports.ErrTooMany):
 		return refuse(http.StatusUnprocessableEntity, "too-many-active-imports", imports.ErrTooMany.Error())
 	case errors.Is(err, imports.ErrRunning):
@@ -159,30 +224,6 @@ func artifactsOf(view *catalog.View, owner string) string {
 		fmt.Fprintf(h, "pixel %q %q\n", p.ID, p.Name)
 	}
 	return hex.EncodeToString(h.Sum(nil)[:16])
-}
-
-// upload returns the reader of a body. It detects the format from the content, and only uses the headers for the
-// character encoding.
-func (h *Handler) upload(header http.Header, body io.Reader, owner string, to artifact) (*upload, error) {
-	u := &upload{from: body, lines: &lines{h: h, owner: owner, to: to, limits: importLimits()}}
-	switch strings.ToLower(strings.TrimSpace(header.Get("Content-Encoding"))) {
-	case "", "identity":
-	case "gzip", "x-gzip":
-		u.zipped = true
-	default:
-		return nil, refuse(http.StatusUnsupportedMediaType, "unsupported-encoding", "Content-Encoding must be gzip or absent")
-	}
-	media, params, err := mime.ParseMediaType(header.Get("Content-Type"))
-	if err != nil && header.Get("Content-Type") != "" {
-		media = "invalid"
-	}
-	switch media {
-	case "", "text/csv", "text/tab-separated-values", "application/vnd.ms-excel", "application/ndjson", "application/x-ndjson", "application/jsonl", "application/json", "text/plain",
-		"application/octet-stream", "application/gzip", "application/x-gzip", "application/x-www-form-urlencoded": // the last is curl's default
-		u.charset = params["charset"]
-		return u, nil
-	}
-	return nil, refuse(http.StatusUnsupportedMediaType, "unsupported-media-type", "Content-Type must be application/x-ndjson, or text/csv for an export of events")
 }
 
 // deadlineReader sets a new deadline for each read of a body, because the whole body may take hours.
@@ -288,7 +329,7 @@ func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
 	if text := query.Get("per_page"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "per_page must be a number of at least 1")
+			return invalidParameter("per_page must be a number of at least 1")
 		}
 		limit = min(n, maxPage)
 	}
@@ -299,13 +340,13 @@ func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
 			case imports.Importing, imports.Done, imports.Aborted:
 				states = append(states, status)
 			default:
-				return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "status must be importing, done or aborted")
+				return invalidParameter("status must be importing, done or aborted")
 			}
 		}
 	}
 	after := query.Get("after")
 	if after != "" && uuid.Validate(after) != nil {
-		return refuse(http.StatusUnprocessableEntity, "invalid-parameter", "after must be the ID of an import")
+		return invalidParameter("after must be the ID of an import")
 	}
 	found, err := h.opts.States.List(r.Context(), h.ownerNames(r), states, after, limit)
 	if err != nil {

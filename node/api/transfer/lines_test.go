@@ -203,8 +203,8 @@ func TestDoNotTrackIsRespected(t *testing.T) {
 		fmt.Fprintf(&text, `{"$time":"2026-11-02T09:30:00Z","$headers":{"DNT":%s}}`+"\n", value)
 	}
 	text.WriteString(`{"$time":"2026-11-02T09:30:00Z","$headers":{"Sec-GPC":"1"}}`)
-	if i := env.importBody("/v2/packages/acme/rocket/import", text.String(), nil); i.Imported != 3 || len(i.Warnings) != 5 || len(i.Errors) != 1 {
-		t.Errorf("got import %+v, want 3 imported, 5 warnings, 1 error", i)
+	if i := env.importBody("/v2/packages/acme/rocket/import", text.String(), nil); i.Imported != 3 || len(i.Warnings) != 6 || len(i.Errors) != 1 {
+		t.Errorf("got import %+v, want 3 imported, 5 warnings and that of repetitions, 1 error", i)
 	}
 }
 

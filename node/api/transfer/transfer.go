@@ -31,6 +31,12 @@ type Options struct {
 	Node   string // the node's name, for events
 	Region string
 
+	BaseDomain string        // see [table.Options]
+	Retention  time.Duration // of events; zero: forever
+
+	// RequestPackage asks for a package for an image of a collection that an access log has pulls of. It may be nil.
+	RequestPackage func(collection *catalog.Collection, repository string)
+
 	// Expired reports whether new events at a time would be dropped, because its day is older
 	// than the retention. It may be nil.
 	Expired func(time.Time) bool

@@ -167,8 +167,9 @@ func (env *testEnv) awaitRunning(count int) {
 // decode returns the only event of a body, without storing it.
 func (env *testEnv) decode(body string) *event.Event {
 	env.t.Helper()
-	in, err := env.handler.upload(http.Header{}, strings.NewReader(body), "acme", artifact{})
+	in, err := env.handler.newUpload(http.Header{}, strings.NewReader(body), "acme", artifact{})
 	noError(env.t, err)
+	noError(env.t, in.open())
 	var events []*event.Event
 	for record, _, err := in.Next(); err == nil; record, _, err = in.Next() {
 		if e, why := in.Decode(record); e != nil {
@@ -243,7 +244,7 @@ func TestImportOfSeveralArtifacts(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	status, header, log := env.ask("GET", "/v2/imports/acme/"+i.ID+"/log", "bob", nil, nil)
-	if status != 200 || header.Get("Content-Type") != "application/x-ndjson" || strings.Count(log, "\n") != 12 {
+	if status != 200 || header.Get("Content-Type") != "application/x-ndjson" || strings.Count(log, "\n") != 13 {
 		t.Errorf("got log %d %s", status, log)
 	}
 	if strings.Contains(log, "203.0") || strings.Contains(log, "20010db8") || !strings.Contains(log, `"package_id":"0b0e4e1e-7d4c-4a9e-9b62-0a2f0c1d2e3f"`) {
@@ -579,7 +580,10 @@ func FuzzLines(f *testing.F) {
 	h := New(Options{View: c.View})
 	f.Fuzz(func(t *testing.T, line []byte) {
 		for name, body := range map[string]string{"lines": "{}\n" + string(line), "rows": "id,time,package,variables\n" + string(line)} {
-			in, _ := h.upload(http.Header{}, strings.NewReader(body), "acme", artifact{})
+			in, _ := h.newUpload(http.Header{}, strings.NewReader(body), "acme", artifact{})
+			if in.open() != nil || in.hasLogs() {
+				continue
+			}
 			for {
 				record, _, err := in.Next()
 				if err != nil {

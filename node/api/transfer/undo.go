@@ -7,20 +7,22 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/node/api"
 )
 
-// undoneImports returns [imports.Request.Undone].
-func undoneImports(view *catalog.View, owner string) (ids []string) {
+// undoneImports returns [imports.Request.Undone] and [imports.Request.LastUndo].
+func undoneImports(view *catalog.View, owner string) (ids []string, last time.Time) {
 	for x := range view.ExclusionsOf(owner) {
 		if x.Import != "" {
-			ids = append(ids, x.Import)
+			ids, last = append(ids, x.Import), timex.Latest(last, x.CreatedAt)
 		}
 	}
-	return ids
+	return ids, last
 }
 
 // RecordedAs returns the ID that the events of an owner's import have. It implements [api.Options].RecordedAs.

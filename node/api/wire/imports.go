@@ -14,6 +14,30 @@ const KeyHeader = "Idempotency-Key"
 // see [imports.Request].
 const ContinuesHeader = "Tallygate-Continues"
 
+// WarningHeader has a warning about an import that is running, in a response with status 102.
+const WarningHeader = "Tallygate-Warning"
+
+// ImportMedia is a media type for any body of an import. Earlier releases refuse it. They would ignore
+// the parameters below, and import the body of a dry run.
+const ImportMedia = "application/vnd.tallygate.import"
+
+// The query parameters of an import. All but the first are for access logs.
+const (
+	DryRunParam    = "dry_run"
+	LogFormatParam = "log_format"
+	FieldsParam    = "fields"
+	DomainParam    = "domain"
+	ServerParam    = "server"
+	AppendParam    = "append"  // the import that the lines are added to
+	ContextParam   = "context" // the number of first lines that aren't imported, but decide how the next ones count
+)
+
+// The reasons in [imports.Summary.LeftOut], besides those of package routing.
+const (
+	NoRequest = "no-request"
+	Expired   = "expired"
+)
+
 // An Import is the state of an import as in responses.
 type Import struct {
 	ID       string         `json:"id"`
@@ -31,4 +55,7 @@ type Import struct {
 	Updated  time.Time      `json:"updated_at"`
 
 	RecordedAs string `json:"recorded_as,omitempty" doc:"What an exclusion of this import has as its import. Absent: it can't be undone"`
+
+	AccessLog bool             `json:"access_log,omitempty"`
+	Summary   *imports.Summary `json:"summary,omitempty" doc:"What the lines count as, including those that were imported before. Absent while the import runs"`
 }

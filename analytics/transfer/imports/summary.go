@@ -1,0 +1,191 @@
+package imports
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/unmatched"
+)
+
+// Summary says what the lines of an import count as. It doesn't know which of them were imported before, nor what
+// exclusions leave out.
+type Summary struct {
+	From time.Time `json:"from,omitzero" doc:"Time of the earliest event"`
+	To   time.Time `json:"to,omitzero" doc:"Time of the latest event"`
+
+	Downloads int64            `json:"downloads" doc:"Downloads, pulls and installations that count"`
+	Packages  map[string]int64 `json:"downloads_by_package,omitempty"`
+	Others    int64            `json:"other_events,omitempty" doc:"Views and collected events that count"`
+	Uncounted map[string]int64 `json:"uncounted,omitempty" doc:"Events that don't count, by the reason in their column uncounted"`
+	LeftOut   map[string]int64 `json:"left_out,omitempty" doc:"Lines of an access log that have no event, by reason"`
+
+	Unmatched []UnmatchedPath `json:"unmatched,omitempty" doc:"The most frequent paths that no route matches"`
+}
+
+// UnmatchedPath is a pattern of paths that no route matches.
+type UnmatchedPath struct {
+	Host  string `json:"host,omitempty"`
+	Path  string `json:"path" doc:"With {version}, {number} and {id} for what varies"`
+	Count uint64 `json:"count"`
+}
+
+// maxUnmatched is the number of paths in a summary.
+const maxUnmatched = 10
+
+// pullWindow is the time in which the requests for one image are one pull, as in package store.
+const pullWindow = time.Minute
+
+// tally makes the summary of a run.
+type tally struct {
+	sum       Summary
+	unmatched unmatched.Counter
+	pulls     *simplelru.LRU[pullKey, time.Time] // when one last counted
+
+	oldFrom, oldTo time.Time // of the events before [Request.RetainsFrom]
+}
+
+type pullKey struct {
+	source         [16]byte
+	image, version string
+}
+
+func newTally() *tally {
+	pulls, err := simplelru.NewLRU[pullKey, time.Time](1<<14, nil)
+	if err != nil {
+		panic(err) // the size is a positive constant
+	}
+	return &tally{pulls: pulls, sum: Summary{Packages: map[string]int64{}, Uncounted: map[string]int64{}, LeftOut: map[string]int64{}}}
+}
+
+// add counts an event.
+func (t *tally) add(e *event.Event) {
+	include(&t.sum.From, &t.sum.To, e.Time)
+
+	reason := e.Uncounted
+	if reason == "" && t.continuesPull(e) {
+		reason = event.SamePull
+	}
+	t.count(e, reason, 1)
+}
+
+// retract moves an event that has counted to its new reason.
+func (t *tally) retract(e *event.Event) {
+	if e.Bot {
+		t.count(e, event.Bot, -1)
+	} else {
+		t.count(e, "", -1)
+	}
+	t.count(e, e.Uncounted, 1)
+}
+
+func (t *tally) count(e *event.Event, reason string, n int64) {
+	switch {
+	case reason != "":
+		t.sum.Uncounted[reason] += n
+	case e.Type == event.BinaryDownload, e.Type == event.ManifestFetch, e.Type == event.PackageInstall:
+		t.sum.Downloads += n
+		t.sum.Packages[e.Package] += n
+	default:
+		t.sum.Others += n
+	}
+}
+
+// continuesPull reports whether an earlier request of the same pull counts. The store decides that for reports.
+func (t *tally) continuesPull(e *event.Event) bool {
+	if e.Type != event.ManifestFetch || e.SourceID == [16]byte{} {
+		return false
+	}
+
+	key := pullKey{e.SourceID, e.PackageID, e.Version}
+	if last, ok := t.pulls.Get(key); ok && e.Time.Sub(last).Abs() <= pullWindow {
+		return true
+	}
+	t.pulls.Add(key, e.Time)
+	t.pulls.Add(pullKey{e.SourceID, e.PackageID, ""}, e.Time) // a request without a version belongs to any
+	return false
+}
+
+// include widens a period, which may be zero, to a time.
+func include(from, to *time.Time, t time.Time) {
+	if t.IsZero() {
+		return
+	}
+	if from.IsZero() || t.Before(*from) {
+		*from = t
+	}
+	if t.After(*to) {
+		*to = t
+	}
+}
+
+// summary returns the sum of the tally and an earlier summary, which may be nil. It shares no memory with them.
+func (t *tally) summary(earlier *Summary) *Summary {
+	s := *cmp.Or(earlier, &Summary{})
+	include(&s.From, &s.To, t.sum.From)
+	include(&s.From, &s.To, t.sum.To)
+
+	s.Downloads += t.sum.Downloads
+	s.Others += t.sum.Others
+	s.Packages = addCounts(s.Packages, t.sum.Packages)
+	s.Uncounted = addCounts(s.Uncounted, t.sum.Uncounted)
+	s.LeftOut = addCounts(s.LeftOut, t.sum.LeftOut)
+	s.Unmatched = addPaths(s.Unmatched, t.unmatched.Top(maxUnmatched))
+	return &s
+}
+
+func addCounts(a, b map[string]int64) map[string]int64 {
+	sum := map[string]int64{}
+	maps.Copy(sum, a)
+	for name, n := range b {
+		sum[name] += n
+	}
+
+	maps.DeleteFunc(sum, func(_ string, n int64) bool { return n <= 0 })
+	return sum
+}
+
+func addPaths(a []UnmatchedPath, b []unmatched.Row) []UnmatchedPath {
+	sum := slices.Clone(a)
+	for _, row := range b {
+		at := slices.IndexFunc(sum, func(p UnmatchedPath) bool { return p.Host == row.Host && p.Path == row.Path })
+		if at < 0 {
+			sum = append(sum, UnmatchedPath{row.Host, row.Path, row.Count})
+		} else {
+			sum[at].Count += row.Count
+		}
+	}
+
+	slices.SortStableFunc(sum, func(a, b UnmatchedPath) int { return cmp.Compare(b.Count, a.Count) })
+	return sum[:min(len(sum), maxUnmatched)]
+}
+
+// count adds an event to the summary, before it is stored. It warns of the first one that is older than the retention.
+func (r *run) count(e *event.Event) {
+	r.tally.add(e)
+	if !e.Time.Before(r.q.RetainsFrom) {
+		return
+	}
+
+	if r.tally.oldFrom.IsZero() && r.q.Warn != nil {
+		r.q.Warn(beyondRetention("the days before " + r.q.RetainsFrom.Format(time.DateOnly)))
+	}
+	include(&r.tally.oldFrom, &r.tally.oldTo, e.Time)
+}
+
+// warnOfRetention names the days that [run.count] has warned of.
+func (r *run) warnOfRetention() {
+	if from, to := r.tally.oldFrom, r.tally.oldTo; !from.IsZero() {
+		days := "the days from " + from.UTC().Format(time.DateOnly) + " to " + to.UTC().Format(time.DateOnly)
+		r.addLog(Log{Type: Retention, Class: Warning, Message: beyondRetention(days)})
+	}
+}
+
+func beyondRetention(days string) string {
+	return days + " are older than --retention: a day after the import, only their totals are kept, and nothing can be added to them " +
+		"or undone, for any package; import all history of these days until then, or raise --retention"
+}

@@ -1,0 +1,247 @@
+package transfer
+
+import (
+	"errors"
+	"io"
+	"mime/multipart"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
+	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// logOptions are the parameters of an import that concern access logs.
+type logOptions struct {
+	format  accesslog.Format
+	domain  string
+	server  string
+	context int64 // see [wire.ContextParam]
+	follows bool  // the request has that parameter
+}
+
+func parseLogOptions(query url.Values) (o logOptions, err error) {
+	if o.format, err = accesslog.NewFormat(query.Get(wire.LogFormatParam), query.Get(wire.FieldsParam)); err != nil {
+		return o, invalidParameter(err.Error())
+	}
+
+	o.server = query.Get(wire.ServerParam)
+	if given := query.Get(wire.DomainParam); given != "" {
+		if o.domain = source.Host(given); o.domain == "" {
+			return o, invalidParameter("the domain must be a name such as get.acme.org")
+		}
+	}
+
+	if given := query.Get(wire.ContextParam); given != "" {
+		o.follows = true
+		if o.context, err = strconv.ParseInt(given, 10, 64); err != nil || o.context < 0 {
+			return o, invalidParameter(wire.ContextParam + " must be a number of lines")
+		}
+	}
+	return o, nil
+}
+
+// needLog reports whether an option makes sense only for an access log.
+func (o *logOptions) needLog() bool {
+	return o.format.Given() || o.domain != "" || o.server != "" || o.follows
+}
+
+func invalidParameter(message string) error {
+	return refuse(http.StatusUnprocessableEntity, "invalid-parameter", message)
+}
+
+// logs is a body with one or several access logs. It implements [imports.Stream].
+type logs struct {
+	h        *Handler
+	opts     logOptions
+	ids      *accesslog.IDs
+	replayer *routing.Replayer
+	latest   time.Time // that a request may have
+
+	parts  *multipart.Reader // nil if the body is one file
+	name   string            // of the current file; may be empty
+	lines  *imports.Lines    // of the current file; nil before the first and between two
+	parser *accesslog.Parser
+
+	events, withAgent, withAddress int64
+}
+
+// openLogs returns the stream of an upload that has access logs.
+func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, to artifact) (*logs, error) {
+	if to.pixel != nil {
+		return nil, invalidParameter("an access log can't be imported into a tracking pixel; leave the pixel out, and its views count with the rest")
+	}
+
+	l := &logs{h: h, opts: in.logOptions, ids: accesslog.NewIDs(in.logOptions.server), parts: in.parts, latest: h.opts.Now().Add(24 * time.Hour)}
+	if in.parts == nil {
+		l.beginFile("", in.log)
+	}
+
+	ids := view.IDs()
+	imageID := func(collection *catalog.Collection, repository string, pulled bool) string {
+		if pulled && !q.DryRun && h.opts.RequestPackage != nil {
+			h.opts.RequestPackage(collection, repository)
+		}
+		return ids.Image(collection.Owner, repository)
+	}
+
+	var err error
+	l.replayer, err = routing.NewReplayer(routing.ReplayOptions{
+		View:       view,
+		BaseDomain: h.opts.BaseDomain,
+		Owner:      q.Owner,
+		Package:    to.pkg,
+		Domain:     l.opts.domain,
+		IDs:        l.ids,
+		ImageID:    imageID,
+		Enricher:   h.opts.Enricher,
+		Clients:    h.opts.Clients,
+		Logger:     h.opts.Logger,
+		Node:       h.opts.Node,
+		Region:     h.opts.Region,
+	})
+	if unknown, ok := errors.AsType[*routing.UnknownDomainError](err); ok {
+		return nil, invalidParameter(unknown.Error())
+	}
+	return l, err
+}
+
+func (l *logs) beginFile(name string, text io.Reader) {
+	const maxName = 255
+	l.name, l.lines, l.parser = event.Cut(name, maxName), imports.NewLines(text), accesslog.NewParser(l.opts.format)
+	l.ids.BeginFile()
+}
+
+// nextFile begins the next file, or returns [io.EOF].
+func (l *logs) nextFile() error {
+	if l.parts == nil {
+		return io.EOF
+	}
+
+	part, err := l.parts.NextPart()
+	if err != nil {
+		return endOfParts(err)
+	}
+
+	if text, err := imports.OpenLog(part); err == nil {
+		l.beginFile(part.FileName(), text)
+	} else {
+		l.beginFile(part.FileName(), failingReader{err})
+	}
+	return nil
+}
+
+// endOfParts returns [io.EOF] only after the last part. Package multipart wraps it if the body ends before.
+func endOfParts(err error) error {
+	if errors.Is(errors.Unwrap(err), io.EOF) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// Next implements [imports.Stream].
+func (l *logs) Next() (imports.Line, error) {
+	for {
+		if l.lines == nil {
+			if err := l.nextFile(); err != nil {
+				return imports.Line{}, err
+			}
+		}
+
+		var line imports.Line
+		text, number, err := l.lines.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			l.lines = nil
+			continue
+		case imports.IsTooLong(err):
+			line = l.unreadable("the line is too long for a request")
+		case err != nil && l.parts != nil:
+			// If the body itself is at fault, the next part has the error too.
+			line, l.lines = l.unreadable("the file is damaged or incomplete, so the rest of it is left out"), nil
+			line.Number, line.Problem.Type = number+1, imports.DamagedFile
+			return line, nil
+		case err != nil:
+			return line, err
+		default:
+			line = l.decode(imports.LogLine(text))
+		}
+
+		if number > l.opts.context {
+			line.Number = number - l.opts.context
+			return line, nil
+		}
+	}
+}
+
+// decode returns what a line leads to.
+func (l *logs) decode(text string) imports.Line {
+	request, err := l.parser.Parse(text, l.lines.Cut())
+	switch {
+	case text == "", errors.Is(err, accesslog.ErrNoRequest):
+		return imports.Line{LeftOut: wire.NoRequest}
+	case err != nil:
+		return l.unreadable(err.Error())
+	case request.Time.After(l.latest):
+		return l.unreadable("the time is more than a day in the future")
+	}
+
+	result := l.replayer.Replay(request)
+	line := imports.Line{Event: result.Event, LeftOut: result.LeftOut, Retracted: result.Retracted}
+
+	isUnmatched := result.LeftOut == routing.NoRoute || result.LeftOut == routing.OtherHost
+	if isUnmatched && request.Status < http.StatusBadRequest { // not what scanners have tried in vain
+		line.Unmatched = &imports.Unmatched{Host: request.Host, Path: request.Path()}
+	}
+
+	if line.Retracted != nil && l.h.opts.Expired(line.Retracted.Time) {
+		line.Retracted = nil
+	}
+	if line.Event != nil && l.h.opts.Expired(line.Event.Time) {
+		line.Event, line.LeftOut = nil, wire.Expired
+	}
+
+	if line.Event != nil {
+		l.note(request)
+	}
+	return line
+}
+
+func (l *logs) unreadable(why string) imports.Line {
+	problem := undecodable(why)
+	problem.File = l.name
+	return imports.Line{Problem: problem}
+}
+
+// note counts what a request that has an event says about its client.
+func (l *logs) note(request *accesslog.Request) {
+	l.events++
+	if request.UserAgent() != "" {
+		l.withAgent++
+	}
+	if request.Addr.IsGlobalUnicast() && !request.Addr.IsPrivate() {
+		l.withAddress++
+	}
+}
+
+// Summary implements [imports.Summarizer]: it warns of fields that no line has.
+func (l *logs) Summary() (list []imports.Log) {
+	warn := func(message string) {
+		list = append(list, imports.Log{Type: imports.Ignored, Class: imports.Warning, Message: message})
+	}
+
+	if l.events > 0 && l.withAgent == 0 {
+		warn("no line has a User-Agent, so crawlers count, and clients are unknown; if the log has one, name it with --fields or --log-format")
+	}
+	if l.events > 0 && l.withAddress == 0 {
+		warn("no line has a public address, so countries and companies are unknown; if the log has the client's, name it with --fields or --log-format")
+	}
+	return list
+}

@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
+)
+
+// keys returns the idempotency key of a file, which is the SHA-256 of its decompressed content,
+// and those of earlier versions of the file that may already be imported. With them, the node
+// imports only the new lines of a log that has grown.
+func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, earlier []string, err error) {
+	known, err := c.imported(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	var sizes []int64
+	for _, i := range known {
+		if i.Size > 0 {
+			sizes = append(sizes, i.Size)
+		}
+	}
+	slices.Sort(sizes)
+	sizes = slices.Compact(sizes)
+	key, earlier, err = keysOf(f, sizes)
+	if err != nil {
+		return "", nil, err
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return "", nil, err
+	}
+	if z, err := gzip.NewReader(f); err == nil {
+		// A damaged file keeps the key of its compressed bytes: the node reports the damage. That
+		// is also the key of compressed files that earlier releases imported.
+		if text, grown, err := keysOf(z, sizes); err == nil {
+			key, earlier = text, append(append(grown, earlier...), key)
+		}
+	}
+	_, err = f.Seek(0, io.SeekStart)
+	return key, probable(earlier, known), err
+}
+
+// maxContinues is the number of keys that fit into a header of most proxies.
+const maxContinues = 100
+
+// probable returns the keys to send, if there are many: the longest ones that known imports have, then
+// others, because older nodes don't list the targets of imports.
+func probable(keys []string, known []wire.Import) []string {
+	if len(keys) <= maxContinues {
+		return keys
+	}
+	ids, owners, targets := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, i := range known {
+		ids[i.ID], owners[i.Owner], targets[i.Target] = true, true, true
+	}
+	var has, others []string
+	for _, key := range keys {
+		found := false
+		for owner := range owners {
+			for target := range targets {
+				found = found || ids[imports.IDOf(owner, target, strings.TrimSuffix(key, imports.CutLine))]
+			}
+		}
+		if found {
+			has = append(has, key)
+		} else {
+			others = append(others, key)
+		}
+	}
+	all := append(others, has...)
+	return all[len(all)-maxContinues:]
+}
+
+// keysOf returns the key of a text, and those of its beginnings of the given sizes, which ascend.
+func keysOf(r io.Reader, sizes []int64) (key string, beginnings []string, err error) {
+	h, in, at := sha256.New(), bufio.NewReaderSize(r, 64<<10), int64(0)
+	sum := func() string { return imports.ContentKey + hex.EncodeToString(h.Sum(nil)) }
+	for _, size := range sizes {
+		if _, err := io.CopyN(h, in, size-at-1); err != nil {
+			break
+		}
+		edge, _ := in.Peek(2) // the last byte, and the one that follows
+		if len(edge) < 2 {
+			break
+		}
+		h.Write(edge[:1])
+		_, _ = in.Discard(1)
+		at = size
+		cut := ""
+		if edge[0] != '\n' && edge[1] != '\n' && edge[1] != '\r' {
+			cut = imports.CutLine
+		}
+		beginnings = append(beginnings, sum()+cut)
+	}
+	_, err = io.Copy(h, in)
+	return sum(), beginnings, err
+}
+
+// importsPage is the largest page of imports that a node sends.
+const importsPage = 100
+
+// imported returns the owner's finished imports.
+func (c *importCommand) imported(ctx context.Context) (all []wire.Import, err error) {
+	query := url.Values{"status": {"done"}, "per_page": {strconv.Itoa(importsPage)}}
+	for {
+		page, err := c.importsOf(ctx, query)
+		all = append(all, page...)
+		if err != nil || len(page) < importsPage {
+			return all, err
+		}
+		query.Set("after", page[len(page)-1].ID)
+	}
+}
+
+const noList = "nothing was imported, because the earlier imports can't be listed"
+
+func (c *importCommand) importsOf(ctx context.Context, query url.Values) ([]wire.Import, error) {
+	resp, err := c.do(ctx, http.MethodGet, "/v2/imports/"+url.PathEscape(c.Owner), query, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	switch resp.StatusCode {
+	case http.StatusOK:
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound:
+		return nil, nil // the import reports the same problem, or an earlier release doesn't let this token list
+	default: // without the list, a log that has grown would be imported in full
+		var e api.Error
+		_ = json.NewDecoder(resp.Body).Decode(&e) // a proxy may have answered
+		return nil, fmt.Errorf("%s: %s", noList, cmp.Or(e.Message, resp.Status))
+	}
+	var list struct {
+		Imports []wire.Import `json:"event_imports"`
+	}
+	if err := json.NewDecoder(resp.Body).Decode(&list); err != nil {
+		return nil, fmt.Errorf("%s: %w", noList, err)
+	}
+	return list.Imports, nil
+}

@@ -1,0 +1,191 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"mime/multipart"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/accesslog"
+)
+
+// importFiles are the arguments of an import.
+type importFiles struct {
+	logs   []logFile // oldest first
+	others []string  // files of events, and pipes
+}
+
+// logFile is an access log.
+type logFile struct {
+	name  string
+	size  int64
+	start time.Time // of its first request
+	last  time.Time // when it was written
+}
+
+// findImportFiles tells access logs from other files. Of a folder, it takes only the logs.
+func findImportFiles(env *environment, names []string, format accesslog.Format) (found importFiles, err error) {
+	for _, name := range names {
+		if name == "-" {
+			found.others = append(found.others, name)
+			continue
+		}
+
+		info, err := os.Stat(name)
+		if err != nil {
+			return found, err
+		}
+		if info.IsDir() {
+			logs, err := logsIn(env, name, format)
+			if err != nil {
+				return found, err
+			}
+			found.logs = append(found.logs, logs...)
+			continue
+		}
+
+		log, isLog, err := examineLog(name, info, format)
+		switch {
+		case err != nil:
+			return found, err
+		case isLog:
+			found.logs = append(found.logs, log)
+		case info.Mode().IsRegular() && log.size == 0 && len(names) > 1: // a log that has just been rotated
+		default:
+			found.others = append(found.others, name)
+		}
+	}
+
+	slices.SortStableFunc(found.logs, func(a, b logFile) int { return cmp.Or(a.start.Compare(b.start), a.last.Compare(b.last)) })
+	return found, nil
+}
+
+// logsIn returns the access logs in a folder and below it, and names the other files.
+func logsIn(env *environment, dir string, format accesslog.Format) (logs []logFile, err error) {
+	var skipped []string
+	err = filepath.WalkDir(dir+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return err
+		}
+
+		log, isLog, err := examineLog(name, info, format)
+		if isLog {
+			logs = append(logs, log)
+		} else if log.size > 0 {
+			skipped = append(skipped, entry.Name())
+		}
+		return err
+	})
+
+	switch {
+	case err != nil:
+		return nil, err
+	case len(logs) == 0:
+		return nil, usage("%s is a directory without access logs in a known format; describe theirs with --log-format or --fields, "+
+			"name files of events themselves, or, if it is an archive, run `tallygate restore --statistics-only` with it", dir)
+	case len(skipped) > 0:
+		fmt.Fprintf(env.stderr, "skipped, because they aren't access logs in a known format: %s\n", text.Some(skipped, 10))
+	}
+	return logs, nil
+}
+
+// examineLog reads the first lines of a file. The size is zero if it has no text, also if that is compressed.
+func examineLog(name string, info fs.FileInfo, format accesslog.Format) (log logFile, isLog bool, err error) {
+	if !info.Mode().IsRegular() { // a pipe can be read only once
+		return log, false, nil
+	}
+
+	f, err := os.Open(name)
+	if err != nil {
+		return log, false, err
+	}
+	defer f.Close()
+
+	log = logFile{name: name, size: info.Size(), last: info.ModTime()}
+	content, err := imports.OpenLog(f)
+	if err != nil {
+		return log, false, nil //nolint:nilerr // the node reports a damaged file
+	}
+	if _, err := content.Peek(1); errors.Is(err, io.EOF) {
+		return logFile{}, false, nil
+	}
+
+	d := imports.DetectLog(content, format)
+	log.start = d.Start
+	return log, d.IsLog, nil
+}
+
+// importLogs imports access logs as one import.
+func (c *importCommand) importLogs(ctx context.Context, env *environment, logs []logFile) error {
+	var size int64
+	for _, log := range logs {
+		size += log.size
+	}
+
+	body, pipe := io.Pipe()
+	defer body.Close()
+	form := multipart.NewWriter(pipe)
+
+	failed := make(chan error, 1)
+	go func() {
+		err := writeLogs(form, logs)
+		if err != nil && !errors.Is(err, io.ErrClosedPipe) {
+			failed <- err
+		}
+		pipe.CloseWithError(err)
+	}()
+
+	watched, bar := sending(env, body, size, "importing")
+	defer bar.Clear() //nolint:errcheck // fails only if the terminal is closed
+	err := c.upload(ctx, env, watched, "Content-Type", form.FormDataContentType())
+
+	select {
+	case cause := <-failed:
+		return fmt.Errorf("%w; %s", cause, resume)
+	default:
+		return err
+	}
+}
+
+// writeLogs writes each log as a part of a form.
+func writeLogs(form *multipart.Writer, logs []logFile) error {
+	for _, log := range logs {
+		part, err := form.CreateFormFile("log", filepath.Base(log.name))
+		if err != nil {
+			return err
+		}
+		if err := copyLog(part, log.name); err != nil {
+			return err
+		}
+	}
+	return form.Close()
+}
+
+func copyLog(to io.Writer, name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	// Without a limit, a busy log would never end.
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, wholeFile{io.NewSectionReader(f, 0, info.Size())})
+	return err
+}

@@ -1,0 +1,186 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
+	"github.com/tallygate/tallygate/routing"
+)
+
+// readImport returns the state in a response. If the node has refused the import, the error is an [*importRefusal].
+func readImport(resp *http.Response) (i wire.Import, err error) {
+	data, err := io.ReadAll(io.LimitReader(resp.Body, 16<<20))
+	if err != nil {
+		return i, err
+	}
+	if json.Unmarshal(data, &i) == nil && (i.ID != "" || i.Summary != nil) {
+		return i, nil
+	}
+
+	var e api.Error
+	_ = json.Unmarshal(data, &e) // a proxy may have answered
+	switch {
+	case e.Code == "unsupported-media-type":
+		e.Message = "this node is of an older release, which knows neither access logs nor --dry-run; upgrade it"
+	case e.Message == "":
+		e.Message = fmt.Sprintf("the node answered %s: %s", resp.Status, strings.TrimSpace(string(data)))
+	}
+
+	isBusy := e.Code == "too-many-active-imports" || resp.StatusCode == http.StatusTooManyRequests
+	brokeOff := e.Code == "incomplete-body"
+	return i, &importRefusal{message: e.Message, temporary: isBusy || brokeOff || resp.StatusCode >= http.StatusInternalServerError}
+}
+
+// importRefusal is why a node hasn't begun an import.
+type importRefusal struct {
+	message   string
+	temporary bool
+}
+
+func (r *importRefusal) Error() string { return r.message }
+
+// printImport prints the result of an import.
+func (c *importCommand) printImport(env *environment, i wire.Import) error {
+	if c.Output != "table" {
+		return c.encode(env.stdout, i)
+	}
+
+	events := count(int(i.Imported), "event")
+	if c.DryRun {
+		fmt.Fprintf(env.stdout, "dry run: %s would be imported, %d failed\n", events, i.Failed)
+	} else {
+		fmt.Fprintf(env.stdout, "import %s: %s, %s imported, %d failed\n", i.ID, i.Status, events, i.Failed)
+	}
+
+	if i.Status == imports.Done && i.Imported > 0 && !i.Reported && !c.DryRun && !c.Follow {
+		fmt.Fprintln(env.stderr, "the events are stored; reports will include them when the analytics nodes have caught up (see tallygate status)")
+	}
+	if i.Status == imports.Done && i.Total == 0 {
+		fmt.Fprintln(env.stderr, "the file contains no new events")
+	}
+	for _, l := range slices.Concat(i.Errors, i.Warnings) {
+		printImportLog(env.stderr, l)
+	}
+
+	if i.Summary != nil && i.Status == imports.Done {
+		printSummary(env.stdout, i.Summary)
+	}
+	if i.AccessLog && i.Imported > 0 {
+		fmt.Fprintln(env.stdout, "lines that were imported before are included above, and count once in reports")
+	}
+	if i.RecordedAs != "" && i.Imported > 0 {
+		fmt.Fprintf(env.stdout, "to undo it: tallygate create exclusion %s import=%s\n", c.Owner, i.ID)
+	}
+	return nil
+}
+
+func printImportLog(w io.Writer, l imports.Log) {
+	switch {
+	case l.File != "":
+		fmt.Fprintf(w, "%s, line %d: %s\n", l.File, l.Line, l.Message)
+	case l.Line > 0:
+		fmt.Fprintf(w, "line %d: %s\n", l.Line, l.Message)
+	default:
+		fmt.Fprintln(w, l.Message)
+	}
+}
+
+// printSummary prints what the lines of an import count as.
+func printSummary(w io.Writer, s *imports.Summary) {
+	if !s.From.IsZero() {
+		counted := count(int(s.Downloads), "download")
+		if s.Others > 0 {
+			counted += " and " + count(int(s.Others), "other event")
+		}
+		fmt.Fprintf(w, "%s, from %s to %s\n", counted, s.From.UTC().Format(time.DateOnly), s.To.UTC().Format(time.DateOnly))
+		printCounts(w, "", s.Packages, func(name string) string { return name })
+	}
+
+	printCounts(w, "recorded, but not counted:\n", s.Uncounted, func(reason string) string { return display.Name("uncounted", reason) })
+	printCounts(w, "left out:\n", s.LeftOut, describeLeftOut)
+
+	if len(s.Unmatched) > 0 {
+		fmt.Fprintln(w, "the most frequent paths without a route:")
+	}
+	for _, row := range s.Unmatched {
+		fmt.Fprintf(w, "%9d  %s%s\n", row.Count, row.Host, printable(row.Path))
+	}
+}
+
+// printable escapes what isn't plain text in a path, which anybody can put into a log.
+func printable(path string) string { return strings.Trim(fmt.Sprintf("%q", path), `"`) }
+
+// maxCounts is the number of rows in a list of the summary.
+const maxCounts = 20
+
+// printCounts prints a list, the largest count first.
+func printCounts(w io.Writer, heading string, counts map[string]int64, label func(string) string) {
+	if len(counts) > 0 {
+		fmt.Fprint(w, heading)
+	}
+
+	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
+	var rest int64
+	for n, name := range names {
+		if n < maxCounts {
+			fmt.Fprintf(w, "%9d  %s\n", counts[name], label(name))
+		} else {
+			rest += counts[name]
+		}
+	}
+	if rest > 0 {
+		fmt.Fprintf(w, "%9d  (%d more)\n", rest, len(names)-maxCounts)
+	}
+}
+
+var leftOutTexts = map[string]string{
+	routing.OtherHost: "for another host; if it had your files, use --domain or --package",
+	routing.NoRoute:   "no route matches",
+	routing.Ambiguous: "routes of several packages match, and the log has no host; use --domain or --package",
+	routing.OptedOut:  "the client asked not to be tracked",
+	routing.NoEvent:   "nothing to record, such as a registry's login, or events in a request's body",
+	wire.NoRequest:    "not a request",
+	wire.Expired:      "older than --retention, and the totals of the day are final",
+}
+
+func describeLeftOut(reason string) string {
+	return cmp.Or(leftOutTexts[reason], strings.ReplaceAll(reason, "-", " ")) // such as status-404
+}
+
+// failureOf returns the error of the command for an import that has ended, or nil. status is that of the response.
+func failureOf(i wire.Import, status int) error {
+	has := func(kind string) bool {
+		return slices.ContainsFunc(i.Errors, func(l imports.Log) bool { return l.Type == kind })
+	}
+	failed := count(int(i.Failed), "line") + " could not be imported; "
+
+	switch {
+	case i.Status != imports.Done && status == http.StatusBadRequest:
+		return errors.New("the file is incomplete or damaged; check it, for example with gzip -t, and " + resume)
+	case i.Status != imports.Done:
+		return errors.New("the import did not finish: " + resume)
+	case has(imports.DamagedFile):
+		return errors.New("a file is incomplete or damaged; check it, for example with gzip -t, and " + resume)
+	case i.AccessLog && i.Failed > i.Total/2:
+		return errors.New(failed + "describe their format with --log-format or --fields, and run the command again")
+	case i.AccessLog: // most logs have a few lines that were cut off
+		return nil
+	case has(imports.ArtifactNotFound):
+		return errors.New(failed + "create the missing packages or pixels and run the same command again: no event is counted twice")
+	case len(i.Errors) > 0:
+		return errors.New(failed + "correct them and import only those lines")
+	}
+	return nil
+}
