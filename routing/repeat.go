@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"hash/maphash"
 	"net/http"
-	"regexp"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -42,9 +42,25 @@ const (
 	updateTime = 10 * time.Minute // between two files of one update
 )
 
-// difference finds files with the difference between two versions: Rocket1.2-1.1.delta of Sparkle,
+// isDifference reports whether a file has the difference between two versions: Rocket1.2-1.1.delta of Sparkle,
 // Rocket-1.2.0-delta.nupkg of Velopack and Squirrel, rocket-1.1-1.2.partial.mar of Mozilla.
-var difference = regexp.MustCompile(`(?i)[0-9][^/]*(?:\.(?:delta|xdelta|vcdiff|bsdiff)|[-._](?:delta|partial)\.[a-z]+)$`)
+func isDifference(file string) bool {
+	name := strings.ToLower(path.Base(file))
+	extension := path.Ext(name)
+	stem := strings.TrimSuffix(name, extension)
+
+	switch extension {
+	case ".delta", ".xdelta", ".vcdiff", ".bsdiff":
+		return strings.ContainsAny(stem, digits)
+	}
+
+	separator := strings.LastIndexAny(stem, "-._")
+	lastWord := stem[separator+1:]
+	isMarked := separator > 0 && (lastWord == "delta" || lastWord == "partial")
+	return isMarked && extension != "" && !strings.ContainsAny(extension, digits) && strings.ContainsAny(stem, digits)
+}
+
+const digits = "0123456789"
 
 // homebrew asks by HEAD where the redirects lead, and downloads from there.
 const homebrew = "Homebrew"
@@ -99,11 +115,11 @@ func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event
 	if e.Type != event.BinaryDownload || !e.Countable || e.SourceID == [16]byte{} {
 		return nil
 	}
-	isDifference := difference.MatchString(file)
+	difference := isDifference(file)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !isDifference && r.updates.Len() == 0 {
+	if !difference && r.updates.Len() == 0 {
 		return nil
 	}
 
@@ -112,7 +128,7 @@ func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event
 	if ok && e.Time.Sub(last.Time).Abs() < updateTime {
 		// The same difference again is for another installation at this address.
 		order := variables.CompareVersions(e.Version, last.Version)
-		fallsBackToWhole := order == 0 && !isDifference
+		fallsBackToWhole := order == 0 && !difference
 		if order > 0 || fallsBackToWhole {
 			replaced = last
 			replaced.ID = event.NewID(e.Time)
@@ -121,7 +137,7 @@ func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event
 	}
 
 	// The whole program ends an update. After a difference, another file may follow.
-	if !isDifference {
+	if !difference {
 		r.updates.Remove(key)
 		return replaced
 	}
@@ -136,7 +152,7 @@ func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event
 // updateKey identifies the updater of e, and the program that it updates: the file's name up to the version.
 func (r *repeats) updateKey(e *event.Event, file string) uint64 {
 	program := file[strings.LastIndexByte(file, '/')+1:]
-	if i := strings.IndexAny(program, "0123456789"); i > 0 {
+	if i := strings.IndexAny(program, digits); i > 0 {
 		program = program[:i]
 	}
 	program = strings.TrimRight(program, "-_.")

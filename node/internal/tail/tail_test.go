@@ -1,0 +1,133 @@
+package tail
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// log is a followed file in a directory of its own.
+type log struct {
+	*Tail
+	t      *testing.T
+	losses int
+}
+
+func newLog(t *testing.T, text string) *log {
+	path := filepath.Join(t.TempDir(), "access.log")
+	l := &log{t: t}
+	l.check(os.WriteFile(path, []byte(text), 0o600))
+
+	var err error
+	l.Tail, err = Open(path)
+	l.check(err)
+	t.Cleanup(l.Close)
+	l.OnLoss = func() { l.losses++ }
+	return l
+}
+
+func (l *log) check(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// write appends to the log, or to the file with a suffix.
+func (l *log) write(suffix, text string) {
+	f, err := os.OpenFile(l.path+suffix, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	l.check(err)
+	defer f.Close()
+	_, err = f.WriteString(text)
+	l.check(err)
+}
+
+func (l *log) rename(suffix string) { l.check(os.Rename(l.path, l.path+suffix)) }
+
+// expect reads all new lines, and compares them as NUMBER:TEXT.
+func (l *log) expect(want string) {
+	l.t.Helper()
+	var got []string
+	for {
+		lines, err := l.Read(16)
+		l.check(err)
+		if len(lines.Text) == 0 {
+			break
+		}
+		for i, line := range strings.Fields(string(lines.Text)) {
+			got = append(got, fmt.Sprint(lines.First+int64(i), ":", line))
+		}
+	}
+	if strings.Join(got, " ") != want {
+		l.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOnlyWholeLinesAreRead(t *testing.T) {
+	l := newLog(t, "first\nsecond\nthird\nfou")
+	l.expect("1:first 2:second 3:third")
+	l.write("", "rth\n")
+	l.expect("4:fourth")
+}
+
+func TestRenamedLogsAreReadToTheirEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLog(t, "a\n")
+		l.expect("1:a")
+
+		l.rename(".1")
+		l.expect("")
+		l.write("", "")
+		l.expect("")
+
+		time.Sleep(2 * linger) // a quiet server hasn't reopened its log yet
+		l.expect("")
+		l.write(".1", "b\n")
+		l.write("", "c\n")
+		l.expect("2:b 1:c")
+
+		time.Sleep(2 * linger)
+		if l.expect(""); len(l.files) != 1 {
+			t.Errorf("%d files are open", len(l.files))
+		}
+	})
+}
+
+func TestNoGenerationIsMissedWhileNothingIsRead(t *testing.T) {
+	l := newLog(t, "a\n")
+	for _, text := range []string{"b\n", "c\n"} {
+		l.check(os.Remove(l.path)) // as after it was compressed
+		l.write("", text)
+		l.check(l.Check())
+	}
+	l.expect("1:a 1:b 1:c")
+}
+
+func TestTruncatedLogsContinueInTheirCopy(t *testing.T) {
+	l := newLog(t, "a\n")
+	l.expect("1:a")
+
+	l.write(".2", "older\n")
+	l.write(".1", "a\nb\n")
+	l.check(os.WriteFile(l.path, []byte("longer\nthan\nbefore\n"), 0o600))
+	l.expect("2:b 1:longer 2:than 3:before")
+
+	// The server goes on at its old offset.
+	l.check(os.WriteFile(l.path, []byte(strings.Repeat("\x00", 40)+"c\n"), 0o600))
+	if l.expect("1:c"); l.losses > 0 {
+		t.Error("a loss was reported")
+	}
+}
+
+func TestLostLinesAreReported(t *testing.T) {
+	l := newLog(t, "a\n")
+	l.check(l.Check())
+	l.check(os.Truncate(l.path, 0))
+	if l.expect(""); l.losses != 1 {
+		t.Errorf("got %d reports", l.losses)
+	}
+}
