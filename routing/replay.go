@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -128,8 +129,9 @@ func NewReplayer(opts ReplayOptions) (*Replayer, error) {
 
 // Replay makes the event of a request. It changes the request's headers.
 func (r *Replayer) Replay(line *accesslog.Request) Replayed {
-	r.line, r.id, r.result = line, "", Replayed{}
+	r.line, r.result = line, Replayed{}
 	r.read()
+	r.id = r.opts.IDs.Next(line) // also without an event, so that ranks don't depend on the catalog
 
 	how, rule, leftOut := r.find()
 	switch {
@@ -164,7 +166,9 @@ func (r *Replayer) read() {
 
 	if line.Addr.IsValid() {
 		address := line.Addr.String()
-		line.Target = strings.ReplaceAll(line.Target, "="+address, "=")
+		if path, query, ok := strings.Cut(line.Target, "?"); ok {
+			line.Target = path + "?" + withoutAddress(query, address)
+		}
 		for _, values := range line.Header {
 			values[0] = withoutAddress(values[0], address)
 		}
@@ -176,8 +180,24 @@ func (r *Replayer) read() {
 	rq.tracked = !source.OptedOut(line.Header)
 }
 
-// withoutAddress removes an address from a text, where proxies and scanners put it.
-func withoutAddress(text, address string) string { return strings.ReplaceAll(text, address, "") }
+// withoutAddress removes an address from a text, where proxies and scanners put it. It stays where it is a part of a longer
+// number or the version of a product: the address 140.0.0.0 of an anonymized log is in Chrome/140.0.0.0.
+func withoutAddress(text, address string) string {
+	before, after, found := strings.Cut(text, address)
+	if !found {
+		return text
+	}
+
+	if continuesBefore.MatchString(before) || continuesAfter.MatchString(after) {
+		before += address
+	}
+	return before + withoutAddress(after, address)
+}
+
+var (
+	continuesBefore = regexp.MustCompile(`(?:[0-9]|[A-Za-z]/)$`)
+	continuesAfter  = regexp.MustCompile(`^\.?[0-9]`)
+)
 
 // addConditionalHeader adds the header that a request with the status 304 has had. Most logs lack it.
 func (r *Replayer) addConditionalHeader() {
@@ -282,7 +302,6 @@ type replayHooks struct{ r *Replayer }
 
 // Enrich also sets the unique ID, before [repeats] keep a copy of the event.
 func (h replayHooks) Enrich(e *event.Event, src Source) {
-	h.r.id = h.r.opts.IDs.Next(h.r.line)
 	e.UniqueID = h.r.id
 	e.Status = h.r.line.Status
 	e.OriginHost = "" // the other server may have had other origins

@@ -170,47 +170,62 @@ func (r *Replayer) addDestinationHeader() {
 	}
 }
 
+// followTime is how soon after a redirect a client has sent the next request, and got another redirect.
+const followTime = 5 * time.Second
+
 // retractRedirect keeps a download from counting twice if the server redirected it to itself: from HTTP to HTTPS, or from
 // "latest" to a version. A log doesn't say where a redirect leads, so it counts until the client's next request shows that.
 func (r *Replayer) retractRedirect() {
 	line, e := r.line, r.result.Event
-	if line.Method != http.MethodGet || !line.Addr.IsValid() {
-		return
-	}
-
 	counts := e != nil && e.Countable
-	if !(counts && isRedirect(line.Status)) && r.files.redirects.Len() == 0 {
+	isCountedRedirect := counts && isRedirect(line.Status)
+	if line.Method != http.MethodGet || !line.Addr.IsValid() || !isCountedRedirect && r.files.redirects.Len() == 0 {
 		return
 	}
-	sameFile := r.files.keyOf(line, line.Target)
-	samePackage := r.files.keyOf(line, r.rq.match.Rule.Package.ID)
 
+	// A line is written when its transfer ends, so that of a file may be much later than its redirect.
 	isServed := line.Status == http.StatusOK || line.Status == http.StatusPartialContent
-	r.retract(sameFile, partsTime, func(status int) bool {
-		isPermanent := status == http.StatusMovedPermanently || status == http.StatusPermanentRedirect
-		return isServed || isPermanent && line.Status != status
-	})
-	r.retract(samePackage, updateTime, func(int) bool { return counts && hasOwnVersion(e) })
+	within := followTime
+	if isServed {
+		within = partsTime
+	}
 
-	if counts && isRedirect(line.Status) {
+	sameFile := r.files.keyOf(line, line.Target)
+	if redirect, ok := r.files.redirectBefore(sameFile, line.Time, within); ok {
+		isPermanent := redirect.Status == http.StatusMovedPermanently || redirect.Status == http.StatusPermanentRedirect
+		if isServed || isPermanent && line.Status != redirect.Status {
+			r.retract(sameFile, redirect)
+		}
+	}
+	if !counts {
+		return
+	}
+
+	samePlatform := r.files.keyOf(line, e.PackageID+" "+e.Platform+" "+e.Arch)
+	hasVersion := e.Version != "" && e.Version != "latest"
+	if redirect, ok := r.files.redirectBefore(samePlatform, line.Time, min(within, updateTime)); ok && hasVersion {
+		r.retract(samePlatform, redirect)
+	}
+
+	if isCountedRedirect {
 		r.files.redirects.Add(sameFile, *e)
-		if !hasOwnVersion(e) && strings.Contains(strings.ToLower(line.Target), "latest") {
-			r.files.redirects.Add(samePackage, *e)
+		if !hasVersion && strings.Contains(strings.ToLower(line.Target), "latest") {
+			r.files.redirects.Add(samePlatform, *e)
 		}
 	}
 }
 
-func hasOwnVersion(e *event.Event) bool { return e.Version != "" && e.Version != "latest" }
+// redirectBefore returns the redirect with a key, if it was within some time before a request.
+func (f *loggedFiles) redirectBefore(key uint64, at time.Time, within time.Duration) (event.Event, bool) {
+	redirect, ok := f.redirects.Peek(key)
+	return redirect, ok && !at.Before(redirect.Time) && at.Sub(redirect.Time) <= within
+}
 
-// retract retracts the redirect with a key, if it is recent, and if it has led to the current request by its status.
-func (r *Replayer) retract(key uint64, within time.Duration, ledHere func(status int) bool) {
-	redirect, ok := r.files.redirects.Peek(key)
-	if !ok || r.result.Retracted != nil || r.line.Time.Sub(redirect.Time).Abs() >= within || !ledHere(redirect.Status) {
-		return
+// retract retracts a redirect, unless the current request has retracted another event.
+func (r *Replayer) retract(key uint64, redirect event.Event) {
+	if r.result.Retracted == nil {
+		r.files.redirects.Remove(key)
+		exclude(&redirect, event.Redirected)
+		r.result.Retracted = &redirect
 	}
-
-	r.files.redirects.Remove(key)
-	retracted := redirect
-	exclude(&retracted, event.Redirected)
-	r.result.Retracted = &retracted
 }

@@ -179,6 +179,11 @@ func TestLoggedRequestsCountLikeLiveOnes(t *testing.T) {
 			1 GET /dl/1.1/linux.tgz 301 9 curl/8
 			2 GET /dl/1.2/linux.tgz 302 9 curl/8
 			3 GET /dl/1.2/linux.tgz 302 9 curl/8`},
+		{name: "other downloads around latest", want: "rocket@latest rocket@1.1 rocket@1.2 rocket@1.3", lines: `
+			9 GET /dl/latest/linux.tgz 302 9 curl/8
+			0 GET /dl/1.1/linux.tgz 200 9 curl/8
+			9 GET /dl/1.2/windows.tgz 200 9 curl/8
+			99 GET /dl/1.3/linux.tgz 302 9 curl/8`},
 
 		{name: "a website", want: "index index index index site@1.2 site@1.2 site@1.2", lines: `
 			0 GET /files/1.2/jquery.js 200 900000 ` + firefox + `
@@ -228,8 +233,13 @@ func TestLoggedEventsKeepNoAddressAndNoSecret(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	events, _ := replay(t, r, `0 GET 203.0.113.9/dl/1.2/linux.tgz?X-Amz-Signature=secret&utm_source=blog&page=198.51.100.4 200 9 proxy/1 (for 198.51.100.4)`)
-	got := fmt.Sprintf("%+v", events[0])
+	events, _ := replay(t, r, `0 GET 203.0.113.9/dl/1.2/linux.tgz?X-Amz-Signature=secret&utm_source=blog&page=198.51.100.4 200 9 proxy/1 (for 198.51.100.4) lib/198.51.100.44`)
+	got, keepsVersion := strings.CutSuffix(events[0].UserAgent, "lib/198.51.100.44")
+	if events[0].UserAgent = got; !keepsVersion {
+		t.Errorf("got the User-Agent %s", got)
+	}
+
+	got = fmt.Sprintf("%+v", events[0])
 	for _, unwanted := range []string{"secret", "198.51.100.4", "203.0.113.9"} {
 		if strings.Contains(got, unwanted) {
 			t.Errorf("the event has %s: %s", unwanted, got)
@@ -237,6 +247,21 @@ func TestLoggedEventsKeepNoAddressAndNoSecret(t *testing.T) {
 	}
 	if e := events[0]; e.Variable("utm_source") != "blog" || e.Domain != "get.acme.test" || e.Platform != "linux" || e.Status != 200 {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestIDsOfLinesDoNotDependOnRoutes(t *testing.T) {
+	var ids []string
+	for _, pkg := range []string{"", "rocket"} {
+		r, err := newReplayer(t, pkg, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		events, _ := replay(t, r, "0 GET /files/a.zip 200 9 curl/8\n7200 GET /dl/1/linux.tgz 200 9 curl/8\n0 GET /files/a.zip 200 9 curl/8\n7200 GET /dl/1/linux.tgz 200 9 curl/8")
+		ids = append(ids, events[3].UniqueID)
+	}
+	if ids[0] != ids[1] {
+		t.Errorf("got %q", ids)
 	}
 }
 

@@ -34,7 +34,7 @@ type importCommand struct {
 	Server    string `env:"-" group:"Access logs" help:"Name of the server that wrote the log, so that equal lines of several servers all count. Always use the same name for a server." placeholder:"NAME"`
 	LogFormat string `env:"-" group:"Access logs" xor:"described" help:"nginx's log_format, in single quotes, if the format isn't recognized." placeholder:"FORMAT"`
 	Fields    string `env:"-" group:"Access logs" xor:"described" help:"Names of JSON fields that aren't recognized, such as time=started,path=request.url,status=code." placeholder:"FIELD=NAME,..."`
-	Follow    bool   `env:"-" group:"Access logs" xor:"dry" help:"Keep importing the lines that are added to the first file, also after it is rotated."`
+	Follow    bool   `env:"-" group:"Access logs" xor:"dry" help:"Keep importing the lines that are added to the file with the shortest name, also after it is rotated. The other files are imported once."`
 
 	output
 }
@@ -58,7 +58,11 @@ func (c *importCommand) Run(ctx context.Context, env *environment) error {
 
 	var errs []error
 	if len(found.logs) > 0 {
-		errs = append(errs, c.importLogs(ctx, env, found.logs))
+		i, status, err := c.sendLogs(ctx, env, found.logs)
+		if err == nil {
+			err = c.conclude(env, i, status)
+		}
+		errs = append(errs, err)
 	}
 	for _, name := range found.others {
 		if ctx.Err() != nil {
@@ -127,7 +131,12 @@ func (c *importCommand) importFile(ctx context.Context, env *environment, name s
 	} else {
 		header = append(header, c.describe(in)...)
 	}
-	return c.upload(ctx, env, in, header...)
+
+	i, status, err := c.upload(ctx, env, in, header...)
+	if err != nil {
+		return err
+	}
+	return c.conclude(env, i, status)
 }
 
 // path returns the path of the API for the command's target.
@@ -162,8 +171,8 @@ func (c *importCommand) query() url.Values {
 	return query
 }
 
-// upload sends a body, waits until reports include its events, and prints the result.
-func (c *importCommand) upload(ctx context.Context, env *environment, body io.Reader, header ...string) error {
+// upload sends a body, and waits until reports include its events. status is that of the response.
+func (c *importCommand) upload(ctx context.Context, env *environment, body io.Reader, header ...string) (i wire.Import, status int, err error) {
 	watching, done := watching(ctx, env, "adding to reports")
 	defer done()
 
@@ -173,22 +182,24 @@ func (c *importCommand) upload(ctx context.Context, env *environment, body io.Re
 
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return errors.New("import interrupted: " + resume)
+		return i, 0, errors.New("import interrupted: " + resume)
 	case errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF):
-		return errors.New("the node closed the connection during the import: " + resume)
+		return i, 0, errors.New("the node closed the connection during the import: " + resume)
 	case err != nil:
-		return err
+		return i, 0, err
 	}
 	defer resp.Body.Close()
 
-	i, err := readImport(resp)
-	if err != nil {
-		return err
-	}
+	i, err = readImport(resp)
+	return i, resp.StatusCode, err
+}
+
+// conclude prints the result of an import, and returns the error of the command.
+func (c *importCommand) conclude(env *environment, i wire.Import, status int) error {
 	if err := c.printImport(env, i); err != nil {
 		return err
 	}
-	return failureOf(i, resp.StatusCode)
+	return failureOf(i, status)
 }
 
 const resume = "run the same command again to continue; no event is counted twice"

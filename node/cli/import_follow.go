@@ -2,12 +2,15 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
@@ -19,7 +22,7 @@ import (
 )
 
 // --follow sends the new lines of a log in short requests, which together are one import. It stores no position: after a
-// restart it sends the file again, and the IDs of the lines let them count once.
+// restart it sends the files again, and the IDs of the lines let them count once.
 
 const (
 	// followPause is the time between two looks at the log, and between two attempts while the node is away.
@@ -28,26 +31,28 @@ const (
 	followTimeout = 2 * time.Minute
 
 	// A request has up to maxFollowed bytes of new lines. Up to maxContext of the lines before them show the node which
-	// downloads and pulls they continue.
-	maxFollowed = 4 << 20
-	maxContext  = 1 << 20
+	// downloads and pulls they continue. That is work for the node, so each contextPerPause of it adds a pause.
+	maxFollowed     = 4 << 20
+	maxContext      = 1 << 20
+	contextPerPause = 128 << 10
 )
 
 // follower imports a growing log.
 type follower struct {
 	*importCommand
-	env *environment
-	log *tail.Tail
+	env    *environment
+	format accesslog.Format
+	log    *tail.Tail
 
-	sent   []byte          // the last lines that the node has confirmed
-	state  wire.Import     // after the last request
+	id     string          // of the import; empty before the first request
+	state  *wire.Import    // after the last request with new lines, or nil
 	warned map[string]bool // by message
 }
 
-// follow imports all files but the first, and then follows that one until ctx ends.
+// follow imports all files, and then the new lines of the current one until ctx ends.
 func (c *importCommand) follow(ctx context.Context, env *environment, format accesslog.Format) error {
-	name := c.Files[0]
-	if err := checkFollowed(name); err != nil {
+	name, err := followedFile(c.Files)
+	if err != nil {
 		return err
 	}
 	log, err := tail.Open(name) // before it can be rotated
@@ -57,103 +62,91 @@ func (c *importCommand) follow(ctx context.Context, env *environment, format acc
 	defer log.Close()
 
 	log.OnLoss = func() {
-		fmt.Fprintf(env.stderr, "warning: %s was truncated before all lines were read; import its rotated copy\n", name)
-	}
-	if err := c.importRotated(ctx, env, format); err != nil {
-		return err
+		fmt.Fprintf(env.stderr, "warning: %s was truncated, and its last lines may be missing; import its rotated copy, or use delaycompress in logrotate\n", name)
 	}
 
 	fmt.Fprintf(env.stderr, "following %s; stop with Ctrl-C\n", name)
-	f := &follower{importCommand: c, env: env, log: log, warned: map[string]bool{}}
+	f := &follower{importCommand: c, env: env, format: format, log: log, warned: map[string]bool{}}
 	if err := f.run(ctx); ctx.Err() == nil {
 		return err
 	}
 
-	if f.state.ID == "" {
+	if f.state == nil {
 		return nil
 	}
 	f.state.Errors, f.state.Warnings = nil, nil // they were printed as they came
-	return c.printImport(env, f.state)
+	return c.printImport(env, *f.state)
 }
 
-// checkFollowed returns an error unless a file is one that a server can append lines to.
-func checkFollowed(name string) error {
-	const rule = "--follow needs the log that the server writes to as the first file"
-	info, err := os.Stat(name)
-	if name == "-" || err == nil && !info.Mode().IsRegular() {
-		return usage("%s, not a folder or a pipe", rule)
+// followedFile returns the log that the server writes to. The names of rotated files are longer.
+func followedFile(names []string) (string, error) {
+	const rule = "--follow needs the log that the server writes to, and may get its rotated files"
+	byLength := func(a, b string) int { return cmp.Compare(len(filepath.Base(a)), len(filepath.Base(b))) }
+	name := slices.MinFunc(names, byLength)
+
+	if slices.ContainsFunc(names, func(other string) bool { return other != name && byLength(other, name) == 0 }) {
+		return "", usage("%s; to follow several logs, run a command for each", rule)
+	}
+	if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() {
+		return "", usage("%s, not a folder or a pipe", rule)
 	}
 
 	f, err := os.Open(name)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer f.Close()
 
 	head, _ := io.ReadAll(io.LimitReader(f, 4)) // the next read has the same error
 	if imports.IsCompressed(head) {
-		return usage("%s, but %s is compressed", rule, name)
+		return "", usage("%s, but %s is compressed", rule, name)
+	}
+	return name, nil
+}
+
+// run sends lines until ctx ends, or the node refuses them.
+func (f *follower) run(ctx context.Context) error {
+	if len(f.Files) > 1 {
+		if err := f.retry(ctx, func() error { return f.sendAllFiles(ctx) }); err != nil {
+			return err
+		}
+	}
+
+	for {
+		lines, err := f.log.Read(maxFollowed, maxContext)
+		if err == nil && len(lines.Text) > 0 {
+			err = f.retry(ctx, func() error { return f.sendLines(ctx, lines) })
+		}
+
+		if isBehind := len(lines.Text) > maxFollowed/2; err == nil && !isBehind {
+			err = f.pause(ctx, 1+len(lines.Before)/contextPerPause)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// pause waits some times [followPause], and notices rotations meanwhile.
+func (f *follower) pause(ctx context.Context, times int) error {
+	for range times {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(followPause):
+		}
+
+		if err := f.log.Check(); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// importRotated imports the files after the first.
-func (c *importCommand) importRotated(ctx context.Context, env *environment, format accesslog.Format) error {
-	if len(c.Files) == 1 {
-		return nil
-	}
-
-	found, err := findImportFiles(env, c.Files, format)
-	if err != nil {
-		return err
-	}
-	for _, name := range found.others {
-		if name != c.Files[0] {
-			fmt.Fprintf(env.stderr, "skipped, because it isn't an access log in a known format: %s\n", name)
-		}
-	}
-
-	// The followed log is among them, so that downloads and equal lines across its last rotation count as in one file.
-	if len(found.logs) == 0 {
-		return nil
-	}
-	return c.importLogs(ctx, env, found.logs)
-}
-
-// run sends new lines until ctx ends, or the node refuses them.
-func (f *follower) run(ctx context.Context) error {
-	for {
-		lines, err := f.log.Read(maxFollowed)
-		if err != nil {
-			return err
-		}
-		if len(lines.Text) > 0 {
-			if err := f.deliver(ctx, lines); err != nil {
-				return err
-			}
-		}
-
-		if isBehind := len(lines.Text) > maxFollowed/2; !isBehind {
-			if err := pause(ctx, followPause); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
-// deliver sends lines until the node has stored them.
-func (f *follower) deliver(ctx context.Context, lines tail.Lines) error {
+// retry calls send until it works, or until it is clear that it never will.
+func (f *follower) retry(ctx context.Context, send func() error) error {
 	for attempt := 0; ; attempt++ {
-		err := f.send(ctx, lines)
+		err := send()
 		refusal, isRefused := errors.AsType[*importRefusal](err)
 		_, isUsage := errors.AsType[*usageError](err)
 
@@ -167,66 +160,108 @@ func (f *follower) deliver(ctx context.Context, lines tail.Lines) error {
 			fmt.Fprintf(f.env.stderr, "warning: %v; trying again until it works\n", err)
 		}
 
-		if err := errors.Join(pause(ctx, followPause), f.log.Check()); err != nil {
+		if err := f.pause(ctx, 1); err != nil {
 			return err
 		}
 	}
 }
 
-// send sends lines once, and prints their problems.
-func (f *follower) send(ctx context.Context, lines tail.Lines) error {
+// sendAllFiles imports the files as they are. The followed one is among them, so that its last rotation splits no download.
+func (f *follower) sendAllFiles(ctx context.Context) error {
+	// A rotation may have removed a file while the node was away.
+	names := slices.DeleteFunc(slices.Clone(f.Files), func(name string) bool {
+		_, err := os.Stat(name)
+		return errors.Is(err, os.ErrNotExist)
+	})
+	found, err := findImportFiles(f.env, names, f.format)
+	if err != nil {
+		return &importRefusal{message: err.Error()}
+	}
+
+	for _, name := range found.others {
+		f.warnOnce(imports.Log{Message: "skipped, because it isn't an access log in a known format: " + name})
+	}
+	if len(found.logs) == 0 {
+		return nil
+	}
+
+	i, status, err := f.sendLogs(ctx, f.env, found.logs)
+	if err = cmp.Or(err, unfinished(i, status)); err != nil {
+		return err
+	}
+	f.id = i.ID
+	return f.printImport(f.env, i)
+}
+
+// unfinished returns why an import has ended early, or nil.
+func unfinished(i wire.Import, status int) error {
+	switch {
+	case i.Status == imports.Done:
+		return nil
+	case status == http.StatusOK:
+		return &importRefusal{message: "the import " + i.ID + " was aborted"}
+	}
+	return errors.New("the node can't store the lines right now")
+}
+
+// sendLines sends lines once, and prints their problems.
+func (f *follower) sendLines(ctx context.Context, lines tail.Lines) error {
 	ctx, cancel := context.WithTimeout(ctx, followTimeout)
 	defer cancel()
 
+	earlier := slices.Concat(columnsOf(lines), lines.Before)
 	query := f.query()
-	query.Set(wire.AppendParam, f.state.ID)
-	query.Set(wire.ContextParam, strconv.Itoa(bytes.Count(f.sent, []byte("\n"))))
-	body := slices.Concat(f.sent, lines.Text)
+	query.Set(wire.AppendParam, f.id)
+	query.Set(wire.ContextParam, strconv.Itoa(bytes.Count(earlier, []byte("\n"))))
 
-	resp, err := f.do(ctx, http.MethodPost, f.path(), query, bytes.NewReader(body), "Content-Type", wire.ImportMedia)
+	resp, err := f.do(ctx, http.MethodPost, f.path(), query, compressed(earlier, lines.Text), "Content-Type", wire.ImportMedia)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 
 	i, err := readImport(resp)
-	switch {
-	case err != nil:
+	f.id = cmp.Or(i.ID, f.id)
+	if err = cmp.Or(err, unfinished(i, resp.StatusCode)); err != nil {
 		return err
-	case i.Status != imports.Done && resp.StatusCode == http.StatusOK:
-		return &importRefusal{message: "the import " + i.ID + " was aborted"}
-	case i.Status != imports.Done:
-		return errors.New("the node can't store the lines right now")
 	}
 
-	if i.ID != f.state.ID {
-		fmt.Fprintf(f.env.stderr, "the lines go to the import %s\n", i.ID)
+	f.state = &i
+	f.warnOnce(imports.Log{Message: "new lines go to the import " + i.ID})
+	for _, l := range i.Errors {
+		l.Line += lines.First - 1
+		printImportLog(f.env.stderr, l)
 	}
-	f.state, f.sent = i, lastLines(body, maxContext)
-	f.printProblems(lines.First)
+	for _, l := range i.Warnings {
+		f.warnOnce(l)
+	}
 	return nil
 }
 
-// lastLines returns the whole lines in the last bytes of a text.
-func lastLines(text []byte, limit int) []byte {
-	if len(text) <= limit {
-		return text
+// columnsOf returns the line that names the columns of a log in the W3C's format, or nothing.
+func columnsOf(lines tail.Lines) []byte {
+	for line := range bytes.Lines(lines.Head) {
+		if bytes.HasPrefix(line, []byte("#Fields:")) && bytes.HasSuffix(line, []byte("\n")) {
+			return line
+		}
 	}
-	_, lines, _ := bytes.Cut(text[len(text)-limit:], []byte("\n"))
-	return lines
+	return nil
 }
 
-// printProblems prints the errors of the last request, whose first line has a number in its file, and new warnings.
-func (f *follower) printProblems(first int64) {
-	for _, l := range f.state.Errors {
-		l.Line += first - 1
-		printImportLog(f.env.stderr, l)
+// compressed returns texts as gzip.
+func compressed(texts ...[]byte) io.Reader {
+	var b bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed) // fails only for an invalid level
+	for _, text := range texts {
+		_, _ = z.Write(text) // a buffer never fails
 	}
+	_ = z.Close()
+	return &b
+}
 
-	for _, l := range f.state.Warnings {
-		if !f.warned[l.Message] {
-			f.warned[l.Message] = true
-			printImportLog(f.env.stderr, l)
-		}
+func (f *follower) warnOnce(l imports.Log) {
+	if !f.warned[l.Message] {
+		f.warned[l.Message] = true
+		printImportLog(f.env.stderr, l)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/accesslog"
 )
 
@@ -26,10 +27,10 @@ type importFiles struct {
 
 // logFile is an access log.
 type logFile struct {
-	name  string
-	size  int64
-	start time.Time // of its first request
-	last  time.Time // when it was written
+	name    string
+	info    fs.FileInfo
+	hasText bool
+	start   time.Time // of its first request
 }
 
 // findImportFiles tells access logs from other files. Of a folder, it takes only the logs.
@@ -59,13 +60,15 @@ func findImportFiles(env *environment, names []string, format accesslog.Format) 
 			return found, err
 		case isLog:
 			found.logs = append(found.logs, log)
-		case info.Mode().IsRegular() && log.size == 0 && len(names) > 1: // a log that has just been rotated
+		case info.Mode().IsRegular() && !log.hasText && len(names) > 1: // a log that has just been rotated
 		default:
 			found.others = append(found.others, name)
 		}
 	}
 
-	slices.SortStableFunc(found.logs, func(a, b logFile) int { return cmp.Or(a.start.Compare(b.start), a.last.Compare(b.last)) })
+	slices.SortStableFunc(found.logs, func(a, b logFile) int {
+		return cmp.Or(a.start.Compare(b.start), a.info.ModTime().Compare(b.info.ModTime()))
+	})
 	return found, nil
 }
 
@@ -84,7 +87,7 @@ func logsIn(env *environment, dir string, format accesslog.Format) (logs []logFi
 		log, isLog, err := examineLog(name, info, format)
 		if isLog {
 			logs = append(logs, log)
-		} else if log.size > 0 {
+		} else if log.hasText {
 			skipped = append(skipped, entry.Name())
 		}
 		return err
@@ -102,7 +105,7 @@ func logsIn(env *environment, dir string, format accesslog.Format) (logs []logFi
 	return logs, nil
 }
 
-// examineLog reads the first lines of a file. The size is zero if it has no text, also if that is compressed.
+// examineLog reads the first lines of a file.
 func examineLog(name string, info fs.FileInfo, format accesslog.Format) (log logFile, isLog bool, err error) {
 	if !info.Mode().IsRegular() { // a pipe can be read only once
 		return log, false, nil
@@ -114,7 +117,7 @@ func examineLog(name string, info fs.FileInfo, format accesslog.Format) (log log
 	}
 	defer f.Close()
 
-	log = logFile{name: name, size: info.Size(), last: info.ModTime()}
+	log = logFile{name: name, info: info, hasText: true}
 	content, err := imports.OpenLog(f)
 	if err != nil {
 		return log, false, nil //nolint:nilerr // the node reports a damaged file
@@ -128,11 +131,11 @@ func examineLog(name string, info fs.FileInfo, format accesslog.Format) (log log
 	return log, d.IsLog, nil
 }
 
-// importLogs imports access logs as one import.
-func (c *importCommand) importLogs(ctx context.Context, env *environment, logs []logFile) error {
+// sendLogs uploads access logs as one import.
+func (c *importCommand) sendLogs(ctx context.Context, env *environment, logs []logFile) (i wire.Import, status int, err error) {
 	var size int64
 	for _, log := range logs {
-		size += log.size
+		size += log.info.Size()
 	}
 
 	body, pipe := io.Pipe()
@@ -150,13 +153,13 @@ func (c *importCommand) importLogs(ctx context.Context, env *environment, logs [
 
 	watched, bar := sending(env, body, size, "importing")
 	defer bar.Clear() //nolint:errcheck // fails only if the terminal is closed
-	err := c.upload(ctx, env, watched, "Content-Type", form.FormDataContentType())
+	i, status, err = c.upload(ctx, env, watched, "Content-Type", form.FormDataContentType())
 
 	select {
 	case cause := <-failed:
-		return fmt.Errorf("%w; %s", cause, resume)
+		return i, 0, fmt.Errorf("%w; %s", cause, resume)
 	default:
-		return err
+		return i, status, err
 	}
 }
 
@@ -167,25 +170,29 @@ func writeLogs(form *multipart.Writer, logs []logFile) error {
 		if err != nil {
 			return err
 		}
-		if err := copyLog(part, log.name); err != nil {
+		if err := copyLog(part, log); err != nil {
 			return err
 		}
 	}
 	return form.Close()
 }
 
-func copyLog(to io.Writer, name string) error {
-	f, err := os.Open(name)
+// copyLog copies a log as it was when it was examined, so that a busy one has an end.
+func copyLog(to io.Writer, log logFile) error {
+	f, err := os.Open(log.name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 
-	// Without a limit, a busy log would never end.
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(to, wholeFile{io.NewSectionReader(f, 0, info.Size())})
+	if !os.SameFile(info, log.info) {
+		return fmt.Errorf("%s was rotated during the import", log.name)
+	}
+
+	_, err = io.Copy(to, wholeFile{io.NewSectionReader(f, 0, log.info.Size())})
 	return err
 }

@@ -84,7 +84,7 @@ func TestImportsOfLogsThatFail(t *testing.T) {
 		{[]string{log}, 200, `{"id":"i","status":"done","access_log":true,"events_total":9,"error_log_sample":[{"type":"damaged-file"}]}`, "gzip -t"},
 		{[]string{log}, 415, `{"code":"unsupported-media-type","message":"Content-Type"}`, "older release"},
 		{[]string{log, "--follow"}, 403, `{"code":"forbidden","message":"this requires the role admin"}`, "role admin"},
-		{[]string{zipped, log, "--follow"}, 200, "", "is compressed"},
+		{[]string{zipped, "--follow"}, 200, "", "is compressed"},
 		{[]string{dir, "--follow"}, 200, "", "not a folder"},
 		{[]string{t.TempDir()}, 200, "", "without access logs"},
 		{[]string{log, "--log-format", "%h %t"}, 200, "", "no variables of nginx"},

@@ -38,7 +38,7 @@ func readImport(resp *http.Response) (i wire.Import, err error) {
 		e.Message = fmt.Sprintf("the node answered %s: %s", resp.Status, strings.TrimSpace(string(data)))
 	}
 
-	isBusy := e.Code == "too-many-active-imports" || resp.StatusCode == http.StatusTooManyRequests
+	isBusy := e.Code == "too-many-active-imports" || e.Code == "already-running" || resp.StatusCode == http.StatusTooManyRequests
 	brokeOff := e.Code == "incomplete-body"
 	return i, &importRefusal{message: e.Message, temporary: isBusy || brokeOff || resp.StatusCode >= http.StatusInternalServerError}
 }
@@ -81,7 +81,11 @@ func (c *importCommand) printImport(env *environment, i wire.Import) error {
 		fmt.Fprintln(env.stdout, "lines that were imported before are included above, and count once in reports")
 	}
 	if i.RecordedAs != "" && i.Imported > 0 {
-		fmt.Fprintf(env.stdout, "to undo it: tallygate create exclusion %s import=%s\n", c.Owner, i.ID)
+		what := "it"
+		if i.AccessLog {
+			what = "the new lines"
+		}
+		fmt.Fprintf(env.stdout, "to undo %s: tallygate create exclusion %s import=%s\n", what, c.Owner, i.ID)
 	}
 	return nil
 }

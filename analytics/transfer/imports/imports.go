@@ -75,6 +75,12 @@ type Import struct {
 
 	// AccessLog is true for an import that has no spans: see [Manager.RunStream].
 	AccessLog bool `json:"access_log,omitempty"`
+	// Of such an import: the unique ID of its first event, by which a repetition is recognized, the packages of its
+	// events, and whether several requests have added to it.
+	First      string   `json:"first,omitempty"`
+	PackageIDs []string `json:"package_ids,omitempty"`
+	Appended   bool     `json:"appended,omitempty"`
+
 	// Summary is nil until the import has ended. After an interruption, it has only the lines of the last attempt.
 	Summary *Summary `json:"summary,omitempty"`
 
@@ -168,13 +174,13 @@ type Request struct {
 	// Undone has the [Import.RecordedAs] of imports that are excluded. The body isn't compared with them.
 	Undone []string `json:"-"`
 
-	// LastUndo is when the latest of these was excluded, or zero.
-	LastUndo time.Time `json:"-"`
+	// Undos has those of them that may be access logs, for a stream.
+	Undos []Undo `json:"-"`
 
 	// AccessLog is true if a stream is one.
 	AccessLog bool `json:"-"`
 
-	// Appends is the ID of an import that a stream adds its lines to. If this node can't, it begins a new one.
+	// Appends is the ID of an import that a stream adds its lines to, on any node. If that was undone, a new one begins.
 	Appends string `json:"-"`
 
 	// DryRun makes a stream store nothing.

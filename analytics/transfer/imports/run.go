@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -39,8 +40,7 @@ type run struct {
 
 	tally    *tally
 	earlier  *Summary // of the import that a stream appends to; may be nil
-	appends  bool
-	lacksIDs bool // an event had no unique ID of its own
+	lacksIDs bool     // an event had no unique ID of its own
 
 	batch   []*event.Event
 	pending Span // the lines of the batch, and those between them that have no event
@@ -265,12 +265,15 @@ func (m *Manager) finish(r *run, err error) Import {
 		r.addLog(Log{Type: Progress, Class: Failure, Line: r.body.line, Message: abortReason(err)})
 	} else {
 		r.state.Status = Done
-		if !r.appends {
+		if r.q.Appends == "" { // or the log of a followed file would fill up
 			r.logProgress()
 		}
 	}
 
 	r.state.Summary = r.tally.summary(r.earlier)
+	if r.state.AccessLog {
+		r.state.PackageIDs = slices.Sorted(maps.Keys(r.tally.packageIDs))
+	}
 	if r.q.DryRun {
 		return *r.snapshot()
 	}

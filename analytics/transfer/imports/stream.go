@@ -3,10 +3,8 @@ package imports
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -56,13 +54,14 @@ func (m *Manager) RunStream(ctx context.Context, q Request, body Stream) (Import
 	}
 	defer release()
 
-	if err := r.registerStream(); err != nil {
+	first := &peeked{Stream: body}
+	if err := r.registerStream(first.peek()); err != nil {
 		return Import{ID: r.conflict}, err
 	}
 
 	m.metrics.running.Inc()
 	defer m.metrics.running.Dec()
-	err = r.importStream(body)
+	err = r.importStream(first)
 	r.warnOfRetention()
 	if s, ok := body.(Summarizer); ok && err == nil {
 		r.addLogs(s.Summary())
@@ -70,39 +69,101 @@ func (m *Manager) RunStream(ctx context.Context, q Request, body Stream) (Import
 	return m.finish(r, err), err
 }
 
-// registerStream begins the run's import, or continues the one that the request names, if this node has it.
-func (r *run) registerStream() error {
+// peeked is a stream whose first lines can be looked at.
+type peeked struct {
+	Stream
+	lines []Line
+	err   error // after the lines
+}
+
+// peek returns the unique ID of the first event, if it is among the first lines, or "".
+func (p *peeked) peek() string {
+	for len(p.lines) < headRecords {
+		var line Line
+		if line, p.err = p.Stream.Next(); p.err != nil {
+			break
+		}
+
+		p.lines = append(p.lines, line)
+		if line.Event != nil {
+			return line.Event.UniqueID
+		}
+	}
+	return ""
+}
+
+func (p *peeked) Next() (line Line, err error) {
+	switch {
+	case len(p.lines) > 0:
+		line, p.lines = p.lines[0], p.lines[1:]
+		return line, nil
+	case p.err != nil:
+		return line, p.err
+	}
+	return p.Stream.Next()
+}
+
+// registerStream begins the run's import, or continues one. first is the unique ID of its first event, or "".
+func (r *run) registerStream(first string) error {
 	m := r.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	r.state = Import{Owner: r.q.Owner, Target: r.q.Target, AccessLog: r.q.AccessLog, CreatedAt: m.opts.Now().UTC()}
+	r.state = Import{Owner: r.q.Owner, Target: r.q.Target, AccessLog: r.q.AccessLog, First: first, CreatedAt: m.opts.Now().UTC()}
 	if r.q.DryRun {
 		return nil
 	}
 
-	r.state.ID = uuid.Must(uuid.NewV7()).String() // crypto/rand never fails
+	if err := r.chooseStreamID(); err != nil {
+		return err
+	}
 	if !r.q.Untraced {
 		r.state.RecordedAs = r.state.ID
-	}
-
-	if i := m.imports[r.q.Appends]; i != nil && i.canBeAppendedBy(r.q) && m.running[i.ID] == nil {
-		r.state, r.appends, r.earlier = *i, true, i.Summary
-		r.state.Errors, r.state.Warnings = nil, nil
 	}
 
 	r.state.Status = Importing
 	return r.announce()
 }
 
-func (i *Import) canBeAppendedBy(q *Request) bool {
+// chooseStreamID gives the run the ID of the import that it appends to or repeats, so that one exclusion undoes both, or
+// else a new one. The caller holds the manager's mu.
+func (r *run) chooseStreamID() error {
+	m, q := r.m, r.q
+
+	named := m.imports[q.Appends]
+	switch {
+	case q.Appends == "" || slices.Contains(q.Undone, q.Appends):
+	case named == nil: // another node has begun it
+		r.state.ID, r.state.Appended = q.Appends, true
+		return nil
+	case named.canBeContinuedBy(q) && m.running[named.ID] != nil:
+		r.conflict = named.ID
+		return ErrRunning
+	case named.canBeContinuedBy(q):
+		r.state, r.earlier = *named, named.Summary
+		r.state.Appended, r.state.Summary, r.state.Errors, r.state.Warnings = true, nil, nil, nil
+		return nil
+	}
+
+	r.state.ID = uuid.Must(uuid.NewV7()).String() // crypto/rand never fails
+	for _, i := range m.imports {
+		if i.Status == Aborted && i.First != "" && i.First == r.state.First && i.canBeContinuedBy(q) {
+			r.becomeRetryOf(&Match{Import: *i})
+			r.state.Appended = true // the interrupted attempt may have had other lines
+			break
+		}
+	}
+	return nil
+}
+
+func (i *Import) canBeContinuedBy(q *Request) bool {
 	sameDestination := i.Owner == q.Owner && i.Target == q.Target && !i.CreatedAt.Before(q.Since[i.Owner])
-	return i.AccessLog && sameDestination && !slices.Contains(q.Undone, i.RecordedAs)
+	return i.AccessLog && sameDestination && !slices.Contains(q.Undone, i.ID)
 }
 
 // importStream stores the events of all lines. It keeps those that it has read before an error.
 func (r *run) importStream(body Stream) error {
-	ids := newEventIDs(r.q.LastUndo, r.m.opts.Now())
+	ids := newEventIDs(r.q.Undos, r.m.opts.Now())
 
 	for r.ctx.Err() == nil {
 		line, err := body.Next()
@@ -129,14 +190,14 @@ func (r *run) addLine(line Line, ids *eventIDs) {
 	r.pending.Records++
 
 	if e := line.Retracted; e != nil {
-		e.ID = ids.replacement()
+		ids.setReplacing(e)
 		r.tally.retract(e)
 		r.addEvent(e)
 	}
 
 	switch {
 	case line.Event != nil:
-		line.Event.ID = ids.next()
+		ids.set(line.Event)
 		r.count(line.Event)
 		r.addEvent(line.Event)
 		r.pending.Imported++
@@ -183,42 +244,6 @@ func (r *run) storeStream() error {
 		}
 	}
 	return nil
-}
-
-// eventIDs makes the IDs of an access log's events. Of events with the same unique ID, the store keeps the one with the
-// greatest ID. Here the first import of a line has to win: a later one may lack the lines before it, which decide whether it
-// counts, and would move it to another import. But a line must replace that of an import which was undone.
-//
-// So an ID is a UUID of version 8 that rises with the time of the owner's last undo, and then falls with the time of the
-// import and with each line.
-type eventIDs struct {
-	undo    uint64 // Unix time in seconds
-	began   uint64 // falls with the time in milliseconds; 44 bits
-	counter uint64 // 46 bits
-}
-
-const maxBegan = 1<<44 - 1
-
-func newEventIDs(lastUndo, now time.Time) *eventIDs {
-	return &eventIDs{
-		undo:    uint64(max(lastUndo.Unix(), 0)),
-		began:   maxBegan - uint64(now.UnixMilli()),
-		counter: 1<<45 + rand.Uint64N(1<<45), // so that imports which begin together have different IDs
-	}
-}
-
-// next returns the ID for the event of a line.
-func (s *eventIDs) next() [16]byte { return s.make(s.began) }
-
-// replacement returns an ID that wins over the events of lines.
-func (s *eventIDs) replacement() [16]byte { return s.make(maxBegan) }
-
-func (s *eventIDs) make(began uint64) (id [16]byte) {
-	const version, variant = 0x8000, 1 << 63
-	s.counter--
-	binary.BigEndian.PutUint64(id[:8], s.undo<<32|began>>28<<16|version|began>>16&0xfff)
-	binary.BigEndian.PutUint64(id[8:], variant|began&0xffff<<46|s.counter)
-	return id
 }
 
 // Decoded returns the records of a body as a stream, for a dry run.

@@ -46,7 +46,8 @@ type tally struct {
 	unmatched unmatched.Counter
 	pulls     *simplelru.LRU[pullKey, time.Time] // when one last counted
 
-	oldFrom, oldTo time.Time // of the events before [Request.RetainsFrom]
+	packageIDs     map[string]bool // of all events
+	oldFrom, oldTo time.Time       // of the events before [Request.RetainsFrom]
 }
 
 type pullKey struct {
@@ -59,12 +60,17 @@ func newTally() *tally {
 	if err != nil {
 		panic(err) // the size is a positive constant
 	}
-	return &tally{pulls: pulls, sum: Summary{Packages: map[string]int64{}, Uncounted: map[string]int64{}, LeftOut: map[string]int64{}}}
+	return &tally{
+		sum:        Summary{Packages: map[string]int64{}, Uncounted: map[string]int64{}, LeftOut: map[string]int64{}},
+		pulls:      pulls,
+		packageIDs: map[string]bool{},
+	}
 }
 
 // add counts an event.
 func (t *tally) add(e *event.Event) {
 	include(&t.sum.From, &t.sum.To, e.Time)
+	t.packageIDs[e.PackageID] = true
 
 	reason := e.Uncounted
 	if reason == "" && t.continuesPull(e) {

@@ -103,6 +103,10 @@ func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (i
 		return q, refuse(http.StatusUnprocessableEntity, "invalid-key", wire.KeyHeader+" is longer than 255 bytes")
 	}
 
+	if id, err := uuid.Parse(q.Appends); q.Appends != "" && (err != nil || id.Version() != 7 || id.String() != q.Appends) {
+		return q, invalidParameter(wire.AppendParam + " must be the ID of the import of an access log")
+	}
+
 	if query.Has(wire.DryRunParam) {
 		var err error
 		if q.DryRun, err = strconv.ParseBool(query.Get(wire.DryRunParam)); err != nil {
@@ -110,7 +114,7 @@ func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (i
 		}
 	}
 
-	q.Undone, q.LastUndo = undoneImports(view, owner)
+	q.Undone = undoneImports(view, owner)
 	for _, name := range view.NamesOf(owner) {
 		if since := view.IDs().Since(name); !since.IsZero() {
 			q.Since[name] = since
@@ -140,7 +144,7 @@ func (h *Handler) run(ctx context.Context, q *imports.Request, in *upload, view 
 		if err != nil {
 			return imports.Import{}, err
 		}
-		q.AccessLog = true
+		q.AccessLog, q.Undos = true, h.undoneLogs(ctx, view, q)
 		return h.opts.Imports.RunStream(ctx, *q, logs)
 	case q.DryRun:
 		return h.opts.Imports.RunStream(ctx, *q, imports.Decoded(in, in))

@@ -70,6 +70,8 @@ type logs struct {
 	lines  *imports.Lines    // of the current file; nil before the first and between two
 	parser *accesslog.Parser
 
+	inContext bool // the current line was imported before
+
 	events, withAgent, withAddress int64
 }
 
@@ -86,7 +88,7 @@ func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, t
 
 	ids := view.IDs()
 	imageID := func(collection *catalog.Collection, repository string, pulled bool) string {
-		if pulled && !q.DryRun && h.opts.RequestPackage != nil {
+		if pulled && !q.DryRun && !l.inContext && h.opts.RequestPackage != nil {
 			h.opts.RequestPackage(collection, repository)
 		}
 		return ids.Image(collection.Owner, repository)
@@ -157,6 +159,8 @@ func (l *logs) Next() (imports.Line, error) {
 
 		var line imports.Line
 		text, number, err := l.lines.Next()
+		l.inContext = number <= l.opts.context
+
 		switch {
 		case errors.Is(err, io.EOF):
 			l.lines = nil
@@ -174,7 +178,7 @@ func (l *logs) Next() (imports.Line, error) {
 			line = l.decode(imports.LogLine(text))
 		}
 
-		if number > l.opts.context {
+		if !l.inContext {
 			line.Number = number - l.opts.context
 			return line, nil
 		}

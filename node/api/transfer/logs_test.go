@@ -101,6 +101,38 @@ func TestLinesReplaceThoseOfAnUndoneImport(t *testing.T) {
 	}
 }
 
+func TestAnUndoMovesNoLinesOfOtherImports(t *testing.T) {
+	env := newTestEnv(t)
+	good := env.importBody(importPath, logLine(0, "1", 200), nil)
+
+	wrongLog := env.importBody(importPath, logLine(5, "2", 200), nil)
+	wrongEvents := env.importBody("/v2/packages/acme/rocket/import", `{"$time":"`+yesterday()+`"}`, nil)
+	env.apply(
+		catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Import: wrongLog.ID}},
+		catalog.Op{Exclusion: &catalog.Exclusion{ID: "y", Owner: "acme", Import: wrongEvents.ID}})
+
+	both := env.importBody(importPath, logLine(0, "1", 200)+logLine(5, "2", 200), nil)
+	if got := env.query("SELECT import_id FROM events_all WHERE version IS NOT NULL ORDER BY time"); got != good.ID+"\n"+both.ID {
+		t.Errorf("the events are of %q, want %s and %s", got, good.ID, both.ID)
+	}
+}
+
+// One exclusion must undo all attempts, and all requests of a followed log.
+func TestLogsKeepTheIDOfTheirImport(t *testing.T) {
+	env := newTestEnv(t)
+	body, header := form(t, logLine(0, "1", 200), logLine(1, "2", 200))
+	env.ask("POST", importPath, "ada", header, strings.NewReader(body[:strings.LastIndex(body, "GET")]))
+	repeated := env.importBody(importPath, body, header)
+	if got := env.query("SELECT DISTINCT import_id FROM events_all"); got != repeated.RecordedAs {
+		t.Errorf("the events are of %q, want %s", got, repeated.RecordedAs)
+	}
+
+	const ofOtherNode = "01a2b4cf-97fb-7476-8e6e-f3706c867711"
+	if i := env.importBody(importPath+"?append="+ofOtherNode, logLine(2, "3", 200), nil); i.RecordedAs != ofOtherNode {
+		t.Errorf("got %+v", i)
+	}
+}
+
 func TestFollowedLinesAreOneImport(t *testing.T) {
 	env := newTestEnv(t)
 	earlier := logLine(0, "1", 200) + logLine(1, "2", 200)
@@ -179,6 +211,7 @@ func TestInvalidParametersOfLogs(t *testing.T) {
 		importPath + "?domain=get.other.test":  "use one of: acme.gateway.",
 		importPath + "?domain=https://a.test/": "must be a name",
 		importPath + "?fields=when=t":          "FIELD=NAME",
+		importPath + "?append=../x":            "must be the ID",
 		importPath + "?context=-1":             "number of lines",
 		"/v2/tracking-pixels/acme/docs/import": "leave the pixel out",
 	} {

@@ -7,22 +7,48 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/node/api"
 )
 
-// undoneImports returns [imports.Request.Undone] and [imports.Request.LastUndo].
-func undoneImports(view *catalog.View, owner string) (ids []string, last time.Time) {
+// undoneImports returns [imports.Request.Undone].
+func undoneImports(view *catalog.View, owner string) (ids []string) {
 	for x := range view.ExclusionsOf(owner) {
 		if x.Import != "" {
-			ids, last = append(ids, x.Import), timex.Latest(last, x.CreatedAt)
+			ids = append(ids, x.Import)
 		}
 	}
-	return ids, last
+	return ids
+}
+
+// undoneLogs returns [imports.Request.Undos].
+func (h *Handler) undoneLogs(ctx context.Context, view *catalog.View, q *imports.Request) (undos []imports.Undo) {
+	if len(q.Undone) == 0 {
+		return nil
+	}
+
+	// A followed log sends lines every few seconds, so it doesn't ask other nodes. An unknown import may have any line.
+	known := h.opts.Imports.List(q.Owner, nil, "", math.MaxInt)
+	if q.Appends == "" {
+		known, _ = h.opts.States.List(ctx, view.NamesOf(q.Owner), nil, "", math.MaxInt)
+	}
+
+	for x := range view.ExclusionsOf(q.Owner) {
+		if x.Import == "" {
+			continue
+		}
+
+		at := slices.IndexFunc(known, func(i imports.Import) bool { return i.RecordedAs == x.Import })
+		switch {
+		case at < 0:
+			undos = append(undos, imports.Undo{At: x.CreatedAt})
+		case known[at].AccessLog:
+			undos = append(undos, imports.Undo{At: x.CreatedAt, Of: &known[at]})
+		}
+	}
+	return undos
 }
 
 // RecordedAs returns the ID that the events of an owner's import have. It implements [api.Options].RecordedAs.

@@ -19,13 +19,14 @@ type Tail struct {
 	path  string
 	files []*file // oldest first; the last one is the latest that was at path
 
-	// OnLoss is called if the log was truncated before all lines were read, and there is no copy. It may be nil.
+	// OnLoss is called if the log was truncated and there is no plain copy, so that its last lines may be missing. It may be nil.
 	OnLoss func()
 }
 
 // file is one generation of the log.
 type file struct {
 	*os.File
+	start  int64 // of the first line
 	offset int64 // of the first line that wasn't read
 	line   int64 // its number, from 1
 
@@ -64,16 +65,20 @@ func (t *Tail) Close() {
 type Lines struct {
 	Text  []byte
 	First int64 // the number of the first one
+
+	Before []byte // the last whole lines before them in their file
+	Head   []byte // the file's first bytes
 }
 
-// Read returns the next lines, of up to limit bytes. They are empty if there are no new ones.
-func (t *Tail) Read(limit int) (Lines, error) {
+// Read returns the next lines, of up to limit bytes, with up to before bytes of those before them. They are empty if
+// there are no new ones.
+func (t *Tail) Read(limit, before int) (Lines, error) {
 	if err := t.Check(); err != nil {
 		return Lines{}, err
 	}
 
 	for _, f := range t.files {
-		lines, err := f.read(limit)
+		lines, err := f.read(limit, before)
 		if err != nil || len(lines.Text) > 0 {
 			return lines, err
 		}
@@ -122,7 +127,7 @@ func (t *Tail) restart(f *file) {
 		rest := *f
 		rest.File, rest.grown = copied, time.Now()
 		t.files = slices.Insert(t.files, len(t.files)-1, &rest)
-	} else if f.size > f.offset && t.OnLoss != nil {
+	} else if t.OnLoss != nil {
 		t.OnLoss()
 	}
 
@@ -189,35 +194,47 @@ func readAt(f *os.File, offset int64, limit int) ([]byte, error) {
 }
 
 // read returns the next whole lines.
-func (f *file) read(limit int) (Lines, error) {
+func (f *file) read(limit, before int) (Lines, error) {
+	data, err := f.readAfterZeros(limit)
+	end := bytes.LastIndexByte(data, '\n') + 1
+	if end == 0 && len(data) == limit { // no request is that long
+		end = limit
+	}
+	if err != nil || end == 0 {
+		return Lines{}, err
+	}
+
+	from := max(f.offset-int64(before), f.start)
+	earlier, err := readAt(f.File, from, int(f.offset-from))
+	if err != nil {
+		return Lines{}, err
+	}
+	if from > f.start {
+		_, earlier, _ = bytes.Cut(earlier, []byte("\n"))
+	}
+
+	// If the file was truncated meanwhile, the data may be from the middle of other lines. The next check handles that.
+	if truncated, err := f.look(); truncated || err != nil {
+		return Lines{}, err
+	}
+
+	lines := Lines{Text: data[:end], First: f.line, Before: earlier, Head: f.head}
+	f.offset += int64(end)
+	f.line += int64(bytes.Count(lines.Text, []byte("\n")))
+	f.grown = time.Now()
+	return lines, nil
+}
+
+// readAfterZeros reads from the offset. At the beginning of the file, it skips zeros: a server that doesn't append goes on
+// at its old offset after a truncation.
+func (f *file) readAfterZeros(limit int) ([]byte, error) {
 	for {
 		data, err := readAt(f.File, f.offset, limit)
-		if err != nil {
-			return Lines{}, err
+		zeros := len(data) - len(bytes.TrimLeft(data, "\x00"))
+		if err != nil || zeros == 0 || f.offset > f.start {
+			return data, err
 		}
-
-		// If the file was truncated meanwhile, the data may be from the middle of other lines. The next check handles that.
-		if truncated, err := f.look(); truncated || err != nil {
-			return Lines{}, err
-		}
-
-		// A server that doesn't append goes on at its old offset after a truncation, which leaves zeros before.
-		if zeros := len(data) - len(bytes.TrimLeft(data, "\x00")); zeros > 0 {
-			f.offset += int64(zeros)
-			continue
-		}
-
-		end := bytes.LastIndexByte(data, '\n') + 1
-		if end == 0 && len(data) == limit { // no request is that long
-			end = limit
-		}
-
-		lines := Lines{Text: data[:end], First: f.line}
-		if end > 0 {
-			f.offset += int64(end)
-			f.line += int64(bytes.Count(lines.Text, []byte("\n")))
-			f.grown = time.Now()
-		}
-		return lines, nil
+		f.offset += int64(zeros)
+		f.start = f.offset
 	}
 }

@@ -53,7 +53,7 @@ func (l *log) expect(want string) {
 	l.t.Helper()
 	var got []string
 	for {
-		lines, err := l.Read(16)
+		lines, err := l.Read(16, 0)
 		l.check(err)
 		if len(lines.Text) == 0 {
 			break
@@ -118,16 +118,23 @@ func TestTruncatedLogsContinueInTheirCopy(t *testing.T) {
 
 	// The server goes on at its old offset.
 	l.check(os.WriteFile(l.path, []byte(strings.Repeat("\x00", 40)+"c\n"), 0o600))
-	if l.expect("1:c"); l.losses > 0 {
-		t.Error("a loss was reported")
+	if l.expect("1:c"); l.losses != 1 {
+		t.Errorf("got %d reports of a loss, want one for the log without a copy", l.losses)
 	}
 }
 
-func TestLostLinesAreReported(t *testing.T) {
-	l := newLog(t, "a\n")
-	l.check(l.Check())
-	l.check(os.Truncate(l.path, 0))
-	if l.expect(""); l.losses != 1 {
-		t.Errorf("got %d reports", l.losses)
+func TestLinesComeWithThoseBeforeThemInTheirFile(t *testing.T) {
+	l := newLog(t, "first\nsecond\n")
+	l.expect("1:first 2:second")
+	l.write("", "third\n")
+	if lines, err := l.Read(16, 9); err != nil || string(lines.Before) != "second\n" {
+		t.Errorf("got %q, %v", lines.Before, err)
+	}
+
+	// A copy replaces the log, as with rsync. After the old lines, its own would be taken for further requests.
+	l.write(".new", "first\nsecond\nthird\n")
+	l.check(os.Rename(l.path+".new", l.path))
+	if lines, err := l.Read(64, 64); err != nil || len(lines.Before) > 0 || lines.First != 1 {
+		t.Errorf("got %+v, %v", lines, err)
 	}
 }

@@ -94,7 +94,7 @@ func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error 
 	}
 	b := bufio.NewWriter(out)
 	fmt.Fprintf(b, "%s%s configuration for the addresses of a Tallygate catalog.\n", comment, map[string]string{"caddy": "Caddy", "nginx": "nginx"}[o.Format])
-	fmt.Fprintf(b, "%sTo count downloads, run: tallygate import --owner OWNER --follow %s\n", comment, logPath(o.Format))
+	fmt.Fprintf(b, "%sTo count downloads, run: tallygate import --owner OWNER --follow %s\n", comment, rotatedLogs(o.Format))
 	fmt.Fprintf(b, "%sThat log has the addresses of clients. There are no badges. Downloads always go to the first origin.\n", comment)
 	fmt.Fprintf(b, "%sPaths reach the origin as clients encode them. Amazon S3 reads a + in them as a space.\n", comment)
 	fmt.Fprintf(b, "%sIn URLs, \"latest\" isn't replaced by the newest version.\n", comment)
@@ -120,6 +120,9 @@ const (
 
 // logPath returns the access log of a server. Debian's packages create its folder for them.
 func logPath(format string) string { return "/var/log/" + format + "/tallygate.log" }
+
+// rotatedLogs returns a pattern for the log and its older files. Caddy puts the time before their extension.
+func rotatedLogs(format string) string { return strings.TrimSuffix(logPath(format), ".log") + "*" }
 
 // Differences returns what a configuration lists as different from the gateway.
 func Differences(config string) (list []string) {
