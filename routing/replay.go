@@ -22,11 +22,22 @@ import (
 
 // The reasons why a logged request has no event. Another one is its status, as in "status-404".
 const (
-	OtherHost = "other-host" // the owner has no such domain
-	NoRoute   = "no-route"
-	Ambiguous = "ambiguous"    // the line has no host, and routes of several packages match
-	OptedOut  = "do-not-track" // the client asked not to be tracked
-	NoEvent   = "no-event"     // the gateway records none either, or needs what a log lacks, such as a request's body
+	OtherHost  = "other-host" // the owner has no such domain
+	NoRoute    = "no-route"
+	Ambiguous  = "ambiguous"    // the line has no host, and routes of several packages match
+	OptedOut   = "do-not-track" // the client asked not to be tracked
+	Redirected = "redirected"   // probably to the same server
+	NoEvent    = "no-event"     // the gateway records none either, or needs what a log lacks, such as a request's body
+)
+
+// Redirects says which redirects in a log are downloads.
+type Redirects string
+
+// The values of [Redirects].
+const (
+	SomeRedirects Redirects = "" // see [Replayer.countsRedirect]
+	AllRedirects  Redirects = "all"
+	NoRedirects   Redirects = "none"
 )
 
 // ReplayOptions are the dependencies and settings of a [Replayer].
@@ -39,6 +50,8 @@ type ReplayOptions struct {
 	Package *catalog.Package
 	// Domain, if not empty, is the host of all requests.
 	Domain string
+
+	Redirects Redirects
 
 	// IDs gives the events their unique IDs.
 	IDs *accesslog.IDs
@@ -79,8 +92,8 @@ type Replayed struct {
 	Event   *event.Event // nil if there is none
 	LeftOut string       // why there is none
 
-	// Retracted is the event of an earlier request that no longer counts because of this one, or nil. It has the unique ID
-	// of the event that it replaces.
+	// Retracted is the event of an earlier request that no longer counts because of this one, as in an update by several
+	// files, or nil. It has the unique ID of the event that it replaces.
 	Retracted *event.Event
 }
 
@@ -139,26 +152,32 @@ func (r *Replayer) Replay(line *accesslog.Request) Replayed {
 		return Replayed{LeftOut: leftOut}
 	case !r.rq.tracked:
 		return Replayed{LeftOut: OptedOut}
-	case succeeded(line.Status):
-		r.addConditionalHeader()
-		how.record(r, rule)
+	case line.Status < http.StatusOK || line.Status >= http.StatusBadRequest:
+		return Replayed{LeftOut: "status-" + strconv.Itoa(line.Status)}
+	case line.IsRedirect() && !r.countsRedirect(rule):
+		return Replayed{LeftOut: Redirected}
 	}
 
-	if how == loggedFile {
-		r.retractRedirect()
-	}
-
-	switch {
-	case !succeeded(line.Status):
-		r.result.LeftOut = "status-" + strconv.Itoa(line.Status)
-	case r.result.Event == nil:
+	r.addConditionalHeader()
+	how.record(r, rule)
+	if r.result.Event == nil {
 		r.result.LeftOut = NoEvent
 	}
 	return r.result
 }
 
-// succeeded reports whether a client got a file, a redirect to it, or the confirmation of its copy.
-func succeeded(status int) bool { return status >= http.StatusOK && status < http.StatusBadRequest }
+// countsRedirect reports whether the current request, which was redirected, stands for a download. It doesn't if it has led to
+// the same server, whose log has the next request too. Permanent redirects mostly do: from HTTP to HTTPS, or to another name.
+func (r *Replayer) countsRedirect(rule *table.Rule) bool {
+	if r.opts.Redirects != SomeRedirects {
+		return r.opts.Redirects == AllRedirects
+	}
+
+	status := r.line.Status
+	isPermanent := status == http.StatusMovedPermanently || status == http.StatusPermanentRedirect
+	isOfRoute := rule != nil && rule.Route != nil && rule.Route.RedirectStatus == status
+	return !r.line.LeadsBack && (!isPermanent || isOfRoute)
+}
 
 // read makes the current line the request, without its client's address in other fields.
 func (r *Replayer) read() {

@@ -23,9 +23,8 @@ import (
 
 // loggedFiles remembers what clients have requested recently.
 type loggedFiles struct {
-	seed      maphash.Seed
-	parts     *simplelru.LRU[uint64, parts]       // by client and file
-	redirects *simplelru.LRU[uint64, event.Event] // that count; by client, and by file or package
+	seed  maphash.Seed
+	parts *simplelru.LRU[uint64, parts] // by client and file
 }
 
 // parts is what a client has fetched of a file.
@@ -40,20 +39,16 @@ type parts struct {
 const maxLoggedClients = 1 << 14
 
 func newLoggedFiles() *loggedFiles {
-	return &loggedFiles{
-		seed:      maphash.MakeSeed(),
-		parts:     newLRU[parts](maxLoggedClients),
-		redirects: newLRU[event.Event](maxLoggedClients),
-	}
+	return &loggedFiles{seed: maphash.MakeSeed(), parts: newLRU[parts](maxLoggedClients)}
 }
 
 // keyOf identifies the client of a request, together with a text.
 func (f *loggedFiles) keyOf(line *accesslog.Request, what string) uint64 {
 	type key struct {
-		addr        [16]byte
-		agent, what string
+		addr              [16]byte
+		name, agent, what string
 	}
-	return maphash.Comparable(f.seed, key{line.Addr.As16(), line.UserAgent(), what})
+	return maphash.Comparable(f.seed, key{line.Addr.As16(), line.ClientName, line.UserAgent(), what})
 }
 
 // recordFile records a request that a route would have redirected, or an update check.
@@ -67,7 +62,7 @@ func (r *Replayer) recordFile(*table.Rule) {
 			return
 		}
 	}
-	if !isRedirect(r.line.Status) {
+	if !r.line.IsRedirect() {
 		host = "" // the server had the file itself, so the request didn't lead to another route
 	}
 
@@ -85,17 +80,13 @@ func isKnownParameter(name string, rule *table.Rule) bool {
 	return variables.HasShape(name) || name == variables.Page || rule.Overrides[name] != "" || strings.HasPrefix(name, "utm_")
 }
 
-func isRedirect(status int) bool {
-	return status > http.StatusMultipleChoices && status < http.StatusBadRequest && status != http.StatusNotModified
-}
-
 // The values of Range that stand for an unknown one.
 var (
 	firstPart = []string{"bytes=0-"}
 	laterPart = []string{"bytes=1-"}
 )
 
-// splitsFiles are the download managers that follow a redirect again for each part.
+// splitsFiles are the download managers that follow a redirect again for each part, or ask for the first part twice.
 var splitsFiles = map[string]bool{"aria2": true, "axel": true, "JDownloader": true}
 
 // addRangeHeader gives a request for an unknown part the header that lets all parts count once, in whatever order the
@@ -103,21 +94,23 @@ var splitsFiles = map[string]bool{"aria2": true, "axel": true, "JDownloader": tr
 // than a probe, and it stands for a request for the whole file that follows: nginx writes a line when its transfer ends.
 func (r *Replayer) addRangeHeader() {
 	line := r.line
-	if line.LogsRanges || len(line.Header["Range"]) > 0 || line.Method != http.MethodGet {
+	splits := splitsFiles[r.opts.Clients.Recognize(line.UserAgent()).Name]
+	knowsRange := line.LogsRanges || len(line.Header["Range"]) > 0
+
+	var isPart bool
+	size := line.Size
+	switch {
+	case line.Method != http.MethodGet:
 		return
+	case line.IsRedirect() && splits && !knowsRange:
+		isPart, size = true, -1
+	case line.Status != http.StatusOK && line.Status != http.StatusPartialContent, knowsRange && !splits:
+		return
+	default:
+		isPart = line.Status == http.StatusPartialContent
 	}
 
 	key := r.files.keyOf(line, line.Target)
-	isPart := line.Status == http.StatusPartialContent
-	size := line.Size
-
-	switch {
-	case isRedirect(line.Status) && splitsFiles[r.opts.Clients.Recognize(line.UserAgent()).Name]:
-		key, isPart, size = key+uint64(line.Status), true, -1
-	case !isPart && line.Status != http.StatusOK:
-		return
-	}
-
 	p, _ := r.files.parts.Get(key)
 	if line.Time.Sub(p.at).Abs() >= partsTime {
 		p = parts{}
@@ -167,65 +160,5 @@ func (r *Replayer) addDestinationHeader() {
 
 	if isPage || mayBeBrowser && shownByBrowsers[extension] || class == useragent.Browser && isSmall {
 		line.Header["Sec-Fetch-Dest"] = []string{"image"}
-	}
-}
-
-// followTime is how soon after a redirect a client has sent the next request, and got another redirect.
-const followTime = 5 * time.Second
-
-// retractRedirect keeps a download from counting twice if the server redirected it to itself: from HTTP to HTTPS, or from
-// "latest" to a version. A log doesn't say where a redirect leads, so it counts until the client's next request shows that.
-func (r *Replayer) retractRedirect() {
-	line, e := r.line, r.result.Event
-	counts := e != nil && e.Countable
-	isCountedRedirect := counts && isRedirect(line.Status)
-	if line.Method != http.MethodGet || !line.Addr.IsValid() || !isCountedRedirect && r.files.redirects.Len() == 0 {
-		return
-	}
-
-	// A line is written when its transfer ends, so that of a file may be much later than its redirect.
-	isServed := line.Status == http.StatusOK || line.Status == http.StatusPartialContent
-	within := followTime
-	if isServed {
-		within = partsTime
-	}
-
-	sameFile := r.files.keyOf(line, line.Target)
-	if redirect, ok := r.files.redirectBefore(sameFile, line.Time, within); ok {
-		isPermanent := redirect.Status == http.StatusMovedPermanently || redirect.Status == http.StatusPermanentRedirect
-		if isServed || isPermanent && line.Status != redirect.Status {
-			r.retract(sameFile, redirect)
-		}
-	}
-	if !counts {
-		return
-	}
-
-	samePlatform := r.files.keyOf(line, e.PackageID+" "+e.Platform+" "+e.Arch)
-	hasVersion := e.Version != "" && e.Version != "latest"
-	if redirect, ok := r.files.redirectBefore(samePlatform, line.Time, min(within, updateTime)); ok && hasVersion {
-		r.retract(samePlatform, redirect)
-	}
-
-	if isCountedRedirect {
-		r.files.redirects.Add(sameFile, *e)
-		if !hasVersion && strings.Contains(strings.ToLower(line.Target), "latest") {
-			r.files.redirects.Add(samePlatform, *e)
-		}
-	}
-}
-
-// redirectBefore returns the redirect with a key, if it was within some time before a request.
-func (f *loggedFiles) redirectBefore(key uint64, at time.Time, within time.Duration) (event.Event, bool) {
-	redirect, ok := f.redirects.Peek(key)
-	return redirect, ok && !at.Before(redirect.Time) && at.Sub(redirect.Time) <= within
-}
-
-// retract retracts a redirect, unless the current request has retracted another event.
-func (r *Replayer) retract(key uint64, redirect event.Event) {
-	if r.result.Retracted == nil {
-		r.files.redirects.Remove(key)
-		exclude(&redirect, event.Redirected)
-		r.result.Retracted = &redirect
 	}
 }

@@ -21,7 +21,7 @@ const replayCatalog = `
 organizations: [{name: acme}, {name: other}]
 packages:
   - {owner: acme, name: rocket, type: file, domains: [get.acme.test], incoming_path: "/dl/{version}/{platform}.tgz", outgoing_url: "https://o.test/{version}/{platform}"}
-  - {owner: acme, name: site, type: file, domains: [www.acme.test], incoming_path: "/files/*", outgoing_url: "https://o.test/"}
+  - {owner: acme, name: site, type: file, domains: [www.acme.test], incoming_path: "/files/*", outgoing_url: "https://o.test/", redirect_status: 301}
   - {owner: acme, name: a, type: file, domains: [a.acme.test], incoming_path: "/same/{version}", outgoing_url: "https://o.test/a/{version}"}
   - {owner: acme, name: b, type: file, domains: [b.acme.test], incoming_path: "/same/{version}", outgoing_url: "https://o.test/b/{version}"}
   - {owner: acme, name: app, type: docker, domains: [get.acme.test], backend_registry: cr.test, repository_name: acme/app}
@@ -165,25 +165,12 @@ func TestLoggedRequestsCountLikeLiveOnes(t *testing.T) {
 			0 GET /files/Rocket-1.1-delta.nupkg 200 9 Squirrel/2
 			1 GET /files/Rocket-1.2-delta.nupkg 200 9 Squirrel/2`},
 
-		{name: "redirects to the same server", want: "redirected rocket@1.1 redirected rocket@1.2 redirected status-404 redirected rocket@1.4", lines: `
+		{name: "redirects", want: "redirected redirected rocket@1.1 rocket@1.1 site@1.2", lines: `
 			0 GET /dl/1.1/linux.tgz 301 9 curl/8
-			300 GET /dl/1.1/linux.tgz 200 9 curl/8
-			300 GET /dl/1.2/linux.tgz 308 9 curl/8
-			300 GET /dl/1.2/linux.tgz 302 9 curl/8
-			300 GET /dl/1.3/linux.tgz 301 9 curl/8
-			300 GET /dl/1.3/linux.tgz 404 9 curl/8
-			300 GET /dl/latest/linux.tgz 302 9 curl/8
-			301 GET /dl/1.4/linux.tgz 200 9 curl/8`},
-		{name: "redirects to other servers", want: "rocket@1.1 rocket@1.1 rocket@1.2 rocket@1.2", lines: `
-			0 GET /dl/1.1/linux.tgz 301 9 curl/8
-			1 GET /dl/1.1/linux.tgz 301 9 curl/8
-			2 GET /dl/1.2/linux.tgz 302 9 curl/8
-			3 GET /dl/1.2/linux.tgz 302 9 curl/8`},
-		{name: "other downloads around latest", want: "rocket@latest rocket@1.1 rocket@1.2 rocket@1.3", lines: `
-			9 GET /dl/latest/linux.tgz 302 9 curl/8
-			0 GET /dl/1.1/linux.tgz 200 9 curl/8
-			9 GET /dl/1.2/windows.tgz 200 9 curl/8
-			99 GET /dl/1.3/linux.tgz 302 9 curl/8`},
+			0 GET /dl/1.1/linux.tgz 308 9 curl/8
+			0 GET /dl/1.1/linux.tgz 302 9 curl/8
+			0 GET /dl/1.1/linux.tgz 307 9 curl/8
+			0 GET /files/a-1.2.zip 301 9 curl/8`},
 
 		{name: "a website", want: "index index index index site@1.2 site@1.2 site@1.2", lines: `
 			0 GET /files/1.2/jquery.js 200 900000 ` + firefox + `

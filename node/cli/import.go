@@ -32,6 +32,7 @@ type importCommand struct {
 
 	Domain    string `env:"-" group:"Access logs" help:"Domain whose routes apply to all lines, if the log has no host or another one." placeholder:"DOMAIN"`
 	Server    string `env:"-" group:"Access logs" help:"Name of the server that wrote the log, so that equal lines of several servers all count. Always use the same name for a server." placeholder:"NAME"`
+	Redirects string `env:"-" group:"Access logs" enum:",all,none" default:"" help:"Which redirects are downloads: all or none. Default: temporary ones that don't lead to the same host." placeholder:"WHICH"`
 	LogFormat string `env:"-" group:"Access logs" xor:"described" help:"nginx's log_format, in single quotes, if the format isn't recognized." placeholder:"FORMAT"`
 	Fields    string `env:"-" group:"Access logs" xor:"described" help:"Names of JSON fields that aren't recognized, such as time=started,path=request.url,status=code." placeholder:"FIELD=NAME,..."`
 	Follow    bool   `env:"-" group:"Access logs" xor:"dry" help:"Keep importing the lines that are added to the file with the shortest name, also after it is rotated. The other files are imported once."`
@@ -136,6 +137,10 @@ func (c *importCommand) importFile(ctx context.Context, env *environment, name s
 	if err != nil {
 		return err
 	}
+
+	if name == "-" && i.AccessLog && status == http.StatusBadRequest {
+		fmt.Fprintln(env.stderr, "a pipe may pause for a minute at most; for a growing log, use --follow with its file")
+	}
 	return c.conclude(env, i, status)
 }
 
@@ -157,6 +162,7 @@ func (c *importCommand) query() url.Values {
 	for name, value := range map[string]string{
 		wire.DomainParam:    c.Domain,
 		wire.ServerParam:    c.Server,
+		wire.RedirectsParam: c.Redirects,
 		wire.LogFormatParam: c.LogFormat,
 		wire.FieldsParam:    c.Fields,
 	} {

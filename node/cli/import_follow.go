@@ -85,7 +85,7 @@ func followedFile(names []string) (string, error) {
 	name := slices.MinFunc(names, byLength)
 
 	if slices.ContainsFunc(names, func(other string) bool { return other != name && byLength(other, name) == 0 }) {
-		return "", usage("%s; to follow several logs, run a command for each", rule)
+		return "", usage("%s; to follow several logs, run a command for each; a log whose name has the date needs a link with a fixed name", rule)
 	}
 	if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() {
 		return "", usage("%s, not a folder or a pipe", rule)

@@ -150,13 +150,14 @@ func printCounts(w io.Writer, heading string, counts map[string]int64, label fun
 }
 
 var leftOutTexts = map[string]string{
-	routing.OtherHost: "for another host; if it had your files, use --domain or --package",
-	routing.NoRoute:   "no route matches",
-	routing.Ambiguous: "routes of several packages match, and the log has no host; use --domain or --package",
-	routing.OptedOut:  "the client asked not to be tracked",
-	routing.NoEvent:   "nothing to record, such as a registry's login, or events in a request's body",
-	wire.NoRequest:    "not a request",
-	wire.Expired:      "older than --retention, and the totals of the day are final",
+	routing.OtherHost:  "for another host; if it had your files, use --domain or --package",
+	routing.NoRoute:    "no route matches",
+	routing.Ambiguous:  "routes of several packages match, and the log has no host; use --domain or --package",
+	routing.Redirected: "redirected, probably to the same server; if it was to the files on another, use --redirects all",
+	routing.OptedOut:   "the client asked not to be tracked",
+	routing.NoEvent:    "nothing to record, such as a registry's login, or events in a request's body",
+	wire.NoRequest:     "not a request",
+	wire.Expired:       "older than --retention, and the totals of the day are final",
 }
 
 func describeLeftOut(reason string) string {
@@ -169,6 +170,10 @@ func failureOf(i wire.Import, status int) error {
 		return slices.ContainsFunc(i.Errors, func(l imports.Log) bool { return l.Type == kind })
 	}
 	failed := count(int(i.Failed), "line") + " could not be imported; "
+	requests := i.Total
+	if i.Summary != nil {
+		requests -= i.Summary.LeftOut[wire.NoRequest]
+	}
 
 	switch {
 	case i.Status != imports.Done && status == http.StatusBadRequest:
@@ -177,7 +182,7 @@ func failureOf(i wire.Import, status int) error {
 		return errors.New("the import did not finish: " + resume)
 	case has(imports.DamagedFile):
 		return errors.New("a file is incomplete or damaged; check it, for example with gzip -t, and " + resume)
-	case i.AccessLog && i.Failed > i.Total/2:
+	case i.AccessLog && i.Failed > requests/2:
 		return errors.New(failed + "describe their format with --log-format or --fields, and run the command again")
 	case i.AccessLog: // most logs have a few lines that were cut off
 		return nil

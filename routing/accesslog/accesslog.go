@@ -8,8 +8,11 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
+	"regexp"
 	"strings"
 	"time"
+
+	"github.com/tidwall/gjson"
 )
 
 // Request is what a line says about one request. Unknown values are zero.
@@ -26,6 +29,18 @@ type Request struct {
 
 	// LogsRanges reports whether the line would have the header Range if the client had sent one.
 	LogsRanges bool
+	// LeadsBack reports whether the line has a Location on the host of the request.
+	LeadsBack bool
+	// Forwarded reports whether the line has another public address than Addr for the client, which isn't trusted.
+	Forwarded bool
+
+	// ClientName is what the line has in place of an address, such as a host name. It must not be stored.
+	ClientName string
+}
+
+// IsRedirect reports whether the status is that of a redirect.
+func (r *Request) IsRedirect() bool {
+	return r.Status > http.StatusMultipleChoices && r.Status < http.StatusBadRequest && r.Status != http.StatusNotModified
 }
 
 // Path returns the target without its query.
@@ -75,7 +90,7 @@ func NewParser(f Format) *Parser {
 // strings may be kept. cut is true for a last line that has no line break, which the server may still be writing.
 func (p *Parser) Parse(line string, cut bool) (*Request, error) {
 	p.values = values{}
-	if err := p.split(line); err != nil {
+	if err := p.split(unwrap(line)); err != nil {
 		return nil, err
 	}
 
@@ -116,10 +131,30 @@ func (p *Parser) split(line string) error {
 		}
 	}
 
-	// Syslog and container runtimes put their own text before the JSON.
-	if start := strings.Index(line, ` {"`); start >= 0 && strings.HasSuffix(line, "}") {
-		*v = values{}
-		return p.format.splitJSON(line[start+1:], v)
+	*v = values{}
+	if prefix, object, ok := cutObject(line); ok {
+		return p.format.splitPrefixedJSON(prefix, object, v)
+	}
+	if otherMessage.MatchString(line) {
+		return ErrNoRequest
 	}
 	return errUnknown
+}
+
+// otherMessage matches what servers in containers write between their requests: errors of nginx and Apache, and logfmt.
+var otherMessage = regexp.MustCompile(`^(?:\d{4}/\d\d/\d\d \d\d:\d\d:\d\d[ .]|\[\w{3} \w{3} \d\d |time=)`)
+
+// unwrap returns the line that a container has written, if a line is from the files of Docker or Kubernetes.
+func unwrap(line string) string {
+	if strings.HasPrefix(line, `{"log":"`) {
+		return strings.TrimSpace(gjson.Get(line, "log").Str)
+	}
+
+	const longestPrefix = len("2026-11-02T09:30:00.123456789+01:00 stdout F ")
+	for _, mark := range []string{" stdout F ", " stderr F "} {
+		if at := strings.Index(line[:min(len(line), longestPrefix)], mark); at >= 0 {
+			return line[at+len(mark):]
+		}
+	}
+	return line
 }

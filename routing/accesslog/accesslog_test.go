@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -64,7 +65,16 @@ var recognized = []struct{ name, text, want string }{
 	{"OPTIONS", "::1 - - " + when + ` "OPTIONS * HTTP/1.0" 200 - "-" "-"`, ErrNoRequest.Error()},
 	{"cut in the User-Agent", "198.51.100.4 - - " + strings.TrimSuffix(combined, `8"`), errIncomplete.Error()},
 	{"other month names", `198.51.100.4 - - [02/Okt/2026:10:30:00 +0100] "GET / HTTP/1.1" 200 1`, "the time is not like 17/May/2015:10:05:03 +0000"},
-	{"error log", `2026/11/02 10:30:00 [error] 7#7: *1 open() "/x" failed, client: 198.51.100.4`, errUnknown.Error()},
+	{"error log", `2026/11/02 10:30:00 [error] 7#7: *1 open() "/x" failed, client: 198.51.100.4`, ErrNoRequest.Error()},
+	{"other text", `198.51.100.4 has fetched a file`, errUnknown.Error()},
+	{"lighttpd", "198.51.100.4 get.acme.test - " + combined, withHost},
+	{"time without an offset", `198.51.100.4 - - [02/Nov/2026:09:30:00.000] "GET /dl/1.2.tgz HTTP/1.1" 200 4000 "-" "curl/8"`, withoutHost},
+	{"Kubernetes", "2026-11-02T09:30:00.123456789Z stdout F 198.51.100.4 - - " + combined, withoutHost},
+	{"Docker", `{"log":` + strconv.Quote("198.51.100.4 - - "+combined+"\n") + `,"stream":"stdout","time":"2026-11-02T09:39:00Z"}`, withoutHost},
+	{
+		"Caddy's console", "2026/11/02 09:30:00.000\tINFO\thttp.log.access.log0\thandled request\t" + `{"request": {"remote_ip": "198.51.100.4", "method": "GET", ` +
+			`"host": "get.acme.test", "uri": "/dl/1.2.tgz", "headers": {"User-Agent": ["curl/8"]}}, "size": 4000, "status": 200}`, withHost,
+	},
 
 	{
 		"Caddy", `{"level":"info","ts":1793611800.25,"logger":"http.log.access.log0","request":{"remote_ip":"10.0.0.1","client_ip":"198.51.100.4",` +
@@ -112,6 +122,27 @@ func TestRecognizedFormats(t *testing.T) {
 	for _, tt := range recognized {
 		if got := parseLast(Format{}, tt.text); got != tt.want {
 			t.Errorf("%s:\n got %s\nwant %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestHintsOfALine(t *testing.T) {
+	const line = `{"ts":1793611800,"request":{"remote_ip":"198.51.100.4","host":"get.acme.test","uri":"/a","headers":{"Cf-Connecting-Ip":["%s"]}},` +
+		`"status":302,"resp_headers":{"Location":["%s"]}}`
+
+	for _, tt := range []struct {
+		client, location string
+		want             bool
+	}{
+		{"203.0.113.9", "/b", true},
+		{"2001:db8::1", "https://get.acme.test/a", true},
+		{"198.51.100.4", "https://files.acme.test/a", false},
+		{"", "http://get.acme.test:9000/bucket/a", false},
+		{"", "", false},
+	} {
+		r, err := NewParser(Format{}).Parse(fmt.Sprintf(line, tt.client, tt.location), false)
+		if err != nil || r.Forwarded != tt.want || r.LeadsBack != tt.want || r.Addr.String() != "198.51.100.4" {
+			t.Errorf("%+v: got %+v, %v", tt, r, err)
 		}
 	}
 }

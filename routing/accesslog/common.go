@@ -39,20 +39,31 @@ func splitCommon(line string, v *values) error {
 }
 
 // splitClient splits the text before the time. The address may be a list, and the user's name may have spaces.
-// Syslog's prefix may come first.
+// Syslog's prefix may come first. lighttpd writes the host in place of the ident.
 func splitClient(head string, v *values) {
+	var ident string
 	if before, _, ok := strings.Cut(head, " - "); ok {
 		head = before
 	} else {
 		head, _ = cutLastWord(head) // the user
-		head, _ = cutLastWord(head) // the ident
+		head, ident = cutLastWord(head)
 	}
 
 	head = strings.ReplaceAll(head, ", ", ",")
 	head, client := cutLastWord(head)
 	v.set(address, client)
 
-	if _, name := cutLastWord(head); !strings.HasSuffix(name, ":") {
+	_, name := cutLastWord(head)
+	switch {
+	case name == "" || strings.HasSuffix(name, ":"):
+		if strings.Contains(ident, ".") {
+			v.set(host, ident)
+		}
+	case lastPublic(name).IsValid():
+		// Either a client has asked for the server by its address, or the format begins with X-Forwarded-For.
+		v.set(host, name)
+		v.set(forwardedFor, name)
+	default:
 		v.set(host, name)
 	}
 }

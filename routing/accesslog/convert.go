@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"slices"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -34,10 +34,41 @@ func (p *Parser) convert() (err error) {
 		return ErrNoRequest
 	}
 
-	r.Addr = clientAddress(v.text[address], v.text[forwardedFor])
 	r.ID = v.text[requestID]
+	r.LeadsBack = leadsBack(v.text[location], r, v.text[host])
+	p.convertClient()
 	p.convertHeaders()
 	return nil
+}
+
+// leadsBack reports whether a location, which may be empty, is on the server of a request. authority is the logged host,
+// which may have a port.
+func leadsBack(location string, r *Request, authority string) bool {
+	if location == "" {
+		return false
+	}
+	u, err := url.Parse(location)
+	if err != nil || u.Host == "" {
+		return err == nil
+	}
+
+	// Another port is another server, unless it is that of HTTPS for the same path.
+	sameServer := u.Port() == "" || u.Host == authority || u.EscapedPath() == r.Path()
+	return source.Host(u.Host) == r.Host && sameServer
+}
+
+// convertClient sets what p.request says about the client.
+func (p *Parser) convertClient() {
+	v, r := &p.values, &p.request
+	forwarded := cmp.Or(v.text[cloudflareClient], v.text[forwardedFor])
+
+	r.Addr, r.ClientName = clientAddress(v.text[address], forwarded), ""
+	if !r.Addr.IsValid() {
+		r.ClientName = v.text[address]
+	}
+
+	other := lastPublic(forwarded)
+	r.Forwarded = other.IsValid() && other != r.Addr
 }
 
 // convertHeaders sets the headers of p.request.
@@ -99,16 +130,20 @@ func clientAddress(logged, forwarded string) netip.Addr {
 			addr = cmp.Or(parseAddress(text), addr)
 		}
 	}
-	if isPublic(addr) || forwarded == "" {
+	if isPublic(addr) {
 		return addr
 	}
+	return cmp.Or(lastPublic(forwarded), addr)
+}
 
-	for _, text := range slices.Backward(strings.Split(forwarded, ",")) {
+// lastPublic returns the last public address of a list, or the zero address.
+func lastPublic(list string) (last netip.Addr) {
+	for text := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
 		if hop := parseAddress(text); isPublic(hop) {
-			return hop
+			last = hop
 		}
 	}
-	return addr
+	return last
 }
 
 // parseAddress parses an address that may have a port. The result is invalid for other text, such as a host name.
@@ -155,6 +190,9 @@ func (c *clock) parse(day, text string) (time.Time, error) {
 
 func parseTime(text string) (time.Time, error) {
 	if strings.IndexByte(text, ':') == len("02/Jan/2006") && text[2] == '/' {
+		if !strings.Contains(text, " ") {
+			text += " +0000" // HAProxy writes none
+		}
 		t, err := time.Parse(commonTime, text)
 		if err != nil {
 			return t, errors.New("the time is not like 17/May/2015:10:05:03 +0000")

@@ -13,6 +13,7 @@ const (
 	date
 	address
 	forwardedFor
+	cloudflareClient
 	host
 	method
 	path // may have the query, or be a whole URL
@@ -21,6 +22,7 @@ const (
 	status
 	size
 	requestID
+	location
 	logger // of Caddy
 	rangeStart
 	rangeEnd
@@ -52,9 +54,10 @@ var known = [fields]struct{ name, aliases string }{
 	date:      {"date", "date"},
 	address: {"address", "request.client_ip request.remote_ip request.remote_addr clienthost clientip c_ip httprequest.remoteip " +
 		"remote_addr client_ip remote_ip ip clientaddr"},
-	forwardedFor: {"x_forwarded_for", "proxy_add_x_forwarded_for"},
-	host:         {"host", "request.host requesthost clientrequesthost x_host_header cs_host request_host host http_host vhost cs(host) server_name"},
-	method:       {"method", "request.method requestmethod clientrequestmethod cs_method httprequest.requestmethod request_method method"},
+	forwardedFor:     {"x_forwarded_for", "proxy_add_x_forwarded_for"},
+	cloudflareClient: {"", "request.headers.cf_connecting_ip http_cf_connecting_ip request_cf_connecting_ip"},
+	host:             {"host", "request.host requesthost clientrequesthost x_host_header cs_host request_host host http_host vhost cs(host) server_name"},
+	method:           {"method", "request.method requestmethod clientrequestmethod cs_method httprequest.requestmethod request_method method"},
 	path: {"path", "request.uri requestpath clientrequesturi cs_uri_stem httprequest.requesturl request_uri url request_url " +
 		"request_path clientrequestpath uri path"},
 	query:      {"query", "cs_uri_query request_query query_string args"},
@@ -62,6 +65,7 @@ var known = [fields]struct{ name, aliases string }{
 	status:     {"status", "downstreamstatus edgeresponsestatus sc_status httprequest.status status response_status status_code"},
 	size:       {"size", "downstreamcontentsize edgeresponsebodybytes edgeresponsebytes sc_bytes httprequest.responsesize body_bytes_sent size response_bytes bytes bytes_sent"},
 	requestID:  {"request_id", "rayid x_edge_request_id request_id"},
+	location:   {"location", "resp_headers.location downstream_location sent_http_location"},
 	logger:     {"", "logger"},
 	rangeStart: {"", "sc_range_start"},
 	rangeEnd:   {"", "sc_range_end"},
@@ -113,7 +117,7 @@ func newAliases() (all map[string]alias, headers [fields]string) {
 
 // NginxVariables returns the variables of nginx with all that a [Request] has. As keys of JSON, they are recognized.
 func NginxVariables() []string {
-	names := []string{"msec", "remote_addr", "http_x_forwarded_for", "host", "request_method", "request_uri", "status", "body_bytes_sent"}
+	names := []string{"msec", "remote_addr", "http_x_forwarded_for", "host", "request_method", "request_uri", "status", "body_bytes_sent", "sent_http_location"}
 	for f := userAgent; f < fields; f++ {
 		names = append(names, "http_"+known[f].name)
 	}

@@ -14,6 +14,34 @@ var (
 	errNoStatus = errors.New("no field with the status was found; name it, as in --fields status=response.code")
 )
 
+// cutObject splits a line that ends with a JSON object.
+func cutObject(line string) (prefix, object string, ok bool) {
+	start := strings.Index(line, `{"`)
+	if start <= 0 || !strings.HasSuffix(line, "}") {
+		return "", "", false
+	}
+	return line[:start], line[start:], true
+}
+
+// splitPrefixedJSON splits a line that has text before its object: that of syslog, or the time, the level, the logger and the
+// message of Caddy's console format.
+func (f *Format) splitPrefixedJSON(prefix, object string, v *values) error {
+	console := strings.Split(prefix, "\t")
+	if len(console) < 4 {
+		return f.splitJSON(object, v)
+	}
+
+	v.set(timeOfDay, console[0])
+	v.set(logger, console[2])
+	if !strings.HasPrefix(console[2], accessLogger) {
+		return ErrNoRequest
+	}
+	return f.splitJSON(object, v)
+}
+
+// accessLogger begins the names of Caddy's access logs.
+const accessLogger = "http.log.access"
+
 // splitJSON splits a line that is a JSON object.
 func (f *Format) splitJSON(line string, v *values) error {
 	if !gjson.Valid(line) {
@@ -28,7 +56,7 @@ func (f *Format) splitJSON(line string, v *values) error {
 	w.visit("", gjson.Parse(line))
 
 	// Caddy also logs errors with their request and status, and the requests of its proxy.
-	isOtherLogger := strings.HasPrefix(v.text[logger], "http.") && !strings.HasPrefix(v.text[logger], "http.log.access")
+	isOtherLogger := strings.HasPrefix(v.text[logger], "http.") && !strings.HasPrefix(v.text[logger], accessLogger)
 	isOtherMessage := w.hasLevel && !v.has(status)
 	switch {
 	case w.isEvent:

@@ -26,7 +26,6 @@ const (
 	Update      = "update-check" // an [UpdateCheck], which counts as an active installation
 	Visit       = "visit"        // a person opened the address of an [UpdateCheck] in a browser
 	Inspection  = "inspection"   // a verifier of signatures or an update watcher read a manifest
-	Redirected  = "redirected"   // in an access log: the server redirected it to itself, and the next request counts
 
 	// SamePull is set by the store if an earlier request of the same pull counts.
 	SamePull = "same-pull"

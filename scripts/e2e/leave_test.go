@@ -59,7 +59,7 @@ collections:
 			t.Errorf("%s export from the catalog file:\n%s\nfrom the node:\n%s", format, offline, config)
 		}
 		t.Run(format, func(t *testing.T) {
-			host := startWebServer(t, format, config)
+			host, _ := startWebServer(t, format, config)
 			t.Run("curl", func(t *testing.T) {
 				if got := harness.Command(t, "curl", "-fsSL", "http://"+host+"/dl/1.2/linux.tgz?x=1"); got != "/releases/1.2/linux.tgz?x=1" {
 					t.Errorf("curl got %q", got)
@@ -130,8 +130,8 @@ func pullWithHelm(t *testing.T, charts, host string) {
 }
 
 // startWebServer starts Caddy or nginx with an exported configuration for localhost. It changes
-// only the port and, for Caddy, the scheme, as the tests have no certificates.
-func startWebServer(t *testing.T, format, config string) (host string) {
+// only the port, the path of the log and, for Caddy, the scheme, as the tests have no certificates.
+func startWebServer(t *testing.T, format, config string) (host, log string) {
 	t.Helper()
 	harness.Needs(t, format)
 	binary, err := harness.LookPath(format)
@@ -142,6 +142,8 @@ func startWebServer(t *testing.T, format, config string) (host string) {
 	_, port, _ := strings.Cut(address, ":")
 	dir := t.TempDir()
 	file := filepath.Join(dir, "config")
+	log = filepath.Join(dir, "access.log")
+	config = strings.ReplaceAll(config, "/var/log/"+format+"/tallygate.log", log)
 	var cmd *exec.Cmd
 	if format == "caddy" {
 		config = "{\n\tadmin off\n\tpersist_config off\n}\n" + strings.Replace(config, "\nlocalhost {", "\nhttp://localhost:"+port+" {\n\tbind 127.0.0.1", 1)
@@ -164,5 +166,5 @@ func startWebServer(t *testing.T, format, config string) (host string) {
 		}
 		return err
 	})
-	return "localhost:" + port
+	return "localhost:" + port, log
 }

@@ -89,7 +89,8 @@ packages:
 	})
 	for _, format := range []string{"caddy", "nginx"} {
 		t.Run(format, func(t *testing.T) {
-			host := "http://" + startWebServer(t, format, n.Run("export", "--format", format))
+			address, _ := startWebServer(t, format, n.Run("export", "--format", format))
+			host := "http://" + address
 			for _, path := range []string{file, "/simple/rocket/rocket-1.2.0.tar.gz", "/v2/acme/rocket/manifests/1.2", "/v2/acme/rocket/manifests/distroless-1.2"} {
 				shows(t, run(t, "curl", "-si", host+path), "410 Gone", "was withdrawn: Has a &#34;stolen&#34; &#36;token &#123;x&#125;")
 			}

@@ -37,6 +37,7 @@ func Document(api *huma.OpenAPI) {
 			queryParam(wire.FieldsParam, "Fields of an access log in JSON that aren't recognized, such as time=started,path=request.url", nil),
 			queryParam(wire.DomainParam, "Domain whose routes apply to all lines of an access log", nil),
 			queryParam(wire.ServerParam, "Name of the server that wrote an access log, so that equal lines of several servers all count", nil),
+			queryParam(wire.RedirectsParam, "Which redirects in an access log are downloads. Default: temporary ones that don't lead to the same host", []string{"all", "none"}),
 			queryParam(wire.AppendParam, "ID of the import of an access log that the lines are added to. If that was undone, a new one begins", nil),
 			queryParam(wire.ContextParam, "Number of lines at the beginning of an access log that were imported before, and only show what the next ones belong to", nil))
 		op.RequestBody = &huma.RequestBody{

@@ -20,11 +20,12 @@ import (
 
 // logOptions are the parameters of an import that concern access logs.
 type logOptions struct {
-	format  accesslog.Format
-	domain  string
-	server  string
-	context int64 // see [wire.ContextParam]
-	follows bool  // the request has that parameter
+	format    accesslog.Format
+	domain    string
+	server    string
+	redirects routing.Redirects
+	context   int64 // see [wire.ContextParam]
+	follows   bool  // the request has that parameter
 }
 
 func parseLogOptions(query url.Values) (o logOptions, err error) {
@@ -39,6 +40,12 @@ func parseLogOptions(query url.Values) (o logOptions, err error) {
 		}
 	}
 
+	switch o.redirects = routing.Redirects(query.Get(wire.RedirectsParam)); o.redirects {
+	case routing.SomeRedirects, routing.AllRedirects, routing.NoRedirects:
+	default:
+		return o, invalidParameter(wire.RedirectsParam + " must be all or none")
+	}
+
 	if given := query.Get(wire.ContextParam); given != "" {
 		o.follows = true
 		if o.context, err = strconv.ParseInt(given, 10, 64); err != nil || o.context < 0 {
@@ -50,7 +57,7 @@ func parseLogOptions(query url.Values) (o logOptions, err error) {
 
 // needLog reports whether an option makes sense only for an access log.
 func (o *logOptions) needLog() bool {
-	return o.format.Given() || o.domain != "" || o.server != "" || o.follows
+	return o.format.Given() || o.domain != "" || o.server != "" || o.redirects != "" || o.follows
 }
 
 func invalidParameter(message string) error {
@@ -72,7 +79,7 @@ type logs struct {
 
 	inContext bool // the current line was imported before
 
-	events, withAgent, withAddress int64
+	hints logHints
 }
 
 // openLogs returns the stream of an upload that has access logs.
@@ -82,6 +89,7 @@ func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, t
 	}
 
 	l := &logs{h: h, opts: in.logOptions, ids: accesslog.NewIDs(in.logOptions.server), parts: in.parts, latest: h.opts.Now().Add(24 * time.Hour)}
+	l.hints.choseRedirects = l.opts.redirects != routing.SomeRedirects
 	if in.parts == nil {
 		l.beginFile("", in.log)
 	}
@@ -101,6 +109,7 @@ func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, t
 		Owner:      q.Owner,
 		Package:    to.pkg,
 		Domain:     l.opts.domain,
+		Redirects:  l.opts.redirects,
 		IDs:        l.ids,
 		ImageID:    imageID,
 		Enricher:   h.opts.Enricher,
@@ -119,6 +128,7 @@ func (l *logs) beginFile(name string, text io.Reader) {
 	const maxName = 255
 	l.name, l.lines, l.parser = event.Cut(name, maxName), imports.NewLines(text), accesslog.NewParser(l.opts.format)
 	l.ids.BeginFile()
+	l.hints.beginFile()
 }
 
 // nextFile begins the next file, or returns [io.EOF].
@@ -212,8 +222,8 @@ func (l *logs) decode(text string) imports.Line {
 		line.Event, line.LeftOut = nil, wire.Expired
 	}
 
-	if line.Event != nil {
-		l.note(request)
+	if !l.inContext {
+		l.hints.add(request, line.Event)
 	}
 	return line
 }
@@ -224,28 +234,5 @@ func (l *logs) unreadable(why string) imports.Line {
 	return imports.Line{Problem: problem}
 }
 
-// note counts what a request that has an event says about its client.
-func (l *logs) note(request *accesslog.Request) {
-	l.events++
-	if request.UserAgent() != "" {
-		l.withAgent++
-	}
-	if request.Addr.IsGlobalUnicast() && !request.Addr.IsPrivate() {
-		l.withAddress++
-	}
-}
-
-// Summary implements [imports.Summarizer]: it warns of fields that no line has.
-func (l *logs) Summary() (list []imports.Log) {
-	warn := func(message string) {
-		list = append(list, imports.Log{Type: imports.Ignored, Class: imports.Warning, Message: message})
-	}
-
-	if l.events > 0 && l.withAgent == 0 {
-		warn("no line has a User-Agent, so crawlers count, and clients are unknown; if the log has one, name it with --fields or --log-format")
-	}
-	if l.events > 0 && l.withAddress == 0 {
-		warn("no line has a public address, so countries and companies are unknown; if the log has the client's, name it with --fields or --log-format")
-	}
-	return list
-}
+// Summary implements [imports.Summarizer].
+func (l *logs) Summary() []imports.Log { return l.hints.warnings() }

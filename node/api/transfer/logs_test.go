@@ -81,16 +81,53 @@ func TestLaterImportsDoNotChangeWhatCounts(t *testing.T) {
 	env.importBody(importPath, part, nil) // alone, it would count
 	env.expectDownloads("1")
 
-	// But the next line of a log that has grown can show that a redirect led to the same server.
-	env.importBody(importPath, logLine(5, "2", 301), nil)
-	env.importBody(importPath, logLine(5, "2", 301)+logLine(6, "2", 200), nil)
-	env.importBody(importPath, logLine(5, "2", 301), nil)
-	env.expectDownloads("1 2")
+	// But the next line of a log that has grown can show that a file was one step of an update.
+	step, last := logLine(5, "v2.0-delta", 200), logLine(6, "v2.1-delta", 200)
+	for _, log := range []string{step, step + last, step} {
+		env.importBody(importPath, log, nil)
+	}
+	env.expectDownloads("1 v2.1-delta")
+}
+
+func TestWarningsAboutLogs(t *testing.T) {
+	env := newTestEnv(t)
+	line, later := logLine(0, "1", 200), logLine(1, "1", 200)
+
+	for _, tt := range []struct {
+		query string
+		files []string
+		want  string
+	}{
+		{"", []string{line + later, later + logLine(2, "1", 301)}, ""},
+		{"", []string{line + later, line}, "--server"},
+		{"", []string{line + logLine(0, "1", 302)}, "--redirects none"},
+		{"&redirects=all", []string{line + logLine(0, "1", 301)}, ""},
+		{"", []string{strings.Replace(line, "curl/8.5.0", "-", 1)}, "no line has a User-Agent"},
+		{"", []string{strings.Replace(line, "curl/8.5.0", "Amazon CloudFront", 1)}, "CloudFront's log"},
+		{"", []string{strings.Replace(line, "198.51.100.4", "10.0.0.1", 1)}, "no line has a public address"},
+		{"", []string{strings.Replace(line, "\n", ` "203.0.113.9"`, 1)}, "through a CDN"},
+	} {
+		body, header := form(t, tt.files...)
+		warnings := env.importBody(importPath+"?dry_run=true"+tt.query, body, header).Warnings
+		if got := fmt.Sprint(warnings); !strings.Contains(got, tt.want) || len(warnings) != min(len(tt.want), 1) {
+			t.Errorf("%q: got %s, want %q", tt.files, got, tt.want)
+		}
+	}
+}
+
+func TestRedirectsCanBeChosen(t *testing.T) {
+	env := newTestEnv(t)
+	for query, want := range map[string]int64{"": 2, "&redirects=all": 3, "&redirects=none": 1} {
+		i := env.importBody(importPath+"?dry_run=true"+query, logLine(0, "1", 301)+logLine(0, "1", 302)+logLine(0, "1", 200), nil)
+		if i.Summary.Downloads != want {
+			t.Errorf("%q: got %+v, want %d downloads", query, i.Summary, want)
+		}
+	}
 }
 
 func TestLinesReplaceThoseOfAnUndoneImport(t *testing.T) {
 	env := newTestEnv(t)
-	log := logLine(0, "1", 301) + logLine(0, "1", 200)
+	log := logLine(0, "v1.0-delta", 200) + logLine(0, "v1.1-delta", 200) // the second retracts the first
 
 	first := env.importBody(importPath, log, nil)
 	env.apply(catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Import: first.ID}})
@@ -211,6 +248,7 @@ func TestInvalidParametersOfLogs(t *testing.T) {
 		importPath + "?domain=get.other.test":  "use one of: acme.gateway.",
 		importPath + "?domain=https://a.test/": "must be a name",
 		importPath + "?fields=when=t":          "FIELD=NAME",
+		importPath + "?redirects=some":         "all or none",
 		importPath + "?append=../x":            "must be the ID",
 		importPath + "?context=-1":             "number of lines",
 		"/v2/tracking-pixels/acme/docs/import": "leave the pixel out",

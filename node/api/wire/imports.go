@@ -28,6 +28,7 @@ const (
 	FieldsParam    = "fields"
 	DomainParam    = "domain"
 	ServerParam    = "server"
+	RedirectsParam = "redirects"
 	AppendParam    = "append"  // the import that the lines are added to
 	ContextParam   = "context" // the number of first lines that aren't imported, but decide how the next ones count
 )

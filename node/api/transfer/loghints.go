@@ -1,0 +1,94 @@
+package transfer
+
+import (
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// logHints finds signs that the figures of access logs are wrong in a way that only their owner can decide.
+type logHints struct {
+	choseRedirects bool
+
+	// Numbers of events.
+	events, withAgent, withAddress, forwarded, byCDN int
+
+	// The packages with files that count: those that the server has sent, and those that it has redirected to.
+	sent, redirected  map[string]bool
+	sentAndRedirected bool
+
+	newFile      bool
+	start, end   time.Time // of the current file's first request, and of the latest one
+	filesOverlap bool
+}
+
+// maxDisorder is how much earlier than the end of a file the next one may begin after a rotation.
+const maxDisorder = 10 * time.Minute
+
+func (h *logHints) beginFile() { h.newFile = true }
+
+// add notes a request, and its event, which may be nil.
+func (h *logHints) add(r *accesslog.Request, e *event.Event) {
+	if h.newFile {
+		beginsEarlier := h.end.Sub(r.Time) > maxDisorder || r.Time.Sub(h.start) < h.end.Sub(r.Time) || r.Time.Equal(h.start)
+		h.filesOverlap = h.filesOverlap || beginsEarlier && r.ID == "" // a CDN's IDs tell equal lines apart
+		h.newFile, h.start = false, r.Time
+	}
+	if r.Time.After(h.end) {
+		h.end = r.Time
+	}
+
+	if e != nil {
+		h.addEvent(r, e)
+	}
+}
+
+func (h *logHints) addEvent(r *accesslog.Request, e *event.Event) {
+	h.events++
+	if r.UserAgent() != "" {
+		h.withAgent++
+	}
+	if r.UserAgent() == "Amazon CloudFront" {
+		h.byCDN++
+	}
+	if r.Addr.IsGlobalUnicast() && !r.Addr.IsPrivate() {
+		h.withAddress++
+	}
+	if r.Forwarded {
+		h.forwarded++
+	}
+
+	if e.Type != event.BinaryDownload || e.Uncounted != "" {
+		return
+	}
+	if h.sent == nil {
+		h.sent, h.redirected = map[string]bool{}, map[string]bool{}
+	}
+	if r.IsRedirect() {
+		h.redirected[e.PackageID] = true
+	} else {
+		h.sent[e.PackageID] = true
+	}
+	h.sentAndRedirected = h.sentAndRedirected || h.sent[e.PackageID] && h.redirected[e.PackageID]
+}
+
+func (h *logHints) warnings() (list []imports.Log) {
+	warnIf := func(condition bool, message string) {
+		if condition && h.events > 0 {
+			list = append(list, imports.Log{Type: imports.Ignored, Class: imports.Warning, Message: message})
+		}
+	}
+
+	warnIf(h.withAgent == 0, "no line has a User-Agent, so crawlers count, and clients are unknown; if the log has one, name it with --fields or --log-format")
+	warnIf(h.withAddress == 0, "no line has a public address, so countries and companies are unknown; "+
+		"if the log has the client's, name it with --fields or --log-format")
+	warnIf(h.forwarded > h.events/2, "most lines came through a CDN or proxy, whose address is taken for the client's; "+
+		"name the field that has the client's as the address, with --fields or --log-format")
+	warnIf(h.byCDN > 0, "some requests are CloudFront's own, each for many downloads; import CloudFront's log instead")
+	warnIf(h.sentAndRedirected && !h.choseRedirects, "both redirects and files that the server has sent count; "+
+		"if the redirects led to these files, each download counts twice: undo the import, and use --redirects none")
+	warnIf(h.filesOverlap, "the files overlap in time, so equal lines in them count once; if they are from several servers, import each with its own --server")
+	return list
+}
