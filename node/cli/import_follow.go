@@ -118,7 +118,7 @@ func (f *follower) run(ctx context.Context) error {
 			err = f.retry(ctx, func() error { return f.sendLines(ctx, lines) })
 		}
 
-		if isBehind := len(lines.Text) > maxFollowed/2; err == nil && !isBehind {
+		if err == nil && !lines.Behind {
 			err = f.pause(ctx, 1+len(lines.Before)/contextPerPause)
 		}
 		if err != nil {

@@ -101,6 +101,8 @@ var recognized = []struct{ name, text, want string }{
 	},
 	{"event", `{"$time":"2026-11-02T09:30:00Z","time":"2026-11-02T09:30:00Z","path":"/a","status":200}`, errEvent.Error()},
 	{"JSON without a time", `{"path":"/a","status":200}`, errNoTime.Error()},
+	{"saved by another program", `{"ts":1793611800,"method":"get ","path":"/a","status":200.0}`, "2026-11-02T09:30:00Z invalid IP GET  /a 200 -1"},
+	{"no method", `{"ts":1793611800,"method":"n/a","path":"/a","status":200}`, "the method is not a word such as GET"},
 	{"cut JSON", `{"path":"/a","sta`, errJSON.Error()},
 
 	{"CloudFront", cloudFront + "2026-11-02\t09:30:00\t4000\t198.51.100.4\tGET\td1.cloudfront.test\t/dl/1.2.tgz\t200\tcurl/8\t-\tget.acme.test\t-\t-", withHost},

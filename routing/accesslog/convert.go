@@ -22,16 +22,19 @@ func (p *Parser) convert() (err error) {
 	if r.Time, err = p.clock.parse(v.text[date], v.text[timeOfDay]); err != nil {
 		return err
 	}
-	if r.Status, err = strconv.Atoi(cmp.Or(v.text[status], "0")); err != nil {
+	if r.Status, err = strconv.Atoi(strings.TrimSuffix(cmp.Or(v.text[status], "0"), ".0")); err != nil {
 		return errors.New("the status is not a number")
 	}
-	if r.Size, err = strconv.ParseInt(v.text[size], 10, 64); err != nil {
+	if r.Size, err = strconv.ParseInt(strings.TrimSuffix(v.text[size], ".0"), 10, 64); err != nil {
 		r.Size = -1
 	}
 
 	r.Method, r.Host, r.Target = requestLine(v)
 	if !strings.HasPrefix(r.Target, "/") {
 		return ErrNoRequest
+	}
+	if strings.ContainsFunc(r.Method, func(c rune) bool { return (c < 'A' || c > 'Z') && c != '-' }) && r.Status < http.StatusBadRequest {
+		return errors.New("the method is not a word such as GET")
 	}
 
 	r.ID = v.text[requestID]
@@ -116,7 +119,8 @@ func requestLine(v *values) (verb, hostName, target string) {
 		}
 	}
 
-	return cmp.Or(v.text[method], verb, http.MethodGet), source.Host(hostName), target
+	verb = strings.ToUpper(strings.TrimSpace(cmp.Or(v.text[method], verb, http.MethodGet)))
+	return verb, source.Host(hostName), target
 }
 
 // clientAddress returns the client's address. logged is that of the connection, or a list that begins with the client's.

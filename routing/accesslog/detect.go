@@ -27,20 +27,19 @@ func (d *Detector) Add(line string) (decided bool) {
 	r, err := d.parser.Parse(line, false)
 	v := &d.parser.values
 
-	// An export of events has a time, a path and a status, too.
-	isJSON := strings.HasPrefix(line, "{")
-	mayBeExport := isJSON && !v.has(method) && !v.has(request) && !d.parser.format.Given()
+	// An export of events has a time, a path and a status too, but no method.
+	hasMethod := v.has(method) || v.has(request)
+	lacksField := errors.Is(err, errNoTime) || errors.Is(err, errNoPath) || errors.Is(err, errNoStatus)
+	isOtherJSON := strings.HasPrefix(line, "{") && !hasMethod && !d.parser.format.Given() && (v.has(status) || lacksField)
 
 	switch {
-	case mayBeExport && v.has(status):
+	case errors.Is(err, errEvent), isOtherJSON:
 		return true
 	case err == nil:
 		d.IsLog, d.Start = true, r.Time
 		return true
-	case errors.Is(err, ErrNoRequest):
-		d.IsLog = d.IsLog || v.has(status) || v.has(logger) || d.parser.table.columns != nil
-	case isJSON && !errors.Is(err, errJSON), errors.Is(err, errEvent):
-		return true
+	case hasMethod && v.has(status), v.has(logger), d.parser.table.columns != nil:
+		d.IsLog = true // but this line doesn't say when it starts
 	}
 	return d.lines >= maxDetected
 }

@@ -68,6 +68,8 @@ type Lines struct {
 
 	Before []byte // the last whole lines before them in their file
 	Head   []byte // the file's first bytes
+
+	Behind bool // they aren't the latest: they have reached the limit, or are from a rotated file
 }
 
 // Read returns the next lines, of up to limit bytes, with up to before bytes of those before them. They are empty if
@@ -77,9 +79,10 @@ func (t *Tail) Read(limit, before int) (Lines, error) {
 		return Lines{}, err
 	}
 
-	for _, f := range t.files {
+	for i, f := range t.files {
 		lines, err := f.read(limit, before)
 		if err != nil || len(lines.Text) > 0 {
+			lines.Behind = lines.Behind || i < len(t.files)-1
 			return lines, err
 		}
 	}
@@ -218,7 +221,7 @@ func (f *file) read(limit, before int) (Lines, error) {
 		return Lines{}, err
 	}
 
-	lines := Lines{Text: data[:end], First: f.line, Before: earlier, Head: f.head}
+	lines := Lines{Text: data[:end], First: f.line, Before: earlier, Head: f.head, Behind: len(data) == limit}
 	f.offset += int64(end)
 	f.line += int64(bytes.Count(lines.Text, []byte("\n")))
 	f.grown = time.Now()
