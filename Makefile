@@ -87,7 +87,7 @@ ui: $(NODE_MODULES) ## Build the styles, scripts and logos of the admin pages, t
 	cd ui && node build.mjs
 	sha256sum $(UI_SOURCES) >$(UI_SUMS)
 
-SETUPS := $(addprefix setup-,build amd64 arm64 ui test clients load bench pictures package release)
+SETUPS := $(addprefix setup-,build amd64 arm64 ui test clients load bench logs pictures package release)
 .PHONY: $(SETUPS)
 $(SETUPS): setup-%:
 	@scripts/setup/packages.sh $*
@@ -182,10 +182,11 @@ BENCH_NEEDS_https  := setup-bench $(TOOLS)/caddy
 BENCH_NEEDS_peers  := setup-bench $(TOOLS)/caddy
 BENCH_NEEDS_size   := setup-load
 BENCH_NEEDS_backup := setup-load
+BENCH_NEEDS_logs   := setup-logs $(TOOLS)/goatcounter
 BENCH_NEEDS_growth := setup-build
 
 .PHONY: bench
-bench: build $(or $(BENCH_NEEDS_$(PART)),$(BENCH_NEEDS)) ## Recorded redirects over HTTPS beside a bare Go server, Caddy and nginx (PART=https; BASELINE=BINARY compares with a second Tallygate, in PAIRS=40 more rounds), then the other parts. PART=NAME runs one; PART=size (a million packages), PART=growth (ten times the work) and PART=backup run only on request
+bench: build $(or $(BENCH_NEEDS_$(PART)),$(BENCH_NEEDS)) ## Recorded redirects over HTTPS beside a bare Go server, Caddy and nginx (PART=https; BASELINE=BINARY compares with a second Tallygate, in PAIRS=40 more rounds), then the other parts. PART=NAME runs one; PART=size (a million packages), PART=growth (ten times the work), PART=backup and PART=logs (an import beside GoAccess and GoatCounter) run only on request
 	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)" $(if $(BASELINE),-baseline "$(BASELINE)") $(if $(PAIRS),-pairs $(PAIRS))
 
 .PHONY: guard

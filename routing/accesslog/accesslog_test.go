@@ -216,6 +216,8 @@ func TestDetection(t *testing.T) {
 		"starting\n198.51.100.4 - - " + combined:          true,
 		`{"level":"info","logger":"tls","ts":1793611800}`: true,
 		cloudFront: true,
+		`{"log":"starting\n"}` + "\n198.51.100.4 - - " + combined:                    true,
+		`{"started":"2026-11-02T09:30:00Z","method":"GET","path":"/a","status":200}`: true,
 		`{"$time":"2026-11-02T09:30:00Z"}` + "\n198.51.100.4 - - " + combined:        false,
 		`{"id":"1","time":"2026-11-02T09:30:00Z","path":"/dl/1.2.tgz","status":302}`: false,
 		`{"id":"1","time":"2026-11-02T09:30:00Z","path":null,"status":null}`:         false,

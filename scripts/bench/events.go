@@ -44,7 +44,7 @@ func (b *bench) goatcounterCollector() (*collector, error) {
 	if err != nil {
 		return nil, err
 	}
-	db := "sqlite+" + filepath.Join(dir, "goatcounter.sqlite3")
+	db := goatcounterDatabase(dir)
 	const keepViews = "update sites set settings = json_set(settings, '$.collect', json_extract(settings, '$.collect') | 256)" // CollectHits in GoatCounter
 	for _, args := range [][]string{
 		{"create", "site", "-createdb", "-db", db, "-vhost", "get.acme.test", "-user.email", "bench@acme.test", "-user.password", "bench of events"},
@@ -54,7 +54,7 @@ func (b *bench) goatcounterCollector() (*collector, error) {
 			return nil, fmt.Errorf("goatcounter db %s: %w\n%s", args[0], err, out)
 		}
 	}
-	p := &process{dir: dir, Gateway: address, cmd: exec.Command(b.goatcounter, "serve", "-db", db, "-listen", address, "-ratelimit", "count:100000000/1")}
+	p := &process{dir: dir, Gateway: address, cmd: exec.Command(b.goatcounter, "serve", "-db", db, "-listen", address, "-ratelimit", "count:100000000/1,api:100000000/1,api-count:100000000/1")}
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -73,6 +73,10 @@ func (b *bench) goatcounterCollector() (*collector, error) {
 			return strconv.Atoi(lines[len(lines)-1])
 		},
 	}, nil
+}
+
+func goatcounterDatabase(dir string) string {
+	return "sqlite+" + filepath.Join(dir, "goatcounter.sqlite3")
 }
 
 // eventResult is the result of a measurement with as many events as possible. PerSecond includes

@@ -8,13 +8,14 @@
 #   clients       the container clients in docs/clients.md that Debian has, and Postfix unless there is another mail server
 #   load          wrk, for benchmarks without other servers
 #   bench         load generators and other servers
+#   logs          GoAccess, to compare imports of access logs
 #   pictures      the browser and pngquant, for screenshots
 #   package       to install the Debian package in a clean system
 #   release       to build images and sign files
 set -euo pipefail
 
 declare -A package_of
-case "${1:?usage: packages.sh build|amd64|arm64|ui|test|clients|load|bench|pictures|package|release}" in
+case "${1:?usage: packages.sh build|amd64|arm64|ui|test|clients|load|bench|logs|pictures|package|release}" in
 build) package_of=([gcc]=gcc [g++]=g++ [git]=git) ;;
 amd64) package_of=([x86_64-linux-gnu-g++]=g++-x86-64-linux-gnu) ;;
 arm64) package_of=([aarch64-linux-gnu-g++]=g++-aarch64-linux-gnu [mold]=mold) ;;
@@ -25,10 +26,11 @@ clients) package_of=([dockerd]=docker.io [containerd]=containerd [ctr]=container
 	[docker-registry]=docker-registry [ip]=iproute2 [iptables]=iptables [sendmail]=postfix) ;;
 load) package_of=([wrk]=wrk [taskset]=util-linux) ;;
 bench) package_of=([wrk]=wrk [h2load]=nghttp2-client [taskset]=util-linux [etcd]=etcd-server [strace]=strace [dnsperf]=dnsperf [nginx]=nginx) ;;
+logs) package_of=([goaccess]=goaccess) ;;
 pictures) package_of=([chromium-headless-shell]=chromium-headless-shell [pngquant]=pngquant) ;;
 package) package_of=([debootstrap]=debootstrap [nsenter]=util-linux) ;;
 release) package_of=([podman]=podman [gpg]=gpg [update-ca-certificates]=ca-certificates) ;;
-*) echo "packages.sh: unknown group $1: use build, amd64, arm64, ui, test, clients, load, bench, pictures, package or release" >&2; exit 2 ;;
+*) echo "packages.sh: unknown group $1: use build, amd64, arm64, ui, test, clients, load, bench, logs, pictures, package or release" >&2; exit 2 ;;
 esac
 
 if [[ $1 == build ]] && ! go version >/dev/null; then # prints its own error, for example if Go is too old to download a newer release
