@@ -7,7 +7,6 @@
 package releases
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"html"
@@ -49,6 +48,18 @@ func (p Project) Name() string {
 
 // Page returns the URL of the public list of releases.
 func (p Project) Page() string { return string(p) + "/releases" }
+
+// URL returns where the host has a file.
+func (p Project) URL(r *Release, f *File) string {
+	escape := func(path string) string { return (&url.URL{Path: path}).EscapedPath() }
+	switch {
+	case f.URL != "":
+		return f.URL
+	case p.OnGitLab():
+		return p.Page() + "/" + url.PathEscape(r.Tag) + "/downloads/" + escape(f.Name)
+	}
+	return p.Page() + "/download/" + escape(r.Tag) + "/" + escape(f.Name)
+}
 
 func (p Project) secretName() string { return catalog.ReleaseLists + string(p) }
 
@@ -323,29 +334,3 @@ func Failure(status int) error {
 	}
 	return fmt.Errorf("the host answered %d", status)
 }
-
-// Compare compares two versions like [strings.Compare]. Pre-releases come before their release.
-func Compare(a, b string) int {
-	builds := strings.Contains(a, "+") && strings.Contains(b, "+") // forks count there, as in 1.2+k3s1
-	rank := func(version string) (final int, suffix []string) {
-		version = strings.ToLower(version)
-		release, _, _ := strings.Cut(version, "+")
-		if !builds {
-			version = release
-		}
-		if !IsPreRelease(release) {
-			final = 1
-		}
-		return final, suffixParts.FindAllString(strings.TrimLeft(catalog.BareVersion(version), ".0123456789"), -1)
-	}
-	if c := variables.CompareVersions(a, b); c != 0 {
-		return c
-	}
-	finalA, suffixA := rank(a)
-	finalB, suffixB := rank(b)
-	return cmp.Or(cmp.Compare(finalA, finalB), slices.CompareFunc(suffixA, suffixB, func(x, y string) int {
-		return cmp.Or(variables.CompareVersions(x, y), strings.Compare(x, y))
-	}))
-}
-
-var suffixParts = regexp.MustCompile(`[a-z]+|[0-9]+`)

@@ -1,0 +1,118 @@
+package releases
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+)
+
+// Lists returns the lists that the leader has stored. It is safe for concurrent use. A nil Lists has none.
+type Lists struct {
+	store     *webapi.Store
+	askLeader func(context.Context, Question) (time.Duration, error)
+	decoded   *lru.Cache[Project, storedList]
+	verdicts  *lru.Cache[versionOf, verdict]
+	answers   *origin.Cache[Question, struct{}]
+}
+
+type storedList struct {
+	*List
+	version uint64 // of its secret
+}
+
+// Question asks the leader to bring the list of a project up to date or, with a file, to add its digest.
+type Question struct {
+	Project   Project
+	Tag, File string
+	Urgent    bool // nothing but the list can answer the client
+}
+
+const (
+	maxLists = 1024 // that a node keeps decoded
+
+	// grace is how long an answer of the leader is still used while the next one is on its way.
+	grace = 20 * time.Second
+
+	checkTimeout  = 30 * time.Second
+	digestTimeout = 10 * time.Minute
+)
+
+// NewLists returns the lists in a store. askLeader calls [Reader.Answer] there, and returns when this node has the
+// leader's catalog.
+func NewLists(store *webapi.Store, askLeader func(context.Context, Question) (time.Duration, error)) *Lists {
+	decoded, _ := lru.New[Project, storedList](maxLists) // fails only for sizes below 1
+	verdicts, _ := lru.New[versionOf, verdict](4 * maxLists)
+	return &Lists{store, askLeader, decoded, verdicts, origin.NewCache(origin.CacheOptions[Question, struct{}]{
+		Limit: 4 * maxLists, Timeout: digestTimeout, Pause: grace, Now: wallClock,
+	})}
+}
+
+// wallClock returns the time without its monotonic reading, which stands still while a machine is suspended.
+func wallClock() time.Time { return time.Now().Round(0) }
+
+// Close cancels all questions to the leader.
+func (l *Lists) Close(context.Context) error {
+	l.answers.Close()
+	return nil
+}
+
+// List returns the list of a project, or nil if none was read.
+func (l *Lists) List(p Project) *List {
+	if l == nil {
+		return nil
+	}
+	secret := l.store.View().SecretByName(p.secretName())
+	if secret == nil {
+		return nil
+	}
+	known, _ := l.decoded.Get(p)
+	if known.version != secret.Version {
+		known = storedList{new(List), secret.Version}
+		if err := l.store.Load(secret.Name, known.List); err != nil {
+			return nil // its key may not have arrived yet
+		}
+		l.decoded.Add(p, known)
+	}
+	return known.List
+}
+
+// Ask returns nil if the leader has answered a question in the last five minutes. Otherwise, it asks again, and waits
+// for that up to wait, unless the last attempt failed.
+func (l *Lists) Ask(ctx context.Context, q Question, wait time.Duration) error {
+	if l == nil {
+		return errors.New("this gateway reads no releases")
+	}
+	known, now := l.answers.Entry(q), wallClock()
+	if now.Before(known.Checked) || now.Add(grace).Before(known.Retry) { // the clock was set back
+		l.answers.Remove(q)
+		known = origin.Entry[struct{}]{}
+	}
+	if now.Before(known.Until) {
+		return nil
+	}
+	usable := now.Before(known.Until.Add(grace)) && q.File == ""
+	if usable || now.Sub(known.Retry) < interval {
+		wait = 0
+	}
+	_, err := l.answers.Refresh(ctx, q, known, 0, wait, func(ctx context.Context) (struct{}, time.Duration, error) {
+		if q.File == "" {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, checkTimeout)
+			defer cancel()
+		}
+		valid, err := l.askLeader(ctx, q)
+		return struct{}{}, valid, err
+	})
+	switch {
+	case usable:
+		return nil
+	case wait == 0 && known.Err != nil:
+		return known.Err
+	}
+	return err
+}
