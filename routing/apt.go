@@ -55,7 +55,7 @@ func (g *Gateway) serveApt(rq *request) {
 // sendDeb redirects to the file with a digest. It doesn't ask the index, which clients keep and the leader may not
 // have updated yet.
 func (g *Gateway) sendDeb(rq *request, sha256, arch string) {
-	refusal := "This file was replaced or deleted. Run apt update."
+	var refusal error = releases.Refusal("This file was replaced or deleted. Run apt update.")
 
 	for _, p := range rq.aptPackages() {
 		known := g.opts.Releases.Of(p)[0]
@@ -66,7 +66,7 @@ func (g *Gateway) sendDeb(rq *request, sha256, arch string) {
 					continue
 				}
 				if w := known.Withdrawal(release); w != nil {
-					refusal = releases.Withdrawn(p, w)
+					refusal = releases.WithdrawnError{Package: p, Withdrawal: w}
 					continue // another release may have the same file
 				}
 
@@ -77,5 +77,6 @@ func (g *Gateway) sendDeb(rq *request, sha256, arch string) {
 		}
 	}
 
-	rq.sendMessage(http.StatusGone, refusal)
+	rq.sendMessage(http.StatusGone, refusal.Error())
+	rq.recordIfWithdrawn(refusal)
 }

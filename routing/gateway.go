@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/source"
 )
 
@@ -25,6 +26,8 @@ type Gateway struct {
 	logger  *slog.Logger
 	metrics *metrics
 	repeats *repeats
+
+	spellings *releases.Spellings
 
 	// requests reuses the state of requests, which is large because it includes that of a match.
 	requests sync.Pool
@@ -48,12 +51,13 @@ func New(opts Options) (*Gateway, error) {
 	}
 
 	return &Gateway{
-		opts:     opts,
-		source:   source.New(opts.TrustedProxies),
-		logger:   opts.Logger.With("component", "routing"),
-		metrics:  m,
-		repeats:  newRepeats(),
-		requests: sync.Pool{New: func() any { return new(request) }},
+		opts:      opts,
+		source:    source.New(opts.TrustedProxies),
+		logger:    opts.Logger.With("component", "routing"),
+		metrics:   m,
+		repeats:   newRepeats(),
+		spellings: releases.NewSpellings(opts.Releases),
+		requests:  sync.Pool{New: func() any { return new(request) }},
 	}, nil
 }
 

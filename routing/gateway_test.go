@@ -340,7 +340,7 @@ type exchange struct {
 	want string
 
 	// events are the recorded events, in the form of [describe]. If it is empty, they are not compared,
-	// unless noEvents is set or the status is an error. Then there must be none.
+	// unless noEvents is set or the status is an error. Then there must be none, or one that doesn't count for a withdrawn version.
 	events   string
 	noEvents bool
 }
@@ -356,7 +356,15 @@ func (g *testGateway) expect(t *testing.T, exchanges []exchange) {
 			t.Errorf("%s: got %.200q, want %q", request, got, x.want)
 		}
 
-		events := describeAll(g.recorder.take())
+		recorded := g.recorder.take()
+		if strings.Contains(x.want, "was withdrawn") && x.events == "" {
+			if len(recorded) != 1 || recorded[0].Uncounted != event.Withdrawn || recorded[0].Countable {
+				t.Errorf("%s: got the events %q, want one refusal", request, describeAll(recorded))
+			}
+			continue
+		}
+
+		events := describeAll(recorded)
 		isError := x.want[0] >= '4'
 		compared := x.events != "" || x.noEvents || isError
 		if compared && events != x.events {

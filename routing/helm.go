@@ -24,8 +24,8 @@ func isHelmIndex(rq *request) bool {
 	return strings.HasSuffix(rq.path, helmIndex) && hasOrigin(rq)
 }
 
-// serveHelmIndex serves the index of a Helm repository with links through the gateway. If none
-// is needed, or the index can't be read, it redirects to the origin.
+// serveHelmIndex serves the index of a Helm repository with links through the gateway, and without withdrawn charts.
+// If no change is needed, or the index can't be read, it redirects to the origin.
 func (g *Gateway) serveHelmIndex(rq *request) {
 	if rq.handleCORS() {
 		return
@@ -55,7 +55,10 @@ func (g *Gateway) rewrittenHelmIndex(rq *request, location string) *helm.Index {
 	}
 
 	index, err := g.opts.Helm.Get(rq.r.Context(), location)
-	if err != nil || index.Body == nil {
+	if err != nil {
+		return nil
+	}
+	if index = index.Without(rq.match.Rule.Package); index.Body == nil {
 		return nil
 	}
 	return index

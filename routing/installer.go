@@ -80,6 +80,7 @@ func (g *Gateway) answerInstaller(rq *request, p *catalog.Package, query url.Val
 	}
 	found, err := g.findInstallable(rq, p, query.Get("version"), system)
 	if err != nil {
+		rq.recordIfWithdrawn(err)
 		return install.Answer{Error: err.Error()}
 	}
 
@@ -107,6 +108,7 @@ func (g *Gateway) sendInstallerFile(rq *request, p *catalog.Package, query url.V
 	found, err := g.findInstallable(rq, p, query.Get("version"), system)
 	if err != nil {
 		rq.sendMessage(http.StatusGone, err.Error())
+		rq.recordIfWithdrawn(err)
 		return
 	}
 	if found.file.Name != query.Get("file") {

@@ -141,6 +141,11 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 	})
 
 	store.Save(t.Context(), 1, catalog.AptIndexes+"org-1/go.acme.com", &apt.Index{Date: now, InRelease: map[string]string{apt.Stable: "signed"}})
+	g.expect(t, []exchange{
+		{target: "/dl/v1.3/r.tgz", want: "302 " + project + "/releases/download/v1.3/r.tgz"},
+		{target: "/dl/v9.9/r.tgz", want: "302 " + project + "/releases/download/vv9.9/r.tgz"}, // no list shows another spelling
+	})
+
 	g.origins["git.test"] = true
 	g.expect(t, []exchange{
 		{

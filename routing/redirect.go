@@ -4,7 +4,9 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // hasOrigin reports whether the rule that matches has an outgoing URL.
@@ -17,6 +19,7 @@ func (g *Gateway) redirect(rq *request) {
 		return
 	}
 
+	g.correctSpelling(&rq.match)
 	location, host, err := g.chooseOrigin(rq)
 	if err != nil {
 		// A variable would change the folder or the host.
@@ -34,6 +37,18 @@ func (g *Gateway) redirect(rq *request) {
 
 	rq.sendRedirect(location)
 	g.recordDownload(rq, location, host)
+}
+
+// correctSpelling lets v2.1.0 and 2.1.0 lead to the same release, and count as one version.
+func (g *Gateway) correctSpelling(m *table.Match) {
+	for _, v := range m.Vars {
+		if v.Name != variables.Version && m.Rule.Overrides[v.Name] != variables.Version {
+			continue
+		}
+		if spelled := g.spellings.Of(m.Rule.Route, v.Value); spelled != v.Value {
+			m.SetVariable(v.Name, spelled)
+		}
+	}
 }
 
 // maxImplicitLength is the longest body, in bytes, for which net/http sets Content-Length

@@ -1,6 +1,8 @@
 package routing
 
 import (
+	"errors"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -42,6 +44,19 @@ func (g *Gateway) sendReleasedFile(rq *request, f releasedFile, system install.S
 			e.OriginHost = u.Host
 		}
 		variables.SetPlatform(e, system.OS+"-"+system.Arch)
+	})
+}
+
+// recordIfWithdrawn records that a released file was refused, if the reason is a withdrawal.
+func (rq *request) recordIfWithdrawn(reason error) {
+	withdrawn, ok := errors.AsType[releases.WithdrawnError](reason)
+	if !ok {
+		return
+	}
+
+	rq.record(&table.Rule{Package: withdrawn.Package, Route: new(catalog.Route)}, func(e *event.Event) {
+		e.Type, e.Version = event.BinaryDownload, withdrawn.Withdrawal.Version
+		e.Status, e.Uncounted = http.StatusGone, event.Withdrawn
 	})
 }
 

@@ -54,7 +54,7 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 	return w
 }
 
-// refuseWithdrawn responds with 410 and the reason for a withdrawal.
+// refuseWithdrawn responds with 410 and the reason for a withdrawal, and records that.
 func (rq *request) refuseWithdrawn(w *catalog.Withdrawal) {
 	message := releases.Withdrawn(rq.match.Rule.Package, w)
 
@@ -64,4 +64,9 @@ func (rq *request) refuseWithdrawn(w *catalog.Withdrawal) {
 		message = "# " + message // curl without -f may still pass it to a shell
 	}
 	rq.sendMessage(http.StatusGone, message)
+
+	rq.record(rq.match.Rule, func(e *event.Event) {
+		rq.setFile(e, rq.match.File(rq.path, ""))
+		e.Status, e.Uncounted, e.Version = rq.status, event.Withdrawn, w.Version
+	})
 }

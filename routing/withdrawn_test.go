@@ -64,7 +64,7 @@ func testWithdrawnFilesAreGone(t *testing.T) {
 		{target: "/site/pool/rocket_1.4.2-1_amd64.deb", want: gone},
 		{target: "/site/rocket-1.4.2-1.el9.x86_64.rpm", want: gone},
 		{target: "/site/rocket-1.4.2-r0.apk", want: gone},
-		{target: "/site/1.4.2/rocket-cuda12.1.tgz", want: gone},
+		{target: "/site/1.4.2/rocket-cuda12.1.tgz", want: gone, events: "binary-download package=rocket version=1.4.2 410"},
 		{target: "/stable.tgz", want: gone},
 		{target: "/github/v1.4.2/linux.tgz", want: gone},
 		{target: "/site/files/rocket-1.4.2.tar.gz", want: gone},

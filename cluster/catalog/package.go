@@ -57,6 +57,9 @@ type Package struct {
 	Withdrawn  []Withdrawal    `json:"withdrawn,omitempty"`
 	Confirmed  []ConfirmedFile `json:"confirmed,omitempty"`
 
+	// LatestOfHost makes "latest" follow the host's latest release even to a lower version. File packages; since format 7.
+	LatestOfHost bool `json:"latest_of_host,omitempty"`
+
 	Meta
 }
 
@@ -173,6 +176,7 @@ func (p *Package) checkType(c *checker) {
 	only("index", p.Index != nil, p.Type == Python, CodeFieldNotForType)
 	only("installer", p.Installer != nil, p.Type == File, CodeNotAFilePackage)
 	only("apt", p.Apt, p.Type == File, CodeNotAFilePackage)
+	only("latest_of_host", p.LatestOfHost, p.Type == File, CodeNotAFilePackage)
 	only("events", p.Events != nil, p.Type == Event, CodeFieldNotForType)
 	if p.Type == Docker && p.Image == nil {
 		c.fail("image", CodeRegistryIsEmpty, "a docker package requires an image: its registry and repository")

@@ -38,6 +38,8 @@ type Package struct {
 	Project    string `json:"project,omitempty" doc:"Python packages: normalized project name"`
 	Restricted *bool  `json:"restricted,omitempty" doc:"Event packages: whether sending events requires a token"`
 
+	LatestOfHost bool `json:"latest_of_host,omitempty"`
+
 	Installer  *Installer         `json:"installer,omitempty"`
 	Advisories []catalog.Advisory `json:"advisories,omitempty"`
 }
@@ -68,6 +70,8 @@ type PackageBody struct {
 	RepositoryURL   *string `json:"repository_url,omitempty" nullable:"true" doc:"Python packages: URL of the origin's simple index. Default: https://pypi.org/simple/"`
 
 	Mirrors []Mirror `json:"mirrors,omitempty" nullable:"true" doc:"Docker and Python packages: registries or indexes that certain clients use before the others. Absent or null: unchanged"`
+
+	LatestOfHost *bool `json:"latest_of_host,omitempty" doc:"File packages: latest follows the host even to the repair of an older line. Absent: unchanged"`
 
 	Installer  *Installer         `json:"installer,omitempty" doc:"File packages: the one-line installer. Absent: unchanged"`
 	Advisories []catalog.Advisory `json:"advisories,omitempty" nullable:"true" doc:"Vulnerabilities besides those published on GitHub. Absent or null: unchanged"`
@@ -187,7 +191,8 @@ func showPackage(c *Call, p *catalog.Package) Package {
 		out.RepositoryURL, out.Project = &p.Index.RepositoryURL, p.Index.Project
 		out.Mirrors = showMirrors(p.Index.Mirrors)
 	}
-	if out.Advisories = p.Advisories; p.Installer != nil {
+	out.LatestOfHost, out.Advisories = p.LatestOfHost, p.Advisories
+	if p.Installer != nil {
 		out.Installer = &Installer{new(true), p.Installer.Program, p.Installer.Main, p.Installer.Files}
 	}
 	if p.Events != nil {

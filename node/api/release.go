@@ -107,6 +107,10 @@ func describeReleases(p *catalog.Package, b *PackageBody) {
 	if b.Advisories != nil {
 		p.Advisories = b.Advisories
 	}
+	if b.LatestOfHost != nil {
+		p.LatestOfHost = *b.LatestOfHost
+	}
+
 	if in := b.Installer; in != nil && in.Enabled != nil && !*in.Enabled {
 		p.Installer = nil
 	} else if in != nil {

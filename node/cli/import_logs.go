@@ -139,7 +139,7 @@ func (c *importCommand) sendLogs(ctx context.Context, env *environment, logs []l
 	}
 
 	body, pipe := io.Pipe()
-	defer body.Close()
+	defer func() { _ = body.Close() }() // ends the writer if the node stops reading
 	form := multipart.NewWriter(pipe)
 
 	failed := make(chan error, 1)

@@ -20,6 +20,7 @@ const (
 	Bot       = "bot"       // a crawler, scanner or link preview
 
 	Failed      = "failed"       // the origin is down or denies access, so nothing was downloaded
+	Withdrawn   = "withdrawn"    // refused, because the version is withdrawn
 	Conditional = "conditional"  // asked whether the client's copy is current; it is, or the origin decides
 	Route       = "route"        // the catalog excludes the route from counts
 	Check       = "check"        // a [FileCheck]
@@ -40,7 +41,7 @@ const (
 )
 
 // SetCountable decides whether an event counts, and is the only place that does. It needs the
-// event's type, path, reference and Bot. Uncounted must already be [Failed] if the origin failed,
+// event's type, path, reference and Bot. Uncounted must already be [Failed] or [Withdrawn] if the request was refused,
 // [Companion] if a manifest is known to be attached to an image, and [Index] if a path that the client
 // chose isn't that of an artifact. If the query selects the file, it must be the [FileReason] of that.
 // r is the request of the event, or nil if that is unknown. counts is the route's setting in the catalog;
@@ -57,8 +58,8 @@ func (e *Event) SetCountable(r *http.Request, counts *bool) {
 
 func (e *Event) uncountedReason(r *http.Request, counts *bool) string {
 	switch {
-	case e.Uncounted == Failed:
-		return Failed
+	case e.Uncounted == Failed, e.Uncounted == Withdrawn:
+		return e.Uncounted
 	case e.Type == FileCheck:
 		return Check
 	case e.Type == BlobFetch:

@@ -97,8 +97,32 @@ func (k Known) Security(version string) Security {
 			s.Advisories = append(s.Advisories, a)
 		}
 	}
+
+	if s.Fixed != "" {
+		s.Fixed = firstSafe(s.Advisories, s.Fixed)
+	}
 	return s
 }
+
+// firstSafe returns the first version from fixed on that none of the advisories affects, or "". The repair of one in an old
+// line may be followed by lines that have it again, and one of these may be the repair of another.
+func firstSafe(advisories []catalog.Advisory, fixed string) string {
+	for range maxRepairs {
+		next := fixed
+		for _, a := range advisories {
+			if verdict, later := match(a, next); verdict == Affected {
+				next = later
+			}
+		}
+		if next == fixed || next == "" {
+			return next
+		}
+		fixed = next
+	}
+	return ""
+}
+
+const maxRepairs = 100
 
 // Ranges are free text. They have bounds, such as ">= 1.0", and single versions, with or without separators.
 var (
@@ -106,7 +130,19 @@ var (
 	spanText     = regexp.MustCompile(`(v?[0-9][^\s,<>=]*)(?:\s+(?:-|–|to|through)\s+|-)(v?[0-9]+\.[0-9][^\s,]*)`)
 	minorVersion = regexp.MustCompile(`[0-9]+(?:\.[0-9]+)?`)
 	fillers      = regexp.MustCompile(`(?i)[\s,;&]|\b(?:and|or|versions?)\b`)
+
+	// clearVersion matches what can't be a commit, a date or the number of a build, as 4f2a9c1, 2026-01-15 and 20260115 can.
+	clearVersion = regexp.MustCompile(`^[vV]?[0-9]{1,4}(?:$|\.[0-9])`)
+	// untagged matches the placeholders of Go and others for a commit without a version.
+	untagged = regexp.MustCompile(`^[vV]?0\.0\.0[-+]`)
+	// unclearRange matches ranges that only look like versions: one with a decimal comma, and zero, which may mean all.
+	unclearRange = regexp.MustCompile(`(?:^|[^.0-9])[0-9]+,[0-9]|^[\s=v]*0(?:\.0)*\s*$`)
 )
+
+// isClear reports whether a text is clearly a version, so that it can be compared with others.
+func isClear(version string) bool {
+	return IsVersion(version) && clearVersion.MatchString(version) && !untagged.MatchString(version)
+}
 
 // bound is one end of a range of versions.
 type bound struct {
@@ -114,41 +150,72 @@ type bound struct {
 	upper, included bool
 }
 
+// repairs are the repaired versions of an advisory, seen from one version.
+type repairs struct {
+	all         []string
+	next        string // the lowest above it, or ""
+	nextInLine  bool   // that is of its own line
+	past        bool   // one is at or below it
+	pastInRange bool   // and the range contains such a one
+	pastInLine  bool   // one at or below it is of its own line
+}
+
+func repairsOf(a catalog.Advisory, version string) (r repairs) {
+	for _, m := range boundText.FindAllStringSubmatch(a.Fixed, -1) {
+		repair := m[2]
+		if !isClear(repair) {
+			continue
+		}
+		r.all = append(r.all, repair)
+		inLine := minorVersion.FindString(repair) == minorVersion.FindString(version)
+
+		if Compare(repair, version) <= 0 {
+			inside, _ := inRange(a.Affected, repair)
+			r.past, r.pastInRange, r.pastInLine = true, r.pastInRange || inside == Affected, r.pastInLine || inLine
+		} else if r.next == "" || Compare(repair, r.next) < 0 {
+			r.next, r.nextInLine = repair, inLine
+		}
+	}
+	return r
+}
+
 // match returns whether an entry affects a version, and the first repaired version after it, if it names one.
 func match(a catalog.Advisory, version string) (verdict Verdict, fixed string) {
 	if strings.EqualFold(a.Affected, "none") {
 		return NotAffected, ""
 	}
-	if !IsVersion(version) {
+	if !isClear(version) {
 		return Unknown, ""
 	}
-	verdict, above := inRange(a.Affected, version)
-	repaired := false // in the version's own line, or in all
-	for _, m := range boundText.FindAllStringSubmatch(a.Fixed, -1) {
-		switch patch := m[2]; {
-		case Compare(patch, version) > 0:
-			if fixed == "" || Compare(patch, fixed) < 0 {
-				fixed = patch
-			}
-			line := minorVersion.FindString(patch)
-			if inside, _ := inRange(a.Affected, patch); verdict == NotAffected && line == minorVersion.FindString(version) &&
-				(inside == Affected || !strings.Contains(a.Affected, line)) {
-				verdict = Unknown // its own line was repaired, although the range says that it needn't be
-			}
-		default:
-			repaired = true
-			if inside, _ := inRange(a.Affected, patch); inside == Affected && verdict == Affected {
-				verdict = Unknown // the range is open, or ignores a backport
-			}
-		}
-	}
+
+	verdict, at := inRange(a.Affected, version)
+	r := repairsOf(a, version)
+
 	switch {
-	case verdict == Affected && fixed == "":
-		fixed = above.next
-	case verdict == NotAffected && above.past && fixed != "" && !repaired:
+	case verdict == Affected && r.pastInRange && (r.pastInLine || r.next == ""):
+		verdict = Unknown // the range ignores the repair of its line, or is open
+	case verdict == NotAffected && r.nextInLine && !explainsLine(a.Affected, r.next):
+		verdict = Unknown // its own line was repaired, although the range says that it needn't be
+	case verdict == NotAffected && at.past && r.next != "" && !r.past:
 		verdict = Unknown // the range ends before the repair
 	}
-	return verdict, fixed
+
+	// One range rarely describes several lines well, but a line gets a repair only if it is affected.
+	awaitsOwnRepair := len(r.all) > 1 && r.nextInLine && !r.pastInLine
+	if verdict == Unknown && awaitsOwnRepair {
+		verdict = Affected
+	}
+
+	if verdict == Affected && r.next == "" {
+		return verdict, at.next
+	}
+	return verdict, r.next
+}
+
+// explainsLine reports whether a range has a bound in the line of a repair, and leaves the repair itself out.
+func explainsLine(affected, repair string) bool {
+	inside, _ := inRange(affected, repair)
+	return inside != Affected && strings.Contains(affected, minorVersion.FindString(repair))
 }
 
 // position is where a version is among the bounds of a range.
@@ -164,9 +231,16 @@ func rangeParts(text string) []string {
 	return strings.Split(spanText.ReplaceAllString(text, ">=$1, <=$2"), "||")
 }
 
-// unreadable reports whether a part of a range names no versions, or has other words.
+// unreadable reports whether a part of a range names no versions, or has anything else.
 func unreadable(part string) bool {
-	return !allVersions.MatchString(part) && (!boundText.MatchString(part) || fillers.ReplaceAllString(boundText.ReplaceAllString(part, ""), "") != "")
+	if allVersions.MatchString(part) {
+		return false
+	}
+
+	bounds := boundText.FindAllStringSubmatch(part, -1)
+	hasOtherWords := fillers.ReplaceAllString(boundText.ReplaceAllString(part, ""), "") != ""
+	hasUnclearBound := slices.ContainsFunc(bounds, func(m []string) bool { return !isClear(m[2]) })
+	return bounds == nil || hasOtherWords || hasUnclearBound || unclearRange.MatchString(part)
 }
 
 // inRange returns whether a range contains a version.

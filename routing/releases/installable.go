@@ -64,7 +64,7 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 		version, w = r.Version(), k.Withdrawal(r)
 	}
 	if w != nil {
-		return nil, nil, Refusal(Withdrawn(k.Package, w))
+		return nil, nil, WithdrawnError{k.Package, w}
 	}
 	switch f := k.Choose(r, s); {
 	case r.Trimmed:
@@ -82,3 +82,11 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 type Refusal string
 
 func (r Refusal) Error() string { return string(r) }
+
+// WithdrawnError is the refusal of a version that is withdrawn.
+type WithdrawnError struct {
+	Package    *catalog.Package
+	Withdrawal *catalog.Withdrawal
+}
+
+func (e WithdrawnError) Error() string { return Withdrawn(e.Package, e.Withdrawal) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -91,7 +90,16 @@ func (k Known) Latest(fits func(*Release) bool) *Release {
 	if k.List == nil {
 		return nil
 	}
-	return slicesx.Find(k.List.line(k.Product), func(r *Release) bool { return (fits == nil || fits(r)) && k.Withdrawal(r) == nil })
+	line := k.List.line(k.Product, k.Package.LatestOfHost)
+	return slicesx.Find(line.releases, func(r *Release) bool { return (fits == nil || fits(r)) && k.Withdrawal(r) == nil })
+}
+
+// LatestRule returns the rule by which [Known.Latest] chooses.
+func (k Known) LatestRule() Rule {
+	if k.List == nil {
+		return Highest
+	}
+	return k.List.line(k.Product, k.Package.LatestOfHost).rule
 }
 
 // Withdrawal returns the withdrawal that stops a release, or nil.
@@ -115,31 +123,6 @@ func (k Known) LatestWith(name func(version string) string) *Release {
 		}
 	}
 	return k.Latest(func(r *Release) bool { return r.File(name(k.Version(r.Tag))) != nil })
-}
-
-// AvoidWithdrawn returns where a link to the host's latest release, .../releases/latest/download/FILE, must lead while that
-// is withdrawn, or else the link. It doesn't wait.
-func (l *Lists) AvoidWithdrawn(p *catalog.Package, link string) string {
-	project, name, found := strings.Cut(link, "/releases/latest/download/")
-	if !found {
-		return link
-	}
-	name, _, _ = strings.Cut(name, "?")
-	name, _ = url.PathUnescape(name)
-	for _, k := range l.Of(p) {
-		if k.Project != newProject(project) {
-			continue
-		}
-		_ = l.Ask(context.Background(), Question{Project: k.Project}, 0) // for later requests
-		if k.List == nil {
-			break
-		}
-		if marked := k.List.Release(k.List.Marked); marked != nil && k.Withdrawal(marked) != nil {
-			r := cmp.Or(k.Latest(func(r *Release) bool { return r.File(name) != nil }), marked)
-			return k.Project.URL(r, &File{Name: name})
-		}
-	}
-	return link
 }
 
 // HeldBack reports whether a file was replaced, and no person has confirmed its content.

@@ -162,7 +162,7 @@ func TestLatestRelease(t *testing.T) {
 		"only the marked product":                      {Product{}, "jq-1.7", "lib-1.7 jq-1.7", "jq-1.7"},
 		"another suffix":                               {Product{Before: "v", After: "-lts"}, "", "v2.0 v1.0-lts", "v1.0-lts"},
 		"a marked backport of one of several products": {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 sdk@3.0 cli@2.0", "cli@2.0"},
-		"a marked backport of the only product":        {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 cli@2.0", "cli@1.9"},
+		"a marked backport of the only product":        {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 cli@2.0", "cli@2.0"},
 	} {
 		k := Known{new(catalog.Package), tt.product, &List{Marked: tt.marked}}
 		for tag := range strings.FieldsSeq(tt.tags) {

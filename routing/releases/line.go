@@ -3,41 +3,133 @@ package releases
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// line returns the releases of a product to which "latest" may lead, in the order in which it does.
-func (l *List) line(p Product) []*Release {
-	if known, ok := l.lines.Load(p); ok {
-		return known.([]*Release)
+// Offer is a version that a host lists: a release, the files of a Python version, or an image's tag.
+type Offer struct {
+	Version   string
+	Published time.Time // zero if unknown
+	Pre       bool      // the host calls it a pre-release
+	Marked    bool      // the host calls it the latest
+	Stopped   bool      // it is withdrawn, yanked, or unusable for another reason
+}
+
+// Rule says why a version is the latest.
+type Rule int
+
+// The rules of [Rank].
+const (
+	Highest      Rule = iota // the host marks none
+	HostsChoice              // the host's latest
+	NotGoingBack             // the host's latest is the repair of an older line, so the higher one stays
+)
+
+// backportWindow is how long after a release the host's latest may be lower, and still be the repair of an older line. After
+// that, the project has probably changed its way of numbering.
+const backportWindow = 365 * 24 * time.Hour
+
+// Rank decides which version a client gets that names none. It returns the indexes of the offers in the order in which they
+// are tried: the stable ones that aren't stopped, the highest first. Offers of the same time must be listed newest first.
+//
+// The host's mark is a limit, because maintainers hold a new release back by leaving it unmarked. But hosts mark each new
+// release unless they are told not to, so a higher one from before the marked one stays, unless followHost is set.
+func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
+	marked := slices.IndexFunc(offers, func(o Offer) bool { return o.Marked })
+	limit := ""
+	if marked >= 0 {
+		limit, rule = offers[marked].Version, HostsChoice
 	}
-	var line []*Release
+
+	for i, o := range offers {
+		if marked >= 0 && !followHost && o.isStable() && !o.Stopped && Compare(o.Version, limit) > 0 && cameShortlyBefore(offers, i, marked) {
+			limit, rule = o.Version, NotGoingBack
+		}
+	}
+
+	for i, o := range offers {
+		withinLimit := marked < 0 || o.Marked || Compare(o.Version, limit) <= 0
+		if withinLimit && !o.Stopped && (o.isStable() || o.Marked) {
+			order = append(order, i)
+		}
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return Compare(offers[b].Version, offers[a].Version) })
+	return order, rule
+}
+
+func (o *Offer) isStable() bool { return !o.Pre && !IsPreRelease(o.Version) }
+
+// cameShortlyBefore reports whether an offer was published within [backportWindow] before another.
+func cameShortlyBefore(offers []Offer, i, other int) bool {
+	between := offers[other].Published.Sub(offers[i].Published)
+	return between > 0 && between <= backportWindow || between == 0 && i > other
+}
+
+// line is the releases of a product to which "latest" may lead, in the order in which it does.
+type line struct {
+	releases []*Release
+	rule     Rule
+}
+
+type lineKey struct {
+	Product
+	followHost bool
+}
+
+// line ranks the releases of a product, without regard to withdrawals.
+func (l *List) line(p Product, followHost bool) line {
+	key := lineKey{p, followHost}
+	if known, ok := l.lines.Load(key); ok {
+		return known.(line)
+	}
+
 	// Without a prefix, a route takes any tag. If some have none, the others are of other products.
 	bare := p.Before == "" && slices.ContainsFunc(l.Releases[:min(len(l.Releases), 100)], func(r Release) bool { return IsVersion(r.Tag) })
 	own := func(tag string) bool { return p.Version(tag) != "" && (!bare || IsVersion(tag)) }
+
+	// What a repository with several products calls the latest is of any of them, and often only the last one.
+	usesMark := own(l.Marked) && (strings.TrimSuffix(p.Before, "v") == "" || !p.Shares(l.recent()))
+	markedProduct, markedVersion := SplitTag(l.Marked)
+
+	var listed []*Release
+	var offers []Offer
 	for i := range l.Releases {
 		r := &l.Releases[i]
-		if own(r.Tag) && !r.Gone && !r.Uploading && (r.Stable() || r.Tag == l.Marked) {
-			line = append(line, r)
+		if product, _ := SplitTag(r.Tag); !own(r.Tag) || usesMark && product != markedProduct {
+			continue
 		}
-	}
-	// What a repository with several products calls the latest is of any of them, and often only the last one.
-	if own(l.Marked) && (strings.TrimSuffix(p.Before, "v") == "" || !p.Shares(l.recent())) {
-		product, marked := SplitTag(l.Marked)
-		line = slices.DeleteFunc(line, func(r *Release) bool {
-			name, version := SplitTag(r.Tag)
-			return r.Tag != l.Marked && (name != product || Compare(version, marked) > 0)
+
+		listed = append(listed, r)
+		offers = append(offers, Offer{
+			Version:   r.Version(),
+			Published: r.Published,
+			Pre:       r.Pre,
+			Marked:    usesMark && r.Tag == l.Marked,
+			Stopped:   r.Gone || r.Uploading,
 		})
 	}
-	slices.SortStableFunc(line, func(a, b *Release) int { return Compare(b.Version(), a.Version()) })
-	if len(line) > 0 { // clients may name any product
-		l.lines.Store(p, line)
+	if usesMark && l.Release(l.Marked) == nil { // it wasn't read yet, but is a limit
+		offers = append(offers, Offer{Version: markedVersion, Marked: true, Stopped: true})
 	}
-	return line
+
+	order, rule := Rank(offers, followHost)
+	found := line{slicesx.Map(order, func(i int) *Release { return listed[i] }), rule}
+	if len(order) > 0 { // clients may name any product
+		l.lines.Store(key, found)
+	}
+	return found
 }
 
 // recent returns as many of the newest tags as a feed has. They show whether a repository has several products.
 func (l *List) recent() []string {
 	return slicesx.Map(l.Releases[:min(len(l.Releases), 10)], func(r Release) string { return r.Tag })
+}
+
+// Versions returns the product's versions in some tags, in the order of [Rank].
+func (p Product) Versions(tags []string) []string {
+	offers := slicesx.Map(tags, func(tag string) Offer { return Offer{Version: p.Version(tag), Stopped: p.Version(tag) == ""} })
+	order, _ := Rank(offers, false)
+	return slicesx.Map(order, func(i int) string { return offers[i].Version })
 }

@@ -49,6 +49,7 @@ type Pages struct {
 // Register registers the pages.
 func (s *Pages) Register(mux *http.ServeMux) {
 	mux.Handle("GET /releases", s.Show(s.list))
+	mux.Handle("POST /releases/latest", s.Form(s.switchLatestRule, s.list))
 	mux.Handle("GET /releases/withdraw", s.Show(s.withdrawal))
 	mux.Handle("POST /releases/withdraw", s.Form(s.withdraw, s.withdrawal))
 	mux.Handle("POST /releases/undo", s.Form(s.undo, s.withdrawal))
@@ -141,10 +142,11 @@ type listPage struct {
 	Rows             []row
 	Older            int64  // releases that aren't among the rows
 	Missing          string // why there is no list, or only a part
-	Total            int64  // downloads of all versions
-	HasCounts        bool   // the downloads could be read
-	Dated            bool   // a row has a date
-	Known, Unknown   bool   // whether it is vulnerable, for some row
+	LatestRule       latestRule
+	Total            int64 // downloads of all versions
+	HasCounts        bool  // the downloads could be read
+	Dated            bool  // a row has a date
+	Known, Unknown   bool  // whether it is vulnerable, for some row
 }
 
 type row struct {
@@ -158,8 +160,8 @@ type row struct {
 	Around, Who, Exclude string // URLs; may be empty
 }
 
-func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User, _ *page.Refused) error {
-	f, err := s.open(r, user, "Releases", nil)
+func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
+	f, err := s.open(r, user, "Releases", no)
 	if err != nil {
 		return err
 	}
@@ -203,7 +205,9 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		data.Total += d.Count
 	}
 	data.Users = s.users(ctx, &data, downloads, adoption.Established(all, weeks, s.Now()), r.FormValue("line"))
+
 	latest := s.latest(p, all)
+	data.LatestRule = s.latestRule(p)
 	for i, release := range all {
 		row := s.row(p, release, downloads, weeks)
 		if row.Latest = slices.Contains(latest, release.Version); row.Latest && data.Open == 0 {
@@ -227,7 +231,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	if data.Total > 0 {
 		data.Columns += 3
 	}
-	return s.Render(w, r, http.StatusOK, "releases.gohtml", data)
+	return s.Render(w, r, page.StatusOf(no), "releases.gohtml", data)
 }
 
 // row returns a release with its downloads.
@@ -275,19 +279,4 @@ func whyMissing(p *catalog.Package, listed int, err error) string {
 		return "The package’s host lists no releases."
 	}
 	return ""
-}
-
-// latest returns the versions that clients get if they name none: one for each product. Images have a tag for it.
-func (s *Pages) latest(p *catalog.Package, all []withdraw.Release) (versions []string) {
-	for _, k := range s.Finder.Lists.Of(p) {
-		if r := k.Latest(nil); r != nil && p.Type == catalog.File {
-			versions = append(versions, r.Version())
-		}
-	}
-	if i := slices.IndexFunc(all, func(r withdraw.Release) bool {
-		return !releases.IsPreRelease(r.Version) && withdraw.Of(p, r.Version) == nil
-	}); i >= 0 && p.Type == catalog.Python {
-		versions = append(versions, all[i].Version)
-	}
-	return versions
 }

@@ -55,7 +55,8 @@ type withdrawPage struct {
 	Plan    *withdraw.Plan // nil: the version is unknown
 	Unknown string
 	Reason  string
-	Risky   bool // the previous version is vulnerable
+
+	Risky, Unchecked bool // the previous version is vulnerable, or may be
 }
 
 // withdrawal shows what withdrawing a version would do or, once it is withdrawn, who has downloaded it.
@@ -78,7 +79,8 @@ func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog
 	if data.Plan, err = s.Finder.Plan(r.Context(), f.Package, version); err != nil {
 		data.Unknown, status = err.Error(), http.StatusUnprocessableEntity
 	} else {
-		data.Risky = s.isVulnerable(f.Package, data.Plan.Previous)
+		verdict := s.Finder.Lists.Security(f.Package, problems.Comparable(f.Package, data.Plan.Previous)).Verdict
+		data.Risky, data.Unchecked = verdict == releases.Affected, verdict == releases.Unknown
 	}
 	return s.Render(w, r, status, "withdraw.gohtml", data)
 }

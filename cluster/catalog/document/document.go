@@ -85,6 +85,9 @@ type Package struct {
 	// Installs is the key installer if that is true or false. True keeps the settings of an existing one.
 	Installs *bool
 
+	// FollowsHost is the key latest_of_host, or nil, which keeps what was chosen on the page.
+	FollowsHost *bool
+
 	// InApt is the key apt, or nil, which keeps what was chosen on the page.
 	InApt *bool
 }

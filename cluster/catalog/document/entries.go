@@ -262,6 +262,7 @@ func (p *parser) pkg(m *syntax.Mapping) {
 		k.Image = e.image()
 	case catalog.File:
 		k.Routes = e.routes(true)
+		k.FollowsHost = e.Bool("latest_of_host")
 		e.installer(k)
 		k.InApt = e.Bool("apt")
 	case catalog.Python:
@@ -298,7 +299,7 @@ var typeKeys = map[string]string{
 	"routes": "file and event", "incoming_path": "file and event", "outgoing_url": "file and event",
 	"failover_origins": "file and event", "redirect_status": "file and event", "kind": "file and event", "counts": "file and event",
 	"project": "python", "repository_url": "python", "failover_indexes": "python", "files": "python",
-	"access_tokens": "event", "token_hashes": "event", "installer": "file", "apt": "file",
+	"access_tokens": "event", "token_hashes": "event", "installer": "file", "apt": "file", "latest_of_host": "file",
 }
 
 func (e entry) image() *catalog.Image {

@@ -73,6 +73,8 @@ func keepReleases(k *Package, current, desired *catalog.Package) {
 		desired.Installer = cmp.Or(current.Installer, new(catalog.Installer))
 	}
 	desired.Apt = k.Type == catalog.File && *cmp.Or(k.InApt, &current.Apt)
+	desired.LatestOfHost = k.Type == catalog.File && *cmp.Or(k.FollowsHost, &current.LatestOfHost)
+
 	if desired.Advisories = slices.Clone(k.Advisories); k.Advisories == nil {
 		desired.Advisories = current.Advisories
 	}
@@ -106,6 +108,7 @@ func (ks *keys) releases(k *catalog.Package) {
 		}
 	}
 	ks.flag("apt", k.Apt)
+	ks.flag("latest_of_host", k.LatestOfHost)
 	list(ks, "advisories", k.Advisories, func(ks *keys, a *catalog.Advisory) {
 		ks.text("id", a.ID)
 		ks.text("affected", a.Affected)

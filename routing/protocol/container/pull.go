@@ -88,7 +88,11 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 	if err == nil {
 		err = p.serve()
 	}
-	if err == nil || p.private || errors.Is(err, errWithdrawn) {
+	if errors.Is(err, errWithdrawn) {
+		p.recordRefusal(err)
+		return err
+	}
+	if err == nil || p.private {
 		return err
 	}
 

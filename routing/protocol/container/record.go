@@ -124,6 +124,14 @@ func (p *pull) versionOf(ep endpoint, digest string, known manifestMetadata) str
 	return p.handler.tagRequests.tag(p.tagRequestKeyOf(ep), digest, known)
 }
 
+// recordRefusal records that a tag was refused because its version is withdrawn.
+func (p *pull) recordRefusal(err error) {
+	p.recordEvent(p.rule, func(e *event.Event) {
+		e.Type, e.Status, e.Uncounted = event.ManifestFetch, refusalFor(err).status, event.Withdrawn
+		e.Reference, e.Version = p.target.reference, p.target.reference
+	})
+}
+
 // recordFailure records that an image couldn't be pulled because its registry is down, denies
 // access or has paused the gateway. err is not nil.
 func (p *pull) recordFailure(err error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 func TestTagsOfAVersion(t *testing.T) {
@@ -50,8 +51,9 @@ func TestWithdrawnTagsAreRefusedAndMovingOnesGoBack(t *testing.T) {
 					t.Errorf("%s: got %d, for HEAD %d: %s", tag, get.StatusCode, head.StatusCode, body)
 				}
 			}
-			if events := g.takeEvents(); len(events) > 0 {
-				t.Errorf("refusals were recorded as failures: %+v", events)
+			events := g.takeEvents()
+			if len(events) != 12 || slices.ContainsFunc(events, func(e event.Event) bool { return e.Uncounted != event.Withdrawn || e.Countable }) {
+				t.Errorf("got the events %+v, want one for each refusal that doesn't count", events)
 			}
 			for tag, want := range map[string]string{"latest": "1.4.1", "1.4": "1.4.1", "1": "1.4.1", "alpine": "1.4.1-alpine", "edge": "edge", "1.4.20": "1.4.20"} {
 				if got := g.pull(t, "acme/app:"+tag); got != digests[want] {

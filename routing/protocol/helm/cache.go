@@ -47,7 +47,7 @@ func New(transport http.RoundTripper, logger *slog.Logger) *Indexes {
 		Size: func(at string, f fetched) int64 {
 			size := len(at) + 2<<10
 			if f.index != nil {
-				size += 2 * len(f.index.Body) // the URLs are kept as well
+				size += 2 * len(f.index.text) // the URLs are kept as well
 			}
 			return int64(size)
 		},

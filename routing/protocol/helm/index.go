@@ -17,6 +17,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/tallygate/tallygate/routing/table/template"
 )
@@ -24,7 +25,7 @@ import (
 // File is the name of an index in its repository.
 const File = "index.yaml"
 
-// Index is the index of a repository. It is immutable.
+// Index is the index of a repository. It is safe for concurrent use.
 type Index struct {
 	// Body is the index with the new links. It is nil if no chart has an absolute URL, or if the
 	// file isn't an index.
@@ -34,6 +35,10 @@ type Index struct {
 
 	charts map[string]string // original URLs by HOST/PATH, unescaped
 	root   string
+	text   []byte // Body, or else the file as it is
+
+	filtering sync.Mutex // guards filtered
+	filtered  filtered
 }
 
 // Chart returns the original URL for the part of a request's path after "index.yaml/".
@@ -69,11 +74,15 @@ func parse(data []byte, root string) *Index {
 		body = x.yaml(data)
 	}
 	if len(x.charts) == 0 {
-		return new(Index)
+		return &Index{text: data}
 	}
-	sum := sha256.Sum256(body)
-	x.Body, x.ETag = body, `"`+hex.EncodeToString(sum[:16])+`"`
+	x.Body, x.ETag, x.text = body, etagOf(body), body
 	return x
+}
+
+func etagOf(body []byte) string {
+	sum := sha256.Sum256(body)
+	return `"` + hex.EncodeToString(sum[:16]) + `"`
 }
 
 var (

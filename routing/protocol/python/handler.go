@@ -23,8 +23,8 @@
 // # What is recorded
 //
 // A file request is a binary-download, countable for GET. Metadata, signatures and project
-// pages are index-fetch and never countable. Responses with a status of 400 and above are not
-// recorded, nor is the list of projects, which has no owner.
+// pages are index-fetch and never countable. Of the responses with a status of 400 and above, only failures
+// of the origin and withdrawn files are recorded. Nor is the list of projects, which has no owner.
 package python
 
 import (
@@ -288,6 +288,10 @@ func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, ru
 	w.Header().Set("Cache-Control", "no-store")
 	if withdrawal := target.file.withdrawal; withdrawal != nil { // installers still use a yanked file that is pinned
 		text(w, r, http.StatusGone, releases.Withdrawn(rule.Package, withdrawal))
+		record(rule, func(e *event.Event) {
+			target.describe(e)
+			e.Status, e.Uncounted, e.OriginHost = http.StatusGone, event.Withdrawn, ""
+		})
 		return
 	}
 	if stale > 0 {

@@ -69,6 +69,7 @@ type File struct {
 	Name, Version string
 	Size          int64     // in bytes; 0 if unknown
 	Uploaded      time.Time // zero if unknown
+	Yanked        bool      // at its index
 }
 
 // Files returns the files of a Python package. If its index doesn't answer, those in the catalog come with the error.
@@ -86,7 +87,7 @@ func (h *Handler) Files(ctx context.Context, pkg *catalog.Package) (list []File,
 	}
 	for _, f := range newView(p, &index, "").page.Files {
 		uploaded, _ := time.Parse(time.RFC3339, f.UploadTime)
-		list = append(list, File{f.Name, f.dist.version, *cmp.Or(f.Size, new(int64)), uploaded})
+		list = append(list, File{f.Name, f.dist.version, *cmp.Or(f.Size, new(int64)), uploaded, f.Yanked.set})
 	}
 	return list, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 func TestVersionsCompareAsByPEP440(t *testing.T) {
@@ -51,7 +52,7 @@ func TestWithdrawnFilesAreYankedAndGone(t *testing.T) {
 			t.Errorf("%s: got %d %s, want %d", name, resp.StatusCode, body, want)
 		}
 	}
-	if files, err := h.Files(t.Context(), rule.Package); err != nil || len(files) != 2 || files[0] != (File{"rocket_skates-1.0.tar.gz", "1.0", 1024, time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC)}) {
+	if files, err := h.Files(t.Context(), rule.Package); err != nil || len(files) != 2 || files[0] != (File{"rocket_skates-1.0.tar.gz", "1.0", 1024, time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC), true}) {
 		t.Errorf("got files %v, %v", files, err)
 	}
 }
@@ -60,7 +61,7 @@ func TestFilesOfTheCatalogOutliveTheIndex(t *testing.T) {
 	project := skatesProject()
 	project.Files = []catalog.PythonFile{{FileName: "rocket_skates-2.0.tar.gz", Version: "2.0", URL: "https://files.example/2", Domain: "other.example", UploadTime: "2026-11-02T03:04:05Z"}}
 	files, err := newHandler(t, Options{Transport: origins{}}).Files(t.Context(), hostWith(project).rules[project.Project].Package)
-	if want := []File{{"rocket_skates-2.0.tar.gz", "2.0", 0, time.Date(2026, 11, 2, 3, 4, 5, 0, time.UTC)}}; err == nil || !slices.Equal(files, want) {
+	if want := []File{{"rocket_skates-2.0.tar.gz", "2.0", 0, time.Date(2026, 11, 2, 3, 4, 5, 0, time.UTC), false}}; err == nil || !slices.Equal(files, want) {
 		t.Errorf("got %v, %v; want %v and an error", files, err, want)
 	}
 }
@@ -72,9 +73,12 @@ func TestAllFilesOfAVersionInTheCatalogAreWithdrawn(t *testing.T) {
 	}
 	h, host, events := newHandler(t, Options{Transport: origins{}}), hostWith(project), new(recorder)
 	host.rules["x"].Package.Withdrawn = []catalog.Withdrawal{{Version: "2"}}
-	for _, f := range project.Files {
-		if resp := do(h, host, events, "GET", "/simple/x/"+f.FileName); resp.StatusCode != 410 || resp.Header.Get("Cache-Control") != "no-store" || len(events.all()) > 0 {
-			t.Errorf("%s: got %d %v and the events %v", f.FileName, resp.StatusCode, resp.Header, events.all())
+	for i, f := range project.Files {
+		if resp := do(h, host, events, "GET", "/simple/x/"+f.FileName); resp.StatusCode != 410 || resp.Header.Get("Cache-Control") != "no-store" {
+			t.Errorf("%s: got %d %v", f.FileName, resp.StatusCode, resp.Header)
+		}
+		if got := events.all(); len(got) != i+1 || got[i].Uncounted != event.Withdrawn {
+			t.Errorf("%s: got the events %+v", f.FileName, got)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table/template"
@@ -128,7 +127,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 		if err != nil && newest == "" {
 			return "", err
 		}
-		if variables.CompareVersions(highest, newest) > 0 {
+		if releases.Compare(highest, newest) > 0 {
 			newest = highest
 		}
 	}
@@ -159,7 +158,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 	if versions, err = v.releases(ctx, &p); err != nil {
 		return "", err
 	}
-	versions = versions[slices.Index(versions, newest)+1:] // those before it are pre-releases
+	versions = versions[slices.Index(versions, newest)+1:] // those before it aren't the latest yet
 	found, err := v.first(ctx, f, versions[:min(len(versions), maxReleases)])
 	if found == "" && err == nil && marked != newest { // a new file of a release that isn't complete
 		found, err = v.first(ctx, f, []string{marked})
@@ -212,10 +211,10 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 	if err != nil || !p.Shares(tags) {
 		return "", err
 	}
-	versions := p.versions(tags)
+	versions := p.Versions(tags)
 	// The feed only has the latest releases. Pages are large, so they are only read while no version is known.
 	if known != "" && known != Name {
-		if len(versions) == 0 || variables.CompareVersions(known, versions[0]) > 0 && !strings.Contains(string(f), anyValue) && !v.lacks(ctx, f, known) {
+		if len(versions) == 0 || releases.Compare(known, versions[0]) > 0 && !strings.Contains(string(f), anyValue) && !v.lacks(ctx, f, known) {
 			return known, nil
 		}
 	}
@@ -232,30 +231,16 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 				tags = append(tags, releases.TagOf(link[1]))
 			}
 		}
-		versions = p.versions(tags)
+		versions = p.Versions(tags)
 	}
 	return cmp.Or(append(versions, "")...), nil
 }
 
-// versions returns the versions in tags without pre-releases, the highest first if there are other products.
-func (p *project) versions(tags []string) []string {
-	versions := []string{}
-	for _, tag := range tags {
-		if version := p.Version(tag); version != "" && !releases.IsPreRelease(version) {
-			versions = append(versions, version)
-		}
-	}
-	if p.Shares(tags) {
-		slices.SortStableFunc(versions, func(a, b string) int { return variables.CompareVersions(b, a) })
-	}
-	return versions
-}
-
-// releases returns the versions in the feed of a project, newest first. It returns nil if there is no feed.
+// releases returns the versions in the feed of a project, the highest first. It returns nil if there is no feed.
 func (v *Versions) releases(ctx context.Context, p *project) ([]string, error) {
 	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
 	if tags == nil {
 		return nil, err
 	}
-	return p.versions(tags), err
+	return append([]string{}, p.Versions(tags)...), err
 }

@@ -263,9 +263,10 @@ func (v *Versions) listed(ctx context.Context, p *catalog.Package, r *catalog.Ro
 	}) {
 		return "", false
 	}
+	// Also the first list is worth a short wait: without its dates, the repair of an older line would be the latest.
 	wait := nextWait
 	if v.Lists.List(of.Project) == nil {
-		wait = 0
+		wait = nextWait / 2
 	}
 	current = v.Lists.Ask(ctx, releases.Question{Project: of.Project}, wait) == nil
 	known := releases.Known{Package: p, Product: of.Product, List: v.Lists.List(of.Project)}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -45,6 +46,8 @@ type Release struct {
 	Tags      []string  `json:"tags,omitempty"` // of an image
 
 	Pre bool `json:"pre,omitempty"` // its host calls it a pre-release
+
+	Yanked bool `json:"yanked,omitempty" doc:"All files are yanked at the Python index, so only clients that name this version get it"`
 }
 
 // File is a file of a release.
@@ -69,6 +72,18 @@ func Covers(p *catalog.Package, version, text string) bool {
 // Of returns the withdrawal that stops a tag or version of a package, or nil.
 func Of(p *catalog.Package, text string) *catalog.Withdrawal {
 	return releases.WithdrawalOf(p, func(version, text string) bool { return Covers(p, version, text) }, text)
+}
+
+// Latest returns the version that a client gets if it names none, or "". skip leaves out further ones, and may be nil.
+func Latest(p *catalog.Package, list []Release, skip func(version string) bool) string {
+	offers := slicesx.Map(list, func(r Release) releases.Offer {
+		stopped := r.Yanked || Of(p, r.Version) != nil || skip != nil && skip(r.Version)
+		return releases.Offer{Version: r.Version, Pre: r.Pre, Stopped: stopped}
+	})
+	if order, _ := releases.Rank(offers, false); len(order) > 0 {
+		return list[order[0]].Version
+	}
+	return ""
 }
 
 // versions collects releases.
@@ -126,6 +141,7 @@ func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions
 		files, err = s.Python(ctx, p)
 		for _, f := range files {
 			r := found.add(f.Version, f.Uploaded)
+			r.Yanked = f.Yanked && (r.Yanked || len(r.Files) == 0)
 			r.Files = append(r.Files, File{Name: f.Name, Size: f.Size})
 		}
 	default:
@@ -158,6 +174,7 @@ type Plan struct {
 	Tags            []string `json:"tags,omitempty" doc:"Tags that are stopped"`
 	WeeklyDownloads int64    `json:"weekly_downloads" doc:"Downloads of the last seven days; -1: unknown"`
 	Continues       []string `json:"continues" doc:"What the gateway can't stop"`
+	Warnings        []string `json:"warnings,omitempty" doc:"What else will stop working"`
 	Unanswered      []string `json:"unanswered,omitempty" doc:"Why the plan may be incomplete"`
 
 	digests map[string]string // of all Tags, or nil
@@ -242,12 +259,27 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 	if len(listed) == 0 { // clients may ask for any version, so a list is more reliable
 		listed = versions{}.withOthers(p, common(year)).sorted(p)
 	}
-	if i := slices.IndexFunc(listed, func(r Release) bool {
-		return releases.Compare(r.Version, plan.Version) < 0 && !r.Pre && !releases.IsPreRelease(r.Version) && Of(p, r.Version) == nil && !Covers(p, plan.Version, r.Version)
-	}); i >= 0 {
-		plan.Previous = listed[i].Version
+	plan.Previous = Latest(p, listed, func(v string) bool { return releases.Compare(v, plan.Version) >= 0 || Covers(p, plan.Version, v) })
+	if s.sharesImage(ctx, p, plan, found[plan.Previous]) {
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf("Tags such as latest that have this image will be refused, because %s has the same digest. "+
+			"Move them to another image first.", plan.Previous))
 	}
 	return plan, nil
+}
+
+// sharesImage reports whether the version before, which may be nil, has an image of the one to withdraw.
+func (s *Finder) sharesImage(ctx context.Context, p *catalog.Package, plan *Plan, previous *Release) bool {
+	if previous == nil || len(plan.digests) == 0 {
+		return false
+	}
+
+	withdrawn := slices.Collect(maps.Values(plan.digests))
+	for _, digest := range s.digests(ctx, p, previous.Tags) {
+		if slices.Contains(withdrawn, digest) {
+			return true
+		}
+	}
+	return false
 }
 
 // digests returns the digests of all tags, or nil: with only some, nodes wouldn't look for the others.
@@ -320,14 +352,37 @@ func continues(p *catalog.Package) (list []string) {
 	default:
 		return []string{"All downloads, because they don't pass the gateway. Remove the version where it is published."}
 	}
+
 	for i := range p.Routes {
-		switch r := &p.Routes[i]; {
-		case r.OutgoingURL == nil || r.Kind == catalog.CheckRoute || strings.Contains(*r.OutgoingURL, "/releases/download/"):
-		case strings.Contains(*r.OutgoingURL, "/releases/latest/download/"):
-			list = append(list, "Route "+r.IncomingPath+", unless the gateway has read the releases of its host. Mark another one as the latest there.")
-		case !strings.Contains(r.IncomingPath, "version}") && !strings.Contains(r.IncomingPath, "<version>"):
-			list = append(list, "Route "+r.IncomingPath+", except for downloads with the version in their path.")
+		if what := routeContinues(&p.Routes[i]); what != "" {
+			list = append(list, "Route "+p.Routes[i].IncomingPath+", "+what)
 		}
 	}
 	return append(list, "Downloads from the host itself, and copies elsewhere. Delete the files there.")
+}
+
+// routeContinues returns which downloads of a route a withdrawal can't stop, as the end of a sentence, or "".
+func routeContinues(r *catalog.Route) string {
+	if r.Kind == catalog.CheckRoute {
+		return ""
+	}
+	hasVersion := strings.Contains(r.IncomingPath, "version}") || strings.Contains(r.IncomingPath, "<version>")
+
+	for _, outgoing := range r.Origins() {
+		_, _, isLatest := releases.CutLatestLink(outgoing)
+		_, tag, hasTag := strings.Cut(outgoing, "/releases/download/")
+		tag, _, _ = strings.Cut(tag, "/")
+		_, fixedVersion := releases.SplitTag(tag)
+		tagMoves := tag != "" && fixedVersion == "" && !strings.ContainsAny(tag, "{*")
+
+		switch {
+		case isLatest:
+			return "unless the gateway has read the releases of its host. Mark another one as the latest there."
+		case tagMoves:
+			return "because the release " + tag + " has no version. Replace its files at the host."
+		case !hasTag && !hasVersion:
+			return "except for downloads with the version in their path."
+		}
+	}
+	return ""
 }

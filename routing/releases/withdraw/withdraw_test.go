@@ -100,11 +100,14 @@ func TestPlans(t *testing.T) {
 
 func TestRoutesThatContinueAreNamed(t *testing.T) {
 	for route, named := range map[[2]string]bool{
-		{"/*", "https://acme.org/*"}:                                                      true,
-		{"^/(?<version>.+)$", "https://acme.org/{version}"}:                               false,
-		{"/new/{file}", "https://github.com/acme/rocket/releases/latest/download/{file}"}: true,
-		{"/dl/*", "https://github.com/acme/rocket/releases/download/*"}:                   false,
-		{"/dl/{version}.tgz", "https://acme.org/{version}.tgz"}:                           false,
+		{"/*", "https://acme.org/*"}:                                                         true,
+		{"^/(?<version>.+)$", "https://acme.org/{version}"}:                                  false,
+		{"/new/{file}", "https://github.com/acme/rocket/releases/latest/download/{file}"}:    true,
+		{"/new/{version}", "https://git.test/acme/rocket/releases/download/latest/r.tgz"}:    true,
+		{"/new", "https://git.test/acme/rocket/-/releases/permalink/latest/downloads/r.tgz"}: true,
+		{"/night", "https://github.com/acme/rocket/releases/download/nightly/r.tgz"}:         true,
+		{"/dl/*", "https://github.com/acme/rocket/releases/download/*"}:                      false,
+		{"/dl/{version}.tgz", "https://acme.org/{version}.tgz"}:                              false,
 	} {
 		list := continues(&catalog.Package{Type: catalog.File, Routes: []catalog.Route{{IncomingPath: route[0], OutgoingURL: &route[1]}}})
 		if strings.Contains(list[0], route[0]) != named {
@@ -188,5 +191,33 @@ func TestPlansHaveOnlyDigestsThatAreCompleteAndFit(t *testing.T) {
 				t.Errorf("%+v: got %+v, %v", tt, plan, err)
 			}
 		})
+	}
+}
+
+func TestYankedVersionIsNotTheLatest(t *testing.T) {
+	s := &Finder{Python: func(context.Context, *catalog.Package) ([]python.File, error) {
+		return []python.File{{Version: "3", Yanked: true}, {Version: "2", Yanked: true}, {Version: "2"}, {Version: "1"}}, nil
+	}}
+	p := &catalog.Package{Type: catalog.Python}
+
+	list, err := s.Releases(t.Context(), p)
+	if got := Latest(p, list, nil); got != "2" || err != nil {
+		t.Errorf("got %q, %v; want the highest version with a file that isn't yanked", got, err)
+	}
+}
+
+func TestPlanWarnsIfTheVersionBeforeIsTheSameImage(t *testing.T) {
+	digests := map[string]string{"1.0": "a", "1.1": "b", "1.2": "b"}
+	s := &Finder{
+		Tags:      func(context.Context, *catalog.Package) ([]string, error) { return []string{"1.0", "1.1", "1.2"}, nil },
+		Digest:    func(_ context.Context, _ *catalog.Package, tag string) (string, error) { return digests[tag], nil },
+		Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil },
+	}
+
+	for version, want := range map[string]int{"1.1": 0, "1.2": 1} {
+		plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, version)
+		if err != nil || len(plan.Warnings) != want {
+			t.Errorf("%s: got %+v, %v; want %d warnings", version, plan, err, want)
+		}
 	}
 }

@@ -1,0 +1,46 @@
+package releases
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+)
+
+func TestRank(t *testing.T) {
+	daysAgo := func(version string, days int) Offer {
+		return Offer{Version: version, Published: noon.AddDate(0, 0, -days)}
+	}
+	marked := func(o Offer) Offer { o.Marked = true; return o }
+	stopped := func(o Offer) Offer { o.Stopped = true; return o }
+
+	backport := []Offer{marked(daysAgo("1.9.1", 0)), daysAgo("2.0", 30), daysAgo("1.9", 60)}
+	for name, tt := range map[string]struct {
+		offers     []Offer
+		followHost bool
+		want       string
+		rule       Rule
+	}{
+		"no mark":                     {[]Offer{daysAgo("1.9", 0), daysAgo("2.0rc1", 1), daysAgo("1.10", 2)}, false, "1.10 1.9", Highest},
+		"a backport":                  {backport, false, "2.0 1.9.1 1.9", NotGoingBack},
+		"a backport that is followed": {backport, true, "1.9.1 1.9", HostsChoice},
+		"a release that is held back": {[]Offer{daysAgo("2.0", 0), marked(daysAgo("1.9", 30))}, false, "1.9", HostsChoice},
+		"a new way of numbering":      {[]Offer{marked(daysAgo("1.0", 0)), daysAgo("2019.4", 400)}, false, "1.0", HostsChoice},
+		"a backport after a pre-release": {
+			[]Offer{marked(daysAgo("1.9", 0)), daysAgo("2.0-rc.1", 3)}, false, "1.9", HostsChoice,
+		},
+		"a backport after a stopped release": {
+			[]Offer{marked(daysAgo("1.9", 0)), stopped(daysAgo("2.0", 3))}, false, "1.9", HostsChoice,
+		},
+		"a backport while the newest is held back": {
+			[]Offer{daysAgo("3.0", 0), marked(daysAgo("1.9", 1)), daysAgo("2.0", 3)}, false, "2.0 1.9", NotGoingBack,
+		},
+	} {
+		order, rule := Rank(tt.offers, tt.followHost)
+		got := slicesx.Map(order, func(i int) string { return tt.offers[i].Version })
+		if !slices.Equal(got, strings.Fields(tt.want)) || rule != tt.rule {
+			t.Errorf("%s: got %q by rule %d, want %s by rule %d", name, got, rule, tt.want, tt.rule)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package releases
+
+import (
+	"strings"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Spellings corrects the "v" of a version in the path of a download: people copy it from a tag, or leave it out.
+// It is safe for concurrent use.
+type Spellings struct {
+	lists *Lists
+	known *lru.Cache[routeVersion, spelling]
+}
+
+type routeVersion struct {
+	route   *catalog.Route
+	version string
+}
+
+type spelling struct {
+	version string
+	catalog uint64 // its version, which changes with each list
+}
+
+// maxSpelled is the length of the longest version that is remembered, in bytes.
+const maxSpelled = 64
+
+// NewSpellings returns the spellings by some lists, which may be nil.
+func NewSpellings(lists *Lists) *Spellings {
+	known, _ := lru.New[routeVersion, spelling](4 * maxLists) // fails only for sizes below 1
+	return &Spellings{lists, known}
+}
+
+// Of returns the spelling of a version with which a route leads to a release. That is the version itself, unless the list
+// of releases has only the other one. It doesn't wait, and is called for each download.
+func (s *Spellings) Of(route *catalog.Route, version string) string {
+	if s.lists == nil || route.OutgoingURL == nil || !mayHaveReleases(*route.OutgoingURL) || len(version) > maxSpelled {
+		return version
+	}
+
+	current := s.lists.store.View().Version()
+	if found, ok := s.known.Peek(routeVersion{route, version}); ok && found.catalog == current {
+		return found.version
+	}
+
+	version = strings.Clone(version) // or the cache would keep the request in memory
+	found := spelling{s.lookUp(route, version), current}
+	s.known.Add(routeVersion{route, version}, found)
+	return found.version
+}
+
+func mayHaveReleases(outgoing string) bool {
+	return strings.Contains(outgoing, "/releases/") || strings.Contains(outgoing, "/archive/")
+}
+
+func (s *Spellings) lookUp(route *catalog.Route, version string) string {
+	product, versioned := productOf(*route.OutgoingURL)
+	if !versioned {
+		return version
+	}
+
+	other := catalog.BareVersion(version)
+	if other == version {
+		other = "v" + version
+	}
+
+	list := s.lists.List(product.Project)
+	exists := func(version string) bool {
+		r := list.Release(product.Before + version + product.After)
+		return r != nil && !r.Gone
+	}
+	if !exists(version) && exists(other) {
+		return other
+	}
+	return version
+}
