@@ -12,35 +12,60 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
-// apis returns the URLs at which the host's API may be, and the path of the repository there.
-func (p Project) apis() (bases []string, path string) {
-	u, err := url.Parse(strings.TrimSuffix(string(p), "/-"))
-	if err != nil {
-		return nil, ""
-	}
-	host, parts := u.Scheme+"://"+u.Host, strings.Split(u.Path, "/")
-	if p.OnGitLab() {
-		return []string{host + "/api/v4"}, "/projects/" + url.PathEscape(strings.TrimPrefix(u.Path, "/"))
-	}
-	n := max(len(parts)-2, 0)
-	host, path = host+strings.Join(parts[:n], "/"), "/repos/"+strings.Join(parts[n:], "/")
-	if host+"/" == gitHub {
-		return []string{gitHubAPI}, path
-	}
-	return []string{host + giteaAPI, host + "/api/v3"}, path // the latter is GitHub Enterprise Server
+// api is a place where a host may describe a repository.
+type api struct {
+	base string // URL
+	path string // of the repository, below base
 }
 
 const (
-	gitHubAPI = "https://api.github.com"
-	giteaAPI  = "/api/v1" // also of Forgejo
+	gitHubAPI     = "https://api.github.com"
+	enterpriseAPI = "/api/v3" // of GitHub Enterprise Server
+	giteaAPI      = "/api/v1" // also of Forgejo
+	gitLabAPI     = "/api/v4"
+
+	// maxRootDepth limits the segments of the path below which a GitLab is looked for.
+	maxRootDepth = 3
 )
 
-// gitHubRelease is a release at GitHub, Gitea or Forgejo.
+// apis returns the places where the host's API may be, the most likely first.
+func (p Project) apis() []api {
+	u, err := url.Parse(strings.TrimSuffix(string(p), "/-"))
+	if err != nil {
+		return nil
+	}
+	segments := strings.Split(strings.TrimPrefix(u.Path, "/"), "/")
+	root := func(depth int) string {
+		return strings.Join(append([]string{u.Scheme + "://" + u.Host}, segments[:depth]...), "/")
+	}
+	deepest := max(len(segments)-2, 0) // an owner and a name follow
+
+	if p.OnGitLab() {
+		if u.Host == "gitlab.com" {
+			deepest = 0
+		}
+		// Groups can be nested, so the URL doesn't show where the path of the installation ends.
+		var list []api
+		for depth := range min(deepest, maxRootDepth) + 1 {
+			list = append(list, api{root(depth) + gitLabAPI, "/projects/" + url.PathEscape(strings.Join(segments[depth:], "/"))})
+		}
+		return list
+	}
+
+	host, path := root(deepest), "/repos/"+strings.Join(segments[deepest:], "/")
+	if host+"/" == gitHub {
+		return []api{{gitHubAPI, path}}
+	}
+	return []api{{host + giteaAPI, path}, {host + enterpriseAPI, path}}
+}
+
+// gitHubRelease is a release at GitHub.
 //
 // https://docs.github.com/en/rest/releases/releases
 type gitHubRelease struct {
@@ -75,65 +100,109 @@ func (g gitHubRelease) release() Release {
 	return r
 }
 
+// giteaRelease is a release at Gitea or Forgejo. If its tag was pushed before, published_at is the date of the tag
+// or its commit (https://github.com/go-gitea/gitea/issues/31789). The first upload is closer to the truth.
+type giteaRelease struct{ gitHubRelease }
+
+func (g giteaRelease) release() Release {
+	r := g.gitHubRelease.release()
+	r.datedByTag = true
+	if len(r.Files) > 0 {
+		first := slices.MinFunc(r.Files, func(a, b File) int { return a.Uploaded.Compare(b.Uploaded) })
+		r.Published = timex.Latest(r.Published, first.Uploaded)
+	}
+	return r
+}
+
 // gitLabRelease is a release at GitLab, whose files are links.
 //
 // https://docs.gitlab.com/api/releases/
 type gitLabRelease struct {
 	Tag       string    `json:"tag_name"`
-	Published time.Time `json:"released_at"`
+	Published time.Time `json:"released_at"` // the maintainer may choose any date
+	Created   time.Time `json:"created_at"`
 	Upcoming  bool      `json:"upcoming_release"`
 	Assets    struct {
-		Links []struct {
-			ID     int64  `json:"id"`
-			Name   string `json:"name"`
-			URL    string `json:"url"`
-			Direct string `json:"direct_asset_url"`
-		} `json:"links"`
+		Links []gitLabLink `json:"links"`
 	} `json:"assets"`
 }
 
 func (g gitLabRelease) release() Release {
 	r := Release{Tag: g.Tag, Published: g.Published.UTC(), draft: g.Upcoming}
+	if g.Created.Sub(g.Published) > time.Minute {
+		r.Appeared = g.Created.UTC()
+	}
 	for _, link := range g.Assets.Links {
-		f := File{ID: link.ID}
-		if _, tag, name := Locate(link.Direct); tag == g.Tag && name != "" {
-			f.Name = name
-		} else if u, err := url.Parse(link.URL); err == nil && (u.Scheme == "https" || u.Scheme == "http") {
-			// The name of a link may be a description, such as "Linux, 64 bits".
-			if f.Name, f.URL = u.Path[strings.LastIndexByte(u.Path, '/')+1:], link.URL; !variables.HasExtension(f.Name) && !strings.Contains(link.Name, " ") {
-				f.Name = cmp.Or(link.Name, f.Name)
-			}
-		}
-		if f.Name != "" {
+		if f := link.file(g.Tag); f.Name != "" {
 			r.Files = append(r.Files, f)
 		}
 	}
 	return r
 }
 
+type gitLabLink struct {
+	ID     int64  `json:"id"`
+	Name   string `json:"name"`
+	URL    string `json:"url"`
+	Direct string `json:"direct_asset_url"` // below the release if the link has a path there, else URL
+}
+
+// file returns the file to which a link of a release leads. It has no name if it can't be downloaded.
+func (link gitLabLink) file(tag string) File {
+	target, err := url.Parse(link.URL)
+	onWeb := err == nil && (target.Scheme == "https" || target.Scheme == "http")
+
+	project, directTag, name := Locate(link.Direct)
+	if project.OnGitLab() && directTag == tag && name != "" {
+		f := File{ID: link.ID, Name: name}
+		// GitLab redirects only to itself. For other hosts, it sends a page with a warning.
+		elsewhere := onWeb && !strings.EqualFold(target.Host, project.host())
+		if elsewhere || link.Direct == link.URL {
+			f.URL = link.URL
+		}
+		return f
+	}
+	if !onWeb {
+		return File{}
+	}
+
+	// The name of a link may be a description, such as "Linux, 64 bits".
+	name = target.Path[strings.LastIndexByte(target.Path, '/')+1:]
+	if !variables.HasExtension(name) && !strings.Contains(link.Name, " ") {
+		name = cmp.Or(link.Name, name)
+	}
+	return File{ID: link.ID, Name: name, URL: link.URL}
+}
+
 // readReleases reads releases, newest first, until enough returns true for a page, or else all. It reports
 // whether the host has no others.
 func readReleases(ctx context.Context, c *webapi.Client, p Project, enough func([]Release) bool) (list []Release, whole bool, err error) {
-	bases, path := p.apis()
-	if c.API != "" {
-		bases = []string{c.API}
+	places := p.apis()
+	if c.API != "" && len(places) > 0 {
+		places = []api{{c.API, places[0].path}}
 	}
+
+	var outage error // says more than that the API isn't at the other places
 	err = webapi.ErrMissing
-	for _, c.API = range bases {
-		switch {
+	for _, place := range places {
+		c.API = place.base
+		switch at := place.path + "/releases"; {
 		case p.OnGitLab():
-			list, whole, err = readPages[gitLabRelease](ctx, c, path+"/releases?per_page=100", enough)
+			list, whole, err = readPages[gitLabRelease](ctx, c, at+"?per_page=100", enough)
 		case strings.HasSuffix(c.API, giteaAPI):
-			list, whole, err = readPages[gitHubRelease](ctx, c, path+"/releases?limit=50", enough)
+			list, whole, err = readPages[giteaRelease](ctx, c, at+"?limit=50", enough)
 		default:
-			list, whole, err = readPages[gitHubRelease](ctx, c, path+"/releases?per_page=100", enough)
+			list, whole, err = readPages[gitHubRelease](ctx, c, at+"?per_page=100", enough)
 		}
 		if !errors.Is(err, webapi.ErrMissing) && !errors.Is(err, webapi.ErrFormat) {
 			return list, whole && len(list) != gitHubListed, err
 		}
+		if refused, ok := errors.AsType[*webapi.RefusedError](err); ok && Failure(refused.Status) != nil {
+			outage = err
+		}
 	}
 	c.API = ""
-	return nil, false, err
+	return nil, false, cmp.Or(outage, err)
 }
 
 // gitHubListed is the number of releases after which GitHub's list may end, although there are more.
@@ -168,12 +237,13 @@ const maxAdvisories = 1000
 
 // readAdvisories reads the published advisories of a project. complete is false if its host has none of any project.
 func readAdvisories(ctx context.Context, c *webapi.Client, p Project) (list []Advisory, complete bool, err error) {
-	bases, path := p.apis()
-	if len(bases) == 0 || p.OnGitLab() {
+	places := p.apis()
+	if len(places) == 0 || p.OnGitLab() {
 		return nil, false, nil
 	}
-	c.API = bases[len(bases)-1]
-	all, _, err := webapi.Pages[gitHubAdvisory](ctx, c, path+"/security-advisories?state=published&per_page=100", nil)
+	place := places[len(places)-1] // only GitHub has advisories
+	c.API = place.base
+	all, _, err := webapi.Pages[gitHubAdvisory](ctx, c, place.path+"/security-advisories?state=published&per_page=100", nil)
 	if errors.Is(err, webapi.ErrMissing) {
 		return nil, false, nil
 	}

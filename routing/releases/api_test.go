@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,12 +43,18 @@ func TestReleasesOfEachKindOfHost(t *testing.T) {
 	ofHub := []Release{{Tag: "v2", draft: true}, {Tag: "v1", Published: noon, Pre: true, Files: []File{
 		{Name: "a", ID: 1, Size: 5, SHA256: digest("a"), Downloads: 7, Uploaded: noon}, {Name: "b", ID: 2},
 	}}}
-	lab := `[{"tag_name": "v2", "upcoming_release": true}, {"tag_name": "v1", "released_at": "2026-12-01T12:00:00Z", "assets": {"links": [
+	ofTea := slices.Clone(ofHub)
+	ofTea[0].datedByTag, ofTea[1].datedByTag = true, true
+	lab := `[{"tag_name": "v2", "upcoming_release": true}, {"tag_name": "v1", "released_at": "2026-12-01T12:00:00Z", "created_at": "2026-12-02T12:00:00Z", "assets": {"links": [
+		{"id": 6, "name": "f", "url": "https://LAB.test/uploads/6", "direct_asset_url": "https://lab.test/a/b/r/-/releases/v1/downloads/f"},
+		{"id": 7, "name": "g", "url": "https://f.test/a/r/releases/download/v1/g", "direct_asset_url": "https://f.test/a/r/releases/download/v1/g"},
 		{"id": 1, "name": "Linux", "url": "https://f.test/1", "direct_asset_url": "https://lab.test/a/b/r/-/releases/v1/downloads/bin/a"},
 		{"id": 2, "name": "Mac", "url": "https://f.test/b.zip"}, {"id": 3, "name": "c.exe", "url": "https://f.test/download"},
 		{"id": 4, "name": "Linux, 64 bits", "url": "http://f.test/d"}, {"id": 5, "name": "e", "url": "ftp://f.test/e.zip"}]}}]`
-	ofLab := []Release{{Tag: "v2", draft: true}, {Tag: "v1", Published: noon, Files: []File{
-		{Name: "bin/a", ID: 1},
+	ofLab := []Release{{Tag: "v2", draft: true}, {Tag: "v1", Published: noon, Appeared: noon.Add(day), Files: []File{
+		{Name: "f", ID: 6},
+		{Name: "g", ID: 7, URL: "https://f.test/a/r/releases/download/v1/g"},
+		{Name: "bin/a", ID: 1, URL: "https://f.test/1"},
 		{Name: "b.zip", ID: 2, URL: "https://f.test/b.zip"},
 		{Name: "c.exe", ID: 3, URL: "https://f.test/download"},
 		{Name: "d", ID: 4, URL: "http://f.test/d"},
@@ -56,11 +63,15 @@ func TestReleasesOfEachKindOfHost(t *testing.T) {
 		host pages
 		want []Release
 	}{
-		"https://github.com/a/r":     {pages{"https://api.github.com/repos/a/r/releases": hub}, ofHub},
-		"https://tea.test/git/a/r":   {pages{"https://tea.test/git/api/v1/repos/a/r/releases": hub}, ofHub},
-		"https://ghe.test/a/r":       {pages{"https://ghe.test/api/v3/repos/a/r/releases": hub}, ofHub},
-		"https://sign-in.test/a/r":   {pages{"https://sign-in.test/api/v1/repos/a/r/releases": "<html>", "https://sign-in.test/api/v3/repos/a/r/releases": hub}, ofHub},
-		"https://lab.test/a/b/r/-":   {pages{"https://lab.test/api/v4/projects/a%2Fb%2Fr/releases": lab}, ofLab},
+		"https://github.com/a/r":      {pages{"https://api.github.com/repos/a/r/releases": hub}, ofHub},
+		"https://tea.test/git/a/r":    {pages{"https://tea.test/git/api/v1/repos/a/r/releases": hub}, ofTea},
+		"https://ghe.test/a/r":        {pages{"https://ghe.test/api/v3/repos/a/r/releases": hub}, ofHub},
+		"https://sign-in.test/a/r":    {pages{"https://sign-in.test/api/v1/repos/a/r/releases": "<html>", "https://sign-in.test/api/v3/repos/a/r/releases": hub}, ofHub},
+		"https://lab.test/a/b/r/-":    {pages{"https://lab.test/api/v4/projects/a%2Fb%2Fr/releases": lab}, ofLab},
+		"https://lab.test/code/a/r/-": {pages{"https://lab.test/code/api/v4/projects/a%2Fr/releases": lab}, ofLab},
+		"https://lab.test/x/y/a/b/r/-": {pages{
+			"https://lab.test/api/v4/projects/x%2Fy%2Fa%2Fb%2Fr/releases": "<html>", "https://lab.test/x/y/api/v4/projects/a%2Fb%2Fr/releases": lab,
+		}, ofLab},
 		"https://without-api.test/r": {},
 	} {
 		got, whole, err := readReleases(t.Context(), tt.host.client(), project, nil)
@@ -71,6 +82,13 @@ func TestReleasesOfEachKindOfHost(t *testing.T) {
 	cut := pages{"https://api.github.com/repos/a/r/releases": "[{}" + strings.Repeat(",{}", 999) + "]"}
 	if _, whole, err := readReleases(t.Context(), cut.client(), gitHub+"a/r", nil); whole || err != nil {
 		t.Errorf("a list that ends at GitHub's limit: got %v, %v; want that there may be more", whole, err)
+	}
+}
+
+func TestOutageOfAnAPIIsNotAMissingProject(t *testing.T) {
+	host := pages{"https://lab.test/api/v4/projects/a%2Fb%2Fr/releases": "502"}
+	if _, _, err := readReleases(t.Context(), host.client(), "https://lab.test/a/b/r/-", nil); fmt.Sprint(err) != "status 502" {
+		t.Errorf("got %v, want status 502", err)
 	}
 }
 

@@ -106,7 +106,7 @@ func TestInstallableVersions(t *testing.T) {
 func TestURLsOfFiles(t *testing.T) {
 	r := &Release{Tag: "cli/v1#"}
 	for got, want := range map[string]string{
-		Project("https://h.test/a/r").URL(r, &File{Name: "a b"}):                      "https://h.test/a/r/releases/download/cli/v1%23/a%20b",
+		Project("https://h.test/a/r").URL(r, &File{Name: "a b"}):                      "https://h.test/a/r/releases/download/cli%2Fv1%23/a%20b",
 		Project("https://h.test/a/r/-").URL(r, &File{Name: "bin/a b"}):                "https://h.test/a/r/-/releases/cli%2Fv1%23/downloads/bin/a%20b",
 		Project("https://h.test/a/r/-").URL(r, &File{Name: "a", URL: "https://f/a?"}): "https://f/a?",
 	} {

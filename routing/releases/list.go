@@ -35,11 +35,15 @@ type Release struct {
 	Pre       bool      `json:"pre,omitempty"` // the host calls it a pre-release
 	Files     []File    `json:"files,omitempty"`
 
+	// Appeared is when the host began to list it, if that is known to be later than Published.
+	Appeared time.Time `json:"appeared,omitzero"`
+
 	Uploading bool `json:"uploading,omitempty"` // it is new, and lacks files of the release before
 	Trimmed   bool `json:"trimmed,omitempty"`   // its files didn't fit into the list
 	Gone      bool `json:"gone,omitempty"`      // deleted; kept in case it returns with other files
 
-	draft bool // only the operator's token sees it
+	draft      bool // only the operator's token sees it
+	datedByTag bool // while it has no files, Published may be long before the release
 }
 
 // File is an uploaded file of a release.
@@ -120,6 +124,12 @@ func (r *Release) Names() (names []string) {
 // Stable reports whether neither the host nor its name calls it a pre-release.
 func (r *Release) Stable() bool { return !r.Pre && !IsPreRelease(r.Version()) }
 
+// start returns when the first hour of a release began.
+func (r *Release) start() time.Time { return timex.Latest(r.Published, r.Appeared) }
+
+// settled returns when the first hour of a release ends. After that, its files must keep their content.
+func (r *Release) settled() time.Time { return r.start().Add(uploadTime) }
+
 // clone returns a copy that may be changed. l may be nil.
 func (l *List) clone() *List {
 	if l == nil {
@@ -138,18 +148,31 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 	for i := range l.Releases {
 		before[l.Releases[i].Tag] = &l.Releases[i]
 	}
+
+	// Releases that are listed above a known one are new. Those below the last known one may only be read for the
+	// first time.
+	news := 0
+	for i, r := range read {
+		if before[r.Tag] != nil {
+			news = i
+		}
+	}
+
 	var merged []Release
 	listed := map[string]bool{}
-	for _, r := range read {
+	for i, r := range read {
 		if r.draft || listed[r.Tag] { // a release moves on while pages are read
 			continue
 		}
-		listed[r.Tag], r.Files = true, slices.Clone(r.Files)
+		listed[r.Tag], r.Files = true, firstOfEachName(r.Files)
 		if old := before[r.Tag]; old != nil {
 			r.follow(old, now)
+		} else if i < news && r.datedByTag && len(r.Files) == 0 {
+			r.Appeared = now
 		}
 		merged = append(merged, r)
 	}
+
 	// Hosts list only so many, so an absent release was deleted only if it came before the last one that is there.
 	last := slices.IndexFunc(l.Releases, func(r Release) bool { return len(merged) > 0 && r.Tag == merged[len(merged)-1].Tag && !r.Gone })
 	for i, old := range l.Releases {
@@ -160,13 +183,34 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 	l.Releases = merged[:min(len(merged), maxReleases)]
 }
 
+// firstOfEachName returns a copy of files with one for each name. Gitea accepts a name twice, and serves the file
+// that was uploaded first.
+func firstOfEachName(files []File) (list []File) {
+	position := map[string]int{}
+	for _, f := range files {
+		if i, ok := position[f.Name]; !ok {
+			position[f.Name] = len(list)
+			list = append(list, f)
+		} else if f.ID < list[i].ID {
+			list[i] = f
+		}
+	}
+	return list
+}
+
 // follow carries over what was known about a release, and notes the files that were replaced.
 func (r *Release) follow(old *Release, now time.Time) {
-	r.Published = timex.Earliest(r.Published, old.Published)
+	// Releasing a tag again gives it no second first hour. Only the first file corrects the date of a tag.
+	hadFiles := len(old.Files) > 0 || old.Trimmed
+	if hadFiles || !r.datedByTag {
+		r.Published = timex.Earliest(r.Published, old.Published)
+	}
+	r.Appeared = old.Appeared
+	settled := r.settled()
+
 	for i := range r.Files {
 		f := &r.Files[i]
 		was := old.formerFile(f.Name)
-		settled := r.Published.Add(uploadTime)
 		if was == nil {
 			f.Late = !old.Trimmed && cmp.Or(f.Uploaded, now.Add(-interval)).After(settled)
 			continue
@@ -183,7 +227,7 @@ func (r *Release) follow(old *Release, now time.Time) {
 		}
 	}
 	for _, was := range old.Files {
-		if was.Gone = true; r.formerFile(was.Name) == nil && r.watches(was.Name) && now.After(r.Published.Add(uploadTime+2*interval)) {
+		if was.Gone = true; r.formerFile(was.Name) == nil && r.watches(was.Name) && now.After(settled.Add(2*interval)) {
 			r.Files = append(r.Files, was)
 		}
 	}
@@ -196,7 +240,7 @@ func (r *Release) changed(f *File, was string, at time.Time, inPlace bool) {
 	case f.SHA256 != "" && f.SHA256 == f.First:
 		f.Replaced, f.First = time.Time{}, ""
 	case f.SHA256 != "" && f.SHA256 == was, !r.watches(f.Name):
-	case inPlace || at.After(r.Published.Add(uploadTime)):
+	case inPlace || at.After(r.settled()):
 		if f.Replaced.IsZero() {
 			f.First = was
 		}
@@ -245,7 +289,7 @@ func (l *List) lacksFiles(r *Release) bool {
 func (l *List) settle(now time.Time) {
 	for i := range slices.Backward(l.Releases) {
 		r := &l.Releases[i]
-		r.Uploading = now.Before(r.Published.Add(uploadTime-interval)) && l.lacksFiles(r)
+		r.Uploading = now.Before(r.settled().Add(-interval)) && l.lacksFiles(r)
 	}
 }
 

@@ -40,6 +40,16 @@ func newProject(url string) Project {
 // OnGitLab reports whether the host is a GitLab.
 func (p Project) OnGitLab() bool { return strings.HasSuffix(string(p), "/-") }
 
+// onGitHub reports whether the host is github.com.
+func (p Project) onGitHub() bool { return strings.HasPrefix(string(p), gitHub) }
+
+// host returns the host, with its port if it has one.
+func (p Project) host() string {
+	_, rest, _ := strings.Cut(string(p), "://")
+	host, _, _ := strings.Cut(rest, "/")
+	return host
+}
+
 // Name returns the name of the repository, without its owner.
 func (p Project) Name() string {
 	path := strings.TrimSuffix(string(p), "/-")
@@ -51,15 +61,22 @@ func (p Project) Page() string { return string(p) + "/releases" }
 
 // URL returns where the host has a file.
 func (p Project) URL(r *Release, f *File) string {
-	escape := func(path string) string { return (&url.URL{Path: path}).EscapedPath() }
-	switch {
-	case f.URL != "":
+	if f.URL != "" {
 		return f.URL
-	case p.OnGitLab():
-		return p.Page() + "/" + url.PathEscape(r.Tag) + "/downloads/" + escape(f.Name)
 	}
-	return p.Page() + "/download/" + escape(r.Tag) + "/" + escape(f.Name)
+	if p.OnGitLab() {
+		return p.Page() + "/" + url.PathEscape(r.Tag) + "/downloads/" + escapePath(f.Name)
+	}
+
+	// Gitea finds a tag such as cli/v1.0 only if its slash is escaped. GitHub takes both forms.
+	tag := escapePath(r.Tag)
+	if !p.onGitHub() {
+		tag = strings.ReplaceAll(tag, "/", "%2F")
+	}
+	return p.Page() + "/download/" + tag + "/" + escapePath(f.Name)
 }
+
+func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath() }
 
 func (p Project) secretName() string { return catalog.ReleaseLists + string(p) }
 
@@ -194,6 +211,23 @@ func productOf(outgoing string) (p Product, versioned bool) {
 // PathOf returns the path and query at which a route of a package may lead to a URL, or "". A route with another
 // precedence may serve it instead.
 func PathOf(r *catalog.Route, location string) string {
+	if path := pathOf(r, location); path != "" {
+		return path
+	}
+
+	// The route may write the slashes of a tag in the other way.
+	_, tag, _ := Locate(location)
+	if !strings.Contains(tag, "/") {
+		return ""
+	}
+	plain := escapePath(tag)
+	escaped := strings.ReplaceAll(plain, "/", "%2F")
+	respell := strings.NewReplacer("/download/"+plain, "/download/"+escaped, "/download/"+escaped, "/download/"+plain)
+	return pathOf(r, respell.Replace(location))
+}
+
+// pathOf is [PathOf] for one spelling of the URL.
+func pathOf(r *catalog.Route, location string) string {
 	for _, outgoing := range r.Origins() {
 		// Hosts ignore the case of a project's name.
 		n := len(variable.Split(outgoing, 2)[0])

@@ -65,6 +65,18 @@ func TestPathOfAFile(t *testing.T) {
 	}
 }
 
+func TestRoutesMayWriteTheSlashOfATagEitherWay(t *testing.T) {
+	for _, project := range []Project{gitHub + "acme/rocket", "https://git.acme.org/acme/rocket"} {
+		location := project.URL(&Release{Tag: "cli/v1.2"}, &File{Name: "x"})
+		for _, prefix := range []string{"cli/v", "cli%2Fv", "cli%2fv"} {
+			route := &catalog.Route{IncomingPath: "/{version}/{file}", OutgoingURL: new(project.Page() + "/download/" + prefix + "{version}/{file}")}
+			if got := PathOf(route, location); got != "/1.2/x" {
+				t.Errorf("%s: got %q, want /1.2/x", *route.OutgoingURL, got)
+			}
+		}
+	}
+}
+
 func TestTagsAreSplit(t *testing.T) {
 	for tag, want := range map[string]string{
 		"v1.2.3": " 1.2.3", "cli@1.2.0": "cli@ 1.2.0", "@acme/s3-cli@1.2.0-rc.1": "@acme/s3-cli@ 1.2.0-rc.1", "k3s-v1.2": "k3s- 1.2", "tools/v0.3": "tools/ 0.3",

@@ -162,7 +162,7 @@ func (r *Reader) watch(p Project) *watch {
 func (r *Reader) round(ctx context.Context, watches []*watch) {
 	byHost := map[string][]*watch{}
 	for _, w := range watches {
-		host := strings.Split(string(w.project), "/")[2]
+		host := w.project.host()
 		byHost[host] = append(byHost[host], w)
 	}
 	var hosts sync.WaitGroup
@@ -240,7 +240,7 @@ func (r *Reader) logFailure(ctx context.Context, p Project, err error) {
 
 func (r *Reader) client(p Project) *webapi.Client {
 	c := &webapi.Client{Transport: r.opts.API, Now: r.opts.Now, AnyToken: true, Wait: func(ctx context.Context) error { return ctx.Err() }}
-	if strings.HasPrefix(string(p), gitHub) {
+	if p.onGitHub() {
 		c.Token = r.opts.Store.GitHubToken()
 	}
 	return c
@@ -354,7 +354,8 @@ func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, tags
 func (l *List) unsettled(read, now time.Time) bool {
 	for i := range l.Releases {
 		r := &l.Releases[i]
-		if !r.Gone && (read.Before(r.Published.Add(uploadTime)) || now.Sub(read) >= uploadTime && now.Sub(r.Published) < 7*day && r.Stable() && l.lacksFiles(r)) {
+		hourlyDue := now.Sub(read) >= uploadTime && now.Sub(r.start()) < 7*day
+		if !r.Gone && (read.Before(r.settled()) || hourlyDue && r.Stable() && l.lacksFiles(r)) {
 			return true
 		}
 	}
