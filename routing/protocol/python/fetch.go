@@ -20,6 +20,11 @@ const (
 
 var errAllDown = errors.New("all indexes of the project are down")
 
+// isTooLarge reports whether a page wasn't read because of its size. Trying again doesn't help.
+func isTooLarge(err error) bool {
+	return errors.Is(err, errTooManyFiles) || errors.Is(err, origin.ErrTooLarge)
+}
+
 // statusError is the status of an origin's response that is neither a page nor 404.
 type statusError int
 

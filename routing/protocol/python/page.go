@@ -81,37 +81,44 @@ func (v *flagOr[T]) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, &v.detail)
 }
 
-// Limits for an origin's page. The largest projects have some ten thousand files.
+// Limits for an origin's page. Indexes of nightly builds have tens of thousands of files.
 const (
-	maxFiles    = 50_000
-	maxVersions = 50_000
-	maxURL      = 4096 // bytes
-	maxText     = 1024 // bytes of one piece of text: a reason, a specifier, a version
-	maxHashes   = 8    // per file
+	maxFiles  = 100_000 // also of versions
+	maxURL    = 4096    // bytes
+	maxText   = 1024    // bytes of one piece of text: a reason, a specifier, a version
+	maxHashes = 8       // per file
 )
 
 // errBadPage is wrapped by errors about the content of an origin's page.
 var errBadPage = errors.New("invalid page from the origin")
 
+// errTooManyFiles is returned for a page above the limits. With a part of it, installers would silently choose
+// other versions.
+var errTooManyFiles = fmt.Errorf("the page lists more than %d files or versions", maxFiles)
+
 // clean removes from an origin's page what must not be served, and resolves its links against base.
-// It returns an error for other major versions of the API than 1 (PEP 629).
+// It returns an error for other major versions of the API than 1 (PEP 629), and for too many files.
 func (p *page) clean(base *url.URL, project string) error {
 	if major, _, _ := strings.Cut(strings.TrimSpace(p.Meta.APIVersion), "."); major != "1" {
 		return fmt.Errorf("%w: unsupported API version %.20q", errBadPage, p.Meta.APIVersion)
 	}
+	if len(p.Files) > maxFiles || len(p.Versions) > maxFiles {
+		return errTooManyFiles
+	}
+
 	clean := page{Meta: meta{"1." + strconv.Itoa(minorVersion(p.Meta.APIVersion))}}
 	switch p.Status.Status {
 	case "active", "archived", "quarantined", "deprecated":
 		clean.Status = status{p.Status.Status, cleanText(p.Status.Reason)}
 	}
 	for _, v := range p.Versions {
-		if v = cleanText(v); v != "" && len(clean.Versions) < maxVersions {
+		if v = cleanText(v); v != "" {
 			clean.Versions = append(clean.Versions, v)
 		}
 	}
 	seen := map[string]bool{}
 	for _, f := range p.Files {
-		if f != nil && len(seen) < maxFiles && f.clean(base, project) && !seen[f.Name] {
+		if f != nil && f.clean(base, project) && !seen[f.Name] {
 			seen[f.Name] = true
 			clean.Files = append(clean.Files, f)
 		}

@@ -48,8 +48,11 @@ func parseHTML(data []byte, base *url.URL, project string) (*page, error) {
 			open = nil
 		case t.Type != html.StartTagToken && t.Type != html.SelfClosingTagToken:
 		case t.Data == "a":
-			if open = fileOf(t); open.URL != "" && len(p.Files) < 2*maxFiles {
+			if open = fileOf(t); open.URL != "" {
 				p.Files = append(p.Files, open)
+			}
+			if len(p.Files) > maxFiles {
+				return nil, errTooManyFiles
 			}
 		case t.Data == "base":
 			href, _ := attribute(t, "href")
