@@ -385,23 +385,31 @@ func redirect(w http.ResponseWriter, r *http.Request, status int, location strin
 }
 
 // fail responds if a page is unavailable. The status is 503 with a Retry-After header instead
-// of 502, because installers retry it. Each index in a redirect loop reports the loop, because
-// the next index is not down.
+// of 502, because installers retry it, unless the page is too large. Each index in a redirect
+// loop reports the loop, because the next index is not down.
 func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error, rule *table.Rule, record table.RecordFunc) {
 	if errors.Is(err, statusError(http.StatusLoopDetected)) {
 		loopDetected(w, r)
 		return
 	}
+
+	status, message := http.StatusServiceUnavailable, "The origin of this project can't be reached. Try again in a few seconds."
+	if isTooLarge(err) {
+		status = http.StatusBadGateway
+		message = "The index of this project is too large: " + err.Error() + ". Its maintainers must remove old files from it."
+	} else {
+		w.Header().Set("Retry-After", strconv.Itoa(int(retryAfter/time.Second)))
+	}
+
 	if r.Context().Err() == nil {
 		record(rule, func(e *event.Event) {
-			e.Type, e.Status, e.Uncounted = event.IndexFetch, http.StatusServiceUnavailable, event.Failed
+			e.Type, e.Status, e.Uncounted = event.IndexFetch, status, event.Failed
 			if u, err := url.Parse(rule.Package.Index.RepositoryURL); err == nil {
 				e.OriginHost = u.Host
 			}
 		})
 	}
-	w.Header().Set("Retry-After", strconv.Itoa(int(retryAfter/time.Second)))
-	text(w, r, http.StatusServiceUnavailable, "The origin of this project can't be reached. Try again in a few seconds.")
+	text(w, r, status, message)
 }
 
 func loopDetected(w http.ResponseWriter, r *http.Request) {
