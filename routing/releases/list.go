@@ -72,14 +72,8 @@ type Advisory struct {
 	Package string `json:"package,omitempty"` // as the advisory names it
 }
 
-const (
-	// uploadTime is how long after its publication the files of a release may change. Build jobs upload twice.
-	uploadTime = time.Hour
-
-	maxReleases = 2000
-	maxFiles    = 3000 // of all releases; about as many digests fit into a secret
-	keptPerLine = 3    // releases of each product whose files are kept first
-)
+// uploadTime is how long after its publication the files of a release may change. Build jobs upload twice.
+const uploadTime = time.Hour
 
 // Release returns the release with a tag, or nil. l may be nil.
 func (l *List) Release(tag string) *Release {
@@ -180,7 +174,7 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 			merged = append(merged, old)
 		}
 	}
-	l.Releases = merged[:min(len(merged), maxReleases)]
+	l.Releases = merged
 }
 
 // firstOfEachName returns a copy of files with one for each name. Gitea accepts a name twice, and serves the file
@@ -290,31 +284,6 @@ func (l *List) settle(now time.Time) {
 	for i := range slices.Backward(l.Releases) {
 		r := &l.Releases[i]
 		r.Uploading = now.Before(r.settled().Add(-interval)) && l.lacksFiles(r)
-	}
-}
-
-// trim keeps at most so many files: those of each product's newest releases, and of releases with replaced files,
-// then those of the newest others.
-func (l *List) trim(files int) {
-	var first, others []*Release
-	seen := map[string]int{}
-	for i := range l.Releases {
-		r := &l.Releases[i]
-		product, _ := SplitTag(r.Tag)
-		current := r.Stable() && !r.Gone
-		if current {
-			seen[product]++
-		}
-		if current && seen[product] <= keptPerLine || r.Tag == l.Marked || slices.ContainsFunc(r.Files, func(f File) bool { return !f.Replaced.IsZero() }) {
-			first = append(first, r)
-		} else {
-			others = append(others, r)
-		}
-	}
-	for _, r := range append(first, others...) {
-		if files -= len(r.Files); files < 0 && len(r.Files) > 0 {
-			r.Files, r.Trimmed = nil, true
-		}
 	}
 }
 

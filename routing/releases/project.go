@@ -158,7 +158,38 @@ func (p Product) Shares(tags []string) bool {
 
 // Products returns the products to whose files the routes of a package lead, those of first choice first. Without
 // one, it is the package's website if that is a repository on GitHub, which may have advisories.
-func Products(p *catalog.Package) (list []Product) {
+func Products(p *catalog.Package) []Product {
+	read, _ := limitProjects(allProducts(p))
+	return read
+}
+
+// Unread returns the projects to which the routes of a package lead, but that exceed [MaxProjects].
+func Unread(p *catalog.Package) []Project {
+	_, unread := limitProjects(allProducts(p))
+	return unread
+}
+
+// MaxProjects limits the projects of one package, and so the requests that it causes.
+const MaxProjects = 20
+
+// limitProjects returns the products of the first [MaxProjects] projects, and the other projects.
+func limitProjects(all []Product) (read []Product, unread []Project) {
+	if len(all) <= MaxProjects {
+		return all, nil
+	}
+	var projects []Project
+	for _, product := range all {
+		if !slices.Contains(projects, product.Project) {
+			projects = append(projects, product.Project)
+		}
+		if slices.Index(projects, product.Project) < MaxProjects {
+			read = append(read, product)
+		}
+	}
+	return read, projects[min(len(projects), MaxProjects):]
+}
+
+func allProducts(p *catalog.Package) (list []Product) {
 	var loose []Product // whose routes don't name a version
 	for i := range p.Routes {
 		for _, outgoing := range p.Routes[i].Origins() {
@@ -179,11 +210,8 @@ func Products(p *catalog.Package) (list []Product) {
 			list = append(list, product)
 		}
 	}
-	return list[:min(len(list), maxProducts)]
+	return list
 }
-
-// maxProducts limits the requests that one package causes.
-const maxProducts = 20
 
 // productOf returns the product of an outgoing URL, and whether its tag has one variable, the version.
 func productOf(outgoing string) (p Product, versioned bool) {

@@ -2,6 +2,7 @@ package releases
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -62,9 +63,10 @@ type Reader struct {
 	lists *Lists
 
 	mu       sync.Mutex
-	term     uint64             // zero unless it runs; guarded by mu, like the others
-	projects map[Project]*watch // those of packages
-	version  uint64             // of the catalog that they are from
+	term     uint64                // zero unless it runs; guarded by mu, like the others
+	projects map[Project]*watch    // those of packages
+	products map[Project][]Product // to which their routes lead
+	version  uint64                // of the catalog that they are from
 }
 
 // watch is what the leader remembers of a project.
@@ -78,6 +80,8 @@ type watch struct {
 	checked time.Time // the redirect and the feed
 	failed  error     // of that check
 	read    time.Time // the newest releases
+
+	products []Product // that were in use at the last visit
 
 	again bool // the API lagged behind the feed, or may have
 
@@ -111,7 +115,7 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 func (r *Reader) lead(term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.term, r.projects, r.version = term, map[Project]*watch{}, 0
+	r.term, r.projects, r.products, r.version = term, map[Project]*watch{}, nil, 0
 }
 
 // update finds the projects of all packages and returns them. It deletes the lists of others.
@@ -120,17 +124,21 @@ func (r *Reader) update(ctx context.Context) []*watch {
 	r.mu.Lock()
 	term, known := r.term, r.version == view.Version()
 	r.mu.Unlock()
-	used := map[Project]bool{}
+	used := map[Project][]Product{}
 	if !known {
 		for p := range view.Packages() {
 			for _, product := range Products(p) {
-				used[product.Project] = true
+				used[product.Project] = append(used[product.Project], product)
 				r.watch(product.Project)
 			}
 		}
+		for project, products := range used {
+			slices.SortFunc(products, func(a, b Product) int { return cmp.Or(cmp.Compare(a.Before, b.Before), cmp.Compare(a.After, b.After)) })
+			used[project] = slices.Compact(products)
+		}
 		for secret := range view.Secrets(catalog.ReleaseLists) {
 			// A mistake in a route, which is soon corrected, mustn't cost the digests.
-			if !used[Project(strings.TrimPrefix(secret.Name, catalog.ReleaseLists))] && r.opts.Now().Sub(secret.UpdatedAt) > 90*day {
+			if used[Project(strings.TrimPrefix(secret.Name, catalog.ReleaseLists))] == nil && r.opts.Now().Sub(secret.UpdatedAt) > 90*day {
 				r.logFailure(ctx, "", r.opts.Store.Delete(ctx, term, secret))
 			}
 		}
@@ -138,9 +146,17 @@ func (r *Reader) update(ctx context.Context) []*watch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.version = view.Version(); !known {
-		maps.DeleteFunc(r.projects, func(p Project, _ *watch) bool { return !used[p] })
+		maps.DeleteFunc(r.projects, func(p Project, _ *watch) bool { return used[p] == nil })
+		r.products = used
 	}
 	return slices.Collect(maps.Values(r.projects))
+}
+
+// usedProducts returns the products of a project to which packages led at the last update.
+func (r *Reader) usedProducts(p Project) []Product {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.products[p]
 }
 
 // watch returns the state of a project, or nil unless this node is the leader.
@@ -200,6 +216,15 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 	if w.failed != nil || r.lists.List(w.project) == nil {
 		return
 	}
+
+	// A product that no package used may have lost its files to the others.
+	if used := r.usedProducts(w.project); !slices.Equal(used, w.products) {
+		w.products = used
+		if r.lists.List(w.project).currentTrimmed(used) > 0 {
+			w.wholeDue = now
+		}
+	}
+
 	daily := func(due *time.Time, read func() error) {
 		if now.Before(*due) && due.Sub(now) < 2*day { // unless the clock was set back
 			return
@@ -298,7 +323,11 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time) error 
 		ctx = webapi.Urgent(ctx)
 	}
 	read, whole, err := readReleases(ctx, r.client(w.project), w.project, func(page []Release) bool {
-		return marked == "" || slices.ContainsFunc(page, func(r Release) bool { return r.Tag == marked || stored.Release(r.Tag) != nil })
+		if stored == nil || len(stored.Releases) == 0 { // the next round reads the rest
+			return marked == "" || slices.ContainsFunc(page, func(r Release) bool { return r.Tag == marked })
+		}
+		// A repository with many products may publish more than a page of releases at once.
+		return len(page) == 0 || stored.Release(page[len(page)-1].Tag) != nil
 	})
 	if err == nil && marked != "" && !slices.ContainsFunc(read, func(r Release) bool { return r.Tag == marked }) && stored.Release(marked) == nil {
 		err = errors.New("the host's API doesn't list its latest release yet")
@@ -313,7 +342,7 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time) error 
 	w.again = changed && slices.ContainsFunc(tags, func(tag string) bool {
 		return !slices.ContainsFunc(read, func(r Release) bool { return r.Tag == tag })
 	})
-	if stored == nil {
+	if stored == nil || len(stored.Releases) == 0 {
 		if w.wholeDue = now; whole {
 			w.wholeDue = now.Add(day)
 		}
@@ -375,16 +404,34 @@ func (r *Reader) change(ctx context.Context, w *watch, change func(*List)) error
 	stored := r.lists.List(w.project)
 	l := stored.clone()
 	change(l)
+	used := r.usedProducts(w.project)
+	l.cut(used)
 	l.settle(r.opts.Now())
+
 	before, _ := json.Marshal(stored) // both can be encoded
-	for files := maxFiles; ; files = files * 3 / 4 {
-		l.trim(files)
+	for files := l.wantedFiles(used); ; files = files * 3 / 4 {
+		l.trim(files, used...)
 		if after, _ := json.Marshal(l); bytes.Equal(before, after) {
 			return nil
 		}
-		if err := r.opts.Store.Save(ctx, w.term, w.project.secretName(), l); !errors.Is(err, webapi.ErrTooLarge) || files == 0 {
+		err := r.opts.Store.Save(ctx, w.term, w.project.secretName(), l)
+		if err == nil {
+			r.logOmissions(w.project, stored, l)
+		}
+		if !errors.Is(err, webapi.ErrTooLarge) || files == 0 {
 			return err
 		}
+	}
+}
+
+// logOmissions warns when a list begins to leave out more than the files of old releases.
+func (r *Reader) logOmissions(p Project, before, after *List) {
+	if after.Full() && !before.Full() {
+		r.opts.Logger.Warn("a project has too many releases; the oldest are left out, except the last of each product", "project", p, "limit", maxReleases)
+	}
+	used := r.usedProducts(p)
+	if n := after.currentTrimmed(used); n > 0 && before.currentTrimmed(used) == 0 {
+		r.opts.Logger.Warn("a project has too many files; some current releases are listed without theirs, first those that no package uses", "project", p, "releases", n)
 	}
 }
 

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
 )
@@ -24,19 +26,25 @@ const (
 )
 
 type releaseFacts struct {
-	packages []packageFacts // those with advisories or replaced files
+	packages []packageFacts // those with advisories, replaced files or releases that are left out
 	err      error
 }
 
 type packageFacts struct {
 	p        *catalog.Package
 	replaced []releases.Replacement
+	trimmed  []string           // tags of latest releases whose files don't fit into their list
+	unread   []releases.Project // above the limit of a package
 
 	lists     []*releases.List // with the advisories
 	countedAt time.Time        // zero: not counted
 	versions  []string         // vulnerable and downloaded, as they were recorded
 	downloads int64
 	companies int64
+}
+
+func (pf packageFacts) hasProblem() bool {
+	return len(pf.replaced)+len(pf.versions)+len(pf.trimmed)+len(pf.unread) > 0
 }
 
 func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts releaseFacts) {
@@ -47,7 +55,13 @@ func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts rel
 	for p := range f.opts.View().Packages() {
 		known, advised := f.opts.Releases.Of(p), false
 		pf := packageFacts{p: p, replaced: Unconfirmed(p, known)}
+		if len(known) >= releases.MaxProjects {
+			pf.unread = releases.Unread(p)
+		}
 		for _, k := range known {
+			if latest := k.Latest(nil); latest != nil && latest.Trimmed {
+				pf.trimmed = append(pf.trimmed, latest.Tag)
+			}
 			advisories, _ := k.Advisories()
 			pf.lists, advised = append(pf.lists, k.List), advised || len(advisories) > 0
 		}
@@ -58,7 +72,7 @@ func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts rel
 		default:
 			facts.err = cmp.Or(facts.err, f.countVulnerable(ctx, &pf, known))
 		}
-		if advised || len(pf.replaced) > 0 {
+		if advised || pf.hasProblem() {
 			facts.packages = append(facts.packages, pf)
 		}
 	}
@@ -113,7 +127,7 @@ func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []
 
 func (v viewer) releaseProblems(facts releaseFacts) (list List) {
 	for _, pf := range facts.packages {
-		if len(pf.replaced)+len(pf.versions) == 0 || !v.sees(pf.p.ID) {
+		if !pf.hasProblem() || !v.sees(pf.p.ID) {
 			continue
 		}
 		p := v.view.Package(pf.p.ID)
@@ -122,6 +136,12 @@ func (v viewer) releaseProblems(facts releaseFacts) (list List) {
 		}
 		if len(pf.versions) > 0 {
 			list = append(list, vulnerableProblem(p, pf))
+		}
+		if len(pf.trimmed) > 0 {
+			list = append(list, trimmedProblem(p, pf.trimmed))
+		}
+		if len(pf.unread) > 0 {
+			list = append(list, unreadProblem(p, pf.unread))
 		}
 	}
 	return list
@@ -159,5 +179,26 @@ func vulnerableProblem(p *catalog.Package, pf packageFacts) Problem {
 		Title: display.PackageName(p) + " " + some(pf.versions) + verb(pf.versions, " has", " have") + " a known vulnerability",
 		Cause: "A security advisory affects " + verb(pf.versions, "this version.", "these versions."), Effect: effect + ".",
 		Action: Action{Text: "Ask their users to upgrade, or withdraw them.", Label: "See who uses them", Path: display.URL("/top/company", append(query, [2]string{"in", p.ID})), Obvious: true},
+	}
+}
+
+func trimmedProblem(p *catalog.Package, tags []string) Problem {
+	return Problem{
+		Check: Releases, Kind: "release-files-left-out", Severity: Warning, Packages: []string{p.ID},
+		Title:  "The files of " + display.PackageName(p) + " " + some(tags) + " are not listed",
+		Cause:  "The current releases of its repository have more files than the gateway can store.",
+		Effect: "Install scripts and apt can't install " + verb(tags, "this release.", "these releases."),
+		Action: Action{Text: "Publish fewer files, or move some products to another repository."},
+	}
+}
+
+func unreadProblem(p *catalog.Package, projects []releases.Project) Problem {
+	pages := slicesx.Map(projects, releases.Project.Page)
+	return Problem{
+		Check: Releases, Kind: "repositories-left-out", Severity: Warning, Packages: []string{p.ID},
+		Title:  "Some releases of " + display.PackageName(p) + " are not read",
+		Cause:  "Its routes lead to more than " + strconv.Itoa(releases.MaxProjects) + " repositories, so " + some(pages) + verb(pages, " is", " are") + " left out.",
+		Effect: "The gateway doesn't warn about their advisories or replaced files.",
+		Action: Action{Text: "Move some routes to another package."},
 	}
 }

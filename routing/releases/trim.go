@@ -1,0 +1,138 @@
+package releases
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A list must fit into one secret of the catalog. This file decides what a large one leaves out.
+
+const (
+	maxReleases = 2000
+	maxFiles    = 3000 // of all releases, unless the current ones have more
+	keptPerLine = 3    // how many of a product's highest releases are current, and how many of its newest
+)
+
+// byNeed returns the releases in the order in which they keep their place and their files. Current releases come
+// first: those of the used products, then those of the others. Each product has its turn before any has a second.
+func (l *List) byNeed(used []Product) (current, old []*Release) {
+	type candidate struct {
+		*Release
+		product, version string
+	}
+	var newest []candidate
+	chosen := map[*Release]bool{}
+	choose := func(r *Release) {
+		if !chosen[r] {
+			chosen[r] = true
+			current = append(current, r)
+		}
+	}
+
+	for i := range l.Releases {
+		r := &l.Releases[i]
+		if r.Tag == l.Marked || slices.ContainsFunc(r.Files, func(f File) bool { return !f.Replaced.IsZero() }) {
+			choose(r)
+		}
+		if product, version := SplitTag(r.Tag); !r.Gone {
+			newest = append(newest, candidate{r, product, version})
+		}
+	}
+	highest := slices.DeleteFunc(slices.Clone(newest), func(c candidate) bool { return !c.Stable() })
+	slices.SortStableFunc(highest, func(a, b candidate) int {
+		if a.product != b.product {
+			return cmp.Compare(a.product, b.product)
+		}
+		return Compare(b.version, a.version)
+	})
+
+	// chooseFirst chooses the first candidates that each of some products has.
+	chooseFirst := func(candidates []candidate, products []Product) {
+		var places [keptPerLine][]*Release
+		for _, p := range products {
+			seen := map[string]int{} // a route may take the tags of several products
+			for _, c := range candidates {
+				if place := seen[c.product]; place < keptPerLine && p.Version(c.Tag) != "" {
+					places[place] = append(places[place], c.Release)
+					seen[c.product]++
+				}
+			}
+		}
+		for _, r := range slices.Concat(places[:]...) {
+			choose(r)
+		}
+	}
+	all := []Product{{}}
+	chooseFirst(highest, used)
+	chooseFirst(newest, used)
+	chooseFirst(highest, all)
+	chooseFirst(newest, all)
+
+	for i := range l.Releases {
+		if r := &l.Releases[i]; !chosen[r] {
+			old = append(old, r)
+		}
+	}
+	return current, old
+}
+
+// cut forgets the least needed releases above [maxReleases].
+func (l *List) cut(used []Product) {
+	if len(l.Releases) <= maxReleases {
+		return
+	}
+	forgotten := map[string]bool{}
+	for _, r := range slices.Concat(l.byNeed(used))[maxReleases:] {
+		forgotten[r.Tag] = true
+	}
+	l.Releases = slices.DeleteFunc(l.Releases, func(r Release) bool { return forgotten[r.Tag] })
+}
+
+// Full reports whether the list has no room for more releases, so that old ones may be missing.
+func (l *List) Full() bool { return l != nil && len(l.Releases) >= maxReleases }
+
+// wantedFiles returns how many files the list keeps if they fit.
+func (l *List) wantedFiles(used []Product) int {
+	if l.countFiles() <= maxFiles {
+		return maxFiles
+	}
+	current, _ := l.byNeed(used)
+	files := 0
+	for _, r := range current {
+		files += len(r.Files)
+	}
+	return max(files, maxFiles)
+}
+
+func (l *List) countFiles() (n int) {
+	for i := range l.Releases {
+		n += len(l.Releases[i].Files)
+	}
+	return n
+}
+
+// trim keeps at most so many files, those of the most needed releases.
+func (l *List) trim(files int, used ...Product) {
+	if l.countFiles() <= files {
+		return
+	}
+	for _, r := range slices.Concat(l.byNeed(used)) {
+		if files -= len(r.Files); files < 0 && len(r.Files) > 0 {
+			r.Files, r.Trimmed = nil, true
+		}
+	}
+}
+
+// currentTrimmed returns how many current releases have lost their files. l may be nil.
+func (l *List) currentTrimmed(used []Product) (n int) {
+	if l == nil || !slices.ContainsFunc(l.Releases, func(r Release) bool { return r.Trimmed }) {
+		return 0
+	}
+	current, _ := l.byNeed(used)
+	for _, r := range current {
+		if r.Trimmed {
+			n++
+		}
+	}
+	return n
+}
