@@ -392,7 +392,7 @@ func TestIndexResponses(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		handler  http.HandlerFunc
-		location string // of x-1.0.tar.gz; "": 503
+		location string // of x-1.0.tar.gz; "": an error
 	}{
 		{"HTML", serveText(html, pageA), "https://one.example/simple/x/x-1.0.tar.gz"},
 		{"HTML type of the API", serveText("application/vnd.pypi.simple.v1+html", pageA), "https://one.example/simple/x/x-1.0.tar.gz"},
@@ -418,8 +418,12 @@ func TestIndexResponses(t *testing.T) {
 			if got := resp.Header.Get("Location"); got != tt.location {
 				t.Errorf("got status %d to %q, want %q", resp.StatusCode, got, tt.location)
 			}
-			if tt.location == "" && resp.StatusCode != 503 {
-				t.Errorf("got status %d, want 503", resp.StatusCode)
+			failure := http.StatusServiceUnavailable
+			if strings.HasPrefix(tt.name, "too large") {
+				failure = http.StatusBadGateway
+			}
+			if tt.location == "" && resp.StatusCode != failure {
+				t.Errorf("got status %d, want %d", resp.StatusCode, failure)
 			}
 		})
 	}
