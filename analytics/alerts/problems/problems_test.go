@@ -461,6 +461,17 @@ func TestProblems(t *testing.T) {
 			"critical certificate-uploaded: The certificate of gate.test expires in 4 days | Downloads over HTTPS fail from 14 Nov, 12:00 UTC. | \n" +
 				"warning certificate-not-renewed: The certificate of get.acme.test expires in 20 days | Downloads over HTTPS fail from 30 Nov, 12:00 UTC. | Show right record",
 		},
+		"too many repositories": {
+			func(w *world) {
+				p := *w.store.View().Package("cli")
+				for i := range releases.MaxProjects + 1 {
+					name := fmt.Sprint("r", i)
+					p.Routes = append(p.Routes, catalog.Route{ID: name, IncomingPath: "/" + name + "/{version}", OutgoingURL: new("https://git.test/a/" + name + "/releases/download/{version}/x")})
+				}
+				w.apply(0, catalog.Op{Package: &p})
+			},
+			"warning repositories-left-out: Some releases of acme/cli are not read | The gateway doesn’t warn about their advisories or replaced files. | ",
+		},
 		"vulnerable versions": {
 			func(w *world) {
 				p := *w.store.View().Package("server")

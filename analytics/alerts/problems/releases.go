@@ -187,7 +187,7 @@ func trimmedProblem(p *catalog.Package, tags []string) Problem {
 		Check: Releases, Kind: "release-files-left-out", Severity: Warning, Packages: []string{p.ID},
 		Title:  "The files of " + display.PackageName(p) + " " + some(tags) + " are not listed",
 		Cause:  "The current releases of its repository have more files than the gateway can store.",
-		Effect: "Install scripts and apt can't install " + verb(tags, "this release.", "these releases."),
+		Effect: "Install scripts and apt can’t install " + verb(tags, "this release.", "these releases."),
 		Action: Action{Text: "Publish fewer files, or move some products to another repository."},
 	}
 }
@@ -198,7 +198,7 @@ func unreadProblem(p *catalog.Package, projects []releases.Project) Problem {
 		Check: Releases, Kind: "repositories-left-out", Severity: Warning, Packages: []string{p.ID},
 		Title:  "Some releases of " + display.PackageName(p) + " are not read",
 		Cause:  "Its routes lead to more than " + strconv.Itoa(releases.MaxProjects) + " repositories, so " + some(pages) + verb(pages, " is", " are") + " left out.",
-		Effect: "The gateway doesn't warn about their advisories or replaced files.",
+		Effect: "The gateway doesn’t warn about their advisories or replaced files.",
 		Action: Action{Text: "Move some routes to another package."},
 	}
 }
