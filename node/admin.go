@@ -102,6 +102,8 @@ func (n *adminLayer) apiOptions(transfers *transfer.Handler) api.Options {
 		Domains:  n.domains,
 		Releases: n.withdrawals,
 
+		AwaitRelease: n.newWaiter(n.withdrawals).Wait,
+
 		Reports:       n.analytics.Reports(),
 		RecordedAs:    transfers.RecordedAs,
 		Counters:      publiccounts.New(n.releases.publicCounts).Of,

@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/refresh"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -74,6 +75,11 @@ func (n *clusterLayer) newWithdrawals(index *python.Handler, images *container.H
 		Digest:    images.Digest,
 		Downloads: n.downloadsByVersion,
 	}
+}
+
+// newWaiter returns what release jobs wait with.
+func (n *clusterLayer) newWaiter(versions *withdraw.Finder) *refresh.Waiter {
+	return &refresh.Waiter{Lists: n.releases.lists, Apt: n.releases.apt, Versions: versions.Releases}
 }
 
 // downloadsByVersion returns the downloads of a package in the last days.

@@ -25,6 +25,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases/refresh"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -73,6 +74,9 @@ type Options struct {
 
 	// Releases know the versions of packages. Nil: there are no such operations.
 	Releases *withdraw.Finder
+
+	// AwaitRelease is [refresh.Waiter.Wait]. Nil: there is no such operation.
+	AwaitRelease func(ctx context.Context, p *catalog.Package, version string) (refresh.Served, error)
 
 	// Document adds operations of other packages to /openapi.json. It may be nil.
 	Document func(*huma.OpenAPI)
@@ -142,6 +146,7 @@ func New(opts Options) *API {
 	a.packageDomains()
 	a.routes()
 	a.releases()
+	a.refreshes()
 	a.permissions()
 	a.organizations()
 	a.users()

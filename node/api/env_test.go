@@ -173,10 +173,11 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 			id, _ := control.Token(secret)
 			return id
 		},
-		Table:    routes,
-		Releases: downloaded,
-		Counters: publiccounts.New(publiccounts.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
-		Reports:  env.reports, Notifications: notify.New(notify.Options{
+		Table:        routes,
+		Releases:     downloaded,
+		AwaitRelease: awaitRelease,
+		Counters:     publiccounts.New(publiccounts.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
+		Reports:      env.reports, Notifications: notify.New(notify.Options{
 			View: in.View, Propose: in.Propose, Sealer: plainSealer{}, Actor: catalog.Actor{Kind: "node", Operator: true},
 			Transport: webhooks{}, BaseURL: func() string { return "https://gate.example" }, Logger: slog.New(slog.DiscardHandler),
 		}),

@@ -62,6 +62,7 @@ var rights = map[string]struct {
 	"deletePackageNote": {admins, catalog.ScopeWrite, acme + "/file/notes/note", ""},
 
 	"getReleases":     {members, catalog.ScopeRead, "/v1/releases/acme/file", ""},
+	"refreshReleases": {admins, catalog.ScopeWrite, refreshes, `{"version":"1.2"}`},
 	"withdrawVersion": {admins, catalog.ScopeWrite, withdrawals, `{"version":"1.2","reason":"Stolen token"}`},
 
 	"getPublicCounts":   {members, catalog.ScopeRead, acme + "/file/public-counts", ""},

@@ -47,7 +47,7 @@ type grammar struct {
 	Profile  profileCommand  `cmd:"" help:"Save a CPU, memory or other profile of a node for go tool pprof."`
 	Health   healthCommand   `cmd:"" help:"Show domains and origins that have problems."`
 	Explain  explainCommand  `cmd:"" help:"Show which route serves a URL, and why."`
-	Releases releasesCommand `cmd:"" help:"List the releases of a package, with their state."`
+	Releases releasesCommand `cmd:"" help:"List the releases of a package with their state, or wait for a new one."`
 	Withdraw withdrawCommand `cmd:"" help:"Stop the downloads of one version on all nodes."`
 	Confirm  confirmCommand  `cmd:"" help:"Accept a replaced file of a release. Works only on a machine with a node."`
 	AptKeys  aptKeysCommand  `cmd:"" help:"Create or replace the keys of an owner's apt repositories. Works only on a machine with a node."`

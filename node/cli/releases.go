@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/releases/refresh"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -33,6 +34,8 @@ func (c *ofPackage) releases(ctx context.Context, method, below string, in, out 
 		err = c.ask(ctx, method, "/v1/releases/"+url.PathEscape(c.Owner)+"/"+url.PathEscape(id)+below, nil, in, out)
 	}
 	switch e, ok := errors.AsType[*api.Error](err); {
+	case ok && e.Title == "operation not found" && below == "/refresh":
+		return errors.New("this node runs an older version, which can't refresh releases; upgrade all nodes")
 	case ok && e.Title == "operation not found":
 		return errors.New("this node runs an older version, which can't list or withdraw releases; upgrade all nodes")
 	case ok && e.Code == string(catalog.CodeNotFound):
@@ -72,9 +75,18 @@ func (c *ofPackage) approve(ctx context.Context, env *environment, a catalog.App
 type releasesCommand struct {
 	ofPackage
 	output
+	Refresh *string        `env:"-" help:"Read the releases now, and wait until this version or tag is served. For release jobs." placeholder:"VERSION"`
+	Timeout *time.Duration `env:"-" help:"How long --refresh waits. Default: 2m." placeholder:"DURATION"`
 }
 
 func (c *releasesCommand) Run(ctx context.Context, env *environment) error {
+	if c.Refresh != nil {
+		return c.refresh(ctx, env)
+	}
+	if c.Timeout != nil {
+		return usage("--timeout needs --refresh VERSION")
+	}
+
 	var all []api.PackageRelease
 	if err := c.releases(ctx, http.MethodGet, "", nil, &all); err != nil {
 		return err
@@ -97,6 +109,37 @@ func (c *releasesCommand) Run(ctx context.Context, env *environment) error {
 		}
 		return []any{r.Version, date, len(r.Files) + len(r.Tags), cmp.Or(strings.Join(states, "; "), "-")}
 	})
+}
+
+// refresh waits until a version is served.
+func (c *releasesCommand) refresh(ctx context.Context, env *environment) error {
+	in := api.RefreshBody{Version: strings.TrimSpace(*c.Refresh)}
+	if in.Version == "" { // a job's variable may be unset
+		return usage("--refresh is empty; name the version or tag of the release, such as 2.1.0")
+	}
+	if c.Timeout != nil {
+		if *c.Timeout < time.Second || *c.Timeout > api.MaxRefreshTimeout {
+			return usage("--timeout %s: must be between 1s and 1h", *c.Timeout)
+		}
+		in.TimeoutSeconds = int(c.Timeout.Seconds())
+	}
+
+	var served refresh.Served
+	if err := c.releases(ctx, http.MethodPost, "/refresh", in, &served); err != nil {
+		return err
+	}
+	if c.Output != "table" {
+		return c.encode(env.stdout, served)
+	}
+
+	text := c.Package + " " + served.Version + " is served."
+	if served.Latest == served.Version {
+		text += " It is the latest."
+	} else if served.Latest != "" {
+		text += " The latest is " + served.Latest + "."
+	}
+	_, err := fmt.Fprintln(env.stdout, text)
+	return err
 }
 
 type confirmCommand struct {

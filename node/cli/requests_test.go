@@ -43,6 +43,11 @@ func TestRequestsOfCommands(t *testing.T) {
 		output              string // a part, with single spaces
 		code                int
 	}{
+		{args: "releases acme " + rocket + " --refresh v1.2", answer: `{"version":"1.2","latest":"1.2"}`, requests: `POST /v1/releases/acme/…/refresh {"version":"v1.2"}`, output: "1.2 is served. It is the latest."},
+		{args: "releases acme " + rocket + " --refresh 1.2 --timeout 5m", answer: `{"version":"1.2","latest":"2.0"}`, requests: `POST /v1/releases/acme/…/refresh {"version":"1.2","timeout_seconds":300}`, output: "The latest is 2.0."},
+		{args: "releases acme rocket --refresh=", output: "--refresh is empty", code: exitUsage},
+		{args: "releases acme rocket --refresh 1.2 --timeout 2h", output: "between 1s and 1h", code: exitUsage},
+		{args: "releases acme rocket --timeout 1m", output: "needs --refresh", code: exitUsage},
 		{args: "user create kim --email kim@example.org", answer: link, requests: `POST /v1/users {"name":"kim","email":"kim@example.org"}; POST /v1/sign-in-links {"user":"kim"}`, output: "/link?secret=x"},
 		{args: "user create kim --operator --password-stdin", stdin: "hush\n", requests: `POST /v1/users {"name":"kim","operator":true,"password":"hush"}`, output: "x1"},
 		{args: "user create kim --password-stdin", code: exitUsage},

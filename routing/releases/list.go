@@ -256,8 +256,13 @@ var (
 
 // lacksFiles reports whether a release lacks a file of the highest stable one before it.
 func (l *List) lacksFiles(r *Release) bool {
+	_, names := l.Lacking(r)
+	return len(names) > 0
+}
+
+// Lacking returns the highest stable release before a release, and the names of its files that this one lacks.
+func (l *List) Lacking(r *Release) (before *Release, names []string) {
 	product, version := SplitTag(r.Tag)
-	var before *Release
 	highest := ""
 	for i := range l.Releases {
 		o := &l.Releases[i]
@@ -266,7 +271,7 @@ func (l *List) lacksFiles(r *Release) bool {
 		}
 	}
 	if before == nil {
-		return false
+		return nil, nil
 	}
 	shape := func(name, version string) string {
 		dots := strings.NewReplacer("-", ".", "~", ".").Replace // a .deb of 1.0-rc1 has 1.0~rc1, which GitHub makes 1.0.rc1
@@ -276,7 +281,7 @@ func (l *List) lacksFiles(r *Release) bool {
 	for _, name := range r.Names() {
 		has[shape(name, version)] = true
 	}
-	return slices.ContainsFunc(before.Names(), func(name string) bool { return !has[shape(name, highest)] })
+	return before, slices.DeleteFunc(before.Names(), func(name string) bool { return has[shape(name, highest)] })
 }
 
 // settle decides which releases are still being uploaded. The next call may be an interval later.

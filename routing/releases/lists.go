@@ -30,6 +30,9 @@ type Question struct {
 	Project   Project
 	Tag, File string
 	Urgent    bool // nothing but the list can answer the client
+
+	// Refresh asks for a new reading, however recent the last one is. Leaders of earlier versions ignore it.
+	Refresh bool `json:",omitempty"`
 }
 
 const (
@@ -79,6 +82,23 @@ func (l *Lists) List(p Project) *List {
 		l.decoded.Add(p, known)
 	}
 	return known.List
+}
+
+// Refresh makes the leader read the newest releases of a project now, and returns when this node has them.
+func (l *Lists) Refresh(ctx context.Context, p Project) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	_, err := l.askLeader(ctx, Question{Project: p, Refresh: true})
+	return err
+}
+
+// AddDigest makes the leader download a file for its digest, and returns when this node has that. Unlike [Lists.Ask],
+// it tries again right after a failure.
+func (l *Lists) AddDigest(ctx context.Context, p Project, r *Release, f *File) error {
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
+	defer cancel()
+	_, err := l.askLeader(ctx, Question{Project: p, Tag: r.Tag, File: f.Name})
+	return err
 }
 
 // Ask returns nil if the leader has answered a question in the last five minutes. Otherwise, it asks again, and waits

@@ -163,6 +163,17 @@ func Products(p *catalog.Package) []Product {
 	return read
 }
 
+// IsFirstChoice reports whether the project is more than a failover origin, a mirror or the website of a package.
+func (p Project) IsFirstChoice(of *catalog.Package) bool {
+	return slices.ContainsFunc(of.Routes, func(r catalog.Route) bool {
+		if r.OutgoingURL == nil {
+			return false
+		}
+		product, _ := productOf(*r.OutgoingURL)
+		return p != "" && product.Project == p
+	})
+}
+
 // Unread returns the projects to which the routes of a package lead, but that exceed [MaxProjects].
 func Unread(p *catalog.Package) []Project {
 	_, unread := limitProjects(allProducts(p))

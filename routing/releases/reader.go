@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -84,6 +85,8 @@ type watch struct {
 	products []Product // that were in use at the last visit
 
 	again bool // the API lagged behind the feed, or may have
+
+	refreshes *rate.Limiter // nil until the first one at GitHub
 
 	wholeDue, advisoriesDue, hashesDue time.Time
 	advisoriesRead                     time.Time // or when this node began to try
@@ -290,6 +293,9 @@ func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, e
 	}
 	defer w.turn.Release(1)
 	w.asked = r.opts.Now()
+	if q.Refresh {
+		return 0, r.refresh(ctx, w)
+	}
 	if age := w.asked.Sub(w.checked).Abs(); age >= interval || w.failed != nil && (age >= time.Minute || q.Urgent && isLimit(w.failed) && age >= grace) {
 		if q.Urgent {
 			ctx = webapi.Urgent(ctx)
@@ -299,24 +305,59 @@ func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, e
 	return interval - r.opts.Now().Sub(w.checked).Abs(), w.failed
 }
 
+// All projects share GitHub's limit. So each may be refreshed only a few times at once, and then after a pause.
+const (
+	refreshesAtOnce       = 10
+	refreshPause          = time.Minute
+	refreshPauseWithToken = 5 * time.Second
+)
+
+var errRefreshedOften = errors.New("the project was refreshed too often for GitHub's rate limit; try again in a minute")
+
+// refresh reads the newest releases now. Its failure doesn't count as that of a check, because the caller may only
+// have given up.
+func (r *Reader) refresh(ctx context.Context, w *watch) error {
+	now := r.opts.Now()
+	if w.project.onGitHub() {
+		pause := refreshPause
+		if r.opts.Store.GitHubToken() != "" {
+			pause = refreshPauseWithToken
+		}
+		if w.refreshes == nil {
+			w.refreshes = rate.NewLimiter(rate.Every(pause), refreshesAtOnce)
+		}
+		w.refreshes.SetLimitAt(now, rate.Every(pause))
+		if !w.refreshes.AllowN(now, 1) {
+			return errRefreshedOften
+		}
+	}
+
+	if err := r.readNewest(ctx, w, now, true); err != nil {
+		return err
+	}
+	w.checked, w.failed = now, nil
+	return nil
+}
+
 // check reads the newest releases if the redirect or the feed of a project has changed, or if their files may have.
 func (r *Reader) check(ctx context.Context, w *watch) {
 	now := r.opts.Now()
-	err := r.readNewest(ctx, w, now)
+	err := r.readNewest(ctx, w, now, false)
 	if w.failed == nil {
 		r.logFailure(ctx, w.project, err)
 	}
 	w.checked, w.failed = now, err
 }
 
-func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time) error {
+// readNewest is the work of a check. If forced is set, it uses the API even if nothing seems to have changed.
+func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced bool) error {
 	stored := r.lists.List(w.project)
 	marked, seen, tags, err := r.look(ctx, w.project)
 	if err != nil {
 		return errors.Join(err, r.settle(ctx, w, stored))
 	}
 	changed := stored == nil || stored.Seen != seen
-	if !changed && !w.again && !stored.unsettled(w.read, now) {
+	if !changed && !forced && !w.again && !stored.unsettled(w.read, now) {
 		return r.settle(ctx, w, stored)
 	}
 	if stored != nil && now.Sub(w.asked) < day && (changed || slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading })) {
@@ -333,7 +374,7 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time) error 
 		err = errors.New("the host's API doesn't list its latest release yet")
 	}
 	if err != nil {
-		if !changed {
+		if !changed && !forced {
 			err = nil // the list has all releases
 		}
 		return errors.Join(err, r.settle(ctx, w, stored))

@@ -811,3 +811,29 @@ func TestLatestReleaseIsFoundBehindManyPreReleases(t *testing.T) {
 		t.Errorf("got %v after %d requests, want only the first page", err, l.api-before)
 	}
 }
+
+func TestRefreshReadsAtOnceButSparesGitHubsLimit(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	r := l.release("v1.2", "x")
+	l.after(day)
+	refresh := func() error {
+		_, err := l.Answer(t.Context(), Question{Project: l.known(0).Project, Refresh: true})
+		return err
+	}
+
+	l.upload(r, "y", "") // changes neither the redirect nor the feed
+	if err := refresh(); err != nil || l.known(0).Release("1.2").File("y") == nil {
+		t.Errorf("the new file isn't listed: %v", err)
+	}
+
+	before := l.api
+	for range 100 {
+		refresh()
+	}
+	if err := refresh(); !errors.Is(err, errRefreshedOften) || l.api-before >= refreshesAtOnce {
+		t.Errorf("got %v after %d requests", err, l.api-before)
+	}
+	if l.now = l.now.Add(refreshPause); refresh() != nil {
+		t.Error("a refresh after the pause failed")
+	}
+}

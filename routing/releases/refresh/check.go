@@ -1,0 +1,133 @@
+package refresh
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// maxNamed limits the files that a reason names.
+const maxNamed = 5
+
+// check returns why a listed release isn't served. installed is set for the product that installers and apt use.
+func (w *Waiter) check(ctx context.Context, k releases.Known, r *releases.Release, installed bool) (Served, error) {
+	err := checkFiles(k, r)
+	if err == nil && installed && k.Package.Installer != nil {
+		err = w.prepareInstaller(ctx, k, r)
+	}
+	if err == nil && installed && k.Package.Apt {
+		err = w.awaitApt(ctx, k, r)
+	}
+	if err != nil {
+		return Served{}, err
+	}
+
+	served := Served{Version: r.Version()}
+	if latest := k.Latest(nil); latest != nil {
+		served.Latest = latest.Version()
+	}
+	return served, nil
+}
+
+func checkFiles(k releases.Known, r *releases.Release) error {
+	if withdrawal := k.Withdrawal(r); withdrawal != nil {
+		return withdrawn(withdrawal)
+	}
+	if r.Trimmed {
+		return final{errors.New("its files don't fit into the gateway's list, which has those of newer releases")}
+	}
+	for i := range r.Files {
+		if f := &r.Files[i]; k.HeldBack(r, f) {
+			return final{fmt.Errorf("%q was replaced after the release; an admin must confirm it on the package's page", f.Name)}
+		}
+	}
+
+	if len(r.Names()) == 0 && !slices.ContainsFunc(k.Package.Routes, leadsToSources) {
+		return errors.New("it has no files; upload them")
+	}
+
+	before, lacking := k.List.Lacking(r)
+	if !r.Uploading || len(lacking) == 0 {
+		return nil
+	}
+	names := fmt.Sprintf("%q", lacking[:min(len(lacking), maxNamed)])
+	if names = strings.Trim(names, "[]"); len(lacking) > maxNamed {
+		names += fmt.Sprintf(" and %d more", len(lacking)-maxNamed)
+	}
+	return fmt.Errorf("it lacks files that %s has: %s; upload them, or wait until the release is an hour old", before.Version(), names)
+}
+
+// leadsToSources reports whether a route leads to archives of the sources, which every release has.
+func leadsToSources(r catalog.Route) bool {
+	return r.OutgoingURL != nil && strings.Contains(*r.OutgoingURL, "/archive/")
+}
+
+// prepareInstaller adds the digests that install scripts need, so that the first client doesn't wait for them.
+func (w *Waiter) prepareInstaller(ctx context.Context, k releases.Known, r *releases.Release) error {
+	var chosen []*releases.File
+	for _, system := range install.Systems {
+		if f := k.Choose(r, system); f != nil && !slices.Contains(chosen, f) {
+			chosen = append(chosen, f)
+		}
+	}
+	if len(chosen) == 0 {
+		return errors.New("it has no file for the installer; upload one, or choose the files on the installer's page")
+	}
+
+	for _, f := range chosen {
+		if f.SHA256 != "" {
+			continue
+		}
+		if err := w.Lists.AddDigest(ctx, k.Project, r, f); err != nil {
+			return fmt.Errorf("cannot download %q for its checksum: %w", f.Name, err)
+		}
+	}
+	return nil
+}
+
+var errNotInApt = errors.New("the apt repository doesn't list it yet; the package's page about apt shows its state")
+
+// awaitApt waits a while for the leader to list a release in the package's apt repositories. Without keys or .deb
+// files, there is nothing to wait for.
+func (w *Waiter) awaitApt(ctx context.Context, k releases.Known, r *releases.Release) error {
+	if !slices.ContainsFunc(r.Names(), func(name string) bool { return strings.HasSuffix(name, ".deb") }) {
+		return nil
+	}
+	if keys, err := w.Apt.Keys(k.Package.Owner); err != nil || keys.Private == "" {
+		return err
+	}
+
+	for waited := time.Duration(0); ; waited += aptPause {
+		err := w.checkApt(k, r)
+		if !errors.Is(err, errNotInApt) || waited >= maxPause || loop.Sleep(ctx, aptPause) != nil {
+			return err
+		}
+	}
+}
+
+// checkApt returns nil if the repository on each of the package's domains has a file of a release.
+func (w *Waiter) checkApt(k releases.Known, r *releases.Release) error {
+	for _, domain := range k.Package.DomainNames() {
+		index, err := w.Apt.Index(k.Package.Owner, domain)
+		if err != nil {
+			return fmt.Errorf("cannot read the apt repository: %w", err)
+		}
+		entries := slices.DeleteFunc(slices.Clone(index.Entries), func(e apt.Entry) bool { return e.PackageID != k.Package.ID || e.Tag != r.Tag })
+		if len(entries) == 0 {
+			return errNotInApt
+		}
+		if !slices.ContainsFunc(entries, func(e apt.Entry) bool { return e.Omitted == "" }) {
+			return fmt.Errorf("the apt repository leaves out %q: %s", entries[0].File, entries[0].Omitted)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,152 @@
+// Package refresh lets a release job wait until the gateway serves its release, or learn why it doesn't.
+package refresh
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
+)
+
+// Waiter waits for releases. It is safe for concurrent use.
+type Waiter struct {
+	Lists *releases.Lists
+	Apt   *apt.Repositories
+
+	// Versions returns what the index of a Python package or the registry of an image lists.
+	Versions func(context.Context, *catalog.Package) ([]withdraw.Release, error)
+}
+
+// Served is a release that the gateway serves.
+type Served struct {
+	Version string `json:"version"`
+	Latest  string `json:"latest,omitempty" doc:"The version to which latest leads. Only for files"`
+}
+
+// The pause between two attempts doubles, because each costs a request of the host's limit.
+const (
+	firstPause = time.Second
+	maxPause   = 30 * time.Second
+
+	aptPause = 250 * time.Millisecond // between two looks at this node's copy of an index
+)
+
+// final is a reason that waiting doesn't change.
+type final struct{ error }
+
+// Wait reads the releases of a package again and again until this node serves a version, which may be given as its
+// tag. The error says why it doesn't, and is returned when the context ends, or at once if a person must act.
+func (w *Waiter) Wait(ctx context.Context, p *catalog.Package, version string) (Served, error) {
+	if withdrawal := withdraw.Of(p, version); withdrawal != nil {
+		return Served{}, withdrawn(withdrawal)
+	}
+	attempt := w.attemptListed
+	if p.Type == catalog.File {
+		attempt = w.attemptFiles
+	}
+
+	var reason error
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		served, err := attempt(ctx, p, version)
+		if _, isFinal := errors.AsType[final](err); isFinal || err == nil {
+			return served, err
+		}
+
+		// An attempt that was cut short says less than the one before.
+		if reason == nil || !errors.Is(err, context.DeadlineExceeded) {
+			reason = err
+		}
+		if loop.Sleep(ctx, shortened(ctx, pause)) != nil {
+			return Served{}, reason
+		}
+	}
+}
+
+// shortened returns a pause that leaves time for a last attempt before the context ends.
+func shortened(ctx context.Context, pause time.Duration) time.Duration {
+	const lastAttempt = 3 * time.Second
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > lastAttempt+firstPause {
+		return min(pause, time.Until(deadline)-lastAttempt)
+	}
+	return pause
+}
+
+// attemptListed looks for a version of a Python package or an image.
+func (w *Waiter) attemptListed(ctx context.Context, p *catalog.Package, version string) (Served, error) {
+	listed, err := w.Versions(ctx, p)
+	for _, r := range listed {
+		if withdraw.Covers(p, version, r.Version) || slices.Contains(r.Tags, version) {
+			return Served{Version: r.Version}, nil
+		}
+	}
+	if err != nil {
+		return Served{}, fmt.Errorf("cannot read the versions at its origin: %w", err)
+	}
+	return Served{}, errors.New("its origin doesn't list this version; publish it there first")
+}
+
+func withdrawn(w *catalog.Withdrawal) error {
+	return final{fmt.Errorf("it was withdrawn (%s); publish a higher version, or let an admin undo the withdrawal", w.Reason)}
+}
+
+var errNoProject = errors.New("the package has no route to releases on GitHub, GitLab, Gitea or Forgejo, so there is nothing to refresh")
+
+// attemptFiles reads the projects of a package once, and checks the first release with a version.
+func (w *Waiter) attemptFiles(ctx context.Context, p *catalog.Package, version string) (Served, error) {
+	products := releases.Products(p)
+	var pages []string
+	var failure error
+	results := map[releases.Project]error{}
+	for i, product := range products {
+		if !product.Project.IsFirstChoice(p) {
+			continue
+		}
+		err, done := results[product.Project]
+		if !done {
+			err = w.Lists.Refresh(ctx, product.Project)
+			results[product.Project] = err
+			pages = append(pages, product.Project.Page())
+		}
+		if err != nil {
+			failure = unread(product.Project, err)
+			continue
+		}
+
+		k := releases.Known{Package: p, Product: product, List: w.Lists.List(product.Project)}
+		if r := find(k, version); r != nil {
+			return w.check(ctx, k, r, i == 0)
+		}
+	}
+
+	switch {
+	case failure != nil:
+		return Served{}, failure
+	case len(pages) == 0:
+		return Served{}, final{errNoProject}
+	}
+	return Served{}, fmt.Errorf("%s has no release of this version with a tag that fits the package's routes; publish it, also if it is a draft",
+		strings.Join(pages, " or "))
+}
+
+func unread(p releases.Project, err error) error {
+	if errors.Is(err, releases.ErrNotLeader) {
+		return errors.New("the cluster has no leader that this node can reach; see `tallygate members`")
+	}
+	return fmt.Errorf("cannot read %s: %w", p.Page(), err)
+}
+
+// find returns a product's release with a version or a tag, or nil.
+func find(k releases.Known, version string) *releases.Release {
+	if r := k.List.Release(version); r != nil && !r.Gone && k.Version(r.Tag) != "" {
+		return r
+	}
+	return k.Release(version)
+}
