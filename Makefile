@@ -30,6 +30,7 @@ NFPM          := v2.48.0
 VERSITYGW     := v1.8.0
 MAILPIT       := v1.33.1
 UV            := 0.12.21
+GITEA         := 1.25.5
 CONFORMANCE   := v0.0.0-20260831232431-97274622c111
 
 # The binary takes its version from the commit that it is built from, or from VERSION, for
@@ -112,7 +113,7 @@ screenshots: build setup-pictures ## Pictures of every page for docs/screenshots
 	go run ./scripts/screenshots
 
 .PHONY: e2e-full
-e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/versitygw $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, an S3 server and mail servers; as root. MATRIX=FILE writes what was run
+e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/versitygw $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, an S3 server and mail servers; as root. MATRIX=FILE writes what was run
 	go test -count=1 -timeout 60m $$(go list ./... | grep -v /scripts/e2e)
 	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
 	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full
@@ -252,6 +253,10 @@ $(TOOLS)/uv: | setup-test
 	python3 -m pip install --quiet --retries 0 --only-binary :all: --upgrade --target $(TOOLS)/uv-$(UV) uv==$(UV) || \
 	  micromamba create --quiet --yes --prefix $(TOOLS)/uv-$(UV) --channel conda-forge uv=$(UV) || true
 	if [ -x $(TOOLS)/uv-$(UV)/bin/uv ]; then ln -sf uv-$(UV)/bin/uv $@; else echo "cannot install uv; its tests are skipped" >&2; fi
+# Debian has no Gitea, and `go install` can't build its pages. Without conda-forge, its test is skipped.
+$(TOOLS)/gitea: | setup-build
+	micromamba create --quiet --yes --prefix $(TOOLS)/gitea-$(GITEA) --override-channels --channel conda-forge gitea=$(GITEA) || true
+	if [ -x $(TOOLS)/gitea-$(GITEA)/bin/gitea ]; then ln -sf gitea-$(GITEA)/bin/gitea $@; else echo "cannot install Gitea with micromamba; its test is skipped. Install micromamba, or put gitea into PATH" >&2; fi
 $(TOOLS)/regctl: | setup-build
 	GOBIN=$(TOOLS) go install github.com/regclient/regclient/cmd/regctl@$(REGCTL)
 $(TOOLS)/oras: | setup-build
