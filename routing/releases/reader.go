@@ -380,7 +380,7 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced
 		return errors.Join(err, r.settle(ctx, w, stored))
 	}
 	w.read = now
-	w.again = changed && slices.ContainsFunc(tags, func(tag string) bool {
+	w.again = (changed || forced && w.again) && slices.ContainsFunc(tags, func(tag string) bool {
 		return !slices.ContainsFunc(read, func(r Release) bool { return r.Tag == tag })
 	})
 	if stored == nil || len(stored.Releases) == 0 {

@@ -88,7 +88,7 @@ func (l *List) cut(used []Product) {
 	l.Releases = slices.DeleteFunc(l.Releases, func(r Release) bool { return forgotten[r.Tag] })
 }
 
-// Full reports whether the list has no room for more releases, so that old ones may be missing.
+// Full reports whether the list has no room for more releases, so that old ones may be missing. l may be nil.
 func (l *List) Full() bool { return l != nil && len(l.Releases) >= maxReleases }
 
 // wantedFiles returns how many files the list keeps if they fit.

@@ -126,7 +126,7 @@ func (w *Waiter) checkApt(k releases.Known, r *releases.Release) error {
 			return errNotInApt
 		}
 		if !slices.ContainsFunc(entries, func(e apt.Entry) bool { return e.Omitted == "" }) {
-			return fmt.Errorf("the apt repository leaves out %q: %s", entries[0].File, entries[0].Omitted)
+			return fmt.Errorf("the apt repository leaves it out: %s", entries[0].Omitted)
 		}
 	}
 	return nil
