@@ -32,7 +32,7 @@ func (g *Gateway) redirect(rq *request) {
 		return
 	}
 
-	rq.sendRedirect(location)
+	rq.sendRedirect(g.opts.Releases.FollowLink(location))
 	g.recordDownload(rq, location, host)
 }
 

@@ -24,8 +24,11 @@ type releasedFile struct {
 func (g *Gateway) sendReleasedFile(rq *request, f releasedFile, system install.System) {
 	p := f.known.Package
 	location, path := f.known.Project.URL(f.release, f.file), "/"+url.PathEscape(f.file.Name)
-	if chosen, routePath, ok := g.chooseByRoute(rq, p, location); ok {
-		location, path = chosen, routePath
+	for _, candidate := range f.known.Project.Locations(f.release, f.file) {
+		if chosen, routePath, ok := g.chooseByRoute(rq, p, candidate); ok {
+			location, path = g.opts.Releases.FollowLink(chosen), routePath
+			break
+		}
 	}
 
 	// The route's own status and its rule for counting don't apply.

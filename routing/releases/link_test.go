@@ -1,0 +1,31 @@
+package releases
+
+import (
+	"cmp"
+	"testing"
+)
+
+func TestLinksToOtherHostsAreFollowed(t *testing.T) {
+	const project, bucket = Project("https://gitlab.test/acme/rocket/-"), "https://bucket.test/a?signed"
+	l := newLeader(t, routes["GitLab"])
+	err := l.opts.Store.Save(t.Context(), 1, project.secretName(), &List{Releases: []Release{
+		{Tag: "cli/v1.1", Files: []File{{Name: "bin/a", URL: bucket}, {Name: "b"}}},
+		{Tag: "v1.0", Gone: true, Files: []File{{Name: "a", URL: bucket}}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for location, want := range map[string]string{
+		project.Page() + "/cli%2Fv1.1/downloads/bin/a":                  bucket,
+		project.Page() + "/cli%2Fv1.1/downloads/b":                      "",
+		project.Page() + "/v1.0/downloads/a":                            "",
+		project.Page() + "/v2.0/downloads/a":                            "",
+		"https://gitlab.test/acme/other/-/releases/v1.0/downloads/a":    "",
+		"https://github.com/acme/rocket/releases/download/cli/v1.1/bin": "",
+	} {
+		if got, want := l.lists.FollowLink(location), cmp.Or(want, location); got != want {
+			t.Errorf("%s: got %s, want %s", location, got, want)
+		}
+	}
+}
