@@ -77,7 +77,7 @@ func (n *clusterLayer) newWithdrawals(index *python.Handler, images *container.H
 	}
 }
 
-// newWaiter returns what release jobs wait with.
+// newWaiter returns the waiter for release jobs.
 func (n *clusterLayer) newWaiter(versions *withdraw.Finder) *refresh.Waiter {
 	return &refresh.Waiter{Lists: n.releases.lists, Apt: n.releases.apt, Versions: versions.Releases}
 }

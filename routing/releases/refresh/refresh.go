@@ -132,7 +132,7 @@ func (w *Waiter) attemptFiles(ctx context.Context, p *catalog.Package, version s
 	case len(pages) == 0:
 		return Served{}, final{errNoProject}
 	}
-	return Served{}, fmt.Errorf("%s has no release of this version with a tag that fits the package's routes; publish it, also if it is a draft",
+	return Served{}, fmt.Errorf("%s has no release of this version with a tag that fits the package's routes; publish it first; drafts don't count",
 		strings.Join(pages, " or "))
 }
 
