@@ -294,18 +294,7 @@ func chart(_, stem string) packageFile {
 		if !isVersion(core) || strings.Count(core, ".") != 2 || !isNumeric(core[1:]) {
 			continue
 		}
-		for suffix != "" {
-			word := suffix
-			if end := strings.IndexAny(suffix, "-+."); end >= 0 {
-				word, suffix = suffix[:end], suffix[end+1:]
-			} else {
-				suffix = ""
-			}
-			if system, arch, _ := systemAndArch(word); system != "" || arch != "" {
-				return packageFile{}
-			}
-		}
-		if isBuild(stem[:i]) {
+		if namesPlatform(suffix) || isBuild(stem[:i]) {
 			return packageFile{}
 		}
 		return packageFile{name: stem[:i], version: version}

@@ -171,6 +171,24 @@ func readWords(text string) (system, arch string, all bool) {
 	return cmp.Or(system, hint), arch, all
 }
 
+// namesPlatform reports whether any word of a text, in upper or lower case, is a system or an architecture.
+func namesPlatform(text string) bool {
+	var buffer [32]byte // longer than any such word; it saves an allocation
+	for word := range strings.FieldsFuncSeq(text, isSeparator) {
+		small := buffer[:copy(buffer[:], word)]
+		for i, c := range small {
+			if 'A' <= c && c <= 'Z' {
+				small[i] += 'a' - 'A'
+			}
+		}
+
+		if system, arch, _ := systemAndArch(string(small)); system != "" || arch != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // systemAndArch returns what a word in lower case names. It may join a system with an architecture, the
 // number of bits or a release: macaarch64, linux64, ubuntu2204.
 func systemAndArch(word string) (system, arch string, known bool) {

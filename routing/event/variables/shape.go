@@ -5,17 +5,19 @@ import (
 	"net/url"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// dottedVersion finds a version such as v1.2.0-rc.1 in a name.
-var dottedVersion = regexp.MustCompile(`(?i)(?:^|[^a-z0-9.]|[a-z]\.|([a-z]+))(v?[0-9]+(?:\.[0-9]+)+(?:[-.]?(?:rc|beta|alpha|pre|preview|dev)[.-]?[0-9]*)?)(?:$|[^0-9a-z])`)
+// dottedVersion finds a version such as v1.2.0-rc.1, 1.2.0b3 or 1.1.1w in a name. A letter after only two numbers is
+// more often a unit, and an x starts x64.
+var dottedVersion = regexp.MustCompile(`(?i)(?:^|[^a-z0-9.]|[a-z]\.|([a-z]+))` +
+	`(v?[0-9]+(?:(?:\.[0-9]+){2,}[a-w][0-9]*|(?:\.[0-9]+)+(?:[-.]?(?:rc|beta|alpha|pre|preview|dev)[.-]?[0-9]*)?))` +
+	`(?:$|[^0-9a-z])`)
 
 // runtimes are programs whose versions are in the names of files for them.
-var runtimes = map[string]bool{"python": true, "java": true, "jdk": true, "php": true, "node": true, "ruby": true, "glibc": true}
+var runtimes = setOf("python java jdk php node ruby glibc cuda")
 
 // versionIn returns the version in a name, but not that of a system or runtime, as in ubuntu22.04.
 func versionIn(name string) string {
@@ -40,19 +42,21 @@ func versionIn(name string) string {
 func ownVersion(dir, stem string) string {
 	version := versionIn(stem)
 	if version == "" {
-		return folderVersion(dir)
+		return folderVersion(dir, stem)
 	}
+
 	before, after, _ := strings.Cut(stem, version)
 	if !endsInSystem(before) {
-		return version
+		return withSuffixOfFolder(dir, stem[len(before):], version)
 	}
+
 	if next := versionIn(after); next != "" {
 		between, _, _ := strings.Cut(after, next)
 		if _, _, onlyPlatform := readWords(lower(strings.TrimSuffix(between, "v"))); onlyPlatform && !endsInSystem(between) {
 			return next
 		}
 	}
-	if folder := folderVersion(dir); folder != "" && !strings.HasPrefix(version, folder) {
+	if folder := folderVersion(dir, stem); folder != "" && !strings.HasPrefix(version, folder) {
 		return folder
 	}
 	return version
@@ -81,19 +85,6 @@ var archives = setOf(".zip .7z .tar .tgz .txz .tbz .gz .xz .zst .bz2")
 // dottedNumber finds versions and releases, whose numbers are no architecture: 1.0.386.
 var dottedNumber = regexp.MustCompile(`[0-9]+(?:\.[0-9]+)+\b`)
 
-// folderVersion returns the version that is the name of a folder, starting with the innermost, but not
-// that of a system, as in /ubuntu/22.04/.
-func folderVersion(dir string) string {
-	folders := strings.Split(strings.Trim(dir, "/"), "/")
-	for i, folder := range slices.Backward(folders) {
-		version := versionIn(folder)
-		if version != "" && strings.TrimLeft(folder, "vV") == version && (i == 0 || !isPlatformWord(strings.ToLower(folders[i-1]))) {
-			return version
-		}
-	}
-	return ""
-}
-
 // isBuild reports whether the name before a version has a system and an architecture, as in
 // rocket-linux-amd64-1.2.0.
 func isBuild(name string) bool {
@@ -111,21 +102,7 @@ func (s *Set) ReadShape(e *event.Event, escapedPath string) {
 		return
 	}
 	dir, name := path.Split(strings.TrimSuffix(plain, ".zsync"))
-	stem, extension, archive := name, "", false
-	for { // Rocket.app.tar.gz
-		extension = strings.ToLower(path.Ext(stem))
-		if strings.Trim(extension, ".0123456789") == "" { // rocket-1.2.0 has no extension
-			break
-		}
-		if extensionSystems[extension] == "" && archive && !archives[extension] {
-			break // rocket.1.2.0.x64.zip
-		}
-		stem = stem[:len(stem)-len(extension)]
-		if !archives[extension] {
-			break
-		}
-		archive = true
-	}
+	stem, extension, archive := cutKnownExtensions(name)
 	version := ownVersion(dir, stem)
 	for _, separator := range []byte("_-") {
 		name, rest := cutVersion(stem, separator)
@@ -150,6 +127,25 @@ func (s *Set) ReadShape(e *event.Event, escapedPath string) {
 		e.Platform, e.Arch = platform, ""
 	}
 	e.Arch = cmp.Or(arch, e.Arch)
+}
+
+// cutKnownExtensions removes the extensions of archives from a name, and then one that names a system, as in
+// Rocket.app.tar.gz. It returns the latter in lower case. Anything else after a dot may belong to the version, as in
+// rocket-1.4.4-linux-amd64.
+func cutKnownExtensions(name string) (stem, systemExtension string, archive bool) {
+	for {
+		extension := path.Ext(name)
+		rest := strings.TrimSuffix(name, extension)
+		extension = strings.ToLower(extension)
+		switch {
+		case archives[extension]:
+			name, archive = rest, true
+		case extensionSystems[extension] != "":
+			return rest, extension, archive
+		default:
+			return name, "", archive
+		}
+	}
 }
 
 // CompareVersions compares the numbers with which two versions start, like [strings.Compare]: 1.9 is before

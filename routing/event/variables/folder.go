@@ -1,0 +1,67 @@
+package variables
+
+import "strings"
+
+// folderVersion returns the version in the folders of a file, starting with the innermost, but not that of a system, as
+// in /ubuntu/22.04/. A folder that is only a version takes precedence over a tag with other words, such as cli-v1.2.0.
+func folderVersion(dir, stem string) string {
+	tagged := ""
+	for dir != "" {
+		var folder string
+		dir, folder = cutLast(dir, '/')
+		if !HasVersion(folder) {
+			continue
+		}
+
+		version := versionIn(folder)
+		_, parent := cutLast(dir, '/')
+		switch {
+		case version == "" || isPlatformWord(lower(parent)):
+		case strings.TrimLeft(folder, "vV") == version:
+			return version
+		case tagged == "":
+			tagged = tagVersion(folder, version, stem)
+		}
+	}
+	return tagged
+}
+
+// tagVersion returns the whole version of a folder that is named like a tag, such as cli@1.2.0 or v1.2.0+k3s1, or else "".
+// version is the part that [versionIn] finds, and stem is the name of the file.
+func tagVersion(folder, version, stem string) string {
+	before, after, _ := strings.Cut(folder, version)
+	product := strings.TrimRight(strings.TrimSuffix(before, "v"), "-_@")
+
+	// Two numbers after another name are usually the release of a system, as in openSUSE_Leap_15.5 or 22.04-lts.
+	isMarked := strings.HasSuffix(before, "v") || strings.HasSuffix(before, "@")
+	isOwn := isNamed(stem, product)
+	if !isMarked && !isOwn && strings.Count(version, ".") < 2 {
+		return ""
+	}
+
+	lastWord := lower(product[strings.LastIndexFunc(product, isSeparator)+1:])
+	if !isOwn && (systems[lastWord] != "" || runtimes[lastWord]) {
+		return ""
+	}
+
+	if !isVersionSuffix(after) {
+		return version
+	}
+	return folder[len(before):]
+}
+
+// withSuffixOfFolder returns a version with the suffix that both the file and its folder have, as in
+// /v1.2.0+k0s.0/k0s-v1.2.0+k0s.0-amd64. The name alone doesn't show where such a version ends. name starts with version.
+func withSuffixOfFolder(dir, name, version string) string {
+	_, folder := cutLast(strings.TrimSuffix(dir, "/"), '/')
+	_, suffix, _ := strings.Cut(folder, version)
+	if isVersionSuffix(suffix) && strings.HasPrefix(name[len(version):], suffix) {
+		return name[:len(version)+len(suffix)]
+	}
+	return version
+}
+
+// isVersionSuffix reports whether the text after a version's numbers belongs to it, as -stable does and -linux doesn't.
+func isVersionSuffix(text string) bool {
+	return text != "" && (text[0] == '-' || text[0] == '+' || text[0] == '.') && !namesPlatform(text)
+}
