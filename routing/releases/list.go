@@ -26,6 +26,8 @@ type List struct {
 	Seen string `json:"seen,omitempty"`
 
 	lines sync.Map // []*Release by Product, see [List.line]
+
+	builds sync.Map // releaseBuilds by buildsKey, see [Known.builds]
 }
 
 // Release is a published release.
