@@ -93,6 +93,7 @@ func (g *Gateway) answerInstaller(rq *request, p *catalog.Package, query url.Val
 		URL:     rq.url(rq.path) + "?" + download.Encode(),
 		File:    found.file.Name,
 		SHA256:  found.file.SHA256,
+		Note:    found.known.OutdatedNote(query.Get("version"), found.release, system),
 	}
 }
 

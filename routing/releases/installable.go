@@ -9,38 +9,85 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
-// Choose returns the file of a release that the installer uses on a system, or nil.
+// Choose returns the file of a release that the installer uses on a system, or nil. r must be of k's list.
 func (k Known) Choose(r *Release, s install.System) *File {
-	programs := []string{k.Package.Name} // a release may have several, such as a client and a server
+	if name, ok := k.correction(s); ok {
+		return r.File(strings.ReplaceAll(name, "{version}", r.Version()))
+	}
+
+	// A file that was added later takes the place of none, or it could replace one without being held back.
+	builds := k.builds(r)
+	name, ok := builds.released.Choose(s)
+	if !ok {
+		name, _ = builds.all.Choose(s)
+	}
+	return r.File(name)
+}
+
+// correction returns the name of the file that the maintainers have set for a system.
+func (k Known) correction(s install.System) (name string, ok bool) {
+	in := k.Package.Installer
+	if in == nil {
+		return "", false
+	}
+	if name, ok := in.Files[s.String()]; ok {
+		return name, true
+	}
+	name, ok = in.Files[s.OS+"/"+s.Arch]
+	return name, ok
+}
+
+// releaseBuilds is what the names of a release's files say, without and with the files that were added later.
+type releaseBuilds struct {
+	released install.Builds
+	all      install.Builds // nil if the files are the same
+}
+
+// buildsKey is everything that releaseBuilds depend on. Nothing in it comes from a request, so the cache is bounded.
+type buildsKey struct {
+	release              *Release
+	packageName, program string
+}
+
+// builds reads the names of a release's files, once for each list.
+func (k Known) builds(r *Release) releaseBuilds {
+	key := buildsKey{release: r, packageName: k.Package.Name}
 	if in := k.Package.Installer; in != nil {
-		programs = append(programs, in.Program)
-		for _, system := range []string{s.String(), s.OS + "/" + s.Arch} {
-			if name, ok := in.Files[system]; ok {
-				return r.File(strings.ReplaceAll(name, "{version}", r.Version()))
-			}
+		key.program = in.Program
+	}
+	if known, ok := k.List.builds.Load(key); ok {
+		return known.(releaseBuilds)
+	}
+
+	// A release may have several programs, such as a client and a server.
+	program := k.Project.Name()
+	for _, name := range []string{key.packageName, key.program} {
+		if r.hasProgram(name) {
+			program = name
 		}
 	}
-	// A file that was added later takes the place of none, or it could replace one without being held back.
+
 	var released []string
 	for _, f := range r.Files {
 		if !f.Late {
 			released = append(released, f.Name)
 		}
 	}
-	program := k.Project.Name()
-	for _, other := range programs {
-		if other != "" && slices.ContainsFunc(r.Files, func(f File) bool {
-			rest, ok := strings.CutPrefix(strings.ToLower(f.Name), strings.ToLower(other))
-			return ok && strings.IndexAny(rest, "-_.") == 0
-		}) {
-			program = other
-		}
+	builds := releaseBuilds{released: install.ReadNames(program, released)}
+	if all := r.Names(); !slices.Equal(all, released) {
+		builds.all = install.ReadNames(program, all)
 	}
-	name, ok := install.Choose(program, released, s)
-	if !ok {
-		name, _ = install.Choose(program, r.Names(), s)
-	}
-	return r.File(name)
+
+	k.List.builds.Store(key, builds)
+	return builds
+}
+
+// hasProgram reports whether the name of a file is that of a program, or begins with it and a separator.
+func (r *Release) hasProgram(program string) bool {
+	return program != "" && slices.ContainsFunc(r.Files, func(f File) bool {
+		rest, ok := strings.CutPrefix(strings.ToLower(f.Name), strings.ToLower(program))
+		return ok && (rest == "" || strings.IndexAny(rest, "-_.") == 0)
+	})
 }
 
 // Installable returns the file to install on a system, of a version or else of the latest that has one. The error
@@ -48,7 +95,7 @@ func (k Known) Choose(r *Release, s install.System) *File {
 func (k Known) Installable(version string, s install.System) (*Release, *File, error) {
 	var r *Release
 	name := k.Package.Name
-	if version == "" || version == "latest" {
+	if meansLatest(version) {
 		fits := func(r *Release) bool { return k.Choose(r, s) != nil }
 		if r = k.Latest(fits); r == nil { // a withdrawn one explains why
 			r = Known{new(catalog.Package), k.Product, k.List}.Latest(fits)
@@ -77,6 +124,20 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 		return r, f, nil
 	}
 }
+
+// OutdatedNote returns a sentence for a person who asked for the latest version and gets r, because the latest has no
+// file for their system. Otherwise, it returns "".
+func (k Known) OutdatedNote(version string, r *Release, s install.System) string {
+	latest := k.Latest(nil)
+	if !meansLatest(version) || latest == nil || latest == r {
+		return ""
+	}
+	return fmt.Sprintf("The latest version of %s is %s, but it has no file for %s. %s is the newest that has one. See %s",
+		k.Package.Name, latest.Version(), s, r.Version(), k.Project.Page())
+}
+
+// meansLatest reports whether the version that an install script sends asks for the latest.
+func meansLatest(version string) bool { return version == "" || version == "latest" }
 
 // Refusal is why a file isn't installed, in whole sentences.
 type Refusal string

@@ -64,7 +64,7 @@ func (p *project) mistakes() (mistakes []string) {
 				want = p.want[System{s.OS, arch, s.Libc}]
 			}
 		}
-		if got, ok := Choose(path.Base(p.name), p.files, s); ok != (want != nil) || ok && !slices.Contains(want, got) {
+		if got, ok := ReadNames(path.Base(p.name), p.files).Choose(s); ok != (want != nil) || ok && !slices.Contains(want, got) {
 			mistakes = append(mistakes, fmt.Sprintf("%s: got %q, want %q", s, got, want))
 		}
 	}
@@ -93,8 +93,8 @@ func TestChooseIgnoresTheOrderOfFiles(t *testing.T) {
 		reversed := slices.Clone(p.files)
 		slices.Reverse(reversed)
 		for _, s := range Systems {
-			a, _ := Choose(path.Base(p.name), p.files, s)
-			if b, _ := Choose(path.Base(p.name), reversed, s); a != b {
+			a, _ := ReadNames(path.Base(p.name), p.files).Choose(s)
+			if b, _ := ReadNames(path.Base(p.name), reversed).Choose(s); a != b {
 				t.Errorf("%s on %s: %q or %q", p.name, s, a, b)
 			}
 		}
@@ -122,9 +122,30 @@ func TestChoose(t *testing.T) {
 		{"a C library means Linux", "r", "linux/amd64", "r-musl.tgz", "r-musl.tgz"},
 		{"a bare file must have the project's name", "r", "linux/amd64", "install", ""},
 		{"a name shorter than the project's", "a-b-c-d", "linux/amd64", "a-linux", "a-linux"},
+		{"Maven's spelling of ARM", "r", "linux/arm64", "r-linux-x86_64.zip r-linux-aarch_64.zip", "r-linux-aarch_64.zip"},
+		{"Maven's ARM is not Intel", "r", "darwin/amd64", "r-osx-aarch_64.zip", ""},
+		{"Maven's other processors", "r", "linux/amd64", "r-linux-x86_32.zip r-linux-ppcle_64.zip r-linux-s390_64.zip", ""},
+		{"bits after the processor", "r", "linux/arm64", "r-linux-arm-32bit.tgz r-linux-arm-64bit.tgz", "r-linux-arm-64bit.tgz"},
+		{".exe inside the name", "r", "windows/amd64", "r_x86_64-linux.tgz r.exe_x86_64-pc-windows-gnu.zip", "r.exe_x86_64-pc-windows-gnu.zip"},
+		{".exe before an archive", "r", "windows/amd64", "r-linux-amd64.gz r.exe.gz", "r.exe.gz"},
+		{".bin is a plain file", "r", "darwin/arm64", "r-linux-amd64.bin r-macos.bin", "r-macos.bin"},
+		{".bin without a system may be anything", "r", "linux/amd64", "r.bin r-x64.bin", ""},
+		{"a processor as the extension", "r", "linux/amd64", "r.linux.x86_64 r.linux.x86_64.sig", "r.linux.x86_64"},
+		{"a system and a processor in one word", "r", "linux/arm64", "r-linuxx64.tgz r-linuxaarch64.tgz", "r-linuxaarch64.tgz"},
+		{"a system and a C library in one word", "r", "linux/amd64/musl", "r-linux-x64.tgz r-linuxmusl-x64.tgz", "r-linuxmusl-x64.tgz"},
+		{"a system and its release in one word", "r", "darwin/arm64", "r-linux-x64.tgz r-macos14-arm64.tgz", "r-macos14-arm64.tgz"},
+		{"a word that starts like a system", "r", "darwin/arm64", "r-machine.tgz", ""},
+		{"Apple silicon in one word", "r", "darwin/arm64", "r-AppleSilicon.zip r-mac-intel.zip", "r-AppleSilicon.zip"},
+		{"no separator after the project", "rocket", "linux/amd64", "RocketLinux RocketMac", "RocketLinux"},
+		{"the project after the system", "rocket", "linux/amd64", "linux-amd64-rocket linux-amd64-gui", "linux-amd64-rocket"},
+		{"a dot in the project's name", "r.js", "linux/amd64", "r.js-linux-amd64 r.js.map", "r.js-linux-amd64"},
+		{"ARM of a Mac has 64 bits", "r", "darwin/arm64", "r-mac-intel r-mac-arm", "r-mac-arm"},
+		{"that of Linux has 32", "r", "linux/arm64", "r-linux-arm r-mac-arm", ""},
+		{"the only zip file is for Windows", "r", "windows/amd64", "r.linux.x86_64.txz r.darwin.x86_64.txz r-1.2.zip", "r-1.2.zip"},
+		{"unless it is the source code", "r", "windows/amd64", "r.linux.x86_64.txz r.darwin.x86_64.txz r-1.2.zip r-1.2.tar.gz", ""},
 		{"no files", "", "linux/amd64", "", ""},
 	} {
-		if got, ok := Choose(c.project, strings.Fields(c.files), mustParse(t, c.system)); got != c.want || ok != (c.want != "") {
+		if got, ok := ReadNames(c.project, strings.Fields(c.files)).Choose(mustParse(t, c.system)); got != c.want || ok != (c.want != "") {
 			t.Errorf("%s: got %q, %t, want %q", c.name, got, ok, c.want)
 		}
 	}

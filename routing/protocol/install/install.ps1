@@ -34,7 +34,7 @@ $web = @{ UseBasicParsing = $true; Headers = @{} }
 if ($env:DO_NOT_TRACK -and $env:DO_NOT_TRACK -notin '0', 'false') { $web.Headers.DNT = '1' }
 
 try { $response = Invoke-WebRequest @web -Uri ($script + $query) -MaximumRedirection 0 } catch { Fail "no answer from $script. $_" }
-$answer = @{ error = ''; version = ''; file = ''; url = ''; sha256 = '' }
+$answer = @{ error = ''; version = ''; file = ''; url = ''; sha256 = ''; note = '' }
 foreach ($line in [Text.Encoding]::UTF8.GetString($response.RawContentStream.ToArray()).Split("`n")) {
 	if ($line -match '^# (\w+)=(.*)') { $answer[$Matches[1]] = $Matches[2] }
 }
@@ -95,6 +95,7 @@ try {
 }
 
 Write-Host "Installed $name $($answer.version) as $target"
+if ($answer.note) { Write-Host "Warning: $($answer.note)" }
 $others = @($programs | Where-Object FullName -ne $found[0].FullName | ForEach-Object Name)
 if ($others) { Write-Host "Also in $file, but not installed: $others" }
 if ($dir -notin $env:PATH.Split([IO.Path]::PathSeparator)) {

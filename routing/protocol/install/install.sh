@@ -150,6 +150,7 @@ main() {
 	rm -f "$tmp/files/$found"
 
 	say "Installed $name $version as $target"
+	[ -z "$(field note)" ] || say "Warning: $(field note)" >&2
 	others=$(search -perm -100 | sed 's|.*/||' | tr '\n' ' ')
 	[ -z "$others" ] || say "Also in $file, but not installed: ${others% }"
 	case :$PATH: in

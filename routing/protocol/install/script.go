@@ -90,6 +90,7 @@ type Answer struct {
 	URL     string // of the download: absolute, and HTTPS if the script's URL is
 	File    string // name of the file, whose ending tells the format
 	SHA256  string // in hexadecimal; the scripts refuse an answer without it
+	Note    string // for the user, after the installation; may be empty
 	Error   string // for the user; if set, the other fields are not sent
 }
 
@@ -99,6 +100,11 @@ func (a Answer) Text() []byte {
 	if a.Error != "" {
 		return fmt.Appendf(nil, "# error=%s\n", printable(a.Error))
 	}
-	return fmt.Appendf(nil, "# version=%s\n# file=%s\n# url=%s\n# sha256=%s\n",
+
+	lines := fmt.Appendf(nil, "# version=%s\n# file=%s\n# url=%s\n# sha256=%s\n",
 		printable(a.Version), printable(a.File), printable(a.URL), printable(strings.ToLower(a.SHA256)))
+	if a.Note != "" {
+		lines = fmt.Appendf(lines, "# note=%s\n", printable(a.Note))
+	}
+	return lines
 }

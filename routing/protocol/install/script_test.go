@@ -313,6 +313,19 @@ func TestScriptsFindTheProgramInAnArchive(t *testing.T) {
 	})
 }
 
+func TestScriptsPrintANote(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		if out := f.installs(); strings.Contains(out, "Warning") {
+			f.Errorf("got a warning without a note:\n%s", out)
+		}
+
+		f.offer("rocket", []byte(rocket), func() { f.answer.Note = hostile })
+		if out := f.installs(); !strings.Contains(out, "Warning: "+hostile) {
+			f.Errorf("the note is missing:\n%s", out)
+		}
+	})
+}
+
 func TestScriptsChangeNothingAfterAnError(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
 		for message, spoil := range map[string]func(){

@@ -15,7 +15,7 @@ type System struct {
 	Libc string // gnu or musl on Linux, otherwise empty
 }
 
-// Systems are the rows of the table on a package's page. Choose knows more.
+// Systems are the rows of the table on a package's page. [Builds.Choose] knows more.
 var Systems = []System{
 	{"linux", "amd64", "gnu"},
 	{"linux", "amd64", "musl"},
@@ -39,14 +39,14 @@ var (
 		"android androideabi termux", "ios", "wasi wasip1 wasm wasm32",
 	)
 	archWords = synonyms(
-		"amd64 x86_64 x64 64bit 64 intel amd64v1",
-		"arm64 aarch64 armv8 arm64v8 silicon m1",
-		"386 i386 i486 i586 i686 686 x86 ia32 x32 32bit 32",
+		"amd64 x86_64 x8664 x8664bit x64 64bit 64 intel intel64 amd64v1",
+		"arm64 aarch64 armv8 arm64v8 arm64bit arm64e arm8 silicon m1",
+		"386 i386 i486 i586 i686 686 x86 x86_32 x8632bit ia32 x32 32bit 32",
 		"armv7 armv7l armv7a armv7hf armv7hl armv8l arm7 arm32v7 armhf",
-		"armv6 armv6l armv6hf arm6 arm32v6 arm arm32",
+		"armv6 armv6l armv6hf arm6 arm32v6 arm arm32 arm32bit aarch32",
 		"armv5 armv5l armv5te armv5tel arm5 armel",
-		"riscv64 riscv64gc riscv", "ppc64le ppc64el powerpc64le", "ppc64 powerpc64", "ppc powerpc", "s390x s390",
-		"loong64 loongarch64", "mips", "mipsle mipsel", "mips64", "mips64le mips64el", "sparc64 sparcv9",
+		"riscv64 riscv64gc riscv", "ppc64le ppc64el ppcle64 powerpc64le", "ppc64 powerpc64", "ppc ppc32 powerpc", "s390x s390 s39064",
+		"loong64 loongarch64", "mips", "mipsle mipsel", "mips64", "mips64le mips64el", "sparc64 sparcv9", "riscv32", "m68k",
 	)
 	libcWords = synonyms(
 		"gnu glibc gnueabi gnueabihf ubuntu debian manylinux",
