@@ -1,17 +1,14 @@
 package releases
 
 import (
-	"context"
 	"maps"
 	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/install"
-	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -64,7 +61,7 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 	for _, system := range install.Systems {
 		row := systemRow{System: system, Choices: choices}
 		if data.Installer != nil {
-			p.Installer = &catalog.Installer{Files: maps.Clone(data.Installer.Files)}
+			p.Installer = &catalog.Installer{Program: f.Package.Installer.Program, Files: maps.Clone(data.Installer.Files)}
 			row.Chosen = p.Installer.Files[system.String()]
 			delete(p.Installer.Files, system.String())
 		}
@@ -108,42 +105,3 @@ func (s *Pages) saveInstaller(_ http.ResponseWriter, r *http.Request, user *cata
 	}
 	return link("installer", p, [2]string{"saved", "1"}), s.save(r, &changed, "Nothing was saved.")
 }
-
-// formula has the values in a formula for a Homebrew tap.
-type formula struct {
-	Name, Class string
-	Files       []formulaFile
-	Incomplete  bool // some digests aren't known yet
-}
-
-type formulaFile struct{ Condition, URL, SHA256 string }
-
-// brewSystems has Homebrew's words for its systems.
-var brewSystems = map[string]string{"darwin": "mac", "linux": "linux", "arm64": "arm", "amd64": "intel"}
-
-// brewWord matches a word in the name of a formula.
-var brewWord = regexp.MustCompile(`[a-z0-9]+`)
-
-// formula returns the formula with the files that the installer uses. It has the leader compute missing digests.
-func (s *Pages) formula(ctx context.Context, k releases.Known, r *releases.Release) (out formula) {
-	words := brewWord.FindAllString(strings.ToLower(k.Package.Name), -1)
-	out.Name = strings.Join(words, "-")
-	for _, word := range words {
-		out.Class += strings.ToUpper(word[:1]) + word[1:]
-	}
-	for _, system := range install.Systems {
-		os, cpu := brewSystems[system.OS], brewSystems[system.Arch]
-		switch _, f, err := k.Installable(r.Version(), system); {
-		case err != nil || os == "" || cpu == "" || system.Libc == "musl":
-		case f.SHA256 == "":
-			out.Incomplete = true
-			_ = s.Finder.Lists.Ask(ctx, releases.Question{Project: k.Project, Tag: r.Tag, File: f.Name}, 0) // for the next visit
-		default:
-			out.Files = append(out.Files, formulaFile{"OS." + os + "? && Hardware::CPU." + cpu + "?", s.Gateway.FileURL(k.Package, k.Project.URL(r, f)), f.SHA256})
-		}
-	}
-	return out
-}
-
-// Ruby returns a text as a string of Ruby in which nothing is evaluated.
-func (formula) Ruby(text string) string { return strings.ReplaceAll(strconv.Quote(text), "#", `\#`) }

@@ -1,0 +1,37 @@
+package install
+
+import (
+	_ "embed"
+	"regexp"
+	"strings"
+)
+
+// FormulaInstall is the body of the method "install" of a Homebrew formula. It picks the file of a download by the same
+// rules as install.sh, and needs the program's name in the variable "program".
+//
+//go:embed formula.rb
+var FormulaInstall string
+
+// formulaWord matches a word in the name of a formula.
+var formulaWord = regexp.MustCompile(`[a-z0-9]+`)
+
+var digitNames = strings.Fields("zero one two three four five six seven eight nine")
+
+// FormulaName returns a name for the Homebrew formula of a package with any name, and the class that Homebrew expects in
+// a file of that name.
+func FormulaName(packageName string) (name, class string) {
+	name = strings.Join(formulaWord.FindAllString(strings.ToLower(packageName), -1), "-")
+	switch {
+	case name == "":
+		name = "program"
+	case name[0] <= '9': // a class can't begin with a digit
+		name = digitNames[name[0]-'0'] + name[1:]
+	case name == "formula", name == "hardware": // the class would hide one that the formula uses
+		name += "-cli"
+	}
+
+	for word := range strings.SplitSeq(name, "-") {
+		class += strings.ToUpper(word[:1]) + word[1:]
+	}
+	return name, class
+}

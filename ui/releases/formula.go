@@ -1,0 +1,70 @@
+package releases
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// formula has the values in a formula for a Homebrew tap.
+type formula struct {
+	Name, Class string
+	Program     string
+	Files       []formulaFile
+	Incomplete  bool // some digests aren't known yet
+}
+
+type formulaFile struct{ Condition, URL, SHA256 string }
+
+// brewSystems has Homebrew's words for its systems.
+var brewSystems = map[string]string{"darwin": "mac", "linux": "linux", "arm64": "arm", "amd64": "intel"}
+
+// formula returns the formula with the files that the installer uses. It has the leader compute missing digests.
+func (s *Pages) formula(ctx context.Context, k releases.Known, r *releases.Release) formula {
+	out := formula{Program: k.Package.Name}
+	out.Name, out.Class = install.FormulaName(k.Package.Name)
+	if in := k.Package.Installer; in != nil {
+		out.Program = cmp.Or(in.Program, out.Program)
+	}
+
+	for _, system := range install.Systems {
+		os, cpu := brewSystems[system.OS], brewSystems[system.Arch]
+		if os == "" || cpu == "" || system.Libc == "musl" {
+			continue
+		}
+
+		_, f, err := k.Installable(k.Version(r.Tag), system)
+		switch {
+		case err != nil:
+		case f.SHA256 == "":
+			out.Incomplete = true
+			_ = s.Finder.Lists.Ask(ctx, releases.Question{Project: k.Project, Tag: r.Tag, File: f.Name}, 0) // for the next visit
+		default:
+			out.Files = append(out.Files, formulaFile{
+				Condition: "OS." + os + "? && Hardware::CPU." + cpu + "?",
+				URL:       s.Gateway.FileURL(k.Package, k.Project.URL(r, f)),
+				SHA256:    f.SHA256,
+			})
+		}
+	}
+	return out
+}
+
+// Install returns the lines of the method that installs the program, with their indentation.
+func (formula) Install() string {
+	var lines strings.Builder
+	for line := range strings.Lines(install.FormulaInstall) {
+		if line != "\n" {
+			lines.WriteString("    ")
+		}
+		lines.WriteString(line)
+	}
+	return lines.String()
+}
+
+// Ruby returns a text as a string of Ruby in which nothing is evaluated.
+func (formula) Ruby(text string) string { return strings.ReplaceAll(strconv.Quote(text), "#", `\#`) }
