@@ -16,6 +16,7 @@ type repositoryPage struct {
 	Command page.Command
 	Taken   bool // a route answers at the repository's paths
 	Entries []apt.Entry
+	Omitted []apt.Omission
 	Keys    apt.Keys
 }
 
@@ -29,10 +30,9 @@ func (s *Pages) repository(w http.ResponseWriter, r *http.Request, user *catalog
 	if data.Keys, err = s.Apt.Keys(p.Owner); errors.Join(failed, err) != nil {
 		return errors.Join(failed, err)
 	}
-	for _, e := range index.Entries {
-		if e.PackageID == p.ID {
-			data.Entries, name = append(data.Entries, e), cmp.Or(name, e.Name)
-		}
+	data.Entries, data.Omitted = index.Files(p.ID), index.Omissions(s.Finder.Lists.Of(p)[0])
+	for _, e := range data.Entries {
+		name = cmp.Or(name, e.Name)
 	}
 	data.Account = s.account(r)
 	data.Command, data.Taken = s.Gateway.Apt(p, name)

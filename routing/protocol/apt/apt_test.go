@@ -6,12 +6,12 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -34,7 +34,7 @@ import (
 func debWith(control string) []byte { return debOf("", tarWith(control)) }
 
 func debOf(suffix string, archive []byte) []byte {
-	return fmt.Appendf(nil, "!<arch>\n%-58s`\n2.0\n%-58s`\n%s", "debian-binary", "control.tar"+suffix, archive)
+	return fmt.Appendf(nil, "!<arch>\n%-58s`\n2.0\n%-48s%-10d`\n%s", "debian-binary", "control.tar"+suffix, len(archive), archive)
 }
 
 func tarWith(control string) []byte {
@@ -49,17 +49,21 @@ func tarWith(control string) []byte {
 func TestControlFilesDescribeOnlyTheirOwnFile(t *testing.T) {
 	const valid = "Package: rocket\nVersion: 1:1.2~rc1\nArchitecture: all\n"
 	for content, want := range map[string]string{
-		string(debWith(valid + "filename: x\nSHA512: y\nSize: 1\nDescription: \xff\n more\n\n")): valid + "Description: ?\n more\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
-		string(debWith(valid + "\nPackage: sudo\n")):                                             "is invalid",
-		string(debWith(valid + "Description: x\n \r\nSource: sudo\n")):                           "is invalid",
-		string(debWith(valid + "Depends: runtime (= )\n")):                                       "is invalid",
-		string(debWith(valid + "Depends: libc6 >= 2.17\n")):                                      "is invalid",
-		string(debWith(valid + "Provides:\nDepends: a (>= 1:2~b) | c:any,\n d\n")):               valid + "Depends: a (>= 1:2~b) | c:any,\n d\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
-		string(debWith(valid + "PACKAGE: sudo\n")):                                               "is invalid",
-		string(debWith("Package: ../x\nVersion: 1\nArchitecture: all")):                          "lacks a valid",
-		string(debWith(valid + "X: " + strings.Repeat("x", maxControl))):                         "no readable control",
-		string(debWith(valid)[:300]):                                                             "no readable control",
-		"<html>":                                                                                 "not a Debian package",
+		string(debWith(valid + "filename: x\nSHA512: y\nSize: 1\nDescription: \xff\n more\n\n")):                 valid + "Description: ?\n more\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
+		string(debWith(valid + "\nPackage: sudo\n")):                                                             "is invalid",
+		string(debWith(valid + "Description: x\n \r\nSource: sudo\n")):                                           "is invalid",
+		string(debWith(valid + "Depends: runtime (= )\n")):                                                       "is invalid",
+		string(debWith(valid + "Depends: libc6 >= 2.17\n")):                                                      "is invalid",
+		string(debWith(valid + "Provides:\nDepends: a (>= 1:2~b) | c:any,\n d\n")):                               valid + "Depends: a (>= 1:2~b) | c:any,\n d\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
+		string(debWith(valid + "PACKAGE: sudo\n")):                                                               "has the field PACKAGE twice",
+		string(debWith("Package: ../x\nVersion: 1\nArchitecture: all")):                                          "lacks a valid",
+		string(debWith(valid + "X: " + strings.Repeat("x", maxControl))):                                         "larger than 32 KiB",
+		string(debWith(valid)[:300]):                                                                             "is damaged",
+		string(debOf(".bz2", tarWith(valid))):                                                                    `compressed as ".bz2"`,
+		string(debOf("", make([]byte, 1024))):                                                                    "has no control file",
+		string(debWith(valid + "Depends: a |\n")):                                                                "its field Depends is invalid",
+		string(debWith(valid + "Description-md5: unknown\nEssential: maybe\nMulti-Arch: odd\nProtected: yes\n")): valid + "Protected: yes\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
+		"<html>": "not a Debian package",
 	} {
 		var h head
 		h.Write([]byte(content))
@@ -102,6 +106,9 @@ type world struct {
 	stop    func()       // the leader
 	files   sync.Map     // content or error by digest; a download of others hangs
 	skew    atomic.Int64 // of the host's clock
+
+	downloads, ranges, clocks atomic.Int64  // requests for whole files, for their parts, and for the time
+	turn                      chan struct{} // if set, downloads wait for each other
 }
 
 func newWorld(t *testing.T) *world {
@@ -127,9 +134,25 @@ func (w *world) apply(ops ...catalog.Op) {
 	}
 }
 
-// RoundTrip answers with the host's time.
-func (w *world) RoundTrip(*http.Request) (*http.Response, error) {
-	return &http.Response{Header: http.Header{"Date": {time.Now().Add(time.Duration(w.skew.Load())).UTC().Format(http.TimeFormat)}}, Body: http.NoBody}, nil
+// RoundTrip answers with the host's time, or with a part of a file.
+func (w *world) RoundTrip(req *http.Request) (*http.Response, error) {
+	answer := httptest.NewRecorder()
+	answer.Header().Set("Date", time.Now().Add(time.Duration(w.skew.Load())).UTC().Format(http.TimeFormat))
+
+	sha256, isFile := strings.CutPrefix(req.URL.Path, "/files/")
+	content, _ := w.files.Load(sha256)
+	if data, ok := content.([]byte); ok {
+		http.ServeContent(answer, req, "", time.Time{}, bytes.NewReader(data))
+	} else if strings.HasSuffix(req.URL.Path, ".deb") || isFile {
+		answer.WriteHeader(http.StatusNotFound)
+	} else {
+		w.clocks.Add(1)
+	}
+
+	if req.Header.Get("Range") != "" {
+		w.ranges.Add(1)
+	}
+	return answer.Result(), nil
 }
 
 func (w *world) newKeys() {
@@ -146,6 +169,16 @@ func (w *world) run() {
 	lists := releases.NewLists(w.store, func(context.Context, releases.Question) (time.Duration, error) { return time.Hour, nil })
 	b := &Builder{Repositories: w.Repositories, Lists: lists, Hosts: w}
 	b.Download = func(ctx context.Context, _ releases.Project, _ *releases.Release, f *releases.File, to io.Writer) (string, error) {
+		w.downloads.Add(1)
+		if w.turn != nil {
+			select {
+			case w.turn <- struct{}{}:
+				defer func() { <-w.turn }()
+			case <-ctx.Done():
+				return "", ctx.Err()
+			}
+		}
+
 		if content, ok := w.files.Load(f.SHA256); ok {
 			if err, ok := content.(error); ok {
 				return "", err
@@ -193,7 +226,7 @@ func (w *world) file(name, version, description string) releases.File {
 func (w *world) fileWith(name, control string) releases.File {
 	content := debWith(control)
 	w.files.Store(digest(string(content)), content)
-	return releases.File{Name: name, SHA256: digest(string(content))}
+	return releases.File{Name: name, SHA256: digest(string(content)), URL: "https://host.test/files/" + digest(string(content))}
 }
 
 func (w *world) release(version string, files ...releases.File) {
@@ -228,7 +261,7 @@ func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
 		added := w.file("_added.deb", "10", "later")
 		added.Late = true
 		w.list.Releases[5].Files = append(w.list.Releases[5].Files, added)
-		first := w.expect("10 5 4 3 2 11-rc1")
+		first := w.expect("10 5 4 3 2 1 11-rc1")
 		if strings.Contains(first.packages(Stable), added.SHA256) {
 			t.Error("a file that was added later has displaced one")
 		}
@@ -238,7 +271,7 @@ func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
 		p := *w.catalog.View().Package("p")
 		p.Withdrawn = []catalog.Withdrawal{{Version: "10", Reason: "Broken"}}
 		w.apply(catalog.Op{Package: &p})
-		second := w.expect("5 4 3 2 11-rc1")
+		second := w.expect("5 4 3 2 1 11-rc1")
 		if text, _ := second.File(byHash, ""); text != first.packages(Stable) || !second.Date.After(first.Date) || second.Date.After(time.Now()) {
 			t.Errorf("%s follows %s, and the former list is %q", second.Date, first.Date, text)
 		}
@@ -380,23 +413,6 @@ func TestOnlyUnusedIndexesAreDeletedAfter90Days(t *testing.T) {
 	})
 }
 
-func TestLargeIndexLosesItsOldestVersions(t *testing.T) {
-	leading(t, func(t *testing.T, w *world) {
-		for _, v := range strings.Fields("1 2 3 4 5") {
-			var files []releases.File
-			for i := range 6 { // 6 times 17 kB after compression, of which only the first is listed
-				var noise strings.Builder
-				for range 1000 {
-					noise.WriteString(rand.Text())
-				}
-				files = append(files, w.file(fmt.Sprint(i, ".deb"), v, noise.String()))
-			}
-			w.release(v, files...)
-		}
-		w.expect("5 4")
-	})
-}
-
 func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 	w := newWorld(t)
 	key := func(config packet.Config, passphrase string) string {
@@ -471,7 +487,7 @@ func TestOtherPackagesAndArchitecturesAreNoDuplicates(t *testing.T) {
 		}
 		w.release("1", w.file("a.deb", "1", "a"), other("rocket", "1", "arm64", false), other("tools", "1", "all", false),
 			other("rocket", "1.1", "amd64", true), other("docs", "1.2", "all", true))
-		for _, v := range strings.Fields("2 3 4 5 6") { // these take none of the five places
+		for _, v := range strings.Fields("2 3 4 5 6") {
 			w.release(v, releases.File{Name: "a.rpm"})
 		}
 		w.expect("1 1 1 1.2 1.1")
@@ -487,7 +503,7 @@ func TestEachProductKeepsItsOwnVersions(t *testing.T) {
 			w.release(v, w.file("a.deb", v, "a"))
 		}
 		w.list.Releases = append(w.list.Releases, releases.Release{Tag: "agent-1.0", Files: []releases.File{w.file("a.deb", "1", "a")}})
-		w.expect("7 6 5 4 3 1")
+		w.expect("7 6 5 4 3 2 1")
 	})
 }
 

@@ -1,27 +1,20 @@
 package apt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"net/http"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
-	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
 )
-
-// versions is how many of each package a suite has.
-const versions = 5
 
 // Builder keeps the indexes up to date for one term of the leader. Files are read beside that, so that no slow host
 // delays a withdrawal.
@@ -29,63 +22,132 @@ type Builder struct {
 	*Repositories
 	Term     uint64
 	Lists    *releases.Lists
-	Download func(context.Context, releases.Project, *releases.Release, *releases.File, io.Writer) (sha256 string, err error)
-	Hosts    http.RoundTripper // to ask them for the time
+	Download DownloadFunc
+	Hosts    http.RoundTripper // to ask them for the time, and for parts of files
 
 	// AwaitView returns when the catalog has reached a version, or the context ends.
 	AwaitView func(ctx context.Context, version uint64) error
 
-	debs    *origin.Cache[string, Deb] // by URL, ID and digest
-	waiting bool                       // for a file, in the last round
+	files  *files
+	builds map[string]*build // the last one of each index, by its name
 }
+
+// build is what the builder remembers of an index, so that it repeats no work.
+type build struct {
+	from    sources
+	at      time.Time
+	ended   uint64 // [files.ended] before it
+	reading bool   // files are being read, or will be soon
+	missing bool   // files are unread, or have failed
+
+	offered []Entry // of all candidates
+	entries []Entry // those that fit
+}
+
+// sources identify all that an index is made of, except for the content of files.
+type sources struct {
+	index, keys uint64 // versions of their secrets
+	known       []releases.Known
+}
+
+func (s sources) equal(o sources) bool {
+	same := func(a, b releases.Known) bool {
+		return a.Package.ID == b.Package.ID && a.Package.Version == b.Package.Version && a.List == b.List // a list is immutable
+	}
+	return s.index == o.index && s.keys == o.keys && slices.EqualFunc(s.known, o.known, same)
+}
+
+const (
+	// retryTime is how often the builder looks for failures to try again.
+	retryTime = 20 * time.Second
+
+	// unusedAge is how long an index is kept without a package.
+	unusedAge = 90 * 24 * time.Hour
+)
 
 // Run is the leader's duty.
 func (b *Builder) Run(ctx context.Context) error {
-	b.debs = origin.NewCache(origin.CacheOptions[string, Deb]{Limit: 4096, Timeout: time.Hour, Pause: 10 * time.Minute, Now: func() time.Time { return time.Now().Round(0) }})
-	defer b.debs.Close()
+	b.files, b.builds = newFiles(b.Download, b.Hosts), map[string]*build{}
+	defer b.files.close()
+
 	for {
 		if err := loop.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
+
 		view := b.store.View()
-		b.waiting = false
-		if b.round(ctx, view); !b.waiting {
-			idle, cancel := context.WithTimeout(ctx, 20*time.Second) // then what has failed is tried again
+		if reading := b.round(ctx, view); !reading {
+			idle, cancel := context.WithTimeout(ctx, retryTime)
 			_ = b.AwaitView(idle, view.Version()+1)
 			cancel()
 		}
 	}
 }
 
-// round updates all indexes, and deletes those that have been unused for long.
-func (b *Builder) round(ctx context.Context, view *catalog.View) {
+// round updates all indexes, and deletes those that have been unused for long. It reports whether files are being read.
+func (b *Builder) round(ctx context.Context, view *catalog.View) (reading bool) {
 	used := map[string]bool{}
 	for _, p := range view.AptPackages() {
 		for _, domain := range p.DomainNames() {
-			if name := b.indexName(p.Owner, domain); !used[name] {
-				used[name] = true
-				if err := b.update(ctx, p.Owner, domain); err != nil && ctx.Err() == nil {
-					b.store.Logger.Warn("cannot update an apt repository; trying again later", "owner", p.Owner, "domain", domain, "err", err)
-				}
+			name := b.indexName(p.Owner, domain)
+			if used[name] {
+				continue
 			}
+			used[name] = true
+
+			if err := b.update(ctx, p.Owner, domain); err != nil && ctx.Err() == nil {
+				b.store.Logger.Warn("cannot update an apt repository; trying again later", "owner", p.Owner, "domain", domain, "err", err)
+			}
+			reading = reading || b.builds[name] != nil && b.builds[name].reading
 		}
 	}
+
+	maps.DeleteFunc(b.builds, func(name string, _ *build) bool { return !used[name] })
 	for secret := range view.Secrets(catalog.AptIndexes) {
-		if !used[secret.Name] && time.Since(secret.UpdatedAt) > 90*24*time.Hour {
+		if !used[secret.Name] && time.Since(secret.UpdatedAt) > unusedAge {
 			_ = b.store.Delete(ctx, b.Term, secret) // the next round tries again
 		}
 	}
+	return reading
 }
 
-// update stores the index of a repository if it has changed. One that is too large loses its former lists, and then
-// its oldest versions.
+// update stores the index of a repository if it has changed, and starts to read the files that it lacks.
 func (b *Builder) update(ctx context.Context, owner, domain string) error {
-	keys, failed := b.Keys(owner)
-	old, err := b.Index(owner, domain)
-	if err = errors.Join(failed, err); err != nil || keys.Private == "" {
+	name := b.indexName(owner, domain)
+	last := b.builds[name]
+	delete(b.builds, name) // after a failure, the next round starts anew
+
+	keys, keysErr := b.Keys(owner)
+	old, indexErr := b.Index(owner, domain)
+	if err := errors.Join(keysErr, indexErr); err != nil || keys.Private == "" {
 		return err
 	}
-	var all []releases.Known
+
+	from := sources{index: old.version, keys: keys.version, known: b.knownOf(ctx, owner, domain)}
+	if last != nil && last.from.equal(from) && !b.mayHaveMoreFiles(last) {
+		b.builds[name] = last
+		return nil
+	}
+
+	next, err := b.build(ctx, from, old, last)
+	if err != nil {
+		return err
+	}
+
+	hasSameKeys := keys.Public == old.Keys || old.Date.IsZero()
+	if !slices.Equal(next.entries, old.Entries) || !hasSameKeys {
+		x := &Index{Keys: keys.Public, Entries: next.entries, Date: b.date(ctx, old, from.known)}
+		if err := b.publish(ctx, name, x, old, keys); err != nil {
+			return err
+		}
+	}
+
+	b.builds[name] = next
+	return nil
+}
+
+// knownOf returns the packages of a repository whose releases are known.
+func (b *Builder) knownOf(ctx context.Context, owner, domain string) (all []releases.Known) {
 	for _, p := range b.store.View().AptPackages(owner, domain) {
 		k := b.Lists.Of(p)[0]
 		if k.Project != "" {
@@ -95,32 +157,106 @@ func (b *Builder) update(ctx context.Context, owner, domain string) error {
 			all = append(all, k)
 		}
 	}
-	date := sync.OnceValue(func() time.Time { return b.date(ctx, old, all) })
-	for keep := versions; ; keep-- {
-		x := &Index{Keys: keys.Public, Entries: b.entries(ctx, old, all, keep), InRelease: map[string]string{}}
-		if slices.Equal(x.Entries, old.Entries) && (x.Keys == old.Keys || old.Date.IsZero()) {
-			return nil
+	return all
+}
+
+// mayHaveMoreFiles reports whether files that a build has lacked may have been read, or may be due again.
+func (b *Builder) mayHaveMoreFiles(last *build) bool {
+	return last.missing && (last.ended != b.files.ended.Load() || time.Since(last.at) >= retryTime)
+}
+
+// build chooses the entries of the index that follows old, and starts to read the files that may be added to them.
+// last is nil for the first build of a term.
+func (b *Builder) build(ctx context.Context, from sources, old *Index, last *build) (next *build, err error) {
+	next = &build{from: from, at: time.Now(), ended: b.files.ended.Load()}
+	stored := newPrevious(old.Entries)
+	if last == nil {
+		for sha256, d := range stored.debs {
+			stored.debs[sha256] = d.rechecked()
 		}
-		x.Date = date()
-		x.Former = slices.DeleteFunc(slices.Clone(old.Former), func(l formerList) bool { return x.Date.Sub(l.Replaced) > 24*time.Hour })
-		for _, suite := range []string{Stable, Next} {
-			list := x.packages(suite)
-			if was := old.packages(suite); was != list {
-				x.Former = append(x.Former, formerList{suite, was, x.Date})
+	}
+
+	var packages [][]*candidate
+	for _, k := range from.known {
+		packages = append(packages, candidatesOf(k, next.at))
+	}
+
+	all, missing := takeTurns(packages), map[*candidate][]upload{}
+	for _, c := range all {
+		missing[c] = c.setEntries(stored, b.files)
+		if c.entries == nil && stored.hadNoRoom[c.id()] {
+			next.offered = append(next.offered, c.placeholder()...)
+		}
+		next.offered = append(next.offered, c.entries...)
+	}
+
+	if last != nil && slices.Equal(next.offered, last.offered) {
+		next.entries = last.entries
+	} else if next.entries, err = fit(all, stored, b.storedSize); err != nil {
+		return nil, err
+	}
+
+	b.readMissing(ctx, next, packages, missing)
+	return next, nil
+}
+
+// readMissing starts to read the missing files of those candidates that may get room. Older files of a project wait for
+// its new ones.
+func (b *Builder) readMissing(ctx context.Context, next *build, packages [][]*candidate, missing map[*candidate][]upload) {
+	chosen := newPrevious(next.entries)
+	fresh, older := map[releases.Project][]upload{}, map[releases.Project][]upload{}
+	for _, list := range packages {
+		for _, c := range reachable(list, chosen) {
+			project, due := c.known.Project, b.files.due(missing[c])
+			next.missing = next.missing || len(missing[c]) > 0
+			next.reading = next.reading || len(due) > 0
+
+			if c.isNew && !chosen.hadNoRoom[c.id()] {
+				fresh[project] = append(fresh[project], due...)
+			} else {
+				older[project] = append(older[project], due...)
 			}
-			// Valid-Until would let an outage stop updates. Origin could change with a name, which apt refuses.
-			text := fmt.Sprintf("Suite: %s\nCodename: %[1]s\nDate: %s\nAcquire-By-Hash: yes\nSHA256:\n %s %d Packages", suite, x.Date.Format(time.RFC1123), digest(list), len(list))
-			if x.InRelease[suite], err = keys.sign(text, x.Date); err != nil {
-				return err
-			}
 		}
-		for err = b.store.Save(ctx, b.Term, b.indexName(owner, domain), x); errors.Is(err, webapi.ErrTooLarge) && len(x.Former) > 0; {
-			x.Former = x.Former[1:]
-			err = b.store.Save(ctx, b.Term, b.indexName(owner, domain), x)
+	}
+
+	for _, list := range fresh {
+		b.files.readNew(ctx, list)
+	}
+	for project, list := range older {
+		if len(list) > 0 && len(fresh[project]) == 0 {
+			b.files.readOlder(ctx, list)
 		}
-		if !errors.Is(err, webapi.ErrTooLarge) || keep == 0 {
+	}
+}
+
+// storedSize returns how many bytes entries take in the catalog.
+func (b *Builder) storedSize(entries []Entry) (int, error) {
+	sealed, err := b.store.Seal(catalog.AptIndexes, entries)
+	return len(sealed), err
+}
+
+// publish signs an index, and stores it with as many former lists as fit.
+func (b *Builder) publish(ctx context.Context, name string, x, old *Index, keys Keys) error {
+	x.InRelease = map[string]string{}
+	for _, suite := range suites {
+		// Valid-Until would let an outage stop updates. Origin could change with a name, which apt refuses.
+		list := x.packages(suite)
+		text := fmt.Sprintf("Suite: %s\nCodename: %[1]s\nDate: %s\nAcquire-By-Hash: yes\nSHA256:\n %s %d Packages", suite, x.Date.Format(time.RFC1123), digest(list), len(list))
+
+		signed, err := keys.sign(text, x.Date)
+		if err != nil {
 			return err
 		}
+		x.InRelease[suite] = signed
+	}
+
+	x.Former = formerLists(old, x)
+	for {
+		err := b.store.Save(ctx, b.Term, name, x)
+		if !errors.Is(err, webapi.ErrTooLarge) || len(x.Former) == 0 {
+			return err
+		}
+		x.Former = x.Former[(len(x.Former)+1)/2:]
 	}
 }
 
@@ -140,99 +276,4 @@ func (b *Builder) date(ctx context.Context, old *Index, all []releases.Known) ti
 		}
 	}
 	return date
-}
-
-// entries returns the files of the highest versions of each package.
-func (b *Builder) entries(ctx context.Context, old *Index, all []releases.Known, keep int) (list []Entry) {
-	for _, suite := range []string{Stable, Next} {
-		for _, k := range all {
-			offered := slices.DeleteFunc(k.Releases(), func(r *releases.Release) bool {
-				_, version := releases.SplitTag(r.Tag) // none: a tag that moves, such as nightly
-				return version == "" || r.Stable() != (suite == Stable) || k.Withdrawal(r) != nil || !slices.ContainsFunc(r.Names(), isDeb)
-			})
-			slices.SortStableFunc(offered, func(a, b *releases.Release) int { return releases.Compare(b.Version(), a.Version()) })
-			count := map[string]int{}
-			for _, r := range offered {
-				product, _ := releases.SplitTag(r.Tag)
-				if count[product]++; count[product] <= keep {
-					list = append(list, b.release(ctx, old, k, r, suite)...)
-				}
-			}
-		}
-	}
-	first := map[[3]string]*Entry{}
-	for i, e := range list { // what clients have seen stays
-		if e.Omitted == "" && e.Suite == Stable && slices.Contains(old.Entries, e) {
-			first[[3]string{e.Name, e.Version, e.Arch}] = &list[i]
-		}
-	}
-	for i, e := range list {
-		if id := [3]string{e.Name, e.Version, e.Arch}; e.Omitted == "" {
-			if first[id] = cmp.Or(first[id], &list[i]); first[id] != &list[i] {
-				list[i].Omitted = first[id].File + " has the same name, version and architecture"
-			}
-		}
-	}
-	return list
-}
-
-func isDeb(name string) bool { return strings.HasSuffix(name, ".deb") }
-
-// release returns the files of a release. Those of a new one appear together, because they may depend on each other.
-func (b *Builder) release(ctx context.Context, old *Index, k releases.Known, r *releases.Release, suite string) (list []Entry) {
-	complete, blocker := !r.Uploading, ""
-	known := slices.ContainsFunc(old.Entries, func(o Entry) bool { return o.PackageID == k.Package.ID && o.Tag == r.Tag && o.Omitted == "" })
-	names := slices.DeleteFunc(r.Names(), func(name string) bool { return !isDeb(name) })
-	rank := func(name string) string { return fmt.Sprint(r.File(name).Late, name) } // a file that was added later displaces none
-	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
-	for _, name := range names {
-		f, e := r.File(name), Entry{PackageID: k.Package.ID, Suite: suite, Tag: r.Tag, File: name}
-		i := slices.IndexFunc(old.Entries, func(o Entry) bool { return o.SHA256 != "" && o.SHA256 == f.SHA256 })
-		var err error
-		switch {
-		case k.HeldBack(r, f):
-			e.Omitted, blocker = "it was replaced, and no one has confirmed that", name
-		case i >= 0:
-			e.Deb = old.Entries[i].Deb
-		default:
-			e.Deb, err = b.read(ctx, k.Project, r, f)
-		}
-		if e.Omitted = cmp.Or(e.Omitted, e.Invalid); err != nil {
-			if e.Omitted = "it can't be read: " + err.Error(); !known && !f.Late {
-				blocker = name
-			}
-		}
-		if f.Late && e.Stanza != "" && slices.ContainsFunc(list, func(o Entry) bool { return o.Name == e.Name && o.Arch == e.Arch }) {
-			e.Omitted = "it was added later, and its release has this package already"
-		}
-		if e.Omitted == "" && e.Stanza == "" {
-			complete, b.waiting = false, true
-		} else {
-			list = append(list, e)
-		}
-	}
-	if !complete && !known {
-		return nil
-	}
-	for i := 0; blocker != "" && i < len(list); i++ {
-		list[i].Omitted = cmp.Or(list[i].Omitted, "its release waits for "+blocker)
-	}
-	return list
-}
-
-// read starts to read a file if that is due, and returns the last result, which may be empty.
-func (b *Builder) read(ctx context.Context, p releases.Project, r *releases.Release, f *releases.File) (Deb, error) {
-	upload := fmt.Sprintln(p.URL(r, f), f.ID)
-	known := b.debs.Entry(upload + f.SHA256)
-	if known.Value.SHA256 == "" {
-		_, _ = b.debs.Refresh(ctx, upload+f.SHA256, known, 0, 0, func(ctx context.Context) (Deb, time.Duration, error) { // for a later round
-			var h head
-			sha256, err := b.Download(ctx, p, r, f, &h)
-			if err != nil {
-				return Deb{}, 0, err
-			}
-			return b.debs.Put(upload+sha256, h.deb(sha256), 0).Value, 0, nil // the list may have lacked the digest
-		})
-	}
-	return known.Value, known.Err
 }

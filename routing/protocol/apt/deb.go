@@ -9,6 +9,7 @@ import (
 	"io"
 	"path"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
@@ -27,8 +28,18 @@ type Deb struct {
 
 // Limits in bytes.
 const (
+	maxFile    = 4 << 30  // a .deb must be smaller, or the leader can't check its digest
 	maxHead    = 4 << 20  // of a .deb, and of its unpacked control archive up to the control file
 	maxControl = 32 << 10 // the control file
+)
+
+// Why a file can't be listed.
+var (
+	errFileTooLarge    = errors.New("it has 4 GiB or more, which is too large to check")
+	errNoDeb           = errors.New("it is not a Debian package")
+	errNoControl       = errors.New("it has no control file")
+	errControlTooLarge = errors.New("its control file is larger than 32 KiB")
+	errControlTooLate  = errors.New("its control file isn't in the first 4 MiB of its control archive")
 )
 
 // head keeps the beginning of a file, and counts its bytes.
@@ -38,73 +49,102 @@ type head struct {
 }
 
 func (h *head) Write(p []byte) (int, error) {
-	h.data, h.size = append(h.data, p[:min(len(p), maxHead-len(h.data))]...), h.size+int64(len(p))
+	h.data = append(h.data, p[:min(len(p), maxHead-len(h.data))]...)
+	h.size += int64(len(p))
 	return len(p), nil
 }
 
-var (
-	// debStart matches an ar archive up to the data of its second member, see deb(5).
-	debStart = regexp.MustCompile("^!<arch>\ndebian-binary.{45}`\n2\\.0\ncontrol\\.tar(.{5}).{42}`\n")
+// debStart matches an ar archive up to the data of its second member, see deb(5). Its groups are the extension and
+// the size of that member, the control archive.
+var debStart = regexp.MustCompile("^!<arch>\ndebian-binary.{45}`\n2\\.0\ncontrol\\.tar(.{5}).{32}(.{10})`\n")
 
-	field    = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9_.-]*):(.*\n(?:[ \t]+\S.*\n)*)`)
-	ownField = regexp.MustCompile(`^(?:filename|size|md5sum|sha[0-9]+)$`)
-	identity = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+ [0-9A-Za-z][0-9A-Za-z.+~:-]* [a-z0-9-]+$`)
+// controlEnd returns how many bytes of the file are needed for its control file, or 0 if it is no Debian package.
+func (h *head) controlEnd() int {
+	m := debStart.FindSubmatch(h.data)
+	if m == nil {
+		return 0
+	}
 
-	// One list of relations that apt can't parse stops it for all repositories of a machine.
-	relationField = regexp.MustCompile(`^(?:pre-depends|depends|recommends|suggests|enhances|conflicts|breaks|replaces|provides)$`)
-	relations     = regexp.MustCompile(`^(?:[^\s,|()\[\]<=>]+\s*(?:\(\s*[<=>]{1,2}\s*[^\s,|()<=>]+\s*\)\s*)?(?:[,|]\s*|$))*$`)
-
-	// PoolPath matches the path of a .deb below /apt/. Its groups are the SHA-256 and the architecture.
-	PoolPath = regexp.MustCompile(`^pool/([0-9a-f]{64})/[^/]+_([a-z0-9-]{1,32})\.deb$`)
-)
+	size, err := strconv.ParseUint(strings.TrimSpace(string(m[2])), 10, 64)
+	if err != nil {
+		return maxHead
+	}
+	return int(min(uint64(len(m[0]))+size, maxHead))
+}
 
 // control returns the control file of a .deb.
 func (h *head) control() ([]byte, error) {
 	m := debStart.FindSubmatch(h.data)
 	if m == nil {
-		return nil, errors.New("it is not a Debian package")
+		return nil, errNoDeb
 	}
-	var r io.Reader = bytes.NewReader(h.data[len(m[0]):])
-	var err error
-	switch strings.TrimRight(string(m[1]), " /") {
+	extension, packed := strings.TrimRight(string(m[1]), " /"), h.data[len(m[0]):h.available()]
+
+	unpacked, err := unpack(extension, packed)
+	if err != nil {
+		return nil, err
+	}
+
+	limited := &io.LimitedReader{R: unpacked, N: maxHead}
+	control, err := findControl(tar.NewReader(limited))
+	switch isCut := limited.N == 0 || h.available() == maxHead; {
+	case err == nil, errors.Is(err, errControlTooLarge):
+		return control, err
+	case isCut:
+		return nil, errControlTooLate
+	case errors.Is(err, io.EOF):
+		return nil, errNoControl
+	}
+	return nil, damaged(err)
+}
+
+// available returns where the control archive ends in h.data.
+func (h *head) available() int { return min(len(h.data), h.controlEnd()) }
+
+func damaged(err error) error { return fmt.Errorf("its control archive is damaged: %w", err) }
+
+// unpack returns the content of a control archive with an extension.
+func unpack(extension string, packed []byte) (r io.Reader, err error) {
+	r = bytes.NewReader(packed)
+	switch extension {
+	case "":
 	case ".gz":
 		r, err = gzip.NewReader(r)
 	case ".xz":
 		r, err = xz.NewReader(r)
 	case ".zst": // without concurrency, there is nothing to close
 		r, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20))
+	default:
+		return nil, fmt.Errorf("its control archive is compressed as %q, but only gz, xz and zst are supported", extension)
 	}
-	for files := tar.NewReader(io.LimitReader(r, maxHead)); err == nil; {
-		var f *tar.Header
-		if f, err = files.Next(); err == nil && path.Clean(f.Name) == "control" && f.Size <= maxControl {
+
+	if err != nil {
+		return nil, damaged(err)
+	}
+	return r, nil
+}
+
+// findControl returns the control file in an archive, or [io.EOF] if there is none.
+func findControl(files *tar.Reader) ([]byte, error) {
+	for {
+		f, err := files.Next()
+		switch {
+		case err != nil:
+			return nil, err
+		case path.Clean(f.Name) != "control":
+		case f.Size > maxControl:
+			return nil, errControlTooLarge
+		default:
 			return io.ReadAll(files)
 		}
 	}
-	return nil, fmt.Errorf("it has no readable control file of at most %d bytes: %w", maxControl, err)
 }
 
-// deb describes the file. It is strict, because one bad stanza would stop apt for the whole repository, and one with
-// an empty line could describe other packages.
+// deb describes the file.
 func (h *head) deb(sha256 string) Deb {
 	control, err := h.control()
 	if err != nil {
 		return Deb{SHA256: sha256, Invalid: err.Error()}
 	}
-	values, stanza := map[string]string{}, ""
-	for rest := strings.TrimSpace(strings.ToValidUTF8(string(control), "?")) + "\n"; rest != ""; {
-		m := field.FindStringSubmatch(rest)
-		if m == nil || values[strings.ToLower(m[1])] != "" || relationField.MatchString(strings.ToLower(m[1])) && !relations.MatchString(strings.TrimSpace(m[2])) {
-			return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file is invalid at %.40q", rest)}
-		}
-		name := strings.ToLower(m[1])
-		if values[name], rest = strings.TrimSpace(m[2]), rest[len(m[0]):]; values[name] != "" && !ownField.MatchString(name) { // apt fails on an empty Provides
-			stanza += m[0]
-		}
-	}
-	d := Deb{SHA256: sha256, Name: strings.ToLower(values["package"]), Version: values["version"], Arch: values["architecture"]}
-	if !identity.MatchString(d.Name + " " + d.Version + " " + d.Arch) {
-		return Deb{SHA256: sha256, Invalid: "its control file lacks a valid Package, Version or Architecture"}
-	}
-	d.Stanza = fmt.Sprintf("%sFilename: pool/%s/%s_%s.deb\nSize: %d\nSHA256: %[2]s\n\n", stanza, sha256, d.Name, d.Arch, h.size)
-	return d
+	return describe(string(control), sha256, h.size)
 }

@@ -3,6 +3,9 @@
 // Each domain of an owner has one repository. The leader's [Builder] signs its [Index] and stores it in the catalog, so
 // that all nodes serve the same bytes. Suites are flat (https://wiki.debian.org/DebianRepository/Format): one list has
 // all architectures, so no client asks for one that is missing.
+//
+// An index has every release that fits into a secret. order.go says which get room first, entries.go what is listed of
+// each, and room.go how many fit. files.go reads the .deb files meanwhile.
 package apt
 
 import (
@@ -23,6 +26,8 @@ const (
 	Next   = "next"
 )
 
+var suites = []string{Stable, Next}
+
 // Index is the state of a repository. A stored one is immutable.
 type Index struct {
 	Keys      string            `json:"keys"` // see [Keys.Public]
@@ -31,11 +36,12 @@ type Index struct {
 	InRelease map[string]string `json:"in_release"`       // by suite
 	Former    []formerList      `json:"former,omitempty"` // oldest first
 
-	files   map[string]string // by their path below /apt/
-	version uint64            // of its secret
+	files   map[string]string      // by their path below /apt/
+	former  map[string]*formerList // likewise
+	version uint64                 // of its secret
 }
 
-// Entry is a .deb file of a release.
+// Entry is a .deb file of a release. One without a file stands for a release for which there is no room.
 type Entry struct {
 	Deb
 	PackageID string `json:"package_id"`
@@ -43,13 +49,6 @@ type Entry struct {
 	Tag       string `json:"tag"`
 	File      string `json:"file"`
 	Omitted   string `json:"omitted,omitempty"` // why clients don't see it
-}
-
-// formerList is a Packages file that a client with an earlier InRelease may still ask for.
-type formerList struct {
-	Suite    string    `json:"suite"`
-	Text     string    `json:"text"`
-	Replaced time.Time `json:"replaced"`
 }
 
 // packages returns the Packages file of a suite.
@@ -68,16 +67,21 @@ func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(
 // File returns the file at a path below /apt/. url is that of the repository. The name of a .sources file is
 // free, so that instructions survive the renaming of their owner.
 func (x *Index) File(path, url string) (text string, ok bool) {
-	name, suites := path, Stable+"/"
+	name, chosen := path, Stable+"/"
 	if rest, next := strings.CutPrefix(path, Next+"/"); next {
-		name, suites = rest, suites+" "+Next+"/"
+		name, chosen = rest, chosen+" "+Next+"/"
 	}
 	if strings.HasSuffix(name, ".sources") && !strings.Contains(name, "/") {
 		keys := strings.ReplaceAll(strings.ReplaceAll(x.Keys, "\n\n", "\n.\n"), "\n", "\n ")
-		return "Types: deb\nURIs: " + url + "\nSuites: " + suites + "\nSigned-By:\n " + keys + "\n", true
+		return "Types: deb\nURIs: " + url + "\nSuites: " + chosen + "\nSigned-By:\n " + keys + "\n", true
 	}
-	text, ok = x.files[path]
-	return text, ok
+	if text, ok := x.files[path]; ok {
+		return text, true
+	}
+	if l := x.former[path]; l != nil {
+		return l.text(x.files[l.Suite+"/Packages"]), true
+	}
+	return "", false
 }
 
 // Repositories returns the indexes and keys in the catalog. It is safe for concurrent use.
@@ -106,16 +110,16 @@ func (r *Repositories) Index(owner, domain string) (*Index, error) {
 	if x, ok := r.decoded.Get(secret.Name); ok && x.version == secret.Version {
 		return x, nil
 	}
-	x := &Index{files: map[string]string{}, version: secret.Version}
+	x := &Index{files: map[string]string{}, former: map[string]*formerList{}, version: secret.Version}
 	if err := r.store.Load(secret.Name, x); err != nil {
 		return nil, err
 	}
-	for _, old := range x.Former {
-		x.files[old.Suite+"/by-hash/SHA256/"+digest(old.Text)] = old.Text
+	for i := range x.Former {
+		x.former[x.Former[i].path()] = &x.Former[i]
 	}
 	for suite, signed := range x.InRelease {
 		list := x.packages(suite)
-		x.files[suite+"/InRelease"], x.files[suite+"/Packages"], x.files[suite+"/by-hash/SHA256/"+digest(list)] = signed, list, list
+		x.files[suite+"/InRelease"], x.files[suite+"/Packages"], x.files[byHash(suite, digest(list))] = signed, list, list
 	}
 	r.decoded.Add(secret.Name, x)
 	return x, nil

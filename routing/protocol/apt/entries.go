@@ -1,0 +1,115 @@
+package apt
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// previous is what the entries of an index tell about files and releases.
+type previous struct {
+	debs      map[string]Deb // by digest
+	listed    map[listedFile]bool
+	isListed  map[releaseID]bool // clients see a file of the release
+	hadNoRoom map[releaseID]bool
+}
+
+type listedFile struct {
+	releaseID
+	suite, name, sha256 string
+}
+
+func newPrevious(entries []Entry) *previous {
+	p := &previous{map[string]Deb{}, map[listedFile]bool{}, map[releaseID]bool{}, map[releaseID]bool{}}
+	for _, e := range entries {
+		if e.SHA256 != "" {
+			p.debs[e.SHA256] = e.Deb
+		}
+
+		switch e.Omitted {
+		case "":
+			p.listed[listedFile{e.id(), e.Suite, e.File, e.SHA256}] = true
+			p.isListed[e.id()] = true
+		case noRoom:
+			p.hadNoRoom[e.id()] = true
+		}
+	}
+	return p
+}
+
+// lists reports whether clients see the file of an entry.
+func (p *previous) lists(e Entry) bool {
+	return p.listed[listedFile{e.id(), e.Suite, e.File, e.SHA256}]
+}
+
+// debFiles returns the .deb files of a candidate by name. Those that were added later come last, so they displace none.
+func (c *candidate) debFiles() (files []*releases.File) {
+	var late []*releases.File
+	for i := range c.Files {
+		switch f := &c.Files[i]; {
+		case f.Gone || !isDeb(f.Name):
+		case f.Late:
+			late = append(late, f)
+		default:
+			files = append(files, f)
+		}
+	}
+
+	byName := func(a, b *releases.File) int { return cmp.Compare(a.Name, b.Name) }
+	slices.SortFunc(files, byName)
+	slices.SortFunc(late, byName)
+	return append(files, late...)
+}
+
+// setEntries sets the entries of a candidate from what is known of its files, and returns the files that are unread or
+// have failed. Those of a release that isn't listed yet appear together, because they may depend on each other.
+func (c *candidate) setEntries(old *previous, files *files) (missing []upload) {
+	var entries []Entry
+	isListed, isComplete := old.isListed[c.id()], !c.Uploading
+	blocker := ""
+	for _, f := range c.debFiles() {
+		e, u := c.entry(f.Name), upload{c.known.Project, c.Release, f}
+		stored, isStored := old.debs[f.SHA256]
+
+		var err error
+		switch {
+		case c.known.HeldBack(c.Release, f):
+			e.Omitted, blocker = "it was replaced, and no one has confirmed that", f.Name
+		case f.Size >= maxFile:
+			e.Omitted = errFileTooLarge.Error()
+		case isStored:
+			e.Deb = stored
+		default:
+			e.Deb, err = files.result(u)
+		}
+
+		isRepeated := f.Late && slices.ContainsFunc(entries, func(o Entry) bool { return o.Name == e.Name && o.Arch == e.Arch })
+		switch {
+		case e.Omitted != "":
+		case e.Invalid != "":
+			e.Omitted = e.Invalid
+		case err != nil:
+			e.Omitted, missing = "it can't be read: "+err.Error(), append(missing, u)
+			if !isListed && !f.Late {
+				blocker = f.Name
+			}
+		case e.Stanza == "":
+			isComplete, missing = false, append(missing, u)
+			continue
+		case isRepeated:
+			e.Omitted = "it was added later, and its release has this package already"
+		}
+		entries = append(entries, e)
+	}
+
+	if blocker != "" {
+		for i := range entries {
+			entries[i].Omitted = cmp.Or(entries[i].Omitted, "its release waits for "+blocker)
+		}
+	}
+	if isComplete || isListed {
+		c.entries = entries
+	}
+	return missing
+}

@@ -1,0 +1,106 @@
+package apt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+const (
+	// usualHead is how many bytes hold the control archive of most packages.
+	usualHead = 32 << 10
+
+	// Limits of the requests for the beginning of a file, and for its size.
+	headTimeout = time.Minute
+	sizeTimeout = 5 * time.Second
+)
+
+var errOtherSize = errors.New("the host sent a file of another size than it lists")
+
+// fetchHead returns the beginning of a file with its control archive. The size is negative if the host doesn't tell it.
+func fetchHead(ctx context.Context, hosts http.RoundTripper, u upload) (*head, error) {
+	ctx, cancel := context.WithTimeout(ctx, headTimeout)
+	defer cancel()
+
+	h, err := fetchFirst(ctx, hosts, u, usualHead)
+	if err == nil && len(h.data) == usualHead && h.controlEnd() > usualHead {
+		return fetchFirst(ctx, hosts, u, h.controlEnd())
+	}
+	return h, err
+}
+
+// fetchFirst returns up to n bytes of a file. It reads no more from a host that ignores ranges.
+func fetchFirst(ctx context.Context, hosts http.RoundTripper, u upload, n int) (*head, error) {
+	resp, err := request(ctx, hosts, http.MethodGet, u, fmt.Sprintf("bytes=0-%d", n-1))
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+
+	size := resp.ContentLength
+	switch resp.StatusCode {
+	case http.StatusOK:
+	case http.StatusPartialContent:
+		_, total, _ := strings.Cut(resp.Header.Get("Content-Range"), "/")
+		if size, err = strconv.ParseInt(total, 10, 64); err != nil {
+			size = -1
+		}
+	default:
+		return nil, fmt.Errorf("the host answered %d for a file", resp.StatusCode)
+	}
+
+	data, err := io.ReadAll(io.LimitReader(resp.Body, int64(n)))
+	if err != nil {
+		return nil, err
+	}
+
+	h := &head{data: data, size: size}
+	isShort := int64(len(data)) < min(int64(n), size)
+	switch listed := u.file.Size; {
+	case listed != 0 && size >= 0 && size != listed:
+		return nil, errOtherSize
+	case isShort, h.controlEnd() == 0:
+		h.size = -1 // only the digest shows whether this is the file, or a page such as one to sign in
+	case size < 0 && listed != 0:
+		h.size = listed
+	}
+	return h, nil
+}
+
+// fetchSize returns the size of a file, or a negative number if the host doesn't tell it.
+func fetchSize(ctx context.Context, hosts http.RoundTripper, u upload) int64 {
+	ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
+	defer cancel()
+
+	resp, err := request(ctx, hosts, http.MethodHead, u, "")
+	if err != nil {
+		return -1
+	}
+	defer resp.Body.Close()
+
+	if resp.StatusCode != http.StatusOK {
+		return -1
+	}
+	return resp.ContentLength
+}
+
+// request requests a file, or a range of it, and follows redirects.
+func request(ctx context.Context, hosts http.RoundTripper, method string, u upload, ranges string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, u.url(), nil)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header = http.Header{"User-Agent": {"tallygate"}, "Via": {origin.Via(nil)}}
+	if ranges != "" {
+		req.Header.Set("Range", ranges)
+	}
+	return origin.Follow(hosts, req, nil)
+}

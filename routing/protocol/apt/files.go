@@ -1,0 +1,203 @@
+package apt
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// DownloadFunc copies a released file and returns its digest, like [releases.Reader.Download]. Downloads of one project
+// wait for each other.
+type DownloadFunc func(context.Context, releases.Project, *releases.Release, *releases.File, io.Writer) (sha256 string, err error)
+
+// upload is a file of a release at its host.
+type upload struct {
+	project releases.Project
+	release *releases.Release
+	file    *releases.File
+}
+
+func (u upload) url() string { return u.project.URL(u.release, u.file) }
+
+// key identifies the upload with a digest, which is empty until the list has it.
+func (u upload) key(sha256 string) string { return fmt.Sprintln(u.url(), u.file.ID, sha256) }
+
+const (
+	// How long a file isn't read after a failure.
+	newPause   = 10 * time.Minute
+	olderPause = time.Hour
+
+	// A batch of older files ends after batchTime or batchFiles. Then the builder decides whether there is
+	// room for more.
+	batchTime  = 30 * time.Second
+	batchFiles = 1000
+
+	maxBatches = 8 // at once, each for another project
+)
+
+// files reads .deb files in the background, and keeps the results. Its methods are for the builder's goroutine.
+type files struct {
+	download DownloadFunc
+	hosts    http.RoundTripper
+
+	results *origin.Cache[string, Deb] // by [upload.key]
+	ended   atomic.Uint64              // grows when a new file or a batch has been read
+
+	batches map[releases.Project]*batch
+	running sync.WaitGroup
+}
+
+// batch is the reading of some older files of a project.
+type batch struct {
+	cancel context.CancelFunc
+	done   atomic.Bool
+}
+
+func newFiles(download DownloadFunc, hosts http.RoundTripper) *files {
+	results := origin.NewCache(origin.CacheOptions[string, Deb]{Limit: 2 * maxBatches * batchFiles, Timeout: time.Hour, Pause: newPause, Now: wallClock})
+	return &files{download: download, hosts: hosts, results: results, batches: map[releases.Project]*batch{}}
+}
+
+// wallClock returns the time without its monotonic reading, which stands still while a machine is suspended.
+func wallClock() time.Time { return time.Now().Round(0) }
+
+// close cancels all reading, and returns when it has ended.
+func (f *files) close() {
+	for _, b := range f.batches {
+		b.cancel()
+	}
+	f.running.Wait()
+	f.results.Close()
+}
+
+// result returns the last result of reading a file. Both values are zero if there is none.
+func (f *files) result(u upload) (Deb, error) {
+	known := f.results.Entry(u.key(u.file.SHA256))
+	return known.Value, known.Err
+}
+
+// due returns the files that aren't pausing after a failure.
+func (f *files) due(list []upload) []upload {
+	now := wallClock()
+	return slices.DeleteFunc(slices.Clone(list), func(u upload) bool { return now.Before(f.results.Entry(u.key(u.file.SHA256)).Retry) })
+}
+
+// readNew starts to download files, unless it is doing so. It stops the batch of their project, whose download would
+// make them wait.
+func (f *files) readNew(ctx context.Context, list []upload) {
+	for _, u := range list {
+		if b := f.batches[u.project]; b != nil {
+			b.cancel()
+		}
+
+		key := u.key(u.file.SHA256)
+		known := f.results.Entry(key)
+		if known.Value != (Deb{}) {
+			continue // it has just been read
+		}
+
+		_, _ = f.results.Refresh(ctx, key, known, 0, 0, func(ctx context.Context) (Deb, time.Duration, error) { // a later round gets the result
+			d, err := f.readWhole(ctx, u)
+			f.keep(u, d, err, newPause)
+			f.ended.Add(1)
+			return d, 0, err
+		})
+	}
+}
+
+// readOlder starts a batch with the first of some files of one project, unless that has one or too many are running.
+func (f *files) readOlder(ctx context.Context, list []upload) {
+	for project, b := range f.batches {
+		if b.done.Load() {
+			delete(f.batches, project)
+		}
+	}
+
+	project := list[0].project
+	if f.batches[project] != nil || len(f.batches) >= maxBatches {
+		return
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	b := &batch{cancel: cancel}
+	f.batches[project] = b
+	f.running.Go(func() {
+		defer cancel()
+		f.readBatch(ctx, list[:min(len(list), batchFiles)])
+		b.done.Store(true)
+		f.ended.Add(1)
+	})
+}
+
+// readBatch reads files one after the other.
+func (f *files) readBatch(ctx context.Context, list []upload) {
+	start := time.Now()
+	for _, u := range list {
+		if time.Since(start) > batchTime {
+			return
+		}
+		if known, _ := f.result(u); known != (Deb{}) {
+			continue // the batch before has just read it
+		}
+
+		d, err := f.readOld(ctx, u)
+		if ctx.Err() != nil {
+			return
+		}
+		f.keep(u, d, err, olderPause)
+	}
+}
+
+// keep stores the result of reading a file. After a failure, the file isn't due for a while.
+func (f *files) keep(u upload, d Deb, err error, pause time.Duration) {
+	key := u.key(u.file.SHA256)
+	if err != nil {
+		f.results.Update(key, func(e *origin.Entry[Deb]) { e.Err, e.Retry = err, wallClock().Add(pause) })
+		return
+	}
+
+	f.results.Put(key, d, 0)
+	f.results.Put(u.key(d.SHA256), d, 0) // the list may have lacked the digest
+}
+
+// readOld reads only the beginning of a file whose digest is known. apt checks the digest when it downloads the file.
+func (f *files) readOld(ctx context.Context, u upload) (Deb, error) {
+	if u.file.SHA256 == "" {
+		return f.readWhole(ctx, u)
+	}
+
+	h, err := fetchHead(ctx, f.hosts, u)
+	switch {
+	case err != nil:
+		return Deb{}, err
+	case h.size < 0:
+		return f.readWhole(ctx, u)
+	}
+	return h.deb(u.file.SHA256), nil
+}
+
+// readWhole downloads a file, which checks its digest or adds it to the list.
+func (f *files) readWhole(ctx context.Context, u upload) (Deb, error) {
+	tooLarge := Deb{SHA256: u.file.SHA256, Invalid: errFileTooLarge.Error()}
+	if u.file.Size == 0 && fetchSize(ctx, f.hosts, u) >= maxFile { // GitLab lists no sizes
+		return tooLarge, nil
+	}
+
+	var h head
+	sha256, err := f.download(ctx, u.project, u.release, u.file, &h)
+	switch {
+	case h.size >= maxFile:
+		return tooLarge, nil
+	case err != nil:
+		return Deb{}, err
+	}
+	return h.deb(sha256), nil
+}

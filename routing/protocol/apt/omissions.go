@@ -1,0 +1,67 @@
+package apt
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// Omission names the releases that an index lacks for one reason.
+type Omission struct {
+	Reason string
+	Tags   []string // newest first
+}
+
+// Why the index lacks a release that may get room.
+const (
+	uploading = "files are still being uploaded"
+	unread    = "files haven't been read yet"
+)
+
+// Files returns the entries of a package's files.
+func (x *Index) Files(packageID string) (list []Entry) {
+	for _, e := range x.Entries {
+		if e.PackageID == packageID && e.Omitted != noRoom {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// Omissions returns the releases of a package that may have .deb files, but none among [Index.Files].
+func (x *Index) Omissions(k releases.Known) (list []Omission) {
+	hasFiles := map[string]bool{} // by tag
+	for _, e := range x.Files(k.Package.ID) {
+		hasFiles[e.Tag] = true
+	}
+
+	stored, mayFit := newPrevious(x.Entries), map[string]bool{}
+	for _, c := range reachable(candidatesOf(k, time.Now()), stored) {
+		mayFit[c.Tag] = !stored.hadNoRoom[c.id()]
+	}
+
+	for _, r := range k.Releases() {
+		if hasFiles[r.Tag] || !hasDebs(r) && !r.Trimmed {
+			continue
+		}
+
+		reason := exclusion(k, r)
+		switch {
+		case reason != "":
+		case !mayFit[r.Tag]:
+			reason = noRoom
+		case r.Uploading:
+			reason = uploading
+		default:
+			reason = unread
+		}
+
+		i := slices.IndexFunc(list, func(o Omission) bool { return o.Reason == reason })
+		if i < 0 {
+			i, list = len(list), append(list, Omission{Reason: reason})
+		}
+		list[i].Tags = append(list[i].Tags, r.Tag)
+	}
+	return list
+}

@@ -1,0 +1,158 @@
+package apt
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// candidate is a release whose .deb files belong in the index, if there is room.
+type candidate struct {
+	*releases.Release
+	known releases.Known
+	suite string
+
+	product, version string // of its tag
+	rank             rank
+	position         int  // among the candidates of its package, the highest version first
+	isNew            bool // its files are read at once, and checked against their digests
+
+	entries []Entry // nil until its files are read
+}
+
+// rank says which releases of a package get room first.
+type rank int
+
+const (
+	highest rank = iota // of a product, or the pre-release above that
+	highestOfMajor
+	highestOfMinor
+	otherRelease
+	otherPreRelease
+)
+
+// A release also counts as new if it is among the last few that the host has published, and not older than newAge.
+const (
+	newReleases = 3
+	newAge      = 24 * time.Hour
+)
+
+// Why no file of a release is a candidate.
+const (
+	trimmed   = "the project has too many files, so the gateway knows only those of newer releases"
+	noVersion = "no version in the tag"
+	withdrawn = "withdrawn"
+)
+
+// releaseID identifies a release in a repository.
+type releaseID struct{ packageID, tag string }
+
+func (c *candidate) id() releaseID { return releaseID{c.known.Package.ID, c.Tag} }
+func (e *Entry) id() releaseID     { return releaseID{e.PackageID, e.Tag} }
+
+// entry returns the entry of a file, without what follows from its content.
+func (c *candidate) entry(file string) Entry {
+	return Entry{PackageID: c.known.Package.ID, Suite: c.suite, Tag: c.Tag, File: file}
+}
+
+func isDeb(name string) bool { return strings.HasSuffix(name, ".deb") }
+
+func hasDebs(r *releases.Release) bool {
+	return slices.ContainsFunc(r.Files, func(f releases.File) bool { return !f.Gone && isDeb(f.Name) })
+}
+
+// exclusion returns why the .deb files of a release can't be listed, or "".
+func exclusion(k releases.Known, r *releases.Release) string {
+	switch _, version := releases.SplitTag(r.Tag); {
+	case version == "": // a tag that moves, such as nightly
+		return noVersion
+	case k.Withdrawal(r) != nil:
+		return withdrawn
+	case r.Trimmed:
+		return trimmed
+	}
+	return ""
+}
+
+// candidatesOf returns the candidates of a package, in the order in which they get room.
+func candidatesOf(k releases.Known, now time.Time) (list []*candidate) {
+	for _, r := range k.Releases() {
+		if !hasDebs(r) || exclusion(k, r) != "" {
+			continue
+		}
+
+		c := &candidate{Release: r, known: k, suite: Next}
+		if r.Stable() {
+			c.suite = Stable
+		}
+		c.product, c.version = releases.SplitTag(r.Tag)
+		c.isNew = len(list) < newReleases && now.Sub(r.Published) < newAge
+		list = append(list, c)
+	}
+
+	slices.SortStableFunc(list, func(a, b *candidate) int { return releases.Compare(b.version, a.version) })
+	seen := lines{}
+	for i, c := range list {
+		c.position, c.rank = i, seen.rank(c)
+		c.isNew = c.isNew || c.rank == highest
+	}
+
+	slices.SortStableFunc(list, func(a, b *candidate) int { return cmp.Compare(a.rank, b.rank) })
+	return list
+}
+
+// lines are the lines of versions whose highest release is known.
+type lines map[line]bool
+
+// line is a product's releases of a suite, or those of a major or minor version.
+type line struct{ product, suite, numbers string }
+
+// leadingNumbers matches the minor version, such as 1.4, and in its group the major version.
+var leadingNumbers = regexp.MustCompile(`^([0-9]*)(?:\.[0-9]+)?`)
+
+// rank returns the rank of a candidate. It must be called for the higher versions first.
+func (seen lines) rank(c *candidate) rank {
+	isFirst := func(numbers string) bool {
+		l := line{c.product, c.suite, numbers}
+		before := seen[l]
+		seen[l] = true
+		return !before
+	}
+
+	if c.suite == Next {
+		if isFirst("") && !seen[line{c.product, Stable, ""}] {
+			return highest
+		}
+		return otherPreRelease
+	}
+
+	m := leadingNumbers.FindStringSubmatch(c.version)
+	ofProduct, ofMajor, ofMinor := isFirst(""), isFirst(m[1]), isFirst(m[0])
+	switch {
+	case ofProduct:
+		return highest
+	case ofMajor:
+		return highestOfMajor
+	case ofMinor:
+		return highestOfMinor
+	}
+	return otherRelease
+}
+
+// takeTurns returns the candidates of all packages in the order in which they get room: the first of each package,
+// then the second, and so on. So a package with many releases doesn't displace the others.
+func takeTurns(packages [][]*candidate) (all []*candidate) {
+	for turn, more := 0, true; more; turn++ {
+		more = false
+		for _, list := range packages {
+			if turn < len(list) {
+				all, more = append(all, list[turn]), true
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,131 @@
+package apt
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Limits of an index's entries, in bytes.
+const (
+	// maxStored is their size in the catalog. The rest of the secret is for signatures and former lists.
+	maxStored = catalog.MaxSecretBytes - 16<<10
+
+	// maxText is their size before compression, which each node keeps in memory.
+	maxText = 4 << 20
+
+	// entryText is about the size of an entry without its stanza.
+	entryText = 300
+)
+
+// noRoom is the reason in the one entry that stands for a release whose files don't fit into the index.
+const noRoom = "the index is full; it holds 4 MiB, and 256 KiB after compression"
+
+// placeholder returns the entries of a candidate for which there is no room.
+func (c *candidate) placeholder() []Entry {
+	e := c.entry("")
+	e.Omitted = noRoom
+	return []Entry{e}
+}
+
+// endsPackage reports whether the later candidates of its package get no room if c gets none. A new release that is
+// too large doesn't take the older ones with it.
+func (c *candidate) endsPackage() bool { return c.rank != highest }
+
+// textSize returns about how many bytes the entries of c have.
+func (c *candidate) textSize() (size int) {
+	for _, e := range c.entries {
+		size += entryText + len(e.Stanza)
+	}
+	return size
+}
+
+// fit returns the entries of as many candidates as fit into an index. stored returns the size of entries in the catalog.
+func fit(all []*candidate, old *previous, stored func([]Entry) (int, error)) (entries []Entry, err error) {
+	tried := map[int]bool{} // by the size of the text, because compressing is slow
+	exceeds := func(room int) bool {
+		list, size := within(all, old, room)
+		if _, ok := tried[size]; !ok {
+			n, failed := stored(list)
+			tried[size], err = n > maxStored, cmp.Or(err, failed)
+		}
+		return tried[size]
+	}
+
+	room := maxText
+	if exceeds(room) {
+		const step = 256
+		room = step * (sort.Search(maxText/step, func(steps int) bool { return exceeds(steps * step) }) - 1)
+	}
+
+	entries, _ = within(all, old, room)
+	return entries, err
+}
+
+// within returns the entries of the candidates that fit into room bytes of text, and how many bytes they take.
+func within(all []*candidate, old *previous, room int) (entries []Entry, size int) {
+	var chosen []candidate
+	ended := map[string]bool{} // by package
+	for _, c := range all {
+		id := c.id()
+		if ended[id.packageID] {
+			continue
+		}
+
+		taken := *c
+		isUnread := c.entries == nil
+		if needed := c.textSize(); isUnread && old.hadNoRoom[id] || !isUnread && size+needed > room {
+			taken.entries = c.placeholder()
+			ended[id.packageID] = c.endsPackage()
+		} else {
+			size += needed
+		}
+		chosen = append(chosen, taken)
+	}
+
+	slices.SortFunc(chosen, func(a, b candidate) int {
+		stableFirst := cmp.Compare(b.suite, a.suite)
+		return cmp.Or(stableFirst, cmp.Compare(a.known.Package.ID, b.known.Package.ID), cmp.Compare(a.position, b.position))
+	})
+	for _, c := range chosen {
+		entries = append(entries, c.entries...)
+	}
+	omitDuplicates(entries, old)
+	return entries, size
+}
+
+// omitDuplicates leaves one file for each name, version and architecture: the one that clients have seen in the suite
+// [Stable], or else the first.
+func omitDuplicates(entries []Entry, old *previous) {
+	type identity struct{ name, version, arch string }
+	first := map[identity]*Entry{}
+	for i, e := range entries {
+		if e.Omitted == "" && e.Suite == Stable && old.lists(e) {
+			first[identity{e.Name, e.Version, e.Arch}] = &entries[i]
+		}
+	}
+
+	for i := range entries {
+		e := &entries[i]
+		if e.Omitted != "" {
+			continue
+		}
+
+		id := identity{e.Name, e.Version, e.Arch}
+		first[id] = cmp.Or(first[id], e)
+		if first[id] != e {
+			e.Omitted = first[id].File + " has the same name, version and architecture"
+		}
+	}
+}
+
+// reachable returns the candidates of a package that may get room: all up to the one that has ended the package.
+func reachable(list []*candidate, x *previous) []*candidate {
+	last := slices.IndexFunc(list, func(c *candidate) bool { return x.hadNoRoom[c.id()] && c.endsPackage() })
+	if last < 0 {
+		return list
+	}
+	return list[:last+1]
+}

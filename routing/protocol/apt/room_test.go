@@ -1,0 +1,140 @@
+package apt
+
+import (
+	"crypto/rand"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// large returns files that take 17 kB each after compression. Only the first is listed.
+func (w *world) large(version string, n int) (files []releases.File) {
+	for i := range n {
+		var noise strings.Builder
+		for range 1000 {
+			noise.WriteString(rand.Text())
+		}
+		files = append(files, w.file(fmt.Sprint(i, ".deb"), version, noise.String()))
+	}
+	return files
+}
+
+func (w *world) expectOmissions(x *Index, want ...Omission) {
+	w.t.Helper()
+	p := w.catalog.View().Package("p")
+	if got := x.Omissions(releases.Known{Package: p, Product: releases.Products(p)[0], List: &w.list}); !reflect.DeepEqual(got, want) {
+		w.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestFullIndexKeepsTheNewestOfEachLine(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		for _, v := range strings.Fields("2.1.2 2.1.1 2.1.0 2.0.1 2.0.0 1.9.1 1.9.0") {
+			w.release(v, w.large(v, 4)...)
+		}
+		x := w.expect("2.1.2 2.0.1 1.9.1")
+		w.expectOmissions(x, Omission{noRoom, strings.Fields("v2.1.1 v2.1.0 v2.0.0 v1.9.0")})
+
+		requests := func() [3]int64 { return [3]int64{w.downloads.Load(), w.ranges.Load(), w.clocks.Load()} }
+		before := requests()
+		w.apply(catalog.Op{Organization: &catalog.Organization{ID: "other", Name: "orbit"}})
+		time.Sleep(time.Minute)
+		if w.expect("2.1.2 2.0.1 1.9.1") != x || requests() != before {
+			t.Errorf("another change has cost a new index, or requests: %v after %v", requests(), before)
+		}
+
+		w.pause(time.Minute)
+		if w.expect("2.1.2 2.0.1 1.9.1") != x || w.ranges.Load() != before[1]+4 {
+			t.Errorf("the next leader has stored a new index, or read more than one release: %v after %v", requests(), before)
+		}
+
+		p := *w.catalog.View().Package("p")
+		p.Withdraw(catalog.Withdrawal{Version: "2.1.2", Reason: "Broken"})
+		w.apply(catalog.Op{Package: &p})
+		w.expectOmissions(w.expect("2.1.1 2.0.1 1.9.1"), Omission{withdrawn, []string{"v2.1.2"}}, Omission{noRoom, strings.Fields("v2.1.0 v2.0.0 v1.9.0")})
+	})
+}
+
+func TestReleaseThatIsTooLargeLeavesTheOthers(t *testing.T) {
+	leading(t, func(_ *testing.T, w *world) {
+		w.release("2", w.large("2", 16)...)
+		w.release("1", w.file("a.deb", "1", "a"))
+		w.expectOmissions(w.expect("1"), Omission{noRoom, []string{"v2"}})
+	})
+}
+
+func TestOlderFilesAreReadByRange(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.release("3", w.file("a.deb", "3", "a"), releases.File{Name: "huge.deb", Size: maxFile})
+		w.release("2", w.file("a.deb", "2", strings.Repeat("x", maxControl-100)))
+		w.release("1", w.file("a.deb", "1", "a"))
+		x := w.expect("3 2 1")
+		if downloads, ranges := w.downloads.Load(), w.ranges.Load(); downloads != 1 || ranges != 3 {
+			t.Errorf("got %d downloads and %d ranges, want 1 and 3", downloads, ranges)
+		}
+		if e := x.Entries; e[1].Omitted != errFileTooLarge.Error() || !strings.Contains(e[3].Stanza, "\nSize: 2180\n") {
+			t.Errorf("got %+v and %+v", e[1], e[3])
+		}
+	})
+}
+
+func TestNewReleasesNeverWaitForOlderOnes(t *testing.T) {
+	leading(t, func(_ *testing.T, w *world) {
+		w.stop()
+		w.turn = make(chan struct{}, 1)
+		w.run()
+
+		w.release("2.0", w.file("a.deb", "2.0", "a"))
+		w.release("1.0", releases.File{Name: "hangs.deb"}) // without a digest
+		w.expectOmissions(w.expect("2.0"), Omission{unread, []string{"v1.0"}})
+
+		w.release("2.1", w.file("a.deb", "2.1", "a"))
+		w.expect("2.1 2.0")
+
+		repair := releases.Release{Tag: "v1.0.1", Published: time.Now(), Files: []releases.File{w.file("a.deb", "1.0.1", "a")}}
+		w.list.Releases = append([]releases.Release{repair}, w.list.Releases...)
+		w.expect("2.1 2.0 1.0.1")
+	})
+}
+
+func TestIndexOfAnEarlierReleaseIsRepaired(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.release("1", w.file("a.deb", "1", "a"))
+		good := w.expect("1")
+		w.stop()
+
+		bad := &Index{Keys: good.Keys, Date: good.Date, InRelease: good.InRelease, Entries: []Entry{good.Entries[0]}}
+		bad.Entries[0].Stanza = "Description-md5: unknown\n" + bad.Entries[0].Stanza
+		bad.Former = []formerList{{Suite: Stable, Text: "Package: earlier\n\n", Replaced: good.Date}}
+		if err := w.store.Save(t.Context(), 1, w.indexName("acme", ""), bad); err != nil {
+			t.Fatal(err)
+		}
+
+		w.files.Clear()
+		w.run()
+		x := w.expect("1")
+		if got := x.packages(Stable); got != good.packages(Stable) {
+			t.Errorf("got %s", got)
+		}
+		for _, want := range []string{bad.Former[0].Text, bad.packages(Stable)} {
+			if got, _ := x.File(byHash(Stable, digest(want)), ""); got != want {
+				t.Errorf("a former list is %q, want %q", got, want)
+			}
+		}
+	})
+}
+
+func TestFormerListsReferToThePresentOne(t *testing.T) {
+	const present = "a\n\nb\n\nc\n\nd\n\n"
+	for text, parts := range map[string]int{"": 1, present: 1, "b\n\nc\n\n": 2, "x\n\ny\n\na\n\nz\n\nd\n\nb\n\n": 4} {
+		l := formerList{Parts: partsOf(text, stanzaOffsets(present))}
+		if got := l.text(present); got != text || len(l.Parts) != parts {
+			t.Errorf("got %q from %+v, want %q from %d parts", got, l.Parts, text, parts)
+		}
+	}
+}

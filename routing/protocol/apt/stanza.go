@@ -1,0 +1,90 @@
+package apt
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// relation matches one package of a field such as Depends, with its version.
+const relation = `[^\x00-\x20,|()\[\]<=>]+\s*(?:\(\s*[<=>]{1,2}\s*[^\x00-\x20,|()<=>]+\s*\)\s*)?`
+
+var (
+	field     = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9_.-]*):(.*\n(?:[ \t]+\S.*\n)*)`)
+	sizeField = regexp.MustCompile(`(?m)^Size: ([0-9]+)$`)
+	identity  = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+ [0-9A-Za-z][0-9A-Za-z.+~:-]* [a-z0-9-]+$`)
+
+	// ownField matches the fields that only a repository sets. apt stops at a Description-md5 that is no MD5.
+	ownField = regexp.MustCompile(`^(?:filename|size|md5sum|sha[0-9]+|description-md5)$`)
+
+	// One list of relations that apt can't parse stops it for all repositories of a machine. It crashes
+	// on one that ends with "|".
+	relationField = regexp.MustCompile(`^(?:pre-depends|depends|recommends|suggests|enhances|conflicts|breaks|replaces|provides)$`)
+	relations     = regexp.MustCompile(`^(?:` + relation + `(?:[,|]\s*` + relation + `)*,?)?$`)
+
+	// knownValues has the fields about whose other values apt warns in every run, before it ignores them.
+	knownValues = map[string]*regexp.Regexp{
+		"essential":                yesOrNo,
+		"important":                yesOrNo,
+		"protected":                yesOrNo,
+		"multi-arch":               regexp.MustCompile(`^(?:no|same|foreign|allowed)$`),
+		"phased-update-percentage": regexp.MustCompile(`^(?:100|[0-9]{1,2})$`),
+	}
+	yesOrNo = regexp.MustCompile(`^(?i:yes|no|true|false)$`)
+
+	// PoolPath matches the path of a .deb below /apt/. Its groups are the SHA-256, the name of the Debian package and
+	// the architecture.
+	PoolPath = regexp.MustCompile(`^pool/([0-9a-f]{64})/([^/]+)_([a-z0-9-]{1,32})\.deb$`)
+)
+
+// describe returns the description of a .deb with a control file. It is strict, because one bad stanza would stop apt
+// for the whole repository, and one with an empty line could describe other packages.
+func describe(control, sha256 string, size int64) Deb {
+	var stanza strings.Builder
+	values := map[string]string{}
+	for rest := strings.TrimSpace(strings.ToValidUTF8(control, "?")) + "\n"; rest != ""; {
+		m := field.FindStringSubmatch(rest)
+		if m == nil {
+			return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file is invalid at %.40q", rest)}
+		}
+		name, value := strings.ToLower(m[1]), strings.TrimSpace(m[2])
+
+		switch {
+		case values[name] != "":
+			return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file has the field %.40s twice", m[1])}
+		case relationField.MatchString(name) && !relations.MatchString(value):
+			return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its field %s is invalid: %.80q", m[1], value)}
+		case isCopied(name, value):
+			stanza.WriteString(m[0])
+		}
+		values[name], rest = value, rest[len(m[0]):]
+	}
+
+	d := Deb{SHA256: sha256, Name: strings.ToLower(values["package"]), Version: values["version"], Arch: values["architecture"]}
+	if !identity.MatchString(d.Name + " " + d.Version + " " + d.Arch) {
+		return Deb{SHA256: sha256, Invalid: "its control file lacks a valid Package, Version or Architecture"}
+	}
+
+	fmt.Fprintf(&stanza, "Filename: pool/%s/%s_%s.deb\nSize: %d\nSHA256: %[1]s\n\n", sha256, d.Name, d.Arch, size)
+	d.Stanza = stanza.String()
+	return d
+}
+
+// isCopied reports whether a field of a control file belongs in Packages. apt fails on an empty Provides.
+func isCopied(name, value string) bool {
+	if known := knownValues[name]; known != nil {
+		return known.MatchString(value)
+	}
+	return value != "" && !ownField.MatchString(name)
+}
+
+// rechecked returns d by the present rules. An earlier release may have stored a field that stops apt.
+func (d Deb) rechecked() Deb {
+	m := sizeField.FindStringSubmatch(d.Stanza)
+	if m == nil {
+		return d
+	}
+	size, _ := strconv.ParseInt(m[1], 10, 64) // [describe] has written it
+	return describe(d.Stanza, d.SHA256, size)
+}
