@@ -2,6 +2,7 @@ package routing
 
 import (
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -30,10 +31,8 @@ func (g *Gateway) serveApt(rq *request) {
 		return
 	}
 
-	name := strings.TrimPrefix(rq.path, "/apt/")
-	if pool := apt.PoolPath.FindStringSubmatch(name); pool != nil {
-		sha256, arch := pool[1], pool[2]
-		g.sendDeb(rq, sha256, arch)
+	if deb, ok := parsePoolPath(rq.path); ok {
+		g.sendDeb(rq, deb)
 		return
 	}
 
@@ -44,7 +43,7 @@ func (g *Gateway) serveApt(rq *request) {
 		return
 	}
 
-	content, ok := index.File(name, rq.url("/apt/"))
+	content, ok := index.File(strings.TrimPrefix(rq.path, "/apt/"), rq.url("/apt/"))
 	if !ok {
 		rq.sendMessage(http.StatusNotFound, "This apt repository has no such file.")
 		return
@@ -52,9 +51,23 @@ func (g *Gateway) serveApt(rq *request) {
 	rq.sendText(http.StatusOK, content)
 }
 
+// pooledDeb is what the path of a .deb in an apt repository says.
+type pooledDeb struct{ sha256, name, arch string }
+
+// parsePoolPath reads an escaped path, and reports whether it is that of a .deb.
+func parsePoolPath(path string) (deb pooledDeb, ok bool) {
+	m := apt.PoolPath.FindStringSubmatch(strings.TrimPrefix(path, "/apt/"))
+	if m == nil {
+		return deb, false
+	}
+
+	name, err := url.PathUnescape(m[2]) // apt escapes the + of names such as librocket++
+	return pooledDeb{sha256: m[1], name: name, arch: m[3]}, err == nil
+}
+
 // sendDeb redirects to the file with a digest. It doesn't ask the index, which clients keep and the leader may not
 // have updated yet.
-func (g *Gateway) sendDeb(rq *request, sha256, arch string) {
+func (g *Gateway) sendDeb(rq *request, deb pooledDeb) {
 	refusal := "This file was replaced or deleted. Run apt update."
 
 	for _, p := range rq.aptPackages() {
@@ -62,7 +75,7 @@ func (g *Gateway) sendDeb(rq *request, sha256, arch string) {
 		for _, release := range known.Releases() {
 			for i := range release.Files {
 				file := &release.Files[i]
-				if file.SHA256 != sha256 || file.Gone || known.HeldBack(release, file) {
+				if file.SHA256 != deb.sha256 || file.Gone || known.HeldBack(release, file) {
 					continue
 				}
 				if w := known.Withdrawal(release); w != nil {
@@ -70,8 +83,8 @@ func (g *Gateway) sendDeb(rq *request, sha256, arch string) {
 					continue // another release may have the same file
 				}
 
-				found := releasedFile{known: known, release: release, file: file}
-				g.sendReleasedFile(rq, found, install.System{OS: "linux", Arch: arch})
+				found := releasedFile{known: known, release: release, file: file, debName: deb.name}
+				g.sendReleasedFile(rq, found, install.System{OS: "linux", Arch: deb.arch})
 				return
 			}
 		}

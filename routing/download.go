@@ -54,6 +54,27 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	g.opts.Recorder.Record(e)
 }
 
+// foldAndRecord records the enriched event of a request that no route has served. Several requests to a package
+// index or an apt repository may be one installation.
+func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
+	g := rq.gateway
+	switch {
+	case rule.Kind == table.PythonRule:
+		if standsForDownload := g.repeats.foldPythonFile(e, rq.r.Header); standsForDownload {
+			e.Uncounted = ""
+			e.SetCountable(nil, nil)
+		}
+
+	case rq.kind == kindApt:
+		deb, _ := parsePoolPath(rq.path)
+		if replaced := g.repeats.foldApt(e, deb.name, deb.arch == "all"); replaced != nil {
+			g.opts.Recorder.Record(replaced)
+		}
+	}
+
+	g.opts.Recorder.Record(e)
+}
+
 // countDespiteRequest decides again whether an event counts, without regard to the method and range of its request.
 func countDespiteRequest(e *event.Event, reasonOfPath string, rule *table.Rule) {
 	e.Uncounted = reasonOfPath

@@ -17,6 +17,7 @@ type releasedFile struct {
 	known   releases.Known
 	release *releases.Release
 	file    *releases.File
+	debName string // of its Debian package, if apt asks for it
 }
 
 // sendReleasedFile redirects to a released file, and records one download. If a route of the package leads to
@@ -42,6 +43,9 @@ func (g *Gateway) sendReleasedFile(rq *request, f releasedFile, system install.S
 			e.OriginHost = u.Host
 		}
 		variables.SetPlatform(e, system.OS+"-"+system.Arch)
+		if f.debName != "" {
+			e.Variables = append(e.Variables, event.Variable{Name: variables.PackageName, Value: f.debName})
+		}
 	})
 }
 

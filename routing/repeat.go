@@ -23,8 +23,9 @@ type repeats struct {
 	seed maphash.Seed
 
 	mu      sync.Mutex
-	recent  [maxRepeats]sighting                 // by their key; one replaces another, so that none allocates; guarded by mu
-	updates *simplelru.LRU[uint64, *event.Event] // the last difference of an update, see [repeats.foldUpdate]; guarded by mu
+	recent  [maxRepeats]sighting                       // by their key; one replaces another, so that none allocates; guarded by mu
+	updates *simplelru.LRU[uint64, *event.Event]       // the last difference of an update, see [repeats.foldUpdate]; guarded by mu
+	apt     *simplelru.LRU[uint64, []*aptInstallation] // recent ones by client, oldest first; guarded by mu
 }
 
 // sighting is when a client last requested something.
@@ -94,7 +95,11 @@ var takeOver = map[string]bool{
 }
 
 func newRepeats() *repeats {
-	return &repeats{seed: maphash.MakeSeed(), updates: newLRU[*event.Event](maxUpdates)}
+	return &repeats{
+		seed:    maphash.MakeSeed(),
+		updates: newLRU[*event.Event](maxUpdates),
+		apt:     newLRU[[]*aptInstallation](maxAptClients),
+	}
 }
 
 func newLRU[V any](size int) *simplelru.LRU[uint64, V] {
@@ -236,6 +241,27 @@ func (r *repeats) foldInstallation(e *event.Event, h http.Header, file, query st
 		r.remember(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime)
 	}
 	return false
+}
+
+// foldPythonFile is [repeats.foldInstallation] for the requests to a package index. An installer that has got a file's
+// metadata separately fetches the file once, so each of its requests for the file is an installation.
+func (r *repeats) foldPythonFile(e *event.Event, h http.Header) (standsForDownload bool) {
+	if !fetchTwice[e.Client] {
+		return r.foldInstallation(e, h, e.Path, "")
+	}
+
+	file, isMetadata := strings.CutSuffix(e.Path, ".metadata")
+	isServedPart := e.Uncounted == event.Range && e.Status == http.StatusPartialContent
+	key := r.key(e, "metadata", file)
+
+	switch {
+	case isMetadata && e.Status < http.StatusBadRequest, isServedPart:
+		r.remember(key, e, partsTime)
+		return false
+	case r.seen(key, e, partsTime):
+		return false
+	}
+	return r.foldInstallation(e, h, e.Path, "")
 }
 
 // ImportedRequests decides whether imported events count, by the headers of their requests. Its zero value is ready to
