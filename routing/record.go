@@ -175,5 +175,5 @@ func (rq *clientRequest) record(rule *table.Rule, fill func(e *event.Event)) {
 	}
 
 	rq.enrich(e, rule, nil)
-	rq.gateway.opts.Recorder.Record(e)
+	rq.foldAndRecord(e, rule)
 }
