@@ -11,14 +11,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf16"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -27,37 +25,14 @@ import (
 // body returns the request body of a channel.
 func body(c Channel, m Message, details, unsubscribe string) any {
 	switch c {
-	case Slack: // https://docs.slack.dev/messaging/formatting-message-text
-		escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace
-		return map[string]any{
-			"text": "*" + escape(m.Title) + "*\n" + escape(m.Text) + "\n<" + details + "|Details> · <" + unsubscribe + "|Unsubscribe>",
-		}
-	case Discord: // https://docs.discord.com/developers/resources/webhook#execute-webhook
-		return map[string]any{
-			"content":          discordText(m, details, unsubscribe),
-			"allowed_mentions": map[string]any{"parse": []string{}}, // a name such as @everyone notifies nobody
-		}
-	case Teams: // a flow that posts the adaptive card of a webhook request
-		block := func(text string, more map[string]any) map[string]any {
-			b := map[string]any{"type": "TextBlock", "text": text, "wrap": true}
-			maps.Copy(b, more)
-			return b
-		}
-		open := func(title, to string) map[string]any {
-			return map[string]any{"type": "Action.OpenUrl", "title": title, "url": to}
-		}
-		return map[string]any{"type": "message", "attachments": []any{map[string]any{
-			"contentType": "application/vnd.microsoft.card.adaptive",
-			"content": map[string]any{
-				"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.4",
-				"body": []any{
-					block(m.Title, map[string]any{"weight": "Bolder", "size": "Medium"}),
-					block(strings.ReplaceAll(m.Text, "\n", "\n\n"), nil), // Markdown joins single lines
-				},
-				"actions": []any{open("Details", details), open("Unsubscribe", unsubscribe)},
-			},
-		}}}
+	case Slack:
+		return slackBody(m, details, unsubscribe)
+	case Discord:
+		return discordBody(m, details, unsubscribe)
+	case Teams:
+		return teamsBody(m, details, unsubscribe)
 	}
+
 	m.Path = ""
 	return struct {
 		Message
@@ -97,37 +72,6 @@ func reason(status int, body []byte) string {
 	}
 	_ = json.Unmarshal(body, &refusal) // other responses leave the fields empty
 	return slicesx.Find([]string{refusal.Message, refusal.Error.Code, strings.TrimSpace(string(body))}, plainReason.MatchString)
-}
-
-// discordLimit is how many characters a message may have.
-const discordLimit = 2000
-
-// discordText returns a message within the limit, with its links. Only the text is shortened, except for very
-// long titles and the link to a segment with many filters.
-func discordText(m Message, details, unsubscribe string) string {
-	title := "**" + shorten(m.Title, discordLimit/4) + "**\n"
-	links := "\n[Details](<" + details + ">) · [Unsubscribe](<" + unsubscribe + ">)"
-	if characters(links) > discordLimit/2 {
-		links = "\n[Unsubscribe](<" + unsubscribe + ">)"
-	}
-	return title + shorten(m.Text, discordLimit-characters(title)-characters(links)) + links
-}
-
-// characters returns the length of a text in UTF-16, which is never less than what chats count.
-func characters(text string) int { return len(utf16.Encode([]rune(text))) }
-
-// shorten returns a text with at most limit characters.
-func shorten(text string, limit int) string {
-	if characters(text) <= limit {
-		return text
-	}
-	length := 1 // of the ellipsis
-	for i, r := range text {
-		if length += utf16.RuneLen(r); length > limit {
-			return text[:i] + "…"
-		}
-	}
-	return text
 }
 
 // keyPrefix begins the signing keys of Standard Webhooks.

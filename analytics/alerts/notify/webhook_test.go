@@ -89,8 +89,8 @@ func TestBodiesOfChats(t *testing.T) {
 	m := Message{Title: "<!channel> & @everyone", Text: "a\nb<c>", Path: "/path"}
 	for channel, parts := range map[Channel][]string{
 		Slack:   {"*&lt;!channel&gt; &amp; @everyone*\na\nb&lt;c&gt;\n<DETAILS|Details> · <STOP|Unsubscribe>"},
-		Discord: {"allowed_mentions:map[parse:[]]", "**<!channel> & @everyone**\na\nb<c>\n"},
-		Teams:   {"text:a\n\nb", "title:Details type:Action.OpenUrl url:DETAILS", "title:Unsubscribe type:Action.OpenUrl url:STOP", "text:" + m.Title},
+		Discord: {"allowed_mentions:map[parse:[]]", "**\\<!channel> & @everyone**\na\nb\\<c>\n"},
+		Teams:   {"text:a type:TextRun", "text:b<c> type:TextRun", "title:Details type:Action.OpenUrl url:DETAILS", "title:Unsubscribe type:Action.OpenUrl url:STOP", "text:" + m.Title},
 	} {
 		for _, want := range parts {
 			if got := fmt.Sprint(body(channel, m, "DETAILS", "STOP")); !strings.Contains(got, want) {

@@ -1,0 +1,165 @@
+package notify
+
+import (
+	"iter"
+	"maps"
+	"regexp"
+	"strings"
+	"unicode/utf16"
+)
+
+// Titles and texts contain what users have written, such as the reason of a withdrawal. Chats must show that as it is:
+// as markup, characters would vanish, and words could become a link that hides its address.
+
+// object is an object in JSON.
+type object = map[string]any
+
+// webAddress matches a URL in a text, without the punctuation after it.
+var webAddress = regexp.MustCompile(`https?://[A-Za-z0-9][A-Za-z0-9._~:/?#@!$&+,;=%-]*[A-Za-z0-9_/=-]`)
+
+// spans yields the parts of a text, and whether each is a URL. None is empty.
+func spans(text string) iter.Seq2[string, bool] {
+	return func(yield func(string, bool) bool) {
+		done := 0
+		for _, at := range webAddress.FindAllStringIndex(text, -1) {
+			if at[0] > done && !yield(text[done:at[0]], false) || !yield(text[at[0]:at[1]], true) {
+				return
+			}
+			done = at[1]
+		}
+		if done < len(text) {
+			yield(text[done:], false)
+		}
+	}
+}
+
+// slackBody returns a message for Slack. Its markup can't be escaped, but rich text has none. The field "text" is for
+// notifications, and for chats that take Slack's webhooks but ignore blocks.
+// See https://docs.slack.dev/reference/block-kit/blocks/rich-text-block.
+func slackBody(m Message, details, unsubscribe string) object {
+	elements := []object{{"type": "text", "text": m.Title + "\n", "style": object{"bold": true}}}
+	for span, isURL := range spans(m.Text) {
+		if isURL {
+			elements = append(elements, object{"type": "link", "url": span})
+		} else {
+			elements = append(elements, object{"type": "text", "text": span})
+		}
+	}
+
+	links := "<" + details + "|Details> · <" + unsubscribe + "|Unsubscribe>"
+	if characters(links) > slackLimit {
+		links = "<" + unsubscribe + "|Unsubscribe>"
+	}
+
+	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace
+	return object{
+		"text": "*" + escape(m.Title) + "*\n" + escape(m.Text) + "\n" + links,
+		"blocks": []object{
+			{"type": "rich_text", "elements": []object{{"type": "rich_text_section", "elements": elements}}},
+			{"type": "section", "text": object{"type": "mrkdwn", "text": links}},
+		},
+	}
+}
+
+// slackLimit is how many characters a section may have. The link to a segment with many filters has more.
+const slackLimit = 3000
+
+// teamsBody returns a message for a flow that posts the adaptive card of a webhook request. A TextRun has no Markdown,
+// unlike a TextBlock, whose escapes differ between the apps of Teams.
+func teamsBody(m Message, details, unsubscribe string) object {
+	body := []object{teamsLine(m.Title, object{"weight": "Bolder", "size": "Medium"})}
+	for line := range strings.SplitSeq(m.Text, "\n") {
+		if line != "" {
+			body = append(body, teamsLine(line, nil))
+		}
+	}
+
+	return object{"type": "message", "attachments": []object{{
+		"contentType": "application/vnd.microsoft.card.adaptive",
+		"content": object{
+			"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.4",
+			"body":    body,
+			"actions": []object{teamsLink("Details", details), teamsLink("Unsubscribe", unsubscribe)},
+		},
+	}}}
+}
+
+// teamsLine returns the block for a line of text. style may be nil.
+func teamsLine(text string, style object) object {
+	var runs []object
+	for span, isURL := range spans(text) {
+		run := object{"type": "TextRun", "text": span}
+		maps.Copy(run, style)
+		if isURL {
+			run["selectAction"] = teamsLink(span, span)
+		}
+		runs = append(runs, run)
+	}
+	return object{"type": "RichTextBlock", "inlines": runs}
+}
+
+func teamsLink(title, url string) object {
+	return object{"type": "Action.OpenUrl", "title": title, "url": url}
+}
+
+// discordBody returns a message for Discord. See https://docs.discord.com/developers/resources/webhook#execute-webhook.
+func discordBody(m Message, details, unsubscribe string) object {
+	return object{
+		"content":          discordText(m, details, unsubscribe),
+		"allowed_mentions": object{"parse": []string{}}, // a name such as @everyone notifies nobody
+	}
+}
+
+// discordLimit is how many characters a message may have.
+const discordLimit = 2000
+
+// discordText returns a message within the limit, with its links. Only the text is shortened, except for very
+// long titles and the link to a segment with many filters.
+func discordText(m Message, details, unsubscribe string) string {
+	title := "**" + shorten(escapeDiscord(m.Title), discordLimit/4) + "**\n"
+	links := "\n[Details](<" + details + ">) · [Unsubscribe](<" + unsubscribe + ">)"
+	if characters(links) > discordLimit/2 {
+		links = "\n[Unsubscribe](<" + unsubscribe + ">)"
+	}
+	return title + shorten(escapeDiscord(m.Text), discordLimit-characters(title)-characters(links)) + links
+}
+
+var (
+	// discordMarkup matches what begins a style, a link, a mention, a time or the name of an emoji.
+	discordMarkup = regexp.MustCompile("[\\\\*_~|`\\[\\]<]|:[a-z][a-z0-9]*:")
+
+	// discordLineMarkup matches what makes a line a quote, a heading or an item of a list. Groups 2 and 4 begin
+	// with the character to escape.
+	discordLineMarkup = regexp.MustCompile(`(?m)^( *)([>#-])|^( *[0-9]+)(\. )`)
+)
+
+// escapeDiscord returns a text that Discord shows as it is. A backslash would break a URL, so those are put in angle
+// brackets, which also keeps Discord from showing a preview of their pages.
+func escapeDiscord(text string) string {
+	var escaped strings.Builder
+	for span, isURL := range spans(text) {
+		if isURL {
+			escaped.WriteString("<" + span + ">")
+		} else {
+			escaped.WriteString(discordMarkup.ReplaceAllString(span, `\$0`))
+		}
+	}
+	return discordLineMarkup.ReplaceAllString(escaped.String(), `${1}${3}\${2}${4}`)
+}
+
+// characters returns the length of a text in UTF-16, which is never less than what chats count.
+func characters(text string) int { return len(utf16.Encode([]rune(text))) }
+
+// shorten returns a text with at most limit characters.
+func shorten(text string, limit int) string {
+	if characters(text) <= limit {
+		return text
+	}
+	length := 1 // of the ellipsis
+	for i, r := range text {
+		if length += utf16.RuneLen(r); length > limit {
+			return text[:i] + "…"
+		}
+	}
+	return text
+}
