@@ -90,15 +90,15 @@ func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error 
 			}
 		default:
 			w.host(h)
+			w.missingOnHost(t, h)
 		}
 	}
 	b := bufio.NewWriter(out)
 	fmt.Fprintf(b, "%s%s configuration for the addresses of a Tallygate catalog.\n", comment, map[string]string{"caddy": "Caddy", "nginx": "nginx"}[o.Format])
 	fmt.Fprintf(b, "%sTo count downloads, run: tallygate import --owner OWNER --follow %s\n", comment, rotatedLogs(o.Format))
-	fmt.Fprintf(b, "%sThat log has the addresses of clients. There are no badges. Downloads always go to the first origin.\n", comment)
-	fmt.Fprintf(b, "%sPaths reach the origin as clients encode them. Amazon S3 reads a + in them as a space.\n", comment)
-	fmt.Fprintf(b, "%sIn URLs, \"latest\" isn't replaced by the newest version.\n", comment)
-	fmt.Fprintf(b, "%sAddresses with a doubled slash aren't served.\n", comment)
+	for _, line := range alwaysMissing {
+		fmt.Fprintf(b, "%s%s\n", comment, line)
+	}
 	if len(w.differences) > 0 {
 		fmt.Fprintf(b, "#\n%sOther differences:\n", comment)
 		for _, d := range w.differences {
@@ -170,6 +170,7 @@ func (w *writer) host(h *table.Host) {
 			w.project(s, r)
 			continue
 		}
+		w.missingOnRoute(r)
 		list, err := w.route(r)
 		if err != nil {
 			w.differ(r.String(), err.Error())

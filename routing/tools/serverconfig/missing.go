@@ -1,0 +1,63 @@
+package serverconfig
+
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// alwaysMissing is what no configuration has, as lines of its first comment.
+var alwaysMissing = []string{
+	"That log has the addresses of clients. There are no badges. Downloads always go to the first origin.",
+	"Paths reach the origin as clients encode them. Amazon S3 reads a + in them as a space.",
+	`In URLs, "latest" isn't replaced by the newest version.`,
+	"Addresses with a doubled slash aren't served.",
+	"There are no front pages, no events of npm packages, and no responses to CORS preflight requests.",
+	"Helm indexes and pages for pip --find-links come from the origin unchanged, so their links may bypass this server.",
+}
+
+// missingOnHost lists the install scripts and the apt repository of a host, which only a node can serve.
+func (w *writer) missingOnHost(t *table.Table, h *table.Host) {
+	scripts := []string{"/install"}
+	for _, r := range h.Rules() {
+		if r.Package != nil && r.Package.Installer != nil {
+			scripts = append(scripts, "/install/"+r.Package.Name)
+		}
+	}
+
+	for _, script := range scripts {
+		if p := t.Installer(h, script+".sh", nil); p != nil && !t.RouteHidesInstaller(h.Name(), script+".sh") {
+			w.differ("installer "+h.Name()+script+".sh and .ps1 of "+label(p),
+				"not included, because the scripts ask the gateway for their file; serve a script of your own there")
+		}
+	}
+
+	const index = "/apt/stable/InRelease"
+	if t.RouteHidesInstaller(h.Name(), index) {
+		return
+	}
+	for _, p := range t.Apt(h, index, nil) {
+		w.differ("apt repository "+h.Name()+"/apt/ of "+label(p),
+			"not included, so apt update fails on its clients; serve a repository there that is signed with your spare key")
+	}
+}
+
+func label(p *catalog.Package) string { return p.Owner + "/" + p.Name }
+
+// missingOnRoute lists what only the gateway does for the withdrawn versions of a route.
+func (w *writer) missingOnRoute(r *table.Rule) {
+	if r.Package == nil || !r.Package.HasWithdrawals() || r.Route.OutgoingURL == nil {
+		return
+	}
+
+	outgoing := *r.Route.OutgoingURL
+	leadsToLatest := strings.Contains(outgoing, "/releases/latest/") || strings.Contains(outgoing, "/releases/permalink/latest/") ||
+		strings.Contains(outgoing, "/releases/download/latest/")
+	if leadsToLatest {
+		w.differ(r.String(), "leads to the host's latest release, also if that is withdrawn; mark another one as the latest there")
+	}
+	if r.Kind == table.CatchAllRule || strings.HasSuffix(outgoing, "/index.yaml") {
+		w.differ(r.String(), "indexes at the origin, such as Helm's, still list withdrawn versions; remove them there")
+	}
+}
