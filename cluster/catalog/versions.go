@@ -18,7 +18,7 @@ const ReleasesFormat = 6
 
 // Limits of a package.
 const (
-	MaxWithdrawals    = 200
+	MaxWithdrawals    = 200 // in force; as many undone ones are remembered
 	MaxWithdrawnTags  = 200 // of one version
 	MaxConfirmedFiles = 500 // the oldest are forgotten
 	MaxAdvisories     = 500
@@ -119,6 +119,18 @@ func (p *Package) Withdrawal(version string) *Withdrawal {
 	return nil
 }
 
+// Withdraw adds a withdrawal to a copy of a stored package, which is then stored again. If the version is withdrawn
+// already, its reason stays, because pages and messages name who gave it. Withdraw returns the reason that clients get.
+func (p *Package) Withdraw(w Withdrawal) (reason string) {
+	if known := p.Withdrawal(w.Version); known != nil {
+		w.Reason = known.Reason
+	}
+
+	// The new one is first, where errors are reported. The others decide the format of the command.
+	p.Withdrawn = slices.Concat([]Withdrawal{w}, p.Withdrawn)
+	return w.Reason
+}
+
 // Instead returns the version itself if it isn't withdrawn, otherwise the last one before it that isn't, or "".
 // Either both begin with "v" or none.
 func (p *Package) Instead(version string) string {
@@ -217,8 +229,28 @@ func (c *checker) withdrawals(given []Withdrawal, before *Package) []Withdrawal 
 			Digests: c.digests(at("withdrawn", i, "digests"), w.Digests, nil),
 		})
 	}
-	c.count("withdrawn", len(merged.Withdrawn), MaxWithdrawals, "withdrawn versions", "delete the files at their host instead")
-	return merged.Withdrawn
+	return c.limitWithdrawals(merged.Withdrawn, before)
+}
+
+// limitWithdrawals checks the number of withdrawals, and returns them without the first undone ones if those are too many.
+// Before [CorrectionsFormat], undone ones count. Only that format lets a package have more, so the logs of
+// older ones have the same results as ever.
+func (c *checker) limitWithdrawals(list []Withdrawal, before *Package) []Withdrawal {
+	undone := 0
+	if c.tx.format >= CorrectionsFormat || len(before.Withdrawn) > MaxWithdrawals {
+		for _, w := range list {
+			if !w.UndoneAt.IsZero() {
+				undone++
+			}
+		}
+	}
+	c.count("withdrawn", len(list)-undone, MaxWithdrawals, "withdrawn versions", "delete the files at their host instead")
+
+	for ; undone > MaxWithdrawals; undone-- {
+		first := slices.IndexFunc(list, func(w Withdrawal) bool { return !w.UndoneAt.IsZero() })
+		list = slices.Delete(list, first, first+1)
+	}
+	return list
 }
 
 // digests checks the digests of tags, and returns them with those that are stored, which don't change.

@@ -237,3 +237,49 @@ func TestOldCopyOfAnUndoneWithdrawalChangesNothing(t *testing.T) {
 		}
 	}
 }
+
+// withdraw withdraws a version of acme/rocket in a command of the format that it needs.
+func withdraw(t *testing.T, s *Store, user string, w Withdrawal) Result {
+	t.Helper()
+	p := edited(s.View().Package("package-acme-rocket"), func(p *Package) { p.Withdraw(w) })
+	result, _ := s.Apply(recoded(t, NewCommand(testTime, asUser(user), put(p))))
+	return result
+}
+
+func TestWithdrawingAgainKeepsAuthorAndReason(t *testing.T) {
+	s := withMembers(t)
+	mustApply(t, s, withdrawing())
+	noError(t, withdraw(t, s, "owner", Withdrawal{Version: "2", Reason: "Stolen token", Previous: "1"}).Err())
+	noError(t, withdraw(t, s, "admin", Withdrawal{Version: "v2", Reason: "False alarm", Previous: "1.1"}).Err())
+
+	want := []Withdrawal{{Version: "2", Reason: "Stolen token", Previous: "1.1", At: testTime, By: "owner"}}
+	if got := s.View().Package("package-acme-rocket").Withdrawn; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestUndoneWithdrawalsDontFillTheLimit(t *testing.T) {
+	s := withMembers(t)
+	var full []Withdrawal
+	for i := range MaxWithdrawals {
+		full = append(full, Withdrawal{Version: fmt.Sprint(i), Reason: "Broken"})
+	}
+	mustApply(t, s, withdrawing(full...))
+
+	next := Withdrawal{Version: "1.2", Reason: "Stolen token"}
+	if withdraw(t, s, "admin", next).Err() == nil {
+		t.Error("the limit was exceeded")
+	}
+
+	mustApply(t, s, Op{Approve: &Approval{PackageID: "package-acme-rocket", Version: "5"}})
+	if result, _ := s.Apply(NewCommand(testTime, operator(), withdrawing(next))); result.Err() == nil {
+		t.Error("a command of an older format has another result than on older nodes")
+	}
+	noError(t, withdraw(t, s, "admin", next).Err())
+
+	// The package can still be changed by a command that names no withdrawal.
+	result, _ := s.Apply(NewCommand(testTime, operator(), withdrawing()))
+	if p := s.View().Package("package-acme-rocket"); result.Err() != nil || len(p.Withdrawn) != MaxWithdrawals+1 {
+		t.Errorf("got %v, and %d withdrawals", result.Err(), len(p.Withdrawn))
+	}
+}
