@@ -237,6 +237,9 @@ func (op *Op) since() int {
 	if op.Network != nil && op.Network.Type == Other {
 		return CorrectionsFormat
 	}
+	if op.Package != nil && len(op.Package.Withdrawn) > MaxWithdrawals {
+		return CorrectionsFormat // some may be undone, which older formats count
+	}
 	if op.Address != nil || op.Delete != nil && op.Delete.Kind == KindAddress {
 		return AddressFormat
 	}
