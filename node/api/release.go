@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -81,10 +82,14 @@ func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withd
 	if plan.Previous = cmp.Or(catalog.BareVersion(b.Previous), plan.Previous); b.DryRun {
 		return &output[*withdraw.Plan]{Body: plan}, nil
 	}
+	reason := b.Reason
 	_, err = packages.edit(c, func(p *catalog.Package) ([]catalog.Op, error) {
-		p.Withdrawn = []catalog.Withdrawal{plan.Withdrawal(b.Reason)} // the catalog adds it
+		reason = p.Withdraw(plan.Withdrawal(b.Reason))
 		return nil, nil
 	})
+	if reason != b.Reason && reason != strings.TrimSpace(b.Reason) {
+		c.Warn(plan.Version + " was withdrawn before, and keeps its reason; to change that, undo the withdrawal and withdraw it again")
+	}
 	switch refused, _ := errors.AsType[*Error](err); {
 	case errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrNotServed):
 		err = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: notWithdrawn}

@@ -94,7 +94,7 @@ func (s *Pages) withdraw(_ http.ResponseWriter, r *http.Request, user *catalog.U
 		return "", &page.Refused{Message: nothing} // the page says why
 	}
 	changed := *p
-	changed.Withdrawn = []catalog.Withdrawal{plan.Withdrawal(r.PostFormValue("reason"))} // the catalog adds it
+	changed.Withdraw(plan.Withdrawal(r.PostFormValue("reason")))
 	return link("withdraw", p, [2]string{"version", plan.Version}), s.save(r, &changed, nothing)
 }
 
