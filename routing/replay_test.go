@@ -258,3 +258,21 @@ func TestReplayRefusesDomainsOfOthers(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestLoggedWheelsFoldLikeLiveOnes(t *testing.T) {
+	r, err := newReplayer(t, "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := outcomes(replay(t, r, `
+		0 GET get.acme.test/simple/rocket-py/rocket_py-1.0-py3-none-any.whl 302 0 uv/0.9.0
+		1 GET get.acme.test/simple/rocket-py/rocket_py-1.0-py3-none-any.whl 302 0 uv/0.9.0
+		90 GET get.acme.test/simple/rocket-py/rocket_py-1.0-py3-none-any.whl 302 0 uv/0.9.0
+		91 GET get.acme.test/simple/rocket-py/rocket_py-2.0-py3-none-any.whl.metadata 302 0 uv/0.9.0
+		92 GET get.acme.test/simple/rocket-py/rocket_py-2.0-py3-none-any.whl 302 0 uv/0.9.0
+		93 GET get.acme.test/simple/rocket-py/rocket_py-2.0-py3-none-any.whl 302 0 uv/0.9.0`))
+	if want := "py@1.0 same-pull py@1.0 index py@2.0 py@2.0"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
