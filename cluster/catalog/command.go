@@ -248,6 +248,8 @@ func (op *Op) since() int {
 	}
 	if p := op.Package; p != nil {
 		switch {
+		case p.Telemetry != nil:
+			return CorrectionsFormat
 		case p.Installer != nil || p.Apt || len(p.Advisories)+len(p.Withdrawn)+len(p.Confirmed) > 0:
 			return ReleasesFormat
 		case p.Index != nil && slices.ContainsFunc(p.Index.Files, func(f PythonFile) bool { return f.UploadTime != "" }):

@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
-// CorrectionsFormat is the format that introduced [Exclusion], [Erasure] and the type [Other] of networks.
+// CorrectionsFormat is the format that introduced [Exclusion], [Erasure], [Telemetry] and the type [Other] of networks.
 const CorrectionsFormat = 7
 
 // Limits of corrections. Each new event is compared with all of its owner's.

@@ -57,6 +57,8 @@ type Package struct {
 	Withdrawn  []Withdrawal    `json:"withdrawn,omitempty"`
 	Confirmed  []ConfirmedFile `json:"confirmed,omitempty"`
 
+	Telemetry *Telemetry `json:"telemetry,omitempty"` // event packages and update checks; since format 7
+
 	Meta
 }
 
@@ -131,6 +133,7 @@ func (p *Package) check(c *checker, before object) {
 	c.publicCounts("public_counts", p.PublicCounts)
 	c.publicCounts("hidden_public_counts", p.HiddenPublicCounts)
 	p.checkReleases(c, b)
+	p.checkTelemetry(c, b)
 	if p.Image != nil {
 		p.Image = p.Image.checked(c, b)
 	}

@@ -73,6 +73,16 @@ func (r *Route) Origins() []string {
 	return originsOf(*r.OutgoingURL, r.FailoverOrigins, r.Mirrors)
 }
 
+// PathTemplate returns the incoming path without its query. Events have it in place of a path with values that
+// must not be recorded.
+func (r *Route) PathTemplate() string {
+	if r.Kind == RegexpRoute {
+		return r.IncomingPath
+	}
+	path, _, _ := strings.Cut(r.IncomingPath, "?")
+	return strings.TrimSuffix(path, "{") // of {?name}
+}
+
 func originsOf(first string, others []string, mirrors []Mirror) []string {
 	list := make([]string, 0, 1+len(others)+len(mirrors))
 	list = append(append(list, first), others...)

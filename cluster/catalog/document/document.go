@@ -87,6 +87,9 @@ type Package struct {
 
 	// InApt is the key apt, or nil, which keeps what was chosen on the page.
 	InApt *bool
+
+	// TelemetryChange has the keys about telemetry. The settings of missing ones stay.
+	TelemetryChange catalog.TelemetryChange
 }
 
 // Collection is a desired collection.

@@ -261,14 +261,16 @@ func (p *parser) pkg(m *syntax.Mapping) {
 	case catalog.Docker:
 		k.Image = e.image()
 	case catalog.File:
-		k.Routes = e.routes(true)
+		k.Routes = e.routes(k)
 		e.installer(k)
 		k.InApt = e.Bool("apt")
+		e.telemetry(k)
 	case catalog.Python:
 		k.Index = e.python(k.Name)
 	case catalog.Event:
-		k.Routes = e.routes(false)
+		k.Routes = e.routes(k)
 		k.Events = e.eventAccess()
+		e.telemetry(k)
 	case "":
 		if kind != "" {
 			e.Report("type", fmt.Sprintf("%q is not a package type", kind), syntax.DidYouMean(kind, packageTypes))
@@ -299,6 +301,8 @@ var typeKeys = map[string]string{
 	"failover_origins": "file and event", "redirect_status": "file and event", "kind": "file and event", "counts": "file and event",
 	"project": "python", "repository_url": "python", "failover_indexes": "python", "files": "python",
 	"access_tokens": "event", "token_hashes": "event", "installer": "file", "apt": "file",
+	"installation_id": "file and event", "variables": "file and event", "all_variables": "file and event",
+	"public_page": "file and event", "opt_out": "file and event",
 }
 
 func (e entry) image() *catalog.Image {
@@ -385,7 +389,7 @@ func (e entry) python(name string) *catalog.PythonProject {
 
 // routes reads the routes of a file or event package: a list, or the keys of one route on the
 // package itself.
-func (e entry) routes(needed bool) (routes []catalog.Route) {
+func (e entry) routes(k *Package) (routes []catalog.Route) {
 	if e.Has("incoming_path") {
 		if e.Get("routes") != nil {
 			e.Report("incoming_path", "the package also has routes", "move it to one of the routes")
@@ -406,10 +410,11 @@ func (e entry) routes(needed bool) (routes []catalog.Route) {
 			r = e.route()
 			e.read(&r, "domain")
 			r.Domain = CanonicalDomain(r.Domain)
+			e.telemetryOfRoute(k, r)
 		}
 		routes = append(routes, r)
 	})
-	if needed && !e.Has("routes") && !e.Broken() { // an explicit empty list is allowed
+	if k.Type == catalog.File && !e.Has("routes") && !e.Broken() { // an explicit empty list is allowed
 		e.Report("routes", "a file package requires at least one route", "add routes, or incoming_path and outgoing_url")
 	}
 	return routes

@@ -128,6 +128,7 @@ func (ks *keys) pkg(k *catalog.Package) {
 	if k.Type == catalog.File && len(k.Routes) == 0 {
 		ks.set("routes", word("[]"))
 	}
+	ks.telemetry(k.TelemetrySettings())
 	if k.Events != nil && k.Events.Restricted {
 		ks.texts("token_hashes", k.Events.TokenHashes)
 		if len(k.Events.TokenHashes) == 0 {

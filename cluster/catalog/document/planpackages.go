@@ -61,6 +61,7 @@ func (p *planner) pkg(k *Package, owner string) {
 		desired.Image = &image
 	}
 	keepReleases(k, current, &desired)
+	desired.Telemetry = k.TelemetryChange.Apply(cmp.Or(current, new(catalog.Package)).TelemetrySettings())
 	if current != nil {
 		desired.ID, desired.Meta = current.ID, current.Meta
 		keepIDs(current, &desired)

@@ -1,0 +1,80 @@
+package document
+
+import (
+	"slices"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
+)
+
+// telemetry reads the keys that say what a package records of events and update checks.
+func (e entry) telemetry(k *Package) {
+	e.recordedVariables(&k.TelemetryChange)
+
+	change := &k.TelemetryChange
+	e.mark("public_page", "public_page")
+	change.PublicPage = e.Bool("public_page")
+	if e.Get("opt_out") != nil {
+		e.mark("opt_out", "opt_out")
+		change.OptOut = new(e.Text("opt_out"))
+	}
+
+	change.AllVariables = isTrue(e.Bool("all_variables"))
+	if change.AllVariables && change.Variables != nil {
+		e.Report("all_variables", "all_variables and variables can't be used together", "remove one of them")
+	}
+}
+
+// telemetryOfRoute reads installation_id and variables where an update check has them. They are settings of its package.
+func (e entry) telemetryOfRoute(k *Package, r catalog.Route) {
+	if r.Kind == catalog.CheckRoute {
+		e.field = ""
+		e.recordedVariables(&k.TelemetryChange)
+		return
+	}
+
+	for _, key := range []string{"installation_id", "variables"} {
+		if e.Has(key) {
+			e.Get(key)
+			e.Report(key, key+" applies to all events or update checks of a package", "move it to the package")
+		}
+	}
+}
+
+// recordedVariables adds the keys installation_id and variables to a change, which may have them from an update check.
+func (e entry) recordedVariables(change *catalog.TelemetryChange) {
+	differs := func(key string) {
+		e.Report(key, "an update check of this package has another value for "+key, "set it only once, for the package")
+	}
+
+	if e.Get("installation_id") != nil {
+		e.mark("installation_id", "installation_id")
+		name := e.Text("installation_id")
+		if change.InstallationID != nil && *change.InstallationID != name {
+			differs("installation_id")
+		}
+		change.InstallationID = &name
+	}
+
+	if n := e.Get("variables"); n != nil {
+		if syntax.IsNull(n) {
+			e.Report("variables", "variables has no value", "list the names, use [] for none, or use all_variables: true")
+		}
+		e.mark("variables", "variables")
+		names := e.texts("variables", "variables")
+		if change.Variables != nil && !slices.Equal(change.Variables, names) {
+			differs("variables")
+		}
+		change.Variables = names
+	}
+}
+
+func (ks *keys) telemetry(t catalog.Telemetry) {
+	ks.text("installation_id", t.InstallationID)
+	ks.texts("variables", t.Variables)
+	if t.Declared && len(t.Variables) == 0 {
+		ks.set("variables", word("[]"))
+	}
+	ks.flag("public_page", t.PublicPage)
+	ks.text("opt_out", t.OptOut)
+}

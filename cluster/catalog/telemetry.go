@@ -1,0 +1,168 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// Telemetry says what is recorded of the events of an event package, or of the update checks of a file package.
+type Telemetry struct {
+	// InstallationID is the variable that identifies an installation. Only a pseudonym of its value is recorded.
+	InstallationID string `json:"installation_id,omitempty"`
+
+	// If Declared is true, only Variables are recorded, and version, platform and page.
+	Declared  bool     `json:"declared,omitempty"`
+	Variables []string `json:"variables,omitempty"`
+
+	// PublicPage publishes what is collected. OptOut tells users there how to turn it off.
+	PublicPage bool   `json:"public_page,omitempty"`
+	OptOut     string `json:"opt_out,omitempty"`
+}
+
+// MaxDeclared is the maximum number of declared variables. No event has more.
+const MaxDeclared = 128
+
+// maxVariableBytes is the length of the longest name of a variable that is recorded.
+const maxVariableBytes = 128
+
+// defaultVariables need no declaration. Pixels are documented with both spellings of page.
+var defaultVariables = []string{"version", "platform", "page", "Page"}
+
+// TelemetryChange has the settings that a catalog file or a request names. Those that are nil stay as they are, so that a
+// file from before a decision on a page doesn't make the package record more again.
+type TelemetryChange struct {
+	InstallationID *string
+	Variables      []string // empty but not nil: only the default ones
+	AllVariables   bool     // ends a declaration, unless there are Variables
+	PublicPage     *bool
+	OptOut         *string
+}
+
+// Apply returns the changed settings for [Package.Telemetry]. They are nil if nothing is set, which nodes of earlier releases can read.
+func (c TelemetryChange) Apply(t Telemetry) *Telemetry {
+	t.InstallationID = *cmp.Or(c.InstallationID, &t.InstallationID)
+	t.PublicPage = *cmp.Or(c.PublicPage, &t.PublicPage)
+	t.OptOut = *cmp.Or(c.OptOut, &t.OptOut)
+	if c.Variables != nil || c.AllVariables {
+		t.Declared, t.Variables = c.Variables != nil, append([]string(nil), c.Variables...)
+	}
+
+	if t.equal(&Telemetry{}) {
+		return nil
+	}
+	return &t
+}
+
+// TelemetrySettings returns a copy of the package's settings, which is zero if it has none.
+func (p *Package) TelemetrySettings() Telemetry {
+	if p.Telemetry == nil {
+		return Telemetry{}
+	}
+	return *p.Telemetry
+}
+
+// Restricts reports whether some variables are not recorded as they are sent. t may be nil.
+func (t *Telemetry) Restricts() bool { return t != nil && (t.InstallationID != "" || t.Declared) }
+
+// Declares reports whether a variable is declared, or is a default one of a package that declares its variables. The
+// installation ID never is. t may be nil.
+func (t *Telemetry) Declares(name string) bool {
+	if t == nil || !t.Declared || name == t.InstallationID {
+		return false
+	}
+	return slices.Contains(t.Variables, name) || slices.Contains(defaultVariables, name)
+}
+
+// HasUpdateChecks reports whether a route of the package is one for update checks.
+func (p *Package) HasUpdateChecks() bool {
+	return slices.ContainsFunc(p.Routes, func(r Route) bool { return r.Kind == CheckRoute })
+}
+
+// TakesTelemetry reports whether running programs report to the package, with events or update checks.
+func (p *Package) TakesTelemetry() bool { return p.Type == Event || p.HasUpdateChecks() }
+
+// checkTelemetry checks the settings. Its errors name the keys of catalog files and of the API, which aren't nested.
+func (p *Package) checkTelemetry(c *checker, before *Package) {
+	t := p.Telemetry
+	if t == nil {
+		return
+	}
+
+	// The settings stay if the last update check is deleted, so that one that is added again records no more than it did.
+	unchanged := before != nil && before.Telemetry != nil && t.equal(before.Telemetry)
+	if !p.TakesTelemetry() && !unchanged {
+		c.fail(t.firstKey(), CodeFieldNotForType, "is only for event packages and update checks; remove it, or add a route with kind check to a file package")
+		return
+	}
+
+	t.checkInstallationID(c)
+	t.checkVariables(c)
+	c.lines("opt_out", t.OptOut, MaxDescriptionBytes)
+	if t.PublicPage && p.Type == Event && !t.Declared {
+		c.fail("public_page", CodeFieldIsMissing, "requires variables, because the page lists all that is recorded; declare them, or use [] for none")
+	}
+}
+
+func (t *Telemetry) equal(o *Telemetry) bool {
+	sameVariables := t.Declared == o.Declared && slices.Equal(t.Variables, o.Variables)
+	samePage := t.PublicPage == o.PublicPage && t.OptOut == o.OptOut
+	return t.InstallationID == o.InstallationID && sameVariables && samePage
+}
+
+// firstKey returns a key that is set.
+func (t *Telemetry) firstKey() string {
+	switch {
+	case t.InstallationID != "":
+		return "installation_id"
+	case t.PublicPage:
+		return "public_page"
+	case t.OptOut != "":
+		return "opt_out"
+	}
+	return "variables"
+}
+
+func (t *Telemetry) checkInstallationID(c *checker) {
+	name := t.InstallationID
+	if name == "" || !c.variableName("installation_id", name) {
+		return
+	}
+
+	if slices.Contains(defaultVariables, name) || filledFilters[name] != nil {
+		c.fail("installation_id", CodeTextInvalid, "%s has a column of its own in reports; use a variable with a random ID, such as instance", quoted(name))
+	}
+}
+
+func (t *Telemetry) checkVariables(c *checker) {
+	if len(t.Variables) > 0 && !t.Declared {
+		c.fail("variables", CodeOperationInvalid, "has no effect while all variables are recorded")
+	}
+	if !c.count("variables", len(t.Variables), MaxDeclared, "variables", "remove some") {
+		return
+	}
+
+	for i, name := range t.Variables {
+		field := at("variables", i, "")
+		if c.variableName(field, name) && slices.Index(t.Variables, name) < i {
+			c.fail(field, CodeDuplicate, "%s is listed twice", quoted(name))
+		}
+	}
+}
+
+// variableName checks the name of a variable, and reports whether it is valid.
+func (c *checker) variableName(field, name string) bool {
+	if !c.required(field, name, maxVariableBytes) {
+		return false
+	}
+
+	switch {
+	case strings.TrimSpace(name) != name:
+		c.fail(field, CodeTextInvalid, "%s must not start or end with a space", quoted(name))
+	case strings.ContainsAny(name, "{},=*"):
+		c.fail(field, CodeTextInvalid, "%s is not the name of one variable; write it as in the request, such as nodes, or db.engine for a nested one", quoted(name))
+	default:
+		return true
+	}
+	return false
+}
