@@ -20,10 +20,7 @@ type erasure struct {
 func newErasure(e *catalog.Erasure) erasure {
 	parsed := erasure{Erasure: e}
 	for _, route := range e.Paths {
-		path, _, _ := strings.Cut(route, "?")
-		path = strings.TrimSuffix(path, "{") // of {?name}
-
-		t, err := template.ParseIncoming(path)
+		t, err := template.ParseIncoming((&catalog.Route{IncomingPath: route}).PathTemplate())
 		if err == nil && slices.Contains(t.Names(), e.Variable) {
 			parsed.paths = append(parsed.paths, t)
 		}
@@ -48,7 +45,7 @@ func (r *Rules) Erase(e *event.Event) {
 		if value != "" {
 			e.Path = x.pathWithout(e, value)
 			x.clearColumns(e, value)
-			e.Referer, e.Page = withoutParameter(e.Referer, value), withoutParameter(e.Page, value)
+			e.Referer, e.Page = variables.WithoutParameter(e.Referer, value), variables.WithoutParameter(e.Page, value)
 		}
 	}
 }
@@ -70,7 +67,7 @@ func (x erasure) clearColumns(e *event.Event, value string) {
 	// Platform and architecture may also come from the User-Agent, so they are cleared only if this variable fills them.
 	platform, arch := "", ""
 	switch x.Column() {
-	case variables.Platform:
+	case variables.Platform, variables.OS:
 		platform, arch = variables.NormalizePlatform(value)
 	case "arch":
 		arch = variables.NormalizeArch(value)
@@ -109,23 +106,4 @@ func (x erasure) pathWithout(e *event.Event, value string) string {
 		}
 	}
 	return strings.Join(segments, "/")
-}
-
-// withoutParameter removes the parameters with a value from the query of a URL. A page that has an e-mail address in its own
-// URL often passes it on.
-func withoutParameter(address, value string) string {
-	page, query, found := strings.Cut(address, "?")
-	if !found {
-		return address
-	}
-
-	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
-		_, written, _ := strings.Cut(parameter, "=")
-		plain, _ := url.QueryUnescape(written)
-		return written == value || plain == value
-	})
-	if len(kept) == 0 {
-		return page
-	}
-	return page + "?" + strings.Join(kept, "&")
 }

@@ -29,6 +29,7 @@ var filledFilters = map[string][]string{
 	"version":  {"version", "major_version", "minor_version"},
 	"page":     {"page"},
 	"platform": {"platform", "arch"},
+	"os":       {"platform", "arch"},
 	"arch":     {"arch"},
 }
 

@@ -4,6 +4,7 @@ package variables
 
 import (
 	"cmp"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -24,6 +25,9 @@ const (
 	Platform = "platform"
 	Version  = "version"
 )
+
+// OS is another name of [Platform], which takes precedence.
+const OS = "os"
 
 // Set collects variables within the limits. The zero Set is empty and ready to use. It is not safe
 // for concurrent use.
@@ -97,7 +101,7 @@ func (s *Set) List() []event.Variable {
 //
 // The variables themselves are not modified.
 func Fill(e *event.Event, overrides map[string]string) {
-	var page, platform, version, arch string
+	var page, platform, system, version, arch string
 	var own [3]string
 	for i := range e.Variables {
 		v := &e.Variables[i]
@@ -109,6 +113,8 @@ func Fill(e *event.Event, overrides map[string]string) {
 			page = cmp.Or(page, v.Value)
 		case Platform:
 			platform = v.Value
+		case OS:
+			system = v.Value
 		case Version:
 			version = v.Value
 		case "arch":
@@ -132,6 +138,9 @@ func Fill(e *event.Event, overrides map[string]string) {
 	if version = cmp.Or(own[2], version); version != "" {
 		e.Version = version
 	}
+	if system != "" {
+		setSystem(e, system)
+	}
 	if platform = cmp.Or(own[1], platform); platform != "" {
 		SetPlatform(e, platform)
 	}
@@ -139,6 +148,16 @@ func Fill(e *event.Event, overrides map[string]string) {
 		if a := NormalizeArch(arch); a != "" {
 			e.Arch = a
 		}
+	}
+}
+
+// setSystem is [SetPlatform] for the variable os. Some programs send the release of their system in it, such as 22.04,
+// so an unknown name doesn't replace the client's platform.
+func setSystem(e *event.Event, name string) {
+	_, _, known := readPlatform(lower(strings.TrimSpace(name)))
+	mayBeRare := e.Platform == "" && !startsWithNumber(name)
+	if known || mayBeRare {
+		SetPlatform(e, name)
 	}
 }
 
@@ -174,10 +193,10 @@ var clickIDs = map[string]bool{
 
 // WithoutClickIDs removes the identifiers of clicks from the query of a URL, and leaves
 // the rest as it was written.
-func WithoutClickIDs(url string) string {
-	base, query, found := strings.Cut(url, "?")
+func WithoutClickIDs(address string) string {
+	base, query, found := strings.Cut(address, "?")
 	if !found || !strings.Contains(query, "=") {
-		return url
+		return address
 	}
 	query, fragment, hasFragment := strings.Cut(query, "#")
 	kept, removed := make([]string, 0, 8), false
@@ -189,7 +208,7 @@ func WithoutClickIDs(url string) string {
 		}
 	}
 	if !removed {
-		return url
+		return address
 	}
 	if len(kept) > 0 {
 		base += "?" + strings.Join(kept, "&")
@@ -198,6 +217,25 @@ func WithoutClickIDs(url string) string {
 		base += "#" + fragment
 	}
 	return base
+}
+
+// WithoutParameter removes the parameters with a value from the query of a URL. A page that has an e-mail address in its own
+// URL often passes it on.
+func WithoutParameter(address, value string) string {
+	page, query, found := strings.Cut(address, "?")
+	if !found {
+		return address
+	}
+
+	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
+		_, written, _ := strings.Cut(parameter, "=")
+		plain, _ := url.QueryUnescape(written)
+		return written == value || plain == value
+	})
+	if len(kept) == 0 {
+		return page
+	}
+	return page + "?" + strings.Join(kept, "&")
 }
 
 // maxReferer is the length of the longest recorded referrer, in bytes.
@@ -209,7 +247,7 @@ func Referer(s string) string { return event.Cut(WithoutClickIDs(s), maxReferer)
 // HasShape reports whether [Shape] can rate values of a variable with this name.
 func HasShape(name string) bool {
 	switch name {
-	case Version, Platform, "os", "arch":
+	case Version, Platform, OS, "arch":
 		return true
 	}
 	return false
@@ -220,7 +258,7 @@ func HasShape(name string) bool {
 // version ends and a platform starts in names such as "1.2.0-rc.1-linux-musl-amd64".
 func Shape(name, value string) int {
 	switch name {
-	case Platform, "os":
+	case Platform, OS:
 		return platformShape(value)
 	case "arch":
 		return archShape(value)

@@ -84,6 +84,18 @@ func TestFill(t *testing.T) {
 			vars: []event.Variable{{Name: "platform", Value: "Linux"}},
 			want: known,
 		},
+		"os gives the platform": {
+			vars: []event.Variable{{Name: "arch", Value: "aarch64"}, {Name: "os", Value: "Darwin"}},
+			want: columns{platform: "macos", arch: "arm64"},
+		},
+		"platform takes precedence over os": {
+			vars: []event.Variable{{Name: "os", Value: "darwin"}, {Name: "platform", Value: "ios"}},
+			want: columns{platform: "ios"},
+		},
+		"the release of a system in os is no platform": {
+			vars: []event.Variable{{Name: "os", Value: "22.04"}},
+			want: known,
+		},
 		"an unknown platform is ignored": {
 			vars: []event.Variable{{Name: "platform", Value: "unknownplatform"}},
 			want: known,
