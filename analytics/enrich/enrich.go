@@ -17,6 +17,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,26 +58,19 @@ func New(salts *Salts, networks Networks) *Enricher {
 }
 
 // Enrich sets SourceID, EndpointID, and the fields derived from location and network. Without a
-// valid address they stay unknown. It removes variables that contain an address.
+// valid address or an installation, they stay unknown. It removes variables that contain an address.
 func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	RemoveAddresses(e, src.Addr)
-	if !src.Addr.IsValid() {
+	addr := src.Addr.Unmap().WithZone("")
+	if addr.IsValid() || src.Installation != "" {
+		n.setPseudonyms(e, addr, src)
+	}
+	if !addr.IsValid() {
 		return
 	}
-	key := n.salts.key.Load()
-	if now := time.Now(); !key.covers(now) {
-		key = n.salts.current(now)
-	}
-	addr := src.Addr.Unmap().WithZone("")
+
 	n.judge.Load().ExcludeAddress(e, addr)
-	h := key.hashes.Get().(*hasher)
-	e.EndpointID = h.sum(appendEndpoint(key.prefix(h, 'e', e.Time), addr))
-	if e.Type == event.UpdateCheck {
-		e.SourceID = h.sum(appendInstallation(key.prefix(h, 'i', e.Time), addr, e))
-	} else {
-		e.SourceID = h.sum(appendSource(key.prefix(h, 'o', e.Time), addr, e, src))
-	}
-	key.hashes.Put(h)
+
 	var found geo.Result
 	if n.networks != nil {
 		found = n.networks.Lookup(addr)
@@ -85,6 +79,28 @@ func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	if network := n.rules.Load().find(addr, found.ASN); network != nil {
 		override(e, network, &found)
 	}
+}
+
+func (n *Enricher) setPseudonyms(e *event.Event, addr netip.Addr, src event.Source) {
+	key := n.salts.key.Load()
+	if now := time.Now(); !key.covers(now) {
+		key = n.salts.current(now)
+	}
+
+	h := key.hashes.Get().(*hasher)
+	switch {
+	case src.Installation != "":
+		e.SourceID = h.sum(appendInstallationID(key.prefix(h, 'd', e.Time), e.PackageID, src.Installation))
+		e.EndpointID = e.SourceID
+		e.UniqueID = strings.ReplaceAll(e.UniqueID, src.Installation, event.FormatID(e.SourceID))
+	case e.Type == event.UpdateCheck:
+		e.SourceID = h.sum(appendInstallation(key.prefix(h, 'i', e.Time), addr, e))
+		e.EndpointID = h.sum(appendEndpoint(key.prefix(h, 'e', e.Time), addr))
+	default:
+		e.SourceID = h.sum(appendSource(key.prefix(h, 'o', e.Time), addr, e, src))
+		e.EndpointID = h.sum(appendEndpoint(key.prefix(h, 'e', e.Time), addr))
+	}
+	key.hashes.Put(h)
 }
 
 // SetRules sets the exclusions and erasures for future events.
@@ -166,6 +182,13 @@ var agentVersions = regexp.MustCompile(`/[^\s;()]*`)
 func appendInstallation(b []byte, addr netip.Addr, e *event.Event) []byte {
 	b = append(appendEndpoint(b, addr), e.Platform...)
 	return append(append(b, 0), agentVersions.ReplaceAllString(e.UserAgent, "")...)
+}
+
+// appendInstallationID appends an ID with its package. Programs of different owners may use the same ID, such as that of
+// the machine, and must not be linked by it.
+func appendInstallationID(b []byte, packageID, id string) []byte {
+	b = binary.AppendUvarint(b, uint64(len(packageID)))
+	return append(append(b, packageID...), id...)
 }
 
 // key hashes under one salt.

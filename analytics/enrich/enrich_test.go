@@ -247,3 +247,38 @@ func TestHashersKeepNoAddress(t *testing.T) {
 		t.Errorf("the buffer contains %v", h.data)
 	}
 }
+
+func TestInstallationsHaveOnePseudonymPerPackageAndMonth(t *testing.T) {
+	n := enricher(t)
+	now := time.Now()
+	enriched := func(packageID, installation, addr string, at time.Time) event.Event {
+		e := event.Event{PackageID: packageID, Time: at, UniqueID: installation + "-17"}
+		src := event.Source{Installation: installation}
+		src.Addr, _ = netip.ParseAddr(addr) // an imported line may have none
+		n.Enrich(&e, src)
+		return e
+	}
+
+	first := enriched("p1", "secret-one", "192.0.2.1", now)
+	if first.SourceID == [16]byte{} || first.EndpointID != first.SourceID {
+		t.Errorf("source %x and endpoint %x should be one pseudonym", first.SourceID, first.EndpointID)
+	}
+	if want := event.FormatID(first.SourceID) + "-17"; first.UniqueID != want {
+		t.Errorf("the unique ID is %q, want %q", first.UniqueID, want)
+	}
+
+	for name, test := range map[string]struct {
+		e    event.Event
+		same bool
+	}{
+		"at another address":          {enriched("p1", "secret-one", "198.51.100.7", now), true},
+		"without an address":          {enriched("p1", "secret-one", "", now), true},
+		"another ID at this address":  {enriched("p1", "secret-two", "192.0.2.1", now), false},
+		"this ID in another package":  {enriched("p2", "secret-one", "192.0.2.1", now), false},
+		"this ID in an earlier month": {enriched("p1", "secret-one", "192.0.2.1", now.AddDate(0, 0, -40)), false},
+	} {
+		if same := test.e.SourceID == first.SourceID; same != test.same {
+			t.Errorf("%s: same pseudonym is %t", name, same)
+		}
+	}
+}

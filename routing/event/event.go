@@ -93,7 +93,7 @@ type Event struct {
 
 	Variables []Variable // by name, ascending
 
-	SourceID   [16]byte // keyed hash over address, user agent and identifying headers
+	SourceID   [16]byte // keyed hash over address, user agent and identifying headers; see also [Source.Installation]
 	EndpointID [16]byte // keyed hash over the address
 
 	Country       string // ISO 3166-1 alpha-2
@@ -223,4 +223,8 @@ var ErrUnavailable = errors.New("cannot store events")
 type Source struct {
 	Addr   netip.Addr
 	Header http.Header // of the request; identifying headers enter SourceID
+
+	// Installation is the ID that a program has sent, or "". If there is one, the event gets its pseudonym as both SourceID
+	// and EndpointID. Reports know such events by that, and nothing links the installation to an address.
+	Installation string
 }
