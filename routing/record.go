@@ -8,6 +8,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -111,30 +112,59 @@ func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
 	g := rq.gateway
 	e.Page = cmp.Or(e.Page, e.Referer)
 
-	var counts *bool
-	if rule != nil && rule.Route != nil {
-		counts = rule.Route.Counts
-	}
-	collected := src != nil
-	if collected && counts == nil {
-		counts = new(true) // a route without a file exists only to be counted
-	}
-	if collected && rq.r.Method == http.MethodPost {
-		e.SetCountable(nil, counts) // the body describes events that happened elsewhere
-	} else {
-		e.SetCountable(rq.r, counts)
-	}
-
 	client := g.opts.Clients.Recognize(e.UserAgent)
 	if len(client.Extra) > 0 {
 		e.Variables = merge(e.Variables, client.Extra)
 	}
 
+	collected := src != nil
 	if !collected {
 		src = &Source{Addr: rq.client.Addr, Header: rq.r.Header}
 	}
+
+	isTelemetry := rule != nil && telemetry.Concerns(e)
+	if isTelemetry {
+		src.Installation = telemetry.Apply(e, rule.Package, client)
+	}
+	rq.setCountable(e, rule, collected)
+	if isTelemetry && restrictsTelemetry(rule) {
+		e.Path = rule.Route.PathTemplate()
+	}
+
 	g.opts.Enricher.Enrich(e, *src)
 	e.Sender = useragent.Sender(e)
+}
+
+// restrictsTelemetry reports whether the paths of a rule's events or update checks may have values that must not be recorded.
+func restrictsTelemetry(rule *table.Rule) bool {
+	return rule.Route != nil && rule.Package != nil && rule.Package.Telemetry.Restricts()
+}
+
+// loggedPath returns the path of a request without the ID of an installation and undeclared variables.
+func (rq *request) loggedPath() string {
+	isTelemetry := rq.kind == kindEvent || rq.kind == kindCheck
+	if isTelemetry && restrictsTelemetry(rq.match.Rule) {
+		return rq.match.Rule.Route.PathTemplate()
+	}
+	return rq.path
+}
+
+// setCountable decides whether an event counts.
+func (rq *clientRequest) setCountable(e *event.Event, rule *table.Rule, collected bool) {
+	var counts *bool
+	if rule != nil && rule.Route != nil {
+		counts = rule.Route.Counts
+	}
+	if collected && counts == nil {
+		counts = new(true) // a route without a file exists only to be counted
+	}
+
+	takesBody := collected || e.Type == event.UpdateCheck && rule.Route.OutgoingURL == nil
+	if takesBody && rq.r.Method == http.MethodPost {
+		e.SetCountable(nil, counts) // the body describes what happened elsewhere
+	} else {
+		e.SetCountable(rq.r, counts)
+	}
 }
 
 // merge adds extra variables to list, unless it has one with the same name.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,13 +13,19 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
 // updateResponse is the response to an update check.
 type updateResponse struct {
 	Version string `json:"version"`
+
+	// Newer is whether Version is higher than the installed one. It is nil if that is unknown or has no number, such as "dev".
+	Newer *bool `json:"newer,omitempty"`
 
 	// URL is that of the file for the client's platform, or the package's website. It may be empty.
 	URL string `json:"url,omitempty"`
@@ -39,8 +47,13 @@ func (g *Gateway) serveUpdateCheck(rq *request) {
 	if rq.handleCORS() {
 		return
 	}
-	if !rq.isGetOrHead() {
-		rq.notAllowed("GET, HEAD, OPTIONS")
+	if rq.r.Method == http.MethodPost {
+		if fault := rq.addCheckBody(); fault != nil {
+			rq.sendMessage(fault.Status, "The body of this update check is invalid: "+fault.Reason+".")
+			return
+		}
+	} else if !rq.isGetOrHead() {
+		rq.notAllowed(collectMethods)
 		return
 	}
 
@@ -54,9 +67,46 @@ func (g *Gateway) serveUpdateCheck(rq *request) {
 	if err != nil {
 		rq.unavailable("The newest version is unknown at the moment. Try again later.")
 	} else {
+		found.Newer = isNewer(found.Version, installed)
 		rq.sendVersion(found)
 	}
 	g.recordDownload(rq, "", "")
+}
+
+// maxCheckBytes limits the body of an update check. It has room for all variables of an event.
+const maxCheckBytes = 4 * variables.MaxBytes
+
+// addCheckBody reads a JSON object, and adds its values to the request's variables, between those of the path and of the query.
+func (rq *request) addCheckBody() *collect.Fault {
+	body := collect.ReadBody(rq.r, maxCheckBytes)
+	defer body.Release()
+
+	objects, fault := collect.Parse(body.Bytes, body.Partial, collect.DefaultLimits(), rq.now)
+	if fault == nil && len(objects) > 1 {
+		fault = &collect.Fault{Status: http.StatusBadRequest, Reason: "expected one JSON object; send several events to an event package"}
+	}
+	if fault != nil || len(objects) == 0 {
+		return fault
+	}
+
+	o := &objects[0]
+	if o.Version != "" {
+		o.Variables = slices.Insert(o.Variables, 0, event.Variable{Name: variables.Version, Value: o.Version})
+	}
+	rq.match.Extra = slices.Insert(rq.match.Extra, 0, o.Variables...)
+	rq.tracked = rq.tracked && !source.OptedOut(o.Headers)
+	return nil
+}
+
+// comparableVersion matches a version that begins with numbers, unlike the hash of a commit, such as 4f2a9c1.
+var comparableVersion = regexp.MustCompile(`^[vV]?[0-9]+([.+_~-]|$)`)
+
+// isNewer returns whether the offered version is higher than the installed one, or nil if they can't be compared.
+func isNewer(offered, installed string) *bool {
+	if !comparableVersion.MatchString(offered) || !comparableVersion.MatchString(installed) {
+		return nil
+	}
+	return new(releases.Compare(offered, installed) > 0)
 }
 
 // installedVersion returns the version that an update check names, or "".
@@ -96,10 +146,8 @@ func (g *Gateway) newestVersion(rq *request) (found updateResponse, err error) {
 	rule := rq.match.Rule
 
 	given := map[string]string{}
-	for _, list := range [][]table.Var{rq.match.Extra, rq.match.Vars} {
-		for _, v := range list {
-			given[v.Name] = v.Value
-		}
+	for _, v := range slices.Backward(slices.Concat(rq.match.Vars, rq.match.Extra)) {
+		given[v.Name] = v.Value // the first of a name stays, as in events
 	}
 	given["platform"] = cmp.Or(given["platform"], given["os"])
 	given["os"] = cmp.Or(given["os"], given["platform"])
@@ -142,34 +190,49 @@ func (rq *clientRequest) sendVersion(found updateResponse) {
 	}
 }
 
-// setInstallation sets the data of an update check. Of the variables, only the version and platform
-// are recorded, because others may identify the installation.
+// setInstallation sets the data of an update check. Of the variables, only the version, the platform and the declared
+// ones are recorded, because others may identify the installation. Its ID stays until the event is enriched.
 func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 	e.Type = event.UpdateCheck
 
 	set := variables.In(e.Variables)
 	for _, v := range m.Vars {
-		if name, ok := installationVariable(v.Name, m.Rule); ok {
-			set.Add(name, v.Value)
-		} else {
-			// The path contains the value, so the route's template is recorded in its place.
-			e.Path, _, _ = strings.Cut(m.Rule.Route.IncomingPath, "?")
+		if !addCheckVariable(&set, v, m.Rule) {
+			e.Path = m.Rule.Route.PathTemplate() // the path contains the value
 		}
 	}
 	for _, v := range m.Extra {
-		if name, ok := installationVariable(v.Name, m.Rule); ok {
-			set.Add(name, v.Value)
-		}
+		addCheckVariable(&set, v, m.Rule)
 	}
 	rq.setVariables(e, &set, m.Rule.Overrides)
 
+	// Only a program that isn't taken for a bot has its version in the User-Agent.
+	telemetry.RecognizeProgram(e, m.Rule.Package, rq.gateway.opts.Clients.Recognize(e.UserAgent))
 	if e.Version == "" {
 		e.Version = event.Cut(agentVersion(e, m.Rule), variables.MaxValue)
 	}
 }
 
-// installationVariable returns the usual name for a variable of an update check, and whether it is recorded.
-func installationVariable(name string, rule *table.Rule) (usual string, recorded bool) {
+// addCheckVariable adds a variable of an update check to a set if the event needs it, and reports whether it did.
+func addCheckVariable(set *variables.Set, v table.Var, rule *table.Rule) bool {
+	t := rule.Package.Telemetry
+	if t != nil && v.Name == t.InstallationID {
+		set.Add(v.Name, v.Value)
+		return true
+	}
+
+	usual, fillsColumn := installationVariable(v.Name, rule)
+	if fillsColumn {
+		set.Add(usual, v.Value)
+	}
+	if t.Declares(v.Name) {
+		set.Add(v.Name, v.Value)
+	}
+	return fillsColumn || t.Declares(v.Name)
+}
+
+// installationVariable returns the usual name for a variable of an update check, and whether it has the version or platform.
+func installationVariable(name string, rule *table.Rule) (usual string, fillsColumn bool) {
 	switch text.Letters(name) {
 	case "os":
 		name = variables.Platform

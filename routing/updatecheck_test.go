@@ -59,7 +59,7 @@ func testUpdateChecks(t *testing.T) {
 	check(t, secure.Result(), http.StatusOK, "", "", `"url":"https://go.acme.com:8443/dl/2.0/linux.tgz"`)
 	g.recorder.take()
 
-	const found = `200 {"version":"1.2","url":"http://go.acme.com/dl/1.2/linux.tgz"}`
+	const found = `200 {"version":"1.2","newer":true,"url":"http://go.acme.com/dl/1.2/linux.tgz"}`
 	tests := []struct {
 		method, target string
 		headers        []string
@@ -74,7 +74,7 @@ func testUpdateChecks(t *testing.T) {
 		{
 			target:   "/check",
 			headers:  []string{"User-Agent: Rocket/1.0 (linux)"},
-			response: `200 {"version":"1.2","url":"https://acme.org"}`,
+			response: `200 {"version":"1.2","newer":true,"url":"https://acme.org"}`,
 			event:    recordedCheck{path: "/check", version: "1.0", platform: "linux", uncounted: "update-check"},
 		},
 		{
@@ -86,17 +86,17 @@ func testUpdateChecks(t *testing.T) {
 		{
 			target:   "/check",
 			headers:  []string{"Accept: application/json, text/plain, */*", "User-Agent: x/1 rocket/1.1"},
-			response: `200 {"version":"1.2","url":"https://acme.org"}`,
+			response: `200 {"version":"1.2","newer":true,"url":"https://acme.org"}`,
 			event:    recordedCheck{path: "/check", version: "1.1", uncounted: "update-check"},
 		},
 		{
 			target:   "/check/beta-7/1.1?os=plan9",
-			response: `200 {"version":"1.2","url":"http://go.acme.com/dl/1.2/plan9.tgz"}`,
+			response: `200 {"version":"1.2","newer":true,"url":"http://go.acme.com/dl/1.2/plan9.tgz"}`,
 			event:    recordedCheck{path: "/check/{channel}/{version}", version: "1.1", platform: "plan9", variables: "[{platform plan9} {version 1.1}]", uncounted: "update-check"},
 		},
 		{
 			target:   "/set?version=1.1",
-			response: `200 {"version":"2.0","url":"https://acme.org"}`,
+			response: `200 {"version":"2.0","newer":true,"url":"https://acme.org"}`,
 			event:    recordedCheck{path: "/set", version: "1.1", variables: "[{version 1.1}]", uncounted: "update-check"},
 		},
 		{
@@ -202,13 +202,13 @@ func testUpdateChecks(t *testing.T) {
 		},
 		{
 			target:   "/set?release=1.1",
-			response: `200 {"version":"2.0","url":"https://acme.org"}`,
+			response: `200 {"version":"2.0","newer":true,"url":"https://acme.org"}`,
 			event:    recordedCheck{path: "/set", version: "1.1", variables: "[{release 1.1}]", uncounted: "update-check"},
 		},
 		{
-			method:   "POST",
+			method:   "PUT",
 			target:   "/check",
-			response: "405 This address takes GET, HEAD, OPTIONS only.",
+			response: "405 This address takes GET, HEAD, POST, OPTIONS only.",
 		},
 		{
 			target:   "/check?version=1.1&platform=linux",
@@ -242,6 +242,7 @@ func testUpdateChecks(t *testing.T) {
 
 func TestUpdateChecksTellOfVulnerabilities(t *testing.T) {
 	const newest = `200 {"version":"1.3","url":"http://go.acme.com/dl/1.3"`
+	const newer = `200 {"version":"1.3","newer":true,"url":"http://go.acme.com/dl/1.3"`
 	newTestGateway(t, withRocket(t, catalog.Package{
 		Advisories: []catalog.Advisory{{ID: "ACME-1", Affected: ">= 1.0, < 1.2", URL: "https://acme.test/1"}},
 		Routes: []catalog.Route{
@@ -250,12 +251,12 @@ func TestUpdateChecksTellOfVulnerabilities(t *testing.T) {
 			{IncomingPath: "/dl/{version}", OutgoingURL: new("https://files.test/{version}")},
 		},
 	})).expect(t, []exchange{
-		{target: "/check?version=1.1", want: newest + `,"security":true,"advisory":"ACME-1","advisory_url":"https://acme.test/1","fixed":"1.2"}`},
-		{target: "/check", headers: []string{"User-Agent: rocket/1.0"}, want: newest + `,"security":true,`},
-		{target: "/check?version=1.2", want: newest + `,"security":false}`},
+		{target: "/check?version=1.1", want: newer + `,"security":true,"advisory":"ACME-1","advisory_url":"https://acme.test/1","fixed":"1.2"}`},
+		{target: "/check", headers: []string{"User-Agent: rocket/1.0"}, want: newer + `,"security":true,`},
+		{target: "/check?version=1.2", want: newer + `,"security":false}`},
 		{target: "/check?version=devel", want: newest + "}"},
 		{target: "/check", want: newest + "}"},
-		{target: "/unknown?version=1.1", want: `200 {"version":"1.1","security":true,`},
+		{target: "/unknown?version=1.1", want: `200 {"version":"1.1","newer":false,"security":true,`},
 		{
 			target: "/unknown?version=1.2",
 			want:   "503 The newest version is unknown at the moment. Try again later.\n",

@@ -72,9 +72,9 @@ func testWithdrawnFilesAreGone(t *testing.T) {
 		{target: "/dl/1.4.20/linux.tgz", want: "302 "},
 		{target: "/dl/1.4.2-rc.1/linux.tgz", want: "302 "},
 		{target: "/dl/latest/linux.tgz", want: "302 https://files.test/1.4.1/linux.tgz"},
-		{target: "/check?version=1.4.2", want: `200 {"version":"1.4.1","withdrawn":"It's $(bad)"}`},
+		{target: "/check?version=1.4.2", want: `200 {"version":"1.4.1","newer":false,"withdrawn":"It's $(bad)"}`},
 		{target: "/check?version=1.4.2", headers: []string{"Accept: text/plain"}, want: "200 1.4.1\n"},
-		{target: "/check?version=1.4.2+5", want: `200 {"version":"1.4.1","withdrawn":`},
-		{target: "/check?version=1.4.1", want: `200 {"version":"1.4.1"}`},
+		{target: "/check?version=1.4.2+5", want: `200 {"version":"1.4.1","newer":false,"withdrawn":`},
+		{target: "/check?version=1.4.1", want: `200 {"version":"1.4.1","newer":false}`},
 	})
 }

@@ -28,8 +28,10 @@ func conventionalCrawler(a *agent) (client Client, ok bool) {
 	}
 
 	p, ok := compatibleProduct(a)
+	guessed := false
 	if !ok {
 		p, ok = botProduct(a)
+		guessed = ok && !botPage.MatchString(a.raw)
 	}
 	if !ok {
 		p, ok = disguisedProduct(a)
@@ -37,7 +39,7 @@ func conventionalCrawler(a *agent) (client Client, ok bool) {
 	if !ok {
 		return Client{}, false
 	}
-	return Client{Name: cleanName(p.name), Version: versionOf(p.version), Class: Bot, Bot: true}, true
+	return Client{Name: cleanName(p.name), Version: versionOf(p.version), Class: Bot, Bot: true, Guessed: guessed}, true
 }
 
 // compatibleProduct returns the crawler in "Mozilla/5.0 (compatible; Example/1.0)". A browser that says "compatible"

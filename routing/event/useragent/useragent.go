@@ -51,6 +51,9 @@ type Client struct {
 	// Bot is true if reports exclude the client by default.
 	Bot bool
 
+	// Guessed is true for a bot that is only known by a word in its name, such as "monitor".
+	Guessed bool
+
 	// Extra has details that only some clients send, sorted by name. It is shared between callers,
 	// so don't modify it.
 	Extra []event.Variable
@@ -115,7 +118,7 @@ func (r *Recognizer) recognize(s string) Client {
 		return bot.client(&a, rest)
 	}
 	if len(a.products) > 0 && isMachine(s) {
-		return Client{Name: machineName(&a), Version: versionOf(a.products[0].version), Class: Bot, Bot: true}
+		return Client{Name: machineName(&a), Version: versionOf(a.products[0].version), Class: Bot, Bot: true, Guessed: true}
 	}
 	if lead != nil {
 		return lead.client(&a, rest)
@@ -194,6 +197,16 @@ func unknown(a *agent) Client {
 		scan(&c, a.raw)
 	}
 	return c
+}
+
+// Program returns the client of a User-Agent such as "rocket/1.2 (linux)" or "rocket", whatever else has that name. The
+// result is zero for browsers, and for bots that pretend to be one.
+func Program(userAgent string) Client {
+	a := parse(userAgent[:min(len(userAgent), maxAgent)])
+	if c := unknown(&a); c.Name != "" || len(a.products) == 0 || a.products[0].version != "" {
+		return c
+	}
+	return Client{Name: machineName(&a)}
 }
 
 // cleanName returns name if it is a plain word of limited length, or else "".

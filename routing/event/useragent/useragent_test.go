@@ -240,7 +240,7 @@ var agents = []struct {
 	{`Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) HeadlessChrome/119.0.0.0 Safari/537.36`, Client{
 		Name: "HeadlessChrome", Version: "119.0.0.0", Class: Bot, Bot: true, Extra: vars("crawler_kind", "browser-automation"),
 	}},
-	{`SomeUnheardOfBot/0.3`, Client{Name: "SomeUnheardOfBot", Version: "0.3", Class: Bot, Bot: true}},
+	{`SomeUnheardOfBot/0.3`, Client{Name: "SomeUnheardOfBot", Version: "0.3", Class: Bot, Bot: true, Guessed: true}},
 	{`Mozilla/5.0 (compatible; Unheard/1.0; +https://unheard.example/about)`, Client{Name: "Unheard", Version: "1.0", Class: Bot, Bot: true}},
 
 	{`Mozilla/5.0 (X11; FreeBSD amd64; rv:120.0) Gecko/20100101 Firefox/120.0`, Client{Name: "Firefox", Version: "120.0", Platform: "freebsd", Arch: "amd64", Class: Browser}},

@@ -1,0 +1,47 @@
+package telemetry
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+)
+
+// RecognizeProgram makes an event that seems to come from a bot one of the package's own program, if it is. A program
+// called uptime-kuma is a monitor when it requests the files of others, but not when it reports to its maintainer.
+func RecognizeProgram(e *event.Event, p *catalog.Package, client useragent.Client) {
+	if !e.Bot {
+		return
+	}
+
+	program := useragent.Program(e.UserAgent)
+	if program.Name == "" || !isOwnProgram(e, p, program, client) {
+		return
+	}
+
+	e.Bot, e.Client, e.ClientVersion, e.ClientClass = false, program.Name, program.Version, ""
+	if e.Platform == "" {
+		e.Platform, e.Arch = program.Platform, cmp.Or(e.Arch, program.Arch)
+	}
+}
+
+// isOwnProgram reports whether program is that of the package. Real monitors and crawlers also request its URLs, but have
+// other names, and know nothing about an installation.
+func isOwnProgram(e *event.Event, p *catalog.Package, program, client useragent.Client) bool {
+	name := text.Letters(program.Name)
+	hasItsName := name != "" && (strings.Contains(text.Letters(p.Name), name) || name == text.Letters(p.Owner))
+	if hasItsName || installationOf(e, p.Telemetry) != "" {
+		return true
+	}
+
+	// A known bot may follow a URL that has variables. It wouldn't send its own version in one.
+	if client.Guessed {
+		return len(e.Variables) > 0
+	}
+	isItsVersion := func(value string) bool { return program.Version != "" && catalog.SameVersion(value, program.Version) }
+	return isItsVersion(e.Version) || slices.ContainsFunc(e.Variables, func(v event.Variable) bool { return isItsVersion(v.Value) })
+}

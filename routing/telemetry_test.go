@@ -1,0 +1,220 @@
+package routing_test
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+)
+
+// telemetryGateway serves a package with a name and settings on go.acme.com. It has events at /beat, or else update checks at /check.
+func telemetryGateway(t *testing.T, kind catalog.PackageType, name string, settings *catalog.Telemetry, changes ...func(*routing.Options)) *testGateway {
+	routes := []catalog.Route{{IncomingPath: "/beat"}, {IncomingPath: "/beat/{instance}/{version}"}}
+	if kind == catalog.File {
+		routes = []catalog.Route{
+			{IncomingPath: "/check", Kind: catalog.CheckRoute, LatestVersion: "1.10.0"},
+			{IncomingPath: "/feed/{instance}", Kind: catalog.CheckRoute, OutgoingURL: new("https://acme.test/appcast.xml")},
+			{IncomingPath: "/dl/{version}/{platform}.tgz", OutgoingURL: new("https://acme.test/{version}/{platform}.tgz")},
+		}
+	}
+
+	ops := rocketCatalog(catalog.Package{Routes: routes, Telemetry: settings})
+	for _, op := range ops {
+		if p := op.Package; p != nil && len(p.Routes) > 0 && &p.Routes[0] == &routes[0] {
+			p.Type, p.Name = kind, name
+		}
+	}
+	return newTestGateway(t, append(changes, withCatalog(t, ops), func(o *routing.Options) { o.Clients = useragent.New() })...)
+}
+
+// report sends a GET request, or a POST request if there is a body, and returns the status and the body of the response.
+func (g *testGateway) report(t *testing.T, target, body string, headers ...string) string {
+	method := http.MethodGet
+	if body != "" {
+		method = http.MethodPost
+	}
+	resp := send(t, g, method, target, body, append(slices.Clone(headers), "Host: go.acme.com")...)
+	return fmt.Sprint(resp.StatusCode, " ", strings.TrimSpace(read(t, resp)))
+}
+
+func TestOnlyDeclaredVariablesAreRecorded(t *testing.T) {
+	const id = "0f8fad5b-d9cb-469f-a165-70867728950e"
+	named := &catalog.Telemetry{InstallationID: "instance"}
+	declared := &catalog.Telemetry{InstallationID: "instance", Declared: true, Variables: []string{"nodes", "run", "instance"}}
+
+	tests := []struct {
+		name         string
+		kind         catalog.PackageType // default: event
+		settings     *catalog.Telemetry
+		target, body string
+		headers      []string
+		want         string // path, version, platform and variables
+		installation string
+	}{
+		{
+			name:   "without settings, all are",
+			target: "/beat/7/1.2?email=ann@example.org",
+			want:   "/beat/7/1.2 1.2  [{email ann@example.org} {instance 7} {version 1.2}]",
+		},
+		{
+			name: "the ID leaves the path", settings: named,
+			target: "/beat/7/1.2?nodes=7",
+			want:   "/beat/{instance}/{version} 1.2  [{nodes 7} {version 1.2}]", installation: "7",
+		},
+		{
+			name: "an undeclared variable fills its column", settings: declared,
+			target: "/beat?email=ann@example.org", body: `{"instance": "` + id + `\n", "os": "Darwin", "nodes": 3, "user": {"email": "ann@example.org"}}`,
+			want: "/beat  macos [{nodes 3}]", installation: id,
+		},
+		{
+			name: "the ID leaves other fields", settings: declared,
+			target:  "/beat?instance=" + id + "&run=" + id + "-4&email=ann@example.org",
+			headers: []string{"User-Agent: rocket/1.2 (" + id + ")", "Referer: https://acme.test/" + id + "?to=ann%40example.org"},
+			want:    "/beat   [{run {instance}-4}]", installation: id,
+		},
+		{
+			name: "a missing ID is no installation", settings: declared,
+			target: "/beat", body: `{"instance": "undefined", "version": "1.2"}`,
+			want: "/beat 1.2  [{version 1.2}]",
+		},
+		{
+			name: "an update check without settings has only version and platform", kind: catalog.File,
+			target: "/check", body: `{"instance": "` + id + `", "$version": "1.2", "os": "linux", "nodes": 3}`,
+			want: "/check 1.2 linux [{platform linux} {version 1.2}]",
+		},
+		{
+			name: "an update check with only an ID has no other variables", kind: catalog.File, settings: named,
+			target: "/check?instance=" + id + "&version=1.2&nodes=3",
+			want:   "/check 1.2  [{version 1.2}]", installation: id,
+		},
+		{
+			name: "an update check has the declared ones", kind: catalog.File, settings: declared,
+			target: "/check?nodes=9&version=1.2", body: `{"instance": "` + id + `", "nodes": 3, "email": "ann@example.org"}`,
+			want: "/check 1.2  [{nodes 3} {version 1.2}]", installation: id,
+		},
+		{
+			name: "so has the request for a feed", kind: catalog.File, settings: declared,
+			target: "/feed/" + id + "?nodes=3",
+			want:   "/feed/{instance}   [{nodes 3}]", installation: id,
+		},
+		{
+			name: "downloads of the same package have all", kind: catalog.File, settings: declared,
+			target: "/dl/1.2/linux.tgz?from=docs",
+			want:   "/dl/1.2/linux.tgz 1.2 linux [{from docs} {platform linux} {version 1.2}]",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			var log bytes.Buffer
+			g := telemetryGateway(t, cmp.Or(test.kind, catalog.Event), "beat", test.settings, func(o *routing.Options) {
+				o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+			})
+			response := g.report(t, test.target, test.body, test.headers...)
+
+			events := g.recorder.take()
+			if len(events) != 1 {
+				t.Fatalf("got %d events and the response %s", len(events), response)
+			}
+			e := events[0]
+			if got := fmt.Sprint(e.Path, " ", e.Version, " ", e.Platform, " ", e.Variables); got != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+			if !e.Countable && e.Uncounted != "update-check" {
+				t.Errorf("it doesn't count: %s", e.Uncounted)
+			}
+			if got := g.enricher.sources[0].Installation; got != test.installation {
+				t.Errorf("the installation is %q, want %q", got, test.installation)
+			}
+
+			recorded := fmt.Sprintf("%+v %s", *e, &log)
+			if test.settings != nil && (strings.Contains(recorded, id) || strings.Contains(recorded, "example.org")) {
+				t.Errorf("the ID or the e-mail address is in %s", recorded)
+			}
+		})
+	}
+}
+
+func TestUpdateChecksSayWhetherTheirVersionIsNewer(t *testing.T) {
+	g := telemetryGateway(t, catalog.File, "beat", nil) // offers 1.10.0
+	for installed, want := range map[string]string{
+		"1.9.0": "true", "v1.9": "true", "1.10.0-rc.1": "true", "1.10.0b2": "true", "0.0.0-20261101120000-4f2a9c1e7b3d": "true",
+		"1.10.0": "false", "v1.10.0": "false", "1.10": "false", "1.10.0+7": "false", "1.10.0-5-g4f2a9c1": "false", "1.11.0-beta.1": "false",
+		"": "", "dev": "", "(devel)": "", "4f2a9c1": "",
+	} {
+		response := g.report(t, "/check", `{"version": "`+installed+`"}`)
+
+		_, rest, _ := strings.Cut(response, `"newer":`)
+		if got, _, _ := strings.Cut(strings.TrimSuffix(rest, "}"), ","); got != want || !strings.HasPrefix(response, "200") {
+			t.Errorf("from %q: got %s, want newer to be %q", installed, response, want)
+		}
+	}
+}
+
+func TestBodiesOfUpdateChecksThatRecordNothing(t *testing.T) {
+	g := telemetryGateway(t, catalog.File, "beat", &catalog.Telemetry{InstallationID: "instance"})
+	for _, test := range []struct{ body, header, want string }{
+		{`{"instance": "a", "version": "1.2"}`, "DNT: 1", `200 {"version":"1.10.0","newer":true}`},
+		{`{"instance": "a", "version": "1.2"}`, "Sec-GPC: 1", `200 {"version":"1.10.0","newer":true}`},
+		{`{"version": "1.2", "$headers": {"DNT": "1"}}`, "Accept: text/plain", "200 1.10.0"},
+		{`version=1.2`, "Accept: */*", "400 The body of this update check is invalid: expected a JSON object"},
+		{`{"version": "1.2"} {"version": "1.3"}`, "Accept: */*", "400 The body of this update check is invalid: expected one JSON object"},
+		{`{"version": "` + strings.Repeat("1", 70_000) + `"}`, "Accept: */*", "413 "},
+	} {
+		if got := g.report(t, "/check", test.body, test.header); !strings.HasPrefix(got, test.want) {
+			t.Errorf("%.50s with %s: got %s, want %s", test.body, test.header, got, test.want)
+		}
+		if events := g.recorder.take(); len(events) > 0 {
+			t.Errorf("%.50s with %s was recorded", test.body, test.header)
+		}
+	}
+}
+
+func TestAProgramIsNoBotInItsOwnPackage(t *testing.T) {
+	const googlebot = "Mozilla/5.0 (compatible; Googlebot/2.1; +http://www.google.com/bot.html)"
+	tests := []struct {
+		pkg, agent, query string
+		client            string // empty: a bot
+	}{
+		{"uptime-kuma", "Uptime-Kuma/1.23", "", "Uptime-Kuma"},
+		{"node-exporter-telemetry", "node_exporter/1.23", "", "node_exporter"},
+		{"kube-monitor", "kube-monitor", "?version=1.23", "kube-monitor"},
+		{"beat", "kube-monitor/1.23", "?nodes=3&version=1.23", "kube-monitor"},
+		{"beat", "musicbot/1.23", "?platform=linux", "musicbot"},
+		{"beat", "Uptime-Kuma/1.23", "?version=v1.23", "Uptime-Kuma"},
+		{"beat", "Uptime-Kuma/1.23", "?instance=7", "Uptime-Kuma"},
+
+		{"beat", "Uptime-Kuma/1.23", "?version=1.0", ""},
+		{"beat", "beat-healthcheck/1.23", "", ""},
+		{"beat", "Googlebot-Image/1.0", "?version=1.23", ""},
+		{"googlebot", googlebot, "?instance=7", ""},
+	}
+	for _, test := range tests {
+		for kind, path := range map[catalog.PackageType]string{catalog.Event: "/beat", catalog.File: "/check"} {
+			g := telemetryGateway(t, kind, test.pkg, &catalog.Telemetry{InstallationID: "instance"})
+			g.report(t, path+test.query, "", "User-Agent: "+test.agent)
+
+			e := g.recorder.take()[0]
+			isProgram := !e.Bot && e.Client == test.client && e.Sender == "" && e.Variable("crawler_kind") == ""
+			if test.client == "" && !e.Bot || test.client != "" && !isProgram {
+				t.Errorf("%s at %s%s of %s: got %+v", test.agent, path, test.query, test.pkg, e)
+			}
+			if kind == catalog.File && test.client != "" && catalog.BareVersion(e.Version) != "1.23" {
+				t.Errorf("%s at %s%s of %s has the version %q", test.agent, path, test.query, test.pkg, e.Version)
+			}
+		}
+	}
+
+	g := telemetryGateway(t, catalog.File, "uptime-kuma", nil)
+	g.report(t, "/dl/1.2/linux.tgz", "", "User-Agent: Uptime-Kuma/1.23")
+	if e := g.recorder.take()[0]; !e.Bot {
+		t.Error("a monitor that requests its own file should stay a bot")
+	}
+}
