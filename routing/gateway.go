@@ -119,7 +119,7 @@ func (g *Gateway) log(rq *request) {
 		slog.String("kind", rq.kind.String()),
 		slog.String("method", rq.r.Method),
 		slog.String("host", rq.client.Host),
-		slog.String("path", rq.path),
+		slog.String("path", rq.loggedPath()),
 		slog.Int("status", rq.status),
 		slog.Duration("elapsed", g.opts.Now().Sub(rq.now)))
 }
