@@ -180,6 +180,14 @@ func (echoReports) Installations(_ context.Context, q report.Query, step report.
 	return echo[report.Installations](q, step)
 }
 
+func (echoReports) Variables(_ context.Context, q report.Query) (report.Variables, error) {
+	return echo[report.Variables](q)
+}
+
+func (echoReports) Values(_ context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error) {
+	return echo[report.Values](q, by, per, limit)
+}
+
 func (echoReports) Events(_ context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
 	return echo[[]report.Event](q, columns, before, limit)
 }
@@ -219,7 +227,7 @@ func TestReportsKeepTheirArgumentsOnOtherNodes(t *testing.T) {
 		values := []any{
 			t.Context(),
 			report.Query{Owner: "acme", From: day(1), To: day(2), Zone: zone},
-			report.Week, report.ByType, 3, day(3), day(4),
+			report.Week, report.ByType, report.PerInstallation, 3, day(3), day(4),
 			report.Span{From: day(5), To: day(6)},
 			report.Span{From: day(7), To: day(8)},
 			[]report.Dimension{report.ByCountry},

@@ -21,6 +21,8 @@ type Reports interface {
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
 	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
+	Variables(ctx context.Context, q report.Query) (report.Variables, error)
+	Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error)
 	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
 	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
@@ -49,6 +51,8 @@ type reportRequest struct {
 	Period report.Span `json:"period,omitzero"` // of days, which also have the fields of changes
 
 	Pair [2]report.Dimension `json:"pair,omitzero"`
+
+	Per report.Unit `json:"per,omitempty"` // of values
 
 	Selection report.Selection `json:"selection,omitzero"` // of a preview
 }
@@ -80,6 +84,10 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Days(ctx, q.Query, report.Span{From: q.From, To: q.To}, q.Period, q.Lists)
 	case "installations":
 		return r.Installations(ctx, q.Query, q.Step)
+	case "variables":
+		return r.Variables(ctx, q.Query)
+	case "values":
+		return r.Values(ctx, q.Query, q.By, q.Per, q.Limit)
 	case "failures":
 		return r.Failures(ctx, q.Query, q.Limit)
 	case "redirects":
@@ -183,6 +191,16 @@ func (r *Remote) Installations(ctx context.Context, q report.Query, step report.
 	found, err := askReport[report.Installations](ctx, r, reportRequest{Method: "installations", Query: q, Step: step})
 	inZone(found.Points, q.Zone)
 	return found, err
+}
+
+// Variables implements [Reports].
+func (r *Remote) Variables(ctx context.Context, q report.Query) (report.Variables, error) {
+	return askReport[report.Variables](ctx, r, reportRequest{Method: "variables", Query: q})
+}
+
+// Values implements [Reports].
+func (r *Remote) Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error) {
+	return askReport[report.Values](ctx, r, reportRequest{Method: "values", Query: q, By: by, Per: per, Limit: limit})
 }
 
 // Failures implements [Reports].

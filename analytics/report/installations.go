@@ -12,7 +12,7 @@ import (
 )
 
 // Installations are the active installations of a package: the different clients that checked for
-// updates.
+// updates, or sent events with an installation ID.
 //
 // Pseudonyms change with the month (UTC), so an installation would count twice in a week of two
 // months. Each figure is therefore that of the month in which most installations were seen.
@@ -29,8 +29,19 @@ type InstalledVersion struct {
 	Counts  []int64 `json:"counts" nullable:"false" doc:"One number for each of points"`
 }
 
-// isInstallation selects update checks. Those by HEAD, for example, have other reasons.
-const isInstallation = " AND uncounted = '" + event.Update + "' AND origin_id IS NOT NULL"
+const (
+	// isCheck selects update checks. Those by HEAD, for example, have other reasons.
+	isCheck = "uncounted = '" + event.Update + "'"
+
+	// isTelemetry selects what running programs report.
+	isTelemetry = "(" + isCheck + " OR " + isCollected + ")"
+
+	// isInstallation selects update checks, and the events that had an installation ID: see [event.Source.Installation].
+	isInstallation = "origin_id IS NOT NULL AND (" + isCheck + " OR " + isCollected + " AND origin_id = endpoint_id)"
+
+	// pseudonymMonth numbers the months, within each of which a source has one pseudonym.
+	pseudonymMonth = "datediff('month', TIMESTAMP '1970-01-01', time)"
+)
 
 // maxVersions is the maximum number of versions in a report. Clients can make them up.
 const maxVersions = 1000
@@ -101,9 +112,9 @@ func (p *plan) installed(ctx context.Context, last []Filter, bucket func(*Statem
 	var s Statement
 	s.Add("WITH counts AS (SELECT bucket, month, version, count(*) AS n FROM (SELECT ")
 	bucket(&s)
-	s.Add(" AS bucket, datediff('month', TIMESTAMP '1970-01-01', time) AS month, coalesce(arg_max(version, time), '') AS version")
+	s.Add(" AS bucket, " + pseudonymMonth + " AS month, coalesce(arg_max(version, time), '') AS version")
 	s.from(p, p.filter)
-	s.Add(isInstallation + ` GROUP BY bucket, month, origin_id) GROUP BY bucket, month, version),
+	s.Add(" AND " + isInstallation + ` GROUP BY bucket, month, origin_id) GROUP BY bucket, month, version),
 		months AS (SELECT bucket, arg_max(month, (total, month)) AS month FROM (SELECT bucket, month, sum(n) AS total FROM counts GROUP BY bucket, month) GROUP BY bucket)
 		SELECT bucket, version, n FROM counts SEMI JOIN months USING (bucket, month)`)
 	counts := map[int64]map[string]int64{}

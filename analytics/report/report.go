@@ -152,6 +152,10 @@ type Row struct {
 	Label  string `json:"label"`
 	Count  int64  `json:"count"`
 	Unique int64  `json:"unique"` // unique sources; -1: not counted, since the period is too long or events have expired
+
+	// See [TopWithShares] for these.
+	Total int64    `json:"total,omitempty" doc:"With share: the value's count without that filter"`
+	Share *float64 `json:"share,omitempty" doc:"With share: count divided by total, from 0 to 1"`
 }
 
 // Latest is one recent event as a page shows it.

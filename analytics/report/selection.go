@@ -135,7 +135,7 @@ func (r *Reader) Preview(ctx context.Context, s Selection) (preview Preview, err
 	counting := func(condition string) string { return "count(if(" + condition + " AND NOT bot, 1, NULL)), " }
 	rows := s.Rows(r.names(ctx))
 	var days Statement
-	days.Add("SELECT time::DATE AS day, " + counting(isDownload) + counting(isView) + counting(isCollected) + counting("uncounted = '"+event.Update+"'"))
+	days.Add("SELECT time::DATE AS day, " + counting(isDownload) + counting(isView) + counting(isCollected) + counting(isCheck))
 	days.Add("count(*) FROM events_all WHERE "+included+" AND "+rows.Text+" GROUP BY day ORDER BY day", rows.Args...)
 
 	q := Query{From: s.From, To: s.To, Filters: s.Filters}

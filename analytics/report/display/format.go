@@ -124,3 +124,20 @@ func Bytes(n uint64) string {
 	}
 	return strconv.FormatFloat(v, 'f', digits, 64) + " " + unit
 }
+
+// Decimal formats a number that may have a fraction, with at most three decimals, or three digits if it is small: 1,234.5, 0.000123.
+func Decimal(x float64) string {
+	if x != 0 && math.Abs(x) < 0.1 {
+		x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 3, 64), 64) // it was just formatted
+		return strings.Replace(strconv.FormatFloat(x, 'f', -1, 64), "-", "−", 1)
+	}
+
+	whole, fraction, _ := strings.Cut(strconv.FormatFloat(math.Abs(x), 'f', 3, 64), ".")
+	for i := len(whole) - 3; i > 0; i -= 3 {
+		whole = whole[:i] + "," + whole[i:]
+	}
+	if x < 0 {
+		whole = "−" + whole
+	}
+	return strings.TrimSuffix(whole+"."+strings.TrimRight(fraction, "0"), ".")
+}

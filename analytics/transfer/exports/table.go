@@ -20,7 +20,7 @@ type Table struct {
 // TableColumn is a column of a [Table].
 type TableColumn struct {
 	Name string `json:"name"` // consists of a-z, 0-9 and _
-	Type string `json:"type"` // VARCHAR, BIGINT, DATE or TIMESTAMP
+	Type string `json:"type"` // VARCHAR, BIGINT, DOUBLE, DATE or TIMESTAMP
 }
 
 // maxTableRows is the maximum number of rows in a table. Reports don't have more.
@@ -37,7 +37,7 @@ func (x *export) table(ctx context.Context) error {
 	var s statement
 	s.Add("SELECT ")
 	for i, c := range t.Columns {
-		if !slices.Contains([]string{"VARCHAR", "BIGINT", "DATE", "TIMESTAMP"}, c.Type) {
+		if !slices.Contains([]string{"VARCHAR", "BIGINT", "DOUBLE", "DATE", "TIMESTAMP"}, c.Type) {
 			return fmt.Errorf("%w: type %q", ErrQuery, c.Type)
 		}
 		if !columnName.MatchString(c.Name) {

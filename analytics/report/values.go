@@ -1,0 +1,189 @@
+package report
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Unit is what [Reader.Values] counts.
+type Unit string
+
+// The units.
+const (
+	PerEvent Unit = "event"
+
+	// PerInstallation counts the last value of each installation. As in [Installations], these are the installations of one month.
+	PerInstallation Unit = "installation"
+)
+
+// Values describes what programs have sent for a variable, in events and update checks.
+type Values struct {
+	Count    int64    `json:"count" doc:"Events or installations with a value"`
+	Missing  int64    `json:"missing" doc:"Those without one"`
+	Distinct int64    `json:"distinct" doc:"Different values"`
+	Results  []Row    `json:"results" nullable:"false" doc:"The most frequent values"`
+	Numbers  *Numbers `json:"numbers,omitempty" doc:"If most values are numbers, and the variable isn't named like a version, code or ID"`
+}
+
+// Numbers describes the values that are numbers. Median and percentile are interpolated, as by quantile_cont in SQL.
+type Numbers struct {
+	Count  int64   `json:"count" doc:"Events or installations whose value is a number"`
+	Sum    float64 `json:"sum"`
+	Mean   float64 `json:"mean"`
+	Min    float64 `json:"min"`
+	Median float64 `json:"median"`
+	P95    float64 `json:"p95" doc:"95th percentile"`
+	Max    float64 `json:"max"`
+	Whole  bool    `json:"whole" doc:"All are whole numbers"`
+
+	Distribution []Range `json:"distribution" nullable:"false" doc:"Ranges of equal width, the lowest first. The last one may have no end"`
+}
+
+// Range is a part of a distribution.
+type Range struct {
+	From  float64  `json:"from"`
+	To    *float64 `json:"to,omitempty" doc:"Exclusive. Absent: no end"`
+	Count int64    `json:"count"`
+}
+
+// Values returns at most limit of the most frequent values of a variable or another dimension, and describes its numbers. All
+// figures are exact. It ignores the query's measure.
+func (r *Reader) Values(ctx context.Context, q Query, by Dimension, per Unit, limit int) (Values, error) {
+	if err := check(nil, by); err != nil {
+		return Values{}, err
+	}
+
+	q.names = r.names(ctx)
+	var result valuesResult
+	err := r.planned(ctx, q, noSummaries, func(p *plan) error {
+		// Reading the variables takes most of the time, so one statement counts the values, and derives the rest from that.
+		var s Statement
+		s.Add("WITH counts AS MATERIALIZED (SELECT key, count(*) AS n FROM (")
+		p.units(&s, by, per)
+		s.Add(") GROUP BY key), "+describeValues, mayBeQuantity(by), min(max(limit, 0), maxRows))
+
+		return p.each(ctx, &s, func(rows *sql.Rows) error {
+			var text []byte
+			if err := rows.Scan(&text); err != nil {
+				return err
+			}
+			return json.Unmarshal(text, &result)
+		})
+	})
+	return result.values(by, q.names), err
+}
+
+// units adds a table with a row for each event or installation. Its column key has the value.
+func (p *plan) units(s *Statement, by Dimension, per Unit) {
+	if per != PerInstallation {
+		s.Add("SELECT ")
+		s.dimension(by)
+		s.Add(" AS key")
+		s.from(p, p.filter)
+		s.Add(" AND " + isTelemetry)
+		return
+	}
+
+	s.Add("SELECT key FROM (SELECT " + pseudonymMonth + " AS month, count(*) OVER (PARTITION BY month) AS total, arg_max(")
+	s.dimension(by)
+	s.Add(", time) AS key")
+	s.from(p, p.filter)
+	s.Add(" AND " + isInstallation + " GROUP BY month, origin_id) QUALIFY rank() OVER (ORDER BY total DESC, month DESC) = 1")
+}
+
+// describeValues ends a statement with the table counts (key, n), and selects a [valuesResult] as JSON. Its parameters are whether
+// to look for numbers, and the length of the list.
+//
+// The distribution has about eight ranges up to the 95th percentile, and one for the rest, so that outliers don't squeeze
+// all others into the first. Their width is 1, 2 or 5 times a power of ten. Numbers of 19 digits are IDs, and could overflow the sum.
+var describeValues = `numbers AS MATERIALIZED (
+		SELECT x, n, sum(n) OVER (ORDER BY x ROWS UNBOUNDED PRECEDING) AS upto
+		FROM (SELECT try_cast(key AS DOUBLE) AS x, n FROM counts WHERE ?) WHERE abs(x) < 1e18),
+	totals AS (SELECT sum(n) AS count, fsum(x * n) AS sum, min(x) AS min, max(x) AS max, bool_and(x = floor(x)) AS whole FROM numbers),
+	figures AS (SELECT totals.*, ` + quantile(0.5) + ` AS median, ` + quantile(0.95) + ` AS p95 FROM totals),
+	scale AS MATERIALIZED (SELECT *,
+		if(p95 > min, p95, max) AS top, greatest((top - min) / 8, if(whole OR min = max, 1, 1e-6)) AS step, pow(10, floor(log10(step))) AS power,
+		power * CASE WHEN step <= power THEN 1 WHEN step <= 2 * power THEN 2 WHEN step <= 5 * power THEN 5 ELSE 10 END AS width,
+		floor(round(min / width, 9)) * width AS start, floor(round((top - start) / width, 9)) + 1 AS open
+		FROM figures WHERE count > 0),
+	ranges AS (SELECT greatest(least(floor(round((x - start) / width, 9)), open), 0)::INTEGER AS index, sum(n) AS count FROM numbers, scale GROUP BY index)
+	SELECT to_json({
+		count: coalesce(sum(n) FILTER (key IS NOT NULL), 0), missing: coalesce(sum(n) FILTER (key IS NULL), 0), "distinct": count(key),
+		results: (SELECT list({key: key, count: n} ORDER BY n DESC, key) FROM (FROM counts WHERE key IS NOT NULL ORDER BY n DESC, key LIMIT ?)),
+		scale: (SELECT {count: count, sum: sum, min: min, max: max, whole: whole, median: median, p95: p95, start: start, width: width, open: open::INTEGER} FROM scale),
+		ranges: (SELECT list(ranges ORDER BY index) FROM ranges)
+	})::VARCHAR FROM counts`
+
+// quantile returns the expression for a quantile of the table numbers, between the two that are nearest to its rank.
+func quantile(q float64) string {
+	rank := fmt.Sprintf("(totals.count - 1) * %v", q) // from 0; a decimal, so it is exact
+	return fmt.Sprintf(`(SELECT low + (high - low) * (%[1]s - floor(%[1]s))
+		FROM (SELECT min(x) FILTER (upto > floor(%[1]s)) AS low, min(x) FILTER (upto > ceil(%[1]s)) AS high FROM numbers))`, rank)
+}
+
+// valuesResult is what [describeValues] selects.
+type valuesResult struct {
+	Values
+	Scale *struct {
+		Numbers
+		Start, Width float64
+		Open         int // the index of the range without an end
+	}
+	Ranges []struct { // those with a count, in their order
+		Index int
+		Count int64
+	}
+}
+
+func (r *valuesResult) values(by Dimension, names *Names) Values {
+	found := r.Values
+	found.Results = make([]Row, len(r.Results))
+	for i, row := range r.Results {
+		row.Unique = Unknown
+		found.Results[i] = row.named(by, names)
+	}
+	if r.Scale == nil || 2*r.Scale.Count <= r.Count {
+		return found
+	}
+
+	n := r.Scale.Numbers
+	n.Sum, n.Mean, n.Median, n.P95 = rounded(n.Sum), rounded(n.Sum/float64(n.Count)), rounded(n.Median), rounded(n.P95)
+
+	bound := func(i int) float64 { return rounded(r.Scale.Start + float64(i)*r.Scale.Width) }
+	n.Distribution = make([]Range, r.Ranges[len(r.Ranges)-1].Index+1)
+	for i := range n.Distribution {
+		n.Distribution[i].From = bound(i)
+		if i != r.Scale.Open {
+			n.Distribution[i].To = new(bound(i + 1))
+		}
+	}
+	for _, counted := range r.Ranges {
+		n.Distribution[counted.Index].Count = counted.Count
+	}
+
+	found.Numbers = &n
+	return found
+}
+
+// rounded removes the error of binary fractions, as in 0.30000000000000004.
+func rounded(x float64) float64 {
+	if x == float64(int64(x)) {
+		return x
+	}
+	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 14, 64), 64) // it was just formatted
+	return x
+}
+
+// labelName matches the names of variables whose numbers are labels, such as python_version, exitCode and http_status.
+var labelName = regexp.MustCompile(`(?i:version|(^|[^a-z])(ver|id|code|status|port|release|build|major|minor|python))$|[a-z](Id|ID|Code|Status)$`)
+
+// mayBeQuantity reports whether it makes sense to add up the numbers of a dimension.
+func mayBeQuantity(d Dimension) bool {
+	name, isVariable := strings.CutPrefix(string(d), variablePrefix)
+	return isVariable && !labelName.MatchString(name)
+}

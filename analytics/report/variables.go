@@ -1,0 +1,88 @@
+package report
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report/personal"
+)
+
+// Variables are the variables of the newest events and update checks of a period.
+type Variables struct {
+	Results  []SentVariable `json:"results" nullable:"false" doc:"The most frequent first, at most 128"`
+	Events   int64         `json:"events" doc:"Events and update checks in the period"`
+	Examined int64         `json:"examined" doc:"The newest of them, at most 20,000, which were examined. Others may have further variables"`
+}
+
+// SentVariable is a variable of the examined events.
+type SentVariable struct {
+	Name      string        `json:"name"`
+	Events    int64         `json:"events" doc:"Examined events that have a value for it"`
+	LooksLike personal.Kind `json:"looks_like,omitempty" enum:"email,host,id" doc:"Its values look like e-mail addresses, host names or IDs"`
+}
+
+const (
+	// maxExamined limits the events in which variables are looked for. Reading the variables of five million takes over a second.
+	maxExamined = 20_000
+
+	maxVariables      = 128
+	maxExaminedValues = 100 // different ones of a variable
+)
+
+// Variables returns the names of the variables that programs send, and which of them seem to identify someone.
+func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
+	q.names = r.names(ctx)
+	found := Variables{Results: []SentVariable{}}
+	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
+		oldest, err := p.examinedSince(ctx, &found)
+		if err != nil || found.Events == 0 {
+			return err
+		}
+
+		q.From = oldest
+		return p.examineVariables(ctx, q, &found)
+	})
+	return found, err
+}
+
+// examinedSince counts the events, and returns the time of the oldest one to examine. It doesn't read their variables.
+func (p *plan) examinedSince(ctx context.Context, found *Variables) (time.Time, error) {
+	var s Statement
+	s.Add("WITH times AS NOT MATERIALIZED (SELECT time")
+	s.from(p, p.filter)
+	s.Add(" AND "+isTelemetry+") SELECT (SELECT count(*) FROM times), min(time) FROM (FROM times ORDER BY time DESC LIMIT ?)", maxExamined)
+
+	var oldest sql.NullTime
+	err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&found.Events, &oldest) })
+	found.Examined = min(found.Events, maxExamined)
+	return oldest.Time, err
+}
+
+func (p *plan) examineVariables(ctx context.Context, q Query, found *Variables) error {
+	var s Statement
+	s.Add("WITH examined AS (SELECT variables")
+	s.from(p, q)
+	s.Add(" AND "+isTelemetry+" ORDER BY time DESC LIMIT ?),", maxExamined)
+
+	// One e-mail address is enough for a warning, so these come first. The others are a random choice.
+	s.Add(` counts AS (SELECT name, value, count(*) AS n
+			FROM (SELECT unnest(map_keys(variables)) AS name, unnest(map_values(variables)) AS value FROM examined) WHERE value <> '' GROUP BY ALL)
+		SELECT name, sum(n)::BIGINT AS events, to_json(arg_min(value, if(contains(value, '@'), 0, hash(value)), ?))::VARCHAR
+		FROM counts GROUP BY name ORDER BY events DESC, name LIMIT ?`, maxExaminedValues, maxVariables)
+
+	return p.each(ctx, &s, func(rows *sql.Rows) error {
+		var use SentVariable
+		var list []byte
+		if err := rows.Scan(&use.Name, &use.Events, &list); err != nil {
+			return err
+		}
+
+		var values []string
+		err := json.Unmarshal(list, &values)
+		use.LooksLike = personal.KindOf(use.Name, values)
+		found.Results = append(found.Results, use)
+		return err
+	})
+}
