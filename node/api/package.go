@@ -40,6 +40,8 @@ type Package struct {
 
 	Installer  *Installer         `json:"installer,omitempty"`
 	Advisories []catalog.Advisory `json:"advisories,omitempty"`
+
+	Telemetry
 }
 
 // PackageLinks lead to a package and its parts.
@@ -71,6 +73,8 @@ type PackageBody struct {
 
 	Installer  *Installer         `json:"installer,omitempty" doc:"File packages: the one-line installer. Absent: unchanged"`
 	Advisories []catalog.Advisory `json:"advisories,omitempty" nullable:"true" doc:"Vulnerabilities besides those published on GitHub. Absent or null: unchanged"`
+
+	TelemetryBody
 }
 
 // PackageChange is the body of a request that updates a package.
@@ -110,7 +114,7 @@ func (b *NewPackage) fit(t catalog.PackageType) error {
 			return invalid(catalog.CodeFieldNotForType, f.name, f.name+" doesn't apply to packages of type "+string(t)+"; leave it out")
 		}
 	}
-	return nil
+	return b.TelemetryBody.check()
 }
 
 func value(s *string) string {
@@ -178,6 +182,8 @@ func showPackage(c *Call, p *catalog.Package) Package {
 		ShortDescription:  p.ShortDescription, LongDescription: p.LongDescription, Website: p.Website,
 		CreatedAt: Time(p.CreatedAt), UpdatedAt: Time(p.UpdatedAt),
 		Links: PackageLinks{Self: self, Domains: self + "/domains"},
+
+		Telemetry: showTelemetry(p.TelemetrySettings()),
 	}
 	if p.Image != nil {
 		out.RepositoryName, out.BackendRegistry = &p.Image.Repository, &p.Image.Registry
@@ -241,6 +247,7 @@ func describe(p *catalog.Package, b *PackageBody) {
 	p.Name = value(b.Name)
 	p.ShortDescription, p.LongDescription, p.Website = value(b.ShortDescription), value(b.LongDescription), value(b.Website)
 	describeReleases(p, b)
+	p.Telemetry = catalog.TelemetryChange(b.TelemetryBody).Apply(p.TelemetrySettings())
 }
 
 func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op, error) {

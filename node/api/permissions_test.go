@@ -129,6 +129,8 @@ var rights = map[string]struct {
 	"getReportBreakdown":     {members, catalog.ScopeRead, "/v1/reports/acme/breakdown?by=company", ""},
 	"getReportCoverage":      {members, catalog.ScopeRead, "/v1/reports/acme/coverage", ""},
 	"getReportInstallations": {members, catalog.ScopeRead, "/v1/reports/acme/installations", ""},
+	"getReportVariables":     {members, catalog.ScopeRead, "/v1/reports/acme/variables", ""},
+	"getReportValues":        {members, catalog.ScopeRead, "/v1/reports/acme/values?by=variable:nodes", ""},
 
 	"getNetworks":   {operators, catalog.ScopeRead, "/v1/networks", ""},
 	"createNetwork": {operators, catalog.ScopeWrite, "/v1/networks", `{"asn":64501,"network_type":"isp"}`},

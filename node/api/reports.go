@@ -31,6 +31,8 @@ type Reports interface {
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
+	Variables(ctx context.Context, q report.Query) (report.Variables, error)
+	Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error)
 	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
 }
 
@@ -93,6 +95,12 @@ func (in *RankingQuery) query(c *Call, now time.Time) (report.Query, error) {
 	return q, cmp.Or(err, known("by", in.By))
 }
 
+// TopQuery has the parameters of lists that can show shares.
+type TopQuery struct {
+	RankingQuery
+	Share report.Dimension `query:"share" doc:"Add to each value the share of its events that passes the filters on this dimension, or all filters with all, and sort by that. For the failure rates of versions: by=version, filter=variable:status=failed, share=variable:status"`
+}
+
 // StepQuery has the parameters of reports over time.
 type StepQuery struct {
 	ReportQuery
@@ -127,14 +135,14 @@ func (a *API) reports() {
 		}
 		return out, err
 	})
-	mountReport(a, "top", "getReportTop", "List the top values of a dimension", func(ctx context.Context, in *RankingQuery, q report.Query) (out TopReport, err error) {
+	mountReport(a, "top", "getReportTop", "List the top values of a dimension", func(ctx context.Context, in *TopQuery, q report.Query) (out TopReport, err error) {
 		out.Period = periodOf(q)
-		if out.Results, err = a.opts.Reports.Top(ctx, q, in.By, in.Limit); err != nil {
+		if out.Results, err = report.TopWithShares(ctx, a.opts.Reports, q, in.By, in.Share, in.Limit); err != nil {
 			return out, err
 		}
 		if out.Coverage, err = coverage(ctx, a.opts.Reports, q, in.By); err == nil && in.Compare && len(out.Results) > 0 {
 			same := report.Filter{Dimension: in.By, Values: slicesx.Map(out.Results, func(row report.Row) string { return row.Key })}
-			out.Previous, err = a.opts.Reports.Top(ctx, previous(q, a.opts.Now()).Where(same), in.By, in.Limit)
+			out.Previous, err = report.TopWithShares(ctx, a.opts.Reports, previous(q, a.opts.Now()).Where(same), in.By, in.Share, in.Limit)
 		}
 		return out, err
 	})
@@ -149,10 +157,11 @@ func (a *API) reports() {
 		c, err := a.opts.Reports.Coverage(ctx, q)
 		return CoverageReport{Period: periodOf(q), Coverage: c}, err
 	})
-	mountReport(a, "installations", "getReportInstallations", "Count active installations, which are programs that check for updates, by version", func(ctx context.Context, in *StepQuery, q report.Query) (InstallationsReport, error) {
+	mountReport(a, "installations", "getReportInstallations", "Count active installations, which are programs that check for updates or send events with an installation ID, by version", func(ctx context.Context, in *StepQuery, q report.Query) (InstallationsReport, error) {
 		found, err := a.opts.Reports.Installations(ctx, q, in.Step)
 		return InstallationsReport{Period: periodOf(q), Installations: found}, err
 	})
+	a.telemetryReports()
 }
 
 // coverage is added to every list of companies. It isn't available for unique sources.
@@ -189,6 +198,8 @@ func mountReport[In, Out any](a *API, name, id, summary string, read func(contex
 		switch {
 		case errors.Is(err, report.ErrPoints):
 			return nil, invalidParameter("step", report.ErrPoints.Error())
+		case errors.Is(err, report.ErrShare):
+			return nil, invalidParameter("share", "must be all or the dimension of a filter, and "+report.ErrShare.Error())
 		case errors.Is(err, report.ErrQuery): // dimensions are known, and the enums checked
 			return nil, invalidParameter("measure", "must not be "+string(q.Measure)+" in this report")
 		}

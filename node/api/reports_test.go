@@ -58,6 +58,18 @@ func (r *reports) Installations(_ context.Context, q report.Query, step report.B
 	return report.Installations{Count: 5}, r.err
 }
 
+func (r *reports) Variables(_ context.Context, q report.Query) (report.Variables, error) {
+	r.queries = append(r.queries, q)
+	return report.Variables{Results: []report.SentVariable{{Name: "user", Events: 2, LooksLike: "email"}}}, r.err
+}
+
+// Values counts fewer events the more filters there are.
+func (r *reports) Values(_ context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error) {
+	r.asked = append(r.asked, fmt.Sprint(by, " ", per, " ", limit))
+	r.queries = append(r.queries, q)
+	return report.Values{Results: []report.Row{{Key: "1.2", Count: int64(4 - 3*len(q.Filters))}}}, r.err
+}
+
 func (r *reports) Preview(_ context.Context, s report.Selection) (report.Preview, error) {
 	r.selections = append(r.selections, s)
 	return r.preview, r.err
@@ -104,6 +116,7 @@ func TestReportQueryParameters(t *testing.T) {
 	for address, want := range map[string]string{
 		"series?step=week&compare=true": "[week week]", "installations?step=month": "[month]", "top?by=city&limit=7&compare=true": "[city 7 city 7]",
 		"top?by=city": "[city 100]", "breakdown?by=arch&limit=9": "[arch 9]",
+		"values?by=variable:nodes": "[variable:nodes event 100]", "values?by=version&per=installation&limit=9": "[version installation 9]",
 	} {
 		*env.reports = reports{}
 		env.as("cid", "GET", "/v1/reports/acme/"+address+"&pixel=pixel&from=2025-12-31&to=2026-02-28", "").expect(t, http.StatusOK, `"zone":"UTC","months":3`)

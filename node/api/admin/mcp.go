@@ -27,7 +27,7 @@ const (
 )
 
 // reportNames are the reports of the API that the tool report offers.
-var reportNames = []string{"totals", "series", "top", "breakdown", "coverage"}
+var reportNames = []string{"totals", "series", "top", "breakdown", "coverage", "installations", "variables", "values"}
 
 // arguments of a tool. Numbers are [json.Number].
 type arguments map[string]any
@@ -80,9 +80,12 @@ func (a *API) mountMCP() {
 	properties["report"] = schema{
 		"type": "string", "enum": reportNames,
 		"description": "totals: headline counts. series: counts over time. top: most frequent values of a dimension, such as versions or countries. " +
-			"breakdown: the same with all measures, first and last day. coverage: how many requests have a known company",
+			"breakdown: the same with all measures, first and last day. coverage: how many requests have a known company. " +
+			"installations: active installations by version. variables: what programs send in events and update checks. " +
+			"values: the most frequent values of one (by=variable:NAME) and, for numbers, sum, median, 95th percentile and distribution",
 	}
-	add("report", "Count downloads, views, events or unique sources (unique_origins) of an owner or package. To explain a change, call top with compare for several dimensions.",
+	add("report", "Count downloads, views, events or unique sources (unique_origins) of an owner or package. To explain a change, call top with compare for several dimensions. "+
+		"For event packages, set measure to events.",
 		properties, []string{"owner", "report"}, root,
 		func(in arguments) (string, string, any) {
 			path := "/v1/reports/" + url.PathEscape(in.take("owner")) + "/" + url.PathEscape(in.take("report"))
