@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
+	"github.com/tallygate/tallygate/ui/front"
 )
 
 // newPublisher returns the actor that builds the routing table from the catalog.
@@ -86,7 +87,7 @@ func (n *storageLayer) locator() func(*http.Request) catalog.Place {
 }
 
 // newRoutes returns the handler for the requests to the gateway that pass the [middleware].
-func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handler, base *http.ServeMux, front func(*table.Host) http.Handler) (*routing.Gateway, error) {
+func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handler, base *http.ServeMux, public *front.Pages) (*routing.Gateway, error) {
 	var limiter *collect.RateLimiter
 	if n.settings.EventsPerSource > 0 {
 		limiter = collect.NewRateLimiter(n.settings.EventsPerSource, collect.DefaultLimits().Objects) // at least one full body
@@ -107,7 +108,7 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		Apt:            n.releases.apt,
 		Base:           base,
 		BaseServes:     func(r *http.Request) bool { return baseServes(base, r) },
-		Front:          front,
+		Front:          func(h *table.Host) http.Handler { return public.Of(h.Name(), h.Owner()) },
 		Unmatched:      n.unmatched,
 		TrustedProxies: n.settings.Proxies,
 		Proxies:        n.proxies,

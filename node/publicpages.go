@@ -11,7 +11,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/node/status/uptime"
-	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/badge/serve"
 	"github.com/tallygate/tallygate/ui/front"
@@ -31,10 +30,11 @@ func (n *clusterLayer) newBadges() (*serve.Badges, error) {
 	})
 }
 
-// newBase returns the handler for the base domain: badges of packages, the status page, and health checks.
-func (n *gatewayLayer) newBase(badges *serve.Badges, regions *uptime.Service) *http.ServeMux {
+// newBase returns the handler for the base domain: badges of packages and what they collect, the status page, and health checks.
+func (n *gatewayLayer) newBase(badges *serve.Badges, public *front.Pages, regions *uptime.Service) *http.ServeMux {
 	mux := http.NewServeMux()
 	badges.Register(mux)
+	public.Register(mux)
 	ui.RegisterStatus(mux, operate.StatusOptions{Name: n.baseDomain, Service: regions.Service, Logger: n.logger})
 
 	mux.HandleFunc("GET "+probe.Path, probe.Answer)
@@ -53,7 +53,8 @@ func baseServes(base *http.ServeMux, r *http.Request) bool {
 	}
 
 	// Asking the mux for every path would cost more than a redirect.
-	mayMatch := strings.Contains(path, "-badge/") || path == "/status" || path == probe.Path || path == "/readyz"
+	isOfPackage := strings.Contains(path, "-badge/") || strings.HasPrefix(path, page.CollectedDataPath)
+	mayMatch := isOfPackage || path == "/status" || path == probe.Path || path == "/readyz"
 	if !mayMatch {
 		return false
 	}
@@ -61,15 +62,14 @@ func baseServes(base *http.ServeMux, r *http.Request) bool {
 	return pattern != ""
 }
 
-// newFront returns the public pages at the root of owners' hosts.
-func (n *listenerLayer) newFront(badges *serve.Badges) func(*table.Host) http.Handler {
-	pages := ui.NewFront(front.Options{
+// newFront returns the public pages at the root of owners' hosts, and about what packages collect.
+func (n *listenerLayer) newFront(badges *serve.Badges) *front.Pages {
+	return ui.NewFront(front.Options{
 		Catalog:   n.cluster.View,
 		Gateway:   n.publicGateway,
 		Recording: n.recording,
 		Downloads: badges.Downloads,
 	}, n.logger)
-	return func(h *table.Host) http.Handler { return pages.Of(h.Name(), h.Owner()) }
 }
 
 // publicGateway returns the listener for commands that users copy from pages: HTTPS if enabled, because image

@@ -272,8 +272,9 @@ func buildGateway(listeners *listenerLayer) (*gatewayLayer, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.base = n.newBase(badges, regions)
-	n.routes, err = n.newRoutes(n.images, n.index, n.base, n.newFront(badges))
+	public := n.newFront(badges)
+	n.base = n.newBase(badges, public, regions)
+	n.routes, err = n.newRoutes(n.images, n.index, n.base, public)
 	if err != nil {
 		return nil, err
 	}

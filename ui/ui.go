@@ -64,7 +64,7 @@ func New(opts Options) http.Handler {
 		return manage.Lookup(ctx, s, opts.Manage, user, text)
 	}
 	about := &releases.Pages{Site: s, Finder: opts.Releases, Apt: opts.Apt, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
-	opts.Figures.Releases = about.Listed
+	opts.Figures.Releases, opts.Figures.Editor = about.Listed, opts.Manage.Editor
 	if opts.Releases != nil {
 		opts.Figures.Lists = opts.Releases.Lists
 	}

@@ -70,6 +70,10 @@ func (s *handler) mountDownloads(mux *http.ServeMux) {
 		"top/{dimension}":  s.topTable,
 		"over/{dimension}": s.linesTable,
 		"companies":        s.companiesTable,
+		"installations":    s.installationsTable,
+
+		"values/{dimension}":  s.valuesTable,
+		"numbers/{dimension}": s.numbersTable,
 	} {
 		mux.Handle("GET /download/"+pattern, s.withState(func(w http.ResponseWriter, r *http.Request, st state) error {
 			t, err := read(r, st)
@@ -253,7 +257,7 @@ func (s *handler) topTable(r *http.Request, st state) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err := s.opts.Reports.Top(r.Context(), st.query(), d.Key, maxFileRows)
+	rows, err := report.TopWithShares(r.Context(), s.opts.Reports, st.query(), d.Key, st.shareIn(d.Key), maxFileRows)
 	if err != nil {
 		return nil, err
 	}
@@ -271,6 +275,9 @@ func (s *handler) topTable(r *http.Request, st state) (*table, error) {
 			line = append(line, countCell(row.Unique))
 		}
 		t.rows = append(t.rows, line)
+	}
+	if st.shareIn(d.Key) != "" {
+		t.addShares(rows)
 	}
 	return t, nil
 }

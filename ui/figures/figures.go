@@ -34,6 +34,7 @@ type Options struct {
 	Exports Exports
 	Live    Live
 	Setup   Setup
+	Editor  manage.Editor
 
 	// Lists has the releases that the leader has stored. It may be nil.
 	Lists *releases.Lists
@@ -95,6 +96,8 @@ type Reports interface {
 	Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error)
 	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
+	Variables(ctx context.Context, q report.Query) (report.Variables, error)
+	Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error)
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
 	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
 }
@@ -124,7 +127,7 @@ type figures struct {
 	Summary   *summary
 	Series    *series
 	Leading   *top    // the list that matters most; nil on a company's page
-	Recent    *recent // instead of Leading on the page of a package
+	Recent    *recent // instead of Leading on the page of a package, except one for events
 	Countries *top
 	Tops      []*top
 	Latest    *latest // nil: not on this page
@@ -143,9 +146,12 @@ func (s *handler) figures(ctx context.Context, st state, more ...func(context.Co
 		func(ctx context.Context) { f.Series = s.series(ctx, st) },
 		func(ctx context.Context) { f.Countries = s.top(ctx, st, country, st.listLength(country.Key)) },
 	}, more...)
-	if st.pkg != nil && st.secret == "" {
+	onPackagePage := st.pkg != nil && st.secret == ""
+	switch {
+	case onPackagePage && st.pkg.Type == catalog.Event: // its versions are among its variables
+	case onPackagePage:
 		jobs = append(jobs, func(ctx context.Context) { f.Recent = s.recent(ctx, st) })
-	} else if st.company == "" {
+	case st.company == "":
 		jobs = append(jobs, func(ctx context.Context) { f.Leading = s.top(ctx, st, leading, shortList) })
 	}
 	if st.secret == "" {
@@ -212,6 +218,8 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) func(*http.Requ
 	s.mountCounters(mux)
 	s.mountExclusions(mux)
 	s.mountErasures(mux)
+	s.mountVariables(mux)
+	s.mountTelemetry(mux)
 	s.mountRelabeling(mux)
 	return s.byVersion
 }
@@ -246,6 +254,10 @@ func (r pageReports) Totals(ctx context.Context, q report.Query) (report.Totals,
 
 func (r pageReports) Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
 	return once(ctx, fmt.Sprint("series", q, step), func(ctx context.Context) ([]report.Point, error) { return r.Reports.Series(ctx, q, step) })
+}
+
+func (r pageReports) Variables(ctx context.Context, q report.Query) (report.Variables, error) {
+	return once(ctx, fmt.Sprint("variables", q), func(ctx context.Context) (report.Variables, error) { return r.Reports.Variables(ctx, q) })
 }
 
 func (r pageReports) Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {

@@ -23,7 +23,8 @@ type packagePage struct {
 	figures
 	Attention page.Attention
 	Elsewhere *elsewhere     // nil: the package has no public counters
-	Installed *installations // nil: no program checks for updates
+	Installed *installations // nil: the package has neither update checks nor an installation ID
+	Variables *variables     // nil: the package has neither events nor update checks
 	packageHead
 	Package  *catalog.Package
 	Commands []page.Command
@@ -31,7 +32,9 @@ type packagePage struct {
 	OwnHost  string // default host; empty: the package has domains
 	Where    string
 
-	Corrections corrections // only in the settings
+	// These are only in the settings.
+	Telemetry   *telemetrySummary
+	Corrections corrections
 
 	Young bool // recording has just begun, so commands and the latest downloads matter most
 }
@@ -147,11 +150,13 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
 	if data.InSettings {
 		s.loadPanels(r.Context(), problems)
+		data.Telemetry = s.telemetrySummary(st, r.URL.Query().Get("done"))
 		data.Corrections = s.corrections(st, r.URL.Query().Get("done"))
 	} else {
 		data.figures = s.figures(r.Context(), st, problems,
 			func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
-			func(ctx context.Context) { data.Installed = s.installations(ctx, st) })
+			func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, st) },
+			func(ctx context.Context) { data.Variables = s.variables(ctx, st) })
 	}
 	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {
 		// Use the pasted file, so that nothing has to be replaced.

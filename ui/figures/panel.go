@@ -204,7 +204,9 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 	var t totals
 	var senders report.Changes
 	err := parallel(ctx, into(&t, s.totals, list[0].of), func(ctx context.Context) (err error) {
-		senders, err = s.list(ctx, list[0].of, report.BySender, shortList)
+		counted := list[0].of
+		counted.share = ""
+		senders, err = s.list(ctx, counted, report.BySender, shortList)
 		_, err = expired(err)
 		return err
 	})

@@ -67,6 +67,8 @@ type state struct {
 	measure measure
 	filters []report.Filter
 	bots    bool
+	share   report.Dimension // lists show the share of the events that pass its filters; see [state.shareIn]
+	per     report.Unit      // what the variables of a package count
 	notices []string
 
 	company string      // on a company's page; also one of the filters
@@ -88,6 +90,11 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 		measure: measureOf(v.Get("show"), pkg),
 		filters: added(parseFilters(v), v),
 		bots:    v.Get("bots") == "1",
+		share:   report.Dimension(v.Get("share")),
+		per:     report.PerEvent,
+	}
+	if pkg != nil && countsInstallations(pkg) && v.Get("per") == string(report.PerInstallation) {
+		st.per = report.PerInstallation
 	}
 	cat := s.Catalog()
 	if st.owner = page.ChosenOwner(cat, user, v.Get("owner")); pkg != nil {
@@ -225,6 +232,12 @@ func (st state) pairs() [][2]string {
 	if st.secret != "" {
 		return v // the link determines the filters
 	}
+	if st.showsShares() {
+		v = append(v, [2]string{"share", string(st.share)})
+	}
+	if st.per == report.PerInstallation && st.pkg != nil {
+		v = append(v, [2]string{"per", string(st.per)})
+	}
 	filters := slices.DeleteFunc(filterPairs(st.filters), func(p [2]string) bool {
 		return st.company != "" && p == [2]string{string(report.ByCompany), st.company}
 	})
@@ -266,8 +279,13 @@ func Kept(u *url.URL) (statistics, others [][2]string) {
 
 // hasFilters reports whether the parameters of a page are filters: it shows statistics.
 func hasFilters(path string) bool {
-	return path == "/" || path == "/events" || strings.HasPrefix(path, "/companies") || strings.HasPrefix(path, "/top/") ||
+	return path == "/" || path == "/events" || strings.HasPrefix(path, "/companies") || isListPath(path) ||
 		strings.HasPrefix(path, packagesPath+"/") && strings.Count(path, "/") > 3 // a package
+}
+
+// isListPath reports whether a page shows one list.
+func isListPath(path string) bool {
+	return strings.HasPrefix(path, "/top/") || strings.HasPrefix(path, valuesPath)
 }
 
 // unpacked returns what other pages pass on as the parameters of a page with statistics.

@@ -79,6 +79,8 @@ type toolbar struct {
 	Relabel  string    // URL of the page that corrects the selected network; may be empty
 	Excluded page.Link // see [handler.appliedExclusions]
 
+	Shares []page.Link // see [state.shareLinks]
+
 	Filterable []dimension // dimensions in the filter form; none: no form
 	Values     string      // URL of the suggested values
 	FilterKeep [][2]string // hidden fields of the filter form
@@ -165,6 +167,7 @@ func (st state) toolbar(s *handler) toolbar {
 		if st.list != "" { // other pages have totals that lead there
 			t.Senders = st.senders(names)
 		}
+		t.Shares = st.shareLinks()
 		t.FilterKeep = st.pairs()
 		t.Values = st.at("/panel/values")
 		for _, d := range dimensions {

@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -21,6 +22,7 @@ type top struct {
 	Measure    measure
 	Sources    bool // show unique sources in a second column
 	Changed    bool // show the change from the previous period in another column
+	Shares     bool // show shares instead of counts
 	Rows       []bar
 	AllUnknown bool   // no rows, because all values are unknown
 	Fetch      bool   // suggest installing a network database
@@ -44,6 +46,7 @@ type bar struct {
 	Relabel string // URL of the page that corrects the row's network; may be empty
 	Width   string // of the bar, in percent of the longest
 	Count   int64
+	Total   int64 // of which Count is a share, in a list of shares
 	Unique  int64
 	Change  change
 	Unknown bool // the row counts events without a value
@@ -81,7 +84,8 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		},
 		Dimension: d,
 		Measure:   st.measure,
-		Sources:   st.measure.Key != report.UniqueSources,
+		Sources:   st.measure.Key != report.UniqueSources && st.shareIn(d.Key) == "",
+		Shares:    st.shareIn(d.Key) != "",
 		Tabs:      st.tabs(g, d.Key),
 		Files:     st.files("/download/top/" + string(d.Key)),
 	}
@@ -114,15 +118,26 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		}
 		p.All = st.at("/top/" + string(d.Key))
 	}
-	names := s.namer(st)
-	for _, row := range rows[:min(len(rows), limit)] {
-		b := newBar(st, names, d.Key, row.Row, rows[0].Count)
-		if p.Changed {
-			b.Change = changeOf(row.Count, row.Before)
+	p.Rows = s.bars(st, d.Key, slicesx.Map(rows[:min(len(rows), limit)], func(c report.Change) report.Row { return c.Row }))
+	if p.Changed {
+		for i := range p.Rows {
+			p.Rows[i].Change = changeOf(rows[i].Count, rows[i].Before)
 		}
-		p.Rows = append(p.Rows, b)
 	}
 	return p
+}
+
+// bars returns the rows of a list, of which the first has the highest count or share.
+func (s *handler) bars(st state, d report.Dimension, rows []report.Row) (bars []bar) {
+	names := s.namer(st)
+	for _, row := range rows {
+		b := newBar(st, names, d, row, rows[0].Count)
+		if row.Share != nil {
+			b.Total, b.Width = row.Total, barWidth(*row.Share/cmp.Or(*rows[0].Share, 1))
+		}
+		bars = append(bars, b)
+	}
+	return bars
 }
 
 // list returns the most frequent values of a dimension, one more than limit if there are more. It
@@ -135,7 +150,8 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 	if st.namedOnly(d) {
 		q = q.Where(report.Filter{Dimension: d, Values: []string{""}, Exclude: true})
 	}
-	if before, ok := st.queryBefore(); ok && st.measure.Key != report.UniqueSources && d != report.ByVariable {
+	canCompare := st.measure.Key != report.UniqueSources && d != report.ByVariable && st.shareIn(d) == ""
+	if before, ok := st.queryBefore(); ok && canCompare {
 		began, err := s.beganAfter(ctx, before)
 		if _, err = expired(err); err != nil {
 			return report.Changes{}, err
@@ -145,7 +161,7 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 		list.Compared = list.Compared && !began
 		return list, err
 	}
-	rows, err := s.opts.Reports.Top(ctx, q, d, length)
+	rows, err := report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), length)
 	return report.Changes{Rows: slicesx.Map(rows, func(row report.Row) report.Change { return report.Change{Row: row} })}, err
 }
 
@@ -160,13 +176,16 @@ func (st state) namedOnly(d report.Dimension) bool {
 	return slices.Contains(networks, d) && st.company == ""
 }
 
+// barWidth returns the width of a bar that has a part of the longest one's.
+func barWidth(part float64) string { return coordinate(100*part) + "%" }
+
 func newBar(st state, names namer, d report.Dimension, row report.Row, longest int64) bar {
 	b := bar{
 		Label:   row.Label,
 		Count:   row.Count,
 		Unique:  row.Unique,
 		Unknown: row.Key == "",
-		Width:   coordinate(100*float64(row.Count)/float64(max(longest, 1))) + "%",
+		Width:   barWidth(float64(row.Count) / float64(max(longest, 1))),
 		Href:    st.withFilters(with(st.filters, d, row.Key)).href(),
 		Does:    "Only " + names.label(d, row.Key),
 	}
@@ -232,8 +251,26 @@ type topPage struct {
 	Back page.Link
 	Top  *top
 
+	Variable *variable // instead of Top
+
 	Backlog *backlog
 	Erase   string // URL of the page that erases the list's variable; may be empty
+}
+
+// newTopPage returns the page without its list.
+func (s *handler) newTopPage(r *http.Request, st state, d dimension) topPage {
+	data := topPage{
+		Layout: s.Layout(r, st.user, d.Many, ""),
+		Back:   page.Link{Label: "Overview", Href: st.href()},
+		Erase:  st.eraseURL(d),
+	}
+	here := st
+	here.list = r.URL.EscapedPath() // a variable can have any name
+	data.Bar = here.toolbar(s)
+	if st.pkg != nil {
+		data.Back.Label = display.PackageName(st.pkg)
+	}
+	return data
 }
 
 func (s *handler) topPage(w http.ResponseWriter, r *http.Request, st state) error {
@@ -241,17 +278,7 @@ func (s *handler) topPage(w http.ResponseWriter, r *http.Request, st state) erro
 	if err != nil {
 		return err
 	}
-	data := topPage{
-		Layout: s.Layout(r, st.user, d.Many, ""),
-		Back:   page.Link{Label: "Overview", Href: st.href()},
-		Erase:  st.eraseURL(d),
-	}
-	here := st
-	here.list = r.URL.Path
-	data.Bar = here.toolbar(s)
-	if st.pkg != nil {
-		data.Back.Label = display.PackageName(st.pkg)
-	}
+	data := s.newTopPage(r, st, d)
 	s.loadPanels(r.Context(),
 		func(ctx context.Context) { data.Top = s.top(ctx, st, d, fullList) },
 		func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) })

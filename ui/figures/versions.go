@@ -9,7 +9,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
-	"github.com/tallygate/tallygate/ui/page"
 )
 
 // Release is a release that the host of a package lists.
@@ -69,71 +68,6 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 		if i := slices.IndexFunc(p.Rows, func(r recentRelease) bool { return withdraw.Covers(st.pkg, r.Version, d.Key) }); i >= 0 {
 			p.Rows[i].Downloads += d.Count
 		}
-	}
-	return p
-}
-
-// installations are the programs that check for updates, by version.
-type installations struct {
-	frame
-	Latest []recentInstallations // nil: none, or not ready
-	Total  int64                 // in the period
-	Chart  *chart                // nil: the period is too short
-	Rows   []line                // versions, most installations first
-	More   int64                 // versions that are not in Rows
-
-	Snippets []page.Command // to add the check to a program
-}
-
-// recentInstallations is the number of installations in the last days of the period.
-type recentInstallations struct {
-	Label string
-	Count int64
-}
-
-// maxInstalled is the maximum number of versions in the table.
-const maxInstalled = 12
-
-// installations returns nil if the package has no route for update checks.
-func (s *handler) installations(ctx context.Context, st state) *installations {
-	if st.pkg == nil || st.secret != "" || !slices.ContainsFunc(st.pkg.Routes, func(r catalog.Route) bool { return r.Kind == catalog.CheckRoute }) {
-		return nil
-	}
-	p := &installations{
-		frame:    frame{ID: "installations", URL: st.at("/panel/installations"), Refresh: st.period.current(st.now)},
-		Snippets: s.Gateway.UpdateChecks(st.pkg),
-	}
-	recent := []recentInstallations{{Label: "Last 24 hours"}, {Label: "Last 7 days"}, {Label: "Last 30 days"}}
-	var found report.Installations
-	jobs := []func(context.Context) error{func(ctx context.Context) (err error) {
-		found, err = s.opts.Reports.Installations(ctx, st.query(), st.period.Step)
-		return err
-	}}
-	for i, days := range []int{1, 7, 30} {
-		jobs = append(jobs, func(ctx context.Context) error {
-			q := st.query()
-			q.To = st.now
-			q.From = q.To.AddDate(0, 0, -days)
-			found, err := s.opts.Reports.Installations(ctx, q, "")
-			recent[i].Count = found.Count
-			return err
-		})
-	}
-	err := parallel(ctx, jobs...)
-	if s.settle(ctx, &p.frame, err); err != nil {
-		return p
-	}
-	p.Latest, p.Total = recent, found.Count
-	for i, v := range found.Versions[:min(len(found.Versions), maxInstalled)] {
-		row := line{Label: cmp.Or(v.Version, "Unknown"), Count: v.Count, Share: display.Percent(v.Count, found.Count), Counts: v.Counts}
-		if i < maxLines {
-			row.Slot = i + 1
-		}
-		p.Rows = append(p.Rows, row)
-	}
-	p.More = int64(len(found.Versions) - len(p.Rows))
-	if st.period.Step != report.Hour && len(p.Rows) > 0 {
-		p.Chart = newCountLines(st, p.Rows[:min(len(p.Rows), maxLines)], "Active installations per "+string(st.period.Step)+" by version, "+st.period.String()+".")
 	}
 	return p
 }

@@ -23,7 +23,8 @@ type Recording struct {
 type answer struct {
 	Question string
 	Text     []string
-	Link     string // may be empty
+	List     []string // names that follow the text
+	Link     string   // may be empty
 }
 
 // facts are what the answers depend on.
@@ -37,7 +38,11 @@ type facts struct {
 	npm     bool     // npm packages report installs
 	checks  bool     // programs check for updates
 	pixels  bool     // websites report views
+
+	heartbeats bool // update checks have an installation ID or further variables
 }
+
+const proxiedNote = "Requests reach the gateway through a proxy or load balancer. This page doesn’t cover what that stores."
 
 // maxOrigins is the maximum number of named origins.
 const maxOrigins = 5
@@ -82,7 +87,7 @@ func (f *facts) address() answer {
 	}
 	a.Text = append(a.Text, others+". That server gets your IP address, too.")
 	if f.Proxied {
-		a.Text = append(a.Text, "Requests reach the gateway through a proxy or load balancer. This page doesn’t cover what that stores.")
+		a.Text = append(a.Text, proxiedNote)
 	}
 	return a
 }
@@ -98,6 +103,9 @@ func (f *facts) recorded() answer {
 	}
 	if f.checks {
 		a.Text = append(a.Text, "Some programs check this host for updates. These checks are recorded like downloads, but of the URL and User-Agent only the program, its version and the operating system. They show how many installations of each version are active. Because the hash changes every month, nobody can follow an installation for longer.")
+	}
+	if f.heartbeats {
+		a.Text = append(a.Text, "Some of these checks also have data that their authors choose, or an ID of the installation. Only a keyed hash of that ID is stored.")
 	}
 	if f.pixels {
 		a.Text = append(a.Text, "Websites with a tracking pixel from this host report views in the same way.")
@@ -125,17 +133,22 @@ func (f *facts) kept() answer {
 	return a
 }
 
-func (f *facts) seen() answer {
+// readers returns the sentence about who sees single records.
+func (f *facts) readers() string {
 	who := "The maintainer, people with whom the maintainer shares a package"
 	if f.org != nil {
 		who = "Members of " + f.org.Name
 	}
+	return who + " and the operator of the gateway can see and download these records, with their hashes."
+}
+
+func (f *facts) seen() answer {
 	public := "Anyone can see how often a package was downloaded"
 	if f.Located {
 		public += ", and by how many companies last month"
 	}
 	return answer{Question: "Who sees this?", Text: []string{
-		who + " and the operator of the gateway can see and download these records, with their hashes.",
+		f.readers(),
 		public + ". Maintainers can also share totals, for example by version.",
 	}}
 }

@@ -1,5 +1,6 @@
 // Package front serves the public page at the root of an owner's hosts, such as
-// https://get.acme.org/: what is published there, and what is recorded about downloads.
+// https://get.acme.org/: what is published there, and what is recorded about downloads. The page
+// about a package's telemetry has the same form.
 //
 // The page is one response without cookies, scripts or further requests, because all other paths
 // of the host belong to the owner's routes. Programs such as curl get it as text.
@@ -47,7 +48,7 @@ type Pages struct {
 }
 
 type pageKey struct {
-	host string
+	name string // a host, or the path of a package's page
 	html bool
 }
 
@@ -84,19 +85,21 @@ func (p *Pages) Of(host, owner string) http.Handler {
 		return nil
 	}
 	return page.WithHeaders(p.Handler(func(w http.ResponseWriter, r *http.Request) error {
-		return p.show(w, r, host, owner)
+		view := p.opts.Catalog()
+		return p.serve(w, r, view, host, func() *content { return p.content(view, host, owner) })
 	}))
 }
 
-func (p *Pages) show(w http.ResponseWriter, r *http.Request, host, owner string) error {
-	view, now := p.opts.Catalog(), p.Now()
-	key := pageKey{host, strings.Contains(r.Header.Get("Accept"), "text/html")}
+// serve responds with the page that has a name. build returns its content for the view, unless it was made recently.
+func (p *Pages) serve(w http.ResponseWriter, r *http.Request, view *catalog.View, name string, build func() *content) error {
+	now := p.Now()
+	key := pageKey{name, strings.Contains(r.Header.Get("Accept"), "text/html")}
 	made, ok := p.made.Get(key)
 	if !ok || made.version != view.Version() || now.Sub(made.at) >= maxAge {
-		c := p.content(view, host, owner)
+		c := build()
 		body := []byte(c.text())
 		if key.html {
-			c.Layout = page.Layout{Title: host, Inline: p.style, Unlisted: true}
+			c.Layout = page.Layout{Title: c.Title, Inline: p.style, Unlisted: true}
 			html, err := p.Execute("front.gohtml", c)
 			if err != nil {
 				return err
@@ -122,11 +125,12 @@ func (p *Pages) show(w http.ResponseWriter, r *http.Request, host, owner string)
 // content is what a front page shows.
 type content struct {
 	page.Layout
-	Host        string
+	Title       string
 	Description string
 	Website     string
 	Packages    []published
-	More        bool // there are more packages than listed
+	More        bool   // there are more packages than listed
+	Heading     string // of the answers
 	Answers     []answer
 }
 
@@ -148,7 +152,7 @@ const (
 // turn off the page.
 func (p *Pages) content(view *catalog.View, host, owner string) *content {
 	gateway := p.opts.Gateway()
-	c := &content{Host: gateway.WithPort(host)}
+	c := &content{Title: gateway.WithPort(host), Heading: "Privacy"}
 	org := view.Organization(owner)
 	if org != nil {
 		c.Description, c.Website = org.Description, org.Website
@@ -169,9 +173,11 @@ func (p *Pages) content(view *catalog.View, host, owner string) *content {
 			continue
 		}
 		f.add(here)
-		f.checks = f.checks || slices.ContainsFunc(pkg.Routes, func(r catalog.Route) bool {
+		checks := slices.ContainsFunc(pkg.Routes, func(r catalog.Route) bool {
 			return r.Kind == catalog.CheckRoute && (r.Domain == "" || r.Domain == host)
 		})
+		f.checks = f.checks || checks
+		f.heartbeats = f.heartbeats || checks && pkg.Telemetry.Restricts()
 		if org == nil || !installable(here) {
 			continue
 		}
@@ -238,7 +244,7 @@ func (c *content) text() string {
 		}
 		b.WriteByte('\n')
 	}
-	line(c.Host)
+	line(c.Title)
 	for _, s := range []string{c.Description, c.Website} {
 		if s != "" {
 			line(s)
@@ -262,6 +268,9 @@ func (c *content) text() string {
 		line("\n", a.Question)
 		for _, s := range a.Text {
 			line("    ", s)
+		}
+		for _, s := range a.List {
+			line("      - ", s)
 		}
 		if a.Link != "" {
 			line("    ", a.Link)

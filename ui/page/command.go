@@ -50,6 +50,15 @@ func (g Gateway) Base() string { return g.address().Base(g.BaseDomain) }
 // URL returns the URL of a path on the base domain.
 func (g Gateway) URL(path string) string { return g.URLScheme() + "://" + g.WithPort(g.Base()) + path }
 
+// CollectedDataPath begins the path of the page that tells users what a package collects. The package's ID follows, so
+// that links survive a rename.
+const CollectedDataPath = "/collected-data/"
+
+// CollectedDataURL returns the URL of that page.
+func (g Gateway) CollectedDataURL(p *catalog.Package) string {
+	return g.URL(CollectedDataPath + url.PathEscape(p.ID))
+}
+
 // StatusURL returns the URL of the status page. At the gateway's address, "/" may be an owner's front page.
 func (g Gateway) StatusURL() string {
 	if g.address().Has(g.Base()) {

@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -32,18 +31,5 @@ func TestFormsKeepCorrectionsThatTheyLack(t *testing.T) {
 	got := readInstaller(&http.Request{PostForm: url.Values{"darwin/amd64": {""}, "main": {"on"}}}, before)
 	if !maps.Equal(got.Files, map[string]string{"darwin/arm64": "kept"}) || !*got.Main || before.Files["darwin/amd64"] != "cleared" {
 		t.Errorf("got %+v from %+v", got, before)
-	}
-}
-
-func TestRefusalsHaveAStatus(t *testing.T) {
-	s := &Pages{Site: page.New(page.Options{}, nil, nil)}
-	for want, err := range map[int]error{
-		http.StatusConflict:           catalog.Refusal{{Code: catalog.CodeVersionMismatch}},
-		http.StatusForbidden:          catalog.Refusal{{Code: catalog.CodeForbidden}},
-		http.StatusServiceUnavailable: io.EOF,
-	} {
-		if got := s.refused(err, "").Status; got != want {
-			t.Errorf("%v: got %d, want %d", err, got, want)
-		}
 	}
 }

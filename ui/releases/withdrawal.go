@@ -21,33 +21,7 @@ import (
 
 // save stores a changed copy of a package. nothing is the sentence for a failure.
 func (s *Pages) save(r *http.Request, p *catalog.Package, nothing string) error {
-	if err := page.Outdated(r); err != nil {
-		return s.refused(err, nothing)
-	}
-
-	id, _ := s.Access.Session(s.Session(r))
-	err := s.Manage.Editor.Edit(r.Context(), id, catalog.NewID(), catalog.Op{Package: p, IfVersion: new(p.Version)})
-	if err == nil {
-		return nil
-	}
-	return s.refused(err, nothing)
-}
-
-// refused returns the message about a change that the catalog or the cluster didn't make.
-func (s *Pages) refused(err error, nothing string) *page.Refused {
-	refusal, ok := errors.AsType[catalog.Refusal](err)
-	if !ok {
-		s.Logger.Warn("cannot save a change", "err", err)
-		return &page.Refused{Status: http.StatusServiceUnavailable, Message: nothing + " The cluster has no leader that this node can reach. Try again in a moment."}
-	}
-	switch e := refusal[0]; e.Code {
-	case catalog.CodeVersionMismatch:
-		return &page.Refused{Status: http.StatusConflict, Message: nothing + " Someone changed the package at the same time. Try again."}
-	case catalog.CodeForbidden:
-		return &page.Refused{Status: http.StatusForbidden, Message: nothing + " " + page.Sentence("", e.Message)}
-	default:
-		return &page.Refused{Message: nothing + " " + page.Sentence("The "+e.Field[strings.LastIndexByte(e.Field, '.')+1:], e.Message)}
-	}
+	return manage.SavePackage(s.Site, s.Manage.Editor, r, p, nothing)
 }
 
 type withdrawPage struct {
@@ -207,7 +181,7 @@ func (s *Pages) withPassword(w http.ResponseWriter, r *http.Request, op catalog.
 	}
 	status, message := manage.PasswordRefusal(w, err)
 	if message == "" {
-		return s.refused(err, nothing)
+		return manage.ChangeRefused(s.Site, err, nothing)
 	}
 	return &page.Refused{Status: status, Message: nothing + " " + message}
 }

@@ -117,6 +117,16 @@ func (r *Recorder) Installations(ctx context.Context, q report.Query, step repor
 	return r.Reports.Installations(ctx, r.record("Installations", q, step), step)
 }
 
+// Variables implements figures.Reports.
+func (r *Recorder) Variables(ctx context.Context, q report.Query) (report.Variables, error) {
+	return r.Reports.Variables(ctx, r.record("Variables", q))
+}
+
+// Values implements figures.Reports.
+func (r *Recorder) Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error) {
+	return r.Reports.Values(ctx, r.record("Values", q, by, per, limit), by, per, limit)
+}
+
 // Networks implements figures.Reports.
 func (r *Recorder) Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error) {
 	return r.Reports.Networks(ctx, r.record("Networks", q, limit), limit)

@@ -1,0 +1,68 @@
+package figures
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// showsShares reports whether the lists show shares. That ends with their filter. Readers of a shared link must not learn
+// the counts without its filters.
+func (st state) showsShares() bool {
+	isShared := func(f report.Filter) bool { return f.Dimension == st.share || st.share == report.AllFilters }
+	return st.secret == "" && slices.ContainsFunc(st.filters, isShared)
+}
+
+// shareIn returns the dimension whose share a list shows, or "" if it shows counts.
+func (st state) shareIn(list report.Dimension) report.Dimension {
+	if !st.showsShares() || !st.query().HasShare(list, st.share) {
+		return ""
+	}
+	return st.share
+}
+
+// shareLinks returns the links that choose between counts and the share of each filter, or none on a page without filters or lists.
+func (st state) shareLinks() []page.Link {
+	if len(st.filters) == 0 || st.list != "" && !isListPath(st.list) {
+		return nil
+	}
+
+	link := func(label, name string, of report.Dimension) page.Link {
+		other := st
+		other.share = of
+		return page.Link{Label: label, Name: name, Href: other.href(), Current: other.href() == st.href()}
+	}
+
+	links := []page.Link{link("Counts", "Lists count what passes the filters", "")}
+	var offered []report.Dimension
+	for _, f := range st.filters {
+		if slices.Contains(offered, f.Dimension) {
+			continue
+		}
+		offered = append(offered, f.Dimension)
+
+		name, isVariable := strings.CutPrefix(string(f.Dimension), variablePrefix)
+		if !isVariable {
+			name = strings.ToLower(labeled(f.Dimension).One)
+		}
+		links = append(links, link("Share: "+name, "Lists show which part of each row passes this filter", f.Dimension))
+	}
+
+	if len(offered) == 1 {
+		links[1].Label, links[1].Current = "Shares", st.showsShares()
+	}
+	return links
+}
+
+// addShares adds the columns total and share to a table with a row for each of rows.
+func (t *table) addShares(rows []report.Row) {
+	t.columns = slices.Concat(t.columns, columns("BIGINT", "total"), columns("DOUBLE", "share"))
+	for i, row := range rows {
+		t.rows[i] = append(t.rows[i], countCell(row.Total), numberCell(*row.Share))
+	}
+}
+
+func numberCell(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }

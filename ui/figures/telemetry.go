@@ -1,0 +1,181 @@
+package figures
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/personal"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/manage"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// telemetryPath is the form that says what a package records of events and update checks.
+const telemetryPath = "/telemetry"
+
+// recordDeclared is the value of the form's field record with which only the chosen variables are recorded.
+const recordDeclared = "declared"
+
+func (s *handler) mountTelemetry(mux *http.ServeMux) {
+	mux.Handle("GET "+telemetryPath, s.Show(s.telemetryForm))
+	mux.Handle("POST "+telemetryPath, s.Form(s.saveTelemetry, s.telemetryForm))
+}
+
+// telemetrySummary is the part of a package's settings about telemetry.
+type telemetrySummary struct {
+	catalog.Telemetry
+	Events bool         // the package has events, not update checks
+	Edit   string       // URL of the form; empty: the user may not
+	Public string       // URL of the public page; may be empty
+	Link   page.Command // to that page, for a README
+	Saved  bool
+}
+
+// telemetrySummary returns nil for a package to which no programs report.
+func (s *handler) telemetrySummary(st state, done string) *telemetrySummary {
+	if !st.pkg.TakesTelemetry() {
+		return nil
+	}
+
+	t := &telemetrySummary{Telemetry: st.pkg.TelemetrySettings(), Events: st.pkg.Type == catalog.Event, Saved: done == "telemetry"}
+	if _, err := s.EditablePackage(st.user, st.pkg.ID); err == nil {
+		t.Edit = display.URL(telemetryPath, [][2]string{{"in", st.pkg.ID}})
+	}
+	if t.PublicPage {
+		t.Public = s.Gateway.CollectedDataURL(st.pkg)
+		t.Link = page.Command{ID: "collected-data", Label: "Link for a README", Text: "[What is collected, and how to opt out](" + t.Public + ")"}
+	}
+	return t
+}
+
+// telemetryPage is the form.
+type telemetryPage struct {
+	page.Layout
+	catalog.Telemetry
+	Package *catalog.Package
+	Version uint64 // of the package that the form was made for
+	Choices []variableChoice
+	Back    string
+	No      *page.Refused
+}
+
+// variableChoice is a variable that is declared or was sent.
+type variableChoice struct {
+	Name      string
+	Checked   bool
+	LooksLike personal.Kind
+}
+
+// recentDays is the period in which the form looks for variables.
+const recentDays = 28
+
+// telemetryPackage returns the package in a request, if the user may change its settings.
+func (s *handler) telemetryPackage(r *http.Request, user *catalog.User) (*catalog.Package, error) {
+	p, err := s.EditablePackage(user, r.FormValue("in"))
+	if err == nil && !p.TakesTelemetry() {
+		return nil, page.ErrNotFound
+	}
+	return p, err
+}
+
+func (s *handler) telemetryForm(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
+	p, err := s.telemetryPackage(r, user)
+	if err != nil {
+		return err
+	}
+
+	data := telemetryPage{
+		Layout:    s.Layout(r, user, "Telemetry", "overview"),
+		Telemetry: p.TelemetrySettings(),
+		Package:   p,
+		Version:   p.Version,
+		Back:      display.PackagePath(p) + "?tab=settings#telemetry",
+		No:        no,
+	}
+	if no != nil {
+		data.Telemetry = readTelemetry(r.PostForm)
+		data.Variables = chosenVariables(r.PostForm)
+	}
+
+	// Until there is a choice, the form suggests the variables that look harmless.
+	data.Choices = s.variableChoices(r.Context(), p, data.Variables, !data.Declared && no == nil)
+
+	// The links of a warning suggest what to do.
+	suggested := r.URL.Query()
+	data.Declared = data.Declared || suggested.Get("record") == recordDeclared
+	if name := suggested.Get("installation_id"); name != "" && page.Readable(name) {
+		data.InstallationID = name
+	}
+	return s.Render(w, r, page.StatusOf(no), "telemetry.gohtml", data)
+}
+
+// variableChoices returns the chosen variables, and then those that were sent recently and need a declaration.
+func (s *handler) variableChoices(ctx context.Context, p *catalog.Package, chosen []string, suggest bool) (choices []variableChoice) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+
+	now := s.Now()
+	sent, err := s.opts.Reports.Variables(ctx, report.Query{Owner: p.Owner, PackageID: p.ID, From: now.AddDate(0, 0, -recentDays), To: now})
+	if err != nil {
+		s.Logger.Warn("cannot list the variables of a package", "package", p.ID, "err", err) // names can still be typed
+	}
+
+	for _, name := range chosen {
+		choices = append(choices, variableChoice{Name: name, Checked: true})
+	}
+
+	always := &catalog.Telemetry{Declared: true}
+	for _, use := range sent.Results {
+		if i := slices.Index(chosen, use.Name); i >= 0 {
+			choices[i].LooksLike = use.LooksLike
+		} else if !always.Declares(use.Name) && page.Readable(use.Name) {
+			choices = append(choices, variableChoice{Name: use.Name, Checked: suggest && use.LooksLike == "", LooksLike: use.LooksLike})
+		}
+	}
+	return choices
+}
+
+// readTelemetry returns the settings in the submitted form.
+func readTelemetry(form url.Values) catalog.Telemetry {
+	t := catalog.Telemetry{
+		InstallationID: strings.TrimSpace(form.Get("installation_id")),
+		Declared:       form.Get("record") == recordDeclared,
+		PublicPage:     form.Has("public_page"),
+		OptOut:         strings.ReplaceAll(strings.TrimSpace(form.Get("opt_out")), "\r\n", "\n"),
+	}
+	if t.Declared {
+		t.Variables = chosenVariables(form)
+	}
+	return t
+}
+
+// chosenVariables returns the checked and the typed names, each once.
+func chosenVariables(form url.Values) (names []string) {
+	typed := strings.Fields(strings.ReplaceAll(form.Get("more"), ",", " "))
+	for _, name := range slices.Concat(form["variable"], typed) {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (s *handler) saveTelemetry(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	p, err := s.telemetryPackage(r, user)
+	if err != nil {
+		return "", err
+	}
+
+	changed := *p
+	changed.Version, _ = strconv.ParseUint(r.PostFormValue("version"), 10, 64) // not a number: 0, which no package has
+	changed.Telemetry = catalog.TelemetryChange{}.Apply(readTelemetry(r.PostForm))
+
+	err = manage.SavePackage(s.Site, s.opts.Editor, r, &changed, "Nothing was saved.")
+	return display.PackagePath(p) + "?tab=settings&done=telemetry#telemetry", err
+}

@@ -1,0 +1,237 @@
+package figures
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// valuesPath begins the path of the page of one variable. Its dimension follows.
+const valuesPath = "/values/"
+
+func valuesPathOf(d dimension) string { return valuesPath + url.PathEscape(string(d.Key)) }
+
+// variableName returns the heading of a dimension among variables.
+func variableName(d dimension) string {
+	if name, ok := strings.CutPrefix(string(d.Key), variablePrefix); ok {
+		return name
+	}
+	return d.Many
+}
+
+// variable describes one variable of events and update checks: words by their most frequent values, numbers by figures and
+// a distribution. A page of its own has both.
+type variable struct {
+	top
+	Name    string
+	Numbers *quantity // nil for words
+	Note    string    // about what the list or the figures leave out; may be empty
+
+	limit int
+}
+
+// quantity has the figures of a variable whose values are numbers.
+type quantity struct {
+	Figures []namedFigure
+	Ranges  *top
+	Files   fileLinks
+}
+
+type namedFigure struct{ Name, Value string }
+
+// newVariable returns the panel without its figures.
+func newVariable(st state, d dimension, limit int) *variable {
+	id := fnv.New64a() // a name can have any characters
+	_, _ = id.Write([]byte(d.Key))
+
+	p := &variable{Name: variableName(d), limit: limit, top: top{
+		frame:     frame{ID: fmt.Sprintf("variable-%x", id.Sum64()), URL: st.at("/panel" + valuesPathOf(d))},
+		Dimension: d,
+		Measure:   st.unit(),
+		Shares:    st.shareIn(d.Key) != "",
+		All:       st.at(valuesPathOf(d)),
+		Files:     st.files("/download" + valuesPathOf(d)),
+	}}
+	if limit == fullList {
+		p.Alone, p.All, p.URL = true, "", st.at("/panel"+valuesPathOf(d), [2]string{"all", "1"})
+	}
+	return p
+}
+
+func (s *handler) values(ctx context.Context, st state, d dimension, limit int) (report.Values, error) {
+	return report.ValuesWithShares(ctx, s.opts.Reports, st.query(), d.Key, st.per, st.shareIn(d.Key), limit)
+}
+
+// loadVariable adds the figures to a panel.
+func (s *handler) loadVariable(ctx context.Context, st state, p *variable) {
+	found, err := s.values(ctx, st, p.Dimension, p.limit)
+	if s.settle(ctx, &p.frame, err); err != nil {
+		return
+	}
+
+	if found.Numbers != nil {
+		p.Numbers = newQuantity(found.Numbers, p.Measure)
+		p.Numbers.Files = st.files("/download/numbers/" + url.PathEscape(string(p.Dimension.Key)))
+	}
+	if found.Numbers == nil || p.Alone {
+		p.Rows = s.bars(st, p.Dimension.Key, found.Results)
+	}
+
+	var notes []string
+	count := func(n int64) string { return display.Number(n) + " " + p.Measure.Noun(n) }
+	if len(p.Rows) > 0 && found.Distinct > int64(len(p.Rows)) {
+		notes = append(notes, display.Number(found.Distinct)+" different values.")
+	}
+	if found.Numbers != nil && found.Numbers.Count < found.Count {
+		notes = append(notes, "Not a number in "+count(found.Count-found.Numbers.Count)+".")
+	}
+	if found.Count > 0 && found.Missing > 0 {
+		notes = append(notes, "Missing in "+count(found.Missing)+".")
+	}
+	p.Note = strings.Join(notes, " ")
+}
+
+func newQuantity(n *report.Numbers, counted measure) *quantity {
+	shown := &quantity{
+		Figures: []namedFigure{
+			{Name: "Sum", Value: display.Decimal(n.Sum)},
+			{Name: "Median", Value: display.Decimal(n.Median)},
+			{Name: "95th percentile", Value: display.Decimal(n.P95)},
+			{Name: "Mean", Value: display.Decimal(n.Mean)},
+			{Name: "Lowest", Value: display.Decimal(n.Min)},
+			{Name: "Highest", Value: display.Decimal(n.Max)},
+		},
+		Ranges: &top{Measure: counted},
+	}
+
+	longest := int64(1)
+	for _, r := range n.Distribution {
+		longest = max(longest, r.Count)
+	}
+	for _, r := range n.Distribution {
+		shown.Ranges.Rows = append(shown.Ranges.Rows, bar{Label: rangeLabel(r, n.Whole), Count: r.Count, Width: barWidth(float64(r.Count) / float64(longest))})
+	}
+	return shown
+}
+
+// rangeLabel returns the name of a range of whole numbers or of any.
+func rangeLabel(r report.Range, whole bool) string {
+	from := display.Decimal(r.From)
+	switch {
+	case r.To == nil:
+		return from + " or more"
+	case !whole:
+		return from + " to under " + display.Decimal(*r.To)
+	case *r.To-r.From == 1:
+		return from
+	}
+	return from + " to " + display.Decimal(*r.To-1)
+}
+
+// variableOf returns the dimension in the URL, if it has values.
+func variableOf(r *http.Request) (dimension, error) {
+	d, err := topOf(r)
+	if err == nil && !d.Key.Known() {
+		return d, page.ErrNotFound
+	}
+	return d, err
+}
+
+func (s *handler) variablePanel(w http.ResponseWriter, r *http.Request, st state) error {
+	d, err := variableOf(r)
+	if err != nil {
+		return err
+	}
+
+	limit := shortList
+	if r.URL.Query().Has("all") {
+		limit = fullList
+	}
+	return s.servePanel(w, r, "variable", func(ctx context.Context) panel {
+		p := newVariable(st, d, limit)
+		s.loadVariable(ctx, st, p)
+		return p
+	})
+}
+
+func (s *handler) variablePage(w http.ResponseWriter, r *http.Request, st state) error {
+	d, err := variableOf(r)
+	if err != nil {
+		return err
+	}
+
+	data := s.newTopPage(r, st, d)
+	data.Variable = newVariable(st, d, fullList)
+	s.loadPanels(r.Context(),
+		func(ctx context.Context) { s.loadVariable(ctx, st, data.Variable) },
+		func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) })
+	return s.Render(w, r, http.StatusOK, "top.gohtml", data)
+}
+
+// valuesTable has the most frequent values of a variable.
+func (s *handler) valuesTable(r *http.Request, st state) (*table, error) {
+	d, err := variableOf(r)
+	if err != nil {
+		return nil, err
+	}
+	found, err := s.values(r.Context(), st, d, maxFileRows)
+	if err != nil {
+		return nil, err
+	}
+
+	// The variable may have the name of any other column.
+	t := &table{name: st.fileName(columnOf(d)), columns: slices.Concat(columns("VARCHAR", "value"), columns("BIGINT", string(st.unit().Key)))}
+	for _, row := range found.Results {
+		t.rows = append(t.rows, []string{row.Key, countCell(row.Count)})
+	}
+	if st.shareIn(d.Key) != "" {
+		t.addShares(found.Results)
+	}
+	return t, nil
+}
+
+// numbersTable has the figures of a variable, and then the count of each range of its distribution. For words, it has no rows.
+func (s *handler) numbersTable(r *http.Request, st state) (*table, error) {
+	d, err := variableOf(r)
+	if err != nil {
+		return nil, err
+	}
+	found, err := s.opts.Reports.Values(r.Context(), st.query(), d.Key, st.per, 0)
+	if err != nil {
+		return nil, err
+	}
+
+	t := &table{name: st.fileName(columnOf(d) + "-figures"), columns: slices.Concat(columns("VARCHAR", "figure"), columns("DOUBLE", "value", "range_from", "range_to"))}
+	n := found.Numbers
+	if n == nil {
+		return t, nil
+	}
+
+	add := func(figure string, value float64) {
+		t.rows = append(t.rows, []string{figure, numberCell(value), "", ""})
+	}
+	add("count", float64(n.Count))
+	add("sum", n.Sum)
+	add("mean", n.Mean)
+	add("min", n.Min)
+	add("median", n.Median)
+	add("p95", n.P95)
+	add("max", n.Max)
+
+	for _, r := range n.Distribution {
+		to := ""
+		if r.To != nil {
+			to = numberCell(*r.To)
+		}
+		t.rows = append(t.rows, []string{"range", countCell(r.Count), numberCell(r.From), to})
+	}
+	return t, nil
+}

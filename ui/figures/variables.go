@@ -1,0 +1,198 @@
+package figures
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/personal"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// variables is the part of a package's page with a panel for each variable of its events or update checks.
+type variables struct {
+	frame
+	Versions *top // of an event package; update checks have a panel among the others
+	Panels   []*variable
+	Others   []page.Link // variables without a panel
+	Units    []page.Link // choose what is counted; none without installations
+	Examined int64       // events in which the variables were found; zero: all
+	All      string      // URL of the list of all variables; may be empty
+
+	// These are only for admins.
+	Warnings []warning
+	Identify string // URL of the form that names the installation ID; empty: the package has one
+}
+
+// warning is a variable whose values seem to identify someone.
+type warning struct {
+	Name    string
+	Kind    personal.Kind
+	Stopped bool // only older events have it
+	Actions []page.Link
+}
+
+const (
+	maxVariablePanels = 24
+
+	// maxEventsOnPage is the number of events up to which a page waits for installations and variables. Each of these panels
+	// reads all events, so with more, the browser loads them later.
+	maxEventsOnPage = 200_000
+)
+
+func (s *handler) mountVariables(mux *http.ServeMux) {
+	mux.Handle("GET /panel/variables", s.withState(alone(s, "variables", s.variables)))
+	mux.Handle("GET /panel"+valuesPath+"{dimension}", s.withState(s.variablePanel))
+	mux.Handle("GET "+valuesPath+"{dimension}", s.withState(s.variablePage))
+}
+
+// sentVariables returns the variables of the page's package. It ignores filters, so that panels keep their places, and includes
+// today, so that admins learn of a mistake at once.
+func (s *handler) sentVariables(ctx context.Context, st state) (report.Variables, error) {
+	return s.opts.Reports.Variables(ctx, st.untilNow().withFilters(nil).query())
+}
+
+// variables returns nil if the page has no variables to show.
+func (s *handler) variables(ctx context.Context, st state) *variables {
+	if st.pkg == nil || st.secret != "" || !st.pkg.TakesTelemetry() {
+		return nil
+	}
+	isEvents := st.pkg.Type == catalog.Event
+	if !isEvents && len(st.pkg.TelemetrySettings().Variables) == 0 {
+		return nil // checks have only version and platform
+	}
+
+	p := &variables{frame: frame{ID: "variables", URL: st.at("/panel/variables")}, Units: st.unitLinks()}
+	sent, err := s.sentVariables(ctx, st)
+	if s.settle(ctx, &p.frame, err); err != nil {
+		return p
+	}
+
+	isLarge := sent.Events > maxEventsOnPage
+	p.Refresh = st.period.current(st.now) && !isLarge
+	if sent.Examined < sent.Events {
+		p.Examined = sent.Examined
+	}
+	if isEvents {
+		p.All = st.at("/top/" + string(report.ByVariable))
+	}
+	s.advise(p, st, sent)
+
+	shown := variableDimensions(st.pkg, sent)
+	if !isEvents {
+		shown = slices.Insert(shown, 0, labeled(report.ByVersion))
+	}
+	for i, d := range shown {
+		if i < maxVariablePanels {
+			p.Panels = append(p.Panels, newVariable(st, d, shortList))
+		} else {
+			p.Others = append(p.Others, page.Link{Label: variableName(d), Href: st.at(valuesPathOf(d))})
+		}
+	}
+
+	var group errgroup.Group
+	group.SetLimit(2) // so that a page doesn't use all database connections
+	load := func(panel func()) {
+		group.Go(func() error { panel(); return nil })
+	}
+	if isEvents {
+		load(func() {
+			p.Versions = s.top(ctx, st, labeled(report.ByVersion), shortList)
+			p.Versions.Refresh = false // with the others
+		})
+	}
+	for _, panel := range p.Panels {
+		panel.Late = isLarge
+		if !isLarge {
+			load(func() { s.loadVariable(ctx, st, panel) })
+		}
+	}
+	_ = group.Wait() // panels show their errors
+	return p
+}
+
+// variableDimensions returns the declared variables in their order, then the others that were sent, except the version.
+func variableDimensions(p *catalog.Package, sent report.Variables) (list []dimension) {
+	t := p.TelemetrySettings()
+	names := slices.Clone(t.Variables)
+	for _, use := range sent.Results {
+		if !slices.Contains(names, use.Name) {
+			names = append(names, use.Name)
+		}
+	}
+
+	for _, name := range names {
+		if name != "version" && name != t.InstallationID && page.Readable(name) {
+			list = append(list, labeled(report.Dimension(variablePrefix+name)))
+		}
+	}
+	return list
+}
+
+// unitLinks returns the links that choose between events and installations.
+func (st state) unitLinks() (links []page.Link) {
+	if !countsInstallations(st.pkg) {
+		return nil
+	}
+	for _, per := range []report.Unit{report.PerEvent, report.PerInstallation} {
+		other := st
+		other.per = per
+		links = append(links, page.Link{Label: other.unit().Label, Name: other.unit().Hint, Href: other.href() + "#variables", Current: per == st.per})
+	}
+	return links
+}
+
+// unit returns what the panels of variables count.
+func (st state) unit() measure {
+	switch {
+	case st.per == report.PerInstallation:
+		return measure{Key: "installations", Label: "Installations", Hint: "Count the last value of each installation"}
+	case st.pkg != nil && st.pkg.Type == catalog.File:
+		return measure{Key: "update_checks", Label: "Checks", Hint: "Count each update check"}
+	}
+	return measure{Key: report.Events, Label: "Events", Hint: "Count each event"}
+}
+
+// advise adds what an admin of the package should do about its variables.
+func (s *handler) advise(p *variables, st state, sent report.Variables) {
+	if _, err := s.EditablePackage(st.user, st.pkg.ID); err != nil {
+		return
+	}
+
+	t := st.pkg.TelemetrySettings()
+	form := func(more ...[2]string) string {
+		return display.URL(telemetryPath, append([][2]string{{"in", st.pkg.ID}}, more...))
+	}
+	if !countsInstallations(st.pkg) {
+		p.Identify = form()
+	}
+
+	erased := map[string]bool{}
+	for e := range s.Catalog().ErasuresOf(st.pkg.ID) {
+		erased[e.Variable] = true
+	}
+
+	for _, use := range sent.Results {
+		isDecided := t.Declares(use.Name) || erased[use.Name]
+		if use.LooksLike == "" || isDecided {
+			continue
+		}
+
+		w := warning{Name: use.Name, Kind: use.LooksLike, Stopped: t.Declared || use.Name == t.InstallationID}
+		if use.LooksLike == personal.ID && t.InstallationID == "" {
+			w.Actions = append(w.Actions, page.Link{Label: "Use as installation ID…", Href: form([2]string{"installation_id", use.Name})})
+		}
+		if !w.Stopped {
+			w.Actions = append(w.Actions, page.Link{Label: "Declare variables…", Href: form([2]string{"record", recordDeclared})})
+		}
+		if erase := st.eraseURL(labeled(report.Dimension(variablePrefix + use.Name))); erase != "" {
+			w.Actions = append(w.Actions, page.Link{Label: "Erase…", Href: erase})
+		}
+		p.Warnings = append(p.Warnings, w)
+	}
+}

@@ -1,0 +1,49 @@
+package manage
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// SavePackage stores a package that a form on another page has changed, unless someone else has changed it since its
+// version. nothing is the sentence that begins the message about a refusal.
+func SavePackage(s *page.Site, editor Editor, r *http.Request, p *catalog.Package, nothing string) error {
+	if err := page.Outdated(r); err != nil {
+		return ChangeRefused(s, err, nothing)
+	}
+
+	id, _ := s.Access.Session(s.Session(r))
+	err := editor.Edit(r.Context(), id, catalog.NewID(), catalog.Op{Package: p, IfVersion: new(p.Version)})
+	if err == nil {
+		return nil
+	}
+	return ChangeRefused(s, err, nothing)
+}
+
+// ChangeRefused returns the message about a change that the catalog or the cluster didn't make.
+func ChangeRefused(s *page.Site, err error, nothing string) *page.Refused {
+	refusal, ok := errors.AsType[catalog.Refusal](err)
+	if !ok {
+		s.Logger.Warn("cannot save a change", "err", err)
+		return &page.Refused{Status: http.StatusServiceUnavailable, Message: nothing + " The cluster has no leader that this node can reach. Try again in a moment."}
+	}
+	switch e := refusal[0]; e.Code {
+	case catalog.CodeVersionMismatch:
+		return &page.Refused{Status: http.StatusConflict, Message: nothing + " Someone changed the package at the same time. Try again."}
+	case catalog.CodeForbidden:
+		return &page.Refused{Status: http.StatusForbidden, Message: nothing + " " + page.Sentence("", e.Message)}
+	default:
+		field, _, _ := strings.Cut(e.Field[strings.LastIndexByte(e.Field, '.')+1:], "[")
+		return &page.Refused{Message: nothing + " " + page.Sentence("The "+cmp.Or(settingNames[field], field), e.Message)}
+	}
+}
+
+// settingNames are the words for fields whose names aren't words.
+var settingNames = map[string]string{
+	"installation_id": "installation ID", "variables": "list of variables", "public_page": "public page", "opt_out": "text about opting out",
+}

@@ -1,0 +1,97 @@
+package pagetest
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui"
+	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+const telemetryPage = "/packages/acme/event/telemetry"
+
+// declaring gives a package an installation ID, declared variables and a public page.
+func declaring(id string) func(*fake.World) {
+	return editing(id, func(p *catalog.Package) {
+		p.Telemetry = &catalog.Telemetry{InstallationID: "instance", Declared: true, Variables: []string{"status", "nodes"}, PublicPage: true}
+	})
+}
+
+func TestOnlyAdminsAreWarnedOfVariables(t *testing.T) {
+	const warning = "instance has values that look like IDs."
+
+	admin := open(t, nil).as(fake.Member)
+	page := admin.see(telemetryPage).want(warning, "They are stored as they are sent.", "To count active installations").lacks("Active installations")
+	equal(t, "suggested ID", admin.see(page.link("Use as installation ID…")).attr("#installation-id", "value"), "instance")
+	equal(t, "suggested variables", admin.see(page.link("Declare variables…")).fields(".fields")["variable"], []string{"nodes", "status"})
+	admin.see(page.link("Erase…")).want("Erase the variable instance")
+
+	open(t, declaring("p-telemetry")).as(fake.Member).see(telemetryPage).
+		want(warning, "no longer recorded", "Erase…", "Active installations").lacks("Declare variables…", "Use as installation ID…")
+
+	reader := open(t, shareWith("u3", "p-telemetry")).as("kim")
+	reader.see(telemetryPage).want("nodes", "95th percentile").lacks(warning, "To count active installations")
+	reader.page("/telemetry?in=p-telemetry", http.StatusForbidden)
+}
+
+// millions has more events than a page waits for.
+type millions struct{ figures.Reports }
+
+func (m millions) Variables(ctx context.Context, q report.Query) (report.Variables, error) {
+	found, err := m.Reports.Variables(ctx, q)
+	found.Events, found.Examined = 5_000_000, 20_000
+	return found, err
+}
+
+func TestPageOfMillionsOfEventsLeavesVariablesToTheBrowser(t *testing.T) {
+	reports := new(fake.Recorder)
+	s := open(t, with(declaring("p-telemetry"), record(reports), func(o *fake.World) { o.Figures.Reports = millions{o.Figures.Reports} })).as(fake.Member)
+
+	page := s.see(telemetryPage).want("status", "nodes", "newest 20,000 events").lacks("95th percentile")
+	for _, call := range reports.Take() {
+		if strings.HasPrefix(call, "Values") || strings.HasPrefix(call, "Installations") {
+			t.Errorf("the page waited for %s", call)
+		}
+	}
+
+	s.see(page.attr("#installations", "hx-get")).want("Last 7 days")
+	panels := page.within("#variables").all(".top")
+	s.see(attr(panels[len(panels)-1], "hx-get")).want("nodes", "95th percentile", "5 or more")
+}
+
+func TestSharedLinksShowNoShares(t *testing.T) {
+	s := open(t, nil)
+	s.see("/shared/"+fake.SegmentLink+"?share=all").lacks("Shares", "Counts")
+	equal(t, "shares in a list", len(s.see("/shared/"+fake.SegmentLink+"/panel/top/client?share=all").all(".bar-share")), 0)
+}
+
+func TestPublicPageListsWhatIsCollected(t *testing.T) {
+	world := fake.Sample()
+	mux := http.NewServeMux()
+	ui.NewFront(frontOptions(world.Store.View), quiet).Register(mux)
+	get := func(id, accept string) *httptest.ResponseRecorder {
+		r, w := httptest.NewRequest(http.MethodGet, "/collected-data/"+id, nil), httptest.NewRecorder()
+		r.Header.Set("Accept", accept)
+		mux.ServeHTTP(w, r)
+		return w
+	}
+
+	unpublished, missing := get("p-telemetry", "*/*"), get("nothing", "*/*")
+	equal(t, "status before it is published", unpublished.Code, http.StatusNotFound)
+	equal(t, "response before it is published", unpublished.Body.String(), missing.Body.String())
+
+	declaring("p-telemetry")(world)
+	matchFile(t, "collected data", get("p-telemetry", "*/*").Body.String())
+
+	editing("p-telemetry", func(p *catalog.Package) {
+		p.Telemetry = &catalog.Telemetry{Declared: true, Variables: []string{"<b>runner"}, PublicPage: true, OptOut: "Run rocket --no-telemetry."}
+	})(world)
+	parsed(t, get("p-telemetry", "text/html").Result()).within("main").
+		want("<b>runner", "Run rocket --no-telemetry.", "For 90 days").lacks("nodes", "DO_NOT_TRACK", "sends an ID")
+}
