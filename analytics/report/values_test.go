@@ -196,9 +196,9 @@ func TestVariablesAreFoundInTheNewestEvents(t *testing.T) {
 	r := reader(t, events...)
 
 	found, err := r.Variables(t.Context(), report.Query{})
-	want := report.Variables{Results: []report.SentVariable{{Name: "note", Events: 20_000, LooksLike: personal.Email}}, Events: 20_001, Examined: 20_000}
+	want := report.Variables{Results: []report.SentVariable{{Name: "note", Events: 20_000, LooksLike: personal.Email}}, Examined: 20_000, Partial: true}
 	compareResults(t, "all", found, want, err)
 
 	found, err = r.Variables(t.Context(), report.Query{To: noon})
-	compareResults(t, "before noon", found, report.Variables{Results: []report.SentVariable{{Name: "old", Events: 1}}, Events: 1, Examined: 1}, err)
+	compareResults(t, "before noon", found, report.Variables{Results: []report.SentVariable{{Name: "old", Events: 1}}, Examined: 1}, err)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/report/personal"
 )
@@ -12,8 +11,8 @@ import (
 // Variables are the variables of the newest events and update checks of a period.
 type Variables struct {
 	Results  []SentVariable `json:"results" nullable:"false" doc:"The most frequent first, at most 128"`
-	Events   int64         `json:"events" doc:"Events and update checks in the period"`
-	Examined int64         `json:"examined" doc:"The newest of them, at most 20,000, which were examined. Others may have further variables"`
+	Examined int64 `json:"examined" doc:"Events and update checks that were examined: the newest 20,000 of the period"`
+	Partial  bool  `json:"partial" doc:"The period has more, which may have further variables"`
 }
 
 // SentVariable is a variable of the examined events.
@@ -35,35 +34,32 @@ const (
 func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
 	q.names = r.names(ctx)
 	found := Variables{Results: []SentVariable{}}
-	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
-		oldest, err := p.examinedSince(ctx, &found)
-		if err != nil || found.Events == 0 {
-			return err
-		}
 
-		q.From = oldest
-		return p.examineVariables(ctx, q, &found)
+	// One event more tells whether there are more. Their times are much quicker to read than their variables.
+	var count int
+	var oldest sql.NullTime
+	err := r.newest(ctx, q, maxExamined+1, func(p *plan, q Query) (int, error) {
+		var s Statement
+		s.Add("SELECT count(*), min(time) FROM (SELECT time")
+		s.from(p, q)
+		s.Add(" AND "+isTelemetry+" ORDER BY time DESC LIMIT ?)", maxExamined+1)
+		err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&count, &oldest) })
+		return count, err
 	})
+	if err != nil || count == 0 {
+		return found, err
+	}
+	found.Examined, found.Partial = int64(min(count, maxExamined)), count > maxExamined
+
+	q.From = oldest.Time
+	err = r.planned(ctx, q, singleEvents, func(p *plan) error { return p.examineVariables(ctx, &found) })
 	return found, err
 }
 
-// examinedSince counts the events, and returns the time of the oldest one to examine. It doesn't read their variables.
-func (p *plan) examinedSince(ctx context.Context, found *Variables) (time.Time, error) {
-	var s Statement
-	s.Add("WITH times AS NOT MATERIALIZED (SELECT time")
-	s.from(p, p.filter)
-	s.Add(" AND "+isTelemetry+") SELECT (SELECT count(*) FROM times), min(time) FROM (FROM times ORDER BY time DESC LIMIT ?)", maxExamined)
-
-	var oldest sql.NullTime
-	err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&found.Events, &oldest) })
-	found.Examined = min(found.Events, maxExamined)
-	return oldest.Time, err
-}
-
-func (p *plan) examineVariables(ctx context.Context, q Query, found *Variables) error {
+func (p *plan) examineVariables(ctx context.Context, found *Variables) error {
 	var s Statement
 	s.Add("WITH examined AS (SELECT variables")
-	s.from(p, q)
+	s.from(p, p.filter)
 	s.Add(" AND "+isTelemetry+" ORDER BY time DESC LIMIT ?),", maxExamined)
 
 	// One e-mail address is enough for a warning, so these come first. The others are a random choice.

@@ -256,10 +256,6 @@ func (r pageReports) Series(ctx context.Context, q report.Query, step report.Buc
 	return once(ctx, fmt.Sprint("series", q, step), func(ctx context.Context) ([]report.Point, error) { return r.Reports.Series(ctx, q, step) })
 }
 
-func (r pageReports) Variables(ctx context.Context, q report.Query) (report.Variables, error) {
-	return once(ctx, fmt.Sprint("variables", q), func(ctx context.Context) (report.Variables, error) { return r.Reports.Variables(ctx, q) })
-}
-
 func (r pageReports) Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {
 	return once(ctx, fmt.Sprint("stack", q, step, by, limit), func(ctx context.Context) ([]report.ValueSeries, error) {
 		return r.Reports.Stack(ctx, q, step, by, limit)

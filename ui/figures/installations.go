@@ -61,7 +61,7 @@ func (s *handler) installationsOnPage(ctx context.Context, st state) *installati
 		return nil
 	}
 
-	if sent, _ := s.sentVariables(ctx, st); sent.Events > maxEventsOnPage { // the panel shows errors of its own
+	if s.hasManyEvents(ctx, st) {
 		p.Late = true
 		return p
 	}

@@ -201,6 +201,9 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 	case d == report.ByVariable:
 		// A variable has its own list of values.
 		b.Href, b.Does, b.Not = st.at("/top/"+url.PathEscape(variablePrefix+row.Key)), "Values of "+row.Key, ""
+		if st.pkg != nil && st.pkg.Type == catalog.Event {
+			b.Href = st.at(valuesPathOf(labeled(report.Dimension(variablePrefix + row.Key))))
+		}
 	case d == report.ByNetworkOwner:
 		b.Relabel = st.relabelURL(d, row.Key)
 	case d == report.ByCompany && row.Key != "" && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner:

@@ -51,10 +51,14 @@ func (s *handler) mountVariables(mux *http.ServeMux) {
 	mux.Handle("GET "+valuesPath+"{dimension}", s.withState(s.variablePage))
 }
 
-// sentVariables returns the variables of the page's package. It ignores filters, so that panels keep their places, and includes
-// today, so that admins learn of a mistake at once.
-func (s *handler) sentVariables(ctx context.Context, st state) (report.Variables, error) {
-	return s.opts.Reports.Variables(ctx, st.untilNow().withFilters(nil).query())
+// hasManyEvents reports whether an event package has more than maxEventsOnPage in the period. Daily totals tell that quickly.
+// If they fail, the panels show why.
+func (s *handler) hasManyEvents(ctx context.Context, st state) bool {
+	if st.pkg.Type != catalog.Event {
+		return false
+	}
+	totals, _ := s.opts.Reports.Totals(ctx, st.withFilters(nil).query())
+	return totals.Events > maxEventsOnPage
 }
 
 // variables returns nil if the page has no variables to show.
@@ -68,14 +72,16 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	}
 
 	p := &variables{frame: frame{ID: "variables", URL: st.at("/panel/variables")}, Units: st.unitLinks()}
-	sent, err := s.sentVariables(ctx, st)
+
+	// Without filters, so that panels keep their places, and with today, so that admins learn of a mistake at once.
+	sent, err := s.opts.Reports.Variables(ctx, st.untilNow().withFilters(nil).query())
 	if s.settle(ctx, &p.frame, err); err != nil {
 		return p
 	}
 
-	isLarge := sent.Events > maxEventsOnPage
+	isLarge := s.hasManyEvents(ctx, st)
 	p.Refresh = st.period.current(st.now) && !isLarge
-	if sent.Examined < sent.Events {
+	if sent.Partial {
 		p.Examined = sent.Examined
 	}
 	if isEvents {

@@ -1,20 +1,20 @@
 package pagetest
 
 import (
-	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
-const telemetryPage = "/packages/acme/event/telemetry"
+const (
+	telemetryPage = "/packages/acme/event/telemetry"
+	fewEvents     = telemetryPage + "?period=24h" // few enough for the page to have all panels
+)
 
 // declaring gives a package an installation ID, declared variables and a public page.
 func declaring(id string) func(*fake.World) {
@@ -36,22 +36,13 @@ func TestOnlyAdminsAreWarnedOfVariables(t *testing.T) {
 		want(warning, "no longer recorded", "Erase…", "Active installations").lacks("Declare variables…", "Use as installation ID…")
 
 	reader := open(t, shareWith("u3", "p-telemetry")).as("kim")
-	reader.see(telemetryPage).want("nodes", "95th percentile").lacks(warning, "To count active installations")
+	reader.see(fewEvents).want("nodes", "95th percentile").lacks(warning, "To count active installations")
 	reader.page("/telemetry?in=p-telemetry", http.StatusForbidden)
 }
 
-// millions has more events than a page waits for.
-type millions struct{ figures.Reports }
-
-func (m millions) Variables(ctx context.Context, q report.Query) (report.Variables, error) {
-	found, err := m.Reports.Variables(ctx, q)
-	found.Events, found.Examined = 5_000_000, 20_000
-	return found, err
-}
-
-func TestPageOfMillionsOfEventsLeavesVariablesToTheBrowser(t *testing.T) {
+func TestPageOfManyEventsLeavesVariablesToTheBrowser(t *testing.T) {
 	reports := new(fake.Recorder)
-	s := open(t, with(declaring("p-telemetry"), record(reports), func(o *fake.World) { o.Figures.Reports = millions{o.Figures.Reports} })).as(fake.Member)
+	s := open(t, with(declaring("p-telemetry"), record(reports))).as(fake.Member)
 
 	page := s.see(telemetryPage).want("status", "nodes", "newest 20,000 events").lacks("95th percentile")
 	for _, call := range reports.Take() {

@@ -89,3 +89,13 @@ func TestCountryNames(t *testing.T) {
 		t.Errorf("%d countries, want 250", n)
 	}
 }
+
+func TestDecimals(t *testing.T) {
+	for x, want := range map[float64]string{
+		0: "0", 100: "100", 1234.5: "1,234.5", -1234.5678: "−1,234.568", 0.1: "0.1", 0.00012345: "0.000123", -0.05: "−0.05", 2.5e12: "2,500,000,000,000",
+	} {
+		if got := Decimal(x); got != want {
+			t.Errorf("%v: got %s, want %s", x, got, want)
+		}
+	}
+}

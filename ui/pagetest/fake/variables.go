@@ -7,15 +7,15 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/personal"
 )
 
-// Variables implements figures.Reports: a word, a number and an ID, in a thousandth of the events.
+// Variables implements figures.Reports: a word, a number and an ID.
 func (r *Reports) Variables(ctx context.Context, q report.Query) (report.Variables, error) {
 	t, err := r.Totals(ctx, q)
-	n := t.Events / 1000
+	n := min(t.Events, 20_000)
 	if n == 0 {
 		return report.Variables{}, err
 	}
 
-	return report.Variables{Events: n, Examined: n, Results: []report.SentVariable{
+	return report.Variables{Examined: n, Partial: n < t.Events, Results: []report.SentVariable{
 		{Name: "instance", Events: n, LooksLike: personal.ID},
 		{Name: "nodes", Events: n},
 		{Name: "status", Events: n},
