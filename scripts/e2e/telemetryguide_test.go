@@ -1,0 +1,100 @@
+package e2e
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
+
+// guidePrograms make programs of the functions in docs/telemetry.md. Each takes the file of its ID and its version, and prints "done".
+var guidePrograms = []struct {
+	language, file string
+	before, after  string
+	command        []string
+}{
+	{
+		language: "go", file: "main.go", command: []string{"go", "run"},
+		before: `package main; import ("crypto/rand"; "net/http"; "net/url"; "os"; "runtime"; "time")` + "\n",
+		after:  `func main() { beat(os.Args[1], os.Args[2]); println("done") }`,
+	},
+	{language: "python", file: "main.py", command: []string{"python3"}, after: `beat(*sys.argv[1:], nodes=3); print("done")`},
+	{language: "js", file: "main.mjs", command: []string{"node"}, after: `await beat(process.argv[2], process.argv[3], { nodes: 3 }); console.log("done");`},
+	{language: "sh", file: "main.sh", command: []string{"sh"}, before: "set -eu\n", after: `beat "$@"; echo done`},
+}
+
+func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
+	t.Parallel()
+	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "telemetry.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, functions, _ := strings.Cut(string(guide), "## Report from your program")
+
+	for _, p := range guidePrograms {
+		t.Run(p.language, func(t *testing.T) {
+			harness.Needs(t, p.command[0])
+			function := regexp.MustCompile("(?s)```" + p.language + "\n(.*?)```").FindStringSubmatch(functions)[1]
+			dir := t.TempDir()
+
+			// run fails the test unless the program ends as usual, and prints nothing else.
+			run := func(gateway, idFile, version, doNotTrack string) {
+				t.Helper()
+				file := filepath.Join(dir, p.file)
+				source := p.before + strings.ReplaceAll(function, "https://get.acme.org", gateway) + p.after
+				if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
+					t.Fatal(err)
+				}
+
+				cmd := exec.CommandContext(t.Context(), p.command[0], append(p.command[1:], file, filepath.Join(dir, idFile), version)...)
+				cmd.Env = append(os.Environ(), "DO_NOT_TRACK="+doNotTrack, "NO_PROXY=*", "no_proxy=*")
+				if out, err := cmd.CombinedOutput(); err != nil || string(out) != "done\n" {
+					t.Fatalf("with %s and %s: %v\n%s", gateway, idFile, err, out)
+				}
+			}
+
+			n := harness.StartNode(t)
+			n.Apply(`{organizations: [{name: acme}], packages: [{owner: acme, name: beat, type: event, domains: [localhost], incoming_path: /beat,
+  installation_id: instance, variables: [nodes]}]}`)
+			_, port, _ := net.SplitHostPort(n.Gateway)
+			gateway := "http://localhost:" + port
+			run(gateway, "a", "1.1", "")
+			run(gateway, "a", "1.2+7", "")
+			run(gateway, "b", "1.2+7", "")
+			run(gateway, "missing/c", "1.0", "")
+
+			n.AwaitEvents()
+			var got installationsReport
+			err := n.Call(http.MethodGet, "/v1/reports/acme/installations?filter=platform="+runtime.GOOS, nil, &got)
+			if err != nil || got.Count != 2 || len(got.Versions) != 1 || got.Versions[0].Version != "1.2+7" {
+				t.Errorf("got %+v, %v, want two installations of 1.2+7", got, err)
+			}
+
+			var requests atomic.Int32
+			hanging := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				requests.Add(1)
+				_, _ = io.Copy(io.Discard, r.Body) // so that the server notices when the client gives up
+				<-r.Context().Done()
+			}))
+			defer hanging.Close()
+			run(hanging.URL, "d", "1.2", "true")
+			if _, err := os.Stat(filepath.Join(dir, "d")); err == nil || requests.Load() > 0 {
+				t.Error("with DO_NOT_TRACK, an ID was created or a request was sent")
+			}
+			run(hanging.URL, "a", "1.2", "")
+
+			n.Stop()
+			run(gateway, "a", "1.2", "")
+		})
+	}
+}
