@@ -60,6 +60,9 @@ packages:
     short_description: Events that the program reportsMARK
     domains: [HOST]
     incoming_path: /events
+    installation_id: instance
+    variables: [status, runner, nodes, seconds]
+    public_page: true
 
 pixels:
   - name: readme
@@ -108,7 +111,7 @@ func welcomeText(s status, o *options, link, origin string) string {
 	more := fmt.Sprintf(`Try these, and watch the admin pages:
   curl -L http://%[1]s/dl/1.0/linux.tgz -o hello.tgz
   %[2]s
-  curl -d '{"action":"launch"}' http://%[1]s/events
+  curl -d '{"instance":"my-laptop","version":"1.9","status":"success","nodes":3}' http://%[1]s/events
 
 `, host, pull)
 	if o.port == 0 && port != strconv.Itoa(defaultPort) {

@@ -47,7 +47,7 @@ func Releases(end time.Time) (list []Release) {
 func midnight(t time.Time) time.Time { return t.UTC().Truncate(24 * time.Hour) }
 
 // Project has the names of the packages that get events. The package File must have the pixel readme, with
-// the ID demo-pixel.
+// the ID demo-pixel. The events of Events have installations, and the variables status, runner, nodes and seconds.
 type Project struct {
 	Owner                       string
 	Image, File, Python, Events string
@@ -111,7 +111,15 @@ SELECT uuid() AS id, moment AS time,
 	CASE p WHEN 1 THEN (['docker', 'docker', 'containerd', 'podman'])[1 + o %% 4] WHEN 2 THEN (['curl', 'curl', 'wget', 'browser'])[1 + o %% 4]
 		WHEN 3 THEN (['pip', 'pip', 'uv'])[1 + o %% 3] WHEN 4 THEN 'curl' ELSE 'browser' END AS client,
 	CASE WHEN p = 5 THEN 'https://' || $owner || '.example/' || (['docs', 'docs/install', ''])[1 + floor(c * 3)::INTEGER] END AS page,
-	md5('o' || o || strftime(date, '%%Y-%%m'))::UUID AS origin_id, md5('e' || (o // 2) || strftime(date, '%%Y-%%m'))::UUID AS endpoint_id,
+	-- Events come from a few hundred installations, whose pseudonym is both their source and their endpoint. One release fails often.
+	md5(if(p = 4, 'i' || o %% 300, 'o' || o) || strftime(date, '%%Y-%%m'))::UUID AS origin_id,
+	if(p = 4, origin_id, md5('e' || (o // 2) || strftime(date, '%%Y-%%m'))::UUID) AS endpoint_id,
+	CASE WHEN p = 4 THEN MAP {
+		'nodes': (1 + floor(pow(hash(o %% 300) %% 100 / 100, 3) * 24))::INTEGER::VARCHAR,
+		'runner': (['local', 'local', 'docker', 'docker', 'docker', 'kubernetes'])[1 + o %% 6],
+		'seconds': round(2 - 30 * ln(1 - g * 0.999), 1)::VARCHAR,
+		'status': if(h %% 100 < if(version = '1.' || (%[3]d - 1), 23, 4), 'failed', 'success'),
+		'version': version} END AS variables,
 	split($countries, ' ')[floor(pow(len(split($countries, ' ')) + 0.99, place))::INTEGER] AS country,
 	CASE WHEN net < 0.34 THEN 'business' WHEN net < 0.7 THEN 'hosting' WHEN net < 0.93 THEN 'isp' END AS network_type,
 	CASE WHEN farm OR network_type = 'hosting' AND p < 5 THEN 'automation' WHEN net < 0.93 THEN 'person' END AS sender,

@@ -112,7 +112,8 @@ packages:
     domains: [localhost]
     routes: [{incoming_path: "/dl/{version}/{platform}.tgz", outgoing_url: "http://` + index + `/files/{version}/rocket-{platform}.tgz"}]
   - {name: acme-rocket, type: python, short_description: "A Python project with one wheel", domains: [localhost], repository_url: "http://` + index + `/simple/", plain_http: true}
-  - {name: telemetry, type: event, short_description: "Events that rockets send home", domains: [localhost], incoming_path: /events}
+  - {name: telemetry, type: event, short_description: "Events that rockets send home", domains: [localhost], incoming_path: /events,
+     installation_id: instance, variables: [status, runner, nodes, seconds], public_page: true}
 pixels: [{name: readme, id: demo-pixel, package: rocket-cli}]
 `
 
