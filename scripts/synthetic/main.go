@@ -25,11 +25,12 @@ func main() {
 	to := flag.Int64("to", 0, "day after the last to generate; 0: all")
 	packages := flag.Int64("packages", 500, "number of packages")
 	owner := flag.String("owner", "acme", "owner of the packages")
+	telemetry := flag.Bool("telemetry", false, "generate events with ten variables for the package with the ID telemetry, instead of downloads")
 	flag.Parse()
 	if *to == 0 {
 		*to = *days
 	}
-	if err := insertEvents(*dir, *owner, *events, *days, *packages, *from, *to); err != nil {
+	if err := insertEvents(*dir, *owner, *events, *days, *packages, *from, *to, *telemetry); err != nil {
 		fmt.Fprintln(os.Stderr, "synthetic:", err)
 		os.Exit(1)
 	}
@@ -60,7 +61,7 @@ SELECT format('{:012x}7{:03x}8{:015x}', epoch_ms(time), epoch_us(time) % 1000 * 
 	true AS countable, 'synthetic' AS stream, '00000000-0000-4000-8000-000000000001'::UUID AS incarnation, (?::BIGINT + i)::UBIGINT AS sequence, 0 AS position
 FROM e`
 
-func insertEvents(dir, owner string, events, days, packages, from, to int64) error {
+func insertEvents(dir, owner string, events, days, packages, from, to int64, telemetry bool) error {
 	path := filepath.Join(dir, "analytics", "events.duckdb")
 	if _, err := os.Stat(path); err != nil {
 		return fmt.Errorf("%w: start and stop a node with this directory first", err)
@@ -76,7 +77,12 @@ func insertEvents(dir, owner string, events, days, packages, from, to int64) err
 	start := time.Now()
 	first := start.UTC().Truncate(24*time.Hour).AddDate(0, 0, 1-int(days))
 	for day := from; day < to; day++ {
-		_, err := db.ExecContext(ctx, statement, day, perDay, first.AddDate(0, 0, int(day)).UnixMicro(), perDay, packages, owner, day*perDay)
+		midnight := first.AddDate(0, 0, int(day)).UnixMicro()
+		if telemetry {
+			_, err = db.ExecContext(ctx, telemetryStatement, day, perDay, midnight, day*perDay, owner)
+		} else {
+			_, err = db.ExecContext(ctx, statement, day, perDay, midnight, perDay, packages, owner, day*perDay)
+		}
 		if err != nil {
 			return err
 		}
