@@ -100,7 +100,7 @@ func (p *Package) checkTelemetry(c *checker, before *Package) {
 	t.checkVariables(c)
 	c.lines("opt_out", t.OptOut, MaxDescriptionBytes)
 	if t.PublicPage && p.Type == Event && !t.Declared {
-		c.fail("public_page", CodeFieldIsMissing, "requires variables, because the page lists all that is recorded; declare them, or use [] for none")
+		c.fail("public_page", CodeFieldIsMissing, "must be off until variables are declared, because it lists all that is recorded")
 	}
 }
 

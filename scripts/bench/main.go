@@ -119,13 +119,14 @@ func (b *bench) run(only string) error {
 		{"size", b.catalogSize},
 		{"growth", b.growth},
 		{"backup", b.backups},
+		{"telemetry", b.telemetry},
 		{"start", b.startAndIdle},
 	}
 	var names []string
 	done := false
 	for _, part := range parts {
 		names = append(names, part.name)
-		onRequest := slices.Contains([]string{"size", "growth", "backup"}, part.name) // these take ten minutes each
+		onRequest := slices.Contains([]string{"size", "growth", "backup", "telemetry"}, part.name) // these take up to ten minutes each
 		if only != part.name && (only != "" || onRequest) {
 			continue
 		}

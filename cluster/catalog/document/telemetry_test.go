@@ -63,7 +63,7 @@ func TestMistakesInTelemetrySettingsAreExplained(t *testing.T) {
 		events + "variables: [a, b, a]":                              `variables[2]: "a" is listed twice`,
 		events + "variables: ['db.*']":                               "not the name of one variable",
 		events + "variables: [a], all_variables: true":               "can't be used together",
-		events + "public_page: true":                                 "requires variables",
+		events + "public_page: true":                                 "until variables are declared",
 		"type: file, routes: [], variables: [a]":                     "add a route with kind check",
 		"type: npm, installation_id: a":                              "only file and event packages",
 		"type: event, routes: [{incoming_path: /a, variables: [a]}]": "move it to the package",
