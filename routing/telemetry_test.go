@@ -81,6 +81,11 @@ func TestOnlyDeclaredVariablesAreRecorded(t *testing.T) {
 			want:    "/beat   [{run {instance}-4}]", installation: id,
 		},
 		{
+			name: "the program's User-Agent has the version", settings: named,
+			target: "/beat?instance=7", headers: []string{"User-Agent: Beat/1.2"},
+			want: "/beat 1.2  []", installation: "7",
+		},
+		{
 			name: "a missing ID is no installation", settings: declared,
 			target: "/beat", body: `{"instance": "undefined", "version": "1.2"}`,
 			want: "/beat 1.2  [{version 1.2}]",

@@ -83,6 +83,18 @@ func (x *Exclusion) hasFilter(name string) bool {
 	return filters.Has(name) || filters.Has(name+"!")
 }
 
+// variables returns the names of the variables by which the query filters, sorted.
+func (x *Exclusion) variables() (names []string) {
+	filters, _ := url.ParseQuery(x.Query) // check has parsed it
+	for key := range filters {
+		if name, ok := strings.CutPrefix(strings.TrimSuffix(key, "!"), variableFilter); ok {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // ReplaceFilterValues returns a query with each value replaced by the result of replace, which gets the filter's name
 // without "!". The order and all other text are kept. Invalid parts are left for the check of the exclusion to report.
 func ReplaceFilterValues(query string, replace func(name, value string) (string, error)) (string, error) {

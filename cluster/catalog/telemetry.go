@@ -34,7 +34,7 @@ var defaultVariables = []string{"version", "platform", "page", "Page"}
 type TelemetryChange struct {
 	InstallationID *string
 	Variables      []string // empty but not nil: only the default ones
-	AllVariables   bool     // ends a declaration, unless there are Variables
+	AllVariables   bool     // ends a declaration, and takes precedence over Variables
 	PublicPage     *bool
 	OptOut         *string
 }
@@ -44,8 +44,11 @@ func (c TelemetryChange) Apply(t Telemetry) *Telemetry {
 	t.InstallationID = *cmp.Or(c.InstallationID, &t.InstallationID)
 	t.PublicPage = *cmp.Or(c.PublicPage, &t.PublicPage)
 	t.OptOut = *cmp.Or(c.OptOut, &t.OptOut)
-	if c.Variables != nil || c.AllVariables {
-		t.Declared, t.Variables = c.Variables != nil, append([]string(nil), c.Variables...)
+	switch {
+	case c.AllVariables:
+		t.Declared, t.Variables = false, nil
+	case c.Variables != nil:
+		t.Declared, t.Variables = true, append([]string(nil), c.Variables...)
 	}
 
 	if t.equal(&Telemetry{}) {
@@ -74,6 +77,11 @@ func (t *Telemetry) Declares(name string) bool {
 	return slices.Contains(t.Variables, name) || slices.Contains(defaultVariables, name)
 }
 
+// Keeps reports whether an event keeps a variable that it has. t may be nil.
+func (t *Telemetry) Keeps(name string) bool {
+	return t == nil || t.Declares(name) || !t.Declared && name != t.InstallationID
+}
+
 // HasUpdateChecks reports whether a route of the package is one for update checks.
 func (p *Package) HasUpdateChecks() bool {
 	return slices.ContainsFunc(p.Routes, func(r Route) bool { return r.Kind == CheckRoute })
@@ -98,9 +106,28 @@ func (p *Package) checkTelemetry(c *checker, before *Package) {
 
 	t.checkInstallationID(c)
 	t.checkVariables(c)
+	if before != nil && p.Type == Event {
+		p.checkExclusionsKeepVariables(c, before.Telemetry)
+	}
 	c.lines("opt_out", t.OptOut, MaxDescriptionBytes)
 	if t.PublicPage && p.Type == Event && !t.Declared {
 		c.fail("public_page", CodeFieldIsMissing, "must be off until variables are declared, because it lists all that is recorded")
+	}
+}
+
+// checkExclusionsKeepVariables refuses to drop a variable that an exclusion needs. Without it, "variable:env!=production" would
+// match all new events.
+func (p *Package) checkExclusionsKeepVariables(c *checker, before *Telemetry) {
+	for x := range c.tx.ExclusionsOf(p.Owner) {
+		if x.PackageID != "" && x.PackageID != p.ID {
+			continue
+		}
+
+		for _, name := range x.variables() {
+			if before.Keeps(name) && !p.Telemetry.Keeps(name) {
+				c.fail("variables", CodeOperationInvalid, "must have %s, because exclusion %s filters by it; declare it, or delete that exclusion first", quoted(name), quoted(x.ID))
+			}
+		}
 	}
 }
 

@@ -114,7 +114,7 @@ func (b *NewPackage) fit(t catalog.PackageType) error {
 			return invalid(catalog.CodeFieldNotForType, f.name, f.name+" doesn't apply to packages of type "+string(t)+"; leave it out")
 		}
 	}
-	return b.TelemetryBody.check()
+	return nil
 }
 
 func value(s *string) string {

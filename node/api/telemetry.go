@@ -11,7 +11,7 @@ import (
 type TelemetryBody struct {
 	InstallationID *string  `json:"installation_id,omitempty" doc:"Event packages and update checks: the variable that identifies an installation. Only a pseudonym of it is stored. Empty: none. Absent: unchanged"`
 	Variables      []string `json:"variables,omitzero" nullable:"true" required:"false" doc:"Event packages and update checks: the only variables to record, apart from version, platform and page. Absent or null: unchanged"`
-	AllVariables   bool     `json:"all_variables,omitempty" doc:"true removes variables, so that events are recorded with all of theirs"`
+	AllVariables   bool     `json:"all_variables,omitempty" doc:"true removes variables, even if the request has them, so that events are recorded with all of theirs"`
 	PublicPage     *bool    `json:"public_page,omitempty" doc:"Publish a page that tells users what is collected. Absent: unchanged"`
 	OptOut         *string  `json:"opt_out,omitempty" doc:"How users turn telemetry off, for that page. Absent: unchanged"`
 }
@@ -30,13 +30,6 @@ func showTelemetry(t catalog.Telemetry) Telemetry {
 		out.Variables = append([]string{}, t.Variables...)
 	}
 	return out
-}
-
-func (b *TelemetryBody) check() error {
-	if b.AllVariables && b.Variables != nil {
-		return invalid(catalog.CodeOperationInvalid, "all_variables", "all_variables and variables can't be used together; leave one out")
-	}
-	return nil
 }
 
 // VariablesReport lists the variables that programs send.

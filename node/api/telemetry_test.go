@@ -2,7 +2,6 @@ package api
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 )
 
@@ -16,19 +15,12 @@ func TestTelemetrySettingsChangeOnlyWhereARequestHasThem(t *testing.T) {
 		{`"website":"https://acme.test"`, `"installation_id":"instance","variables":["nodes"]}`},
 		{`"variables":null,"public_page":true`, `"variables":["nodes"],"public_page":true}`},
 		{`"variables":[],"installation_id":""`, `"restricted":false,"variables":[],"public_page":true}`},
-		{`"all_variables":true,"public_page":false`, `"restricted":false}`},
+		{`"variables":[],"all_variables":true,"public_page":false`, `"restricted":false}`},
 	} {
 		env.as("ann", "PUT", path, `{"name":"beat",`+step.fields+`}`).expect(t, http.StatusOK, step.want)
 	}
 
-	for fields, want := range map[string]string{
-		`"variables":["a"],"all_variables":true`: "can't be used together",
-		`"public_page":true`:                     "until variables are declared",
-	} {
-		if got := env.as("ann", "PUT", path, `{"name":"beat",`+fields+`}`); got.Code < 400 || !strings.Contains(got.Body.String(), want) {
-			t.Errorf("%s: got %d %s, want %s", fields, got.Code, got.Body, want)
-		}
-	}
+	env.as("ann", "PUT", path, `{"name":"beat","public_page":true}`).expect(t, http.StatusUnprocessableEntity, "until variables are declared")
 }
 
 func TestReportsOfVariablesAndShares(t *testing.T) {

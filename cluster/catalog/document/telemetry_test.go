@@ -74,3 +74,14 @@ func TestMistakesInTelemetrySettingsAreExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestVariablesOfExclusionsCannotBeDropped(t *testing.T) {
+	const events = "type: event, incoming_path: /beat, "
+	w := newTestCatalog(t)
+	w.apply(packageWith(events) + "exclusions: [{owner: acme, query: 'variable:env!=production'}]")
+
+	if _, problems := w.plan(packageWith(events + "variables: [nodes]")); len(problems) != 1 || !strings.Contains(problems[0], `must have "env", because exclusion`) {
+		t.Errorf("got %q", problems)
+	}
+	w.apply(packageWith(events + "variables: [nodes, env]"))
+}

@@ -32,9 +32,7 @@ func RecognizeProgram(e *event.Event, p *catalog.Package, client useragent.Clien
 // isOwnProgram reports whether program is that of the package. Real monitors and crawlers also request its URLs, but have
 // other names, and know nothing about an installation.
 func isOwnProgram(e *event.Event, p *catalog.Package, program, client useragent.Client) bool {
-	name := text.Letters(program.Name)
-	hasItsName := name != "" && (strings.Contains(text.Letters(p.Name), name) || name == text.Letters(p.Owner))
-	if hasItsName || installationOf(e, p.Telemetry) != "" {
+	if isNamedLike(p, program.Name) || installationOf(e, p.Telemetry) != "" {
 		return true
 	}
 
@@ -44,4 +42,10 @@ func isOwnProgram(e *event.Event, p *catalog.Package, program, client useragent.
 	}
 	isItsVersion := func(value string) bool { return program.Version != "" && catalog.SameVersion(value, program.Version) }
 	return isItsVersion(e.Version) || slices.ContainsFunc(e.Variables, func(v event.Variable) bool { return isItsVersion(v.Value) })
+}
+
+// isNamedLike reports whether a program has the name of a package's owner, or one that is a part of the package's.
+func isNamedLike(p *catalog.Package, program string) bool {
+	name := text.Letters(program)
+	return name != "" && (strings.Contains(text.Letters(p.Name), name) || name == text.Letters(p.Owner))
 }

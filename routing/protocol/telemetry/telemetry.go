@@ -40,6 +40,10 @@ func Apply(e *event.Event, p *catalog.Package, client useragent.Client) (install
 		return ""
 	}
 
+	if e.Version == "" && e.ClientClass == "" && isNamedLike(p, e.Client) {
+		e.Version = e.ClientVersion
+	}
+
 	installation = installationOf(e, t)
 	dropVariables(e, t)
 	if installation != "" {
@@ -68,8 +72,7 @@ func installationOf(e *event.Event, t *catalog.Telemetry) string {
 func dropVariables(e *event.Event, t *catalog.Telemetry) {
 	kept := make([]event.Variable, 0, len(e.Variables))
 	for _, v := range e.Variables {
-		isRecorded := t.Declares(v.Name) || !t.Declared && v.Name != t.InstallationID
-		if isRecorded {
+		if t.Keeps(v.Name) {
 			kept = append(kept, v)
 		} else if v.Value != "" {
 			e.Referer, e.Page = variables.WithoutParameter(e.Referer, v.Value), variables.WithoutParameter(e.Page, v.Value)
