@@ -106,7 +106,11 @@ func TestTopRanksAndFilters(t *testing.T) {
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			got, err := r.Top(t.Context(), test.query, test.by, test.limit)
+			rows, err := r.Top(t.Context(), test.query, test.by, test.limit)
+			var got []string
+			for _, row := range rows {
+				got = append(got, fmt.Sprintf("{%s %s %d %d}", row.Key, row.Label, row.Count, row.Unique))
+			}
 			if err != nil || fmt.Sprint(got) != test.want {
 				t.Errorf("got %v, %v, want %s", got, err, test.want)
 			}

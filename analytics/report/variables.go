@@ -11,8 +11,8 @@ import (
 // Variables are the variables of the newest events and update checks of a period.
 type Variables struct {
 	Results  []SentVariable `json:"results" nullable:"false" doc:"The most frequent first, at most 128"`
-	Examined int64 `json:"examined" doc:"Events and update checks that were examined: the newest 20,000 of the period"`
-	Partial  bool  `json:"partial" doc:"The period has more, which may have further variables"`
+	Examined int64          `json:"examined" doc:"Events and update checks that were examined: the newest 20,000 of the period"`
+	Partial  bool           `json:"partial" doc:"The period has more, which may have further variables"`
 }
 
 // SentVariable is a variable of the examined events.

@@ -1,12 +1,15 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/fnv"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -41,7 +44,7 @@ type variable struct {
 // quantity has the figures of a variable whose values are numbers.
 type quantity struct {
 	Figures []namedFigure
-	Ranges  *top
+	Ranges  *top // nil: the panel lists each number
 	Files   fileLinks
 }
 
@@ -81,8 +84,15 @@ func (s *handler) loadVariable(ctx context.Context, st state, p *variable) {
 		p.Numbers = newQuantity(found.Numbers, p.Measure)
 		p.Numbers.Files = st.files("/download/numbers/" + url.PathEscape(string(p.Dimension.Key)))
 	}
-	if found.Numbers == nil || p.Alone {
+
+	// A few numbers say more than ranges around them, and can be clicked.
+	hasFewNumbers := found.Numbers != nil && found.Distinct <= shortList && !p.Alone
+	if found.Numbers == nil || hasFewNumbers || p.Alone {
 		p.Rows = s.bars(st, p.Dimension.Key, found.Results)
+	}
+	if hasFewNumbers {
+		p.Numbers.Ranges = nil
+		slices.SortStableFunc(p.Rows, func(a, b bar) int { return cmp.Compare(numberIn(a), numberIn(b)) })
 	}
 
 	var notes []string
@@ -97,6 +107,15 @@ func (s *handler) loadVariable(ctx context.Context, st state, p *variable) {
 		notes = append(notes, "Missing in "+count(found.Missing)+".")
 	}
 	p.Note = strings.Join(notes, " ")
+}
+
+// numberIn returns the number that labels a bar. Words come last.
+func numberIn(b bar) float64 {
+	x, err := strconv.ParseFloat(b.Label, 64)
+	if err != nil {
+		return math.Inf(1)
+	}
+	return x
 }
 
 func newQuantity(n *report.Numbers, counted measure) *quantity {
@@ -136,7 +155,7 @@ func rangeLabel(r report.Range, whole bool) string {
 	return from + " to " + display.Decimal(*r.To-1)
 }
 
-// variableOf returns the dimension in the URL, if it has values.
+// variableOf returns the dimension in the URL, unless that is the list of names.
 func variableOf(r *http.Request) (dimension, error) {
 	d, err := topOf(r)
 	if err == nil && !d.Key.Known() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/personal"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -26,6 +28,7 @@ type variables struct {
 
 	// These are only for admins.
 	Warnings []warning
+	Override string // a variable that may be the version, which the events lack; may be empty
 	Identify string // URL of the form that names the installation ID; empty: the package has one
 }
 
@@ -87,7 +90,6 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	if isEvents {
 		p.All = st.at("/top/" + string(report.ByVariable))
 	}
-	s.advise(p, st, sent)
 
 	shown := variableDimensions(st.pkg, sent)
 	if !isEvents {
@@ -119,6 +121,8 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 		}
 	}
 	_ = group.Wait() // panels show their errors
+
+	s.advise(p, st, sent)
 	return p
 }
 
@@ -178,6 +182,10 @@ func (s *handler) advise(p *variables, st state, sent report.Variables) {
 		p.Identify = form()
 	}
 
+	if p.Versions != nil && p.Versions.AllUnknown {
+		p.Override = versionVariable(st.pkg, sent)
+	}
+
 	erased := map[string]bool{}
 	for e := range s.Catalog().ErasuresOf(st.pkg.ID) {
 		erased[e.Variable] = true
@@ -201,4 +209,16 @@ func (s *handler) advise(p *variables, st state, sent report.Variables) {
 		}
 		p.Warnings = append(p.Warnings, w)
 	}
+}
+
+// versionVariable returns a variable such as rocket_version or appVersion, or "".
+func versionVariable(p *catalog.Package, sent report.Variables) string {
+	for _, use := range sent.Results {
+		of, isVersion := strings.CutSuffix(text.Letters(use.Name), "version")
+		isOwn := strings.Contains(text.Letters(p.Name), of) || of == text.Letters(p.Owner) || of == "app"
+		if isVersion && of != "" && isOwn {
+			return use.Name
+		}
+	}
+	return ""
 }

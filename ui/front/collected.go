@@ -51,11 +51,11 @@ type collected struct {
 func (c *collected) variables() answer {
 	t := c.pkg.Telemetry
 
-	text := "For each update check: the time, the program's name and version, the operating system and the processor type"
+	text := "For each update check: the time, the program’s name and version, the operating system and the processor type"
 	if c.pkg.Type == catalog.Event {
-		text = "For each event: its time, type and ID, the version, the operating system and the processor type, and the program that sent it (User-Agent)"
+		text = "For each event: the time, the type of event, the version, the operating system and the processor type, and the program that sent it (User-Agent)"
 	}
-	text += ". If a web page sends it, also that page's URL."
+	text += ". If a web page sends it, also that page’s URL."
 	if c.Located {
 		text += " As far as your IP address shows them: country, city, network, and the company if the network belongs to one."
 	}

@@ -139,7 +139,7 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 	case catalog.Event:
 		for _, route := range p.Routes {
 			path, hint := example(route, nil)
-			text := "curl -d " + Quote(`{"version": "1.0.0", "platform": "linux"}`) + " -H " + Quote("Content-Type: application/json")
+			text := "curl -d " + Quote(exampleEvent(p)) + " -H " + Quote("Content-Type: application/json")
 			if p.Events != nil && p.Events.Restricted {
 				text += " -H " + Quote("Authorization: Bearer TOKEN")
 			}
@@ -174,6 +174,15 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 		cs[i].ID = CommandID(i)
 	}
 	return cs
+}
+
+// exampleEvent returns the body of an event, with an installation ID if the package has one.
+func exampleEvent(p *catalog.Package) string {
+	id := ""
+	if name := p.TelemetrySettings().InstallationID; name != "" {
+		id = strconv.Quote(name) + `: "test", `
+	}
+	return "{" + id + `"version": "1.0.0", "platform": "linux"}`
 }
 
 // Installer returns the commands of a package's installer, if it has one, and the paths of its scripts at which a

@@ -37,7 +37,7 @@ func TestPageContent(t *testing.T) {
 		{"overview of a guest", "kim", "/?owner=kim", with(counted, shareWith("u3", "p-cli")), ""},
 		{"package", member, agentPage + "?period=90d", with(fake.Released, publicCounts), ""},
 		{"package today", member, "/packages/acme/event/telemetry?period=today&by=total", nil, "#series"},
-		{"variables of events", member, fewEvents, nil, "#variables"},
+		{"variables of events", member, telemetryPage, nil, "#variables"},
 		{"variables of update checks", member, agentPage + "?per=installation", declaring("p-agent"), "#variables"},
 		{"telemetry settings", member, "/telemetry?in=p-telemetry&record=declared", nil, ""},
 		{"package with a fall", op, agentPage + "?period=90d", brokenCI, "#series"},

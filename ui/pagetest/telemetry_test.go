@@ -1,20 +1,20 @@
 package pagetest
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui"
+	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
-const (
-	telemetryPage = "/packages/acme/event/telemetry"
-	fewEvents     = telemetryPage + "?period=24h" // few enough for the page to have all panels
-)
+const telemetryPage = "/packages/acme/event/telemetry"
 
 // declaring gives a package an installation ID, declared variables and a public page.
 func declaring(id string) func(*fake.World) {
@@ -36,15 +36,22 @@ func TestOnlyAdminsAreWarnedOfVariables(t *testing.T) {
 		want(warning, "no longer recorded", "Erase…", "Active installations").lacks("Declare variables…", "Use as installation ID…")
 
 	reader := open(t, shareWith("u3", "p-telemetry")).as("kim")
-	reader.see(fewEvents).want("nodes", "95th percentile").lacks(warning, "To count active installations")
+	reader.see(telemetryPage).want("nodes", "95th percentile").lacks(warning, "To count active installations")
 	reader.page("/telemetry?in=p-telemetry", http.StatusForbidden)
+}
+
+// millions has more events than a page waits for.
+type millions struct{ figures.Reports }
+
+func (millions) Totals(context.Context, report.Query) (report.Totals, error) {
+	return report.Totals{Events: 5_000_000}, nil
 }
 
 func TestPageOfManyEventsLeavesVariablesToTheBrowser(t *testing.T) {
 	reports := new(fake.Recorder)
-	s := open(t, with(declaring("p-telemetry"), record(reports))).as(fake.Member)
+	s := open(t, with(declaring("p-telemetry"), record(reports), func(o *fake.World) { o.Figures.Reports = millions{o.Figures.Reports} })).as(fake.Member)
 
-	page := s.see(telemetryPage).want("status", "nodes", "newest 20,000 events").lacks("95th percentile")
+	page := s.see(telemetryPage).want("status", "nodes").lacks("95th percentile")
 	for _, call := range reports.Take() {
 		if strings.HasPrefix(call, "Values") || strings.HasPrefix(call, "Installations") {
 			t.Errorf("the page waited for %s", call)
@@ -85,4 +92,25 @@ func TestPublicPageListsWhatIsCollected(t *testing.T) {
 	})(world)
 	parsed(t, get("p-telemetry", "text/html").Result()).within("main").
 		want("<b>runner", "Run rocket --no-telemetry.", "For 90 days").lacks("nodes", "DO_NOT_TRACK", "sends an ID")
+}
+
+// ownNames has the version in a variable of its own, and a number with few values.
+type ownNames struct{ figures.Reports }
+
+func (ownNames) Variables(context.Context, report.Query) (report.Variables, error) {
+	return report.Variables{Results: []report.SentVariable{{Name: "python_version"}, {Name: "acme_version"}}, Examined: 20_000, Partial: true}, nil
+}
+
+func (ownNames) Values(context.Context, report.Query, report.Dimension, report.Unit, int) (report.Values, error) {
+	rows := []report.Row{{Key: "10", Count: 5}, {Key: "none", Count: 2}, {Key: "9", Count: 1}}
+	return report.Values{Count: 8, Missing: 1, Distinct: 3, Results: rows, Numbers: &report.Numbers{Count: 6, Sum: 59}}, nil
+}
+
+func TestVersionsWithOtherNamesAndFewNumbers(t *testing.T) {
+	unknown := listing(report.ByVersion, report.Row{Count: 8})
+	s := open(t, with(unknown, func(o *fake.World) { o.Figures.Reports = ownNames{o.Figures.Reports} })).as(fake.Member)
+
+	s.see(telemetryPage).want("acme_version: version", "newest 20,000 events")
+	panel := s.see("/panel/values/variable:nodes?in=p-telemetry").want("Not a number in 2 events. Missing in 1 event.")
+	equal(t, "values", panel.texts(".bar-label"), []string{"9", "10", "none"})
 }

@@ -28,7 +28,7 @@ func (r *Reports) Values(ctx context.Context, q report.Query, by report.Dimensio
 	for _, row := range found.Results {
 		found.Count += row.Count
 	}
-	found.Distinct = int64(len(found.Results))
+	found.Distinct = int64(len(found.Results)) * 3
 
 	if by == "variable:nodes" && found.Count > 0 {
 		found.Numbers = &report.Numbers{
