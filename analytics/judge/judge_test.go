@@ -212,6 +212,11 @@ func TestErasures(t *testing.T) {
 			before:   event.Event{Platform: "linux", Arch: "arm64", Variables: variablesOf("system", "linux-aarch64")},
 			want:     event.Event{Variables: []event.Variable{}},
 		},
+		"so is one from os": {
+			variable: "os",
+			before:   event.Event{Platform: "macos", Variables: variablesOf("os", "Darwin")},
+			want:     event.Event{Variables: []event.Variable{}},
+		},
 		"an equal platform from elsewhere stays": {
 			variable: "note",
 			before:   event.Event{Platform: "linux", Variables: variablesOf("note", "linux")},

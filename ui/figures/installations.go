@@ -23,6 +23,7 @@ type installations struct {
 
 	Events   bool   // they send events, instead of checking for updates
 	Variable string // that has their ID; may be empty
+	Queued   bool   // see [variable]
 	Files    fileLinks
 	Snippets []page.Command // to add the check to a program
 }
@@ -62,7 +63,7 @@ func (s *handler) installationsOnPage(ctx context.Context, st state) *installati
 	}
 
 	if s.hasManyEvents(ctx, st) {
-		p.Late = true
+		p.Late, p.Queued, p.Refresh = true, true, false
 		return p
 	}
 	return s.installations(ctx, st)

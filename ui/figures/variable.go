@@ -38,6 +38,8 @@ type variable struct {
 	Numbers *quantity // nil for words
 	Note    string    // about what the list or the figures leave out; may be empty
 
+	Queued bool // the package has many events, so the browser loads the panel when it is seen, after the others
+
 	limit int
 }
 

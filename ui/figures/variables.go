@@ -115,7 +115,7 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 		})
 	}
 	for _, panel := range p.Panels {
-		panel.Late = isLarge
+		panel.Late, panel.Queued = isLarge, isLarge
 		if !isLarge {
 			load(func() { s.loadVariable(ctx, st, panel) })
 		}
