@@ -49,6 +49,7 @@ func operatorPages(ids map[string]string) []page {
 		{"exclusions", "/exclusions?owner=acme", ""},
 		{"erase", "/erasures/new?in=" + ids["telemetry"] + "&variable=email", ""},
 		{"telemetry", "/packages/acme/event/telemetry", ""},
+		{"telemetry-variables", "/packages/acme/event/telemetry", `document.getElementById("installations").hidden = true`},
 		{"telemetry-shares", "/top/version?in=" + ids["telemetry"] + "&variable:status=failed&share=variable:status", ""},
 		{"telemetry-settings", "/telemetry?in=" + ids["telemetry"], ""},
 		{"package-new", "/packages/new?owner=acme&paste=" + url.QueryEscape(release), ""},
