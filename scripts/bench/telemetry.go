@@ -11,7 +11,7 @@ import (
 const telemetryCatalog = `
 organizations: [{name: acme}]
 packages:
-  - {id: telemetry, owner: acme, name: telemetry, type: event, incoming_path: /beat, installation_id: instance,
+  - {id: telemetry, owner: acme, name: heartbeat, type: event, incoming_path: /beat, installation_id: instance,
      variables: [status, runner, database, mode, language, nodes, task_count, seconds, uptime, run]}
 `
 
@@ -43,7 +43,7 @@ func (b *bench) telemetry() error {
 
 	const failures = "&variable:status=failed&share=variable:status"
 	for _, page := range []struct{ name, path string }{
-		{"the page", "/packages/acme/event/telemetry"},
+		{"the page", "/packages/acme/event/heartbeat"},
 		{"active installations", "/panel/installations?in=telemetry"},
 		{"a word with 2 values", "/panel/values/variable:status?in=telemetry"},
 		{"a word with a million values", "/panel/values/variable:run?in=telemetry"},

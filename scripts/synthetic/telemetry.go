@@ -6,7 +6,7 @@ const telemetryStatement = `INSERT INTO events_raw BY NAME
 WITH n AS (SELECT i, $4::BIGINT + i AS number, hash(i, $1::BIGINT) AS h FROM range($2::BIGINT) t(i)),
 e AS (SELECT *, make_timestamp($3::BIGINT + (i * 86400000000 // $2::BIGINT)) AS time, h % 50000 AS o, '1.' || o % 9 AS version FROM n)
 SELECT format('{:012x}7{:03x}8{:015x}', epoch_ms(time), epoch_us(time) % 1000 * 4096 // 1000, hash(h, i) >> 4)::UUID AS id, time,
-	'event' AS type, $5 AS owner, 'telemetry' AS package_id, 'telemetry' AS package, 'event' AS package_type,
+	'event' AS type, $5 AS owner, 'telemetry' AS package_id, 'heartbeat' AS package, 'event' AS package_type,
 	'get.acme.test' AS domain, '/beat' AS path, version, 'linux' AS platform, 'rocket' AS client, 'rocket/' || version AS user_agent,
 	MAP {
 		'database': 'db' || o % 4, 'language': 'l' || o % 40, 'mode': 'm' || o % 3, 'nodes': (1 + o % 50)::VARCHAR,
