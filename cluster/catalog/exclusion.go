@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
-// CorrectionsFormat is the format that introduced [Exclusion], [Erasure] and the type [Other] of networks.
+// CorrectionsFormat is the format that introduced [Exclusion], [Erasure], [Telemetry] and the type [Other] of networks.
 const CorrectionsFormat = 7
 
 // Limits of corrections. Each new event is compared with all of its owner's.
@@ -81,6 +81,18 @@ func (x *Exclusion) SameEvents(y *Exclusion) bool {
 func (x *Exclusion) hasFilter(name string) bool {
 	filters, _ := url.ParseQuery(x.Query) // check has parsed it
 	return filters.Has(name) || filters.Has(name+"!")
+}
+
+// variables returns the names of the variables by which the query filters, sorted.
+func (x *Exclusion) variables() (names []string) {
+	filters, _ := url.ParseQuery(x.Query) // check has parsed it
+	for key := range filters {
+		if name, ok := strings.CutPrefix(strings.TrimSuffix(key, "!"), variableFilter); ok {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // ReplaceFilterValues returns a query with each value replaced by the result of replace, which gets the filter's name

@@ -60,6 +60,8 @@ type Package struct {
 	// LatestOfHost makes "latest" follow the host's latest release even to a lower version. File packages; since format 7.
 	LatestOfHost bool `json:"latest_of_host,omitempty"`
 
+	Telemetry *Telemetry `json:"telemetry,omitempty"` // event packages and update checks; since format 7
+
 	Meta
 }
 
@@ -134,6 +136,7 @@ func (p *Package) check(c *checker, before object) {
 	c.publicCounts("public_counts", p.PublicCounts)
 	c.publicCounts("hidden_public_counts", p.HiddenPublicCounts)
 	p.checkReleases(c, b)
+	p.checkTelemetry(c, b)
 	if p.Image != nil {
 		p.Image = p.Image.checked(c, b)
 	}

@@ -42,6 +42,8 @@ type Package struct {
 
 	Installer  *Installer         `json:"installer,omitempty"`
 	Advisories []catalog.Advisory `json:"advisories,omitempty"`
+
+	Telemetry
 }
 
 // PackageLinks lead to a package and its parts.
@@ -75,6 +77,8 @@ type PackageBody struct {
 
 	Installer  *Installer         `json:"installer,omitempty" doc:"File packages: the one-line installer. Absent: unchanged"`
 	Advisories []catalog.Advisory `json:"advisories,omitempty" nullable:"true" doc:"Vulnerabilities besides those published on GitHub. Absent or null: unchanged"`
+
+	TelemetryBody
 }
 
 // PackageChange is the body of a request that updates a package.
@@ -182,6 +186,8 @@ func showPackage(c *Call, p *catalog.Package) Package {
 		ShortDescription:  p.ShortDescription, LongDescription: p.LongDescription, Website: p.Website,
 		CreatedAt: Time(p.CreatedAt), UpdatedAt: Time(p.UpdatedAt),
 		Links: PackageLinks{Self: self, Domains: self + "/domains"},
+
+		Telemetry: showTelemetry(p.TelemetrySettings()),
 	}
 	if p.Image != nil {
 		out.RepositoryName, out.BackendRegistry = &p.Image.Repository, &p.Image.Registry
@@ -246,6 +252,7 @@ func describe(p *catalog.Package, b *PackageBody) {
 	p.Name = value(b.Name)
 	p.ShortDescription, p.LongDescription, p.Website = value(b.ShortDescription), value(b.LongDescription), value(b.Website)
 	describeReleases(p, b)
+	p.Telemetry = catalog.TelemetryChange(b.TelemetryBody).Apply(p.TelemetrySettings())
 }
 
 func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op, error) {

@@ -120,13 +120,14 @@ func (b *bench) run(only string) error {
 		{"growth", b.growth},
 		{"backup", b.backups},
 		{"logs", b.logs},
+		{"telemetry", b.telemetry},
 		{"start", b.startAndIdle},
 	}
 	var names []string
 	done := false
 	for _, part := range parts {
 		names = append(names, part.name)
-		onRequest := slices.Contains([]string{"size", "growth", "backup", "logs"}, part.name) // these take ten minutes each
+		onRequest := slices.Contains([]string{"size", "growth", "backup", "logs", "telemetry"}, part.name) // these take up to ten minutes each
 		if only != part.name && (only != "" || onRequest) {
 			continue
 		}

@@ -50,6 +50,15 @@ func (g Gateway) Base() string { return g.address().Base(g.BaseDomain) }
 // URL returns the URL of a path on the base domain.
 func (g Gateway) URL(path string) string { return g.URLScheme() + "://" + g.WithPort(g.Base()) + path }
 
+// CollectedDataPath begins the path of the page that tells users what a package collects. The package's ID follows, so
+// that links survive a rename.
+const CollectedDataPath = "/collected-data/"
+
+// CollectedDataURL returns the URL of that page.
+func (g Gateway) CollectedDataURL(p *catalog.Package) string {
+	return g.URL(CollectedDataPath + url.PathEscape(p.ID))
+}
+
 // StatusURL returns the URL of the status page. At the gateway's address, "/" may be an owner's front page.
 func (g Gateway) StatusURL() string {
 	if g.address().Has(g.Base()) {
@@ -130,7 +139,7 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 	case catalog.Event:
 		for _, route := range p.Routes {
 			path, hint := example(route, nil)
-			text := "curl -d " + Quote(`{"version": "1.0.0", "platform": "linux"}`) + " -H " + Quote("Content-Type: application/json")
+			text := "curl -d " + Quote(exampleEvent(p)) + " -H " + Quote("Content-Type: application/json")
 			if p.Events != nil && p.Events.Restricted {
 				text += " -H " + Quote("Authorization: Bearer TOKEN")
 			}
@@ -165,6 +174,15 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 		cs[i].ID = CommandID(i)
 	}
 	return cs
+}
+
+// exampleEvent returns the body of an event, with an installation ID if the package has one.
+func exampleEvent(p *catalog.Package) string {
+	id := ""
+	if name := p.TelemetrySettings().InstallationID; name != "" {
+		id = strconv.Quote(name) + `: "test", `
+	}
+	return "{" + id + `"version": "1.0.0", "platform": "linux"}`
 }
 
 // Installer returns the commands of a package's installer, if it has one, and the paths of its scripts at which a
