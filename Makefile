@@ -187,7 +187,7 @@ BENCH_NEEDS_logs   := setup-logs $(TOOLS)/goatcounter
 BENCH_NEEDS_growth := setup-build
 
 .PHONY: bench
-bench: build $(or $(BENCH_NEEDS_$(PART)),$(BENCH_NEEDS)) ## Recorded redirects over HTTPS beside a bare Go server, Caddy and nginx (PART=https; BASELINE=BINARY compares with a second Tallygate, in PAIRS=40 more rounds), then the other parts. PART=NAME runs one; PART=size (a million packages), PART=growth (ten times the work), PART=backup and PART=logs (an import beside GoAccess and GoatCounter) run only on request
+bench: build $(or $(BENCH_NEEDS_$(PART)),$(BENCH_NEEDS)) ## Recorded redirects over HTTPS beside a bare Go server, Caddy and nginx (PART=https; BASELINE=BINARY compares with a second Tallygate, in PAIRS=40 more rounds), then the other parts. PART=NAME runs one; PART=size (a million packages), PART=growth (ten times the work), PART=backup, PART=telemetry and PART=logs (an import beside GoAccess and GoatCounter) run only on request
 	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)" $(if $(BASELINE),-baseline "$(BASELINE)") $(if $(PAIRS),-pairs $(PAIRS))
 
 .PHONY: guard

@@ -52,6 +52,9 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 		}
 	}
 	known := finder.Lists.Of(c.pkg)[0]
+	if known.List.Full() {
+		c.Warn("the repository has more releases than a list holds, so the oldest are missing")
+	}
 	for _, r := range found {
 		shown := PackageRelease{Release: r, Withdrawn: cmp.Or(withdraw.Of(c.pkg, r.Version), new(catalog.Withdrawal)).Reason}
 		for _, advisory := range known.Security(r.Version).Advisories {

@@ -213,7 +213,8 @@ func planText(name string, plan *withdraw.Plan) string {
 	}
 	lines := slices.Concat([]string{"Withdrawing " + name + " stops:"}, stops)
 	text := strings.Join(lines, "\n  ") + "\nIt can't stop:\n  " + strings.Join(plan.Continues, "\n  ") + "\n"
-	return text + strings.Join(append(plan.Unanswered, "The version before it is "+cmp.Or(plan.Previous, "unknown")+".\n"), "\n")
+	previous := "The version before it is " + cmp.Or(plan.Previous, "unknown") + "."
+	return text + strings.Join(slices.Concat(plan.Warnings, plan.Unanswered, []string{previous}), "\n") + "\n"
 }
 
 type aptKeysCommand struct {

@@ -82,7 +82,7 @@ func (k Known) Release(version string) *Release {
 	if r := k.List.Release(k.Before + version + k.After); r != nil && !r.Gone {
 		return r
 	}
-	return slicesx.Find(k.Releases(), func(r *Release) bool { return catalog.SameVersion(r.Version(), version) })
+	return slicesx.Find(k.List.withVersion(version), func(r *Release) bool { return !r.Gone && k.Version(r.Tag) != "" })
 }
 
 // Latest returns the release to which "latest" leads among those that fit, or nil. fits may be nil.

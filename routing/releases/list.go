@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -25,9 +26,10 @@ type List struct {
 	// Seen is a hash of the host's redirect and feed before the releases were read.
 	Seen string `json:"seen,omitempty"`
 
-	lines sync.Map // []*Release by Product, see [List.line]
-
-	builds sync.Map // releaseBuilds by buildsKey, see [Known.builds]
+	// What follows from the list is worked out once.
+	lines    sync.Map                              // line by lineKey, see [List.line]
+	builds   sync.Map                              // releaseBuilds by buildsKey, see [Known.builds]
+	versions atomic.Pointer[map[string][]*Release] // see [List.withVersion]
 }
 
 // Release is a published release.
@@ -76,6 +78,24 @@ type Advisory struct {
 
 // uploadTime is how long after its publication the files of a release may change. Build jobs upload twice.
 const uploadTime = time.Hour
+
+// withVersion returns the releases of all products that have a version, newest first. l may be nil.
+func (l *List) withVersion(version string) []*Release {
+	if l == nil {
+		return nil
+	}
+	key := func(version string) string { return strings.ToLower(catalog.BareVersion(version)) }
+
+	if l.versions.Load() == nil {
+		byVersion := map[string][]*Release{}
+		for i := range l.Releases {
+			k := key(l.Releases[i].Version())
+			byVersion[k] = append(byVersion[k], &l.Releases[i])
+		}
+		l.versions.Store(&byVersion)
+	}
+	return (*l.versions.Load())[key(version)]
+}
 
 // Release returns the release with a tag, or nil. l may be nil.
 func (l *List) Release(tag string) *Release {

@@ -143,6 +143,7 @@ type listPage struct {
 	Older            int64  // releases that aren't among the rows
 	Missing          string // why there is no list, or only a part
 	LatestRule       latestRule
+	Cut              bool // the host has more releases than a list holds
 	Total            int64 // downloads of all versions
 	HasCounts        bool  // the downloads could be read
 	Dated            bool  // a row has a date
@@ -208,6 +209,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 
 	latest := s.latest(p, all)
 	data.LatestRule = s.latestRule(p)
+	data.Cut = s.Finder.Lists.Of(p)[0].List.Full()
 	for i, release := range all {
 		row := s.row(p, release, downloads, weeks)
 		if row.Latest = slices.Contains(latest, release.Version); row.Latest && data.Open == 0 {

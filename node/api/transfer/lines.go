@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
@@ -137,11 +136,11 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 	for _, v := range rest {
 		set.Add(v.Name, v.Value)
 	}
-	l.complete(e, &set)
+	installation := l.complete(e, &set)
 	if o.Version != "" {
 		e.Version = event.Cut(o.Version, variables.MaxValue)
 	}
-	l.enrich(e, o.RemoteAddress, o.Headers)
+	l.enrich(e, event.Source{Addr: o.RemoteAddress, Header: o.Headers, Installation: installation})
 	return e, nil
 }
 
@@ -278,10 +277,12 @@ func (l *lines) event(to artifact, now time.Time) *event.Event {
 	return e
 }
 
-// complete recognizes the client, and fills columns from variables.
-func (l *lines) complete(e *event.Event, set *variables.Set) {
+// complete recognizes the client, and fills columns from variables. It returns the ID of an installation, which it has
+// removed from the event.
+func (l *lines) complete(e *event.Event, set *variables.Set) (installation string) {
+	var c useragent.Client
 	if l.h.opts.Clients != nil && e.UserAgent != "" {
-		c := l.h.opts.Clients.Recognize(e.UserAgent)
+		c = l.h.opts.Clients.Recognize(e.UserAgent)
 		e.Client, e.ClientVersion, e.ClientClass = c.Name, c.Version, string(c.Class)
 		e.Platform, e.Arch, e.Bot = c.Platform, c.Arch, c.Bot
 		for _, v := range c.Extra {
@@ -293,16 +294,19 @@ func (l *lines) complete(e *event.Event, set *variables.Set) {
 		variables.Fill(e, l.overrides)
 	}
 	e.Page = cmp.Or(e.Page, e.Referer)
+
+	installation = telemetry.Apply(e, l.view.Package(e.PackageID), c)
 	e.SetCountable(nil, nil)
+	return installation
 }
 
 // enrich adds data about the address, and applies the rules for the request's headers. The address isn't used afterwards.
-func (l *lines) enrich(e *event.Event, addr netip.Addr, h http.Header) {
+func (l *lines) enrich(e *event.Event, src event.Source) {
 	if l.h.opts.Enricher != nil {
-		l.h.opts.Enricher.Enrich(e, event.Source{Addr: addr, Header: h})
+		l.h.opts.Enricher.Enrich(e, src)
 	}
-	if len(h) > 0 {
-		l.requests.Count(e, h)
+	if len(src.Header) > 0 {
+		l.requests.Count(e, src.Header)
 	}
 	e.Sender = useragent.Sender(e)
 }

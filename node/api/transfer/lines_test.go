@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/text/encoding/charmap"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -224,5 +226,24 @@ func TestTimeFormats(t *testing.T) {
 	}
 	if got := env.query("SELECT DISTINCT time::VARCHAR FROM events"); got != moment {
 		t.Errorf("got times %s, want %s", got, moment)
+	}
+}
+
+func TestImportedTelemetryKeepsOnlyWhatIsDeclared(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(catalog.Op{Package: &catalog.Package{
+		ID: "p-beat", Owner: "acme", Name: "beat", Type: catalog.Event, Routes: []catalog.Route{{ID: "r2", IncomingPath: "/beat"}},
+		Telemetry: &catalog.Telemetry{InstallationID: "instance", Declared: true, Variables: []string{"nodes"}},
+	}})
+
+	var body string
+	for i, instance := range []string{"first-machine", "first-machine", "second-machine"} {
+		body += fmt.Sprintf(`{"$time":"%sT10:00:0%dZ","instance":%q,"nodes":3,"mail":"ada@acme.test"}`+"\n", yesterday(), i, instance)
+	}
+	env.importBody("/v2/packages/acme/beat/import", body, nil)
+
+	got := env.query(`SELECT concat_ws('|', count(*), count(DISTINCT origin_id), string_agg(DISTINCT variables::VARCHAR)) FROM events`)
+	if want := "3|2|{nodes=3}"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

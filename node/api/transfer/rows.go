@@ -197,11 +197,14 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	}
 
 	r.decoded = true
-	e := r.row(to, id, when)
+	e, installation := r.row(to, id, when)
 	if r.own {
 		r.keepOwnColumns(e)
 	}
 	enrich.RemoveAddresses(e, netip.Addr{})
+	if installation != "" {
+		r.lines.enrich(e, event.Source{Installation: installation})
+	}
 	if e.NetworkType != "" || e.Company != "" {
 		e.NetworkSource = event.FromImport
 	}
@@ -254,9 +257,9 @@ func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
 	return to, problem
 }
 
-// row returns a new event for a row.
-func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
-	e := r.lines.event(to, r.lines.h.opts.Now())
+// row returns a new event for a row, and the ID of its installation.
+func (r *rows) row(to artifact, id string, when time.Time) (e *event.Event, installation string) {
+	e = r.lines.event(to, r.lines.h.opts.Now())
 	if u, err := uuid.Parse(id); err == nil && u != uuid.Nil {
 		e.ID = u // events exported from Tallygate keep their IDs
 	}
@@ -269,7 +272,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 	e.UserAgent = event.Cut(r.get("user_agent"), maxUserAgent)
 
 	set := r.variables()
-	r.lines.complete(e, &set)
+	installation = r.lines.complete(e, &set)
 	if v := r.get("version"); v != "" {
 		if decimalComma.MatchString(v) {
 			v = decimalPoint(v)
@@ -297,7 +300,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 		e.Company, e.CompanyDomain = e.NetworkOwner, event.Cut(r.get("origin_domain"), maxDomain)
 		e.Confidence = event.Cut(decimalPoint(r.get("confidence")), 32)
 	}
-	return e
+	return e, installation
 }
 
 // isoCountry maps common codes that aren't those of ISO 3166-1.
