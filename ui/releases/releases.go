@@ -143,7 +143,7 @@ type listPage struct {
 	Older            int64  // releases that aren't among the rows
 	Missing          string // why there is no list, or only a part
 	LatestRule       latestRule
-	Cut              bool // the host has more releases than a list holds
+	Cut              bool  // the host has more releases than a list holds
 	Total            int64 // downloads of all versions
 	HasCounts        bool  // the downloads could be read
 	Dated            bool  // a row has a date

@@ -74,3 +74,14 @@ func TestExportsKeepTheDigestsOfAWithdrawal(t *testing.T) {
 		t.Errorf("got %+v", w)
 	}
 }
+
+func TestLatestOfHostIsKeptIfTheFileDoesNotNameIt(t *testing.T) {
+	w := newTestCatalog(t)
+	w.apply(rocketWith("latest_of_host: true"))
+	w.applyUnchanged(rocketWith(""))
+	w.applyUnchanged(w.export())
+
+	if diff := w.apply(rocketWith("latest_of_host: false")); !strings.Contains(diff, "-   latest_of_host: true") {
+		t.Errorf("got\n%s", diff)
+	}
+}
