@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -115,10 +116,17 @@ func (c *collector) charge(n int) bool {
 	return c.trusted || rq.gateway.opts.RateLimiter.Allow(rq.client.Addr, rq.now, n)
 }
 
+// bodyLimits returns the limits for the JSON that programs send to a route.
+func bodyLimits(rule *table.Rule) collect.Limits {
+	limits := collect.DefaultLimits()
+	limits.Needs = telemetry.Needs(rule.Package, rule.Overrides)
+	return limits
+}
+
 // addBody creates an event for each object in the body. An empty body is one event, as in a GET
 // request.
 func (c *collector) addBody() *collect.Fault {
-	limits := collect.DefaultLimits()
+	limits := bodyLimits(c.match.Rule)
 	body := collect.ReadBody(c.rq.r, limits.Bytes)
 	defer body.Release()
 

@@ -75,6 +75,11 @@ func TestOnlyDeclaredVariablesAreRecorded(t *testing.T) {
 			want: "/beat  macos [{nodes 3}]", installation: id,
 		},
 		{
+			name: "undeclared variables make no event too large", settings: declared,
+			target: "/beat", body: `{"plugins": [` + strings.Repeat(`"plugin", `, 500) + `"last"], "instance": "7", "os": "Darwin", "nodes": 3}`,
+			want: "/beat  macos [{nodes 3}]", installation: "7",
+		},
+		{
 			name: "the ID leaves other fields", settings: declared,
 			target:  "/beat?instance=" + id + "&run=" + id + "-4&email=ann@example.org",
 			headers: []string{"User-Agent: rocket/1.2 (" + id + ")", "Referer: https://acme.test/" + id + "?to=ann%40example.org"},

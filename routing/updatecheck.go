@@ -81,7 +81,7 @@ func (rq *request) addCheckBody() *collect.Fault {
 	body := collect.ReadBody(rq.r, maxCheckBytes)
 	defer body.Release()
 
-	objects, fault := collect.Parse(body.Bytes, body.Partial, collect.DefaultLimits(), rq.now)
+	objects, fault := collect.Parse(body.Bytes, body.Partial, bodyLimits(rq.match.Rule), rq.now)
 	if fault == nil && len(objects) > 1 {
 		fault = &collect.Fault{Status: http.StatusBadRequest, Reason: "expected one JSON object; send several events to an event package"}
 	}

@@ -51,13 +51,7 @@ const maxVersions = 1000
 // version apply to the last version of an installation.
 func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found Installations, err error) {
 	q.names = r.names(ctx)
-	var last []Filter
-	q.Filters = slices.DeleteFunc(slices.Clone(q.Filters), func(f Filter) bool {
-		if f.Dimension == ByVersion {
-			last = append(last, f)
-		}
-		return f.Dimension == ByVersion
-	})
+	last := q.takeVersionFilters()
 	found = Installations{Points: []Point{}, Versions: []InstalledVersion{}}
 	var b *buckets
 	if step != "" {
@@ -105,6 +99,17 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 		return err
 	})
 	return found, err
+}
+
+// takeVersionFilters removes the filters by version, and returns them. Of installations, they select the last version.
+func (q *Query) takeVersionFilters() (taken []Filter) {
+	q.Filters = slices.DeleteFunc(slices.Clone(q.Filters), func(f Filter) bool {
+		if f.Dimension == ByVersion {
+			taken = append(taken, f)
+		}
+		return f.Dimension == ByVersion
+	})
+	return taken
 }
 
 // installed counts installations by bucket and by their last version in it, which filters can select.

@@ -59,12 +59,17 @@ func (r *Reader) Values(ctx context.Context, q Query, by Dimension, per Unit, li
 	}
 
 	q.names = r.names(ctx)
+	var last []Filter
+	if per == PerInstallation {
+		last = q.takeVersionFilters()
+	}
+
 	var result valuesResult
 	err := r.planned(ctx, q, noSummaries, func(p *plan) error {
 		// Reading the variables takes most of the time, so one statement counts the values, and derives the rest from that.
 		var s Statement
 		s.Add("WITH counts AS MATERIALIZED (SELECT key, count(*) AS n FROM (")
-		p.units(&s, by, per)
+		p.units(&s, by, per, last)
 		s.Add(") GROUP BY key), "+describeValues, mayBeQuantity(by), min(max(limit, 0), maxRows))
 
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
@@ -78,8 +83,9 @@ func (r *Reader) Values(ctx context.Context, q Query, by Dimension, per Unit, li
 	return result.values(by, q.names), err
 }
 
-// units adds a table with a row for each event or installation. Its column key has the value.
-func (p *plan) units(s *Statement, by Dimension, per Unit) {
+// units adds a table with a row for each event or installation. Its column key has the value. last filters
+// installations by their last version.
+func (p *plan) units(s *Statement, by Dimension, per Unit, last []Filter) {
 	if per != PerInstallation {
 		s.Add("SELECT ")
 		s.dimension(by)
@@ -89,11 +95,15 @@ func (p *plan) units(s *Statement, by Dimension, per Unit) {
 		return
 	}
 
-	s.Add("SELECT key FROM (SELECT " + pseudonymMonth + " AS month, count(*) OVER (PARTITION BY month) AS total, arg_max(")
+	s.Add("SELECT key FROM (SELECT key, last FROM (SELECT " + pseudonymMonth + " AS month, count(*) OVER (PARTITION BY month) AS total,")
+	s.Add(" arg_max(version, time) AS last, arg_max(")
 	s.dimension(by)
 	s.Add(", time) AS key")
 	s.from(p, p.filter)
-	s.Add(" AND " + isInstallation + " GROUP BY month, origin_id) QUALIFY rank() OVER (ORDER BY total DESC, month DESC) = 1")
+	s.Add(" AND " + isInstallation + " GROUP BY month, origin_id) QUALIFY rank() OVER (ORDER BY total DESC, month DESC) = 1) WHERE true")
+	for _, f := range last {
+		s.filterOn(f, func() { s.Add("last") })
+	}
 }
 
 // describeValues ends a statement with the table counts (key, n), and selects a [valuesResult] as JSON. Its parameters are whether

@@ -137,6 +137,10 @@ func TestInstallationsAndTheirLastValues(t *testing.T) {
 		}
 		compareResults(t, "count, missing and sum per "+string(per), fmt.Sprint(found.Count, found.Missing, found.Numbers.Sum), want)
 	}
+
+	q.Filters = []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.1"}}}
+	found, err := r.Values(t.Context(), q, "variable:nodes", report.PerInstallation, 10)
+	compareResults(t, "installations that still have 1.1", fmt.Sprint(found.Count, found.Missing, found.Numbers.Sum), "1 1 10", err)
 }
 
 func TestSharesCompareWithTheQueryWithoutTheirFilter(t *testing.T) {

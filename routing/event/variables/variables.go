@@ -151,6 +151,11 @@ func Fill(e *event.Event, overrides map[string]string) {
 	}
 }
 
+// FillsColumn reports whether [Fill] uses a variable.
+func FillsColumn(name string, overrides map[string]string) bool {
+	return overrides[name] != "" || slices.Contains([]string{Page, "Page", Platform, OS, Version, "arch"}, name)
+}
+
 // setSystem is [SetPlatform] for the variable os. Some programs send the release of their system in it, such as 22.04,
 // so an unknown name doesn't replace the client's platform.
 func setSystem(e *event.Event, name string) {

@@ -48,6 +48,10 @@ type Limits struct {
 
 	// Past is how old an object's $time can be. Older events can be imported.
 	Past time.Duration
+
+	// Needs reports whether a value is recorded. Others are left out beyond half of an object's limits, so that they
+	// can't make it too large. If it is nil, all are needed.
+	Needs func(name string) bool
 }
 
 // maxAhead is how far the time of an event can be ahead of this node's clock.

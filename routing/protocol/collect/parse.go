@@ -264,15 +264,18 @@ func (p *parser) elements(name string, depth int) *Fault {
 
 // add adds a value.
 func (p *parser) add(start int, name, value string) *Fault {
+	value = event.Cut(value, variables.MaxValue)
+	halfFull := len(p.object.Variables) >= p.limits.Keys/2 || p.bytes+len(name)+len(value) > variables.MaxBytes/2
+
 	switch {
-	case name == "":
+	case name == "", halfFull && p.limits.Needs != nil && !p.limits.Needs(name):
 		return nil
 	case len(name) > variables.MaxName:
 		return p.tooLarge(start, "a name is longer than %d bytes, including the names of its parent objects", variables.MaxName)
 	case len(p.object.Variables) == p.limits.Keys:
 		return p.tooLarge(start, "more than %d values in one object", p.limits.Keys)
 	}
-	value = event.Cut(value, variables.MaxValue)
+
 	if p.bytes += len(name) + len(value); p.bytes > variables.MaxBytes {
 		return p.tooLarge(start, "more than %d bytes of names and values in one object", variables.MaxBytes)
 	}

@@ -52,6 +52,17 @@ func Apply(e *event.Event, p *catalog.Package, client useragent.Client) (install
 	return installation
 }
 
+// Needs returns a function that reports whether the events of the package p need a variable. It returns nil if they
+// need all. p may be nil.
+func Needs(p *catalog.Package, overrides map[string]string) func(name string) bool {
+	if p == nil || p.Telemetry == nil || !p.Telemetry.Declared {
+		return nil
+	}
+	return func(name string) bool {
+		return name == p.Telemetry.InstallationID || p.Telemetry.Declares(name) || variables.FillsColumn(name, overrides)
+	}
+}
+
 // noIDs are what programs send if they could not create or read their ID. Otherwise, these would be one installation.
 var noIDs = []string{"null", "none", "nil", "<nil>", "undefined", "unknown", "00000000-0000-0000-0000-000000000000"}
 
