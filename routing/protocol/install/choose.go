@@ -21,7 +21,7 @@ func ReadNames(project string, files []string) Builds {
 			builds = append(builds, b)
 		}
 	}
-	builds.complete(project)
+	builds.complete(project, files)
 
 	// Without this, a system that only the project's server is built for would get the server in place of the client.
 	main := builds.mainProduct(project)
@@ -29,7 +29,7 @@ func ReadNames(project string, files []string) Builds {
 }
 
 // complete adds what names leave out, as far as the other names of the release show it.
-func (builds Builds) complete(project string) {
+func (builds Builds) complete(project string, files []string) {
 	has := func(match func(build) bool) bool { return slices.ContainsFunc(builds, match) }
 	namesLinux := has(func(b build) bool { return b.OS == "linux" && b.Arch != "" })
 	namesMac := has(func(b build) bool { return b.OS == "darwin" })
@@ -41,12 +41,14 @@ func (builds Builds) complete(project string) {
 	})
 	linuxHasZip := has(func(b build) bool { return b.OS == "linux" && b.format == ".zip" })
 	zipIsWindows := namesLinux && namesMac && !namesWindows && !hasSource && !linuxHasZip
+	isMacApp := slices.ContainsFunc(files, func(file string) bool { return strings.HasSuffix(file, ".dmg") })
 
 	for i := range builds {
 		b := &builds[i]
 		isPlainProgram := b.format == "" && b.product == project
 		switch {
 		case b.OS != "", b.format == ".bin": // rocket-arm.bin may be firmware
+		case isMacApp && !namesLinux && b.format == ".zip": // the app's folder
 		case !namesLinux && (b.Arch != "" || b.Libc != "" || isPlainProgram): // some projects take Linux for granted
 			b.OS = "linux"
 		case zipIsWindows && b.format == ".zip" && b.extras == 0:

@@ -143,6 +143,8 @@ func TestChoose(t *testing.T) {
 		{"that of Linux has 32", "r", "linux/arm64", "r-linux-arm r-mac-arm", ""},
 		{"the only zip file is for Windows", "r", "windows/amd64", "r.linux.x86_64.txz r.darwin.x86_64.txz r-1.2.zip", "r-1.2.zip"},
 		{"unless it is the source code", "r", "windows/amd64", "r.linux.x86_64.txz r.darwin.x86_64.txz r-1.2.zip r-1.2.tar.gz", ""},
+		{"a bottle is for Homebrew", "r", "linux/arm64", "r-1.0.arm64_mojave.bottle.tar.gz", ""},
+		{"a Mac app is not for Linux", "r", "linux/amd64", "r-x64.zip r-x64.dmg", ""},
 		{"no files", "", "linux/amd64", "", ""},
 	} {
 		if got, ok := ReadNames(c.project, strings.Fields(c.files)).Choose(mustParse(t, c.system)); got != c.want || ok != (c.want != "") {

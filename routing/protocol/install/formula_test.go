@@ -28,6 +28,7 @@ func TestFormulaInstallsTheSameFileAsTheScript(t *testing.T) {
 			"rocket.linux-amd64",
 			"rocket-linux rocket.1 rocket.md",
 			"one* two*",
+			"rocket-linux-amd64 install.sh*",
 			"bin/rocket* lib/engine",
 			"rocket* libengine.so.1",
 		} {

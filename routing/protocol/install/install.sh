@@ -67,7 +67,7 @@ unpack() {
 	esac
 	if [ -n "$tool" ] && ! has "$tool"; then
 		# The tar of macOS and BSD needs no other tool.
-		tar -xf "$tmp/download" -C "$tmp/files" 2>/dev/null || fail "unpacking $file needs $tool. Install it and try again."
+		tar -xof "$tmp/download" -C "$tmp/files" 2>/dev/null || fail "unpacking $file needs $tool. Install it and try again."
 		return
 	fi
 	case $tool in
@@ -77,7 +77,7 @@ unpack() {
 	case $lower in
 	*.tar | *.tar.* | *.tgz | *.txz | *.tbz | *.tbz2)
 		has tar || fail "unpacking $file needs tar. Install it and try again."
-		tar -xf "$tmp/download" -C "$tmp/files"
+		tar -xof "$tmp/download" -C "$tmp/files" # without the owners, which root in a container can't always set
 		;;
 	*) mv "$tmp/download" "$tmp/files/$program" ;;
 	esac
@@ -87,11 +87,15 @@ unpack() {
 search() (
 	cd "$tmp/files"
 	find . -type d \( -name '*complet*' -o -name doc -o -name docs -o -name man \) ! -name "$program*" -prune -o \
-		-type f ! -name '._*' ! -name "$program.[1-8]" ! -name '*.md' ! -name '*.txt' ! -name 'LICENSE*' "$@" -print
+		-type f ! -name '._*' ! -name "$program.[1-8]" ! -name '*.md' ! -name '*.txt' ! -name 'LICENSE*' \
+		! -name '*install.sh' ! -name setup.sh "$@" -print
 )
 
 # only TEST... sets $found, and succeeds if exactly one file passes.
 only() { found=$(search "$@") && [ -f "$tmp/files/$found" ]; }
+
+# linked sets $found, and succeeds if exactly one link has the program's name.
+linked() { found=$(cd "$tmp/files" && find . -type l -name "$program") && [ -f "$tmp/files/$found" ]; }
 
 main() {
 	wanted=${VERSION:-}
@@ -104,6 +108,8 @@ main() {
 		shift
 	done
 	case $wanted in *[!A-Za-z0-9._+@/-]*) fail "$wanted is not a version." ;; esac
+	chosen= # build jobs often have a VERSION of their own
+	[ -z "$wanted" ] || [ "$wanted" != "${VERSION:-}" ] || chosen=" The variable VERSION asks for $wanted."
 
 	dir=${BIN_DIR:-}
 	if [ -z "$dir" ]; then
@@ -117,7 +123,7 @@ main() {
 	scheme=${script%%:*}
 	detect_system
 	answer=$(fetch "$script?system=$system${wanted:+&version=$(say "$wanted" | sed 's/+/%2B/g')}" 0) || fail "no answer from $script."
-	[ -z "$(field error)" ] || fail "$(field error)"
+	[ -z "$(field error)" ] || fail "$(field error)$chosen"
 	version=$(field version) file=$(field file) url=$(field url) expected=$(field sha256)
 	[ ${#expected} -eq 64 ] || fail "the answer from $script has no SHA-256."
 	case $url in https://* | "$scheme"://*) ;; *) fail "$url is not an HTTPS address." ;; esac
@@ -139,7 +145,7 @@ main() {
 
 	unpack || fail "cannot unpack $file."
 	chmod -R u+rwX "$tmp/files" # read-only directories couldn't be removed
-	only -name "$program" -perm -100 || only -name "$program" || only -perm -100 ||
+	only -name "$program" -perm -100 || only -name "$program" || linked || only -perm -100 ||
 		only -name "$program*" -perm -100 || only -name "$program*" || fail "cannot tell which file in $file is $program."
 	[ -z "$(search \( -name '*.so' -o -name '*.so.*' -o -name '*.dylib' -o -name '*.dll' -o -path '*/lib/*' -o -path '*/libexec/*' -o -path '*/runtime/*' \))" ] ||
 		fail "$file contains libraries, and this script installs only one file. Unpack it yourself: $url"

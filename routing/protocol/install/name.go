@@ -23,7 +23,7 @@ var (
 	joined = regexp.MustCompile(`^(linux|ubuntu|debian|alpine|manylinux|windows|win|mingw|macosx|macos|mac|osx|darwin|apple|[a-z]+bsd)(.+)$`)
 	// notProgram matches the words of files that contain something else.
 	notProgram = regexp.MustCompile(`^(src|sources?|vendor|vendored|debug|dbg|dbgsym|debuginfo|dsym|pdb|symbols|setup|installer|sbom|` +
-		`checksums?|sha\d+(sums?)?|docs?|man|manpages?|completions?|licenses?|headers|deb|rpm|msi|dmg|pkg|appimage)$`)
+		`checksums?|sha\d+(sums?)?|docs?|man|manpages?|completions?|licenses?|headers|deb|rpm|msi|dmg|pkg|appimage|bottle)$`)
 	// filler matches words that don't make a file a special edition.
 	filler = regexp.MustCompile(`^(unknown|pc|bin|binary|portable|release|v?\d+)$`)
 

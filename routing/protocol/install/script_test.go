@@ -297,6 +297,7 @@ func TestScriptsFindTheProgramInAnArchive(t *testing.T) {
 		if f.lang == Sh {
 			cases = append(cases, []struct{ entries, says, fails string }{
 				{entries: "rocket setup.sh* complete/rocket"},
+				{entries: "rocket-linux-amd64 install.sh*"},
 				{entries: "rocket-linux rocket.1 README.md"},
 				{entries: "rocket* libengine.so.1", fails: "contains libraries"},
 			}...)

@@ -32,7 +32,7 @@ var Systems = []System{
 // The words for systems, processors and C libraries in file names and in the output of uname. Ours is the first of each line.
 var (
 	osWords = synonyms(
-		"linux ubuntu debian alpine manylinux musllinux linuxstatic lin lnx",
+		"linux ubuntu debian alpine manylinux musllinux linuxstatic gnulinux lin lnx",
 		"darwin macos macosx osx mac apple",
 		"windows win windows_nt msvc mingw",
 		"freebsd", "openbsd", "netbsd", "dragonfly dragonflybsd", "solaris sunos", "illumos", "aix", "plan9",
