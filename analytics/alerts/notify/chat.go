@@ -14,8 +14,14 @@ import (
 // object is an object in JSON.
 type object = map[string]any
 
-// webAddress matches a URL in a text, without the punctuation after it.
-var webAddress = regexp.MustCompile(`https?://[A-Za-z0-9][A-Za-z0-9._~:/?#@!$&+,;=%-]*[A-Za-z0-9_/=-]`)
+// Characters of a URL: those that may end it, and all. Languages that put no space after a URL are left out.
+const (
+	urlEnd  = `[\p{Latin}\p{Cyrillic}\p{Greek}0-9_/=-]`
+	urlChar = `(?:` + urlEnd + `|[.~:?#@!$&+,;%])`
+)
+
+// webAddress matches a URL in a text, with its pairs of parentheses, and without the punctuation after it.
+var webAddress = regexp.MustCompile(`https?://[A-Za-z0-9](?:` + urlChar + `*(?:` + urlEnd + `|\([\pL0-9_.,%-]*\)))+`)
 
 // spans yields the parts of a text, and whether each is a URL. None is empty.
 func spans(text string) iter.Seq2[string, bool] {

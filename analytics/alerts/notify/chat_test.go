@@ -11,6 +11,7 @@ func TestDiscordShowsTextAsItIs(t *testing.T) {
 		"Version 1.2-rc1 (beta) at 10:30:15":   "Version 1.2-rc1 (beta) at 10:30:15",
 		"__proto__ *a* ~~b~~ ||c|| `d` \\ :x:": "\\_\\_proto\\_\\_ \\*a\\* \\~\\~b\\~\\~ \\|\\|c\\|\\| \\`d\\` \\\\ \\:x:",
 		"[the update](https://a.test)":         `\[the update\](<https://a.test>)`,
+		"(https://a.test/Lücke_(bug))":         "(<https://a.test/Lücke_(bug)>)",
 		"See https://a.test/b_c_d.":            "See <https://a.test/b_c_d>.",
 		"https://a.test/*b* <t:1>":             `<https://a.test/>\*b\* \<t:1>`,
 		"# a\n> b\n - c\n12. d\n1.2 e":         "\\# a\n\\> b\n \\- c\n12\\. d\n1.2 e",
