@@ -75,7 +75,7 @@ func (g *Gateway) sendDeb(rq *request, deb pooledDeb) {
 		for _, release := range known.Releases() {
 			for i := range release.Files {
 				file := &release.Files[i]
-				if file.SHA256 != deb.sha256 || file.Gone || known.HeldBack(release, file) {
+				if file.LastDigest() != deb.sha256 || file.Gone || known.HeldBack(release, file) {
 					continue
 				}
 				if w := known.Withdrawal(release); w != nil {

@@ -101,7 +101,23 @@ func (k Known) Security(version string) Security {
 	if s.Fixed != "" {
 		s.Fixed = firstSafe(s.Advisories, s.Fixed)
 	}
+	if k.Package.Withdrawal(s.Fixed) != nil {
+		s.Fixed = k.servedAfter(s.Fixed, s.Advisories)
+	}
 	return s
+}
+
+// servedAfter returns the lowest stable version above a withdrawn repair that is served, and that none of the advisories
+// affects, or "".
+func (k Known) servedAfter(repair string, advisories []catalog.Advisory) (lowest string) {
+	for _, r := range k.Releases() {
+		version := r.Version()
+		isCloser := Compare(version, repair) > 0 && (lowest == "" || Compare(version, lowest) < 0)
+		if isCloser && r.Stable() && k.Withdrawal(r) == nil && firstSafe(advisories, version) == version {
+			lowest = version
+		}
+	}
+	return lowest
 }
 
 // firstSafe returns the first version from fixed on that none of the advisories affects, or "". The repair of one in an old
@@ -267,7 +283,7 @@ func inRange(text, version string) (verdict Verdict, at position) {
 			case single && c == 0:
 				return Affected, position{}
 			case c != 0 && variables.CompareVersions(version, m[2]) == 0 && !IsPreRelease(version) && !IsPreRelease(m[2]) && !strings.Contains(m[2], "+"):
-				verdict = max(verdict, Unknown) // suffixes such as -1 and -M3 come before a version or after it
+				verdict = max(verdict, Unknown) // suffixes such as -1 and -p3 come before a version or after it
 			case c > 0 && within && (single || b.upper == b.included):
 				verdict = max(verdict, Unknown) // "<= 8" may mean 8.0 or 8.x
 			case single:

@@ -34,7 +34,7 @@ func TestVersionsAreMatchedWithRanges(t *testing.T) {
 		{">= 2.0.0, < 2.0.3", "1.2.5, 2.0.3", "1.2.4 2.0.1", "1.1 1.2.5", ""},
 		{">= 1.2.3, < 1.2.5", "1.2.5", "1.2.4", "1.2.1", ""},
 		{">= 1.2.1", "1.2.1", "", "1.1", "1.2.0"},
-		{"< 2.0.0", "2.0.0", "", "2.0.0+7", "2.0.0-M3 v2.0.0-0.20261201000000-abcdef123456"},
+		{"< 2.0.0", "2.0.0", "", "2.0.0+7", "2.0.0-p3 v2.0.0-0.20261201000000-abcdef123456"},
 		{"<= 1.2.0", "", "", "", "1.2.0-1"},
 		{"< 1.2.0+fork.10", "", "1.2.0+fork.9", "1.2.0+fork.10", ""},
 		{"*", "", "0.1 99", "", ""},
@@ -122,4 +122,16 @@ func FuzzMatch(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, affected, fixed, version string) {
 		match(catalog.Advisory{Affected: affected, Fixed: fixed}, version)
 	})
+}
+
+func TestWithdrawnRepairIsNotRecommended(t *testing.T) {
+	p := &catalog.Package{
+		Advisories: []catalog.Advisory{{ID: "A-1", Affected: "< 1.2.1", Fixed: "1.2.1"}},
+		Withdrawn:  []catalog.Withdrawal{{Version: "1.2.1"}},
+	}
+	list := &List{Releases: []Release{{Tag: "v1.3.0"}, {Tag: "v1.2.2"}, {Tag: "v1.2.1"}, {Tag: "v1.2.0"}}}
+
+	if got := (Known{p, Product{Before: "v"}, list}).Security("1.2.0"); got.Verdict != Affected || got.Fixed != "1.2.2" {
+		t.Errorf("got %+v", got)
+	}
 }

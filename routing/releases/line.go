@@ -14,6 +14,7 @@ type Offer struct {
 	Published time.Time // zero if unknown
 	Pre       bool      // the host calls it a pre-release
 	Marked    bool      // the host calls it the latest
+	Unmarked  bool      // the maintainer is known to hold it back
 	Stopped   bool      // it is withdrawn, yanked, or unusable for another reason
 }
 
@@ -44,7 +45,8 @@ func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	}
 
 	for i, o := range offers {
-		if marked >= 0 && !followHost && o.isStable() && !o.Stopped && Compare(o.Version, limit) > 0 && cameShortlyBefore(offers, i, marked) {
+		mayStay := marked >= 0 && !followHost && o.isStable() && !o.Stopped && !o.Unmarked
+		if mayStay && Compare(o.Version, limit) > 0 && cameShortlyBefore(offers, i, marked) {
 			limit, rule = o.Version, NotGoingBack
 		}
 	}
@@ -107,6 +109,7 @@ func (l *List) line(p Product, followHost bool) line {
 			Published: r.Published,
 			Pre:       r.Pre,
 			Marked:    usesMark && r.Tag == l.Marked,
+			Unmarked:  r.Unmarked,
 			Stopped:   r.Gone || r.Uploading,
 		})
 	}
@@ -120,6 +123,22 @@ func (l *List) line(p Product, followHost bool) line {
 		l.lines.Store(key, found)
 	}
 	return found
+}
+
+// noteUnmarked remembers which releases the maintainer holds back, before the host's mark moves to a tag. Otherwise,
+// they would later look like releases that a repair of an older line took the mark from.
+func (l *List) noteUnmarked(tag string, now time.Time) {
+	before := l.Release(l.Marked)
+	if before == nil || tag == l.Marked {
+		return
+	}
+
+	_, version := SplitTag(tag)
+	for i := range l.Releases {
+		r := &l.Releases[i]
+		passedOver := r.Stable() && r.Published.After(before.Published) && now.After(r.settled())
+		r.Unmarked = (r.Unmarked || passedOver) && Compare(r.Version(), version) > 0
+	}
 }
 
 // recent returns as many of the newest tags as a feed has. They show whether a repository has several products.

@@ -44,3 +44,21 @@ func TestRank(t *testing.T) {
 		}
 	}
 }
+
+func TestReleaseStaysHeldBackUntilItIsMarked(t *testing.T) {
+	l := &List{Marked: "v1.9.0", Releases: []Release{{Tag: "v2.0.0", Published: noon.AddDate(0, 0, -1)}, {Tag: "v1.9.0", Published: noon.AddDate(0, 0, -2)}}}
+	publish := func(tag string) string {
+		l = l.clone()
+		l.noteUnmarked(tag, noon)
+		if l.Marked = tag; l.Release(tag) == nil {
+			l.merge(slices.Insert(slices.Clone(l.Releases), 0, Release{Tag: tag, Published: noon}), true, noon)
+		}
+		return l.line(Product{Before: "v"}, false).releases[0].Tag
+	}
+
+	for _, step := range [][2]string{{"v1.9.1", "v1.9.1"}, {"v1.9.2", "v1.9.2"}, {"v2.0.0", "v2.0.0"}, {"v1.9.3", "v2.0.0"}} {
+		if got := publish(step[0]); got != step[1] {
+			t.Errorf("after %s was marked: got %s, want %s", step[0], got, step[1])
+		}
+	}
+}

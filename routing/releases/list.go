@@ -42,6 +42,7 @@ type Release struct {
 	// Appeared is when the host began to list it, if that is known to be later than Published.
 	Appeared time.Time `json:"appeared,omitzero"`
 
+	Unmarked  bool `json:"unmarked,omitempty"`  // the maintainer left it unmarked, and then marked a lower one
 	Uploading bool `json:"uploading,omitempty"` // it is new, and lacks files of the release before
 	Trimmed   bool `json:"trimmed,omitempty"`   // its files didn't fit into the list
 	Gone      bool `json:"gone,omitempty"`      // deleted; kept in case it returns with other files
@@ -65,10 +66,18 @@ type File struct {
 	Replaced time.Time `json:"replaced,omitzero"`
 	First    string    `json:"first,omitempty"`
 
+	// GitLab doesn't tell when a job overwrites a file, so each reading in the first hour empties SHA256. Doubted is the
+	// digest from before that, and Doubts counts how often it happened.
+	Doubted string `json:"doubted,omitempty"`
+	Doubts  int    `json:"doubts,omitempty"`
+
 	// These are only known right after a reading.
 	Downloads int64     `json:"-"`
 	Uploaded  time.Time `json:"-"`
 }
+
+// LastDigest returns the SHA-256 that the file had when it was last read, or "".
+func (f *File) LastDigest() string { return cmp.Or(f.SHA256, f.Doubted) }
 
 // Advisory is an entry of a published advisory.
 type Advisory struct {
@@ -221,7 +230,7 @@ func (r *Release) follow(old *Release, now time.Time) {
 	if hadFiles || !r.datedByTag {
 		r.Published = timex.Earliest(r.Published, old.Published)
 	}
-	r.Appeared = old.Appeared
+	r.Appeared, r.Unmarked = old.Appeared, old.Unmarked
 	settled := r.settled()
 
 	for i := range r.Files {
@@ -231,9 +240,18 @@ func (r *Release) follow(old *Release, now time.Time) {
 			f.Late = !old.Trimmed && cmp.Or(f.Uploaded, now.Add(-interval)).After(settled)
 			continue
 		}
-		if f.Size == 0 && now.Before(settled.Add(2*interval)) {
-			continue // a job may have overwritten it, which GitLab doesn't tell
+
+		if was.SHA256 == "" && f.ID == was.ID {
+			f.Doubted = was.Doubted
 		}
+		f.Doubts = was.Doubts
+		if f.Size == 0 && now.Before(settled.Add(2*interval)) {
+			if was.SHA256 != "" {
+				f.Doubted, f.Doubts = was.SHA256, was.Doubts+1
+			}
+			continue
+		}
+
 		f.Replaced, f.First, f.Late = was.Replaced, was.First, was.Late
 		if f.SHA256 == "" && f.ID == was.ID && f.Size == was.Size {
 			f.SHA256 = was.SHA256

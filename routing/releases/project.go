@@ -114,8 +114,10 @@ type Product struct {
 var (
 	versionText = regexp.MustCompile(`^v?[0-9][0-9A-Za-z.+~_-]{0,63}$`)
 
-	// preRelease recognizes versions such as 1.2.0-rc.1, 2.0b3 and 1.3-SNAPSHOT.
-	preRelease = regexp.MustCompile(`(?i)[-._+0-9](?:alpha|beta|rc|pre|preview|dev|snapshot|nightly|canary|next|[ab][0-9]+)(?:[-._+0-9]|$)`)
+	// preRelease recognizes versions such as 1.2.0-rc.1, 1.3-SNAPSHOT, 2.0b3 and 2.0.0-M1. Single letters count only right after
+	// the numbers, because hashes of commits have them too.
+	preRelease = regexp.MustCompile(`(?i)[-._+0-9](?:alpha|beta|rc|pre|preview|dev|snapshot|nightly|canary|next|milestone|test)(?:[-._+0-9]|$)|` +
+		`(?:^v?|\.)[0-9]+[-._]?(?:(?:a|b|m|cr)[0-9]{1,3}|ea)(?:[-._+]|dev|$)`)
 
 	// tagForms split tags such as cli@1.2.0 and k3s-v1.2, and else those such as go1.26 and r26.
 	tagForms = []*regexp.Regexp{regexp.MustCompile(`^(|.*?[-_@/])[vV]?([0-9]+\.[0-9].*)$`), regexp.MustCompile(`^([^0-9]*?)[vV]?([0-9].*)$`)}

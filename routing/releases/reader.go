@@ -24,6 +24,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
@@ -392,6 +393,9 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced
 		w.advisoriesDue = now // the release may repair a vulnerability
 	}
 	return r.change(ctx, w, func(l *List) {
+		if !w.project.OnGitLab() { // it has no mark
+			l.noteUnmarked(marked, now)
+		}
 		l.merge(read, whole, now)
 		l.Marked, l.Seen = marked, seen
 		if i := slices.IndexFunc(l.Releases, func(r Release) bool { return r.Stable() && !r.Gone }); w.project.OnGitLab() {
@@ -583,6 +587,21 @@ func (r *Reader) verify(ctx context.Context, w *watch, release *Release, f *File
 
 var errOtherFile = errors.New("the host sent something else than the file that it lists")
 
+// BusyError is returned for a file if its host limits the rate of requests.
+type BusyError struct {
+	Wait time.Duration // as the host asks, or zero
+}
+
+func (BusyError) Error() string { return "the host answered 429 for a file" }
+
+// FileError returns the error for a response without the file that was requested.
+func FileError(resp *http.Response) error {
+	if resp.StatusCode == http.StatusTooManyRequests {
+		return BusyError{origin.RetryAfter(resp)}
+	}
+	return fmt.Errorf("the host answered %d for a file", resp.StatusCode)
+}
+
 // setDigest stores the digest of a file, unless the list has another file of its name by now.
 func (r *Reader) setDigest(ctx context.Context, w *watch, tag string, hashed File, digest string) error {
 	return r.change(ctx, w, func(l *List) {
@@ -605,7 +624,7 @@ func (r *Reader) download(ctx context.Context, at string, size int64, to io.Writ
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("the host answered %d for a file", resp.StatusCode)
+		return "", FileError(resp)
 	}
 	sum := sha256.New()
 	n, err := io.Copy(io.MultiWriter(sum, to), io.LimitReader(resp.Body, maxHashed))

@@ -63,6 +63,9 @@ func TestControlFilesDescribeOnlyTheirOwnFile(t *testing.T) {
 		string(debOf("", make([]byte, 1024))):                                                                    "has no control file",
 		string(debWith(valid + "Depends: a |\n")):                                                                "its field Depends is invalid",
 		string(debWith(valid + "Description-md5: unknown\nEssential: maybe\nMulti-Arch: odd\nProtected: yes\n")): valid + "Protected: yes\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
+		string(debWith("Package: r2\nVersion: v1.1\nArchitecture: all")):                                         "dpkg refuses its version",
+		string(debWith("Package: r2\nVersion: 1.1-\nArchitecture: all")):                                         "dpkg refuses its version",
+		string(debWith(valid + "Multi-Arch: same\nProvides: a | b\nX-C++: 1\n")):                                 valid + "X-C++: 1\nFilename: pool/sum/rocket_all.deb\nSize: 2180\nSHA256: sum\n\n",
 		"<html>": "not a Debian package",
 	} {
 		var h head

@@ -70,7 +70,7 @@ func (c *candidate) setEntries(old *previous, files *files) (missing []upload) {
 	blocker := ""
 	for _, f := range c.debFiles() {
 		e, u := c.entry(f.Name), upload{c.known.Project, c.Release, f}
-		stored, isStored := old.debs[f.SHA256]
+		stored, isStored := old.debs[f.LastDigest()]
 
 		var err error
 		switch {
@@ -80,6 +80,9 @@ func (c *candidate) setEntries(old *previous, files *files) (missing []upload) {
 			e.Omitted = errFileTooLarge.Error()
 		case isStored:
 			e.Deb = stored
+			if f.SHA256 == "" { // it stays listed while it is read again
+				missing = append(missing, u)
+			}
 		default:
 			e.Deb, err = files.result(u)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
 )
 
 const (
@@ -53,7 +54,7 @@ func fetchFirst(ctx context.Context, hosts http.RoundTripper, u upload, n int) (
 			size = -1
 		}
 	default:
-		return nil, fmt.Errorf("the host answered %d for a file", resp.StatusCode)
+		return nil, releases.FileError(resp)
 	}
 
 	data, err := io.ReadAll(io.LimitReader(resp.Body, int64(n)))

@@ -1,7 +1,9 @@
 package apt
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 )
@@ -28,7 +31,9 @@ type upload struct {
 func (u upload) url() string { return u.project.URL(u.release, u.file) }
 
 // key identifies the upload with a digest, which is empty until the list has it.
-func (u upload) key(sha256 string) string { return fmt.Sprintln(u.url(), u.file.ID, sha256) }
+func (u upload) key(sha256 string) string {
+	return fmt.Sprintln(u.url(), u.file.ID, u.file.Doubts, sha256)
+}
 
 const (
 	// How long a file isn't read after a failure.
@@ -149,6 +154,10 @@ func (f *files) readBatch(ctx context.Context, list []upload) {
 		}
 
 		d, err := f.readOld(ctx, u)
+		if busy, ok := errors.AsType[releases.BusyError](err); ok {
+			_ = loop.Sleep(ctx, min(cmp.Or(busy.Wait, time.Minute), olderPause)) // the next batch begins with this file
+			return
+		}
 		if ctx.Err() != nil {
 			return
 		}

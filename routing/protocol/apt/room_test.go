@@ -138,3 +138,36 @@ func TestFormerListsReferToThePresentOne(t *testing.T) {
 		}
 	}
 }
+
+func TestFileStaysListedWhileItsDigestIsInDoubt(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.release("1", w.file("a.deb", "1", "a"))
+		w.expect("1")
+
+		f := &w.list.Releases[0].Files[0]
+		f.SHA256, f.Doubted, f.Doubts = "", f.SHA256, 1
+		w.expect("1")
+		if n := w.downloads.Load(); n != 2 {
+			t.Errorf("got %d downloads, want 2", n)
+		}
+	})
+}
+
+func TestOlderFilesWaitForAHostThatIsBusy(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.files.Store("", releases.BusyError{Wait: time.Minute})
+		w.release("3", w.file("a.deb", "3", "a"))
+		w.release("2", releases.File{Name: "a.deb"})
+		w.release("1", releases.File{Name: "a.deb"})
+
+		w.expect("3")
+		if n := w.downloads.Load(); n != 2 {
+			t.Errorf("got %d downloads, want 2", n)
+		}
+
+		time.Sleep(time.Minute)
+		if n := w.downloads.Load(); n != 3 {
+			t.Errorf("got %d downloads after the pause, want 3", n)
+		}
+	})
+}

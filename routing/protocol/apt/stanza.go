@@ -11,9 +11,12 @@ import (
 const relation = `[^\x00-\x20,|()\[\]<=>]+\s*(?:\(\s*[<=>]{1,2}\s*[^\x00-\x20,|()<=>]+\s*\)\s*)?`
 
 var (
-	field     = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9_.-]*):(.*\n(?:[ \t]+\S.*\n)*)`)
+	field     = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9_.+-]*):(.*\n(?:[ \t]+\S.*\n)*)`)
 	sizeField = regexp.MustCompile(`(?m)^Size: ([0-9]+)$`)
-	identity  = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+ [0-9A-Za-z][0-9A-Za-z.+~:-]* [a-z0-9-]+$`)
+	identity  = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+ \S+ [a-z0-9-]+$`)
+
+	// debianVersion matches what dpkg installs. apt would prefer a version such as v1.1 to all that follow.
+	debianVersion = regexp.MustCompile(`^(?:[0-9]+:[0-9][0-9A-Za-z.+~:-]*|[0-9][0-9A-Za-z.+~-]*)$`)
 
 	// ownField matches the fields that only a repository sets. apt stops at a Description-md5 that is no MD5.
 	ownField = regexp.MustCompile(`^(?:filename|size|md5sum|sha[0-9]+|description-md5)$`)
@@ -29,9 +32,11 @@ var (
 		"important":                yesOrNo,
 		"protected":                yesOrNo,
 		"multi-arch":               regexp.MustCompile(`^(?:no|same|foreign|allowed)$`),
+		"provides":                 regexp.MustCompile(`^[^|<>]+$`),
 		"phased-update-percentage": regexp.MustCompile(`^(?:100|[0-9]{1,2})$`),
 	}
-	yesOrNo = regexp.MustCompile(`^(?i:yes|no|true|false)$`)
+	sameForAll = regexp.MustCompile(`(?mi)^Multi-Arch:\s*same\s*\n`) // apt warns if the architecture is all
+	yesOrNo    = regexp.MustCompile(`^(?i:yes|no|true|false)$`)
 
 	// PoolPath matches the path of a .deb below /apt/. Its groups are the SHA-256, the name of the Debian package and
 	// the architecture.
@@ -63,11 +68,17 @@ func describe(control, sha256 string, size int64) Deb {
 
 	d := Deb{SHA256: sha256, Name: strings.ToLower(values["package"]), Version: values["version"], Arch: values["architecture"]}
 	if !identity.MatchString(d.Name + " " + d.Version + " " + d.Arch) {
-		return Deb{SHA256: sha256, Invalid: "its control file lacks a valid Package, Version or Architecture"}
+		return Deb{SHA256: sha256, Invalid: "its control file lacks a valid Package, Version or Architecture; a name has two or more of a-z, 0-9, +, - and ."}
+	}
+	if !debianVersion.MatchString(d.Version) || strings.HasSuffix(d.Version, "-") {
+		return Deb{SHA256: sha256, Invalid: fmt.Sprintf("dpkg refuses its version %.40q; write one such as 1.2.0 or 1.2.0-1", d.Version)}
 	}
 
 	fmt.Fprintf(&stanza, "Filename: pool/%s/%s_%s.deb\nSize: %d\nSHA256: %[1]s\n\n", sha256, d.Name, d.Arch, size)
 	d.Stanza = stanza.String()
+	if d.Arch == "all" {
+		d.Stanza = sameForAll.ReplaceAllString(d.Stanza, "")
+	}
 	return d
 }
 

@@ -125,6 +125,9 @@ func (w *Waiter) checkApt(k releases.Known, r *releases.Release) error {
 		if len(entries) == 0 {
 			return errNotInApt
 		}
+		if i := slices.IndexFunc(entries, func(e apt.Entry) bool { return e.Invalid != "" }); i >= 0 {
+			return fmt.Errorf("the apt repository leaves out %s: %s", entries[i].File, entries[i].Invalid)
+		}
 		if !slices.ContainsFunc(entries, func(e apt.Entry) bool { return e.Omitted == "" }) {
 			return fmt.Errorf("the apt repository leaves it out: %s", entries[0].Omitted)
 		}
