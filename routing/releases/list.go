@@ -301,6 +301,7 @@ func (l *List) lacksFiles(r *Release) bool {
 }
 
 // Lacking returns the highest stable release before a release, and the names of its files that this one lacks.
+// It lacks none if it has as many files, all with other names.
 func (l *List) Lacking(r *Release) (before *Release, names []string) {
 	product, version := SplitTag(r.Tag)
 	highest := ""
@@ -321,7 +322,13 @@ func (l *List) Lacking(r *Release) (before *Release, names []string) {
 	for _, name := range r.Names() {
 		has[shape(name, version)] = true
 	}
-	return before, slices.DeleteFunc(before.Names(), func(name string) bool { return has[shape(name, highest)] })
+	names = slices.DeleteFunc(before.Names(), func(name string) bool { return has[shape(name, highest)] })
+
+	allRenamed := len(names) == len(before.Names()) && len(has) >= len(names)
+	if allRenamed {
+		return before, nil
+	}
+	return before, names
 }
 
 // settle decides which releases are still being uploaded. The next call may be an interval later.

@@ -64,3 +64,18 @@ func TestOnlyTheFirstUploadOfANameIsListed(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestReleaseWithRenamedFilesWaitsForNone(t *testing.T) {
+	l := &List{Releases: []Release{
+		{Tag: "v2.0", Files: []File{{Name: "r-linux.tgz"}, {Name: "r-mac.tgz"}}},
+		{Tag: "v1.0", Files: []File{{Name: "r.linux"}, {Name: "r.mac"}}},
+	}}
+	if l.lacksFiles(&l.Releases[0]) {
+		t.Error("it waits with two of two files")
+	}
+
+	l.Releases[0].Files = l.Releases[0].Files[:1]
+	if !l.lacksFiles(&l.Releases[0]) {
+		t.Error("it doesn't wait with one of two files")
+	}
+}

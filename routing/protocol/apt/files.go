@@ -42,7 +42,7 @@ const (
 
 	// A batch of older files ends after batchTime or batchFiles. Then the builder decides whether there is
 	// room for more.
-	batchTime  = 30 * time.Second
+	batchTime  = time.Minute
 	batchFiles = 1000
 
 	maxBatches = 8 // at once, each for another project
