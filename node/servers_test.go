@@ -41,8 +41,8 @@ func servePrivately(t *testing.T, handler http.HandlerFunc) (host, authority str
 	return "localhost:" + portText(server.Listener.Addr().String()), cert
 }
 
-// databaseOrigin serves a database of countries and networks with a record for each CIDR. It returns 503 until up is set.
-func databaseOrigin(t *testing.T, records map[string]mmdbtype.Map) (address string, up *atomic.Bool) {
+// networkDatabase returns a database of countries and networks with a record for each CIDR.
+func networkDatabase(t testing.TB, records map[string]mmdbtype.Map) []byte {
 	t.Helper()
 	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "test"})
 	noError(t, err)
@@ -54,13 +54,20 @@ func databaseOrigin(t *testing.T, records map[string]mmdbtype.Map) (address stri
 	var b bytes.Buffer
 	_, err = tree.WriteTo(&b)
 	noError(t, err)
+	return b.Bytes()
+}
+
+// databaseOrigin serves a [networkDatabase]. It returns 503 until up is set.
+func databaseOrigin(t *testing.T, records map[string]mmdbtype.Map) (address string, up *atomic.Bool) {
+	t.Helper()
+	database := networkDatabase(t, records)
 	up = new(atomic.Bool)
 	return startServer(t, func(w http.ResponseWriter, _ *http.Request) {
 		if !up.Load() {
 			http.Error(w, "maintenance", http.StatusServiceUnavailable)
 			return
 		}
-		_, _ = w.Write(b.Bytes()) // the node will retry
+		_, _ = w.Write(database) // the node will retry
 	}), up
 }
 

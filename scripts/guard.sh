@@ -46,6 +46,7 @@ while read -r package pattern times; do
 	measure . "$dir/here" "$package" "$pattern" "${times:-2000x}"
 done <<-'BENCHMARKS'
 	routing ^Benchmark(Redirect|Collect)$
+	node ^BenchmarkRecordedRedirect$ 20000x
 	routing/table ^BenchmarkMatch$/^rules=100$/^packages=1000$
 	routing/table ^BenchmarkCompile$
 	cluster/catalog ^BenchmarkSnapshot$/^packages=1000$/^restore$ 100x
