@@ -42,7 +42,7 @@ func containsAddress(v event.Variable, version string, client netip.Addr) bool {
 			text = plain
 		}
 	}
-	if strings.Count(text, ".") < 3 && strings.Count(text, ":") < 2 { // spares most requests the search
+	if !hasFourNumbers(text) && strings.Count(text, ":") < 2 { // spares most requests the search
 		return false
 	}
 
@@ -60,6 +60,17 @@ func containsAddress(v event.Variable, version string, client netip.Addr) bool {
 		isInName := beforeVersion.MatchString(before) || afterVersion.MatchString(after)
 		isVersion := addr.Is4() && (found == version || v.Value == version || versionName.MatchString(v.Name))
 		if !isInName && !isVersion {
+			return true
+		}
+	}
+	return false
+}
+
+// hasFourNumbers reports whether a text may have an IPv4 address. The name of a file such as r-1.2.3.tar.gz has none.
+func hasFourNumbers(text string) bool {
+	isOther := func(r rune) bool { return r != '.' && (r < '0' || r > '9') }
+	for numbers := range strings.FieldsFuncSeq(text, isOther) {
+		if strings.Count(strings.Trim(numbers, "."), ".") >= 3 {
 			return true
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -101,32 +103,60 @@ func (s *Set) ReadShape(e *event.Event, escapedPath string) {
 	if err != nil || len(plain) > maxFileName {
 		return
 	}
-	dir, name := path.Split(strings.TrimSuffix(plain, ".zsync"))
-	stem, extension, archive := cutKnownExtensions(name)
-	version := ownVersion(dir, stem)
+
+	found, ok := shapes.Peek(plain)
+	if !ok {
+		plain = strings.Clone(plain) // or the cache would keep the request in memory
+		found = shapeOf(plain)
+		shapes.Add(plain, found)
+	}
+
+	if found.hasName {
+		s.Add(PackageName, found.name)
+	}
+	if found.version != "" {
+		e.Version = event.Cut(found.version, MaxValue)
+	}
+	if found.platform != "" && found.platform != e.Platform {
+		e.Platform, e.Arch = found.platform, ""
+	}
+	e.Arch = cmp.Or(found.arch, e.Arch)
+}
+
+// shape is what the words of a path say about its file.
+type shape struct {
+	hasName                       bool
+	name, version, platform, arch string
+}
+
+// shapes has the shapes of recent paths. Most downloads are of few files, and reading a path takes as long as the rest
+// of a redirect.
+var shapes, _ = lru.New[string, shape](4096) // fails only for sizes below 1
+
+func shapeOf(plainPath string) (found shape) {
+	dir, file := path.Split(strings.TrimSuffix(plainPath, ".zsync"))
+	stem, extension, archive := cutKnownExtensions(file)
+	found.version = ownVersion(dir, stem)
+
 	for _, separator := range []byte("_-") {
 		name, rest := cutVersion(stem, separator)
-		if rest = strings.TrimPrefix(rest, "v"); archive && isDotted(rest) && !isBuild(name) && (rest == version || !endsInSystem(name) && strings.Trim(rest, "0123456789.-") == "") {
-			s.Add(PackageName, name)
-			version = rest
+		rest = strings.TrimPrefix(rest, "v")
+		onlyVersionFollows := rest == found.version || !endsInSystem(name) && strings.Trim(rest, "0123456789.-") == ""
+		if archive && isDotted(rest) && !isBuild(name) && onlyVersionFollows {
+			found.hasName, found.name, found.version = true, name, rest
 			break
 		}
 	}
-	if version != "" {
-		e.Version = event.Cut(version, MaxValue)
-	}
-	platform, arch := extensionSystems[extension], ""
-	for _, part := range []string{name, dir} {
-		system, a, _ := readWords(dottedNumber.ReplaceAllString(strings.ReplaceAll(lower(part), "@", " "), " "))
+
+	found.platform = extensionSystems[extension]
+	for _, part := range []string{file, dir} {
+		system, arch, _ := readWords(dottedNumber.ReplaceAllString(strings.ReplaceAll(lower(part), "@", " "), " "))
 		if system != "all" && system != "js" {
-			platform = cmp.Or(platform, system)
+			found.platform = cmp.Or(found.platform, system)
 		}
-		arch = cmp.Or(arch, a)
+		found.arch = cmp.Or(found.arch, arch)
 	}
-	if platform != "" && platform != e.Platform {
-		e.Platform, e.Arch = platform, ""
-	}
-	e.Arch = cmp.Or(arch, e.Arch)
+	return found
 }
 
 // cutKnownExtensions removes the extensions of archives from a name, and then one that names a system, as in
