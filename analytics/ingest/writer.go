@@ -63,7 +63,7 @@ var errInterrupted = errors.New("the write was interrupted")
 
 // writeInterval is the minimum time between the starts of two transactions. After a quiet period,
 // events are written immediately.
-const writeInterval = 100 * time.Millisecond
+const writeInterval = 250 * time.Millisecond
 
 // NewWriter returns a writer. A nil logger discards.
 func NewWriter(s Store, log *slog.Logger) *Writer {
