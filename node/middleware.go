@@ -1,8 +1,8 @@
 package node
 
 import (
+	"cmp"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -17,8 +17,8 @@ type middleware struct {
 	// address returns the gateway's address in the routing table, or nil.
 	address func() *catalog.Address
 
-	// domain returns the claim that serves a host, or nil.
-	domain func(host string) *catalog.Domain
+	// domainHSTS returns [catalog.Domain.HSTS] of the claim that serves a host, or 0.
+	domainHSTS func(host string) int64
 
 	hsts           time.Duration // --hsts, for domains that set no duration of their own
 	hasCertificate func(host string) bool
@@ -34,50 +34,52 @@ type middleware struct {
 	trace           func(next http.Handler) http.Handler
 }
 
-// wrap returns the routes behind all middleware. A request passes the list from top to bottom. If
-// a step answers it, the request isn't counted, logged or traced as one for the routes.
+// wrap returns the routes behind all middleware. If a step answers a request, it isn't counted, logged or traced as
+// one for the routes.
 func (m *middleware) wrap(routes http.Handler) http.Handler {
-	steps := []func(next http.Handler) http.Handler{
-		m.strictTransport,
-		m.noteVisits,
-		m.acmeChallenges,
-		m.adminPages,
-		m.sandbox,
-		m.redirectToHTTPS,
-		m.trace,
-	}
+	routes = m.redirectToHTTPS(m.trace(routes))
 
-	handler := routes
-	for _, step := range slices.Backward(steps) {
-		handler = step(handler)
-	}
-	return handler
-}
-
-// strictTransport makes browsers use only HTTPS (RFC 6797, section 6.1) for a host that has its own
-// certificate, here or at a trusted proxy. Subdomains are not included, because they may belong to others.
-func (m *middleware) strictTransport(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		seconds := m.hstsSeconds(r)
-		if seconds > 0 {
+		client, at := m.sources.Resolve(r), m.address()
+		hasAddress := at.Host() != ""
+
+		if seconds := m.hstsSeconds(r, client); seconds > 0 {
 			w.Header().Set("Strict-Transport-Security", "max-age="+strconv.FormatInt(seconds, 10))
 		}
-		next.ServeHTTP(w, r)
+		if hasAddress {
+			m.visit(r, client, at)
+		}
+
+		// Challenges are answered over HTTPS, too, because issuers follow the redirect of a proxy in front.
+		own := m.challenge(r)
+		if own == nil && hasAddress {
+			own = m.adminPages(r, client, at)
+		}
+		if own != nil {
+			own.ServeHTTP(w, r)
+			return
+		}
+
+		if hasAddress {
+			w.Header()["Content-Security-Policy"] = sandboxPolicy
+		}
+		routes.ServeHTTP(w, r)
 	})
 }
 
-// hstsSeconds returns how long browsers must use only HTTPS for the host of a request, or 0.
-func (m *middleware) hstsSeconds(r *http.Request) int64 {
-	client := m.sources.Resolve(r)
+// sandboxPolicy keeps what origins send through the gateway from running scripts, once the admin pages have an
+// address: there, scripts could use the session, and at neighbouring hosts they could set its cookies. The
+// gateway's own pages replace this policy. It is a shared header value; nothing changes it.
+var sandboxPolicy = []string{"sandbox allow-downloads"}
+
+// hstsSeconds returns how long browsers must use only HTTPS (RFC 6797, section 6.1) for the host of a request, or 0. The
+// host must have its own certificate, here or at a trusted proxy. Subdomains are not included, because they may belong to others.
+func (m *middleware) hstsSeconds(r *http.Request, client source.Client) int64 {
 	if !client.Secure {
 		return 0
 	}
 
-	seconds := int64(m.hsts.Seconds())
-	domain := m.domain(client.Host)
-	if domain != nil && domain.HSTS != 0 {
-		seconds = domain.HSTS // negative if the owner has turned it off
-	}
+	seconds := cmp.Or(m.domainHSTS(client.Host), int64(m.hsts.Seconds())) // negative if the owner has turned it off
 	if seconds <= 0 {
 		return 0
 	}
@@ -89,69 +91,17 @@ func (m *middleware) hstsSeconds(r *http.Request) int64 {
 	return seconds
 }
 
-// noteVisits lets the checks of the address know that requests from outside arrive there.
-func (m *middleware) noteVisits(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		at := m.address()
-		if at.Host() != "" {
-			m.visit(r, m.sources.Resolve(r), at)
-		}
-		next.ServeHTTP(w, r)
-	})
-}
+// adminPages returns the handler of a request for the admin pages or the API at the gateway's address, or nil.
+func (m *middleware) adminPages(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
+	admin := m.admin(r, client, at)
 
-// acmeChallenges answers HTTP-01 challenges. It does so over HTTPS, too, because issuers follow the
-// redirect of a proxy in front.
-func (m *middleware) acmeChallenges(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		challenge := m.challenge(r)
-		if challenge != nil {
-			challenge.ServeHTTP(w, r)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// adminPages serves the admin pages and the API at the gateway's address.
-func (m *middleware) adminPages(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		at := m.address()
-		if at.Host() == "" {
-			next.ServeHTTP(w, r)
-			return
-		}
-
-		client := m.sources.Resolve(r)
-		admin := m.admin(r, client, at)
-		if admin == nil {
-			next.ServeHTTP(w, r)
-			return
-		}
-
-		// The admin pages send plain HTTP to port 443 themselves, and notice if that loops. A client that
-		// names a port needs that of the HTTPS listener instead, which only redirectToHTTPS knows.
-		namesPort := client.Authority != client.Host
-		if namesPort {
-			admin = m.redirectToHTTPS(admin)
-		}
-		admin.ServeHTTP(w, r)
-	})
-}
-
-// sandboxPolicy is a shared header value; nothing changes it.
-var sandboxPolicy = []string{"sandbox allow-downloads"}
-
-// sandbox keeps what origins send through the gateway from running scripts, once the admin pages have an
-// address: there, scripts could use the session, and at neighbouring hosts they could set its cookies. The
-// gateway's own pages replace this policy.
-func (m *middleware) sandbox(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if m.address().Host() != "" {
-			w.Header()["Content-Security-Policy"] = sandboxPolicy
-		}
-		next.ServeHTTP(w, r)
-	})
+	// The admin pages send plain HTTP to port 443 themselves, and notice if that loops. A client that
+	// names a port needs that of the HTTPS listener instead, which only redirectToHTTPS knows.
+	namesPort := client.Authority != client.Host
+	if admin != nil && namesPort {
+		return m.redirectToHTTPS(admin)
+	}
+	return admin
 }
 
 // newMiddleware returns the middleware of the gateway listeners. admin serves paths below [address.AdminPath].
@@ -162,7 +112,7 @@ func (n *gatewayLayer) newMiddleware(admin http.Handler) *middleware {
 	return &middleware{
 		sources:        sources,
 		address:        func() *catalog.Address { return n.publisher.Table().Address() },
-		domain:         func(host string) *catalog.Domain { return n.cluster.View().ServingDomain(host) },
+		domainHSTS:     func(host string) int64 { return n.publisher.Table().HSTS(host) },
 		hsts:           n.settings.HSTS,
 		hasCertificate: n.certs.Secure,
 		visit:          n.address.Visit,

@@ -27,7 +27,7 @@ func testMiddleware(address string) *middleware {
 			}
 			return &catalog.Address{Name: address}
 		},
-		domain:         func(string) *catalog.Domain { return nil },
+		domainHSTS:     func(string) int64 { return 0 },
 		hasCertificate: func(string) bool { return false },
 		visit:          func(*http.Request, source.Client, *catalog.Address) {},
 		challenge: func(r *http.Request) http.Handler {
@@ -120,7 +120,7 @@ func TestStrictTransport(t *testing.T) {
 	} {
 		m := testMiddleware("")
 		m.hsts = tt.flag
-		m.domain = func(host string) *catalog.Domain { return domains[host] }
+		m.domainHSTS = func(host string) int64 { return domains[host].HSTS }
 		m.hasCertificate = func(host string) bool { return host != "plain.acme.com" }
 
 		header := headerThrough(m, httptest.NewRequest("GET", tt.url, nil))

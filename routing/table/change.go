@@ -188,7 +188,12 @@ func (c *change) putDomain(d *catalog.Domain, in bool) {
 		}
 		serves = in && d.State == catalog.Asserted
 	}
-	c.edit(d.Name, d.Owner, func(h *Host) { h.serves = serves })
+	c.edit(d.Name, d.Owner, func(h *Host) {
+		h.serves, h.hsts = serves, 0
+		if serves {
+			h.hsts = d.HSTS
+		}
+	})
 }
 
 // delta returns what adding or removing an object does to a count.

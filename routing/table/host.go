@@ -49,6 +49,17 @@ func (t *Table) Address() *catalog.Address {
 	return t.address
 }
 
+// HSTS returns [catalog.Domain.HSTS] of the claim that serves a host, or 0. t may be nil.
+func (t *Table) HSTS(name string) int64 {
+	if t == nil {
+		return 0
+	}
+	if h := t.served(name); h != nil {
+		return h.hsts
+	}
+	return 0
+}
+
 // HasAddress reports whether the gateway has an address. t may be nil.
 func (t *Table) HasAddress() bool { return t.Address().Host() != "" }
 
@@ -114,6 +125,7 @@ type Host struct {
 	more     *hostMore
 	name     string
 	owner    string
+	hsts     int64 // of its domain
 
 	// other is the next owner's host with the same name, sorted by owner. The rules of all
 	// claims are compiled in advance, and a flag selects the one that is served.
