@@ -235,8 +235,15 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 	return c
 }
 
+// monthlySparkDays is the length of a period from which the sparkline of unique sources shows months. They are stored
+// for each month, while weeks must be merged from their days.
+const monthlySparkDays = 180
+
 // spark returns the sparkline of a total. It shows weeks instead of days, unless recording has just begun.
 func (s *handler) spark(ctx context.Context, st state) (string, error) {
+	if st.measure.Key == report.UniqueSources && st.period.days() >= monthlySparkDays && !st.young {
+		st.period.Step = report.Month
+	}
 	if p := &st.period; p.Step == report.Day && !st.young {
 		p.Step = report.Week
 		// Without daily totals, more weeks would take too long.
