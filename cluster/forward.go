@@ -110,9 +110,9 @@ func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, loca
 	case !errors.As(err, &refused) || retryable(err):
 		return err
 	case refused.Code == codeLosesEvents:
-		return LosesEvents{&Refusal{refused.Message}}
+		return LosesEvents{Refusal: &Refusal{Reason: refused.Message}}
 	}
-	return &Refusal{refused.Message}
+	return &Refusal{Reason: refused.Message}
 }
 
 // timeoutError returns the error for a caller that has stopped waiting for the leader. last is the

@@ -96,7 +96,7 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 		case c.Known():
 			return nil // it is the only member
 		case len(c.opts.Join) > 0:
-			c.fail(&Refusal{fmt.Sprintf("--join %s is the address of this node itself, which has not joined a cluster yet. "+
+			c.fail(&Refusal{Reason: fmt.Sprintf("--join %s is the address of this node itself, which has not joined a cluster yet. "+
 				"To join a cluster, use the address of a member. To create a new one, start this node once without --join and without the key file %s",
 				strings.Join(c.opts.Join, ","), c.keyPath())})
 			return suture.ErrDoNotRestart
@@ -401,10 +401,10 @@ func refusalOf(err error) *Refusal {
 		switch e.Code {
 		case rpc.CodeWrongKey, rpc.CodeOtherCluster, rpc.CodeNameTaken, rpc.CodeRemoved,
 			rpc.CodeOtherKey, rpc.CodeCopy, rpc.CodeClockOff, rpc.CodeVersion:
-			return &Refusal{e.Message}
+			return &Refusal{Reason: e.Message}
 		}
 	case errors.Is(err, keys.ErrPin), errors.Is(err, keys.ErrUntrusted), errors.Is(err, keys.ErrOtherCluster):
-		return &Refusal{fmt.Sprintf("the cluster of the --join address uses a different key (%v); copy cluster.key from the data directory of one of its members, and set --cluster-key-file to the copy", err)}
+		return &Refusal{Reason: fmt.Sprintf("the cluster of the --join address uses a different key (%v); copy cluster.key from the data directory of one of its members, and set --cluster-key-file to the copy", err)}
 	}
 	return nil
 }

@@ -33,10 +33,10 @@ func (c *Cluster) openKeys() (startKind, error) {
 	hasLog := consensus.Exists(c.opts.Dir)
 	if given == nil && !exists(c.ownKeyPath()) {
 		if len(c.opts.Join) > 0 {
-			return restart, &Refusal{fmt.Sprintf("joining a cluster requires its key; copy the file %s from the data directory of any member to %s. To create a new cluster instead, start without --join", keyFileName, c.keyPath())}
+			return restart, &Refusal{Reason: fmt.Sprintf("joining a cluster requires its key; copy the file %s from the data directory of any member to %s. To create a new cluster instead, start without --join", keyFileName, c.keyPath())}
 		}
 		if hasLog && keys.WasMember(c.opts.Dir) {
-			return restart, &Refusal{fmt.Sprintf("%s is missing, and the secrets of the catalog can't be read without it. Copy it from another member or a copy of this directory, or run `tallygate restore`. "+
+			return restart, &Refusal{Reason: fmt.Sprintf("%s is missing, and the secrets of the catalog can't be read without it. Copy it from another member or a copy of this directory, or run `tallygate restore`. "+
 				"If there is neither, the secrets are lost: delete %s to start this node once more, run `tallygate export`, and apply that to a node with an empty --data-dir", c.keyPath(), filepath.Join(c.opts.Dir, "keys"))}
 		}
 		return firstNode, c.newKeys()
@@ -45,7 +45,7 @@ func (c *Cluster) openKeys() (startKind, error) {
 	c.ring, err = keys.OpenKeyring(c.opts.Dir, c.opts.NodeID, given, c.opts.Logger)
 	switch {
 	case errors.Is(err, keys.ErrOtherCluster):
-		return restart, &Refusal{err.Error()}
+		return restart, &Refusal{Reason: err.Error()}
 	case err != nil:
 		return restart, err
 	}
@@ -66,7 +66,7 @@ func (c *Cluster) kindOfStart(hasKeyFile, hasLog bool) (startKind, error) {
 	case joins && hasLog && c.ring.Authority() != nil:
 		return restart, c.signSelf() // a voter whose certificate is damaged
 	case joins && hasLog:
-		return restart, &Refusal{fmt.Sprintf("%s contains the catalog of a separate cluster, which would be lost by joining another; start with an empty --data-dir, or without --join", c.opts.Dir)}
+		return restart, &Refusal{Reason: fmt.Sprintf("%s contains the catalog of a separate cluster, which would be lost by joining another; start with an empty --data-dir, or without --join", c.opts.Dir)}
 	case joins:
 		return newNode, nil
 	case c.ring.Authority() != nil:
@@ -78,10 +78,10 @@ func (c *Cluster) kindOfStart(hasKeyFile, hasLog bool) (startKind, error) {
 		return newNode, nil // its certificate is damaged, or it lost all but the key file elsewhere: see awaitContact
 	}
 	if hasLog {
-		return restart, &Refusal{fmt.Sprintf("the files in %s are missing or can't be read. Put them back from a copy of the data directory, or run `tallygate restore`. Keep %s: the secrets of the catalog need it",
+		return restart, &Refusal{Reason: fmt.Sprintf("the files in %s are missing or can't be read. Put them back from a copy of the data directory, or run `tallygate restore`. Keep %s: the secrets of the catalog need it",
 			filepath.Join(c.opts.Dir, "keys"), c.keyPath())}
 	}
-	return restart, &Refusal{fmt.Sprintf("the key file %s exists, but this node has not joined a cluster yet; set --join to a member, or delete the file to create a new cluster", c.keyPath())}
+	return restart, &Refusal{Reason: fmt.Sprintf("the key file %s exists, but this node has not joined a cluster yet; set --join to a member, or delete the file to create a new cluster", c.keyPath())}
 }
 
 // keyPath returns the path of the operator's key file.

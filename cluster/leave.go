@@ -17,10 +17,10 @@ import (
 // [ErrNoLeader], ctx's.
 func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error) {
 	if !c.Known() {
-		return "", &Refusal{"this node has not joined a cluster yet, so it can't leave one; stop it instead"}
+		return "", &Refusal{Reason: "this node has not joined a cluster yet, so it can't leave one; stop it instead"}
 	}
 	if c.Alone() {
-		return "", &Refusal{"this is the only node of its cluster, so it can't leave; stop it instead"}
+		return "", &Refusal{Reason: "this is the only node of its cluster, so it can't leave; stop it instead"}
 	}
 
 	// The leader checks this again, but can only guess if it doesn't reach this node, and doesn't if the node has left already.
@@ -28,7 +28,7 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 	if !force && self != nil && c.opts.WouldLose != nil {
 		lost, remedy := c.opts.WouldLose(ctx, self)
 		if lost != "" {
-			return "", LosesEvents{&Refusal{losesEvents(lost, remedy)}}
+			return "", LosesEvents{Refusal: &Refusal{Reason: losesEvents(lost, remedy)}}
 		}
 	}
 
@@ -96,7 +96,7 @@ func (c *Cluster) Remove(ctx context.Context, node string, force bool) (gone *ca
 	case n == nil:
 		return nil, "", fmt.Errorf("%w: %q", ErrUnknownMember, node)
 	case n.ID == c.opts.NodeID:
-		return nil, "", &Refusal{"a node can't remove itself; run `tallygate leave` on it, or `tallygate remove` on another node"}
+		return nil, "", &Refusal{Reason: "a node can't remove itself; run `tallygate leave` on it, or `tallygate remove` on another node"}
 	case n.State == catalog.NodeRemoved:
 		return n, "", nil
 	}

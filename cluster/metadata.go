@@ -19,9 +19,6 @@ const factEvents uint16 = 2
 // factPublic is the first of the metadata fields with the node's public addresses.
 const factPublic uint16 = 16
 
-// MaxPublic is how many public addresses a node can announce.
-const MaxPublic = 4
-
 // meta returns the metadata that the node announces at its start.
 func (c *Cluster) meta() membership.Meta {
 	key := c.ring.Key()

@@ -36,7 +36,7 @@ func Open(opts Options) (_ *Cluster, err error) {
 		return nil, err
 	}
 	if exists(filepath.Join(opts.Dir, restoringFileName)) {
-		return nil, &Refusal{fmt.Sprintf("restoring a backup into %s was interrupted; run `tallygate restore` again before you start the node", opts.Dir)}
+		return nil, &Refusal{Reason: fmt.Sprintf("restoring a backup into %s was interrupted; run `tallygate restore` again before you start the node", opts.Dir)}
 	}
 
 	kind, err := c.openKeys()
@@ -55,7 +55,7 @@ func Open(opts Options) (_ *Cluster, err error) {
 	}
 	if c.creating() {
 		if len(opts.Join) > 0 {
-			return nil, &Refusal{fmt.Sprintf("the first start in %s began to create a new cluster, and didn't finish. To finish it, start once without --join. To join another cluster, start with an empty --data-dir and a copy of a member's %s", opts.Dir, keyFileName)}
+			return nil, &Refusal{Reason: fmt.Sprintf("the first start in %s began to create a new cluster, and didn't finish. To finish it, start once without --join. To join another cluster, start with an empty --data-dir and a copy of a member's %s", opts.Dir, keyFileName)}
 		}
 		kind = firstNode
 	}

@@ -95,12 +95,3 @@ type Ports struct {
 	Admin   uint16
 	NATS    uint16
 }
-
-// Vitals are additional figures of a node, shown in the list of members.
-type Vitals struct {
-	Ready           bool      `json:"ready"`
-	Unshipped       uint64    `json:"unshipped"`        // events that no analytics node has stored yet
-	OldestUnshipped time.Time `json:"oldest_unshipped"` // zero if there is none
-	DiskFree        uint64    `json:"disk_free"`        // bytes, of the file system of the data directory
-	DiskTotal       uint64    `json:"disk_total"`
-}

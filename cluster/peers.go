@@ -12,15 +12,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
-// peer is the last known address of a member.
-type peer struct {
-	ID      string `json:"id"`
-	Name    string `json:"name"`
-	Region  string `json:"region"`
-	Gossip  string `json:"gossip"`  // HOST:PORT
-	Cluster string `json:"cluster"` // HOST:PORT
-}
-
 // peers are the last known addresses of the members. They are stored on disk, so that the node
 // finds the cluster after a restart without --join.
 type peers struct {

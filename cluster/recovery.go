@@ -95,7 +95,7 @@ func Recover(o RecoverOptions) error {
 		}
 	}
 	if len(missing) > 0 {
-		return &Refusal{fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
+		return &Refusal{Reason: fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
 			strings.Join(missing, " or "), strings.Join(missing, " --lost "))}
 	}
 
@@ -128,12 +128,12 @@ func (o RecoverOptions) checkNoVoterRuns(state LogState) error {
 		if len(running) > 1 {
 			run = "are still running as voters"
 		}
-		return &Refusal{fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
+		return &Refusal{Reason: fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
 			names, run, names)}
 	}
 
 	if unchecked != nil {
-		return &Refusal{"cannot check whether other voters are running: " + unchecked.Error()}
+		return &Refusal{Reason: "cannot check whether other voters are running: " + unchecked.Error()}
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func (c *Cluster) setReplaced(answer rpc.JoinAnswer) {
 	})
 
 	select {
-	case c.replacedBy <- &Refusal{answer.Replaced}:
+	case c.replacedBy <- &Refusal{Reason: answer.Replaced}:
 	default: // already known
 	}
 }

@@ -78,7 +78,7 @@ func CheckRestore(dir string, replace bool) error {
 
 	for _, name := range catalogFiles {
 		if exists(filepath.Join(dir, name)) {
-			return &Refusal{fmt.Sprintf("%s already contains the data of a node (%s); to keep its events and replace its catalog, add --replace, otherwise restore into an empty --data-dir", dir, name)}
+			return &Refusal{Reason: fmt.Sprintf("%s already contains the data of a node (%s); to keep its events and replace its catalog, add --replace, otherwise restore into an empty --data-dir", dir, name)}
 		}
 	}
 	return nil

@@ -110,7 +110,7 @@ func (w *watch) checkNode(n *catalog.Node) {
 		return
 	}
 	if isSelf {
-		c.fail(&Refusal{removedReason(n.ID)})
+		c.fail(&Refusal{Reason: removedReason(n.ID)})
 	} else if !w.removed[n.ID] {
 		w.removed[n.ID] = true
 		c.mux.Disconnect(n.ID)

@@ -11,17 +11,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Segment is the range of a stream's sequences that belongs to one incarnation: from First to the
-// next segment's First - 1.
-//
-// A reader stores one sequence for each incarnation. It lacks the messages of each segment that
-// come after that sequence. If the end of the stream was lost after a reader had read it, the new
-// messages with the same sequences are in a segment of another incarnation.
-type Segment struct {
-	Incarnation string // a random UUID
-	First       uint64
-}
-
 // segmentsKey is the key in the stream's metadata. The value is a list of "incarnation:first" in
 // ascending order.
 const segmentsKey = "tallygate-segments"
@@ -47,7 +36,7 @@ func Segments(metadata map[string]string) ([]Segment, error) {
 		if k := len(segments); k > 0 && segments[k-1].First >= n {
 			return nil, fmt.Errorf("stream metadata: segment %q out of order", entry)
 		}
-		segments = append(segments, Segment{incarnation, n})
+		segments = append(segments, Segment{Incarnation: incarnation, First: n})
 	}
 	return segments, nil
 }
@@ -55,7 +44,7 @@ func Segments(metadata map[string]string) ([]Segment, error) {
 // advance adds an incarnation that begins after the stream's last message. It drops segments
 // without messages.
 func advance(segments []Segment, state jetstream.StreamState, incarnation string) []Segment {
-	next := Segment{incarnation, state.LastSeq + 1}
+	next := Segment{Incarnation: incarnation, First: state.LastSeq + 1}
 	for len(segments) > 0 && segments[len(segments)-1].First >= next.First {
 		segments = segments[:len(segments)-1]
 	}

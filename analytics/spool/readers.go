@@ -37,15 +37,6 @@ type reader struct {
 	Retention time.Duration `json:"retention,omitempty"` // see [Position]
 }
 
-// ReaderStatus is how far an analytics node has read this node's stream.
-type ReaderStatus struct {
-	Node     string    `json:"node"`
-	Stored   uint64    `json:"taken"`           // it has stored everything up to this sequence
-	Behind   uint64    `json:"behind"`          // messages that it lacks
-	Reported time.Time `json:"told,omitzero"`   // when it last reported its position
-	Dropped  uint64    `json:"dropped_untaken"` // messages deleted from the full stream before it stored them
-}
-
 // Position is what a reader reports: it has stored everything up to a sequence.
 type Position struct {
 	// Incarnation is the newest one that the reader knows. A position in an older one may refer to
@@ -239,21 +230,6 @@ func (s *Spool) Unopened() bool {
 	}
 	_, err := os.Stat(s.storeDir())
 	return !errors.Is(err, fs.ErrNotExist)
-}
-
-// Status is the state of the spool, at most a second old.
-type Status struct {
-	Stream      string `json:"stream"`
-	Incarnation string `json:"incarnation"`
-	Error       string `json:"error,omitempty"` // why it can't be written to now
-	Messages    uint64 `json:"messages"`
-	Bytes       uint64 `json:"bytes"`
-	First, Last uint64 `json:"-"`         // sequences
-	Pending     uint64 `json:"pending"`   // messages that the slowest known reader hasn't stored
-	Unshipped   uint64 `json:"unshipped"` // messages that no analytics node has stored: lost with this disk
-	// Oldest is the time of the oldest unshipped message, or zero.
-	Oldest  time.Time      `json:"oldest_unshipped,omitzero"`
-	Readers []ReaderStatus `json:"readers,omitempty"` // by node
 }
 
 // Status returns the current state from memory.

@@ -115,7 +115,7 @@ func TestEachStartBeginsANewIncarnation(t *testing.T) {
 	if got := mustPublish(t, s, "c"); got != 3 {
 		t.Errorf("next sequence %d, want 3", got)
 	}
-	want := []Segment{{first, 1}, {s.Status().Incarnation, 3}}
+	want := []Segment{{Incarnation: first, First: 1}, {Incarnation: s.Status().Incarnation, First: 3}}
 	if got := segments(t, s); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("segments %v, want %v", got, want)
 	}
@@ -470,16 +470,16 @@ func TestAdvanceSegments(t *testing.T) {
 		first, last uint64
 		want        []Segment
 	}{
-		"a new stream":                    {nil, 0, 0, []Segment{{c, 1}}},
-		"messages since the last start":   {[]Segment{{a, 1}}, 1, 9, []Segment{{a, 1}, {c, 10}}},
-		"no message since the last start": {[]Segment{{a, 1}, {b, 10}}, 1, 9, []Segment{{a, 1}, {c, 10}}},
-		"the newest messages are lost":    {[]Segment{{a, 1}, {b, 10}}, 1, 7, []Segment{{a, 1}, {c, 8}}},
-		"all files are lost":              {[]Segment{{a, 1}, {b, 10}}, 0, 0, []Segment{{c, 1}}},
-		"the oldest messages are removed": {[]Segment{{a, 1}, {b, 10}}, 12, 20, []Segment{{b, 10}, {c, 21}}},
-		"an incarnation is removed":       {[]Segment{{a, 1}, {b, 10}}, 10, 20, []Segment{{b, 10}, {c, 21}}},
-		"one of its messages is left":     {[]Segment{{a, 1}, {b, 10}}, 9, 20, []Segment{{a, 1}, {b, 10}, {c, 21}}},
-		"all messages are removed":        {[]Segment{{a, 1}, {b, 10}}, 21, 20, []Segment{{c, 21}}},
-		"only the metadata is lost":       {nil, 5, 20, []Segment{{c, 21}}},
+		"a new stream":                    {nil, 0, 0, []Segment{{Incarnation: c, First: 1}}},
+		"messages since the last start":   {[]Segment{{Incarnation: a, First: 1}}, 1, 9, []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}}},
+		"no message since the last start": {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 1, 9, []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}}},
+		"the newest messages are lost":    {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 1, 7, []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 8}}},
+		"all files are lost":              {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 0, 0, []Segment{{Incarnation: c, First: 1}}},
+		"the oldest messages are removed": {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 12, 20, []Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}}},
+		"an incarnation is removed":       {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 10, 20, []Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}}},
+		"one of its messages is left":     {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 9, 20, []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}, {Incarnation: c, First: 21}}},
+		"all messages are removed":        {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 21, 20, []Segment{{Incarnation: c, First: 21}}},
+		"only the metadata is lost":       {nil, 5, 20, []Segment{{Incarnation: c, First: 21}}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -498,7 +498,7 @@ func TestAdvanceSegments(t *testing.T) {
 			t.Errorf("%q: got %v", bad, got)
 		}
 	}
-	if got := advance(slices.Repeat([]Segment{{a, 5}}, maxSegments), jetstream.StreamState{LastSeq: 9}, c); len(got) != maxSegments {
+	if got := advance(slices.Repeat([]Segment{{Incarnation: a, First: 5}}, maxSegments), jetstream.StreamState{LastSeq: 9}, c); len(got) != maxSegments {
 		t.Errorf("%d segments, want %d", len(got), maxSegments)
 	}
 }

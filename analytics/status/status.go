@@ -1,6 +1,6 @@
 // Package status has the types in which a node describes its analytics: the state of recording and storage, and
 // the contents of a copy of the store. The command line decodes them from responses of the API, so this package must
-// not import DuckDB. Other releases read their JSON.
+// not import DuckDB or NATS. Other releases read their JSON.
 package status
 
 import (
@@ -9,13 +9,12 @@ import (
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/recorder"
-	"github.com/tallygate/tallygate/analytics/spool"
 )
 
 // Recording describes recording and storage for operators.
 type Recording struct {
 	Recorder recorder.Stats    `json:"recorder"`
-	Spool    spool.Status      `json:"spool"`
+	Spool    Spool             `json:"spool"`
 	Store    *Store            `json:"store,omitempty"` // nil: no store on this node
 	Streams  []Stream          `json:"streams,omitempty"`
 	Salt     enrich.SaltStatus `json:"salt"`
@@ -62,7 +61,7 @@ type Stream struct {
 	DestroyedAt time.Time `json:"destroyed_at,omitzero"`
 
 	// Segments are the stream's incarnations when it was last opened, or nil if it hasn't been opened yet.
-	Segments []spool.Segment `json:"-"`
+	Segments []Segment `json:"-"`
 }
 
 // CatchUp describes what a store lacks, and what is done about it.

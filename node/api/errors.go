@@ -14,9 +14,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // Error is an error response. Below /v2/, it has the form of the reference, with some more fields;
@@ -239,15 +239,15 @@ func Rejected(errs []*catalog.Error) *Error {
 // clusterError returns the error for callers if the cluster has rejected a request or can't be
 // changed now, and nil for other errors.
 func clusterError(err error) *Error {
-	var refused *cluster.Refusal
+	var refused *member.Refusal
 	switch {
 	case errors.As(err, &refused):
 		return &Error{Status: http.StatusConflict, Title: "the cluster refused", Message: refused.Reason}
-	case errors.Is(err, cluster.ErrUnknownMember):
+	case errors.Is(err, member.ErrUnknownMember):
 		return &Error{Status: http.StatusNotFound, Title: err.Error(), Message: "`tallygate members` lists the nodes"}
-	case errors.Is(err, cluster.ErrNotServed):
+	case errors.Is(err, member.ErrNotServed):
 		return &Error{Status: http.StatusServiceUnavailable, Title: "this node is behind the cluster", Message: err.Error()}
-	case errors.Is(err, cluster.ErrOutdated), errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrLate), errors.Is(err, cluster.ErrNotJoined):
+	case errors.Is(err, member.ErrOutdated), errors.Is(err, member.ErrNoLeader), errors.Is(err, member.ErrLate), errors.Is(err, member.ErrNotJoined):
 		return &Error{Status: http.StatusServiceUnavailable, Title: "the configuration can't be changed right now", Message: err.Error()}
 	case errors.Is(err, syscall.ENOSPC):
 		return &Error{Status: http.StatusInsufficientStorage, Title: "the configuration can't be saved", Message: "the disk of this node is full; free some space (downloads continue)"}

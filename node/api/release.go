@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
@@ -94,7 +94,7 @@ func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withd
 		c.Warn(plan.Version + " was withdrawn before, and keeps its reason; to change that, undo the withdrawal and withdraw it again")
 	}
 	switch refused, _ := errors.AsType[*Error](err); {
-	case errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrNotServed):
+	case errors.Is(err, member.ErrNoLeader) && !errors.Is(err, member.ErrNotServed):
 		err = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: notWithdrawn}
 	case refused != nil && refused.Code == string(catalog.CodeCommandFormat):
 		refused.Message = "Nothing was stopped, because some nodes run an older version. Upgrade or remove them, and repeat this; `tallygate members` lists them." + meanwhile

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/node/certificates/certinfo"
 	"github.com/tallygate/tallygate/node/server"
 )
 
@@ -86,18 +87,6 @@ func (s *Store) List() (list []Info) {
 	})
 	return list
 }
-
-// certificateWarning is how long before it expires a certificate is reported, or a sixth of its lifetime if
-// that is less. Automatic renewal begins when a third is left, so it has failed by then.
-const certificateWarning = 14 * 24 * time.Hour
-
-// WarnAt returns when to report that the certificate expires.
-func (i Info) WarnAt() time.Time {
-	return i.NotAfter.Add(-min(certificateWarning, i.NotAfter.Sub(i.NotBefore)/6))
-}
-
-// ExpiresSoon reports whether the certificate should have been replaced already.
-func (i Info) ExpiresSoon(now time.Time) bool { return !now.Before(i.WarnAt()) }
 
 // renews reports whether certificates from issuers are renewed automatically.
 func (s *Store) renews() bool { return s.issuer != nil && s.issuer.Issues() }
@@ -262,36 +251,11 @@ func (s *Store) Of(name string) (Info, bool) {
 // KB, and both must fit into one secret.
 const MaxPEMBytes = 64 << 10
 
-// Info describes a certificate.
-type Info struct {
-	Domain    string    `json:"domain"`
-	Owner     string    `json:"owner,omitempty"`
-	Kind      string    `json:"source"` // "own": uploaded; "acme": issued for the cluster; "files": from --gateway-tls-cert of the node
-	Names     []string  `json:"names,omitempty"`
-	Issuer    string    `json:"issuer,omitempty"`
-	Serial    string    `json:"serial,omitempty"` // hexadecimal
-	NotBefore time.Time `json:"not_before,omitzero"`
-	NotAfter  time.Time `json:"not_after,omitzero"`
-	UpdatedAt time.Time `json:"updated_at,omitzero"`
-
-	// Warning explains why clients may reject the certificate.
-	Warning string `json:"warning,omitempty"`
-
-	// Nodes has the certificate that each node serves, after a change.
-	Nodes []Served `json:"nodes,omitempty"`
-
-	// Problem explains why the certificate isn't served or is missing, and the remedy. It is empty if
-	// there is no problem.
-	Problem string `json:"problem,omitempty"`
-}
-
-// Served is the certificate that clients get from one node.
-type Served struct {
-	Node    string `json:"node"`
-	Serial  string `json:"serial,omitempty"` // hexadecimal; empty if there is none or it is unknown
-	Current bool   `json:"current"`          // the node serves the new certificate
-	Text    string `json:"text"`             // description, with the remedy if it serves another one
-}
+// The types that this package shares with the command line. See package [certinfo].
+type (
+	Info   = certinfo.Info
+	Served = certinfo.Served
+)
 
 func infoOf(domain, owner, kind string, pair *tls.Certificate, at time.Time) Info {
 	leaf := pair.Leaf

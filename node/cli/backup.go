@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
@@ -45,6 +46,17 @@ func (p *passphrase) read() (secret, former string, err error) {
 
 	line, _, _ := strings.Cut(string(data), "\n")
 	return config.Passphrase(data), strings.TrimSuffix(line, "\r"), nil
+}
+
+// explainPassphrase adds the likely cause to an error about the passphrase of a backup that was read.
+func explainPassphrase(err error, secret string) error {
+	switch {
+	case errors.Is(err, keys.ErrPassphrase) && config.Quoted(secret):
+		return fmt.Errorf("%w; the passphrase %s", err, config.QuotesKept)
+	case errors.Is(err, keys.ErrPassphrase) && secret != "":
+		return fmt.Errorf("%w; if the backup got its passphrase from docker --env-file, quotes around it there are part of it", err)
+	}
+	return errors.New(err.Error()) // as one message, although it may wrap several errors
 }
 
 type backupCommand struct {

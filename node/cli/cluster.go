@@ -8,10 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/api/wire"
-	"github.com/tallygate/tallygate/node/datadir"
 )
 
 type membersCommand struct {
@@ -24,7 +22,7 @@ func (c *membersCommand) Run(ctx context.Context, env *environment) error {
 	if err := c.ask(ctx, "GET", "/v1/cluster", nil, nil, &s); err != nil {
 		return err
 	}
-	err := list(c.output, env.stdout, s.Members, "NAME,REGION,ROLE,STATE,VERSION,CATALOG,LAG,ROUND TRIP,UNSHIPPED,CERTIFICATE,CLOCK,SEEN BY,EVENTS", func(m cluster.Member) []any {
+	err := list(c.output, env.stdout, s.Members, "NAME,REGION,ROLE,STATE,VERSION,CATALOG,LAG,ROUND TRIP,UNSHIPPED,CERTIFICATE,CLOCK,SEEN BY,EVENTS", func(m member.Member) []any {
 		name := m.Name
 		if m.Self {
 			name += "*"
@@ -35,7 +33,7 @@ func (c *membersCommand) Run(ctx context.Context, env *environment) error {
 			trip = fmt.Sprintf("%.1f ms", m.RoundTrip)
 		}
 		if r := m.Report; r != nil {
-			if m.State == cluster.StateAlive && !r.Vitals.Ready {
+			if m.State == member.StateAlive && !r.Vitals.Ready {
 				state = "not ready" // `tallygate status` on that node shows why
 			}
 			unshipped = fmt.Sprint(r.Vitals.Unshipped)
@@ -135,27 +133,5 @@ func (c *keyRotateCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 	_, err := fmt.Fprintf(env.stdout, "the cluster key is now generation %d; new nodes need the current cluster.key of a member\n", done.KeyGeneration)
-	return err
-}
-
-type recoverCommand struct {
-	DataDir string   `name:"data-dir" default:"${data}" help:"Data directory of the stopped voter to recover from." placeholder:"DIR"`
-	Lost    []string `env:"-" help:"Names or IDs of all other voters. They must be permanently lost, or start again with an empty data directory." placeholder:"NODE"`
-	Join    []string `help:"Addresses where lost voters may still run, besides their last known ones: HOST or HOST:PORT. Recovery is refused if one responds." placeholder:"SEED"`
-}
-
-func (c *recoverCommand) Run(env *environment) error {
-	s, err := datadir.Recover(c.DataDir, c.Lost, c.Join)
-	if s != nil {
-		fmt.Fprintf(env.stderr, "the log ends at index %d, term %d; voters: %s\n", s.LastIndex, s.LastTerm, slicesx.Join(s.Voters, ", ", s.NodeName))
-	}
-	if err != nil {
-		return err
-	}
-	if !datadir.HasAllEvents(c.DataDir) {
-		fmt.Fprintln(env.stderr, "tallygate: this node doesn't have all events; keep the data directories of the lost nodes, because the analytics folder of one may be the last complete copy")
-	}
-	_, err = fmt.Fprintf(env.stdout, "this node is now a cluster of its own. No lost voter responded, but one could run at an address that this node doesn't know. Make sure that all are stopped, then start this node with: tallygate run --data-dir %s\n",
-		c.DataDir)
 	return err
 }

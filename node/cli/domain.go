@@ -12,7 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api/wire"
-	"github.com/tallygate/tallygate/node/certificates"
+	"github.com/tallygate/tallygate/node/certificates/certinfo"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/domains"
 )
@@ -171,7 +171,7 @@ func (c *certificateSetCommand) Run(ctx context.Context, env *environment) error
 		}
 		*part.into = text.Secret(data)
 	}
-	var set certificates.Info
+	var set certinfo.Info
 	if err := c.ask(ctx, "POST", "/v1/certificates", nil, in, &set); err != nil {
 		return err
 	}
@@ -183,9 +183,9 @@ func (c *certificateSetCommand) Run(ctx context.Context, env *environment) error
 
 // printServed prints which certificate clients get now. Nodes are named if one of them serves
 // another certificate than the new one.
-func printServed(env *environment, c *certificates.Info) error {
+func printServed(env *environment, c *certinfo.Info) error {
 	until := c.NotAfter.Format("2006-01-02 15:04 MST")
-	if !slices.ContainsFunc(c.Nodes, func(s certificates.Served) bool { return !s.Current }) {
+	if !slices.ContainsFunc(c.Nodes, func(s certinfo.Served) bool { return !s.Current }) {
 		_, err := fmt.Fprintf(env.stdout, "%s now uses certificate %s, valid until %s\n", c.Domain, c.Serial, until)
 		return err
 	}
@@ -203,12 +203,12 @@ type certificateListCommand struct {
 
 func (c *certificateListCommand) Run(ctx context.Context, env *environment) error {
 	var answer struct {
-		Certificates []certificates.Info `json:"certificates"`
+		Certificates []certinfo.Info `json:"certificates"`
 	}
 	if err := c.ask(ctx, "GET", "/v1/certificates", nil, nil, &answer); err != nil {
 		return err
 	}
-	return list(c.output, env.stdout, answer.Certificates, "DOMAIN,OWNER,SOURCE,EXPIRES,STATE", func(cert certificates.Info) []any {
+	return list(c.output, env.stdout, answer.Certificates, "DOMAIN,OWNER,SOURCE,EXPIRES,STATE", func(cert certinfo.Info) []any {
 		expires, state := "-", cert.Problem
 		if !cert.NotAfter.IsZero() {
 			expires = cert.NotAfter.Format("2006-01-02 15:04")
@@ -230,7 +230,7 @@ type certificateRenewCommand struct {
 }
 
 func (c *certificateRenewCommand) Run(ctx context.Context, env *environment) error {
-	var renewed certificates.Info
+	var renewed certinfo.Info
 	if err := c.ask(ctx, "POST", "/v1/certificates/"+url.PathEscape(c.Domain)+"/renew", nil, wire.Renewal{Revoke: c.Revoke}, &renewed); err != nil {
 		return err
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
+	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/node/datadir/restore"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/serverconfig"
@@ -64,7 +64,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 		_, err = io.Copy(w, answer.Body)
 		return err
 	}
-	view, err := c.readFile(ctx)
+	view, err := c.readFile()
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 }
 
 // readFile returns the catalog in a backup or catalog file.
-func (c *exportCommand) readFile(ctx context.Context) (*catalog.View, error) {
+func (c *exportCommand) readFile() (*catalog.View, error) {
 	// A backup may be large, and the file a pipe.
 	f, err := os.Open(c.File)
 	if err != nil {
@@ -92,7 +92,7 @@ func (c *exportCommand) readFile(ctx context.Context) (*catalog.View, error) {
 	defer f.Close()
 	in := bufio.NewReader(f)
 	if start, _ := in.Peek(in.Size()); backup.Is(start) {
-		return c.readBackup(ctx, in)
+		return c.readBackup(in)
 	}
 
 	data, err := io.ReadAll(in)
@@ -116,14 +116,35 @@ func (c *exportCommand) readFile(ctx context.Context) (*catalog.View, error) {
 	return store.View(), nil
 }
 
-func (c *exportCommand) readBackup(ctx context.Context, file io.Reader) (_ *catalog.View, err error) {
-	s := restore.Source{Location: "-", Stdin: file}
-	if s.Passphrase, s.FormerPassphrase, err = c.read(); err != nil {
+// readBackup returns the catalog in a backup, without reading its statistics.
+func (c *exportCommand) readBackup(file *bufio.Reader) (*catalog.View, error) {
+	secret, former, err := c.read()
+	if err != nil {
 		return nil, err
 	}
-	b, err := restore.ReadCatalog(ctx, s)
+	content, err := catalogOfBackup(file, secret)
 	if err != nil {
-		return nil, explainRestore(ctx, err, s.Passphrase)
+		return nil, explainPassphrase(err, secret)
+	}
+
+	b, err := backup.Read(bytes.NewReader(content), secret)
+	if errors.Is(err, keys.ErrPassphrase) && former != secret {
+		b, err = backup.Read(bytes.NewReader(content), former)
+	}
+	if err != nil {
+		return nil, explainPassphrase(err, secret)
 	}
 	return b.View(), nil
+}
+
+// catalogOfBackup returns the part of a backup that [backup.Read] takes.
+func catalogOfBackup(file *bufio.Reader, secret string) ([]byte, error) {
+	if !backup.IsFull(file) {
+		return io.ReadAll(file)
+	}
+	full, err := backup.OpenFull(file, secret)
+	if err != nil {
+		return nil, err
+	}
+	return full.Catalog, nil
 }

@@ -189,7 +189,7 @@ func (c *importCommand) upload(ctx context.Context, env *environment, body io.Re
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return i, 0, errors.New("import interrupted: " + resume)
-	case errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF):
+	case closedByNode(err):
 		return i, 0, errors.New("the node closed the connection during the import: " + resume)
 	case err != nil:
 		return i, 0, err
@@ -198,6 +198,13 @@ func (c *importCommand) upload(ctx context.Context, env *environment, body io.Re
 
 	i, err = readImport(resp)
 	return i, resp.StatusCode, err
+}
+
+// closedByNode reports whether a request failed because the other side closed its connection.
+func closedByNode(err error) bool {
+	const wsaAborted, wsaReset = syscall.Errno(10053), syscall.Errno(10054) // of Windows, which never returns ECONNRESET
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, wsaAborted) || errors.Is(err, wsaReset)
 }
 
 // conclude prints the result of an import, and returns the error of the command.

@@ -1,3 +1,5 @@
+//go:build cgo && unix
+
 package cli
 
 import (
@@ -12,24 +14,9 @@ import (
 	"github.com/schollz/progressbar/v3"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/datadir/restore"
 )
-
-type restoreCommand struct {
-	passphrase
-	Backup         string `arg:"" predictor:"file" help:"Backup file, - for standard input, or the directory or URL that a node had in --archive-url."`
-	DataDir        string `name:"data-dir" default:"${data}" help:"Data directory for the first node of the new cluster." placeholder:"DIR"`
-	DryRun         bool   `env:"-" help:"Read the whole backup and say what it has. Change nothing."`
-	Replace        bool   `env:"-" xor:"catalog" help:"Replace the catalog in the data directory, and merge its events with the backup's. The old catalog and keys are moved to replaced-TIME there."`
-	StatisticsOnly bool   `env:"-" xor:"catalog" help:"Keep the catalog in the data directory, and only merge its events with the backup's."`
-	SkipDamaged    bool   `env:"-" help:"Restore an archive without its damaged or missing files."`
-	OldKeyFile     string `name:"old-key-file" env:"-" help:"cluster.key of the original cluster, for a backup without a passphrase." placeholder:"FILE"`
-
-	ArchiveCredentials string `name:"archive-credentials" help:"AWS credentials file for an archive in a bucket. The default profile is used." placeholder:"FILE"`
-	AnalyticsMemory    string `name:"analytics-memory" default:"auto" help:"Memory for restoring the statistics, as for tallygate run." placeholder:"SIZE"`
-}
 
 func (c *restoreCommand) Run(ctx context.Context, env *environment) error {
 	if c.Backup == "-" && c.PassphraseFile == "/dev/stdin" {
@@ -76,19 +63,15 @@ func (c *restoreCommand) Run(ctx context.Context, env *environment) error {
 	return nil
 }
 
-// explainRestore adds the likely cause to an error about the passphrase.
+// explainRestore adds the likely cause or the remedy to an error.
 func explainRestore(ctx context.Context, err error, secret string) error {
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("interrupted; run the same command again")
 	case errors.Is(err, syscall.ENOSPC), strings.Contains(err.Error(), "No space left"):
 		return fmt.Errorf("the disk is full (%s); a restore needs free space for a copy of all statistics, which is about three times the size of the backup", err.Error())
-	case errors.Is(err, keys.ErrPassphrase) && config.Quoted(secret):
-		return fmt.Errorf("%w; the passphrase %s", err, config.QuotesKept)
-	case errors.Is(err, keys.ErrPassphrase) && secret != "":
-		return fmt.Errorf("%w; if the backup got its passphrase from docker --env-file, quotes around it there are part of it", err)
 	}
-	return errors.New(err.Error()) // as one message, although it may wrap several errors
+	return explainPassphrase(err, secret)
 }
 
 func (c *restoreCommand) describeCheck(env *environment, contents *restore.Contents) {

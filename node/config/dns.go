@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/nameserver"
 )
 
@@ -39,8 +39,8 @@ func (v *validator) dns(c *Config) DNS {
 		}
 		s.Public = append(s.Public, a.Unmap())
 	}
-	if len(s.Public) > cluster.MaxPublic {
-		v.wrong("public-address", strings.Join(c.PublicAddress, ","), fmt.Sprintf("has more than %d addresses; remove some", cluster.MaxPublic))
+	if len(s.Public) > member.MaxPublic {
+		v.wrong("public-address", strings.Join(c.PublicAddress, ","), fmt.Sprintf("has more than %d addresses; remove some", member.MaxPublic))
 	}
 	for _, text := range c.DNSRegions {
 		region, where, ok := strings.Cut(text, "=")

@@ -3,9 +3,7 @@ package config
 import (
 	"math"
 	"os"
-	"path/filepath"
 	"runtime/debug"
-	"syscall"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -53,24 +51,4 @@ func spoolShare(disk int64) int64 {
 		return mostSpoolBytes
 	}
 	return min(max(disk/4, leastSpoolBytes), mostSpoolBytes)
-}
-
-// diskSize returns the size of the file system that has the directory or, until it is
-// created, its nearest parent. It returns 0 if that is unknown.
-func diskSize(dir string) int64 {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return 0
-	}
-	for {
-		var disk syscall.Statfs_t
-		if err := syscall.Statfs(dir, &disk); err == nil {
-			return int64(disk.Blocks) * int64(disk.Bsize)
-		}
-		parent := filepath.Dir(dir)
-		if parent == dir {
-			return 0
-		}
-		dir = parent
-	}
 }

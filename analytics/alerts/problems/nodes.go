@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -27,13 +27,13 @@ const (
 // Cluster is the state of all nodes, as one of them sees it.
 type Cluster struct {
 	Nodes      []Node
-	Leaderless error     // see [cluster.Cluster.Leaderless]
+	Leaderless error     // see Leaderless of cluster.Cluster
 	Started    time.Time // of the node that asked
 }
 
 // Node is a member with what it and others have observed.
 type Node struct {
-	cluster.Member
+	member.Member
 	Observed
 	Origins []origin.Health
 
@@ -65,7 +65,7 @@ type nodeFacts struct {
 
 func (f *Finder) readNodes(ctx context.Context, last nodeFacts) nodeFacts {
 	facts := nodeFacts{Cluster: f.opts.Cluster(ctx), at: f.opts.Now()}
-	facts.Nodes = slices.DeleteFunc(facts.Nodes, func(n Node) bool { return n.State == cluster.StateLeft })
+	facts.Nodes = slices.DeleteFunc(facts.Nodes, func(n Node) bool { return n.State == member.StateLeft })
 	facts.uses = failingUses(f.opts.View(), &facts)
 	facts.elsewhere = f.tryElsewhere(ctx, &facts, last.elsewhere)
 	return facts
@@ -83,11 +83,11 @@ func (c *Cluster) named(meets func(*Node) bool) (names []string) {
 
 // responds reports whether the other nodes hear from it.
 func (n *Node) responds() bool {
-	return n.State == cluster.StateAlive || n.State == cluster.StateDraining
+	return n.State == member.StateAlive || n.State == member.StateDraining
 }
 
 // serves reports whether it takes new clients.
-func (n *Node) serves() bool { return n.State == cluster.StateAlive && n.Gateway == nil }
+func (n *Node) serves() bool { return n.State == member.StateAlive && n.Gateway == nil }
 
 // since returns when the node got its state. Nothing is known of the time before the asking node started.
 func (c *Cluster) since(n *Node) time.Time {
@@ -99,7 +99,7 @@ func (c *Cluster) since(n *Node) time.Time {
 
 // voters returns the numbers of all voters, and of those that respond.
 func (c *Cluster) voters() (all, up int) {
-	votes := func(n *Node) bool { return n.Role != cluster.RoleReplica }
+	votes := func(n *Node) bool { return n.Role != member.RoleReplica }
 	return len(c.named(votes)), len(c.named(func(n *Node) bool { return votes(n) && n.responds() }))
 }
 
@@ -132,7 +132,7 @@ func onNodes(names []string, text string) Action {
 }
 
 // EventDelay returns the age of the oldest event of a node that no analytics node has stored.
-func EventDelay(r *cluster.Report) time.Duration {
+func EventDelay(r *member.Report) time.Duration {
 	if r == nil || r.Vitals.Unshipped == 0 || r.Vitals.OldestUnshipped.IsZero() {
 		return 0
 	}
@@ -164,7 +164,7 @@ func (v viewer) nodeProblems(c *nodeFacts) (list List) {
 }
 
 func (v viewer) leaderProblems(c *Cluster) List {
-	if !errors.Is(c.Leaderless, cluster.ErrNoLeader) {
+	if !errors.Is(c.Leaderless, member.ErrNoLeader) {
 		return nil
 	}
 	p := Problem{
@@ -173,8 +173,8 @@ func (v viewer) leaderProblems(c *Cluster) List {
 	}
 	if v.operator() {
 		// The rest of the error is the remedy.
-		p.Action.Text = sentence(strings.TrimLeft(strings.TrimPrefix(c.Leaderless.Error(), cluster.ErrNoLeader.Error()), ".; "))
-		if p.Nodes = c.named(func(n *Node) bool { return n.Role != cluster.RoleReplica && !n.State.Present() }); len(p.Nodes) > 0 {
+		p.Action.Text = sentence(strings.TrimLeft(strings.TrimPrefix(c.Leaderless.Error(), member.ErrNoLeader.Error()), ".; "))
+		if p.Nodes = c.named(func(n *Node) bool { return n.Role != member.RoleReplica && !n.State.Present() }); len(p.Nodes) > 0 {
 			p.Action = onNodes(p.Nodes, p.Action.Text)
 		}
 	}
@@ -191,7 +191,7 @@ func (v viewer) reachProblems(c *Cluster, n *Node) List {
 			Check: Downloads, Kind: "node-down", Since: since, Title: n.Name + " doesn’t respond", Cause: "It hasn’t been heard from since " + v.moment(since) + ".",
 			Action: Action{Text: "Start it again, or remove it with `tallygate remove`.", Label: "How to restart it", Path: NodePath(n.Name), Obvious: true},
 		}
-		if n.State == cluster.StateStopped {
+		if n.State == member.StateStopped {
 			p.Cause = "It was stopped at " + v.moment(since) + "."
 		}
 		others := c.named(func(o *Node) bool { return o.serves() && o.Region == n.Region })
@@ -202,7 +202,7 @@ func (v viewer) reachProblems(c *Cluster, n *Node) List {
 		if len(others) == 0 {
 			p.Severity, p.Effect, p.blocks = Critical, "No other node takes new clients.", "those from "+n.Name
 		}
-		if all, up := c.voters(); n.Role != cluster.RoleReplica && up > all/2 {
+		if all, up := c.voters(); n.Role != member.RoleReplica && up > all/2 {
 			p.Effect += " Changes are possible until " + count(up-all/2, "more voter fails.", "more voters fail.")
 		}
 		return List{p}
@@ -212,7 +212,7 @@ func (v viewer) reachProblems(c *Cluster, n *Node) List {
 			Cause: "Since " + v.moment(n.GatewaySince) + ": " + n.Gateway.Error() + ".", Effect: "It is drained, so new clients use other nodes.",
 			Action: Action{Text: "Check its log, and that the other nodes can reach the gateway’s port."},
 		}
-		if n.State != cluster.StateDraining {
+		if n.State != member.StateDraining {
 			p.Severity, p.Effect, p.blocks = Critical, "Downloads fail for clients that are sent to it.", "those from "+n.Name
 		}
 		return List{p}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -316,7 +316,7 @@ func (v viewer) outageProblem(o outage, all []outage, c *nodeFacts, failed *fail
 		return List{p}
 	}
 	p.Kind, p.Title = "origin-down-from-nodes", p.Host+" is down from "+some(o.nodes)
-	switch active := c.named(func(n *Node) bool { return affected(n) && n.State != cluster.StateDraining }); {
+	switch active := c.named(func(n *Node) bool { return affected(n) && n.State != member.StateDraining }); {
 	case len(active) == 0:
 		p.Severity, p.Effect = Warning, verb(o.nodes, "It is", "They are")+" drained, so new clients use other nodes."
 		p.Action = onNodes(o.nodes, "Repair the connection to the origin, then stop draining.")

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // Summary is the result of a check in a few words.
@@ -51,7 +51,7 @@ func (s *Findings) describe(check Check) (text string, unused bool) {
 	case Downloads:
 		up := c.named(func(n *Node) bool { return n.responds() && n.Gateway == nil })
 		text = fmt.Sprintf("%d of %s", len(up), count(len(c.Nodes), "node answers", "nodes answer"))
-		if drained := c.named(func(n *Node) bool { return n.State == cluster.StateDraining }); len(drained) > 0 {
+		if drained := c.named(func(n *Node) bool { return n.State == member.StateDraining }); len(drained) > 0 {
 			text += fmt.Sprintf(", %d drained", len(drained))
 		}
 		return text, false

@@ -4,11 +4,10 @@ package durable
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
+	"runtime"
 )
 
 // WriteFile replaces a file atomically: after a crash, either the old or the new one exists. The
@@ -70,25 +69,16 @@ func Remove(path string) error {
 	return errors.Join(err, SyncDir(filepath.Dir(path)))
 }
 
-// SyncDir makes the creation, renaming and removal of files in a directory durable.
+// SyncDir makes the creation, renaming and removal of files in a directory durable. It does nothing on
+// Windows, which can't sync a directory.
 func SyncDir(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
-}
-
-// Lock takes an exclusive lock on a file, which is created if necessary. The lock ends with the
-// process, or when the file is closed.
-func Lock(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("in use by another process: %w", err)
-	}
-	return f, nil
 }

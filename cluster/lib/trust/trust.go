@@ -2,7 +2,10 @@
 // connections, because crypto/x509 reads SSL_CERT_FILE, and the system's directories of certificates besides.
 package trust
 
-import "strings"
+import (
+	"runtime"
+	"strings"
+)
 
 // Variable is the environment variable with the path of a PEM file of further authorities.
 const Variable = "SSL_CERT_FILE"
@@ -12,6 +15,9 @@ const Variable = "SSL_CERT_FILE"
 func Explain(text string) string {
 	if !strings.Contains(text, "x509: certificate signed by unknown authority") || strings.Contains(text, Variable) || strings.Contains(text, "--smtp-ca") {
 		return text
+	}
+	if runtime.GOOS == "darwin" || runtime.GOOS == "windows" { // crypto/x509 ignores the variable there
+		return text + "; to trust your own authority, add its certificate to the system's trusted certificates"
 	}
 	return text + "; to trust your own authority, set the environment variable " + Variable + " to a PEM file with its certificate"
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/status"
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/welcome"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/ui/figures/firststeps"
@@ -90,11 +90,11 @@ type Check struct {
 
 // ClusterStatus is the state of the cluster as one node sees it.
 type ClusterStatus struct {
-	ID             string           `json:"id"`
-	Leader         string           `json:"leader,omitempty"`  // name, or empty
-	Problem        string           `json:"problem,omitempty"` // why the configuration can't be changed now
-	CatalogVersion uint64           `json:"catalog_version"`   // the newest that any member has
-	KeyGeneration  int              `json:"key_generation"`
-	RotationStage  string           `json:"rotation_stage,omitempty"` // trust or use, while the key is rotated
-	Members        []cluster.Member `json:"members"`
+	ID             string          `json:"id"`
+	Leader         string          `json:"leader,omitempty"`  // name, or empty
+	Problem        string          `json:"problem,omitempty"` // why the configuration can't be changed now
+	CatalogVersion uint64          `json:"catalog_version"`   // the newest that any member has
+	KeyGeneration  int             `json:"key_generation"`
+	RotationStage  string          `json:"rotation_stage,omitempty"` // trust or use, while the key is rotated
+	Members        []member.Member `json:"members"`
 }

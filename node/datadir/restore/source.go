@@ -93,15 +93,6 @@ func Check(ctx context.Context, s Source) (*Contents, error) {
 	return &b.Contents, err
 }
 
-// ReadCatalog returns the catalog in a backup file, without reading its statistics.
-func ReadCatalog(ctx context.Context, s Source) (*backup.Backup, error) {
-	b, err := s.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return b.Catalog, b.close()
-}
-
 // isArchive reports whether a location is that of an archive, and not a file.
 func isArchive(location string) bool {
 	info, err := os.Stat(location)

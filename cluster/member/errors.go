@@ -1,10 +1,8 @@
-package cluster
+package member
 
-import (
-	"errors"
-)
+import "errors"
 
-// Errors that callers can act on.
+// Errors of a cluster that callers can act on.
 var (
 	// ErrNoLeader is returned by Propose if there was no leader until the context ended. The
 	// command may still take effect: propose it again under the same ID.
