@@ -69,7 +69,18 @@ demo: run ## The same as run
 build: bin/tallygate ## Build bin/tallygate. VERSION=v1.2.0 for sources without git
 
 bin/tallygate: $(SOURCES) | setup-build
-	go build -buildvcs=auto -ldflags '$(GO_LDFLAGS)' -o $@ ./node/tallygate
+	CGO_ENABLED=1 go build -buildvcs=auto -ldflags '$(GO_LDFLAGS)' -o $@ ./node/tallygate
+
+# Without cgo, the same program is only the client. It needs no C compiler, for any system.
+CLIENTS := $(foreach arch,amd64 arm64,bin/client/linux-$(arch)/tallygate bin/client/darwin-$(arch)/tallygate bin/client/windows-$(arch)/tallygate.exe)
+CLIENT  := bin/client/linux-$(ARCH)/tallygate
+
+$(CLIENTS): PLATFORM = $(subst -, ,$(notdir $(@D)))
+$(CLIENTS): $(SOURCES)
+	CGO_ENABLED=0 GOOS=$(word 1,$(PLATFORM)) GOARCH=$(word 2,$(PLATFORM)) go build -buildvcs=auto -ldflags '$(GO_LDFLAGS)' -o $@ ./node/tallygate
+
+.PHONY: clients
+clients: $(CLIENTS) ## The client for Linux, macOS and Windows on amd64 and arm64, into bin/client
 
 bin/demo: $(wildcard scripts/demo/*.go scripts/sample/*.go node/welcome/*.go) go.mod go.sum | setup-build
 	go build -ldflags '-s -w' -o $@ ./scripts/demo
@@ -105,7 +116,8 @@ test: setup-test build $(NODE_MODULES) $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS
 	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./ui/pagetest ./scripts/e2e/... ./...
 
 .PHONY: e2e
-e2e: setup-test build $(NODE_MODULES) $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Only the end-to-end tests, also the long ones
+e2e: export TALLYGATE_E2E_CLIENT := $(CURDIR)/$(CLIENT)
+e2e: setup-test build $(CLIENT) $(NODE_MODULES) $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Only the end-to-end tests, also the long ones; the client sends their commands
 	go test -count=1 -timeout 60m -v ./scripts/e2e/...
 
 .PHONY: screenshots
@@ -151,7 +163,7 @@ bin/linux-%/tallygate: $(SOURCES) | setup-build setup-%
 	GOARCH=$* CGO_ENABLED=1 CC=$(CC_PREFIX)gcc CXX=$(CC_PREFIX)g++ go build -buildvcs=auto -tags netgo,osusergo -ldflags '$(GO_LDFLAGS) -extldflags "-static $(LINKER)"' -o $@ ./node/tallygate
 
 .PHONY: release
-release: setup-release bin/linux-amd64/tallygate bin/linux-arm64/tallygate $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod ## Archives, packages and images for amd64 and arm64, with an install script, a Homebrew formula, checksums, a bill of materials and, with SIGN=KEY, a GPG signature; into bin/release
+release: setup-release bin/linux-amd64/tallygate bin/linux-arm64/tallygate clients $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod ## Archives, packages, images and clients for amd64 and arm64, with an install script, a Homebrew formula, checksums, a bill of materials and, with SIGN=KEY, a GPG signature; into bin/release
 	scripts/package/release.sh $(TOOLS) $(SIGN)
 
 .PHONY: package-test
@@ -204,7 +216,11 @@ bench-cluster: build setup-bench ## Writes of a cluster of three against etcd's,
 	go run ./scripts/bench/cluster -tallygate bin/tallygate -etcdload bin/etcdload
 
 .PHONY: check
-check: format-check vet lint generated vulnerabilities ## Format, vet, lint, generated files, known vulnerabilities
+check: format-check vet lint check-clients generated vulnerabilities ## Format, vet, lint, clients, generated files, known vulnerabilities
+
+# One client for each system: our code doesn't differ by architecture, and each further one compiles all dependencies again.
+.PHONY: check-clients
+check-clients: $(CLIENT) bin/client/darwin-arm64/tallygate bin/client/windows-amd64/tallygate.exe
 
 .PHONY: fmt
 fmt: $(TOOLS)/golangci-lint ## Format the code

@@ -2,7 +2,9 @@ package node
 
 import (
 	"encoding/json"
+	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,32 +27,36 @@ var mayImport = map[string][]string{
 	"ui/pagetest": {"cluster", "routing", "analytics", "ui", "node/api", "scripts/browser"},
 }
 
-// withoutDuckDB has the packages with the types that the command line shares with the API. They must not import
-// DuckDB, even through others, so that a client can use them without a C++ library. Their tests may.
-var withoutDuckDB = []string{
-	"node/api",         // the public API, and errors
-	"node/api/wire",    // operations for the command line, and imports
-	"analytics/status", // the state of analytics, and the contents of backups
+// onlyInNodes has the libraries that the client must not import, even through others. DuckDB needs cgo, and
+// the others are large and of no use there.
+var onlyInNodes = []string{
+	"github.com/duckdb/",
+	"github.com/nats-io/",
+	"github.com/hashicorp/raft",
+	"github.com/hashicorp/memberlist",
+	"github.com/caddyserver/certmagic",
 }
 
-func TestSharedTypesDoNotImportDuckDB(t *testing.T) {
-	for _, path := range withoutDuckDB {
-		const format = `{{range .Imports}}{{$.ImportPath}} {{.}}{{"\n"}}{{end}}`
-		out, err := exec.Command("go", "list", "-deps", "-f", format, "github.com/tallygate/tallygate/"+path).Output()
-		if err != nil {
-			t.Fatalf("go list %s: %v", path, err)
-		}
+func TestClientImportsNoLibrariesOfNodes(t *testing.T) {
+	const format = `{{range .Imports}}{{$.ImportPath}} {{.}}{{"\n"}}{{end}}`
+	list := exec.Command("go", "list", "-deps", "-f", format, "github.com/tallygate/tallygate/node/tallygate")
+	list.Env = append(os.Environ(), "CGO_ENABLED=0")
+	out, err := list.CombinedOutput()
+	if err != nil {
+		t.Fatalf("go list: %v: %s", err, out)
+	}
 
-		for line := range strings.Lines(string(out)) {
-			importer, imported, _ := strings.Cut(strings.TrimSpace(line), " ")
-			if isDuckDB(imported) && !isDuckDB(importer) {
-				t.Errorf("%s depends on %s, which imports %s", path, importer, imported)
-			}
+	for line := range strings.Lines(string(out)) {
+		importer, imported, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if isOnlyInNodes(imported) && !isOnlyInNodes(importer) {
+			t.Errorf("the client depends on %s, which imports %s", importer, imported)
 		}
 	}
 }
 
-func isDuckDB(path string) bool { return strings.HasPrefix(path, "github.com/duckdb/") }
+func isOnlyInNodes(path string) bool {
+	return slices.ContainsFunc(onlyInNodes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
+}
 
 func TestImportBoundaries(t *testing.T) {
 	out, err := exec.Command("go", "list", "-test", "-json=ImportPath,Imports", "github.com/tallygate/tallygate/...").Output()

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Writes install.sh and the Homebrew formula tallygate.rb for the archives in DIRECTORY. Both have the
 # archives' SHA-256, and download them from RELEASE_URL: by default, the version's page on GitHub.
+# They install the whole program on Linux, and the client on macOS.
 # usage: installers.sh DIRECTORY VERSION
 set -euo pipefail
 directory=${1:?usage: installers.sh DIRECTORY VERSION} version=${2:?usage: installers.sh DIRECTORY VERSION}
@@ -11,10 +12,10 @@ if [[ ! $base =~ ^https?://[A-Za-z0-9._~:/%+-]+$ ]]; then
 fi
 
 fill=(-e "s|@VERSION@|$version|g" -e "s|@NUMBER@|${version#v}|g")
-for arch in amd64 arm64; do
-	archive=tallygate-$version-linux-$arch.tar.gz
+for build in {linux,client-darwin}-{amd64,arm64}; do
+	archive=tallygate-$version-$build.tar.gz
 	sum=$(sha256sum <"$directory/$archive")
-	fill+=(-e "s|@URL_$arch@|${base%/}/${archive//+/%2B}|" -e "s|@SHA256_$arch@|${sum%% *}|")
+	fill+=(-e "s|@URL_$build@|${base%/}/${archive//+/%2B}|" -e "s|@SHA256_$build@|${sum%% *}|")
 done
 for file in install.sh tallygate.rb; do
 	sed "${fill[@]}" "$(dirname "$0")/$file.in" >"$directory/$file"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Creates the release files in bin/release from bin/linux-amd64 and bin/linux-arm64.
+# Creates the release files in bin/release from bin/linux-amd64, bin/linux-arm64 and bin/client.
 # usage: release.sh TOOLS [GPG-KEY]
 set -euo pipefail
 tools=${1:?usage: release.sh TOOLS [GPG-KEY]} key=${2:-}
@@ -11,6 +11,7 @@ for arch in amd64 arm64; do
 	scripts/package/deb.sh "$tools"/nfpm $arch $out
 	scripts/package/image.sh $arch "$out/tallygate-$version-image-$arch.tar"
 done
+scripts/package/clients.sh bin/client $out "$version"
 scripts/package/installers.sh $out "$version"
 "$tools"/cyclonedx-gomod app -json -licenses -main node/tallygate -output "$out/tallygate-$version.cdx.json" .
 cd $out

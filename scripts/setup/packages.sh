@@ -11,7 +11,7 @@
 #   logs          GoAccess, to compare imports of access logs
 #   pictures      the browser and pngquant, for screenshots
 #   package       to install the Debian package in a clean system
-#   release       to build images and sign files
+#   release       to build images, pack clients and sign files
 set -euo pipefail
 
 declare -A package_of
@@ -21,7 +21,7 @@ amd64) package_of=([x86_64-linux-gnu-g++]=g++-x86-64-linux-gnu) ;;
 arm64) package_of=([aarch64-linux-gnu-g++]=g++-aarch64-linux-gnu [mold]=mold) ;;
 ui) package_of=([node]=nodejs [npm]=npm) ;;
 test) package_of=([curl]=curl [skopeo]=skopeo [docker-registry]=docker-registry [chromium-headless-shell]=chromium-headless-shell [wget]=wget [aria2c]=aria2 [python3]=python3 [pip]=python3-pip [podman]=podman [ip]=iproute2 [dig]=bind9-dnsutils [mold]=mold
-	[busybox]=busybox [zsh]=zsh [unzip]=unzip [xz]=xz-utils [bzip2]=bzip2 [zstd]=zstd [nginx]=nginx) ;;
+	[busybox]=busybox [zsh]=zsh [zip]=zip [unzip]=unzip [xz]=xz-utils [bzip2]=bzip2 [zstd]=zstd [nginx]=nginx) ;;
 clients) package_of=([dockerd]=docker.io [containerd]=containerd [ctr]=containerd [runc]=runc [podman]=podman [buildah]=buildah [skopeo]=skopeo
 	[docker-registry]=docker-registry [ip]=iproute2 [iptables]=iptables [sendmail]=postfix) ;;
 load) package_of=([wrk]=wrk [taskset]=util-linux) ;;
@@ -29,7 +29,7 @@ bench) package_of=([wrk]=wrk [h2load]=nghttp2-client [taskset]=util-linux [etcd]
 logs) package_of=([goaccess]=goaccess) ;;
 pictures) package_of=([chromium-headless-shell]=chromium-headless-shell [pngquant]=pngquant) ;;
 package) package_of=([debootstrap]=debootstrap [nsenter]=util-linux) ;;
-release) package_of=([podman]=podman [gpg]=gpg [update-ca-certificates]=ca-certificates) ;;
+release) package_of=([podman]=podman [gpg]=gpg [zip]=zip [update-ca-certificates]=ca-certificates) ;;
 *) echo "packages.sh: unknown group $1: use build, amd64, arm64, ui, test, clients, load, bench, logs, pictures, package or release" >&2; exit 2 ;;
 esac
 

@@ -1,10 +1,12 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -48,6 +50,34 @@ func withBinary(run func() int) int {
 func Binary() string {
 	_ = os.Getenv("TALLYGATE_E2E_BUILD")
 	return os.Getenv(binaryVariable)
+}
+
+// clientVariable is the path of a build without cgo. If it is set, that build sends the commands of all tests.
+const clientVariable = "TALLYGATE_E2E_CLIENT"
+
+// Client returns the path of a build without cgo. It builds one unless TALLYGATE_E2E_CLIENT is set.
+func Client(t *testing.T) string {
+	t.Helper()
+	if client := os.Getenv(clientVariable); client != "" {
+		return client
+	}
+
+	client := filepath.Join(t.TempDir(), "tallygate")
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", client, "./node/tallygate")
+	build.Dir, build.Env = Root(), append(os.Environ(), "CGO_ENABLED=0")
+	if _, err := output(build); err != nil {
+		t.Fatal(err)
+	}
+	return client
+}
+
+// binaryFor returns the path of the build that runs a command.
+func binaryFor(args []string) string {
+	needsWholeProgram := len(args) > 0 && slices.Contains([]string{"run", "restore", "recover"}, args[0])
+	if needsWholeProgram {
+		return Binary()
+	}
+	return cmp.Or(os.Getenv(clientVariable), Binary())
 }
 
 // Root returns the repository's top directory.

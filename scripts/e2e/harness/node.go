@@ -202,7 +202,7 @@ func (n *Node) Try(args ...string) (string, error) { return n.TryWithInput("", a
 func (n *Node) TryWithInput(stdin string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, Binary(), append(args, "--data-dir", n.Dir)...)
+	cmd := exec.CommandContext(ctx, binaryFor(args), append(args, "--data-dir", n.Dir)...)
 	cmd.Stdin = strings.NewReader(stdin)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
