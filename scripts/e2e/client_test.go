@@ -51,7 +51,7 @@ func TestClientWithoutCgoOperatesANode(t *testing.T) {
 	check(0, "127.0.0.1:1/1.2.tgz", "explain", "http://localhost/dl/1.2.tgz")
 	check(0, "/dl/{version}.tgz", "export")
 
-	check(0, "access.log", "import", "--owner", "acme", "access.log")
+	check(0, "1 event imported", "import", "--owner", "acme", "access.log")
 	check(0, "rocket,1.2", "sql", "--format", "csv", "SELECT package, version FROM downloads")
 
 	check(0, `"recording"`, "status", "--output", "json")
