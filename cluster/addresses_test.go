@@ -22,7 +22,7 @@ func TestAddressesOfMembersSurviveARestart(t *testing.T) {
 	noError(t, openPeers(dir).learn([]membership.Member{heard("dead", alive, 2), heard("moved", alive, 2), heard("removed", alive, 2)}, func(string) bool { return true }))
 	noError(t, openPeers(dir).learn([]membership.Member{heard("dead", membership.StateDead, 3), heard("moved", alive, 3), heard("removed", alive, 3), heard("self", alive, 3)},
 		func(id string) bool { return id != "removed" }))
-	want := []peer{{"dead", "name", "eu", "192.0.2.1:1", "192.0.2.1:2"}, {"moved", "name", "eu", "192.0.2.1:1", "192.0.2.1:3"}}
+	want := []peer{{ID: "dead", Name: "name", Region: "eu", Gossip: "192.0.2.1:1", Cluster: "192.0.2.1:2"}, {ID: "moved", Name: "name", Region: "eu", Gossip: "192.0.2.1:1", Cluster: "192.0.2.1:3"}}
 	if got := openPeers(dir).all(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

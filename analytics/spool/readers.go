@@ -250,7 +250,7 @@ func (s *Spool) Status() Status {
 		st.Oldest = s.oldest
 	}
 	for id, r := range s.readers {
-		st.Readers = append(st.Readers, ReaderStatus{id, r.Stored, s.pendingAfter(r.Stored), r.Reported, r.Dropped})
+		st.Readers = append(st.Readers, ReaderStatus{Node: id, Stored: r.Stored, Behind: s.pendingAfter(r.Stored), Reported: r.Reported, Dropped: r.Dropped})
 	}
 	slices.SortFunc(st.Readers, func(a, b ReaderStatus) int { return strings.Compare(a.Node, b.Node) })
 	return st
