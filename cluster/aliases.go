@@ -2,7 +2,9 @@ package cluster
 
 import "github.com/tallygate/tallygate/cluster/member"
 
-// The types that this package shares with the command line. See package [member].
+// Member and these other types are in package [member], so that the command line can use them without raft.
+//
+//nolint:revive // documented there
 type (
 	Member      = member.Member
 	Role        = member.Role

@@ -2,7 +2,9 @@ package spool
 
 import "github.com/tallygate/tallygate/analytics/status"
 
-// The types that this package shares with the command line. See package [status].
+// Status and its parts are in package [status], so that the command line can use them without NATS.
+//
+//nolint:revive // documented there
 type (
 	Status       = status.Spool
 	ReaderStatus = status.SpoolReader

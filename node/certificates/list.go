@@ -251,7 +251,9 @@ func (s *Store) Of(name string) (Info, bool) {
 // KB, and both must fit into one secret.
 const MaxPEMBytes = 64 << 10
 
-// The types that this package shares with the command line. See package [certinfo].
+// Info and Served are in package [certinfo], so that the command line can use them without this package.
+//
+//nolint:revive // documented there
 type (
 	Info   = certinfo.Info
 	Served = certinfo.Served
